@@ -1,6 +1,6 @@
 /**
- * Carries out a change of a group (PROTOCOL R15): of its hot item alone one update, with rows one transaction, of one
- * row alone one write. All of it is conditional, so what met another's transaction, or was sent again under its
+ * Carries out a change of a group (PROTOCOL R15): of its hot item alone one update, with rows one transaction, which counts
+ * them there. All of it is conditional, so what met another's transaction, or was sent again under its
  * token, takes effect once. An update is sent once: when its answer is lost the item tells, if anything can.
  */
 import { assert } from '../core/assert.ts';
@@ -8,6 +8,7 @@ import { type GroupChange, ROW_CHANGES_MAX } from '../core/delivery/group-change
 import type { StreamName } from '../core/log/ids.ts';
 import type { ChangeOutcome, GroupKey } from '../ports/groups.ts';
 import { StoreError } from '../ports/store-error.ts';
+import { textOf } from './attribute.ts';
 import type { AwsContext } from './aws-context.ts';
 import { putLease } from './due-lease.ts';
 import { isAbsent } from './group-step.ts';
@@ -36,12 +37,19 @@ export async function changeGroup(
 
   const update = groupUpdate(group.groupId, change);
   const steps = rows.map((one) => rowStep(group.groupId, one));
+  if (isTwice(steps)) return { kind: 'refused' };
   try {
     return await write(context, group, { update, steps });
   } catch (error) {
     if (!(error instanceof StoreError) || error.sideEffects === 'none') throw error;
     return await outcomeOf(context, { group, change, error });
   }
+}
+
+/** Rows that were read while others moved messages between them may hold one twice: no transaction writes an item twice. */
+function isTwice(steps: readonly RowStep[]): boolean {
+  const keys = steps.map((step) => (step.kind === 'put' ? textOf(step.item, 's') : step.key.s));
+  return new Set(keys).size < keys.length;
 }
 
 interface Writes {
@@ -54,20 +62,11 @@ async function write(
   group: GroupKey,
   { update, steps }: Writes,
 ): Promise<ChangeOutcome> {
-  const [only] = steps;
-  if (update === undefined && only === undefined) return await current(context, group);
-  if (update !== undefined && only === undefined) {
-    return outcomeOfUpdate(await context.table.update(update, 'once'));
-  }
-  if (update === undefined && only !== undefined && steps.length === 1) {
-    const { kind } = await writeRow(context, only);
-    return kind === 'done' ? await current(context, group) : await refusedOrGone(context, group);
-  }
-  const hot = update === undefined ? [] : [{ kind: 'update' as const, ...update }];
+  if (update === undefined) return await current(context, group);
+  if (steps.length === 0) return outcomeOfUpdate(await context.table.update(update, 'once'));
   const token = Buffer.from(mintUlid(context)).toString('hex');
-  const result = await context.table.transact([...hot, ...steps], token);
+  const result = await context.table.transact([{ kind: 'update', ...update }, ...steps], token);
   if (result.kind === 'done') return await current(context, group);
-  if (update === undefined) return await refusedOrGone(context, group);
   return isAbsent(result.steps[0]) ? { kind: 'gone' } : { kind: 'refused' };
 }
 
@@ -76,19 +75,10 @@ function outcomeOfUpdate({ kind, item }: WriteResult): ChangeOutcome {
   return kind === 'done' ? { kind, state: decodeHot(item).state } : { kind };
 }
 
-async function writeRow({ table }: Context, step: RowStep): Promise<WriteResult> {
-  return step.kind === 'put' ? await table.put(step, 'once') : await table.delete(step, 'once');
-}
-
 /** What rows were written of a group that is gone is swept with it. */
 async function current({ table }: Context, group: GroupKey): Promise<ChangeOutcome> {
   const hot = await loadHot(table, group);
   return hot === undefined ? { kind: 'gone' } : { kind: 'done', state: hot.state };
-}
-
-async function refusedOrGone({ table }: Context, group: GroupKey): Promise<ChangeOutcome> {
-  const hot = await loadHot(table, group);
-  return { kind: hot === undefined ? 'gone' : 'refused' };
 }
 
 interface Lost {
@@ -104,5 +94,5 @@ async function outcomeOf(
 ): Promise<ChangeOutcome> {
   const hot = await loadHot(table, group).catch(() => undefined);
   if (hot === undefined || !showsChange(hot.state, change)) throw error;
-  return { kind: 'done', state: hot.state };
+  return { kind: 'done', state: hot.state, isInferred: true };
 }

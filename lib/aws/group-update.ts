@@ -29,9 +29,9 @@ import {
 import type { Attribute, UpdateRequest } from './table.ts';
 import { hotKey } from './table-key.ts';
 
-/** Undefined when it changes rows alone. */
+/** Undefined when it changes nothing. */
 export function groupUpdate(id: GroupId, change: GroupChange): UpdateRequest | undefined {
-  const { structure, members = [], claims = [], settled = [] } = change;
+  const { structure, members = [], claims = [], settled = [], rows = [] } = change;
   const parts = new UpdateParts();
   if (structure !== undefined) addStructure(parts, structure, members);
   for (const member of members) addMember(parts, member, structure === undefined);
@@ -39,6 +39,7 @@ export function groupUpdate(id: GroupId, change: GroupChange): UpdateRequest | u
   for (const { n, hash } of settled) {
     parts.set(parts.path('#d', settledPath(n)), settledValue(hash));
   }
+  if (rows.length > 0) parts.add('#w', numberValue(1));
   return parts.isEmpty ? undefined : parts.request(id);
 }
 
@@ -131,12 +132,13 @@ class UpdateParts {
   readonly #conditions: string[] = [];
   readonly #sets: string[] = [];
   readonly #removes: string[] = [];
+  readonly #adds: string[] = [];
   readonly #names: Record<string, string> = {};
   readonly #values: Record<string, Attribute> = {};
   #aliases = 0;
 
   get isEmpty(): boolean {
-    return this.#sets.length === 0 && this.#removes.length === 0;
+    return this.#sets.length + this.#removes.length + this.#adds.length === 0;
   }
 
   condition(clause: string): void {
@@ -149,6 +151,11 @@ class UpdateParts {
 
   remove(path: string): void {
     this.#removes.push(path);
+  }
+
+  /** To a number, which counts from 0 where there is none. */
+  add(path: string, value: Attribute): void {
+    this.#adds.push(`${path} ${this.value(value)}`);
   }
 
   path(map: string, key: string): string {
@@ -166,11 +173,12 @@ class UpdateParts {
   request(id: GroupId): UpdateRequest {
     const sets = this.#sets.length > 0 ? [`SET ${this.#sets.join(', ')}`] : [];
     const removes = this.#removes.length > 0 ? [`REMOVE ${this.#removes.join(', ')}`] : [];
+    const adds = this.#adds.length > 0 ? [`ADD ${this.#adds.join(', ')}`] : [];
     // An update of an item that is not there would make one.
     const conditions = this.#conditions.length > 0 ? this.#conditions : ['attribute_exists(#k)'];
     return {
       key: hotKey(id),
-      update: [...sets, ...removes].join(' '),
+      update: [...sets, ...removes, ...adds].join(' '),
       condition: conditions.join(' AND '),
       names: this.#names,
       values: this.#values,

@@ -1,7 +1,7 @@
 /**
  * The hot item of a group (PROTOCOL R15): all that claims and settlements read and change. Attributes are single
  * letters, as each of them is charged for its bytes: e epoch, x version, n claimed, q where a seek goes that is under
- * way, a who is active, m members, c claims, d what was settled last, u when it was used last, l for when work is
+ * way, w changes of rows, a who is active, m members, c claims, d what was settled last, u when it was used last, l for when work is
  * noted, r revision of the settings. The maps are there from the beginning, as paths lead through them.
  */
 import { type GroupId, groupId } from '../core/delivery/group.ts';
@@ -59,6 +59,7 @@ export function decodeHot(item: Item): HotGroup {
   const state = {
     epoch: numberOf(item, 'e'),
     version: numberOf(item, 'x'),
+    rowsVersion: optional('w') ?? 0,
     claimed: offset(numberOf(item, 'n')),
     ...(seeking !== undefined && { seeking: offset(seeking) }),
     members: decodeMembers(mapOf(item, 'm'), id),

@@ -7,7 +7,9 @@ import { offset } from '../core/log/ids.ts';
 /** [first, count] of each. */
 type RunsText = readonly (readonly [number, number])[];
 
-interface StateText extends Omit<GroupState, 'claims' | 'settled'> {
+interface StateText extends Omit<GroupState, 'claims' | 'settled' | 'rowsVersion'> {
+  /** Not counted by earlier versions. */
+  readonly rowsVersion?: number;
   readonly claims: readonly (Omit<Claim, 'runs'> & { readonly runs: RunsText })[];
   readonly settled: readonly (readonly [number, string])[];
 }
@@ -21,9 +23,10 @@ export function encodeState(state: GroupState): string {
 }
 
 export function decodeState(text: string): GroupState {
-  const { claims, settled, ...rest }: StateText = JSON.parse(text);
+  const { claims, settled, rowsVersion = 0, ...rest }: StateText = JSON.parse(text);
   return {
     ...rest,
+    rowsVersion,
     claims: new Map(claims.map((claim) => [claim.n, { ...claim, runs: decodeRuns(claim.runs) }])),
     settled: new Map(settled),
   };

@@ -51,7 +51,12 @@ export interface SeekRequest {
 export type SeekOutcome = 'sought' | 'moved' | 'refused' | 'gone';
 
 export type ChangeOutcome =
-  | { readonly kind: 'done'; readonly state: GroupState }
+  | {
+      readonly kind: 'done';
+      readonly state: GroupState;
+      /** Told by the state, as the answer was lost: it may be another's change of the same effect, with other rows. */
+      readonly isInferred?: true;
+    }
   /** Nothing was written: what it takes for granted is so no longer. */
   | { readonly kind: 'refused' }
   | { readonly kind: 'gone' };

@@ -8,12 +8,14 @@ import type { AppendQueue } from './append-queue.ts';
 import type { DueAlarm } from './due-alarm.ts';
 import type { GroupWatches } from './groups/group-watches.ts';
 import type { MessageKeys } from './groups/message-keys.ts';
+import type { OpenRows } from './groups/open-rows.ts';
 import type { ReceiveDesks } from './groups/receive-desks.ts';
 import type { HeldIds } from './held-ids.ts';
 import type { LogMetrics } from './log-metrics.ts';
 
 export interface Components extends StorePorts {
   readonly messageKeys: MessageKeys;
+  readonly openRows: OpenRows;
   readonly groupWatches: GroupWatches;
   readonly receiveDesks: ReceiveDesks;
   readonly appends: AppendQueue;

@@ -7,6 +7,7 @@ import type { Components } from './components.ts';
 import { DueAlarm } from './due-alarm.ts';
 import { GroupWatches } from './groups/group-watches.ts';
 import { MessageKeys } from './groups/message-keys.ts';
+import { OpenRows } from './groups/open-rows.ts';
 import { ReceiveDesks } from './groups/receive-desks.ts';
 import { createHeldIds } from './held-ids.ts';
 import type { LogMetrics } from './log-metrics.ts';
@@ -24,6 +25,7 @@ export function createComponents(parts: ComponentParts): Components {
   const { catalog, consumers, exchanges, superStreams, timers, groups, waker, directReads } = store;
   const log = createMeteredLog(store.log, { metrics, clock });
   const groupWatches = new GroupWatches();
+  const openRows = new OpenRows(groups);
   return {
     log,
     catalog,
@@ -33,8 +35,9 @@ export function createComponents(parts: ComponentParts): Components {
     timers,
     groups,
     messageKeys: new MessageKeys(log),
+    openRows,
     groupWatches,
-    receiveDesks: new ReceiveDesks({ log, groups, groupWatches, clock, metrics }),
+    receiveDesks: new ReceiveDesks({ log, groups, openRows, groupWatches, clock, metrics }),
     waker,
     appends: createAppendQueue({ log, waker, defer, lanes }),
     heldIds: createHeldIds({ clock, random }),

@@ -57,7 +57,7 @@ describe('an answer that is lost', () => {
   test('S4: a claim that is there was made', async () => {
     const { store, steps, key } = await openGroup();
     const outcome = await changeBy(losing(store, true), key, claiming);
-    expect(outcome).toEqual({ kind: 'done', state: await steps.state(key) });
+    expect(outcome).toEqual({ kind: 'done', state: await steps.state(key), isInferred: true });
   });
 
   test('S4: of one that is not there nobody can tell, as it may still come', async () => {
@@ -150,7 +150,7 @@ describe('work that is noted', () => {
 describe('rows', () => {
   const twoRows = { rows: [{ after: rowOf([1, 2]) }, { after: rowOf([3, 4]) }] };
 
-  test('S6: one alone is one write, several are one transaction', async () => {
+  test('S6: are one transaction with the item that counts their changes', async () => {
     const { store, key } = await openGroup();
     const sent: (readonly TransactionStep[])[] = [];
     const counting = store.another({
@@ -163,9 +163,14 @@ describe('rows', () => {
       }),
     });
     await changeBy(counting, key, { rows: [{ after: rowOf([8, 9]) }] });
-    expect(sent).toEqual([]);
     await changeBy(counting, key, twoRows);
-    expect(sent.map((steps) => steps.length)).toEqual([2]);
+    expect(sent.map((steps) => steps.length)).toEqual([2, 3]);
+  });
+
+  test('S6: one that is written twice was planned from a torn read, and is refused', async () => {
+    const { store, key } = await openGroup();
+    const rows = [{ after: rowOf([1, 2]) }, { after: rowOf([1, 3]) }];
+    expect(await changeBy(store, key, { rows })).toEqual({ kind: 'refused' });
   });
 
   test('S6: more than a transaction holds are a fault of who plans', async () => {

@@ -28,6 +28,7 @@ export function describeClaims({ ports, restart }: Subject): void {
     expect(now).toEqual({
       epoch: 1,
       version: 1,
+      rowsVersion: 0,
       claimed: 10,
       members: [memberOf(1)],
       active: 1,

@@ -57,6 +57,7 @@ function describeIncarnations({ ports, restart }: Subject): void {
     expect(found?.state).toEqual({
       epoch: 1,
       version: 0,
+      rowsVersion: 0,
       claimed,
       members: [],
       claims: new Map(),

@@ -90,6 +90,7 @@ export function describeSeeks({ ports, restart }: Subject): void {
     expect(await state(key)).toEqual({
       epoch: 2,
       version: 3,
+      rowsVersion: 1,
       claimed: 10,
       members: [memberOf(1)],
       claims: new Map(),

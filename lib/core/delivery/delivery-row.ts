@@ -89,5 +89,6 @@ export function withRuns(row: DeliveryRow, runs: OffsetRuns): DeliveryRow | unde
 
 /** What is left of it when all below `first` was dropped (SPEC T10). */
 export function keptRow(row: DeliveryRow, first: number): DeliveryRow | undefined {
+  if (rowOffset(row) >= first) return row;
   return withRuns(row, fromOffset(row.runs, first));
 }

@@ -121,10 +121,11 @@ function isMember({ members }: GroupState, { key }: Member): boolean {
 }
 
 export function changedState(state: GroupState, change: GroupChange): GroupState {
-  const { structure, members = [], claims = [], settled = [] } = change;
+  const { structure, members = [], claims = [], settled = [], rows = [] } = change;
   const base = structure === undefined ? state : changedStructure(state, structure);
   return {
     ...base,
+    rowsVersion: state.rowsVersion + (rows.length > 0 ? 1 : 0),
     members: changedMembers(base.members, members),
     claims: changedClaims(state.claims, claims),
     settled:

@@ -45,6 +45,8 @@ export interface GroupState {
   readonly epoch: number;
   /** Raised by everything but settlements and extensions: the number of the latest claim, or above it. */
   readonly version: number;
+  /** Raised by each change of rows but those of a seek, which are of another epoch: who has them as of it has them all. */
+  readonly rowsVersion: number;
   /** All below it was claimed, filtered out, or has a row. */
   readonly claimed: Offset;
   /** A seek is under way: nothing is claimed until it has ended. */
@@ -76,6 +78,7 @@ export function newGroupState(claimed: Offset, nowMs: number): GroupState {
   return {
     epoch: 1,
     version: 0,
+    rowsVersion: 0,
     claimed,
     members: [],
     claims: new Map(),

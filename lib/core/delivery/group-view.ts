@@ -3,9 +3,9 @@
  */
 
 import type { Offset } from '../log/ids.ts';
-import { type DeliveryRow, keptRow, rowOffset } from './delivery-row.ts';
+import { classOf, type DeliveryRow, keptRow, rowOffset } from './delivery-row.ts';
 import type { GroupSettings } from './group.ts';
-import { changedState, type GroupChange, rowKey } from './group-change.ts';
+import { changedState, type GroupChange, type RowChange } from './group-change.ts';
 import { type Claim, type GroupState, isExpired, outOf } from './group-state.ts';
 import { belowOffset, fromOffset, type OffsetRuns } from './offset-runs.ts';
 
@@ -40,11 +40,23 @@ export function outRuns({ state }: GroupView): OffsetRuns {
 
 /** As it is after a change that was written, or is to be. */
 export function viewAfter(view: GroupView, change: GroupChange): GroupView {
-  const rows = new Map(view.rows.map((row) => [rowKey(row), row]));
-  for (const { before } of change.rows ?? []) if (before) rows.delete(rowKey(before));
-  for (const { after } of change.rows ?? []) {
-    if (after !== undefined && after.state !== 'dead') rows.set(rowKey(after), after);
-  }
-  const lowestFirst = [...rows.values()].sort((a, b) => rowOffset(a) - rowOffset(b));
-  return { ...view, state: changedState(view.state, change), rows: lowestFirst };
+  const rows = openRowsAfter(view.rows, change.rows ?? []);
+  return { ...view, state: changedState(view.state, change), rows };
+}
+
+/** Open rows, the lowest first. Most changes touch none of them, and there may be many thousand. */
+export function openRowsAfter(
+  rows: readonly DeliveryRow[],
+  changes: readonly RowChange[],
+): readonly DeliveryRow[] {
+  if (changes.length === 0) return rows;
+  const touched = changes.flatMap(({ before, after }) => [before ?? [], after ?? []].flat());
+  const replaced = new Set(touched.filter(isOpen).map(rowOffset));
+  const made = changes.flatMap(({ after }) => after ?? []).filter(isOpen);
+  const kept = rows.filter((row) => !replaced.has(rowOffset(row)));
+  return [...kept, ...made].sort((a, b) => rowOffset(a) - rowOffset(b));
+}
+
+function isOpen(row: DeliveryRow): boolean {
+  return classOf(row) === 'open';
 }

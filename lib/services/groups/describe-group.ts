@@ -12,7 +12,8 @@ import { LostMessages } from '../../ports/store-error.ts';
 import type { Components } from '../components.ts';
 import { type ListPage, listPage } from '../list-page.ts';
 import { loadStream } from '../load-stream.ts';
-import { allRows, type GroupReference, type LoadedGroup, loadView } from './load-group.ts';
+import { allRows } from './all-rows.ts';
+import { type GroupReference, type LoadedGroup, loadView } from './load-group.ts';
 
 export interface GroupMember {
   /** Of its name. */

@@ -18,7 +18,8 @@ import {
 } from '../../core/delivery/offset-runs.ts';
 import type { Offset } from '../../core/log/ids.ts';
 import type { Components } from '../components.ts';
-import { allRows, type GroupReference, loadView } from './load-group.ts';
+import { allRows } from './all-rows.ts';
+import { type GroupReference, loadView } from './load-group.ts';
 
 export const DELIVERY_STATUSES = ['ready', 'inflight', 'deferred', 'dead'] as const;
 export type DeliveryStatus = (typeof DELIVERY_STATUSES)[number];

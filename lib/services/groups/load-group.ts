@@ -1,11 +1,9 @@
 /** Loads a group with its stream for a request, or refuses: one of them is missing. */
-import type { DeliveryRow, RowClass } from '../../core/delivery/delivery-row.ts';
-import { rowOffset } from '../../core/delivery/delivery-row.ts';
 import type { GroupName } from '../../core/delivery/group.ts';
 import type { GroupView } from '../../core/delivery/group-view.ts';
 import type { StreamName } from '../../core/log/ids.ts';
 import type { StreamState } from '../../core/log/stream-state.ts';
-import type { GroupKey, Groups, StoredGroup } from '../../ports/groups.ts';
+import type { StoredGroup } from '../../ports/groups.ts';
 import type { Components } from '../components.ts';
 import { loadStream } from '../load-stream.ts';
 import { LogError } from '../log-error.ts';
@@ -19,9 +17,6 @@ export interface LoadedGroup extends StoredGroup {
   readonly stream: StreamState;
   readonly reference: GroupReference;
 }
-
-/** Enough for all but a group in deep trouble, in one request to the store. */
-const ROWS_AT_ONCE = 1_000;
 
 type Parts = Pick<Components, 'log' | 'groups'>;
 
@@ -43,7 +38,7 @@ export async function loadGroup(
 
 /** The state before the rows (PROTOCOL R15). */
 export async function loadView(
-  components: Parts & Pick<Components, 'clock'>,
+  components: Parts & Pick<Components, 'openRows' | 'clock'>,
   reference: GroupReference,
 ): Promise<{ readonly loaded: LoadedGroup; readonly view: GroupView }> {
   const loaded = await loadGroup(components, reference);
@@ -51,10 +46,10 @@ export async function loadView(
 }
 
 export async function viewOf(
-  { groups, clock }: Pick<Components, 'groups' | 'clock'>,
+  { openRows, clock }: Pick<Components, 'openRows' | 'clock'>,
   loaded: LoadedGroup,
 ): Promise<GroupView> {
-  const rows = await allRows(groups, loaded.entry, 'open');
+  const rows = await openRows.of(loaded);
   return { ...viewWithoutRows({ clock }, loaded), rows };
 }
 
@@ -64,21 +59,6 @@ export function viewWithoutRows(
   { entry, state, stream: { first, next } }: LoadedGroup,
 ): GroupView {
   return { settings: entry.settings, state, rows: [], first, next, nowMs: clock.nowMs() };
-}
-
-export async function allRows(
-  groups: Groups,
-  group: GroupKey,
-  kind: RowClass,
-): Promise<readonly DeliveryRow[]> {
-  const rows: DeliveryRow[] = [];
-  for (let from = 0; ; ) {
-    const page = await groups.rows(group, { kind, from, limit: ROWS_AT_ONCE });
-    rows.push(...page);
-    const last = page.at(-1);
-    if (last === undefined || page.length < ROWS_AT_ONCE) return rows;
-    from = rowOffset(last) + 1;
-  }
 }
 
 export function groupNotFound({ stream, group }: GroupReference): LogError {

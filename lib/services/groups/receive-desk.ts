@@ -47,7 +47,7 @@ const LONG_MS = 20;
 /** What others give back is to be given before what is new: noticed so late, at the latest (SPEC S2). */
 const KNOWN_MS = 250;
 
-type Parts = Pick<Components, 'log' | 'groups' | 'groupWatches' | 'clock' | 'metrics'>;
+type Parts = Pick<Components, 'log' | 'groups' | 'openRows' | 'groupWatches' | 'clock' | 'metrics'>;
 
 export class ReceiveDesk {
   readonly #parts: Parts;

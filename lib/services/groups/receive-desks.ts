@@ -7,7 +7,7 @@ import { ReceiveDesk } from './receive-desk.ts';
 /** Some KiB each; one that goes while it is used costs others a refused write. */
 const DESKS_MAX = 1_000;
 
-type Parts = Pick<Components, 'log' | 'groups' | 'groupWatches' | 'clock' | 'metrics'>;
+type Parts = Pick<Components, 'log' | 'groups' | 'openRows' | 'groupWatches' | 'clock' | 'metrics'>;
 
 export class ReceiveDesks {
   readonly #parts: Parts;

@@ -17,7 +17,7 @@ export function noteChange(
 
 /** As {@link writeChange}, of whoever is no receive. */
 export async function saveChange(
-  components: Pick<Components, 'groups' | 'groupWatches' | 'metrics' | 'receiveDesks'>,
+  components: Pick<Components, 'openRows' | 'groupWatches' | 'metrics' | 'receiveDesks'>,
   group: Pick<LoadedGroup, 'entry' | 'reference'>,
   change: GroupChange,
 ): Promise<GroupState | undefined> {
@@ -30,11 +30,11 @@ export async function saveChange(
 
 /** The state afterwards; undefined when it was refused, since others were first. */
 export async function writeChange(
-  { groups, groupWatches, metrics }: Pick<Components, 'groups' | 'groupWatches' | 'metrics'>,
+  { openRows, groupWatches, metrics }: Pick<Components, 'openRows' | 'groupWatches' | 'metrics'>,
   { entry, reference }: Pick<LoadedGroup, 'entry' | 'reference'>,
   change: GroupChange,
 ): Promise<GroupState | undefined> {
-  const outcome = await groups.change(entry, change);
+  const outcome = await openRows.change(entry, change);
   if (outcome.kind === 'gone') throw groupNotFound(reference);
   if (outcome.kind === 'refused') return undefined;
   groupWatches.wake(reference);

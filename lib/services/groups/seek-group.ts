@@ -9,8 +9,9 @@ import type { Offset } from '../../core/log/ids.ts';
 import type { Gap } from '../../core/log/position.ts';
 import type { Components } from '../components.ts';
 import { locateStart, type StartRequest } from '../locate-start.ts';
+import { allRows } from './all-rows.ts';
 import { keepRowsUp } from './keep-rows-up.ts';
-import { allRows, type GroupReference, groupNotFound, loadGroup, loadView } from './load-group.ts';
+import { type GroupReference, groupNotFound, loadGroup, loadView } from './load-group.ts';
 import { noteChange, saveChange } from './save-change.ts';
 import { untilSaved } from './settle-claim.ts';
 

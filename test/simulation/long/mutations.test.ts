@@ -19,6 +19,8 @@ test.concurrent.each(MUTATIONS)('a program that $what is noticed: $name', async 
   expect(output).toMatch(
     new RegExp(`npm run sim -- .* --scenario ${scenario} --mutation ${name}( --limits real)?\n$`),
   );
+  // A patch that names what the program has no more fails too, and proves nothing.
+  expect(output).not.toMatch(/is not defined|is not a function/);
   expect(code).toBe(1);
 });
 

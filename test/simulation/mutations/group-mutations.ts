@@ -8,7 +8,6 @@ const SEEK = 'lib/aws/seek-group.ts';
 const SEEK_ROWS = 'lib/aws/seek-rows.ts';
 const STEP = 'lib/aws/group-step.ts';
 const RETAIN = 'lib/aws/retain-stream.ts';
-const LOOK = 'test/simulation/scenarios/group.ts';
 const CLAIM = 'lib/core/delivery/plan-claim.ts';
 const RECEIVE = 'lib/core/delivery/plan-receive.ts';
 const SETTLE = 'lib/core/delivery/plan-settlement.ts';
@@ -21,7 +20,6 @@ const AS_READ = template(
 );
 const IS_THERE = template('parts.condition(`attribute_exists($<pathOf(before.n)>$)`);');
 const ALREADY = 'state.settled.get(n % SETTLED_MAX) === hash';
-const ROWS = "{ kind: 'open', from: 0, limit: 1_000 }";
 
 export const GROUP_MUTATIONS: readonly Mutation[] = [
   {
@@ -31,20 +29,6 @@ export const GROUP_MUTATIONS: readonly Mutation[] = [
     seedsMax: 300,
     seed: 8,
     patches: [{ file: UPDATE, find: VERSION, replace: '' }],
-  },
-  {
-    name: 'rows-read-first',
-    what: 'reads rows before the group (14m2)',
-    scenario: 'grouping',
-    seedsMax: 1_000,
-    patches: [
-      {
-        file: LOOK,
-        find: '  const stored = await groups.load(streamId, name);\n',
-        replace: `  const early = await groups.rows(group.key, ${ROWS});\n  const stored = await groups.load(streamId, name);\n`,
-      },
-      { file: LOOK, find: `await groups.rows(stored.entry, ${ROWS})`, replace: 'early' },
-    ],
   },
   {
     name: 'claim-any-state',
@@ -77,7 +61,7 @@ export const GROUP_MUTATIONS: readonly Mutation[] = [
         file: CHANGE,
         find: '  const token = Buffer',
         replace:
-          "  if (update) { const one = outcomeOfUpdate(await context.table.update(update, 'once')); if (one.kind === 'done') for (const step of steps) await writeRow(context, step); return one; }\n  const token = Buffer",
+          "  if (update) { const one = outcomeOfUpdate(await context.table.update(update, 'once')); if (one.kind === 'done') await context.table.transact(steps, Buffer.from(mintUlid(context)).toString('hex')); return one; }\n  const token = Buffer",
       },
     ],
   },

@@ -11,6 +11,7 @@ import { PARTITION_MUTATIONS } from './partition-mutations.ts';
 import { PUBLISHER_MUTATIONS } from './publisher-mutations.ts';
 import { RECOVERY_MUTATIONS } from './recovery-mutations.ts';
 import { ROUTING_MUTATIONS } from './routing-mutations.ts';
+import { ROW_MUTATIONS } from './row-mutations.ts';
 import { SEGMENT_MUTATIONS } from './segment-mutations.ts';
 import { VALUE_MUTATIONS } from './value-mutations.ts';
 import { WORK_MUTATIONS } from './work-mutations.ts';
@@ -29,5 +30,6 @@ export const MUTATIONS: readonly Mutation[] = [
   ...ROUTING_MUTATIONS,
   ...DELAY_MUTATIONS,
   ...GROUP_MUTATIONS,
+  ...ROW_MUTATIONS,
   ...PARTITION_MUTATIONS,
 ];

@@ -32,9 +32,17 @@ export class StoredGroup {
   #places: ReadonlyMap<number, Place> = new Map();
   /** As it was when it was looked at last, and no seek was under way. */
   #before: GroupState | undefined;
+  /** Since then. */
+  #hasNewRows = false;
 
   constructor(key: GroupKey) {
     this.key = key;
+  }
+
+  applyRow(key: string, row: DeliveryRow | undefined): void {
+    this.#hasNewRows = true;
+    if (row === undefined) this.rows.delete(key);
+    else this.rows.set(key, row);
   }
 
   /** Before it is asked for: from then on it may be so. */
@@ -69,6 +77,7 @@ export class StoredGroup {
     const places = this.#findPlaces(state, first);
     if (this.#before?.epoch === state.epoch) this.#checkProgress(this.#before, places, first);
     else this.#begin(state, places);
+    this.#checkCounted(state);
     for (const [at, place] of places) {
       demand(!this.#done.has(at), 'SETTLED_IS_DELIVERED_AGAIN', () => `${at} of ${this.#name}`);
       this.#checkPlace(state, at, place);
@@ -77,6 +86,13 @@ export class StoredGroup {
     this.#checkKeys(state, places);
     this.#places = places;
     this.#before = state;
+    this.#hasNewRows = false;
+  }
+
+  /** Whoever knows the rows as of a count may go by them for as long as it is the same. */
+  #checkCounted({ epoch, rowsVersion }: GroupState): void {
+    const isSame = this.#before?.epoch === epoch && this.#before.rowsVersion === rowsVersion;
+    demand(!(isSame && this.#hasNewRows), 'ROWS_WRITTEN_UNCOUNTED', () => this.#name);
   }
 
   get #name(): string {

@@ -99,8 +99,7 @@ export class StoredGroups {
     }
     this.#touched.add(group);
     if (s === 'h') group.state = item && decodeHot(item).state;
-    else if (item === undefined) group.rows.delete(s);
-    else group.rows.set(s, decodeRowItem(item));
+    else group.applyRow(s, item && decodeRowItem(item));
   }
 
   #applyNew(id: string, item: Item): void {

@@ -51,7 +51,7 @@ export async function look(service: Service, group: StoredGroup): Promise<Loaded
   if (stream?.streamId !== streamId) return undefined;
   const stored = await groups.load(streamId, name);
   if (stored?.entry.groupId !== groupId) return undefined;
-  const rows = await groups.rows(stored.entry, { kind: 'open', from: 0, limit: 1_000 });
+  const rows = await service.openRows.of(stored);
   const { settings } = stored.entry;
   // Others may have published and claimed in between: what the group has is never above the end.
   const isBehind = stored.state.claimed > stream.next;

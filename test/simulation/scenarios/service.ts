@@ -6,6 +6,7 @@ import { createAwsContext } from '../../../lib/aws/create-context.ts';
 import { createPrometheusMeter } from '../../../lib/http/prometheus-meter.ts';
 import { StoreError } from '../../../lib/ports/store-error.ts';
 import type { Telemetry } from '../../../lib/ports/telemetry.ts';
+import { OpenRows } from '../../../lib/services/groups/open-rows.ts';
 import type { Oracle } from '../oracle/oracle.ts';
 import { Violation } from '../oracle/violation.ts';
 import { watchedCatalog } from '../oracle/watched-catalog.ts';
@@ -17,6 +18,7 @@ import type { Process } from '../world.ts';
 
 export interface Service extends AwsStore {
   readonly process: Process;
+  readonly openRows: OpenRows;
   /** For work that is done beside requests. */
   readonly context: AwsContext;
 }
@@ -25,9 +27,12 @@ export function createService(process: Process, oracle: Oracle): Service {
   const { table, objects, clock, random } = process;
   const parts = { table, objects, clock, random, telemetry };
   const store = createAwsStore({ ...parts, meter: createPrometheusMeter() });
+  const openRows = new OpenRows(store.groups);
   return {
     ...store,
     process,
+    openRows,
+    groups: { ...store.groups, change: (group, change) => openRows.change(group, change) },
     log: watchedLog(store.log, oracle),
     catalog: watchedCatalog(store.catalog, oracle),
     consumers: watchedConsumers(store.consumers, oracle),

@@ -1,0 +1,84 @@
+/** How the rows of a group are read, and known without being read (PROTOCOL R15). */
+import type { Mutation } from './mutation.ts';
+
+const LOOK = 'test/simulation/scenarios/group.ts';
+const OPEN_ROWS = 'lib/services/groups/open-rows.ts';
+const UPDATE = 'lib/aws/group-update.ts';
+const ROWS = "{ kind: 'open', from: 0, limit: 1_000 }";
+
+export const ROW_MUTATIONS: readonly Mutation[] = [
+  {
+    name: 'rows-noted-by-none',
+    what: 'takes rows for known behind a change that touched none, although another one did',
+    scenario: 'grouping',
+    seedsMax: 1_500,
+    seed: 168,
+    patches: [{ file: OPEN_ROWS, find: ' || rows.length === 0', replace: '' }],
+  },
+  {
+    name: 'rows-known-behind',
+    what: 'takes for one change since the rows were known what was known only behind its own',
+    scenario: 'grouping',
+    seedsMax: 2_000,
+    seed: 1_197,
+    patches: [
+      {
+        file: OPEN_ROWS,
+        find: '    const known = this.#known.get(group.groupId);\n    const outcome = await this.#groups.change(group, change);\n',
+        replace:
+          '    const outcome = await this.#groups.change(group, change);\n    const known = this.#known.get(group.groupId);\n',
+      },
+    ],
+  },
+  {
+    name: 'rows-read-first',
+    what: 'reads rows before the group (14m2)',
+    scenario: 'grouping',
+    seedsMax: 1_000,
+    seed: 2,
+    patches: [
+      {
+        file: LOOK,
+        find: '  const stored = await groups.load(streamId, name);\n',
+        replace: `  const early = await groups.rows(group.key, ${ROWS});\n  const stored = await groups.load(streamId, name);\n`,
+      },
+      { file: LOOK, find: 'await service.openRows.of(stored)', replace: 'early' },
+    ],
+  },
+  {
+    name: 'rows-uncounted',
+    what: 'counts changes of rows only where it changes the structure',
+    scenario: 'grouping',
+    seedsMax: 300,
+    seed: 0,
+    patches: [
+      {
+        file: UPDATE,
+        find: 'if (rows.length > 0) parts',
+        replace: 'if (structure && rows.length > 0) parts',
+      },
+    ],
+  },
+  {
+    name: 'rows-as-known',
+    what: 'goes by the rows that it knows although others have changed some',
+    scenario: 'grouping',
+    seedsMax: 300,
+    seed: 0,
+    patches: [{ file: OPEN_ROWS, find: ' && known.rowsVersion === rowsVersion', replace: '' }],
+  },
+  {
+    name: 'rows-noted-anyway',
+    what: 'takes rows for known behind its own change although others came between',
+    scenario: 'grouping',
+    seedsMax: 300,
+    seed: 58,
+    patches: [
+      {
+        file: OPEN_ROWS,
+        find: 'rowsVersion !== known.rowsVersion + 1',
+        replace: 'rowsVersion <= known.rowsVersion',
+      },
+    ],
+  },
+];
