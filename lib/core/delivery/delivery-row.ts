@@ -5,7 +5,7 @@
 
 import { assert } from '../assert.ts';
 import type { Offset } from '../log/ids.ts';
-import { firstOf, fromOffset, type OffsetRuns } from './offset-runs.ts';
+import { endOfRuns, firstOf, fromOffset, type OffsetRuns, unionOf } from './offset-runs.ts';
 
 /** `ready` from its time on; `deferred` until its key is free (SPEC S13); `dead` until it is redriven. */
 export type RowState = 'ready' | 'deferred' | 'dead';
@@ -80,6 +80,16 @@ export function rowOffset({ runs }: Pick<DeliveryRow, 'runs'>): Offset {
   const first = firstOf(runs);
   assert(first !== undefined, 'a row of no messages');
   return first;
+}
+
+/** All their messages. There may be more rows than a call takes arguments. */
+export function runsOfRows(rows: readonly Pick<DeliveryRow, 'runs'>[]): OffsetRuns {
+  return unionOf(rows.flatMap(({ runs }) => runs));
+}
+
+/** None of its messages is at or above the first retained one (SPEC T10). */
+export function isDropped({ runs }: DeliveryRow, first: number): boolean {
+  return endOfRuns(runs) <= first;
 }
 
 /** The same with these messages alone; undefined when there are none. */

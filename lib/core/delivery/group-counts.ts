@@ -32,7 +32,7 @@ export function countGroup(view: GroupView, dead: readonly DeliveryRow[]): Group
   const open = waiting.filter((one) => !isDead(one)).flatMap(({ runs }) => firstOf(runs) ?? []);
   const inflight = retainedRuns(view, out);
   const lowest = Math.min(
-    ...open,
+    open.reduce<number>((a, b) => Math.min(a, b), Number.POSITIVE_INFINITY),
     firstOf(inflight) ?? Number.POSITIVE_INFINITY,
     committed < next ? committed : Number.POSITIVE_INFINITY,
   );

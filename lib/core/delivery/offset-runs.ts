@@ -52,19 +52,23 @@ export function* offsetsOf(runs: OffsetRuns): Generator<Offset> {
 }
 
 export function hasOffset(runs: OffsetRuns, wanted: number): boolean {
+  const run = runs[placeOf(runs, wanted)];
+  return run !== undefined && run.first <= wanted;
+}
+
+/** Of the first run that ends behind the offset; their number when none does. */
+function placeOf(runs: OffsetRuns, wanted: number): number {
   let [low, high] = [0, runs.length];
   while (low < high) {
     const middle = (low + high) >>> 1;
-    const run = runs[middle];
-    assert(run !== undefined, 'a place outside of the runs');
-    if (wanted < run.first) high = middle;
-    else if (wanted >= endOf(run)) low = middle + 1;
-    else return true;
+    if (endOf(runAt(runs, middle)) > wanted) high = middle;
+    else low = middle + 1;
   }
-  return false;
+  return low;
 }
 
-export function unionOf(...sets: readonly OffsetRuns[]): OffsetRuns {
+/** Takes runs in any order, and such that overlap. */
+export function unionOf(...sets: readonly (readonly Run[])[]): OffsetRuns {
   const builder = new RunsBuilder();
   const all = sets.flat().sort((a, b) => a.first - b.first);
   for (const run of all) builder.add(run.first, endOf(run));
@@ -74,10 +78,9 @@ export function unionOf(...sets: readonly OffsetRuns[]): OffsetRuns {
 /** What is in `runs` and not in `others`. */
 export function without(runs: OffsetRuns, others: OffsetRuns): OffsetRuns {
   const builder = new RunsBuilder();
-  let at = 0;
   for (const run of runs) {
     let first: number = run.first;
-    while (at < others.length && endOf(runAt(others, at)) <= first) at++;
+    const at = placeOf(others, first);
     for (let next = at; next < others.length && runAt(others, next).first < endOf(run); next++) {
       const other = runAt(others, next);
       builder.add(first, other.first);

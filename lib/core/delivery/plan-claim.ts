@@ -4,13 +4,14 @@
  */
 import { assert } from '../assert.ts';
 import { type Offset, offset } from '../log/ids.ts';
-import type { DeliveryRow } from './delivery-row.ts';
+import { type DeliveryRow, runsOfRows } from './delivery-row.ts';
 import { returnDelivery } from './fail-delivery.ts';
-import type { GroupChange } from './group-change.ts';
+import { type GroupChange, ROW_CHANGES_MAX } from './group-change.ts';
 import { CLAIM_RUNS_MAX, type Claim, type Member } from './group-state.ts';
 import { type GroupView, outRuns, retainedRows, retainedRuns } from './group-view.ts';
 import { inKeyOrder, type KeyOf } from './key-order.ts';
 import {
+  belowOffset,
   common,
   countOf,
   endOfRuns,
@@ -18,7 +19,6 @@ import {
   NO_OFFSETS,
   type OffsetRuns,
   takeLowest,
-  unionOf,
   without,
 } from './offset-runs.ts';
 import type { Receiver } from './plan-receive.ts';
@@ -39,8 +39,8 @@ export interface Claiming {
   readonly keyOf?: KeyOf;
 }
 
-/** Settling a claim writes each of its rows, and as many again and again, in one transaction. */
-export const ROWS_PER_CLAIM_MAX = 30;
+/** A settlement may take each of its rows away and make three of it: what failed, what waits for that, what stays out. */
+const ROWS_PER_CLAIM_MAX = Math.floor(ROW_CHANGES_MAX / 4);
 
 /** Which of the messages in rows a claim may have: their bodies are read then, and it gets the lowest that fit. */
 export function chooseFromRows(
@@ -54,11 +54,11 @@ export function chooseFromRows(
   return takeLowest(fewRows(rows, given), max, CLAIM_RUNS_MAX);
 }
 
-/** What of them lies in the first few rows that hold one. */
+/** The lowest of them, as far as they lie in few rows. None is left out below one that is taken: it may have its key (SPEC S13). */
 function fewRows(rows: readonly DeliveryRow[], wanted: OffsetRuns): OffsetRuns {
-  const held = rows.map(({ runs }) => common(runs, wanted)).filter((runs) => runs.length > 0);
-  const lowestFirst = held.toSorted((a, b) => (firstOf(a) ?? 0) - (firstOf(b) ?? 0));
-  return unionOf(...lowestFirst.slice(0, ROWS_PER_CLAIM_MAX));
+  const firsts = rows.flatMap(({ runs }) => firstOf(common(runs, wanted)) ?? []);
+  const end = firsts.sort((a, b) => a - b)[ROWS_PER_CLAIM_MAX];
+  return end === undefined ? wanted : belowOffset(wanted, end);
 }
 
 export function planRowClaim(claiming: Claiming, taken: OffsetRuns): PlannedClaim {
@@ -122,7 +122,7 @@ function orderFresh(view: GroupView, wanted: OffsetRuns, keyOf: KeyOf) {
 
 function openAndOut(view: GroupView) {
   const out = outRuns(view);
-  return { out, open: without(unionOf(...retainedRows(view).map(({ runs }) => runs)), out) };
+  return { out, open: without(runsOfRows(retainedRows(view)), out) };
 }
 
 function newClaim(

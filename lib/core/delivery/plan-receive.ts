@@ -3,7 +3,7 @@
  * time or retention changed, or says which messages are to be looked at so that some of them are claimed (plan-claim).
  */
 import type { Offset } from '../log/ids.ts';
-import { isGivenAlone } from './delivery-row.ts';
+import { isGivenAlone, runsOfRows } from './delivery-row.ts';
 import type { GroupChange, Structure } from './group-change.ts';
 import {
   CLAIMS_MAX,
@@ -24,7 +24,7 @@ import {
   retainedRows,
   retainedRuns,
 } from './group-view.ts';
-import { countOf, type OffsetRuns, takeLowest, unionOf, without } from './offset-runs.ts';
+import { countOf, type OffsetRuns, takeLowest, without } from './offset-runs.ts';
 import { nextStructure, planUpkeep, type Upkeep } from './plan-upkeep.ts';
 import { assignedMember } from './single-active.ts';
 
@@ -220,7 +220,7 @@ function dueMessages(view: GroupView): OffsetRuns {
   const alone = due.find(({ row }) => isGivenAlone(row));
   if (alone !== undefined && alone === due[0]) return takeLowest(alone.runs, 1);
   const together = due.filter(({ row }) => !isGivenAlone(row));
-  return unionOf(...together.map(({ runs }) => runs));
+  return runsOfRows(together);
 }
 
 function openCount(view: GroupView): number {
@@ -250,5 +250,5 @@ function nextMs(view: GroupView): number | undefined {
     ...view.rows.filter(({ state: one }) => one === 'ready').map(({ dueMs }) => dueMs),
     ...(view.settings.mode === 'single_active' ? state.members.map(({ untilMs }) => untilMs) : []),
   ].filter((ms) => ms > nowMs);
-  return times.length === 0 ? undefined : Math.min(...times);
+  return times.length === 0 ? undefined : times.reduce((a, b) => Math.min(a, b));
 }

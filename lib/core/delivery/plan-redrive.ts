@@ -1,7 +1,7 @@
 /** Dead messages become ready again, with all their attempts before them (SPEC S12). */
-import type { DeliveryRow } from './delivery-row.ts';
-import type { RowChange } from './group-change.ts';
-import { common, countOf, type OffsetRuns } from './offset-runs.ts';
+import { type DeliveryRow, runsOfRows } from './delivery-row.ts';
+import { ROW_CHANGES_MAX, type RowChange } from './group-change.ts';
+import { common, type OffsetRuns } from './offset-runs.ts';
 import { planMoves, type RowMove } from './row-moves.ts';
 
 /** Which of the dead: all of them when it says nothing. */
@@ -12,10 +12,14 @@ export interface RedriveSelection {
 
 export interface PlannedRedrive {
   readonly rows: readonly RowChange[];
-  readonly count: number;
+  /** Messages that are ready by it. */
+  readonly runs: OffsetRuns;
 }
 
-/** `dead` are rows of that class, as read; few enough that all of them can be written at once. */
+/** Each that goes may leave a part of it, and makes another. */
+export const REDRIVEN_ROWS_MAX = Math.floor(ROW_CHANGES_MAX / 3);
+
+/** `dead` are rows of that class, as read; at most {@link REDRIVEN_ROWS_MAX}. */
 export function planRedrive(
   dead: readonly DeliveryRow[],
   { runs, reason }: RedriveSelection,
@@ -26,8 +30,7 @@ export function planRedrive(
     .map((row) => (runs === undefined ? row.runs : common(row.runs, runs)))
     .filter((some) => some.length > 0)
     .map((some): RowMove => ({ runs: some, becomes: (past) => revived(past.history, nowMs) }));
-  const count = moves.reduce((sum, move) => sum + countOf(move.runs), 0);
-  return { rows: planMoves(dead, moves, epoch), count };
+  return { rows: planMoves(dead, moves, epoch), runs: runsOfRows(moves) };
 }
 
 function revived(history: DeliveryRow['history'], nowMs: number) {

@@ -4,7 +4,7 @@
  * a cursor outside of the stream (SPEC S15). A little at a time: it is asked again until there is nothing.
  */
 import type { Offset } from '../log/ids.ts';
-import { type DeliveryRow, EXPIRIES_TOGETHER_MAX, REASONS } from './delivery-row.ts';
+import { type DeliveryRow, EXPIRIES_TOGETHER_MAX, isDropped, REASONS } from './delivery-row.ts';
 import { isOverLimit, killDelivery, rejectDelivery, returnDelivery } from './fail-delivery.ts';
 import type { GroupChange, Structure } from './group-change.ts';
 import type { Claim } from './group-state.ts';
@@ -15,7 +15,7 @@ import {
   retainedRows,
   retainedRuns,
 } from './group-view.ts';
-import { common, endOfRuns, type OffsetRuns } from './offset-runs.ts';
+import { common, type OffsetRuns } from './offset-runs.ts';
 import { planMoves, type RowMove } from './row-moves.ts';
 
 export interface Upkeep {
@@ -34,6 +34,10 @@ export interface Dropped {
 /** Each writes some rows, all of which must fit one transaction. */
 const CLAIMS_AT_ONCE_MAX = 20;
 const ROWS_AT_ONCE_MAX = 40;
+/** More than a change brings, and few enough for many changes to be one write. */
+const MEMBERS_AT_ONCE_MAX = 4;
+/** Longer than a receive waits, which ends when it finds its member gone (SPEC S16). */
+const ABSENT_MS_MAX = 60_000;
 
 export function planUpkeep(view: GroupView): Upkeep | undefined {
   const cursor = planCursor(view);
@@ -53,10 +57,15 @@ export function planRowUpkeep(view: GroupView): GroupChange | undefined {
   );
 }
 
-/** Of a change that is refused when another of its kind came between. */
+/**
+ * Of a change that is refused when another of its kind came between. Members that ended without leaving go with it:
+ * many have a new name with each start, and every claim pays for the bytes of all.
+ */
 export function nextStructure({ state, nowMs }: GroupView): Structure {
-  const { epoch, version } = state;
-  return { epoch, version, nextVersion: version + 1, usedMs: nowMs };
+  const { epoch, version, members } = state;
+  const absent = members.filter(({ untilMs }) => untilMs + ABSENT_MS_MAX <= nowMs);
+  const gone = absent.slice(0, MEMBERS_AT_ONCE_MAX).map(({ key }) => key);
+  return { epoch, version, nextVersion: version + 1, usedMs: nowMs, gone };
 }
 
 function planCursor(view: GroupView): Upkeep | undefined {
@@ -78,7 +87,7 @@ function planDroppedClaims(view: GroupView): GroupChange | undefined {
 }
 
 function planDroppedRows({ rows, first }: GroupView): GroupChange | undefined {
-  const dropped = rows.filter(({ runs }) => endOfRuns(runs) <= first);
+  const dropped = rows.filter((row) => isDropped(row, first));
   if (dropped.length === 0) return undefined;
   return { rows: dropped.slice(0, ROWS_AT_ONCE_MAX).map((before) => ({ before })) };
 }

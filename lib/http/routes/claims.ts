@@ -1,6 +1,7 @@
 /** `…/groups/{g}/receive`, `/ack`, `/nack`, `/extend`, and leaving: how members work (SPEC S2, S3, S7, S16). */
+
+import { leaveGroup } from '../../services/groups/leave-group.ts';
 import { receiveClaim } from '../../services/groups/receive-claim.ts';
-import { leaveGroup } from '../../services/groups/seek-group.ts';
 import { extendClaim, settleClaim } from '../../services/groups/settle-claim.ts';
 import {
   answerAcknowledgement,

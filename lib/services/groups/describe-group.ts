@@ -12,7 +12,7 @@ import { LostMessages } from '../../ports/store-error.ts';
 import type { Components } from '../components.ts';
 import { type ListPage, listPage } from '../list-page.ts';
 import { loadStream } from '../load-stream.ts';
-import { allRows } from './all-rows.ts';
+import { deadRows } from './dead-rows.ts';
 import { type GroupReference, type LoadedGroup, loadView } from './load-group.ts';
 
 export interface GroupMember {
@@ -39,7 +39,7 @@ export async function describeGroup(
   reference: GroupReference,
 ): Promise<GroupDescription> {
   const { loaded, view } = await loadView(components, reference);
-  const dead = await allRows(components.groups, loaded.entry, 'dead');
+  const dead = await deadRows(components, loaded);
   const counts = countGroup(view, dead);
   const { committed, oldest } = counts;
   const [committedMs, oldestTimeMs] = await Promise.all([

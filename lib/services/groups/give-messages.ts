@@ -1,5 +1,10 @@
 /** Messages of a claim, read before it is written: what is claimed is what the answer holds (SPEC S2, S9). */
-import { attemptOf, type DeliveryPast, FRESH } from '../../core/delivery/delivery-row.ts';
+import {
+  attemptOf,
+  type DeliveryPast,
+  FRESH,
+  runsOfRows,
+} from '../../core/delivery/delivery-row.ts';
 import type { GroupChange } from '../../core/delivery/group-change.ts';
 import type { Claim } from '../../core/delivery/group-state.ts';
 import { type GroupView, outRuns, retainedRuns } from '../../core/delivery/group-view.ts';
@@ -180,7 +185,6 @@ async function keysFor(
   wanted: OffsetRuns,
 ): Promise<KeyOf | undefined> {
   if (view.settings.ordering !== 'key') return undefined;
-  const open = view.rows.map(({ runs }) => runs);
-  const all = retainedRuns(view, unionOf(wanted, outRuns(view), ...open));
+  const all = retainedRuns(view, unionOf(wanted, outRuns(view), runsOfRows(view.rows)));
   return await messageKeys.of(loaded.stream, all);
 }

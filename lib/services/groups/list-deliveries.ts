@@ -5,20 +5,21 @@ import {
   type DeliveryRow,
   type Failure,
   FRESH,
+  runsOfRows,
 } from '../../core/delivery/delivery-row.ts';
 import { isOverLimit, killDelivery } from '../../core/delivery/fail-delivery.ts';
 import type { Claim } from '../../core/delivery/group-state.ts';
 import { type GroupView, outRuns, retainedRuns } from '../../core/delivery/group-view.ts';
 import {
+  common,
   fromOffset,
   type OffsetRuns,
   offsetsOf,
-  unionOf,
   without,
 } from '../../core/delivery/offset-runs.ts';
 import type { Offset } from '../../core/log/ids.ts';
 import type { Components } from '../components.ts';
-import { allRows } from './all-rows.ts';
+import { deadRows } from './dead-rows.ts';
 import { type GroupReference, loadView } from './load-group.ts';
 
 export const DELIVERY_STATUSES = ['ready', 'inflight', 'deferred', 'dead'] as const;
@@ -55,7 +56,7 @@ export async function listDeliveries(
 ): Promise<{ readonly items: readonly Delivery[]; readonly hasMore: boolean }> {
   const { loaded, view } = await loadView(components, reference);
   const wantsDead = status === undefined || status === 'dead';
-  const dead = wantsDead ? await allRows(components.groups, loaded.entry, 'dead') : [];
+  const dead = wantsDead ? await deadRows(components, loaded) : [];
   const parts = [
     ...inflightParts(view),
     ...waitingParts(view),
@@ -69,12 +70,14 @@ export async function listDeliveries(
 
 function inflightParts({ state, rows }: GroupView): readonly Part[] {
   return [...state.claims.values()].flatMap((claim) => {
-    const ofRows = claim.ofRows ? rows : [];
+    const ofRows = claim.ofRows
+      ? rows.filter(({ runs }) => common(runs, claim.runs).length > 0)
+      : [];
     const known = ofRows.map((row) => ({
-      runs: without(claim.runs, without(claim.runs, row.runs)),
+      runs: common(claim.runs, row.runs),
       delivery: inflight(row, claim),
     }));
-    const fresh = without(claim.runs, unionOf(...ofRows.map(({ runs }) => runs)));
+    const fresh = without(claim.runs, runsOfRows(ofRows));
     return [...known, { runs: fresh, delivery: inflight(FRESH, claim) }];
   });
 }

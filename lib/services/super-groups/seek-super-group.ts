@@ -1,7 +1,9 @@
 /** Moves the cursors of a group over partitions, brings dead messages back, lets members go (SPEC S12, S16). */
 import type { MemberName } from '../../core/delivery/group.ts';
 import type { Components } from '../components.ts';
-import { leaveGroup, redriveGroup, type Sought, seekGroup } from '../groups/seek-group.ts';
+import { leaveGroup } from '../groups/leave-group.ts';
+import { redriveGroup } from '../groups/redrive-group.ts';
+import { type Sought, seekGroup } from '../groups/seek-group.ts';
 import { inWaves } from '../in-waves.ts';
 import type { StartRequest } from '../locate-start.ts';
 import {

@@ -225,8 +225,8 @@ export class GroupHarness {
   }
 
   leave(member: string): void {
-    const change = planLeave(this.view(), member);
-    if (change !== undefined) expect(this.apply(change)).toBe(true);
+    const step = planLeave(this.view(), member);
+    if (step.kind !== 'unknown') expect(this.apply(step.change)).toBe(true);
   }
 
   redrive(): void {

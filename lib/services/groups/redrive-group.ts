@@ -1,0 +1,44 @@
+/** Brings dead messages back (SPEC S12): their rows are read once, and again only when others changed one of them. */
+import { runsOfRows } from '../../core/delivery/delivery-row.ts';
+import {
+  countOf,
+  fromOffset,
+  type OffsetRuns,
+  unionOf,
+  without,
+} from '../../core/delivery/offset-runs.ts';
+import {
+  planRedrive,
+  REDRIVEN_ROWS_MAX,
+  type RedriveSelection,
+} from '../../core/delivery/plan-redrive.ts';
+import type { Components } from '../components.ts';
+import { deadRows } from './dead-rows.ts';
+import { keepRowsUp } from './keep-rows-up.ts';
+import { type GroupReference, loadGroup } from './load-group.ts';
+import { saveChange } from './save-change.ts';
+import { untilSaved } from './settle-claim.ts';
+
+/** How many messages are ready again. Some of them are, when it fails. */
+export async function redriveGroup(
+  components: Components,
+  reference: GroupReference,
+  selection: RedriveSelection,
+): Promise<{ readonly redriven: number }> {
+  // Over all tries: what dies again meanwhile stays dead.
+  const done: OffsetRuns[] = [];
+  return await untilSaved(components, async () => {
+    const loaded = await loadGroup(components, reference);
+    if ((await keepRowsUp(components, loaded)) === undefined) return undefined;
+    const dead = await deadRows(components, loaded);
+    const retained = fromOffset(selection.runs ?? runsOfRows(dead), loaded.stream.first);
+    const left = { ...selection, runs: without(retained, unionOf(done.flat())) };
+    const moment = { epoch: loaded.state.epoch, nowMs: components.clock.nowMs() };
+    for (let at = 0; at < dead.length; at += REDRIVEN_ROWS_MAX) {
+      const { rows, runs } = planRedrive(dead.slice(at, at + REDRIVEN_ROWS_MAX), left, moment);
+      if (rows.length > 0 && !(await saveChange(components, loaded, { rows }))) return undefined;
+      done.push(runs);
+    }
+    return { redriven: countOf(done.flat()) };
+  });
+}
