@@ -17,6 +17,10 @@ Resources:
               - Effect: Allow
                 Action: [s3:GetObject, s3:PutObject]
                 Resource: !Sub '${Bucket.Arn}/*'
+              # Bodies of held messages that are cancelled, and nothing of a log.
+              - Effect: Allow
+                Action: s3:DeleteObject
+                Resource: !Sub '${Bucket.Arn}/*/h/*'
               # Who may not list is told 403 of an object that is missing, not 404.
               - &bucket
                 Effect: Allow

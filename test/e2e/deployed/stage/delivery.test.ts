@@ -1,0 +1,80 @@
+/** Groups and held messages on the functions, with their roles and the real clock: their chapters move one by hand. */
+import { expect, test } from 'vitest';
+import { streamId } from '../../../../lib/core/log/ids.ts';
+import { streamPrefix } from '../../../../lib/format/object-key.ts';
+import { heldIn } from '../../../support/delayed-steps.ts';
+import {
+  ack,
+  attemptsIn,
+  declareGroup,
+  LOST,
+  nack,
+  receive,
+  redrive,
+  seek,
+  shown,
+  statuses,
+} from '../../../support/group-steps.ts';
+import { createStream, publish, readTexts, STREAM } from '../../../support/publish-steps.ts';
+import { publishEach } from '../../../support/read-steps.ts';
+import {
+  declareSuperGroup,
+  fill,
+  leaveSuper,
+  placesIn,
+  take,
+} from '../../../support/super-group-steps.ts';
+import { openBucket } from '../bucket.ts';
+import { functionUrlApi, httpApi } from '../stage-api.ts';
+
+/** Too large for an item: it is held in an object. */
+const LARGE = 'x'.repeat(10_000);
+
+test('S2 S3 S8 S12: what one function gave out the other settles', async () => {
+  const [one, other] = [functionUrlApi(), httpApi()];
+  await createStream(one);
+  await publishEach(one, 4);
+  await declareGroup(one, { lease: '1h', max_attempts: 2, backoff: { base: 0 } });
+  const first = await receive(one, { request_id: 'r' });
+  expect(await receive(other, { request_id: 'r' })).toMatchObject({ claim: first.claim });
+  await nack(other, first, { offsets: [1, 2] });
+  const second = await receive(one, { settle: { claim: first.claim } });
+  expect(attemptsIn(second)).toEqual({ 1: 2, 2: 2 });
+  await nack(other, second);
+  expect(await statuses(one)).toEqual({ 1: 'dead', 2: 'dead' });
+
+  expect(await redrive(other)).toMatchObject({ redriven: 2 });
+  const third = await receive(one);
+  expect(attemptsIn(third)).toEqual({ 1: 1, 2: 1 });
+  await seek(other, 'first');
+  expect(await ack(one, third)).toEqual(LOST);
+  expect(await shown(one)).toMatchObject({ committed: 0, ready: 0, inflight: 0, dead: 0 });
+});
+
+test('S16 SS6: a partition goes to the next member when its own leaves', async () => {
+  const api = functionUrlApi();
+  await declareSuperGroup(api, { lease: '1h', mode: 'single_active' }, 2);
+  await fill(api, 0, 2);
+  expect(placesIn(await take(api, 'ada'))).toEqual(['0/0', '0/1']);
+  expect(placesIn(await take(api, 'bob'))).toEqual([]);
+  await leaveSuper(api, 'ada');
+  expect(placesIn(await take(api, 'bob'))).toEqual(['0/0', '0/1']);
+});
+
+test('L5 L11: the function that releases is woken for what is due soon', async () => {
+  const api = functionUrlApi();
+  await createStream(api);
+  expect(heldIn(await publish(api, [{ text: LARGE, delay_ms: 1_000 }]))).toHaveLength(1);
+  await expect.poll(() => readTexts(api), { timeout: 45_000, interval: 250 }).toEqual([LARGE]);
+});
+
+test('L10: the object of a held message goes when that is cancelled', async () => {
+  const api = functionUrlApi();
+  await createStream(api);
+  const id = streamId(String((await api.call(`GET ${STREAM}`)).json()['stream_id']));
+  const objects = () => openBucket().names(streamPrefix(id));
+  const [held] = heldIn(await publish(api, [{ text: LARGE, delay_ms: 3_600_000 }]));
+  expect(await objects()).toHaveLength(1);
+  expect((await api.call(`DELETE /v1/delayed/${held?.id}`)).status).toBe(204);
+  expect(await objects()).toEqual([]);
+});
