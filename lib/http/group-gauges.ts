@@ -59,6 +59,21 @@ const GAUGES: readonly {
     help: 'All below it is finished by a group, or among its deliveries.',
     value: ({ committed }) => committed,
   },
+  {
+    name: 'varve_group_claimed_offset',
+    help: 'All below it was given to members of a group, or passed over.',
+    value: ({ claimed }) => claimed,
+  },
+  {
+    name: 'varve_group_oldest_seconds',
+    help: 'The age of the oldest message of a group that is neither done nor dead.',
+    value: ({ oldestAgeMs }) => oldestAgeMs / 1_000,
+  },
+  {
+    name: 'varve_group_members',
+    help: 'Members of a group whose lease has not ended.',
+    value: ({ members }) => members.length,
+  },
 ];
 
 /** Once a meter. */

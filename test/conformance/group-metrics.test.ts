@@ -62,6 +62,8 @@ describe.each(STORES)('metrics of groups, in %s', (store) => {
     const labels = '{stream="s",group="\\"quoted\\""}';
     const other = '{stream="s",group="b"}';
     expect(await lines(api, /^varve_group(_(?!messages)|s_)/)).toEqual([
+      `varve_group_claimed_offset${labels} 4`,
+      `varve_group_claimed_offset${other} 10`,
       `varve_group_committed_offset${labels} 2`,
       `varve_group_committed_offset${other} 10`,
       `varve_group_dead${labels} 1`,
@@ -74,6 +76,10 @@ describe.each(STORES)('metrics of groups, in %s', (store) => {
       `varve_group_lag_messages${other} 0`,
       `varve_group_lag_seconds${labels} 3`,
       `varve_group_lag_seconds${other} 0`,
+      `varve_group_members${labels} 1`,
+      `varve_group_members${other} 0`,
+      `varve_group_oldest_seconds${labels} 3`,
+      `varve_group_oldest_seconds${other} 0`,
       `varve_group_ready${labels} 1`,
       `varve_group_ready${other} 0`,
       'varve_groups_not_shown 0',

@@ -6,6 +6,8 @@ import { describeGroup, type GroupDescription } from './describe-group.ts';
 
 export interface SurveyedGroup extends GroupDescription {
   readonly stream: StreamName;
+  /** 0 when no message is open. */
+  readonly oldestAgeMs: number;
 }
 
 export interface GroupSurvey {
@@ -22,7 +24,7 @@ export async function surveyGroups(
   components: Components,
   takeTurn: () => Promise<void>,
 ): Promise<GroupSurvey> {
-  const { catalog, groups: store } = components;
+  const { catalog, groups: store, clock } = components;
   const streams = await catalog.list({ prefix: '', startAfter: '', limit: STREAMS_MAX + 1 });
   const groups: SurveyedGroup[] = [];
   for (const { name: stream, streamId } of streams.slice(0, STREAMS_MAX)) {
@@ -31,11 +33,16 @@ export async function surveyGroups(
     const found = await store.list(streamId, { prefix: '', startAfter: '', limit: left + 1 });
     for (const { entry } of found.slice(0, left)) {
       const described = await describeGroup(components, { stream, group: entry.name }).catch(gone);
-      if (described !== undefined) groups.push({ ...described, stream });
+      if (described !== undefined)
+        groups.push({ ...described, stream, oldestAgeMs: ageOf(described, clock.nowMs()) });
     }
     if (found.length > left) return { groups, isCut: true };
   }
   return { groups, isCut: streams.length > STREAMS_MAX };
+}
+
+function ageOf({ oldestTimeMs }: GroupDescription, nowMs: number): number {
+  return Math.max(nowMs - (oldestTimeMs ?? nowMs), 0);
 }
 
 /** Deleted meanwhile. */
