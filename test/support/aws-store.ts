@@ -28,6 +28,12 @@ export interface AwsStore extends AsyncDisposable {
 const TEST_REGION = 'us-east-1';
 /** An emulator takes any; no test may ever find those of a real account. */
 const TEST_CREDENTIALS = { accessKeyId: 'test', secretAccessKey: 'test' };
+/** The same for processes that a test starts. */
+export const EMULATOR_ENVIRONMENT = {
+  AWS_REGION: TEST_REGION,
+  AWS_ACCESS_KEY_ID: TEST_CREDENTIALS.accessKeyId,
+  AWS_SECRET_ACCESS_KEY: TEST_CREDENTIALS.secretAccessKey,
+};
 
 export async function createAwsStore(): Promise<AwsStore> {
   const name = `varve-test-${randomUUID()}`;

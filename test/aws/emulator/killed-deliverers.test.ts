@@ -12,15 +12,14 @@ import { createPrometheusMeter } from '../../../lib/http/prometheus-meter.ts';
 import { createSystemClock } from '../../../lib/process/system-clock.ts';
 import { createSystemRandom } from '../../../lib/process/system-random.ts';
 import { bodiesOf } from '../../contract/contract-steps.ts';
-import { createAwsStore, type AwsStore as Resources } from '../../support/aws-store.ts';
+import {
+  createAwsStore,
+  EMULATOR_ENVIRONMENT,
+  type AwsStore as Resources,
+} from '../../support/aws-store.ts';
 import { at, batchOf, idOf, streamName } from '../../support/batches.ts';
 import { seededRandom } from '../../support/seeded-random.ts';
 
-const ENVIRONMENT = {
-  AWS_REGION: 'us-east-1',
-  AWS_ACCESS_KEY_ID: 'test',
-  AWS_SECRET_ACCESS_KEY: 'test',
-};
 const DELIVER = fileURLToPath(new URL('./deliver-process.ts', import.meta.url));
 const DELIVERERS = 3;
 const STREAMS = 4;
@@ -36,7 +35,7 @@ const deliverers: ChildProcess[] = [];
 
 function startDeliverer(): ChildProcess {
   const place = { VARVE_BUCKET: resources.bucket, VARVE_TABLE: resources.table };
-  const env = { ...process.env, ...ENVIRONMENT, ...place };
+  const env = { ...process.env, ...EMULATOR_ENVIRONMENT, ...place };
   return spawn(process.execPath, [DELIVER], { stdio: 'ignore', env });
 }
 

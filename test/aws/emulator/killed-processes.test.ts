@@ -13,16 +13,10 @@ import { createPrometheusMeter } from '../../../lib/http/prometheus-meter.ts';
 import type { AuditFinding } from '../../../lib/ports/audit.ts';
 import { createSystemClock } from '../../../lib/process/system-clock.ts';
 import { createSystemRandom } from '../../../lib/process/system-random.ts';
-import { type AwsStore, createAwsStore } from '../../support/aws-store.ts';
+import { type AwsStore, createAwsStore, EMULATOR_ENVIRONMENT } from '../../support/aws-store.ts';
 import { seededRandom } from '../../support/seeded-random.ts';
 import { type ServerProcess, startServerProcess } from '../../support/server-process.ts';
 
-/** An emulator takes any. */
-const ENVIRONMENT = {
-  AWS_REGION: 'us-east-1',
-  AWS_ACCESS_KEY_ID: 'test',
-  AWS_SECRET_ACCESS_KEY: 'test',
-};
 const SERVERS = 2;
 const PUBLISHERS = 8;
 const MAINTAINERS = 2;
@@ -39,12 +33,12 @@ async function start(port?: number): Promise<ServerProcess> {
   const { bucket, table } = store;
   const flags = ['--store', 'aws', '--bucket', bucket, '--table', table, '--linger', '5ms'];
   const place = port === undefined ? {} : { port };
-  return await startServerProcess({ data: '', flags, environment: ENVIRONMENT, ...place });
+  return await startServerProcess({ data: '', flags, environment: EMULATOR_ENVIRONMENT, ...place });
 }
 
 function startMaintainer(): ChildProcess {
   const place = { VARVE_BUCKET: store.bucket, VARVE_TABLE: store.table };
-  const env = { ...process.env, ...ENVIRONMENT, ...place };
+  const env = { ...process.env, ...EMULATOR_ENVIRONMENT, ...place };
   return spawn(process.execPath, [MAINTAIN], { stdio: 'ignore', env });
 }
 

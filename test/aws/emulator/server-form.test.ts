@@ -1,15 +1,8 @@
 /** The server in front of S3 and DynamoDB: real processes that share a bucket and a table. */
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { connect } from '../../../lib/client/connect.ts';
-import { type AwsStore, createAwsStore } from '../../support/aws-store.ts';
+import { type AwsStore, createAwsStore, EMULATOR_ENVIRONMENT } from '../../support/aws-store.ts';
 import { type ServerProcess, startServerProcess } from '../../support/server-process.ts';
-
-/** An emulator takes any. */
-const ENVIRONMENT = {
-  AWS_REGION: 'us-east-1',
-  AWS_ACCESS_KEY_ID: 'test',
-  AWS_SECRET_ACCESS_KEY: 'test',
-};
 
 let store: AwsStore;
 const servers: ServerProcess[] = [];
@@ -18,7 +11,7 @@ beforeAll(async () => {
   store = await createAwsStore();
   const { bucket, table } = store;
   const flags = ['--store', 'aws', '--bucket', bucket, '--table', table, '--linger', '20ms'];
-  const start = () => startServerProcess({ data: '', flags, environment: ENVIRONMENT });
+  const start = () => startServerProcess({ data: '', flags, environment: EMULATOR_ENVIRONMENT });
   servers.push(...(await Promise.all([start(), start()])));
 });
 

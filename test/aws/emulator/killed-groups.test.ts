@@ -1,0 +1,14 @@
+/** Two servers on one table share a group, each with what it knows of it, and are killed in turn. */
+import { onTestFinished, test } from 'vitest';
+import { createAwsStore, EMULATOR_ENVIRONMENT } from '../../support/aws-store.ts';
+import { expectWorkUnderKills } from '../../support/work-under-kills.ts';
+
+test('S2 S3 S9 S13: each attempt is made once, in the order of its key', {
+  timeout: 240_000,
+}, async () => {
+  const { bucket, table, drop } = await createAwsStore();
+  onTestFinished(drop);
+  const flags = ['--store', 'aws', '--bucket', bucket, '--table', table];
+  const server = { data: '', flags, environment: EMULATOR_ENVIRONMENT };
+  await expectWorkUnderKills({ server, servers: 2, messages: 400, kills: 6 });
+});
