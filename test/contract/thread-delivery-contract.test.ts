@@ -1,5 +1,5 @@
 /** What the store as `npm start` runs it keeps of groups. */
-import { describeStoreContract, DELIVERY } from './store-contract.ts';
+import { DELIVERY, describeStoreContract } from './store-contract.ts';
 import { openFolderUnderTest } from './store-under-test.ts';
 
 describeStoreContract(

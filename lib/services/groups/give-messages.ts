@@ -186,5 +186,5 @@ async function keysFor(
 ): Promise<KeyOf | undefined> {
   if (view.settings.ordering !== 'key') return undefined;
   const all = retainedRuns(view, unionOf(wanted, outRuns(view), runsOfRows(view.rows)));
-  return await messageKeys.of(loaded.stream, all);
+  return await messageKeys.of(loaded, all);
 }

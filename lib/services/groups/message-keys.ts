@@ -1,85 +1,116 @@
 /**
  * Keys of messages, for groups in which those with one key wait for each other (SPEC S13). Messages never change, so what
- * was read once is remembered, of the latest that anybody asked for.
+ * was read once is remembered, of the latest that anybody asked for: by pages, as each receive asks for all that wait.
  */
 import { LRUCache } from 'lru-cache';
 import type { KeyOf } from '../../core/delivery/key-order.ts';
-import { type OffsetRuns, offsetsOf, runsOf } from '../../core/delivery/offset-runs.ts';
-import { type Offset, offset } from '../../core/log/ids.ts';
-import type { StreamState } from '../../core/log/stream-state.ts';
+import {
+  endOf,
+  type OffsetRuns,
+  offsetsOf,
+  type Run,
+  runsOf,
+} from '../../core/delivery/offset-runs.ts';
+import { offset } from '../../core/log/ids.ts';
 import type { LogStore, StoredChunk } from '../../ports/log-store.ts';
 import { LostMessages } from '../../ports/store-error.ts';
 import { decodeRecord } from '../../wire/record.ts';
 import { VarintReader } from '../../wire/varint.ts';
+import type { LoadedGroup } from './load-group.ts';
 
 /** What is remembered at most, and what of that a message takes beside its key. */
 const REMEMBERED_BYTES_MAX = 50_000_000;
-const ENTRY_BYTES = 250;
+const ENTRY_BYTES = 40;
+const PAGE_MESSAGES = 64;
 const READ_BYTES_MAX = 1024 * 1024;
 
-/** Of a message without a key. */
-const NO_KEY = '';
+/** Null of a message without a key, undefined of one that was not read. */
+type Page = (string | null | undefined)[];
+type Log = Pick<LogStore, 'readChunks' | 'tail'>;
+
 const decoder = new TextDecoder();
 
 export class MessageKeys {
-  readonly #log: Pick<LogStore, 'readChunks'>;
-  /** By their size: room for a number of entries is taken at once, 5 MB in each process without such a group. */
-  readonly #keys = new LRUCache<string, string>({
+  readonly #log: Log;
+  /** By their size: room for a number of entries is taken at once, also in a process without such a group. */
+  readonly #pages = new LRUCache<string, Readonly<Page>>({
     maxSize: REMEMBERED_BYTES_MAX,
-    sizeCalculation: (key) => ENTRY_BYTES + key.length,
+    sizeCalculation: (page) =>
+      page.reduce((sum, key) => sum + (key?.length ?? 0), PAGE_MESSAGES * ENTRY_BYTES),
   });
 
-  constructor(log: Pick<LogStore, 'readChunks'>) {
+  constructor(log: Log) {
     this.#log = log;
   }
 
   /** Of messages in these sets; one that is lost or dropped has none. */
-  async of({ streamId }: StreamState, runs: OffsetRuns): Promise<KeyOf> {
-    const keys = new Map<Offset, string>();
-    const unknown: number[] = [];
-    for (const at of offsetsOf(runs)) {
-      const key = this.#keys.get(`${streamId} ${at}`);
-      if (key === undefined) unknown.push(at);
-      else keys.set(at, key);
+  async of(loaded: LoadedGroup, runs: OffsetRuns): Promise<KeyOf> {
+    const nameOf = (page: number) => `${loaded.stream.streamId} ${page}`;
+    const keys = new PagedKeys((page) => this.#pages.get(nameOf(page)));
+    const unknown = [...offsetsOf(runs)].filter((at) => keys.get(at) === undefined);
+    for (const run of runsOf(unknown)) {
+      for await (const chunk of this.#chunks(loaded, run)) keys.add(chunk);
     }
-    for (const { first, count } of runsOf(unknown)) {
-      await this.#read(streamId, { first, end: first + count }, keys);
-    }
-    return (at) => {
-      const key = keys.get(at);
-      return key === NO_KEY ? undefined : key;
-    };
+    for (const [number, page] of keys.added) this.#pages.set(nameOf(number), page);
+    return (at) => keys.get(at) ?? undefined;
   }
 
-  async #read(
-    streamId: StreamState['streamId'],
-    { first, end }: { readonly first: Offset; readonly end: number },
-    keys: Map<Offset, string>,
-  ): Promise<void> {
-    let from: number = first;
-    while (from < end) {
-      const range = { streamId, from: offset(from), end: offset(end), bytesMax: READ_BYTES_MAX };
+  async *#chunks(loaded: LoadedGroup, run: Run): AsyncGenerator<StoredChunk> {
+    const { streamId } = loaded.stream;
+    const end = offset(endOf(run));
+    for (let from: number = run.first; from < end; ) {
+      const range = { streamId, from: offset(from), end, bytesMax: READ_BYTES_MAX };
       const found = await this.#log.readChunks(range).catch(ifLost);
       if (found instanceof LostMessages) {
         from = Math.max(found.end, from + 1);
         continue;
       }
-      for (const chunk of found) this.#add(streamId, chunk, keys);
+      yield* found;
       const last = found.at(-1);
-      // Dropped meanwhile: nobody is given them any more.
-      if (last === undefined) return;
-      from = last.base + last.count;
+      from = last === undefined ? await this.#retainedBehind(loaded, from) : last.base + last.count;
     }
   }
 
-  #add(streamId: string, { base, count, records }: StoredChunk, keys: Map<Offset, string>): void {
+  /** Behind a message that was dropped meanwhile others may be out, whose keys still count. */
+  async #retainedBehind({ reference, stream }: LoadedGroup, dropped: number): Promise<number> {
+    const now = await this.#log.tail(reference.stream);
+    const goesOn = now?.streamId === stream.streamId && now.first > dropped;
+    return goesOn ? now.first : Number.POSITIVE_INFINITY;
+  }
+}
+
+/** The pages of one question: its own copies, whatever is forgotten before it is answered. */
+class PagedKeys {
+  readonly added = new Map<number, Page>();
+  readonly #pages = new Map<number, Page>();
+  readonly #remembered: (page: number) => Readonly<Page> | undefined;
+
+  constructor(remembered: (page: number) => Readonly<Page> | undefined) {
+    this.#remembered = remembered;
+  }
+
+  get(at: number): Page[number] {
+    return this.#page(Math.floor(at / PAGE_MESSAGES))[at % PAGE_MESSAGES];
+  }
+
+  add({ base, count, records }: StoredChunk): void {
     const reader = new VarintReader(records);
     for (let at: number = base; at < base + count; at++) {
       const { key } = decodeRecord(reader);
-      const text = key === undefined ? NO_KEY : `=${decoder.decode(key)}`;
-      keys.set(offset(at), text);
-      this.#keys.set(`${streamId} ${at}`, text);
+      const number = Math.floor(at / PAGE_MESSAGES);
+      const page = this.#page(number);
+      page[at % PAGE_MESSAGES] = key === undefined ? null : decoder.decode(key);
+      this.added.set(number, page);
     }
+  }
+
+  #page(number: number): Page {
+    let page = this.#pages.get(number);
+    if (page === undefined) {
+      page = [...(this.#remembered(number) ?? [])];
+      this.#pages.set(number, page);
+    }
+    return page;
   }
 }
 

@@ -56,7 +56,7 @@ export async function acceptSettlement(
   const claim = state.claims.get(settlement.n);
   const keyOf =
     claim !== undefined && needsKeys(settings, settlement)
-      ? await messageKeys.of(loaded.stream, retainedRuns(view, claim.runs))
+      ? await messageKeys.of(loaded, retainedRuns(view, claim.runs))
       : undefined;
   const planned = planSettlement(
     { settings, state, rows, nowMs, ...(keyOf && { keyOf }) },
