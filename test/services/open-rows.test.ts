@@ -71,3 +71,21 @@ test('S3: they are when a lost settlement may be its repeat, by the clock of ano
   expect(await openRows.change(key, nack(5_000))).toMatchObject({ kind: 'done' });
   expect(await look()).toEqual({ rows: [rowOf([0, 10], { dueMs: 6_000 })], reads: 2 });
 });
+
+test('S6: a change is not laid over rows that were read while its answer was under way', async () => {
+  const { store, other, key } = await open();
+  const stale = (await store.groups.load(key.streamId, key.name)) ?? expect.unreachable();
+  const rest = rowOf([8, 9]);
+  const openRows: OpenRows = new OpenRows({
+    ...store.groups,
+    async change(...asked) {
+      const outcome = await store.groups.change(...asked);
+      await other.change(key, { rows: [{ before: HIGH }, { after: rest }] });
+      await openRows.of(stale);
+      return outcome;
+    },
+  });
+  const outcome = await openRows.change(key, { rows: [{ after: HIGH }] });
+  if (outcome.kind !== 'done') throw new Error(outcome.kind);
+  expect(await openRows.of({ ...stale, state: outcome.state })).toEqual([rest]);
+});

@@ -35,7 +35,7 @@ export const GROUP_MUTATIONS: readonly Mutation[] = [
     what: 'settles and takes over claims that were changed since (14m3, 14m4, 14m6)',
     scenario: 'grouping',
     seedsMax: 1_000,
-    seed: 350,
+    seed: 58,
     patches: [
       {
         file: UPDATE,
@@ -80,7 +80,7 @@ export const GROUP_MUTATIONS: readonly Mutation[] = [
     what: 'takes a settlement for repeated whatever it said (14m9)',
     scenario: 'grouping',
     seedsMax: 1_000,
-    seed: 25,
+    seed: 61,
     patches: [
       { file: SETTLE, find: ALREADY, replace: 'state.settled.has(n % SETTLED_MAX)' },
       { file: SETTLE, find: 'claim.last === hash', replace: 'claim.last !== undefined' },
@@ -91,7 +91,7 @@ export const GROUP_MUTATIONS: readonly Mutation[] = [
     what: 'takes a claim that is gone for settled (14m10)',
     scenario: 'grouping',
     seedsMax: 1_000,
-    seed: 13,
+    seed: 61,
     patches: [{ file: SETTLE, find: ALREADY, replace: 'hash !== undefined' }],
   },
   {
@@ -110,7 +110,7 @@ export const GROUP_MUTATIONS: readonly Mutation[] = [
     what: 'lets who ends a seek late take rows of later ones (14m13)',
     scenario: 'grouping',
     seedsMax: 2_000,
-    seed: 190,
+    seed: 146,
     patches: [{ file: SEEK_ROWS, find: 'row.epoch < cut.epoch && ', replace: '' }],
   },
   {
@@ -201,7 +201,7 @@ export const GROUP_MUTATIONS: readonly Mutation[] = [
     what: 'leaves the later ones of a key out that is given back (14m24)',
     scenario: 'grouping',
     seedsMax: 2_000,
-    seed: 1226,
+    seed: 249,
     patches: [
       {
         file: SETTLE,

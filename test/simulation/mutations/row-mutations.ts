@@ -16,21 +16,6 @@ export const ROW_MUTATIONS: readonly Mutation[] = [
     patches: [{ file: OPEN_ROWS, find: ' || rows.length === 0', replace: '' }],
   },
   {
-    name: 'rows-known-behind',
-    what: 'takes for one change since the rows were known what was known only behind its own',
-    scenario: 'grouping',
-    seedsMax: 2_000,
-    seed: 1_197,
-    patches: [
-      {
-        file: OPEN_ROWS,
-        find: '    const known = this.#known.get(group.groupId);\n    const outcome = await this.#groups.change(group, change);\n',
-        replace:
-          '    const outcome = await this.#groups.change(group, change);\n    const known = this.#known.get(group.groupId);\n',
-      },
-    ],
-  },
-  {
     name: 'rows-read-first',
     what: 'reads rows before the group (14m2)',
     scenario: 'grouping',
