@@ -75,7 +75,7 @@ function outcomeOfUpdate({ kind, item }: WriteResult): ChangeOutcome {
   return kind === 'done' ? { kind, state: decodeHot(item).state } : { kind };
 }
 
-/** What rows were written of a group that is gone is swept with it. */
+/** A transaction does not tell the state that it leaves. */
 async function current({ table }: Context, group: GroupKey): Promise<ChangeOutcome> {
   const hot = await loadHot(table, group);
   return hot === undefined ? { kind: 'gone' } : { kind: 'done', state: hot.state };

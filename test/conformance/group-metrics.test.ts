@@ -49,6 +49,19 @@ describe.each(STORES)('metrics of groups, in %s', (store) => {
     ]);
   });
 
+  test('S10: a message that is retried grows old, and is no lag', async ({ api }) => {
+    await createStream(api);
+    await publishEach(api, 1);
+    await declareGroup(api);
+    await nack(api, await receive(api));
+    await api.clock.advance(40_000);
+    expect(await lines(api, /^varve_group_(lag_seconds|members|oldest)/)).toEqual([
+      'varve_group_lag_seconds{stream="s",group="g"} 0',
+      'varve_group_members{stream="s",group="g"} 0',
+      'varve_group_oldest_seconds{stream="s",group="g"} 40',
+    ]);
+  });
+
   test('S10: how each group stands is looked up now and then', async ({ api }) => {
     await createStream(api);
     await publishEach(api, 10);

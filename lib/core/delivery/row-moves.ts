@@ -2,7 +2,13 @@
  * What becomes of rows when messages of them are settled or given back: each message keeps what is behind it, whether it
  * had a row or not, and messages that are equal then share one (SPEC S6).
  */
-import { type DeliveryPast, type DeliveryRow, FRESH, type RowState } from './delivery-row.ts';
+import {
+  type DeliveryPast,
+  type DeliveryRow,
+  FRESH,
+  type RowState,
+  runsOfRows,
+} from './delivery-row.ts';
 import { type RowChange, rowChanges } from './group-change.ts';
 import { common, type OffsetRuns, unionOf, without } from './offset-runs.ts';
 
@@ -24,7 +30,7 @@ export function planMoves(
   moves: readonly RowMove[],
   epoch: number,
 ): readonly RowChange[] {
-  const moved = unionOf(...moves.map(({ runs }) => runs));
+  const moved = runsOfRows(moves);
   const touched = rows.filter(({ runs }) => common(runs, moved).length > 0);
   const left = touched.flatMap((row) => {
     const runs = without(row.runs, moved);
@@ -44,7 +50,7 @@ function movedRows(
     const some = common(row.runs, runs);
     return some.length === 0 ? [] : [{ ...becomes(row), runs: some, epoch }];
   });
-  const fresh = without(runs, unionOf(...rows.map((row) => row.runs)));
+  const fresh = without(runs, runsOfRows(rows));
   return fresh.length === 0 ? made : [...made, { ...becomes(FRESH), runs: fresh, epoch }];
 }
 

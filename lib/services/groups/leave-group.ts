@@ -1,5 +1,6 @@
 /** Lets a member go: what it has out is for others at once (SPEC S16). */
 import type { MemberName } from '../../core/delivery/group.ts';
+import { viewAfter } from '../../core/delivery/group-view.ts';
 import { planLeave } from '../../core/delivery/plan-leave.ts';
 import { shortHash } from '../../core/delivery/short-hash.ts';
 import type { Components } from '../components.ts';
@@ -13,13 +14,15 @@ export async function leaveGroup(
   reference: GroupReference,
   member: MemberName,
 ): Promise<boolean> {
-  for (;;) {
-    const { kind } = await untilSaved(components, async () => {
-      const { loaded, view } = await loadView(components, reference);
+  return await untilSaved(components, async () => {
+    let { loaded, view } = await loadView(components, reference);
+    // By one look, so that it ends though the member goes on claiming: then the last step is refused.
+    for (;;) {
       const step = planLeave(view, shortHash(member));
-      if (step.kind === 'unknown') return step;
-      return (await saveChange(components, loaded, step.change)) && step;
-    });
-    if (kind !== 'give_back') return kind === 'leave';
-  }
+      if (step.kind === 'unknown') return false;
+      if ((await saveChange(components, loaded, step.change)) === undefined) return undefined;
+      if (step.kind === 'leave') return true;
+      view = viewAfter(view, step.change);
+    }
+  });
 }

@@ -16,7 +16,7 @@ interface KnownRows extends Pick<GroupState, 'epoch' | 'rowsVersion'> {
   readonly rows: readonly DeliveryRow[];
 }
 
-/** Of all groups together: some 50 MiB. */
+/** Of all groups together; one that has more alone is read with each look. */
 const ROWS_KNOWN_MAX = 100_000;
 
 export class OpenRows {
