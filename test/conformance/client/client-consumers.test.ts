@@ -1,4 +1,4 @@
-/** Consumers of the client library: what they store, where they go on, and what they handle again. */
+/** Client library consumers: storing offsets, resuming and reprocessing. */
 import { describe, expect } from 'vitest';
 import type { Message } from '../../../lib/client/message.ts';
 import type { Page } from '../../../lib/client/page.ts';
@@ -12,14 +12,14 @@ import { publishEach, range, retained, trim } from '../../support/read/read-step
 
 const AUDIT = { stream: 's', name: 'audit' };
 
-/** Offsets of the next page. */
+/** Returns the offsets of the next page. */
 async function nextPage(pages: Reading<Page>): Promise<readonly number[]> {
   const { value } = await pages.next();
   return value === undefined ? [] : offsets([...value.messages]);
 }
 
 describe('a consumer', () => {
-  test('C1 C3: stores, raises and finds an offset', async ({ api }) => {
+  test('C1 C3: sets, advances and gets its stored offset', async ({ api }) => {
     await retained(api, 0, 10);
     const consumer = clientOf(api).consumer(AUDIT);
 
@@ -33,17 +33,20 @@ describe('a consumer', () => {
     expect(await consumer.get()).toBe(2);
   });
 
-  test('C3: of a stream that is missing has no offset of its own', async ({ api }) => {
+  test('C3: rejects with stream_not_found when the stream does not exist', async ({ api }) => {
     await expect(clientOf(api).consumer(AUDIT).get()).rejects.toMatchObject({
       code: 'stream_not_found',
     });
   });
 
-  test.for(['', '.', '..'])('C7: is never sent by the name %j', async (name, { api }) => {
-    expect(() => clientOf(api).consumer({ ...AUDIT, name })).toThrow('invalid name');
-  });
+  test.for(['', '.', '..'])(
+    'C7: rejects the name %j without sending a request',
+    async (name, { api }) => {
+      expect(() => clientOf(api).consumer({ ...AUDIT, name })).toThrow('invalid name');
+    },
+  );
 
-  test('C1: asks again when an acknowledgement is not answered', async ({ api }) => {
+  test('C1: retries an acknowledgement after a network error', async ({ api }) => {
     await retained(api, 0, 10);
     const fetch = interceptedFetch(api, (_, number) =>
       number === 0 ? Promise.reject(new TypeError('fetch failed')) : undefined,
@@ -56,7 +59,7 @@ describe('a consumer', () => {
 describe('a reader', () => {
   const read = async (messages: AsyncIterable<Message>) => offsets(await all(messages));
 
-  test('O10: reads as a consumer from what is stored to the tail', async ({ api }) => {
+  test("O10: reads from a consumer's stored offset to the tail", async ({ api }) => {
     await retained(api, 0, 30);
     await store(api, 'audit', 4);
     const client = clientOf(api);
@@ -73,7 +76,7 @@ describe('a reader', () => {
     expect(await storedOf(api, 'audit')).toBe(20);
   });
 
-  test('O10: follows as a consumer from what is stored', async ({ api }) => {
+  test("O10: follows from a consumer's stored offset", async ({ api }) => {
     await retained(api, 0, 10);
     await store(api, 'audit', 4);
     const following = clientOf(api).follow({ stream: 's', consumer: 'audit', commit: 7 });
@@ -87,7 +90,7 @@ describe('a reader', () => {
 });
 
 describe('a consuming loop', () => {
-  test('C4: commits a page when the next one is asked for, and handles again what it did not', async ({
+  test('C4: commits a page when the next is requested, and rereads an uncommitted page', async ({
     api,
   }) => {
     await retained(api, 0, 20);
@@ -106,7 +109,7 @@ describe('a consuming loop', () => {
     expect(await storedOf(api, 'audit')).toBe(5);
   });
 
-  test('C4 F7: passes over what its filter leaves out, and commits that too', async ({ api }) => {
+  test('C4 F7: commits past the messages that its filter skips', async ({ api }) => {
     await createFiltered(api);
     const pages = clientOf(api).consume({ ...AUDIT, filter: 'foo', pageMessages: 2 });
     expect(await nextPage(pages)).toEqual([1, 3]);
@@ -120,13 +123,15 @@ describe('a consuming loop', () => {
     expect(await storedOf(api, 'audit')).toBe(6);
   });
 
-  test('C4: waits at the tail, misses nothing there, and ends with its signal', async ({ api }) => {
+  test('C4: waits at the tail for new messages, and ends when its signal aborts', async ({
+    api,
+  }) => {
     await retained(api, 0, 10);
     const ending = new AbortController();
     const pages = clientOf(api).consume({ ...AUDIT, fromDefault: 'next', signal: ending.signal });
     const waiting = nextPage(pages);
     await publishEach(api, 2);
-    // It may have begun behind them: then it waits for more.
+    // The loop may have started after those messages, in which case it needs another.
     await publishEach(api, 1);
     expect((await waiting).length).toBeGreaterThan(0);
 
@@ -136,7 +141,7 @@ describe('a consuming loop', () => {
     expect((await pages.next()).done).toBe(true);
   });
 
-  test('C4: goes on where it is when an answer is lost', async ({ api }) => {
+  test('C4: continues without gaps or duplicates when responses are lost', async ({ api }) => {
     await retained(api, 0, 20);
     let lost = 0;
     const fetch = interceptedFetch(api, (call, number) => {
@@ -154,7 +159,7 @@ describe('a consuming loop', () => {
     expect(lost).toBeGreaterThan(1);
   });
 
-  test('T9: is told of what it did not read in time, or refused', async ({ api }) => {
+  test('T9: reports trimmed messages to onGap, or rejects without it', async ({ api }) => {
     await retained(api, 0, 20);
     await store(api, 'audit', 3);
     await trim(api, 8);
@@ -169,7 +174,7 @@ describe('a consuming loop', () => {
     expect(gaps).toEqual([{ requested: 3, firstAvailable: 8, missing: 5 }]);
   });
 
-  test('T13: does not go on in another stream of the name', async ({ api }) => {
+  test('T13: rejects with stream_recreated when the stream is recreated', async ({ api }) => {
     await retained(api, 0, 10);
     const pages = clientOf(api).consume({ ...AUDIT, pageMessages: 5 });
     await nextPage(pages);

@@ -1,4 +1,4 @@
-/** The publisher of the client library with messages that are held until their time. */
+/** Publishing delayed messages with the client library. */
 import { describe, expect } from 'vitest';
 import { HELD_PER_REQUEST_MAX } from '../../../lib/client/message-lines.ts';
 import * as core from '../../../lib/core/delayed/delayed-message.ts';
@@ -16,7 +16,9 @@ import {
 const test = inProcess('its hand on the clock');
 
 describe('a client', () => {
-  test('L2 L6: has messages held beside others, by all forms of a time', async ({ api }) => {
+  test('L2 L6: publishes delayed and immediate messages together, with every time format', async ({
+    api,
+  }) => {
     await createStream(api);
     const publisher = clientOf(api).publisher({ stream: 's', name: 'p' });
     const key = 'a "key"';
@@ -48,7 +50,7 @@ describe('a client', () => {
     ]);
   });
 
-  test('L13: splits what holds more than a request may', async ({ api }) => {
+  test('L13: splits delayed messages across requests at the per-request limit', async ({ api }) => {
     expect(HELD_PER_REQUEST_MAX).toBe(core.DELAYED_ITEMS_MAX);
     await createStream(api);
     const calls: string[] = [];
@@ -70,7 +72,7 @@ describe('a client', () => {
     ['deliverAt', { delayMs: 1, deliverAt: START_MS }],
     ['line 2.deliver_at', { deliverAt: 'tomorrow' }],
   ] as const)(
-    'L3: is told of a wrong %s, its neighbours go on: %j',
+    'L3: rejects only the message with an invalid %s: %j',
     async ([field, delay], { api }) => {
       await createStream(api);
       const publisher = clientOf(api).publisher({ stream: 's' });

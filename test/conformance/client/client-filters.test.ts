@@ -1,4 +1,4 @@
-/** Filters of the client library: pages and followers that are given what matches, and go on behind the rest. */
+/** Filtered reads and follows with the client library. */
 import { describe, expect } from 'vitest';
 import { connect } from '../../../lib/client/connect.ts';
 import type { FilterOptions } from '../../../lib/client/filter.ts';
@@ -31,7 +31,7 @@ describe('a reader', () => {
     [{ filter: {} }, [0, 1, 2, 3, 4, 5]],
     [{ filter: ['foo', ...LARGE.slice(1)], match: 'any' }, [1, 3, 4]],
     [{}, [0, 1, 2, 3, 4, 5]],
-  ])('F1 F4 F5: with %j gets %j', async ([options, expected], { api }) => {
+  ])('F1 F4 F5: with options %j gets offsets %j', async ([options, expected], { api }) => {
     await createFiltered(api);
     const client = clientOf(api);
 
@@ -41,7 +41,7 @@ describe('a reader', () => {
     }
   });
 
-  test('F1: means a text that begins like JSON as a text', async ({ api }) => {
+  test('F1: treats a string filter that looks like JSON as a filter value', async ({ api }) => {
     await createStream(api);
     await publishAll(api, [valued('{a'), valued('[]'), valued('a')]);
     const read = (filter: string) => all(clientOf(api).read({ stream: 's', filter }));
@@ -50,9 +50,7 @@ describe('a reader', () => {
     expect(offsets(await read('[]'))).toEqual([1]);
   });
 
-  test('F1: asks by POST when the filter is large, and tries that again as any read', async ({
-    api,
-  }) => {
+  test('F1: sends a large filter by POST, and retries it like any read', async ({ api }) => {
     await createFiltered(api);
     const calls: string[] = [];
     const fetch = interceptedFetch(api, (call, number) => {
@@ -68,7 +66,7 @@ describe('a reader', () => {
     expect(calls).toEqual(['POST /v1/streams/s/read', 'POST /v1/streams/s/read']);
   });
 
-  test('F8: is told what is wrong with its filter, and does not try again', async ({ api }) => {
+  test('F8: rejects an invalid filter with invalid_filter', async ({ api }) => {
     await createFiltered(api);
     const filter = { 'geo-bbox': { min_lat: 5 } };
 
@@ -78,7 +76,7 @@ describe('a reader', () => {
     });
   });
 
-  test('LR4: counts what it is given, and ends before a time', async ({ api }) => {
+  test('LR4: applies limit and until to the matching messages', async ({ api }) => {
     await createFiltered(api);
     const client = clientOf(api);
     const filter = 'foo';
@@ -88,7 +86,7 @@ describe('a reader', () => {
     expect(await all(client.read({ stream: 's', filter, until }))).toEqual([]);
   });
 
-  manyTest('F7: goes on over pages on which nothing matched', async ({ api }) => {
+  manyTest('F7: continues past pages without a match', async ({ api }) => {
     await createStream(api);
     const text = 'x'.repeat(1_000_000);
     for (const _publish of range(0, 70)) await publish(api, [{ text }]);
@@ -101,7 +99,7 @@ describe('a reader', () => {
 });
 
 describe('a follower', () => {
-  test('LR3 F7: gets what matches of what is there, then of what comes', async ({ api }) => {
+  test('LR3 F7: gets the stored matches, then new ones', async ({ api }) => {
     await createFiltered(api);
     const filter = { 'geo-within-radius': { lat: 40, lon: -74, radius_km: 1 } };
     await publishAll(api, [placed(40, -74), placed(10, 10)]);
@@ -119,7 +117,7 @@ describe('a follower', () => {
   });
 
   localTest(
-    'LR3 F7: whose connections are reset gets every match once, in order',
+    'LR3 F7: gets every match once and in order despite connection resets',
     async ({ api }) => {
       await createStream(api);
       const next = async (start: number) => {

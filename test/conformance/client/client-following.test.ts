@@ -1,4 +1,4 @@
-/** Followers of the client library: from what is there to what comes, over resets, gaps and fronts that cannot stream. */
+/** Client library followers: catching up, connection resets, gaps and proxies that cannot stream. */
 import { describe, expect } from 'vitest';
 import { connect } from '../../../lib/client/connect.ts';
 import type { FollowOptions } from '../../../lib/client/follow.ts';
@@ -35,7 +35,7 @@ const pulledTest = inProcess('nothing between it and the API');
 const RETRY = { attempts: 200, firstMs: 1, maxMs: 5 };
 
 describe('a follower', () => {
-  test('LR2 LR3: gets what is there, then what comes', async ({ api }) => {
+  test('LR2 LR3: gets the stored messages, then new ones', async ({ api }) => {
     await createStream(api);
     await publishEach(api, 3, 2);
     const following = clientOf(api).follow({ stream: 's' });
@@ -49,7 +49,7 @@ describe('a follower', () => {
   });
 
   localTest(
-    'LR3: whose connections are reset in the middle gets every message once, in order',
+    'LR3: gets every message once and in order despite connection resets',
     async ({ api }) => {
       await createStream(api);
       await publish(api, numbered(100));
@@ -63,7 +63,7 @@ describe('a follower', () => {
       const seen: Message[] = [];
       for await (const message of client.follow({ stream: 's', from: 0, pageBytes: 100 })) {
         seen.push(message);
-        // Something new whenever nothing is left, so that the reader is live most of the time.
+        // Publish only once the reader has caught up, so that it is live most of the time.
         if (seen.length % 100 === 0) await publish(api, numbered(100, seen.length));
         if (seen.length === 2_000) break;
       }
@@ -74,13 +74,13 @@ describe('a follower', () => {
     },
   );
 
-  pulledTest('O16: that is overtaken by a trim is told, and goes on behind it', async ({ api }) => {
+  pulledTest('O16: reports a gap and continues when a trim overtakes it', async ({ api }) => {
     const gaps: Gap[] = [];
     const following = await overtaken(api, { onGap: (gap) => gaps.push(gap) });
     const seen = offsets(await take(following, 5));
     await following.return();
 
-    // How many had been sent before the trim is up to the buffers in between.
+    // Buffering determines how many messages were sent before the trim.
     const before = seen.filter((offset) => offset < 35);
     expect(before).toEqual(range(21, 21 + before.length));
     expect(seen.slice(before.length)).toEqual(range(35, 40 - before.length));
@@ -88,7 +88,7 @@ describe('a follower', () => {
     expect(gaps).toEqual([{ requested, firstAvailable: 35, missing: 35 - requested }]);
   });
 
-  pulledTest('O16: without an ear for gaps ends where messages are missing', async ({ api }) => {
+  pulledTest('O16: rejects at a gap when it has no onGap handler', async ({ api }) => {
     const following = await overtaken(api, {});
 
     await expect(take(following, 5)).rejects.toMatchObject({
@@ -97,7 +97,7 @@ describe('a follower', () => {
     });
   });
 
-  test('T13: of a stream that is deleted ends with that', async ({ api }) => {
+  test('T13: rejects with stream_not_found when the stream is deleted', async ({ api }) => {
     await createStream(api);
     const following = clientOf(api).follow({ stream: 's' });
     const isTold = expect(following.next()).rejects.toMatchObject({
@@ -111,13 +111,15 @@ describe('a follower', () => {
     expect(await following.next()).toEqual({ done: true, value: undefined });
   });
 
-  test('O15 T13: that comes back to another stream of that name is told so', async ({ api }) => {
+  test('O15 T13: rejects with stream_recreated when it reconnects to a recreated stream', async ({
+    api,
+  }) => {
     await createStream(api);
     await publishEach(api, 5);
     const pass = fetchOf(api);
     const client = clientOf(api, {
       fetch: async (input, init) => {
-        // Between the last page and the event stream the stream is made anew.
+        // Recreate the stream between the last page and the event stream.
         const isLive = new Headers(init?.headers).get('accept') === 'text/event-stream';
         if (isLive) {
           await api.call(`DELETE ${STREAM}`);
@@ -133,7 +135,7 @@ describe('a follower', () => {
     await expect(following.next()).rejects.toMatchObject({ code: 'stream_recreated' });
   });
 
-  test('O13: repeats nothing of a page that breaks in its middle', async ({ api }) => {
+  test('O13: delivers no duplicates when a page is corrupt in the middle', async ({ api }) => {
     await createStream(api);
     await publish(api, numbered(5));
     let isBroken = false;
@@ -143,7 +145,7 @@ describe('a follower', () => {
         const answer = await pass(input, init);
         if (isBroken) return answer;
         isBroken = true;
-        // The length of the last record but one now passes the end of its frame.
+        // Make the second-to-last record's length run past the end of its frame.
         const bytes = new Uint8Array(await answer.arrayBuffer());
         bytes[bytes.length - 6] = 0x7f;
         return new Response(bytes, { headers: answer.headers });
@@ -156,38 +158,39 @@ describe('a follower', () => {
     expect(bodies(seen)).toEqual(['0', '1', '2', '3', '4']);
   });
 
-  localTest('LR1 LR3: reads waiting pages where event streams are not given', async ({ api }) => {
-    await createStream(api);
-    await publishEach(api, 2);
-    const calls: string[] = [];
-    const pass = fetchOf(api);
-    const client = clientOf(api, {
-      fetch: async (input, init) => {
-        calls.push(String(input).replace(/^.*\?/, ''));
-        const isLive = new Headers(init?.headers).get('accept') === 'text/event-stream';
-        return isLive
-          ? Response.json({ code: 'not_acceptable', message: 'use wait' }, { status: 406 })
-          : await pass(input, init);
-      },
-    });
-    const following = client.follow({ stream: 's' });
-    expect(offsets(await take(following, 2))).toEqual([0, 1]);
-    const coming = take(following, 2);
-    await settle();
-    expect(api.clock.waiting()).toBe(1);
-    await publishEach(api, 1);
-    await settle();
-    await publishEach(api, 1);
+  localTest(
+    'LR1 LR3: falls back to long polling when event streams are unavailable',
+    async ({ api }) => {
+      await createStream(api);
+      await publishEach(api, 2);
+      const calls: string[] = [];
+      const pass = fetchOf(api);
+      const client = clientOf(api, {
+        fetch: async (input, init) => {
+          calls.push(String(input).replace(/^.*\?/, ''));
+          const isLive = new Headers(init?.headers).get('accept') === 'text/event-stream';
+          return isLive
+            ? Response.json({ code: 'not_acceptable', message: 'use wait' }, { status: 406 })
+            : await pass(input, init);
+        },
+      });
+      const following = client.follow({ stream: 's' });
+      expect(offsets(await take(following, 2))).toEqual([0, 1]);
+      const coming = take(following, 2);
+      await settle();
+      expect(api.clock.waiting()).toBe(1);
+      await publishEach(api, 1);
+      await settle();
+      await publishEach(api, 1);
 
-    expect(offsets(await coming)).toEqual([2, 3]);
-    await following.return();
-    expect(calls.filter((call) => call.includes('wait=20')).length).toBeGreaterThan(1);
-    expect(api.clock.waiting()).toBe(0);
-  });
+      expect(offsets(await coming)).toEqual([2, 3]);
+      await following.return();
+      expect(calls.filter((call) => call.includes('wait=20')).length).toBeGreaterThan(1);
+      expect(api.clock.waiting()).toBe(0);
+    },
+  );
 
-  test('LR3: gives up a connection that says nothing for two pings, and comes back', async ({
-    api,
-  }) => {
+  test('LR3: reconnects after two ping intervals without data', async ({ api }) => {
     await createStream(api);
     await publishEach(api, 2);
     const timer = createManualTimer();
@@ -218,7 +221,7 @@ describe('a follower', () => {
     expect(timer.waiting()).toEqual([]);
   });
 
-  test('LR3: goes on over an outage of any length, once it was connected', async ({ api }) => {
+  test('LR3: retries indefinitely once it has connected', async ({ api }) => {
     await createStream(api);
     await publishEach(api, 2);
     let isDown = false;
@@ -242,7 +245,7 @@ describe('a follower', () => {
     expect(timer.waits.slice(0, 9)).toEqual([50, 100, 200, 400, 800, 1600, 3200, 5000, 5000]);
   });
 
-  test('O13: trusts no event that does not go on where it is', async ({ api }) => {
+  test('O13: rejects an event that skips offsets', async ({ api }) => {
     await createStream(api);
     await publishEach(api, 2);
     const skipping = `event: batch\ndata: {"messages":[{"offset":3,"timestamp":1,"json":1}],"next":4,"tail":4}\n\n`;
@@ -260,7 +263,7 @@ describe('a follower', () => {
     await expect(following.next()).rejects.toMatchObject({ code: 'bad_answer' });
   });
 
-  test('LR3: gives up when it never was connected', async ({ api }) => {
+  test('LR3: stops retrying if it has never connected', async ({ api }) => {
     const client = clientOf(api, {
       retry: { attempts: 3 },
       fetch: () => Promise.reject(new TypeError('fetch failed')),
@@ -271,7 +274,7 @@ describe('a follower', () => {
   });
 });
 
-/** A live follower that was given offset 20 of 40, of which 35 on are left. */
+/** Returns a live follower that has received offset 20 of 40, on a stream trimmed to offset 35. */
 async function overtaken(api: Api, options: Partial<FollowOptions>): Promise<Reading<Message>> {
   const publishLarge = async (first: number, end: number) => {
     for (const n of range(first, end)) await publish(api, texts(`${n}`.padStart(100_000)));

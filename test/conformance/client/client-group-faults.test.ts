@@ -1,4 +1,4 @@
-/** Members of groups by the client library when answers are lost, connections break and the server is killed. */
+/** Client library group members under lost responses, broken connections and server kills. */
 import { describe, expect, onTestFinished } from 'vitest';
 import { connect } from '../../../lib/client/connect.ts';
 import type { DeliveredMessage } from '../../../lib/client/received.ts';
@@ -17,13 +17,13 @@ import { seededRandom } from '../../support/seeded-random.ts';
 import { startServerProcess } from '../../support/server-process.ts';
 import { temporaryFolder } from '../../support/temporary-folder.ts';
 
-/** Requests whose answers are lost have had their effect. */
+/** Drops the selected responses after the server has applied their requests. */
 function losing(api: Api, isLost: (number: number) => boolean) {
   const pass = fetchOf(api);
   let number = 0;
   const losingFetch: typeof fetch = async (input, init) => {
     const answer = await pass(input, init);
-    // What follows a repeat, at the side.
+    // Background extensions follow a retry, and are neither counted nor dropped.
     if (String(input).endsWith('/extend')) return answer;
     if (isLost(number++)) throw new TypeError('fetch failed');
     return answer;
@@ -31,10 +31,10 @@ function losing(api: Api, isLost: (number: number) => boolean) {
   return { fetch: losingFetch, count: () => number };
 }
 
-describe.each(STORES)('a member that gets no answer, in %s', (store) => {
+describe.each(STORES)('a member that loses responses, in %s', (store) => {
   const test = groupTest(store);
 
-  /** A message fails once, and another one is left for the next member. */
+  /** Runs a workload in which one message fails once and another is left for the next member. */
   async function workOver(api: Api, name: string, isLost: (number: number) => boolean) {
     await api.call(`PUT ${STREAM}/groups/${name}`, { body: QUIET });
     const { fetch, count } = losing(api, isLost);
@@ -58,7 +58,7 @@ describe.each(STORES)('a member that gets no answer, in %s', (store) => {
     return { seen: offsets(seen), lost, committed, ready, requests: count() };
   }
 
-  test('S2 S3 S16: is given the same again, wherever the answer is lost', async ({ api }) => {
+  test('S2 S3 S16: gets the same messages whichever response is lost', async ({ api }) => {
     await createStream(api);
     await publishEach(api, 8);
     const usual = await workOver(api, 'usual', () => false);
@@ -74,11 +74,11 @@ describe.each(STORES)('a member that gets no answer, in %s', (store) => {
 });
 
 groupTest('embedded')(
-  'S3: settlements at the same time are not mistaken for those of others',
+  'S3: retries concurrent settlements without reporting a lost claim',
   async ({ api }) => {
     await createStream(api);
     await publishEach(api, 4);
-    // The first of each request, in the order in which they were made.
+    // Drop the first attempt of each request, in the order of sending.
     const { fetch } = losing(api, (number) => number === 3 || number === 5);
     const group = groupOf(clientOf(api, { fetch }));
     await group.declare(QUIET);
@@ -94,9 +94,7 @@ groupTest('embedded')(
 const test = inProcess('a server of its own');
 const RETRY = { attempts: 5, firstMs: 1, maxMs: 20 };
 
-test('S2 S3: over connections that break each message is handled once by one of two members', async ({
-  api,
-}) => {
+test('S2 S3: two members handle each message once despite connection resets', async ({ api }) => {
   await createStream(api);
   await publishEach(api, 300);
   await groupOf(clientOf(api)).declare(QUIET);
@@ -123,7 +121,7 @@ test('S2 S3: over connections that break each message is handled once by one of 
   expect(await shown(api)).toMatchObject({ committed: 300, ready: 0, inflight: 0 });
 });
 
-test('S2 S4: over kills of the server no message is left out', async () => {
+test('S2 S4: skips no message across server kills', async () => {
   using folder = temporaryFolder();
   let server = await startServerProcess({ data: folder.path });
   onTestFinished(() => server.end());

@@ -1,4 +1,4 @@
-/** Members of groups by the client library: what they handle, give back, and leave to others. */
+/** Client library group members: handling, returning and handing over messages. */
 import { describe, expect } from 'vitest';
 import { Nack } from '../../../lib/client/nack.ts';
 import { clientOf, interceptedFetch, offsets } from '../../support/client/client-api.ts';
@@ -8,10 +8,10 @@ import { groupTest, STORES } from '../../support/groups/group-test.ts';
 import { createStream, publish, STREAM, texts } from '../../support/publish/publish-steps.ts';
 import { publishEach, range } from '../../support/read/read-steps.ts';
 
-describe.each(STORES)('a member at work, in %s', (store) => {
+describe.each(STORES)('a working member, in %s', (store) => {
   const test = groupTest(store);
 
-  test('S2 S16: settles with each request what the one before gave, and leaves', async ({
+  test('S2 S16: settles the previous claim with each receive, and leaves at the end', async ({
     api,
   }) => {
     await createStream(api);
@@ -42,7 +42,7 @@ describe.each(STORES)('a member at work, in %s', (store) => {
     });
   });
 
-  test('S16: that is to end finishes what it began, and the rest is for others at once', async ({
+  test('S16: finishes started messages on abort, and releases the rest immediately', async ({
     api,
   }) => {
     await createStream(api);
@@ -57,7 +57,7 @@ describe.each(STORES)('a member at work, in %s', (store) => {
     expect(await deliveries(api)).toEqual([]);
   });
 
-  test('S7 S8 S12: gives back what its handler throws on, until it is dead', async ({ api }) => {
+  test('S7 S8 S12: nacks a message whose handler throws, until it is dead', async ({ api }) => {
     await createStream(api);
     await publishEach(api, 4);
     const group = groupOf(clientOf(api));
@@ -81,7 +81,7 @@ describe.each(STORES)('a member at work, in %s', (store) => {
     expect(await statuses(api)).toEqual({});
   });
 
-  test('S7: gives back together what fails alike', async ({ api }) => {
+  test('S7: batches the nacks of messages that fail with the same reason', async ({ api }) => {
     await createStream(api);
     await publishEach(api, 9);
     let requests = 0;
@@ -98,7 +98,9 @@ describe.each(STORES)('a member at work, in %s', (store) => {
     expect(await shown(api)).toMatchObject({ committed: 9, dead: 9 });
   });
 
-  test('S7 S9: puts off a message, or ends it, as its handler says', async ({ api }) => {
+  test('S7 S9: delays or kills a message according to the Nack that its handler throws', async ({
+    api,
+  }) => {
     await createStream(api);
     await publishEach(api, 3);
     const group = groupOf(clientOf(api));
@@ -119,7 +121,7 @@ describe.each(STORES)('a member at work, in %s', (store) => {
     expect(await work(group, { count: 1 })).toMatchObject([{ offset: 0, attempt: 1, delays: 1 }]);
   });
 
-  test('S13: keeps the order of keys, also over failures and many handlers', async ({ api }) => {
+  test('S13: keeps per-key order with failures and concurrent handlers', async ({ api }) => {
     await createStream(api);
     const keys = range(0, 40).map((index) => 'abc'.charAt(index % 3));
     await publish(
@@ -150,7 +152,9 @@ describe.each(STORES)('a member at work, in %s', (store) => {
     expect(await shown(api)).toMatchObject({ committed: 40, ready: 0, deferred: 0 });
   });
 
-  test('S3 S5: goes on when others have what it worked on, and tells of it', async ({ api }) => {
+  test('S3 S5: calls onLost and continues when another member takes over its claim', async ({
+    api,
+  }) => {
     await createStream(api);
     await publishEach(api, 5);
     const group = groupOf(clientOf(api));
@@ -174,7 +178,7 @@ describe.each(STORES)('a member at work, in %s', (store) => {
     expect(await shown(api)).toMatchObject({ committed: 5, ready: 0 });
   });
 
-  test('S5: has what another one had that is gone', async ({ api }) => {
+  test('S5: takes over the expired claim of another member', async ({ api }) => {
     await createStream(api);
     await publishEach(api, 5);
     const group = groupOf(clientOf(api));
@@ -192,7 +196,7 @@ describe.each(STORES)('a member at work, in %s', (store) => {
     expect(await shown(api)).toMatchObject({ committed: 5 });
   });
 
-  test('S15: is told what retention dropped before anybody had it', async ({ api }) => {
+  test('S15: reports messages trimmed before delivery to onGap', async ({ api }) => {
     await createStream(api);
     await publishEach(api, 3, 3);
     const group = groupOf(clientOf(api));
@@ -206,10 +210,10 @@ describe.each(STORES)('a member at work, in %s', (store) => {
   });
 });
 
-describe('claims one after the other', () => {
+describe('the claims iterator', () => {
   const test = groupTest('embedded');
 
-  test('S2 S3: are acknowledged by asking for more, but for what was given back', async ({
+  test("S2 S3: acknowledges a claim's remaining messages when the next claim is requested", async ({
     api,
   }) => {
     await createStream(api);
@@ -229,9 +233,7 @@ describe('claims one after the other', () => {
     expect(offsets((await group.receive())?.messages ?? [])).toEqual([4, 5]);
   });
 
-  test('S3 S7: never acknowledge what was to be given back, though that failed', async ({
-    api,
-  }) => {
+  test('S3 S7: does not acknowledge a message whose nack was rejected', async ({ api }) => {
     await createStream(api);
     await publishEach(api, 5);
     const group = groupOf(clientOf(api));
@@ -247,7 +249,7 @@ describe('claims one after the other', () => {
     expect(await shown(api)).toMatchObject({ committed: 0 });
   });
 
-  test('S12: begin anew where the group is moved to', async ({ api }) => {
+  test('S12: continues from the new position after a seek', async ({ api }) => {
     await createStream(api);
     await publishEach(api, 5);
     const group = groupOf(clientOf(api));

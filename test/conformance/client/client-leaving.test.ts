@@ -1,4 +1,4 @@
-/** Followers of the client library that go away: nothing is held for them, here or at the server. */
+/** A stopped follower frees its resources in both the client and the server. */
 import { describe, expect } from 'vitest';
 import { connect } from '../../../lib/client/connect.ts';
 import { inProcess, test } from '../../support/api-test.ts';
@@ -12,8 +12,8 @@ import { publishEach } from '../../support/read/read-steps.ts';
 
 const localTest = inProcess('its hand on the clock');
 
-describe('a follower goes away at once', () => {
-  test('LR5: keeps no connection that gives no events', async ({ api }) => {
+describe('a follower releases its connection', () => {
+  test('LR5: when the response is not an event stream', async ({ api }) => {
     await createStream(api);
     const signals: (AbortSignal | null | undefined)[] = [];
     const left: boolean[] = [];
@@ -30,12 +30,12 @@ describe('a follower goes away at once', () => {
 
     const next = client.follow({ stream: 's' }).next();
     await expect(next).rejects.toMatchObject({ code: 'bad_answer' });
-    // Each is let go before the next is opened.
+    // Each connection is aborted before the next one opens.
     expect(left).toEqual([true, true]);
     expect(signals.every((signal) => signal?.aborted)).toBe(true);
   });
 
-  localTest('LR5: by leaving the loop', async ({ api }) => {
+  localTest('LR5: when the loop exits', async ({ api }) => {
     await createStream(api);
     await publishEach(api, 3);
     for await (const { offset } of clientOf(api).follow({ stream: 's', from: 1 })) {
@@ -45,7 +45,7 @@ describe('a follower goes away at once', () => {
     expect(api.clock.waiting()).toBe(0);
   });
 
-  localTest('LR5: by its signal, while it waits', async ({ api }) => {
+  localTest('LR5: when its signal aborts during a wait', async ({ api }) => {
     await createStream(api);
     const life = new AbortController();
     const following = clientOf(api).follow({ stream: 's', signal: life.signal });
@@ -59,7 +59,7 @@ describe('a follower goes away at once', () => {
     expect(api.clock.waiting()).toBe(0);
   });
 
-  localTest('LR5: by return, while it waits', async ({ api }) => {
+  localTest('LR5: when return() is called during a wait', async ({ api }) => {
     await createStream(api);
     const following = clientOf(api).follow({ stream: 's' });
     const next = following.next();
@@ -71,7 +71,7 @@ describe('a follower goes away at once', () => {
     expect(api.clock.waiting()).toBe(0);
   });
 
-  test('LR5: between two tries', async ({ api }) => {
+  test('LR5: when its signal aborts between retries', async ({ api }) => {
     const life = new AbortController();
     const timer = createManualTimer();
     const client = clientOf(api, {
@@ -87,11 +87,11 @@ describe('a follower goes away at once', () => {
     expect(timer.waiting()).toEqual([]);
   });
 
-  localTest('LR5: over a socket, so that the server holds nothing for it', async ({ api }) => {
+  localTest('LR5: over a real socket, so that the server stops waiting', async ({ api }) => {
     await createStream(api);
     await publishEach(api, 1);
     await using server = await listen(api);
-    // Closes what `fetch` keeps open for its next request, for which the server would wait at its end.
+    // The proxy closes the keep-alive connections of `fetch`, which would delay the server's shutdown.
     await using proxy = await startCuttingProxy({ port: server.port, cutAfter: () => undefined });
     const following = connect({ url: proxy.url }).follow({ stream: 's' });
     await take(following, 1);

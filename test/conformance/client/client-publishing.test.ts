@@ -1,4 +1,4 @@
-/** The publisher of the client library on a server that is slow, and over connections that break. */
+/** The client library's publisher against a slow server and broken connections. */
 import { describe, expect } from 'vitest';
 import type { ClientError } from '../../../lib/client/client-error.ts';
 import { connect } from '../../../lib/client/connect.ts';
@@ -18,12 +18,12 @@ const RETRY = { attempts: 200, firstMs: 1, maxMs: 5 };
 
 interface Observed {
   readonly components: Components;
-  /** The ids of each request of a name, in the order in which they came. */
+  /** The publishing ids of each request, in arrival order. */
   readonly requests: (readonly number[])[];
   inFlightMost(): number;
 }
 
-/** Watches the requests of publishers at the server, and holds each answer back for up to `delayMsMax`. */
+/** Records publish requests at the server, and delays each response by up to `delayMsMax`. */
 function observe({ components }: LocalApi, random: () => number, delayMsMax: number): Observed {
   const requests: (readonly number[])[] = [];
   let [inFlight, most] = [0, 0];
@@ -54,7 +54,7 @@ const idMessages = (first: number, end: number) =>
   range(first, end).map((id) => ({ text: String(id) }));
 
 describe('a named publisher', () => {
-  test('D12: has one request in flight on a server of any slowness, every id stored once, in order', async ({
+  test('D12: keeps one request in flight and stores every id once and in order on a slow server', async ({
     api,
   }) => {
     await createStream(api);
@@ -66,7 +66,7 @@ describe('a named publisher', () => {
     const client = connect({ url: `http://127.0.0.1:${server.port}` });
     const publisher = client.publisher({ stream: 's', name: 'p', firstId: 1, lingerMs: 5 });
 
-    // Some at once, the rest while requests are under way.
+    // Publish half up front, and the rest while requests are in flight.
     const published = idMessages(1, 501).map((message) => publisher.publish(message));
     await published[0];
     const later = idMessages(501, 1_001).map((message) => publisher.publish(message));
@@ -81,7 +81,7 @@ describe('a named publisher', () => {
     expect(outcomes.map(({ publishingId }) => publishingId)).toEqual(range(1, 1_001));
   });
 
-  test('D2 D12: repeats what had no answer: nothing lost, nothing doubled, nothing out of order', async ({
+  test('D2 D12: retries after lost responses without loss, duplicates or reordering', async ({
     api,
   }) => {
     await createStream(api);
@@ -91,7 +91,7 @@ describe('a named publisher', () => {
       ...api,
       http: { ...api.http, components: observed.components },
     });
-    // Most connections lose the answer to a request that had its effect.
+    // Most connections drop the response after the server has applied the request.
     await using proxy = await startCuttingProxy({
       port: server.port,
       cutAfter: () => (random() < 0.7 ? 0 : 1_000),
@@ -118,7 +118,7 @@ describe('a named publisher', () => {
 });
 
 describe('a publisher without a name', () => {
-  test('M7 P11: goes on behind messages that are known by their value', async ({ api }) => {
+  test('M7 P11: continues after messages that are deduplicated by value', async ({ api }) => {
     await createStream(api, { deduplication: { header: 'id' } });
     await using server = await listen(api);
     const client = connect({ url: `http://127.0.0.1:${server.port}` });
@@ -147,7 +147,9 @@ describe('a publisher without a name', () => {
     expect(await readTexts(api)).toEqual(['A', 'B', 'C', 'D', 'E']);
   });
 
-  test('P7: never repeats what may have been stored, and says so', async ({ api }) => {
+  test('P7: does not retry a publish that may have been stored, and reports possible side effects', async ({
+    api,
+  }) => {
     await createStream(api);
     await using server = await listen(api);
     let connection = 0;
@@ -174,7 +176,7 @@ describe('a publisher without a name', () => {
     expect(await readTexts(api)).toEqual(['a', 'b', 'c']);
   });
 
-  test('P7: is told that nothing was sent where nobody listens', async ({ api }) => {
+  test('P7: reports no side effects when the connection is refused', async ({ api }) => {
     const server = await listen(api);
     await server[Symbol.asyncDispose]();
     const retries: number[] = [];

@@ -1,4 +1,4 @@
-/** Readers of the client library: over connections that are reset in the middle, gaps, other incarnations. */
+/** Client library readers: connection resets, gaps and recreated streams. */
 import { describe, expect } from 'vitest';
 import { connect } from '../../../lib/client/connect.ts';
 import type { Message } from '../../../lib/client/message.ts';
@@ -30,9 +30,9 @@ const pulledTest = inProcess('nothing between it and the API');
 
 const RETRY = { attempts: 200, firstMs: 1, maxMs: 5 };
 
-describe('a reader of pages', () => {
+describe('a paging reader', () => {
   localTest(
-    'O13 O16: whose connections are reset in the middle gets every message once, in order',
+    'O13 O16: gets every message once and in order despite connection resets',
     async ({ api }) => {
       await createStream(api);
       for (const first of range(0, 40)) await publish(api, numbered(50, first * 50));
@@ -51,9 +51,7 @@ describe('a reader of pages', () => {
     },
   );
 
-  test('O5: is refused a start that is no longer there, unless it asks to be told', async ({
-    api,
-  }) => {
+  test('O5: rejects a trimmed start offset unless it has an onGap handler', async ({ api }) => {
     await retained(api, 20, 30);
     const client = clientOf(api);
     const gaps: object[] = [];
@@ -70,7 +68,7 @@ describe('a reader of pages', () => {
     expect(gaps).toEqual([{ requested: 5, firstAvailable: 20, missing: 15 }]);
   });
 
-  test('O16: that is overtaken is told at the place where it happened', async ({ api }) => {
+  test('O16: reports a gap at the position where a trim overtook it', async ({ api }) => {
     await createStream(api);
     await publishEach(api, 10, 10, 10);
     const told: (number | string)[] = [];
@@ -79,7 +77,7 @@ describe('a reader of pages', () => {
       pageBytes: 5,
       onGap: ({ missing }) => told.push(`${missing} missing`),
     });
-    // One page is used and one has been asked for, when the rest goes.
+    // At the trim, one page is being consumed and the next has been prefetched.
     for await (const { offset } of reading) {
       told.push(offset);
       if (offset === 0) await trim(api, 25);
@@ -88,12 +86,12 @@ describe('a reader of pages', () => {
     expect(told).toEqual([...range(0, 10), '15 missing', ...range(25, 30)]);
   });
 
-  test('O15: never goes on in another stream of that name', async ({ api }) => {
+  test('O15: rejects with stream_recreated when the stream is recreated', async ({ api }) => {
     await createStream(api);
     await publishEach(api, 10, 10);
     const reading = clientOf(api).read({ stream: 's', pageBytes: 1 });
     await take(reading, 1);
-    // The next page is on its way: a reader that meets the deletion itself is told of that.
+    // Let the prefetch finish, or it would see the deletion and report that instead.
     await settle();
     await api.call(`DELETE ${STREAM}`);
     await createStream(api);
@@ -102,7 +100,7 @@ describe('a reader of pages', () => {
     await expect(all(reading)).rejects.toMatchObject({ code: 'stream_recreated', status: 409 });
   });
 
-  test('O16: is told of a page that fails when it comes to it, and not before', async ({ api }) => {
+  test("O16: throws a prefetched page's error only on reaching that page", async ({ api }) => {
     await createStream(api);
     await publishEach(api, 2, 2);
     const fetch = interceptedFetch(api, (_call, number) =>
@@ -119,9 +117,7 @@ describe('a reader of pages', () => {
     await expect(reading.next()).rejects.toMatchObject({ code: 'corrupt_data' });
   });
 
-  test('O6: begins at the end when it asks for the future, unless that is to be an error', async ({
-    api,
-  }) => {
+  test('O6: clamps a start past the tail, or rejects it with onFuture: error', async ({ api }) => {
     await createStream(api);
     await publishEach(api, 3);
     const client = clientOf(api);
@@ -131,7 +127,7 @@ describe('a reader of pages', () => {
     await expect(all(strict)).rejects.toMatchObject({ code: 'offset_past_tail', status: 416 });
   });
 
-  test('O6 O15: asks for what is behind it in this stream, and is never moved back', async ({
+  test('O6 O15: pins the stream id and disables clamping after the first request', async ({
     api,
   }) => {
     await createStream(api);
@@ -166,7 +162,7 @@ describe('a reader of pages', () => {
     expect(offsets(await all(clientOf(api).read({ stream: 's', from })))).toEqual(expected);
   });
 
-  localTest('LR4: reads up to a limit, and up to a time', async ({ api }) => {
+  localTest('LR4: stops at limit and at until', async ({ api }) => {
     await createStream(api);
     await publishEach(api, 10, 10);
     api.clock.set(api.clock.nowMs() + 5_000);
@@ -199,7 +195,7 @@ const ODD_BODIES: readonly [contentType: string, body: string | Uint8Array][] = 
   ['application/octet-stream', ''],
 ];
 
-pulledTest('P10: what was published is read byte for byte, by pages and live', async ({ api }) => {
+pulledTest('P10: returns published bytes unchanged, in pages and live', async ({ api }) => {
   await createStream(api);
   const utf8 = (text: string) => new TextEncoder().encode(text);
   const sent = ODD_BODIES.map(([contentType, body]) => ({
@@ -242,7 +238,7 @@ function described(message: Message) {
   return { offset, contentType, body: hex, key, routingKey, headersText, headers, properties };
 }
 
-test('LR5: pages can be counted without their messages', async ({ api }) => {
+test("LR5: reports each page's range and count without iterating its messages", async ({ api }) => {
   await createStream(api);
   await publish(api, texts('a', 'b', 'c'));
   const pages = await all(clientOf(api).pages({ stream: 's', limit: 2 }));

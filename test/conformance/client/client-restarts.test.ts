@@ -1,4 +1,4 @@
-/** Publisher and follower of the client library go on while a real server is killed and started again. */
+/** The client library's publisher and follower survive kills and restarts of a real server. */
 import { expect, onTestFinished } from 'vitest';
 import { connect } from '../../../lib/client/connect.ts';
 import type { Message } from '../../../lib/client/message.ts';
@@ -13,7 +13,7 @@ const test = inProcess('a server of its own');
 const TOTAL = 3_000;
 const KILLS = 3;
 
-test('P2 D12 O13: over kills of the server nothing is lost, doubled or out of order', async () => {
+test('P2 D12 O13: no message is lost, duplicated or reordered across server kills', async () => {
   using folder = temporaryFolder();
   let server = await startServerProcess({ data: folder.path });
   onTestFinished(() => server.end());
@@ -43,7 +43,7 @@ test('P2 D12 O13: over kills of the server nothing is lost, doubled or out of or
   expect(bodies(seen)).toEqual(range(0, TOTAL).map(String));
 });
 
-test('D8 D12: another publisher of that name goes on behind what is stored', async () => {
+test('D8 D12: a new publisher with the same name continues after the stored id', async () => {
   using folder = temporaryFolder();
   const first = await startServerProcess({ data: folder.path });
   const options = { stream: 's', name: 'p', create: true };

@@ -1,4 +1,4 @@
-/** Groups of super streams by the client library: claims of one partition, members over all of them. */
+/** Super stream groups in the client library: a claim covers one partition, and a member covers all. */
 import { describe, expect } from 'vitest';
 import type { DeliveredMessage } from '../../../lib/client/received.ts';
 import { clientOf } from '../../support/client/client-api.ts';
@@ -13,7 +13,7 @@ const placesOf = (messages: readonly DeliveredMessage[]) =>
 describe.each(STORES)('a group of a super stream, in %s', (store) => {
   const test = groupTest(store);
 
-  test('SS6: is worked on by two members, partition by partition', async ({ api }) => {
+  test('SS6: shares its partitions between two members', async ({ api }) => {
     await declareSuper(api, 'o', { partitions: 3 });
     for (const partition of [0, 1, 2]) await fill(api, partition, 4);
     const group = clientOf(api).group({ superStream: 'o', name: 'g' });
@@ -36,7 +36,7 @@ describe.each(STORES)('a group of a super stream, in %s', (store) => {
     });
   });
 
-  test('SS6 S13: keeps the order of keys, and lists what is dead in all partitions', async ({
+  test('SS6 S13: keeps per-key order, and lists dead messages across partitions', async ({
     api,
   }) => {
     await declareSuper(api, 'o', { partitions: 3 });

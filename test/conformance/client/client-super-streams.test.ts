@@ -1,4 +1,4 @@
-/** Super streams by the client library: divided by the server, repeated until every partition has its part. */
+/** Super streams in the client library: the server partitions a publish, and the client retries failed partitions. */
 import { describe, expect } from 'vitest';
 import { StoreError } from '../../../lib/ports/store-error.ts';
 import { inProcess, test } from '../../support/api-test.ts';
@@ -9,7 +9,7 @@ import { declareSuper, textsIn } from '../../support/super-streams/super-stream-
 const messages = (...keys: readonly string[]) => keys.map((key) => ({ text: key, key }));
 
 describe('a client', () => {
-  test('SS2: finds each key where the server has it', async ({ api }) => {
+  test('SS2: computes the same partition for each key as the server', async ({ api }) => {
     await declareSuper(api, 'o', { partitions: 3 });
     const superStream = clientOf(api).superStream('o');
     const keys = Array.from({ length: 10 }, (_, index) => `hello${index + 1}`);
@@ -24,7 +24,7 @@ describe('a client', () => {
     expect(await textsIn(api, 'o-1')).toEqual(['hello1', 'hello3', 'hello8']);
   });
 
-  test('SS5 D2: numbers messages, and a repeat is a duplicate', async ({ api }) => {
+  test('SS5 D2: assigns publishing ids, so that a retry is a duplicate', async ({ api }) => {
     await declareSuper(api, 'o', { partitions: 3 });
     const superStream = clientOf(api).superStream('o');
     const options = { publisher: 'p', firstId: 1 };
@@ -37,7 +37,9 @@ describe('a client', () => {
     });
   });
 
-  test('SS2 SS3: is told what is wrong with a message', async ({ api }) => {
+  test('SS2 SS3: rejects a missing key, a missing super stream and an invalid name', async ({
+    api,
+  }) => {
     await declareSuper(api, 'o', { partitions: 3 });
     const { superStream } = clientOf(api);
     await expect(superStream('o').publish([{ text: 'a' }])).rejects.toMatchObject({
@@ -54,9 +56,9 @@ describe('a client', () => {
   });
 });
 
-describe('a partition that fails', () => {
+describe('a failing partition', () => {
   const faulty = inProcess('faults in the store');
-  /** As often as is said, commits to partition 2 fail. */
+  /** Fails the first `times` commits to partition 2. */
   const openFailing = async (times: number) => {
     let left = times;
     const api = createApiOn(
@@ -76,7 +78,7 @@ describe('a partition that fails', () => {
     return api;
   };
 
-  faulty('SS5: gets its part by a repeat of what is numbered, once', async () => {
+  faulty('SS5: gets its messages exactly once when a named publish is retried', async () => {
     const api = await openFailing(2);
     const client = clientOf(api, { retry: { attempts: 5, firstMs: 1 } });
     const options = { publisher: 'p', firstId: 1 };
@@ -91,19 +93,22 @@ describe('a partition that fails', () => {
     ]);
   });
 
-  faulty('SS5 P7: is told of what is not numbered, and nothing is repeated', async () => {
-    const api = await openFailing(1);
-    const superStream = clientOf(api, { retry: { firstMs: 1 } }).superStream('o');
-    await expect(superStream.publish(messages('hello1', 'hello4'))).rejects.toMatchObject({
-      code: 'unavailable',
-      retryable: true,
-      sideEffects: 'possible',
-      details: { partitions: [{ outcome: 'stored' }, { partition: 2, outcome: 'failed' }] },
-    });
-    expect([await textsIn(api, 'o-1'), await textsIn(api, 'o-2')]).toEqual([['hello1'], []]);
-    // Nothing can have been stored where all of it failed.
-    const again = await openFailing(1);
-    const other = clientOf(again, { retry: { firstMs: 1 } }).superStream('o');
-    expect(await other.publish(messages('hello4'))).toMatchObject([{ outcome: 'stored' }]);
-  });
+  faulty(
+    'SS5 P7: is reported without a retry when an unnamed publish was partly stored',
+    async () => {
+      const api = await openFailing(1);
+      const superStream = clientOf(api, { retry: { firstMs: 1 } }).superStream('o');
+      await expect(superStream.publish(messages('hello1', 'hello4'))).rejects.toMatchObject({
+        code: 'unavailable',
+        retryable: true,
+        sideEffects: 'possible',
+        details: { partitions: [{ outcome: 'stored' }, { partition: 2, outcome: 'failed' }] },
+      });
+      expect([await textsIn(api, 'o-1'), await textsIn(api, 'o-2')]).toEqual([['hello1'], []]);
+      // A publish that failed entirely stored nothing, so it is safe to retry.
+      const again = await openFailing(1);
+      const other = clientOf(again, { retry: { firstMs: 1 } }).superStream('o');
+      expect(await other.publish(messages('hello4'))).toMatchObject([{ outcome: 'stored' }]);
+    },
+  );
 });

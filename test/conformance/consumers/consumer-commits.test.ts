@@ -1,4 +1,4 @@
-/** Commits of a reader: what is stored before anything is read, and what is refused. */
+/** The `commit` parameter of a read: the offset is validated and stored before any message is read. */
 import { describe, expect } from 'vitest';
 import { test } from '../../support/api-test.ts';
 import { store, storedOf } from '../../support/consumers/consumer-steps.ts';
@@ -15,7 +15,7 @@ import {
 import { START_FORMS } from '../../support/read/start-forms.ts';
 
 describe('a commit', () => {
-  test('C4: is the whole loop, and a lost answer repeats', async ({ api }) => {
+  test('C4: drives a consumer loop, and a lost response repeats the page', async ({ api }) => {
     await retained(api, 0, 20);
     const first = await readPage(api, { consumer: 'c', limit: 5 });
     expect([offsetsOf(first), await storedOf(api, 'c')]).toEqual([range(0, 5), 'no_stored_offset']);
@@ -28,7 +28,7 @@ describe('a commit', () => {
     }
   });
 
-  test('C4: never lowers what is stored', async ({ api }) => {
+  test('C4: never lowers the stored offset', async ({ api }) => {
     await retained(api, 0, 20);
     await store(api, 'c', 8);
     const committed = async (query: Query) => {
@@ -43,7 +43,7 @@ describe('a commit', () => {
     expect(await committed({ commit: 20 })).toEqual([20, 20, 20]);
   });
 
-  test('C4: of 0 is one, whatever from_default says', async ({ api }) => {
+  test('C4: of 0 is stored, and overrides from_default', async ({ api }) => {
     await retained(api, 0, 20);
 
     expect(await readPage(api, { consumer: 'c', commit: 0, from_default: 'next' })).toMatchObject({
@@ -53,7 +53,7 @@ describe('a commit', () => {
   });
 
   test.for([21, -1, 1.5, 'abc', 1_795_946_400_000, '9007199254740992'])(
-    'C4: of %s is refused, and nothing read',
+    'C4: of %s is rejected, and no messages are returned',
     async (commit, { api }) => {
       await retained(api, 0, 20);
       await store(api, 'c', 8);
@@ -74,7 +74,7 @@ describe('a commit', () => {
   );
 
   test.for(START_FORMS)(
-    'C4 O15: %s of another incarnation stores nothing',
+    'C4 O15: %s for another incarnation stores nothing',
     async ([, ask], { api }) => {
       await retained(api, 0, 20);
       await store(api, 'c', 8);
@@ -98,7 +98,7 @@ describe('a commit', () => {
     },
   );
 
-  test('C4: in a body is an integer', async ({ api }) => {
+  test('C4: must be an integer in a request body', async ({ api }) => {
     await retained(api, 0, 20);
     const call = async (body: object) => told(await api.call(`POST ${STREAM}/read`, { body }));
 
@@ -108,7 +108,7 @@ describe('a commit', () => {
     expect(await storedOf(api, 'c')).toBe(7);
   });
 
-  test('C4 LR3: acts once on an event stream, when it begins', async ({ api }) => {
+  test('C4 LR3: applies when an event stream starts, but not when it resumes', async ({ api }) => {
     await retained(api, 0, 20);
     const query = { consumer: 'c', commit: 5, limit: 3 };
     const events = await (await openEvents(api, query)).rest();

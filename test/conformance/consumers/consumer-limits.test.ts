@@ -1,4 +1,4 @@
-/** Stored offsets over time, in numbers, and on a store that fails. */
+/** Stored offsets: eviction, lag, retention and store failures. */
 import { describe, expect, onTestFinished } from 'vitest';
 import type { Consumers } from '../../../lib/ports/consumers.ts';
 import { StoreError } from '../../../lib/ports/store-error.ts';
@@ -23,8 +23,8 @@ async function afterAMinute(api: LocalApi): Promise<void> {
   await api.maintain();
 }
 
-describe('a limit', () => {
-  test('C6 O10: of three keeps the three written last', async ({ api }) => {
+describe('consumer_limit', () => {
+  test('C6 O10: keeps the most recently written offsets', async ({ api }) => {
     await createStream(api, { consumer_limit: 3 });
     await publishEach(api, 10);
     for (const name of ['a', 'b', 'c', 'a']) {
@@ -41,7 +41,7 @@ describe('a limit', () => {
     expect((await readPage(api, { consumer: 'b', from_default: 'next' })).resolved.offset).toBe(10);
   });
 
-  test('C6: that is lowered is kept to within a minute', async ({ api }) => {
+  test('C6: evicts the excess within a minute of being lowered', async ({ api }) => {
     await createStream(api);
     await publishEach(api, 10);
     for (const name of ['e', 'd', 'c', 'b', 'a']) {
@@ -62,7 +62,7 @@ describe('a limit', () => {
   });
 });
 
-test('C2: a consumer tells how old the first message is that it has not read', async ({ api }) => {
+test("C2: a consumer's lag reports the age of its oldest unread message", async ({ api }) => {
   await createStream(api);
   await publish(api, numbered(1));
   await api.clock.advance(5_000);
@@ -81,7 +81,7 @@ test('C2: a consumer tells how old the first message is that it has not read', a
   expect(await lag()).toEqual({ messages: 0, ms: 0 });
 });
 
-test('T9 C6: retention passes many, and each of them hears of it when it reads next', async ({
+test('T9 C6: each consumer that retention overtakes gets a gap on its next read', async ({
   api,
 }) => {
   await createStream(api, { segment_max_bytes: 1 });
@@ -103,7 +103,7 @@ test('T9 C6: retention passes many, and each of them hears of it when it reads n
   }
 });
 
-test('O10: an offset that was stored while the stream was looked at is where its reader starts', async () => {
+test('O10: a read starts at an offset that is stored concurrently with its tail lookup', async () => {
   let publishAndStore: (() => Promise<unknown>) | undefined;
   const api = createApi({
     wrapConsumers: (consumers) => ({
@@ -128,8 +128,8 @@ test('O10: an offset that was stored while the stream was looked at is where its
   expect([offsetsOf(page), page.resolved.offset, page.clamped]).toEqual([[5], 5, undefined]);
 });
 
-describe('a store that fails', () => {
-  /** The next call of the method fails so. */
+describe('a failing store', () => {
+  /** Returns an API whose `failNext` makes the next call of a method fail. */
   function failingApi() {
     let fault:
       | { readonly method: keyof Consumers; readonly sideEffects: 'none' | 'possible' }
@@ -163,7 +163,7 @@ describe('a store that fails', () => {
   }
 
   test.for(['none', 'possible'] as const)(
-    'C1 P7: stores nothing and says so: %s',
+    'C1 P7: fails the write with 503 and side effects %s',
     async (sideEffects) => {
       const { api, failNext } = failingApi();
       await createStream(api);
@@ -183,7 +183,7 @@ describe('a store that fails', () => {
     },
   );
 
-  test('C3 O17: never takes what it could not find for none', async () => {
+  test('C3 O17: fails a lookup with 503 instead of reporting no stored offset', async () => {
     const { api, failNext } = failingApi();
     await createStream(api);
     await publishEach(api, 10);

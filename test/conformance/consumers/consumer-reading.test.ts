@@ -1,4 +1,4 @@
-/** Reads by a consumer: where they start, what they store before, and what they say of it. */
+/** Reads by a consumer: the start position, the commit and the `resolved` field. */
 import { describe, expect } from 'vitest';
 import { test } from '../../support/api-test.ts';
 import { ack, listed, store, storedOf } from '../../support/consumers/consumer-steps.ts';
@@ -21,7 +21,7 @@ const at = (from: string, offset: number, why: string) => ({
 });
 
 describe('without from', () => {
-  test.for(START_FORMS)('O10: %s starts at what is stored', async ([, ask], { api }) => {
+  test.for(START_FORMS)('O10: %s starts at the stored offset', async ([, ask], { api }) => {
     await retained(api, 0, 10);
     await store(api, 'audit', 3);
     const stored = at('stored', 3, 'stored offset of consumer audit');
@@ -31,22 +31,27 @@ describe('without from', () => {
     expect(await ask(api, { consumer: 'audit', from_default: 'next' })).toMatchObject(stored);
   });
 
-  test.for(START_FORMS)('O10 O11: %s says that nothing is stored', async ([, ask], { api }) => {
-    await retained(api, 0, 5);
+  test.for(START_FORMS)(
+    'O10 O11: %s reports that no offset is stored',
+    async ([, ask], { api }) => {
+      await retained(api, 0, 5);
 
-    expect(await ask(api, { consumer: 'c' })).toMatchObject(
-      at('first', 0, 'consumer c has none stored: the default'),
-    );
-    expect(await ask(api, { consumer: 'c', from_default: 'next' })).toMatchObject(
-      at('next', 5, 'consumer c has none stored: from_default'),
-    );
-    expect(await ask(api, { consumer: 'c', from_default: '-2', from: 'stored' })).toMatchObject(
-      at('-2', 3, 'consumer c has none stored: from_default'),
-    );
-    expect(await ask(api, {})).toMatchObject(at('first', 0, 'the default'));
-  });
+      expect(await ask(api, { consumer: 'c' })).toMatchObject(
+        at('first', 0, 'consumer c has none stored: the default'),
+      );
+      expect(await ask(api, { consumer: 'c', from_default: 'next' })).toMatchObject(
+        at('next', 5, 'consumer c has none stored: from_default'),
+      );
+      expect(await ask(api, { consumer: 'c', from_default: '-2', from: 'stored' })).toMatchObject(
+        at('-2', 3, 'consumer c has none stored: from_default'),
+      );
+      expect(await ask(api, {})).toMatchObject(at('first', 0, 'the default'));
+    },
+  );
 
-  test('O10: a consumer with a name of any letters is named', async ({ api }) => {
+  test('O10: a non-ASCII consumer name appears in the body and in Varve-Resolved', async ({
+    api,
+  }) => {
     await retained(api, 0, 5);
     await store(api, 'ä語"', 2);
     const answer = await read(api, { consumer: 'ä語"' });
@@ -56,7 +61,9 @@ describe('without from', () => {
     expect(JSON.parse(answer.headers.get('varve-resolved') ?? '')).toEqual(resolved);
   });
 
-  test('O3 O10: a reader goes on at next, and starts anew at from_default', async ({ api }) => {
+  test('O3 O10: a reader resumes from next, and without it starts at the default', async ({
+    api,
+  }) => {
     await retained(api, 0, 10);
     const first = await readPage(api, { consumer: 'c', from: 'next' });
     await publishEach(api, 2);
@@ -75,7 +82,7 @@ describe('without from', () => {
     ['firs', 'from_default'],
     ['', 'from_default'],
     ['ts:abc', 'from_default'],
-  ] as const)('O12: from_default=%s is refused', async ([from_default, field], { api }) => {
+  ] as const)('O12: from_default=%s is rejected', async ([from_default, field], { api }) => {
     await retained(api, 0, 5);
 
     expect(told(await read(api, { consumer: 'c', from_default }))).toMatchObject({
@@ -89,7 +96,7 @@ describe('without from', () => {
     ['commit', 1],
     ['track', 'true'],
     ['from_default', 'next'],
-  ] as const)('C4: %s=%s needs a consumer', async ([name, value], { api }) => {
+  ] as const)('C4: %s=%s requires a consumer', async ([name, value], { api }) => {
     await retained(api, 0, 5);
     const refused = { status: 400, code: 'invalid_request', field: name };
 
@@ -106,7 +113,7 @@ describe('a stored offset below first', () => {
   });
 
   test.for(START_FORMS)(
-    'O5 O10 T9: %s starts at first and names what is missing',
+    'O5 O10 T9: %s starts at first and reports the gap',
     async ([, ask], { api }) => {
       await retained(api, 0, 901);
       await store(api, 'c', 0);
@@ -124,7 +131,7 @@ describe('a stored offset below first', () => {
     },
   );
 
-  test('T9: of two consumers the one that is behind is told', async ({ api }) => {
+  test('T9: gives a gap only to the consumer that was overtaken', async ({ api }) => {
     await retained(api, 0, 100);
     await store(api, 'a', 10);
     await store(api, 'b', 84);
@@ -138,7 +145,7 @@ describe('a stored offset below first', () => {
     expect([other.resolved.offset, other.gap]).toEqual([84, undefined]);
   });
 
-  test('C4 T9: is told once, then the reader goes on', async ({ api }) => {
+  test('C4 T9: gives a gap once, and the next read continues normally', async ({ api }) => {
     await retained(api, 501, 901);
     await store(api, 'c', 100);
     const page = await readPage(api, { consumer: 'c', commit: 100, limit: 5 });
@@ -148,7 +155,9 @@ describe('a stored offset below first', () => {
     expect([next.gap, offsetsOf(next)]).toEqual([undefined, range(506, 511)]);
   });
 
-  test('C4 P7: a refusal behind a commit does not say that nothing was stored', async ({ api }) => {
+  test('C4 P7: reports possible side effects when the read fails after its commit', async ({
+    api,
+  }) => {
     await retained(api, 501, 901);
     const asked = { consumer: 'c', commit: 100, on_gap: 'error' };
 
@@ -163,7 +172,7 @@ describe('a stored offset below first', () => {
 });
 
 describe('with from', () => {
-  test('C5: from is for the first read when the stored offset is tracked', async ({ api }) => {
+  test('C5: with track, from applies only until an offset is stored', async ({ api }) => {
     await retained(api, 0, 10);
     const ask = async () =>
       (await readPage(api, { consumer: 'c', from: -5, track: 'true', limit: 1 })).resolved;
@@ -182,7 +191,7 @@ describe('with from', () => {
     });
   });
 
-  test.for(START_FORMS)('C5: %s leaves the stored offset alone', async ([, ask], { api }) => {
+  test.for(START_FORMS)('C5: %s leaves the stored offset unchanged', async ([, ask], { api }) => {
     await retained(api, 0, 5);
     await store(api, 'c', 1);
 
@@ -198,7 +207,7 @@ describe('with from', () => {
     });
   });
 
-  test('C5: a consumer that a broker named reads, and stores nothing', async ({ api }) => {
+  test('C5: an amq.ctag- consumer can read but cannot commit', async ({ api }) => {
     await retained(api, 0, 10);
     const name = 'amq.ctag-x';
     let page = await readPage(api, { consumer: name, from_default: 2, limit: 3 });
@@ -220,7 +229,7 @@ describe('with from', () => {
   });
 });
 
-test('LR6: nothing that a consumer reads may be kept', async ({ api }) => {
+test("LR6: a consumer's read is never cacheable", async ({ api }) => {
   await createStream(api, { segment_max_bytes: 10 });
   await publishEach(api, 10, 10, 5);
   for (const consumer of [{ consumer: 'c' }, { consumer: 'c', commit: 0 }]) {

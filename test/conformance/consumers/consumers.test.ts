@@ -1,4 +1,4 @@
-/** Stored offsets: what is stored, what is refused, what is told of it. */
+/** Stored offsets: writing, validating, reading and deleting them. */
 import { describe, expect } from 'vitest';
 import { test } from '../../support/api-test.ts';
 import {
@@ -18,8 +18,8 @@ import {
 } from '../../support/publish/publish-steps.ts';
 import { offsetsOf, readPage, retained, trim } from '../../support/read/read-steps.ts';
 
-describe('an offset that is stored', () => {
-  test('C1: is the last one written, also when that goes back', async ({ api }) => {
+describe('a stored offset', () => {
+  test('C1: is replaced by each write, even by a lower one', async ({ api }) => {
     await retained(api, 0, 200);
     for (const next of [84, 24, 1, 100, 42]) {
       expect(await store(api, 'c', next)).toMatchObject({ status: 200, next });
@@ -27,7 +27,7 @@ describe('an offset that is stored', () => {
     }
   });
 
-  test('C1: is not lowered by an acknowledgement that comes late', async ({ api }) => {
+  test('C1: is not lowered by a late acknowledgement', async ({ api }) => {
     await retained(api, 0, 200);
 
     expect(await ack(api, 'c', 20)).toMatchObject({ status: 200, next: 21, processed: 20 });
@@ -46,7 +46,7 @@ describe('an offset that is stored', () => {
     expect(await storedOf(api, 'c')).toBe(101);
   });
 
-  test('C2: is the next one to read, however it was told', async ({ api }) => {
+  test('C2: is the next offset to read, whether set by ack, processed or next', async ({ api }) => {
     await retained(api, 0, 100);
     const expected = {
       status: 200,
@@ -68,7 +68,7 @@ describe('an offset that is stored', () => {
     expect(offsetsOf(await readPage(api, { consumer: 'c', limit: 1 }))).toEqual([42]);
   });
 
-  test('C2: brings its reader from one message to the next', async ({ api }) => {
+  test('C2: advances its reader by one message with each acknowledgement', async ({ api }) => {
     await retained(api, 0, 4);
     for (const offset of [0, 1, 2]) {
       expect(offsetsOf(await readPage(api, { consumer: 'c', limit: 1 }))).toEqual([offset]);
@@ -78,7 +78,7 @@ describe('an offset that is stored', () => {
     expect(offsetsOf(await readPage(api, { consumer: 'c', limit: 1 }))).toEqual([3]);
   });
 
-  test('C3 O17: 0 is a value, nothing stored is none', async ({ api }) => {
+  test('C3 O17: of 0 is distinct from no stored offset', async ({ api }) => {
     await retained(api, 0, 10);
 
     expect(await show(api, 'c')).toMatchObject({
@@ -91,7 +91,7 @@ describe('an offset that is stored', () => {
     expect(await show(api, 'c')).toMatchObject({ status: 200, next: 0, processed: null });
   });
 
-  test('T8: keeps no message from being dropped', async ({ api }) => {
+  test('T8: does not block retention', async ({ api }) => {
     await createStream(api, { segment_max_bytes: 1, max_length: 10 });
     await publish(api, numbered(1));
     await store(api, 'c', 0);
@@ -101,10 +101,10 @@ describe('an offset that is stored', () => {
   });
 });
 
-describe('nothing is stored', () => {
+describe('no offset is stored', () => {
   const beyond = { status: 400, code: 'invalid_request', next: 10 };
 
-  test('C4: that lies behind the end of the stream', async ({ api }) => {
+  test('C4: past the end of the stream', async ({ api }) => {
     await retained(api, 0, 10);
     expect(await store(api, 'c', 10)).toMatchObject({ status: 200, lag: { messages: 0, ms: 0 } });
 
@@ -131,7 +131,7 @@ describe('nothing is stored', () => {
     [{ next: 3, processed: 2 }, 'processed'],
     [{}, 'next'],
     [{ through: 3 }, 'through'],
-  ] as const)('C4: for what is no offset: %j', async ([body, field], { api }) => {
+  ] as const)('C4: for the invalid body %j', async ([body, field], { api }) => {
     await retained(api, 0, 10);
     await store(api, 'c', 5);
 
@@ -162,7 +162,7 @@ describe('nothing is stored', () => {
     expect([await storedOf(api, 'c'), await listed(api)]).toEqual(['no_stored_offset', []]);
   });
 
-  test('C5: for a name that a broker gives', async ({ api }) => {
+  test('C5: for an amq.ctag- name', async ({ api }) => {
     await retained(api, 0, 10);
     const refused = { status: 400, code: 'invalid_name', field: 'consumer', side_effects: 'none' };
 
@@ -177,7 +177,7 @@ describe('nothing is stored', () => {
   });
 });
 
-describe('names', () => {
+describe('consumer names', () => {
   const long = '語'.repeat(85);
 
   test.for(['x'.repeat(255), long, '...', '.a', 'a.', 'a/..', 'ack', 'amqx', 'amq'])(
@@ -193,7 +193,7 @@ describe('names', () => {
   );
 
   test.for(['x'.repeat(256), `${long}x`, 'amq.x', 'amq.ctag', 'varve.x', 'a\nb', 'amq.ctag-\n'])(
-    'C7 P9: %j is none',
+    'C7 P9: %j is invalid',
     async (name, { api }) => {
       await retained(api, 0, 10);
       const refused = { status: 400, code: 'invalid_name', field: 'consumer' };
@@ -207,7 +207,7 @@ describe('names', () => {
     },
   );
 
-  test.for(['.', '..'])('C7 P9: %s is none in a parameter', async (name, { api }) => {
+  test.for(['.', '..'])('C7 P9: %s is invalid as a query parameter', async (name, { api }) => {
     await retained(api, 0, 10);
 
     expect(told(await api.call(`GET ${STREAM}/messages?consumer=${name}`))).toMatchObject({
@@ -227,7 +227,7 @@ describe('names', () => {
 });
 
 describe('a consumer', () => {
-  test('C2: tells how far it is behind, from what is retained', async ({ api }) => {
+  test('C2: reports its lag in retained messages', async ({ api }) => {
     await retained(api, 0, 30);
     await store(api, 'c', 10);
     await trim(api, 20);
@@ -263,7 +263,7 @@ describe('a consumer', () => {
     expect(await listed(api, '&prefix=a&start_after=aa')).toEqual(['ab']);
   });
 
-  test('C3: is forgotten once it is removed', async ({ api }) => {
+  test('C3: starts at the default after it is deleted', async ({ api }) => {
     await retained(api, 0, 10);
     await store(api, 'c', 7);
     await store(api, 'd', 8);
@@ -281,7 +281,7 @@ describe('a consumer', () => {
     expect(await storedOf(api, 'd')).toBe(8);
   });
 
-  test('T13: of a deleted stream is none of the new one', async ({ api }) => {
+  test('T13: does not carry over to a recreated stream', async ({ api }) => {
     await retained(api, 0, 10);
     await store(api, 'c', 7);
     await api.call(`DELETE ${STREAM}`);
@@ -294,7 +294,7 @@ describe('a consumer', () => {
   });
 
   test.for(['PUT', 'GET', 'DELETE'])(
-    'P11: %s says first that there is no stream',
+    'P11: %s reports a missing stream before an invalid name',
     async (method, { api }) => {
       const answer = await api.call(`${method} ${consumerPath('amq.x')}`);
 

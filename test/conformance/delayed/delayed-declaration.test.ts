@@ -1,4 +1,4 @@
-/** Exchanges that hold, as they are declared, and the place where they do, which is nobody's. */
+/** Declaring delayed exchanges, whose internal message store is inaccessible. */
 import { describe, expect } from 'vitest';
 import { inProcess } from '../../support/api-test.ts';
 import { heldIn } from '../../support/delayed-steps.ts';
@@ -9,8 +9,8 @@ const test = inProcess('its hand on the clock');
 
 const HOLDING = { type: 'fanout', delayed: true };
 
-describe('declared', () => {
-  test('L1: by its type, which needs one to route by', async ({ api }) => {
+describe('declaring a delayed exchange', () => {
+  test('L1: with the type x-delayed-message requires a valid delayed_type', async ({ api }) => {
     const typed = { type: 'x-delayed-message', delayed_type: 'topic' };
     const missing = await declareExchange(api, 'e', { type: 'x-delayed-message' });
     expect(missing).toMatchObject({ status: 400, field: 'delayed_type' });
@@ -34,7 +34,7 @@ describe('declared', () => {
     );
   });
 
-  test('L1: by a setting', async ({ api }) => {
+  test('L1: with delayed: true', async ({ api }) => {
     expect(await declareExchange(api, 'e', HOLDING)).toMatchObject({
       status: 201,
       type: 'fanout',
@@ -49,7 +49,7 @@ describe('declared', () => {
     expect(wrong).toMatchObject({ status: 400, field: 'delayed' });
   });
 
-  test('L9: a name of any length, whose holding place is nobody’s', async ({ api }) => {
+  test('L9: accepts the longest name, and does not expose its internal store', async ({ api }) => {
     const name = 'x'.repeat(255);
     expect(await declareExchange(api, name, HOLDING)).toMatchObject({ status: 201 });
     const held = heldIn(await send(api, name, { headers: { 'x-delay': 5 } }));

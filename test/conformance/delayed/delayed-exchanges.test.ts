@@ -1,4 +1,4 @@
-/** Exchanges that hold messages until their time, and route them then. */
+/** Delayed exchanges keep a message until it is due, and route it then. */
 import { describe, expect } from 'vitest';
 import { START_MS } from '../../support/api.ts';
 import { inProcess } from '../../support/api-test.ts';
@@ -19,7 +19,7 @@ const test = inProcess('its hand on the clock');
 
 const HOLDING = { type: 'fanout', delayed: true };
 
-describe('accepted', () => {
+describe('publishing to a delayed exchange', () => {
   test.for([
     [1, 1],
     [5_000, 5_000],
@@ -28,13 +28,13 @@ describe('accepted', () => {
     [4_294_967_296, 4_294_967_296],
     [5_184_000_000, 5_184_000_000],
     [315_360_000_000, 315_360_000_000],
-  ])('L3: x-delay %j is held %i ms', async ([value, ms], { api }) => {
+  ])('L3: x-delay %j delays by %i ms', async ([value, ms], { api }) => {
     await declareExchange(api, 'e', HOLDING);
     const answer = await send(api, 'e', { headers: { 'x-delay': value } });
     expect(heldIn(answer)).toMatchObject([{ index: 0, due: START_MS + Number(ms) }]);
   });
 
-  test.for([undefined, 0, -5, '0'])('L3: x-delay %j goes at once', async (value, { api }) => {
+  test.for([undefined, 0, -5, '0'])('L3: x-delay %j routes immediately', async (value, { api }) => {
     await declareStreams(api, 'q');
     await declareExchange(api, 'e', HOLDING);
     await bind(api, ['e', 'q']);
@@ -59,7 +59,7 @@ describe('accepted', () => {
     {},
     1e300,
     315_360_000_001,
-  ])('L3: x-delay %j is refused, and nothing is held', async (value, { api }) => {
+  ])('L3: x-delay %j is rejected, and nothing is stored or delayed', async (value, { api }) => {
     await declareStreams(api, 'q');
     await declareExchange(api, 'e', HOLDING);
     await bind(api, ['e', 'q']);
@@ -74,13 +74,13 @@ describe('accepted', () => {
     expect(await countsIn(api, 'q')).toEqual([0]);
   });
 
-  test('L3: a maximum is named', async ({ api }) => {
+  test('L3: the error for an excessive delay states the maximum', async ({ api }) => {
     await declareExchange(api, 'e', HOLDING);
     const answer = await send(api, 'e', { headers: { 'x-delay': 315_360_000_001 } });
     expect(answer.text).toContain('315360000000');
   });
 
-  test('L2: by a member too, but not by both', async ({ api }) => {
+  test('L2: accepts a delay field, but not together with x-delay', async ({ api }) => {
     await declareExchange(api, 'e', HOLDING);
     expect(heldIn(await send(api, 'e', { delay_ms: 7 }))).toMatchObject([{ due: START_MS + 7 }]);
     const header = { headers: { 'x-delay': 1_000 } };
@@ -91,7 +91,9 @@ describe('accepted', () => {
     expect(await listHeld(api)).toHaveLength(1);
   });
 
-  test('L2 L3: an exchange that is not delayed knows the header as any other', async ({ api }) => {
+  test('L2 L3: other exchanges treat x-delay as an ordinary header, and reject delay_ms', async ({
+    api,
+  }) => {
     await declareStreams(api, 'q');
     await declareExchange(api, 'e', { type: 'fanout' });
     await bind(api, ['e', 'q']);
@@ -107,7 +109,9 @@ describe('accepted', () => {
     expect(await countsIn(api, 'q')).toEqual([2]);
   });
 
-  test('L6: without a binding, and told apart from what goes nowhere', async ({ api }) => {
+  test('L6: accepts a delayed message without a binding, and does not count it as unrouted', async ({
+    api,
+  }) => {
     await declareExchange(api, 'e', HOLDING);
     const answer = await send(api, 'e', {
       messages: [{ text: 'now' }, { text: 'late', delay_ms: 1_000 }],
@@ -129,7 +133,7 @@ describe('accepted', () => {
     });
   });
 
-  test('L13: 99 of a request, and any number beside them', async ({ api }) => {
+  test('L13: accepts 99 or more delayed messages together with immediate ones', async ({ api }) => {
     await declareStreams(api, 'q');
     await declareExchange(api, 'e', HOLDING);
     await bind(api, ['e', 'q']);
@@ -146,8 +150,8 @@ describe('accepted', () => {
   });
 });
 
-describe('released', () => {
-  test('L7 L8: by the bindings of its time, without the header, with its own place', async ({
+describe('releasing from a delayed exchange', () => {
+  test('L7 L8: routes by the current bindings, removes x-delay and assigns a new timestamp', async ({
     api,
   }) => {
     await declareStreams(api, 'q1', 'q2', 'ae');
@@ -173,7 +177,7 @@ describe('released', () => {
     ]);
   });
 
-  test('L7: unroutable by then: to the alternate exchange, else dropped and counted', async ({
+  test('L7: sends an unroutable message to the alternate exchange, or drops and counts it', async ({
     api,
   }) => {
     await declareStreams(api, 'q');
@@ -189,7 +193,9 @@ describe('released', () => {
     expect(text).toContain('varve_dropped_total{reason="unroutable"} 1\n');
   });
 
-  test('L8: held once on its way, by the first exchange that holds', async ({ api }) => {
+  test('L8: delays a message only once, at the first delayed exchange on its route', async ({
+    api,
+  }) => {
     await declareStreams(api, 'q');
     await declareExchange(api, 'first', { type: 'fanout' });
     await declareExchange(api, 'second', HOLDING);
@@ -208,7 +214,7 @@ describe('released', () => {
     expect(await messagesIn(api, 'q')).toMatchObject([{ timestamp: START_MS + 1_000 }]);
   });
 
-  test('L4: in the order in which they are due', async ({ api }) => {
+  test('L4: releases messages in order of due time', async ({ api }) => {
     await declareStreams(api, 'q');
     await declareExchange(api, 'e', HOLDING);
     await bind(api, ['e', 'q']);
@@ -222,7 +228,7 @@ describe('released', () => {
     expect(await countsIn(api, 'q')).toEqual([4]);
   });
 
-  test('L9: goes with its exchange', async ({ api }) => {
+  test('L9: deleting the exchange deletes its delayed messages', async ({ api }) => {
     await declareStreams(api, 'q');
     await declareExchange(api, 'e', HOLDING);
     await bind(api, ['e', 'q']);
@@ -238,7 +244,7 @@ describe('released', () => {
     expect(await countsIn(api, 'q')).toEqual([0]);
   });
 
-  test('X9 L9: also one that goes with its last binding', async ({ api }) => {
+  test('X9 L9: auto-deleting the exchange deletes its delayed messages', async ({ api }) => {
     await declareStreams(api, 'q');
     await declareExchange(api, 'e', { ...HOLDING, auto_delete: true });
     const { name } = await bind(api, ['e', 'q']);
@@ -248,7 +254,9 @@ describe('released', () => {
     expect(told(await send(api, 'e', {}))).toMatchObject({ status: 404 });
   });
 
-  test('D13: a publisher is heard where the message is held', async ({ api }) => {
+  test("D13: a named publisher's retry is a duplicate before and after the release", async ({
+    api,
+  }) => {
     await declareStreams(api, 'q');
     await declareExchange(api, 'e', HOLDING);
     await bind(api, ['e', 'q']);
@@ -266,7 +274,7 @@ describe('released', () => {
     expect(await countsIn(api, 'q')).toEqual([1]);
   });
 
-  test('L12: a stream that is bound and goes before', async ({ api }) => {
+  test('L12: skips a bound stream that was deleted in the meantime', async ({ api }) => {
     await declareStreams(api, 'q', 'r');
     await declareExchange(api, 'e', HOLDING);
     for (const stream of ['q', 'r']) await bind(api, ['e', stream]);

@@ -1,4 +1,4 @@
-/** Delayed messages as they are listed, shown, counted and cancelled. */
+/** Listing, getting, counting and cancelling delayed messages. */
 import { describe, expect } from 'vitest';
 import { START_MS } from '../../support/api.ts';
 import { inProcess } from '../../support/api-test.ts';
@@ -13,8 +13,8 @@ import {
 
 const test = inProcess('its hand on the clock');
 
-describe('listed', () => {
-  test('L10: in the order of release, by stream, in pages, and counted', async ({ api }) => {
+describe('/v1/delayed', () => {
+  test('L10: lists in release order, with a stream filter, pages and a count', async ({ api }) => {
     await createStream(api);
     await api.call('PUT /v1/streams/t');
     const waiting = (...ms: readonly number[]) => ms.map((delay_ms) => ({ text: 'abc', delay_ms }));
@@ -39,7 +39,7 @@ describe('listed', () => {
     expect(counted).toMatchObject({ count: 2, has_more: false });
   });
 
-  test('L10: one, with its message', async ({ api }) => {
+  test('L10: returns a single entry with its message', async ({ api }) => {
     await createStream(api);
     const late = { json: { magnitude: 5.1 }, key: 'ak', headers: { BCC: ['x'], a: 1 } };
     const [held] = heldIn(await publish(api, [{ ...late, delay_ms: 1_000 }]));
@@ -57,7 +57,7 @@ describe('listed', () => {
     expect(shown.text).not.toContain('BCC');
   });
 
-  test('L10: one that is cancelled is not delivered', async ({ api }) => {
+  test('L10: does not deliver a cancelled message', async ({ api }) => {
     await createStream(api);
     const late = texts('a', 'b', 'c').map((message) => ({ ...message, delay_ms: 1_000 }));
     const [first, second] = heldIn(await publish(api, late));
@@ -83,7 +83,7 @@ describe('listed', () => {
     ['?start_after=xyz', 'start_after'],
     ['?count=yes', 'count'],
     ['?sort=due', 'sort'],
-  ] as const)('L10: refused: %s', async ([query, field], { api }) => {
+  ] as const)('L10: rejects %s', async ([query, field], { api }) => {
     expect(told(await api.call(`GET /v1/delayed${query}`))).toMatchObject({ status: 400, field });
   });
 });

@@ -1,4 +1,4 @@
-/** Delayed messages published to a stream directly: held, released at their time, listed, cancelled. */
+/** Delayed messages published directly to a stream: acceptance and release. */
 import { describe, expect } from 'vitest';
 import { START_MS } from '../../support/api.ts';
 import { inProcess } from '../../support/api-test.ts';
@@ -16,8 +16,8 @@ import {
 
 const test = inProcess('its hand on the clock');
 
-describe('accepted', () => {
-  test('L2: for a time from now, or until a time', async ({ api }) => {
+describe('publishing a delayed message', () => {
+  test('L2: accepts delay_ms and deliver_at', async ({ api }) => {
     await createStream(api);
     const answer = await publish(api, [
       { text: 'now' },
@@ -41,7 +41,7 @@ describe('accepted', () => {
     expect(await readTexts(api)).toEqual(['now', 'after', 'at', 'at ms']);
   });
 
-  test('L2 L3: alone, nothing is stored yet', async ({ api }) => {
+  test('L2 L3: stores nothing yet when every message is delayed', async ({ api }) => {
     await createStream(api);
     const answer = await publish(api, [{ text: 'a', delay_ms: 5_000 }]);
     expect(told(answer)).toMatchObject({
@@ -62,7 +62,7 @@ describe('accepted', () => {
     { deliver_at: START_MS },
     { deliver_at: START_MS - 1 },
     { deliver_at: '2025-01-01T00:00:00Z' },
-  ])('L3: at once: %j', async (member, { api }) => {
+  ])('L3: stores immediately with %j', async (member, { api }) => {
     await createStream(api);
     const answer = await publish(api, [{ text: 'a', ...member }]);
     expect(told(answer)).toMatchObject({ stored: 1, held: [] });
@@ -77,21 +77,24 @@ describe('accepted', () => {
     ['deliver_at', 1_795_946_400],
     ['deliver_at', 'tomorrow'],
     ['deliver_at', '2037-12-31T00:00:00Z'],
-  ] as const)('L3 L13: refused, and nothing is held: %s %j', async ([name, value], { api }) => {
-    await createStream(api);
-    const wrong = [{ text: 'a', delay_ms: 1 }, { text: 'b', [name]: value }, { text: 'c' }];
-    const field = `messages[1].${name}`;
-    expect(told(await publish(api, wrong))).toMatchObject({
-      status: 400,
-      code: 'invalid_request',
-      field,
-      side_effects: 'none',
-    });
-    expect(await nextOffset(api)).toBe(0);
-    expect(await listHeld(api)).toEqual([]);
-  });
+  ] as const)(
+    'L3 L13: rejects the whole request for an invalid %s of %j',
+    async ([name, value], { api }) => {
+      await createStream(api);
+      const wrong = [{ text: 'a', delay_ms: 1 }, { text: 'b', [name]: value }, { text: 'c' }];
+      const field = `messages[1].${name}`;
+      expect(told(await publish(api, wrong))).toMatchObject({
+        status: 400,
+        code: 'invalid_request',
+        field,
+        side_effects: 'none',
+      });
+      expect(await nextOffset(api)).toBe(0);
+      expect(await listHeld(api)).toEqual([]);
+    },
+  );
 
-  test('L3: ten years are not too long', async ({ api }) => {
+  test('L3: accepts a delay of up to ten years', async ({ api }) => {
     await createStream(api);
     const late = [315_360_000_000, 5_184_000_000, 4_294_967_296, 4_294_967_295];
     const messages = late.map((ms) => ({ text: String(ms), delay_ms: ms }));
@@ -102,7 +105,7 @@ describe('accepted', () => {
     expect(await readTexts(api)).toEqual([...late].reverse().map(String));
   });
 
-  test('L2: both members are one too many', async ({ api }) => {
+  test('L2: rejects delay_ms together with deliver_at', async ({ api }) => {
     await createStream(api);
     const both = { text: 'a', delay_ms: 1_000, deliver_at: START_MS + 1_000 };
     expect(told(await publish(api, [both]))).toMatchObject({
@@ -112,7 +115,7 @@ describe('accepted', () => {
     expect(await listHeld(api)).toEqual([]);
   });
 
-  test('L2: the header means nothing to a stream', async ({ api }) => {
+  test('L2: treats x-delay as an ordinary header on a stream', async ({ api }) => {
     await createStream(api);
     for (const value of [5_000, 'abc']) {
       await publish(api, [{ text: 'a', headers: { 'x-delay': value } }]);
@@ -121,7 +124,7 @@ describe('accepted', () => {
     expect(headers).toEqual([{ 'x-delay': 5_000 }, { 'x-delay': 'abc' }]);
   });
 
-  test('L3: no expected offset, since nobody knows it yet', async ({ api }) => {
+  test('L3: rejects expected_offset, because the offset is not known yet', async ({ api }) => {
     await createStream(api);
     const answer = await publish(api, [{ text: 'a', delay_ms: 5 }], { expected_offset: 0 });
     expect(told(answer)).toMatchObject({ status: 400, field: 'expected_offset' });
@@ -130,7 +133,7 @@ describe('accepted', () => {
     expect(told(atOnce)).toMatchObject({ status: 200, stored: 1 });
   });
 
-  test('L13: 99 of a request, and any number beside them', async ({ api }) => {
+  test('L13: accepts 99 delayed messages together with immediate ones', async ({ api }) => {
     await createStream(api);
     const late = numbered(99, 1_000).map((message) => ({ ...message, delay_ms: 1_000 }));
     const answer = await publish(api, [...late, ...numbered(400)]);
@@ -144,7 +147,7 @@ describe('accepted', () => {
 
   for (const store of ['embedded', 'aws'])
     test.extend('apiOptions', { store })(
-      `L4 L10 L13: a request delays 10,000 messages, each with its own life, in ${store}`,
+      `L4 L10 L13: a request delays 10,000 messages that are released and cancelled individually, in ${store}`,
       async ({ api }) => {
         await createStream(api);
         const late = Array.from({ length: 10_000 }, (_, at) => ({
@@ -173,7 +176,9 @@ describe('accepted', () => {
       },
     );
 
-  test('L13: a wrong token or a bad message holds nothing', async ({ api }) => {
+  test('L13: delays nothing when the fencing token or another message is rejected', async ({
+    api,
+  }) => {
     await createStream(api);
     await api.call(`PUT ${STREAM}/fencing-token`, { body: { fencing_token: 'mine' } });
     const late = { text: 'a', delay_ms: 5 };
@@ -184,7 +189,7 @@ describe('accepted', () => {
     expect(await nextOffset(api)).toBe(0);
   });
 
-  test('L2: of any form of body', async ({ api }) => {
+  test('L2: accepts delay parameters with every body format', async ({ api }) => {
     await createStream(api);
     const post = async (query: string, body: string, type: string) =>
       await api.call(`POST ${STREAM}/messages${query}`, {
@@ -209,7 +214,7 @@ describe('accepted', () => {
     expect(await readTexts(api)).toEqual(['raw', 'raw at', 'line', 'event']);
   });
 
-  test('P12: for a stream that comes to be by it', async ({ api }) => {
+  test('P12: creates the stream with create=true', async ({ api }) => {
     const sent = await api.call(`POST ${STREAM}/messages?create=true&delay_ms=5`, { body: 'a' });
     expect(heldIn(sent)).toHaveLength(1);
     expect(await nextOffset(api)).toBe(0);
@@ -218,8 +223,10 @@ describe('accepted', () => {
   });
 });
 
-describe('released', () => {
-  test('L7: with the time it came in, and the timestamp of its release', async ({ api }) => {
+describe('releasing a delayed message', () => {
+  test('L7: sets ingested_at to the arrival time and the timestamp to the release time', async ({
+    api,
+  }) => {
     await createStream(api);
     const properties = { message_id: 'm', timestamp: 7, ingested_at: 1 };
     const late = { text: 'a', key: 'k', headers: { a: 1.0 }, properties, delay_ms: 5_000 };
@@ -243,9 +250,7 @@ describe('released', () => {
     ]);
   });
 
-  test('L4: in the order in which they are due, those that came together as they came', async ({
-    api,
-  }) => {
+  test('L4: orders by due time, and breaks ties by arrival', async ({ api }) => {
     await createStream(api);
     for (const [text, delay_ms] of [
       ['500', 500],
@@ -261,7 +266,9 @@ describe('released', () => {
     expect(await readTexts(api)).toEqual(['b', 'e', '200', '300', '400', '500']);
   });
 
-  test('L5: what was missed for minutes comes at once, each once', async ({ api }) => {
+  test('L5: releases each overdue message once, even with concurrent releasers', async ({
+    api,
+  }) => {
     await createStream(api);
     const late = numbered(20).map((message, at) => ({ ...message, delay_ms: 10_000 * at + 1 }));
     await publish(api, late);
@@ -270,7 +277,7 @@ describe('released', () => {
     expect(await readTexts(api)).toEqual(numbered(20).map(({ text }) => text));
   });
 
-  test('L5 P8: wakes readers that wait', async ({ api }) => {
+  test('L5 P8: wakes waiting readers', async ({ api }) => {
     await createStream(api);
     await publish(api, [{ text: 'a', delay_ms: 1_000 }]);
     const waiting = api.call(`GET ${STREAM}/messages?from=next&wait=5`);
@@ -278,7 +285,7 @@ describe('released', () => {
     expect(told(await waiting)).toMatchObject({ messages: [{ text: 'a' }] });
   });
 
-  test('L3: a named publisher is heard when it is accepted', async ({ api }) => {
+  test('L3: records the publishing id on acceptance, not on release', async ({ api }) => {
     await createStream(api);
     const late = { text: 'a', delay_ms: 1_000 };
     const named = { publisher: 'p', publishing_id: 7 };
@@ -295,7 +302,9 @@ describe('released', () => {
     expect(publishers).toMatchObject({ items: [{ name: 'p' }], has_more: false });
   });
 
-  test('L12: not without its stream: dropped and counted, the others go on', async ({ api }) => {
+  test('L12: drops and counts the messages of a deleted stream, and releases the others', async ({
+    api,
+  }) => {
     await createStream(api);
     await api.call('PUT /v1/streams/t');
     const late = { text: 'a', delay_ms: 1_000 };

@@ -1,4 +1,4 @@
-/** Exchanges that hold messages and remember their values: a repeat is told from the moment it is held. */
+/** Deduplication at delayed exchanges: a value is recorded when its message is accepted. */
 import { describe, expect } from 'vitest';
 import type { LocalApi } from '../../support/api.ts';
 import { inProcess } from '../../support/api-test.ts';
@@ -43,24 +43,27 @@ test.for([
   [50, 50, 413],
   [98, 1, 200],
   [99, 1, 413],
-] as const)('L13: %i held with %i values: %i', async ([count, values, status], { api }) => {
-  await declareStreams(api, 'q');
-  const deduplication = { cache_size: 100 };
-  await declareExchange(api, 'e', { type: 'fanout', delayed: true, deduplication });
-  await bind(api, ['e', 'q']);
-  const messages = Array.from({ length: count }, (_, at) => ({
-    text: 'm',
-    delay_ms: 100,
-    ...(at < values && { headers: { 'x-deduplication-header': `${at}` } }),
-  }));
-  const answer = await send(api, 'e', { messages });
-  expect(answer).toMatchObject({ status });
-  await passMs(api, 100);
-  expect(await countsIn(api, 'q')).toEqual([status === 200 ? count : 0]);
-});
+] as const)(
+  'L13: %i delayed messages with %i deduplication values get status %i',
+  async ([count, values, status], { api }) => {
+    await declareStreams(api, 'q');
+    const deduplication = { cache_size: 100 };
+    await declareExchange(api, 'e', { type: 'fanout', delayed: true, deduplication });
+    await bind(api, ['e', 'q']);
+    const messages = Array.from({ length: count }, (_, at) => ({
+      text: 'm',
+      delay_ms: 100,
+      ...(at < values && { headers: { 'x-deduplication-header': `${at}` } }),
+    }));
+    const answer = await send(api, 'e', { messages });
+    expect(answer).toMatchObject({ status });
+    await passMs(api, 100);
+    expect(await countsIn(api, 'q')).toEqual([status === 200 ? count : 0]);
+  },
+);
 
-describe('a value', () => {
-  test('M8: is known while its message is held, and for its time', async ({ api }) => {
+describe('a deduplication value', () => {
+  test('M8: is recorded on acceptance, and expires after its TTL', async ({ api }) => {
     await prepare(api, 500);
     expect(heldIn(await sendA(api, 100))).toHaveLength(1);
     await passMs(api, 10);
@@ -75,7 +78,7 @@ describe('a value', () => {
     expect(await countsIn(api, 'q')).toEqual([2]);
   });
 
-  test('L3 M8: stays known when its message is cancelled', async ({ api }) => {
+  test('L3 M8: stays recorded when its message is cancelled', async ({ api }) => {
     await prepare(api);
     const [held] = heldIn(await sendA(api, 3_600_000));
     expect((await api.call(`DELETE /v1/delayed/${held?.id}`)).status).toBe(204);
@@ -85,7 +88,7 @@ describe('a value', () => {
     expect(await countsIn(api, 'q')).toEqual([0]);
   });
 
-  test('M5 L13: of several that are held together each is known', async ({ api }) => {
+  test('M5 L13: is recorded for each delayed message of a batch', async ({ api }) => {
     await prepare(api);
     const late = (value: string) => ({
       text: value,
@@ -101,7 +104,7 @@ describe('a value', () => {
     expect(await countsIn(api, 'q')).toEqual([3]);
   });
 
-  test('M5: of one that is stored at once is known to one that would be held', async ({ api }) => {
+  test('M5: of an immediate message deduplicates a later delayed one', async ({ api }) => {
     await prepare(api);
     expect(told(await sendA(api, 0))).toMatchObject({ destinations: [{ outcome: 'stored' }] });
     expect(told(await sendA(api, 1_000))).toMatchObject({

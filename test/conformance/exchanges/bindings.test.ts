@@ -1,4 +1,4 @@
-/** Bindings: what is one, how it is named, and what goes with it. */
+/** Bindings: identity, names, validation and removal. */
 import { describe, expect } from 'vitest';
 import { test } from '../../support/api-test.ts';
 import {
@@ -12,8 +12,8 @@ import {
 } from '../../support/exchanges/routing-steps.ts';
 import { told } from '../../support/publish/publish-steps.ts';
 
-describe('one and the same', () => {
-  test('X6: bound twice it is one binding', async ({ api }) => {
+describe('binding identity', () => {
+  test('X6: binding twice creates one binding, regardless of argument order', async ({ api }) => {
     await declareStreams(api, 'q');
     await declareExchange(api, 'e', { type: 'headers' });
     const first = await bind(api, ['e', 'q'], { key: 'k', args: { a: 1, b: 2 } });
@@ -32,7 +32,7 @@ describe('one and the same', () => {
     expect(await boundTo(api, 'e')).toEqual([first['name']]);
   });
 
-  test('X6: with other arguments it is another one', async ({ api }) => {
+  test('X6: different arguments make a different binding', async ({ api }) => {
     await declareStreams(api, 'q');
     await declareExchange(api, 'e', { type: 'headers' });
     const one = await bind(api, ['e', 'q'], { args: { a: 1 } });
@@ -41,7 +41,7 @@ describe('one and the same', () => {
     expect(await boundTo(api, 'e')).toEqual([one['name']]);
   });
 
-  test('X6: numbers of arguments keep their digits', async ({ api }) => {
+  test('X6: numbers in arguments keep their digits', async ({ api }) => {
     await declareStreams(api, 'q');
     await declareExchange(api, 'e', { type: 'headers' });
     const body =
@@ -76,7 +76,7 @@ describe('one and the same', () => {
     },
   );
 
-  test('X6: bindings of several destinations by one key are apart', async ({ api }) => {
+  test('X6: bindings with one key and different destinations are independent', async ({ api }) => {
     await declareStreams(api, 'q1', 'q2');
     await declareExchange(api, 'e', { type: 'direct' });
     await declareExchange(api, 'q1', { type: 'fanout' });
@@ -89,7 +89,7 @@ describe('one and the same', () => {
     expect(await boundTo(api, 'e')).toEqual(['exchange/q1/k', 'stream/q2/k']);
   });
 
-  test('X6: a list has pages', async ({ api }) => {
+  test('X6: the list of bindings is paginated', async ({ api }) => {
     await declareStreams(api, 'q');
     await declareExchange(api, 'e', { type: 'direct' });
     for (const key of ['a', 'b', 'c']) await bind(api, ['e', 'q'], { key });
@@ -100,8 +100,8 @@ describe('one and the same', () => {
   });
 });
 
-describe('refused', () => {
-  test('X6: to or from what is not there', async ({ api }) => {
+describe('a binding is rejected for', () => {
+  test('X6: a missing source or destination', async ({ api }) => {
     await declareStreams(api, 'q');
     await declareExchange(api, 'e', { type: 'direct' });
     const noExchange = { status: 404, code: 'exchange_not_found' };
@@ -124,7 +124,7 @@ describe('refused', () => {
   });
 
   test.for(['', 'abc', '0', '-1', '1.5', '1001', ' 1', '1 '])(
-    'X1: weight %j',
+    'X1: the invalid weight %j',
     async (key, { api }) => {
       await declareStreams(api, 'q');
       await declareExchange(api, 'e', { type: 'x-consistent-hash' });
@@ -137,7 +137,7 @@ describe('refused', () => {
     },
   );
 
-  test('X1: x-match both', async ({ api }) => {
+  test('X1: an invalid x-match', async ({ api }) => {
     await declareStreams(api, 'q');
     await declareExchange(api, 'e', { type: 'headers' });
     expect(await bind(api, ['e', 'q'], { args: { 'x-match': 'both' } })).toMatchObject({
@@ -154,7 +154,7 @@ describe('refused', () => {
     [{ destination_type: 'stream', destination: 'q', routing_key: 5 }, 'routing_key'],
     [{ destination_type: 'stream', destination: 'q', routing_key: 'é'.repeat(128) }, 'routing_key'],
     [{ destination_type: 'stream', destination: 'q', arguments: [] }, 'arguments'],
-  ] as const)('X6: %j', async ([body, field], { api }) => {
+  ] as const)('X6: the invalid body %j', async ([body, field], { api }) => {
     await declareStreams(api, 'q');
     await declareExchange(api, 'e', { type: 'direct' });
     const answer = await api.call(`POST ${exchangePath('e')}/bindings`, { body });
@@ -162,8 +162,10 @@ describe('refused', () => {
   });
 });
 
-describe('gone with', () => {
-  test('X2 T13: a stream that is deleted, and not back with its name', async ({ api }) => {
+describe('a binding is removed', () => {
+  test('X2 T13: with its stream, and does not return when the stream is recreated', async ({
+    api,
+  }) => {
     await declareStreams(api, 'q', 'r');
     await declareExchange(api, 'e', { type: 'fanout' });
     await bind(api, ['e', 'q']);
@@ -177,7 +179,7 @@ describe('gone with', () => {
     expect(await takers(api, 'e', {})).toEqual(['q', 'r']);
   });
 
-  test('X2 T13: an exchange at either end', async ({ api }) => {
+  test('X2 T13: with the exchange at either end', async ({ api }) => {
     await declareStreams(api, 'q');
     for (const name of ['e', 'f']) await declareExchange(api, name, { type: 'fanout' });
     await bind(api, ['e', 'f'], { type: 'exchange' });

@@ -1,4 +1,4 @@
-/** `CC` and `BCC`: routed like the key, and what readers see of them. */
+/** `CC` and `BCC` are routed like the routing key, and readers do not see `BCC`. */
 import { describe, expect } from 'vitest';
 import { test } from '../../support/api-test.ts';
 import {
@@ -13,8 +13,8 @@ import {
 } from '../../support/exchanges/routing-steps.ts';
 import { told } from '../../support/publish/publish-steps.ts';
 
-describe('copies', () => {
-  test('X4: copies go where the key goes, and readers see CC alone', async ({ api }) => {
+describe('CC and BCC', () => {
+  test('X4: are routed like the routing key, and readers see only CC', async ({ api }) => {
     await declareStreams(api, 'k', 'a', 'b');
     await declareExchange(api, 'e', { type: 'direct' });
     for (const key of ['k', 'a', 'b']) await bind(api, ['e', key], { key });
@@ -33,7 +33,7 @@ describe('copies', () => {
     }
   });
 
-  test('X4 P10: however its name is written, alone or twice, BCC is not shown', async ({ api }) => {
+  test('X4 P10: BCC stays hidden when its name is escaped or duplicated', async ({ api }) => {
     await declareStreams(api, 'b', 'c');
     await declareExchange(api, 'e', { type: 'direct' });
     for (const key of ['b', 'c']) await bind(api, ['e', key], { key });
@@ -53,7 +53,7 @@ describe('copies', () => {
   });
 
   test.for([{ CC: 'a' }, { CC: [1] }, { BCC: {} }, { CC: ['a'.repeat(256)] }])(
-    'X4: headers %j are refused, and nothing stored',
+    'X4: headers %j are rejected, and nothing is stored',
     async (headers, { api }) => {
       await fanout(api, 'q');
       expect(told(await send(api, 'e', { headers }))).toMatchObject({

@@ -1,4 +1,4 @@
-/** Message deduplication at an exchange: who has the message, who lacks it, and what a repeat does. */
+/** Message deduplication at an exchange, including retries after a partial failure. */
 import { describe, expect } from 'vitest';
 import type { LogStore } from '../../../lib/ports/log-store.ts';
 import { StoreError } from '../../../lib/ports/store-error.ts';
@@ -19,7 +19,7 @@ const test = inProcess('faults in the store');
 
 const STORES = ['aws', 'embedded'] as const;
 
-/** Commits to those in `broken` fail. */
+/** Commits to the streams in `broken` fail. */
 function openBroken(broken: ReadonlySet<string>, store: (typeof STORES)[number]): LocalApi {
   return createApiOn((log) => ({ ...log, commit: (appends) => commit(log, broken, appends) }), {
     store,
@@ -39,7 +39,6 @@ async function commit(
   return await log.commit(appends);
 }
 
-/** Each stream by itself, so that one that fails does not take others along. */
 async function fanout(api: LocalApi, ...streams: readonly string[]) {
   await declareStreams(api, ...streams);
   await declareExchange(api, 'e', { type: 'fanout', deduplication: { header: 'id' } });
@@ -66,9 +65,9 @@ async function publish(api: LocalApi, ...ids: readonly unknown[]) {
   return { ...answer, outcomes: outcomes && Object.fromEntries(outcomes) };
 }
 
-/** In embedded all destinations of a request are one transaction: none fails by itself. */
-describe('an exchange that remembers values, of which one destination fails', () => {
-  test('M5 X8 M7: a repeat goes to those who lack it, and to no other', async () => {
+/** The embedded store commits all destinations in one transaction, so none can fail separately. */
+describe('a deduplicating exchange with a failing destination', () => {
+  test('M5 X8 M7: sends a retry only to the original destinations that lack the message', async () => {
     const broken = new Set(['q2']);
     const api = openBroken(broken, 'aws');
     await fanout(api, 'q1', 'q2', 's');
@@ -98,7 +97,7 @@ describe('an exchange that remembers values, of which one destination fails', ()
     expect(await publish(api, 'B')).toMatchObject({ outcomes: { late: 'stored' } });
   });
 
-  test('M5 T13: a destination that is deleted between the tries is passed over', async () => {
+  test('M5 T13: skips a destination that was deleted before the retry', async () => {
     const broken = new Set(['s']);
     const api = openBroken(broken, 'aws');
     await fanout(api, 'q', 's');
@@ -110,45 +109,48 @@ describe('an exchange that remembers values, of which one destination fails', ()
     expect(await countsIn(api, 'q', 's')).toEqual([1, 0]);
   });
 
-  test.for(['what holds', 'a stream'])('M5 X8 L9: a repeat after %s failed', async (what) => {
-    let isBroken = true;
-    const wrap = (log: LogStore): LogStore => ({
-      ...log,
-      commit: async (appends) => {
-        const isHeld = appends.some(({ heldFor }) => heldFor !== undefined);
-        if (isBroken && isHeld === (what === 'what holds')) throw failure();
-        return await log.commit(appends);
-      },
-    });
-    const api = createApiOn(wrap, { store: 'aws' });
-    await declareStreams(api, 'late', 's');
-    await declareExchange(api, 'holder', { type: 'fanout', delayed: true });
-    await declareExchange(api, 'e', { type: 'fanout', deduplication: { header: 'id' } });
-    await bind(api, ['holder', 'late']);
-    await bind(api, ['e', 'holder'], { type: 'exchange' });
-    await bind(api, ['e', 's']);
-    const message = { text: 'A', headers: { id: 'A', 'x-delay': 1_000 } };
-    const [taken, open] = what === 'a stream' ? ['holder', 's'] : ['s', 'holder'];
-    expect(await outcomesOf(api, message)).toEqual({
-      [taken]: taken === 'holder' ? 'held' : 'stored',
-      [open]: 'failed',
-    });
-    isBroken = false;
-    expect(await outcomesOf(api, message)).toEqual({
-      [taken]: 'duplicate',
-      [open]: open === 'holder' ? 'held' : 'stored',
-    });
-    expect(await outcomesOf(api, message)).toEqual({ holder: 'duplicate', s: 'duplicate' });
-    expect(await countsIn(api, 'late', 's')).toEqual([0, 1]);
-    await passMs(api, 1_000);
-    expect(await outcomesOf(api, message)).toEqual({ holder: 'duplicate', s: 'duplicate' });
-    await passMs(api, 1_000);
-    expect(await countsIn(api, 'late', 's')).toEqual([1, 1]);
-  });
+  test.for(['the delayed exchange', 'a stream'])(
+    'M5 X8 L9: completes a retry after the commit for %s failed',
+    async (what) => {
+      let isBroken = true;
+      const wrap = (log: LogStore): LogStore => ({
+        ...log,
+        commit: async (appends) => {
+          const isHeld = appends.some(({ heldFor }) => heldFor !== undefined);
+          if (isBroken && isHeld === (what === 'the delayed exchange')) throw failure();
+          return await log.commit(appends);
+        },
+      });
+      const api = createApiOn(wrap, { store: 'aws' });
+      await declareStreams(api, 'late', 's');
+      await declareExchange(api, 'holder', { type: 'fanout', delayed: true });
+      await declareExchange(api, 'e', { type: 'fanout', deduplication: { header: 'id' } });
+      await bind(api, ['holder', 'late']);
+      await bind(api, ['e', 'holder'], { type: 'exchange' });
+      await bind(api, ['e', 's']);
+      const message = { text: 'A', headers: { id: 'A', 'x-delay': 1_000 } };
+      const [taken, open] = what === 'a stream' ? ['holder', 's'] : ['s', 'holder'];
+      expect(await outcomesOf(api, message)).toEqual({
+        [taken]: taken === 'holder' ? 'held' : 'stored',
+        [open]: 'failed',
+      });
+      isBroken = false;
+      expect(await outcomesOf(api, message)).toEqual({
+        [taken]: 'duplicate',
+        [open]: open === 'holder' ? 'held' : 'stored',
+      });
+      expect(await outcomesOf(api, message)).toEqual({ holder: 'duplicate', s: 'duplicate' });
+      expect(await countsIn(api, 'late', 's')).toEqual([0, 1]);
+      await passMs(api, 1_000);
+      expect(await outcomesOf(api, message)).toEqual({ holder: 'duplicate', s: 'duplicate' });
+      await passMs(api, 1_000);
+      expect(await countsIn(api, 'late', 's')).toEqual([1, 1]);
+    },
+  );
 });
 
-describe.each(STORES)('an exchange that remembers values, in %s', (store) => {
-  test('M5: when all fail nothing is remembered', async () => {
+describe.each(STORES)('a deduplicating exchange, in %s', (store) => {
+  test('M5: records no value when every destination fails', async () => {
     const broken = new Set(['q1', 's']);
     const api = openBroken(broken, store);
     await fanout(api, 'q1', 's');
@@ -162,7 +164,7 @@ describe.each(STORES)('an exchange that remembers values, in %s', (store) => {
     expect(await countsIn(api, 'q1', 's', 'late')).toEqual([1, 1, 1]);
   });
 
-  test('M2 M3 M7: within a request and between requests, each message by its own value', async () => {
+  test('M2 M3 M7: deduplicates each message within and across requests', async () => {
     const api = openBroken(new Set(), store);
     await fanout(api, 'q', 's');
     expect(await publish(api, 'A', 'B', 'A', null, null)).toMatchObject({
@@ -180,7 +182,7 @@ describe.each(STORES)('an exchange that remembers values, in %s', (store) => {
     expect(await countsIn(api, 'q', 's')).toEqual([6, 6]);
   });
 
-  test('M5 D13: ids of a named publisher go with what is sent', async () => {
+  test("M5 D13: forwards a named publisher's ids with the remaining messages", async () => {
     const api = openBroken(new Set(), store);
     await fanout(api, 'q');
     const by = (publishing_id: number, ...ids: string[]) =>
@@ -192,14 +194,14 @@ describe.each(STORES)('an exchange that remembers values, in %s', (store) => {
     expect(told(await by(3, 'B', 'C'))).toMatchObject({
       destinations: [{ outcome: 'stored', stored: 1, duplicates: 1 }],
     });
-    // Left out for its id, it is not there: its value is not remembered for it.
+    // A message skipped for its publishing id is not stored, so its value is not recorded.
     expect(told(await by(4, 'D'))).toMatchObject({ destinations: [{ outcome: 'duplicate' }] });
     expect(told(await by(5, 'D'))).toMatchObject({ destinations: [{ outcome: 'stored' }] });
     expect(told(await by(6, 'D'))).toMatchObject({ destinations: [{ outcome: 'duplicate' }] });
     expect(await countsIn(api, 'q')).toEqual([4]);
   });
 
-  test('M5: many requests with one value at once: one message everywhere', async () => {
+  test('M5: stores one message per destination for concurrent requests with the same value', async () => {
     const api = openBroken(new Set(), store);
     await fanout(api, 'q', 's');
     const answers = await Promise.all(Array.from({ length: 12 }, () => publish(api, 'A', 'B')));
@@ -207,21 +209,24 @@ describe.each(STORES)('an exchange that remembers values, in %s', (store) => {
     expect(await countsIn(api, 'q', 's')).toEqual([2, 2]);
   });
 
-  test.for([1, 10])('M3: more values in a request than a cache of %i holds', async (cacheSize) => {
-    const api = openBroken(new Set(), store);
-    await declareStreams(api, 'q', 's');
-    const deduplication = { header: 'id', cache_size: cacheSize };
-    await declareExchange(api, 'e', { type: 'fanout', deduplication });
-    for (const stream of ['q', 's']) await bind(api, ['e', stream]);
-    const ids = Array.from({ length: 99 }, (_, at) => at);
-    expect((await send(api, 'e', valued(...ids))).status).toBe(200);
-    expect(await countsIn(api, 'q', 's')).toEqual([99, 99]);
-    const both = told(await send(api, 'e', valued(98, 0)));
-    expect(both).toMatchObject({ routed: true, deduplicated: [0] });
-    expect(await countsIn(api, 'q', 's')).toEqual([100, 100]);
-  });
+  test.for([1, 10])(
+    'M3: keeps the last values when a request overflows a cache of %i',
+    async (cacheSize) => {
+      const api = openBroken(new Set(), store);
+      await declareStreams(api, 'q', 's');
+      const deduplication = { header: 'id', cache_size: cacheSize };
+      await declareExchange(api, 'e', { type: 'fanout', deduplication });
+      for (const stream of ['q', 's']) await bind(api, ['e', stream]);
+      const ids = Array.from({ length: 99 }, (_, at) => at);
+      expect((await send(api, 'e', valued(...ids))).status).toBe(200);
+      expect(await countsIn(api, 'q', 's')).toEqual([99, 99]);
+      const both = told(await send(api, 'e', valued(98, 0)));
+      expect(both).toMatchObject({ routed: true, deduplicated: [0] });
+      expect(await countsIn(api, 'q', 's')).toEqual([100, 100]);
+    },
+  );
 
-  test('M1 M4: refused as a whole', async () => {
+  test('M1 M4: rejects the whole request for too many values or an invalid TTL', async () => {
     const api = openBroken(new Set(), store);
     await fanout(api, 'q');
     const ids = Array.from({ length: 100 }, (_, at) => `${at}`);
@@ -241,7 +246,7 @@ describe.each(STORES)('an exchange that remembers values, in %s', (store) => {
   });
 });
 
-test('M1 X10: the setting is shown and compared, whole', async () => {
+test('M1 X10: shows, validates and compares the whole deduplication setting', async () => {
   const api = openBroken(new Set(), 'embedded');
   const declare = (deduplication: unknown, rest: object = {}) =>
     declareExchange(api, 'e', { type: 'fanout', deduplication, ...rest });

@@ -1,4 +1,4 @@
-/** A publish through an exchange whose store fails, at one destination or at all of them. */
+/** Publishing through an exchange when the store fails for one destination or for all. */
 import { describe, expect } from 'vitest';
 import type { LogStore } from '../../../lib/ports/log-store.ts';
 import { StoreError } from '../../../lib/ports/store-error.ts';
@@ -20,7 +20,7 @@ const test = inProcess('faults in the store');
 const failure = (sideEffects: 'none' | 'possible') =>
   new StoreError('inside', { kind: 'timeout', sideEffects });
 
-/** Where each stream is committed by itself; commits to those in `broken` fail. */
+/** Commits each stream separately. Commits to the streams in `broken` fail. */
 function openBroken(broken: ReadonlyMap<string, 'none' | 'possible'>): LocalApi {
   return createApiOn((log) => ({ ...log, commit: (appends) => commit(log, broken, appends) }), {
     store: 'aws',
@@ -39,8 +39,8 @@ async function commit(
 
 const named = (publishing_id: number) => withOptions({ publisher: 'p', publishing_id });
 
-describe('a destination that fails', () => {
-  test('X8 P7: is named, and the others have it', async () => {
+describe('a failing destination', () => {
+  test('X8 P7: is reported as failed while the others store the message', async () => {
     const broken = new Map([['q', 'possible' as const]]);
     const api = openBroken(broken);
     await fanout(api, 'q', 's');
@@ -63,7 +63,7 @@ describe('a destination that fails', () => {
     expect(await countsIn(api, 'q', 's')).toEqual([0, 1]);
   });
 
-  test('X8 D13: of a named publish, gets from a repeat what it lacks', async () => {
+  test('X8 D13: gets the message when a named publish is retried', async () => {
     const broken = new Map([['q', 'none' as const]]);
     const api = openBroken(broken);
     await fanout(api, 'q', 's');
@@ -79,7 +79,7 @@ describe('a destination that fails', () => {
   });
 
   test.each(['none', 'possible'] as const)(
-    'X8 P7: when all do, with %s, the request has failed',
+    'X8 P7: fails the request with side effects %s when all destinations fail',
     async (effects) => {
       const broken = new Map([
         ['q', 'none' as const],
@@ -97,7 +97,7 @@ describe('a destination that fails', () => {
   );
 });
 
-test('X3 T13: a stream that is deleted while a message is on its way is as if never bound', async () => {
+test('X3 T13: a stream deleted during a publish is treated as unbound', async () => {
   let onCommit = async () => {};
   const api = createApiOn((log) => ({
     ...log,

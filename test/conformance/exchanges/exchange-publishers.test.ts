@@ -1,4 +1,4 @@
-/** Named publishers through an exchange: each destination knows them by itself. */
+/** Named publishers through an exchange: each destination tracks publishing ids independently. */
 import { describe, expect } from 'vitest';
 import { test } from '../../support/api-test.ts';
 import {
@@ -16,7 +16,7 @@ import { told } from '../../support/publish/publish-steps.ts';
 describe('a named publisher', () => {
   const by = (publishing_id: number) => ({ publisher: 'p', publishing_id });
 
-  test('D13: is known to each destination by itself', async ({ api }) => {
+  test('D13: is deduplicated by each destination independently', async ({ api }) => {
     await fanout(api, 's', 'q');
     const outcomes = async (id: number) =>
       outcomesOf(await send(api, 'e', withOptions(by(id)))).outcomes;
@@ -36,7 +36,7 @@ describe('a named publisher', () => {
     expect(await outcomes(7)).toEqual({ s: 'duplicate', q: 'duplicate', u: 'stored' });
   });
 
-  test('D13 X7: a repeat that every destination knows is routed', async ({ api }) => {
+  test('D13 X7: gets routed: true for a retry that is a duplicate everywhere', async ({ api }) => {
     await fanout(api, 's');
     await send(api, 'e', withOptions(by(1)));
     const again = told(await send(api, 'e', withOptions(by(1))));
@@ -44,7 +44,9 @@ describe('a named publisher', () => {
     expect(again['repeat']).toBeUndefined();
   });
 
-  test('D13 D4: its ids go with the messages, whichever way these go', async ({ api }) => {
+  test("D13 D4: keeps each message's id when a batch is split across destinations", async ({
+    api,
+  }) => {
     await declareStreams(api, 'a', 'b');
     await declareExchange(api, 'e', { type: 'direct' });
     for (const stream of ['a', 'b']) await bind(api, ['e', stream], { key: stream });
@@ -62,7 +64,7 @@ describe('a named publisher', () => {
     expect(await countsIn(api, 'a', 'b')).toEqual([2, 2]);
   });
 
-  test('X8 D11: one that a stream has fenced off is rejected there, and stored elsewhere', async ({
+  test('X8 D11: is rejected by a stream that has fenced it, and accepted by the others', async ({
     api,
   }) => {
     await fanout(api, 's', 'q');
@@ -85,7 +87,7 @@ describe('a named publisher', () => {
     });
   });
 
-  test('X7: what every destination rejects is not routed', async ({ api }) => {
+  test('X7: gets routed: false when every destination rejects it', async ({ api }) => {
     await fanout(api, 's');
     const direct = { body: { messages: [{ text: 'x' }], ...by(1), epoch: 5 } };
     await api.call('POST /v1/streams/s/messages', direct);

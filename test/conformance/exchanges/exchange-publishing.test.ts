@@ -1,4 +1,4 @@
-/** Publishing through an exchange: who gets it, what is told, what a repeat does. */
+/** Publishing through an exchange: responses, routing and limits. */
 import { describe, expect } from 'vitest';
 import { inProcess, test } from '../../support/api-test.ts';
 import {
@@ -16,13 +16,13 @@ import {
 } from '../../support/exchanges/routing-steps.ts';
 import { told } from '../../support/publish/publish-steps.ts';
 
-// Behind an address may be several processes, and each counts what it dropped.
+// An address may be served by several processes, each with its own drop counter.
 const localTest = inProcess('a look behind the API');
 
 const names = (count: number) => Array.from({ length: count }, (_, at) => `q${at}`);
 
-describe('what is told', () => {
-  test('X7 X8: every destination, and where it stands there', async ({ api }) => {
+describe('publishing to an exchange', () => {
+  test('X7 X8: reports each destination with its offsets', async ({ api }) => {
     await fanout(api, 's', 't');
     await api.call('POST /v1/streams/t/messages', { body: 'before' });
     const stored = (stream: string, start: number) => ({
@@ -45,7 +45,7 @@ describe('what is told', () => {
     });
   });
 
-  test('X7: nothing is bound for it', async ({ api }) => {
+  test('X7: reports a message without a matching binding as unrouted', async ({ api }) => {
     await declareStreams(api, 'q');
     await declareExchange(api, 'e', { type: 'direct' });
     await bind(api, ['e', 'q'], { key: 'k' });
@@ -55,7 +55,7 @@ describe('what is told', () => {
     expect(await countsIn(api, 'q')).toEqual([0]);
   });
 
-  localTest('X7: what nothing is bound for is counted', async ({ api }) => {
+  localTest('X7: counts unroutable messages in varve_dropped_total', async ({ api }) => {
     await declareExchange(api, 'e', { type: 'direct' });
     await send(api, 'e', { routing_key: 'x' });
     await send(api, 'e', {});
@@ -63,7 +63,7 @@ describe('what is told', () => {
     expect(text).toContain('varve_dropped_total{reason="unroutable"} 2\n');
   });
 
-  test('X7: a binding counts from its answer on, and its removal', async ({ api }) => {
+  test('X7: reflects each bind and unbind as soon as it is acknowledged', async ({ api }) => {
     await declareStreams(api, 'q');
     await declareExchange(api, 'e', { type: 'direct' });
     for (let round = 0; round < 20; round++) {
@@ -74,7 +74,7 @@ describe('what is told', () => {
     }
   });
 
-  test('X7: messages of one request go their own ways, in their order', async ({ api }) => {
+  test('X7: routes the messages of a request individually and in order', async ({ api }) => {
     await declareStreams(api, 'a', 'b', 'all');
     await declareExchange(api, 'e', { type: 'topic' });
     for (const [stream, key] of [
@@ -97,8 +97,8 @@ describe('what is told', () => {
   });
 });
 
-describe('ways', () => {
-  test('X2: a loop ends, with one copy for a stream', async ({ api }) => {
+describe('routing', () => {
+  test('X2: a cycle terminates, and the stream gets one copy', async ({ api }) => {
     await declareStreams(api, 'q');
     const ring = ['e1', 'e2', 'e3'];
     for (const name of ring) await declareExchange(api, name, { type: 'fanout' });
@@ -110,7 +110,9 @@ describe('ways', () => {
     expect(await countsIn(api, 'q')).toEqual([1]);
   });
 
-  test('X3 X4: the alternate takes what neither key nor copies reach', async ({ api }) => {
+  test('X3 X4: the alternate exchange gets a message only if neither its key nor CC matches', async ({
+    api,
+  }) => {
     await declareStreams(api, 'q', 'lost');
     await declareExchange(api, 'ae', { type: 'fanout' });
     await declareExchange(api, 'e', { type: 'direct', alternate_exchange: 'ae' });
@@ -125,7 +127,7 @@ describe('ways', () => {
     expect(await countsIn(api, 'q', 'lost')).toEqual([2, 2]);
   });
 
-  test.for([5, ['a'], null])('X1: a hashed header of %j', async (tenant, { api }) => {
+  test.for([5, ['a'], null])('X1: rejects a hash_on header of %j', async (tenant, { api }) => {
     await declareStreams(api, 'q');
     await declareExchange(api, 'e', {
       type: 'x-consistent-hash',
@@ -140,7 +142,9 @@ describe('ways', () => {
     expect(await countsIn(api, 'q')).toEqual([0]);
   });
 
-  test('X1 X6: what is unbound and bound again is hashed to as before', async ({ api }) => {
+  test('X1 X6: unbinding a hashed destination moves only its keys, and rebinding restores them', async ({
+    api,
+  }) => {
     const queues = ['q1', 'q2', 'q3'];
     await declareStreams(api, ...queues);
     await declareExchange(api, 'e', { type: 'x-consistent-hash' });
@@ -168,7 +172,9 @@ describe('ways', () => {
 });
 
 describe('limits', () => {
-  test('X11: 500 streams all get it, one more and none does', async ({ api }) => {
+  test('X11: routes to 500 streams, and rejects a message with 501 destinations', async ({
+    api,
+  }) => {
     await fanout(api, ...names(500));
     await bind(api, ['e', 'q0'], { key: 'again' });
     expect(Object.keys(outcomesOf(await send(api, 'e', {})).outcomes)).toHaveLength(500);
@@ -186,7 +192,7 @@ describe('limits', () => {
   });
 
   test.for(['expected_offset', 'fencing_token', 'create'])(
-    'X8: %s is of a publish to one stream',
+    'X8: rejects the single-stream option %s',
     async (name, { api }) => {
       await fanout(api, 'q');
       const value = { expected_offset: 0, fencing_token: 'a', create: true }[name];
@@ -203,7 +209,7 @@ describe('limits', () => {
     },
   );
 
-  test('P11: that the exchange is missing goes before what is wrong', async ({ api }) => {
+  test('P11: reports a missing exchange before an invalid request', async ({ api }) => {
     const missing = { status: 404, code: 'exchange_not_found' };
     expect(told(await send(api, 'x', {}))).toMatchObject(missing);
     expect(told(await send(api, 'x', { headers: { CC: 1 } }))).toMatchObject(missing);

@@ -1,4 +1,4 @@
-/** Exchanges: declared, shown, listed, deleted; the one without a name; those that go by themselves. */
+/** Exchanges: declaring, listing and deleting them, the default exchange and auto-delete. */
 import { describe, expect } from 'vitest';
 import { test } from '../../support/api-test.ts';
 import {
@@ -15,8 +15,8 @@ import {
 } from '../../support/exchanges/routing-steps.ts';
 import { told } from '../../support/publish/publish-steps.ts';
 
-describe('a declaration', () => {
-  test('X10: is answered as it was made, and the same again changes nothing', async ({ api }) => {
+describe('declaring an exchange', () => {
+  test('X10: returns the exchange as it was made, and is idempotent', async ({ api }) => {
     const body = { type: 'headers', alternate_exchange: 'ae', arguments: { 'x-match': 'any' } };
     const members = {
       name: 'e/1',
@@ -52,7 +52,7 @@ describe('a declaration', () => {
     [{ type: 'topic', deduplication: true }, 'invalid_setting', 'deduplication'],
     [[], 'invalid_request', 'the body'],
     [{ type: 'topic', foo: 1 }, 'invalid_request', 'foo'],
-  ] as const)('X10: %j is refused, and nothing declared', async ([body, code, field], { api }) => {
+  ] as const)('X10: rejects %j and creates nothing', async ([body, code, field], { api }) => {
     expect(await declareExchange(api, 'e', body)).toMatchObject({ status: 400, code, field });
     expect(told(await api.call('GET /v1/exchanges/e'))).toMatchObject({
       status: 404,
@@ -60,7 +60,7 @@ describe('a declaration', () => {
     });
   });
 
-  test('X10: of another type is a mismatch', async ({ api }) => {
+  test('X10: with a different type is a settings mismatch', async ({ api }) => {
     await declareExchange(api, 'e', { type: 'topic' });
     expect(await declareExchange(api, 'e', { type: 'fanout' })).toMatchObject({
       status: 409,
@@ -71,7 +71,7 @@ describe('a declaration', () => {
     });
   });
 
-  test('X10: names are those of streams, in a namespace of their own', async ({ api }) => {
+  test('X10: follows the stream name rules, in a separate namespace', async ({ api }) => {
     await declareStreams(api, 'e');
     expect(await declareExchange(api, 'e', { type: 'topic' })).toMatchObject({ status: 201 });
     for (const name of ['amq.other', 'varve.x', 'a'.repeat(256)]) {
@@ -83,7 +83,7 @@ describe('a declaration', () => {
   });
 });
 
-test('X10: a list has pages, and a deleted exchange is gone', async ({ api }) => {
+test('X10: exchanges are listed in pages, without deleted ones', async ({ api }) => {
   for (const name of ['b', 'a', 'ab']) await declareExchange(api, name, { type: 'direct' });
   const list = async (query: string) => {
     const { items, has_more }: { items?: { name: string }[]; has_more?: unknown } = (
@@ -105,7 +105,7 @@ test('X10: a list has pages, and a deleted exchange is gone', async ({ api }) =>
   expect((await api.call('DELETE /v1/exchanges/a?if_exists=true')).status).toBe(204);
 });
 
-describe('the exchange without a name', () => {
+describe('the default exchange', () => {
   test('X5: routes by the names of streams', async ({ api }) => {
     await declareStreams(api, 'q', 'r/1');
     expect(await takers(api, 'amq.default', { routing_key: 'q' })).toEqual(['q']);
@@ -114,7 +114,7 @@ describe('the exchange without a name', () => {
     expect(await countsIn(api, 'q', 'r/1')).toEqual([2, 1]);
   });
 
-  test('X5: to a name that there is not it routes nothing', async ({ api }) => {
+  test('X5: leaves a message for a missing stream unrouted', async ({ api }) => {
     const answer = await send(api, 'amq.default', { routing_key: 'q' });
     expect(told(answer)).toEqual({
       status: 200,
@@ -126,7 +126,7 @@ describe('the exchange without a name', () => {
     expect((await api.call('GET /v1/streams/q')).status).toBe(404);
   });
 
-  test('X5: is shown, and neither declared, bound, unbound nor deleted', async ({ api }) => {
+  test('X5: can be read, but not declared, bound, unbound or deleted', async ({ api }) => {
     await declareStreams(api, 'q');
     await declareExchange(api, 'e', { type: 'fanout' });
     const path = exchangePath('amq.default');
@@ -140,11 +140,13 @@ describe('the exchange without a name', () => {
   });
 });
 
-describe('an exchange that is deleted by itself', () => {
+describe('auto_delete and internal', () => {
   const isThere = async (api: Parameters<typeof boundTo>[0], name: string) =>
     (await api.call(`GET ${exchangePath(name)}`)).status === 200;
 
-  test('X9: stays without bindings, and goes with the last one', async ({ api }) => {
+  test('X9: an auto-delete exchange is deleted only when its last binding is removed', async ({
+    api,
+  }) => {
     await declareStreams(api, 'q');
     await declareExchange(api, 'e', { type: 'direct', auto_delete: true });
     expect(await isThere(api, 'e')).toBe(true);
@@ -158,7 +160,9 @@ describe('an exchange that is deleted by itself', () => {
     expect(await isThere(api, 'e')).toBe(false);
   });
 
-  test('X9: takes those with it whose last binding led to it', async ({ api }) => {
+  test('X9: auto-deletion cascades to exchanges whose last binding led to the deleted one', async ({
+    api,
+  }) => {
     await declareStreams(api, 'q');
     for (const name of ['e1', 'e2', 'e3']) {
       await declareExchange(api, name, { type: 'fanout', auto_delete: name !== 'e1' });
@@ -175,7 +179,7 @@ describe('an exchange that is deleted by itself', () => {
   });
 });
 
-test('X9: an internal exchange takes messages from others only', async ({ api }) => {
+test('X9: an internal exchange accepts messages only from other exchanges', async ({ api }) => {
   await declareStreams(api, 'q');
   await declareExchange(api, 'inside', { type: 'fanout', internal: true });
   await declareExchange(api, 'e', { type: 'fanout' });

@@ -1,4 +1,4 @@
-/** Groups with more rows, claims and members than one write holds. */
+/** Groups with more rows, claims and members than fit in one write. */
 import { describe, expect } from 'vitest';
 
 import type { LocalApi } from '../../support/api.ts';
@@ -18,7 +18,7 @@ import { publishEach, range } from '../../support/read/read-steps.ts';
 
 const ALL = { max: 1_000 };
 
-/** An ordered group whose messages have these keys, and failed in these sets, each of which is a row that is due. */
+/** Creates a key-ordered group with these keys, and fails each set of offsets so that it becomes one due row. */
 async function failInRows(
   api: LocalApi,
   keys: readonly string[],
@@ -37,7 +37,7 @@ async function failInRows(
   }
 }
 
-/** Offsets in the order in which one member gets them that acknowledges everything. */
+/** Receives and acknowledges everything as one member, and returns the offsets in delivery order. */
 async function drain(api: LocalApi): Promise<readonly number[]> {
   const claim = await receive(api, ALL);
   if (claim.claim === null) return [];
@@ -48,7 +48,7 @@ async function drain(api: LocalApi): Promise<readonly number[]> {
 describe.each(STORES)('a large group, in %s', (store) => {
   const test = groupTest(store);
 
-  test('S13: a message in a low row does not pass one of its key in a high row', async ({
+  test('S13: a message in an early row does not overtake an earlier one of its key in a later row', async ({
     api,
   }) => {
     const keys = [...range(0, 40).map(String), 'K', 'K'];
@@ -80,7 +80,7 @@ describe.each(STORES)('a large group, in %s', (store) => {
     expect(await drain(api)).toEqual(range(0, 150));
   });
 
-  test('S16: members that ended without leaving are forgotten', async ({ api }) => {
+  test('S16: members that vanish without leaving are evicted', async ({ api }) => {
     await createStream(api);
     await declareGroup(api);
     for (const n of range(0, 40)) await receive(api, { member: `killed-${n}` });

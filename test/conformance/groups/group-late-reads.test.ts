@@ -1,4 +1,4 @@
-/** Groups on a store where messages are read once they are claimed: what if that goes wrong, or takes its time? */
+/** Groups on a store that reads messages after claiming them, when that read fails or is slow. */
 import { expect } from 'vitest';
 import { StoreError } from '../../../lib/ports/store-error.ts';
 import { inProcess } from '../../support/api-test.ts';
@@ -17,7 +17,7 @@ import { publishEach } from '../../support/read/read-steps.ts';
 
 const test = inProcess('faults in the store');
 
-/** With nine messages, each a chunk; `before` runs before messages are read. */
+/** Opens a stream of nine single-message chunks. `before` runs before each chunk read. */
 async function open(before: () => Promise<unknown> | undefined) {
   const api = createApiOn(
     (log) => ({
@@ -35,7 +35,7 @@ async function open(before: () => Promise<unknown> | undefined) {
   return api;
 }
 
-test('S2 S9: messages that could not be read are given to others at once, as if nobody had had them', async () => {
+test('S2 S9: a failed read releases its claim immediately without counting an attempt', async () => {
   const faults = [new StoreError('slow down', { kind: 'unavailable', sideEffects: 'none' })];
   const api = await open(async () => {
     const fault = faults.pop();
@@ -49,7 +49,7 @@ test('S2 S9: messages that could not be read are given to others at once, as if 
   expect(offsetsIn(await receive(api, { member: 'n' }))).toEqual([3, 4, 5, 6, 7, 8]);
 });
 
-test('S15 T11: what is trimmed in between is a gap, and the rest is given', async () => {
+test('S15 T11: messages trimmed between claim and read are a gap, and the rest are delivered', async () => {
   const trims = [5];
   const api = await open(async () => {
     const before = trims.pop();
@@ -62,7 +62,7 @@ test('S15 T11: what is trimmed in between is a gap, and the rest is given', asyn
   expect(await ack(api, received)).toMatchObject({ settled: 7, committed: 7 });
 });
 
-test('S15 T12: a claim of which nothing is left is passed over', async () => {
+test('S15 T12: a claim whose messages were all trimmed is skipped', async () => {
   const trims = [9];
   const api = await open(async () => {
     const before = trims.pop();
@@ -74,7 +74,7 @@ test('S15 T12: a claim of which nothing is left is passed over', async () => {
   expect(await shown(api)).toMatchObject({ committed: 9, inflight: 0, ready: 0 });
 });
 
-test('S2: one member waits for its messages, not for those of others', async () => {
+test("S2: one member's slow read does not block another member", async () => {
   const { promise: released, resolve: release } = Promise.withResolvers<void>();
   const holds = [released];
   const api = await open(() => holds.pop());

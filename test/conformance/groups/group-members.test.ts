@@ -1,4 +1,4 @@
-/** Members of a group: who is there, who gets messages, and who comes next. */
+/** Group membership, the active member and group declarations. */
 import { describe, expect } from 'vitest';
 import type { LocalApi } from '../../support/api.ts';
 import {
@@ -31,7 +31,7 @@ async function members(api: LocalApi) {
 describe.each(STORES)('members, in %s', (store) => {
   const test = groupTest(store);
 
-  test('S2 S10: are those who asked of late, with what they have', async ({ api }) => {
+  test('S2 S10: are listed with their claims until their lease expires', async ({ api }) => {
     await createStream(api);
     await publishEach(api, 10);
     await declareGroup(api);
@@ -47,7 +47,7 @@ describe.each(STORES)('members, in %s', (store) => {
     expect(await members(api)).toMatchObject([second]);
   });
 
-  test('S16: that leave give back what they have', async ({ api }) => {
+  test('S16: release their messages when they leave', async ({ api }) => {
     await createStream(api);
     await publishEach(api, 4);
     await declareGroup(api);
@@ -61,10 +61,10 @@ describe.each(STORES)('members, in %s', (store) => {
   });
 });
 
-describe.each(STORES)('one active member, in %s', (store) => {
+describe.each(STORES)('the single active member, in %s', (store) => {
   const test = groupTest(store);
 
-  test('S16: is the first that came, and the next one when it leaves', async ({ api }) => {
+  test('S16: is the earliest member, and the next takes over when it leaves', async ({ api }) => {
     await createStream(api);
     await publishEach(api, 20);
     await declareGroup(api, ONE);
@@ -86,7 +86,7 @@ describe.each(STORES)('one active member, in %s', (store) => {
     expect(await statuses(api)).toEqual({ 0: 'inflight' });
   });
 
-  test('S16 S5: that misses its lease is followed, and may settle no more', async ({ api }) => {
+  test('S16 S5: is replaced when its lease expires, and can no longer settle', async ({ api }) => {
     await createStream(api);
     await publishEach(api, 10);
     await declareGroup(api, ONE);
@@ -102,7 +102,7 @@ describe.each(STORES)('one active member, in %s', (store) => {
     expect(await ack(api, c1)).toMatchObject({ settled: 5, committed: 5 });
   });
 
-  test('S16: is there again within a lease though two vanish at a time', async ({ api }) => {
+  test('S16: is replaced within one lease even if two members vanish together', async ({ api }) => {
     await createStream(api);
     await publishEach(api, 10);
     await declareGroup(api, ONE);
@@ -120,7 +120,7 @@ describe.each(STORES)('one active member, in %s', (store) => {
     expect(got).toEqual({ c2: [0, 1] });
   });
 
-  test('S16 S1: begins where the group does, and goes on where the last one was', async ({
+  test("S16 S1: starts at the group's start, and continues where its predecessor stopped", async ({
     api,
   }) => {
     await createStream(api);
@@ -135,7 +135,7 @@ describe.each(STORES)('one active member, in %s', (store) => {
   });
 });
 
-describe.each(STORES)('a declaration, in %s', (store) => {
+describe.each(STORES)('a group declaration, in %s', (store) => {
   const test = groupTest(store);
 
   test.for([
@@ -156,21 +156,27 @@ describe.each(STORES)('a declaration, in %s', (store) => {
     ['routing_key_globs', 'a.*', 'invalid_setting'],
     ['routing_key_globs', [1], 'invalid_setting'],
     ['inactive_after', 0, 'invalid_setting'],
-  ] as const)('S2 S16: is refused by name: %s %j', async ([field, value, code], { api }) => {
-    await createStream(api);
-    const body = { [field]: value };
-    expect(told(await api.call(`PUT ${GROUP}`, { body }))).toMatchObject({
-      status: 400,
-      code,
-      field,
-      side_effects: 'none',
-    });
-    expect((await api.call(`GET ${GROUP}`)).status).toBe(404);
-    await declareGroup(api);
-    expect(told(await api.call(`PATCH ${GROUP}`, { body }))).toMatchObject({ status: 400, field });
-  });
+  ] as const)(
+    'S2 S16: is rejected with the field name: %s %j',
+    async ([field, value, code], { api }) => {
+      await createStream(api);
+      const body = { [field]: value };
+      expect(told(await api.call(`PUT ${GROUP}`, { body }))).toMatchObject({
+        status: 400,
+        code,
+        field,
+        side_effects: 'none',
+      });
+      expect((await api.call(`GET ${GROUP}`)).status).toBe(404);
+      await declareGroup(api);
+      expect(told(await api.call(`PATCH ${GROUP}`, { body }))).toMatchObject({
+        status: 400,
+        field,
+      });
+    },
+  );
 
-  test('T17: again is the same, or tells the first difference', async ({ api }) => {
+  test('T17: is idempotent, and a mismatch names the first difference', async ({ api }) => {
     await createStream(api);
     const body = { lease: '60s', max_attempts: 3, backoff: { cap: '1h' } };
     await declareGroup(api, body);
@@ -190,7 +196,7 @@ describe.each(STORES)('a declaration, in %s', (store) => {
     expect((await api.call(`PUT ${GROUP}`)).status).toBe(200);
   });
 
-  test('T17: is changed member by member', async ({ api }) => {
+  test('T17: is updated field by field with PATCH', async ({ api }) => {
     await createStream(api);
     await declareGroup(api, { lease: '60s', max_attempts: 3, backoff: { base: '1s', cap: '1h' } });
     const patch = async (body: object) => told(await api.call(`PATCH ${GROUP}`, { body }));

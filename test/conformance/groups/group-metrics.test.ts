@@ -1,4 +1,4 @@
-/** What is counted of groups, and how they stand. */
+/** Group counters and gauges. */
 import { describe, expect } from 'vitest';
 import { declareStream } from '../../../lib/services/streams/declare-stream.ts';
 import type { LocalApi } from '../../support/api.ts';
@@ -15,10 +15,10 @@ async function lines(api: LocalApi, pattern: RegExp): Promise<readonly string[]>
 /** Every request to DynamoDB is charged. */
 const LOOKS_MS = { embedded: 10_000, aws: 60_000 };
 
-describe.each(STORES)('metrics of groups, in %s', (store) => {
+describe.each(STORES)('group metrics, in %s', (store) => {
   const test = groupTest(store);
 
-  test('claims, messages and what became of them are counted', async ({ api }) => {
+  test('counts claims, delivered messages and settlement outcomes', async ({ api }) => {
     await createStream(api);
     await publishEach(api, 10);
     await declareGroup(api, { backoff: { base: 0 } });
@@ -71,7 +71,7 @@ describe.each(STORES)('metrics of groups, in %s', (store) => {
     );
   });
 
-  test('S10: a message that is retried grows old, and is no lag', async ({ api }) => {
+  test('S10: a message awaiting retry raises the oldest age but not the lag', async ({ api }) => {
     await createStream(api);
     await publishEach(api, 1);
     await declareGroup(api);
@@ -84,7 +84,7 @@ describe.each(STORES)('metrics of groups, in %s', (store) => {
     ]);
   });
 
-  test('S10: how each group stands is looked up now and then', async ({ api }) => {
+  test("S10: refreshes each group's gauges periodically", async ({ api }) => {
     await createStream(api);
     await publishEach(api, 10);
     await declareGroup(api, {}, '%22quoted%22');

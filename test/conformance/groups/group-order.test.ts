@@ -1,4 +1,4 @@
-/** What a group is to have, and which messages wait for others: keys, patterns of routing keys, filters. */
+/** Message selection and ordering in a group: keys, routing key globs and filters. */
 import { describe, expect } from 'vitest';
 import {
   ack,
@@ -17,10 +17,10 @@ import { createStream, publish, told } from '../../support/publish/publish-steps
 const KEYS = ['K', 'L', 'K', undefined, 'K', 'L'];
 const keyed = KEYS.map((key, index) => ({ text: `${index}`, ...(key !== undefined && { key }) }));
 
-describe.each(STORES)('messages with one key, in %s', (store) => {
+describe.each(STORES)('messages with the same key, in %s', (store) => {
   const test = groupTest(store);
 
-  test('S13: are with one member at a time, in order', async ({ api }) => {
+  test('S13: go to one member at a time, in order', async ({ api }) => {
     await createStream(api);
     await publish(api, keyed);
     await declareGroup(api, { ordering: 'key' });
@@ -43,14 +43,14 @@ describe.each(STORES)('messages with one key, in %s', (store) => {
     expect(offsetsIn(await receive(api, { member: 'm4', max: 10 }))).toEqual([4]);
   });
 
-  test('S13: may all be with one', async ({ api }) => {
+  test('S13: can all be in one claim', async ({ api }) => {
     await createStream(api);
     await publish(api, keyed);
     await declareGroup(api, { ordering: 'key' });
     expect(offsetsIn(await receive(api, { max: 10 }))).toEqual([0, 1, 2, 3, 4, 5]);
   });
 
-  test('S13: that come behind one that is given back wait again', async ({ api }) => {
+  test('S13: are deferred when an earlier one in their claim is nacked', async ({ api }) => {
     await createStream(api);
     await publish(api, keyed);
     await declareGroup(api, { ordering: 'key' });
@@ -67,7 +67,7 @@ describe.each(STORES)('messages with one key, in %s', (store) => {
   });
 });
 
-describe.each(STORES)('patterns of routing keys, in %s', (store) => {
+describe.each(STORES)('routing key globs, in %s', (store) => {
   const test = groupTest(store);
 
   test.for([
@@ -86,7 +86,7 @@ describe.each(STORES)('patterns of routing keys, in %s', (store) => {
     [[], undefined, true],
     [['eu.*', 'us.*'], 'us.1', true],
     [['Orders.*'], 'orders.x', false],
-  ] as const)('S14: %j and %j: %j', async ([globs, routingKey, isReached], { api }) => {
+  ] as const)('S14: %j against %j matches: %j', async ([globs, routingKey, isReached], { api }) => {
     await createStream(api);
     const message = { text: 'a', ...(routingKey !== undefined && { routing_key: routingKey }) };
     await publish(api, [message]);
@@ -95,7 +95,7 @@ describe.each(STORES)('patterns of routing keys, in %s', (store) => {
     expect(await shown(api)).toMatchObject({ claimed: 1, committed: isReached ? 0 : 1 });
   });
 
-  test('S14 F9: that are changed act on what was not given yet', async ({ api }) => {
+  test('S14 F9: apply to undelivered messages after a change', async ({ api }) => {
     await createStream(api);
     const both = Array.from({ length: 20 }, (_, at) => ({
       text: `${at}`,
@@ -112,7 +112,7 @@ describe.each(STORES)('patterns of routing keys, in %s', (store) => {
   });
 });
 
-describe.each(STORES)('a filter, in %s', (store) => {
+describe.each(STORES)('a group filter, in %s', (store) => {
   const test = groupTest(store);
   const messages = ['a', 'b', 'a', 'c', 'b'].map((value, index) => ({
     text: `${index}`,
@@ -125,7 +125,7 @@ describe.each(STORES)('a filter, in %s', (store) => {
     [{ filter: [{ n: 3 }, 'c'] }, [3]],
     [{ filter: 'nothing' }, []],
     [{}, [0, 1, 2, 3, 4]],
-  ] as const)('F9 F1: gives what matches: %j', async ([settings, given], { api }) => {
+  ] as const)('F9 F1: delivers the matching messages: %j', async ([settings, given], { api }) => {
     await createStream(api);
     await publish(api, messages);
     await declareGroup(api, settings);
@@ -133,7 +133,7 @@ describe.each(STORES)('a filter, in %s', (store) => {
     expect(await shown(api)).toMatchObject({ claimed: 5 });
   });
 
-  test('F9: is kept as it was written, and may be changed', async ({ api }) => {
+  test('F9: is stored verbatim, and can be changed', async ({ api }) => {
     await createStream(api);
     const filter = '{"n": 12345678901234567890.10, "é": [ 1 ]}';
     const headers = { 'content-type': 'application/json' };
@@ -148,7 +148,7 @@ describe.each(STORES)('a filter, in %s', (store) => {
     expect(told(none)).toMatchObject({ status: 200, settings: { filter: null, lease: '1m' } });
   });
 
-  test('F9: counts as was declared before there was one', async ({ api }) => {
+  test('F9: uses the match options that were declared before it was added', async ({ api }) => {
     await createStream(api);
     await publish(api, messages);
     await declareGroup(api, { match: 'any', match_unfiltered: true });
@@ -163,7 +163,7 @@ describe.each(STORES)('a filter, in %s', (store) => {
     [{ filter: 'a,,b' }, 'filter'],
     [{ filter: { 'geo-bbox': 1 } }, 'filter.geo-bbox'],
     [{ filter: 5 }, 'filter'],
-  ] as const)('F8: is refused when it is none: %j', async ([settings, field], { api }) => {
+  ] as const)('F8: is rejected when invalid: %j', async ([settings, field], { api }) => {
     await createStream(api);
     expect(told(await api.call(`PUT ${GROUP}`, { body: settings }))).toMatchObject({
       status: 400,

@@ -1,4 +1,4 @@
-/** Dead messages that people bring back. */
+/** Redriving dead messages. */
 import { describe, expect } from 'vitest';
 import {
   ack,
@@ -16,7 +16,9 @@ import { publishEach } from '../../support/read/read-steps.ts';
 describe.each(STORES)('dead messages, in %s', (store) => {
   const test = groupTest(store);
 
-  test('S12: come back by their reason, with all attempts before them', async ({ api }) => {
+  test('S12: are redriven by reason, by offset or all together, with their attempts reset', async ({
+    api,
+  }) => {
     await createStream(api);
     await publishEach(api, 10);
     await declareGroup(api);

@@ -1,4 +1,4 @@
-/** What members send and are sent: bounds, forms of bodies, waiting. */
+/** Receive and settlement requests: limits, validation and long polling. */
 import { describe, expect } from 'vitest';
 import type { Answer, LocalApi } from '../../support/api.ts';
 import {
@@ -25,7 +25,7 @@ import {
 } from '../../support/publish/publish-steps.ts';
 import { publishEach, range } from '../../support/read/read-steps.ts';
 
-/** A receive that is under way, and whether it was answered. */
+/** Starts a receive and tracks whether it has returned. */
 async function begin(api: LocalApi, request: object) {
   let answered: Answer | undefined;
   const answer = askFor(api, request).then((given) => {
@@ -42,7 +42,7 @@ async function begin(api: LocalApi, request: object) {
 describe.each(STORES)('a receive, in %s', (store) => {
   const test = groupTest(store);
 
-  test('LR1 S2: that waits is answered by the next publish', async ({ api }) => {
+  test('LR1 S2: stops waiting at the next publish', async ({ api }) => {
     await createStream(api);
     await declareGroup(api);
     const waiting = await begin(api, { wait: 20 });
@@ -52,7 +52,7 @@ describe.each(STORES)('a receive, in %s', (store) => {
     expect(await waiting.received()).toMatchObject({ messages: [{ offset: 0 }], poll_after_ms: 0 });
   });
 
-  test('LR1: that waits for nothing is empty in the end', async ({ api }) => {
+  test('LR1: returns empty when its wait times out', async ({ api }) => {
     await createStream(api);
     await declareGroup(api);
     const waiting = await begin(api, { wait: 1 });
@@ -62,7 +62,7 @@ describe.each(STORES)('a receive, in %s', (store) => {
     expect(await waiting.received()).toMatchObject({ claim: null, messages: [], poll_after_ms: 0 });
   });
 
-  test('LR1 S5 S7: that waits is answered by the clock', async ({ api }) => {
+  test('LR1 S5 S7: stops waiting when a retry becomes due', async ({ api }) => {
     await createStream(api);
     await publishEach(api, 2);
     await declareGroup(api);
@@ -75,7 +75,9 @@ describe.each(STORES)('a receive, in %s', (store) => {
     expect(offsetsIn(await waiting.received())).toEqual([1]);
   });
 
-  test('LR1 S16: that waits is answered when another member leaves', async ({ api }) => {
+  test('LR1 S16: stops waiting when another member leaves and releases messages', async ({
+    api,
+  }) => {
     await createStream(api);
     await publishEach(api, 3);
     await declareGroup(api);
@@ -85,7 +87,7 @@ describe.each(STORES)('a receive, in %s', (store) => {
     expect(offsetsIn(await waiting.received())).toEqual([0, 1, 2]);
   });
 
-  test('S16: that waits ends when its member leaves, and does not bring it back', async ({
+  test('S16: stops waiting when its member leaves, and does not register it again', async ({
     api,
   }) => {
     await createStream(api);
@@ -96,7 +98,7 @@ describe.each(STORES)('a receive, in %s', (store) => {
     expect(await shown(api)).toMatchObject({ members: [] });
   });
 
-  test('P10 X4: gives messages as they were published', async ({ api }) => {
+  test('P10 X4: returns messages as published, without BCC', async ({ api }) => {
     await createStream(api);
     const body =
       '{"messages":[{"json":{"n":12345678901234567890.10},"key":"k","routing_key":"r","headers":{"BCC":["x"],"CC":["y"],"n":1.0}},{"base64":"/w=="},{"text":"a\\r\\n"}]}';
@@ -122,7 +124,9 @@ describe.each(STORES)('a receive, in %s', (store) => {
     });
   });
 
-  test('P6 S2: gives as many as an answer holds, and at least one', async ({ api }) => {
+  test('P6 S2: returns as many messages as fit in a response, and at least one', async ({
+    api,
+  }) => {
     await createStream(api);
     for (let at = 0; at < 6; at++) await publish(api, [{ text: 'x'.repeat(1_000_000) }]);
     await declareGroup(api);
@@ -144,7 +148,7 @@ describe.each(STORES)('a receive, in %s', (store) => {
     ['settle', {}],
     ['settle', { claim: 'x', offsets: [] }],
     ['limit', 5],
-  ] as const)('LR1 S2: is refused by name: %s %j', async ([field, value], { api }) => {
+  ] as const)('LR1 S2: is rejected with the field name: %s %j', async ([field, value], { api }) => {
     await createStream(api);
     await publishEach(api, 3);
     await declareGroup(api);
@@ -157,7 +161,7 @@ describe.each(STORES)('a receive, in %s', (store) => {
     expect(await shown(api)).toMatchObject({ claimed: 0 });
   });
 
-  test('P9: of a member with no name is refused', async ({ api }) => {
+  test('P9: is rejected for an invalid member name', async ({ api }) => {
     await createStream(api);
     await declareGroup(api);
     for (const member of ['', 'amq.m', 'x'.repeat(256)]) {
@@ -181,7 +185,7 @@ describe.each(STORES)('a settlement, in %s', (store) => {
     ['delay', { delay: -1 }],
     ['terminal', { terminal: 'yes' }],
     ['requeue', { requeue: true }],
-  ] as const)('S3 S7: is refused by name: %s %j', async ([field, what], { api }) => {
+  ] as const)('S3 S7: is rejected with the field name: %s %j', async ([field, what], { api }) => {
     await createStream(api);
     await publishEach(api, 3);
     await declareGroup(api);
@@ -195,7 +199,7 @@ describe.each(STORES)('a settlement, in %s', (store) => {
     expect(await shown(api)).toMatchObject({ inflight: 3, ready: 0 });
   });
 
-  test('S3: of what is no claim is refused', async ({ api }) => {
+  test('S3: is rejected for a malformed or unknown claim', async ({ api }) => {
     await createStream(api);
     await declareGroup(api);
     for (const claim of ['', 'x', `${'0'.repeat(32)}-0`, `${'0'.repeat(32)}-1e3`]) {
@@ -208,7 +212,7 @@ describe.each(STORES)('a settlement, in %s', (store) => {
     expect(await ack(api, { claim: null })).toMatchObject({ status: 400, field: 'claim' });
   });
 
-  test('S3: of ten thousand offsets is taken', async ({ api }) => {
+  test('S3: accepts ten thousand offsets', async ({ api }) => {
     await createStream(api);
     await publishEach(api, 10_000);
     await declareGroup(api, { max_in_flight: 10_000 });
@@ -224,7 +228,7 @@ describe.each(STORES)('a settlement, in %s', (store) => {
 describe.each(STORES)('the list of groups, in %s', (store) => {
   const test = groupTest(store);
 
-  test('S10: tells how far each is, a page at a time', async ({ api }) => {
+  test("S10: reports each group's progress, in pages", async ({ api }) => {
     await createStream(api);
     await publishEach(api, 10);
     for (const group of ['b', 'a', 'c']) await declareGroup(api, { start: 4 }, group);

@@ -1,4 +1,4 @@
-/** What groups know of failures, claims and members survives a server that is killed. */
+/** A group's failures, claims and members survive a server kill. */
 import { expect } from 'vitest';
 import type { Api } from '../../support/api.ts';
 import { inProcess } from '../../support/api-test.ts';
@@ -21,7 +21,7 @@ import { createUrlApi } from '../../support/url-api.ts';
 
 const test = inProcess('a server of its own');
 
-/** Work on a folder, in a server that is killed in the end. */
+/** Runs `work` against a server on the folder, then kills the server. */
 async function serving(path: string, work: (api: Api) => Promise<void>): Promise<void> {
   const server = await startServerProcess({ data: path });
   try {
@@ -31,7 +31,7 @@ async function serving(path: string, work: (api: Api) => Promise<void>): Promise
   }
 }
 
-test('S8 S9: failures before and after it count together', async () => {
+test('S8 S9: attempts accumulate across a restart', async () => {
   using folder = temporaryFolder();
   await serving(folder.path, async (api) => {
     await createStream(api);
@@ -65,7 +65,7 @@ test('S8 S9: failures before and after it count together', async () => {
   });
 });
 
-test('S3 S6: a claim can be settled behind it, and what failed is listed as before', async () => {
+test('S3 S6: a claim can be settled after a restart, and failed deliveries are still listed', async () => {
   using folder = temporaryFolder();
   let claim = '';
   await serving(folder.path, async (api) => {

@@ -1,4 +1,4 @@
-/** Messages that fail: when they come again, how often, and what is left of them. */
+/** Failed messages: redelivery, back-off and attempt limits. */
 import { describe, expect } from 'vitest';
 import type { LocalApi } from '../../support/api.ts';
 import {
@@ -21,7 +21,7 @@ import { publishEach, range } from '../../support/read/read-steps.ts';
 
 const LEASE_MS = 30_000;
 
-/** Fails one message until it is dead: the seconds between its deliveries. */
+/** Fails one message up to `failures` times or until it is dead, and returns the seconds between deliveries. */
 async function waitsOf(api: LocalApi, failures: number): Promise<readonly number[]> {
   const waits: number[] = [];
   for (let count = 0; count < failures; count++) {
@@ -34,17 +34,17 @@ async function waitsOf(api: LocalApi, failures: number): Promise<readonly number
   return waits;
 }
 
-/** Gives `count` messages of a group and lets their lease end. */
+/** Receives up to `max` messages and lets their lease expire. */
 async function expireOnce(api: LocalApi, max: number) {
   const received = await receive(api, { max });
   await api.clock.advance(LEASE_MS);
   return received;
 }
 
-describe.each(STORES)('messages that nobody settled in time, in %s', (store) => {
+describe.each(STORES)('messages whose lease expired, in %s', (store) => {
   const test = groupTest(store);
 
-  test('S5 S9: are given again before fresh ones', async ({ api }) => {
+  test('S5 S9: are redelivered before fresh ones', async ({ api }) => {
     await createStream(api);
     await publishEach(api, 8);
     await declareGroup(api);
@@ -58,7 +58,7 @@ describe.each(STORES)('messages that nobody settled in time, in %s', (store) => 
     for (const message of fresh.messages) expect(message).not.toHaveProperty('attempt');
   });
 
-  test('S5: that were given and never settled are not lost', async ({ api }) => {
+  test('S5: are delivered to another member', async ({ api }) => {
     await createStream(api);
     await publishEach(api, 10);
     await declareGroup(api);
@@ -67,7 +67,7 @@ describe.each(STORES)('messages that nobody settled in time, in %s', (store) => 
     expect(offsetsIn(await receive(api, { member: 'other' }))).toEqual(range(0, 10));
   });
 
-  test('S5: are given one by one after three times together', async ({ api }) => {
+  test('S5: are delivered one at a time after three attempts as a batch', async ({ api }) => {
     await createStream(api);
     await publishEach(api, 4);
     await declareGroup(api, { max_attempts: 10 });
@@ -87,7 +87,9 @@ describe.each(STORES)('messages that nobody settled in time, in %s', (store) => 
     expect(await committed(api)).toBe(4);
   });
 
-  test('S5 S8 S9: count as attempts, and kill only those that were out alone', async ({ api }) => {
+  test('S5 S8 S9: count an attempt, but become dead only when delivered individually', async ({
+    api,
+  }) => {
     await createStream(api);
     await publishEach(api, 4);
     await declareGroup(api, { max_attempts: 2 });
@@ -106,7 +108,7 @@ describe.each(STORES)('messages that nobody settled in time, in %s', (store) => 
     expect(await statuses(api)).toEqual({ 0: 'dead', 2: 'dead' });
   });
 
-  test('S5 S9: and have attempts left come again', async ({ api }) => {
+  test('S5 S9: are retried while they have attempts left', async ({ api }) => {
     await createStream(api);
     await publishEach(api, 4);
     await declareGroup(api, { max_attempts: 10 });
@@ -124,7 +126,7 @@ describe.each(STORES)('messages that nobody settled in time, in %s', (store) => 
     expect(attemptsIn(await receive(api))).toEqual({ 2: 5 });
   });
 
-  test('S10 T8: at the end are exactly those that nobody settled', async ({ api }) => {
+  test('S10 T8: end up dead only if they are never acknowledged', async ({ api }) => {
     await createStream(api);
     await publishEach(api, 200);
     await declareGroup(api, { max_attempts: 3 });
@@ -146,10 +148,10 @@ describe.each(STORES)('messages that nobody settled in time, in %s', (store) => 
   });
 });
 
-describe.each(STORES)('messages that failed, in %s', (store) => {
+describe.each(STORES)('nacked messages, in %s', (store) => {
   const test = groupTest(store);
 
-  test('S7 S9: wait, and say how often they were given', async ({ api }) => {
+  test('S7 S9: wait for the back-off, and report their attempt number', async ({ api }) => {
     await createStream(api);
     await publishEach(api, 1);
     await declareGroup(api);
@@ -170,7 +172,7 @@ describe.each(STORES)('messages that failed, in %s', (store) => {
     expect(attemptsIn(await receive(api))).toEqual({ 0: 2 });
   });
 
-  test('S7: come at once where nothing is to be waited', async ({ api }) => {
+  test('S7: are redelivered immediately with a back-off of 0', async ({ api }) => {
     await createStream(api);
     await publishEach(api, 1);
     await declareGroup(api, { backoff: { base: 0 } });
@@ -182,7 +184,7 @@ describe.each(STORES)('messages that failed, in %s', (store) => {
     [{}, [5, 10, 20, 40, 80, 160, 300, 300, 300]],
     [{ backoff: { base: 1_000, factor: 3, cap: '10s' } }, [1, 3, 9, 10, 10]],
   ] as const)(
-    'S7 S8: wait longer each time, up to a bound: %j',
+    'S7 S8: back off exponentially up to the cap: %j',
     async ([wanted, waits], { api }) => {
       await createStream(api);
       await publishEach(api, 1);
@@ -191,7 +193,7 @@ describe.each(STORES)('messages that failed, in %s', (store) => {
     },
   );
 
-  test('S7: for good are dead at once', async ({ api }) => {
+  test('S7: are dead immediately with terminal', async ({ api }) => {
     await createStream(api);
     await publishEach(api, 2);
     await declareGroup(api);
@@ -205,7 +207,7 @@ describe.each(STORES)('messages that failed, in %s', (store) => {
     expect(offsetsIn(await receive(api))).toEqual([]);
   });
 
-  test('S7 S8: are put off as often as they ask for, which is no failure', async ({ api }) => {
+  test('S7 S8: do not use up attempts when they specify a delay', async ({ api }) => {
     await createStream(api);
     await publishEach(api, 1);
     await declareGroup(api, { max_attempts: 2 });
@@ -227,7 +229,7 @@ describe.each(STORES)('messages that failed, in %s', (store) => {
     expect(await statuses(api)).toEqual({ 0: 'dead' });
   });
 
-  test('S7: more often than may be are dead', async ({ api }) => {
+  test('S7: are dead after exceeding max_delays', async ({ api }) => {
     await createStream(api);
     await publishEach(api, 1);
     await declareGroup(api, { max_delays: 1 });
@@ -242,7 +244,7 @@ describe.each(STORES)('messages that failed, in %s', (store) => {
     [{}, 4],
     [{ max_attempts: 1 }, 1],
     [{ max_attempts: 7 }, 7],
-  ] as const)('S8 S9: die of the last attempt: %j', async ([wanted, attempts], { api }) => {
+  ] as const)('S8 S9: are dead after the last attempt: %j', async ([wanted, attempts], { api }) => {
     await createStream(api);
     await publishEach(api, 1);
     await declareGroup(api, wanted);
@@ -253,7 +255,9 @@ describe.each(STORES)('messages that failed, in %s', (store) => {
     ]);
   });
 
-  test('S8: are judged by a lower limit at once, by a higher one later', async ({ api }) => {
+  test('S8: die immediately when max_attempts is lowered, and get more attempts when it is raised', async ({
+    api,
+  }) => {
     await createStream(api);
     await publishEach(api, 1);
     await declareGroup(api);
@@ -277,7 +281,7 @@ describe.each(STORES)('messages that failed, in %s', (store) => {
     expect(await statuses(api)).toEqual({ 0: 'dead', 1: 'dead' });
   });
 
-  test('S10: are told apart from what the group is behind', async ({ api }) => {
+  test("S10: are reported separately from the group's lag", async ({ api }) => {
     await createStream(api);
     await publishEach(api, 100);
     await declareGroup(api);

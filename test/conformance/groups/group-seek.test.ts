@@ -1,4 +1,4 @@
-/** Where a group is: moved by people, by retention, by a loss; and never by another group. */
+/** A group's position under seeks, retention and data loss, and its independence from other groups. */
 import { describe, expect } from 'vitest';
 import { groupId, parseGroupName } from '../../../lib/core/groups/group.ts';
 import { GROUP_DEFAULTS } from '../../../lib/core/groups/parse-group.ts';
@@ -29,14 +29,14 @@ import {
 import { publishEach, range, trim } from '../../support/read/read-steps.ts';
 
 const LEASE_MS = 30_000;
-/** What is held is looked at again so often at the least. */
+/** The longest interval before retention rechecks a segment that a group holds. */
 const HELD_AGAIN_MS = 60_000;
 const [A, B] = [`${STREAM}/groups/a`, `${STREAM}/groups/b`];
 
-describe.each(STORES)('a group that is moved, in %s', (store) => {
+describe.each(STORES)('a seek, in %s', (store) => {
   const test = groupTest(store);
 
-  test('S12: goes on there, and what members have is lost', async ({ api }) => {
+  test('S12: moves the group and revokes open claims', async ({ api }) => {
     await createStream(api);
     await publishEach(api, 40);
     await declareGroup(api);
@@ -59,7 +59,7 @@ describe.each(STORES)('a group that is moved, in %s', (store) => {
     ['ago:1h', 0],
     ['1s', 5],
     [99, 10],
-  ] as const)('S12 O1 O3 O7 O8 O9: to any position: %s', async ([from, next], { api }) => {
+  ] as const)('S12 O1 O3 O7 O8 O9: accepts the position %s', async ([from, next], { api }) => {
     await createStream(api);
     await publishEach(api, 5);
     await api.clock.advance(2_000);
@@ -70,7 +70,7 @@ describe.each(STORES)('a group that is moved, in %s', (store) => {
   });
 
   test.for(['nonsense', 'stored', '', 2.5, null])(
-    'S12 O12: but to none that is no position: %j',
+    'S12 O12: rejects the invalid position %j',
     async (from, { api }) => {
       await createStream(api);
       await publishEach(api, 5);
@@ -81,7 +81,7 @@ describe.each(STORES)('a group that is moved, in %s', (store) => {
     },
   );
 
-  test('S12 O5: says what is missing where it is to go', async ({ api }) => {
+  test('S12 O5: reports a gap when the target is trimmed', async ({ api }) => {
     await createStream(api);
     await publishEach(api, 10);
     await declareGroup(api, { start: 'next' });
@@ -93,7 +93,9 @@ describe.each(STORES)('a group that is moved, in %s', (store) => {
     });
   });
 
-  test('S12 S6: forgets what failed from there on, and nothing before it', async ({ api }) => {
+  test('S12 S6: deletes the deliveries from the target on, and keeps earlier ones', async ({
+    api,
+  }) => {
     await createStream(api);
     await publishEach(api, 50);
     await declareGroup(api);
@@ -151,10 +153,10 @@ describe.each(STORES)('two groups, in %s', (store) => {
   });
 });
 
-describe.each(STORES)('a stream that is not where the group is, in %s', (store) => {
+describe.each(STORES)('a group outside the retained range, in %s', (store) => {
   const test = groupTest(store);
 
-  test('S15: ends before it: the group goes on at the end', async ({ api }) => {
+  test('S15: is clamped to the end when its cursor is past it', async ({ api }) => {
     await createStream(api);
     await publishEach(api, 100);
     const { log, groups } = api.components;
@@ -176,7 +178,7 @@ describe.each(STORES)('a stream that is not where the group is, in %s', (store) 
     expect([offsetsIn(received), received.clamped]).toEqual([[100], undefined]);
   });
 
-  test('S15 T8: begins behind it: the group is told once what is missing', async ({ api }) => {
+  test('S15 T8: reports a gap once when its cursor is below first', async ({ api }) => {
     await createStream(api, { segment_max_bytes: 1, allow_drop_past_committed: true });
     await publishEach(api, 501, 400);
     await declareGroup(api);
@@ -188,7 +190,7 @@ describe.each(STORES)('a stream that is not where the group is, in %s', (store) 
     expect([offsetsIn(next), next.gap]).toEqual([[503, 504], undefined]);
   });
 
-  test('S15 T10: though a lease ends meanwhile', async ({ api }) => {
+  test('S15 T10: still reports the gap after a lease expires', async ({ api }) => {
     await createStream(api);
     await publishEach(api, 20);
     await declareGroup(api);
@@ -202,7 +204,7 @@ describe.each(STORES)('a stream that is not where the group is, in %s', (store) 
     });
   });
 
-  test('T10: takes what failed with it', async ({ api }) => {
+  test('T10: loses the deliveries of dropped messages', async ({ api }) => {
     await createStream(api);
     await publishEach(api, 10);
     await declareGroup(api);
@@ -228,7 +230,7 @@ describe.each(STORES)('retention, in %s', (store) => {
   const describeStream = async (api: Parameters<typeof shown>[0]) =>
     (await api.call(`GET ${STREAM}`)).json();
 
-  test('T8: is held by the slowest group, and says so', async ({ api }) => {
+  test('T8: is blocked by the slowest group, which held_by names', async ({ api }) => {
     await createStream(api, { segment_max_bytes: 1 });
     await publishEach(api, 10, 10, 10);
     await declareGroup(api, {}, 'a');
@@ -253,7 +255,7 @@ describe.each(STORES)('retention, in %s', (store) => {
     expect(await describeStream(api)).toMatchObject({ first: 20, groups: ['b'], held_by: [] });
   });
 
-  test('T8: is held by no group that nobody used for long', async ({ api }) => {
+  test('T8: is not blocked by an inactive group', async ({ api }) => {
     await createStream(api, { segment_max_bytes: 1 });
     await publishEach(api, 10, 10);
     await declareGroup(api, { inactive_after: '1h' });
@@ -267,7 +269,7 @@ describe.each(STORES)('retention, in %s', (store) => {
     expect(await describeStream(api)).toMatchObject({ first: 10, held_by: [] });
   });
 
-  test('T8 S4: is not held by what failed', async ({ api }) => {
+  test('T8 S4: is not blocked by dead messages', async ({ api }) => {
     await createStream(api, { segment_max_bytes: 1 });
     await publishEach(api, 10, 10);
     await declareGroup(api);

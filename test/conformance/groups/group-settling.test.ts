@@ -1,4 +1,4 @@
-/** Settling: what is done, what of it counts, and what is refused. */
+/** Settlements: the committed offset, retries and rejections. */
 import { describe, expect } from 'vitest';
 import {
   ack,
@@ -24,7 +24,7 @@ const LEASE_MS = 30_000;
 describe.each(STORES)('settling, in %s', (store) => {
   const test = groupTest(store);
 
-  test('S4: moves the group over what is settled without a gap', async ({ api }) => {
+  test('S4: advances committed only over contiguous settled messages', async ({ api }) => {
     await createStream(api);
     await publishEach(api, 20);
     await declareGroup(api);
@@ -33,7 +33,7 @@ describe.each(STORES)('settling, in %s', (store) => {
     expect(await ack(api, a)).toEqual({ status: 200, settled: 10, committed: 20 });
   });
 
-  test('S3 S4 S6: one by one leaves a delivery for each that failed', async ({ api }) => {
+  test('S3 S4 S6: individual messages leaves a delivery for each failure', async ({ api }) => {
     await createStream(api);
     await publishEach(api, 10);
     await declareGroup(api);
@@ -47,7 +47,9 @@ describe.each(STORES)('settling, in %s', (store) => {
     expect(attemptsIn(await receive(api))).toEqual({ 4: 2, 7: 2 });
   });
 
-  test('S6: what succeeds at first leaves nothing behind', async ({ api }) => {
+  test('S6: leaves no delivery for a message that succeeds on its first attempt', async ({
+    api,
+  }) => {
     await createStream(api);
     await publishEach(api, 1_000);
     await declareGroup(api);
@@ -58,7 +60,7 @@ describe.each(STORES)('settling, in %s', (store) => {
     expect(await deliveries(api)).toEqual([]);
   });
 
-  test('S3: is refused by a claim that is over', async ({ api }) => {
+  test('S3: is rejected after another member has taken over the claim', async ({ api }) => {
     await createStream(api);
     await publishEach(api, 4);
     await declareGroup(api);
@@ -72,7 +74,7 @@ describe.each(STORES)('settling, in %s', (store) => {
     expect(await ack(api, v2)).toMatchObject({ settled: 4, committed: 4 });
   });
 
-  test('S3: by a claim that is late counts while nobody else has the messages', async ({ api }) => {
+  test('S3: succeeds after the deadline if no other member has the messages', async ({ api }) => {
     await createStream(api);
     await publishEach(api, 4);
     await declareGroup(api);
@@ -81,7 +83,7 @@ describe.each(STORES)('settling, in %s', (store) => {
     expect(await ack(api, late)).toMatchObject({ status: 200, settled: 2, committed: 2 });
   });
 
-  test('S3: again changes nothing', async ({ api }) => {
+  test('S3: is idempotent for a retried partial settlement', async ({ api }) => {
     await createStream(api);
     await publishEach(api, 10);
     await declareGroup(api);
@@ -108,7 +110,7 @@ describe.each(STORES)('settling, in %s', (store) => {
     expect(await committed(api)).toBe(0);
   });
 
-  test('S3: as a whole again, whose answer was lost, is known', async ({ api }) => {
+  test('S3: recognizes a retry after the claim has closed', async ({ api }) => {
     await createStream(api);
     await publishEach(api, 10);
     await declareGroup(api);
@@ -134,7 +136,7 @@ describe.each(STORES)('settling, in %s', (store) => {
     expect(await nack(api, b, late)).toEqual(LOST);
   });
 
-  test('S3 S5: is put off by an extension that comes in time', async ({ api }) => {
+  test('S3 S5: can be postponed by extending the lease before its deadline', async ({ api }) => {
     await createStream(api);
     await publishEach(api, 8);
     await declareGroup(api);
@@ -150,7 +152,7 @@ describe.each(STORES)('settling, in %s', (store) => {
     expect(attemptsIn(await receive(api, { max: 4 }))).toEqual({ 0: 2, 1: 2, 2: 2, 3: 2 });
   });
 
-  test('S6 S7: of many keeps them together, and lists each', async ({ api }) => {
+  test('S6 S7: stores a nacked batch compactly, but lists each delivery', async ({ api }) => {
     await createStream(api);
     await publishEach(api, 2_000);
     await declareGroup(api, { max_in_flight: 5_000, backoff: { base: 0 } });
@@ -178,7 +180,7 @@ describe.each(STORES)('settling, in %s', (store) => {
     expect(await shown(api)).toMatchObject({ ready: 79 });
   });
 
-  test('S6: of every second one is one step', async ({ api }) => {
+  test('S6: stores alternating nacks in one row', async ({ api }) => {
     await createStream(api);
     await publishEach(api, 1_000);
     await declareGroup(api);

@@ -1,4 +1,4 @@
-/** Groups as a whole: where they begin, what a member is given, and how much of it. */
+/** Group start positions and the basics of receiving. */
 import { describe, expect } from 'vitest';
 import { CLAIMS_MAX } from '../../../lib/core/groups/group-state.ts';
 import {
@@ -29,10 +29,10 @@ import { publishEach, range } from '../../support/read/read-steps.ts';
 
 const LEASE_MS = 30_000;
 
-describe.each(STORES)('where a group begins, in %s', (store) => {
+describe.each(STORES)('a group starts, in %s', (store) => {
   const test = groupTest(store);
 
-  test('S1: at its start, or else at the first message', async ({ api }) => {
+  test('S1: at start, or by default at the first message', async ({ api }) => {
     await createStream(api);
     await publishEach(api, 3);
     await declareGroup(api, { start: 'next' });
@@ -52,7 +52,7 @@ describe.each(STORES)('where a group begins, in %s', (store) => {
     ['99', 10],
     ['ago:1h', 0],
     ['ts:2026-11-29T10:00:01Z', 10],
-  ] as const)('S1 O1: at any position: %s', async ([start, claimed], { api }) => {
+  ] as const)('S1 O1: at the position %s', async ([start, claimed], { api }) => {
     await createStream(api);
     await publishEach(api, 9, 1);
     await declareGroup(api, { start });
@@ -60,7 +60,7 @@ describe.each(STORES)('where a group begins, in %s', (store) => {
   });
 
   test.for(['nonsense', 'stored', 1.5, true, {}])(
-    'S1 O12: but at none that is no position: %j',
+    'S1 O12: only at a valid position, and rejects %j',
     async (start, { api }) => {
       await createStream(api);
       const answer = await api.call(`PUT ${GROUP}`, { body: { start } });
@@ -69,7 +69,7 @@ describe.each(STORES)('where a group begins, in %s', (store) => {
     },
   );
 
-  test('S1 T17: once: declared again it stays where it is', async ({ api }) => {
+  test('S1 T17: only once: redeclaring it does not move the cursor', async ({ api }) => {
     await createStream(api);
     await publishEach(api, 20);
     await declareGroup(api);
@@ -81,7 +81,7 @@ describe.each(STORES)('where a group begins, in %s', (store) => {
     expect(offsetsIn(await receive(api))).toEqual(range(10, 20));
   });
 
-  test('T13: anew, of a stream that is created again', async ({ api }) => {
+  test('T13: afresh when its stream is recreated', async ({ api }) => {
     await createStream(api);
     await publishEach(api, 5);
     await declareGroup(api);
@@ -98,7 +98,7 @@ describe.each(STORES)('where a group begins, in %s', (store) => {
     expect(offsetsIn(await receive(api))).toEqual([1, 2]);
   });
 
-  test('T13: anew, when it is deleted and declared again', async ({ api }) => {
+  test('T13: afresh when it is deleted and redeclared', async ({ api }) => {
     await createStream(api);
     await publishEach(api, 5);
     await declareGroup(api);
@@ -116,7 +116,7 @@ describe.each(STORES)('where a group begins, in %s', (store) => {
 describe.each(STORES)('a receive, in %s', (store) => {
   const test = groupTest(store);
 
-  test('S2: gives each member messages of its own', async ({ api }) => {
+  test('S2: delivers different messages to each member', async ({ api }) => {
     await createStream(api);
     await publishEach(api, 10);
     await declareGroup(api);
@@ -147,7 +147,7 @@ describe.each(STORES)('a receive, in %s', (store) => {
     });
   });
 
-  test('S2: gives the same again to the request that it was for', async ({ api }) => {
+  test('S2: returns the same claim for a repeated request_id', async ({ api }) => {
     await createStream(api);
     await publishEach(api, 10);
     await declareGroup(api);
@@ -162,7 +162,7 @@ describe.each(STORES)('a receive, in %s', (store) => {
     expect([offsetsIn(later), later.claim === first.claim]).toEqual([[0, 1, 2, 3], false]);
   });
 
-  test('S2: gives no more than a member may have', async ({ api }) => {
+  test("S2: respects the member's max_in_flight", async ({ api }) => {
     await createStream(api);
     await publishEach(api, 10);
     await declareGroup(api, { max_in_flight: 2 });
@@ -179,7 +179,7 @@ describe.each(STORES)('a receive, in %s', (store) => {
     expect(offsetsIn(await receive(api, { ...request, member: 'm2' }))).toEqual([5, 6]);
   });
 
-  test('S2 P1: gives each message once, however many ask at a time', async ({ api }) => {
+  test('S2 P1: delivers each message once to concurrent members', async ({ api }) => {
     await createStream(api);
     await publishEach(api, 1_000);
     await declareGroup(api);
@@ -199,7 +199,7 @@ describe.each(STORES)('a receive, in %s', (store) => {
     expect(await committed(api)).toBe(1_000);
   });
 
-  test('S2 S3: settles what the member had before, in the same step', async ({ api }) => {
+  test('S2 S3: settles the previous claim in the same request', async ({ api }) => {
     await createStream(api);
     await publishEach(api, 30);
     await declareGroup(api);
@@ -258,7 +258,7 @@ describe.each(STORES)('a receive, in %s', (store) => {
     expect((await askFor(api, { max: 1 })).status).toBe(200);
   });
 
-  test('S2: without a name is one of all that have none', async ({ api }) => {
+  test('S2: without a member name uses the shared default member', async ({ api }) => {
     await createStream(api);
     await publishEach(api, 4);
     await declareGroup(api, { max_in_flight: 3 });
@@ -272,7 +272,7 @@ describe.each(STORES)('a receive, in %s', (store) => {
     });
   });
 
-  test('S2: gives only what is asked for, and no shorter lease', async ({ api }) => {
+  test("S2: uses the requested lease, or by default the group's", async ({ api }) => {
     await createStream(api);
     await publish(api, numbered(3));
     await declareGroup(api, { lease: '1m' });

@@ -1,6 +1,7 @@
 /**
- * Members that come, go, fall silent, settle and ask, at random: no message is out twice, none that is done comes back, fresh
- * ones of a partition come in order, all are done in the end; and where one member may get messages, one alone has claims.
+ * Members join, leave, stall, settle and receive at random. No message is in flight twice, no finished message
+ * returns, a partition's fresh messages arrive in order, and all messages finish eventually. In mode
+ * `single_active`, only one member has claims on a partition.
  */
 import fc from 'fast-check';
 import { describe, expect } from 'vitest';
@@ -32,7 +33,7 @@ type Step =
   | {
       readonly kind: 'ack' | 'nack' | 'extend';
       readonly member: string;
-      /** How many of its messages. */
+      /** The number of the claim's messages to settle. */
       readonly count: number;
     }
   | { readonly kind: 'leave'; readonly member: string }
@@ -106,7 +107,7 @@ class History {
     else await this.#settle(one.kind, one);
   }
 
-  /** One member is left, and gets all that is not done. */
+  /** Lets one remaining member receive every unfinished message. */
   async finish(): Promise<void> {
     await this.#api.clock.advance(LEASE_MS);
     this.#held = [];
@@ -137,12 +138,12 @@ class History {
     });
     const given = await whileTimePasses(this.#api, Promise.all(asked));
     for (const { last } of given) if (last !== undefined) this.#finished(last, last.left);
-    // Who asked at the same time is answered in any order.
+    // Concurrent receives can return in any order.
     const inOrder = given.toSorted((a, b) => firstOf(a.claim) - firstOf(b.claim));
     for (const { name, claim } of inOrder) if (claim.claim !== null) this.#given(name, claim);
   }
 
-  /** The latest that it has, still in time by a margin for what passes while others are asked. */
+  /** Returns the member's latest claim that will not expire while other requests advance the clock. */
   #lastOf(name: string): Held | undefined {
     const nowMs = this.#api.clock.nowMs();
     return this.#held.findLast((one) => {
@@ -207,11 +208,11 @@ function firstOf({ messages }: FromPartition): number {
   return messages[0]?.offset ?? 0;
 }
 
-describe.each(STORES)('random histories of partitions, in %s', (store) => {
+describe.each(STORES)('random histories of a super stream group, in %s', (store) => {
   const test = groupTest(store);
 
   test.for(['shared', 'single_active'])(
-    'S2 S5 S16: of mode %s',
+    'S2 S5 S16: keep the delivery invariants in mode %s',
     { timeout: 120_000 },
     async (mode) => {
       await fc.assert(

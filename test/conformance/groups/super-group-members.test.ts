@@ -1,4 +1,4 @@
-/** Who gets messages of which partition, when only one member may. */
+/** Partition assignment in a `single_active` super stream group. */
 import { describe, expect } from 'vitest';
 import { MEMBERS_MAX } from '../../../lib/core/groups/group-state.ts';
 import { type Api, START_MS } from '../../support/api.ts';
@@ -31,7 +31,7 @@ async function assigned(api: Api): Promise<Record<string, readonly number[] | un
   return Object.fromEntries(items.map(({ member, partitions }) => [member, partitions]));
 }
 
-/** What a member is given of all partitions, one claim after the other, settled at once. */
+/** Receives and settles claims until none is left, and returns their partitions. */
 async function drain(api: Api, member: string): Promise<readonly (number | null)[]> {
   const partitions: (number | null)[] = [];
   for (;;) {
@@ -46,11 +46,10 @@ async function settled(api: Api, claim: FromPartition): Promise<void> {
   expect(await settle(api, ['ack', claim])).toMatchObject({ status: 200 });
 }
 
-describe.each(STORES)('members of partitions, in %s', (store) => {
+describe.each(STORES)('single-active members of a super stream group, in %s', (store) => {
   const test = groupTest(store);
 
-  // super-streams-9
-  test('S16 SS6: have the partitions by their place in the list', async ({ api }) => {
+  test('S16 SS6: are assigned partitions in registration order', async ({ api }) => {
     await declareSuperGroup(api, ALONE);
     const fillAll = async () => {
       for (const partition of [0, 1, 2]) await fill(api, partition, 1);
@@ -74,8 +73,7 @@ describe.each(STORES)('members of partitions, in %s', (store) => {
     expect(await leaveSuper(api, 'B')).toBe(404);
   });
 
-  // super-streams-8
-  test('S16: come after each other in a partition, one at every instant', async ({ api }) => {
+  test('S16: hand over a partition so that only one has claims at a time', async ({ api }) => {
     await declareSuperGroup(api, { ...ALONE, backoff: { base: 0 } });
     await fill(api, 1, 9);
     const one = (member: string) => take(api, member, { max: 1 });
@@ -108,7 +106,7 @@ describe.each(STORES)('members of partitions, in %s', (store) => {
     });
   });
 
-  test('S16 S3: wait for a claim that nobody settles until its lease ends', async ({ api }) => {
+  test("S16 S3: wait for the previous owner's unsettled claim to expire", async ({ api }) => {
     await declareSuperGroup(api, ALONE);
     await fill(api, 1, 4);
     const old = await take(api, 'c0', { max: 2 });
@@ -126,14 +124,16 @@ describe.each(STORES)('members of partitions, in %s', (store) => {
     await settled(api, next);
   });
 
-  test('S16: follow at once who has no open claim', async ({ api }) => {
+  test('S16: take over immediately when the previous owner has no open claim', async ({ api }) => {
     await declareSuperGroup(api, ALONE);
     await fill(api, 1, 2);
     await settled(api, await take(api, 'c0', { max: 1 }));
     expect(placesIn(await take(api, 'c1'))).toEqual(['1/1']);
   });
 
-  test('S16: that are asked to step down settle, and get nothing new', async ({ api }) => {
+  test('S16: can settle in a reassigned partition, but get no new messages from it', async ({
+    api,
+  }) => {
     await declareSuperGroup(api, ALONE);
     await fill(api, 1, 6);
     const ofA = await take(api, 'A', { max: 2 });
@@ -146,7 +146,7 @@ describe.each(STORES)('members of partitions, in %s', (store) => {
     expect(placesIn(await take(api, 'B', { max: 1 }))).toEqual(['1/2']);
   });
 
-  test('S16: are present for a lease after they asked, or extended a claim', async ({ api }) => {
+  test('S16: stay present for one lease after a receive or an extension', async ({ api }) => {
     await declareSuperGroup(api, ALONE);
     await take(api, 'A');
     await take(api, 'B');
@@ -163,7 +163,7 @@ describe.each(STORES)('members of partitions, in %s', (store) => {
     expect(placesIn(await take(api, 'A'))).toEqual(['1/1']);
   });
 
-  test('S16: name themselves', async ({ api }) => {
+  test('S16: must specify a member name', async ({ api }) => {
     await declareSuperGroup(api, ALONE);
     expect(told(await askFor(api, {}, SUPER_GROUP))).toMatchObject({
       status: 400,
@@ -172,7 +172,7 @@ describe.each(STORES)('members of partitions, in %s', (store) => {
     });
   });
 
-  test('S16 LR1: that wait are told when the slot is theirs', async ({ api }) => {
+  test('S16 LR1: stop waiting as soon as a partition is handed over', async ({ api }) => {
     await declareSuperGroup(api, { ...ALONE, backoff: { base: 0 } });
     await fill(api, 1, 2);
     const ofA = await take(api, 'A', { max: 1 });
@@ -187,7 +187,7 @@ describe.each(STORES)('members of partitions, in %s', (store) => {
     expect(api.clock.nowMs() - START_MS).toBeLessThan(100);
   });
 
-  test('S16: that leave while they wait are given nothing, and do not come back', async ({
+  test('S16: get an empty response and stay removed when they leave during a wait', async ({
     api,
   }) => {
     await declareSuperGroup(api, ALONE);
@@ -198,7 +198,7 @@ describe.each(STORES)('members of partitions, in %s', (store) => {
     expect(await assigned(api)).toEqual({});
   });
 
-  test('S2: are as many as a group may have', async ({ api }) => {
+  test('S2: are rejected beyond the member limit', async ({ api }) => {
     await declareSuperGroup(api, ALONE, 1);
     await occupy(api, { stream: 'o-0', members: MEMBERS_MAX - 1 });
     await take(api, 'last');

@@ -1,4 +1,4 @@
-/** What members of a group over partitions are given, and how they settle it. */
+/** Receiving and settling in a super stream group. */
 import { describe, expect } from 'vitest';
 import { CLAIMS_MAX } from '../../../lib/core/groups/group-state.ts';
 import { START_MS } from '../../support/api.ts';
@@ -18,10 +18,12 @@ import { told } from '../../support/publish/publish-steps.ts';
 
 const LEASE_MS = 30_000;
 
-describe.each(STORES)('a receive from partitions, in %s', (store) => {
+describe.each(STORES)('a receive on a super stream, in %s', (store) => {
   const test = groupTest(store);
 
-  test('S2 SS6: is of one partition, and its messages say so', async ({ api }) => {
+  test('S2 SS6: returns a claim on one partition, and labels its messages with it', async ({
+    api,
+  }) => {
     await declareSuperGroup(api);
     await publishKeys(api, ['hello2']);
     const given = await take(api, 'A', { max: 5 });
@@ -53,7 +55,7 @@ describe.each(STORES)('a receive from partitions, in %s', (store) => {
     expect(nameless.json()).toMatchObject({ member: 'default' });
   });
 
-  test('S2 P1: gives each message once to members that share', async ({ api }) => {
+  test('S2 P1: delivers each message once to shared members', async ({ api }) => {
     await declareSuperGroup(api);
     const keys = Array.from({ length: 200 }, (_, at) => `key${at}`);
     await publishKeys(api, keys);
@@ -74,7 +76,7 @@ describe.each(STORES)('a receive from partitions, in %s', (store) => {
     expect([lag, inflight]).toEqual([{ messages: 0, ms: 0 }, 0]);
   });
 
-  test('S2: asked for again is answered alike, whatever the partition', async ({ api }) => {
+  test('S2: returns the same claim for a repeated request_id in any partition', async ({ api }) => {
     await declareSuperGroup(api);
     const requests = Array.from({ length: 12 }, (_, at) => `r${at}`);
     const given = new Map<string, FromPartition>();
@@ -94,7 +96,7 @@ describe.each(STORES)('a receive from partitions, in %s', (store) => {
     expect(await shown(api, SUPER_GROUP)).toMatchObject({ inflight: 13 });
   });
 
-  test('S2: without a name is found again too', async ({ api }) => {
+  test('S2: finds the claim of a request_id without a member name', async ({ api }) => {
     await declareSuperGroup(api);
     await fill(api, 1, 2);
     const ask = async () => (await askFor(api, { max: 1, request_id: 'r' }, SUPER_GROUP)).json();
@@ -103,7 +105,7 @@ describe.each(STORES)('a receive from partitions, in %s', (store) => {
     expect(first).toMatchObject({ partition: 1, messages: [{ offset: 0 }] });
   });
 
-  test('S2 S3: settles what is of another partition', async ({ api }) => {
+  test('S2 S3: settles a claim of another partition', async ({ api }) => {
     await declareSuperGroup(api);
     await fill(api, 1, 4);
     const first = await take(api, 'A', { max: 4 });
@@ -121,7 +123,7 @@ describe.each(STORES)('a receive from partitions, in %s', (store) => {
     });
   });
 
-  test('S2 S3: is refused with what it is to settle', async ({ api }) => {
+  test('S2 S3: is rejected when its settlement is rejected', async ({ api }) => {
     await declareSuperGroup(api);
     for (const partition of [0, 1, 2]) await fill(api, partition, 4);
     const old = await take(api, 'A', { max: 2 });
@@ -143,9 +145,7 @@ describe.each(STORES)('a receive from partitions, in %s', (store) => {
     expect(await settle(api, ['ack', { claim: elsewhere }])).toEqual(LOST);
   });
 
-  test('S2 SS6: takes partitions in turn, also of a member that settles as it asks', async ({
-    api,
-  }) => {
+  test('S2 SS6: rotates through the partitions, even with settle', async ({ api }) => {
     await declareSuperGroup(api);
     for (const partition of [0, 1, 2]) await fill(api, partition, 200);
     const seen = new Set<number | null>();
@@ -157,7 +157,7 @@ describe.each(STORES)('a receive from partitions, in %s', (store) => {
     expect([...seen].sort()).toEqual([0, 1, 2]);
   });
 
-  test('S2 S3: settles in a partition that has no room for claims', async ({ api }) => {
+  test('S2 S3: settles in a partition that is at its claim limit', async ({ api }) => {
     await declareSuperGroup(api, { ordering: 'key' }, 2);
     await api.call('POST /v1/streams/o-0/messages', {
       body: { messages: Array(CLAIMS_MAX + 100).fill({ text: '' }) },
@@ -176,7 +176,7 @@ describe.each(STORES)('a receive from partitions, in %s', (store) => {
   });
 
   test.for([0, 1, 2])(
-    'S2 LR1: that waits is answered by a publish to %d',
+    'S2 LR1: stops waiting at a publish to partition %d',
     async (partition, { api }) => {
       await declareSuperGroup(api);
       const waiting = take(api, 'A', { wait: 20 });
@@ -190,7 +190,7 @@ describe.each(STORES)('a receive from partitions, in %s', (store) => {
     },
   );
 
-  test('S5 S7: that waits is answered when the time of a message has come', async ({ api }) => {
+  test('S5 S7: stops waiting when a retry becomes due', async ({ api }) => {
     await declareSuperGroup(api);
     await fill(api, 1, 1);
     await settle(api, ['nack', await take(api, 'A')]);
@@ -206,7 +206,7 @@ describe.each(STORES)('a receive from partitions, in %s', (store) => {
     expect(api.clock.nowMs() - START_MS).toBeLessThan(5_050);
   });
 
-  test('LR1: that waits for nothing ends in its time', async ({ api }) => {
+  test('LR1: returns empty when its wait times out', async ({ api }) => {
     await declareSuperGroup(api);
     const waiting = take(api, 'A', { wait: 2 });
     await api.clock.advance(1);
@@ -215,7 +215,7 @@ describe.each(STORES)('a receive from partitions, in %s', (store) => {
     expect(api.clock.waiting()).toBe(0);
   });
 
-  test('S15: tells of a gap in a partition', async ({ api }) => {
+  test('S15: reports a gap in a partition', async ({ api }) => {
     await declareSuperGroup(api);
     await fill(api, 1, 4);
     await api.call('POST /v1/streams/o-1/trim', { body: { before: 4 } });

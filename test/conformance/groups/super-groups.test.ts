@@ -1,4 +1,4 @@
-/** Groups over the partitions of a super stream: declared, changed, moved, watched as one, and as what each partition has. */
+/** Super stream groups: declaring, updating, seeking and describing them, as a whole and per partition. */
 import { describe, expect } from 'vitest';
 import {
   deliveries,
@@ -27,7 +27,7 @@ const HEX = expect.stringMatching(/^[0-9a-f]{32}$/);
 const ONE = '/v1/streams/o-1/groups/g';
 const NONE = { messages: 0, ms: 0 };
 
-describe.each(STORES)('a group over partitions, in %s', (store) => {
+describe.each(STORES)('a super stream group, in %s', (store) => {
   const test = groupTest(store);
 
   test('S1 SS6: is a group of that name on each partition', async ({ api }) => {
@@ -52,7 +52,7 @@ describe.each(STORES)('a group over partitions, in %s', (store) => {
     expect([status, items]).toEqual([201, [entry]]);
   });
 
-  test('S10: tells of all together, and of each partition', async ({ api }) => {
+  test('S10: reports totals and per-partition figures', async ({ api }) => {
     await declareSuperGroup(api, { max_attempts: 1 });
     await fill(api, 0, 3);
     await fill(api, 2, 2);
@@ -89,8 +89,7 @@ describe.each(STORES)('a group over partitions, in %s', (store) => {
     expect((partitions as object[])[1]).toMatchObject({ lag: NONE, oldest: null });
   });
 
-  // super-streams-11
-  test('S4: moves each partition over what is settled there without a gap', async ({ api }) => {
+  test('S4: advances committed independently in each partition', async ({ api }) => {
     await declareSuperGroup(api);
     const last = [
       [0, 102, [100, 101]],
@@ -124,7 +123,7 @@ describe.each(STORES)('a group over partitions, in %s', (store) => {
     expect(await committed()).toEqual([102, 201, 302]);
   });
 
-  test('S7 S8 S12: has what is dead, listed by partition, and brought back', async ({ api }) => {
+  test('S7 S8 S12: lists dead messages by partition, and redrives them', async ({ api }) => {
     await declareSuperGroup(api);
     for (const partition of [0, 1, 2]) await fill(api, partition, 2);
     for (let at = 0; at < 3; at++) {
@@ -164,7 +163,7 @@ describe.each(STORES)('a group over partitions, in %s', (store) => {
     expect((await deliveries(api, '?status=ready', SUPER_GROUP)).length).toBe(6);
   });
 
-  test('S12 SS6: is moved to a position in each partition', async ({ api }) => {
+  test('S12 SS6: seeks to a position in each partition', async ({ api }) => {
     await declareSuperGroup(api, { start: 'next' });
     await fill(api, 0, 3);
     await fill(api, 1, 1);
@@ -192,7 +191,7 @@ describe.each(STORES)('a group over partitions, in %s', (store) => {
     expect(await seek(api, 'nonsense', SUPER_GROUP)).toMatchObject({ code: 'invalid_offset' });
   });
 
-  test('SS6 T17: that a partition lacks is finished by the same again, and is none', async ({
+  test('SS6 T17: is 404 while a partition lacks it, and redeclaring completes it', async ({
     api,
   }) => {
     await declareSuperGroup(api, { lease: '1m' });
@@ -222,7 +221,7 @@ describe.each(STORES)('a group over partitions, in %s', (store) => {
     expect(await shown(api, ONE)).toMatchObject({ settings: { lease: '1m' }, committed: 0 });
   });
 
-  test('SS6 T17: whose partitions differ is there, and is made alike by a change', async ({
+  test("SS6 T17: still exists when its partitions' settings differ, and a PATCH aligns them", async ({
     api,
   }) => {
     await declareSuperGroup(api);
@@ -238,7 +237,7 @@ describe.each(STORES)('a group over partitions, in %s', (store) => {
     expect(told(await api.call(`PATCH ${SUPER_GROUP}`))).toMatchObject({ status: 400 });
   });
 
-  test('S1: is deleted from all partitions, and begins anew', async ({ api }) => {
+  test('S1: is deleted from all partitions, and starts afresh when redeclared', async ({ api }) => {
     await declareSuperGroup(api);
     await fill(api, 1, 2);
     const claim = await take(api, 'A');
@@ -269,7 +268,7 @@ describe.each(STORES)('a group over partitions, in %s', (store) => {
     expect(await leaveSuper(api, 'A')).toBe(204);
   });
 
-  test('SS1: of a super stream that is missing is none', async ({ api }) => {
+  test('SS1: is 404 when the super stream does not exist', async ({ api }) => {
     for (const line of [
       `PUT ${SUPER_GROUP}`,
       `GET ${SUPER_GROUP}?x=1`,

@@ -1,4 +1,4 @@
-/** `/v1/openapi.json` and `/v1/docs`: kept by clients, asked for again, and safe to open. */
+/** `/v1/openapi.json` and `/v1/docs`: caching, revalidation and content security. */
 import { createHash } from 'node:crypto';
 import { describe, expect } from 'vitest';
 import type { ApiDocument } from '../../../lib/http/openapi/api-document.ts';
@@ -11,7 +11,7 @@ const localTest = inProcess('a server of its own');
 const PATHS = ['/v1/openapi.json', '/v1/docs'] as const;
 
 describe.each(PATHS)('%s', (path) => {
-  test('is asked for again only when it has changed', async ({ api }) => {
+  test('is sent again only when it has changed', async ({ api }) => {
     const first = await api.call(`GET ${path}`);
     const etag = first.headers.get('etag') ?? '';
     const ask = (tags: string) => api.call(`GET ${path}`, { headers: { 'if-none-match': tags } });
@@ -41,15 +41,15 @@ describe.each(PATHS)('%s', (path) => {
   });
 });
 
-test('the document is the one of these routes', async ({ api }) => {
+test('the served OpenAPI document matches the routes', async ({ api }) => {
   const answer = await api.call('GET /v1/openapi.json');
 
   expect(answer.headers.get('content-type')).toBe('application/json');
   expect(answer.json()).toEqual(document);
 });
 
-describe('the page', () => {
-  test('runs and loads nothing, and its only style is allowed by its hash', async ({ api }) => {
+describe('the reference page', () => {
+  test('runs no script, loads no resource and allows its only style by hash', async ({ api }) => {
     const { headers, text } = await api.call('GET /v1/docs');
     const style = /<style>(.*?)<\/style>/s.exec(text)?.[1] ?? '';
     const hash = createHash('sha256').update(style).digest('base64');
@@ -63,9 +63,7 @@ describe('the page', () => {
     expect(text.match(/<style>/g)).toHaveLength(1);
   });
 
-  test('has an anchor for every operation and schema, and no link that leads nowhere', async ({
-    api,
-  }) => {
+  test('has an anchor for every operation and schema, and no broken link', async ({ api }) => {
     const { text } = await api.call('GET /v1/docs');
     const ids = [...text.matchAll(/\sid="([^"]+)"/g)].map(([, id]) => id);
     const links = [...text.matchAll(/href="([^"]+)"/g)].map(([, to = '']) => to);
@@ -82,7 +80,7 @@ describe('the page', () => {
     expect(links.filter((to) => !ids.includes(to.slice(1)))).toEqual(['openapi.json']);
   });
 
-  localTest('shows how to call the service where it was reached', async ({ api }) => {
+  localTest("shows a curl example with the request's own address", async ({ api }) => {
     const response = await api.open('GET /v1/docs');
 
     expect(await response.text()).toContain(

@@ -1,4 +1,4 @@
-/** What no HTTP client sends: broken requests, paths with steps, bodies that end in the middle. */
+/** Raw requests that HTTP clients do not send: malformed heads, dot segments and truncated bodies. */
 import { expect } from 'vitest';
 import { inProcess } from '../../support/api-test.ts';
 import { listen } from '../../support/http/listen.ts';
@@ -28,11 +28,11 @@ const problem = (status: number, code: string) => ({
 });
 
 test.for([
-  ['no HTTP at all', 'hello\r\n\r\n', 400, 'invalid_request'],
+  ['not HTTP', 'hello\r\n\r\n', 400, 'invalid_request'],
   ['a header without a colon', 'GET / HTTP/1.1\r\nhost 127.0.0.1\r\n\r\n', 400, 'invalid_request'],
   ['a backslash in the path', requestText('GET /v1\\streams'), 400, 'invalid_request'],
   [
-    'two lengths',
+    'two Content-Length headers',
     requestText('GET /v1/streams', [EMPTY, 'content-length: 1']),
     400,
     'invalid_request',
@@ -45,7 +45,7 @@ test.for([
   ],
   ['a URL of 100 kB', requestText(`GET /v1/streams?${'x'.repeat(100_000)}`), 414, 'uri_too_long'],
 ] as const)(
-  'a broken request is answered with a problem: %s',
+  'a malformed request gets a problem response: %s',
   async ([, sent, status, code], { api }) => {
     await using server = await listen(api);
     const answer = await exchange(server.port, sent);
@@ -66,19 +66,22 @@ test.for([
   'POST /v1/streams/s/publishers/%2E%2E/purge',
   'POST /v1/streams/./s/purge',
   'POST /v1/streams/s/publishers/../purge?x=1',
-])('P9: a path step is refused before it can name something else: %s', async (line, { api }) => {
-  await createStream(api);
-  await publish(api, numbered(3));
-  await using server = await listen(api);
-  const answer = await exchange(server.port, requestText(line, [EMPTY]));
+])(
+  'P9: a dot segment is rejected instead of resolving to another resource: %s',
+  async (line, { api }) => {
+    await createStream(api);
+    await publish(api, numbered(3));
+    await using server = await listen(api);
+    const answer = await exchange(server.port, requestText(line, [EMPTY]));
 
-  expect(JSON.parse(answer.body)).toEqual({ ...problem(400, 'invalid_name'), field: 'path' });
-  expect((await api.call(`GET ${STREAM}`)).json()).toMatchObject({ first: 0, next: 3 });
-  expect((await api.call('GET /v1/streams')).json()).toMatchObject({ items: [{ name: 's' }] });
-});
+    expect(JSON.parse(answer.body)).toEqual({ ...problem(400, 'invalid_name'), field: 'path' });
+    expect((await api.call(`GET ${STREAM}`)).json()).toMatchObject({ first: 0, next: 3 });
+    expect((await api.call('GET /v1/streams')).json()).toMatchObject({ items: [{ name: 's' }] });
+  },
+);
 
 test.for(['...', '.a', 'a.', 'a%2F..', '..a%2F', 'a%2F..%2Fb'])(
-  'P9: dots that are no path step are part of a name: %s',
+  'P9: dots that are not a dot segment are part of the name: %s',
   async (path, { api }) => {
     await using server = await listen(api);
     const answer = await exchange(server.port, requestText(`PUT /v1/streams/${path}`, [EMPTY]));
@@ -97,7 +100,7 @@ const publishText = (header: string, body: string) =>
 test.for([
   ['shorter than its length', publishText(`content-length: ${MESSAGES.length + 1}`, MESSAGES)],
   ['chunked, without its last chunk', publishText('transfer-encoding: chunked', CHUNK)],
-] as const)('P1: of a publish that breaks off nothing is stored: %s', async ([, sent], { api }) => {
+] as const)('P1: a truncated publish stores nothing: %s', async ([, sent], { api }) => {
   await createStream(api);
   const server = await listen(api);
   const socket = await openSocket(server.port);
@@ -108,7 +111,7 @@ test.for([
   expect(await nextOffset(api)).toBe(0);
 });
 
-test('P1: a publish that comes whole in chunks is stored', async ({ api }) => {
+test('P1: a complete chunked publish is stored', async ({ api }) => {
   await createStream(api);
   await using server = await listen(api);
   const sent = publishText('transfer-encoding: chunked', `${CHUNK}0\r\n\r\n`);

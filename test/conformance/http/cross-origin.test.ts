@@ -1,4 +1,4 @@
-/** `--cors-origin`: which pages of other origins are let in, and what they may read. */
+/** `--cors-origin`: which origins may send requests and read the responses. */
 import { describe, expect } from 'vitest';
 import { inProcess } from '../../support/api-test.ts';
 import { document } from '../../support/http/described-answer.ts';
@@ -27,14 +27,14 @@ const CORS = /^(?:access-control-|vary$)/;
 const corsHeaders = (headers: Headers) =>
   Object.fromEntries([...headers].filter(([name]) => CORS.test(name)));
 
-/** `Vary` as a set, since what an answer depends on itself stands there too. */
+/** Splits `Vary`, which also lists the route's own headers. */
 const varies = (headers: Headers) => (headers.get('vary') ?? '').split(', ');
 
 describe('with listed origins', () => {
   test.override({ apiOptions: { corsOrigins: [APP, DEV] } });
 
   test.for(LINES)(
-    'A6: a listed page may read the answer, a problem too: %s',
+    'A6: a listed origin may read the response, including errors: %s',
     async (line, { api }) => {
       await createStream(api);
       for (const origin of [APP, DEV]) {
@@ -49,14 +49,14 @@ describe('with listed origins', () => {
     },
   );
 
-  test('A6: what else an answer depends on is told too', async ({ api }) => {
+  test("A6: Vary keeps the route's own headers", async ({ api }) => {
     await createStream(api);
     const { headers } = await api.call(`GET ${STREAM}/messages`, { headers: { origin: APP } });
 
     expect(headers.get('vary')).toBe('Origin, Accept, Accept-Encoding, Authorization');
   });
 
-  test('A6: a listed page may publish', async ({ api }) => {
+  test('A6: a listed origin may publish', async ({ api }) => {
     await createStream(api);
     const answer = await api.call(`POST ${STREAM}/messages`, {
       body: 'a',
@@ -77,7 +77,7 @@ describe('with listed origins', () => {
     '',
     '*',
     `${APP}, ${DEV}`,
-  ])('A6: any other is turned away as before: "%s"', async (origin, { api }) => {
+  ])('A6: an unlisted origin is rejected: "%s"', async (origin, { api }) => {
     await createStream(api);
     const headers = { origin };
     const answer = await api.call(`POST ${STREAM}/messages`, { body: 'a', headers });
@@ -92,13 +92,13 @@ describe('with listed origins', () => {
     expect(await nextOffset(api)).toBe(0);
   });
 
-  test('A6: a listed origin does not make up for a foreign host', async ({ api }) => {
+  test('A6: a listed origin does not allow a foreign host', async ({ api }) => {
     const headers = { host: 'evil.example', origin: APP };
 
     expect((await api.call('GET /v1/streams', { headers })).status).toBe(403);
   });
 
-  test('A6: a browser that asks beforehand is told the methods and headers', async ({ api }) => {
+  test('A6: a preflight returns the allowed methods and headers', async ({ api }) => {
     const answer = await api.call(`OPTIONS ${STREAM}/messages`, {
       headers: {
         origin: APP,
@@ -120,7 +120,7 @@ describe('with listed origins', () => {
   });
 
   test.for(['', 'a b', 'a\u00e4', 'a,,b', ',a'])(
-    'A6: names of headers that are none are not allowed: "%s"',
+    'A6: a preflight does not allow malformed header names: "%s"',
     async (names, { api }) => {
       const answer = await api.call(`OPTIONS ${STREAM}/messages`, {
         headers: {
@@ -135,9 +135,7 @@ describe('with listed origins', () => {
     },
   );
 
-  test('A6: a page of the internet may call a service of this network, if it asks', async ({
-    api,
-  }) => {
+  test('A6: a preflight allows private network access only on request', async ({ api }) => {
     const ask = async (asked: Record<string, string>) => {
       const headers = { origin: APP, 'access-control-request-method': 'GET', ...asked };
       const answer = await api.call('OPTIONS /v1/streams', { headers });
@@ -148,14 +146,14 @@ describe('with listed origins', () => {
     expect(await ask({})).toBeNull();
   });
 
-  test('A6: OPTIONS that asks for nothing allows nothing', async ({ api }) => {
+  test('A6: an OPTIONS request that is not a preflight gets no CORS methods', async ({ api }) => {
     const answer = await api.call('OPTIONS /v1/streams', { headers: { origin: APP } });
 
     expect(answer.headers.get('allow')).toBe('GET, HEAD, OPTIONS');
     expect(answer.headers.has('access-control-allow-methods')).toBe(false);
   });
 
-  test('A6: every header that is described can be read by a listed page', async ({ api }) => {
+  test('A6: every documented response header is exposed', async ({ api }) => {
     const { headers } = await api.call('GET /v1/streams', { headers: { origin: APP } });
     const exposed = (headers.get('access-control-expose-headers') ?? '').split(', ');
 
@@ -163,7 +161,7 @@ describe('with listed origins', () => {
   });
 
   test.for([[], ['x-unheard-of: 1']])(
-    'A6: an answer to no page says what it depends on, on both ways of a publish: %s',
+    'A6: a publish without Origin gets Vary: Origin on the fast and general paths: %s',
     async (extra, { api }) => {
       await createStream(api);
       await using server = await listen(api);
@@ -183,7 +181,7 @@ describe('with listed origins', () => {
 describe('with any origin', () => {
   test.override({ apiOptions: { corsOrigins: ['*'], insecure: true } });
 
-  test.for(LINES)('A6: every page may read the answer: %s', async (line, { api }) => {
+  test.for(LINES)('A6: every origin may read the response: %s', async (line, { api }) => {
     await createStream(api);
     const { headers } = await api.call(line, { headers: { origin: 'https://any.example' } });
 
@@ -192,8 +190,8 @@ describe('with any origin', () => {
   });
 });
 
-describe('without any', () => {
-  test.for(LINES)('A6: nothing is told of it: %s', async (line, { api }) => {
+describe('without --cors-origin', () => {
+  test.for(LINES)('A6: no CORS header is sent: %s', async (line, { api }) => {
     await createStream(api);
     const headers = { host: 'localhost', origin: 'http://localhost' };
     const answer = await api.call(line, { headers });
@@ -203,10 +201,10 @@ describe('without any', () => {
   });
 });
 
-describe('with --insecure alone', () => {
+describe('with only --insecure', () => {
   test.override({ apiOptions: { insecure: true } });
 
-  test('A6: pages are let in, but may not read', async ({ api }) => {
+  test('A6: a foreign origin is served, but gets no CORS headers', async ({ api }) => {
     const headers = { origin: APP };
     const answer = await api.call('GET /v1/streams', { headers });
 

@@ -1,4 +1,4 @@
-/** `ETag` and `If-None-Match` of what is told of the log: 304 while it is the same, byte for byte. */
+/** `ETag` and `If-None-Match` on metadata: 304 while the response is byte for byte the same. */
 import { describe, expect } from 'vitest';
 import type { Api } from '../../support/api.ts';
 import { test } from '../../support/api-test.ts';
@@ -7,7 +7,7 @@ import { createStream, publish, STREAM, texts } from '../../support/publish/publ
 const publishAs = (api: Api, name: string, id: number) =>
   publish(api, texts('a'), { publisher: name, publishing_id: id });
 
-/** Each with a change that must show. */
+/** Each path is paired with a change that must alter its ETag. */
 const ENTITIES = [
   [STREAM, (api: Api) => publish(api, texts('a'))],
   [`${STREAM}/fencing-token`, (api: Api) => setToken(api, 'b')],
@@ -31,7 +31,7 @@ describe.each(ENTITIES)('%s', (path, change) => {
   const ask = (api: Api, tags: string, method = 'GET') =>
     api.call(`${method} ${path}`, { headers: { 'if-none-match': tags } });
 
-  test('is 304 without a body to one that has it', async ({ api }) => {
+  test('is 304 without a body for a matching If-None-Match', async ({ api }) => {
     await prepare(api);
     const first = await api.call(`GET ${path}`);
     const etag = first.headers.get('etag') ?? '';
@@ -50,7 +50,7 @@ describe.each(ENTITIES)('%s', (path, change) => {
     }
   });
 
-  test('is given whole, with another tag, once it has changed', async ({ api }) => {
+  test('is 200 with a new ETag after a change', async ({ api }) => {
     await prepare(api);
     const before = (await api.call(`GET ${path}`)).headers.get('etag') ?? '';
     await change(api);
@@ -61,7 +61,7 @@ describe.each(ENTITIES)('%s', (path, change) => {
     expect(after.headers.get('etag')).not.toBe(before);
   });
 
-  test('has its tag on HEAD too', async ({ api }) => {
+  test('has the same ETag on HEAD', async ({ api }) => {
     await prepare(api);
     const get = await api.call(`GET ${path}`);
     const head = await api.call(`HEAD ${path}`);
@@ -73,11 +73,11 @@ describe.each(ENTITIES)('%s', (path, change) => {
 
 test.for([
   ['messages', `GET ${STREAM}/messages`],
-  ['a position', `GET ${STREAM}/offsets`],
-  ['a change', `PATCH ${STREAM}`],
-  ['what is missing', 'GET /v1/streams/missing'],
+  ['an offset lookup', `GET ${STREAM}/offsets`],
+  ['an update', `PATCH ${STREAM}`],
+  ['a missing stream', 'GET /v1/streams/missing'],
   ['metrics', 'GET /metrics'],
-] as const)('%s has no tag, and is never kept', async ([, line], { api }) => {
+] as const)('%s has no ETag, and is no-store', async ([, line], { api }) => {
   await prepare(api);
   const headers = { 'if-none-match': '*' };
   const answer = await api.call(line, { headers, ...(line.startsWith('PATCH') && { body: {} }) });

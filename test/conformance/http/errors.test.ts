@@ -1,4 +1,4 @@
-/** Every code that can occur, each as a whole problem, and nothing of the inside in any of them. */
+/** Every error code is returned as a complete problem document that leaks no internals. */
 import { expect } from 'vitest';
 import { StoreError } from '../../../lib/ports/store-error.ts';
 import { ERROR_CODES, type ErrorCode } from '../../../lib/wire/error-codes.ts';
@@ -18,7 +18,7 @@ interface Occurrence {
   readonly code: ErrorCode;
   readonly line: string;
   readonly call?: CallOptions;
-  /** The members beside those that every problem has. */
+  /** The fields beyond those that every problem has. */
   readonly more?: object;
   readonly api?: () => Api;
   readonly sideEffects?: 'none' | 'possible';
@@ -29,7 +29,7 @@ const broken = (error: Error, method: 'commit' | 'readChunks') => () =>
 const failing = (kind: 'unavailable' | 'timeout', sideEffects: 'none' | 'possible') =>
   broken(new StoreError(INSIDE, { kind, sideEffects }), 'commit');
 
-/** On a stream with four messages, of which the first two are gone, and a publisher at epoch 5. */
+/** These run on a stream of four messages, the first two trimmed, with a publisher at epoch 5. */
 const OCCURRENCES: readonly Occurrence[] = [
   { code: 'invalid_request', line: `GET ${MESSAGES}?limit=0`, more: { field: 'limit' } },
   { code: 'invalid_offset', line: `GET ${MESSAGES}?from=x`, more: { field: 'from' } },
@@ -197,45 +197,48 @@ const OCCURRENCES: readonly Occurrence[] = [
   },
 ];
 
-test.each(OCCURRENCES)('P7: $code is told as a whole problem', async (occurrence) => {
-  const { code, line, call, more = {}, sideEffects = 'none' } = occurrence;
-  const api = occurrence.api?.() ?? createApiOn((log) => log);
-  await createStream(api);
-  await publish(api, numbered(4), { publisher: 'p', publishing_id: 1, epoch: 5 });
-  await api.call(`POST ${STREAM}/trim`, { body: { before: 2 } });
-  await api.call('PUT /v1/exchanges/e', { body: { type: 'topic' } });
-  await api.call('PUT /v1/exchanges/later', {
-    body: { type: 'topic', delayed: true, deduplication: {} },
-  });
-  const headers = { ...call?.headers, 'x-request-id': 'request-7' };
-  const answer = await api.call(line, { ...call, headers });
+test.each(OCCURRENCES)(
+  'P7: $code is returned as a complete problem document',
+  async (occurrence) => {
+    const { code, line, call, more = {}, sideEffects = 'none' } = occurrence;
+    const api = occurrence.api?.() ?? createApiOn((log) => log);
+    await createStream(api);
+    await publish(api, numbered(4), { publisher: 'p', publishing_id: 1, epoch: 5 });
+    await api.call(`POST ${STREAM}/trim`, { body: { before: 2 } });
+    await api.call('PUT /v1/exchanges/e', { body: { type: 'topic' } });
+    await api.call('PUT /v1/exchanges/later', {
+      body: { type: 'topic', delayed: true, deduplication: {} },
+    });
+    const headers = { ...call?.headers, 'x-request-id': 'request-7' };
+    const answer = await api.call(line, { ...call, headers });
 
-  const { status, retryable, title } = ERROR_CODES[code];
-  const problem = answer.json();
-  expect(problem).toEqual({
-    type: `urn:varve:error:${code}`,
-    title,
-    status,
-    detail: expect.stringMatching(/^.{5,}$/),
-    instance: new URL(line.split(' ')[1] ?? '', 'http://x').pathname,
-    code,
-    message: problem['detail'],
-    retryable,
-    side_effects: sideEffects,
-    request_id: 'request-7',
-    ...more,
-  });
-  expect(answer.status).toBe(status);
-  expect(answer.headers.get('content-type')).toBe('application/problem+json');
-  expect(answer.headers.get('x-request-id')).toBe('request-7');
-  expect(answer.headers.get('cache-control')).toBe('no-store');
-  expect(answer.headers.get('retry-after')).toBe(status === 503 ? '1' : null);
-  expect(answer.text).not.toMatch(/\/var\/|SQLITE|\.ts\b|\bat \w+\.|Zod|node:|TypeError/);
-});
+    const { status, retryable, title } = ERROR_CODES[code];
+    const problem = answer.json();
+    expect(problem).toEqual({
+      type: `urn:varve:error:${code}`,
+      title,
+      status,
+      detail: expect.stringMatching(/^.{5,}$/),
+      instance: new URL(line.split(' ')[1] ?? '', 'http://x').pathname,
+      code,
+      message: problem['detail'],
+      retryable,
+      side_effects: sideEffects,
+      request_id: 'request-7',
+      ...more,
+    });
+    expect(answer.status).toBe(status);
+    expect(answer.headers.get('content-type')).toBe('application/problem+json');
+    expect(answer.headers.get('x-request-id')).toBe('request-7');
+    expect(answer.headers.get('cache-control')).toBe('no-store');
+    expect(answer.headers.get('retry-after')).toBe(status === 503 ? '1' : null);
+    expect(answer.text).not.toMatch(/\/var\/|SQLITE|\.ts\b|\bat \w+\.|Zod|node:|TypeError/);
+  },
+);
 
 /**
- * Headers that are too large never become a request: they are answered before the application. What members of a group
- * are told takes more than one request to come about: group-answers, group-members, group-settling.
+ * Oversized headers are rejected before they reach the application. The group errors need several requests to set
+ * up: see group-responses, group-members and group-settling.
  */
 const ELSEWHERE: readonly ErrorCode[] = [
   'headers_too_large',
@@ -258,7 +261,7 @@ const NOT_BUILT: readonly ErrorCode[] = [
   'rate_limited',
 ];
 
-test('the catalogue has no code that is neither told here nor of a rule to come', () => {
+test('every error code is tested here, tested elsewhere or listed as not built', () => {
   const known = [...OCCURRENCES.map(({ code }) => code), ...ELSEWHERE, ...NOT_BUILT];
 
   expect([...known].sort()).toEqual(Object.keys(ERROR_CODES).sort());

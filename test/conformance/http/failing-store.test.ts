@@ -1,4 +1,4 @@
-/** A store that fails: what a publisher and a reader are told, and what is in the log afterwards. */
+/** Store failures: the errors that publishers and readers get, and the log's contents afterwards. */
 import { describe, expect } from 'vitest';
 import { StoreError, type StoreErrorKind } from '../../../lib/ports/store-error.ts';
 import { createApi } from '../../support/api.ts';
@@ -28,7 +28,7 @@ const CASES = [
 ] as const;
 
 describe('a publish', () => {
-  test.each(CASES)('P7: says what the store says: $kind $sideEffects', async (expected) => {
+  test.each(CASES)("P7: reports the store's error: $kind $sideEffects", async (expected) => {
     const { api, store } = createFaultyApi();
     await createStream(api);
     await publish(api, numbered(1));
@@ -47,7 +47,7 @@ describe('a publish', () => {
     expect(told(await publish(api, numbered(1)))).toMatchObject({ start: 1 });
   });
 
-  test('P7: whose commit took effect unheard never says that it had none', async () => {
+  test("P7: reports possible side effects when the commit's response is lost", async () => {
     const { api, store } = createFaultyApi();
     await createStream(api);
     store.failNext('after', failure('timeout', 'possible'));
@@ -68,7 +68,7 @@ describe('a publish', () => {
     expect(await readTexts(api)).toEqual(['0', '1']);
   });
 
-  test('P7: that fails by a fault of the program may have been stored', async () => {
+  test('P7: reports possible side effects after an internal error', async () => {
     const api = createBrokenApi(new TypeError(INSIDE), ['commit']);
     await createStream(api);
     const answer = await publish(api, numbered(1));
@@ -82,7 +82,7 @@ describe('a publish', () => {
     expect(answer.text).not.toMatch(/SQLITE|TypeError|file:|\.ts/);
   });
 
-  test('P7: that fails is told to the operator, with all of its causes', async () => {
+  test('P7: logs a failure with its cause', async () => {
     const { api, store } = createFaultyApi();
     await createStream(api);
     const error = failure('unavailable', 'none');
@@ -102,7 +102,7 @@ describe('a publish', () => {
     ]);
   });
 
-  test('P7 P12: that fails and was to create its stream creates none', async () => {
+  test('P7 P12: does not create the stream when it fails', async () => {
     const { api, store } = createFaultyApi();
     store.failNext('before', failure('unavailable', 'none'));
 
@@ -110,7 +110,7 @@ describe('a publish', () => {
     expect((await api.call('GET /v1/streams')).json()).toEqual({ items: [], has_more: false });
   });
 
-  test('P1 P7: of those that were committed together each one learns of the failure', async () => {
+  test('P1 P7: fails for every request of a failed shared commit', async () => {
     const api = createBrokenApi(failure('unavailable', 'none'), ['commit']);
     await createStream(api);
     const answers = await Promise.all(Array.from({ length: 20 }, () => publish(api, numbered(1))));
@@ -131,7 +131,7 @@ describe('a read', () => {
     { error: failure('unavailable', 'none'), status: 503, code: 'unavailable' },
     { error: failure('timeout', 'none'), status: 503, code: 'store_timeout' },
     { error: new Error(INSIDE), status: 500, code: 'internal' },
-  ])('P7: that fails changed nothing: $code', async ({ error, status, code }) => {
+  ])('P7: reports no side effects when it fails: $code', async ({ error, status, code }) => {
     const api = createBrokenApi(error, ['readChunks']);
     await createStream(api);
     await publish(api, numbered(1));
@@ -141,7 +141,7 @@ describe('a read', () => {
     expect(answer.text).not.toMatch(/SQLITE|file:|statement/);
   });
 
-  test('whose bytes fail their check is told which', async () => {
+  test('names the chunk that fails its checksum', async () => {
     const api = createBrokenApi(damaged, ['readChunks']);
     await createStream(api);
     await publish(api, numbered(1));
@@ -154,7 +154,7 @@ describe('a read', () => {
   });
 });
 
-test('a service whose store has ended is alive, but not ready', async () => {
+test('a service with a closed store is live but not ready', async () => {
   const api = createApi({ store: 'embedded' });
   expect((await api.call('GET /health/ready')).json()).toEqual({ status: 'ready' });
   await api.close();

@@ -1,4 +1,4 @@
-/** Without authentication: web pages on other sites do not reach the log. */
+/** Without authentication, web pages on other sites cannot reach the API. */
 import { describe, expect } from 'vitest';
 import { inProcess } from '../../support/api-test.ts';
 import { createStream, nextOffset, STREAM, told } from '../../support/publish/publish-steps.ts';
@@ -42,7 +42,7 @@ const shown = (headers: { host: string; origin?: string }) => ({
 
 describe('a foreign host or origin', () => {
   test.for(FOREIGN.map(shown))(
-    'A6: is refused, and changes nothing: $title',
+    'A6: is rejected, and changes nothing: $title',
     async ({ headers }, { api }) => {
       await createStream(api);
       const lines = [
@@ -66,7 +66,7 @@ describe('a foreign host or origin', () => {
     },
   );
 
-  test('A6: is told before the stream is looked for', async ({ api }) => {
+  test('A6: is rejected before the stream is looked up', async ({ api }) => {
     const headers = { host: 'evil.example' };
     const answers = [`GET ${STREAM}`, 'GET /v1/streams/other'].map((line) =>
       api.call(line, { headers }),
@@ -76,12 +76,15 @@ describe('a foreign host or origin', () => {
   });
 });
 
-test.for(OWN.map(shown))('A6: the own host is served: $title', async ({ headers }, { api }) => {
-  await createStream(api);
-  const answer = await api.call(`POST ${STREAM}/messages`, { body: 'a', headers });
+test.for(OWN.map(shown))(
+  "A6: the server's own host is served: $title",
+  async ({ headers }, { api }) => {
+    await createStream(api);
+    const answer = await api.call(`POST ${STREAM}/messages`, { body: 'a', headers });
 
-  expect(answer.status).toBe(200);
-});
+    expect(answer.status).toBe(200);
+  },
+);
 
 describe('with --insecure', () => {
   test.override({ apiOptions: { insecure: true } });

@@ -1,4 +1,4 @@
-/** Bodies that mean harm: no UTF-8, nesting without end, JSON and compressed bytes that grow when they are read. */
+/** Hostile bodies: invalid UTF-8, extreme nesting, and JSON or compressed data that expands when parsed. */
 import { gzipSync, zstdCompressSync } from 'node:zlib';
 import { describe, expect } from 'vitest';
 import type { Api } from '../../support/api.ts';
@@ -27,7 +27,7 @@ function send(api: Api, body: Body, headers: { readonly [name: string]: string }
 
 const publish = (api: Api, type: string, body: Body) => send(api, body, { 'content-type': type });
 
-/** That it is refused so, with nothing stored, and that the next one is not. */
+/** Checks the rejection, that nothing was stored, and that the next publish succeeds. */
 async function expectRefused(api: Api, answer: unknown, refusal: object): Promise<void> {
   expect(answer).toMatchObject({ ...refusal, side_effects: 'none' });
   expect(await nextOffset(api)).toBe(0);
@@ -46,7 +46,7 @@ test.for([
   [OBJECTS, '{"text":"a"}\n{"key":"?","text":"a"}\n', 'line 2'],
   [EVENT, '{"specversion":"1.0","id":"?","source":"s","type":"t"}', 'the body'],
   [EVENTS, '[{"specversion":"1.0","id":"?","source":"s","type":"t"}]', 'the body'],
-] as const)('P10: a body that is no UTF-8 is refused: %s', async ([type, text, field], { api }) => {
+] as const)('P10: a body with no UTF-8 is refused: %s', async ([type, text, field], { api }) => {
   await createStream(api);
   const answer = told(await publish(api, type, broken(text)));
 
@@ -55,7 +55,7 @@ test.for([
 
 const nested = (levels: number) => '['.repeat(levels) + ']'.repeat(levels);
 
-describe('nesting', () => {
+describe('deep nesting', () => {
   test('P10: of half a million levels is stored and read in every format', async ({ api }) => {
     await createStream(api);
     const json = nested(500_000);
@@ -75,8 +75,8 @@ describe('nesting', () => {
   const deep = '['.repeat(1_000_000);
 
   test.for([
-    ['without an end', ENVELOPE, `{"messages":${deep}`, invalid('the body')],
-    ['of the body', ENVELOPE, nested(1_000_000), tooLarge('messages[0]')],
+    ['unterminated', ENVELOPE, `{"messages":${deep}`, invalid('the body')],
+    ['in the request body', ENVELOPE, nested(1_000_000), tooLarge('messages[0]')],
     ['of objects', ENVELOPE, '{"a":'.repeat(500_000), invalid('the body')],
     ['of a message', ENVELOPE, `{"messages":[${nested(1_000_000)}]}`, invalid('messages[0]')],
     [
@@ -98,13 +98,13 @@ describe('nesting', () => {
       tooLarge('messages[0].headers'),
     ],
     [
-      'of headers near their limit',
+      'in headers near their size limit',
       ENVELOPE,
       `{"messages":[{"text":"a","headers":{"a":${nested(100_000)}}}]}`,
       tooLarge('messages[0].headers'),
     ],
     [
-      'of a header that is checked',
+      'in a validated header',
       ENVELOPE,
       `{"messages":[{"text":"a","headers":{"CC":${nested(30_000)}}}]}`,
       invalid('messages[0].headers.CC'),
@@ -124,7 +124,7 @@ describe('nesting', () => {
     ['of a line', LINES, deep, invalid('line 1')],
     ['of an event', EVENT, `{"specversion":${nested(1_000_000)}}`, invalid('event.specversion')],
     ['of events', EVENTS, nested(1_000_000), invalid('events[0]')],
-  ] as const)('P10: is refused: %s', async ([, type, body, refusal], { api }) => {
+  ] as const)('P10: is rejected: %s', async ([, type, body, refusal], { api }) => {
     await createStream(api);
     const answer = told(await publish(api, type, body));
 
@@ -146,7 +146,7 @@ describe('300 000 values', () => {
     ['as messages', ENVELOPE, `{"messages":${EMPTY}}`, { ...tooMany, actual: 300_000 }],
     ['as lines', LINES, '1\n'.repeat(300_000), tooMany],
     ['as events', EVENTS, EMPTY, { ...tooMany, actual: 300_000 }],
-    ['as frames of none', FRAMES, 'V\u0001\u0000\u0000\u0000'.repeat(300_000), invalid('messages')],
+    ['as empty frames', FRAMES, 'V\u0001\u0000\u0000\u0000'.repeat(300_000), invalid('messages')],
     ['as an option', ENVELOPE, `{"messages":[],"publisher":${EMPTY}}`, invalid('publisher')],
     ['as a key', ENVELOPE, message(`"key":${EMPTY}`), invalid('messages[0].key')],
     ['in a header', ENVELOPE, message(`"headers":{"a":${EMPTY}}`), tooLarge('messages[0].headers')],
@@ -162,21 +162,16 @@ describe('300 000 values', () => {
       message(`"properties":{"type":${EMPTY}}`),
       invalid('messages[0].properties.type'),
     ],
-    ['as members', ENVELOPE, `{${object((n) => `"m${n}":1`)}}`, tooLarge('the message')],
+    ['as fields', ENVELOPE, `{${object((n) => `"m${n}":1`)}}`, tooLarge('the message')],
+    ['as message fields', ENVELOPE, message(object((n) => `"m${n}":1`)), invalid('messages[0].m0')],
     [
-      'as members of a message',
-      ENVELOPE,
-      message(object((n) => `"m${n}":1`)),
-      invalid('messages[0].m0'),
-    ],
-    [
-      'as members of headers',
+      'as header names',
       ENVELOPE,
       message(`"headers":{${object((n) => `"m${n}":1`)}}`),
       tooLarge('messages[0].headers'),
     ],
     [
-      'as properties of their own',
+      'as property names',
       ENVELOPE,
       message(`"properties":{${object((n) => `"m${n}":1`)}}`),
       invalid('messages[0].properties.m0'),
@@ -188,7 +183,7 @@ describe('300 000 values', () => {
       { status: 413, code: 'message_too_large', limit: 65_536 },
     ],
     ['as an attribute', EVENT, event(`"a":${EMPTY}`), invalid('event.a')],
-  ] as const)('P6 P10: are refused: %s', async ([, type, body, refusal], { api }) => {
+  ] as const)('P6 P10: are rejected: %s', async ([, type, body, refusal], { api }) => {
     await createStream(api);
     const answer = told(await publish(api, type, body));
 
@@ -197,21 +192,17 @@ describe('300 000 values', () => {
 
   test.for([
     ['in a JSON body', ENVELOPE, `{"messages":[{"json":${EMPTY}}]}`],
-    ['in an offset that is ignored', ENVELOPE, message(`"offset":${EMPTY}`)],
+    ['in an ignored offset field', ENVELOPE, message(`"offset":${EMPTY}`)],
     [
-      'as messages, given again',
+      'as a repeated messages field',
       ENVELOPE,
       `{${'"messages":[],'.repeat(250_000)}"messages":[{"text":"a"}]}`,
     ],
-    ['as a key, given again', ENVELOPE, message(object(() => '"key":"k"'))],
-    [
-      'as a property, given again',
-      ENVELOPE,
-      message(`"properties":{${object(() => '"type":"t"')}}`),
-    ],
+    ['as a repeated key field', ENVELOPE, message(object(() => '"key":"k"'))],
+    ['as a repeated property', ENVELOPE, message(`"properties":{${object(() => '"type":"t"')}}`)],
     ['in the data of an event', EVENT, event(`"data":${EMPTY}`)],
-    ['as an attribute that is none', EVENT, event(object(() => '"a":null'))],
-  ] as const)('P10: are one message: %s', async ([, type, body], { api }) => {
+    ['as a repeated null attribute', EVENT, event(object(() => '"a":null'))],
+  ] as const)('P10: are stored as one message: %s', async ([, type, body], { api }) => {
     await createStream(api);
 
     expect(told(await publish(api, type, body))).toMatchObject({ status: 200, stored: 1 });
@@ -219,7 +210,7 @@ describe('300 000 values', () => {
   });
 });
 
-describe('a body that publishes nothing', () => {
+describe('a body other than a publish', () => {
   const controls = [
     'PUT /v1/streams/t',
     `PATCH ${STREAM}`,
@@ -241,7 +232,7 @@ describe('a body that publishes nothing', () => {
           [line, 'a bomb of zstd', zstdCompressSync(Buffer.alloc(64 * MIB)), 'zstd', LIMIT + 1],
         ] as const,
     ),
-  )('P6: has at most 64 KiB: %s with %s', async ([line, , body, encoding, actual], { api }) => {
+  )('P6: is limited to 64 KiB: %s with %s', async ([line, , body, encoding, actual], { api }) => {
     await createStream(api);
     const headers = { ...(encoding && { 'content-encoding': encoding }) };
 
@@ -249,7 +240,7 @@ describe('a body that publishes nothing', () => {
     expect((await api.call('GET /v1/streams')).json()).toMatchObject({ items: [{ name: 's' }] });
   });
 
-  test('P6: may have 64 KiB', async ({ api }) => {
+  test('P6: may be exactly 64 KiB', async ({ api }) => {
     const settings = '{"segment_max_bytes":7}';
     const body = settings.padEnd(LIMIT);
 
@@ -266,7 +257,7 @@ describe('a body that publishes nothing', () => {
     ).toBe(201);
   });
 
-  test('is refused however deep it is', async ({ api }) => {
+  test('is rejected with 400 when deeply nested', async ({ api }) => {
     await createStream(api);
     for (const body of [nested(30_000), `{"from":${nested(30_000)}}`, '{"a":'.repeat(10_000)]) {
       expect(told(await api.call(`POST ${STREAM}/read`, { body }))).toMatchObject({ status: 400 });

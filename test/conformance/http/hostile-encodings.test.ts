@@ -1,4 +1,4 @@
-/** Compressed bodies that mean harm, or that a decoder takes for less than they are. */
+/** Compressed bodies that are hostile, or that a decoder could silently truncate. */
 import { gzipSync, zstdCompressSync } from 'node:zlib';
 import { expect } from 'vitest';
 import { test } from '../../support/api-test.ts';
@@ -17,7 +17,7 @@ const ENCODINGS = ['gzip', 'zstd'] as const;
 const of = (encoding: (typeof ENCODINGS)[number], text: string) =>
   ENCODE[encoding](Buffer.from(text));
 const zeros = (size: number) => Buffer.alloc(size);
-/** A frame that decoders are to pass over. */
+/** A zstd skippable frame. */
 const SKIPPABLE = Uint8Array.of(0x50, 0x2a, 0x4d, 0x18, 1, 0, 0, 0, 9);
 
 test.for(
@@ -34,7 +34,7 @@ test.for(
         ],
       ] as const,
   ),
-)('P10: all of a body in %s is stored: %s', async ([encoding, , parts, text], { api }) => {
+)('P10: a body in %s is stored completely: %s', async ([encoding, , parts, text], { api }) => {
   await createStream(api);
   const headers = { 'content-encoding': encoding, 'content-type': 'text/plain' };
   const answer = await api.call(`POST ${STREAM}/messages`, { body: Buffer.concat(parts), headers });
@@ -43,7 +43,7 @@ test.for(
   expect(await readTexts(api)).toEqual([text]);
 });
 
-test('P10: frames that are to be passed over are no end of a body', async ({ api }) => {
+test('P10: zstd skippable frames do not end the body', async ({ api }) => {
   await createStream(api);
   const body = Buffer.concat([SKIPPABLE, of('zstd', 'ab'), SKIPPABLE, of('zstd', 'cd')]);
   await api.call(`POST ${STREAM}/messages`, { body, headers: { 'content-encoding': 'zstd' } });
@@ -51,7 +51,7 @@ test('P10: frames that are to be passed over are no end of a body', async ({ api
   expect(await readTexts(api)).toEqual(['abcd']);
 });
 
-test('P10: what was compressed twice is stored compressed once', async ({ api }) => {
+test('P10: a doubly compressed body is decompressed only once', async ({ api }) => {
   await createStream(api);
   const inner = gzipSync(zeros(64 * MIB));
   const headers = { 'content-encoding': 'gzip', 'content-type': 'application/gzip' };
@@ -87,7 +87,7 @@ test.for([
     [of('zstd', 'a'), zstdCompressSync(zeros(4 * MIB))],
     tooLarge,
   ],
-] as const)('P6 P10: %s is refused with %s', async ([encoding, , parts, refusal], { api }) => {
+] as const)('P6 P10: %s is rejected with %s', async ([encoding, , parts, refusal], { api }) => {
   await createStream(api);
   const headers = { 'content-encoding': encoding, 'content-type': 'text/plain' };
   const body = Buffer.concat(parts);

@@ -1,4 +1,4 @@
-/** Integers: exact up to 2^53 - 1, refused beyond, and kept digit for digit where they are content. */
+/** Integers are exact up to 2^53 - 1 and rejected beyond that. Inside message content they keep their digits. */
 import { describe, expect } from 'vitest';
 import type { Api } from '../../support/api.ts';
 import { test } from '../../support/api-test.ts';
@@ -15,11 +15,11 @@ import {
 const LARGEST = Number.MAX_SAFE_INTEGER;
 const JSON_TYPE = { 'content-type': 'application/json' };
 
-/** Sends JSON as it is written here: `JSON.stringify` would round the numbers in question. */
+/** Sends raw JSON text, because `JSON.stringify` would round these numbers. */
 const post = (api: Api, body: string) =>
   api.call(`POST ${STREAM}/messages`, { body, headers: JSON_TYPE });
 
-/** Written so that a parser gives another integer, or none. */
+/** Values that a JSON parser would round, or that are not valid integers here. */
 const INEXACT = [
   '9007199254740992',
   '9007199254740993',
@@ -35,11 +35,11 @@ const INEXACT = [
   '[]',
 ];
 
-describe('a member of a publish', () => {
+describe('a publish field', () => {
   const members = ['expected_offset', 'publishing_id', 'epoch'];
   const rows = members.flatMap((member) => INEXACT.map((text) => ({ member, text })));
 
-  test.for(rows)('D3: $member is refused as $text', async ({ member, text }, { api }) => {
+  test.for(rows)('D3: $member is rejected as $text', async ({ member, text }, { api }) => {
     await createStream(api);
     const id = member === 'publishing_id' ? '' : ',"publishing_id":1';
     const answer = await post(
@@ -51,25 +51,22 @@ describe('a member of a publish', () => {
     expect(await nextOffset(api)).toBe(0);
   });
 
-  test.for(INEXACT)(
-    'D3: the publishing_id of a message is refused as %s',
-    async (text, { api }) => {
-      await createStream(api);
-      const answer = await post(
-        api,
-        `{"messages":[{"text":"a","publishing_id":${text}}],"publisher":"p"}`,
-      );
+  test.for(INEXACT)("D3: a message's publishing_id is rejected as %s", async (text, { api }) => {
+    await createStream(api);
+    const answer = await post(
+      api,
+      `{"messages":[{"text":"a","publishing_id":${text}}],"publisher":"p"}`,
+    );
 
-      expect(told(answer)).toMatchObject({
-        status: 400,
-        code: 'invalid_request',
-        field: 'messages[0].publishing_id',
-      });
-      expect(await nextOffset(api)).toBe(0);
-    },
-  );
+    expect(told(answer)).toMatchObject({
+      status: 400,
+      code: 'invalid_request',
+      field: 'messages[0].publishing_id',
+    });
+    expect(await nextOffset(api)).toBe(0);
+  });
 
-  test.for(INEXACT)('P10: a property is refused as %s', async (text, { api }) => {
+  test.for(INEXACT)('P10: a property is rejected as %s', async (text, { api }) => {
     await createStream(api);
     const answer = await post(api, `{"messages":[{"text":"a","properties":{"priority":${text}}}]}`);
 
@@ -88,7 +85,7 @@ describe('a member of a publish', () => {
     expect(shown.text).toContain(`"publishing_id":${id},"epoch":${id}`);
   });
 
-  test('D3: ids that would follow 2^53 - 1 are refused', async ({ api }) => {
+  test('D3: consecutive ids beyond 2^53 - 1 are rejected', async ({ api }) => {
     await createStream(api);
     const named = { publisher: 'p', publishing_id: LARGEST };
 
@@ -130,7 +127,7 @@ describe('a parameter', () => {
     ...texts.map((text) => ({ field: 'limit', line: 'GET /v1/streams', text })),
   ];
 
-  test.for(rows)('$line $field is refused as "$text"', async ({ field, line, text }, { api }) => {
+  test.for(rows)('$line $field is rejected as "$text"', async ({ field, line, text }, { api }) => {
     await createStream(api);
     const query = `${field}=${encodeURIComponent(text)}`;
     const body = line.startsWith('POST') ? { body: 'a' } : {};
@@ -144,8 +141,8 @@ describe('a parameter', () => {
   });
 });
 
-describe('a member of another request', () => {
-  test.for(INEXACT)('T11: trim before is refused as %s', async (text, { api }) => {
+describe('a field of another request', () => {
+  test.for(INEXACT)("T11: a trim's before is rejected as %s", async (text, { api }) => {
     await createStream(api);
     await publish(api, numbered(3));
     const body = `{"before":${text}}`;
@@ -156,7 +153,7 @@ describe('a member of another request', () => {
     expect((await api.call(`GET ${STREAM}`)).json()).toMatchObject({ first: 0, next: 3 });
   });
 
-  test.for(INEXACT)('T6: segment_max_bytes is refused as %s', async (text, { api }) => {
+  test.for(INEXACT)('T6: segment_max_bytes is rejected as %s', async (text, { api }) => {
     const body = `{"segment_max_bytes":${text}}`;
 
     expect(told(await api.call(`PUT ${STREAM}`, { body, headers: JSON_TYPE }))).toMatchObject({

@@ -1,4 +1,4 @@
-/** Paths and methods: what there is, what is told where there is nothing, and repeating a request. */
+/** Paths and methods: 405, OPTIONS, HEAD, 404 and idempotent requests. */
 import { describe, expect } from 'vitest';
 import { steadyHeaders } from '../../support/api.ts';
 import { test } from '../../support/api-test.ts';
@@ -33,9 +33,9 @@ const ALLOWED = [
   ['/v1/docs', 'GET, HEAD, OPTIONS'],
 ] as const;
 
-describe('a path that there is', () => {
+describe('an existing path', () => {
   test.for(ALLOWED)(
-    'takes other methods with 405 and what it allows: %s',
+    'returns 405 with Allow for other methods: %s',
     async ([path, allow], { api }) => {
       const methods = ['GET', 'HEAD', 'PUT', 'POST', 'PATCH', 'DELETE', 'PROPFIND'];
       for (const method of methods.filter((name) => !allow.split(', ').includes(name))) {
@@ -48,14 +48,14 @@ describe('a path that there is', () => {
     },
   );
 
-  test.for(ALLOWED)('answers OPTIONS: %s', async ([path, allow], { api }) => {
+  test.for(ALLOWED)('responds to OPTIONS: %s', async ([path, allow], { api }) => {
     const answer = await api.call(`OPTIONS ${path}`);
 
     expect([answer.status, answer.text, answer.headers.get('allow')]).toEqual([204, '', allow]);
   });
 
   test.for(ALLOWED.filter(([, allow]) => allow.includes('HEAD')))(
-    'answers HEAD as GET without the body: %s',
+    'responds to HEAD like GET, without the body: %s',
     async ([path], { api }) => {
       await createStream(api);
       await publish(api, numbered(3), { publisher: 'p', publishing_id: 1 });
@@ -70,7 +70,7 @@ describe('a path that there is', () => {
     },
   );
 
-  test('answers HEAD of what is missing without a body too', async ({ api }) => {
+  test('returns 404 without a body for HEAD of a missing stream', async ({ api }) => {
     const head = await api.call(`HEAD ${STREAM}`);
 
     expect([head.status, head.text]).toEqual([404, '']);
@@ -87,7 +87,7 @@ test.for([
   `${STREAM}/messages/1`,
   `${STREAM}/`,
   '/v1/streams/a/b',
-])('a path that there is not is 404: %s', async (path, { api }) => {
+])('an unknown path is 404: %s', async (path, { api }) => {
   for (const method of ['GET', 'PUT', 'POST', 'DELETE', 'OPTIONS', 'PROPFIND']) {
     expect(told(await api.call(`${method} ${path}`))).toMatchObject({
       status: 404,
@@ -97,7 +97,7 @@ test.for([
 });
 
 describe('repeating a request', () => {
-  test('T17: PUT creates, then confirms, and tells what differs', async ({ api }) => {
+  test('T17: PUT is 201, then 200, and 409 for different settings', async ({ api }) => {
     const put = (body: object) => api.call(`PUT ${STREAM}`, { body });
 
     expect((await put({ segment_max_age: '24h' })).status).toBe(201);
@@ -112,7 +112,7 @@ describe('repeating a request', () => {
     expect((await api.call(`GET ${STREAM}`)).json()['settings']).toEqual({ segment_max_age: '1D' });
   });
 
-  test('T13: DELETE of what is missing is 404, unless it need not exist', async ({ api }) => {
+  test('T13: DELETE of a missing stream is 404 unless if_exists=true', async ({ api }) => {
     expect(told(await api.call(`DELETE ${STREAM}`))).toMatchObject({
       status: 404,
       code: 'stream_not_found',

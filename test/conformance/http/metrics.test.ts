@@ -1,4 +1,4 @@
-/** `/metrics`: after so many requests of each kind the counters say exactly that. */
+/** `/metrics`: the counters match the requests exactly. */
 import { describe, expect } from 'vitest';
 import { StoreError } from '../../../lib/ports/store-error.ts';
 import type { Api } from '../../support/api.ts';
@@ -16,14 +16,14 @@ const test = inProcess('a look behind the API');
 
 const MESSAGES = '/v1/streams/{stream}/messages';
 
-/** The messages of one publish by the short way, or with a header that it does not know. */
+/** Publishes on the fast path, or on the general path if `extra` has an unknown header. */
 async function post(port: number, body: string, extra: readonly string[] = []): Promise<number> {
   const headers = [`content-length: ${body.length}`, ...extra];
   const text = requestText(`POST ${STREAM}/messages`, headers, body);
   return (await exchange(port, text)).status;
 }
 
-test('A8: is the text of Prometheus, and open to anyone', async ({ api }) => {
+test('A8: /metrics is Prometheus text, and needs no authentication', async ({ api }) => {
   await createStream(api);
   const answer = await api.call('GET /metrics?any=1');
 
@@ -33,9 +33,7 @@ test('A8: is the text of Prometheus, and open to anyone', async ({ api }) => {
   expect(names.length).toBeGreaterThan(15);
 });
 
-test('every label is of a bounded set: no name of a stream, no path of a client', async ({
-  api,
-}) => {
+test('label cardinality is bounded: no stream names or client-supplied paths', async ({ api }) => {
   await createStream(api);
   await publish(api, texts('a'), { publisher: 'some-publisher', publishing_id: 1 });
   await api.call(`GET ${STREAM}/publishers/some-publisher`);
@@ -54,7 +52,7 @@ test('every label is of a bounded set: no name of a stream, no path of a client'
   });
 });
 
-test('requests are counted on every way: short, long, in pieces, as a stream, and broken', async ({
+test('requests are counted on every path: fast, general, chunked, streamed and malformed', async ({
   api,
 }) => {
   await createStream(api);
@@ -94,14 +92,12 @@ test('requests are counted on every way: short, long, in pieces, as a stream, an
   });
 });
 
-test('messages and bytes are counted as stored, as known already, and as refused', async ({
-  api,
-}) => {
+test('messages and bytes are counted as stored, duplicate or rejected', async ({ api }) => {
   await createStream(api);
   const named = { publisher: 'p', publishing_id: 1, epoch: 2 };
   await publish(api, texts('abc', 'de'), named);
   await publish(api, texts('abc', 'de'), named);
-  // The first two are known: of ten bytes three are stored.
+  // The first two messages are duplicates, so three of the ten bytes are stored.
   await publish(api, texts('abcd', 'efg', 'hij'), named);
   await publish(api, [{ text: 'x', key: 'key' }]);
   await publish(api, texts('a'), { ...named, epoch: 1 });
@@ -124,7 +120,7 @@ test('messages and bytes are counted as stored, as known already, and as refused
   expect(ofFamily(values, 'varve_commit_bytes_sum')).toEqual({ '': 5 + 5 + 10 + 4 + 5 });
 });
 
-test('P7: nothing of a commit that failed is counted as stored', async () => {
+test('P7: a failed commit is not counted as stored', async () => {
   const { api, store } = createFaultyApi();
   await createStream(api);
   const fault = new StoreError('away', { kind: 'unavailable', sideEffects: 'possible' });
@@ -139,7 +135,7 @@ test('P7: nothing of a commit that failed is counted as stored', async () => {
   expect(ofFamily(values, 'varve_http_problems_total')).toEqual({ 'code="unavailable"': 1 });
 });
 
-test('publishes that come together are one commit, and its time is taken', async () => {
+test('concurrent publishes count as one commit, whose duration is recorded', async () => {
   const { api, store } = createFaultyApi();
   await createStream(api);
   const release = store.holdNext('commit');
@@ -159,7 +155,7 @@ test('publishes that come together are one commit, and its time is taken', async
   expect(values.get('varve_commit_duration_seconds_bucket{le="0.05"}')).toBe(2);
 });
 
-test('a request takes until the head of its answer, whatever its way', async () => {
+test('request duration runs until the response head, on the fast and general paths', async () => {
   const { api, store } = createFaultyApi();
   await createStream(api);
   await using server = await listen(api);
@@ -180,7 +176,7 @@ test('a request takes until the head of its answer, whatever its way', async () 
   expect(values.get(`${name}_bucket{route="${MESSAGES}",le="0.05"}`)).toBe(2);
 });
 
-test('messages read are counted by their format, those of HEAD not at all', async ({ api }) => {
+test('read messages are counted by format, except for HEAD', async ({ api }) => {
   await createStream(api);
   await publish(api, texts('abc', 'de'));
   await publish(api, texts('f'));
@@ -211,8 +207,8 @@ test('messages read are counted by their format, those of HEAD not at all', asyn
   });
 });
 
-describe('what goes up and down', () => {
-  test('LR5: readers that wait, until they are answered or go away', async ({ api }) => {
+describe('gauges', () => {
+  test('LR5: count waiting readers until they return or disconnect', async ({ api }) => {
     await createStream(api);
     const gone = new AbortController();
     const waits = [{}, { signal: gone.signal }].map((options) =>
@@ -229,7 +225,7 @@ describe('what goes up and down', () => {
     expect(await metricValue(api, 'varve_waiting_readers')).toBe(0);
   });
 
-  test('a read that finds something has not waited', async () => {
+  test('do not count a read that finds messages as waiting', async () => {
     const seen: (number | undefined)[] = [];
     const api: Api = createApiOn((log) => ({
       ...log,
@@ -245,7 +241,7 @@ describe('what goes up and down', () => {
     expect(seen).toEqual([0]);
   });
 
-  test('LR5: followers, until they go away', async ({ api }) => {
+  test('LR5: count followers until they disconnect', async ({ api }) => {
     await createStream(api);
     const readers = [await openEvents(api), await openEvents(api)];
     for (const reader of readers) await reader.next();
@@ -259,7 +255,7 @@ describe('what goes up and down', () => {
     expect(await metricValue(api, 'varve_followers')).toBe(0);
   });
 
-  test('requests and the bytes of large bodies, until they are answered', async () => {
+  test('count requests and large body bytes until the response', async () => {
     const { api, store } = createFaultyApi();
     await createStream(api);
     await using server = await listen(api);
@@ -269,7 +265,7 @@ describe('what goes up and down', () => {
     while (store.calls('commit') === 0) await settle();
     answers.push(post(server.port, 'short'));
     const inFlight = () => metricValue(api, 'varve_http_requests_in_flight');
-    // With the one that asks.
+    // Includes the metrics request itself.
     await expect.poll(inFlight).toBe(3);
     expect(await metricValue(api, 'varve_http_held_body_bytes')).toBe(100_000);
     expect(await metricValue(api, 'varve_http_connections')).toBe(2);
@@ -281,7 +277,7 @@ describe('what goes up and down', () => {
     await expect.poll(() => metricValue(api, 'varve_http_connections')).toBe(0);
   });
 
-  test('a small body that breaks off leaves nothing behind', async ({ api }) => {
+  test('return to their baseline after a truncated small body', async ({ api }) => {
     await createStream(api);
     await using server = await listen(api);
     const text = requestText(`POST ${STREAM}/messages`, ['content-length: 9'], 'half');

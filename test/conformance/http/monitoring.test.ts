@@ -1,4 +1,4 @@
-/** `/v1/whoami` and `/v1/overview`: who is asking, and how much there is. */
+/** `/v1/whoami` and `/v1/overview`. */
 import { expect } from 'vitest';
 import { START_MS } from '../../support/api.ts';
 import { inProcess, test } from '../../support/api-test.ts';
@@ -9,7 +9,7 @@ import { createStream } from '../../support/publish/publish-steps.ts';
 
 const localTest = inProcess('a look behind the API');
 
-test('A8: without tokens anyone is asking, and may do everything', async ({ api }) => {
+test('A8: without tokens the principal is "anyone", with every permission', async ({ api }) => {
   const answer = await api.call('GET /v1/whoami');
 
   expect(answer.json()).toEqual({
@@ -18,28 +18,25 @@ test('A8: without tokens anyone is asking, and may do everything', async ({ api 
   });
 });
 
-localTest(
-  'A8: the overview tells what the service was wired to, and how much there is',
-  async ({ api }) => {
-    await createStream(api);
-    await api.clock.advance(5);
+localTest('A8: the overview reports the version, start time, store and counts', async ({ api }) => {
+  await createStream(api);
+  await api.clock.advance(5);
 
-    expect((await api.call('GET /v1/overview')).json()).toEqual({
-      version: '1.2.3',
-      started_at: START_MS,
-      store: api.http.about.store,
-      streams: { count: 1, has_more: false },
-      connections: 0,
-    });
-  },
-);
+  expect((await api.call('GET /v1/overview')).json()).toEqual({
+    version: '1.2.3',
+    started_at: START_MS,
+    store: api.http.about.store,
+    streams: { count: 1, has_more: false },
+    connections: 0,
+  });
+});
 
 localTest.for([
   [999, 999, false],
   [1_000, 1_000, false],
   [1_001, 1_000, true],
 ] as const)(
-  'A8: the overview counts a page and no further: %d streams',
+  'A8: the overview counts at most one page of streams: %d streams',
   async ([streams, count, has_more], { api }) => {
     for (let index = 0; index < streams; index++) {
       const name = streamName(`s${index}`);

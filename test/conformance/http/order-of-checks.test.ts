@@ -1,4 +1,4 @@
-/** In which order a publish is judged: one request with every fault, mended one by one. */
+/** The order of a publish's checks: one request starts with every error, and they are fixed one by one. */
 import { describe, expect } from 'vitest';
 import { test } from '../../support/api-test.ts';
 import {
@@ -11,7 +11,9 @@ import {
 } from '../../support/publish/publish-steps.ts';
 import { declareSuper, superStreamPath } from '../../support/super-streams/super-stream-steps.ts';
 
-test('P11: validity, token, epoch, publisher, expected offset, store', async ({ api }) => {
+test('P11: checks validity, token, epoch, publisher and expected offset in that order', async ({
+  api,
+}) => {
   await createStream(api);
   await api.call(`PUT ${STREAM}/fencing-token`, { body: { fencing_token: 'a' } });
   await publish(api, numbered(59));
@@ -41,40 +43,37 @@ test('P11: validity, token, epoch, publisher, expected offset, store', async ({ 
   expect(await nextOffset(api)).toBe(61);
 });
 
-describe('a stream that is missing', () => {
+describe('a missing stream', () => {
   const json = { 'content-type': 'application/json' };
 
   test.for([
-    ['a broken message', 'POST', '/messages', '{"messages":[{}]}'],
-    ['broken JSON', 'POST', '/messages', '{'],
+    ['an invalid message', 'POST', '/messages', '{"messages":[{}]}'],
+    ['malformed JSON', 'POST', '/messages', '{'],
     ['an unknown parameter', 'POST', '/messages?x=1', '{"messages":[{"text":"a"}]}'],
-    ['a parameter twice', 'POST', '/messages?raw=true&raw=true', '{}'],
-    ['too many bytes', 'POST', '/messages', 'x'.repeat(4_194_305)],
-    ['a read from nowhere', 'GET', '/messages?from=nonsense', undefined],
-    ['a format that is none', 'GET', '/messages?as=xml', undefined],
-    ['a parameter of a read twice', 'GET', '/messages?from=1&from=1', undefined],
-    ['a broken trim', 'POST', '/trim', '{"before":-1}'],
-    ['a broken change', 'PATCH', '', '{"segment_max_bytes":"x"}'],
-    ['a broken token', 'PUT', '/fencing-token', '{}'],
-    ['a broken group', 'PUT', '/groups/g', '{"mode":1}'],
-    ['a broken receive', 'POST', '/groups/g/receive', '{"max":0}'],
-  ] as const)(
-    'P11: is told before what is wrong with a request: %s',
-    async ([, method, path, body], { api }) => {
-      const line = `${method} ${STREAM}${path}`;
-      const answer = await api.call(line, body === undefined ? {} : { body, headers: json });
+    ['a duplicate parameter', 'POST', '/messages?raw=true&raw=true', '{}'],
+    ['an oversized body', 'POST', '/messages', 'x'.repeat(4_194_305)],
+    ['an invalid start position', 'GET', '/messages?from=nonsense', undefined],
+    ['an unknown format', 'GET', '/messages?as=xml', undefined],
+    ['a duplicate read parameter', 'GET', '/messages?from=1&from=1', undefined],
+    ['an invalid trim', 'POST', '/trim', '{"before":-1}'],
+    ['an invalid update', 'PATCH', '', '{"segment_max_bytes":"x"}'],
+    ['an invalid fencing token', 'PUT', '/fencing-token', '{}'],
+    ['an invalid group declaration', 'PUT', '/groups/g', '{"mode":1}'],
+    ['an invalid receive', 'POST', '/groups/g/receive', '{"max":0}'],
+  ] as const)('P11: is reported before %s', async ([, method, path, body], { api }) => {
+    const line = `${method} ${STREAM}${path}`;
+    const answer = await api.call(line, body === undefined ? {} : { body, headers: json });
 
-      expect(told(answer)).toMatchObject({
-        status: 404,
-        code: 'stream_not_found',
-        stream: 's',
-        side_effects: 'none',
-      });
-    },
-  );
+    expect(told(answer)).toMatchObject({
+      status: 404,
+      code: 'stream_not_found',
+      stream: 's',
+      side_effects: 'none',
+    });
+  });
 });
 
-describe('a group that is missing', () => {
+describe('a missing group', () => {
   test.for([
     ['PATCH', '', '{"mode":1}'],
     ['POST', '/receive', '{"max":0}'],
@@ -86,7 +85,7 @@ describe('a group that is missing', () => {
     ['GET', '/deliveries?status=none', undefined],
     ['DELETE', '/members/amq.m', undefined],
   ] as const)(
-    'P11: is told before what is wrong with a request: %s %s',
+    'P11: is reported before an invalid request: %s %s',
     async ([method, path, body], { api }) => {
       await createStream(api);
       const answer = await api.call(`${method} ${STREAM}/groups/g${path}`, {

@@ -1,4 +1,4 @@
-/** `X-Request-Id`, and what else is on every answer. */
+/** `X-Request-Id`, `traceparent` and the other headers of every response. */
 import { describe, expect } from 'vitest';
 import { inProcess, test } from '../../support/api-test.ts';
 import { createBrokenApi } from '../../support/faulty-api.ts';
@@ -25,7 +25,7 @@ const LINES = [
 ];
 
 describe('a request id', () => {
-  test.for(LINES)('comes back as it was given: %s', async (line, { api }) => {
+  test.for(LINES)('is echoed: %s', async (line, { api }) => {
     await createStream(api);
     const given = `a-${'!~'.repeat(63)}`;
     const answer = await api.call(line, { headers: { 'x-request-id': given } });
@@ -39,20 +39,17 @@ describe('a request id', () => {
     ['129 characters', 'a'.repeat(129)],
     ['a space', 'a b'],
     ['a tab', 'a\tb'],
-    ['a letter that is not ASCII', 'ä'],
+    ['a non-ASCII letter', 'ä'],
     ['nothing', ''],
-  ] as const)(
-    'is replaced when it could not stand in a log line: %s',
-    async ([, given], { api }) => {
-      const headers = { 'x-request-id': given };
-      const answer = await api.call('GET /v1/streams/missing', { headers });
+  ] as const)('is replaced when it is unsafe to log: %s', async ([, given], { api }) => {
+    const headers = { 'x-request-id': given };
+    const answer = await api.call('GET /v1/streams/missing', { headers });
 
-      expect(answer.headers.get('x-request-id')).toMatch(MADE);
-      expect(answer.json()['request_id']).toBe(answer.headers.get('x-request-id'));
-    },
-  );
+    expect(answer.headers.get('x-request-id')).toMatch(MADE);
+    expect(answer.json()['request_id']).toBe(answer.headers.get('x-request-id'));
+  });
 
-  test('is made when there is none, another one each time', async ({ api }) => {
+  test('is made when there is none, and is unique', async ({ api }) => {
     const ids = await Promise.all(
       [1, 2, 3].map(async () => (await api.call('GET /v1/streams')).headers.get('x-request-id')),
     );
@@ -80,29 +77,26 @@ describe('a request id', () => {
     ]);
   });
 
-  localTest(
-    'of a refusal leaves no log line: it is the client that is at fault',
-    async ({ api }) => {
-      await api.call('GET /v1/streams/missing');
-      await api.call(`PUT ${STREAM}`, { body: '{' });
+  localTest('is not logged for a client error', async ({ api }) => {
+    await api.call('GET /v1/streams/missing');
+    await api.call(`PUT ${STREAM}`, { body: '{' });
 
-      expect(api.errors).toEqual([]);
-    },
-  );
+    expect(api.errors).toEqual([]);
+  });
 });
 
 const TRACE = '4bf92f3577b34da6a3ce929d0e0e4736';
 const TRACEPARENT = `00-${TRACE}-00f067aa0ba902b7-01`;
 
-describe('a trace', () => {
-  test.for(LINES)('is passed on as it came: %s', async (line, { api }) => {
+describe('traceparent', () => {
+  test.for(LINES)('is echoed: %s', async (line, { api }) => {
     await createStream(api);
     const { headers } = await api.call(line, { headers: { traceparent: TRACEPARENT } });
 
     expect(headers.get('traceparent')).toBe(TRACEPARENT);
   });
 
-  test('is as if there was none when it is not valid', async ({ api }) => {
+  test('is ignored when invalid', async ({ api }) => {
     const { status, headers } = await api.call('GET /v1/streams', {
       headers: { traceparent: `${TRACEPARENT}-x` },
     });
@@ -125,11 +119,11 @@ describe('a trace', () => {
   });
 });
 
-/** These may be kept, if they are asked about each time: entity-tags.test.ts. */
+/** These responses are cacheable with revalidation: see entity-tags.test.ts. */
 const KEPT = ['GET /v1/streams'];
 
 test.for(LINES)(
-  'every answer is to be read as its type, by its own pages, and not to be cached: %s',
+  'every response has nosniff, a same-origin resource policy and Cache-Control: %s',
   async (line, { api }) => {
     await createStream(api);
     const { headers } = await api.call(line);

@@ -1,4 +1,4 @@
-/** `Server-Timing`: how long an answer waited for the store, and how long it took. */
+/** `Server-Timing`: the time spent in the store, and the total. */
 import { describe, expect } from 'vitest';
 import { ROUTES } from '../../../lib/http/app.ts';
 import { usesStore } from '../../../lib/http/openapi/operation.ts';
@@ -46,7 +46,7 @@ const NOT_ASKING = [
   'OPTIONS /v1/streams',
 ];
 
-/** Whatever is asked of the store, so that no port of it is forgotten. */
+/** Every GET route that uses the store, so that each port is covered. */
 const GETS = ROUTES.filter(({ method, operation }) => method === 'GET' && usesStore(operation)).map(
   ({ path }) => `GET ${namedPath(path)}`,
 );
@@ -55,21 +55,18 @@ const TIMES = /^store;dur=[0-9]+\.[0-9]{3}, total;dur=[0-9]+\.[0-9]{3}$/;
 const timing = ({ headers }: Answer) => headers.get('server-timing');
 const body = (line: string) => (line === `POST ${STREAM}/messages` ? { body: 'a' } : {});
 
-test.for([...ASKING, ...GETS])('is on the answer to %s', async (line, { api }) => {
+test.for([...ASKING, ...GETS])('is on the response to %s', async (line, { api }) => {
   await createStream(api);
   await publish(api, texts('a'));
 
   expect(timing(await api.call(line, body(line)))).toMatch(TIMES);
 });
 
-test.for(NOT_ASKING)(
-  'is not on the answer to %s: the store was not asked',
-  async (line, { api }) => {
-    expect(timing(await api.call(line))).toBeNull();
-  },
-);
+test.for(NOT_ASKING)('is absent for %s, which does not use the store', async (line, { api }) => {
+  expect(timing(await api.call(line))).toBeNull();
+});
 
-test('is on a refusal, and on a 304', async ({ api }) => {
+test('is on a 412 and on a 304', async ({ api }) => {
   await createStream(api);
   const fenced = await api.call(`POST ${STREAM}/messages?fencing_token=a`, { body: 'a' });
   const unchanged = await api.call(`GET ${STREAM}`, { headers: { 'if-none-match': '*' } });
@@ -81,7 +78,7 @@ test('is on a refusal, and on a 304', async ({ api }) => {
   ]);
 });
 
-localTest('tells the waiting for the store from the waiting for a message', async () => {
+localTest('does not count waiting for a message as store time', async () => {
   const api: LocalApi = createApiOn((log) => ({
     ...log,
     tail: async (stream) => {
@@ -94,12 +91,12 @@ localTest('tells the waiting for the store from the waiting for a message', asyn
   while (api.clock.waiting() === 0) await settle();
   await api.clock.advance(20_000);
 
-  // Once to find the stream, once for the page, and once more when the time was over.
+  // The tail is read to find the stream, for the page, and again at the deadline.
   expect(timing(await waiting)).toBe('store;dur=4.000, total;dur=20004.000');
 });
 
-describe('requests under way together', () => {
-  localTest('are each told their own time, the queue of appends in it', async () => {
+describe('concurrent requests', () => {
+  localTest('each report their own time, including time in the append queue', async () => {
     const { api, store } = createFaultyApi();
     await createStream(api);
     const release = store.holdNext('commit');
@@ -118,7 +115,7 @@ describe('requests under way together', () => {
 });
 
 localTest.for([[], ['x-unheard-of: 1']])(
-  'is the same on the short way of a publish and on the long one: %s',
+  'is the same on the fast and general publish paths: %s',
   async (extra) => {
     const { api, store } = createFaultyApi();
     await createStream(api);

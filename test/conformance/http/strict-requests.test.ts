@@ -1,4 +1,4 @@
-/** Requests that are not quite right are refused by name, so that no typo is taken for a default. */
+/** Invalid requests are rejected with the field name, so that a typo never falls back to a default. */
 import { describe, expect } from 'vitest';
 import { test } from '../../support/api-test.ts';
 import {
@@ -11,7 +11,7 @@ import {
 } from '../../support/publish/publish-steps.ts';
 import { SUPER } from '../../support/super-streams/super-stream-requests.ts';
 
-/** Of the group `g`. */
+/** Returns the request lines for the group `g`. */
 function groupLines(parent: string): readonly string[] {
   return [
     `GET ${parent}/groups`,
@@ -102,7 +102,7 @@ describe('a body', () => {
   ] as const;
 
   test.for(rows)(
-    'P10: of a publish is refused with its field named: %s',
+    'P10: of a publish is rejected with its field named: %s',
     async ([, body, field], { api }) => {
       await createStream(api);
       const answer = await api.call(`POST ${STREAM}/messages`, { body, headers: json });
@@ -114,13 +114,13 @@ describe('a body', () => {
   );
 
   test.for([
-    ['broken JSON', '{', 400, 'the body'],
+    ['malformed JSON', '{', 400, 'the body'],
     ['an array', '[]', 400, 'the body'],
-    ['an unknown member', '{"segment_max_byte":1}', 400, 'segment_max_byte'],
-    ['a prototype', '{"__proto__":1}', 400, '__proto__'],
+    ['an unknown field', '{"segment_max_byte":1}', 400, 'segment_max_byte'],
+    ['a __proto__ field', '{"__proto__":1}', 400, '__proto__'],
     ['too many bytes', `{"x":"${'x'.repeat(4_194_304)}"}`, 413, undefined],
   ] as const)(
-    'of a declaration is refused with its field named: %s',
+    'of a declaration is rejected with its field named: %s',
     async ([, body, status, field], { api }) => {
       const answer = await api.call(`PUT ${STREAM}`, { body, headers: json });
 
@@ -131,7 +131,7 @@ describe('a body', () => {
   );
 
   test.for(['text/csv', 'application/x-ndjson', 'application/jsonp', 'image/png'])(
-    'of a declaration is not taken as %s',
+    'of a declaration is 415 as %s',
     async (type, { api }) => {
       const headers = { 'content-type': type };
 
@@ -148,7 +148,7 @@ describe('a body', () => {
     'application/json',
     'APPLICATION/JSON; charset=utf-8',
     'application/x-www-form-urlencoded',
-  ])('of a declaration is JSON as "%s"', async (type, { api }) => {
+  ])('of a declaration is parsed as JSON with the type "%s"', async (type, { api }) => {
     const headers = type === '' ? {} : { 'content-type': type };
     const body = '{"segment_max_bytes":7}';
 
@@ -157,7 +157,7 @@ describe('a body', () => {
     });
   });
 
-  test('P5: of a fencing token is text, and its characters are counted', async ({ api }) => {
+  test('P5: with a fencing token needs 1 to 255 valid Unicode characters', async ({ api }) => {
     await createStream(api);
     const put = (token: string) =>
       api.call(`PUT ${STREAM}/fencing-token`, { body: { fencing_token: token } });
@@ -168,7 +168,7 @@ describe('a body', () => {
     }
   });
 
-  test('is refused where there is to be none', async ({ api }) => {
+  test('of a purge must have no fields', async ({ api }) => {
     await createStream(api);
     await publish(api, numbered(1));
 
@@ -179,7 +179,7 @@ describe('a body', () => {
     expect((await api.call(`POST ${STREAM}/purge`, { body: {} })).status).toBe(200);
   });
 
-  test('P10: with an unknown member is told of raw=true, which takes anything', async ({ api }) => {
+  test('P10: with an unknown field is rejected with a hint about raw=true', async ({ api }) => {
     await createStream(api);
     const answer = await api.call(`POST ${STREAM}/messages`, {
       body: { messages: [], magnitude: 5.1 },
@@ -221,7 +221,7 @@ describe('a parameter', () => {
     rows.flatMap((line) =>
       ['limits', '__proto__', 'constructor'].map((name) => [line, name] as const),
     ),
-  )('that is unknown is refused by name: %s ?%s', async ([line, name], { api }) => {
+  )('that is unknown is rejected by name: %s ?%s', async ([line, name], { api }) => {
     await createStream(api);
     await publish(api, numbered(1), { publisher: 'p', publishing_id: 1 });
     await api.call(`PUT ${SUPER}`, { body: { partitions: 1 } });
@@ -248,7 +248,7 @@ describe('a parameter', () => {
     [`DELETE ${STREAM}?if_exists=1`, 'if_exists'],
     [`DELETE ${STREAM}?if_exists=yes`, 'if_exists'],
     [`DELETE ${STREAM}?if_exists`, 'if_exists'],
-  ] as const)('that is wrong is refused by name: %s', async ([line, field], { api }) => {
+  ] as const)('that is invalid is rejected by name: %s', async ([line, field], { api }) => {
     await createStream(api);
 
     expect(told(await api.call(line))).toMatchObject({
@@ -259,7 +259,7 @@ describe('a parameter', () => {
     expect((await api.call(`GET ${STREAM}`)).status).toBe(200);
   });
 
-  test('raw takes true and false alone', async ({ api }) => {
+  test('raw accepts only true and false', async ({ api }) => {
     await createStream(api);
     const answer = await api.call(`POST ${STREAM}/messages?raw=yes`, { body: 'a' });
 

@@ -90,7 +90,7 @@ test.for([
   expect(await read('body=base64')).toMatchObject([{ base64: 'aGk=' }]);
 });
 
-test('IN16: events as the SDKs send them', async ({ api }) => {
+test('IN16: binary events are accepted as the SDKs send them', async ({ api }) => {
   const { publish, read } = steps(api);
   await publish('hello', { ...CE, ...JSON_TYPE, 'ce-source': 'billing%20service' });
 

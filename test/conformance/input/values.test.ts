@@ -154,7 +154,7 @@ test('IN18: a small bare max_age gets a warning', async ({ api }) => {
   expect(warned(await call(`PATCH ${S}`, { max_age: 86_400_000 }))).toEqual([]);
 });
 
-test('IN18: so does one in a policy or in imported definitions', async ({ api }) => {
+test('IN18: a small bare max-age in a policy or an import gets a warning', async ({ api }) => {
   const { call } = steps(api);
   const policy = { pattern: '^unused$', definition: { 'max-age': 86_400 } };
   const definitions = {

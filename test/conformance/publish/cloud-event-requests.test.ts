@@ -1,4 +1,4 @@
-/** What publishes and reads of CloudEvents take and refuse, beside the events themselves. */
+/** CloudEvents requests: options, limits and rejections. */
 import { describe, expect } from 'vitest';
 import type { Api } from '../../support/api.ts';
 import { inProcess, test } from '../../support/api-test.ts';
@@ -41,11 +41,11 @@ describe('a publish', () => {
     ['batch', { 'content-type': `${BATCH_TYPE}; charset=utf-8` }, JSON.stringify([EVENT])],
     ['binary', { 'content-type': 'application/json', ...HEADERS }, ''],
     [
-      'structured, with headers beside it',
+      'structured, with ce- headers too',
       { 'content-type': EVENT_TYPE, 'ce-id': '2' },
       JSON.stringify(EVENT),
     ],
-  ] as const)('CE1: takes options as any other: %s', async ([, headers, body], { api }) => {
+  ] as const)('CE1: accepts the usual publish options: %s', async ([, headers, body], { api }) => {
     const query = '?create=true&publisher=p&publishing_id=7&expected_offset=0';
     const first = await api.call(to(query), { body, headers });
     const again = await api.call(to(query), { body, headers });
@@ -58,7 +58,7 @@ describe('a publish', () => {
     expect(headersOf).toEqual([HEADERS]);
   });
 
-  test('CE1: of a batch is one chunk, all or nothing', async ({ api }) => {
+  test('CE1: of a batch is atomic', async ({ api }) => {
     await createStream(api);
     const broken = [EVENT, { ...EVENT, id: '2' }, EVENT, { ...EVENT, id: undefined }];
 
@@ -80,7 +80,7 @@ describe('a publish', () => {
     ['structured', { 'content-type': EVENT_TYPE }, 'event.source'],
     ['batch', { 'content-type': BATCH_TYPE }, 'events[0].source'],
     ['binary', { 'ce-specversion': '1.0', 'ce-id': '1', 'ce-type': 't' }, 'ce-source'],
-  ] as const)('CE2: without source is refused: %s', async ([mode, headers, field], { api }) => {
+  ] as const)('CE2: without source is rejected: %s', async ([mode, headers, field], { api }) => {
     await createStream(api);
     const event = JSON.stringify({ ...EVENT, source: undefined });
     const body = mode === 'batch' ? `[${event}]` : event;
@@ -94,7 +94,7 @@ describe('a publish', () => {
     expect(await nextOffset(api)).toBe(0);
   });
 
-  test('CE5: of a binary event may have its key as a parameter', async ({ api }) => {
+  test('CE5: of a binary event accepts its key as a parameter', async ({ api }) => {
     await createStream(api);
     const headers = { ...HEADERS, 'content-type': 'text/plain' };
     const both = { ...headers, 'ce-partitionkey': 'k' };
@@ -111,7 +111,7 @@ describe('a publish', () => {
   });
 
   test.for(['application/cloudevents+avro', 'application/cloudevents', `${BATCH_TYPE}x`])(
-    'CE1: as %s is refused',
+    'CE1: as %s is rejected with 415',
     async (type, { api }) => {
       await createStream(api);
       const headers = { 'content-type': type, ...HEADERS };
@@ -126,7 +126,7 @@ describe('a publish', () => {
   );
 
   test.for([EVENT_TYPE, BATCH_TYPE, 'application/cloudevents+avro', 'text/plain'])(
-    'CE1: with raw=true is stored as it is: %s',
+    'CE1: with raw=true is stored unchanged: %s',
     async (type, { api }) => {
       await createStream(api);
       const headers = { 'content-type': type, ...HEADERS };
@@ -139,7 +139,7 @@ describe('a publish', () => {
     },
   );
 
-  localTest('CE5: over a connection has its headers as they were sent', async ({ api }) => {
+  localTest('CE5: over a real connection decodes the ce- headers', async ({ api }) => {
     await createStream(api);
     await using server = await listen(api);
     const headers = [
@@ -163,7 +163,7 @@ describe('a publish', () => {
 });
 
 describe('limits', () => {
-  test('P6 CE1: an event that is too large is named', async ({ api }) => {
+  test('P6 CE1: an oversized event is rejected with its field path', async ({ api }) => {
     await createStream(api);
     const answer = await sendBatch(api, BATCHES.encode(['a', 'x'.repeat(MIB), 'b']));
 
@@ -220,7 +220,7 @@ describe('a read', () => {
   const read = (api: Api, query: string, accept = '*/*') =>
     api.call(`GET ${STREAM}/messages${query}`, { headers: { accept } });
 
-  test('CE4: is chosen by as or by Accept, in either form of a read', async ({ api }) => {
+  test('CE4: selects CloudEvents by as or by Accept, with GET or POST', async ({ api }) => {
     await createStream(api);
     await publish(api, texts('a', 'b', 'c'));
     const chosen = await read(api, '?as=cloudevents&from=1&limit=1', 'application/json');
@@ -237,7 +237,7 @@ describe('a read', () => {
     }
   });
 
-  test('CE4 O15: tells a gap in its headers, and an empty page is an empty array', async ({
+  test('CE4 O15: reports a gap in its headers, and returns an empty page as an empty array', async ({
     api,
   }) => {
     await createStream(api);
@@ -256,7 +256,7 @@ describe('a read', () => {
     expect([rest.text, rest.headers.get('varve-next')]).toEqual(['[]', '3']);
   });
 
-  test('CE4: is of batches alone, and of pages', async ({ api }) => {
+  test('CE4: rejects the single-event type and follow', async ({ api }) => {
     await createStream(api);
 
     expect(told(await read(api, '', EVENT_TYPE))).toMatchObject({ status: 406, field: 'Accept' });
@@ -267,7 +267,7 @@ describe('a read', () => {
     });
   });
 
-  test('CE4: with body=base64 has all data so', async ({ api }) => {
+  test('CE4: with body=base64 returns all data as data_base64', async ({ api }) => {
     await createStream(api);
     await publish(api, [{ json: 1 }, { text: 'a' }]);
 
@@ -278,7 +278,7 @@ describe('a read', () => {
   });
 });
 
-test('P10 CE4: data comes back verbatim, in the form it was sent in', async ({ api }) => {
+test('P10 CE4: returns data verbatim, in the representation that was sent', async ({ api }) => {
   await createStream(api);
   const members = [
     '"data":{ "a" : 1.10 , "a":123456789012345678901234567890 }',

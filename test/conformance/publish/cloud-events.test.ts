@@ -1,4 +1,4 @@
-/** CloudEvents in every mode, with the library that others use on the other side. */
+/** CloudEvents in every mode, with the `cloudevents` SDK as the client. */
 import { CloudEvent } from 'cloudevents';
 import fc from 'fast-check';
 import { describe, expect } from 'vitest';
@@ -20,7 +20,7 @@ const bulkTest = inProcess('thousands of requests');
 const TIME = '2026-11-29T10:00:00.000Z';
 const own = { id: '1', source: '/s', type: 't', time: TIME };
 
-/** As members, which the library's own classes hide from a comparison. */
+/** Converts an event to a plain object, because the SDK's class hides its fields from comparisons. */
 const membersOf = (event: CloudEvent<unknown>): EventMembers => ({ ...event });
 
 const EVENTS: readonly (readonly [string, CloudEvent<unknown>])[] = [
@@ -45,7 +45,7 @@ const EVENTS: readonly (readonly [string, CloudEvent<unknown>])[] = [
 ];
 
 test.for(EVENTS)(
-  'CE1 CE3 CE4 CE5: all modes store the same message, which reads as the event: %s',
+  'CE1 CE3 CE4 CE5: every mode stores the same message, which reads back as the event: %s',
   async ([, event], { api }) => {
     await createStream(api);
     for (const mode of MODES) {
@@ -61,7 +61,7 @@ test.for(EVENTS)(
   },
 );
 
-test('CE3: attributes are headers beside content type and key', async ({ api }) => {
+test('CE3: attributes become headers, except for the content type and the key', async ({ api }) => {
   await createStream(api);
   const extensions = { flag: false, count: -5, note: 'ä', partitionkey: 'k' };
   const data = { datacontenttype: 'application/vnd.x+json', data: [1] };
@@ -89,7 +89,7 @@ test('CE3: attributes are headers beside content type and key', async ({ api }) 
 });
 
 describe.for(MODES)('%s', (mode) => {
-  bulkTest('CE4: any events come back as they were sent', async () => {
+  bulkTest('CE4: arbitrary events round-trip', async () => {
     await fc.assert(
       fc.asyncProperty(
         fc.array(anyEvent(mode !== 'binary'), { minLength: 1, maxLength: 5 }),
@@ -108,7 +108,7 @@ describe.for(MODES)('%s', (mode) => {
   });
 });
 
-localTest('CE6: other messages read as events that the library takes', async ({ api }) => {
+localTest('CE6: other messages read as events that the SDK accepts', async ({ api }) => {
   await createStream(api);
   const messages = [
     { json: { a: 1 }, key: 'k', headers: { 'x-geo-lat': 61.2 } },
@@ -151,7 +151,7 @@ localTest('CE6: other messages read as events that the library takes', async ({ 
   );
 });
 
-test('CE4: what was read as events can be published as events', async ({ api }) => {
+test('CE4: a page of events can be republished unchanged', async ({ api }) => {
   await createStream(api);
   await publishEvents(
     api,

@@ -1,4 +1,4 @@
-/** Bodies that come compressed, or do not come whole. */
+/** Compressed request bodies, valid and corrupt. */
 import { gzipSync, zstdCompressSync } from 'node:zlib';
 import { expect } from 'vitest';
 import { test } from '../../support/api-test.ts';

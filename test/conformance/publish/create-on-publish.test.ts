@@ -1,4 +1,4 @@
-/** `create=true`: a stream that comes into being with its first stored message. */
+/** `create=true` creates a missing stream together with its first stored message. */
 import { describe, expect } from 'vitest';
 import type { Api } from '../../support/api.ts';
 import { test } from '../../support/api-test.ts';
@@ -17,7 +17,7 @@ const create = (api: Api, options: object = {}, messages: readonly object[] = nu
 
 const streams = async (api: Api) => (await api.call('GET /v1/streams')).json()['items'];
 
-test('P12: without it a missing stream is missing', async ({ api }) => {
+test('P12: without create=true a missing stream is 404', async ({ api }) => {
   expect(told(await publish(api, numbered(1)))).toMatchObject({
     status: 404,
     code: 'stream_not_found',
@@ -30,7 +30,7 @@ test('P12: without it a missing stream is missing', async ({ api }) => {
   expect(await streams(api)).toEqual([]);
 });
 
-test('P12: creates the stream as a declaration without settings does', async ({ api }) => {
+test('P12: creates the stream with default settings', async ({ api }) => {
   expect(told(await create(api))).toMatchObject({ status: 200, start: 0, end: 1 });
   const described = (await api.call(`GET ${STREAM}`)).json();
   expect(described['settings']).toEqual({});
@@ -41,14 +41,14 @@ test('P12: creates the stream as a declaration without settings does', async ({ 
   expect(declared['effective_settings']).toEqual(described['effective_settings']);
 });
 
-test('P12: of a stream that exists changes nothing but its messages', async ({ api }) => {
+test('P12: keeps the settings of an existing stream', async ({ api }) => {
   await createStream(api, { segment_max_bytes: 7 });
 
   expect(told(await create(api))).toMatchObject({ status: 200, start: 0 });
   expect((await api.call(`GET ${STREAM}`)).json()['settings']).toEqual({ segment_max_bytes: 7 });
 });
 
-test('P12: 50 at once make one stream', async ({ api }) => {
+test('P12: publishing 50 at once creates one stream', async ({ api }) => {
   const answers = await Promise.all(
     Array.from({ length: 50 }, (_, index) => create(api, {}, [{ text: String(index) }])),
   );
@@ -60,28 +60,28 @@ test('P12: 50 at once make one stream', async ({ api }) => {
   expect(new Set(await readTexts(api)).size).toBe(50);
 });
 
-test('P12 P4: is stored with expected_offset 0, and with a publisher', async ({ api }) => {
+test('P12 P4: works with expected_offset 0 and a named publisher', async ({ api }) => {
   const named = { expected_offset: 0, publisher: 'p', publishing_id: 7 };
 
   expect(told(await create(api, named))).toMatchObject({ status: 200, start: 0 });
   expect((await api.call(`GET ${STREAM}/publishers/p`)).json()).toMatchObject({ publishing_id: 7 });
 });
 
-describe('a refused publish', () => {
+describe('a rejected publish', () => {
   test.for([
-    ['a broken message', {}, [{}], 400],
+    ['an invalid message', {}, [{}], 400],
     ['no message', {}, [], 400],
-    ['a delay that is none', {}, [{ text: 'a', delay_ms: 'soon' }], 400],
-    ['a message too large', {}, [{ text: 'x'.repeat(1_048_577) }], 413],
-    ['another offset', { expected_offset: 1 }, numbered(1), 412],
-    ['a token', { fencing_token: 'a' }, numbered(1), 412],
+    ['an invalid delay', {}, [{ text: 'a', delay_ms: 'soon' }], 400],
+    ['an oversized message', {}, [{ text: 'x'.repeat(1_048_577) }], 413],
+    ['a wrong expected offset', { expected_offset: 1 }, numbered(1), 412],
+    ['a fencing token', { fencing_token: 'a' }, numbered(1), 412],
     ['an id without a publisher', { publishing_id: 1 }, numbered(1), 400],
   ] as const)('P12: creates nothing: %s', async ([, options, messages, status], { api }) => {
     expect((await create(api, options, messages)).status).toBe(status);
     expect(await streams(api)).toEqual([]);
   });
 
-  test.for(['yes', '1', ''])('P12: create=%s is no boolean', async (value, { api }) => {
+  test.for(['yes', '1', ''])('P12: create=%s is rejected', async (value, { api }) => {
     const answer = await api.call(`POST ${STREAM}/messages?create=${value}`, { body: 'a' });
 
     expect(told(answer)).toMatchObject({ status: 400, code: 'invalid_request', field: 'create' });
@@ -89,7 +89,7 @@ describe('a refused publish', () => {
   });
 });
 
-test('P12: whoever was refused leaves the next one an empty stream', async ({ api }) => {
+test('P12: leaves the next publish to start at offset 0', async ({ api }) => {
   await create(api, { expected_offset: 1 });
   await create(api);
 

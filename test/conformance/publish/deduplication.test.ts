@@ -1,4 +1,4 @@
-/** Message deduplication: which messages are recognised by a value in their headers, and what is told of them. */
+/** Message deduplication by a header value, and how responses report it. */
 import { describe, expect } from 'vitest';
 import { type Api, type LocalApi, START_MS } from '../../support/api.ts';
 import { inProcess, test } from '../../support/api-test.ts';
@@ -17,7 +17,7 @@ function createRemembering(api: Api, deduplication: object = {}) {
   return createStream(api, { deduplication });
 }
 
-/** A message with its value as its text. */
+/** Builds a message whose text is its deduplication value. */
 function valued(value: string | number, headers: object = {}) {
   return { text: String(value), headers: { 'x-deduplication-header': value, ...headers } };
 }
@@ -43,8 +43,8 @@ const DUPLICATE = {
   timestamp: null,
 };
 
-describe('a value that was met before', () => {
-  test('M1 M3: is known until 128 others were recorded behind it', async ({ api }) => {
+describe('a recorded value', () => {
+  test('M1 M3: is evicted after 128 newer values', async ({ api }) => {
     await createRemembering(api);
     for (let first = 0; first <= 128; first += 43) {
       const values = Array.from({ length: 43 }, (_, n) => first + n);
@@ -57,7 +57,7 @@ describe('a value that was met before', () => {
     expect(await nextOffset(api)).toBe(131);
   });
 
-  test('M3: is not refreshed by being met again', async ({ api }) => {
+  test('M3: is not refreshed by a duplicate', async ({ api }) => {
     await createRemembering(api, { cache_size: 2 });
     const answers = [];
     for (const value of ['A', 'B', 'A', 'C', 'A']) answers.push(await send(api, [value]));
@@ -66,7 +66,7 @@ describe('a value that was met before', () => {
     expect(await readTexts(api)).toEqual(['A', 'B', 'C', 'A']);
   });
 
-  test('M5 M7: is a duplicate every time', async ({ api }) => {
+  test('M5 M7: makes every later occurrence a duplicate', async ({ api }) => {
     await createRemembering(api);
     const answers = [];
     for (let time = 0; time < 6; time++) answers.push(await send(api, ['A']));
@@ -76,7 +76,7 @@ describe('a value that was met before', () => {
     expect(await readTexts(api)).toEqual(['A']);
   });
 
-  test('M7 P1: is left out of a request wherever it stands', async ({ api }) => {
+  test('M7 P1: is skipped at any position in a request', async ({ api }) => {
     await createRemembering(api);
 
     const answer = await send(api, ['A', 'B', 'A', 'C']);
@@ -93,7 +93,7 @@ describe('a value that was met before', () => {
     expect(await send(api, ['F'])).not.toHaveProperty('deduplicated');
   });
 
-  test('M5: is still known after a purge', async ({ api }) => {
+  test('M5: survives a purge', async ({ api }) => {
     await createRemembering(api);
     await send(api, ['A']);
     await api.call(`POST ${STREAM}/purge`);
@@ -101,7 +101,9 @@ describe('a value that was met before', () => {
     expect(await send(api, ['A'])).toMatchObject({ ...DUPLICATE, tail: 1 });
   });
 
-  test('T13: is new to a stream that was created again, as are its publishers', async ({ api }) => {
+  test('T13: does not carry over to a recreated stream, and neither do publishing ids', async ({
+    api,
+  }) => {
     await createRemembering(api);
     await send(api, ['A'], { publisher: 'p', publishing_id: 1 });
     await api.call(`DELETE ${STREAM}`);
@@ -110,7 +112,7 @@ describe('a value that was met before', () => {
     expect(await send(api, ['A'], { publisher: 'p', publishing_id: 1 })).toMatchObject(STORED);
   });
 
-  test('M5 D10: is new when its first publish was refused', async ({ api }) => {
+  test('M5 D10: is not left behind by a rejected publish', async ({ api }) => {
     await createRemembering(api);
 
     expect(await send(api, ['A'], { expected_offset: 1 })).toMatchObject({ status: 412 });
@@ -126,7 +128,7 @@ describe('a value that was met before', () => {
     ]);
   });
 
-  clocked('M4: expires after the time that its message gives', async ({ api }) => {
+  clocked("M4: expires after its message's x-cache-ttl", async ({ api }) => {
     await createRemembering(api, { cache_ttl: '12s' });
     const first = [valued('A', { 'x-cache-ttl': 10_000 }), valued('B')];
     expect(told(await publish(api, first))).toMatchObject({ stored: 2 });
@@ -136,7 +138,7 @@ describe('a value that was met before', () => {
   });
 });
 
-/** One publish at each of these times, in ms from the beginning. */
+/** Publishes once at each of these times, in ms from the start. */
 async function sendAt(api: LocalApi, value: string, timesMs: readonly number[]) {
   const answers = [];
   for (const timeMs of timesMs) {
@@ -147,7 +149,7 @@ async function sendAt(api: LocalApi, value: string, timesMs: readonly number[]) 
 }
 
 test.for(['abc', -1, 1.5, true, null, 0])(
-  'M4: x-cache-ttl of %j is refused by its place',
+  'M4: an x-cache-ttl of %j is rejected with its field path',
   async (ttl, { api }) => {
     await createRemembering(api);
     const messages = [valued('A'), valued('B', { 'x-cache-ttl': ttl })];
@@ -162,22 +164,22 @@ test.for(['abc', -1, 1.5, true, null, 0])(
   },
 );
 
-describe('what counts as a value', () => {
-  test('M2: not what carries none', async ({ api }) => {
+describe('the deduplication value', () => {
+  test('M2: is absent without the header', async ({ api }) => {
     await createRemembering(api);
     const messages = [{ text: 'a' }, { text: 'a' }, { text: 'b', headers: { other: 'A' } }];
 
     expect(told(await publish(api, [...messages, ...messages]))).toMatchObject({ stored: 6 });
   });
 
-  test('M2: not what a header with a longer name carries', async ({ api }) => {
+  test('M2: is not taken from a header whose name only ends the same', async ({ api }) => {
     await createRemembering(api);
     const other = { text: 'b', headers: { 'orig-x-deduplication-header': 1 } };
 
     expect(told(await publish(api, [valued(1), other]))).toMatchObject({ stored: 2 });
   });
 
-  test('M1 M2: only that of the header which is set, 1 being the same as "1"', async ({ api }) => {
+  test('M1 M2: comes only from the configured header, and 1 equals "1"', async ({ api }) => {
     await createRemembering(api, { header: 'msg-id' });
     const messages = [1, '1', '1.0', 1].map((id) => ({ text: `${id}`, headers: { 'msg-id': id } }));
 
@@ -190,7 +192,7 @@ describe('what counts as a value', () => {
     expect(await readTexts(api)).toEqual(['A', 'A', '1', '1.0']);
   });
 
-  test('M2: the digits of a number, as they were sent', async ({ api }) => {
+  test('M2: of a number is its digits as sent', async ({ api }) => {
     await createRemembering(api);
     const message = (n: string) => `{"text":"a","headers":{"x-deduplication-header":${n}}}`;
     const body = `{"messages":[${['9007199254740993', '9007199254740992', '1', '1.0'].map(message)}]}`;
@@ -201,7 +203,7 @@ describe('what counts as a value', () => {
     });
   });
 
-  test('M2: the header of a request that is one message', async ({ api }) => {
+  test('M2: can be an HTTP header of a single-message request', async ({ api }) => {
     await createRemembering(api);
     const headers = { 'varve-header-x-deduplication-header': 'A', 'content-type': 'text/plain' };
     const call = () => api.call(`POST ${STREAM}/messages`, { body: 'a', headers });
@@ -209,7 +211,7 @@ describe('what counts as a value', () => {
     expect([told(await call()), told(await call())]).toMatchObject([STORED, DUPLICATE]);
   });
 
-  test('M1 CE3: the id of an event', async ({ api }) => {
+  test('M1 CE3: can be the id of a CloudEvent', async ({ api }) => {
     await createRemembering(api, { header: 'ce-id' });
     const event = { specversion: '1.0', id: 'e1', source: '/s', type: 't' };
     const headers = { 'content-type': 'application/cloudevents+json' };
@@ -224,7 +226,9 @@ describe('what counts as a value', () => {
   });
 });
 
-test('P11: one request after the other, each with one fault less', async ({ api }) => {
+test('P11: deduplication is checked after the token, publisher and expected offset', async ({
+  api,
+}) => {
   await createRemembering(api, { header: 'id' });
   await api.call(`PUT ${STREAM}/fencing-token`, { body: { fencing_token: 'a' } });
   const filled = Array.from({ length: 59 }, () => ({ text: 'x' }));
@@ -262,8 +266,8 @@ test('P11: one request after the other, each with one fault less', async ({ api 
   });
 });
 
-describe('the setting', () => {
-  test('M1 T17: is shown whole, compared member by member, given whole and taken back', async ({
+describe('the deduplication setting', () => {
+  test('M1 T17: is shown with defaults, compared by field, replaced whole and removable', async ({
     api,
   }) => {
     await createRemembering(api, { cache_ttl: 120_000 });
@@ -306,14 +310,14 @@ describe('the setting', () => {
     [{ cache_ttl: '0s' }, 'deduplication.cache_ttl'],
     [{ header: '' }, 'deduplication.header'],
     [{ size: 1 }, 'deduplication.size'],
-  ] as const)('M1: %j is refused', async ([deduplication, field], { api }) => {
+  ] as const)('M1: %j is rejected', async ([deduplication, field], { api }) => {
     const answer = await api.call(`PUT ${STREAM}`, { body: { deduplication } });
 
     expect(told(answer)).toMatchObject({ status: 400, code: 'invalid_setting', field });
     expect((await api.call(`GET ${STREAM}`)).status).toBe(404);
   });
 
-  test('M1: of a large cache makes 100 values in a request too many', async ({ api }) => {
+  test('M1: with a large cache rejects a request with 100 values', async ({ api }) => {
     await createRemembering(api, { cache_size: 129 });
     const values = Array.from({ length: 100 }, (_, n) => n);
 

@@ -1,4 +1,4 @@
-/** Publishes with a message a line, and raw ones: one message, whatever it is. */
+/** NDJSON publishes, with one message per line, and raw publishes, with one message per request. */
 import { describe, expect } from 'vitest';
 import type { Api } from '../../support/api.ts';
 import { inProcess, test } from '../../support/api-test.ts';
@@ -22,19 +22,22 @@ const send = (api: Api, body: string | Uint8Array, type?: string) =>
     headers: type === undefined ? {} : { 'content-type': type },
   });
 
-describe('lines', () => {
+describe('NDJSON lines', () => {
   test.for([
-    ['no final line end', '1\n2', [1, 2]],
-    ['a final line end', '1\n2\n', [1, 2]],
+    ['no final newline', '1\n2', [1, 2]],
+    ['a final newline', '1\n2\n', [1, 2]],
     ['CR LF', '1\r\n2\r\n', [1, 2]],
-    ['CR LF and no final line end', '{"a":1}\r\n[2]', [{ a: 1 }, [2]]],
+    ['CR LF and no final newline', '{"a":1}\r\n[2]', [{ a: 1 }, [2]]],
     ['spaces around a value', ' 1 \n\t2', [1, 2]],
-  ] as const)('P10: are messages, without their ends: %s', async ([, body, bodies], { api }) => {
-    await createStream(api);
+  ] as const)(
+    'P10: become messages without their line endings: %s',
+    async ([, body, bodies], { api }) => {
+      await createStream(api);
 
-    expect(told(await send(api, body, NDJSON))).toMatchObject({ status: 200, stored: 2 });
-    expect((await readMessages(api)).map(({ json }) => json)).toEqual(bodies);
-  });
+      expect(told(await send(api, body, NDJSON))).toMatchObject({ status: 200, stored: 2 });
+      expect((await readMessages(api)).map(({ json }) => json)).toEqual(bodies);
+    },
+  );
 
   test('P10: are stored verbatim', async ({ api }) => {
     await createStream(api);
@@ -46,12 +49,12 @@ describe('lines', () => {
   });
 
   test.for([
-    ['a line feed alone', '\n', 'messages'],
+    ['only a line feed', '\n', 'messages'],
     ['nothing', '', 'messages'],
-    ['a line that is no JSON', '1\n2\n{bad\n', 'line 3'],
+    ['a line that is not JSON', '1\n2\n{bad\n', 'line 3'],
     ['two values in a line', '1 2\n', 'line 1'],
     ['a value over two lines', '{"a":\n1}\n', 'line 1'],
-  ] as const)('P10: are refused by their number: %s', async ([, body, field], { api }) => {
+  ] as const)('P10: are rejected with the line number: %s', async ([, body, field], { api }) => {
     await createStream(api);
 
     expect(told(await send(api, body, NDJSON))).toMatchObject({
@@ -62,7 +65,7 @@ describe('lines', () => {
     expect(await nextOffset(api)).toBe(0);
   });
 
-  test('P10: that are no UTF-8 are refused by their number', async ({ api }) => {
+  test('P10: with invalid UTF-8 are rejected with the line number', async ({ api }) => {
     await createStream(api);
     const body = Uint8Array.of(0x31, 0x0a, 0x22, 0xff, 0x22, 0x0a);
 
@@ -70,7 +73,7 @@ describe('lines', () => {
     expect(await nextOffset(api)).toBe(0);
   });
 
-  test('take their options as parameters', async ({ api }) => {
+  test('take publish options as query parameters', async ({ api }) => {
     await createStream(api);
     const line = `POST ${STREAM}/messages?publisher=p&publishing_id=7&epoch=1&expected_offset=0`;
     const call = { body: '1\n2\n', headers: { 'content-type': NDJSON } };
@@ -90,32 +93,31 @@ describe('lines of message objects', () => {
     properties: { message_id: 'm', priority: 3, expiration: '60000', timestamp: 0 },
   };
 
-  localTest(
-    'P10: that a read gave can be published elsewhere, and are the same',
-    async ({ api }) => {
-      await createStream(api);
-      const digits = '{"n":9007199254740993,"f":1.10}';
-      await publish(api, [message, { text: 'a\r\nb' }, { base64: '/w==' }, { text: '' }]);
-      await send(api, `{"json":${digits},"headers":${digits}}\n`, OBJECTS);
-      const lines = (await api.call(`GET ${STREAM}/messages?as=ndjson`)).text;
+  localTest('P10: from a read can be republished unchanged', async ({ api }) => {
+    await createStream(api);
+    const digits = '{"n":9007199254740993,"f":1.10}';
+    await publish(api, [message, { text: 'a\r\nb' }, { base64: '/w==' }, { text: '' }]);
+    await send(api, `{"json":${digits},"headers":${digits}}\n`, OBJECTS);
+    const lines = (await api.call(`GET ${STREAM}/messages?as=ndjson`)).text;
 
-      await api.clock.advance(7);
-      const copied = await api.call('POST /v1/streams/t/messages?create=true', {
-        body: lines,
-        headers: { 'content-type': OBJECTS },
-      });
-      expect(told(copied)).toMatchObject({ status: 200, stored: 5, timestamp: api.clock.nowMs() });
-      const original = await readMessages(api);
-      const copies = await readMessages(api, '/v1/streams/t');
-      const timestamp = api.clock.nowMs();
-      expect(copies).toEqual(original.map((each) => ({ ...each, timestamp })));
-      expect(original[0]).toEqual({ offset: 0, timestamp: timestamp - 7, ...message });
-      const page = (await api.call('GET /v1/streams/t/messages?from=4')).text;
-      expect(page).toContain(`"json":${digits},"headers":${digits}}`);
-    },
-  );
+    await api.clock.advance(7);
+    const copied = await api.call('POST /v1/streams/t/messages?create=true', {
+      body: lines,
+      headers: { 'content-type': OBJECTS },
+    });
+    expect(told(copied)).toMatchObject({ status: 200, stored: 5, timestamp: api.clock.nowMs() });
+    const original = await readMessages(api);
+    const copies = await readMessages(api, '/v1/streams/t');
+    const timestamp = api.clock.nowMs();
+    expect(copies).toEqual(original.map((each) => ({ ...each, timestamp })));
+    expect(original[0]).toEqual({ offset: 0, timestamp: timestamp - 7, ...message });
+    const page = (await api.call('GET /v1/streams/t/messages?from=4')).text;
+    expect(page).toContain(`"json":${digits},"headers":${digits}}`);
+  });
 
-  test('P10: what only reads give is ignored, whatever its value', async ({ api }) => {
+  test('P10: may have output-only fields, which are ignored whatever their value', async ({
+    api,
+  }) => {
     await createStream(api);
     const given = { offset: 'x', timestamp: -1, attempt: null, delays: [], redelivered: 1e300 };
 
@@ -130,11 +132,11 @@ describe('lines of message objects', () => {
   });
 
   test.for([
-    ['no JSON', '{"text":"a"}\n{"text":"b"}\n{"text"\n', 'line 3'],
-    ['no object', '{"text":"a"}\n"b"\n', 'line 2'],
+    ['not JSON', '{"text":"a"}\n{"text":"b"}\n{"text"\n', 'line 3'],
+    ['not an object', '{"text":"a"}\n"b"\n', 'line 2'],
     ['no body', '{"text":"a"}\n{"text":"b"}\n{}\n', 'line 3'],
-    ['an unknown member', '{"text":"a","ofset":1}\n', 'line 1.ofset'],
-  ] as const)('P10: are refused by their number: %s', async ([, body, field], { api }) => {
+    ['an unknown field', '{"text":"a","ofset":1}\n', 'line 1.ofset'],
+  ] as const)('P10: are rejected with the line number: %s', async ([, body, field], { api }) => {
     await createStream(api);
 
     expect(told(await send(api, body, OBJECTS))).toMatchObject({ status: 400, field });
@@ -146,9 +148,9 @@ describe('a raw body', () => {
   test.for([
     ['a form', 'application/x-www-form-urlencoded', 'a=1&b=%20'],
     ['no type', undefined, 'a=1&b=%20'],
-    ['what looks like an envelope', undefined, '{"messages": []}'],
+    ['text that looks like an envelope', undefined, '{"messages": []}'],
     ['nothing', undefined, ''],
-    ['nothing, as text', 'text/plain; charset=utf-8', ''],
+    ['empty text', 'text/plain; charset=utf-8', ''],
   ] as const)(
     'P10: is one text message with exactly these characters: %s',
     async ([, type, text], { api }) => {
@@ -193,20 +195,23 @@ describe('a raw body', () => {
   test.for([
     ['an object', '{ "magnitude": 5.10 }', 'json'],
     ['an envelope', '{"messages":[]}', 'json'],
-    ['no JSON', '{bad', 'text'],
-  ] as const)('P10: is JSON with raw=true: %s', async ([, body, kind], { api }) => {
-    await createStream(api);
-    const headers = { 'content-type': 'application/json' };
-    await api.call(`POST ${STREAM}/messages?raw=true`, { body, headers });
-    const page = (await api.call(`GET ${STREAM}/messages`)).text;
+    ['not JSON', '{bad', 'text'],
+  ] as const)(
+    'P10: of type JSON is one message with raw=true: %s',
+    async ([, body, kind], { api }) => {
+      await createStream(api);
+      const headers = { 'content-type': 'application/json' };
+      await api.call(`POST ${STREAM}/messages?raw=true`, { body, headers });
+      const page = (await api.call(`GET ${STREAM}/messages`)).text;
 
-    const shown = kind === 'json' ? body : JSON.stringify(body);
-    const type = kind === 'json' ? '' : ',"content_type":"application/json"';
-    expect(page).toContain(`"${kind}":${shown}${type}}],"next":1`);
-  });
+      const shown = kind === 'json' ? body : JSON.stringify(body);
+      const type = kind === 'json' ? '' : ',"content_type":"application/json"';
+      expect(page).toContain(`"${kind}":${shown}${type}}],"next":1`);
+    },
+  );
 
   test.for(['text', 'a/', '/b', 'a b', `a/${'b'.repeat(254)}`, 'a/b\u00e9'])(
-    'P10: is refused with a type that is none: %s',
+    'P10: is rejected with the invalid content type %s',
     async (type, { api }) => {
       await createStream(api);
 
@@ -220,7 +225,7 @@ describe('a raw body', () => {
   );
 });
 
-test('P10: x-death and x-first-death-… are dropped, all else of the headers is kept', async ({
+test('P10: x-death and x-first-death-… are dropped, and all other headers are kept', async ({
   api,
 }) => {
   await createStream(api);

@@ -1,4 +1,4 @@
-/** What was published comes back: every body byte for byte, in every format that reads have. */
+/** Published bodies are returned byte for byte, in every read format. */
 import { describe, expect } from 'vitest';
 import { decodeFrames } from '../../../lib/wire/frame.ts';
 import { decodeRecord } from '../../../lib/wire/record.ts';
@@ -17,7 +17,7 @@ import {
 
 const MIB = 1_048_576;
 
-/** The one message of the stream as the lines of its object, in each textual format. */
+/** Returns the JSON text of the stream's only message, in each text format. */
 async function objectTexts(api: Api): Promise<Record<'json' | 'ndjson' | 'sse', string>> {
   const json = (await api.call(`GET ${STREAM}/messages?max_bytes=4194304`)).text;
   const lines = (await api.call(`GET ${STREAM}/messages?as=ndjson&max_bytes=4194304`)).text;
@@ -29,7 +29,7 @@ async function objectTexts(api: Api): Promise<Record<'json' | 'ndjson' | 'sse', 
   };
 }
 
-/** The bytes of the body of the one message, as the binary format has them. */
+/** Returns the body of the stream's only message, read in the binary format. */
 async function binaryBody(api: Api): Promise<Uint8Array> {
   const { bytes } = await api.call(`GET ${STREAM}/messages?as=binary&max_bytes=4194304`);
   const [frame] = decodeFrames(bytes);
@@ -75,7 +75,7 @@ describe('a json body', () => {
     ['CR only', '[1,\r2]'],
     ['CR LF', '{\r\n}'],
   ] as const)(
-    'P10: with %s between its members is base64 where lines end messages',
+    'P10: with %s between its tokens is base64 where lines end messages',
     async ([, json], { api }) => {
       await createStream(api);
       const body = `{"messages":[{"json":${json}},{"json":1}]}`;
@@ -100,7 +100,7 @@ describe('a json body', () => {
     },
   );
 
-  test('P10: of a declared type that is no JSON comes back as text or base64', async ({ api }) => {
+  test('P10: that is not valid JSON is returned as text or base64', async ({ api }) => {
     await createStream(api);
     const bytes = Uint8Array.of(0x7b, 0xff);
     const content_type = 'application/json';
@@ -124,9 +124,9 @@ describe('a text body', () => {
     ['CR LF', 'a\r\nb'],
     ['LF', '\n'],
     ['a byte order mark', '\ufeffx'],
-    ['a character of four bytes', '\u{1f701}'],
+    ['a four-byte character', '\u{1f701}'],
     ['NUL and quotes', '\u0000"\\'],
-    ['line separators of Unicode', '\u2028\u2029'],
+    ['Unicode line separators', '\u2028\u2029'],
   ] as const)('P10: comes back unchanged: %s', async ([, text], { api }) => {
     await createStream(api);
     await publish(api, [{ text }]);
@@ -146,19 +146,16 @@ describe('a text body', () => {
     ['text', { text: '\ud800' }, 'messages[0].text'],
     ['key', { text: 'a', key: '\udc00' }, 'messages[0].key'],
     ['routing_key', { text: 'a', routing_key: 'a\ud800' }, 'messages[0].routing_key'],
-  ] as const)(
-    'P10: half a surrogate pair has no UTF-8 and is refused: %s',
-    async ([, message, field], { api }) => {
-      await createStream(api);
+  ] as const)('P10: with a lone surrogate is rejected: %s', async ([, message, field], { api }) => {
+    await createStream(api);
 
-      expect(told(await publish(api, [message]))).toMatchObject({
-        status: 400,
-        code: 'invalid_request',
-        field,
-      });
-      expect(await nextOffset(api)).toBe(0);
-    },
-  );
+    expect(told(await publish(api, [message]))).toMatchObject({
+      status: 400,
+      code: 'invalid_request',
+      field,
+    });
+    expect(await nextOffset(api)).toBe(0);
+  });
 });
 
 describe('a binary body', () => {
@@ -166,7 +163,7 @@ describe('a binary body', () => {
     ['nothing', new Uint8Array()],
     ['NUL', Uint8Array.of(0)],
     ['lone high bytes', Uint8Array.of(0, 0xff, 0x80)],
-    ['line ends', Uint8Array.of(0x0d, 0x0a)],
+    ['line endings', Uint8Array.of(0x0d, 0x0a)],
     ['1 MiB', new Uint8Array(MIB).fill(0xff)],
   ] as const)('P10: comes back unchanged: %s', async ([, bytes], { api }) => {
     await createStream(api);
@@ -178,7 +175,7 @@ describe('a binary body', () => {
     expect(Buffer.compare(await binaryBody(api), bytes)).toBe(0);
   });
 
-  test('P10: is what was published raw, in a frame and in JSON alike', async ({ api }) => {
+  test('P10: is the same whether published raw, in a frame or as base64', async ({ api }) => {
     await createStream(api);
     const body = Uint8Array.of(0, 0xff, 0x80);
     const contentType = 'application/octet-stream';
@@ -197,7 +194,7 @@ describe('a binary body', () => {
   });
 });
 
-test('every body can be had as base64', async ({ api }) => {
+test('body=base64 returns every body as base64', async ({ api }) => {
   await createStream(api);
   await publish(api, [{ json: { a: 1 } }, { text: 'é' }, { base64: '/w==' }]);
   const page = (await api.call(`GET ${STREAM}/messages?body=base64`)).json();
@@ -218,18 +215,18 @@ test('every body can be had as base64', async ({ api }) => {
 });
 
 test.for([
-  ['none of them', {}, 'messages[0]'],
-  ['none but a key', { key: 'a' }, 'messages[0]'],
-  ['two of them', { json: 1, text: 'a' }, 'messages[0]'],
-  ['all of them', { json: null, text: '', base64: '' }, 'messages[0]'],
-  ['a text that is none', { text: 1 }, 'messages[0].text'],
-  ['a text that is null', { text: null }, 'messages[0]'],
-  ['no base64', { base64: '!!' }, 'messages[0].base64'],
+  ['no body', {}, 'messages[0]'],
+  ['only a key', { key: 'a' }, 'messages[0]'],
+  ['two bodies', { json: 1, text: 'a' }, 'messages[0]'],
+  ['three bodies', { json: null, text: '', base64: '' }, 'messages[0]'],
+  ['a non-string text', { text: 1 }, 'messages[0].text'],
+  ['a null text', { text: null }, 'messages[0]'],
+  ['invalid base64', { base64: '!!' }, 'messages[0].base64'],
   ['base64 with too much padding', { base64: 'YQ===' }, 'messages[0].base64'],
   ['base64 with padding inside', { base64: 'YQ==YQ==' }, 'messages[0].base64'],
-  ['base64 of URLs', { base64: '_-8=' }, 'messages[0].base64'],
+  ['URL-safe base64', { base64: '_-8=' }, 'messages[0].base64'],
 ] as const)(
-  'a message has exactly one body: refused with %s',
+  'a message needs exactly one valid body, and is rejected with %s',
   async ([, message, field], { api }) => {
     await createStream(api);
 

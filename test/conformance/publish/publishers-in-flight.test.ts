@@ -1,4 +1,4 @@
-/** Requests of one publisher that are under way at the same time. */
+/** Concurrent requests from one named publisher. */
 import { describe, expect } from 'vitest';
 import { StoreError } from '../../../lib/ports/store-error.ts';
 import type { Api } from '../../support/api.ts';
@@ -16,8 +16,8 @@ const named = (api: Api, ids: readonly number[]) =>
     { publisher: 'p', publishing_id: ids[0] },
   );
 
-describe('the repeat of a request in flight', () => {
-  test('D6: is answered when the original is durable', async () => {
+describe('a retry of an in-flight request', () => {
+  test('D6: returns only when the original is durable', async () => {
     const { api, store } = createFaultyApi();
     await createStream(api);
     const release = store.holdNext();
@@ -60,8 +60,8 @@ describe('the repeat of a request in flight', () => {
   });
 });
 
-describe('two requests of one publisher at the same time', () => {
-  test('D12: the one with lower ids that lands second is a duplicate without a place', async ({
+describe('concurrent requests from one publisher', () => {
+  test('D12: report lower ids that arrive second as duplicates without offsets', async ({
     api,
   }) => {
     await createStream(api);
@@ -72,7 +72,7 @@ describe('two requests of one publisher at the same time', () => {
     expect(await readTexts(api)).toEqual(['7', '8']);
   });
 
-  test('D12: both are stored when the lower ids land first', async ({ api }) => {
+  test('D12: are both stored when the lower ids arrive first', async ({ api }) => {
     await createStream(api);
     const [lower, higher] = await Promise.all([named(api, [5, 6]), named(api, [7, 8])]);
 
@@ -81,7 +81,7 @@ describe('two requests of one publisher at the same time', () => {
     expect(await readTexts(api)).toEqual(['5', '6', '7', '8']);
   });
 
-  test('D2 D12: however many overlap, no id is in the log twice', async ({ api }) => {
+  test('D2 D12: never store an id twice, however they overlap', async ({ api }) => {
     await createStream(api);
     const firsts = Array.from({ length: 60 }, (_, index) => (index * 37) % 50);
     const answers = await Promise.all(

@@ -1,4 +1,4 @@
-/** Named publishers: which repeats are recognised, and what the stream remembers of whom. */
+/** Named publishers: detecting retries, and the record that a stream keeps for each publisher. */
 import { describe, expect } from 'vitest';
 import type { Api } from '../../support/api.ts';
 import { test } from '../../support/api-test.ts';
@@ -18,7 +18,7 @@ interface Named {
   readonly expected_offset?: number;
 }
 
-/** Publishes a message for each of the ids, which rise by one, with the id as its text. */
+/** Publishes one message for each of these consecutive ids, with the id as its text. */
 async function send(api: Api, ids: readonly number[], named: Named = {}) {
   const messages = ids.map((id) => ({ text: String(id) }));
   const answer = await publish(api, messages, { publisher: 'p', publishing_id: ids[0], ...named });
@@ -55,7 +55,7 @@ describe('publishing ids', () => {
   });
 
   test.for([0, 1, 41, Number.MAX_SAFE_INTEGER])(
-    'D3 D8: the first one may be %d',
+    'D3 D8: the first id may be %d',
     async (id, { api }) => {
       await createStream(api);
 
@@ -67,7 +67,7 @@ describe('publishing ids', () => {
     },
   );
 
-  test('D2: that came in the wrong order are told apart from success', async ({ api }) => {
+  test('D2: an out-of-order id is a duplicate without offsets', async ({ api }) => {
     await createStream(api);
 
     expect(await send(api, [41])).toMatchObject({ ...STORED, start: 0, end: 1 });
@@ -76,7 +76,7 @@ describe('publishing ids', () => {
     expect(await highest(api)).toBe(41);
   });
 
-  test('D4: of a batch that is partly known the rest is stored, in order', async ({ api }) => {
+  test('D4: a partly duplicate batch stores the rest, in order', async ({ api }) => {
     await createStream(api);
     await publish(api, numbered(59));
     await send(api, [12]);
@@ -92,7 +92,7 @@ describe('publishing ids', () => {
     expect(await highest(api)).toBe(14);
   });
 
-  test('D4: may be given with every message, with gaps', async ({ api }) => {
+  test('D4: can be specified per message, with gaps', async ({ api }) => {
     await createStream(api);
     await send(api, [12]);
     const messages = [3, 12, 20, 31].map((id) => ({ text: String(id), publishing_id: id }));
@@ -107,7 +107,7 @@ describe('publishing ids', () => {
     expect(await highest(api)).toBe(31);
   });
 
-  test('D5: the repeat of the latest request is told where its messages are', async ({ api }) => {
+  test('D5: a retry of the latest request returns the original offsets', async ({ api }) => {
     await createStream(api);
     await publish(api, numbered(50));
     const ids = [10, 11, 12, 13, 14];
@@ -127,7 +127,7 @@ describe('publishing ids', () => {
     expect(await nextOffset(api)).toBe(65);
   });
 
-  test('D5 P4 P11: a repeat is a duplicate although its expected offset has passed', async ({
+  test('D5 P4 P11: a retry is a duplicate even though its expected offset has passed', async ({
     api,
   }) => {
     await createStream(api);
@@ -155,14 +155,19 @@ describe('publishing ids', () => {
 
   test.for([
     ['an id without a publisher', own(undefined), { publishing_id: 1 }, 'publishing_id'],
-    ['ids of messages without a publisher', own(1), {}, 'publishing_id'],
+    ['per-message ids without a publisher', own(1), {}, 'publishing_id'],
     ['an epoch without a publisher', own(undefined), { epoch: 1 }, 'epoch'],
     ['a publisher without ids', own(undefined), { publisher: 'p' }, 'publishing_id'],
-    ['an id for one message of two', own(1, undefined), { publisher: 'p' }, 'publishing_id'],
-    ['ids that fall', own(2, 1), { publisher: 'p' }, 'publishing_id'],
-    ['ids that stay', own(2, 2), { publisher: 'p' }, 'publishing_id'],
-    ['ids given twice', own(2), { publisher: 'p', publishing_id: 2 }, 'publishing_id'],
-  ] as const)('D2 D7: are refused: %s', async ([, messages, options, field], { api }) => {
+    ['an id on only one of two messages', own(1, undefined), { publisher: 'p' }, 'publishing_id'],
+    ['decreasing ids', own(2, 1), { publisher: 'p' }, 'publishing_id'],
+    ['equal ids', own(2, 2), { publisher: 'p' }, 'publishing_id'],
+    [
+      'ids on both the request and the messages',
+      own(2),
+      { publisher: 'p', publishing_id: 2 },
+      'publishing_id',
+    ],
+  ] as const)('D2 D7: are rejected: %s', async ([, messages, options, field], { api }) => {
     await createStream(api);
 
     expect(told(await publish(api, messages, options))).toMatchObject({
@@ -175,8 +180,8 @@ describe('publishing ids', () => {
   });
 });
 
-describe('what is remembered', () => {
-  test('D8: is told for each publisher, and listed by name', async ({ api }) => {
+describe('the publisher record', () => {
+  test('D8: is returned for each publisher, and listed by name', async ({ api }) => {
     await createStream(api);
     await send(api, [7], { publisher: 'b' });
     await send(api, [3], { publisher: 'a', epoch: 2 });
@@ -199,7 +204,7 @@ describe('what is remembered', () => {
     });
   });
 
-  test('D9: are the ids of 255 publishers; one that is forgotten starts anew', async ({ api }) => {
+  test('D9: is kept for 255 publishers, and an evicted one starts afresh', async ({ api }) => {
     await createStream(api);
     const names = Array.from({ length: 255 }, (_, index) => `p${index}`);
     for (const publisher of names) await send(api, [100], { publisher });
@@ -207,7 +212,7 @@ describe('what is remembered', () => {
       expect(await send(api, [100], { publisher })).toMatchObject(DUPLICATE);
     }
 
-    // p0 publishes again, so p1 is the one that has been silent for longest.
+    // p0 publishes again, which makes p1 the least recently active.
     await send(api, [101], { publisher: 'p0' });
     await send(api, [5], { publisher: 'new' });
     expect(await highest(api, 'p0')).toBe(101);
@@ -217,7 +222,7 @@ describe('what is remembered', () => {
     expect(await send(api, [6], { publisher: 'new' })).toMatchObject(STORED);
   });
 
-  test('D10: stays as it is when a publish is refused or known', async ({ api }) => {
+  test('D10: is not changed by a rejected or duplicate publish', async ({ api }) => {
     await createStream(api);
     await send(api, [6, 7], { epoch: 1 });
     const before = (await api.call(`GET ${STREAM}/publishers/p`)).json();
@@ -233,7 +238,7 @@ describe('what is remembered', () => {
     expect(await send(api, [8], { epoch: 1 })).toMatchObject(STORED);
   });
 
-  test('D11 D10: fences off a lower epoch, and none after one', async ({ api }) => {
+  test('D11 D10: fences off a lower or missing epoch', async ({ api }) => {
     await createStream(api);
     const fenced = {
       status: 409,
@@ -253,7 +258,7 @@ describe('what is remembered', () => {
     expect(await readTexts(api)).toEqual(['1', '2', '3']);
   });
 
-  test('T13 D1 P5: is gone with the stream', async ({ api }) => {
+  test('T13 D1 P5: is deleted with the stream', async ({ api }) => {
     await createStream(api);
     await send(api, [1], { epoch: 9 });
     await api.call(`PUT ${STREAM}/fencing-token`, { body: { fencing_token: 'a' } });

@@ -1,4 +1,4 @@
-/** How much one message and one request may hold, in every format and encoding. */
+/** Size limits of messages and requests, in every format and encoding. */
 import { gzipSync, zstdCompressSync } from 'node:zlib';
 import { describe, expect } from 'vitest';
 import type { Api } from '../../support/api.ts';
@@ -66,7 +66,7 @@ describe('a message', () => {
   });
 
   test.for(PUBLISH_FORMATS.map((format) => [format.name, format] as const))(
-    'P1 P6: that is too large is named, and its neighbours are not stored: %s',
+    'P1 P6: that is too large is named, and the rest of its request is not stored: %s',
     async ([, format], { api }) => {
       await createStream(api);
       const answer = await sendAs(api, format, ['a', 'x'.repeat(MIB - 1), 'b']);
@@ -171,10 +171,10 @@ describe('a request', () => {
     ['gzip', gzipSync(new Uint8Array(16 * MIB))],
     ['zstd', zstdCompressSync(new Uint8Array(16 * MIB))],
   ] as const)(
-    'P6: that inflates to 1 GiB is given up at the limit: %s',
+    'P6: that inflates to 1 GiB stops decompressing at the limit: %s',
     async ([encoding, part], { api }) => {
       await createStream(api);
-      // Whoever inflates all of it comes to the broken end, and answers 400.
+      // Decompressing everything would reach the truncated end and return 400 instead.
       const bomb = joined(...Array.from({ length: 64 }, () => part), part.subarray(0, -9));
       const answer = await send(api, bomb, {
         'content-type': 'application/x-ndjson',

@@ -1,4 +1,4 @@
-/** One publish: what it answers, that it is whole, and the conditions a publisher can set. */
+/** A single publish: its response, its atomicity and its preconditions. */
 import { describe, expect } from 'vitest';
 import { type Api, START_MS } from '../../support/api.ts';
 import { inProcess, test } from '../../support/api-test.ts';
@@ -15,37 +15,34 @@ import {
 
 const localTest = inProcess('its hand on the clock');
 
-localTest(
-  'P1 P3: an answer tells where the messages are, when they came and how many',
-  async ({ api }) => {
-    await createStream(api);
-    const first = (await publish(api, numbered(3))).json();
-    await api.clock.advance(5);
-    const second = (await publish(api, numbered(2, 3))).json();
+localTest('P1 P3: the response reports the offsets, timestamp and counts', async ({ api }) => {
+  await createStream(api);
+  const first = (await publish(api, numbered(3))).json();
+  await api.clock.advance(5);
+  const second = (await publish(api, numbered(2, 3))).json();
 
-    expect(first).toEqual({
-      start: 0,
-      end: 3,
-      tail: 3,
-      stored: 3,
-      duplicates: 0,
-      timestamp: START_MS,
-      held: [],
-      stream_id: expect.stringMatching(/^[0-9a-f]{32}$/),
-    });
-    expect(second).toEqual({
-      ...first,
-      start: 3,
-      end: 5,
-      tail: 5,
-      stored: 2,
-      timestamp: START_MS + 5,
-    });
-    expect(await readTexts(api)).toEqual(['0', '1', '2', '3', '4']);
-  },
-);
+  expect(first).toEqual({
+    start: 0,
+    end: 3,
+    tail: 3,
+    stored: 3,
+    duplicates: 0,
+    timestamp: START_MS,
+    held: [],
+    stream_id: expect.stringMatching(/^[0-9a-f]{32}$/),
+  });
+  expect(second).toEqual({
+    ...first,
+    start: 3,
+    end: 5,
+    tail: 5,
+    stored: 2,
+    timestamp: START_MS + 5,
+  });
+  expect(await readTexts(api)).toEqual(['0', '1', '2', '3', '4']);
+});
 
-test('P1: many publishers at once leave no hole, and each request stays together', async ({
+test('P1: many publishers at once leave no gap, and each request stays contiguous', async ({
   api,
 }) => {
   await createStream(api);
@@ -70,7 +67,7 @@ test('P1: many publishers at once leave no hole, and each request stays together
 
 describe('expected_offset', () => {
   test.for([4, 6, 7, 0, Number.MAX_SAFE_INTEGER])(
-    'P4: %d on a stream that ends at 5 is refused with where it ends',
+    'P4: %d on a stream that ends at 5 is 412 with next',
     async (expected, { api }) => {
       await createStream(api);
       await publish(api, numbered(5));
@@ -88,7 +85,7 @@ describe('expected_offset', () => {
     },
   );
 
-  test('P4: the next offset is stored once: the second time it is another one', async ({ api }) => {
+  test('P4: succeeds once, and is 412 the second time', async ({ api }) => {
     await createStream(api);
     await publish(api, numbered(5));
     const condition = { expected_offset: 5 };
@@ -100,7 +97,7 @@ describe('expected_offset', () => {
     });
   });
 
-  test('P4: 0 is stored on an empty stream', async ({ api }) => {
+  test('P4: 0 succeeds on an empty stream', async ({ api }) => {
     await createStream(api);
 
     expect(told(await publish(api, numbered(1), { expected_offset: 0 }))).toMatchObject({
@@ -109,7 +106,7 @@ describe('expected_offset', () => {
     });
   });
 
-  test('P4: of two at the same time exactly one is stored', async ({ api }) => {
+  test('P4: admits exactly one of two concurrent publishes', async ({ api }) => {
     await createStream(api);
     await publish(api, numbered(5));
     const answers = await Promise.all(
@@ -121,7 +118,7 @@ describe('expected_offset', () => {
     expect(await nextOffset(api)).toBe(6);
   });
 
-  test('P4: is a query parameter too, and refused when it is given twice', async ({ api }) => {
+  test('P4: can be a query parameter, but not together with the field', async ({ api }) => {
     await createStream(api);
     const line = `POST ${STREAM}/messages?expected_offset=0`;
 
@@ -140,7 +137,7 @@ describe('fencing token', () => {
   const setToken = (api: Api, token: string) =>
     api.call(`PUT ${STREAM}/fencing-token`, { body: { fencing_token: token } });
 
-  test('P5: another one than the stream carries is refused, none is not checked', async ({
+  test("P5: is rejected if it differs from the stream's, and not checked if absent", async ({
     api,
   }) => {
     await createStream(api);
@@ -156,7 +153,7 @@ describe('fencing token', () => {
     expect(await nextOffset(api)).toBe(2);
   });
 
-  test('P5: any one is refused on a stream without', async ({ api }) => {
+  test('P5: is rejected by a stream without a token', async ({ api }) => {
     await createStream(api);
 
     expect(told(await publish(api, numbered(1), { fencing_token: 'a' }))).toMatchObject({
@@ -166,7 +163,7 @@ describe('fencing token', () => {
     expect((await publish(api, numbered(1))).status).toBe(200);
   });
 
-  test('P5: is changed for the very next publish, and shown', async ({ api }) => {
+  test('P5: changes take effect for the next publish', async ({ api }) => {
     await createStream(api);
     expect((await setToken(api, 'a')).status).toBe(201);
     expect((await setToken(api, 'b')).status).toBe(200);
@@ -177,7 +174,7 @@ describe('fencing token', () => {
     expect((await publish(api, numbered(1), { fencing_token: 'b' })).status).toBe(200);
   });
 
-  test('P5: once taken away fences off whoever still names it', async ({ api }) => {
+  test("P5: is rejected after the stream's token is deleted", async ({ api }) => {
     await createStream(api);
     await setToken(api, 'a');
     expect((await api.call(`DELETE ${STREAM}/fencing-token`)).status).toBe(204);

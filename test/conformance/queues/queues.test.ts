@@ -1,4 +1,4 @@
-/** Declaring, receiving and settling. */
+/** Declaring queues, receiving and settling. */
 import { expect } from 'vitest';
 import type { StreamName } from '../../../lib/core/log/ids.ts';
 import { inProcess, test } from '../../support/api-test.ts';

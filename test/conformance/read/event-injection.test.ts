@@ -1,4 +1,4 @@
-/** Texts that want to be more than the text of one event: line ends, and what looks like the next event. */
+/** Event injection: messages that contain line endings or text that looks like another event. */
 import { describe, expect } from 'vitest';
 import { EventParser } from '../../../lib/client/event-parser.ts';
 import { test } from '../../support/api-test.ts';
@@ -14,7 +14,7 @@ const TEXTS = [
   '\ufeff\u0000\ud7ff',
 ];
 
-/** As the standard reads them: CR, LF and CRLF each end a line. */
+/** Splits events as the SSE standard does: CR, LF and CRLF each end a line. */
 function standardEvents(text: string) {
   const blocks = text.split(/(?:\r\n|\r|\n){2}/).slice(0, -1);
   return blocks.map((block) => {
@@ -33,10 +33,10 @@ const quoted = TEXTS.map((text) => JSON.stringify(text));
 const ROWS = [
   ['a text', quoted.map((text) => `{"text":${text}}`)],
   ['a JSON string', quoted.map((text) => `{"json":${text}}`)],
-  ['spaces in JSON', ['{"json":[1,\n\n2]}', '{"json":{\r\r"a"\r:1}}', '{"json":\n\n3}']],
+  ['whitespace in JSON', ['{"json":[1,\n\n2]}', '{"json":{\r\r"a"\r:1}}', '{"json":\n\n3}']],
   ['a key', quoted.map((text) => `{"text":"a","key":${text},"routing_key":${text}}`)],
   ['a header', quoted.map((text) => `{"text":"a","headers":{${text}:${text}}}`)],
-  ['spaces in headers', ['{"text":"a","headers":{\n\n"a"\r\r:\r\n1}}']],
+  ['whitespace in headers', ['{"text":"a","headers":{\n\n"a"\r\r:\r\n1}}']],
   ['a property', quoted.map((text) => `{"text":"a","properties":{"type":${text}}}`)],
   [
     'an extension',
@@ -65,7 +65,7 @@ describe('LR3: no message breaks out of its event', () => {
     expect(JSON.parse(parsed[0]?.data ?? '').messages).toHaveLength(messages.length);
   });
 
-  test.for(ROWS)('nor out of its line, with %s', async ([, messages], { api }) => {
+  test.for(ROWS)('or out of its NDJSON line, with %s', async ([, messages], { api }) => {
     await createStream(api);
     const body = `{"messages":[${messages.join(',')}]}`;
     await api.call(`POST ${STREAM}/messages`, {

@@ -1,17 +1,17 @@
-/** Event streams whose reader is overtaken: by a trim, a purge, or a message of another shape. */
+/** Event streams whose reader is overtaken by a trim or purge, and bodies that contain line endings. */
 import { describe, expect } from 'vitest';
 import { inProcess, test } from '../../support/api-test.ts';
 import { createStream, publish, STREAM } from '../../support/publish/publish-steps.ts';
 import { openEvents } from '../../support/read/event-reader.ts';
 import { publishEach, queryText, trim } from '../../support/read/read-steps.ts';
 
-// A socket takes events before they are asked for.
+// A real socket would buffer events before the test pulls them.
 const pulledTest = inProcess('nothing between it and the API');
 
 const GAP = { requested: 20, first_available: 50, missing: 30 };
 
 describe('a reader at 20 whose stream is trimmed before 50', () => {
-  pulledTest('O16 LR3 T11: gets a gap and goes on at 50', async ({ api }) => {
+  pulledTest('O16 LR3 T11: gets a gap and continues at 50', async ({ api }) => {
     await createStream(api);
     await publishEach(api, 20);
     const events = await openEvents(api);
@@ -25,7 +25,7 @@ describe('a reader at 20 whose stream is trimmed before 50', () => {
     ]);
   });
 
-  test('LR3 T11: is not told of the gap again when it resumes behind it', async ({ api }) => {
+  test('LR3 T11: does not get the gap again when it resumes after it', async ({ api }) => {
     await createStream(api);
     await publishEach(api, 60);
     await trim(api, 50);
@@ -56,7 +56,7 @@ describe('a reader at 20 whose stream is trimmed before 50', () => {
     ]);
   });
 
-  pulledTest('LR3 T12: gets a gap at once when nothing is left behind it', async ({ api }) => {
+  pulledTest('LR3 T12: gets the gap immediately when no messages remain', async ({ api }) => {
     await createStream(api);
     await publishEach(api, 20);
     const events = await openEvents(api);
@@ -68,7 +68,7 @@ describe('a reader at 20 whose stream is trimmed before 50', () => {
   });
 });
 
-test('LR3 T12: a purge of what the reader had is nothing to it', async ({ api }) => {
+test('LR3 T12: gets no gap when a purge drops only messages that it has read', async ({ api }) => {
   await createStream(api);
   await publishEach(api, 10);
   const events = await openEvents(api);
@@ -80,7 +80,7 @@ test('LR3 T12: a purge of what the reader had is nothing to it', async ({ api })
   expect(await next).toMatchObject({ event: 'batch', data: { messages: [{ offset: 10 }] } });
 });
 
-describe('a line end in a body', () => {
+describe('a line ending in a body', () => {
   const BODIES = [
     { json: { a: '\n' } },
     { text: 'a\r\nb' },
@@ -88,7 +88,7 @@ describe('a line end in a body', () => {
     { text: '\ndata: [DONE]\n\n' },
   ];
 
-  test('P10 LR3: cannot end an event: such a body comes as base64', async ({ api }) => {
+  test('P10 LR3: cannot end an event, because the body is sent as base64', async ({ api }) => {
     await createStream(api);
     await publish(api, BODIES);
     const events = await (await openEvents(api, { limit: 4 })).rest();
@@ -109,7 +109,7 @@ describe('a line end in a body', () => {
     ]);
   });
 
-  test('P10 LR3: every body comes as base64 when asked for', async ({ api }) => {
+  test('P10 LR3: with body=base64 every body is sent as base64', async ({ api }) => {
     await createStream(api);
     await publish(api, BODIES);
     const answer = await api.call(

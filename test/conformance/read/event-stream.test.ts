@@ -1,4 +1,4 @@
-/** Server-sent events: what they are, how they end, and how a reader resumes behind the last one. */
+/** Server-sent events: their sequence, their end, and resuming with `Last-Event-ID`. */
 import { describe, expect } from 'vitest';
 import { type Api, START_MS } from '../../support/api.ts';
 import { inProcess, test } from '../../support/api-test.ts';
@@ -14,7 +14,7 @@ function messages(api: Api, [start, end]: readonly [number, number], text?: stri
   return range(start, end).map((offset) => ({ offset, timestamp, text: text ?? `${offset}` }));
 }
 
-/** The offsets of all batches, in the order given. */
+/** Returns the offsets of all batches, in delivery order. */
 function given(events: readonly StreamEvent[]): readonly unknown[] {
   return events.flatMap(({ event, data }) => {
     if (event !== 'batch') return [];
@@ -23,7 +23,7 @@ function given(events: readonly StreamEvent[]): readonly unknown[] {
   });
 }
 
-test('LR3: tells what is there, then that it is at the end, then what comes', async ({ api }) => {
+test('LR3: sends the stored messages, a ping at the tail, then new messages', async ({ api }) => {
   await createStream(api);
   await publish(api, texts(...range(0, 10).map(() => 'five!')));
   const events = await openEvents(api, { from: 'first' });
@@ -52,7 +52,7 @@ test('LR3: tells what is there, then that it is at the end, then what comes', as
   });
 });
 
-test('LR3: says its content type and keeps caches away', async ({ api }) => {
+test('LR3: has the event stream content type and is no-store', async ({ api }) => {
   await createStream(api);
   const { headers } = await openEvents(api);
 
@@ -68,7 +68,7 @@ test('LR3: an empty stream begins with a ping, whose id covers nothing', async (
 });
 
 localTest(
-  'LR3: at the end a ping comes every 15 seconds, and after a batch none at once',
+  'LR3: pings every 15 seconds at the tail, and not directly after a batch',
   async ({ api }) => {
     await createStream(api);
     await publishEach(api, 1);
@@ -97,7 +97,9 @@ localTest(
   },
 );
 
-test('LR3 LR4: has no default limit: 3000 messages and 3 MB come whole', async ({ api }) => {
+test('LR3 LR4: has no default limit, and delivers 3000 messages of 3 MB in total', async ({
+  api,
+}) => {
   await createStream(api);
   for (const _request of range(0, 3))
     await publish(api, texts(...range(0, 1_000).map(() => 'x'.repeat(1_000))));
@@ -110,11 +112,11 @@ test('LR3 LR4: has no default limit: 3000 messages and 3 MB come whole', async (
   expect(all.at(-1)?.id).toBe('2999,3000,3000000');
 });
 
-describe('ends with [DONE] and nothing behind it', () => {
+describe('ends with a final [DONE]', () => {
   localTest.for<[string, Query, string, number]>([
-    ['at a limit', { limit: 4 }, '3,4,4', 4],
-    ['at a limit of bytes', { max_bytes: 7 }, '6,7,7', 7],
-    ['before a time that has come', { until: START_MS + 1 }, '4,5,5', 5],
+    ['at limit', { limit: 4 }, '3,4,4', 4],
+    ['at max_bytes', { max_bytes: 7 }, '6,7,7', 7],
+    ['at an until in the past', { until: START_MS + 1 }, '4,5,5', 5],
   ])('LR3 LR4: %s', async ([, query, id, count], { api }) => {
     await createStream(api);
     await publishEach(api, 5);
@@ -127,7 +129,7 @@ describe('ends with [DONE] and nothing behind it', () => {
     expect(events.filter(({ data }) => data === '[DONE]')).toHaveLength(1);
   });
 
-  localTest('LR3 LR4: when the time comes at which it is to end', async ({ api }) => {
+  localTest('LR3 LR4: when the clock reaches until', async ({ api }) => {
     await createStream(api);
     await publishEach(api, 2);
     const events = await openEvents(api, { until: START_MS + 20_000 });
@@ -147,7 +149,7 @@ describe('ends with [DONE] and nothing behind it', () => {
 });
 
 describe('Last-Event-ID', () => {
-  test('LR3: goes before the position, and its counts go on', async ({ api }) => {
+  test('LR3: overrides from, and continues its totals', async ({ api }) => {
     await createStream(api);
     await publishEach(api, 50);
     const events = await openEvents(api, { from: 0 }, '41,42,4200');
@@ -161,13 +163,13 @@ describe('Last-Event-ID', () => {
   });
 
   test.for<[string, Query, string, readonly number[], string]>([
-    ['a limit', { limit: 10 }, '5,6,60', [6, 7, 8, 9], '9,10,100'],
-    ['a limit of bytes', { max_bytes: 100 }, '5,6,60', [6, 7, 8, 9], '9,10,100'],
-    ['bytes that do not fit another', { max_bytes: 69 }, '5,6,60', [], '5,6,60'],
-    ['a limit that is reached', { limit: 6 }, '5,6,60', [], '5,6,60'],
-    ['a limit that was passed', { limit: 2 }, '5,6,60', [], '5,6,60'],
-    ['bytes that are reached', { max_bytes: 60 }, '5,6,60', [], '5,6,60'],
-  ])('LR3 LR4: does not grow %s', async ([, query, after, offsets, id], { api }) => {
+    ['limit', { limit: 10 }, '5,6,60', [6, 7, 8, 9], '9,10,100'],
+    ['max_bytes', { max_bytes: 100 }, '5,6,60', [6, 7, 8, 9], '9,10,100'],
+    ['a max_bytes that fits no further message', { max_bytes: 69 }, '5,6,60', [], '5,6,60'],
+    ['a limit that was reached', { limit: 6 }, '5,6,60', [], '5,6,60'],
+    ['a limit that was exceeded', { limit: 2 }, '5,6,60', [], '5,6,60'],
+    ['a max_bytes that was reached', { max_bytes: 60 }, '5,6,60', [], '5,6,60'],
+  ])('LR3 LR4: does not reset %s', async ([, query, after, offsets, id], { api }) => {
     await createStream(api);
     await publish(api, texts(...range(0, 20).map(() => '0123456789')));
     const events = await (await openEvents(api, query, after)).rest();
@@ -177,9 +179,7 @@ describe('Last-Event-ID', () => {
     expect(events.at(-1)).toEqual({ id, data: '[DONE]' });
   });
 
-  test('LR3: every event of a stream cut anywhere resumes without loss or repeat', async ({
-    api,
-  }) => {
+  test('LR3: resumes after any event without loss or duplicates', async ({ api }) => {
     await createStream(api);
     for (const n of range(0, 8)) await publish(api, texts(`${n}`.repeat(30_000)));
     const seen: StreamEvent[] = [];
@@ -197,7 +197,7 @@ describe('Last-Event-ID', () => {
     expect(seen.at(-1)?.id).toBe('7,8,240000');
   });
 
-  test('LR3: before anything was covered begins at the beginning', async ({ api }) => {
+  test('LR3: that covers no offset resumes at the beginning', async ({ api }) => {
     await createStream(api);
     await publishEach(api, 3);
     const events = await openEvents(api, { from: 2 }, '-1,0,0');
@@ -205,7 +205,7 @@ describe('Last-Event-ID', () => {
     expect(given(await events.take(1))).toEqual([0, 1, 2]);
   });
 
-  test('LR3 O6: above the end waits at the end', async ({ api }) => {
+  test('LR3 O6: past the tail is clamped, or rejected with on_future=error', async ({ api }) => {
     await createStream(api);
     await publishEach(api, 3);
     const events = await openEvents(api, {}, '99,1,1');
@@ -218,7 +218,9 @@ describe('Last-Event-ID', () => {
     expect(refused.status).toBe(416);
   });
 
-  test('LR3 O5: below first begins with a gap, or is refused', async ({ api }) => {
+  test('LR3 O5: below first begins with a gap, or is rejected with on_gap=error', async ({
+    api,
+  }) => {
     await createStream(api);
     await publishEach(api, 10);
     await trim(api, 8);
@@ -241,7 +243,7 @@ describe('Last-Event-ID', () => {
   test.for([
     ...['', '5', '5,6', '5,6,7,8', 'a,b,c', '5,6,x', '5,6,7.5', '5, 6, 7', '+5,6,7', '0x5,6,7'],
     ...['-2,0,0', '5,-1,0', '5,0,-1', '9007199254740991,0,0', '9007199254740992,0,0', '٥,0,0'],
-  ])('LR3: %j is refused', async (id, { api }) => {
+  ])('LR3: %j is rejected', async (id, { api }) => {
     await createStream(api);
     const answer = await api.call(`GET ${STREAM}/messages?as=sse`, {
       headers: { 'last-event-id': encodeURI(id) },
@@ -254,7 +256,7 @@ describe('Last-Event-ID', () => {
     });
   });
 
-  test('LR3: is nothing to a page', async ({ api }) => {
+  test('LR3: is ignored by a page read', async ({ api }) => {
     await createStream(api);
     await publishEach(api, 3);
     const answer = await api.call(`GET ${STREAM}/messages`, { headers: { 'last-event-id': 'x' } });

@@ -1,4 +1,4 @@
-/** Readers that wait for what their filter matches, and that follow it live. */
+/** Long polls and live reads with a filter. */
 import { describe, expect, onTestFinished } from 'vitest';
 import type { Offset } from '../../../lib/core/log/ids.ts';
 import type { LogStore } from '../../../lib/ports/log-store.ts';
@@ -14,7 +14,7 @@ import { offsetsOf, pageOf, type Query, range, read, trim } from '../../support/
 
 const localTest = inProcess('its hand on the clock');
 
-/** An API, and from where each scan of its store began. */
+/** Returns an API and the start offset of each scan of its store. */
 function createWatched() {
   const scans: Offset[] = [];
   const wrapLog = (log: LogStore): LogStore => ({
@@ -48,8 +48,8 @@ async function begin(api: LocalApi, query: Query) {
   return { page: async () => pageOf(await answer), isAnswered: () => answered !== undefined };
 }
 
-describe('a read that waits', () => {
-  localTest('LR1 F7: is answered by what matches alone, and passes over the rest', async () => {
+describe('a filtered long poll', () => {
+  localTest('LR1 F7: returns only for a match, and skips other messages', async () => {
     const { api, scans } = createWatched();
     await prepare(api);
     const waiting = await begin(api, { from: 10, filter: 'foo', wait: 20 });
@@ -66,7 +66,7 @@ describe('a read that waits', () => {
   });
 
   localTest(
-    'LR1 O15: is empty at its deadline, and next lies behind what it saw',
+    'LR1 O15: is empty at its deadline, with next past the scanned messages',
     async ({ api }) => {
       await createStream(api);
       await publishAll(api, values('foo', 'bar', 'bar'));
@@ -87,13 +87,13 @@ describe('a read that waits', () => {
     },
   );
 
-  localTest('LR1 O16: is told of a gap behind what it had looked at', async ({ api }) => {
+  localTest('LR1 O16: reports a gap after the messages that it has scanned', async ({ api }) => {
     await prepare(api);
     const waiting = await begin(api, { from: 8, filter: 'foo', wait: 20 });
     await publishAll(api, bars(2));
     await settle();
     expect(waiting.isAnswered()).toBe(false);
-    // Straight into the store, which wakes nobody.
+    // Commit directly to the store, so that no reader is woken.
     await api.components.log.commit([
       { stream: streamName('s'), timeMs: api.clock.nowMs(), batch: batchOfSize(5, 1) },
     ]);
@@ -108,11 +108,11 @@ describe('a read that waits', () => {
   });
 });
 
-describe('an event stream', () => {
+describe('a filtered event stream', () => {
   const ping = (id: string, next: number) => ({ id, event: 'ping', data: { next, tail: next } });
 
   localTest(
-    'LR3 F7: covers what it passes over, and a resumed one does not look again',
+    'LR3 F7: covers skipped messages in its ids, so that a resumed stream does not rescan them',
     async () => {
       const { api, scans } = createWatched();
       await prepare(api);
@@ -149,32 +149,35 @@ describe('an event stream', () => {
     },
   );
 
-  localTest('LR3: many publishes that do not match are one ping a second', async ({ api }) => {
-    await createStream(api);
-    const events = await openEvents(api, { filter: 'foo' });
-    expect(await events.next()).toEqual(ping('-1,0,0', 0));
-    const seen: unknown[] = [];
-    const follow = (async () => {
-      for (let event = await events.next(); event; event = await events.next()) seen.push(event);
-    })();
-    for (const second of range(0, 3)) {
-      for (const _publish of range(0, 10)) {
-        await publishAll(api, bars(1));
-        await api.clock.advance(100);
+  localTest(
+    'LR3: reports non-matching publishes with at most one ping a second',
+    async ({ api }) => {
+      await createStream(api);
+      const events = await openEvents(api, { filter: 'foo' });
+      expect(await events.next()).toEqual(ping('-1,0,0', 0));
+      const seen: unknown[] = [];
+      const follow = (async () => {
+        for (let event = await events.next(); event; event = await events.next()) seen.push(event);
+      })();
+      for (const second of range(0, 3)) {
+        for (const _publish of range(0, 10)) {
+          await publishAll(api, bars(1));
+          await api.clock.advance(100);
+        }
+        expect(seen).toHaveLength(second + 1);
       }
-      expect(seen).toHaveLength(second + 1);
-    }
-    expect(seen).toEqual([9, 19, 29].map((n) => ping(`${n},0,0`, n + 1)));
-    await api.clock.advance(14_999);
-    expect(seen).toHaveLength(3);
-    await api.clock.advance(1);
-    expect(seen.at(-1)).toEqual(ping('29,0,0', 30));
-    expect(seen).toHaveLength(4);
-    await events.cancel();
-    await follow;
-  });
+      expect(seen).toEqual([9, 19, 29].map((n) => ping(`${n},0,0`, n + 1)));
+      await api.clock.advance(14_999);
+      expect(seen).toHaveLength(3);
+      await api.clock.advance(1);
+      expect(seen.at(-1)).toEqual(ping('29,0,0', 30));
+      expect(seen).toHaveLength(4);
+      await events.cancel();
+      await follow;
+    },
+  );
 
-  localTest('LR3: [DONE] covers what was passed over behind the last message', async ({ api }) => {
+  localTest('LR3: covers trailing skipped messages in the id of [DONE]', async ({ api }) => {
     await prepare(api);
     const until = api.clock.nowMs() + 1;
     await api.clock.advance(1);
@@ -184,7 +187,7 @@ describe('an event stream', () => {
     expect(events).toEqual([{ id: '9,0,0', data: '[DONE]' }]);
   });
 
-  localTest('LR3 LR4: a limit counts what is given', async ({ api }) => {
+  localTest('LR3 LR4: counts only delivered messages towards limit', async ({ api }) => {
     await prepare(api);
     const events = await (await openEvents(api, { filter: 'foo', limit: 2 })).rest();
 
@@ -196,7 +199,7 @@ describe('an event stream', () => {
     ]);
   });
 
-  localTest('LR3 O16: tells a gap, and what it passes over behind it', async ({ api }) => {
+  localTest('LR3 O16: reports a gap, then the messages skipped after it', async ({ api }) => {
     await prepare(api);
     await api.call(`POST ${STREAM}/trim`, { body: { before: 8 } });
     const events = await openEvents(api, { filter: 'foo', from: 3 });
@@ -207,7 +210,7 @@ describe('an event stream', () => {
     ]);
   });
 
-  localTest('LR3: is fed by POST too, with a filter as JSON', async ({ api }) => {
+  localTest('LR3: can be opened by POST with a JSON filter', async ({ api }) => {
     await prepare(api);
     const response = await api.open(`POST ${STREAM}/read`, {
       body: { as: 'sse', filter: { 'x-stream-filter': 'foo' }, limit: 2 },
@@ -217,7 +220,7 @@ describe('an event stream', () => {
   });
 });
 
-localTest('LR3: followed lines are those that match', async ({ api }) => {
+localTest('LR3: follow=true sends only matching lines', async ({ api }) => {
   await prepare(api);
   const response = await api.open(`GET ${STREAM}/messages?follow=true&as=ndjson&filter=foo`);
   const lines = createLineReader(response);
@@ -231,7 +234,7 @@ localTest('LR3: followed lines are those that match', async ({ api }) => {
   await lines.cancel();
 });
 
-localTest('LR5: a follower that goes away while it looks on looks no further', async () => {
+localTest('LR5: a follower that disconnects during a scan stops the scan', async () => {
   const { api, scans } = createWatched();
   await createStream(api);
   const text = 'x'.repeat(1_000_000);

@@ -1,4 +1,4 @@
-/** What bounds a page of a filter, and how far it brings its reader. */
+/** The bounds of a filtered page, and how far it advances `next`. */
 import { describe, expect } from 'vitest';
 import { inProcess, test } from '../../support/api-test.ts';
 import { createStream, publish, told } from '../../support/publish/publish-steps.ts';
@@ -12,8 +12,8 @@ import { offsetsOf, range, read, readPage } from '../../support/read/read-steps.
 
 const manyTest = inProcess('thousands of requests');
 
-describe('a page of a filter', () => {
-  test('LR4: has a limit of what matches, and passes over the rest', async ({ api }) => {
+describe('a filtered page', () => {
+  test('LR4: applies limit to matching messages only', async ({ api }) => {
     await createStream(api);
     await publishAll(
       api,
@@ -25,7 +25,7 @@ describe('a page of a filter', () => {
     expect(page).toMatchObject({ next: 34, tail: 100, up_to_date: false, poll_after_ms: 0 });
   });
 
-  test('LR4: counts the bytes of what matches, and gives one message at least', async ({ api }) => {
+  test('LR4: applies max_bytes to matching messages, and returns at least one', async ({ api }) => {
     await createStream(api);
     const bodies = ['x'.repeat(500), 'y'.repeat(5_000), 'x'.repeat(500)];
     await publishAll(
@@ -39,9 +39,7 @@ describe('a page of a filter', () => {
     expect(await filteredOffsets(api, { from: 1, filter: 'bar', max_bytes: 1 })).toEqual([1]);
   });
 
-  test('O5 O15: begins with a gap as any other, although nothing behind it matches', async ({
-    api,
-  }) => {
+  test('O5 O15: reports a gap even when nothing after it matches', async ({ api }) => {
     await createFiltered(api);
     await api.call('POST /v1/streams/s/trim', { body: { before: 3 } });
     const gap = { requested: 1, first_available: 3, missing: 2 };
@@ -57,7 +55,7 @@ describe('a page of a filter', () => {
     });
   });
 
-  test('O14: by time: the start is found first', async ({ api }) => {
+  test('O14: resolves its start before applying the filter', async ({ api }) => {
     await createFiltered(api);
 
     expect(await filteredOffsets(api, { from: 'last', filter: 'foo' })).toEqual([]);
@@ -65,7 +63,7 @@ describe('a page of a filter', () => {
     expect(await filteredOffsets(api, { from: '1h', filter: 'foo' })).toEqual([1, 3, 4]);
   });
 
-  test('O14: resolving and planning take none', async ({ api }) => {
+  test('O14: /offsets and /read-plan reject a filter', async ({ api }) => {
     await createFiltered(api);
     const unknown = { status: 400, code: 'invalid_request', field: 'filter' };
 
@@ -75,7 +73,7 @@ describe('a page of a filter', () => {
   });
 });
 
-manyTest('F7: a page ends when much was looked at, and tells how far it is', async ({ api }) => {
+manyTest('F7: a page ends at the scan limit, and next reports its progress', async ({ api }) => {
   await createStream(api);
   const text = 'x'.repeat(1_000_000);
   for (const _request of range(0, 40)) await publish(api, [{ text }]);

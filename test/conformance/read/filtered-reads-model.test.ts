@@ -1,4 +1,4 @@
-/** Filtered reads against full ones: what a walk by pages gives is what a naive look at all messages says. */
+/** Model test: paging with a filter returns the same messages as naively filtering a full read. */
 import fc from 'fast-check';
 import { expect } from 'vitest';
 import type { Api } from '../../support/api.ts';
@@ -20,7 +20,7 @@ interface Wanted {
 
 type Headers = Readonly<Record<string, unknown>> | undefined;
 
-/** By the words of the rules, and nothing else. */
+/** A naive implementation of the SPEC's filter rules. */
 function isWanted(headers: Headers, wanted: Wanted): boolean {
   const own = headers?.['x-stream-filter-value'];
   if (wanted.unfiltered && own === undefined) return true;
@@ -113,7 +113,7 @@ function asHeaders(given: unknown): Headers {
 }
 
 manyTest(
-  'F7 O15: a walk gives each message that matches once, whatever bounds its pages',
+  'F7 O15: paging returns each matching message once, with any page bounds',
   async () => {
     const property = fc.asyncProperty(
       requests,

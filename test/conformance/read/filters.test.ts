@@ -1,4 +1,4 @@
-/** Filters of reads: which messages are delivered, by whichever form they are asked for. */
+/** Read filters: which messages match, in every request form. */
 import { describe, expect } from 'vitest';
 import { encodeFrameHeader, MESSAGES_TYPE } from '../../../lib/wire/frame.ts';
 import { encodeRecords } from '../../../lib/wire/record.ts';
@@ -72,7 +72,7 @@ function queryOf({ filter, match_unfiltered, from = 'first', ...rest }: Case): Q
   };
 }
 
-describe('of six messages', () => {
+describe('on six messages', () => {
   test.for(TABLE)('F1 F2 F3 F4 F5 F6 O14: %j gives %j', async ([asked, offsets], { api }) => {
     await createFiltered(api);
     const page = await readPage(api, queryOf(asked));
@@ -84,7 +84,7 @@ describe('of six messages', () => {
     expect(pageOf(await readByBody(api, members, text)).messages).toEqual(page.messages);
   });
 
-  test('O15 F7: page by page each comes once, and there is an end', async ({ api }) => {
+  test('O15 F7: paging returns each match once, and terminates', async ({ api }) => {
     await createFiltered(api);
     const pages = await walk(api, { from: 'first', filter: 'foo', limit: 1 });
 
@@ -93,7 +93,7 @@ describe('of six messages', () => {
   });
 
   test.for(['ndjson', 'text', 'binary', 'cloudevents'])(
-    'F7: as %s they are the same, and so is next',
+    'F7: as=%s returns the same matches and the same next',
     async (as, { api }) => {
       await createFiltered(api);
       const plain = await read(api, { filter: 'foo', as });
@@ -109,7 +109,7 @@ describe('of six messages', () => {
   );
 });
 
-describe('a value', () => {
+describe('a filter value', () => {
   test.for([
     ['foo, bar', 'foo', 1],
     ['foo, bar', 'bar', 0],
@@ -124,7 +124,7 @@ describe('a value', () => {
     expect(await filteredOffsets(api, { filter })).toHaveLength(count);
   });
 
-  test('F2 F5: of a header of another name is none', async ({ api }) => {
+  test('F2 F5: is not taken from a header whose name only ends the same', async ({ api }) => {
     await createStream(api);
     await publishAll(api, [{ headers: { 'orig-x-stream-filter-value': 'foo' } }]);
 
@@ -132,7 +132,7 @@ describe('a value', () => {
     expect(await filteredOffsets(api, { filter: 'foo', match_unfiltered: 'true' })).toEqual([0]);
   });
 
-  test('F2 D1: does not change who is known as a publisher', async ({ api }) => {
+  test('F2 D1: does not affect publisher deduplication', async ({ api }) => {
     await createStream(api);
     const named = { publisher: 'p', publishing_id: 1 };
     const messages = [{ text: 'm', ...valued('a') }];
@@ -169,7 +169,7 @@ test.for([
   expect(offsetsOf(pageOf(await readByBody(api, {}, filter)))).toEqual(offsets);
 });
 
-test('F7: 101 of each kind in three requests, and only those wanted', async ({ api }) => {
+test('F7: only the matching request of three is returned', async ({ api }) => {
   await createStream(api);
   const many = (value: string) => range(0, 101).map(() => valued(value));
   for (const value of ['apple', 'banana', 'apple']) await publishAll(api, many(value));
@@ -177,7 +177,7 @@ test('F7: 101 of each kind in three requests, and only those wanted', async ({ a
   expect(await filteredOffsets(api, { filter: 'banana' })).toEqual(range(101, 202));
 });
 
-test('F7: within one request too', async ({ api }) => {
+test('F7: only the matching messages within one request are returned', async ({ api }) => {
   await createStream(api);
   await publishAll(
     api,
@@ -187,7 +187,7 @@ test('F7: within one request too', async ({ api }) => {
   expect(await filteredOffsets(api, { filter: 'banana' })).toEqual([2]);
 });
 
-test('F2 P10: a header that is no text is refused with all of its request', async ({ api }) => {
+test('F2 P10: a non-string filter value rejects the whole request', async ({ api }) => {
   await createStream(api);
   for (const value of [5, true, null, ['foo'], { a: 'foo' }]) {
     const wrong = { text: 'b', headers: { 'x-stream-filter-value': value } };
@@ -206,7 +206,7 @@ test('F2 P10: a header that is no text is refused with all of its request', asyn
 test.for([
   ['as lines', 'application/vnd.varve.messages+ndjson'],
   ['as a binary batch', 'application/vnd.varve.messages'],
-])('F2 P1: nor is one stored %s', async ([, type = ''], { api }) => {
+])('F2 P1: a non-string filter value is also rejected %s', async ([, type = ''], { api }) => {
   await createStream(api);
   const bad = ['5', 'true', 'null', '["foo"]', '{"a":"foo"}'];
   for (const value of bad) {
@@ -232,7 +232,7 @@ function frameOf(headers: string): Uint8Array {
   return Buffer.concat([encodeFrameHeader({ count: 3, records }), records]);
 }
 
-test('O6 O15: an empty stream has no match, and next says so', async ({ api }) => {
+test('O6 O15: a page without matches still reports next', async ({ api }) => {
   await createStream(api);
   expect(await readPage(api, { filter: 'foo' })).toMatchObject({ messages: [], next: 0 });
   await publish(api, numbered(3));

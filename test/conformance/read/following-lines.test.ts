@@ -1,4 +1,4 @@
-/** `follow=true`: lines of what is there, then of each message as it comes. */
+/** `follow=true` streams lines: first the stored messages, then each new one. */
 import { describe, expect } from 'vitest';
 import type { Api } from '../../support/api.ts';
 import { inProcess, test } from '../../support/api-test.ts';
@@ -24,7 +24,7 @@ async function linesOf(reader: LineReader, count: number): Promise<readonly unkn
   return lines;
 }
 
-test('LR3: text gives the bodies, each as a line at once', async ({ api }) => {
+test('LR3: text sends each body as a line immediately', async ({ api }) => {
   await createStream(api);
   await publish(api, texts('a', 'b'));
   const lines = await follow(api, { as: 'text' });
@@ -36,7 +36,7 @@ test('LR3: text gives the bodies, each as a line at once', async ({ api }) => {
   }
 });
 
-test('LR3: ndjson gives message objects', async ({ api }) => {
+test('LR3: ndjson sends message objects', async ({ api }) => {
   await createStream(api);
   await publish(api, texts('a'));
   const lines = await follow(api, { as: 'ndjson', from: 'first' });
@@ -55,7 +55,7 @@ test('LR3: ndjson gives message objects', async ({ api }) => {
   ]);
 });
 
-test('LR3: says the facts of its beginning in headers', async ({ api }) => {
+test('LR3: reports its start position in response headers', async ({ api }) => {
   await createStream(api);
   await publish(api, texts('a', 'b'));
   const { headers } = await follow(api, { as: 'text', from: 1 });
@@ -66,7 +66,7 @@ test('LR3: says the facts of its beginning in headers', async ({ api }) => {
   expect(JSON.parse(headers.get('varve-resolved') ?? '')).toMatchObject({ offset: 1 });
 });
 
-localTest('LR3: silence is silence: a ping is no line', async ({ api }) => {
+localTest('LR3: sends no line for a ping', async ({ api }) => {
   await createStream(api);
   const lines = await follow(api, { as: 'text' });
   const next = lines.line();
@@ -77,11 +77,11 @@ localTest('LR3: silence is silence: a ping is no line', async ({ api }) => {
   expect(await next).toBe('a');
 });
 
-describe('it ends', () => {
+describe('the response ends', () => {
   localTest.for<[string, Query, readonly string[]]>([
-    ['at a limit', { limit: 2 }, ['a', 'b']],
-    ['at a limit of bytes', { max_bytes: 3 }, ['a', 'b', 'c']],
-    ['before a time that has come', { until: 1_795_946_400_001 }, ['a', 'b', 'c', 'd']],
+    ['at limit', { limit: 2 }, ['a', 'b']],
+    ['at max_bytes', { max_bytes: 3 }, ['a', 'b', 'c']],
+    ['at an until in the past', { until: 1_795_946_400_001 }, ['a', 'b', 'c', 'd']],
   ])('LR3 LR4: %s', async ([, query, given], { api }) => {
     await createStream(api);
     await publish(api, texts('a', 'b', 'c', 'd'));
@@ -91,7 +91,7 @@ describe('it ends', () => {
     expect(await linesOf(lines, given.length + 1)).toEqual([...given, undefined]);
   });
 
-  pulledTest('LR3 T11: before a gap that its reader is to be told of', async ({ api }) => {
+  pulledTest('LR3 T11: before a gap, which the next request reports', async ({ api }) => {
     await createStream(api);
     await publish(api, texts('a', 'b'));
     const lines = await follow(api, { as: 'text' });
@@ -105,7 +105,7 @@ describe('it ends', () => {
     );
   });
 
-  test('LR3 O5: but not at the one that its headers tell of', async ({ api }) => {
+  test('LR3 O5: but not at an initial gap that its headers report', async ({ api }) => {
     await createStream(api);
     await publish(api, texts('a', 'b', 'c'));
     await trim(api, 2);
@@ -116,13 +116,16 @@ describe('it ends', () => {
   });
 });
 
-describe('follow is refused', () => {
-  test.for(['as=json', 'as=binary', ''])('for %j, which has no lines', async (format, { api }) => {
-    await createStream(api);
-    const answer = await api.call(`GET ${STREAM}/messages?follow=true&${format}`);
+describe('follow is rejected', () => {
+  test.for(['as=json', 'as=binary', ''])(
+    'for %j, which is not line-based',
+    async (format, { api }) => {
+      await createStream(api);
+      const answer = await api.call(`GET ${STREAM}/messages?follow=true&${format}`);
 
-    expect(told(answer)).toMatchObject({ status: 400, code: 'invalid_request', field: 'follow' });
-  });
+      expect(told(answer)).toMatchObject({ status: 400, code: 'invalid_request', field: 'follow' });
+    },
+  );
 
   test('O5: below first with on_gap=error', async ({ api }) => {
     await createStream(api);
@@ -134,7 +137,9 @@ describe('follow is refused', () => {
   });
 });
 
-test('LR3: follow=false is a page, and an event stream follows anyway', async ({ api }) => {
+test('LR3: follow=false returns a page, and an event stream accepts follow=true', async ({
+  api,
+}) => {
   await createStream(api);
   await publish(api, texts('a'));
 

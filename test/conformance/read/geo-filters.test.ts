@@ -1,4 +1,4 @@
-/** Geo filters of reads: places in headers against areas. The geometry itself has tests of its own. */
+/** Geographic read filters. The geometry has its own unit tests. */
 import { describe, expect } from 'vitest';
 import type { Api } from '../../support/api.ts';
 import { test } from '../../support/api-test.ts';
@@ -24,7 +24,9 @@ const boxed = (lats: readonly [number, number], lons: readonly [number, number])
 
 const EVERYWHERE = boxed([-90, 90], [-180, 180]);
 
-test('G1: coordinates are numbers or decimal texts, in range, and both there', async ({ api }) => {
+test('G1: both coordinates must be present and in range, as numbers or decimal strings', async ({
+  api,
+}) => {
   await createStream(api);
   const usable = [placed(40, -74), placed('40', '-74.0'), placed(90, '180'), placed(-90, -180)];
   const unusable = ['40,7', '0x28', 'north', '', '4e2', '90.5', 100, null, true, [1], ' 40'];
@@ -41,7 +43,7 @@ test('G1: coordinates are numbers or decimal texts, in range, and both there', a
   expect(await matched(api, within(40, -74, 0.001))).toEqual([0, 1]);
 });
 
-test('G2: a radius, over the antimeridian and the poles too', async ({ api }) => {
+test('G2: a radius matches across the antimeridian and the poles', async ({ api }) => {
   await createStream(api);
   await publishAll(api, [
     placed(40.8028, -74.006),
@@ -62,7 +64,7 @@ test('G2: a radius, over the antimeridian and the poles too', async ({ api }) =>
   expect(await matched(api, within(90, 10, 0.001))).toEqual([4]);
 });
 
-test('G3 F4: a box has its edges; one over the antimeridian is two', async ({ api }) => {
+test('G3 F4: a box includes its edges, and the antimeridian needs two boxes', async ({ api }) => {
   await createStream(api);
   await publishAll(api, [
     ...[179.5, -179.5, 180, -180, 0].map((lon) => placed(-16.5, lon)),
@@ -76,7 +78,7 @@ test('G3 F4: a box has its edges; one over the antimeridian is two', async ({ ap
   expect(await matched(api, boxed([40, 41], [-75, -73]))).toEqual([5, 6]);
 });
 
-test('G4: a polygon has its southern and western edges', async ({ api }) => {
+test('G4: a polygon includes its southern and western edges', async ({ api }) => {
   await createStream(api);
   await publishAll(api, [
     placed(40.5, -74),
@@ -97,8 +99,8 @@ test('G4: a polygon has its southern and western edges', async ({ api }) => {
   }
 });
 
-describe('with other parts', () => {
-  test('G2 F4: what is near and what is food', async ({ api }) => {
+describe('an area combined with other filter parts', () => {
+  test('G2 F4: a radius and a filter value', async ({ api }) => {
     await createStream(api);
     const near = [40.7484, -73.9857] as const;
     const far = [40.6782, -73.9442] as const;
@@ -123,7 +125,7 @@ describe('with other parts', () => {
     expect(await matched(api, filter)).toEqual([0]);
   });
 
-  test('F5 G2: match_unfiltered passes what is far away and has no filter value', async ({
+  test('F5 G2: match_unfiltered passes a distant message without a filter value', async ({
     api,
   }) => {
     await createStream(api);

@@ -1,4 +1,4 @@
-/** Live readers that go away or fall behind: what they cost, and that they hold nobody up. */
+/** Live readers that disconnect or fall behind cause no further reads and block no other client. */
 import { describe, expect, onTestFinished } from 'vitest';
 import { type Api, createApi } from '../../support/api.ts';
 import { inProcess } from '../../support/api-test.ts';
@@ -11,7 +11,7 @@ import { publishEach, range, readPage, trim } from '../../support/read/read-step
 
 const test = inProcess('its hand on the clock');
 
-/** An API whose reads from the store are counted. */
+/** Returns an API that counts its store reads. */
 function countingApi() {
   const { wrapLog, reads } = createReadCounter();
   const api = createApi({ wrapLog });
@@ -23,8 +23,8 @@ async function publishLarge(api: Api, count: number): Promise<void> {
   for (const n of range(0, count)) await publish(api, texts(`${n}`.padStart(100_000)));
 }
 
-describe('a thousand clients that go away', () => {
-  test('LR5: wait no longer, and nothing is read for them', async () => {
+describe('many disconnecting clients', () => {
+  test('LR5: stop waiting, and cause no further reads', async () => {
     const { api, reads } = countingApi();
     await createStream(api);
     await publishEach(api, 3);
@@ -45,14 +45,14 @@ describe('a thousand clients that go away', () => {
     expect(reads()).toBe(before);
   });
 
-  test('LR5: end their event streams, and nothing is read for them', async () => {
+  test('LR5: close their event streams, and cause no further reads', async () => {
     const { api, reads } = countingApi();
     await createStream(api);
     await publishEach(api, 3);
     const streams = await Promise.all(range(0, 1_000).map(() => openEvents(api, { from: 3 })));
     await Promise.all(streams.map((events) => events.next()));
     const waiting = streams.map((events) => events.next().catch(() => undefined));
-    // They come to their waits some at a time.
+    // The readers reach their waits in batches.
     while (api.clock.waiting() < 1_000) await settle();
 
     const before = reads();
@@ -64,7 +64,7 @@ describe('a thousand clients that go away', () => {
     expect(reads()).toBe(before);
   });
 
-  test('LR5: end in the middle of what there is to read', async () => {
+  test('LR5: cause no further reads when they stop in the middle of a backlog', async () => {
     const { api, reads } = countingApi();
     await createStream(api);
     await publishLarge(api, 10);
@@ -81,7 +81,7 @@ describe('a thousand clients that go away', () => {
 });
 
 test.for(['as=sse', 'as=ndjson&follow=true'])(
-  'LR5: a body of %s that is never asked for reads nothing',
+  'LR5: an unconsumed body of %s causes no reads',
   async (query) => {
     const { api, reads } = countingApi();
     await createStream(api);
@@ -97,7 +97,7 @@ test.for(['as=sse', 'as=ndjson&follow=true'])(
 );
 
 describe('a slow reader', () => {
-  test('LR5: is read for only as fast as it takes', async () => {
+  test('LR5: applies backpressure to store reads', async () => {
     const { api, reads } = countingApi();
     await createStream(api);
     await publishLarge(api, 20);
@@ -110,7 +110,7 @@ describe('a slow reader', () => {
     }
   });
 
-  test('LR5: holds up neither publishers nor other readers', async () => {
+  test('LR5: blocks neither publishers nor other readers', async () => {
     const { api } = countingApi();
     await createStream(api);
     await publishLarge(api, 5);
@@ -126,7 +126,7 @@ describe('a slow reader', () => {
     expect(await slow.next()).toMatchObject({ data: { messages: [{ offset: 1 }] } });
   });
 
-  test('LR5 LR3: that is overtaken by a trim is told, and goes on behind it', async () => {
+  test('LR5 LR3: gets a gap and continues when a trim overtakes it', async () => {
     const { api } = countingApi();
     await createStream(api);
     await publishLarge(api, 20);
@@ -145,7 +145,7 @@ describe('a slow reader', () => {
   });
 });
 
-test('LR5: a server that ends cuts event streams without a last word', async () => {
+test('LR5: shutdown ends event streams without [DONE]', async () => {
   const { api } = countingApi();
   await createStream(api);
   await publishEach(api, 1);

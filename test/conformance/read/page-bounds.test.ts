@@ -1,4 +1,4 @@
-/** What bounds a page: a number of messages, of bytes, a time. */
+/** Page bounds: `limit`, `max_bytes` and `until`. */
 import { describe, expect } from 'vitest';
 import { type Api, type LocalApi, START_MS, steadyHeaders } from '../../support/api.ts';
 import { inProcess, test } from '../../support/api-test.ts';
@@ -16,7 +16,7 @@ import {
 
 const localTest = inProcess('its hand on the clock');
 
-/** Messages of so many bytes, each in a request of its own. */
+/** Publishes messages of this size, one per request. */
 async function publishSized(api: Api, count: number, bytes: number): Promise<void> {
   await createStream(api);
   for (const _request of range(0, count)) await publish(api, texts('x'.repeat(bytes)));
@@ -43,7 +43,7 @@ describe('five messages of 500 kB', () => {
   });
 });
 
-test('LR4: a page may begin and end inside a chunk, by bytes too', async ({ api }) => {
+test('LR4: a page bounded by max_bytes may begin and end inside a chunk', async ({ api }) => {
   await createStream(api);
   await publish(api, texts(...range(0, 10).map(() => '0123456789')));
 
@@ -53,7 +53,7 @@ test('LR4: a page may begin and end inside a chunk, by bytes too', async ({ api 
   expect(offsetsOf(await readPage(api, { from: 9, max_bytes: 29 }))).toEqual([9]);
 });
 
-test('LR4: key, headers and properties count as bytes, whatever the body has', async ({ api }) => {
+test('LR4: the key and headers count towards max_bytes', async ({ api }) => {
   await createStream(api);
   const message = { text: 'x', key: 'k'.repeat(49), headers: { h: 'v'.repeat(42) } };
   await publish(api, [message, message, message]);
@@ -63,7 +63,7 @@ test('LR4: key, headers and properties count as bytes, whatever the body has', a
   expect(offsetsOf(await readPage(api, { max_bytes: 199 }))).toEqual([0]);
 });
 
-test('LR4: the default is 1000 messages, the most 10 000', async ({ api }) => {
+test('LR4: limit defaults to 1000, and can be up to 10 000', async ({ api }) => {
   await createStream(api);
   await publishEach(api, 10_000, 1);
 
@@ -93,7 +93,9 @@ test.for([1, 7, 64, 999, 1_000])(
   },
 );
 
-test('LR4 O15: pages of bytes give every message once, empty ones too', async ({ api }) => {
+test('LR4 O15: paging by max_bytes returns every message once, including empty ones', async ({
+  api,
+}) => {
   await createStream(api);
   await publish(api, texts('', '', 'abc', '', 'abcdefghij', '', '', 'abcdef'));
   const pages: (readonly number[])[] = [];
@@ -134,7 +136,7 @@ describe('until', () => {
     expect(page.tail).toBe(3);
   });
 
-  localTest('LR4: does not shift where a reader starts', async ({ api }) => {
+  localTest('LR4: does not change the start position', async ({ api }) => {
     await publishThree(api);
 
     expect((await readPage(api, { until: START_MS + 1 })).resolved.offset).toBe(0);

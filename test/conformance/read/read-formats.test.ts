@@ -1,4 +1,4 @@
-/** The formats of reading: how one is chosen, and that all of them give the same. */
+/** Read formats: content negotiation, and equivalent results in every format. */
 import { describe, expect } from 'vitest';
 import { decodeFrames, MESSAGES_TYPE } from '../../../lib/wire/frame.ts';
 import { decodeRecord } from '../../../lib/wire/record.ts';
@@ -66,7 +66,7 @@ describe('the format', () => {
     expect((await read(api)).headers.get('content-type')).toBe('application/json');
   });
 
-  test.for(FORMATS)('is what as=%s says, whatever Accept says', async (format, { api }) => {
+  test.for(FORMATS)('follows as=%s regardless of Accept', async (format, { api }) => {
     await createStream(api);
     await publishEach(api, 1);
     for (const accept of ['image/png', 'application/json', 'text/event-stream']) {
@@ -76,7 +76,7 @@ describe('the format', () => {
   });
 
   test.for(['image/png', 'application/json;q=0', 'text/html', 'application/cloudevents+json'])(
-    'for Accept %s is none',
+    'for Accept %s is not acceptable',
     async (accept, { api }) => {
       await createStream(api);
 
@@ -89,7 +89,7 @@ describe('the format', () => {
   );
 });
 
-/** The bodies in an answer, as text, whatever the format. */
+/** Extracts the message bodies of a response as text, for each format. */
 const BODIES: {
   readonly [Format in (typeof FORMATS)[number]]: (text: string, bytes: Uint8Array) => unknown[];
 } = {
@@ -114,9 +114,9 @@ const BODIES: {
 
 const SITUATIONS: readonly [string, Query][] = [
   ['from first', {}],
-  ['behind a gap', { from: 1 }],
+  ['after a gap', { from: 1 }],
   ['in the middle', { from: 5 }],
-  ['counted back', { from: -3 }],
+  ['from a negative offset', { from: -3 }],
 ];
 
 describe.for(FORMATS)('as %s', (format) => {
@@ -125,7 +125,7 @@ describe.for(FORMATS)('as %s', (format) => {
     await publish(api, numbered(4));
     await publish(api, texts('ä', '🜁', 'x', 'y', 'z'));
     await trim(api, 3);
-    // A limit that the tail is reached with ends an event stream too.
+    // A limit that is reached at the tail also ends an event stream.
     const page = await readPage(api, query);
     const answer = await read(api, { ...query, as: format, limit: page.messages.length });
     const { headers } = answer;
@@ -155,7 +155,7 @@ describe.for(FORMATS)('as %s', (format) => {
     });
   });
 
-  test('O6: an offset above next is said to be clamped in a header', async ({ api }) => {
+  test('O6: clamping an offset above next is reported in a header', async ({ api }) => {
     await createStream(api);
     await publishEach(api, 2);
     const answer = await api.open(`GET ${STREAM}/messages?from=7&as=${format}`);
@@ -166,7 +166,7 @@ describe.for(FORMATS)('as %s', (format) => {
     expect(answer.headers.get('varve-next')).toBe('2');
   });
 
-  test('O15: is not kept by caches, which are told what it depends on', async ({ api }) => {
+  test('O15: is not kept by caches, and sets Vary', async ({ api }) => {
     await createStream(api);
     await publishEach(api, 1);
     const { headers } = await read(api, { as: format, limit: 1 });
@@ -195,7 +195,7 @@ describe('Varve-Next', () => {
   });
 });
 
-test('P10: text is the bodies alone, each ended by a line feed', async ({ api }) => {
+test('P10: text returns only the bodies, each followed by a line feed', async ({ api }) => {
   await createStream(api);
   await publish(api, [{ text: 'a' }, { json: { b: 1.1 } }, { text: '' }, { base64: 'AP8=' }]);
 
@@ -204,7 +204,7 @@ test('P10: text is the bodies alone, each ended by a line feed', async ({ api })
 });
 
 localTest(
-  'P10 O13: binary gives the records with offset and time of each chunk',
+  'P10 O13: binary returns the records with the offset and timestamp of each chunk',
   async ({ api }) => {
     await createStream(api);
     await publishEach(api, 3);
@@ -220,7 +220,7 @@ localTest(
   },
 );
 
-test('O15: HEAD is answered as GET is, without a body', async ({ api }) => {
+test('O15: HEAD has the headers of GET, without a body', async ({ api }) => {
   await createStream(api);
   await publishEach(api, 2);
   for (const format of FORMATS) {

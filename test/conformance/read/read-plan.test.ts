@@ -1,4 +1,4 @@
-/** Reading past the service: which objects a plan names, and what stores without objects say (SPEC LR7). */
+/** Read plans (SPEC LR7): the objects that a plan lists, and stores that have no objects. */
 import { expect, onTestFinished } from 'vitest';
 import { createApi } from '../../support/api.ts';
 import { inProcess } from '../../support/api-test.ts';
@@ -23,7 +23,7 @@ async function openStream() {
   return api;
 }
 
-test('LR7: names consecutive objects from a position on, with a URL for each', async () => {
+test('LR7: lists consecutive objects from a position, each with a URL', async () => {
   const api = await openStream();
   const plan = (await api.call(PLAN, { body: { from: 3 } })).json();
 
@@ -40,7 +40,7 @@ test('LR7: names consecutive objects from a position on, with a URL for each', a
   expect(plan['expires_at']).toBe(api.clock.nowMs() + 900_000);
 });
 
-test('LR7: ends when there are enough bytes, and goes on at its next', async () => {
+test('LR7: ends at max_bytes, and continues from its next', async () => {
   const api = await openStream();
   const first = (await api.call(PLAN, { body: { max_bytes: 1 } })).json();
   expect(first).toMatchObject({ next: 2, objects: [{ start: 0, end: 2 }] });
@@ -53,7 +53,7 @@ test('LR7: ends when there are enough bytes, and goes on at its next', async () 
   });
 });
 
-test('LR7 O16: tells of what was dropped as a read does', async () => {
+test('LR7 O16: reports a gap like a read', async () => {
   const api = await openStream();
   await api.call(`POST ${STREAM}/trim`, { body: { before: 5 } });
 
@@ -63,7 +63,7 @@ test('LR7 O16: tells of what was dropped as a read does', async () => {
   });
 });
 
-test('LR7: a store whose objects cannot be reached says so', async () => {
+test('LR7: is not_supported on a store without object URLs', async () => {
   const api = createApi({ store: 'embedded' });
   onTestFinished(() => api.close());
   await createStream(api);

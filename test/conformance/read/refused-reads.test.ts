@@ -1,4 +1,4 @@
-/** Reads that are refused, each naming what is wrong: nothing is read, nothing taken for a near miss. */
+/** Invalid reads are rejected with the field name. Nothing is read, and nothing is guessed. */
 import { describe, expect } from 'vitest';
 import { test } from '../../support/api-test.ts';
 import {
@@ -17,7 +17,7 @@ const NO_POSITIONS = [
   ...['9007199254740992', '9223372036854775808', '-9223372036854775809', '5'.repeat(100)],
 ];
 
-describe('no position', () => {
+describe('an invalid position is rejected', () => {
   test.for(NO_POSITIONS)('O12: %j', async (from, { api }) => {
     await createStream(api);
     await publish(api, numbered(3));
@@ -47,7 +47,7 @@ test.for([
   [-2, 3],
   ['-2', 3],
   ['next', 5],
-] as const)('O4 O7: %j is a position in JSON', async ([from, start], { api }) => {
+] as const)('O4 O7: but %j is a valid position in JSON', async ([from, start], { api }) => {
   await createStream(api);
   await publish(api, numbered(5));
 
@@ -78,7 +78,7 @@ describe('a parameter', () => {
     ['LR3', 'follow=yes', 'follow'],
     ['format', 'as=xml', 'as'],
     ['format', 'body=hex', 'body'],
-  ])('%s: %s is refused by name', async ([, query, field], { api }) => {
+  ])('%s: %s is rejected by name', async ([, query, field], { api }) => {
     await createStream(api);
     const refused = { status: 400, code: 'invalid_request', field };
 
@@ -100,7 +100,7 @@ describe('a parameter', () => {
     ['LR3', { follow: 'true' }],
     ['format', { as: 'xml' }],
     ['O12', { form: 1 }],
-  ] as const)('%s: %j is refused as a member by name', async ([, body], { api }) => {
+  ] as const)('%s: %j is rejected by name as a body field', async ([, body], { api }) => {
     await createStream(api);
 
     expect(told(await api.call(`POST ${STREAM}/read`, { body }))).toMatchObject({
@@ -110,7 +110,7 @@ describe('a parameter', () => {
     });
   });
 
-  test('O12 P11: of a stream that is missing is not looked at', async ({ api }) => {
+  test('O12 P11: is not validated when the stream is missing', async ({ api }) => {
     for (const query of ['from=junk', 'limit=0', 'consumer=.', 'commit=1', 'as=xml', 'filter=,']) {
       expect(told(await api.call(`GET ${STREAM}/messages?${query}`))).toMatchObject({
         status: 404,
@@ -119,7 +119,7 @@ describe('a parameter', () => {
     }
   });
 
-  test('that makes the URL longer than 16 KiB is refused with the limit', async ({ api }) => {
+  test('that makes the URL longer than 16 KiB is rejected with the limit', async ({ api }) => {
     await createStream(api);
 
     expect(told(await read(api, { from: '1'.repeat(100_000) }))).toMatchObject({

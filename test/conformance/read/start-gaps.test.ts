@@ -1,4 +1,4 @@
-/** Where a reader starts on a stream of which [501, 901) is left, and what it is told about the rest. */
+/** Start positions and gaps on a stream that retains [501, 901). */
 import { describe, expect } from 'vitest';
 import type { Api } from '../../support/api.ts';
 import { test } from '../../support/api-test.ts';
@@ -22,14 +22,14 @@ const gap = (requested: number) => ({
   missing: 501 - requested,
 });
 
-/** The same question in every form that a page can be asked for. */
+/** The same query in every request form. */
 const FORMS: readonly [string, (api: Api, query: Query) => Promise<Record<string, unknown>>][] = [
   ['a read', async (api, query) => told(await read(api, query))],
   [
     'a read by POST',
     async (api, query) => told(await api.call('POST /v1/streams/s/read', { body: query })),
   ],
-  ['its offset', resolve],
+  ['an offset lookup', resolve],
   [
     'an event stream',
     async (api, query) =>
@@ -37,14 +37,14 @@ const FORMS: readonly [string, (api: Api, query: Query) => Promise<Record<string
   ],
 ];
 
-describe('a number below first', () => {
+describe('an offset below first', () => {
   test.for([
     [100, 100],
     [500, 500],
     [1, 1],
     [0, 0],
     ['-0', 0],
-  ] as const)('O5: %s starts at first and names what is missing', async ([from, n], { api }) => {
+  ] as const)('O5: %s starts at first and reports the gap', async ([from, n], { api }) => {
     await retained(api, 501, 901);
 
     expect(await readPage(api, { from, limit: 1 })).toEqual({
@@ -68,7 +68,7 @@ describe('a number below first', () => {
     });
   });
 
-  test.for(FORMS)('O5: %s with on_gap=error is refused, each time', async ([, ask], { api }) => {
+  test.for(FORMS)('O5: %s with on_gap=error is rejected every time', async ([, ask], { api }) => {
     await retained(api, 501, 901);
     const refused = {
       status: 410,
@@ -87,14 +87,14 @@ describe('a number below first', () => {
   });
 });
 
-describe('no gap is told', () => {
+describe('no gap is reported', () => {
   test.for([
     ['O1: at first', 'first', 501],
     ['O2: at the newest chunk', 'last', 900],
-    ['O4: at the number of the first', '501', 501],
-    ['O7: for a count that goes below it', '-1000', 501],
-    ['O7: for the smallest count', '-9223372036854775808', 501],
-    ['O8: for a time before it', 'ts:2020-01-01T00:00:00Z', 501],
+    ['O4: at the first retained offset', '501', 501],
+    ['O7: for a negative offset that reaches below first', '-1000', 501],
+    ['O7: for the lowest negative offset', '-9223372036854775808', 501],
+    ['O8: for a time before first', 'ts:2020-01-01T00:00:00Z', 501],
     ['O9: for a time long ago', 'ago:10Y', 501],
   ] as const)('%s', async ([, from, start], { api }) => {
     await retained(api, 501, 901);
@@ -106,8 +106,8 @@ describe('no gap is told', () => {
   });
 });
 
-describe('a number above next', () => {
-  test('O6: next itself is no future', async ({ api }) => {
+describe('an offset above next', () => {
+  test('O6: next itself is not clamped', async ({ api }) => {
     await retained(api, 501, 901);
     const page = await readPage(api, { from: 901, on_future: 'error' });
 
@@ -125,7 +125,7 @@ describe('a number above next', () => {
     expect(await readPage(api, { from })).toMatchObject({ next: 901, clamped: true });
   });
 
-  test.for(FORMS)('O6: %s with on_future=error is refused', async ([, ask], { api }) => {
+  test.for(FORMS)('O6: %s with on_future=error is rejected', async ([, ask], { api }) => {
     await retained(api, 501, 901);
 
     expect(await ask(api, { from: '902', on_future: 'error' })).toMatchObject({
@@ -137,7 +137,7 @@ describe('a number above next', () => {
   });
 });
 
-test('O5: a gap comes first on an event stream, then what is left', async ({ api }) => {
+test('O5: an event stream sends the gap first, then the retained messages', async ({ api }) => {
   await retained(api, 501, 901);
   const events = await openEvents(api, { from: 100, limit: 1 });
 
@@ -152,7 +152,7 @@ test('O5: a gap comes first on an event stream, then what is left', async ({ api
   ]);
 });
 
-test('O5 T11: everything may be missing', async ({ api }) => {
+test('O5 T11: a gap can cover every message', async ({ api }) => {
   await createStream(api);
   await publishEach(api, 5);
   await trim(api, 5);

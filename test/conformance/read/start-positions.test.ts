@@ -1,4 +1,4 @@
-/** Where a reader starts on a stream that nothing was dropped from, asked and read. */
+/** Start positions on an untrimmed stream, through offset lookups and reads. */
 import { describe, expect } from 'vitest';
 import { test } from '../../support/api-test.ts';
 import { settle } from '../../support/manual-clock.ts';
@@ -24,7 +24,7 @@ describe('an empty stream', () => {
     ['O7: -100', '-100', '100 before the end'],
     ['O8: a day ahead', 'ts:2026-11-30T10:00:00Z', 'first message at or after 1796032800000'],
     ['O9: the last hour', 'ago:1h', 'first message at or after 1h ago'],
-  ] as const)('%s is 0, without remark', async ([, from, why], { api }) => {
+  ] as const)('%s resolves to 0, without a gap or clamping', async ([, from, why], { api }) => {
     await createStream(api);
     const resolved = { from, offset: 0, why };
     const answer = { resolved, first: 0, next: 0, stream_id: ID, status: 200 };
@@ -42,7 +42,7 @@ describe('an empty stream', () => {
     });
   });
 
-  test('O6: 1000 is 0, and said to be clamped', async ({ api }) => {
+  test('O6: 1000 resolves to 0 and is reported as clamped', async ({ api }) => {
     await createStream(api);
 
     expect(await resolve(api, { from: 1_000 })).toMatchObject({
@@ -52,7 +52,7 @@ describe('an empty stream', () => {
     expect(await readPage(api, { from: 1_000 })).toMatchObject({ next: 0, clamped: true });
   });
 
-  test('O7: -100 waits, and gives the message that comes', async ({ api }) => {
+  test('O7: -100 waits, and returns the next published message', async ({ api }) => {
     await createStream(api);
     const page = readPage(api, { from: -100, wait: 20 });
     await settle();
@@ -79,7 +79,7 @@ describe('one request of two messages', () => {
     expect(offsetsOf(await readPage(api, { from }))).toEqual(range(start, 2));
   });
 
-  test('O11: without a position it is first, and the answer says so', async ({ api }) => {
+  test('O11: the default position is first, and resolved reports it', async ({ api }) => {
     await createStream(api);
     await publishEach(api, 2);
     const resolved = { from: 'first', offset: 0, why: 'the default' };
@@ -90,7 +90,7 @@ describe('one request of two messages', () => {
 });
 
 describe('the newest chunk', () => {
-  test('O2: is the last request, however many messages it had', async ({ api }) => {
+  test('O2: is the last request, whatever its size', async ({ api }) => {
     await createStream(api);
     await publishEach(api, 3, 2, 1);
     expect(await resolve(api, { from: 'last' })).toMatchObject({ resolved: { offset: 5 } });
@@ -113,7 +113,7 @@ describe('the newest chunk', () => {
     expect(await events.next()).toMatchObject({ data: { messages: [{ offset: 10 }] } });
   });
 
-  test('O2 D2: is not moved by a repeat, which stores nothing', async ({ api }) => {
+  test('O2 D2: is not moved by a duplicate publish', async ({ api }) => {
     await createStream(api);
     const named = { publisher: 'p', publishing_id: 1 };
     await publish(api, numbered(3), named);
@@ -123,7 +123,9 @@ describe('the newest chunk', () => {
     expect(await resolve(api, { from: 'last' })).toMatchObject({ resolved: { offset: 3 } });
   });
 
-  test('O1 O2 O3 T11: is cut by a trim inside it, and gone with one behind it', async ({ api }) => {
+  test('O1 O2 O3 T11: starts at first after a trim inside it, and at next after a trim past it', async ({
+    api,
+  }) => {
     await createStream(api);
     await publishEach(api, 4, 4);
     const starts = async () =>
@@ -137,7 +139,7 @@ describe('the newest chunk', () => {
   });
 });
 
-test('O4 O13: every offset is met exactly, wherever its chunk begins', async ({ api }) => {
+test('O4 O13: every offset resolves exactly, wherever its chunk begins', async ({ api }) => {
   await createStream(api);
   for (let first = 0; first < 1_000; first += 32) {
     await publish(api, numbered(Math.min(32, 1_000 - first), first));
@@ -172,7 +174,7 @@ describe('counting from the end', () => {
     expect(page).not.toHaveProperty('gap');
   });
 
-  test('O7: goes on with what is published later', async ({ api }) => {
+  test('O7: continues with messages published later', async ({ api }) => {
     await createStream(api);
     await publishEach(api, 5);
     const { next } = await readPage(api, { from: -3 });
@@ -182,7 +184,7 @@ describe('counting from the end', () => {
   });
 });
 
-test('O6: a reader of the future is given the next message, not the one it asked for', async ({
+test('O6: a reader past the tail gets the next message, not the requested offset', async ({
   api,
 }) => {
   await createStream(api);
@@ -199,7 +201,7 @@ test('O6: a reader of the future is given the next message, not the one it asked
   });
 });
 
-test('O3: next is what is published after the request', async ({ api }) => {
+test('O3: next returns only messages published after the request', async ({ api }) => {
   await createStream(api);
   await publishEach(api, 3);
   const page = await readPage(api, { from: 'next' });
@@ -209,7 +211,7 @@ test('O3: next is what is published after the request', async ({ api }) => {
   expect(offsetsOf(await readPage(api, { from: page.next }))).toEqual([3, 4]);
 });
 
-test('O15: at the end an answer says where to go on, and that it is there', async ({ api }) => {
+test('O15: a response reports next, and up_to_date at the tail', async ({ api }) => {
   await createStream(api);
   await publishEach(api, 3);
 
@@ -235,14 +237,11 @@ test.for([
   'GET /v1/streams/x/offsets?from=first',
   'GET /v1/streams/x/messages',
   'POST /v1/streams/x/read',
-])(
-  'O17: %s of a stream that is not there is refused, and no position given',
-  async (line, { api }) => {
-    const answer = await api.call(line);
+])('O17: %s of a missing stream is 404, without a position', async (line, { api }) => {
+  const answer = await api.call(line);
 
-    expect(answer.status).toBe(404);
-    expect(answer.json()).toMatchObject({ code: 'stream_not_found', stream: 'x' });
-    expect(answer.headers.get('varve-next')).toBeNull();
-    expect((await api.call(`GET ${STREAM}`)).status).toBe(404);
-  },
-);
+  expect(answer.status).toBe(404);
+  expect(answer.json()).toMatchObject({ code: 'stream_not_found', stream: 'x' });
+  expect(answer.headers.get('varve-next')).toBeNull();
+  expect((await api.call(`GET ${STREAM}`)).status).toBe(404);
+});

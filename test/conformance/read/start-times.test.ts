@@ -1,4 +1,4 @@
-/** Positions by time, on messages that the clock was set for. */
+/** Time-based start positions, with a controlled clock. */
 import { describe, expect } from 'vitest';
 import type { Api, LocalApi } from '../../support/api.ts';
 import { inProcess, test } from '../../support/api-test.ts';
@@ -17,7 +17,7 @@ const localTest = inProcess('its hand on the clock');
 
 const at = (time: string) => Date.parse(`2026-11-29T${time}Z`);
 
-/** A message for each time, in a request of its own. */
+/** Publishes one message at each time, in separate requests. */
 async function publishAt(api: LocalApi, ...times: readonly number[]): Promise<void> {
   for (const time of times) {
     api.clock.set(time);
@@ -58,7 +58,7 @@ localTest('O8: a time between two segments is the first message of the second', 
   expect(await startOf(api, 'ts:2026-11-29T10:02:00Z')).toBe(2);
 });
 
-describe('messages 10 to 17 of one millisecond, over chunks and segments', () => {
+describe('messages 10 to 17 in one millisecond, across chunks and segments', () => {
   const one = at('10:00:00.500');
 
   async function publishRun(api: LocalApi): Promise<void> {
@@ -86,17 +86,20 @@ describe('messages 10 to 17 of one millisecond, over chunks and segments', () =>
     expect(await startOf(api, `ts:${time}`)).toBe(start);
   });
 
-  localTest.for([12, 15, 16, 17])('O8: cut by a trim it starts at %d', async (first, { api }) => {
-    await publishRun(api);
-    await trim(api, first);
+  localTest.for([12, 15, 16, 17])(
+    'O8: after a trim inside the run, the time starts at %d',
+    async (first, { api }) => {
+      await publishRun(api);
+      await trim(api, first);
 
-    expect(await startOf(api, `ts:${one}`)).toBe(first);
-    expect(await startOf(api, `ts:${one + 1}`)).toBe(18);
-  });
+      expect(await startOf(api, `ts:${one}`)).toBe(first);
+      expect(await startOf(api, `ts:${one + 1}`)).toBe(18);
+    },
+  );
 });
 
 localTest(
-  'O8: one millisecond after the newest is next, and at the newest its chunk',
+  'O8: the newest timestamp resolves to its chunk, and a later one to next',
   async ({ api }) => {
     await retained(api, 501, 901);
     await api.clock.advance(10);
@@ -112,7 +115,7 @@ localTest(
 
 describe('a time in seconds', () => {
   test.for(['ts:1700000000', 'ts:631151999999', 'ts:0'])(
-    'O8 O12: %s is refused, with a word on milliseconds',
+    'O8 O12: %s is rejected with a hint about milliseconds',
     async (from, { api }) => {
       await createStream(api);
 
@@ -125,7 +128,7 @@ describe('a time in seconds', () => {
   );
 
   test.for(['ts:631152000000', 'ts:1985-01-01T00:00:00Z'])(
-    'O8: %s is a time',
+    'O8: %s is accepted',
     async (from, { api }) => {
       await createStream(api);
       await publish(api, numbered(2));
@@ -165,7 +168,7 @@ describe('at 12:00, messages of 10:59:59.999, 11:00 and 11:30', () => {
     '1.5ms',
     '-1h',
     'h',
-  ])('O9 O12: %s is refused', async (from, { api }) => {
+  ])('O9 O12: %s is rejected', async (from, { api }) => {
     await createStream(api);
 
     expect(await resolve(api, { from })).toMatchObject({ status: 400, code: 'invalid_offset' });
@@ -187,7 +190,7 @@ localTest('O18 O8: a clock that is set back yields the running maximum', async (
   expect(await startOf(api, 'ts:2026-11-29T10:00:06Z')).toBe(2);
 });
 
-localTest('O8: many messages are each found by their own time', async ({ api }) => {
+localTest('O8: each of many messages is found by its timestamp', async ({ api }) => {
   await createStream(api);
   const times = range(0, 300).map((n) => at('10:00:00') + n * 10);
   await publishAt(api, ...times);

@@ -1,4 +1,4 @@
-/** Reads that wait for a message: when they are answered, and with what. */
+/** Long polling: when a waiting read returns, and with what. */
 import { describe, expect } from 'vitest';
 import { type Answer, type Api, START_MS } from '../../support/api.ts';
 import { inProcess, test } from '../../support/api-test.ts';
@@ -26,7 +26,7 @@ function appendOf(count: number) {
   return { stream: streamName('s'), timeMs: START_MS, batch: batchOfSize(count, 1) };
 }
 
-/** A read that is under way, and whether it was answered. */
+/** Starts a read and tracks whether it has returned. */
 async function begin(api: Api, query: Query) {
   let answered: Answer | undefined;
   const answer = read(api, query).then((given) => {
@@ -37,7 +37,7 @@ async function begin(api: Api, query: Query) {
   return { page: async () => pageOf(await answer), isAnswered: () => answered !== undefined };
 }
 
-localTest('LR1: a publish is answered at once', async ({ api }) => {
+localTest('LR1: a publish ends the wait immediately', async ({ api }) => {
   await createStream(api);
   await publishEach(api, 3);
   const waiting = await begin(api, { from: 3, wait: 20 });
@@ -58,30 +58,33 @@ localTest('LR1: a publish is answered at once', async ({ api }) => {
   expect(api.clock.waiting()).toBe(0);
 });
 
-localTest.for([1, 20])('LR1 O15: after %d s without one it is empty', async (wait, { api }) => {
-  await createStream(api);
-  await publishEach(api, 3);
-  const waiting = await begin(api, { from: 3, wait });
-  await api.clock.advance(wait * 1_000 - 1);
-  expect(waiting.isAnswered()).toBe(false);
-  await api.clock.advance(1);
+localTest.for([1, 20])(
+  'LR1 O15: the page is empty after %d s without a publish',
+  async (wait, { api }) => {
+    await createStream(api);
+    await publishEach(api, 3);
+    const waiting = await begin(api, { from: 3, wait });
+    await api.clock.advance(wait * 1_000 - 1);
+    expect(waiting.isAnswered()).toBe(false);
+    await api.clock.advance(1);
 
-  expect(await waiting.page()).toMatchObject({
-    messages: [],
-    next: 3,
-    first: 0,
-    tail: 3,
-    up_to_date: true,
-    resolved: { offset: 3 },
-    poll_after_ms: expect.any(Number),
-  });
-});
+    expect(await waiting.page()).toMatchObject({
+      messages: [],
+      next: 3,
+      first: 0,
+      tail: 3,
+      up_to_date: true,
+      resolved: { offset: 3 },
+      poll_after_ms: expect.any(Number),
+    });
+  },
+);
 
 localTest.for<[string, Query]>([
   ['without a wait', { from: 3 }],
   ['with a wait of 0', { from: 3, wait: 0 }],
-  ['with a message there', { from: 2, wait: 20 }],
-])('LR1: %s it is answered at once', async ([, query], { api }) => {
+  ['with a message available', { from: 2, wait: 20 }],
+])('LR1: %s a read returns immediately', async ([, query], { api }) => {
   await createStream(api);
   await publishEach(api, 3);
 
@@ -89,7 +92,7 @@ localTest.for<[string, Query]>([
   expect(api.clock.waiting()).toBe(0);
 });
 
-localTest('LR1: by POST it is the same', async ({ api }) => {
+localTest('LR1: a read by POST also waits', async ({ api }) => {
   await createStream(api);
   const answer = api.call(`POST ${STREAM}/read`, { body: { from: 'next', wait: 20 } });
   await settle();
@@ -110,7 +113,7 @@ localTest('LR2: a hundred readers are all woken by one publish', async ({ api })
   expect(texts).toEqual(Array.from({ length: 100 }, () => ['x']));
 });
 
-test('LR2: a publish to another stream wakes nobody here', async ({ api }) => {
+test('LR2: a publish to another stream does not wake the reader', async ({ api }) => {
   await createStream(api);
   const waiting = await begin(api, { wait: 20 });
   await api.call('POST /v1/streams/other/messages?create=true', { body: 'x' });
@@ -121,7 +124,7 @@ test('LR2: a publish to another stream wakes nobody here', async ({ api }) => {
   expect((await waiting.page()).next).toBe(1);
 });
 
-test('LR2: a publish that meets the beginning of a wait is not missed', async ({ api }) => {
+test('LR2: a publish that races with the start of a wait is not missed', async ({ api }) => {
   await createStream(api);
   for (let n = 0; n < 50; n++) {
     const [page] = await Promise.all([
@@ -145,14 +148,14 @@ describe('until', () => {
     expect(api.clock.waiting()).toBe(0);
   });
 
-  localTest('LR1 LR4: nothing is waited for when that time has passed', async ({ api }) => {
+  localTest('LR1 LR4: there is no wait when that time has passed', async ({ api }) => {
     await createStream(api);
 
     const page = { messages: [], next: 0, up_to_date: true };
     expect(await readPage(api, { wait: 20, until: api.clock.nowMs() })).toMatchObject(page);
   });
 
-  localTest('LR1 LR4: a message stamped before that time is given', async ({ api }) => {
+  localTest('LR1 LR4: a message with an earlier timestamp is returned', async ({ api }) => {
     await createStream(api);
     const waiting = await begin(api, { wait: 20, until: api.clock.nowMs() + 5_000 });
     await api.clock.advance(4_999);
@@ -161,19 +164,22 @@ describe('until', () => {
     expect(await waiting.page()).toMatchObject({ messages: [{ offset: 0 }], next: 1 });
   });
 
-  localTest('LR1 LR4: messages that are all too late are not waited for', async ({ api }) => {
-    await createStream(api);
-    await publishEach(api, 3);
+  localTest(
+    'LR1 LR4: there is no wait when the stored messages are all too late',
+    async ({ api }) => {
+      await createStream(api);
+      await publishEach(api, 3);
 
-    expect(await readPage(api, { wait: 20, until: api.clock.nowMs() })).toMatchObject({
-      messages: [],
-      next: 0,
-    });
-  });
+      expect(await readPage(api, { wait: 20, until: api.clock.nowMs() })).toMatchObject({
+        messages: [],
+        next: 0,
+      });
+    },
+  );
 });
 
-describe('what is dropped under a waiting reader', () => {
-  test('LR1 T12: is no gap when it had it already', async ({ api }) => {
+describe('dropping messages under a waiting reader', () => {
+  test('LR1 T12: causes no gap if it has already read them', async ({ api }) => {
     await createStream(api);
     await publishEach(api, 10);
     const waiting = await begin(api, { from: 10, wait: 20 });
@@ -187,23 +193,26 @@ describe('what is dropped under a waiting reader', () => {
     expect(page).not.toHaveProperty('gap');
   });
 
-  localTest('LR1 T11: is a gap when it came and went', async ({ api }) => {
-    await createStream(api);
-    await publishEach(api, 10);
-    const waiting = await begin(api, { from: 10, wait: 20 });
-    // Straight into the store, which wakes nobody.
-    await api.components.log.commit([appendOf(5)]);
-    await trim(api, 15);
+  localTest(
+    'LR1 T11: causes a gap if they were published and dropped during the wait',
+    async ({ api }) => {
+      await createStream(api);
+      await publishEach(api, 10);
+      const waiting = await begin(api, { from: 10, wait: 20 });
+      // Commit directly to the store, so that no reader is woken.
+      await api.components.log.commit([appendOf(5)]);
+      await trim(api, 15);
 
-    expect(await waiting.page()).toMatchObject({
-      messages: [],
-      next: 15,
-      gap: { requested: 10, first_available: 15, missing: 5 },
-      resolved: { offset: 10 },
-    });
-  });
+      expect(await waiting.page()).toMatchObject({
+        messages: [],
+        next: 15,
+        gap: { requested: 10, first_available: 15, missing: 5 },
+        resolved: { offset: 10 },
+      });
+    },
+  );
 
-  localTest('LR1 O5: is no gap but a refusal with on_gap=error', async ({ api }) => {
+  localTest('LR1 O5: causes a 410 instead of a gap with on_gap=error', async ({ api }) => {
     await createStream(api);
     await publishEach(api, 10);
     const answer = read(api, { from: 10, wait: 20, on_gap: 'error' });
@@ -215,7 +224,7 @@ describe('what is dropped under a waiting reader', () => {
   });
 });
 
-localTest('LR5: a reader that goes away waits no longer', async ({ api }) => {
+localTest('LR5: a reader that disconnects stops waiting', async ({ api }) => {
   await createStream(api);
   const client = new AbortController();
   const answer = api.call(`GET ${STREAM}/messages?wait=20`, { signal: client.signal });
@@ -228,7 +237,7 @@ localTest('LR5: a reader that goes away waits no longer', async ({ api }) => {
   expect((await answer).json()).toMatchObject({ messages: [] });
 });
 
-localTest('LR5: a server that ends answers whoever waits', async ({ api }) => {
+localTest('LR5: shutdown ends waiting reads with an empty page', async ({ api }) => {
   await createStream(api);
   const waiting = await begin(api, { wait: 20 });
   await api.close();

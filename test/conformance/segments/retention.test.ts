@@ -1,4 +1,4 @@
-/** Retention by the settings of a stream, as clients see it: what is dropped, when, and why the rest is not. */
+/** Retention as clients see it: which messages are dropped, when, and why the rest are kept. */
 import { describe, expect } from 'vitest';
 import type { Api } from '../../support/api.ts';
 import { inProcess, test } from '../../support/api-test.ts';
@@ -16,7 +16,7 @@ const localTest = inProcess('its hand on the clock');
 
 const DAY_MS = 86_400_000;
 
-/** So that each request of `count` numbered messages, or more, fills a segment. */
+/** Returns settings with which a request of at least `count` numbered messages fills a segment. */
 const filledBy = (count: number) => ({
   segment_max_bytes: numbered(count).reduce((sum, { text }) => sum + text.length, 0),
 });
@@ -47,15 +47,18 @@ describe('five segments of 100, the last one active', () => {
     [{ max_length: 0 }, 400],
     [{ max_length_bytes: 1 }, 400],
     [{ max_length: 1_000, max_length_bytes: 0 }, 400],
-  ])('T3 T5: %j keeps from %d on as soon as it is answered', async ([settings, kept], { api }) => {
-    await createStream(api, filledBy(100));
-    await publishEach(api, 100, 100, 100, 100, 100);
+  ])(
+    'T3 T5: %j retains from offset %d by the time the update returns',
+    async ([settings, kept], { api }) => {
+      await createStream(api, filledBy(100));
+      await publishEach(api, 100, 100, 100, 100, 100);
 
-    expect(await change(api, settings)).toMatchObject({ status: 200, first: kept, next: 500 });
-    expect(offsetsOf(await readPage(api, { limit: 1 }))).toEqual([kept]);
-  });
+      expect(await change(api, settings)).toMatchObject({ status: 200, first: kept, next: 500 });
+      expect(offsetsOf(await readPage(api, { limit: 1 }))).toEqual([kept]);
+    },
+  );
 
-  test('T5: settings that are relaxed again bring nothing back', async ({ api }) => {
+  test('T5: relaxing the settings restores nothing', async ({ api }) => {
     await createStream(api, filledBy(100));
     await publishEach(api, 100, 100, 100, 100, 100);
     await change(api, { max_length: 100 });
@@ -64,7 +67,7 @@ describe('five segments of 100, the last one active', () => {
     expect(await change(api, { max_length: null })).toMatchObject({ first: 400 });
   });
 
-  test('T9 O16: a reader below what is kept is told what it missed', async ({ api }) => {
+  test('T9 O16: a reader below first gets a gap', async ({ api }) => {
     await createStream(api, filledBy(100));
     await publishEach(api, 100, 100, 100, 100, 100);
     await change(api, { max_length: 100 });
@@ -87,43 +90,46 @@ test('T2 T3: the active segment stays, whatever the limit', async ({ api }) => {
   });
 });
 
-test('T5: with each segment that opens, the oldest go', async ({ api }) => {
+test('T5: retention runs each time a segment opens', async ({ api }) => {
   await createStream(api, { segment_max_bytes: 1_000, max_length_bytes: 2_000 });
   await publishBytes(api, ...Array(65).fill(100));
 
-  // Segments of ten: with the one that opened at 60, the 20 messages below it reach 2000 bytes.
+  // Each segment has ten messages. When the one at 60 opened, the 20 messages before it reached 2000 bytes.
   expect(await describeStream(api)).toMatchObject({ first: 40, next: 65, segments: 3 });
 });
 
 describe('max_age', () => {
-  localTest('T4: drops by time alone, when the last message has reached it', async ({ api }) => {
-    await createStream(api, { max_age: '60s', segment_max_bytes: 1 });
-    await publishBytes(api, 10);
-    await api.clock.advance(1_000);
-    await publishBytes(api, 10, 10);
-    const lastMs = api.clock.nowMs();
+  localTest(
+    'T4: drops a segment without a publish, when its last message reaches the age',
+    async ({ api }) => {
+      await createStream(api, { max_age: '60s', segment_max_bytes: 1 });
+      await publishBytes(api, 10);
+      await api.clock.advance(1_000);
+      await publishBytes(api, 10, 10);
+      const lastMs = api.clock.nowMs();
 
-    await api.clock.advance(58_999);
-    await api.maintain();
-    expect(await first(api)).toBe(0);
-    await api.clock.advance(1);
-    await api.maintain();
-    expect(await first(api)).toBe(1);
-    await api.clock.advance(999);
-    await api.maintain();
-    expect(await first(api)).toBe(1);
-    await api.clock.advance(1);
-    await api.maintain();
-    expect(api.clock.nowMs()).toBe(lastMs + 60_000);
-    expect(await first(api)).toBe(2);
-    // What is left is the active segment: it is not dropped, however old.
-    await api.clock.advance(DAY_MS);
-    await api.maintain();
-    expect(await first(api)).toBe(2);
-    expect(offsetsOf(await readPage(api))).toEqual([2]);
-  });
+      await api.clock.advance(58_999);
+      await api.maintain();
+      expect(await first(api)).toBe(0);
+      await api.clock.advance(1);
+      await api.maintain();
+      expect(await first(api)).toBe(1);
+      await api.clock.advance(999);
+      await api.maintain();
+      expect(await first(api)).toBe(1);
+      await api.clock.advance(1);
+      await api.maintain();
+      expect(api.clock.nowMs()).toBe(lastMs + 60_000);
+      expect(await first(api)).toBe(2);
+      // Only the active segment is left, and it is never dropped.
+      await api.clock.advance(DAY_MS);
+      await api.maintain();
+      expect(await first(api)).toBe(2);
+      expect(offsetsOf(await readPage(api))).toEqual([2]);
+    },
+  );
 
-  localTest('T4 T6: a stream that someone publishes to shrinks by itself', async ({ api }) => {
+  localTest('T4 T6: is applied by a publish, without maintenance', async ({ api }) => {
     await createStream(api, { max_age: '10s' });
     await publish(api, numbered(10));
     await api.clock.advance(20_000);
@@ -132,7 +138,7 @@ describe('max_age', () => {
     expect(await describeStream(api)).toMatchObject({ first: 10, next: 11, segments: 1 });
   });
 
-  localTest('T5: that is set on old messages acts before it is answered', async ({ api }) => {
+  localTest('T5: drops old messages before the update returns', async ({ api }) => {
     await createStream(api, filledBy(10));
     await publishEach(api, 10, 10, 10);
     await api.clock.advance(60_000);
@@ -140,7 +146,7 @@ describe('max_age', () => {
     expect(await change(api, { max_age: '1m' })).toMatchObject({ first: 20, next: 30 });
   });
 
-  localTest('T1: drops what a length would keep', async ({ api }) => {
+  localTest('T1: drops segments that max_length would keep', async ({ api }) => {
     await createStream(api, { ...filledBy(10), max_length: 1_000, max_age: '1m' });
     await publishEach(api, 10, 10, 10);
     await api.clock.advance(60_000);
@@ -170,10 +176,10 @@ describe('max_age', () => {
   });
 });
 
-describe('what a description tells of retention', () => {
+describe("a stream's description reports", () => {
   const retention = async (api: Api) => (await describeStream(api))['retention'];
 
-  test('T1: that nothing asks for anything to go', async ({ api }) => {
+  test('T1: that no limit is set', async ({ api }) => {
     await createStream(api, filledBy(10));
     await publishEach(api, 10, 10);
 
@@ -183,7 +189,7 @@ describe('what a description tells of retention', () => {
     });
   });
 
-  test('T3: how much would remain, and what is wanted', async ({ api }) => {
+  test('T3: how many messages would remain, and the limit', async ({ api }) => {
     await createStream(api, { ...filledBy(10), max_length: 15 });
     await publishEach(api, 10, 10);
 
@@ -193,7 +199,7 @@ describe('what a description tells of retention', () => {
     });
   });
 
-  localTest('T4: when it will be old enough, in words that last', async ({ api }) => {
+  localTest('T4: when the oldest segment expires, with a stable ETag', async ({ api }) => {
     await createStream(api, { ...filledBy(10), max_age: '7D' });
     await publishEach(api, 10, 10);
     const asked = await api.call(`GET ${STREAM}`);
@@ -210,7 +216,7 @@ describe('what a description tells of retention', () => {
     expect(await retention(api)).toMatchObject({ kept: 'due' });
   });
 
-  test('T8: that no group holds anything', async ({ api }) => {
+  test('T8: that no group blocks retention', async ({ api }) => {
     await createStream(api, { allow_drop_past_committed: true });
 
     expect(await describeStream(api)).toMatchObject({ held_by: [] });
@@ -221,7 +227,7 @@ describe('GET /segments', () => {
   const list = async (api: Api, query = '') =>
     told(await api.call(`GET ${STREAM}/segments${query}`));
 
-  test('T2: lists what is kept or dropped as a whole, the active one last', async ({ api }) => {
+  test('T2: lists the segments, with the active one last', async ({ api }) => {
     await createStream(api, { segment_max_bytes: 100 });
     await publishBytes(api, 60, 60, 60, 60, 60);
 
@@ -242,7 +248,7 @@ describe('GET /segments', () => {
     });
   });
 
-  test('T2: goes page by page, from any offset', async ({ api }) => {
+  test('T2: is paginated from any offset', async ({ api }) => {
     await createStream(api, { segment_max_bytes: 1 });
     await publishBytes(api, ...Array(7).fill(1));
     const firsts = ({ segments }: Record<string, unknown>) =>
@@ -257,7 +263,7 @@ describe('GET /segments', () => {
   });
 
   test.for([['?limit=0'], ['?limit=1001'], ['?from=-1'], ['?from=first'], ['?x=1']])(
-    'refuses %s',
+    'rejects %s',
     async ([query], { api }) => {
       await createStream(api);
 
@@ -270,7 +276,7 @@ describe('on a store that packs', () => {
   const packingTest = inProcess('its hand on the clock');
   packingTest.override({ apiOptions: { store: 'aws' } });
 
-  packingTest('T2: objects are told, and reads go on as before', async ({ api }) => {
+  packingTest('T2: packed objects are listed, and reads are unchanged', async ({ api }) => {
     await createStream(api, { segment_max_bytes: 300_000 });
     await publishBytes(api, 200_000, 200_000, 200_000);
     const page = () => readPage(api, { from: 1, max_bytes: 4_000_000 });

@@ -1,4 +1,4 @@
-/** When a publish opens the next segment, as the number of segments shows. */
+/** When a publish opens a new segment, observed through the segment count. */
 import { describe, expect } from 'vitest';
 import type { Api } from '../../support/api.ts';
 import { inProcess, test } from '../../support/api-test.ts';
@@ -17,7 +17,7 @@ async function segments(api: Api): Promise<unknown> {
   return (await api.call(`GET ${STREAM}`)).json()['segments'];
 }
 
-/** How many segments there are after each step. */
+/** Returns the segment count after each step. */
 async function segmentsAfter(api: Api, steps: readonly (() => Promise<unknown>)[]) {
   const counts: unknown[] = [];
   for (const step of steps) {
@@ -54,7 +54,7 @@ describe('segment_max_bytes of 1000', () => {
     expect(await segments(api)).toBe(1);
     await publishBytes(api, 1);
     expect(await segments(api)).toBe(2);
-    // The first segment is 0–10: what is left of it after a trim still counts whole.
+    // The first segment is 0–10, and still counts while any of it is retained.
     await trim(api, 10);
     expect(await segments(api)).toBe(2);
     await trim(api, 11);
@@ -68,7 +68,7 @@ describe('segment_max_age', () => {
     ['of 500 ms', { segment_max_age: 500 }, 500],
     ['by default', {}, DAY_MS],
   ])(
-    'T6: %s opens one behind a first message that is older',
+    "T6: %s opens a segment once the active one's first message is older",
     async ([, settings, ageMs], { api }) => {
       await createStream(api, settings);
 
@@ -85,7 +85,7 @@ describe('segment_max_age', () => {
     },
   );
 
-  localTest('T6 O18: a clock that was set back makes nothing older', async ({ api }) => {
+  localTest('T6 O18: a clock that is set back does not age a segment', async ({ api }) => {
     await createStream(api, { segment_max_age: '10s' });
     await publishBytes(api, 1);
     const start = api.clock.nowMs();
@@ -99,8 +99,10 @@ describe('segment_max_age', () => {
   });
 });
 
-describe('a change of the settings', () => {
-  test('T6: governs the next opening and leaves what is there as it is', async ({ api }) => {
+describe('a settings change', () => {
+  test('T6: applies to the next publish, and leaves existing segments unchanged', async ({
+    api,
+  }) => {
     await createStream(api);
     await publishBytes(api, 600, 600, 600);
     const changed = await api.call(`PATCH ${STREAM}`, { body: { segment_max_bytes: 1_000 } });
@@ -119,7 +121,7 @@ describe('a change of the settings', () => {
     expect(await segments(api)).toBe(2);
   });
 
-  localTest('T6: of the age opens one at once', async ({ api }) => {
+  localTest('T6: of segment_max_age makes the next publish open a segment', async ({ api }) => {
     await createStream(api);
     await publishBytes(api, 1);
     await api.clock.advance(2_000);

@@ -1,4 +1,4 @@
-/** Trim and purge: what is gone at once, what stays, and what is answered. */
+/** Trim and purge: their immediate effect and their responses. */
 import { describe, expect } from 'vitest';
 import { inProcess, test } from '../../support/api-test.ts';
 import {
@@ -20,7 +20,7 @@ import {
 
 const localTest = inProcess('its hand on the clock');
 
-test('T11: a trim inside the active segment is exact and at once', async ({ api }) => {
+test('T11: a trim inside the active segment is exact and immediate', async ({ api }) => {
   await createStream(api);
   await publishEach(api, 100);
 
@@ -34,7 +34,7 @@ test('T11: a trim inside the active segment is exact and at once', async ({ api 
   expect(offsetsOf(await readPage(api))).toEqual(range(37, 100));
 });
 
-test('T11: a trim below first moves nothing back', async ({ api }) => {
+test('T11: a trim below first changes nothing', async ({ api }) => {
   await createStream(api);
   await publishEach(api, 100);
   await trim(api, 37);
@@ -46,7 +46,7 @@ test('T11: a trim below first moves nothing back', async ({ api }) => {
   expect(await nextOffset(api)).toBe(100);
 });
 
-test('T11: a trim of everything leaves the end where it was', async ({ api }) => {
+test('T11: a trim of everything leaves next unchanged', async ({ api }) => {
   await createStream(api);
   await publishEach(api, 5, 5);
 
@@ -55,15 +55,15 @@ test('T11: a trim of everything leaves the end where it was', async ({ api }) =>
   expect(offsetsOf(await readPage(api))).toEqual([10]);
 });
 
-describe('a trim is refused', () => {
+describe('a trim is rejected', () => {
   test.for([
     ['above the end', { before: 11 }, 'before'],
     ['below 0', { before: -1 }, 'before'],
-    ['at half a message', { before: 1.5 }, 'before'],
+    ['at a fractional offset', { before: 1.5 }, 'before'],
     ['beyond 2^53 - 1', { before: 2 ** 53 }, 'before'],
-    ['without a number', { before: '5' }, 'before'],
+    ['with a string offset', { before: '5' }, 'before'],
     ['without an offset', {}, 'before'],
-    ['with a member too many', { before: 5, after: 2 }, 'after'],
+    ['with an unknown field', { before: 5, after: 2 }, 'after'],
   ] as const)('T11: %s', async ([, body, field], { api }) => {
     await createStream(api);
     await publishEach(api, 10);
@@ -77,7 +77,7 @@ describe('a trim is refused', () => {
   });
 });
 
-localTest('T11: a description shows what is left, counted in segments', async ({ api }) => {
+localTest('T11: after a trim, the description counts bytes by whole segments', async ({ api }) => {
   await createStream(api, { segment_max_bytes: 1 });
   for (const time of range(0, 4)) {
     await publish(api, numbered(5));
@@ -97,7 +97,7 @@ localTest('T11: a description shows what is left, counted in segments', async ({
   expect(await shown()).toMatchObject({ messages: 0, segments: 0, bytes: 0, oldest: null });
 });
 
-test('T12: a purge answers how many it dropped', async ({ api }) => {
+test('T12: a purge returns the number of dropped messages', async ({ api }) => {
   await createStream(api);
   await publishEach(api, 3);
   const purge = async () => told(await api.call(`POST ${STREAM}/purge`));
@@ -126,7 +126,7 @@ test('T12: an empty stream has nothing to purge', async ({ api }) => {
   });
 });
 
-test('T12 D1: a purge forgets no publisher', async ({ api }) => {
+test('T12 D1: a purge keeps publisher records', async ({ api }) => {
   await createStream(api);
   const named = { publisher: 'p', publishing_id: 1 };
   await publish(api, numbered(3), named);
@@ -140,7 +140,7 @@ test('T12 D1: a purge forgets no publisher', async ({ api }) => {
   });
 });
 
-test('T11 T12: of a stream that is missing is refused', async ({ api }) => {
+test('T11 T12: trim and purge of a missing stream are 404', async ({ api }) => {
   const missing = { status: 404, code: 'stream_not_found' };
 
   expect(told(await trim(api, 5))).toMatchObject(missing);

@@ -1,4 +1,4 @@
-/** Streams that are deleted and created again: which one an answer is about, and what is left. */
+/** Deleted and recreated streams: `stream_id`, and the state that does not carry over. */
 import { describe, expect } from 'vitest';
 import { streamId } from '../../../lib/core/log/ids.ts';
 import type { Api } from '../../support/api.ts';
@@ -32,7 +32,7 @@ async function recreate(api: Api): Promise<void> {
   await createStream(api);
 }
 
-test('O15: every answer names the stream, and always the same', async ({ api }) => {
+test('O15: every answer names the same stream_id', async ({ api }) => {
   await createStream(api);
   const published = (await publish(api, numbered(3))).json();
   const id = published['stream_id'];
@@ -61,10 +61,10 @@ describe('if_stream_id', () => {
       'an event stream',
       async (api, id) => told(await read(api, { if_stream_id: id, as: 'sse', limit: 1 })),
     ],
-    ['an offset', (api, id) => resolve(api, { if_stream_id: id, from: 'first' })],
+    ['an offset lookup', (api, id) => resolve(api, { if_stream_id: id, from: 'first' })],
   ];
 
-  test.for(ASK)('O15 T13: of a stream that is gone: %s is refused', async ([, ask], { api }) => {
+  test.for(ASK)('O15 T13: of a deleted stream: %s is refused', async ([, ask], { api }) => {
     await createStream(api);
     const { stream_id: old } = await readPage(api);
     await recreate(api);
@@ -84,7 +84,7 @@ describe('if_stream_id', () => {
     expect(await ask(api, id)).toMatchObject({ status: 404, code: 'stream_not_found' });
   });
 
-  test('O15: of the stream that is there is no condition', async ({ api }) => {
+  test('O15: of the current stream imposes no condition', async ({ api }) => {
     await createStream(api);
     await publish(api, numbered(3));
     const { stream_id: id } = await readPage(api);
@@ -98,7 +98,7 @@ describe('if_stream_id', () => {
   test.for([
     ['below first', { from: '0', on_gap: 'error' }],
     ['above next', { from: '9', on_future: 'error' }],
-  ] as const)('O15: is judged before a position %s', async ([, query], { api }) => {
+  ] as const)('O15: is checked before a position %s', async ([, query], { api }) => {
     await createStream(api);
     const { stream_id: old } = await readPage(api);
     await recreate(api);
@@ -110,9 +110,7 @@ describe('if_stream_id', () => {
   });
 });
 
-test('T13: a stream created again starts at 0 and knows nothing of the old one', async ({
-  api,
-}) => {
+test('T13: a recreated stream starts at 0 and inherits no state', async ({ api }) => {
   await createStream(api, { segment_max_bytes: 5 });
   await publish(api, numbered(50), { publisher: 'p', publishing_id: 1, epoch: 4 });
   await trim(api, 20);
@@ -142,7 +140,7 @@ test('T13: a stream created again starts at 0 and knows nothing of the old one',
   expect(repeat.json()).toMatchObject({ start: 0, end: 2, duplicates: 0 });
 });
 
-test('T13: a deleted stream is gone for every request', async ({ api }) => {
+test('T13: a deleted stream is 404 for every request', async ({ api }) => {
   await createStream(api);
   await publish(api, numbered(1));
   await deleteStream(api);
@@ -171,8 +169,8 @@ test('T13: a deleted stream is gone for every request', async ({ api }) => {
   expect((await api.call(`DELETE ${STREAM}?if_exists=true`)).status).toBe(204);
 });
 
-describe('whoever waits when the stream is deleted', () => {
-  test('T13 LR2: is told so, and never given a message of the next one', async ({ api }) => {
+describe('a reader waiting on a stream that is deleted', () => {
+  test('T13 LR2: gets 404, and no message of the next incarnation', async ({ api }) => {
     await createStream(api);
     await publishEach(api, 10);
     const page = read(api, { from: 10, wait: 20 });
@@ -184,14 +182,14 @@ describe('whoever waits when the stream is deleted', () => {
   });
 
   localTest(
-    'T13 LR1: is never given a message of the next one, whoever deleted it',
+    'T13 LR1: gets no message of the next incarnation when another process deleted it',
     async ({ api }) => {
       await createStream(api);
       await publishEach(api, 10);
       const { stream_id: id } = await readPage(api);
       const page = read(api, { from: 10, wait: 20 });
       await settle();
-      // Straight in the catalog, as another process would: nobody here is woken by it.
+      // Remove it directly from the catalog, as another process would, so that no local reader is woken.
       await api.components.catalog.remove(streamName('s'), streamId(id));
       await createStream(api);
       await publishEach(api, 11);
@@ -201,7 +199,7 @@ describe('whoever waits when the stream is deleted', () => {
     },
   );
 
-  test.for([{ limit: 11 }, {}])('T13 LR3: is told so by an event, %j', async (query, { api }) => {
+  test.for([{ limit: 11 }, {}])('T13 LR3: is notified by an event, %j', async (query, { api }) => {
     await createStream(api);
     await publishEach(api, 10);
     const events = await openEvents(api, query);
@@ -221,7 +219,7 @@ describe('whoever waits when the stream is deleted', () => {
     ]);
   });
 
-  test('T13 LR3: gets the end of its lines', async ({ api }) => {
+  test('T13 LR3: gets the end of its lines with follow=true', async ({ api }) => {
     await createStream(api);
     await publishEach(api, 2);
     const answer = api.call(`GET ${STREAM}/messages?${queryText({ as: 'text', follow: 'true' })}`);

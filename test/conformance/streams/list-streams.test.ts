@@ -1,4 +1,4 @@
-/** The list of streams, a page at a time. */
+/** The paginated list of streams. */
 import { describe, expect } from 'vitest';
 import type { Api } from '../../support/api.ts';
 import { inProcess, test } from '../../support/api-test.ts';
@@ -20,7 +20,7 @@ const names = ({ items }: Page) => items.map(({ name }) => name);
 const numbers = (count: number) =>
   Array.from({ length: count }, (_, index) => `s${String(index).padStart(4, '0')}`);
 
-/** All pages, with something done between them. */
+/** Lists all pages, calling `between` between them. */
 async function listAll(
   api: Api,
   between: (page: number) => Promise<unknown> = async () => undefined,
@@ -39,38 +39,41 @@ async function listAll(
 }
 
 describe('the list of streams', () => {
-  bulkTest('gives each of 2500 once, in order', async ({ api }) => {
+  bulkTest('returns each of 2500 streams once, in order', async ({ api }) => {
     for (const name of numbers(2_500)) await create(api, name);
 
     expect(await listAll(api)).toEqual(numbers(2_500));
   });
 
-  bulkTest('gives each one that stays once, whatever comes and goes', async ({ api }) => {
-    for (const name of numbers(2_500)) await create(api, name);
-    const found = await listAll(api, async (page) => {
-      // The last one given, one before it, one after it, and new ones on both sides.
-      const last = (page + 1) * 1_000 - 1;
-      for (const gone of [last, last - 1, last + 2]) {
-        await api.call(`DELETE /v1/streams/${numbers(2_500)[gone]}`);
-      }
-      await create(api, `a${page}`);
-      await create(api, `z${page}`);
-    });
+  bulkTest(
+    'returns each surviving stream once despite concurrent creations and deletions',
+    async ({ api }) => {
+      for (const name of numbers(2_500)) await create(api, name);
+      const found = await listAll(api, async (page) => {
+        // Delete the last listed stream, one before it and one after it, and create new ones on both sides.
+        const last = (page + 1) * 1_000 - 1;
+        for (const gone of [last, last - 1, last + 2]) {
+          await api.call(`DELETE /v1/streams/${numbers(2_500)[gone]}`);
+        }
+        await create(api, `a${page}`);
+        await create(api, `z${page}`);
+      });
 
-    expect(found).toEqual([...new Set(found)].sort());
-    const removed = new Set(['s1001', 's2001']);
-    const expected = numbers(2_500).filter((name) => !removed.has(name));
-    expect(found.filter((name) => name.startsWith('s'))).toEqual(expected);
-  });
+      expect(found).toEqual([...new Set(found)].sort());
+      const removed = new Set(['s1001', 's2001']);
+      const expected = numbers(2_500).filter((name) => !removed.has(name));
+      expect(found.filter((name) => name.startsWith('s'))).toEqual(expected);
+    },
+  );
 
-  test('has names in the order of their UTF-8 bytes', async ({ api }) => {
+  test('orders names by their UTF-8 bytes', async ({ api }) => {
     const ordered = ['A', 'B', 'a', 'a b', 'a/b', 'aa', 'ä', '日本', '\u{ffee}', '🜁'];
     for (const name of [...ordered].reverse()) await create(api, name);
 
     expect(names(await list(api))).toEqual(ordered);
   });
 
-  test('takes a prefix, which is text and no pattern', async ({ api }) => {
+  test('takes a prefix, which is literal text and not a pattern', async ({ api }) => {
     for (const name of ['a%', 'a%b', 'ab', 'a_', 'b', 'A%']) await create(api, name);
 
     expect(names(await list(api, '?prefix=a%25'))).toEqual(['a%', 'a%b']);
@@ -80,7 +83,7 @@ describe('the list of streams', () => {
     expect(names(await list(api, '?prefix=b&start_after=a'))).toEqual(['b']);
   });
 
-  test('says whether more follow', async ({ api }) => {
+  test('sets has_more when more streams follow', async ({ api }) => {
     for (const name of ['a', 'b', 'c']) await create(api, name);
 
     expect(await list(api, '?limit=2')).toMatchObject({ has_more: true });
@@ -113,7 +116,7 @@ describe('the list of streams', () => {
     ]);
   });
 
-  test.for(['1001', '0', '-1', 'abc'])('refuses limit=%s', async (limit, { api }) => {
+  test.for(['1001', '0', '-1', 'abc'])('rejects limit=%s', async (limit, { api }) => {
     expect(told(await api.call(`GET /v1/streams?limit=${limit}`))).toMatchObject({
       status: 400,
       code: 'invalid_request',

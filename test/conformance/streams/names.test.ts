@@ -1,4 +1,4 @@
-/** Names of streams and publishers: which there can be, and how they travel in paths. */
+/** Valid and invalid names of streams and publishers, and their encoding in paths. */
 import fc from 'fast-check';
 import { describe, expect } from 'vitest';
 import type { Api } from '../../support/api.ts';
@@ -37,9 +37,9 @@ const ALLOWED = [
   '__proto__',
 ];
 
-describe('a name that is allowed', () => {
+describe('a valid name', () => {
   test.for(ALLOWED)(
-    'P9: is that of a stream, from creation to deletion: %s',
+    'P9: works for a stream, from creation to deletion: %s',
     async (name, { api }) => {
       const path = pathOf(name);
       expect((await api.call(`PUT ${path}`)).json()).toMatchObject({ name });
@@ -55,7 +55,7 @@ describe('a name that is allowed', () => {
     },
   );
 
-  test.for(ALLOWED)('P9: is that of a publisher: %s', async (name, { api }) => {
+  test.for(ALLOWED)('P9: works for a publisher: %s', async (name, { api }) => {
     await api.call('PUT /v1/streams/s');
     const body = { messages: [{ text: 'a' }], publisher: name, publishing_id: 7 };
     await api.call('POST /v1/streams/s/messages', { body });
@@ -68,7 +68,7 @@ describe('a name that is allowed', () => {
     });
   });
 
-  test('P9: never stands for another one', async ({ api }) => {
+  test('P9: never aliases another name', async ({ api }) => {
     for (const name of ALLOWED) await api.call(`PUT ${pathOf(name)}`);
     for (const [index, name] of ALLOWED.entries()) {
       await api.call(`POST ${pathOf(name)}/messages`, { body: `body ${index}` });
@@ -82,7 +82,7 @@ describe('a name that is allowed', () => {
     }
   });
 
-  test('P9: whatever it holds, comes through an encoded path unchanged', async ({ api }) => {
+  test('P9: round-trips through an encoded path, whatever its characters', async ({ api }) => {
     const name = fc
       .string({ unit: 'grapheme', minLength: 1, maxLength: 20 })
       .filter((text) => !(/\p{Cc}/u.test(text) || /^(?:\.\.?$|amq\.|varve\.)/.test(text)));
@@ -98,16 +98,16 @@ describe('a name that is allowed', () => {
 const FORBIDDEN = [
   ['256 bytes', 'a'.repeat(256)],
   ['256 bytes in 128 characters', 'é'.repeat(128)],
-  ['a reserved prefix', 'amq.x'],
-  ['our own prefix', 'varve.x'],
+  ['the amq. prefix', 'amq.x'],
+  ['the varve. prefix', 'varve.x'],
   ['U+0007', 'a\u0007'],
   ['a line feed', 'a\nb'],
   ['NUL', '\u0000'],
   ['DEL', 'a\u007f'],
 ] as const;
 
-describe('a name that is not allowed', () => {
-  test.for(FORBIDDEN)('P9: makes no stream: %s', async ([, name], { api }) => {
+describe('an invalid name', () => {
+  test.for(FORBIDDEN)('P9: creates no stream: %s', async ([, name], { api }) => {
     const refused = {
       status: 400,
       code: 'invalid_name',
@@ -126,7 +126,7 @@ describe('a name that is not allowed', () => {
   });
 
   test.for([...FORBIDDEN, ['nothing', ''], ['a dot', '.'], ['two dots', '..']] as const)(
-    'P9: is not that of a publisher: %s',
+    'P9: is rejected for a publisher: %s',
     async ([, publisher], { api }) => {
       await api.call('PUT /v1/streams/s');
       const body = { messages: [{ text: 'a' }], publisher, publishing_id: 7 };
@@ -141,7 +141,7 @@ describe('a name that is not allowed', () => {
   );
 
   test.for(['/v1/streams/', '/v1/streams//messages', '/v1/streams//publishers'])(
-    'P9: is empty: %s',
+    'P9: that is empty is rejected: %s',
     async (path, { api }) => {
       for (const method of ['PUT', 'GET', 'DELETE', 'POST']) {
         expect(told(await api.call(`${method} ${path}`))).toMatchObject({
@@ -154,7 +154,7 @@ describe('a name that is not allowed', () => {
   );
 
   test.for(['%FF', '%ZZ', 'a%', 'a%2', '%C3', '%ED%A0%80'])(
-    'P9: is no UTF-8 and never becomes a name: %s',
+    'P9: that does not decode to UTF-8 is rejected: %s',
     async (text, { api }) => {
       for (const line of [
         `PUT /v1/streams/${text}`,
@@ -174,10 +174,10 @@ describe('a name that is not allowed', () => {
     'DELETE /v1/streams/%2E%2E',
     'DELETE /v1/streams/s/publishers/%2E%2E',
     'POST /v1/streams/%2E/purge',
-  ])('P9: is a path step, which touches nothing else: %s', async (line, { api }) => {
+  ])('P9: that is a dot segment affects no other resource: %s', async (line, { api }) => {
     await api.call('PUT /v1/streams/s');
     await api.call('POST /v1/streams/s/messages', { body: 'a' });
-    // The URL of a request has its dots resolved by whoever parses it first.
+    // The first URL parser on the request's way resolves the dot segments.
     expect([400, 404, 405]).toContain((await api.call(line, { body: '' })).status);
 
     expect(await listedNames(api)).toEqual(['s']);

@@ -1,4 +1,4 @@
-/** The settings of a stream: declared, declared again, changed, refused. */
+/** Stream settings: declaring, redeclaring, updating and validating them. */
 import { describe, expect } from 'vitest';
 import { test } from '../../support/api-test.ts';
 import { createStream, STREAM, told } from '../../support/publish/publish-steps.ts';
@@ -38,7 +38,7 @@ test('T17: a declaration without settings has all the defaults', async ({ api })
   expect(told(await api.call(`GET ${STREAM}`))).toEqual({ ...told(declared), status: 200 });
 });
 
-test('T17: settings are shown as they were declared, and where they come from', async ({ api }) => {
+test('T17: settings are shown as declared, with their source', async ({ api }) => {
   const declared = await api.call(`PUT ${STREAM}`, {
     body: { segment_max_bytes: 1_000, segment_max_age: '24h' },
   });
@@ -55,18 +55,18 @@ test('T17: settings are shown as they were declared, and where they come from', 
   expect(listed.items).toMatchObject([{ name: 's', settings: { segment_max_age: '1D' } }]);
 });
 
-describe('declared again', () => {
+describe('redeclaring a stream', () => {
   const SETTINGS = { segment_max_bytes: 1_000, segment_max_age: '1D' };
 
   test.for<[string, object, object]>([
-    ['the same', SETTINGS, SETTINGS],
+    ['the same settings', SETTINGS, SETTINGS],
     ['the same age in hours', SETTINGS, { ...SETTINGS, segment_max_age: '24h' }],
     ['the same age in milliseconds', SETTINGS, { ...SETTINGS, segment_max_age: 86_400_000 }],
-    ['nothing, as before', {}, {}],
-    ['null, for what was left out', {}, { segment_max_bytes: null }],
-    ['the default, for what was left out', {}, { segment_max_age: '1D' }],
-    ['nothing, for the default', { segment_max_age: '1D' }, {}],
-  ])('T17: with %s it changes nothing', async ([, settings, again], { api }) => {
+    ['no settings, as before', {}, {}],
+    ['null for an omitted setting', {}, { segment_max_bytes: null }],
+    ['the default for an omitted setting', {}, { segment_max_age: '1D' }],
+    ['a setting omitted that had its default', { segment_max_age: '1D' }, {}],
+  ])('T17: with %s changes nothing', async ([, settings, again], { api }) => {
     await createStream(api, settings);
     const before = (await api.call(`GET ${STREAM}`)).json();
 
@@ -88,7 +88,7 @@ describe('declared again', () => {
       { field: 'segment_max_age', expected: '25h', actual: '1D' },
     ],
     [
-      'a size left out, which means the default',
+      'the size omitted, which means the default',
       { segment_max_age: '1D' },
       { field: 'segment_max_bytes', expected: 67_108_864, actual: 1_000 },
     ],
@@ -97,7 +97,7 @@ describe('declared again', () => {
       {},
       { field: 'segment_max_bytes', expected: 67_108_864, actual: 1_000 },
     ],
-  ])('T17: with %s it is refused, naming both', async ([, again, difference], { api }) => {
+  ])('T17: with %s is 409, naming both values', async ([, again, difference], { api }) => {
     await createStream(api, SETTINGS);
     const before = (await api.call(`GET ${STREAM}`)).json();
 
@@ -109,7 +109,7 @@ describe('declared again', () => {
     expect((await api.call(`GET ${STREAM}`)).json()).toEqual(before);
   });
 
-  test('T17: without a body it is to exist, whatever its settings', async ({ api }) => {
+  test('T17: without a body only ensures that it exists', async ({ api }) => {
     await createStream(api, SETTINGS);
 
     expect(told(await api.call(`PUT ${STREAM}`))).toMatchObject({
@@ -118,7 +118,7 @@ describe('declared again', () => {
     });
   });
 
-  test('T17: by many at once it is created once', async ({ api }) => {
+  test('T17: concurrently creates it once', async ({ api }) => {
     const answers = await Promise.all(
       Array.from({ length: 20 }, () => api.call(`PUT ${STREAM}`, { body: SETTINGS })),
     );
@@ -129,7 +129,7 @@ describe('declared again', () => {
 });
 
 describe('PATCH', () => {
-  test('T17: changes what it names and leaves the rest', async ({ api }) => {
+  test('T17: changes only the specified settings', async ({ api }) => {
     await createStream(api, { segment_max_bytes: 1_000 });
     const change = async (body: object) => told(await api.call(`PATCH ${STREAM}`, { body }));
 
@@ -149,7 +149,7 @@ describe('PATCH', () => {
     expect(shown['settings']).toEqual({ segment_max_age: '1h' });
   });
 
-  test('T17: is what a declaration is compared with', async ({ api }) => {
+  test('T17: changes the settings that a declaration is compared with', async ({ api }) => {
     await createStream(api, { segment_max_bytes: 1_000 });
     await api.call(`PATCH ${STREAM}`, { body: { segment_max_bytes: 7 } });
 
@@ -159,7 +159,7 @@ describe('PATCH', () => {
     );
   });
 
-  test('T17: of two at once each changes its own', async ({ api }) => {
+  test('T17: applies both of two concurrent changes to different settings', async ({ api }) => {
     await createStream(api);
     await Promise.all([
       api.call(`PATCH ${STREAM}`, { body: { segment_max_bytes: 5 } }),
@@ -172,14 +172,14 @@ describe('PATCH', () => {
     });
   });
 
-  test('T17: needs a stream, and something to change', async ({ api }) => {
+  test('T17: requires an existing stream and a body', async ({ api }) => {
     expect((await api.call(`PATCH ${STREAM}`, { body: {} })).status).toBe(404);
     await createStream(api);
     expect(told(await api.call(`PATCH ${STREAM}`))).toMatchObject({ status: 400 });
   });
 });
 
-/** Settings of queues, which a stream does not have. */
+/** Queue settings, which streams reject. */
 const OF_QUEUES = {
   dead_letter_exchange: 'dlx',
   dead_letter_routing_key: 'k',
@@ -194,7 +194,7 @@ const OF_QUEUES = {
   durable: false,
 };
 
-describe('a setting is refused by name, and nothing created or changed', () => {
+describe('an invalid setting is rejected by name, and nothing is created or changed', () => {
   const rows = (code: string, settings: object): [string, string, unknown][] =>
     Object.entries(settings).map(([field, value]) => [code, field, value]);
   const sizes = [0, -1, 1.5, 2 ** 53, '1000', '1k', true, [], {}].map(
@@ -252,7 +252,7 @@ describe('the smallest and the largest values', () => {
     [{ segment_max_age: '10Y' }, { segment_max_age: '10Y' }],
     [{ segment_max_age: 1 }, { segment_max_age: '1ms' }],
     [{ segment_max_age: Number.MAX_SAFE_INTEGER }, { segment_max_age: '9007199254740991ms' }],
-  ])('T17: %j is taken', async ([settings, shown], { api }) => {
+  ])('T17: %j is accepted', async ([settings, shown], { api }) => {
     const answer = await api.call(`PUT ${STREAM}`, { body: settings });
 
     expect(told(answer)).toMatchObject({ status: 201, settings: shown });

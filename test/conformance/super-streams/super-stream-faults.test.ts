@@ -1,4 +1,4 @@
-/** Super streams on a store that fails, at one partition or at all of them. */
+/** Super streams when the store fails for one partition or for all. */
 import { describe, expect } from 'vitest';
 import type { StreamName } from '../../../lib/core/log/ids.ts';
 import { StoreError } from '../../../lib/ports/store-error.ts';
@@ -22,7 +22,7 @@ const test = inProcess('faults in the store');
 const failure = (sideEffects: 'none' | 'possible') =>
   new StoreError('inside', { kind: 'timeout', sideEffects });
 
-/** Where each partition is committed by itself; commits to those in `broken` fail. */
+/** Commits each partition separately. Commits to the partitions in `broken` fail. */
 function openBroken(broken: Map<string, 'none' | 'possible'>): LocalApi {
   return createApiOn(
     (log) => ({
@@ -41,8 +41,8 @@ function openBroken(broken: Map<string, 'none' | 'possible'>): LocalApi {
 const SIX = keyed('hello1', 'hello2', 'hello3', 'hello4', 'hello5', 'hello6');
 const NAMED = { messages: SIX, publisher: 'p', publishing_id: 1 };
 
-describe('a partition that fails', () => {
-  test('SS5 D2: is named, and the repeat of a named publish stores what is missing', async () => {
+describe('a failing partition', () => {
+  test('SS5 D2: is reported, and retrying a named publish stores the missing messages', async () => {
     const broken = new Map([['o-2', 'none' as const]]);
     const api = openBroken(broken);
     await declareSuper(api, 'o', { partitions: 3 });
@@ -68,7 +68,7 @@ describe('a partition that fails', () => {
     expect(await textsIn(api, 'o-2')).toEqual(['hello4', 'hello6']);
   });
 
-  test('SS5 P7: of an unnamed publish a repeat is told to store again', async () => {
+  test('SS5 P7: makes the retry of an unnamed publish unsafe', async () => {
     const api = openBroken(new Map([['o-2', 'none' as const]]));
     await declareSuper(api, 'o', { partitions: 3 });
     expect(told(await sendSuper(api, 'o', SIX))).toMatchObject({
@@ -77,7 +77,7 @@ describe('a partition that fails', () => {
     });
   });
 
-  test('SS5 P7: with all of them the request has failed, and says the worst', async () => {
+  test('SS5 P7: fails the request when all partitions fail, with the worst side effects', async () => {
     const api = openBroken(
       new Map([
         ['o-0', 'none' as const],
@@ -98,8 +98,8 @@ describe('a partition that fails', () => {
   });
 });
 
-describe('a name that a super stream keeps while it is not there', () => {
-  test('SS1: is no name for a stream that is declared', async () => {
+describe('a name reserved by an incomplete super stream', () => {
+  test('SS1: cannot be declared as a stream', async () => {
     const api = createApiOn((log) => log);
     Object.assign(api.components.catalog, { create: async () => false });
     Object.assign(api.components.superStreams, { reserving: async () => 'o' });
@@ -111,7 +111,7 @@ describe('a name that a super stream keeps while it is not there', () => {
     });
   });
 
-  test('SS1 P12: is no name for a stream that a publish would create', async () => {
+  test('SS1 P12: cannot be created by a publish', async () => {
     const taken = { kind: 'reject', code: 'name_taken' } as const;
     const api = createApiOn((log) => ({
       ...log,
@@ -121,7 +121,7 @@ describe('a name that a super stream keeps while it is not there', () => {
     expect(told(answer)).toMatchObject({ status: 409, code: 'name_taken', stream: 'o-1' });
   });
 
-  test('SS1: is no name for another super stream', async () => {
+  test('SS1: cannot be declared as another super stream', async () => {
     const api = createApiOn((log) => log);
     const create = async () => ({ kind: 'under_way' });
     Object.assign(api.components.superStreams, { create });
@@ -133,9 +133,9 @@ describe('a name that a super stream keeps while it is not there', () => {
   });
 });
 
-describe('a super stream that is deleted', () => {
+describe('deleting a super stream', () => {
   test.for(['embedded', 'aws'] as const)(
-    'SS5 T13: and made again while a process remembers it gets what is sent then (%s)',
+    'SS5 T13: and recreating it routes publishes correctly despite a stale cache (%s)',
     async (store) => {
       const api = createApiOn((log) => log, { store });
       await declareSuper(api, 'o', { partitions: 3 });
@@ -152,7 +152,7 @@ describe('a super stream that is deleted', () => {
     },
   );
 
-  test('SS1: but for a partition says which, and can be deleted again', async () => {
+  test('SS1: lists the partitions that remain after a failure, and can be retried', async () => {
     const api = createApiOn((log) => log);
     await declareSuper(api, 'o', { partitions: 3 });
     const { superStreams } = api.components;
@@ -174,7 +174,7 @@ describe('a super stream that is deleted', () => {
     expect((await api.call(`DELETE ${superStreamPath('o')}`)).status).toBe(404);
   });
 
-  test('SS1: wakes who waits for a message in a partition', async () => {
+  test('SS1: wakes readers waiting on its partitions', async () => {
     const api = createApiOn((log) => log);
     await declareSuper(api, 'o', { partitions: 2 });
     const waiting = api.call('GET /v1/streams/o-1/messages?from=next&wait=20');
@@ -184,7 +184,7 @@ describe('a super stream that is deleted', () => {
   });
 });
 
-test('PUT of a super stream that others delete at that moment is answered as described', async () => {
+test('PUT of a concurrently deleted super stream matches the OpenAPI document', async () => {
   const api = createApiOn((log) => ({ ...log, tail: () => Promise.resolve(undefined) }));
   const line = 'PUT /v1/super-streams/o';
   const answer = await api.call(line, { body: { partitions: 2 } });

@@ -1,4 +1,4 @@
-/** Publishing to super streams: where messages go, what is refused as a whole, and what a repeat does. */
+/** Publishing to super streams: partitioning, whole-request rejections and retries. */
 import { describe, expect } from 'vitest';
 import { test } from '../../support/api-test.ts';
 import { messagesIn } from '../../support/exchanges/routing-steps.ts';
@@ -16,7 +16,7 @@ const HELLOS = Array.from({ length: 20 }, (_, index) => `hello${index + 1}`);
 const PLACES = [1, 0, 1, 2, 0, 2, 0, 1, 0, 2, 0, 0, 0, 1, 1, 1, 0, 0, 1, 0];
 const hellosOf = (partition: number) => HELLOS.filter((_, index) => PLACES[index] === partition);
 
-describe('by keys', () => {
+describe('partitioning by key', () => {
   test('SS2 P1: each message goes to its partition, in the order of the request', async ({
     api,
   }) => {
@@ -32,7 +32,7 @@ describe('by keys', () => {
     }
   });
 
-  test('SS5: the answer tells of the partitions that a message was for', async ({ api }) => {
+  test('SS5: the response lists only the partitions that got a message', async ({ api }) => {
     await declareSuper(api, 'o', { partitions: 3 });
     await sendSuper(api, 'o', keyed('hello1'));
     expect((await sendSuper(api, 'o', keyed('hello1', 'hello3'))).json()).toEqual({
@@ -56,7 +56,7 @@ describe('by keys', () => {
     });
   });
 
-  test('SS2: a message without a key is refused by its place, and nothing is stored', async ({
+  test('SS2: a message without a key is rejected with its field path, and nothing is stored', async ({
     api,
   }) => {
     await declareSuper(api, 'o', { partitions: 2 });
@@ -75,7 +75,7 @@ describe('by keys', () => {
     ['application/vnd.varve.messages+ndjson', '', '{"text":"one","key":"hello"}\n'],
     [undefined, '?key=hello&raw=true', 'one'],
   ] as const)(
-    'SS2: a body of %s is taken as for a stream',
+    'SS2: a body of %s is accepted as for a stream',
     async ([type, query, body], { api }) => {
       await declareSuper(api, 'o', { partitions: 3 });
       const headers = type === undefined ? {} : { 'content-type': type };
@@ -93,13 +93,16 @@ describe('by keys', () => {
     [{ fencing_token: 't' }, 'invalid_request', 'fencing_token'],
     [{ publishing_id: 1 }, 'invalid_request', 'publishing_id'],
     [{ create: true }, 'invalid_request', 'create'],
-  ] as const)('SS5: %j is for one stream', async ([options, code, field], { api }) => {
-    await declareSuper(api, 'o', { partitions: 2 });
-    const sent = { messages: keyed('a'), ...options };
-    expect(told(await sendSuper(api, 'o', sent))).toMatchObject({ status: 400, code, field });
-  });
+  ] as const)(
+    'SS5: the single-stream option %j is rejected',
+    async ([options, code, field], { api }) => {
+      await declareSuper(api, 'o', { partitions: 2 });
+      const sent = { messages: keyed('a'), ...options };
+      expect(told(await sendSuper(api, 'o', sent))).toMatchObject({ status: 400, code, field });
+    },
+  );
 
-  test('SS2 L2: a message with a delay is held for its partition', async ({ api }) => {
+  test('SS2 L2: a delayed message waits for release to its partition', async ({ api }) => {
     await declareSuper(api, 'o', { partitions: 3 });
     const answer = await sendSuper(api, 'o', [
       ...keyed('hello1', 'hello2'),
@@ -120,7 +123,7 @@ describe('by keys', () => {
   });
 });
 
-describe('by binding keys', () => {
+describe('partitioning by binding key', () => {
   test('SS3: each message goes to the partition of its routing key', async ({ api }) => {
     const keys = ['apac', 'emea', 'amer'];
     expect(await declareSuper(api, 'orders', { binding_keys: keys })).toMatchObject({
@@ -134,7 +137,7 @@ describe('by binding keys', () => {
     expect(await messagesIn(api, 'orders-1')).toMatchObject([{ key: 'apac', routing_key: 'emea' }]);
   });
 
-  test('SS3: one that no partition is for is refused by its place, and nothing is stored', async ({
+  test('SS3: a message without a matching partition is rejected with its field path, and nothing is stored', async ({
     api,
   }) => {
     await declareSuper(api, 'orders', { binding_keys: ['apac', 'emea'] });
@@ -163,7 +166,7 @@ describe('a named publisher', () => {
     return { messages: keyed(...keys), publisher: 'p', publishing_id: firstId };
   };
 
-  test('SS5 D2: a repeat is a duplicate at every partition', async ({ api }) => {
+  test('SS5 D2: a retry is a duplicate at every partition', async ({ api }) => {
     await declareSuper(api, 'o', { partitions: 3 });
     const request = named(1, 'hello1', 'hello2', 'hello3', 'hello4');
     const first = await sendSuper(api, 'o', request);
@@ -178,9 +181,9 @@ describe('a named publisher', () => {
     expect(await textsIn(api, 'o-1')).toEqual(['hello1', 'hello3']);
   });
 
-  test('SS5 D4: what a partition lacks is stored by the repeat, and only that', async ({ api }) => {
+  test('SS5 D4: a retry stores only the messages that a partition lacks', async ({ api }) => {
     await declareSuper(api, 'o', { partitions: 3 });
-    // As if the others had failed: partition 1 has what is for it.
+    // Simulate a publish that reached only partition 1.
     const body = {
       messages: [
         { text: 'hello1', key: 'hello1', publishing_id: 1 },
@@ -199,7 +202,7 @@ describe('a named publisher', () => {
     expect(await textsIn(api, 'o-1')).toEqual(['hello1', 'hello3', 'hello8']);
   });
 
-  test('SS5 D11: refused by every partition it is that refusal; by one it is told beside the others', async ({
+  test('SS5 D11: a rejection fails the request only if every partition rejects it', async ({
     api,
   }) => {
     await declareSuper(api, 'o', { partitions: 3 });
@@ -223,7 +226,7 @@ describe('a named publisher', () => {
     });
   });
 
-  test('D8: is shown partition by partition, with the highest of all', async ({ api }) => {
+  test('D8: is reported per partition, with the maximum id', async ({ api }) => {
     await declareSuper(api, 'o', { partitions: 3 });
     const shown = async (publisher: string) =>
       told(await api.call(`GET ${superStreamPath('o')}/publishers/${publisher}`));

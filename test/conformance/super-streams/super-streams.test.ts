@@ -1,4 +1,4 @@
-/** Super streams: declared, shown, listed, deleted; their partitions; which partition a key belongs to. */
+/** Super streams: declaring, listing and deleting them, their partitions, and key routing. */
 import { describe, expect } from 'vitest';
 import { test } from '../../support/api-test.ts';
 import { declareStreams } from '../../support/exchanges/routing-steps.ts';
@@ -13,8 +13,8 @@ import {
 
 const HEX = expect.stringMatching(/^[0-9a-f]{32}$/);
 
-describe('a declaration', () => {
-  test('SS1: makes partitions that are streams with those settings', async ({ api }) => {
+describe('declaring a super stream', () => {
+  test('SS1: creates partitions that are streams with those settings', async ({ api }) => {
     const first = await declareSuper(api, 'o/1', { partitions: 2, max_age: '24h' });
     expect(first).toEqual({
       status: 201,
@@ -40,16 +40,14 @@ describe('a declaration', () => {
     });
   });
 
-  test('SS1: takes a thousand binding keys as long as they may be', async ({ api }) => {
+  test('SS1: accepts a thousand binding keys of maximum length', async ({ api }) => {
     const keys = Array.from({ length: 1_000 }, (_, index) => `${index}`.padEnd(255, 'k'));
     expect(await declareSuper(api, 'o', { binding_keys: keys })).toMatchObject({ status: 201 });
     const route = await api.call(`GET /v1/super-streams/o/route?routing_key=${keys[999]}`);
     expect(route.json()).toEqual({ partition: 999, stream: 'o-999' });
   });
 
-  test('SS4 T17: the same again changes nothing, an empty one asks whether it is there', async ({
-    api,
-  }) => {
+  test('SS4 T17: is idempotent, and an empty body only checks that it exists', async ({ api }) => {
     const first = await declareSuper(api, 'o', { partitions: 2 });
     expect(await declareSuper(api, 'o', { partitions: 2 })).toEqual({ ...first, status: 200 });
     expect(await declareSuper(api, 'o')).toEqual({ ...first, status: 200 });
@@ -65,7 +63,7 @@ describe('a declaration', () => {
     [{ binding_keys: ['a', 'b'] }, 'binding_keys', 'set', null],
     [{ partitions: 2, max_length: 5 }, 'max_length', 5, null],
   ] as const)(
-    'SS4 T17: %j is not what there is, and told so',
+    'SS4 T17: with the different settings %j is 409, naming the difference',
     async ([body, field, expected, actual], { api }) => {
       await declareSuper(api, 'o', { partitions: 2 });
       expect(await declareSuper(api, 'o', body)).toMatchObject({
@@ -89,7 +87,7 @@ describe('a declaration', () => {
     [{ partitions: 2, max_age: 0 }, 'invalid_setting', 'max_age'],
     [{ partitions: 2, expires: 1 }, 'invalid_request', 'expires'],
     [[], 'invalid_request', 'the body'],
-  ] as const)('SS1: %j is refused, and nothing is left', async ([body, code, field], { api }) => {
+  ] as const)('SS1: rejects %j and creates nothing', async ([body, code, field], { api }) => {
     expect(await declareSuper(api, 'o', body)).toMatchObject({ status: 400, field });
     expect(told(await api.call(`GET ${superStreamPath('o')}`))).toMatchObject({
       status: 404,
@@ -100,7 +98,7 @@ describe('a declaration', () => {
     expect(code).toMatch(/^invalid_/);
   });
 
-  test('SS1: a name is one of streams, and leaves room for a number', async ({ api }) => {
+  test('SS1: needs a valid stream name with space for the partition number', async ({ api }) => {
     for (const name of ['amq.o', 'x'.repeat(254), 'x'.repeat(256)]) {
       expect(await declareSuper(api, name, { partitions: 3 })).toMatchObject({
         status: 400,
@@ -113,7 +111,7 @@ describe('a declaration', () => {
     });
   });
 
-  test('SS1: where a stream has the name of a partition there is none of it', async ({ api }) => {
+  test('SS1: creates nothing when a stream has the name of a partition', async ({ api }) => {
     await declareStreams(api, 'orders-1', 'orders');
     const before = (await api.call('GET /v1/streams/orders-1')).json();
     expect(await declareSuper(api, 'orders', { partitions: 3 })).toMatchObject({
@@ -130,7 +128,7 @@ describe('a declaration', () => {
 });
 
 describe('a partition', () => {
-  test('SS1: is deleted and changed with its super stream alone', async ({ api }) => {
+  test('SS1: can be deleted or changed only through its super stream', async ({ api }) => {
     await declareSuper(api, 'o', { partitions: 2 });
     const refused = { status: 403, code: 'forbidden', super_stream: 'o', side_effects: 'none' };
     expect(told(await api.call('DELETE /v1/streams/o-1'))).toMatchObject(refused);
@@ -162,7 +160,7 @@ describe('a partition', () => {
   });
 });
 
-test('SS1 T13: a deleted one is gone with its partitions, and another one begins at 0', async ({
+test('SS1 T13: deleting a super stream deletes its partitions, and a recreated one starts at 0', async ({
   api,
 }) => {
   const first = await declareSuper(api, 'o', { partitions: 3 });
@@ -188,7 +186,7 @@ test('SS1 T13: a deleted one is gone with its partitions, and another one begins
   expect(told(await sendSuper(api, 'o', keyed('hello')))).toMatchObject({ status: 200, stored: 1 });
 });
 
-test('SS1: a list has pages, of what was declared', async ({ api }) => {
+test('SS1: super streams are listed in pages, as declared', async ({ api }) => {
   await declareSuper(api, 'b', { binding_keys: ['x', ''] });
   for (const name of ['a', 'ab']) await declareSuper(api, name, { partitions: 1 });
   const list = async (query: string) => {
@@ -214,8 +212,8 @@ test('SS1: a list has pages, of what was declared', async ({ api }) => {
   ]);
 });
 
-describe('the partition of a key', () => {
-  test('SS2: is told as publishes have it', async ({ api }) => {
+describe('GET /route', () => {
+  test('SS2: returns the partition that a publish would use', async ({ api }) => {
     await declareSuper(api, 'o', { partitions: 3 });
     const routed = [];
     for (let number = 1; number <= 10; number++) {
@@ -240,7 +238,7 @@ describe('the partition of a key', () => {
     ).toMatchObject({ status: 400, code: 'invalid_request' });
   });
 
-  test('SS3: goes by the binding keys where there are some', async ({ api }) => {
+  test('SS3: uses the binding keys if there are any', async ({ api }) => {
     await declareSuper(api, 'o', { binding_keys: ['apac', 'emea', 'amer'] });
     for (const query of ['routing_key=emea', 'key=emea']) {
       expect(told(await api.call(`GET ${superStreamPath('o')}/route?${query}`))).toEqual({

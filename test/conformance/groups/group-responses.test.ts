@@ -1,4 +1,4 @@
-/** Answers of groups that take more than one request to come about, as the description of the API has them. */
+/** Group responses that need several requests to set up, checked against the OpenAPI document. */
 import { expect } from 'vitest';
 import { CLAIMS_MAX } from '../../../lib/core/groups/group-state.ts';
 import { createApp } from '../../../lib/http/app.ts';
@@ -20,7 +20,7 @@ import { publishEach } from '../../support/read/read-steps.ts';
 const test = inProcess('nothing between it and the API');
 const LINE = `POST ${GROUP}/receive`;
 
-test('S2: a receive when all claims are open is answered as described', async ({ api }) => {
+test('S2: the 429 at the claim limit matches the OpenAPI document', async ({ api }) => {
   await createStream(api);
   await publishMany(api, CLAIMS_MAX + 1);
   await declareGroup(api, { ordering: 'key' });
@@ -30,7 +30,9 @@ test('S2: a receive when all claims are open is answered as described', async ({
   expect([answer.status, ...describeAnswer(LINE, answer).faults]).toEqual([429]);
 });
 
-test('LR4: a receive of what no answer holds is answered as described', async ({ api }) => {
+test('LR4: the 406 for a message that fits no response matches the OpenAPI document', async ({
+  api,
+}) => {
   await createStream(api);
   await publishEach(api, 70);
   await declareGroup(api);
@@ -39,7 +41,7 @@ test('LR4: a receive of what no answer holds is answered as described', async ({
   expect([answer.status, ...describeAnswer(LINE, answer).faults]).toEqual([406]);
 });
 
-test('LR4: behind a front that takes answers as a whole it fits, as base64 if need be', async ({
+test("LR4: a receive fits a buffering proxy's response limit, using base64 if necessary", async ({
   api,
 }) => {
   await createStream(api);
@@ -62,7 +64,7 @@ test('LR4: behind a front that takes answers as a whole it fits, as base64 if ne
   expect(receivedIn(second).messages.map(({ offset }) => offset)).toEqual([2]);
 });
 
-test('LR1: behind a front that is paid for its time a wait ends early', async ({ api }) => {
+test("LR1: a receive's wait is capped behind a function", async ({ api }) => {
   await createStream(api);
   await declareGroup(api);
   let isAnswered = false;
@@ -76,7 +78,7 @@ test('LR1: behind a front that is paid for its time a wait ends early', async ({
   expect(receivedIn(await waiting)).toMatchObject({ messages: [], poll_after_ms: 0 });
 });
 
-test('LR5: a server that ends lets go of who waits', async ({ api }) => {
+test('LR5: shutdown ends waiting receives with an empty response', async ({ api }) => {
   await createStream(api);
   await declareGroup(api);
   const waiting = api.call(LINE, { body: { wait: 20 } });
@@ -86,7 +88,7 @@ test('LR5: a server that ends lets go of who waits', async ({ api }) => {
   await closing;
 });
 
-test('LR5: whoever went away before its turn is given nothing', async ({ api }) => {
+test('LR5: a receive that is aborted before it runs claims nothing', async ({ api }) => {
   await createStream(api);
   await publishEach(api, 3);
   await declareGroup(api);
@@ -96,7 +98,7 @@ test('LR5: whoever went away before its turn is given nothing', async ({ api }) 
   expect(receivedIn(await api.call(LINE, { body: {} })).messages).toHaveLength(3);
 });
 
-test('LR5: whoever went away while it waited is given nothing', async ({ api }) => {
+test('LR5: a receive that is aborted while waiting claims nothing', async ({ api }) => {
   await createStream(api);
   await declareGroup(api);
   const client = new AbortController();

@@ -1,6 +1,6 @@
 /**
- * Answers as they are and as the description of the API has them: for every operation each status that
- * it can answer, once, with all headers and members.
+ * Checks real responses against the OpenAPI document: each status of each operation once, with all headers and
+ * fields.
  */
 import { expect } from 'vitest';
 import { ROUTES } from '../../../lib/http/app.ts';
@@ -53,7 +53,7 @@ interface Request {
   readonly call?: CallOptions | undefined;
 }
 
-/** On a stream with six messages, of which the first two are gone, and a publisher at epoch 5. */
+/** These run on a stream of six messages, the first two trimmed, with a publisher at epoch 5. */
 const REQUESTS: readonly Request[] = (
   [
     [`POST ${MESSAGES}`, { body: { messages: [{ text: 'a' }] } }],
@@ -189,7 +189,7 @@ const REQUESTS: readonly Request[] = (
   ] satisfies readonly (readonly [line: string, call?: CallOptions])[]
 ).map(([line, call]) => ({ line, call }));
 
-/** What is asked of every GET alike: the thing itself, with a parameter that is not known, and whether anything has changed. */
+/** Every GET route is requested plainly, with an unknown parameter, and conditionally. */
 const OF_EVERY_GET = ROUTES.filter(({ method }) => method === 'GET').flatMap(({ path }) => {
   const line = `GET ${namedPath(path.replace(':queue', 'jobs'))}`;
   return [
@@ -248,7 +248,7 @@ const POLICY_REQUESTS: readonly Request[] = [
 ];
 
 const ASKED: readonly Request[] = [...POLICY_REQUESTS, ...REQUESTS, ...OF_EVERY_GET];
-/** Each is asked once in a run of the whole file, which makes a store for each of them. */
+/** Each request needs its own store, so its result is cached for the whole file. */
 const answers = new Map<Request, Described>();
 
 async function answerTo(request: Request): Promise<Described> {
@@ -260,13 +260,13 @@ async function answerTo(request: Request): Promise<Described> {
   return described;
 }
 
-test.each(ASKED)('$line is answered as described', async (request) => {
+test.each(ASKED)('$line matches the OpenAPI document', async (request) => {
   const { faults } = await answerTo(request);
 
   expect(faults).toEqual([]);
 });
 
-test('PUT of a fencing token in place of another is answered as described', async () => {
+test('replacing a fencing token matches the OpenAPI document', async () => {
   const api = await preparedApi();
   const line = `PUT ${STREAM}/fencing-token`;
   await api.call(line, { body: { fencing_token: 'a' } });
@@ -275,14 +275,14 @@ test('PUT of a fencing token in place of another is answered as described', asyn
   expect([answer.status, ...describeAnswer(line, answer).faults]).toEqual([200]);
 });
 
-test('PUT of a stream that others delete at that moment is answered as described', async () => {
+test('PUT of a concurrently deleted stream matches the OpenAPI document', async () => {
   const api = createApiOn((log) => ({ ...log, tail: () => Promise.resolve(undefined) }));
   const answer = await api.call(`PUT ${STREAM}`);
 
   expect([answer.status, ...describeAnswer(`PUT ${STREAM}`, answer).faults]).toEqual([404]);
 });
 
-test('a publish to more streams than a message may have is answered as described', async () => {
+test('a publish with too many destinations matches the OpenAPI document', async () => {
   const api = createApiOn((log) => log);
   const keys = Array.from({ length: 501 }, (_, at) => `s${at}`);
   for (const key of keys) await api.call(`PUT /v1/streams/${key}`);
@@ -294,11 +294,11 @@ test('a publish to more streams than a message may have is answered as described
   expect([answer.status, ...describeAnswer(line, answer).faults]).toEqual([409]);
 });
 
-/** Covered for every operation by described-faults.test.ts, test/http/access or the server tests. */
+/** Covered for every operation by documented-errors.test.ts, test/http/access or the server tests. */
 const OF_ALL = ['401', '403', '429', '405', '408', '414', '431', '500', '503'];
-/** Paths that take any parameter, as probes add some: only a path step makes a request to them wrong. */
+/** These paths accept any parameter, because probes add their own. Only a dot segment makes them return 400. */
 const OF_PROBES = /^GET \/(?:health\/\w+|metrics) 400 /;
-/** By the tests above, and those of group-answers.test.ts. */
+/** Covered by the tests above and by group-responses.test.ts. */
 const SEEN = [
   // Rendered by the same code as a group's.
   'POST /v1/queues/{queue}/receive 406 application/problem+json',
@@ -315,10 +315,10 @@ const SEEN = [
   'POST /v1/streams/{stream}/read 204',
 ];
 
-/** By itself it makes a store for each of some 400 requests, one after the other. */
+/** When run on its own, the test below creates a store for each of about 400 requests in sequence. */
 const ALL_MS_MAX = 120_000;
 
-test('every other status and type that is described is told by a request here', {
+test('every other documented status and content type is covered by a request here', {
   timeout: ALL_MS_MAX,
 }, async () => {
   const seen = new Set(SEEN);

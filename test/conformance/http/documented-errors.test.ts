@@ -1,4 +1,4 @@
-/** What any operation can answer, whatever it is about, is described with each of them. */
+/** The errors that any operation can return are documented for each operation. */
 import { describe, expect } from 'vitest';
 import { ROUTES } from '../../../lib/http/app.ts';
 import { StoreError, type StoreErrorKind } from '../../../lib/ports/store-error.ts';
@@ -33,12 +33,12 @@ const BODIES = [
 ] as const;
 
 const FAULTS = [
-  ['a store that is away', 'unavailable', 503],
-  ['a store that is slow', 'timeout', 503],
-  ['damaged data', 'corrupt', 500],
+  ['an unavailable store', 'unavailable', 503],
+  ['a store timeout', 'timeout', 503],
+  ['corrupt data', 'corrupt', 500],
 ] as const;
 
-/** With names in the path, and with a body that the operation takes. */
+/** Every route, with its path parameters filled in and a valid body. */
 const LINES = ROUTES.map(({ method, path }) => ({
   line: `${method} ${namedPath(path)}`,
   body: BODIES.find(([end]) => path.endsWith(end) && method !== 'GET')?.[1],
@@ -51,19 +51,19 @@ describe.each(LINES)('$line', ({ line, body }) => {
     return [answer.status, ...describeAnswer(target, answer).faults];
   };
 
-  test('refuses a foreign origin as described', async () => {
+  test('rejects a foreign origin as documented', async () => {
     expect(await call(line, { origin: 'http://evil.example' })).toEqual([403]);
   });
 
-  test('refuses a URL that is too long as described', async () => {
+  test('rejects an overlong URL as documented', async () => {
     expect(await call(`${line}?${'x'.repeat(20_000)}`)).toEqual([414]);
   });
 
-  test('refuses another method as described', async () => {
+  test('rejects an unsupported method as documented', async () => {
     expect(await call(line.replace(/^\w+/, 'PROPFIND'))).toEqual([405]);
   });
 
-  test('refuses a path step as described', async () => {
+  test('rejects a dot segment as documented', async () => {
     const api = createApiOn((log) => log);
     await createStream(api);
     await api.call('PUT /v1/exchanges/e', { body: { type: 'topic' } });
@@ -88,13 +88,13 @@ async function callOn(kind: StoreErrorKind, { line, body }: (typeof LINES)[numbe
 const asksStore = ({ line }: (typeof LINES)[number]) => codesOf(line, '503').length > 0;
 
 describe.each(LINES.filter(asksStore))('$line', (asked) => {
-  test.each(FAULTS)('tells of %s as described', async (_, kind, status) => {
+  test.each(FAULTS)('reports %s as documented', async (_, kind, status) => {
     expect(await callOn(kind, asked)).toEqual([status]);
   });
 });
 
 test.each(LINES.filter((asked) => !asksStore(asked)))(
-  '$line never asks the store',
+  '$line does not depend on the store',
   async (asked) => {
     expect(await callOn('unavailable', asked)).toEqual([200]);
   },

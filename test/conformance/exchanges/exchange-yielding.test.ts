@@ -1,4 +1,4 @@
-/** Routing many messages, beside everybody else. */
+/** Routing a large batch must not block other requests. */
 import { expect } from 'vitest';
 import { inProcess } from '../../support/api-test.ts';
 import { fanout, send } from '../../support/exchanges/routing-steps.ts';
@@ -6,10 +6,10 @@ import { numbered, told } from '../../support/publish/publish-steps.ts';
 
 const test = inProcess('its hand on the clock');
 
-test('X2: others are served while messages are routed, each 10 ms', async ({ api }) => {
+test('X2: routing yields to other requests every 10 ms', async ({ api }) => {
   await fanout(api, 'q');
   let [elapsedMs, turns] = [0, 0];
-  // Each look at the clock is 4 ms behind the one before, so every third message ends a turn.
+  // Each clock read advances by 4 ms, so every third message ends a time slice.
   Object.assign(api.components.clock, { elapsedMs: () => (elapsedMs += 4) });
   Object.assign(api.http.turns.pages, {
     take: async () => {

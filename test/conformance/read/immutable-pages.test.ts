@@ -1,4 +1,4 @@
-/** Pages that never change: which they are, and what they leave out so that they may be kept for ever. */
+/** Immutable pages: which ones qualify, and the fields that they omit to be cacheable indefinitely. */
 import { describe, expect } from 'vitest';
 import type { Answer, Api } from '../../support/api.ts';
 import { test } from '../../support/api-test.ts';
@@ -20,7 +20,7 @@ function read(api: Api, query: string, headers: { readonly [name: string]: strin
 const isKept = ({ headers }: Answer) => headers.get('cache-control') === FOR_EVER;
 
 describe('a page within sealed segments', () => {
-  test('LR6: is kept for ever, and tells nothing that changes', async ({ api }) => {
+  test('LR6: is cacheable indefinitely, and omits the fields that change', async ({ api }) => {
     await prepare(api);
     const answer = await read(api, 'from=0&limit=5');
 
@@ -45,7 +45,7 @@ describe('a page within sealed segments', () => {
     expect(after.headers.get('etag')).toBe(before.headers.get('etag'));
   });
 
-  test('LR6: is 304 to whoever has it', async ({ api }) => {
+  test('LR6: is 304 for a matching If-None-Match', async ({ api }) => {
     await prepare(api);
     const etag = (await read(api, 'from=0&limit=5')).headers.get('etag') ?? '';
     const again = await read(api, 'from=0&limit=5', { 'if-none-match': etag });
@@ -56,7 +56,7 @@ describe('a page within sealed segments', () => {
     expect((await read(api, 'from=0&limit=6', { 'if-none-match': etag })).status).toBe(200);
   });
 
-  test('LR6: has a tag of its own in each form', async ({ api }) => {
+  test('LR6: has a different ETag in each format', async ({ api }) => {
     await prepare(api);
     const forms = ['', '&as=ndjson', '&as=text', '&as=binary', '&as=cloudevents', '&body=base64'];
     const answers = await Promise.all(forms.map((form) => read(api, `from=0&limit=5${form}`)));
@@ -65,7 +65,7 @@ describe('a page within sealed segments', () => {
     expect(new Set(answers.map(({ headers }) => headers.get('etag'))).size).toBe(forms.length);
   });
 
-  test('LR6: of another incarnation has another tag', async ({ api }) => {
+  test('LR6: has a different ETag in another incarnation', async ({ api }) => {
     await prepare(api);
     const before = await read(api, 'from=0&limit=5');
     await api.call(`DELETE ${STREAM}`);
@@ -75,7 +75,7 @@ describe('a page within sealed segments', () => {
     expect(after.headers.get('etag')).not.toBe(before.headers.get('etag'));
   });
 
-  test('LR6: ended by its bytes is kept too', async ({ api }) => {
+  test('LR6: is also cacheable when max_bytes ends it', async ({ api }) => {
     await prepare(api);
 
     expect(isKept(await read(api, 'from=0&max_bytes=4'))).toBe(true);
@@ -85,14 +85,14 @@ describe('a page within sealed segments', () => {
 describe('any other page', () => {
   test.for([
     ['that reaches into the active segment', 'from=18&limit=5'],
-    ['that ends with all there is', 'from=0'],
-    ['from a position that moves', 'from=first&limit=5'],
-    ['from the end backwards', 'from=-25&limit=5'],
-    ['from where it began before', 'limit=5'],
-    ['from an offset in another spelling', 'from=00&limit=5'],
-    ['that would wait', 'from=0&limit=5&wait=0'],
-    ['until a time', `from=0&limit=5&until=${2 ** 52}`],
-  ])('LR6: %s is not kept', async ([, query = ''], { api }) => {
+    ['that ends at the tail', 'from=0'],
+    ['from a symbolic position', 'from=first&limit=5'],
+    ['from a negative offset', 'from=-25&limit=5'],
+    ['without from', 'limit=5'],
+    ['from a non-canonical offset', 'from=00&limit=5'],
+    ['with wait', 'from=0&limit=5&wait=0'],
+    ['with until', `from=0&limit=5&until=${2 ** 52}`],
+  ])('LR6: %s is not cacheable', async ([, query = ''], { api }) => {
     await prepare(api);
     const answer = await read(api, query);
 
@@ -103,7 +103,7 @@ describe('any other page', () => {
     }
   });
 
-  test('LR6: with a gap is not kept', async ({ api }) => {
+  test('LR6: with a gap is not cacheable', async ({ api }) => {
     await prepare(api);
     await api.call(`POST ${STREAM}/trim`, { body: { before: 5 } });
     const answer = await read(api, 'from=2&limit=5');
@@ -112,7 +112,7 @@ describe('any other page', () => {
     expect(answer.json()).toMatchObject({ gap: { requested: 2 }, first: 5, tail: 25 });
   });
 
-  test('LR6: asked for by POST is not kept', async ({ api }) => {
+  test('LR6: requested by POST is not cacheable', async ({ api }) => {
     await prepare(api);
     const answer = await api.call(`POST ${STREAM}/read`, { body: { from: 0, limit: 5 } });
 

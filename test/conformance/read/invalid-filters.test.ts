@@ -1,11 +1,11 @@
-/** Filters that are wrong: nothing is read, and the part at fault is named. */
+/** Invalid filters are rejected with their field path, and nothing is read. */
 import { describe, expect } from 'vitest';
 import { test } from '../../support/api-test.ts';
 import { told } from '../../support/publish/publish-steps.ts';
 import { createFiltered, readByBody } from '../../support/read/filter-steps.ts';
 import { read } from '../../support/read/read-steps.ts';
 
-describe('what is wrong is 400 and named:', () => {
+describe('an invalid filter is 400 with its field path:', () => {
   test.for([
     ['foo,', 'filter'],
     [',foo', 'filter'],
@@ -38,7 +38,7 @@ describe('what is wrong is 400 and named:', () => {
     expect(told(await read(api, { filter, as: 'sse' }))).toMatchObject(wrong);
   });
 
-  test.for(['5', 'true', '[5]'])('F1 F8: the filter %s of a body', async (filter, { api }) => {
+  test.for(['5', 'true', '[5]'])('F1 F8: the filter %s in a body', async (filter, { api }) => {
     await createFiltered(api);
 
     expect(told(await readByBody(api, {}, filter))).toMatchObject({
@@ -64,14 +64,14 @@ describe('what is wrong is 400 and named:', () => {
     expect(told(await readByBody(api, members, '"foo"'))).toMatchObject(wrong);
   });
 
-  test('F8: a filter given twice', async ({ api }) => {
+  test('F8: a duplicate filter parameter', async ({ api }) => {
     await createFiltered(api);
     const answer = await api.call('GET /v1/streams/s/messages?filter=a&filter=b');
 
     expect(told(answer)).toMatchObject({ status: 400, field: 'filter' });
   });
 
-  test('F8: a text that begins like JSON', async ({ api }) => {
+  test('F8: malformed JSON', async ({ api }) => {
     await createFiltered(api);
     const answer = await read(api, { filter: '{"a":' });
 

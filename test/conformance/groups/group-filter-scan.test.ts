@@ -1,4 +1,4 @@
-/** A group that wants little of a long stream. */
+/** A group whose filter matches little of a long stream. */
 import { expect } from 'vitest';
 import { inProcess } from '../../support/api-test.ts';
 import { createApiOn } from '../../support/faulty-api.ts';
@@ -8,7 +8,7 @@ import { createStream, publish } from '../../support/publish/publish-steps.ts';
 
 const test = inProcess('faults in the store');
 
-test('S2 F9: is answered in time, and goes on where it was', async () => {
+test('S2 F9: a slow filtered receive returns early, and the next one resumes the scan', async () => {
   let clock: ManualClock | undefined;
   const api = createApiOn((log) => ({
     ...log,

@@ -1,4 +1,4 @@
-/** Pages of a filter that never change: they may be kept for ever as any other, each filter's for itself. */
+/** Immutable filtered pages are cacheable like unfiltered ones, separately for each filter. */
 import { describe, expect } from 'vitest';
 import type { Answer, Api } from '../../support/api.ts';
 import { test } from '../../support/api-test.ts';
@@ -24,7 +24,7 @@ function get(api: Api, query: string, headers: { readonly [name: string]: string
 const isKept = ({ headers }: Answer) => headers.get('cache-control') === FOR_EVER;
 const etagOf = ({ headers }: Answer) => headers.get('etag') ?? '';
 
-test('LR6: ended by its limit within sealed segments it is kept, and the same later', async ({
+test('LR6: a filtered page that limit ends within sealed segments is cacheable and stable', async ({
   api,
 }) => {
   await prepare(api);
@@ -44,7 +44,7 @@ test('LR6: ended by its limit within sealed segments it is kept, and the same la
   expect([again.status, again.text]).toEqual([304, '']);
 });
 
-test('LR6: each filter has a tag of its own, and a page without one too', async ({ api }) => {
+test('LR6: each filter has its own ETag, distinct from the unfiltered page', async ({ api }) => {
   await prepare(api);
   const queries = [
     'filter=foo',
@@ -56,17 +56,17 @@ test('LR6: each filter has a tag of its own, and a page without one too', async 
   ].map((query) => `from=0&max_bytes=1&${query}`);
   const answers = await Promise.all(queries.map((query) => get(api, query)));
 
-  // Both values at once have no message, so that page ends with all there is.
+  // No message has both values, so that page scans to the tail.
   expect(answers.map(isKept)).toEqual([true, true, true, true, false, true]);
   expect(new Set(answers.map(etagOf)).size).toBe(queries.length);
 });
 
-describe('it is not kept', () => {
+describe('a filtered page is not cacheable', () => {
   test.for([
-    ['when all there is was looked at', 'from=0&filter=foo'],
+    ['when it scans to the tail', 'from=0&filter=foo'],
     ['when nothing matches', 'from=0&limit=1&filter=nope'],
     ['when it reaches into the active segment', 'from=18&limit=2&filter=foo'],
-    ['when it would wait', 'from=0&limit=1&filter=foo&wait=0'],
+    ['when it has wait', 'from=0&limit=1&filter=foo&wait=0'],
   ])('LR6: %s', async ([, query = ''], { api }) => {
     await prepare(api);
     const answer = await get(api, query);
@@ -76,7 +76,7 @@ describe('it is not kept', () => {
     expect(answer.json()).toHaveProperty('up_to_date');
   });
 
-  test('LR6: when it is asked for by POST', async ({ api }) => {
+  test('LR6: when it is requested by POST', async ({ api }) => {
     await prepare(api);
     const answer = await readByBody(api, { from: 0, limit: 3 }, '"foo"');
 
