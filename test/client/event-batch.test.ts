@@ -7,13 +7,13 @@ const decode = (text: string) => decodeEventBatch(new TextEncoder().encode(text)
 const batch = (message: string) => `{"messages":[${message}],"next":8,"tail":9}`;
 const place = '"offset":7,"timestamp":1';
 
-describe('a message of an event', () => {
+describe('a message in an SSE event', () => {
   test.each([
     ['json', `{${place},"json": {"a" : 1.0,"a":1}}`, '{"a" : 1.0,"a":1}', 'application/json'],
     ['text', `{${place},"text":"\\u0000ü"}`, '\u0000ü', 'text/plain; charset=utf-8'],
     ['base64', `{${place},"base64":"YQ0K"}`, 'a\r\n', 'application/octet-stream'],
     ['a type', `{${place},"base64":"","content_type":"a/b"}`, '', 'a/b'],
-  ])('P10: has its body from %s', (...[, message, text, contentType]) => {
+  ])('P10: takes its body from %s', (...[, message, text, contentType]) => {
     const { messages, next } = decode(batch(message));
 
     expect(next).toBe(8);
@@ -22,7 +22,7 @@ describe('a message of an event', () => {
     );
   });
 
-  test('P10: keeps any bytes in base64', () => {
+  test('P10: decodes arbitrary bytes from base64', () => {
     fc.assert(
       fc.property(fc.uint8Array(), (bytes) => {
         const base64 = Buffer.from(bytes).toString('base64');
@@ -35,14 +35,14 @@ describe('a message of an event', () => {
 });
 
 test.each([
-  ['no JSON', '<html>'],
+  ['invalid JSON', '<html>'],
   ['no messages', '{"next":8}'],
   ['no next', '{"messages":[]}'],
-  ['a message without body', batch(`{${place}}`)],
-  ['a message without offset', batch('{"timestamp":1,"json":1}')],
+  ['a message without a body', batch(`{${place}}`)],
+  ['a message without an offset', batch('{"timestamp":1,"json":1}')],
   ['an offset beyond 2^53', batch('{"offset":9007199254740993,"timestamp":1,"json":1}')],
-  ['no base64', batch(`{${place},"base64":"?"}`)],
-  ['a broken string', batch(`{${place},"text":7x}`)],
-])('O17: an event with %s is refused', (_what, text) => {
+  ['invalid base64', batch(`{${place},"base64":"?"}`)],
+  ['a malformed string', batch(`{${place},"text":7x}`)],
+])('O17: an event with %s is rejected', (_what, text) => {
   expect(() => decode(text)).toThrow(ClientError);
 });

@@ -12,7 +12,7 @@ function parse(...pieces: readonly (string | Uint8Array)[]) {
     .map(({ name, data }) => [name, new TextDecoder().decode(data)]);
 }
 
-describe('events', () => {
+describe('the parser handles events', () => {
   test.each<[what: string, text: string, events: string[][]]>([
     ['with a name', 'event: ping\ndata: {}\n\n', [['ping', '{}']]],
     ['without a name', 'data: [DONE]\n\n', [['message', '[DONE]']]],
@@ -20,15 +20,15 @@ describe('events', () => {
     ['over several lines', 'data: a\ndata: b\n\n', [['message', 'a\nb']]],
     ['without the space', 'event:e\ndata:x\n\n', [['e', 'x']]],
     ['with CRLF', 'event: e\r\ndata: x\r\n\r\n', [['e', 'x']]],
-    ['with a colon in it', 'data: a: b\n\n', [['message', 'a: b']]],
-    ['without data are none', 'event: e\n\ndata: x\n\n', [['message', 'x']]],
-    ['with an empty line of data', 'data\n\n', [['message', '']]],
-    ['that are not finished', 'event: e\ndata: x\n', []],
+    ['with a colon in the data', 'data: a: b\n\n', [['message', 'a: b']]],
+    ['without data by dropping them', 'event: e\n\ndata: x\n\n', [['message', 'x']]],
+    ['with an empty data line', 'data\n\n', [['message', '']]],
+    ['that are incomplete by withholding them', 'event: e\ndata: x\n', []],
   ])('%s', (_what, text, events) => {
     expect(parse(text)).toEqual(events);
   });
 
-  test('are the same however the bytes are cut', () => {
+  test('identically however the bytes are split', () => {
     const text =
       'event: batch\r\nid: 1\ndata: {"a":"ö🜁"}\n\n: x\ndata: 1\ndata:\n\n\ndata: ende\n\n';
     const bytes = utf8(text);
@@ -44,7 +44,7 @@ describe('events', () => {
     );
   });
 
-  test('are refused when a line has no end', () => {
+  test('with an oversized line by rejecting them', () => {
     const parser = new EventParser();
     parser.push(utf8(`data: ${'x'.repeat(4_000_000)}`));
 

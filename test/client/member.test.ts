@@ -1,4 +1,4 @@
-/** A member that works for long, that gets no answers, and whose lease ends all the same. */
+/** Lease extension for a member with slow handlers, lost responses or an expired lease. */
 import { expect } from 'vitest';
 import type { ConnectOptions } from '../../lib/client/connect.ts';
 import type { LocalApi } from '../support/api.ts';
@@ -14,10 +14,10 @@ import { publishEach, range } from '../support/read/read-steps.ts';
 const test = groupTest('embedded');
 
 const LEASE_MS = 15_000;
-/** A third of it. */
+/** A third of the lease. */
 const BEAT_MS = 5_000;
 
-/** A member that works on the first of three messages until it is told to go on. */
+/** Starts a member that works on the first of three messages until `goOn` is called. */
 async function workSlowly(api: LocalApi, options: Partial<ConnectOptions> = {}) {
   await createStream(api);
   await publishEach(api, 3);
@@ -40,7 +40,7 @@ async function workSlowly(api: LocalApi, options: Partial<ConnectOptions> = {}) 
   return { working, group, timer, goOn: () => held.resolve(), signals, lost };
 }
 
-test('S3: a claim is extended for as long as it is worked on', async ({ api }) => {
+test('S3: a claim is extended while its handler runs', async ({ api }) => {
   const { working, group, timer, goOn, lost } = await workSlowly(api);
   for (const _ of range(0, 5)) {
     expect(timer.waiting()).toEqual([BEAT_MS]);
@@ -57,7 +57,7 @@ test('S3: a claim is extended for as long as it is worked on', async ({ api }) =
   expect(await shown(api)).toMatchObject({ committed: 3 });
 });
 
-test('S2 S3: a claim whose answer was lost is extended at once', async ({ api }) => {
+test('S2 S3: a claim whose response was lost is extended immediately', async ({ api }) => {
   const pass = fetchOf(api);
   let isLost = false;
   const fetch: typeof pass = async (input, init) => {
@@ -77,7 +77,7 @@ test('S2 S3: a claim whose answer was lost is extended at once', async ({ api })
   expect(offsets(await working)).toEqual(range(0, 3));
 });
 
-test('S3 S13: a claim of which nothing is left is not taken for lost', async ({ api }) => {
+test('S3 S13: a claim with no messages left is not reported as lost', async ({ api }) => {
   await createStream(api);
   await publish(api, [
     { text: 'a', key: 'k' },
@@ -97,7 +97,7 @@ test('S3 S13: a claim of which nothing is left is not taken for lost', async ({ 
   expect(lost).toEqual([]);
 });
 
-test('S3: an extension that hangs is given up for the next one', async ({ api }) => {
+test('S3: a hanging extension is aborted when the next one is due', async ({ api }) => {
   const pass = fetchOf(api);
   const given: (AbortSignal | null | undefined)[] = [];
   const hanging: typeof fetch = (input, init) => {
@@ -119,7 +119,9 @@ test('S3: an extension that hangs is given up for the next one', async ({ api })
   expect(lost).toEqual([]);
 });
 
-test('S3 S5: a member that slept too long begins nothing more of its claim', async ({ api }) => {
+test('S3 S5: a member whose lease expired starts no more messages of that claim', async ({
+  api,
+}) => {
   const { working, timer, goOn, signals, lost } = await workSlowly(api);
   await api.clock.advance(LEASE_MS);
   timer.fire(BEAT_MS);
@@ -127,13 +129,13 @@ test('S3 S5: a member that slept too long begins nothing more of its claim', asy
   expect(signals.map(({ aborted }) => aborted)).toEqual([true]);
   goOn();
 
-  // What it had done counts, as nobody else has it.
+  // The finished message is still acknowledged, because no other member has claimed it.
   expect(offsets(await working)).toEqual(range(0, 3));
   expect(lost).toEqual([[1, 2]]);
   expect(await shown(api)).toMatchObject({ committed: 3 });
 });
 
-test('S1: a group that is not there is told at once', async ({ api }) => {
+test('S1: a missing group fails immediately, without retries', async ({ api }) => {
   await createStream(api);
   const calls: string[] = [];
   const fetch = interceptedFetch(api, (call) => void calls.push(call));
@@ -143,7 +145,7 @@ test('S1: a group that is not there is told at once', async ({ api }) => {
   expect(calls).toHaveLength(1);
 });
 
-test('S2: once at work a member outlasts any outage, until it is told to end', async ({ api }) => {
+test('S2: a running member outlasts any outage, but a starting one gives up', async ({ api }) => {
   await createStream(api);
   await publishEach(api, 4);
   let number = 0;

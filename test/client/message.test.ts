@@ -10,20 +10,20 @@ const messageOf = (parts: object) =>
   new Message(place, { body: utf8(''), contentType: 'text/plain', ...parts });
 
 describe('a message', () => {
-  test('P10: gives its body as text and parsed', () => {
+  test('P10: exposes its body as text and as JSON', () => {
     const message = messageOf({ body: utf8('{"a":[1]}') });
 
     expect(message.text()).toBe('{"a":[1]}');
     expect(message.json()).toEqual({ a: [1] });
   });
 
-  test('P10: does not pass off other bytes as text', () => {
+  test('P10: throws on text for invalid UTF-8, and keeps a byte order mark', () => {
     expect(() => messageOf({ body: Uint8Array.of(0xff) }).text()).toThrow(TypeError);
     expect(messageOf({ body: utf8('\u{feff}x') }).text()).toBe('\u{feff}x');
   });
 
-  test('P10: names headers by their text, also right after a look-alike', () => {
-    // With an object of that shape parsed before, the parser of V8 takes the second name for its own.
+  test('P10: decodes an escaped header name correctly after a look-alike was parsed', () => {
+    // After parsing an object of this shape, V8's JSON.parse mistakes the second name for the cached one.
     JSON.parse('{"d":1,"\\\\u0078-":[]}');
     const { headers, headersText } = messageOf({
       headers: utf8('{"d":1,"\\u0078-death":[]}'),
@@ -60,8 +60,8 @@ test.each([
   ['JSON', { json: { a: 1 } }, ['{"a":1}', 'application/json']],
   ['text', { text: 'ü' }, ['ü', 'text/plain; charset=utf-8']],
   ['bytes', { body: utf8('x') }, ['x', 'application/octet-stream']],
-  ['a type of its own', { text: '[1.0]', contentType: 'a/json' }, ['[1.0]', 'a/json']],
-])('P10: what is published as %s comes back', (_what, outgoing, expected) => {
+  ['a custom content type', { text: '[1.0]', contentType: 'a/json' }, ['[1.0]', 'a/json']],
+])('P10: round-trips when published as %s', (_what, outgoing, expected) => {
   const extras = { key: 'k', routingKey: 'r', headers: { h: 1 }, properties: { type: 't' } };
   const encoded = encodeMessage({ ...outgoing, ...extras });
   const message = new Message(place, decodeRecord(new VarintReader(encoded)));
@@ -70,7 +70,7 @@ test.each([
   expect(message).toMatchObject(extras);
 });
 
-test('a body is given once', () => {
+test('a message needs exactly one body', () => {
   const both = { text: 'a', json: 1 };
 
   expect(() => encodeMessage(both)).toThrow('exactly one');

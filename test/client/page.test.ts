@@ -47,7 +47,7 @@ async function load(body: Uint8Array, facts: object = {}, query: Partial<PageQue
 const whole = joined(frame(5, 3), frame(8, 1));
 
 describe('a page', () => {
-  test('O13 O15: tells its messages and where reading goes on', async () => {
+  test('O13 O15: exposes its messages and the next offset', async () => {
     expect(await load(whole)).toEqual({
       start: 5,
       count: 4,
@@ -63,7 +63,7 @@ describe('a page', () => {
     });
   });
 
-  test('O5: behind a gap begins there', async () => {
+  test('O5: starts after a gap', async () => {
     const gap = '{"requested":2,"first_available":5,"missing":3}';
 
     expect(await load(whole, { 'varve-gap': gap }, { from: 2 })).toMatchObject({
@@ -72,7 +72,7 @@ describe('a page', () => {
     });
   });
 
-  test('O6: of a reader who asked for the future begins at the end', async () => {
+  test('O6: starts at the tail when it is clamped', async () => {
     const facts = {
       'varve-next': '5',
       'varve-clamped': 'true',
@@ -82,20 +82,20 @@ describe('a page', () => {
   });
 
   test.each<[what: string, body: Uint8Array, facts: object]>([
-    ['cut off in a frame', whole.slice(0, -1), {}],
-    ['cut off between frames', frame(5, 3), {}],
-    ['cut off before the first', new Uint8Array(), {}],
-    ['without its beginning', frame(8, 1), {}],
-    ['with a hole in it', joined(frame(5, 2), frame(8, 1)), {}],
-    ['that leaves one out', joined(frame(5, 2), frame(8, 2)), {}],
-    ['with a record that is none', joined(frame(5, 3), frame(8, 1).fill(0x7f, -14, -13)), {}],
-    ['with a message twice', joined(frame(5, 3), frame(7, 2)), {}],
-    ['from another place', frame(6, 3), { 'varve-resolved': '{"offset":6}' }],
-    ['without a next', whole, { 'varve-next': '' }],
-    ['with a next that is none', whole, { 'varve-next': '9.5' }],
-    ['with a next beyond 2^53', whole, { 'varve-next': '99999999999999999' }],
+    ['truncated inside a frame', whole.slice(0, -1), {}],
+    ['truncated between frames', frame(5, 3), {}],
+    ['truncated before the first frame', new Uint8Array(), {}],
+    ['without its first frame', frame(8, 1), {}],
+    ['with a hole', joined(frame(5, 2), frame(8, 1)), {}],
+    ['that skips a message', joined(frame(5, 2), frame(8, 2)), {}],
+    ['with a corrupt record', joined(frame(5, 3), frame(8, 1).fill(0x7f, -14, -13)), {}],
+    ['with a duplicate message', joined(frame(5, 3), frame(7, 2)), {}],
+    ['from the wrong offset', frame(6, 3), { 'varve-resolved': '{"offset":6}' }],
+    ['without Varve-Next', whole, { 'varve-next': '' }],
+    ['with a fractional Varve-Next', whole, { 'varve-next': '9.5' }],
+    ['with a Varve-Next beyond 2^53', whole, { 'varve-next': '99999999999999999' }],
     ['that is HTML', new TextEncoder().encode('<html>'), {}],
-  ])('O13 O17: %s is refused, and may be asked for again', async (_what, body, facts) => {
+  ])('O13 O17: %s is rejected as retryable', async (_what, body, facts) => {
     await expect(load(body, facts)).rejects.toMatchObject({
       code: 'bad_answer',
       retryable: true,

@@ -214,7 +214,7 @@ test.for([
   ['streams/s', STREAM],
   ['super-streams/p', SUPER],
 ])(
-  'S16: sleeping members of %s keep their places when the lease is below the interval',
+  'S16: sleeping members of %s stay registered when the lease is below the interval',
   async ([path, group]) => {
     const { client, call, run, signal } = await deploy({
       partitions: 2,

@@ -19,7 +19,7 @@ const entriesOf = (sizes: readonly number[], ids?: readonly number[]): BatchEntr
   });
 
 describe('a batch', () => {
-  test('P6: is as large as a request may be, and no larger', () => {
+  test('P6: fills a request without exceeding its limits', () => {
     const size = fc.oneof(fc.nat(100), fc.nat(1_100_000));
     fc.assert(
       fc.property(
@@ -45,7 +45,7 @@ describe('a batch', () => {
     );
   });
 
-  test('D4: carries an id for each message of a named publisher, and none else', () => {
+  test('D4: carries publishing ids only for a named publisher', () => {
     const [named] = decodeFrames(encodeBatch(entriesOf([3, 4], [7, 9])).body);
     const [unnamed] = decodeFrames(encodeBatch(entriesOf([3, 4])).body);
 
@@ -54,7 +54,7 @@ describe('a batch', () => {
   });
 });
 
-describe('an answer means for each message', () => {
+describe('a publish response maps to per-message outcomes', () => {
   const stored = (offset: number) => ({ outcome: 'stored', offset });
   const duplicate = (offset?: number) => ({ outcome: 'duplicate', offset });
 
@@ -65,12 +65,12 @@ describe('an answer means for each message', () => {
       [stored(5), stored(6), stored(7)],
     ],
     [
-      'D4: the first were known',
+      'D4: the first ones are duplicates',
       { start: 5, end: 6, stored: 1, duplicates: 2 },
       [duplicate(), duplicate(), stored(5)],
     ],
     [
-      'D5: all were the latest request',
+      'D5: all are a retry of the latest request',
       { start: 5, end: 8, stored: 0, duplicates: 3 },
       [duplicate(5), duplicate(6), duplicate(7)],
     ],
@@ -80,17 +80,17 @@ describe('an answer means for each message', () => {
       [duplicate(), duplicate(), duplicate()],
     ],
     [
-      'M7: one in the middle was known by its value',
+      'M7: a middle one is deduplicated by value',
       { start: 5, end: 7, stored: 2, duplicates: 1, deduplicated: [1] },
       [stored(5), duplicate(), stored(6)],
     ],
     [
-      'D4 M7: the first was known by its id, the last by its value',
+      'D4 M7: the first is a duplicate by id, and the last by value',
       { start: 5, end: 6, stored: 1, duplicates: 2, deduplicated: [2] },
       [duplicate(), stored(5), duplicate()],
     ],
     [
-      'D5: all were known',
+      'D5: all are duplicates',
       { start: null, end: null, stored: 0, duplicates: 3 },
       [duplicate(), duplicate(), duplicate()],
     ],
@@ -107,10 +107,10 @@ describe('an answer means for each message', () => {
 
   test.each([
     ['nothing', ''],
-    ['no object', '7'],
-    ['another count', '{"start":0,"end":2,"stored":2,"duplicates":0}'],
-    ['an offset that is none', '{"start":"0","end":3,"stored":3,"duplicates":0}'],
-  ])('nothing, when it is %s', (_what, text) => {
+    ['not an object', '7'],
+    ['a wrong count', '{"start":0,"end":2,"stored":2,"duplicates":0}'],
+    ['a non-numeric offset', '{"start":"0","end":3,"stored":3,"duplicates":0}'],
+  ])('unless it is invalid: %s', (_what, text) => {
     expect(() => parsePublishAnswer(new TextEncoder().encode(text), 3)).toThrow(ClientError);
   });
 });
@@ -125,6 +125,6 @@ test.each([
   ['messages', undefined],
   ['publisher', undefined],
   [7, undefined],
-])('P6: the one at fault in %s is %s of three', (field, index) => {
+])('P6: the error field %s maps to index %s of three messages', (field, index) => {
   expect(culprit(new ClientError('', { code: 'x', details: { field } }), 3)).toBe(index);
 });

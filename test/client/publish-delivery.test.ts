@@ -19,7 +19,7 @@ const lost = () => new TypeError('fetch failed', { cause: coded('ECONNRESET') })
 const coded = (code: string) => Object.assign(new Error(code), { code });
 
 describe('a publisher without a name', () => {
-  test('P7: tries again when nothing was stored', async () => {
+  test('P7: retries when nothing was stored', async () => {
     const { api, store } = createFaultyApi();
     await createStream(api);
     store.failNext('before', UNAVAILABLE);
@@ -39,46 +39,52 @@ describe('a publisher without a name', () => {
   });
 
   test.for([
-    ['the server cannot tell', undefined, 'store_timeout'],
+    ['the server does not know the outcome', undefined, 'store_timeout'],
     ['the connection broke', lost, 'connection_failed'],
-    ['a runtime does not say why', () => new TypeError('Load failed'), 'connection_failed'],
-  ] as const)('P7: never repeats when %s, and says so', async ([, fault, code]) => {
-    const { api, store } = createFaultyApi();
-    await createStream(api);
-    if (fault === undefined) store.failNext('after', TIMED_OUT);
-    const publisher = clientOf(api, {
-      fetch: interceptedFetch(api, (_call, number) =>
-        number === 0 && fault ? Promise.reject(fault()) : undefined,
-      ),
-    }).publisher({ stream: 's', maxBatch: 1 });
-    const outcomes = await Promise.all(
-      texts('a', 'b').map((one) => outcome(publisher.publish(one))),
-    );
+    ['the runtime reports no cause', () => new TypeError('Load failed'), 'connection_failed'],
+  ] as const)(
+    'P7: does not retry when %s, and reports possible side effects',
+    async ([, fault, code]) => {
+      const { api, store } = createFaultyApi();
+      await createStream(api);
+      if (fault === undefined) store.failNext('after', TIMED_OUT);
+      const publisher = clientOf(api, {
+        fetch: interceptedFetch(api, (_call, number) =>
+          number === 0 && fault ? Promise.reject(fault()) : undefined,
+        ),
+      }).publisher({ stream: 's', maxBatch: 1 });
+      const outcomes = await Promise.all(
+        texts('a', 'b').map((one) => outcome(publisher.publish(one))),
+      );
 
-    expect(outcomes).toMatchObject([
-      {
-        code,
-        sideEffects: 'possible',
-        message: expect.stringContaining('may or may not have been stored'),
-      },
-      { outcome: 'stored' },
-    ]);
-    expect(store.calls('commit')).toBe(fault === undefined ? 2 : 1);
-  });
+      expect(outcomes).toMatchObject([
+        {
+          code,
+          sideEffects: 'possible',
+          message: expect.stringContaining('may or may not have been stored'),
+        },
+        { outcome: 'stored' },
+      ]);
+      expect(store.calls('commit')).toBe(fault === undefined ? 2 : 1);
+    },
+  );
 
   test.for([
-    ['502 of a front', 502, 'possible'],
-    ['200 of a front', 200, 'possible'],
-  ] as const)('P7: takes %s for no proof', async ([, status, sideEffects], { api }) => {
-    await createStream(api);
-    const publisher = clientOf(api, {
-      fetch: async () => new Response('<html>', { status }),
-    }).publisher({ stream: 's' });
+    ["a proxy's 502", 502, 'possible'],
+    ["a proxy's 200", 200, 'possible'],
+  ] as const)(
+    'P7: does not treat %s as proof of the outcome',
+    async ([, status, sideEffects], { api }) => {
+      await createStream(api);
+      const publisher = clientOf(api, {
+        fetch: async () => new Response('<html>', { status }),
+      }).publisher({ stream: 's' });
 
-    expect(await outcome(publisher.publish({ text: 'a' }))).toMatchObject({ sideEffects });
-  });
+      expect(await outcome(publisher.publish({ text: 'a' }))).toMatchObject({ sideEffects });
+    },
+  );
 
-  test('P7: gives up what is refused for good at once', async ({ api }) => {
+  test('P7: fails immediately on a non-retryable error', async ({ api }) => {
     const timer = createPromptTimer();
     const publisher = clientOf(api, { timer }).publisher({ stream: 's' });
 
@@ -89,7 +95,7 @@ describe('a publisher without a name', () => {
     expect(timer.waits).toEqual([]);
   });
 
-  test('P5 P12: creates its stream, and carries a fencing token', async ({ api }) => {
+  test('P5 P12: can create its stream, and sends its fencing token', async ({ api }) => {
     const client = clientOf(api);
     await client.publisher({ stream: 's', create: true }).publish({ text: 'a' });
     const fenced = client.publisher({ stream: 's', fencingToken: 'a' });
@@ -97,7 +103,7 @@ describe('a publisher without a name', () => {
     expect(await outcome(fenced.publish({ text: 'b' }))).toMatchObject({ code: 'fenced' });
   });
 
-  test('P1: keeps the order, also over failures', async () => {
+  test('P1: keeps the order across retries', async () => {
     const { api, store } = createFaultyApi();
     await createStream(api);
     store.failNext('before', UNAVAILABLE);
@@ -108,7 +114,7 @@ describe('a publisher without a name', () => {
     expect(await readTexts(api)).toEqual(range(0, 9).map(String));
   });
 
-  test('P1: has as many requests in flight as it is told', async () => {
+  test('P1: keeps up to requestsInFlight requests in flight', async () => {
     const { api, store } = createFaultyApi();
     await createStream(api);
     const release = store.holdNext();

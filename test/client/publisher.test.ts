@@ -18,8 +18,8 @@ import { range } from '../support/read/read-steps.ts';
 
 const MIB = 1024 * 1024;
 
-describe('messages share requests', () => {
-  test('P1: those published in one go, without linger', async ({ api }) => {
+describe('messages are batched', () => {
+  test('P1: when published in the same tick, without linger', async ({ api }) => {
     await createStream(api);
     const calls: string[] = [];
     const publisher = clientOf(api, {
@@ -38,7 +38,7 @@ describe('messages share requests', () => {
     );
   });
 
-  test('P1: those of one linger, or as many as a batch holds', async ({ api }) => {
+  test('P1: until the linger ends or the batch is full', async ({ api }) => {
     await createStream(api);
     const timer = createManualTimer();
     const publisher = clientOf(api, { timer }).publisher({
@@ -59,7 +59,7 @@ describe('messages share requests', () => {
     expect(timer.waiting()).toEqual([]);
   });
 
-  test('P6: up to the limits of a request', async ({ api }) => {
+  test('P6: up to the request size limit', async ({ api }) => {
     await createStream(api);
     const publisher = clientOf(api).publisher({ stream: 's' });
     const large = new Uint8Array(MIB - 1);
@@ -68,7 +68,7 @@ describe('messages share requests', () => {
     expect(outcomes.map(({ offset }) => offset)).toEqual(range(0, 9));
   });
 
-  test('P6: at most 10 000', async ({ api }) => {
+  test('P6: up to 10 000 per request', async ({ api }) => {
     await createStream(api);
     const publisher = clientOf(api).publisher({ stream: 's', maxBatch: 1_000_000 });
     await Promise.all(numbered(10_001).map((one) => publisher.publish(one)));
@@ -81,29 +81,32 @@ describe('a message that cannot be stored', () => {
   test.for<[what: string, message: OutgoingMessage, code: string]>([
     ['a body over 1 MiB', { body: new Uint8Array(MIB + 1) }, 'message_too_large'],
     ['headers over 64 KiB', { text: '', headers: { x: 'x'.repeat(65_536) } }, 'message_too_large'],
-    ['half a surrogate pair', { text: '\ud800' }, 'invalid_request'],
-    ['no JSON form', { json: undefined }, 'invalid_request'],
-    ['a number without JSON form', { json: 1n }, 'invalid_request'],
-    ['an id without a name', { text: '', publishingId: 1 }, 'invalid_request'],
-    // Found by the server, which refuses the request as a whole.
-    ['a forbidden header', { text: '', headers: { CC: 1 } }, 'invalid_request'],
-    ['a broken type', { text: '', contentType: 'x' }, 'invalid_request'],
-  ])('P6 P10: %s is refused, and its neighbours are stored', async ([, poison, code], { api }) => {
-    await createStream(api);
-    const publisher = clientOf(api).publisher({ stream: 's' });
-    const messages: OutgoingMessage[] = [{ text: 'a' }, poison, { text: 'b' }, poison];
-    const outcomes = await Promise.all(messages.map((one) => outcome(publisher.publish(one))));
+    ['a lone surrogate', { text: '\ud800' }, 'invalid_request'],
+    ['a value without a JSON form', { json: undefined }, 'invalid_request'],
+    ['a bigint', { json: 1n }, 'invalid_request'],
+    ['a publishing id without a publisher name', { text: '', publishingId: 1 }, 'invalid_request'],
+    // Only the server detects these, and it rejects the whole request.
+    ['an invalid CC header', { text: '', headers: { CC: 1 } }, 'invalid_request'],
+    ['an invalid content type', { text: '', contentType: 'x' }, 'invalid_request'],
+  ])(
+    'P6 P10: %s is rejected, and the other messages are stored',
+    async ([, poison, code], { api }) => {
+      await createStream(api);
+      const publisher = clientOf(api).publisher({ stream: 's' });
+      const messages: OutgoingMessage[] = [{ text: 'a' }, poison, { text: 'b' }, poison];
+      const outcomes = await Promise.all(messages.map((one) => outcome(publisher.publish(one))));
 
-    expect(outcomes).toMatchObject([
-      { offset: 0 },
-      { code, sideEffects: 'none' },
-      { offset: 1 },
-      { code, sideEffects: 'none' },
-    ]);
-    expect(await readTexts(api)).toEqual(['a', 'b']);
-  });
+      expect(outcomes).toMatchObject([
+        { offset: 0 },
+        { code, sideEffects: 'none' },
+        { offset: 1 },
+        { code, sideEffects: 'none' },
+      ]);
+      expect(await readTexts(api)).toEqual(['a', 'b']);
+    },
+  );
 
-  test('D3: takes no other id away, and its own is not used again', async ({ api }) => {
+  test('D3: does not shift other publishing ids, and its own is not reused', async ({ api }) => {
     await createStream(api);
     const publisher = clientOf(api).publisher({ stream: 's', name: 'p' });
     const messages: OutgoingMessage[] = [
@@ -121,8 +124,8 @@ describe('a message that cannot be stored', () => {
   });
 });
 
-describe('memory is bounded', () => {
-  test('LR5: ready waits for room, and publish refuses far beyond it', async () => {
+describe('backpressure', () => {
+  test('LR5: ready waits for buffer capacity, and publish rejects far beyond it', async () => {
     const { api, store } = createFaultyApi();
     await createStream(api);
     const release = store.holdNext();
@@ -136,7 +139,7 @@ describe('memory is bounded', () => {
       }
     })();
     await settle();
-    // Each takes some room beside its bytes.
+    // Each message has an overhead beyond its body.
     expect(published.length).toBe(8);
     const forced = range(0, 20).map(() => outcome(publisher.publish({ body })));
     const refused = (await Promise.all(forced.slice(8))).map((one) => ({ ...Object(one) }).code);
@@ -149,8 +152,8 @@ describe('memory is bounded', () => {
   });
 });
 
-describe('the end of a publisher', () => {
-  test('P2: flush sends what lingers, and waits for it', async ({ api }) => {
+describe('flushing and closing a publisher', () => {
+  test('P2: flush sends lingering messages, and waits for them', async ({ api }) => {
     await createStream(api);
     const timer = createManualTimer();
     const publisher = clientOf(api, { timer }).publisher({ stream: 's', lingerMs: 1_000 });
@@ -162,7 +165,7 @@ describe('the end of a publisher', () => {
     expect(timer.waiting()).toEqual([]);
   });
 
-  test('P2: close does the same, and takes no more', async ({ api }) => {
+  test('P2: close flushes, and rejects later publishes', async ({ api }) => {
     await createStream(api);
     const held: Promise<object>[] = [];
     {

@@ -14,7 +14,7 @@ import {
 } from '../support/publish/publish-steps.ts';
 
 describe('a named publisher', () => {
-  test('D2 D8: goes on behind the highest id that the stream knows', async ({ api }) => {
+  test('D2 D8: continues after the highest id that the stream has stored', async ({ api }) => {
     await createStream(api);
     await publish(api, texts('a'), { publisher: 'p', publishing_id: 41 });
     const publisher = clientOf(api).publisher({ stream: 's', name: 'p' });
@@ -23,7 +23,7 @@ describe('a named publisher', () => {
     expect(await publisher.publish({ text: 'c' })).toMatchObject({ publishingId: 43, offset: 2 });
   });
 
-  test('D2 D4 D5: tells duplicates of ids that its caller gave', async ({ api }) => {
+  test('D2 D4 D5: reports duplicates of caller-supplied ids', async ({ api }) => {
     await createStream(api);
     await publish(api, texts('5', '7'), { publisher: 'p', publishing_id: 5 });
     const publisher = clientOf(api).publisher({ stream: 's', name: 'p' });
@@ -41,7 +41,7 @@ describe('a named publisher', () => {
     await expect(publisher.publish({ text: '', publishingId: 1.5 })).rejects.toThrow('integer');
   });
 
-  test('D2: finds out that another one uses its name', async ({ api }) => {
+  test('D2: detects another publisher with the same name', async ({ api }) => {
     await createStream(api);
     const publisher = clientOf(api).publisher({ stream: 's', name: 'p' });
     await publisher.publish({ text: 'a' });
@@ -61,7 +61,7 @@ describe('a named publisher', () => {
     expect(await readTexts(api)).toEqual(['a', 'other', 'c']);
   });
 
-  test('D11: is shut out by a higher epoch', async ({ api }) => {
+  test('D11: is fenced by a higher epoch', async ({ api }) => {
     await createStream(api);
     const client = clientOf(api);
     const older = client.publisher({ stream: 's', name: 'p', epoch: 1 });
@@ -81,7 +81,7 @@ describe('a named publisher', () => {
     expect(() => clientOf(api).publisher(options)).toThrow(ClientError);
   });
 
-  test('D2 D5: repeats a lost answer with the same ids, and learns the place', async () => {
+  test('D2 D5: retries with the same ids after a lost response, and gets the original offsets', async () => {
     const { api, store } = createFaultyApi();
     await createStream(api);
     store.failNext('after', TIMED_OUT);
@@ -94,11 +94,11 @@ describe('a named publisher', () => {
       { outcome: 'duplicate', offset: 1 },
     ]);
     expect(await readTexts(api)).toEqual(['a', 'b']);
-    // The server asks for a second, which is longer than the back-off.
+    // The server's Retry-After of one second is longer than the back-off.
     expect(timer.waits).toEqual([1_000]);
   });
 
-  test('P7: that cannot find out what became of a request publishes no more', async () => {
+  test('P7: stops publishing when the outcome of a request stays unknown', async () => {
     const { api, store } = createFaultyApi();
     await createStream(api);
     const publisher = clientOf(api, { retry: { attempts: 2 } }).publisher({
@@ -126,7 +126,7 @@ describe('a named publisher', () => {
     expect(await next.publish({ text: 'c' })).toMatchObject({ publishingId: 2, offset: 2 });
   });
 
-  test('P7: does not take a later refusal for a proof that nothing was stored', async () => {
+  test('P7: does not treat a rejected retry as proof that nothing was stored', async () => {
     const { api, store } = createFaultyApi();
     await createStream(api);
     store.failNext('after', TIMED_OUT);

@@ -13,11 +13,11 @@ test.each<[failures: number, random: number, ms: number]>([
   [3, 0.5, 300],
   [5, 0, 500],
   [2_000, 0, 500],
-])('after %i failures and with chance %d it waits %d ms', (failures, random, ms) => {
+])('after %i failures and with random value %d the back-off is %d ms', (failures, random, ms) => {
   expect(backoffMs(failures, policy, () => random)).toBeCloseTo(ms);
 });
 
-test('never longer than the longest step', () => {
+test('the back-off never exceeds maxMs', () => {
   fc.assert(
     fc.property(
       fc.integer({ min: 1, max: 5_000 }),
@@ -46,7 +46,7 @@ async function tries(...faults: readonly ClientError[]) {
   return { result, waits: timer.waits };
 }
 
-test('work is tried again while it may help, and no longer', async () => {
+test('only retryable errors are retried, up to the attempt limit', async () => {
   const again = fault(true);
   expect(await tries(again, again, again)).toEqual({ result: 'done', waits: [50, 100, 200] });
   expect(await tries(again, again, again, again)).toEqual({
@@ -57,7 +57,7 @@ test('work is tried again while it may help, and no longer', async () => {
   expect(await tries(again, never)).toEqual({ result: never, waits: [50] });
 });
 
-test('the server is left alone for as long as it asks, within reason', async () => {
+test('Retry-After is honoured when it exceeds the back-off', async () => {
   const { waits } = await tries(fault(true, 3_000), fault(true, 10));
 
   expect(waits).toEqual([3_000, 100]);

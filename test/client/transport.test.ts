@@ -24,12 +24,15 @@ describe('a name in a path', () => {
     expect(streamPath(name, 'messages')).toBe(path);
   });
 
-  test.each(['', '.', '..', '\ud800'])('P9: %j is refused, for a URL would lose it', (name) => {
-    expect(() => streamPath(name)).toThrow(expect.objectContaining({ code: 'invalid_name' }));
-  });
+  test.each(['', '.', '..', '\ud800'])(
+    'P9: %j is rejected, because a URL cannot carry it',
+    (name) => {
+      expect(() => streamPath(name)).toThrow(expect.objectContaining({ code: 'invalid_name' }));
+    },
+  );
 });
 
-test('a request carries its query, its headers and those of the connection', async () => {
+test("a request carries its query, its own headers and the connection's", async () => {
   const calls: unknown[] = [];
   const { transport } = transportOf(async (input, init) => {
     calls.push([input, init?.method, init?.headers]);
@@ -43,7 +46,7 @@ test('a request carries its query, its headers and those of the connection', asy
   ]);
 });
 
-describe('a failure says what it is', () => {
+describe('a failed response becomes a ClientError', () => {
   const problem = {
     code: 'unavailable',
     message: 'later',
@@ -54,7 +57,7 @@ describe('a failure says what it is', () => {
 
   test.each<[what: string, answer: Response, error: object]>([
     [
-      'as a problem',
+      'from a problem document',
       Response.json(problem, { status: 503, headers: { 'retry-after': '7' } }),
       {
         code: 'unavailable',
@@ -67,18 +70,22 @@ describe('a failure says what it is', () => {
       },
     ],
     [
-      'by a code of a newer server',
+      'with an unknown code from a newer server',
       Response.json({ code: 'new', message: 'm' }, { status: 400 }),
       { code: 'new', retryable: false, sideEffects: 'possible' },
     ],
     [
-      'by a gateway',
+      "from a gateway's 502",
       new Response('<html>', { status: 502 }),
       { code: 'bad_gateway', retryable: true },
     ],
-    ['by a front', new Response('[]', { status: 403 }), { code: 'bad_gateway', retryable: false }],
     [
-      'with a date to come back at',
+      "from a proxy's 403",
+      new Response('[]', { status: 403 }),
+      { code: 'bad_gateway', retryable: false },
+    ],
+    [
+      'with a date in Retry-After',
       Response.json(problem, { status: 503, headers: { 'retry-after': 'Mon, 30 Nov 2026' } }),
       { retryAfterMs: undefined },
     ],
@@ -93,18 +100,21 @@ describe('a failure says what it is', () => {
     ['not found', { code: 'ENOTFOUND' }, 'none'],
     ['reset', { code: 'ECONNRESET' }, 'possible'],
     ['unclear', undefined, 'possible'],
-  ])('P7: a connection that is %s', async (_what, code, sideEffects) => {
-    const cause = Object.assign(new Error('inner'), code);
-    const { transport } = transportOf(() => Promise.reject(new TypeError('failed', { cause })));
-    const told = { code: 'connection_failed', retryable: true, status: undefined };
+  ])(
+    'P7: side effects are reported for a connection that is %s',
+    async (_what, code, sideEffects) => {
+      const cause = Object.assign(new Error('inner'), code);
+      const { transport } = transportOf(() => Promise.reject(new TypeError('failed', { cause })));
+      const told = { code: 'connection_failed', retryable: true, status: undefined };
 
-    await expect(transport.exchange(post)).rejects.toMatchObject({ ...told, sideEffects });
-    await expect(transport.exchange(get)).rejects.toMatchObject({ ...told, sideEffects: 'none' });
-  });
+      await expect(transport.exchange(post)).rejects.toMatchObject({ ...told, sideEffects });
+      await expect(transport.exchange(get)).rejects.toMatchObject({ ...told, sideEffects: 'none' });
+    },
+  );
 });
 
-describe('an answer that does not come', () => {
-  test.each(['exchange', 'open'] as const)('P7: is given up in time: %s', async (kind) => {
+describe('a request without a response', () => {
+  test.each(['exchange', 'open'] as const)('P7: times out: %s', async (kind) => {
     const signals: (AbortSignal | null | undefined)[] = [];
     const { transport, timer } = transportOf((_input, init) => {
       signals.push(init?.signal);
@@ -119,7 +129,7 @@ describe('an answer that does not come', () => {
     expect(signals[0]?.aborted).toBe(true);
   });
 
-  test('is not waited for by a caller who went away', async () => {
+  test('is abandoned when the caller aborts', async () => {
     const life = new AbortController();
     const { transport, timer } = transportOf(() => new Promise(() => undefined));
     const answer = transport.exchange({ ...get, signal: life.signal });
@@ -130,7 +140,7 @@ describe('an answer that does not come', () => {
   });
 });
 
-test('an address is told from what is none', async () => {
+test('connect rejects an invalid url, and keeps a base path', async () => {
   expect(() => connect({ url: 'localhost' })).toThrow(TypeError);
   const calls: unknown[] = [];
   const client = connect({

@@ -32,62 +32,82 @@ const radius = (lat: number, lon: number, radiusKm: number): FilterPart => {
 const at = (lat: number, lon: number): Headers => ({ 'x-geo-lat': lat, 'x-geo-lon': lon });
 const tagged = (text: string): Headers => ({ 'x-stream-filter-value': text });
 
-describe('F7: a block is passed over only when', () => {
+describe('F7: the block filter decides whether to read a block when', () => {
   const north = [{ ...tagged('north,cold'), city: 'Oslo' }];
 
   const any = 'any';
   test.each<[string, Partial<MessageFilter>, boolean]>([
     ['it has the value', { parts: [value('north')] }, true],
     ['it lacks the value', { parts: [value('south')] }, false],
-    ['it lacks one of all', { parts: [value('north'), value('south')] }, false],
-    ['it has one of any', { parts: [value('north'), value('south')], match: any }, true],
-    ['it has none of any', { parts: [value('west'), value('south')], match: any }, false],
-    ['nothing is asked for', { parts: [] }, true],
-    ['nothing is asked for, by any', { parts: [], match: any }, true],
+    ['it lacks one value under match=all', { parts: [value('north'), value('south')] }, false],
+    [
+      'it has one value under match=any',
+      { parts: [value('north'), value('south')], match: any },
+      true,
+    ],
+    [
+      'it has no value under match=any',
+      { parts: [value('west'), value('south')], match: any },
+      false,
+    ],
+    ['the filter is empty', { parts: [] }, true],
+    ['the filter is empty under match=any', { parts: [], match: any }, true],
     ['it has the header', { parts: [header('city', 'Oslo')] }, true],
-    ['it has another header', { parts: [header('city', 'Bern')] }, false],
-    ['it has value and header', { parts: [value('cold'), header('city', 'Oslo')] }, true],
-    ['it has no place', { parts: [radius(0, 0, 20_000)] }, false],
-    ['each message has a value', { parts: [value('south')], matchUnfiltered: true }, false],
+    ['the header has another value', { parts: [header('city', 'Bern')] }, false],
+    ['it has the value and the header', { parts: [value('cold'), header('city', 'Oslo')] }, true],
+    ['it has no coordinates', { parts: [radius(0, 0, 20_000)] }, false],
+    [
+      'every message has a value under match_unfiltered',
+      { parts: [value('south')], matchUnfiltered: true },
+      false,
+    ],
   ])('%s', (_what, filter, isWanted) => {
     expect(wants(north, filter)).toBe(isWanted);
   });
 
-  test('no message without a filter value passes whatever is asked for', () => {
+  test('match_unfiltered keeps a block that has a message without a filter value', () => {
     expect(wants([{ a: 1 }], { parts: [value('south')], matchUnfiltered: true })).toBe(true);
     expect(wants([{ a: 1 }], { parts: [value('south')] })).toBe(false);
   });
 });
 
-describe('G2 G3 G4: places out of reach are passed over', () => {
+describe("G2 G3 G4: the block filter compares an area with a block's bounds", () => {
   test.each<[string, Where, boolean]>([
     ['near', { messages: [at(40.75, -73.98)], part: radius(40.71, -74.0, 10) }, true],
     ['far', { messages: [at(40.75, -73.98)], part: radius(51.5, 0, 10) }, false],
     [
-      'over the antimeridian eastwards',
+      'eastwards across the antimeridian',
       { messages: [at(0, -179.9)], part: radius(0, 179.9, 25) },
       true,
     ],
     [
-      'over the antimeridian westwards',
+      'westwards across the antimeridian',
       { messages: [at(0, 179.9)], part: radius(0, -179.9, 25) },
       true,
     ],
-    ['not so far over it', { messages: [at(0, -179)], part: radius(0, 179.9, 25) }, false],
-    ['over the pole', { messages: [at(89.9, 180)], part: radius(89.9, 0, 23) }, true],
-    ['over the south pole', { messages: [at(-89.9, 100)], part: radius(-89.95, -80, 25) }, true],
-    ['all of the earth', { messages: [at(-40, 120)], part: radius(40, -60, 20_016) }, true],
+    [
+      'out of range across the antimeridian',
+      { messages: [at(0, -179)], part: radius(0, 179.9, 25) },
+      false,
+    ],
+    ['across the north pole', { messages: [at(89.9, 180)], part: radius(89.9, 0, 23) }, true],
+    ['across the south pole', { messages: [at(-89.9, 100)], part: radius(-89.95, -80, 25) }, true],
+    [
+      'with a radius that covers the earth',
+      { messages: [at(-40, 120)], part: radius(40, -60, 20_016) },
+      true,
+    ],
     ['in a corner of the box', { messages: [at(41, -73)], part: box(40, 41, -75, -73) }, true],
-    ['beside the box', { messages: [at(41.001, -73)], part: box(40, 41, -75, -73) }, false],
-    ['between two places', { messages: [at(0, 0), at(9, 9)], part: box(4, 5, 4, 5) }, true],
+    ['just outside the box', { messages: [at(41.001, -73)], part: box(40, 41, -75, -73) }, false],
+    ['between two points', { messages: [at(0, 0), at(9, 9)], part: box(4, 5, 4, 5) }, true],
     ['in a polygon', { messages: [at(40.5, -73.5)], part: triangle }, true],
-    ['beside a polygon', { messages: [at(40.5, -72.9)], part: triangle }, false],
+    ['just outside a polygon', { messages: [at(40.5, -72.9)], part: triangle }, false],
   ])('%s', (_what, { messages, part }, isWanted) => {
     expect(wants(messages, { parts: [part] })).toBe(isWanted);
   });
 
-  // Naive on purpose: the distance alone decides what is within the radius.
-  test('never a place within the radius', () => {
+  // Deliberately naive: only the distance decides whether a point is within the radius.
+  test('and never skips a point within the radius', () => {
     const place = fc.record({
       lat: fc.double({ min: -90, max: 90, noNaN: true }),
       lon: fc.double({ min: -180, max: 180, noNaN: true }),

@@ -36,7 +36,7 @@ const placed = (lat: unknown, lon: unknown) =>
   message({ headers: { 'x-geo-lat': lat, 'x-geo-lon': lon } });
 
 describe('a summary', () => {
-  test('never rules out a value, a key or a place that is there', () => {
+  test('never rules out a value, key or location that is present', () => {
     const value = fc.string({ unit: 'binary', maxLength: 8 });
     const part = fc.record({
       key: fc.string({ maxLength: 8 }),
@@ -67,14 +67,14 @@ describe('a summary', () => {
     );
   });
 
-  test('of messages that are bodies alone holds nothing', () => {
+  test('is empty for messages that have only a body', () => {
     const nothing = new Uint8Array(0);
     const plain = { values: nothing, keys: nothing, headers: nothing, hasUnfiltered: true };
 
     expect(summarize([message({}), message({})], [message({})])).toEqual(plain);
   });
 
-  test('rules out most values and keys that are not there', () => {
+  test('rules out most absent values and keys', () => {
     const summary = summarize([filtered('north'), message({ key: 'k' })]);
 
     expect(['south', 'North', 'north ', 'k'].filter((v) => mayContainValue(summary, v))).toEqual(
@@ -87,12 +87,12 @@ describe('a summary', () => {
     ['each has one', [filtered('a'), filtered('')], false],
     ['one has none', [filtered('a'), message({ key: 'a' })], true],
     ['one has other headers', [filtered('a'), message({ headers: { a: 1 } })], true],
-    ['one is a body alone', [filtered('a'), message({})], true],
-  ])('tells whether a message has no filter value: %s', (_what, records, hasUnfiltered) => {
+    ['one has only a body', [filtered('a'), message({})], true],
+  ])('records whether any message lacks a filter value: %s', (_what, records, hasUnfiltered) => {
     expect(summarize(records).hasUnfiltered).toBe(hasUnfiltered);
   });
 
-  test('has the bounds of usable coordinates alone', () => {
+  test('bounds only valid coordinates', () => {
     const records = [placed(10, '20.5'), placed('-3', 7), placed(91, 0), placed(50, null)];
 
     const bounds = { minLat: -3, maxLat: 10, minLon: 7, maxLon: 20.5 };
@@ -100,7 +100,7 @@ describe('a summary', () => {
     expect(summarize([placed(91, 0)]).bounds).toBeUndefined();
   });
 
-  test('takes records of every form', () => {
+  test('accepts records of every form', () => {
     fc.assert(
       fc.property(fc.array(wireRecord, { maxLength: 10 }), (records) => {
         const summary = summarize(records);
@@ -110,7 +110,7 @@ describe('a summary', () => {
     );
   });
 
-  test('never rules out a header that equals a text', () => {
+  test('never rules out a header value that is present', () => {
     const value = fc.oneof(fc.string({ maxLength: 6 }), fc.double(), fc.integer(), fc.boolean());
     const headers = fc.dictionary(fc.string({ minLength: 1, maxLength: 3 }), value, { maxKeys: 3 });
     fc.assert(
@@ -132,7 +132,7 @@ describe('a summary', () => {
     expect(mayContainHeader(summary, 'n', digits)).toBe(true);
   });
 
-  test('rules out most headers that equal other texts', () => {
+  test('rules out most absent header values', () => {
     const summary = summarize([message({ headers: { city: 'Bern', n: 7, list: ['x'] } })]);
     const others = [
       ['city', 'bern'],
@@ -145,7 +145,7 @@ describe('a summary', () => {
     expect(others.filter(([name, text]) => mayContainHeader(summary, name, text))).toEqual([]);
   });
 
-  test('says of a header with a text for each message only that it is there', () => {
+  test('records only the presence of a high-cardinality header', () => {
     const numbered = Array.from({ length: 9_000 }, (_, id) => message({ headers: { id, a: 'b' } }));
     const summary = summarize(numbered);
 
@@ -155,7 +155,7 @@ describe('a summary', () => {
     expect(summary.headers?.length).toBe(8);
   });
 
-  test('of an older writer holds any header', () => {
+  test('from an older writer may contain any header', () => {
     const summary = withoutHeaders(summarize([message({})]));
 
     expect(mayContainHeader(summary, 'a', 'b')).toBe(true);
@@ -164,7 +164,7 @@ describe('a summary', () => {
   test.each([
     ['fewer', 1],
     ['more', 3],
-  ])('is refused of records that are %s than they say', (_what, count) => {
+  ])('rejects records that are %s than their count', (_what, count) => {
     const records = encodeRecords([message({}), message({})]);
 
     expect(() => new SummaryBuilder().add(records, count)).toThrow(Error);
@@ -191,7 +191,7 @@ describe('an encoded summary', () => {
   test.each([
     ['full', full],
     ['empty', none],
-    ['of an older writer, which did not look at headers', withoutHeaders(full)],
+    ['from an older writer that did not summarize headers', withoutHeaders(full)],
     ['of messages without coordinates', { ...none, keys: full.keys }],
   ])('survives the round trip: %s', (_what, summary) => {
     const around = Uint8Array.of(9, ...encodeBlockSummary(summary), 9);
@@ -201,13 +201,13 @@ describe('an encoded summary', () => {
     expect(reader.position).toBe(around.length - 1);
   });
 
-  test('is refused with flags that nobody defined', () => {
+  test('is rejected with unknown flags', () => {
     const encoded = encodeBlockSummary(full).with(0, 8);
 
     expect(() => decodeBlockSummary(new VarintReader(encoded))).toThrow(CorruptChunk);
   });
 
-  test('is refused cut off anywhere', () => {
+  test('is rejected when truncated anywhere', () => {
     const encoded = encodeBlockSummary(full);
     for (let length = 0; length < encoded.length; length++) {
       const cut = new VarintReader(encoded.subarray(0, length));

@@ -11,7 +11,7 @@ function bloomOf(entries: Iterable<string | Uint8Array>): Uint8Array {
 const numbered = (prefix: string, count: number) =>
   Array.from({ length: count }, (_, index) => `${prefix}-${index}`);
 
-test('what was added may always be held', () => {
+test('there are no false negatives', () => {
   const entry = fc.oneof(fc.string({ unit: 'binary' }), fc.uint8Array({ maxLength: 30 }));
   fc.assert(
     fc.property(fc.array(entry), (entries) => {
@@ -21,35 +21,35 @@ test('what was added may always be held', () => {
   );
 });
 
-test('a text is the same as its bytes', () => {
+test('a string hashes like its UTF-8 bytes', () => {
   const bytes = new Uint8Array(Buffer.from('Zürich'));
 
   expect(bloomOf(['Zürich'])).toEqual(bloomOf([bytes]));
   expect(mayContain(bloomOf(['Zürich']), bytes)).toBe(true);
 });
 
-test('nothing added is no bytes, which hold nothing', () => {
+test('an empty filter has no bytes and contains nothing', () => {
   expect(bloomOf([])).toEqual(new Uint8Array(0));
   expect(mayContain(new Uint8Array(0), '')).toBe(false);
 });
 
 test.each([
-  ['one entry, however often', Array.from({ length: 9_999 }, () => 'north'), 8],
+  ['one repeated entry', Array.from({ length: 9_999 }, () => 'north'), 8],
   ['a hundred', numbered('sensor', 100), 200],
-  ['as many as fit at their best', numbered('sensor', 4_096), 8_192],
-  ['as many as fit', numbered('sensor', 8_192), 8_192],
-  ['more than fit', numbered('sensor', 8_193), 1],
-])('bytes grow with the distinct entries: %s', (_what, entries, bytes) => {
+  ['the optimal capacity', numbered('sensor', 4_096), 8_192],
+  ['the maximum capacity', numbered('sensor', 8_192), 8_192],
+  ['over capacity', numbered('sensor', 8_193), 1],
+])('the size grows with the distinct entries: %s', (_what, entries, bytes) => {
   expect(bloomOf(entries).length).toBe(bytes);
 });
 
-test('more than fit may be anything', () => {
+test('a filter over capacity matches everything', () => {
   const bloom = bloomOf(numbered('sensor', 9_000));
 
   expect(numbered('other', 1_000).every((entry) => mayContain(bloom, entry))).toBe(true);
 });
 
-// Entries of one length, since with a second CRC as the step a tenth of them would seem to be held.
+// Entries of equal length: with a second CRC as the hash step, a tenth of them would be false positives.
 test.each([
   [1, 0.002],
   [3, 0.003],
@@ -58,7 +58,7 @@ test.each([
   [1_000, 0.002],
   [4_096, 0.002],
   [8_192, 0.03],
-])('of %i entries few others seem to be held', (count, share) => {
+])('the false positive rate is low with %i entries', (count, share) => {
   const padded = (index: number) => `device-${String(index).padStart(6, '0')}`;
   const bloom = bloomOf(Array.from({ length: count }, (_, index) => padded(index)));
   const others = Array.from({ length: 20_000 }, (_, index) => padded(count + index));
@@ -66,6 +66,6 @@ test.each([
   expect(others.filter((entry) => mayContain(bloom, entry)).length).toBeLessThan(20_000 * share);
 });
 
-test('the bits are those that lie in objects', () => {
+test('the bits match the stored format', () => {
   expect(Buffer.from(bloomOf(['north'])).toString('hex')).toBe('0410400081000208');
 });

@@ -13,13 +13,13 @@ test.each([
   expect(bytesFrom(BATCH, index)).toBe(bytes);
 });
 
-test('D4: without its first messages a batch is the rest of it', () => {
+test('D4: withoutFirst drops the leading messages of a batch', () => {
   expect(withoutFirst(BATCH, 2)).toEqual({ ...batchOf('ccc'), jsonChecked: true });
   expect(withoutFirst(BATCH, 1)).toEqual({ ...batchOf('bb', 'ccc'), jsonChecked: true });
   expect(withoutFirst(BATCH, 0)).toBe(BATCH);
 });
 
-test('M3 D4: without duplicates a batch is what is left, wherever they stood', () => {
+test('M3 D4: withoutSkipped drops duplicates at any position', () => {
   fc.assert(
     fc.property(
       fc.array(fc.tuple(fc.string(), fc.boolean()), { minLength: 1 }),

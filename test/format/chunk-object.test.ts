@@ -10,11 +10,11 @@ const PARTS = [
   { ...batchOf(''), jsonChecked: true, timeMs: 1_795_946_400_007 },
 ];
 
-test('the requests of an object are what they were, in their order', () => {
+test("an object's chunks round-trip in order", () => {
   expect(decodeChunkObject(encodeChunkObject(PARTS), 'it')).toEqual(PARTS);
 });
 
-test('P10: so they are whatever they hold', () => {
+test('P10: arbitrary chunks round-trip', () => {
   const part = fc.record({
     bodies: fc.array(fc.string(), { minLength: 1, maxLength: 5 }),
     jsonChecked: fc.boolean(),
@@ -32,7 +32,7 @@ test('P10: so they are whatever they hold', () => {
   );
 });
 
-test('no byte can be changed, cut off or added without being found', () => {
+test('any changed, removed or added byte is detected', () => {
   const object = encodeChunkObject(PARTS);
   for (let index = 0; index < object.length; index++) {
     const changed = object.slice();
@@ -43,7 +43,7 @@ test('no byte can be changed, cut off or added without being found', () => {
   expect(() => decodeChunkObject(Uint8Array.of(...object, 0), 'object 9')).toThrow(CorruptChunk);
 });
 
-test('a chunk that is not the one its ref speaks of is refused', () => {
+test('a chunk that does not match its ref is rejected', () => {
   const [one, two] = [batchOf('a'), batchOf('b', 'c')].map((batch) => ({ ...batch, timeMs: 5 }));
   if (one === undefined || two === undefined) throw new Error('no batches');
   const [first, second] = [encodeChunkObject([one]), encodeChunkObject([two])];

@@ -32,7 +32,7 @@ const content = fc.record({
   jsonChecked: fc.boolean(),
 });
 
-/** The bytes of the golden file, which are written as hex with comments. */
+/** Reads a golden file, which is hex with comments. */
 function golden(name: string): Uint8Array {
   const text = readFileSync(new URL(`../golden/${name}`, import.meta.url), 'utf8');
   return new Uint8Array(Buffer.from(text.replace(/#.*/g, '').replace(/\s/g, ''), 'hex'));
@@ -47,19 +47,19 @@ describe('a chunk', () => {
     );
   });
 
-  test('has the bytes of version 1 for ever', () => {
+  test('matches the version 1 golden file', () => {
     expect(encodeChunk(small)).toEqual(golden('chunk-v1.hex'));
     expect(decode(golden('chunk-v1.hex'))).toEqual(small);
   });
 
-  test('of version 1 that is compressed can be read for ever, whatever zstd writes today', () => {
+  test('decodes the compressed version 1 golden file, whatever zstd writes today', () => {
     expect(decode(golden('chunk-v1-zstd.hex'))).toEqual(large);
   });
 
   test.each([
     ['1023 bytes that would shrink', new Uint8Array(1_023), false],
     ['1024 bytes that shrink', new Uint8Array(1_024), true],
-    ['bytes without any order', noise(100_000), false],
+    ['random bytes', noise(100_000), false],
     [
       'bytes that shrink by a tenth',
       Uint8Array.of(...noise(9_000), ...new Uint8Array(1_000)),
@@ -70,14 +70,14 @@ describe('a chunk', () => {
       Uint8Array.of(...noise(8_000), ...new Uint8Array(2_000)),
       true,
     ],
-  ])('is compressed when that pays: %s', (_what, records, isCompressed) => {
+  ])('is compressed only when that saves enough: %s', (_what, records, isCompressed) => {
     const chunk = encodeChunk({ ...small, records });
 
     expect(chunk[3]).toBe(isCompressed ? 3 : 2);
     expect(decode(chunk).records).toEqual(records);
   });
 
-  test('reads out of a larger buffer without copying what is not compressed', () => {
+  test('decodes uncompressed records from a larger buffer without copying', () => {
     const around = new Uint8Array(500);
     around.set(encodeChunk(small), 100);
     const { records } = decode(around.subarray(100, 100 + encodeChunk(small).length));
@@ -87,13 +87,13 @@ describe('a chunk', () => {
   });
 });
 
-describe('a damaged chunk', () => {
+describe('a corrupt chunk', () => {
   const samples = [
-    ['as it is', encodeChunk(small)],
+    ['without compression', encodeChunk(small)],
     ['compressed', encodeChunk(large)],
   ] as const;
 
-  test.each(samples)('is refused with any one byte changed, stored %s', (_how, chunk) => {
+  test.each(samples)('is rejected with any one byte changed, stored %s', (_how, chunk) => {
     for (let position = 0; position < chunk.length; position++) {
       for (let change = 1; change <= 0xff; change++) {
         const damaged = chunk.slice();
@@ -103,37 +103,37 @@ describe('a damaged chunk', () => {
     }
   });
 
-  test.each(samples)('is refused cut off anywhere, stored %s', (_how, chunk) => {
+  test.each(samples)('is rejected when truncated anywhere, stored %s', (_how, chunk) => {
     for (let length = 0; length < chunk.length; length++) {
       expect(() => decode(chunk.subarray(0, length)), `${length} bytes`).toThrow(CorruptChunk);
     }
   });
 
-  test.each(samples)('is refused with a byte more, stored %s', (_how, chunk) => {
+  test.each(samples)('is rejected with a trailing byte, stored %s', (_how, chunk) => {
     expect(() => decode(Uint8Array.of(...chunk, 0))).toThrow(CorruptChunk);
   });
 
-  test('is named by what was being read', () => {
+  test('is identified in the error message', () => {
     expect(() => decode(new Uint8Array(9))).toThrow('chunk at 7: not a version 1 chunk');
   });
 });
 
-describe('a chunk with a checksum that fits', () => {
-  test('is accepted as another program writes it', () => {
+describe('a chunk with a valid checksum', () => {
+  test('is accepted from another writer', () => {
     expect(decode(forged({}))).toEqual(small);
   });
 
   test.each([
-    ['flags that nobody defined', { flags: 4 | 2 }],
-    ['more record bytes than there are', { recordBytes: 9 }],
-    ['fewer record bytes than there are', { recordBytes: 7 }],
-    ['compressed bytes that are none', { flags: 1 | 2 }],
+    ['unknown flags', { flags: 4 | 2 }],
+    ['a record size that is too large', { recordBytes: 9 }],
+    ['a record size that is too small', { recordBytes: 7 }],
+    ['invalid compressed data', { flags: 1 | 2 }],
     ['another version', { version: 2 }],
-  ])('is refused with %s', (_what, change) => {
+  ])('is rejected with %s', (_what, change) => {
     expect(() => decode(forged(change))).toThrow(CorruptChunk);
   });
 
-  test('is refused when it would grow beyond what it says', () => {
+  test('is rejected when it decompresses beyond its declared size', () => {
     const payload = zstdCompressSync(new Uint8Array(1_000_000));
     const header = Uint8Array.of(0x56, 0x43, 1, 1, 2, 4, 64, payload.length);
     const chunk = sealed(header, payload);
@@ -141,7 +141,7 @@ describe('a chunk with a checksum that fits', () => {
     expect(() => decode(chunk)).toThrow(CorruptChunk);
   });
 
-  test('takes no memory for records that it only says there are', () => {
+  test('allocates no memory for a forged record size', () => {
     const gibibyte = [0x80, 0x80, 0x80, 0x80, 0x04];
     const payload = zstdCompressSync(new Uint8Array(100));
     const header = Uint8Array.of(0x56, 0x43, 1, 1, 2, 4, ...gibibyte, payload.length);

@@ -1,4 +1,4 @@
-/** docs/internals/FORMAT.md shows bytes: here they are what the code writes, and the tables those that it creates. */
+/** The byte examples and tables in docs/internals/FORMAT.md match the code. */
 import { readFileSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
 import { runsOf } from '../../lib/core/groups/offset-runs.ts';
@@ -17,7 +17,7 @@ import { atOffsets, packSegment, readSegment } from '../support/segment-objects.
 const document = readFileSync(new URL('../../docs/internals/FORMAT.md', import.meta.url), 'utf8');
 const bytes = (text: string) => new Uint8Array(Buffer.from(text));
 
-/** The bytes of the block that is marked with this name. */
+/** Returns the bytes of the hex block with this name. */
 function example(name: string): Uint8Array {
   const block = new RegExp(`\`\`\`hex ${name}\n(.*?)\`\`\``, 's').exec(document)?.[1] ?? '';
   return new Uint8Array(Buffer.from(block.replace(/#.*/g, '').replace(/\s/g, ''), 'hex'));
@@ -30,7 +30,7 @@ const records = encodeRecords([
 const timeMs = 1_795_946_400_000;
 const chunk = { count: 2, records, bytes: 13, jsonChecked: true };
 
-describe('the example of', () => {
+describe('FORMAT.md has a correct example of', () => {
   test('records', () => {
     expect(records).toEqual(example('records'));
   });

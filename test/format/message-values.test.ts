@@ -3,7 +3,7 @@ import { valueKey } from '../../lib/core/log/deduplication.ts';
 import { messageValues } from '../../lib/format/message-values.ts';
 import { encodeRecords } from '../../lib/wire/record.ts';
 
-/** One message for each text of headers; undefined has none. */
+/** Builds one message for each headers text. `undefined` means no headers. */
 function valuesOf(...texts: readonly (string | undefined)[]) {
   const records = texts.map((text) => ({
     body: new Uint8Array(3),
@@ -18,7 +18,7 @@ const keyOf = (headers: string) => {
   return values.kind === 'ok' ? values.messages[0]?.value : values;
 };
 
-describe('the value of a message', () => {
+describe('the deduplication value', () => {
   test.each([
     ['{"h":"A"}', 'A'],
     ['{ "h" : "A" }', 'A'],
@@ -36,13 +36,13 @@ describe('the value of a message', () => {
   });
 
   test.each(['{"h":null}', '{"h":{}}', '{"h":["A"]}', '{"H":"A"}', '{"x-h":"A"}', '{}'])(
-    'M2: is none in %s',
+    'M2: is absent in %s',
     (headers) => {
       expect(valuesOf(headers)).toEqual({ kind: 'ok', messages: [] });
     },
   );
 
-  test('M2 M4: is told with its place, its time to live and the bytes of its message', () => {
+  test("M2 M4: is returned with its message's index, TTL and size", () => {
     expect(
       valuesOf(undefined, '{"h":"A"}', '{"x-cache-ttl":7}', '{"h":"B","x-cache-ttl":"9"}'),
     ).toEqual({
@@ -55,7 +55,7 @@ describe('the value of a message', () => {
   });
 
   test.each(['"abc"', '-1', '1.5', 'true', 'null', '{}', '[]', '""', '"1.5"'])(
-    'M4: a time to live of %s is refused, whether there is a value or not',
+    'M4: a TTL of %s is rejected, even without a value',
     (ttl) => {
       expect(valuesOf(undefined, `{"x-cache-ttl":${ttl}}`)).toMatchObject({
         kind: 'reject',

@@ -17,7 +17,7 @@ const KEY = {
 };
 const NAME = '0b/000102030405060708090a0b0c0d0e0f/c/01M8KBYJ80008J4CT4ANK7F24S';
 
-test('an object of chunks is named by its stream and its id', () => {
+test("a chunk object's key has its stream and its id", () => {
   expect(chunkObjectName(KEY)).toBe(NAME);
   expect(parseChunkObjectName(NAME)).toEqual(KEY);
   expect(NAME.startsWith(chunkPrefix(KEY.streamId))).toBe(true);
@@ -42,7 +42,7 @@ test.each([
   `x${NAME}`,
   NAME.slice(0, -1),
   '',
-])('%j names no object of chunks', (name) => {
+])('%j is not a chunk object key', (name) => {
   expect(parseChunkObjectName(name)).toBeUndefined();
 });
 
@@ -50,14 +50,14 @@ const SEGMENT = { ...KEY, first: 300, end: Number.MAX_SAFE_INTEGER };
 const SEGMENT_NAME =
   '0b/000102030405060708090a0b0c0d0e0f/s/00000000000000000300-00009007199254740991-01M8KBYJ80008J4CT4ANK7F24S';
 
-test('an object of a segment is named by its stream, its offsets and its id', () => {
+test("a segment object's key has its stream, its offsets and its id", () => {
   expect(segmentObjectName(SEGMENT)).toBe(SEGMENT_NAME);
   expect(parseSegmentObjectName(SEGMENT_NAME)).toEqual(SEGMENT);
   expect(SEGMENT_NAME.startsWith(segmentPrefix(KEY.streamId))).toBe(true);
   expect(segmentPrefix(KEY.streamId).startsWith(streamPrefix(KEY.streamId))).toBe(true);
 });
 
-test('objects of segments sort by their offsets', () => {
+test('segment object keys sort by offset', () => {
   const firsts = [0, 9, 10, 99_999, 2 ** 52];
   const names = firsts.map((first) => segmentObjectName({ ...SEGMENT, first }));
 
@@ -70,7 +70,7 @@ test.each([
   [-1, 5],
   [0, 2 ** 53],
   [0.5, 2],
-])('none is named by [%d, %d)', (first, end) => {
+])('the invalid range [%d, %d) is rejected', (first, end) => {
   expect(() => segmentObjectName({ ...SEGMENT, first, end })).toThrow('no range');
 });
 
@@ -87,6 +87,6 @@ test.each([
   `x${SEGMENT_NAME}`,
   SEGMENT_NAME.slice(0, -1),
   '',
-])('%j names no object of a segment', (name) => {
+])('%j is not a segment object key', (name) => {
   expect(parseSegmentObjectName(name)).toBeUndefined();
 });

@@ -12,7 +12,7 @@ function roundTrip(runs: OffsetRuns, base: number): OffsetRuns {
   return read;
 }
 
-test('a set is what it was', () => {
+test('an offset set round-trips', () => {
   fc.assert(
     fc.property(someRuns, fc.nat(10), (runs, below) => {
       const base = Math.max((firstOf(runs) ?? 0) - below, 0);
@@ -21,12 +21,12 @@ test('a set is what it was', () => {
   );
 });
 
-test('one of none too', () => {
+test('an empty set round-trips', () => {
   expect(roundTrip([], 7)).toEqual([]);
   expect(encodeOffsetSet([], 7)).toEqual(Uint8Array.of(0));
 });
 
-test('a run takes three bytes, every other one of 10 000 a bit each', () => {
+test('a run takes three bytes, and 10 000 alternating offsets take one bit each', () => {
   expect(encodeOffsetSet(runOf(1_000, 1_100), 1_000)).toEqual(Uint8Array.of(2, 0, 100));
   const scattered = runsOf(Array.from({ length: 5_000 }, (_, index) => 2 * index));
   expect(encodeOffsetSet(scattered, 0)).toHaveLength(1_250 + 3);
@@ -35,13 +35,13 @@ test('a run takes three bytes, every other one of 10 000 a bit each', () => {
 
 test.each([
   ['no bytes', []],
-  ['a run without messages', [2, 0, 0]],
-  ['runs that touch', [4, 0, 1, 0, 1]],
-  ['runs that are cut off', [4, 0, 1]],
-  ['a bitmap that is cut off', [5, 0, 1]],
-  ['a bitmap that begins before its first', [3, 0, 2]],
-  ['a bitmap that ends behind its last', [5, 0, 1, 0]],
-  ['a bitmap of nothing', [1, 0]],
-])('%s: refused', (_what, bytes) => {
+  ['an empty run', [2, 0, 0]],
+  ['adjacent runs', [4, 0, 1, 0, 1]],
+  ['truncated runs', [4, 0, 1]],
+  ['a truncated bitmap', [5, 0, 1]],
+  ['a bitmap that begins before its first offset', [3, 0, 2]],
+  ['a bitmap that extends past its last offset', [5, 0, 1, 0]],
+  ['an empty bitmap', [1, 0]],
+])('rejects %s', (_what, bytes) => {
   expect(() => readOffsetSet(new VarintReader(Uint8Array.from(bytes)), 0)).toThrow();
 });

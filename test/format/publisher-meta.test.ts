@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 import { CorruptChunk } from '../../lib/format/corrupt-chunk.ts';
 import { decodePublisherMeta, encodePublisherMeta } from '../../lib/format/publisher-meta.ts';
 
-test('what is known of a request is what it was', () => {
+test('publisher metadata round-trips', () => {
   const metas = fc.record({
     count: fc.maxSafeNat(),
     duplicates: fc.maxSafeNat(),
@@ -17,12 +17,12 @@ test('what is known of a request is what it was', () => {
   );
 });
 
-test('it takes four bytes as a rule', () => {
+test('typical metadata takes four bytes', () => {
   const usual = { count: 100, duplicates: 0, delta: 0, gaps: 0 };
 
   expect(encodePublisherMeta(usual)).toEqual(Uint8Array.of(100, 0, 0, 0));
 });
 
-test.each([[[]], [[1, 0, 0]], [[1, 0, 0, 0, 0]], [[0x80]]])('%j is refused', (bytes) => {
+test.each([[[]], [[1, 0, 0]], [[1, 0, 0, 0, 0]], [[0x80]]])('%j is rejected', (bytes) => {
   expect(() => decodePublisherMeta(Uint8Array.from(bytes), 'publisher 3')).toThrow(CorruptChunk);
 });

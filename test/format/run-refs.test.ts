@@ -47,14 +47,14 @@ describe('the refs of a run', () => {
     );
   });
 
-  test('have these bytes for ever', () => {
+  test('have a stable encoding', () => {
     // base 300 | 2 * 1 + 1, 20 bytes, ms since 1970 | 2 * 100, 5000 bytes, 0 ms | 2 * 3, 70 bytes, 5 ms | crc
     const hex = 'ac02 03148092fdb5a234 c801882700 064605 abcb1b3a'.replaceAll(' ', '');
 
     expect(Buffer.from(encodeRunRefs(sample)).toString('hex')).toBe(hex);
   });
 
-  test('are refused with any bit of any byte changed', () => {
+  test('are rejected with any bit flipped', () => {
     const encoded = encodeRunRefs(sample);
     for (let bit = 0; bit < 8 * encoded.length; bit++) {
       const damaged = encoded.slice();
@@ -63,7 +63,7 @@ describe('the refs of a run', () => {
     }
   });
 
-  test('are refused cut off anywhere or with a byte more', () => {
+  test('are rejected when truncated or with a trailing byte', () => {
     const encoded = encodeRunRefs(sample);
     for (let length = 0; length < encoded.length; length++) {
       expect(() => decode(encoded.subarray(0, length)), `${length} bytes`).toThrow(CorruptChunk);
@@ -71,14 +71,14 @@ describe('the refs of a run', () => {
     expect(() => decode(Uint8Array.of(...encoded, 0))).toThrow(CorruptChunk);
   });
 
-  test('are refused with a checksum that fits around nothing', () => {
+  test('are rejected when truncated under a valid checksum', () => {
     const crc = Buffer.alloc(4);
     crc.writeUInt32LE(crc32(Uint8Array.of(7, 3)));
 
     expect(() => decode(Uint8Array.of(7, 3, ...crc))).toThrow('chunk bytes at 2 is truncated');
   });
 
-  test('are named by what was being read', () => {
+  test('are identified in the error message', () => {
     expect(() => decode(new Uint8Array(3))).toThrow('run at 7: the refs are truncated to 3 bytes');
   });
 });

@@ -13,7 +13,7 @@ const NOW_MS = 1_795_946_400_000;
 const TEXT = 'text/plain; charset=utf-8';
 const bytes = (text: string) => new Uint8Array(Buffer.from(text));
 
-/** The bytes of the golden file, which are written as hex with comments. */
+/** Reads a golden file, which is hex with comments. */
 function golden(name: string): Uint8Array {
   const text = readFileSync(new URL(`../golden/${name}`, import.meta.url), 'utf8');
   return new Uint8Array(Buffer.from(text.replace(/#.*/g, '').replace(/\s/g, ''), 'hex'));
@@ -32,7 +32,7 @@ const PLAIN: readonly SegmentChunk[] = [
 ];
 const LARGE: readonly SegmentChunk[] = [{ ...batchOf('earthquake '.repeat(200)), timeMs: NOW_MS }];
 const SAMPLES = [
-  ['as it is', blockOf(300, PLAIN)],
+  ['without compression', blockOf(300, PLAIN)],
   ['compressed', blockOf(300, LARGE)],
 ] as const;
 
@@ -52,7 +52,7 @@ describe('a segment object', () => {
     timeMs: NOW_MS + 7,
   };
 
-  test('has the bytes of version 1 for ever', () => {
+  test('matches the version 1 golden file', () => {
     const builder = new BlockBuilder(300);
     builder.add(one);
     const first = builder.close();
@@ -72,7 +72,7 @@ describe('a segment object', () => {
     expect(readSegment(object)).toEqual(atOffsets(300, [one, two]));
   });
 
-  test('of version 1 whose summaries do not tell of headers can be read for ever', () => {
+  test('decodes the version 1 golden file without header summaries', () => {
     const object = golden('segment-v1.hex');
 
     expect(readSegment(object)).toEqual(atOffsets(300, [one, two]));
@@ -80,7 +80,7 @@ describe('a segment object', () => {
     expect(blocks.map(({ summary }) => summary.headers)).toEqual([undefined, undefined]);
   });
 
-  test('of version 1 that is compressed can be read for ever, whatever zstd writes today', () => {
+  test('decodes the compressed version 1 golden file, whatever zstd writes today', () => {
     const text = { body: bytes('earthquake '.repeat(10)), contentType: TEXT };
     const content = contentOf(Array.from({ length: 20 }, () => text));
     const chunks = [
@@ -93,7 +93,7 @@ describe('a segment object', () => {
 });
 
 describe('a block', () => {
-  test.each(SAMPLES)('is refused with any one byte changed, stored %s', (_how, sample) => {
+  test.each(SAMPLES)('is rejected with any one byte changed, stored %s', (_how, sample) => {
     const { encoded, block } = sample;
     for (let position = 0; position < encoded.length; position++) {
       for (let change = 1; change <= 0xff; change += 6) {
@@ -104,20 +104,23 @@ describe('a block', () => {
     }
   });
 
-  test.each(SAMPLES)('is refused cut off anywhere, stored %s', (_how, { encoded, block }) => {
-    for (let length = 0; length < encoded.length; length++) {
-      const cut = encoded.subarray(0, length);
-      expect(() => decodeSegmentBlock(cut, block, 'segment 9')).toThrow(CorruptChunk);
-    }
-  });
+  test.each(SAMPLES)(
+    'is rejected when truncated anywhere, stored %s',
+    (_how, { encoded, block }) => {
+      for (let length = 0; length < encoded.length; length++) {
+        const cut = encoded.subarray(0, length);
+        expect(() => decodeSegmentBlock(cut, block, 'segment 9')).toThrow(CorruptChunk);
+      }
+    },
+  );
 
-  test.each(SAMPLES)('is refused with a byte more, stored %s', (_how, { encoded, block }) => {
+  test.each(SAMPLES)('is rejected with a trailing byte, stored %s', (_how, { encoded, block }) => {
     const longer = Uint8Array.of(...encoded, 0);
 
     expect(() => decodeSegmentBlock(longer, block, 'segment 9')).toThrow(CorruptChunk);
   });
 
-  test('that is damaged is named by its object and its offset', () => {
+  test('that is corrupt is identified by its object and offset', () => {
     const { block } = SAMPLES[0][1];
 
     expect(() => decodeSegmentBlock(new Uint8Array(9), block, 'segment 9')).toThrow(
@@ -131,16 +134,19 @@ describe('a block', () => {
     ['first time', { firstTimeMs: NOW_MS - 1 }],
     ['last time', { lastTimeMs: NOW_MS + 8 }],
     ['logical bytes', { bytes: 4 }],
-  ])('is refused where the index speaks of another: %s', (_what, change: Partial<SegmentBlock>) => {
-    const { encoded, block } = SAMPLES[0][1];
-    const other = { ...block, ...change };
+  ])(
+    'is rejected when it does not match its index entry: %s',
+    (_what, change: Partial<SegmentBlock>) => {
+      const { encoded, block } = SAMPLES[0][1];
+      const other = { ...block, ...change };
 
-    expect(() => decodeSegmentBlock(encoded, other, 'segment 9')).toThrow(
-      'does not match its index entry',
-    );
-  });
+      expect(() => decodeSegmentBlock(encoded, other, 'segment 9')).toThrow(
+        'does not match its index entry',
+      );
+    },
+  );
 
-  test('is read without copying what is not compressed', () => {
+  test('is decoded without copying when uncompressed', () => {
     const { encoded, block } = SAMPLES[0][1];
 
     const [first] = decodeSegmentBlock(encoded, block, 'segment 9');
@@ -148,7 +154,7 @@ describe('a block', () => {
   });
 });
 
-describe('a block with a checksum that fits', () => {
+describe('a block with a valid checksum', () => {
   const { block } = blockOf(300, PLAIN);
   const records = Buffer.concat(PLAIN.map((chunk) => chunk.records));
   const table = varints(2 * 2, NOW_MS, 6, 2, 2 * 1 + 1, 7, 3, 1);
@@ -169,7 +175,7 @@ describe('a block with a checksum that fits', () => {
     return Uint8Array.of(...header, ...crc, ...payload);
   }
 
-  test('is accepted as another program writes it', () => {
+  test('is accepted from another writer', () => {
     expect(decode(forged({}))).toEqual(atOffsets(300, PLAIN));
   });
 
@@ -180,36 +186,36 @@ describe('a block with a checksum that fits', () => {
   };
 
   test.each([
-    ['flags that nobody defined', { flags: 2 }],
+    ['unknown flags', { flags: 2 }],
     ['no chunks', { chunks: 0 }],
-    ['fewer chunks than there are', { chunks: 1 }],
-    ['more chunks than there are', { chunks: 3 }],
-    ['chunks beyond all memory', { chunks: Number.MAX_SAFE_INTEGER }],
-    ['more record bytes than there are', { recordBytes: records.length + 1 }],
-    ['fewer record bytes than there are', { recordBytes: records.length - 1 }],
+    ['a chunk count that is too small', { chunks: 1 }],
+    ['a chunk count that is too large', { chunks: 3 }],
+    ['a huge chunk count', { chunks: Number.MAX_SAFE_INTEGER }],
+    ['a record size that is too large', { recordBytes: records.length + 1 }],
+    ['a record size that is too small', { recordBytes: records.length - 1 }],
     ['a longer table', { tableBytes: table.length + 1 }],
-    ['sizes that are right together alone', { recordBytes: records.length + 1, tableBytes: 9 }],
-    ['a chunk that ends behind the records', withTable(4, NOW_MS, 6, 2, 3, 7, 4, 1)],
+    ['sizes that are correct only in sum', { recordBytes: records.length + 1, tableBytes: 9 }],
+    ['a chunk that ends past the records', withTable(4, NOW_MS, 6, 2, 3, 7, 4, 1)],
     ['a chunk that ends within the records', withTable(4, NOW_MS, 6, 2, 3, 7, 2, 1)],
     [
       'a chunk without messages',
       { ...withTable(4, NOW_MS, 6, 2, 3, 7, 3, 1, 1, 0, 0, 0), chunks: 3 },
     ],
-    ['a table that goes on', withTable(4, NOW_MS, 6, 2, 3, 7, 3, 1, 0)],
-    ['bytes behind the table', { payload: new Uint8Array(Buffer.concat([records, table, table])) }],
-    ['another count', withTable(6, NOW_MS, 6, 2, 3, 7, 3, 1)],
-    ['compressed bytes that are none', { flags: 1 }],
-  ])('is refused with %s', (_what, change) => {
+    ['extra table entries', withTable(4, NOW_MS, 6, 2, 3, 7, 3, 1, 0)],
+    ['bytes after the table', { payload: new Uint8Array(Buffer.concat([records, table, table])) }],
+    ['a wrong message count', withTable(6, NOW_MS, 6, 2, 3, 7, 3, 1)],
+    ['invalid compressed data', { flags: 1 }],
+  ])('is rejected with %s', (_what, change) => {
     expect(() => decode(forged(change))).toThrow(CorruptChunk);
   });
 
-  test('is refused when it would grow beyond what it says', () => {
+  test('is rejected when it decompresses beyond its declared size', () => {
     const payload = new Uint8Array(zstdCompressSync(new Uint8Array(1_000_000)));
 
     expect(() => decode(forged({ flags: 1, payload }))).toThrow(/larger than \d+ bytes/);
   });
 
-  test('takes no memory for what it only says there is', () => {
+  test('allocates no memory for a forged size', () => {
     const payload = new Uint8Array(zstdCompressSync(new Uint8Array(100)));
     const before = process.memoryUsage().arrayBuffers;
 

@@ -22,7 +22,7 @@ const chunk = (...bodies: readonly (string | Uint8Array)[]): SegmentChunk => ({
 });
 const single = (bytes: number) => chunk(noise(bytes));
 
-/** Messages and bytes of records in each block. */
+/** Returns the number of messages in each block. */
 function blocksOf(chunks: readonly SegmentChunk[]): readonly number[] {
   const { blocks } = readSegmentIndex(packSegment(0, chunks).object);
   return blocks.map(({ base, end }) => end - base);
@@ -39,7 +39,7 @@ describe('a segment', () => {
     { minLength: 1, maxLength: 12 },
   );
 
-  test('P10: gives back the chunks as they were added, whatever they hold', () => {
+  test('P10: round-trips arbitrary chunks', () => {
     fc.assert(
       fc.property(fc.maxSafeNat(), anyChunks, (start, parts) => {
         const first = Math.min(start, Number.MAX_SAFE_INTEGER - 1_000);
@@ -60,7 +60,7 @@ describe('a segment', () => {
     );
   });
 
-  test('of ten thousand chunks of one message is two blocks', () => {
+  test('of ten thousand single-message chunks has two blocks', () => {
     const chunks = Array.from({ length: 10_000 }, (_, n) => ({
       ...batchOf(`${n}`),
       timeMs: NOW_MS + n,
@@ -71,7 +71,7 @@ describe('a segment', () => {
     expect(readSegment(object)).toEqual(atOffsets(7, chunks));
   });
 
-  test('never splits a chunk: one of 4 MiB is a block of its own', () => {
+  test('never splits a chunk, so one of 4 MiB gets its own block', () => {
     const large = chunk(...Array.from({ length: 4 }, () => noise(KIB * KIB)));
     const chunks = [single(10), large, single(10), single(10)];
 
@@ -80,15 +80,15 @@ describe('a segment', () => {
   });
 
   test.each([
-    ['four of a bit above 256 KiB', [256, 256, 256, 256, 1], [4, 1]],
-    ['two of 600 KiB', [600, 600, 600], [2, 1]],
-    ['two that are too much together', [900, 500], [1, 1]],
-    ['exactly what closes a block', [1_024, 1], [1, 1]],
+    ['four chunks just above 256 KiB', [256, 256, 256, 256, 1], [4, 1]],
+    ['two chunks of 600 KiB', [600, 600, 600], [2, 1]],
+    ['two chunks that are too large together', [900, 500], [1, 1]],
+    ['exactly the size that closes a block', [1_024, 1], [1, 1]],
   ])('has blocks of about 1 MiB: %s', (_what, sizesKib, messages) => {
     expect(blocksOf(sizesKib.map((kib) => single(kib * KIB)))).toEqual(messages);
   });
 
-  test('has an index that says of each block what is in it', () => {
+  test('has an index entry that describes each block', () => {
     const chunks = [
       { ...chunk('a', 'bc'), timeMs: 5 },
       { ...single(KIB * KIB), timeMs: 5 },
@@ -135,7 +135,7 @@ describe('a segment', () => {
     expect(indexStart).toBe(header + one + two);
   });
 
-  test('shrinks when that pays', () => {
+  test('compresses compressible records', () => {
     const { object } = packSegment(0, [chunk('earthquake '.repeat(10_000))]);
 
     expect(object.length).toBeLessThan(500);
@@ -143,7 +143,7 @@ describe('a segment', () => {
 });
 
 describe('a builder', () => {
-  test('gives away bytes when a block is complete, and says how many', () => {
+  test('emits bytes when a block is complete, and counts them', () => {
     const builder = new SegmentBuilder(3);
     const sizes = [10, 700 * KIB, 700 * KIB, 10].map((size) => builder.add(single(size)).length);
 
@@ -152,7 +152,7 @@ describe('a builder', () => {
     expect(builder.end).toBe(7);
   });
 
-  test('says how long the object is, and where its index begins', () => {
+  test("reports the object's size and where its index begins", () => {
     const builder = new SegmentBuilder(0);
     const given = builder.add(single(2 * KIB * KIB)).length + builder.add(single(10)).length;
     const { rest, indexStart, bytes } = builder.finish();
@@ -161,7 +161,7 @@ describe('a builder', () => {
     expect(indexStart).toBe(builder.encodedBytes);
   });
 
-  test('keeps what it was given, though the caller writes over it', () => {
+  test('copies its input, so the caller can overwrite it', () => {
     const given = chunk('as it was');
     const builder = new SegmentBuilder(0);
     builder.add({ ...given, records: given.records });
@@ -173,17 +173,17 @@ describe('a builder', () => {
   });
 
   test.each([
-    ['at least one message', { ...chunk('a'), count: 0, records: new Uint8Array(0) }],
-    ['of other records than it says', { ...chunk('a', 'b'), count: 1 }],
-    ['older than the one before', { ...chunk('a'), timeMs: NOW_MS - 1 }],
-  ])('refuses a chunk %s', (_what, wrong) => {
+    ['no messages', { ...chunk('a'), count: 0, records: new Uint8Array(0) }],
+    ['a count that differs from its records', { ...chunk('a', 'b'), count: 1 }],
+    ['older than the previous one', { ...chunk('a'), timeMs: NOW_MS - 1 }],
+  ])('rejects an invalid chunk: %s', (_what, wrong) => {
     const builder = new SegmentBuilder(0);
     builder.add(chunk('x'));
 
     expect(() => builder.add(wrong)).toThrow(Error);
   });
 
-  test('refuses a segment without messages', () => {
+  test('rejects a segment without messages', () => {
     expect(() => new SegmentBuilder(0).finish()).toThrow('at least one message');
   });
 });

@@ -43,7 +43,7 @@ describe('an index', () => {
     expect(decode(encoded)).toEqual(INDEX);
   });
 
-  test('is found by the footer, in any bytes of the end', () => {
+  test('is located through the footer, from any suffix of the object', () => {
     const found = { indexStart: 1_003 + 2 ** 40, objectBytes: 1_003 + 2 ** 40 + encoded.length };
     const last = encoded.subarray(-SEGMENT_FOOTER_BYTES);
 
@@ -52,7 +52,7 @@ describe('an index', () => {
     expect(decodeSegmentFooter(Uint8Array.of(1, 2, 3, ...encoded), 'segment 9')).toEqual(found);
   });
 
-  test('is refused with any one byte changed', () => {
+  test('is rejected with any one byte changed', () => {
     for (let position = 0; position < encoded.length; position++) {
       for (let change = 1; change <= 0xff; change++) {
         const damaged = encoded.with(position, (encoded[position] ?? 0) ^ change);
@@ -61,7 +61,7 @@ describe('an index', () => {
     }
   });
 
-  test('is refused cut off at either end, or with a byte more', () => {
+  test('is rejected when truncated at either end, or with an extra byte', () => {
     for (let length = 0; length < encoded.length; length++) {
       expect(() => decode(encoded.subarray(0, length)), `first ${length}`).toThrow(CorruptChunk);
       expect(() => decode(encoded.subarray(-length || encoded.length + 1))).toThrow(CorruptChunk);
@@ -70,20 +70,20 @@ describe('an index', () => {
     expect(() => decode(Uint8Array.of(...encoded, 0))).toThrow(CorruptChunk);
   });
 
-  test('that is damaged is named', () => {
+  test('that is corrupt is identified in the error message', () => {
     expect(() => decode(encoded.with(0, 9))).toThrow('segment 9, its index: ');
     expect(() => decode(new Uint8Array(5))).toThrow('segment 9, its footer: ');
   });
 });
 
-describe('with checksums that fit', () => {
-  test('an index is refused whose blocks have no messages', () => {
+describe('with valid checksums', () => {
+  test('an index with an empty block is rejected', () => {
     const encoded = encodeSegmentIndex({ ...INDEX, blocks: [{ ...ONE, end: ONE.base }] });
 
     expect(() => decodeSegmentIndex(encoded, 'it')).toThrow('0 messages');
   });
 
-  test('an index is refused without blocks', () => {
+  test('an index without blocks is rejected', () => {
     const encoded = encodeSegmentIndex({ first: 0, end: 0, blocks: [] });
 
     expect(() => decodeSegmentIndex(encoded, 'it')).toThrow(CorruptChunk);
@@ -92,14 +92,14 @@ describe('with checksums that fit', () => {
   test.each([
     ['offsets', { base: 0, end: Number.MAX_SAFE_INTEGER }],
     ['times', { firstTimeMs: NOW_MS + 10, lastTimeMs: 2 ** 53 }],
-  ])('an index is refused whose %s are beyond 2^53 - 1', (_what, change) => {
+  ])('an index whose %s exceed 2^53 - 1 is rejected', (_what, change) => {
     const blocks = [ONE, { ...TWO, ...change }];
     const encoded = encodeSegmentIndex({ ...INDEX, blocks });
 
     expect(() => decodeSegmentIndex(encoded, 'it')).toThrow('messages at offset 310');
   });
 
-  test('an index is refused whose blocks end elsewhere than it begins', () => {
+  test('an index that does not begin where its blocks end is rejected', () => {
     const encoded = encodeSegmentIndex(INDEX);
     const moved = withFooter(encoded, 2_000, 2_000 + encoded.length);
 
@@ -109,30 +109,30 @@ describe('with checksums that fit', () => {
   test.each([
     ['within the magic', 3, 1_000],
     ['in the footer', 1_000 - 23 - 4, 1_000],
-    ['behind the end', 2_000, 1_000],
+    ['past the end', 2_000, 1_000],
     ['beyond 2^53', 2 ** 60, 2 ** 61],
-    ['of an object shorter than what was read', 5, 40],
-  ])('a footer is refused with an index that begins %s', (_what, indexStart, objectBytes) => {
+    ['in an object shorter than the bytes read', 5, 40],
+  ])('a footer is rejected with an index that begins %s', (_what, indexStart, objectBytes) => {
     const footer = withFooter(encodeSegmentIndex(INDEX), indexStart, objectBytes);
 
     expect(() => decodeSegmentFooter(footer, 'it')).toThrow('invalid index position');
   });
 
-  test('a footer is refused of another version', () => {
+  test('a footer of another version is rejected', () => {
     const encoded = encodeSegmentIndex(INDEX);
 
     expect(() => decodeSegmentFooter(encoded.with(-1, 2), 'it')).toThrow('not a version 1 segment');
   });
 });
 
-test('no byte of an object can be changed so that it gives anything else', () => {
+test('no changed byte makes an object decode to different data', () => {
   const chunks = [
     { ...batchOf('a', 'b'), timeMs: NOW_MS },
     { ...batchOf('earthquake '.repeat(200)), timeMs: NOW_MS + 3 },
   ];
   const { object } = packSegment(300, chunks);
   const whole = readSegment(object);
-  // Of the first bytes readers know nothing: they come from the end.
+  // Readers start from the footer, and never read the leading magic bytes.
   for (let position = 0; position < 3; position++) {
     expect(readSegment(object.with(position, 0))).toEqual(whole);
   }
@@ -147,7 +147,7 @@ test('no byte of an object can be changed so that it gives anything else', () =>
   }
 });
 
-/** With the footer of another object behind the index. */
+/** Replaces the footer after the index with one that has these positions. */
 function withFooter(encoded: Uint8Array, indexStart: number, objectBytes: number): Uint8Array {
   const footer = Buffer.alloc(20);
   footer.writeBigUInt64LE(BigInt(indexStart), 0);

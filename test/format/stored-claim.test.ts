@@ -8,7 +8,7 @@ import { decodeClaim, encodeClaim } from '../../lib/format/stored-claim.ts';
 import { at } from '../support/batches.ts';
 import { someClaim } from '../support/groups/delivery-values.ts';
 
-test('a claim is what it was', () => {
+test('a claim round-trips', () => {
   fc.assert(
     fc.property(someClaim, (claim) => {
       expect(decodeClaim(encodeClaim(claim), claim.n, 'it')).toEqual(claim);
@@ -16,7 +16,7 @@ test('a claim is what it was', () => {
   );
 });
 
-test('equal bytes are equal claims, and the other way round', () => {
+test('claims are equal exactly when their encodings are', () => {
   fc.assert(
     fc.property(someClaim, someClaim, fc.boolean(), (claim, other, isSame) => {
       const second = isSame ? { ...claim } : { ...other, n: claim.n };
@@ -45,7 +45,7 @@ test('one run takes 23 bytes', () => {
   expect(encodeClaim({ ...usual, request: NO_REQUEST })).toHaveLength(15);
 });
 
-test('cut off anywhere, or longer, it is refused by its name', () => {
+test('a truncated or overlong claim is rejected by name', () => {
   const encoded = encodeClaim(usual);
   for (let length = 0; length < encoded.length; length++) {
     expect(() => decodeClaim(encoded.subarray(0, length), 7, 'claim 7')).toThrow(CorruptChunk);

@@ -5,7 +5,7 @@ import { CorruptChunk } from '../../lib/format/corrupt-chunk.ts';
 import { decodeRow, encodeRow } from '../../lib/format/stored-row.ts';
 import { someRow } from '../support/groups/delivery-values.ts';
 
-test('a row is what it was', () => {
+test('a row round-trips', () => {
   fc.assert(
     fc.property(someRow, (row) => {
       expect(decodeRow(encodeRow(row), 'it')).toEqual(row);
@@ -13,7 +13,7 @@ test('a row is what it was', () => {
   );
 });
 
-test('equal bytes are equal rows, and the other way round', () => {
+test('rows are equal exactly when their encodings are', () => {
   fc.assert(
     fc.property(someRow, someRow, fc.boolean(), (row, other, isSame) => {
       const second = isSame ? { ...row } : other;
@@ -23,7 +23,7 @@ test('equal bytes are equal rows, and the other way round', () => {
   );
 });
 
-test('cut off anywhere, or longer, it is refused by its name', () => {
+test('a truncated or overlong row is rejected by name', () => {
   fc.assert(
     fc.property(someRow, fc.nat(), (row, cut) => {
       const encoded = encodeRow(row);
@@ -38,6 +38,6 @@ test.each([
   ['an unknown state', [1, 3, 0, 0, 0, 0, 0, 0, 2, 0, 1]],
   ['no messages', [1, 0, 0, 0, 0, 0, 0, 0, 0]],
   ['a reason that is not UTF-8', [1, 0, 0, 0, 0, 0, 1, 0xff, 0, 2, 0, 1]],
-])('%s: refused', (_what, bytes) => {
+])('rejects %s', (_what, bytes) => {
   expect(() => decodeRow(Uint8Array.from(bytes), 'row 3')).toThrow(CorruptChunk);
 });

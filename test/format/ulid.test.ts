@@ -31,7 +31,7 @@ test('only the first 20 digits of the randomness count', () => {
   expect(encodeUlid(5, `${'ab'.repeat(10)}cdef`)).toEqual(encodeUlid(5, 'ab'.repeat(10)));
 });
 
-test('texts and bytes of ids are one to one, and sort alike', () => {
+test('the text and byte forms round-trip, and sort in the same order', () => {
   fc.assert(
     fc.property(ulids, ulids, (a, b) => {
       expect(parseUlid(formatUlid(a))).toEqual(a);
@@ -52,15 +52,15 @@ test.each([
   ['81M8KBYJ80008J4CT4ANK7F24S', 'above 128 bits'],
   ['01m8kbyj80008j4ct4ank7f24s', 'lower case'],
   ['01M8KBYJ80008I4CT4ANK7F24S', 'a digit that is none'],
-])('%j is no id: %s', (text) => {
+])('%j is not an id: %s', (text) => {
   expect(parseUlid(text)).toBeUndefined();
 });
 
-test.each([-1, 2 ** 48, 0.5, Number.NaN])('%d ms have no id', (timeMs) => {
+test.each([-1, 2 ** 48, 0.5, Number.NaN])('a time of %d ms is rejected', (timeMs) => {
   expect(() => encodeUlid(timeMs, '0'.repeat(20))).toThrow('do not fit 48 bits');
 });
 
-test('other numbers of bytes are no id', () => {
+test('an id must have 16 bytes', () => {
   expect(() => ulidOf(new Uint8Array(15))).toThrow('16 bytes, not 15');
 });
 
@@ -70,7 +70,7 @@ test.each([
   [[0x7f, 0xff], [0x7f, 0xff, 0], -1],
   [[0], [1, 2, 3], -1],
   [[2], [1, 9], 1],
-])('bytes compare unsigned, a beginning before the whole: %j %j', (a, b, order) => {
+])('bytes compare unsigned, with a prefix first: %j %j', (a, b, order) => {
   const compared = compareBytes(Uint8Array.from(a), Uint8Array.from(b));
 
   expect(Math.sign(compared)).toBe(order);

@@ -1,4 +1,4 @@
-/** What is deployed: the same from the same sources, and nothing in it that does not belong there. */
+/** The function bundles are reproducible, and contain only the code that they need. */
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -19,11 +19,11 @@ afterAll(() => {
 const bytes = (outdir: string | undefined, name: string) =>
   readFileSync(join(outdir ?? '', `${name}.js`), 'utf8');
 
-test.each(FUNCTIONS)('%s is the same each time it is built', (name) => {
+test.each(FUNCTIONS)('the %s bundle is reproducible', (name) => {
   expect(bytes(outdirs[0], name)).toBe(bytes(outdirs[1], name));
 });
 
-test('no test and no store for one machine is in a function', () => {
+test('no bundle contains tests, scripts or the embedded store', () => {
   const inputs = Object.keys(metafile.inputs);
 
   expect(
@@ -31,7 +31,7 @@ test('no test and no store for one machine is in a function', () => {
   ).toEqual([]);
 });
 
-test('the description is made when it is built, not when it starts', () => {
+test('the OpenAPI document is generated at build time, not at startup', () => {
   const inputs = Object.keys(metafile.inputs);
 
   expect(
@@ -39,8 +39,8 @@ test('the description is made when it is built, not when it starts', () => {
   ).toEqual([]);
 });
 
-/** All of zod, with the languages of its messages, is 443 KiB and takes 15 ms more to start. */
-test('of zod there is what is used', () => {
+/** All of zod, with its locales, is 443 KiB and adds 15 ms to startup. */
+test('zod is tree-shaken', () => {
   const [, output] =
     Object.entries(metafile.outputs).find(([file]) => file.endsWith('api.js')) ?? [];
   const zod = Object.entries(output?.inputs ?? {}).filter(([input]) => input.includes('/zod/'));

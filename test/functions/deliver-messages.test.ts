@@ -1,4 +1,4 @@
-/** How the deliver function keeps time: it stays for what is due soon, and is woken for what comes meanwhile. */
+/** The deliver function's timing: it keeps running for messages that are due soon, and is woken for new ones. */
 import { beforeEach, describe, expect, test } from 'vitest';
 import { deliverMessages } from '../../functions/deliver-messages.ts';
 import { createPrometheusMeter } from '../../lib/http/system/prometheus-meter.ts';
@@ -44,7 +44,7 @@ beforeEach(async () => {
   await createStream(store);
 });
 
-/** Once, just before or after the next update of this kind. */
+/** Runs `work` once, just before or after the next update of this kind. */
 function beside(update: string, moment: 'before' | 'after', work: () => Promise<void>) {
   meanwhile = { update, moment, work };
 }
@@ -55,7 +55,7 @@ async function hold(body: string, inMs: number) {
   await publish(store, append(batch, { delays, timeMs: nowMs }));
 }
 
-/** A run of the function, as far as the clock is moved. */
+/** Starts a run of the function, which advances with the manual clock. */
 function deliver() {
   const { clock } = store;
   const metrics = createLogMetrics(createPrometheusMeter());
@@ -79,7 +79,7 @@ async function pass(ms: number) {
 const bodies = () => bodiesIn({ ...store, close: async () => {} }, STREAM);
 
 describe('a run', () => {
-  test('L11: ends at once when nothing is due within its time', async () => {
+  test('L11: ends immediately when nothing is due before its deadline', async () => {
     await hold('later', 90_000);
     const { ended } = deliver();
     await ended;
@@ -87,7 +87,7 @@ describe('a run', () => {
     expect(woken).toBe(0);
   });
 
-  test('L11: stays for what is due within it, and releases that at its time', async () => {
+  test('L11: waits for a message that is due before its deadline, and releases it on time', async () => {
     await hold('soon', 10_000);
     const { ended, run } = deliver();
     await settle();
@@ -99,7 +99,7 @@ describe('a run', () => {
     expect(run.report).toEqual({ done: 1, failed: 0, overdueMs: 0 });
   });
 
-  test('L11: sees what comes in meanwhile and is due before', async () => {
+  test('L11: picks up an earlier message that arrives while it waits', async () => {
     await hold('last', 50_000);
     const { ended } = deliver();
     await settle();
@@ -129,8 +129,8 @@ test('S5: an open lease keeps the function running, a settled one does not', asy
   expect(run.report).toEqual({ done: 0, failed: 0, overdueMs: 0 });
 });
 
-describe('who accepts a message', () => {
-  test('wakes for one that is due within a minute, once until somebody has looked', async () => {
+describe('accepting a delayed message', () => {
+  test('wakes the function for a message due within a minute, once until it has run', async () => {
     await hold('a', 10_000);
     await hold('b', 5_000);
     await hold('c', 70_000);
@@ -145,7 +145,7 @@ describe('who accepts a message', () => {
   });
 
   test.each(['before', 'after'] as const)(
-    'is not late when its message comes just %s the last sign is taken down',
+    'is not missed just %s the function clears its last wake marker',
     async (moment) => {
       await hold('early', 1_000);
       beside(TAKES_DOWN, moment, () => hold('late', 5_000));
@@ -158,7 +158,7 @@ describe('who accepts a message', () => {
     },
   );
 
-  test('wakes when its message is there', async () => {
+  test('wakes the function only after the message is stored', async () => {
     let there = 0;
     beside(RAISES, 'before', async () => {
       there = await store.timers.count();

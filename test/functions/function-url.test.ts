@@ -1,4 +1,4 @@
-/** The built API function behind a Function URL: answers as streams, from one instance. */
+/** The built API function behind a Function URL, with streamed responses from one instance. */
 import { gzipSync } from 'node:zlib';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { ROUTES } from '../../lib/http/app.ts';
@@ -15,7 +15,7 @@ beforeAll(async () => {
 });
 afterAll(() => front.close());
 
-/** An own one for each test, with the given messages. */
+/** Each test gets its own stream, with the specified messages. */
 let streams = 0;
 async function streamOf(...bodies: readonly string[]): Promise<string> {
   const stream = `/v1/streams/url-${++streams}`;
@@ -25,14 +25,14 @@ async function streamOf(...bodies: readonly string[]): Promise<string> {
 }
 
 describe('behind a Function URL', () => {
-  test('P8: what is published is read', async () => {
+  test('P8: published messages can be read', async () => {
     const stream = await streamOf('a', 'ä');
     const page = jsonOf(await call(front, `GET ${stream}/messages`));
 
     expect(page).toMatchObject({ messages: [{ text: 'a' }, { text: 'ä' }], next: 2 });
   });
 
-  test('P10: bytes go in and out as they are, the binary format too', async () => {
+  test('P10: binary bodies and the binary format pass through unchanged', async () => {
     const stream = await streamOf();
     const body = Uint8Array.from({ length: 70_000 }, (_, index) => index % 256);
     const headers = { 'content-type': 'application/octet-stream' };
@@ -59,7 +59,7 @@ describe('behind a Function URL', () => {
   test.each([
     ['text/plain', {}, Uint8Array.of(0x61, 0xff)],
     ['application/json', { 'content-encoding': 'gzip' }, gzipSync('{"messages":[{"text":"a"}]}')],
-  ])('P10: what its front changes is refused, not stored: %s', async (type, more, body) => {
+  ])('P10: a body that the ingress would corrupt is rejected: %s', async (type, more, body) => {
     const stream = await streamOf();
     const headers = { 'content-type': type, ...more };
     const answer = await call(front, `POST ${stream}/messages`, { body, headers });
@@ -69,7 +69,7 @@ describe('behind a Function URL', () => {
     expect(jsonOf(await call(front, `GET ${stream}`))).toMatchObject({ next: 0 });
   });
 
-  test('P10: a compressed body of another type is read', async () => {
+  test('P10: a compressed body of a non-text type is accepted', async () => {
     const stream = await streamOf();
     const headers = { 'content-type': 'application/x-ndjson', 'content-encoding': 'gzip' };
     await call(front, `POST ${stream}/messages`, { body: gzipSync('1\n2\n'), headers });
@@ -87,7 +87,7 @@ describe('behind a Function URL', () => {
     }
   });
 
-  test('answers without a body keep their status and headers', async () => {
+  test('responses without a body keep their status and headers', async () => {
     const stream = await streamOf();
     const described = await call(front, `GET ${stream}`);
     const etag = String(described.headers['etag']);
@@ -112,7 +112,7 @@ describe('behind a Function URL', () => {
   );
 
   test.each(['%2E', '%2e%2E', '..', '.%2e'])(
-    'P9: a step of a path is no name: %s',
+    'P9: a dot segment is rejected as a name: %s',
     async (name) => {
       const answer = await call(front, `PUT /v1/streams/${name}`);
 
@@ -120,19 +120,19 @@ describe('behind a Function URL', () => {
     },
   );
 
-  test('a path that is no UTF-8 is refused', async () => {
+  test('a path with invalid UTF-8 is rejected', async () => {
     expect((await call(front, 'PUT /v1/streams/%FF')).status).toBe(400);
     expect((await call(front, 'PUT /v1/streams/%ZZ')).status).toBe(400);
   });
 
-  test('a parameter twice is refused by name', async () => {
+  test('a duplicate parameter is rejected by name', async () => {
     const stream = await streamOf();
     const answer = await call(front, `GET ${stream}/messages?limit=1&limit=2`);
 
     expect([answer.status, jsonOf(answer)['field']]).toEqual([400, 'limit']);
   });
 
-  test('headers with other letters arrive as they were sent', async () => {
+  test('non-ASCII header values arrive unchanged', async () => {
     const stream = await streamOf();
     const headers = { 'varve-header-place': Buffer.from('Zürich').toString('latin1') };
     await call(front, `POST ${stream}/messages`, { body: 'a', headers });
@@ -142,7 +142,7 @@ describe('behind a Function URL', () => {
     });
   });
 
-  test('a fault is a problem with the id of its request', async () => {
+  test('an error is a problem document with its request id', async () => {
     const answer = await call(front, 'GET /v1/streams/missing', {
       headers: { 'x-request-id': 'mine' },
     });
@@ -154,20 +154,20 @@ describe('behind a Function URL', () => {
     expect(jsonOf(answer)).toMatchObject({ code: 'stream_not_found', request_id: 'mine' });
   });
 
-  test('a request without an id has that of its invocation, which the log of the runtime has', async () => {
+  test("a request without an id uses the invocation's, as in the runtime's log", async () => {
     const { headers } = await call(front, 'GET /v1/streams');
 
     expect(headers['x-request-id']).toMatch(/^00000000-0000-4000-8000-[0-9]{12}$/);
   });
 
-  test('the description is served, and made of what is built in', async () => {
+  test('the prebuilt OpenAPI document and the reference page are served', async () => {
     const document = JSON.parse(JSON.stringify(buildDocument(ROUTES)));
 
     expect(jsonOf(await call(front, 'GET /v1/openapi.json'))).toEqual(document);
     expect((await call(front, 'GET /v1/docs')).text).toContain('<!doctype html>');
   });
 
-  test('A6: a request that nobody has signed is served on this machine alone', async () => {
+  test('A6: an unsigned request is served only for a loopback host', async () => {
     const headers = { host: 'abc.lambda-url.eu-west-1.on.aws' };
     const signed = await serveFunction('function-url', {
       iam: { userArn: 'arn:aws:iam::1:user/u' },
@@ -182,8 +182,8 @@ describe('behind a Function URL', () => {
   });
 });
 
-describe('what goes on, behind a Function URL', () => {
-  test('LR1: a wait is answered as soon as there is a message', async () => {
+describe('live reads behind a Function URL', () => {
+  test('LR1: a long poll returns as soon as there is a message', async () => {
     const stream = await streamOf();
     const [waited] = await Promise.all([
       call(front, `GET ${stream}/messages?wait=20`),
@@ -193,7 +193,7 @@ describe('what goes on, behind a Function URL', () => {
     expect(jsonOf(waited)).toMatchObject({ messages: [{ text: 'a' }], next: 1 });
   });
 
-  test('LR1: a wait for nothing ends when its function may wait no longer', async () => {
+  test("LR1: an idle long poll ends at the function's wait limit", async () => {
     const stream = await streamOf('a');
     const began = performance.now();
     const page = jsonOf(await call(front, `GET ${stream}/messages?from=next&wait=20`));
@@ -202,7 +202,7 @@ describe('what goes on, behind a Function URL', () => {
     expect(performance.now() - began).toBeLessThan(10_000);
   });
 
-  test('LR3: events come one by one, and [DONE] when a function may follow no longer', async () => {
+  test("LR3: events are streamed, with [DONE] at the function's follow limit", async () => {
     const stream = await streamOf('a');
     const events = createEventReader(await fetch(`${front.url}${stream}/messages?as=sse`));
 
@@ -226,7 +226,7 @@ describe('what goes on, behind a Function URL', () => {
     expect(await lines.line()).toBe(undefined);
   });
 
-  test('LR5: a client that leaves ends the work, where the runtime tells of it', async () => {
+  test('LR5: a client disconnect ends the follow when the runtime reports it', async () => {
     const stream = await streamOf();
     const leaving = new AbortController();
     const { signal } = leaving;
@@ -241,7 +241,7 @@ describe('what goes on, behind a Function URL', () => {
     await expect.poll(followers, { interval: 5, timeout: 500 }).toBe(0);
   });
 
-  test('ends before its function would be ended', async () => {
+  test('an event stream ends before the function times out', async () => {
     const short = await serveFunction('function-url', { timeoutMs: 2_000 });
     const stream = await streamOf();
     const events = createEventReader(await fetch(`${short.url}${stream}/messages?as=sse`));

@@ -1,4 +1,4 @@
-/** The built API function behind an HTTP API: every answer as a whole, and none too large for that. */
+/** The built API function behind an HTTP API, which buffers responses and limits their size. */
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { call, jsonOf, serveFunction } from '../support/lambda/function-front.ts';
 import type { RunningFront } from '../support/lambda/lambda-runtime.ts';
@@ -25,7 +25,7 @@ interface ReadPage {
   readonly tail: number;
 }
 
-/** All pages, by `next`. */
+/** Reads all pages by following `next`. */
 async function walk(stream: string, query: string): Promise<readonly ReadPage[]> {
   const pages: ReadPage[] = [];
   for (let from = 0, tail = 1; from < tail; ) {
@@ -39,7 +39,7 @@ async function walk(stream: string, query: string): Promise<readonly ReadPage[]>
 }
 
 describe('behind an HTTP API', () => {
-  test('P8: what is published is read, text and bytes', async () => {
+  test('P8: published text and bytes can be read', async () => {
     const stream = await emptyStream();
     await call(front, `POST ${stream}/messages`, { body: 'ä' });
     const headers = { 'content-type': 'image/png' };
@@ -52,7 +52,7 @@ describe('behind an HTTP API', () => {
   });
 
   test.each(['as=sse', 'as=text&follow=true', 'as=ndjson&follow=true'])(
-    'LR4: nothing can be followed, and the answer names what can be done: %s',
+    'LR4: live reads are 406, and the error suggests wait: %s',
     async (query) => {
       const stream = await emptyStream();
       const answer = await call(front, `GET ${stream}/messages?${query}`);
@@ -62,7 +62,7 @@ describe('behind an HTTP API', () => {
     },
   );
 
-  test('LR1: a wait ends with a message, or after what a function may wait', async () => {
+  test("LR1: a long poll ends at a message, or at the function's wait limit", async () => {
     const stream = await emptyStream();
     const [waited] = await Promise.all([
       call(front, `GET ${stream}/messages?wait=20`),
@@ -74,7 +74,7 @@ describe('behind an HTTP API', () => {
     expect(jsonOf(idle)).toMatchObject({ messages: [], next: 1, poll_after_ms: 0 });
   });
 
-  test('LR4: pages end before they are too large, and the walk misses nothing', async () => {
+  test('LR4: pages are truncated to the response limit, and paging skips nothing', async () => {
     const stream = await emptyStream();
     const headers = { 'content-type': 'application/octet-stream' };
     const body = Buffer.alloc(MIB - 1024, 255);
@@ -89,7 +89,7 @@ describe('behind an HTTP API', () => {
     expect(messages.every(({ base64 }) => base64 === body.toString('base64'))).toBe(true);
   });
 
-  test('LR4 P6: the largest message fits, in text that takes the most as JSON', async () => {
+  test('LR4 P6: the largest message fits, even with worst-case JSON escaping', async () => {
     const stream = await emptyStream();
     const body = '\u0001'.repeat(MIB - 64);
     const published = await call(front, `POST ${stream}/messages`, { body });
@@ -99,7 +99,7 @@ describe('behind an HTTP API', () => {
     expect(page?.messages[0]?.base64).toBe(Buffer.from(body).toString('base64'));
   });
 
-  test('P6: a request of 4 MiB is taken, and one that the front refuses is not seen', async () => {
+  test('P6: a request of 4 MiB is accepted, and one that the ingress rejects stores nothing', async () => {
     const stream = await emptyStream();
     const headers = { 'content-type': 'application/vnd.varve.messages+ndjson' };
     const line = `${JSON.stringify({ text: 'a'.repeat(MIB - 1024) })}\n`;
@@ -111,7 +111,7 @@ describe('behind an HTTP API', () => {
   });
 
   test.each(['a%20b', 'a%252Fb', '%C3%A4', 'a%23b', 'a%5Cb', '%25'])(
-    'P9: a name comes through, although its path is decoded on the way: %s',
+    'P9: a name survives the ingress decoding its path: %s',
     async (sent) => {
       const name = decodeURIComponent(sent);
 
@@ -119,14 +119,14 @@ describe('behind an HTTP API', () => {
     },
   );
 
-  test('a HEAD and an answer without a body keep their status', async () => {
+  test('HEAD and responses without a body keep their status', async () => {
     const stream = await emptyStream();
 
     expect(await call(front, `HEAD ${stream}`)).toMatchObject({ status: 200, text: '' });
     expect((await call(front, `DELETE ${stream}`)).status).toBe(204);
   });
 
-  test('a fault is a problem with the id of its request', async () => {
+  test('an error is a problem document with its request id', async () => {
     const answer = await call(front, 'GET /v1/nothing', { headers: { 'x-request-id': 'mine' } });
 
     expect(answer.headers).toMatchObject({ 'content-type': 'application/problem+json' });

@@ -1,4 +1,4 @@
-/** What a function tells its operators. */
+/** The log lines of a function. */
 import { expect, test } from 'vitest';
 import { createLogTelemetry } from '../../functions/log-lines.ts';
 
@@ -9,7 +9,7 @@ function lineOf(error: unknown): Record<string, unknown> {
   return JSON.parse(JSON.stringify(lines[0]));
 }
 
-test('a fault is a line that filters match, with all of its causes', () => {
+test('an error is logged as one filterable line, with all of its causes', () => {
   const error = new Error('outer', { cause: new TypeError('inner') });
 
   expect(lineOf(error)).toEqual({
@@ -26,7 +26,7 @@ test('a fault is a line that filters match, with all of its causes', () => {
   });
 });
 
-test('causes that go in circles come to an end', () => {
+test('a circular cause chain is cut off', () => {
   const error = new Error('circle');
   error.cause = error;
 

@@ -1,4 +1,4 @@
-/** The functions that run by the clock: one log line a run, which alarms are set on. */
+/** Scheduled functions write one log line per run, which the alarms depend on. */
 import { beforeAll, expect, test, vi } from 'vitest';
 import { builtFunctions } from '../support/lambda/built-functions.ts';
 
@@ -11,7 +11,7 @@ beforeAll(() => {
 test.each([
   ['maintain', 'maintained', { done: 3, failed: 1, overdue_ms: 250 }],
   ['deliver', 'delivered', { done: 0, failed: 0, overdue_ms: 0 }],
-] as const)('%s says what it did', async (name, event, report) => {
+] as const)('%s logs its report', async (name, event, report) => {
   const written = vi.spyOn(process.stdout, 'write').mockReturnValue(true);
   const handler = (await builtFunctions()).load(name)['handler'] as Handler;
   await handler({}, { getRemainingTimeInMillis: () => 55_000 });

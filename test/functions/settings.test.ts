@@ -4,7 +4,7 @@ import { parseFunctionSettings } from '../../functions/settings.ts';
 
 const GIVEN = { VARVE_BUCKET: 'b', VARVE_TABLE: 't', AWS_REGION: 'eu-west-1' };
 
-test('what is not set has its default', () => {
+test('unset variables get their defaults', () => {
   expect(parseFunctionSettings(GIVEN)).toEqual({
     bucket: 'b',
     table: 't',
@@ -15,7 +15,7 @@ test('what is not set has its default', () => {
   });
 });
 
-test('what is set is taken', () => {
+test('set variables override the defaults', () => {
   const environment = {
     ...GIVEN,
     VARVE_FUNCTION_WAIT_MAX: '2s',
@@ -46,6 +46,6 @@ test.each([
   ],
   [{ VARVE_FUNCTION_WAIT_MAX: '5' }, /^VARVE_FUNCTION_WAIT_MAX: "5" is not a duration/],
   [{ VARVE_INSECURE: 'yes' }, 'VARVE_INSECURE must be true or false, not "yes"'],
-])('%j is told in one line', (change, message) => {
+])('%j is rejected with a one-line error', (change, message) => {
   expect(() => parseFunctionSettings({ ...GIVEN, ...change })).toThrow(message);
 });

@@ -25,7 +25,7 @@ const encode = (frames: readonly Frame[]) =>
   new Uint8Array(Buffer.concat(frames.flatMap((each) => [encodeFrameHeader(each), each.records])));
 
 describe('frames', () => {
-  test('survive the round trip, one after the other', () => {
+  test('round-trip in sequence', () => {
     fc.assert(
       fc.property(fc.array(frame, { maxLength: 4 }), (frames) => {
         expect(decodeFrames(encode(frames))).toEqual(frames);
@@ -33,7 +33,7 @@ describe('frames', () => {
     );
   });
 
-  test('are refused cut off anywhere but between two of them', () => {
+  test('are rejected when truncated anywhere but at a frame boundary', () => {
     fc.assert(
       fc.property(fc.array(frame, { minLength: 1, maxLength: 2 }), (frames) => {
         const encoded = encode(frames);
@@ -46,7 +46,7 @@ describe('frames', () => {
     );
   });
 
-  test('are the same from messages that were encoded one by one', () => {
+  test('are identical when built from individually encoded messages', () => {
     fc.assert(
       fc.property(fc.array(wireRecord, { maxLength: 5 }), fc.boolean(), (records, isNamed) => {
         const publishingIds = isNamed ? records.map((_, index) => index * 300) : undefined;
@@ -59,12 +59,12 @@ describe('frames', () => {
     );
   });
 
-  test('are none in nothing', () => {
+  test('decode to an empty list from empty input', () => {
     expect(decodeFrames(new Uint8Array())).toEqual([]);
   });
 });
 
-describe('a frame is refused', () => {
+describe('a frame is rejected', () => {
   const good = [0x56, 1, 0, 1, 3, 2, 0, 0x31];
 
   test.each([
@@ -74,7 +74,7 @@ describe('a frame is refused', () => {
     ['with flag 4', [0x56, 1, 4, ...good.slice(3)], 'frame at 0 has unknown flags 4'],
     ['with flag 128', [0x56, 1, 0x83, ...good.slice(3)], 'frame at 0 has unknown flags 131'],
     ['as JSON', [...Buffer.from('{"messages":[]}')], 'expected a version 1 frame at byte 0'],
-    ['behind a good one', [...good, 0x56, 9, 0], 'expected a version 1 frame at byte 8'],
+    ['after a valid one', [...good, 0x56, 9, 0], 'expected a version 1 frame at byte 8'],
     [
       'with ids above 2^53 - 1',
       [0x56, 1, 2, 2, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0x0f, 1, 0],
@@ -112,7 +112,7 @@ const golden: { readonly batches: readonly GoldenBatch[] } = JSON.parse(
   readFileSync(new URL('../golden/wire-v1.json', import.meta.url), 'utf8'),
 );
 
-describe('the bytes of version 1 are these for ever', () => {
+describe('version 1 matches its golden bytes', () => {
   test.each(golden.batches)('$name', ({ hex, frames }) => {
     const bytes = new Uint8Array(Buffer.from(hex.replaceAll(' ', ''), 'hex'));
 

@@ -19,8 +19,8 @@ const TOKENS = [
   ...['\u0000', '\u001f', '\u007f', '\ufeff', '\u2028', '\\n', '\\x', '\\u12', 'NaN', "'"],
 ];
 
-describe('P10: a text is JSON exactly when a parser takes it', () => {
-  test('for texts that are', () => {
+describe('P10: isJsonText agrees with JSON.parse', () => {
+  test('for valid JSON', () => {
     fc.assert(
       fc.property(fc.json({ maxDepth: 6 }), fc.constantFrom('', ' ', '\n\t'), (text, space) => {
         expect(isJsonText(bytes(`${space}${text}${space}`))).toBe(true);
@@ -28,7 +28,7 @@ describe('P10: a text is JSON exactly when a parser takes it', () => {
     );
   });
 
-  test('for texts of tokens in any order', () => {
+  test('for random token sequences', () => {
     const text = fc.array(fc.constantFrom(...TOKENS), { maxLength: 12 }).map((all) => all.join(''));
     fc.assert(
       fc.property(text, (given) => {
@@ -38,7 +38,7 @@ describe('P10: a text is JSON exactly when a parser takes it', () => {
     );
   });
 
-  test('for texts with one character changed, put in or left out', () => {
+  test('for JSON with one character changed, inserted or removed', () => {
     const change = fc.record({
       text: fc.json({ maxDepth: 4, noUnicodeString: false }),
       at: fc.nat(),
@@ -84,7 +84,7 @@ describe('P10: a text is JSON exactly when a parser takes it', () => {
     expect(parses(text)).toBe(expected);
   });
 
-  test('however deep it is nested', () => {
+  test('at any nesting depth', () => {
     const depth = 1_000_000;
     const deep = '['.repeat(depth) + ']'.repeat(depth);
 
@@ -94,7 +94,7 @@ describe('P10: a text is JSON exactly when a parser takes it', () => {
   });
 });
 
-test('P10: a text is plain exactly when JSON writes it as it is', () => {
+test('P10: a text is plain exactly when JSON needs no escapes for it', () => {
   fc.assert(
     fc.property(fc.string({ unit: 'binary', maxLength: 20 }), (text) => {
       expect(isPlainText(bytes(text))).toBe(JSON.stringify(text) === `"${text}"`);

@@ -9,10 +9,10 @@ import {
   withoutFields,
 } from '../../lib/wire/json-text.ts';
 
-/** A JSON value as its tokens, so that any space can be put between them. */
+/** A JSON value as tokens, so that arbitrary whitespace can be put between them. */
 type Tokens = readonly string[];
 
-/** Strings with every kind of escape, also where none is needed. */
+/** Strings with every kind of escape, including unnecessary ones. */
 const text: fc.Arbitrary<string> = fc
   .array(
     fc.oneof(
@@ -56,8 +56,8 @@ const scalar = fc.oneof(
   ),
 );
 /**
- * None begins with a backslash: V8 13.6, whose parser these tests compare with, then takes a later name
- * that is written with an escape for this one. Names here are read by the scan, which does not.
+ * No name begins with a backslash: V8 13.6, whose parser is the reference here, would then mistake a later escaped
+ * name for it. The scanner under test does not have that bug.
  */
 const name = fc
   .oneof(text, fc.constantFrom('"a"', '"b"', '"\\u0061"', '"__proto__"', '""'))
@@ -95,7 +95,7 @@ function objectTokens(pairs: readonly (readonly [string, Tokens])[]): Tokens {
   return ['{', ...tokens, '}'];
 }
 
-/** The tokens with random space before, between and behind them. */
+/** Joins the tokens with random whitespace before, between and after them. */
 const spaced = (tokens: Tokens): fc.Arbitrary<string> =>
   fc
     .array(fc.string({ unit: fc.constantFrom(' ', '\t', '\r', '\n'), maxLength: 2 }), {
@@ -110,7 +110,7 @@ const bytes = (json: string) => new TextEncoder().encode(json);
 const string = (json: Uint8Array) => Buffer.from(json).toString('utf8');
 const sliced = (source: Uint8Array, { start, end }: JsonPiece) =>
   string(source.subarray(start, end));
-/** What a parser makes of it, told as text: a member named __proto__ too. */
+/** Parses and re-serializes, so that a field named __proto__ is compared too. */
 const parsed = (json: string) => JSON.stringify(JSON.parse(json));
 
 function expectVerbatim(slice: string, tokens: Tokens): void {
@@ -118,8 +118,8 @@ function expectVerbatim(slice: string, tokens: Tokens): void {
   expect(string(compactJson(bytes(slice)))).toBe(tokens.join(''));
 }
 
-describe('the members of an object', () => {
-  test('are found where they stand, with their names decoded', () => {
+describe('the fields of an object', () => {
+  test('are located, with their names decoded', () => {
     const objects = members.chain((pairs) =>
       fc.record({
         pairs: fc.constant(pairs),
@@ -141,7 +141,7 @@ describe('the members of an object', () => {
             key,
           );
         }
-        // The last one of a name is the one that a parser takes.
+        // A parser keeps the last of duplicate names.
         const last = new Map(found.map((member) => [member.name, sliced(source, member.value)]));
         const again = `{${[...last].map(([key, part]) => `${JSON.stringify(key)}:${part}`).join()}}`;
         expect(parsed(again)).toBe(parsed(object));
@@ -149,7 +149,7 @@ describe('the members of an object', () => {
     );
   });
 
-  test('can be left out; what remains is compact and verbatim', () => {
+  test('can be removed, leaving compact and otherwise verbatim text', () => {
     const objects = members.chain((pairs) =>
       fc.record({ pairs: fc.constant(pairs), text: spaced(objectTokens(pairs)) }),
     );
@@ -169,7 +169,7 @@ describe('the members of an object', () => {
   });
 });
 
-test('the elements of an array are found where they stand', () => {
+test('the elements of an array are located', () => {
   const arrays = fc.array(value, { maxLength: 6 }).chain((values) =>
     fc.record({
       values: fc.constant(values),
@@ -190,7 +190,7 @@ test('the elements of an array are found where they stand', () => {
   );
 });
 
-test('a compact text is its tokens alone, and means the same', () => {
+test('compacting removes only whitespace between tokens', () => {
   const texts = value.chain((tokens) =>
     fc.record({ tokens: fc.constant(tokens), text: spaced(tokens) }),
   );
@@ -204,7 +204,7 @@ test('a compact text is its tokens alone, and means the same', () => {
   );
 });
 
-test('nesting is counted, not recursed into', () => {
+test('deep nesting is scanned without recursion', () => {
   const deep = `${'[{"a":'.repeat(100_000)}1${'}]'.repeat(100_000)}`;
   const source = bytes(`{"deep":${deep},"next":1}`);
 
@@ -216,7 +216,7 @@ test('nesting is counted, not recursed into', () => {
   ]);
 });
 
-test('a text that is no JSON ends the scan, and never keeps it going', () => {
+test('scanning invalid JSON always terminates', () => {
   const characters = fc.constantFrom(...'{}[],:"\\ \n1ta');
   fc.assert(
     fc.property(fc.string({ unit: characters, maxLength: 30 }), (broken) => {
@@ -227,7 +227,7 @@ test('a text that is no JSON ends the scan, and never keeps it going', () => {
       try {
         expect(scanFields(source, 0).length).toBeLessThanOrEqual(broken.length);
       } catch (error) {
-        // Of what stands where a name should be.
+        // Thrown for an invalid field name.
         expect(error).toBeInstanceOf(SyntaxError);
       }
     }),

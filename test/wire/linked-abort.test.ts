@@ -2,7 +2,7 @@ import { getEventListeners } from 'node:events';
 import { expect, test } from 'vitest';
 import { linkAbort } from '../../lib/wire/linked-abort.ts';
 
-test('LR5: aborts with any of those it follows, and lets go of the others', () => {
+test('LR5: aborts with any source signal, and removes its listeners from the others', () => {
   const [a, b] = [new AbortController(), new AbortController()];
   const linked = linkAbort(a.signal, b.signal);
   expect(linked.signal.aborted).toBe(false);
@@ -13,7 +13,7 @@ test('LR5: aborts with any of those it follows, and lets go of the others', () =
   expect(getEventListeners(a.signal, 'abort')).toEqual([]);
 });
 
-test('LR5: is aborted from the start when one of them is', () => {
+test('LR5: starts aborted when a source signal already is', () => {
   const a = new AbortController();
   const linked = linkAbort(a.signal, AbortSignal.abort());
 
@@ -21,7 +21,7 @@ test('LR5: is aborted from the start when one of them is', () => {
   expect(getEventListeners(a.signal, 'abort')).toEqual([]);
 });
 
-test('LR5: an end aborts it alone, and leaves no listener behind', () => {
+test('LR5: end aborts only the linked signal, and removes its listeners', () => {
   const a = new AbortController();
   const linked = linkAbort(a.signal);
   expect(getEventListeners(a.signal, 'abort')).toHaveLength(1);

@@ -25,7 +25,7 @@ const full = {
 };
 
 describe('records', () => {
-  test('survive the round trip, one after the other', () => {
+  test('round-trip in sequence', () => {
     fc.assert(
       fc.property(fc.array(wireRecord, { maxLength: 8 }), (records) => {
         const reader = new VarintReader(encodeRecords(records));
@@ -55,7 +55,7 @@ describe('records', () => {
     );
   });
 
-  test('have the size of their parts, not of what is around them', () => {
+  test('are sized by their parts, without framing', () => {
     expect(recordBytes(full)).toBe(4 + 1 + 0 + 10 + 14);
     expect(recordBytes({ body: utf8(''), contentType: 'a/b' })).toBe(0);
   });
@@ -68,8 +68,8 @@ describe('records', () => {
   });
 });
 
-describe('a record that is not whole', () => {
-  test('is refused cut off anywhere', () => {
+describe('a malformed record', () => {
+  test('is rejected when truncated anywhere', () => {
     fc.assert(
       fc.property(wireRecord, (record) => {
         const encoded = encodeRecords([record]);
@@ -83,7 +83,7 @@ describe('a record that is not whole', () => {
     );
   });
 
-  test('is refused with a length below that of its parts, whatever follows', () => {
+  test('is rejected when its length is below that of its parts, whatever follows', () => {
     const encoded = encodeRecords([full]);
     const parts = encoded.length - 1 - full.body.length;
     for (let length = 0; length < parts; length++) {
@@ -93,11 +93,11 @@ describe('a record that is not whole', () => {
     }
   });
 
-  test.each([0x80, 0xc0, 0xff])('is refused with a form that nobody defined: %d', (form) => {
+  test.each([0x80, 0xc0, 0xff])('is rejected with unknown form bits: %d', (form) => {
     expect(() => decode(Uint8Array.of(2, form, 0x61))).toThrow('unknown form bits');
   });
 
-  test('never leads a reader backwards, whatever the bytes', () => {
+  test('never moves a reader backwards, whatever the bytes', () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 40 }), (bytes) => {
         const reader = new VarintReader(bytes);

@@ -19,7 +19,7 @@ function encode(value: number): Uint8Array {
 const read = (...bytes: readonly number[]) =>
   new VarintReader(Uint8Array.from(bytes)).next('number');
 
-/** Every power of two and its neighbours, where a group of seven bits begins or ends. */
+/** Every power of two and its neighbours, to cover the boundaries of the 7-bit groups. */
 const edges = fc
   .integer({ min: 0, max: 53 })
   .chain((power) => fc.constantFrom(2 ** power - 1, 2 ** power, 2 ** power + 1))
@@ -37,12 +37,12 @@ describe('a varint', () => {
     [16_384, [0x80, 0x80, 0x01]],
     [2 ** 32, [0x80, 0x80, 0x80, 0x80, 0x10]],
     [LARGEST, [0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0x0f]],
-  ])('of %d has these bytes for ever', (number, bytes) => {
+  ])('of %d has a stable encoding', (number, bytes) => {
     expect([...encode(number)]).toEqual(bytes);
     expect(read(...bytes)).toBe(number);
   });
 
-  test('survives the round trip, in as many bytes as were foretold', () => {
+  test('round-trips within the maximum size', () => {
     fc.assert(
       fc.property(value, (number) => {
         const bytes = encode(number);
@@ -52,7 +52,7 @@ describe('a varint', () => {
     );
   });
 
-  test('stands before another one, and the reader between them', () => {
+  test('leaves the reader positioned at the next one', () => {
     fc.assert(
       fc.property(fc.array(value), (numbers) => {
         const bytes = numbers.flatMap((number) => [...encode(number)]);
@@ -64,7 +64,7 @@ describe('a varint', () => {
     );
   });
 
-  test('is refused cut off anywhere', () => {
+  test('is rejected when truncated anywhere', () => {
     fc.assert(
       fc.property(value, (number) => {
         const bytes = encode(number);
@@ -82,7 +82,7 @@ describe('a varint', () => {
     ['the largest of eight bytes', [0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0x7f]],
     ['nine bytes', [0x80, 0x80, 0x80, 0x80, 0x80, 0x80, 0x80, 0x80, 0x00]],
     ['ten bytes', [0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0x01]],
-  ])('is refused above 2^53 - 1: %s', (_what, bytes) => {
+  ])('is rejected above 2^53 - 1: %s', (_what, bytes) => {
     expect(() => read(...bytes)).toThrow(new Malformed('number at 0 is above 2^53 - 1'));
   });
 });
@@ -90,7 +90,7 @@ describe('a varint', () => {
 describe('taking bytes', () => {
   const source = Uint8Array.of(1, 2, 3, 4);
 
-  test('gives a view and moves behind it', () => {
+  test('returns a view and advances past it', () => {
     const reader = new VarintReader(source, 1);
     const taken = reader.take(2, 'part');
 
@@ -101,7 +101,7 @@ describe('taking bytes', () => {
     expect([...reader.take(0, 'part')]).toEqual([]);
   });
 
-  test.each([1, 5, LARGEST])('is refused beyond the end: %d', (length) => {
+  test.each([1, 5, LARGEST])('is rejected beyond the end: %d', (length) => {
     expect(() => new VarintReader(source, 4).take(length, 'part')).toThrow(
       new Malformed(`part of ${length} bytes at 4 is truncated`),
     );

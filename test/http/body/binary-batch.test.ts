@@ -48,7 +48,7 @@ function built(records: readonly WireRecord[]) {
 }
 
 describe('P10: plain messages of a binary batch', () => {
-  test('are stored as the builder would have built them', () => {
+  test('are encoded exactly as the batch builder would encode them', () => {
     fc.assert(
       fc.property(fc.array(plainRecord, { minLength: 1, maxLength: 20 }), (records) => {
         expect(parseBinaryBatch(frame(records)).built).toEqual(built(records));
@@ -58,7 +58,7 @@ describe('P10: plain messages of a binary batch', () => {
 
   test.each([
     [
-      'a key that is no UTF-8',
+      'a key with invalid UTF-8',
       frame([{ body: Buffer.of(1), contentType: 'application/json', key: Buffer.of(0xff) }]),
       'messages[0].key',
     ],
@@ -80,11 +80,11 @@ describe('P10: plain messages of a binary batch', () => {
     ],
     ['no record', frame([]), 'messages'],
     [
-      'a message above its limit',
+      'an oversized message',
       frame([{ body: Buffer.alloc(1024 * 1024 + 1), contentType: 'application/octet-stream' }]),
       'messages[0]',
     ],
-  ])('are refused with %s', (_what, source, field) => {
+  ])('are rejected with %s', (_what, source, field) => {
     let thrown: unknown;
     try {
       parseBinaryBatch(source);

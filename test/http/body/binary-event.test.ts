@@ -23,7 +23,7 @@ function header(name: string, value: string): unknown {
   return JSON.parse(record?.headers ?? '')[name];
 }
 
-/** As its bytes come out of HTTP. */
+/** Returns the text as HTTP delivers it: one character per UTF-8 byte. */
 const sentAsUtf8 = (text: string) => Buffer.from(text).toString('latin1');
 
 describe('a header', () => {
@@ -38,7 +38,7 @@ describe('a header', () => {
     ['"%41"', 'A'],
     ['""', ''],
     ['', ''],
-    // Not as the binding wants it, but nothing else can be meant.
+    // These violate the HTTP binding, but are unambiguous.
     ['"a', '"a'],
     ['a"b"', 'a"b"'],
     ['100%', '100%'],
@@ -53,7 +53,7 @@ describe('a header', () => {
   });
 
   test.each(['%C0%A0', '%ff', 'a%E2%82', '%ED%A0%80', '%00', '%0A', '%7f', '%EF%BF%BF'])(
-    'CE2 CE5: of %s is refused',
+    'CE2 CE5: of %s is rejected',
     (value) => {
       expect(() => header('ce-x', value)).toThrow(
         expect.objectContaining({ code: 'invalid_request', details: { field: 'ce-x' } }),
@@ -69,7 +69,7 @@ describe('a header', () => {
     ['ce-time', 'now'],
     ['ce-specversion', '0.3'],
     ['ce-source', ''],
-  ])('CE2 CE5: %s: %s is refused', (name, value) => {
+  ])('CE2 CE5: %s: %s is rejected', (name, value) => {
     expect(() => stored({ headers: { [name]: value } })).toThrow(
       expect.objectContaining({ code: 'invalid_request', details: { field: name } }),
     );
@@ -87,14 +87,14 @@ describe('the body', () => {
     ['application/json', '', 'application/json'],
     ['', 'a', 'text/plain; charset=utf-8'],
     ['', '', 'application/json'],
-  ])('CE5: of type %j is stored as it is: %j', (contentType, body, type) => {
+  ])('CE5: of type %j is stored unchanged: %j', (contentType, body, type) => {
     const sent = { contentType, body: new Uint8Array(Buffer.from(body, 'latin1')) };
 
     expect(stored(sent)).toEqual({ body, contentType: type, headers });
   });
 
   test.each([['json', utf8('1'), 'Content-Type']] as const)(
-    'CE2 CE5: is refused: %s %o',
+    'CE2 CE5: is rejected: %s %o',
     (contentType, body, field) => {
       expect(() => stored({ contentType, body })).toThrow(
         expect.objectContaining({ code: 'invalid_request', details: { field } }),
@@ -103,21 +103,24 @@ describe('the body', () => {
   );
 });
 
-test.each(['specversion', 'id', 'source', 'type'])('CE2: without ce-%s it is refused', (name) => {
-  const headers = new Headers(REQUIRED);
-  headers.delete(`ce-${name}`);
+test.each(['specversion', 'id', 'source', 'type'])(
+  'CE2: an event without ce-%s is rejected',
+  (name) => {
+    const headers = new Headers(REQUIRED);
+    headers.delete(`ce-${name}`);
 
-  expect(hasEventHeaders(headers)).toBe(true);
-  expect(() => parseBinaryEvent(utf8(''), { contentType: '', headers, query: {} })).toThrow(
-    expect.objectContaining({ details: { field: `ce-${name}` } }),
-  );
-});
+    expect(hasEventHeaders(headers)).toBe(true);
+    expect(() => parseBinaryEvent(utf8(''), { contentType: '', headers, query: {} })).toThrow(
+      expect.objectContaining({ details: { field: `ce-${name}` } }),
+    );
+  },
+);
 
-test('CE1: a request without any of the four is none', () => {
+test('CE1: a request without any required ce- header is not an event', () => {
   expect(hasEventHeaders(new Headers({ 'ce-time': 'a', 'ce-x': 'b', id: 'c' }))).toBe(false);
 });
 
-test('CE5: the key is given as attribute or as parameter, once', () => {
+test('CE5: the key is an attribute or a parameter, but not both', () => {
   const partitionkey = { 'ce-partitionkey': 'a' };
 
   expect(stored({ headers: partitionkey })).toMatchObject({ key: 'a' });

@@ -6,7 +6,7 @@ import { storedRecords } from '../../support/stored-records.ts';
 const REQUIRED = '"specversion":"1.0","id":"1","source":"/s","type":"t"';
 const HEADERS = '{"ce-id":"1","ce-source":"/s","ce-specversion":"1.0","ce-type":"t"}';
 
-/** What is stored for an event with these members beside the required ones. */
+/** Returns the stored record for an event with these fields and the required ones. */
 function stored(members: string) {
   return storedRecords(parseJsonEvent(utf8(`{${REQUIRED}${members && `,${members}`}}`)))[0];
 }
@@ -44,14 +44,14 @@ describe('data', () => {
     ['"datacontenttype":"text/plain","data_base64":"YQ=="', 'a', 'base64'],
     ['"datacontenttype":"application/json","data_base64":"MQ=="', '1', 'base64'],
     ['"datacontenttype":"image/png","data_base64":""', '', 'base64'],
-  ])('CE3: of %s is %j, and its form is remembered', (members, body, form) => {
+  ])('CE3: of %s is %j, and its representation is recorded', (members, body, form) => {
     expect(stored(members)).toMatchObject({
       body,
       headers: `{"ce-data":"${form}",${HEADERS.slice(1)}`,
     });
   });
 
-  test('CE3: that is JSON counts as parsed, data that is missing does not', () => {
+  test('CE3: is marked as checked JSON only when it is present and JSON', () => {
     const checked = (members: string) =>
       parseJsonEvent(utf8(`{${REQUIRED}${members}}`)).built.batch.jsonChecked;
 
@@ -75,7 +75,7 @@ describe('attributes', () => {
     expect(stored(members)?.headers).toBe(withHeader(header));
   });
 
-  test('CE3: partitionkey is the key, and null is no attribute', () => {
+  test('CE3: partitionkey becomes the key, and a null attribute is absent', () => {
     expect(stored('"partitionkey":"ä","subject":null,"x":null')).toEqual({
       body: '',
       contentType: 'application/json',
@@ -84,13 +84,13 @@ describe('attributes', () => {
     });
   });
 
-  test('CE3: white space and the order of members change nothing', () => {
+  test('CE3: whitespace and field order do not matter', () => {
     const source = '\n{ "type" :\t"t","source":"/s" ,"id":"1",\r\n"specversion":"1.0" } ';
 
     expect(storedRecords(parseJsonEvent(utf8(source)))[0]?.headers).toBe(HEADERS);
   });
 
-  /** V8 13.6 would take this `source` for the name that begins so, see `batch-builder.test.ts`. */
+  /** V8 13.6 would mistake this `source` for a previously parsed name: see `batch-builder.test.ts`. */
   test('CE2: an escaped name is not mistaken for one that was parsed before', () => {
     JSON.parse('{"specversion":"1.0","id":"1","\\\\u0073":"/s","type":"t"}');
     const source = '{"specversion":"1.0","id":"1","\\u0073ource":"/s","type":"t"}';
@@ -99,7 +99,7 @@ describe('attributes', () => {
   });
 });
 
-describe('is refused', () => {
+describe('an event is rejected', () => {
   test.each([
     ['"id":"2"', 'id'],
     ['"\\u0069d":"2"', 'id'],
@@ -169,7 +169,7 @@ describe('a batch', () => {
     [`[{${REQUIRED}},{"specversion":"1.0"}]`, 'events[1].id'],
     [`{${REQUIRED}}`, 'the body'],
     ['', 'the body'],
-  ])('CE1 CE2: %s is refused by %s', (body, field) => {
+  ])('CE1 CE2: %s is rejected at %s', (body, field) => {
     expect(() => parseJsonEvents(utf8(body))).toThrow(
       expect.objectContaining({ code: 'invalid_request', details: { field } }),
     );

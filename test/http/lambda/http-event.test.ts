@@ -1,4 +1,4 @@
-/** What Lambda hands over, as the request that it was. */
+/** Converting a Lambda event back into the original request. */
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { type HttpEvent, requestOf } from '../../../lib/http/lambda/http-event.ts';
@@ -29,11 +29,11 @@ describe('a path', () => {
     ['/v1/streams/a\\b', '/v1/streams/a%5Cb'],
     ['/v1/streams/ä🜁', '/v1/streams/%C3%A4%F0%9F%9C%81'],
     ['/v1/streams/\ud800', '/v1/streams/%EF%BF%BD'],
-  ])('is told as it was sent, what stands decoded in it encoded again: %j', (rawPath, target) => {
+  ])('is kept as sent, with decoded characters re-encoded: %j', (rawPath, target) => {
     expect(requestFrom({ rawPath }).target).toBe(target);
   });
 
-  test('P9: that was decoded on its way still holds the name, but for / and ?', () => {
+  test('P9: that the ingress decoded still yields the name, except for / and ?', () => {
     const name = fc.string({ unit: 'binary', minLength: 1 }).filter((text) => !/[/?]/.test(text));
     fc.assert(
       fc.property(name, (text) => {
@@ -46,7 +46,7 @@ describe('a path', () => {
   });
 });
 
-test('a query goes on as it was sent', () => {
+test('a query is passed on as sent', () => {
   const rawQueryString = 'a=%20&a=2&b=%2B+#c';
 
   expect(new URL(requestFrom({ rawQueryString }).request.url).search).toBe('?a=%20&a=2&b=%2B+%23c');
@@ -55,14 +55,14 @@ test('a query goes on as it was sent', () => {
 test.each([
   ['ä', false],
   [Buffer.from([0, 255, 128]).toString('base64'), true],
-])('a body is its bytes: %s', async (body, isBase64Encoded) => {
+])('a body is decoded to its bytes: %s', async (body, isBase64Encoded) => {
   const { request } = requestFrom({ body, isBase64Encoded }, 'POST');
   const bytes = Buffer.from(await request.arrayBuffer());
 
   expect(bytes).toEqual(Buffer.from(body, isBase64Encoded ? 'base64' : 'utf8'));
 });
 
-test('a length is that of the body, not of what the front received', () => {
+test('Content-Length is that of the body, not the one that the ingress received', () => {
   const headers = { 'content-length': '99' };
   const sent = { headers, body: 'YQ==', isBase64Encoded: true };
 
@@ -71,19 +71,22 @@ test('a length is that of the body, not of what the front received', () => {
 });
 
 test.each([
-  ['no UTF-8', { 'content-length': '1' }, '\ufffd'],
+  ['invalid UTF-8', { 'content-length': '1' }, '\ufffd'],
   ['compressed', { 'content-encoding': 'gzip' }, '\u001f\ufffd'],
-])('P10: a body that was taken for text, and is %s, is not read', async (_kind, headers, body) => {
-  const { request } = requestFrom({ headers, body, isBase64Encoded: false }, 'POST');
+])(
+  'P10: a body that the ingress treated as text is rejected if it is %s',
+  async (_kind, headers, body) => {
+    const { request } = requestFrom({ headers, body, isBase64Encoded: false }, 'POST');
 
-  await expect(request.arrayBuffer()).rejects.toMatchObject({ code: 'unsupported_media_type' });
-});
+    await expect(request.arrayBuffer()).rejects.toMatchObject({ code: 'unsupported_media_type' });
+  },
+);
 
 test.each([
   [{ 'content-length': '3' }, '\ufffd', false],
   [{ 'content-length': '1', 'content-encoding': 'identity' }, 'a', false],
   [{ 'content-length': '9', 'content-encoding': 'gzip' }, 'YQ==', true],
-])('P10: one that is as it was sent is read: %j', async (headers, body, isBase64Encoded) => {
+])('P10: an intact body is accepted: %j', async (headers, body, isBase64Encoded) => {
   const { request } = requestFrom({ headers, body, isBase64Encoded }, 'POST');
 
   expect(Buffer.from(await request.arrayBuffer())).toEqual(
@@ -91,13 +94,13 @@ test.each([
   );
 });
 
-test.each(['GET', 'HEAD'])('the body of a %s is left aside', (method) => {
+test.each(['GET', 'HEAD'])('the body of a %s is ignored', (method) => {
   expect(requestFrom({ body: 'a' }, method).request.body).toBe(null);
 });
 
 test.each([
   ['plain', 'plain'],
-  // Text that its bytes are, and the bytes as characters: both are the same two bytes.
+  // The ingress may deliver decoded UTF-8 or one character per byte. Both are the same two bytes.
   ['ü', 'Ã¼'],
   ['Ã¼', 'Ã¼'],
   ['日', 'æ\u0097¥'],
@@ -107,7 +110,7 @@ test.each([
   ).toBe(kept);
 });
 
-test('the id is that of the caller, or of the invocation', () => {
+test("the request id is the caller's, or else the invocation's", () => {
   const own = requestFrom({ headers: { 'x-request-id': 'mine' } }).request;
 
   expect(own.headers.get('x-request-id')).toBe('mine');
@@ -119,13 +122,13 @@ test.each([
   ['127.0.0.1:80', 'http', 'http://127.0.0.1'],
   ['127.0.0.1.lambda-url.1', undefined, 'https://localhost'],
   ['', undefined, 'https://localhost'],
-])('the origin is the domain of the front, if it is one: %j', (domainName, scheme, origin) => {
+])('the origin is the ingress domain, if it is valid: %j', (domainName, scheme, origin) => {
   const requestContext = { ...EVENT.requestContext, domainName };
   const headers = { 'x-forwarded-proto': scheme };
 
   expect(new URL(requestFrom({ requestContext, headers }).request.url).origin).toBe(origin);
 });
 
-test('what no server takes is none', () => {
+test('an unsupported method throws', () => {
   expect(() => requestFrom({}, 'TRACE')).toThrow(TypeError);
 });

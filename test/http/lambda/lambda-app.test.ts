@@ -1,4 +1,4 @@
-/** The application behind Lambda, by a clock that is moved by hand: what ends when. */
+/** The application behind Lambda, with a manual clock: when waits and streams end. */
 import { EventEmitter } from 'node:events';
 import { describe, expect } from 'vitest';
 import type { HttpEvent } from '../../../lib/http/lambda/http-event.ts';
@@ -20,13 +20,13 @@ function eventOf(line: string): HttpEvent {
   return { rawPath, rawQueryString, headers, requestContext: { http: { method } } };
 }
 
-/** Of a function that the runtime ends after so long. */
+/** Returns the context of an invocation that times out after `timeoutMs`. */
 function contextOf({ clock }: LocalApi, timeoutMs = 60_000): LambdaContext {
   const endMs = clock.elapsedMs() + timeoutMs;
   return { awsRequestId: 'r', getRemainingTimeInMillis: () => endMs - clock.elapsedMs() };
 }
 
-/** Takes what is written, unless it is told to take nothing. */
+/** A response stream that accepts writes unless it is set to apply backpressure. */
 class TakingStream extends EventEmitter implements ResponseStream {
   head: ResponseHead | undefined;
   text = '';
@@ -49,7 +49,7 @@ class TakingStream extends EventEmitter implements ResponseStream {
   }
 }
 
-/** Until it waits for something. */
+/** Starts a streamed request and runs it until it blocks. */
 async function openStream(
   api: LocalApi,
   line: string,
@@ -67,7 +67,7 @@ async function openStream(
   return { stream, done };
 }
 
-describe('LR1: a wait', () => {
+describe('LR1: a long poll', () => {
   test.for([
     { timeoutMs: 60_000, endsMs: 5_000 },
     { timeoutMs: 3_500, endsMs: 2_000 },
@@ -82,7 +82,7 @@ describe('LR1: a wait', () => {
     expect(JSON.parse(stream.text)).toMatchObject({ messages: [], poll_after_ms: 0 });
   });
 
-  test('LR5: ends when its reader has gone, and reads nothing more', async ({ api }) => {
+  test('LR5: ends when its reader disconnects', async ({ api }) => {
     await createStream(api);
     const { stream, done } = await openStream(api, `GET ${STREAM}/messages?wait=20`);
     expect(api.components.metrics.waitingReaders.value()).toBe(1);
@@ -114,7 +114,7 @@ describe('LR3: an event stream', () => {
     },
   );
 
-  test('ends between its events too, however much there is to read', async ({ api }) => {
+  test('ends at its deadline even with a backlog to read', async ({ api }) => {
     await createStream(api);
     for (let count = 0; count < 3; count++) await publish(api, texts('a'.repeat(64 * 1024)));
     const line = `GET ${STREAM}/messages?as=sse`;
@@ -152,7 +152,7 @@ describe('LR3: an event stream', () => {
     },
   );
 
-  test('LR5: ends when its reader has gone', async ({ api }) => {
+  test('LR5: ends when its reader disconnects', async ({ api }) => {
     await createStream(api);
     const { stream, done } = await openStream(api, `GET ${STREAM}/messages?as=sse`);
     expect(api.components.metrics.followers.value()).toBe(1);
@@ -163,7 +163,7 @@ describe('LR3: an event stream', () => {
   });
 });
 
-describe('lines that are followed', () => {
+describe('followed lines', () => {
   test.for([
     { bodies: [], statusCode: 204, text: '' },
     { bodies: [''], statusCode: 200, text: '\n' },
@@ -181,7 +181,7 @@ describe('lines that are followed', () => {
     },
   );
 
-  test('end in time, without a word', async ({ api }) => {
+  test('end at the deadline without a terminator', async ({ api }) => {
     await createStream(api);
     await publish(api, texts('a'));
     const { stream, done } = await openStream(api, `GET ${STREAM}/messages?as=text&follow=true`);
@@ -192,7 +192,7 @@ describe('lines that are followed', () => {
   });
 });
 
-test('what is no request is answered all the same', async ({ api }) => {
+test('an invalid event gets a 400 response', async ({ api }) => {
   const { stream, done } = await openStream(api, 'TRACE /v1/streams');
   await done;
 
@@ -200,7 +200,7 @@ test('what is no request is answered all the same', async ({ api }) => {
   expect(JSON.parse(stream.text)).toMatchObject({ code: 'invalid_request', side_effects: 'none' });
 });
 
-test('a fault of the store is a problem here as well', async () => {
+test('a store failure becomes a problem document', async () => {
   const api = createBrokenApi(new Error('broken'), ['tail']);
   const app = createLambdaApp(api.http, LIMITS);
   const answer = await app.buffer(eventOf(`GET ${STREAM}/messages`), contextOf(api));

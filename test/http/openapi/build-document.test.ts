@@ -1,4 +1,4 @@
-/** The description of the API as a whole: complete, consistent, and changed on purpose alone. */
+/** The OpenAPI document is complete and consistent, and changes only deliberately. */
 import { expect, test } from 'vitest';
 import { ROUTES } from '../../../lib/http/app.ts';
 import { buildDocument } from '../../../lib/http/openapi/build-document.ts';
@@ -13,7 +13,7 @@ const operations = Object.entries(document.paths).flatMap(([path, methods]) =>
   Object.entries(methods).map(([method, operation]) => ({ path, method, operation })),
 );
 
-test('is the one that is committed', async () => {
+test('matches the golden file', async () => {
   const told =
     'the description of the API has changed: if that is meant, update it with `npx vitest run test/http/openapi -u` and look at the difference';
 
@@ -30,7 +30,7 @@ test('has every route, and nothing else', () => {
   );
 });
 
-test('names each operation once', () => {
+test('has unique operation ids', () => {
   const ids = operations.map(({ operation }) => operation.operationId);
 
   expect([...new Set(ids)]).toEqual(ids);
@@ -52,7 +52,7 @@ test.each(operations)('describes $operation.operationId and each of its paramete
   ).toEqual([]);
 });
 
-test('leads nowhere by no reference, and keeps no component that nothing refers to', () => {
+test('has no dangling reference and no unused component', () => {
   const references = new Set([...text.matchAll(/"#\/components\/([^"]+)"/g)].map(([, to]) => to));
   for (const name of document.security.flatMap(Object.keys))
     references.add(`securitySchemes/${name}`);
@@ -63,7 +63,7 @@ test('leads nowhere by no reference, and keeps no component that nothing refers 
   expect([...references].sort()).toEqual(components.sort());
 });
 
-test('tells every code under the status that it has', () => {
+test('lists every error code under its own status', () => {
   const told = [
     ...text.matchAll(/"status": \{\s+"const": (\d+)\s+\},\s+"code": \{\s+"enum": (\[[^\]]*\])/g),
   ];
@@ -71,7 +71,7 @@ test('tells every code under the status that it has', () => {
     const parsed: readonly ErrorCode[] = JSON.parse(codes);
     return parsed.map((code) => [Number(status), code] as const);
   });
-  // A request that does not arrive in time is told by the code of a malformed one.
+  // A request timeout (408) reuses the code of a malformed request.
   const wrong = pairs.filter(
     ([status, code]) => status !== 408 && ERROR_CODES[code].status !== status,
   );

@@ -35,7 +35,7 @@ const event = (more = ''): Partial<WireRecord> => ({ headers: utf8(`{${EVENT}${m
 
 describe('an event', () => {
   test.each<[string, Partial<WireRecord>, string]>([
-    ['without more', event(), `${READ},${TEXT}`],
+    ['with only the required attributes', event(), `${READ},${TEXT}`],
     ['with text', { ...event(), body: utf8('"\n\ufeff') }, `${READ},${TEXT},"data":"\\"\\n\ufeff"`],
     [
       'with JSON, verbatim',
@@ -48,12 +48,12 @@ describe('an event', () => {
       `${READ},"datacontenttype":"image/png","data_base64":"AP8="`,
     ],
     [
-      'with what is declared to be JSON and is none',
+      'with invalid data that is declared as JSON',
       { ...event(), body: utf8('bad'), contentType: 'application/json' },
       `${READ},"datacontenttype":"application/json","data_base64":"YmFk"`,
     ],
     [
-      'with its form',
+      'with a recorded representation',
       { ...event(',"ce-data":"text"'), body: utf8('a'), contentType: 'image/png' },
       `${READ},"datacontenttype":"image/png","data":"a"`,
     ],
@@ -65,7 +65,7 @@ describe('an event', () => {
       `${READ},"x":-0,"y":false,"z":"\\u00e9",${TEXT}`,
     ],
     [
-      'with what is no attribute',
+      'with fields that are not attributes',
       {
         ...event(', "x-geo-lat" : 61.20'),
         routingKey: utf8('q'),
@@ -74,12 +74,12 @@ describe('an event', () => {
       `${READ},"varvemessage":"{\\"routing_key\\":\\"q\\",\\"headers\\":{\\"x-geo-lat\\":61.20},\\"properties\\":{\\"priority\\":1}}",${TEXT}`,
     ],
     [
-      'with an extension of that name',
+      'with its own varvemessage extension',
       { ...event(',"ce-varvemessage":"own"'), routingKey: utf8('q') },
       `${READ},"varvemessage":"own",${TEXT}`,
     ],
     [
-      'by a name with escapes',
+      'with an escaped attribute name',
       { headers: utf8(`{${EVENT.replace('ce-id', '\\u0063e-id')}}`) },
       `${READ},${TEXT}`,
     ],
@@ -90,21 +90,21 @@ describe('an event', () => {
   });
 });
 
-describe('headers of no event', () => {
+describe('headers that do not form an event', () => {
   test.each([
-    ['one is missing', '"ce-specversion":"1.0","ce-id":"1","ce-source":"/s"'],
+    ['a missing attribute', '"ce-specversion":"1.0","ce-id":"1","ce-source":"/s"'],
     ['another version', EVENT.replace('1.0', '0.3')],
-    ['a number', EVENT.replace('"1"', '1')],
-    ['a source that is none', EVENT.replace('/s', 'a b')],
+    ['a numeric id', EVENT.replace('"1"', '1')],
+    ['an invalid source', EVENT.replace('/s', 'a b')],
     ['twice', `${EVENT},"ce-id":"2"`],
-    ['twice, once with an escape', `${EVENT},"ce-\\u0069d":"2"`],
-    ['a name that is none', `${EVENT},"ce-a_b":"1"`],
+    ['a duplicate with an escaped name', `${EVENT},"ce-\\u0069d":"2"`],
+    ['an invalid attribute name', `${EVENT},"ce-a_b":"1"`],
     ['a list', `${EVENT},"ce-x":[]`],
     ['null', `${EVENT},"ce-x":null`],
     ['a fraction', `${EVENT},"ce-x":1.0`],
     ['a content type', `${EVENT},"ce-datacontenttype":"a/b"`],
     ['a key', `${EVENT},"ce-partitionkey":"a"`],
-    ['a form that is none', `${EVENT},"ce-data":"json"`],
+    ['an invalid ce-data', `${EVENT},"ce-data":"json"`],
     ['control characters', `${EVENT},"ce-x":"\\n"`],
     ['upper case', EVENT.replace('ce-id', 'CE-ID')],
   ])('CE4 CE6: %s', (_name, members) => {
@@ -116,13 +116,13 @@ describe('headers of no event', () => {
   });
 });
 
-describe('another message', () => {
+describe('a message that is not an event', () => {
   test.each<[string, Partial<WireRecord>, string]>([
     ['empty', {}, `${PLAIN},${TEXT}`],
     ['text', { body: utf8('ä') }, `${PLAIN},${TEXT},"data":"ä"`],
     ['with a key', { key: utf8('k') }, `${PLAIN},"partitionkey":"k",${TEXT}`],
     [
-      'with a key that no attribute can hold',
+      'with a key that is not a valid attribute value',
       { key: utf8('a\n\u0085') },
       `${PLAIN},"varvemessage":"{\\"key\\":\\"a\\\\n\\\\u0085\\"}",${TEXT}`,
     ],
@@ -132,7 +132,7 @@ describe('another message', () => {
       `${PLAIN},"varvemessage":"{\\"key\\":\\"\\"}",${TEXT}`,
     ],
     [
-      'with headers that no attribute can hold as they are',
+      'with headers that are not valid attribute values',
       { headers: utf8('{"a":\t"\u007f\u{10ffff}\ufffe" , "n":1.10}') },
       `${PLAIN},"varvemessage":"{\\"headers\\":{\\"a\\":\\"\\\\u007f\\\\udbff\\\\udfff\\\\ufffe\\",\\"n\\":1.10}}",${TEXT}`,
     ],
@@ -140,14 +140,14 @@ describe('another message', () => {
     expect(written([record])).toBe(`[{${members}}]`);
   });
 
-  test('CE6: has an id of its own', () => {
+  test('CE6: gets an id from its stream and offset', () => {
     const ids = JSON.parse(written([{}, event(), {}])).map(({ id }: { id: string }) => id);
 
     expect(ids).toEqual(['id/7', '1', 'id/9']);
   });
 });
 
-test('CE4: all data can be had as base64, none stays none', () => {
+test('CE4: base64 applies to all data, and absent data stays absent', () => {
   const records = [
     event(),
     { ...event(), body: utf8('a') },
@@ -161,7 +161,7 @@ test('CE4: all data can be had as base64, none stays none', () => {
   ).toEqual([['specversion', 'id', 'source', 'type', 'datacontenttype'], 'YQ==', 'MQ==', '']);
 });
 
-test('CE4: no message is an empty array', () => {
+test('CE4: an empty page is an empty array', () => {
   const writer = new ByteWriter();
   writeEventArray(writer, [], { base64: false, stream: 's', streamId: 'id' });
 

@@ -20,7 +20,7 @@ function text(event: Uint8Array | readonly Uint8Array[]): string {
   return Buffer.concat(event instanceof Uint8Array ? [event] : event).toString('utf8');
 }
 
-test('LR3: the id of any event is read back as what it says', () => {
+test('LR3: the id of any event parses back to its progress', () => {
   fc.assert(
     fc.property(progress, (drawn) => {
       const reached = { ...drawn, streamId: ID };
@@ -42,21 +42,21 @@ test.each([
   [' 9,10,50 ', { covered: 9, count: 10, bytes: 50 }],
   ['007,0,0', { covered: 7, count: 0, bytes: 0 }],
   ['9007199254740990,0,0', { covered: Number.MAX_SAFE_INTEGER - 1, count: 0, bytes: 0 }],
-])('LR3: %j is an id', (id, reached) => {
+])('LR3: %j is a valid event id', (id, reached) => {
   expect(parseEventId(id)).toEqual(reached);
 });
 
 test.each([
   ...['', ',', ',,', '1', '1,2', '1,2,', ',1,2', '1,2,3,4', 'a,b,c', '1,2,3x', '1;2;3', '1, 2,3'],
   ...['-2,0,0', '--1,0,0', '-0,0,0', '1,-1,0', '1,0,-1', '+1,0,0', '1.0,0,0', '1e3,0,0', '0x1,0,0'],
-  // What follows the last offset of all would be none.
+  // The offset after the highest safe integer would be invalid.
   ...['9007199254740991,0,0', '9007199254740992,0,0', '0,9007199254740992,0', '٣,0,0'],
   '1'.repeat(400),
-])('LR3: %j is none', (id) => {
+])('LR3: %j is not a valid event id', (id) => {
   expect(parseEventId(id)).toBeUndefined();
 });
 
-test('LR3: a batch is one event of one line of data', () => {
+test('LR3: a batch is one event with one data line', () => {
   const chunk = { ...batchOf('a', 'b\nc', 'ä'), base: at(7), timeMs: 5 };
   const event = encodeEvent(
     {
@@ -79,7 +79,7 @@ test('LR3: a batch is one event of one line of data', () => {
   );
 });
 
-test('LR3: ping, gap, error and the end', () => {
+test('LR3: ping, gap, error and [DONE] events are encoded', () => {
   const ping = encodeEvent({ kind: 'ping', next: at(3), tail: at(3), progress: START }, ID, {});
   const gap = { requested: 2, firstAvailable: at(5), missing: 3 };
   const told = encodeEvent({ kind: 'gap', gap, progress: { ...START, covered: 4 } }, ID, {});
@@ -94,7 +94,7 @@ test('LR3: ping, gap, error and the end', () => {
   expect(text(encodeDone({ ...START, streamId: ID }))).toBe(`id: -1,0,0,${ID}\ndata: [DONE]\n\n`);
 });
 
-test('LR3: a large batch is the same event in pieces, shared by all who are given it', () => {
+test('LR3: a large batch is encoded in pieces that all readers share', () => {
   const chunk = { ...batchOf('x'.repeat(40_000)), base: at(0), timeMs: 5 };
   const event = {
     kind: 'batch',

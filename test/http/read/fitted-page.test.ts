@@ -1,4 +1,4 @@
-/** Pages cut to what is handed over as a whole. */
+/** Truncating pages to the size limit of a buffered response. */
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { fitPage } from '../../../lib/http/read/fitted-page.ts';
@@ -14,7 +14,7 @@ const OPTIONS: PageResponseOptions = {
   waited: false,
 };
 
-/** A chunk for each list of bodies. */
+/** Builds a page with one chunk for each list of bodies. */
 function pageOf(...bodies: readonly (readonly string[])[]): MessagePage {
   let next = 0;
   const chunks = bodies.map((list) => {
@@ -42,7 +42,7 @@ const bodies = fc.array(fc.array(fc.string({ maxLength: 200 }), { minLength: 1, 
 });
 const formats = fc.constantFrom('json', 'ndjson', 'text', 'binary', 'cloudevents');
 
-test('LR4: what fits is left as it is', () => {
+test('LR4: a page that fits is unchanged', () => {
   const page = pageOf(['a', 'b'], ['c']);
 
   expect(fitPage(page, OPTIONS, undefined)).toEqual({ page, options: OPTIONS });
@@ -52,7 +52,7 @@ test('LR4: what fits is left as it is', () => {
   });
 });
 
-test('LR4: a page ends where its answer is full, and goes on from there', () => {
+test('LR4: a page is truncated at the limit, and next continues from there', () => {
   const page = pageOf(['a', 'b'], ['c']);
   const { page: fitted } = fitPage(page, OPTIONS, pageResponseBytes(page, OPTIONS) - 1);
 
@@ -65,7 +65,7 @@ test('LR4: a page ends where its answer is full, and goes on from there', () => 
   });
 });
 
-test('LR4: in any format it fits, begins where it did and leaves nothing out', () => {
+test('LR4: a truncated page fits and skips nothing, in any format', () => {
   fc.assert(
     fc.property(
       bodies,
@@ -84,20 +84,20 @@ test('LR4: in any format it fits, begins where it did and leaves nothing out', (
   );
 });
 
-test('LR4: one message that does not fit as text is given as base64', () => {
+test('LR4: a single message that does not fit as text is sent as base64', () => {
   const page = pageOf(['\u0001'.repeat(1_000)]);
   const asBase64 = { ...OPTIONS, base64: true };
 
   expect(fitPage(page, OPTIONS, 2_000)).toEqual({ page, options: asBase64 });
 });
 
-test('LR4: one that does not fit in this format at all is refused, and the way out named', () => {
+test('LR4: a message that cannot fit is rejected with a hint about as=binary', () => {
   const page = pageOf(['a'.repeat(1_000)]);
 
   expect(() => fitPage(page, OPTIONS, 500)).toThrow(/offset 0 .* as=binary/);
 });
 
-test('F7 LR4: a page with others in between is cut behind a message it has', () => {
+test('F7 LR4: a filtered page is truncated after a message that it contains', () => {
   const page = pageOf(['a', 'b'], ['c']);
   const [first, second] = page.chunks;
   if (first === undefined || second === undefined) throw new Error('two chunks');

@@ -7,7 +7,7 @@ async function* nothing(): AsyncGenerator<Uint8Array<ArrayBuffer>, void, void> {
   yield new Uint8Array();
 }
 
-test('LR5: a body that nobody takes holds no listener', async () => {
+test('LR5: a live body holds no listener before it is read or after it ends', async () => {
   const { signal: closing } = new AbortController();
   const body = { headers: {}, closing, turns: createAllTurns(), start: nothing };
   liveResponse(body);

@@ -28,7 +28,7 @@ test.each([
   ['image/png, text/plain;q=0.1', 'text'],
   ['application/json;q=nonsense, text/plain;q=0.1', 'text'],
   ['text/event-stream;q=0.000, application/json;q=0.001', 'json'],
-])('for %j it is %s', (accept, format) => {
+])('Accept %j selects %s', (accept, format) => {
   expect(negotiateFormat(accept)).toBe(format);
 });
 
@@ -40,7 +40,7 @@ test.each([
   'json',
   'application/json+x',
   ',',
-])('for %j it is none, and the answer lists what there is', (accept) => {
+])('Accept %j is rejected, and the error lists the supported types', (accept) => {
   expect(() => negotiateFormat(accept)).toThrow(
     expect.objectContaining({
       code: 'not_acceptable',
@@ -50,7 +50,7 @@ test.each([
   );
 });
 
-test('what cannot be given is quoted, but not without end', () => {
+test('the error quotes a long Accept header only in part', () => {
   expect(() => negotiateFormat('x'.repeat(10_000))).toThrow(
     expect.objectContaining({ message: expect.stringMatching(/^.{300,500}$/) }),
   );

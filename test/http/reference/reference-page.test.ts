@@ -1,4 +1,4 @@
-/** The page is made of what the description says, and nothing in that can become markup. */
+/** The reference page is rendered from the OpenAPI document, whose text cannot inject markup. */
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { ROUTES } from '../../../lib/http/app.ts';
@@ -11,7 +11,7 @@ const ORIGIN = 'http://varve.example:80';
 const EVIL = `"><script>alert('&')</script>`;
 const ESCAPED = '&quot;&gt;&lt;script&gt;alert(&#39;&amp;&#39;)&lt;/script&gt;';
 
-test('a value in a template stays text, whatever it is', () => {
+test('a value in a template is always escaped', () => {
   fc.assert(
     fc.property(fc.string({ unit: fc.constantFrom(...'<>&"\'a') }), (text) => {
       const escaped = html`${text}`.text;
@@ -33,8 +33,8 @@ test('HTML in a template stays HTML, and lists are joined', () => {
   expect(html`<p>${[html`<b>1</b>`, ' < ', 2, undefined]}</p>`.text).toBe('<p><b>1</b> &lt; 2</p>');
 });
 
-test('every text of the description is escaped on the page', () => {
-  // Each string becomes one that would break out of wherever it stands.
+test('every text of the OpenAPI document is escaped', () => {
+  // Append a markup injection to every string.
   const poisoned = JSON.parse(
     JSON.stringify(document, (name, value) =>
       typeof value === 'string' && !name.startsWith('$') && !['type', 'in'].includes(name)
@@ -48,7 +48,7 @@ test('every text of the description is escaped on the page', () => {
   expect(page.split(ESCAPED).length).toBeGreaterThan(500);
 });
 
-test('everything that the description says of an operation stands on the page', () => {
+test('every description of an operation appears on the page', () => {
   const page = renderReference(document, ORIGIN).replaceAll(/<[^>]+>/g, '');
   const plain = (text: string) => html`${text}`.text.replaceAll('`', '');
   const texts = Object.values(document.paths)
@@ -67,7 +67,7 @@ test('everything that the description says of an operation stands on the page', 
   expect(texts.filter((text) => !page.includes(plain(text)))).toEqual([]);
 });
 
-test('examples call the place where the reader came from', () => {
+test("examples use the request's origin", () => {
   const page = renderReference(document, ORIGIN);
 
   expect(page).toContain(`curl &#39;${ORIGIN}/v1/streams/orders`);

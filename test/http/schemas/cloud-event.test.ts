@@ -1,4 +1,4 @@
-/** The schema of a CloudEvent takes exactly what a publish takes. */
+/** The CloudEvent schema accepts exactly the events that a publish accepts. */
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { parsePublish } from '../../../lib/http/body/parse-publish.ts';
@@ -14,7 +14,7 @@ const anything = fc.oneof(
   some<unknown>(0, -1, 1.5, 2 ** 31, -(2 ** 31), null, true, [], {}),
 );
 
-/** Few at a time, so that many events are right as a whole. */
+/** Only a few fields vary at a time, so that many events are valid. */
 const members: { readonly [name: string]: fc.Arbitrary<unknown> } = {
   specversion: some<unknown>('1.0', '0.3', 1, null),
   id: text,
@@ -28,7 +28,7 @@ const members: { readonly [name: string]: fc.Arbitrary<unknown> } = {
   data: anything,
   data_base64: some<unknown>('/w==', '!!', null, 1),
   extension: fc.oneof(text, anything),
-  // Null is left out, which is taken under any name as an attribute that is not there.
+  // Exclude null, which counts as an absent attribute under any name.
   Extension: anything.filter((value) => value !== null),
 };
 const REQUIRED = { specversion: '1.0', id: '1', source: '/a', type: 't' };
@@ -54,7 +54,7 @@ function isPublished(value: unknown): boolean {
   }
 }
 
-test('the schema of an event takes what a publish takes, and refuses what it refuses', () => {
+test('the event schema agrees with the publish parser on arbitrary input', () => {
   const seen = { taken: 0, refused: 0 };
   fc.assert(
     fc.property(

@@ -1,11 +1,11 @@
-/** The schema of a message takes exactly what a publish takes: one describes, the other decides. */
+/** The message schema only documents, so it must accept exactly the messages that a publish accepts. */
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { parsePublish } from '../../../lib/http/body/parse-publish.ts';
 import { publishMessage } from '../../../lib/http/schemas/message.ts';
 
 const some = <Value>(...values: readonly Value[]) => fc.constantFrom(...values);
-/** Whole characters and halves of pairs. */
+/** Valid characters and lone surrogates. */
 const text = fc.oneof(some('', 'a', 'ä🜁', '\ud800', 'a\udc00b'), fc.string({ unit: 'binary' }));
 const anything = fc.oneof(fc.jsonValue(), some<unknown>(0, -1, 1.5, 2 ** 53, null, true, [], {}));
 
@@ -20,7 +20,7 @@ const headers = fc.dictionary(
   { maxKeys: 3 },
 );
 
-/** Few at a time, so that many messages are right as a whole. */
+/** Only a few fields vary at a time, so that many messages are valid. */
 const members: { readonly [name: string]: fc.Arbitrary<unknown> } = {
   json: anything,
   text: fc.oneof(text, anything),
@@ -69,13 +69,13 @@ function isPublished(value: unknown): boolean {
   }
 }
 
-test('P10: the schema of a message takes what a publish takes, and refuses what it refuses', () => {
+test('P10: the message schema agrees with the publish parser on arbitrary input', () => {
   const seen = { taken: 0, refused: 0 };
   fc.assert(
     fc.property(
       fc.oneof({ weight: 9, arbitrary: message }, { weight: 1, arbitrary: anything }),
       (written) => {
-        // As it arrives: undefined members and -0 do not exist in JSON.
+        // Round-trip through JSON, which has no undefined fields and no -0.
         const value: unknown = JSON.parse(JSON.stringify(written));
         const isTaken = isPublished(value);
         seen[isTaken ? 'taken' : 'refused']++;

@@ -1,4 +1,4 @@
-/** What the description shows of positions, times, durations, names and settings is what is accepted. */
+/** The documented patterns for positions, times, durations, names and settings match the parsers. */
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { parseFilter, parseMatch } from '../../../lib/core/filter/parse-filter.ts';
@@ -28,8 +28,8 @@ const matching = (pattern: string) => fc.stringMatching(new RegExp(pattern));
 const patterns = (forms: readonly object[]) =>
   forms.flatMap((form) => ('pattern' in form ? [String(form.pattern)] : []));
 
-describe('a position is read', () => {
-  test.each(patterns(POSITION_FORMS.anyOf))('O12: when it looks like %s', (pattern) => {
+describe('a position parses', () => {
+  test.each(patterns(POSITION_FORMS.anyOf))('O12: when it matches %s', (pattern) => {
     fc.assert(
       fc.property(matching(pattern), (text) => {
         expect(parsePosition(text)).toMatchObject({ kind: 'ok' });
@@ -37,7 +37,7 @@ describe('a position is read', () => {
     );
   });
 
-  test('O7: when it is one of the words, or an integer', () => {
+  test('O7: when it is a keyword or an integer', () => {
     const words = POSITION_FORMS.anyOf.flatMap((form) => ('enum' in form ? form.enum : []));
 
     expect(words).toEqual(['first', 'last', 'next']);
@@ -56,7 +56,7 @@ describe('a position is read', () => {
     '1h',
     'ago:7D',
     '-9007199254740992',
-  ])('O12: and %s looks like one', (text) => {
+  ])('O12: and %s matches a documented form', (text) => {
     const isDescribed = (form: object) =>
       'pattern' in form
         ? new RegExp(String(form.pattern)).test(text)
@@ -66,7 +66,7 @@ describe('a position is read', () => {
   });
 });
 
-test.each(patterns(INSTANT_FORMS.anyOf))('O8: a time is read when it looks like %s', (pattern) => {
+test.each(patterns(INSTANT_FORMS.anyOf))('O8: a time parses when it matches %s', (pattern) => {
   fc.assert(
     fc.property(matching(pattern), (text) => {
       expect(parseInstant(text)).toMatchObject({ kind: 'ok' });
@@ -74,7 +74,7 @@ test.each(patterns(INSTANT_FORMS.anyOf))('O8: a time is read when it looks like 
   );
 });
 
-test('T6: a duration above 0 is read when it looks like one', () => {
+test('T6: a duration parses to a positive value when it matches its pattern', () => {
   fc.assert(
     fc.property(matching(DURATION_FORM.pattern), (text) => {
       expect(parseDuration(text)).toEqual({ kind: 'ok', ms: expect.toSatisfy((ms) => ms > 0) });
@@ -84,39 +84,42 @@ test('T6: a duration above 0 is read when it looks like one', () => {
 
 test.each([
   ['P9: a name', NAME_FORM, parseStreamName],
-  ['C7: a name of a consumer', CONSUMER_NAME_FORM, parseConsumerName],
-])('%s of up to 255 bytes is taken exactly when it looks like one', (_, { pattern }, parse) => {
-  const form = new RegExp(pattern, 'u');
-  const name = fc.oneof(
-    fc.string({ unit: 'binary', minLength: 1, maxLength: 60 }),
-    fc.constantFrom(
-      '.',
-      '..',
-      '...',
-      '.a',
-      'amq.a',
-      'varve.a',
-      'amq',
-      'a.amq.',
-      'a/b',
-      'amq.ctag-',
-      'amq.ctag-a',
-      'amq.ctag',
-      '\u009f',
-    ),
-  );
-  fc.assert(
-    fc.property(
-      name.filter((text) => text.isWellFormed()),
-      (text) => {
-        expect(form.test(text)).toBe(parse(text).kind === 'ok');
-      },
-    ),
-    { numRuns: 1_000 },
-  );
-});
+  ['C7: a consumer name', CONSUMER_NAME_FORM, parseConsumerName],
+])(
+  '%s of up to 255 bytes is accepted exactly when it matches its pattern',
+  (_, { pattern }, parse) => {
+    const form = new RegExp(pattern, 'u');
+    const name = fc.oneof(
+      fc.string({ unit: 'binary', minLength: 1, maxLength: 60 }),
+      fc.constantFrom(
+        '.',
+        '..',
+        '...',
+        '.a',
+        'amq.a',
+        'varve.a',
+        'amq',
+        'a.amq.',
+        'a/b',
+        'amq.ctag-',
+        'amq.ctag-a',
+        'amq.ctag',
+        '\u009f',
+      ),
+    );
+    fc.assert(
+      fc.property(
+        name.filter((text) => text.isWellFormed()),
+        (text) => {
+          expect(form.test(text)).toBe(parse(text).kind === 'ok');
+        },
+      ),
+      { numRuns: 1_000 },
+    );
+  },
+);
 
-test('T17: the schema of settings takes what a declaration takes, and refuses what it refuses', () => {
+test('T17: the settings schema agrees with the settings parser on arbitrary input', () => {
   const value = fc.oneof(
     fc.integer({ min: -2, max: 2 }),
     fc.maxSafeInteger(),
@@ -137,30 +140,27 @@ test('T17: the schema of settings takes what a declaration takes, and refuses wh
   );
 });
 
-test('a text counts its characters as descriptions do, and holds no half of one', () => {
+test('boundedText counts code points, and rejects lone surrogates', () => {
   const accepts = (text: string) => boundedText(3).safeParse(text).success;
 
   expect(['a', 'abc', '🜁🜁🜁'].map(accepts)).toEqual([true, true, true]);
   expect(['', 'abcd', '🜁🜁🜁🜁', '\ud800'].map(accepts)).toEqual([false, false, false, false]);
 });
 
-describe('a filter is read', () => {
+describe('a filter parses', () => {
   const parse = (text: string, kind: 'query' | 'json') =>
     parseFilter({ kind, text, match: 'all', matchUnfiltered: false });
 
-  test.each(patterns(FILTER_TEXT_FORMS.anyOf))(
-    'F1: in a query, when it looks like %s',
-    (pattern) => {
-      fc.assert(
-        fc.property(matching(pattern), (text) => {
-          fc.pre(text.split(',').length <= 100);
-          expect(parse(text, 'query')).toMatchObject({ kind: 'ok' });
-        }),
-      );
-    },
-  );
+  test.each(patterns(FILTER_TEXT_FORMS.anyOf))('F1: in a query, when it matches %s', (pattern) => {
+    fc.assert(
+      fc.property(matching(pattern), (text) => {
+        fc.pre(text.split(',').length <= 100);
+        expect(parse(text, 'query')).toMatchObject({ kind: 'ok' });
+      }),
+    );
+  });
 
-  test.each(patterns(FILTER_FORMS.anyOf))('F1: in a body, when it looks like %s', (pattern) => {
+  test.each(patterns(FILTER_FORMS.anyOf))('F1: in a body, when it matches %s', (pattern) => {
     fc.assert(
       fc.property(matching(pattern), (text) => {
         fc.pre(text.split(',').length <= 100);
@@ -169,7 +169,7 @@ describe('a filter is read', () => {
     );
   });
 
-  test('F1 F3: as the examples are written', () => {
+  test('F1 F3: for every documented example', () => {
     for (const text of FILTER_TEXT_FORMS.examples) {
       expect(parse(text, 'query')).toMatchObject({ kind: 'ok' });
     }
@@ -178,7 +178,7 @@ describe('a filter is read', () => {
     }
   });
 
-  test('F4: match is read when it looks like it', () => {
+  test('F4: with any match value that fits its pattern', () => {
     fc.assert(
       fc.property(matching(MATCH_FORM.pattern), (text) => {
         expect(parseMatch(text)).toBeDefined();

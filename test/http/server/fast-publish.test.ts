@@ -1,4 +1,4 @@
-/** The short way of a publish and the long one must not be told apart by their answers. */
+/** The fast and general publish paths must give indistinguishable responses. */
 import { once } from 'node:events';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { StoreError } from '../../../lib/ports/store-error.ts';
@@ -7,7 +7,7 @@ import { createFaultyApi } from '../../support/faulty-api.ts';
 import { type Listening, listen } from '../../support/http/listen.ts';
 import { exchange, openSocket, requestText } from '../../support/http/raw-exchange.ts';
 
-/** Means nothing to a publish, and is not known to the short way. */
+/** A header that has no effect on a publish, but forces the general path. */
 const LONG_WAY = 'x-unheard-of: 1';
 const TYPES = [
   [],
@@ -36,7 +36,7 @@ afterAll(async () => {
   }
 });
 
-/** What differs between two servers in any case: the ids they draw, and the time of day. */
+/** Masks the values that always differ between two servers: generated ids and the date. */
 function comparable({ head, body }: { readonly head: string; readonly body: string }) {
   return {
     head: head
@@ -59,17 +59,20 @@ async function both(line: string, headers: readonly string[], body: string) {
   return { answers, shown: answers.map(comparable), reads: reads.map(({ text }) => text) };
 }
 
-describe('P1: a message published the short way', () => {
-  test.for(TYPES)('is answered and stored as the long way does: %s', async (headers) => {
-    for (const body of ['', 'x', 'grün\r\n\u0000', 'y'.repeat(64 * 1024)]) {
-      const { answers, shown, reads } = await both('POST /v1/streams/s/messages', headers, body);
-      expect(answers.map(({ status }) => status)).toEqual([200, 200]);
-      expect(shown[0]).toEqual(shown[1]);
-      expect(comparable({ head: '', body: reads[0] ?? '' })).toEqual(
-        comparable({ head: '', body: reads[1] ?? '' }),
-      );
-    }
-  });
+describe('P1: a publish on the fast path', () => {
+  test.for(TYPES)(
+    'has the same response and stored message as on the general path: %s',
+    async (headers) => {
+      for (const body of ['', 'x', 'grün\r\n\u0000', 'y'.repeat(64 * 1024)]) {
+        const { answers, shown, reads } = await both('POST /v1/streams/s/messages', headers, body);
+        expect(answers.map(({ status }) => status)).toEqual([200, 200]);
+        expect(shown[0]).toEqual(shown[1]);
+        expect(comparable({ head: '', body: reads[0] ?? '' })).toEqual(
+          comparable({ head: '', body: reads[1] ?? '' }),
+        );
+      }
+    },
+  );
 
   test.for([
     ['POST /v1/streams/missing/messages', []],
@@ -86,21 +89,24 @@ describe('P1: a message published the short way', () => {
     [`POST /v1/streams/${'n'.repeat(256)}/messages?create=true`, []],
     ['POST /v1/streams/%2E%2E/messages', []],
     ['PUT /v1/streams/s/messages', []],
-  ] as const)('P11: %s %s is answered as the long way does', async ([line, headers]) => {
-    const { shown, reads } = await both(line, headers, 'body');
+  ] as const)(
+    'P11: %s %s gets the same response as on the general path',
+    async ([line, headers]) => {
+      const { shown, reads } = await both(line, headers, 'body');
 
-    expect(shown[0]).toEqual(shown[1]);
-    expect(reads[0]?.length).toBe(reads[1]?.length);
-  });
+      expect(shown[0]).toEqual(shown[1]);
+      expect(reads[0]?.length).toBe(reads[1]?.length);
+    },
+  );
 
-  test('P12: creates a missing stream when told to', async () => {
+  test('P12: creates a missing stream with create=true', async () => {
     const { answers, shown } = await both('POST /v1/streams/new/messages?create=true', [], 'x');
 
     expect(answers.map(({ status }) => status)).toEqual([200, 200]);
     expect(shown[0]).toEqual(shown[1]);
   });
 
-  test('P7: says of a failing store what the long way says', async () => {
+  test('P7: reports a store failure like the general path', async () => {
     const texts = await Promise.all(
       [[], [LONG_WAY]].map(async (extra) => {
         const { api, store } = createFaultyApi();
@@ -122,7 +128,7 @@ describe('P1: a message published the short way', () => {
     expect(short).toEqual(long);
   });
 
-  test('A6: is refused when it was sent to a foreign host', async () => {
+  test('A6: is rejected for a foreign host', async () => {
     const [{ server } = { server: undefined }] = ways;
     const text =
       'POST /v1/streams/s/messages HTTP/1.1\r\nhost: example.com\r\nconnection: close\r\ncontent-length: 1\r\n\r\nx';
@@ -130,7 +136,7 @@ describe('P1: a message published the short way', () => {
     expect((await exchange(server?.port ?? 0, text)).status).toBe(403);
   });
 
-  test('P1: is not stored when its body breaks off', async () => {
+  test('P1: is not stored when its body is truncated', async () => {
     const api = createApi();
     await api.call('PUT /v1/streams/s');
     await using server = await listen(api);

@@ -7,11 +7,11 @@ import { exchange, openSocket, requestText } from '../../support/http/raw-exchan
 const publish = (body: string, headers = '') =>
   `POST /v1/streams/s/messages HTTP/1.1\r\nhost: 127.0.0.1\r\ncontent-length: ${body.length}\r\n${headers}\r\n${body}`;
 
-test('P3: what is sent one behind the other takes effect in that order', async () => {
+test('P3: pipelined requests take effect in order', async () => {
   const api = createApi();
   await api.call('PUT /v1/streams/s');
   await using server = await listen(api);
-  // The long way and the short one in turn, which take different times.
+  // Alternate the general and fast paths, which have different latencies.
   const requests = Array.from({ length: 60 }, (_, index) =>
     publish(String(index), index % 3 === 0 ? 'varve-header-a: 1\r\n' : ''),
   );
@@ -26,7 +26,7 @@ test('P3: what is sent one behind the other takes effect in that order', async (
   );
 });
 
-test('LR5: what waits behind an answer that nobody takes is never begun', async () => {
+test('LR5: a request pipelined after an abandoned one never starts', async () => {
   const api = createApi();
   await api.call('PUT /v1/streams/s');
   await using server = await listen(api);

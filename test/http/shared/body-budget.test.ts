@@ -6,7 +6,7 @@ import { settle } from '../../support/manual-clock.ts';
 
 const LARGE = FREE_BYTES_MAX + 1;
 
-/** Whether the promise is settled once all that can run has run. */
+/** Returns whether the promise has settled after all pending work has run. */
 async function isSettled(promise: Promise<unknown>): Promise<boolean> {
   let settled = false;
   void promise.then(() => {
@@ -26,7 +26,7 @@ function chunkedRequest(size: number): Request {
   return new Request('http://127.0.0.1/', { method: 'POST', body, duplex: 'half' });
 }
 
-test('large bodies wait for room, in the order they came, and small ones do not', async () => {
+test('large bodies wait for capacity in arrival order, and small ones do not wait', async () => {
   const budget = createBodyBudget(2 * LARGE);
   const [first, second] = [await budget.acquire(LARGE), await budget.acquire(LARGE)];
   const third = budget.acquire(2 * LARGE);
@@ -43,7 +43,7 @@ test('large bodies wait for room, in the order they came, and small ones do not'
   expect(await isSettled(fourth)).toBe(true);
 });
 
-test('a body above the whole budget passes alone', async () => {
+test('a body larger than the whole budget is admitted exclusively', async () => {
   const budget = createBodyBudget(LARGE);
   const release = await budget.acquire(5 * LARGE);
   const next = budget.acquire(LARGE);
@@ -53,7 +53,7 @@ test('a body above the whole budget passes alone', async () => {
   expect(await isSettled(next)).toBe(true);
 });
 
-test('a body of unknown length takes room only once it is large, and gives it back', async () => {
+test('a body of unknown length takes budget only once it is large, and releases it', async () => {
   const budget = createBodyBudget(REQUEST_BYTES_MAX);
   const release = await budget.acquire(REQUEST_BYTES_MAX);
   const small = await readBody(chunkedRequest(FREE_BYTES_MAX), budget);

@@ -29,7 +29,7 @@ test.each<[string, Uint8Array, DataForm | undefined]>([
   ['application/json', utf8(''), undefined],
   ['text/plain', utf8(''), undefined],
   ['image/png', utf8(''), undefined],
-])('CE4: of %s and %o the form is %s', (contentType, body, form) => {
+])('CE4: %s with %o implies the representation %s', (contentType, body, form) => {
   expect(impliedForm({ body, contentType, isJson: false })).toBe(form);
 });
 
@@ -48,14 +48,14 @@ test.each<[DataForm, { contentType: string; body: Uint8Array }, DataForm | undef
   ['base64', { contentType: PNG, body: utf8('') }, 'base64'],
   ['text', { contentType: PNG, body: utf8('a') }, 'text'],
   ['text', { contentType: TEXT, body: utf8('') }, 'text'],
-  // As text it could not be given: half a character, and what would be read as a JSON string.
+  // These cannot be text: a partial character, and data that would be read as a JSON string.
   ['text', { contentType: PNG, body: BYTES }, 'base64'],
   ['text', { contentType: 'application/json', body: utf8('1') }, 'json'],
-])('CE4: chosen to be %s, of %o it is %s', (chosen, data, form) => {
+])('CE4: a recorded representation of %s for %o gives %s', (chosen, data, form) => {
   expect(chosenForm(chosen, { ...data, isJson: false })).toBe(form);
 });
 
-test('CE4: when none was chosen it is what the type implies', () => {
+test('CE4: without a recorded representation, the content type decides', () => {
   const data = { contentType: TEXT, body: utf8('a'), isJson: false };
 
   expect(chosenForm(undefined, data)).toBe('text');

@@ -1,15 +1,15 @@
-/** What `Server-Timing` says of calls one after the other, together, and under way. */
+/** `Server-Timing` for sequential, concurrent and in-flight store calls. */
 import { expect, test } from 'vitest';
 import { RequestTiming } from '../../../lib/http/shared/request-timing.ts';
 import { createManualClock } from '../../support/manual-clock.ts';
 
 const clockAt0 = () => createManualClock(0);
 
-test('is nothing while the store was not asked', () => {
+test('is absent until the store is called', () => {
   expect(new RequestTiming(clockAt0()).serverTiming()).toBeUndefined();
 });
 
-test('adds up calls one after the other, and leaves out what is between', async () => {
+test('sums sequential calls, and excludes the time between them', async () => {
   const clock = clockAt0();
   const timing = new RequestTiming(clock);
   await clock.advance(1);
@@ -20,7 +20,7 @@ test('adds up calls one after the other, and leaves out what is between', async 
   expect(timing.serverTiming()).toBe('store;dur=20.250, total;dur=321.250');
 });
 
-test('counts calls under way at the same time once', async () => {
+test('counts overlapping calls once', async () => {
   const clock = clockAt0();
   const timing = new RequestTiming(clock);
   timing.enterStore();
@@ -35,7 +35,7 @@ test('counts calls under way at the same time once', async () => {
   expect(timing.serverTiming()).toBe('store;dur=30.000, total;dur=100.000');
 });
 
-test('counts a call that fails, and one that is under way', async () => {
+test('counts a failed call and one that is still in flight', async () => {
   const clock = clockAt0();
   const timing = new RequestTiming(clock);
   const failing = timing.within(async () => {
@@ -63,7 +63,7 @@ test.each([
   expect(timing.serverTiming()).toBe(`store;dur=${text}, total;dur=${text}`);
 });
 
-test('ends with the head: what comes later is not the request’s', async () => {
+test('stops counting at the response head', async () => {
   const clock = clockAt0();
   const timing = new RequestTiming(clock);
   await timing.within(() => clock.advance(3));

@@ -5,7 +5,7 @@ const TRACE = '4bf92f3577b34da6a3ce929d0e0e4736';
 const SPAN = '00f067aa0ba902b7';
 
 test.each([`00-${TRACE}-${SPAN}-01`, `00-${TRACE}-${SPAN}-00`, `cc-${TRACE}-${SPAN}-01-later-x`])(
-  'is read: %s',
+  'a valid traceparent is parsed: %s',
   (traceparent) => {
     expect(parseTraceparent(traceparent)).toEqual({ traceId: TRACE, traceparent });
   },
@@ -27,10 +27,10 @@ test.each([
   `cc-${TRACE}-${SPAN}-01-a b`,
   `cc-${TRACE}-${SPAN}-01-${'x'.repeat(255)}`,
   `00-${TRACE}-${SPAN}-01, 00-${TRACE}-${SPAN}-01`,
-])('is as if there was none: %s', (traceparent) => {
+])('an invalid traceparent is ignored: %s', (traceparent) => {
   expect(parseTraceparent(traceparent)).toBeUndefined();
 });
 
-test('may be absent', () => {
+test('traceparent may be absent', () => {
   expect(parseTraceparent(null)).toBeUndefined();
 });

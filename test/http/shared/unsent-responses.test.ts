@@ -6,12 +6,12 @@ import { createUnsentResponses } from '../../../lib/http/shared/unsent-responses
 
 const SMALL = 64 * 1024;
 
-/** As much of an answer as is looked at. */
+/** A stub with only the response fields that are inspected. */
 function answerHolding(bytes: number): ServerResponse & { writableLength: number } {
   return Object.assign(new EventEmitter(), { writableLength: bytes }) as never;
 }
 
-test('LR4: pages become small while much is held, and large again when it was taken', () => {
+test('LR4: pages shrink while many bytes are unsent, and grow again once they drain', () => {
   let nowMs = 0;
   const unsent = createUnsentResponses({ heldBytesMax: 1_000, nowMs: () => nowMs });
   const [stuck, gone] = [answerHolding(900), answerHolding(900)];

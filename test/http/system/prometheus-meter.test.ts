@@ -73,15 +73,15 @@ varve_seconds_sum 7.65
 varve_seconds_count 4
 `;
 
-test('shows families by name and series by label, escaped, a bound inside its bucket', () => {
+test('sorts families and series, escapes labels and has inclusive bucket bounds', () => {
   expect(filledMeter('first').exposition()).toBe(EXPECTED);
 });
 
-test('shows the same whatever came first', () => {
+test('renders the same text in any registration order', () => {
   expect(filledMeter('last').exposition()).toBe(EXPECTED);
 });
 
-test('is read by a strict reader', () => {
+test('is accepted by a strict parser', () => {
   expect([...parseExposition(EXPECTED).keys()]).toEqual([
     'varve_a_total',
     'varve_b_total',
@@ -94,7 +94,7 @@ test('is read by a strict reader', () => {
   ]);
 });
 
-test('gives the same series for the same labels', () => {
+test('returns the same series for the same labels', () => {
   const meter = createPrometheusMeter();
   const family = meter.counters({ name: 'varve_a_total', help: 'A.', labels: ['a', 'b'] });
 
@@ -102,7 +102,7 @@ test('gives the same series for the same labels', () => {
   expect(family.with({ a: '1', b: '2' })).not.toBe(family.with({ a: '2', b: '1' }));
 });
 
-test('takes a name once', () => {
+test('rejects a duplicate metric name', () => {
   const meter = createPrometheusMeter();
   meter.gauge({ name: 'varve_a', help: 'A.' });
 
@@ -113,23 +113,23 @@ test.each([
   ['a type without help', '# TYPE varve_a gauge\n'],
   ['a sample without a type', 'varve_a 1\n'],
   ['a sample of another family', '# HELP varve_a A.\n# TYPE varve_a gauge\nvarve_b 1\n'],
-  ['a sample twice', '# HELP varve_a A.\n# TYPE varve_a gauge\nvarve_a 1\nvarve_a 2\n'],
-  ['a counter without its ending', '# HELP varve_a A.\n# TYPE varve_a counter\nvarve_a 1\n'],
-  ['no end of line', '# HELP varve_a A.\n# TYPE varve_a gauge\nvarve_a 1'],
-  ['a quote that is open', '# HELP varve_a A.\n# TYPE varve_a gauge\nvarve_a{a="b} 1\n'],
+  ['a duplicate sample', '# HELP varve_a A.\n# TYPE varve_a gauge\nvarve_a 1\nvarve_a 2\n'],
+  ['a counter without _total', '# HELP varve_a A.\n# TYPE varve_a counter\nvarve_a 1\n'],
+  ['a missing final newline', '# HELP varve_a A.\n# TYPE varve_a gauge\nvarve_a 1'],
+  ['an unclosed quote', '# HELP varve_a A.\n# TYPE varve_a gauge\nvarve_a{a="b} 1\n'],
   [
-    'buckets that fall',
+    'decreasing buckets',
     '# HELP varve_a A.\n# TYPE varve_a histogram\nvarve_a_bucket{le="1"} 2\nvarve_a_bucket{le="+Inf"} 1\nvarve_a_sum 1\nvarve_a_count 1\n',
   ],
   [
-    'no last bucket',
+    'a missing last bucket',
     '# HELP varve_a A.\n# TYPE varve_a histogram\nvarve_a_bucket{le="1"} 2\nvarve_a_sum 1\nvarve_a_count 2\n',
   ],
-])('the strict reader refuses %s', (_, text) => {
+])('the strict parser rejects %s', (_, text) => {
   expect(() => parseExposition(text)).toThrow();
 });
 
-test('shows what is looked up by names, each escaped, in the order given', () => {
+test('renders polled series with escaped labels, in the order supplied', () => {
   const meter = createPrometheusMeter();
   let values: readonly { labels: { stream: string }; value: number }[] = [];
   const metric = { name: 'varve_lag', help: 'Lag.', labels: ['stream'], kind: 'gauge' } as const;

@@ -1,4 +1,4 @@
-/** The table that bills are made of: each of its lines is counted somewhere on the store itself. */
+/** Every row of the cost model's operation table is measured by a cost budget test. */
 import { expect, test } from 'vitest';
 import {
   OPERATION_UNITS,
@@ -7,7 +7,7 @@ import {
 } from '../../../scripts/cost/operation-units.ts';
 import { filesBelow } from '../../tidy/source-files.ts';
 
-test('every operation of the table is counted on the store', () => {
+test('every operation in the table has a cost budget test', () => {
   const counting = filesBelow('test/aws/cost-budget', ['.ts']).map(({ text }) => text);
   const uncounted = Object.keys(OPERATION_UNITS).filter((name) => {
     return !counting.some((text) => new RegExp(`\\b${name}\\b`).test(text));
@@ -28,7 +28,7 @@ test.each([
   expect(publishWriteUnits(publishers)).toBe(units);
 });
 
-test('operations add up, each as often as it happens', () => {
+test('sumUnits weights each operation by its frequency', () => {
   const one = { puts: 1, gets: 2, writeUnits: 3, readUnits: 4 };
 
   expect(sumUnits([])).toEqual({ puts: 0, gets: 0, writeUnits: 0, readUnits: 0 });

@@ -1,4 +1,4 @@
-/** Bills of others, worked out by hand. */
+/** The bills of other providers, checked against explicit calculations. */
 import { describe, expect, test } from 'vitest';
 import { kinesisOnDemand, peerBills } from '../../../scripts/cost/peer-bills.ts';
 import { volumeOf } from '../../../scripts/cost/volume.ts';
@@ -17,7 +17,7 @@ function usdOf(name: string, workload = MIB_A_SECOND): number | undefined {
 
 test.each([
   ['Kinesis, on demand', 29.2 + GIB * 0.2],
-  // 1024 records a second need a second shard, three readers of 1 MiB/s as well.
+  // 1024 records a second need a second shard, and so do three readers of 1 MiB/s.
   ['Kinesis, provisioned', 2 * 10.95 + MESSAGES * 0.014e-6],
   ['MSK Serverless', 547.5 + 1.095 + GIB * (0.1 + 3 * 0.05)],
   // Ten messages a request: a publish, and for each of three queues a receive and a delete.
@@ -26,23 +26,23 @@ test.each([
   ['Cloudflare K2', GIB * (0.04 + 3 * 0.04)],
   ['WarpStream', 100 + GIB * 0.01],
 ])('%s', (name, usd) => {
-  // All of them keep a millisecond of it.
+  // The workload retains data for one millisecond, which leaves a tiny storage cost.
   expect(Math.abs((usdOf(name) ?? 0) / usd - 1)).toBeLessThan(1e-6);
 });
 
-test('each says where its prices were read, and when', () => {
+test('every bill names the source and date of its prices', () => {
   const sources = peerBills(MIB_A_SECOND).map(({ source }) => source);
 
   expect(sources.filter(({ asOf }) => !/^2026-[01][0-9](-[0-3][0-9])?$/.test(asOf))).toEqual([]);
   expect(sources.filter(({ where }) => where === '')).toEqual([]);
 });
 
-describe('what is rounded up', () => {
+describe('rounding', () => {
   test.each([
     [1, 1_024],
     [1_024, 1_024],
     [1_025, 2_048],
-  ])('records of %i bytes are %i bytes to Kinesis', (messageBytes, charged) => {
+  ])('Kinesis bills records of %i bytes as %i bytes', (messageBytes, charged) => {
     const workload = { ...MIB_A_SECOND, messageBytes };
     const out = volumeOf(workload).gibOut * 0.04;
 
@@ -61,7 +61,7 @@ describe('what is rounded up', () => {
     );
   });
 
-  test('what is kept costs by the month', () => {
+  test('retained data is billed per month', () => {
     const month = { ...MIB_A_SECOND, retentionMs: 730 * 3_600_000 };
     const more = (name: string) => (usdOf(name, month) ?? 0) - (usdOf(name) ?? 0);
 

@@ -1,4 +1,4 @@
-/** What `npm run cost` says. */
+/** The output of `npm run cost`. */
 import { expect, test } from 'vitest';
 import { peerBills } from '../../../scripts/cost/peer-bills.ts';
 import { costReport } from '../../../scripts/cost/report.ts';
@@ -7,11 +7,11 @@ import { varveBill } from '../../../scripts/cost/varve-bill.ts';
 import { SECONDS_PER_MONTH } from '../../../scripts/cost/volume.ts';
 import { tracked } from './workloads.ts';
 
-/** As one line, however it was broken. */
+/** Collapses whitespace, so that line wrapping does not matter. */
 const report = (batch: number, rest = {}) =>
   costReport({ ...tracked(batch), ...rest }).replaceAll(/\s+/g, ' ');
 
-test('every provider is there, with the source of its prices', () => {
+test('lists every provider, with the source of its prices', () => {
   const text = report(100);
 
   for (const { name, source } of [varveBill(tracked(100)), ...peerBills(tracked(100))]) {
@@ -20,21 +20,21 @@ test('every provider is there, with the source of its prices', () => {
   }
 });
 
-test('who is cheaper is named', () => {
+test('names the cheaper providers', () => {
   expect(report(1)).toContain('Cheaper for this workload: Kinesis, on demand ($');
   expect(report(1_024, { messagesPerSecond: 1_024, readEveryMs: 1_000 })).toContain(
     'For this workload none of the others is cheaper.',
   );
 });
 
-test('single messages are told what batches would cost', () => {
+test('shows the cost with batching for a workload of single messages', () => {
   const together = varveBill({ ...tracked(1), batch: 100 }).usd;
 
   expect(report(1)).toContain(`100 per publish $${together.toFixed(2)}`);
   expect(report(2)).not.toContain('In batches');
 });
 
-test('from the break-even on, single messages are cheaper with Kinesis, and not before', () => {
+test('Kinesis is cheaper for single messages only above the break-even point', () => {
   const single = { ...tracked(1), readEveryMs: 60_000 };
   const messages = kinesisBreakEven(single) ?? 0;
   const difference = (share: number) => {
@@ -48,7 +48,7 @@ test('from the break-even on, single messages are cheaper with Kinesis, and not 
   expect(difference(1.1)).toBeGreaterThan(0);
 });
 
-test('more publishes than one item of DynamoDB takes are told of', () => {
+test('warns when the publish rate exceeds the throughput of one DynamoDB item', () => {
   expect(report(1, { messagesPerSecond: 5_000 })).toContain(
     '5,000 publishes per second on one stream exceed DynamoDB',
   );

@@ -1,4 +1,4 @@
-/** The distributions that latencies are drawn from and paid for by. */
+/** The latency distributions used by the simulation and the cost model. */
 import { expect, test } from 'vitest';
 import { deviationOf, meanMs, STORE_LATENCY } from '../../../scripts/cost/store-latency.ts';
 
@@ -12,6 +12,6 @@ test.each(Object.entries(STORE_LATENCY))(
   },
 );
 
-test('a PUT of 60 ms in the middle takes 76 ms on average', () => {
+test('a PUT with a median of 60 ms has a mean of 76 ms', () => {
   expect(Math.round(meanMs(STORE_LATENCY.s3Put))).toBe(76);
 });

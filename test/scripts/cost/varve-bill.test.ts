@@ -1,4 +1,4 @@
-/** The bill of Varve, against figures that were worked out by hand. */
+/** Varve's bill, checked against explicit calculations. */
 import { expect, test } from 'vitest';
 import { OPERATION_UNITS } from '../../../scripts/cost/operation-units.ts';
 import { monthlyUnits, STAGE, varveBill } from '../../../scripts/cost/varve-bill.ts';
@@ -14,18 +14,18 @@ function perGib(batch: number): number {
   return varveBill(workload).usd / volumeOf(workload).gibIn;
 }
 
-// The figures rest on medians of what functions wait for, which are 15 % below the means that are paid
-// for, and hold a share for merging chunks into segments, which is most of the difference at 1 MiB.
+// The reference figures use median latencies, which are 15 % below the billed means. They also include a share for
+// packing chunks into segments, which is most of the difference at 1 MiB.
 test.each([
   [1, 9.89],
   [64, 0.156],
   [256, 0.04],
   [1_024, 0.011],
-])('publishes of %i KiB come to about $%f a GiB', (batch, usd) => {
+])('publishes of %i KiB cost about $%f per GiB', (batch, usd) => {
   expect(Math.abs(perGib(batch) / usd - 1)).toBeLessThan(0.05);
 });
 
-test('its lines are the units of all operations at the prices of AWS', () => {
+test("the bill's lines are the units of all operations at AWS prices", () => {
   const bill = varveBill(tracked(1));
   const usd = Object.fromEntries(bill.lines.map((line) => [line.label, Math.round(line.usd)]));
 
@@ -35,14 +35,14 @@ test('its lines are the units of all operations at the prices of AWS', () => {
     // Each of the three readers fetches each chunk, at $0.40.
     'S3 GET': 315,
     'S3 GiB-months': 0,
-    // A unit and an eighth, and a sixteenth when the index item goes, at $0.625.
+    // 1 1/8 units per publish, and 1/16 to delete its index item, at $0.625.
     'DynamoDB write units': Math.round(262.8 * 1.1875 * 0.625),
-    // A look for each publish by each reader, at $0.125.
+    // One poll per publish by each reader, at $0.125.
     'DynamoDB read units': Math.round((3 * 262.8 + 0.7) * 0.125),
     'DynamoDB GiB-months': 0,
     // Four times 262.8 million, at $0.20.
     'Lambda requests': 210,
-    // 87 ms of a publish, and 9 ms and 38 ms of each of three looks, with half a GiB.
+    // 87 ms per publish, and 9 ms and 38 ms for each of three polls, at half a GiB.
     'Lambda GiB-seconds': 400,
     'S3 noncurrent GiB-months': 0,
     'Backup GiB-months': 0,
@@ -72,7 +72,7 @@ test('a segment is sealed for each 64 MiB, or for each day', () => {
 
   const segments = [busy, quiet].map((workload, index) => {
     const { writeUnits } = monthlyUnits(workload, volumeOf(workload));
-    // What is to be removed is so each hour, which for a day's segments is one by one.
+    // Removal runs hourly, so daily segments are removed one at a time.
     const removals = index === 0 ? 730 : (10 * 730) / 24;
     const passes = removals * removalPass.writeUnits;
     return Math.round((writeUnits - writesOfPublishes(workload) - passes) / perSegment);
@@ -85,11 +85,11 @@ test.each([
   ['none', 0, { writeUnits: 1, readUnits: 0 }],
   ['twelve', 12, { writeUnits: 1, readUnits: 0 }],
   ['thirty-one', 31, { writeUnits: 2, readUnits: 0 }],
-  // 13 write and 4 read units for 16 that leave the tail, 3 read units for one that comes back.
+  // 13 write and 4 read units per 16 publishers that leave the tail, and 3 read units for one that returns.
   ['a hundred', 100, { writeUnits: 2 + 13 / 16, readUnits: 3 + 4 / 16 }],
-  // Who is forgotten has its name stored again.
+  // An evicted publisher has its name stored again.
   ['a thousand', 1_000, { writeUnits: 3 + 13 / 16, readUnits: 3 + 4 / 16 }],
-])('with %s of them as named publishers a publish is dearer', (_what, publishers, expected) => {
+])('a publish costs more with %s named publishers', (_what, publishers, expected) => {
   const workload = { ...tracked(1), readers: 0, publishers };
   const unnamed = { ...workload, publishers: 0 };
   const [units, least] = [workload, unnamed].map((each) => monthlyUnits(each, volumeOf(each)));
@@ -100,18 +100,18 @@ test.each([
   expect(more('readUnits')).toBeCloseTo(expected.readUnits, 6);
 });
 
-test('what is kept for longer than an hour is packed: a GET for each publish, a PUT for each piece', () => {
+test('data retained for over an hour is packed: one GET per publish, one PUT per piece', () => {
   const short = tracked(256);
   const kept = { ...short, retentionMs: 24 * 3_600_000 };
   const [packed, least] = [kept, short].map((each) => monthlyUnits(each, volumeOf(each)));
   const more = (name: 'puts' | 'gets') => (packed?.[name] ?? 0) - (least?.[name] ?? 0);
 
   expect(more('gets') / PUBLISHES).toBeCloseTo(1, 3);
-  // A segment of 64 MiB is three pieces of up to 24, and 256 publishes of 256 KiB.
+  // A segment of 64 MiB is three pieces of up to 24 MiB, and 256 publishes of 256 KiB.
   expect(more('puts') / PUBLISHES).toBeCloseTo(3 / 256, 6);
 });
 
-test('what is kept is stored at the price of S3', () => {
+test('retained data is billed at the S3 storage price', () => {
   const month = { ...tracked(1_024), retentionMs: SECONDS_PER_MONTH * 1_000 };
   const stored = varveBill(month).lines.find(({ label }) => label === 'S3 GiB-months');
 

@@ -1,9 +1,9 @@
-/** Flags of `npm run cost`: what they mean, and what is said of those that mean nothing. */
+/** Parsing and validating the flags of `npm run cost`. */
 import { expect, test } from 'vitest';
 import { FLAG_DEFAULTS, type Flags, parseWorkload } from '../../../scripts/cost/workload.ts';
 import { readSource } from '../../tidy/source-files.ts';
 
-test('without flags it is a hundred messages a second in batches of a hundred', () => {
+test('the default workload is a hundred messages a second in batches of a hundred', () => {
   expect(parseWorkload({})).toEqual({
     kind: 'ok',
     workload: {
@@ -24,7 +24,7 @@ test('without flags it is a hundred messages a second in batches of a hundred', 
   });
 });
 
-test('the memory of a function is by default that of a stage', () => {
+test("the default function memory matches the stage's", () => {
   const [, memory] = /memory_mb: ([0-9]+)/.exec(readSource('infra/stages.yml').text) ?? [];
 
   expect(FLAG_DEFAULTS.memory).toBe(memory);
@@ -50,7 +50,7 @@ test.each<[Flags, object]>([
     { 'read-every': '200ms', retention: '30D' },
     { readEveryMs: 200, retentionMs: 2_592_000_000 },
   ],
-])('%o is taken', (flags, members) => {
+])('%o is accepted', (flags, members) => {
   expect(parseWorkload(flags)).toMatchObject({ kind: 'ok', workload: members });
 });
 
@@ -74,7 +74,7 @@ test.each<[Flags, string]>([
   [{ retention: '0ms' }, '--retention must be at least 1ms'],
   [{ publishers: 'x' }, '--publishers must be a whole number from 0'],
   [{ memory: '64' }, '--memory must be a whole number from 128 to 10240'],
-])('%o is refused by its name', (flags, reason) => {
+])('%o is rejected by name', (flags, reason) => {
   const parsed = parseWorkload(flags);
 
   expect(parsed.kind === 'reject' ? parsed.reason : parsed).toContain(reason);

@@ -1,7 +1,7 @@
 /** Workloads whose bills can be checked by hand. */
 import type { Workload } from '../../../scripts/cost/workload.ts';
 
-/** A hundred publishes a second on one stream, and three readers that look as often. */
+/** A hundred publishes a second on one stream, and three readers that poll as often. */
 export function tracked(batch: number): Workload {
   return {
     messagesPerSecond: 100 * batch,
