@@ -66,7 +66,7 @@ async function report(audit: Audit, clock: Clock, json: boolean): Promise<number
       if (json) findings.push(finding);
       else process.stdout.write(`${finding.kind}: ${finding.what}\n`);
     },
-    looked: (some: Partial<AuditCounts>) => counts.add(some),
+    progress: (some: Partial<AuditCounts>) => counts.add(some),
   };
   await audit.run(watcher, stop.signal);
   const found = Object.entries(kinds).map(([kind, count]) => `${count} ${kind}`);

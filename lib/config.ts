@@ -64,13 +64,13 @@ type ParsedOrigins =
   | { readonly kind: 'reject'; readonly reason: string };
 
 function parseOrigins({ flags, environment }: SettingSource): ParsedOrigins {
-  const given = flags['cors-origin'] ?? (environment['VARVE_CORS_ORIGINS'] || []);
-  const origins = [given].flat().flatMap((list) =>
+  const specified = flags['cors-origin'] ?? (environment['VARVE_CORS_ORIGINS'] || []);
+  const origins = [specified].flat().flatMap((list) =>
     String(list)
       .split(',')
       .map((part) => part.trim()),
   );
-  const reason = origins.map(originError).find((fault) => fault !== undefined);
+  const reason = origins.map(originError).find((failure) => failure !== undefined);
   if (reason !== undefined) return { kind: 'reject', reason: `--cors-origin ${reason}` };
   if (!origins.includes('*')) return { kind: 'ok', origins };
   if (origins.length > 1) {
@@ -109,7 +109,7 @@ export function parseConfig(source: SettingSource): ParsedConfig {
       reason: `--host ${host} would serve a log without authentication beyond this machine; use 127.0.0.1, configure tokens with VARVE_JWT_ISSUER, or add --insecure to allow this`,
     };
   }
-  const parts = parseParts(source);
+  const parts = parseOptions(source);
   return parts.kind === 'reject'
     ? parts
     : {
@@ -125,11 +125,13 @@ export function parseConfig(source: SettingSource): ParsedConfig {
       };
 }
 
-type Parts = Pick<ServerConfig, 'corsOrigins' | 'store' | 'lingerMs' | 'maintainEveryMs'>;
+type ParsedOptions = Pick<ServerConfig, 'corsOrigins' | 'store' | 'lingerMs' | 'maintainEveryMs'>;
 
-function parseParts(
+function parseOptions(
   source: SettingSource,
-): { readonly kind: 'ok'; readonly config: Parts } | { readonly kind: 'reject'; reason: string } {
+):
+  | { readonly kind: 'ok'; readonly config: ParsedOptions }
+  | { readonly kind: 'reject'; reason: string } {
   const parsed = parseOrigins(source);
   if (parsed.kind === 'reject') return parsed;
   const stored = parseStore(source);

@@ -1,7 +1,7 @@
 /** Process metrics: memory, CPU time and event loop delay. */
 import type { Meter } from './ports/meter.ts';
 
-export interface ProcessFacts {
+export interface ProcessInfo {
   memoryUsage(): { readonly rss: number; readonly heapUsed: number };
   /** In microseconds, since the start. */
   cpuUsage(): { readonly user: number; readonly system: number };
@@ -9,7 +9,7 @@ export interface ProcessFacts {
 }
 
 export interface ProcessMetricsOptions {
-  readonly process: ProcessFacts;
+  readonly process: ProcessInfo;
   readonly version: string;
   readonly startedMs: number;
 }
@@ -39,7 +39,7 @@ export function registerProcessMetrics(
   registerUsage(meter, process);
 }
 
-function registerUsage(meter: Meter, process: ProcessFacts): void {
+function registerUsage(meter: Meter, process: ProcessInfo): void {
   meter.reading(
     {
       name: 'varve_process_cpu_seconds_total',

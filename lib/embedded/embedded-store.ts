@@ -152,7 +152,7 @@ function assemble(
       packing,
       changed: (stream) => {
         reader.invalidateTail(stream);
-        reader.chunks.forget();
+        reader.chunks.clearCaches();
       },
     },
     closing.signal,
@@ -177,7 +177,7 @@ function assemble(
       writer,
       clock,
       closing: closing.signal,
-      segmentOpened: () => maintenance.want(),
+      segmentOpened: () => maintenance.request(),
     }),
     maintenance,
     async close() {

@@ -72,7 +72,7 @@ async function committing<Outcomes extends readonly CommitOutcome[] | undefined>
     return outcomes;
   } finally {
     for (const { stream } of appends) reader.invalidateTail(stream);
-    if (mayHaveDropped) reader.chunks.forget();
+    if (mayHaveDropped) reader.chunks.clearCaches();
   }
 }
 
@@ -129,8 +129,8 @@ function consumersOf({ reader, writer }: StorePortsDependencies, guard: Guard): 
 
 /** Cached routes are checked by revision, so writes need no invalidation. */
 function exchangesOf({ exchanges, writer }: StorePortsDependencies, guard: Guard): Exchanges {
-  const change = (wanted: ExchangeChange) =>
-    guard.write(() => writer.call('changeExchange', wanted));
+  const change = (requested: ExchangeChange) =>
+    guard.write(() => writer.call('changeExchange', requested));
   return {
     load: (name) => guard.read(() => exchanges.entry(name)),
     create: async (entry) => (await change({ kind: 'create', entry })) === 'created',
@@ -142,7 +142,7 @@ function exchangesOf({ exchanges, writer }: StorePortsDependencies, guard: Guard
     bind: ({ exchangeId: source }, binding) =>
       exchanges.whileBinding(source, binding, async () => {
         const outcome = await change({ kind: 'bind', source, binding });
-        return outcomeOf(outcome, 'bound', 'known', 'source_gone', 'destination_gone');
+        return outcomeOf(outcome, 'bound', 'already_bound', 'source_gone', 'destination_gone');
       }),
     async unbind({ exchangeId: source }, name) {
       const outcome = await change({ kind: 'unbind', source, name });
@@ -152,10 +152,10 @@ function exchangesOf({ exchanges, writer }: StorePortsDependencies, guard: Guard
     async routes(name) {
       const graph = await guard.read(() => exchanges.routes(name));
       // Deleting a stream already deletes its bindings.
-      return graph && { ...graph, forget: async () => {} };
+      return graph && { ...graph, pruneBindings: async () => {} };
     },
-    remember: (exchange, tries, nowMs) =>
-      guard.write(() => writer.call('remember', { exchange, tries, nowMs })),
+    recordValues: (exchange, attempts, nowMs) =>
+      guard.write(() => writer.call('recordValues', { exchange, attempts, nowMs })),
   };
 }
 
@@ -185,9 +185,9 @@ function catalogOf(dependencies: StorePortsDependencies, guard: Guard): Catalog 
   };
   return {
     create: (entry) => guard.change(() => writer.call('create', entry)),
-    saveSettings: (streamId, wanted) =>
+    saveSettings: (streamId, requested) =>
       guard.change(() =>
-        writer.call('saveSettings', streamId, { ...wanted, nowMs: clock.nowMs() }),
+        writer.call('saveSettings', streamId, { ...requested, nowMs: clock.nowMs() }),
       ),
     remove: (stream, streamId) => guard.change(() => writer.call('remove', stream, streamId)),
     load: (stream) =>

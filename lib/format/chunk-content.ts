@@ -32,11 +32,11 @@ export function withoutSkipped(
   content: ChunkContent,
   { duplicates, byValue = [], held = [] }: Skipped,
 ): ChunkContent {
-  const front = duplicates - byValue.length;
-  const rest = withoutFirst(content, front);
+  const prefix = duplicates - byValue.length;
+  const rest = withoutFirst(content, prefix);
   const others = [...byValue, ...held];
   if (others.length === 0) return rest;
-  return withoutIndexes(rest, new Set(others.map((index) => index - front)));
+  return withoutIndexes(rest, new Set(others.map((index) => index - prefix)));
 }
 
 function withoutIndexes(content: ChunkContent, indexes: ReadonlySet<number>): ChunkContent {

@@ -44,16 +44,16 @@ export function encodeChunkObject(parts: readonly ObjectPart[]): Uint8Array {
   return target;
 }
 
-/** `what` names the object in the {@link CorruptChunk} that is thrown on any damage. */
-export function decodeChunkObject(object: Uint8Array, what: string): readonly ObjectPart[] {
+/** `label` names the object in the {@link CorruptChunk} that is thrown on any damage. */
+export function decodeChunkObject(object: Uint8Array, label: string): readonly ObjectPart[] {
   try {
-    return decode(object, what);
+    return decode(object, label);
   } catch (error) {
-    throw asCorrupt(error, what);
+    throw asCorrupt(error, label);
   }
 }
 
-function decode(object: Uint8Array, what: string): readonly ObjectPart[] {
+function decode(object: Uint8Array, label: string): readonly ObjectPart[] {
   const reader = new VarintReader(object);
   const prefix = reader.take(PREFIX.length, 'magic');
   if (PREFIX.some((byte, index) => prefix[index] !== byte)) {
@@ -62,7 +62,7 @@ function decode(object: Uint8Array, what: string): readonly ObjectPart[] {
   const encoded = reader.take(reader.next('bytes of the refs'), 'refs');
   const { refs } = decodeRunRefs(encoded, 'its refs');
   const parts = refs.map(({ count, chunkBytes, timeMs }, index) => {
-    const part = decodeChunk(reader.take(chunkBytes, 'chunk'), `${what}, chunk ${index}`);
+    const part = decodeChunk(reader.take(chunkBytes, 'chunk'), `${label}, chunk ${index}`);
     if (part.count !== count) {
       throw new CorruptChunk(`chunk ${index} has ${part.count} messages, expected ${count}`);
     }

@@ -54,14 +54,14 @@ function checksum(chunk: Uint8Array, headerEnd: number): number {
 }
 
 /**
- * The records are a view of `chunk` unless they were compressed. `what` names the chunk in the
+ * The records are a view of `chunk` unless they were compressed. `label` names the chunk in the
  * {@link CorruptChunk} that is thrown when it is not exactly one undamaged chunk.
  */
-export function decodeChunk(chunk: Uint8Array, what: string): ChunkContent {
+export function decodeChunk(chunk: Uint8Array, label: string): ChunkContent {
   try {
     return decode(chunk);
   } catch (error) {
-    throw asCorrupt(error, what);
+    throw asCorrupt(error, label);
   }
 }
 

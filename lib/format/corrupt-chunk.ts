@@ -5,7 +5,7 @@ export class CorruptChunk extends Error {
 }
 
 /** Treats any error in decoding stored bytes as corruption. */
-export function asCorrupt(cause: unknown, what: string): CorruptChunk {
+export function asCorrupt(cause: unknown, label: string): CorruptChunk {
   const reason = cause instanceof Error ? cause.message : String(cause);
-  return new CorruptChunk(`${what}: ${reason}`, { cause });
+  return new CorruptChunk(`${label}: ${reason}`, { cause });
 }

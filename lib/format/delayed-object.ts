@@ -58,8 +58,8 @@ export function encodeDelayedObject(messages: readonly LargeMessage[]): DelayedO
   return { bytes: joinBytes([header, ...messages.map(({ record }) => record)]), places };
 }
 
-/** Needs only the object's header. `what` names the object in errors. */
-export function decodeDelayedIds(object: Uint8Array, what: string): readonly DelayedId[] {
+/** Needs only the object's header. `label` names the object in errors. */
+export function decodeDelayedIds(object: Uint8Array, label: string): readonly DelayedId[] {
   try {
     const reader = new VarintReader(object);
     const prefix = reader.take(PREFIX.length, 'magic');
@@ -69,7 +69,7 @@ export function decodeDelayedIds(object: Uint8Array, what: string): readonly Del
     const count = reader.byte('count');
     return Array.from({ length: count }, () => decodeDelayedId(reader.take(ID_BYTES, 'id')));
   } catch (error) {
-    throw asCorrupt(error, what);
+    throw asCorrupt(error, label);
   }
 }
 
@@ -80,10 +80,10 @@ export function encodeBulkIndex(entries: readonly BulkEntry[]): Uint8Array {
   return deflateRawSync(JSON.stringify(entries));
 }
 
-export function decodeBulkIndex(bytes: Uint8Array, what: string): readonly BulkEntry[] {
+export function decodeBulkIndex(bytes: Uint8Array, label: string): readonly BulkEntry[] {
   try {
     return JSON.parse(inflateRawSync(bytes).toString());
   } catch (cause) {
-    throw new CorruptChunk(`the index of bulk ${what} is unreadable`, { cause });
+    throw new CorruptChunk(`the index of bulk ${label} is unreadable`, { cause });
   }
 }

@@ -24,7 +24,7 @@ export function encodePublisherMeta(meta: PublisherMeta): Uint8Array {
   return target;
 }
 
-export function decodePublisherMeta(encoded: Uint8Array, what: string): PublisherMeta {
+export function decodePublisherMeta(encoded: Uint8Array, label: string): PublisherMeta {
   try {
     const reader = new VarintReader(encoded);
     const meta = {
@@ -37,6 +37,6 @@ export function decodePublisherMeta(encoded: Uint8Array, what: string): Publishe
       throw new CorruptChunk('trailing bytes after the publisher metadata');
     return meta;
   } catch (error) {
-    throw asCorrupt(error, what);
+    throw asCorrupt(error, label);
   }
 }

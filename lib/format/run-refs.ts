@@ -40,12 +40,12 @@ export function encodeRunRefs({ base, refs }: RunRefs): Uint8Array {
   return target;
 }
 
-/** `what` names the run in the {@link CorruptChunk} that is thrown on any damage. */
-export function decodeRunRefs(encoded: Uint8Array, what: string): RunRefs {
+/** `label` names the run in the {@link CorruptChunk} that is thrown on any damage. */
+export function decodeRunRefs(encoded: Uint8Array, label: string): RunRefs {
   try {
     return decode(encoded);
   } catch (error) {
-    throw asCorrupt(error, what);
+    throw asCorrupt(error, label);
   }
 }
 

@@ -37,12 +37,12 @@ export function encodeClaim(claim: Claim): Uint8Array {
   ]);
 }
 
-/** `what` names the claim in the {@link CorruptChunk} that is thrown on any damage. */
-export function decodeClaim(encoded: Uint8Array, n: number, what: string): Claim {
+/** `label` names the claim in the {@link CorruptChunk} that is thrown on any damage. */
+export function decodeClaim(encoded: Uint8Array, n: number, label: string): Claim {
   try {
     return decode(new VarintReader(encoded), n);
   } catch (error) {
-    throw asCorrupt(error, what);
+    throw asCorrupt(error, label);
   }
 }
 

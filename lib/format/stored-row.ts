@@ -46,12 +46,12 @@ function encodePart({ reason, history, runs }: RowPart): readonly Uint8Array[] {
   ];
 }
 
-/** `what` names the row in the {@link CorruptChunk} that is thrown on any damage. */
-export function decodeRow(encoded: Uint8Array, what: string): DeliveryRow {
+/** `label` names the row in the {@link CorruptChunk} that is thrown on any damage. */
+export function decodeRow(encoded: Uint8Array, label: string): DeliveryRow {
   try {
     return decode(new VarintReader(encoded));
   } catch (error) {
-    throw asCorrupt(error, what);
+    throw asCorrupt(error, label);
   }
 }
 

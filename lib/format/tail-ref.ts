@@ -40,8 +40,8 @@ export function encodeTailRef({
   return target;
 }
 
-/** `what` names the ref in the {@link CorruptChunk} that is thrown on any damage. */
-export function decodeTailRef(encoded: Uint8Array, what: string): TailRef {
+/** `label` names the ref in the {@link CorruptChunk} that is thrown on any damage. */
+export function decodeTailRef(encoded: Uint8Array, label: string): TailRef {
   try {
     const reader = new VarintReader(encoded);
     const ulid = ulidOf(reader.take(ULID_BYTES, 'ulid'));
@@ -61,7 +61,7 @@ export function decodeTailRef(encoded: Uint8Array, what: string): TailRef {
       ...(isExpress && { isExpress }),
     };
   } catch (error) {
-    throw asCorrupt(error, what);
+    throw asCorrupt(error, label);
   }
 }
 

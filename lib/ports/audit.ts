@@ -31,7 +31,7 @@ export interface AuditCounts {
 export interface AuditWatcher {
   found(finding: AuditFinding): void;
   /** Reports progress since the previous call. */
-  looked(counts: Partial<AuditCounts>): void;
+  progress(counts: Partial<AuditCounts>): void;
 }
 
 export interface Audit {

@@ -21,7 +21,7 @@ export interface ExchangeEntry {
 
 export interface OpenRoutes extends RoutingGraph {
   /** Reports deleted streams, so that their bindings can be removed. Never fails. */
-  forget(gone: readonly StreamDestination[]): Promise<void>;
+  pruneBindings(gone: readonly StreamDestination[]): Promise<void>;
 }
 
 export interface DeduplicatingExchange {
@@ -30,7 +30,7 @@ export interface DeduplicatingExchange {
 }
 
 /** With `source_gone` and `destination_gone`, that incarnation was deleted and nothing changed. */
-export type BindOutcome = 'bound' | 'known' | 'source_gone' | 'destination_gone';
+export type BindOutcome = 'bound' | 'already_bound' | 'source_gone' | 'destination_gone';
 /** Does not report whether the binding existed (SPEC X6). */
 export type UnbindOutcome = 'unbound' | 'source_gone';
 
@@ -66,9 +66,9 @@ export interface Exchanges {
    * unroutable value is undefined. Commits mark the destinations that have stored the message (`Append.records`).
    * Returns undefined if the exchange is gone.
    */
-  remember(
+  recordValues(
     exchange: DeduplicatingExchange,
-    tries: readonly ValueAttempt[],
+    attempts: readonly ValueAttempt[],
     nowMs: number,
   ): Promise<readonly (RoutingRecord | undefined)[] | undefined>;
 }

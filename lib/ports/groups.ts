@@ -49,8 +49,8 @@ export interface SeekRequest {
   readonly first: Offset;
 }
 
-/** `refused`: a concurrent seek won. */
-export type SeekOutcome = 'sought' | 'moved' | 'refused' | 'gone';
+/** `conflict`: a concurrent seek won. */
+export type SeekOutcome = 'done' | 'moved' | 'conflict' | 'gone';
 
 export type ChangeOutcome =
   | {
@@ -64,7 +64,7 @@ export type ChangeOutcome =
       readonly isInferred?: true;
     }
   /** A precondition failed and nothing was written. */
-  | { readonly kind: 'refused' }
+  | { readonly kind: 'conflict' }
   | { readonly kind: 'gone' };
 
 /** Rows are ordered by their lowest offset. */

@@ -19,5 +19,5 @@ export interface Maintenance {
    * Calls `wake` once, possibly immediately, when work should not wait for the next run. Returns a function that
    * unsubscribes. Absent if the store has no urgent work.
    */
-  whenWanted?(wake: () => void): () => void;
+  onRequest?(wake: () => void): () => void;
 }

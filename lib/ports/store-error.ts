@@ -40,8 +40,8 @@ export class LostMessages extends StoreError {
   readonly start: Offset;
   readonly end: Offset;
 
-  constructor(what: string, { start, end }: { readonly start: Offset; readonly end: Offset }) {
-    super(`${what}: messages [${start}, ${end}) are lost`, {
+  constructor(label: string, { start, end }: { readonly start: Offset; readonly end: Offset }) {
+    super(`${label}: messages [${start}, ${end}) are lost`, {
       kind: 'corrupt',
       sideEffects: 'none',
     });

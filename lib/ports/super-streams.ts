@@ -23,7 +23,7 @@ export type SuperStreamCreation =
   /** An existing stream has the name of one of the partitions. */
   | { readonly kind: 'stream_exists'; readonly stream: StreamName }
   /** A different declaration of this name is in progress or was interrupted. */
-  | { readonly kind: 'under_way' }
+  | { readonly kind: 'in_progress' }
   /** Maintenance removed the creation because it took too long. Retry with a new id. */
   | { readonly kind: 'swept' };
 

@@ -105,7 +105,7 @@ export function createReferenceExchanges(
       const source = look(exchangeId);
       if (source === undefined) return 'source_gone';
       if (!isAlive(binding)) return 'destination_gone';
-      if (source.bindings.some(({ name }) => name === binding.name)) return 'known';
+      if (source.bindings.some(({ name }) => name === binding.name)) return 'already_bound';
       source.bindings = [...source.bindings, binding];
       return 'bound';
     },
@@ -125,13 +125,13 @@ export function createReferenceExchanges(
       return (
         start && {
           start,
-          forget: async () => {},
+          pruneBindings: async () => {},
           byId: (id) => compiled(byId(id)),
           byName: (one) => compiled(all.get(one)),
         }
       );
     },
-    remember: async ({ exchangeId, deduplication: settings }, tries, nowMs) => {
+    recordValues: async ({ exchangeId, deduplication: settings }, tries, nowMs) => {
       const exchange = look(exchangeId);
       return exchange && tries.map((one) => remembered(exchange, one, { settings, nowMs }));
     },
@@ -147,7 +147,7 @@ function remembered(
   const count = exchange.made;
   const plan = planRecord(exchange.records.get(wanted.value), wanted, { ...moment, count });
   if (plan.kind === 'none') return undefined;
-  if (plan.kind === 'made') {
+  if (plan.kind === 'created') {
     exchange.records.set(wanted.value, plan.record);
     exchange.made++;
   }

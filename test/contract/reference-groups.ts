@@ -93,7 +93,7 @@ export function createReferenceGroups(streams: ReadonlyMap<string, StreamWithGro
       const group = groupOf(key);
       if (group === undefined) return { kind: 'gone' };
       const content = applyGroupChange(group.content, change);
-      if (content === undefined) return { kind: 'refused' };
+      if (content === undefined) return { kind: 'conflict' };
       group.content = content;
       return { kind: 'done', state: content.state };
     },
@@ -101,10 +101,10 @@ export function createReferenceGroups(streams: ReadonlyMap<string, StreamWithGro
       const group = groupOf(key);
       if (group === undefined) return 'gone';
       if (group.content.state.epoch !== request.epoch || group.content.state.lanes)
-        return 'refused';
+        return 'conflict';
       if (streamOf(key.streamId)?.state.first !== request.first) return 'moved';
       group.content = sought(group.content, request);
-      return 'sought';
+      return 'done';
     },
     saveMemberName: async (key, member, name) => {
       groupOf(key)?.names.set(member, name);

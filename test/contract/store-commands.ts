@@ -124,7 +124,7 @@ export const command = fc.oneof(
   {
     weight: 4,
     arbitrary: fc.record({
-      kind: fc.constantFrom('set' as const, 'raise' as const),
+      kind: fc.constantFrom('set' as const, 'advance' as const),
       stream,
       consumer: fc.constantFrom(...CONSUMERS),
       next: fc.nat(12),
@@ -215,7 +215,7 @@ export async function perform(run: Run, given: Command): Promise<unknown> {
     case 'retain':
       return await log.retain(streamId, given.nowMs);
     case 'set':
-    case 'raise': {
+    case 'advance': {
       const { kind, consumer, next, nowMs } = given;
       return await consumers.save(streamId, consumer, { kind, next: at(next), nowMs });
     }

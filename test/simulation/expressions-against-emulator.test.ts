@@ -101,7 +101,7 @@ describe.runIf(endpoint !== undefined)('a table over the network agrees on', () 
       const { k: _k, s: _s, ...rest } = storedItem(toItem(Attributes ?? {}));
       return { kind: 'done', item: rest };
     } catch (error) {
-      if (error instanceof ConditionalCheckFailedException) return { kind: 'refused' };
+      if (error instanceof ConditionalCheckFailedException) return { kind: 'conflict' };
       if (error instanceof Error && error.name === 'ValidationException') {
         return { kind: 'invalid', says: /./ };
       }

@@ -25,12 +25,12 @@ describe('single items', () => {
       item: item('a', { n: N(2) }),
     });
     expect(await table.update(raise, 'once')).toEqual({
-      kind: 'refused',
+      kind: 'conflict',
       item: item('a', { n: N(2) }),
     });
     expect(await table.get(key('a'))).toEqual(item('a', { n: N(2) }));
     expect(await table.delete({ key: key('a') }, 'once')).toEqual({ kind: 'done' });
-    expect(await table.update(raise, 'once')).toEqual({ kind: 'refused' });
+    expect(await table.update(raise, 'once')).toEqual({ kind: 'conflict' });
     expect(table.items()).toEqual([]);
   });
 
@@ -41,7 +41,7 @@ describe('single items', () => {
     const again = { item: item('a'), condition: 'attribute_not_exists(k)' };
 
     expect(await table.put(again, 'once')).toEqual({
-      kind: 'refused',
+      kind: 'conflict',
       item: item('a', { m: N(2) }),
     });
   });

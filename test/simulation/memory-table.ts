@@ -103,15 +103,15 @@ function applyWrite(
   const key = keyOf(step);
   const before = stored.get(key);
   const plan = planWrite(step, before);
-  if (plan.kind === 'refused') {
-    return { result: withItem('refused', before), units: writeUnits(before) };
+  if (plan.kind === 'conflict') {
+    return { result: withItem('conflict', before), units: writeUnits(before) };
   }
   stored.set(key, plan.after);
   const shown = step.kind === 'update' ? plan.after : undefined;
   return { result: withItem('done', shown), units: writeUnits(before, plan.after) };
 }
 
-function withItem(kind: 'done' | 'refused', item: Item | undefined): WriteResult {
+function withItem(kind: 'done' | 'conflict', item: Item | undefined): WriteResult {
   return item === undefined ? { kind } : { kind, item: storedItem(item) };
 }
 

@@ -89,8 +89,8 @@ async function receive(services) {
   const claims = [];
   for (const max of [2, 1]) {
     const request = { ...ALL, queue: 'q', max, waitMs: 0, leaseMs: 5_000 };
-    const { given } = await receiveFromQueue(services, request, signal);
-    if (given) claims.push(given);
+    const { delivered } = await receiveFromQueue(services, request, signal);
+    if (delivered) claims.push(delivered);
   }
   const tokens = claims.map(({ token }) => token);
   const [merged] = await mergeClaims(services, 'q', tokens);

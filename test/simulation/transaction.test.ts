@@ -44,7 +44,7 @@ test('a transaction does none of them when one is refused, and shows those that 
   const steps = [raise('a', 0), raise('b', 7), raise('x', 0)];
 
   expect(await table.transact(steps, 't')).toEqual({
-    kind: 'refused',
+    kind: 'conflict',
     steps: [
       { conditionFailed: false },
       { conditionFailed: true, item: item('b', { n: N(0) }) },
@@ -64,13 +64,13 @@ test('a transaction takes effect once under its token, and refuses other steps u
   await expect(table.transact([raise('b', 0)], 'mine')).rejects.toThrow(
     expect.objectContaining({ name: 'IdempotentParameterMismatchException' }),
   );
-  expect(await table.transact(steps, 'other')).toMatchObject({ kind: 'refused' });
+  expect(await table.transact(steps, 'other')).toMatchObject({ kind: 'conflict' });
 });
 
 test('a transaction may be tried again under the token of one that was refused', async () => {
   const table = await counters(['a']);
 
-  expect(await table.transact([raise('a', 1)], 'mine')).toMatchObject({ kind: 'refused' });
+  expect(await table.transact([raise('a', 1)], 'mine')).toMatchObject({ kind: 'conflict' });
   await table.transact([raise('a', 0)], 'other');
   expect(await table.transact([raise('a', 1)], 'mine')).toEqual({ kind: 'done' });
   expect(table.items()).toEqual([item('a', { n: N(2) })]);

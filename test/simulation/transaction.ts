@@ -48,7 +48,7 @@ export function applyTransaction(
   checkBytes(plans);
   const units = UNITS_FACTOR * total(plans.map(stepUnits));
   if (plans.some(isRefused))
-    return { result: { kind: 'refused', steps: plans.map(answer) }, units };
+    return { result: { kind: 'conflict', steps: plans.map(answer) }, units };
   for (const { step, plan } of plans) {
     if (plan.kind === 'write' && step.kind !== 'check') stored.set(keyOf(step), plan.after);
   }
@@ -60,7 +60,7 @@ function stepUnits({ before, plan }: StepPlan): number {
 }
 
 function isRefused({ plan }: StepPlan): boolean {
-  return plan.kind === 'refused';
+  return plan.kind === 'conflict';
 }
 
 /** Items are told of the steps that refused, and of no others. */

@@ -123,7 +123,7 @@ describe.each(FIXTURES)('$name', (fixture) => {
     }
     const { audit, close } = api.openAudit();
     const found = vi.fn();
-    await audit.run({ found, looked() {} }, new AbortController().signal).finally(close);
+    await audit.run({ found, progress() {} }, new AbortController().signal).finally(close);
     expect(found.mock.calls).toEqual([]);
   });
 

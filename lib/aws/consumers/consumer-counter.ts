@@ -81,5 +81,5 @@ export async function setConsumerLimit(
     },
     'harmless',
   );
-  return result.kind === 'refused' ? undefined : decodeCounter(result.item ?? {});
+  return result.kind === 'conflict' ? undefined : decodeCounter(result.item ?? {});
 }

@@ -72,7 +72,7 @@ async function updateStored(
   { table }: AwsContext,
   { stream, name, change }: Save,
 ): Promise<WriteResult> {
-  const isAdvance = change.kind === 'raise';
+  const isAdvance = change.kind === 'advance';
   return await table.update(
     {
       key: consumerKey(stream.tail.streamId, name),

@@ -88,7 +88,7 @@ async function delayByTransaction(
       ],
       Buffer.from(mintUlid(context)).toString('hex'),
     );
-    if (result.kind === 'refused') {
+    if (result.kind === 'conflict') {
       const [tail] = result.steps;
       const { name } = stream;
       const now = await (tail?.conditionFailed

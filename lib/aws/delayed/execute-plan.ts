@@ -76,11 +76,11 @@ async function loadCovered(
     ids.map((id) => timerKey(shard, id)),
   );
   const timers = items.filter((item) => !pointedBulk(item)).map(decodeTimer);
-  const wanted = new Set(ids);
+  const plannedIds = new Set(ids);
   for (const key of bulks)
     timers.push(
       ...(await pendingTimers(context.table, await loadBulk(context.table, key))).filter(
-        ({ message }) => wanted.has(message.id),
+        ({ message }) => plannedIds.has(message.id),
       ),
     );
   if (timers.length < ids.length) return undefined;
@@ -89,7 +89,7 @@ async function loadCovered(
 
 interface SentTo {
   readonly sending: Sending;
-  readonly outcome: 'stored' | 'known' | 'gone';
+  readonly outcome: 'stored' | 'duplicate' | 'gone';
 }
 
 async function sendAll(
@@ -140,7 +140,7 @@ function isRejectedByContent(outcome: CommitOutcome): boolean {
 
 function outcomeOf(outcome: CommitOutcome): SentTo['outcome'] {
   if (outcome.kind === 'stored') return 'stored';
-  if (outcome.kind === 'duplicate') return 'known';
+  if (outcome.kind === 'duplicate') return 'duplicate';
   const isGone = outcome.kind === 'reject' && outcome.code === 'stream_not_found';
   assert(isGone, () => `a release was rejected: ${JSON.stringify(outcome)}`);
   return 'gone';

@@ -125,10 +125,10 @@ function decodeSending(value: Attribute): Sending {
 }
 
 /** Run-length encoding as varint pairs: the gap after the previous run, and the length. */
-function encodeIndexes(places: readonly number[]): Uint8Array {
+function encodeIndexes(indexes: readonly number[]): Uint8Array {
   const numbers: number[] = [];
   let [start, end, last] = [0, 0, 0];
-  for (const place of [...places, Number.POSITIVE_INFINITY]) {
+  for (const place of [...indexes, Number.POSITIVE_INFINITY]) {
     if (place === end) {
       end++;
       continue;
@@ -144,11 +144,11 @@ function encodeIndexes(places: readonly number[]): Uint8Array {
 
 function decodeIndexes(encoded: Uint8Array): readonly number[] {
   const reader = new VarintReader(encoded);
-  const places: number[] = [];
+  const indexes: number[] = [];
   let next = 0;
   while (reader.position < encoded.length) {
     next += reader.next('gap');
-    for (let left = reader.next('count'); left > 0; left--) places.push(next++);
+    for (let left = reader.next('count'); left > 0; left--) indexes.push(next++);
   }
-  return places;
+  return indexes;
 }

@@ -59,9 +59,10 @@ export function createAwsExchanges(context: AwsContext): Exchanges {
     bindings: ({ exchangeId: id }, query) => listLiveBindings(table, id, query),
     async routes(name) {
       const graph = await cache.routes(name);
-      return graph && { ...graph, forget: (gone) => pruneBindings(context, graph, gone) };
+      return graph && { ...graph, pruneBindings: (gone) => pruneBindings(context, graph, gone) };
     },
-    remember: (exchange, attempts, nowMs) => recordValues(context, { exchange, nowMs }, attempts),
+    recordValues: (exchange, attempts, nowMs) =>
+      recordValues(context, { exchange, nowMs }, attempts),
   };
 }
 
@@ -175,7 +176,7 @@ async function remove(
     ...delayScopeRemoval(entry),
   ]);
   const current =
-    result.kind === 'refused' && scopeCheck && result.steps.find(({ item }) => item?.['y'])?.item;
+    result.kind === 'conflict' && scopeCheck && result.steps.find(({ item }) => item?.['y'])?.item;
   if (current && idOf(current) === id)
     return await remove(context, decodeExchange(current).entry, revision);
   return result.kind === 'done';
@@ -189,7 +190,7 @@ async function unbind(
   const result = await transactTracked(context, nextRevision(source, id), [
     { kind: 'delete', key: bindingKey(id, name), condition: 'attribute_exists(#k)' },
   ]);
-  if (result.kind === 'refused' && result.steps[0]?.conditionFailed) return 'source_gone';
+  if (result.kind === 'conflict' && result.steps[0]?.conditionFailed) return 'source_gone';
   // Check even if the binding was already gone, in case an earlier unbind crashed here.
   if (settings.autoDelete) await loadLive(context, source);
   return 'unbound';

@@ -40,7 +40,7 @@ export async function bindTo(
   const [from, put, to] = result.steps;
   if (from?.conditionFailed) return 'source_gone';
   if (to?.conditionFailed) return 'destination_gone';
-  return put?.conditionFailed ? 'known' : 'destination_gone';
+  return put?.conditionFailed ? 'already_bound' : 'destination_gone';
 }
 
 /** The exchange item's latest revisions, newest first: the sort key of an added binding, or empty for any other change. */

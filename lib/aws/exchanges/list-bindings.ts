@@ -19,15 +19,15 @@ export async function listLiveBindings(
   { prefix, startAfter, limit }: ListQuery,
 ): Promise<readonly Binding[]> {
   const living: Binding[] = [];
-  const isBehind = compareBytes(Buffer.from(startAfter), Buffer.from(prefix)) > 0;
-  const from = isBehind ? bindingSortKey(startAfter) : prefix;
+  const startsAfterPrefix = compareBytes(Buffer.from(startAfter), Buffer.from(prefix)) > 0;
+  const from = startsAfterPrefix ? bindingSortKey(startAfter) : prefix;
   const range = { k: bindingPartition(id), ...(from !== '' && { from }), limit: PAGE_MAX };
   for await (const items of queryPages(table, range)) {
     const bindings = items.map(decodeBinding);
     const end = bindings.findIndex(({ name }) => !name.startsWith(prefix));
     const batch = bindings.slice(0, end < 0 ? bindings.length : end);
-    const wanted = batch.filter(({ name }) => name !== startAfter);
-    living.push(...(await withoutDead(table, wanted)));
+    const page = batch.filter(({ name }) => name !== startAfter);
+    living.push(...(await withoutDead(table, page)));
     if (living.length >= limit || end >= 0) break;
   }
   return living.slice(0, limit);

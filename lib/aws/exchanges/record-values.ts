@@ -27,7 +27,7 @@ interface RecordRequest {
 }
 
 interface PendingRecord {
-  readonly wanted: ValueAttempt;
+  readonly attempt: ValueAttempt;
   readonly key: ItemKey;
   readonly before: RoutingRecord | undefined;
 }
@@ -42,10 +42,10 @@ export async function recordValues(
   for (let count = 0; open.length > 0; count++) {
     if (count === ATTEMPTS_MAX) throw changedTooOften();
     const batch = await recordOnce(context, request, open);
-    for (const [wanted, record] of batch) found.set(wanted, record);
-    open = open.filter((wanted) => !found.has(wanted));
+    for (const [attempt, record] of batch) found.set(attempt, record);
+    open = open.filter((attempt) => !found.has(attempt));
   }
-  return attempts.map((wanted) => found.get(wanted));
+  return attempts.map((attempt) => found.get(attempt));
 }
 
 /** Omits the values that conflicted. */
@@ -59,13 +59,13 @@ async function recordOnce(
   const count = countOf(items.get(COUNTER));
   const existing: [ValueAttempt, RoutingRecord | undefined][] = [];
   const created: PendingRecord[] = [];
-  for (const wanted of attempts) {
-    const key = keyOfRecord(exchangeId, wanted.value);
+  for (const attempt of attempts) {
+    const key = keyOfRecord(exchangeId, attempt.value);
     const item = items.get(key.s);
     const before = item && decodeRecord(item);
-    const plan = planRecord(before, wanted, { settings, count, nowMs: request.nowMs });
-    if (plan.kind === 'made') created.push({ wanted, key, before });
-    else existing.push([wanted, plan.kind === 'known' ? plan.record : undefined]);
+    const plan = planRecord(before, attempt, { settings, count, nowMs: request.nowMs });
+    if (plan.kind === 'created') created.push({ attempt, key, before });
+    else existing.push([attempt, plan.kind === 'existing' ? plan.record : undefined]);
   }
   return created.length === 0
     ? existing
@@ -96,12 +96,12 @@ async function makeRecords(
 ): Promise<readonly (readonly [ValueAttempt, RoutingRecord])[]> {
   const { deduplication: settings } = exchange;
   const before = (await allocateNumbers(context.table, exchange, created.length)) - created.length;
-  const put = created.map(async ({ wanted, key, before: previous }, at) => {
+  const put = created.map(async ({ attempt, key, before: previous }, at) => {
     // The decision to replace the old record is already made, so plan as if it were absent.
-    const plan = planRecord(undefined, wanted, { settings, count: before + at, nowMs });
-    if (plan.kind !== 'made') return [];
+    const plan = planRecord(undefined, attempt, { settings, count: before + at, nowMs });
+    if (plan.kind !== 'created') return [];
     const result = await context.table.put(putRecord(key, plan.record, previous), 'harmless');
-    return result.kind === 'done' ? [[wanted, plan.record] as const] : [];
+    return result.kind === 'done' ? [[attempt, plan.record] as const] : [];
   });
   const done = (await Promise.all(put)).flat();
   await pruneRecords(context, exchange, { last: before + created.length, created, nowMs });

@@ -38,7 +38,7 @@ export async function changeGroup(
   const update = groupUpdate(hotKey(group.groupId), change);
   const steps = rows.flatMap((one) => rowSteps(group.groupId, one));
   const lanes = laneSteps(group.groupId, change);
-  if (hasDuplicateKeys(steps)) return { kind: 'refused' };
+  if (hasDuplicateKeys(steps)) return { kind: 'conflict' };
   try {
     if (lanes.length > 0 && steps.length === 0)
       return await writeLanes(context, { update, steps: lanes });
@@ -85,8 +85,8 @@ async function write(
   if (update === undefined) return await current(context, group);
   if (steps.length === 0) return outcomeOfUpdate(await context.table.update(update, 'once'));
   const result = await transactTracked(context, update, steps);
-  if (result.kind === 'refused')
-    return isAbsent(result.steps[0]) ? { kind: 'gone' } : { kind: 'refused' };
+  if (result.kind === 'conflict')
+    return isAbsent(result.steps[0]) ? { kind: 'gone' } : { kind: 'conflict' };
   if (result.anchor !== undefined) return { kind: 'done', state: decodeHot(result.anchor).state };
   try {
     return await current(context, group);

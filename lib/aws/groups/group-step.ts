@@ -24,7 +24,7 @@ export function bumpGroupsVersion({ name, tail }: CachedStream, first?: Offset):
   };
 }
 
-type StepResult = Extract<TransactionResult, { kind: 'refused' }>['steps'][number];
+type StepResult = Extract<TransactionResult, { kind: 'conflict' }>['steps'][number];
 
 export function isStreamGone(step: StepResult | undefined, { tail }: CachedStream): boolean {
   if (!step?.conditionFailed) return false;

@@ -23,7 +23,7 @@ export interface Seek {
 
 export async function seekGroup(context: AwsContext, seek: Seek): Promise<SeekOutcome> {
   const outcome = await beginSeek(context, seek);
-  if (outcome === 'sought') await endOwnSeek(context, seek);
+  if (outcome === 'done') await endOwnSeek(context, seek);
   return outcome;
 }
 
@@ -33,10 +33,10 @@ async function beginSeek(
 ): Promise<SeekOutcome> {
   const anchor = bumpGroupsVersion(stream, request.first);
   const result = await transactTracked(context, anchor, [seekStep(group, request)]);
-  if (result.kind === 'done') return 'sought';
+  if (result.kind === 'done') return 'done';
   const [tail, hot] = result.steps;
   if (isStreamGone(tail, stream) || isAbsent(hot)) return 'gone';
-  return hot?.conditionFailed ? 'refused' : 'moved';
+  return hot?.conditionFailed ? 'conflict' : 'moved';
 }
 
 /** The new version invalidates every change planned before the seek. */

@@ -40,7 +40,7 @@ export function createAwsAudit(dependencies: AwsContext): Audit {
         alive.add(streamId);
         const stream = await context.streams.load(name);
         if (stream?.tail.streamId !== streamId) continue;
-        watcher.looked({ streams: 1 });
+        watcher.progress({ streams: 1 });
         await reportingCorruption(watcher, () => auditStream(context, stream, watcher));
         await reportingCorruption(watcher, () => auditObjects(context, streamId, watcher));
         if (stream.settings.storage_class === 'express')

@@ -40,7 +40,7 @@ export async function auditStream(
       continue;
     }
     for (const finding of step.findings) watcher.found(finding);
-    watcher.looked({ messages: step.end - at, objects: step.objects, bytes: step.bytes });
+    watcher.progress({ messages: step.end - at, objects: step.objects, bytes: step.bytes });
     at = step.end;
     attempts = 1;
   }
@@ -77,8 +77,8 @@ async function hole({ table }: AwsContext, tail: Tail, at: number): Promise<Step
     break;
   }
   const end = Math.min(Math.max(base, at + 1), ref?.base ?? tail.next, segment ?? tail.next);
-  const what = `stream ${streamId}: nothing refers to messages [${at}, ${end})`;
-  return { end, findings: [{ kind: 'hole', what }], objects: 0, bytes: 0 };
+  const description = `stream ${streamId}: nothing refers to messages [${at}, ${end})`;
+  return { end, findings: [{ kind: 'hole', what: description }], objects: 0, bytes: 0 };
 }
 
 async function auditRef({ chunks }: AwsContext, { streamId }: Tail, ref: PlacedRef): Promise<Step> {
@@ -91,8 +91,8 @@ async function auditRef({ chunks }: AwsContext, { streamId }: Tail, ref: PlacedR
     const count = found.reduce((sum, chunk) => sum + chunk.count, 0);
     const held = found.reduce((sum, chunk) => sum + chunk.bytes, 0);
     if (count === end - base && held === bytes) return { ...step, findings: [] };
-    const what = `object ${name} holds ${count} messages of ${held} bytes, not ${end - base} of ${bytes}`;
-    return { ...step, findings: [{ kind: 'corrupt', what }] };
+    const description = `object ${name} holds ${count} messages of ${held} bytes, not ${end - base} of ${bytes}`;
+    return { ...step, findings: [{ kind: 'corrupt', what: description }] };
   } catch (error) {
     return { ...step, findings: [corrupt(error)] };
   }
@@ -118,15 +118,17 @@ async function auditPiece(
 
 function checkPiece(stored: Uint8Array, piece: PlacedPiece, name: string): void {
   const { base, end, bytes, indexStart } = piece;
-  const what = `object ${name}`;
+  const description = `object ${name}`;
   if (stored.length !== bytes)
-    throw new CorruptChunk(`${what} has ${stored.length} bytes, not ${bytes}`);
-  const index = decodeSegmentIndex(stored.subarray(indexStart), what);
+    throw new CorruptChunk(`${description} has ${stored.length} bytes, not ${bytes}`);
+  const index = decodeSegmentIndex(stored.subarray(indexStart), description);
   if (index.first !== base || index.end !== end) {
-    throw new CorruptChunk(`${what} holds [${index.first}, ${index.end}), not [${base}, ${end})`);
+    throw new CorruptChunk(
+      `${description} holds [${index.first}, ${index.end}), not [${base}, ${end})`,
+    );
   }
   for (const block of index.blocks) {
-    decodeSegmentBlock(stored.subarray(block.start, block.start + block.size), block, what);
+    decodeSegmentBlock(stored.subarray(block.start, block.start + block.size), block, description);
   }
 }
 

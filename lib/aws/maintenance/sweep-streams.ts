@@ -93,7 +93,7 @@ export async function sweepTombstone(context: AwsContext, tombstone: Tombstone):
     },
     'harmless',
   );
-  if (closed.kind === 'refused') return;
+  if (closed.kind === 'conflict') return;
   await awaitTracked(context, closed.item);
   // Should be impossible, but sweeping a live stream would destroy its messages.
   const alive = await context.streams.loadById(tombstone.streamId);

@@ -30,7 +30,7 @@ export async function advancePublishers(
   const update = advanceUpdate({ stream: before, plan, sideVersion: side.version });
   const result = await context.table.update(update, 'once');
   const stream = await context.streams.adopt(before.name, result.item);
-  if (result.kind === 'refused') return { kind: 'again', stream };
+  if (result.kind === 'conflict') return { kind: 'again', stream };
   if (stream !== undefined) await maintainAfterCommit(context, stream);
   return { kind: 'done' };
 }
@@ -40,8 +40,8 @@ export async function advancePublishers(
  * that the id is not fenced, and writes only if something changes.
  */
 export function delayStep(write: CommitWrite): TransactionStep {
-  const { ulid, ...heard } = write;
-  const draft = advanceDraft(heard);
+  const { ulid, ...fields } = write;
+  const draft = advanceDraft(fields);
   require(draft, '#h < :ulid AND NOT contains(#c, :ulid)', { ':ulid': bytesValue(ulid) });
   const { key, condition, names, values, update } = finish(draft, write);
   return draft.set.length === 0

@@ -46,7 +46,7 @@ export interface CommitPlan {
   /** Some outcome depends on the exact next offset. */
   readonly needsNext: boolean;
   /** Each publisher's first request that changes its record. */
-  readonly heard: ReadonlyMap<PublisherName, FirstClaim>;
+  readonly firstClaims: ReadonlyMap<PublisherName, FirstClaim>;
   readonly recorded: readonly RecordedValue[];
   /** Exchange records to mark as delivered to this stream. */
   readonly taken: readonly RecordClaim[];
@@ -91,7 +91,7 @@ export function planStreamCommit(base: PlanBase, appends: readonly Append[]): Co
     changed,
     opensSegment: parts[0]?.outcome.opensSegment ?? false,
     needsNext: appends.slice(0, length).some(({ expectedOffset }) => expectedOffset !== undefined),
-    heard: firstClaims(appends, outcomes),
+    firstClaims: firstClaimsOf(appends, outcomes),
     recorded,
     taken,
     token: appends.find(
@@ -128,18 +128,18 @@ function isByValue(outcome: CommitOutcome): boolean {
   return outcome.kind !== 'reject' && outcome.byValue !== undefined;
 }
 
-function firstClaims(appends: readonly Append[], outcomes: readonly CommitOutcome[]) {
-  const heard = new Map<PublisherName, FirstClaim>();
+function firstClaimsOf(appends: readonly Append[], outcomes: readonly CommitOutcome[]) {
+  const claims = new Map<PublisherName, FirstClaim>();
   for (const [index, outcome] of outcomes.entries()) {
     const claim = appends[index]?.publisher;
-    if (claim === undefined || heard.has(claim.name)) continue;
+    if (claim === undefined || claims.has(claim.name)) continue;
     if (!isNew(outcome)) continue;
     const { duplicates = 0, byValue = [] } = outcome.kind === 'reject' ? {} : outcome;
     const lowestId = claim.ids[duplicates - byValue.length];
     assert(lowestId !== undefined, 'a changed publisher has no new id');
-    heard.set(claim.name, { lowestId, epoch: claim.epoch });
+    claims.set(claim.name, { lowestId, epoch: claim.epoch });
   }
-  return heard;
+  return claims;
 }
 
 function decide(base: PlanBase, appends: readonly Append[]) {

@@ -211,9 +211,9 @@ async function tryAdvancing(
   await markDuplicatesDelivered(context.table, planned.stream.name, taken);
   if (changed.size === 0) return { kind: 'done', outcomes };
   await storeNewNames(context, planned);
-  const heard = await advancePublishers(context, planned);
-  if (heard.kind === 'done') return { kind: 'done', outcomes };
-  return { kind: 'again', snapshot: { stream: heard.stream, isFresh: true }, object };
+  const advanced = await advancePublishers(context, planned);
+  if (advanced.kind === 'done') return { kind: 'done', outcomes };
+  return { kind: 'again', snapshot: { stream: advanced.stream, isFresh: true }, object };
 }
 
 async function tryCreation(
@@ -262,7 +262,7 @@ async function tryCommit(context: AwsContext, attempt: Attempt): Promise<Attempt
   ]);
   try {
     const sent = await sendCommit(context, attempt);
-    if (sent.kind === 'refused') return await afterConflict(context, attempt, sent);
+    if (sent.kind === 'conflict') return await afterConflict(context, attempt, sent);
     return await committed(context, attempt, sent);
   } catch (error) {
     if (!(error instanceof StoreError) || error.sideEffects === 'none') throw error;
@@ -290,7 +290,7 @@ async function committed(
 async function afterConflict(
   context: AwsContext,
   { stream: before, object }: Attempt,
-  sent: Extract<Sent, { kind: 'refused' }>,
+  sent: Extract<Sent, { kind: 'conflict' }>,
 ): Promise<AttemptResult> {
   const { streams } = context;
   const now = await (sent.by === 'tail'

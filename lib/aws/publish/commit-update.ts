@@ -176,10 +176,10 @@ export function storePublishers(draft: Draft, write: Omit<CommitWrite, 'ulid'>):
 /** Checking the publisher's first new request is enough, since the rest have higher ids. */
 function requireNewIds(
   draft: Draft,
-  { heard }: CommitPlan,
+  { firstClaims }: CommitPlan,
   { name, index }: { readonly name: PublisherName; readonly index: number },
 ): void {
-  const claim = heard.get(name);
+  const claim = firstClaims.get(name);
   assert(claim !== undefined, 'a changed publisher has no new id');
   require(draft, `#p.#q${index}[1] < :first${index} AND #p.#q${index}[2] <= :epoch${index}`, {
     [`:first${index}`]: numberValue(claim.lowestId),

@@ -102,7 +102,7 @@ async function putTombstone({ table, clock }: AwsContext, streamId: StreamId): P
   try {
     // A resend could arrive after the stream is live.
     const result = await table.put({ item, condition: 'attribute_not_exists(#w)' }, 'once');
-    if (result.kind === 'refused')
+    if (result.kind === 'conflict')
       throw new StoreError('stream creation expired; retry the request', UNTOUCHED);
   } catch (cause) {
     if (!(cause instanceof StoreError)) throw cause;

@@ -31,7 +31,7 @@ export async function fenceUlid(
     const { item } = result;
     if (result.kind === 'done' || item === undefined) return item;
     const tail = decodeTail(item);
-    if (tail.streamId !== stream.tail.streamId || isBehind(tail, ulid)) return item;
+    if (tail.streamId !== stream.tail.streamId || isBelowHorizon(tail, ulid)) return item;
     result = await advanceHorizon(table, { ...stream, tail }, ulid);
   }
   throw new StoreError('could not cancel a commit after its response was lost', {
@@ -40,7 +40,7 @@ export async function fenceUlid(
   });
 }
 
-function isBehind({ horizon }: Tail, ulid: Ulid): boolean {
+function isBelowHorizon({ horizon }: Tail, ulid: Ulid): boolean {
   return compareBytes(horizon, ulid) >= 0;
 }
 

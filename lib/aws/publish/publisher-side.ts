@@ -60,7 +60,7 @@ export async function evictPublishers(
     },
     'once',
   );
-  if (isWritten.kind === 'refused') return;
+  if (isWritten.kind === 'conflict') return;
   const left = await table.update(leave(stream, version, leaving), 'harmless');
   if (left.item !== undefined) await streams.adopt(name, left.item);
 }

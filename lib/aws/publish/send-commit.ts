@@ -31,9 +31,9 @@ export interface PlannedCommit {
 export type Sent =
   | { readonly kind: 'stored'; readonly stream: CachedStream; readonly ref: PlacedRef }
   /** `item` is the current tail, or undefined if the stream is gone. */
-  | { readonly kind: 'refused'; readonly by: 'tail'; readonly item: Item | undefined }
-  | { readonly kind: 'refused'; readonly by: 'value' }
-  | { readonly kind: 'refused'; readonly by: 'record'; readonly changed: readonly RecordClaim[] };
+  | { readonly kind: 'conflict'; readonly by: 'tail'; readonly item: Item | undefined }
+  | { readonly kind: 'conflict'; readonly by: 'value' }
+  | { readonly kind: 'conflict'; readonly by: 'record'; readonly changed: readonly RecordClaim[] };
 
 export async function sendCommit(context: AwsContext, commit: PlannedCommit): Promise<Sent> {
   const { timers, taken } = commit.plan;
@@ -46,7 +46,7 @@ async function sendUpdate(context: AwsContext, commit: PlannedCommit): Promise<S
   const { stream: before, side, ulid } = commit;
   const update = commitUpdate({ ...commit, sideVersion: side.version });
   const result = await context.table.update(update, 'once');
-  if (result.kind === 'refused') return { kind: 'refused', by: 'tail', item: result.item };
+  if (result.kind === 'conflict') return { kind: 'conflict', by: 'tail', item: result.item };
   assert(result.item !== undefined, 'a commit returned no tail');
   const stream = context.streams.committed(before, result.item);
   const ref = placeRefs(stream.tail, stream.tail.refs).at(-1);
@@ -75,9 +75,9 @@ async function sendTransaction(context: AwsContext, commit: PlannedCommit): Prom
     return { kind: 'stored', stream: found.stream, ref: found.placement };
   }
   const [tail] = result.steps;
-  if (tail?.conditionFailed) return { kind: 'refused', by: 'tail', item: tail.item };
+  if (tail?.conditionFailed) return { kind: 'conflict', by: 'tail', item: tail.item };
   const changed = taken.filter((_, at) => result.steps[1 + values.length + at]?.conditionFailed);
   return changed.length > 0
-    ? { kind: 'refused', by: 'record', changed }
-    : { kind: 'refused', by: 'value' };
+    ? { kind: 'conflict', by: 'record', changed }
+    : { kind: 'conflict', by: 'value' };
 }

@@ -49,7 +49,7 @@ async function spillOnce(
   if (spilled.length > tail.refs.length) return await streams.load(name);
 
   const cut = await table.update(removal(stream, spilled), 'harmless');
-  return cut.item === undefined && cut.kind === 'refused'
+  return cut.item === undefined && cut.kind === 'conflict'
     ? await streams.adopt(name, undefined)
     : await streams.adopt(name, cut.item);
 }

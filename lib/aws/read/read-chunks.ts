@@ -40,8 +40,8 @@ export async function scanChunks(
   range: ChunkRange,
   filter: MessageFilter,
 ): Promise<ScannedChunks> {
-  const wanted = createBlockFilter(filter);
-  const { chunks, next } = await readPage(context, () => new ChunkPage(range, SKIPS_MAX, wanted));
+  const mayMatch = createBlockFilter(filter);
+  const { chunks, next } = await readPage(context, () => new ChunkPage(range, SKIPS_MAX, mayMatch));
   return { chunks, end: offset(Math.min(next, range.end)) };
 }
 

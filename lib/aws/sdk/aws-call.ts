@@ -53,7 +53,7 @@ const BACKOFFS = {
 };
 
 type Attempt<Result> =
-  | { readonly kind: 'answered'; readonly response: Result }
+  | { readonly kind: 'responded'; readonly response: Result }
   | { readonly kind: 'failed'; readonly failure: Failure; readonly cause: unknown };
 
 interface Operation {
@@ -71,7 +71,7 @@ export function createAwsCalls({ clock, random, metrics }: AwsCallOptions): AwsC
     const mayRetry = retryBudget(clock);
     for (let attempt = 1; ; attempt++) {
       const result = await tryOnce(operation, request);
-      if (result.kind === 'answered') return result.response;
+      if (result.kind === 'responded') return result.response;
 
       const { failure, cause } = result;
       if (failure.effect === 'unknown' && request.effect !== 'none') sideEffects = 'possible';
@@ -98,12 +98,12 @@ export function createAwsCalls({ clock, random, metrics }: AwsCallOptions): AwsC
     try {
       const response = await withTimeout(clock, TIMEOUT_MS[operation.service], request);
       end('done');
-      return { kind: 'answered', response };
+      return { kind: 'responded', response };
     } catch (cause) {
       const recovered = request.recover?.(cause);
       if (recovered !== undefined) {
         end('refused');
-        return { kind: 'answered', response: recovered.response };
+        return { kind: 'responded', response: recovered.response };
       }
       const failure = failureOf(cause);
       end(failure.outcome);

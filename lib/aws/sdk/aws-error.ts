@@ -10,7 +10,7 @@ import type { AwsOutcome } from './aws-metrics.ts';
 export interface Failure {
   readonly outcome: Exclude<AwsOutcome, 'done' | 'refused'>;
   /** `fault` is a bug: the request can never succeed. */
-  readonly kind: 'unavailable' | 'timeout' | 'fault';
+  readonly kind: 'unavailable' | 'timeout' | 'internal';
   /** The effect of this attempt only. */
   readonly effect: 'none' | 'unknown';
   /** `soon` after a conflict with another writer, `later` when the service needs less load. */
@@ -37,7 +37,12 @@ const CONFLICT: Classification = {
   effect: 'none',
   again: 'soon',
 };
-const FAULT: Classification = { outcome: 'failed', kind: 'fault', effect: 'none', again: 'no' };
+const INTERNAL: Classification = {
+  outcome: 'failed',
+  kind: 'internal',
+  effect: 'none',
+  again: 'no',
+};
 const TIMEOUT: Classification = {
   outcome: 'timeout',
   kind: 'timeout',
@@ -81,12 +86,12 @@ const CLASSIFICATIONS: ReadonlyMap<string, Classification> = new Map<string, Cla
   ['TransactionInProgressException', { ...CONFLICT, effect: 'unknown', again: 'later' }],
   ['RequestTimeout', TIMEOUT],
   ['AttemptTimeout', TIMEOUT],
-  ['ValidationException', FAULT],
-  ['ValidationError', FAULT],
-  ['SerializationException', FAULT],
-  ['IdempotentParameterMismatchException', FAULT],
-  ['ItemCollectionSizeLimitExceededException', FAULT],
-  ['ItemCollectionSizeLimitExceeded', FAULT],
+  ['ValidationException', INTERNAL],
+  ['ValidationError', INTERNAL],
+  ['SerializationException', INTERNAL],
+  ['IdempotentParameterMismatchException', INTERNAL],
+  ['ItemCollectionSizeLimitExceededException', INTERNAL],
+  ['ItemCollectionSizeLimitExceeded', INTERNAL],
   ['CredentialsProviderError', DENIED],
   ['ECONNREFUSED', NEVER_SENT],
   ['ENOTFOUND', NEVER_SENT],
@@ -113,7 +118,7 @@ export function errorOf(
 ): Error {
   const { operation, sideEffects, cause } = call;
   const message = `${operation} failed: ${failure.code}`;
-  if (failure.kind === 'fault') return new Error(message, { cause });
+  if (failure.kind === 'internal') return new Error(message, { cause });
   return new StoreError(message, { kind: failure.kind, sideEffects, cause });
 }
 
@@ -136,7 +141,7 @@ function cancellation({ CancellationReasons = [] }: TransactionCanceledException
     Code === undefined || Code === 'None' || Code === 'ConditionalCheckFailed' ? [] : [Code],
   );
   const meanings = codes.map((code) => CLASSIFICATIONS.get(code) ?? DENIED);
-  const worst = [FAULT, DENIED, THROTTLED, CONFLICT].find((one) => meanings.includes(one));
+  const worst = [INTERNAL, DENIED, THROTTLED, CONFLICT].find((one) => meanings.includes(one));
   return {
     ...(worst ?? CONFLICT),
     code: ['TransactionCanceledException', ...new Set(codes)].join(' '),

@@ -134,8 +134,8 @@ function written(resend: ResendPolicy) {
 function recoverFailedCondition(error: unknown): { readonly response: WriteResult } | undefined {
   if (!(error instanceof ConditionalCheckFailedException)) return undefined;
   const { Item: item } = error;
-  if (item === undefined) return { response: { kind: 'refused' } };
-  return { response: { kind: 'refused', item: decodeItem(item) } };
+  if (item === undefined) return { response: { kind: 'conflict' } };
+  return { response: { kind: 'conflict', item: decodeItem(item) } };
 }
 
 /** DynamoDB rejects an inverted range. */

@@ -101,7 +101,7 @@ function recoverFailedConditions(
   if (reasons.some(({ Code }) => Code === 'TransactionConflict')) return undefined;
   const steps = reasons.map(stepResult);
   return steps.some(({ conditionFailed }) => conditionFailed)
-    ? { response: { kind: 'refused', steps } }
+    ? { response: { kind: 'conflict', steps } }
     : undefined;
 }
 

@@ -86,8 +86,9 @@ async function planDrop(
   const free: RetentionInput = { settings: effective, next, bytes, nowMs, holders: [] };
   const held = inputWithGroups(context, stream, free);
   for await (const segment of sealedSegments(table, tail.streamId, tail.first)) {
-    const wanted = evaluateSegment(segment, free);
-    const verdict = wanted.kind === 'drop' ? evaluateSegment(segment, await held()) : wanted;
+    const unconstrained = evaluateSegment(segment, free);
+    const verdict =
+      unconstrained.kind === 'drop' ? evaluateSegment(segment, await held()) : unconstrained;
     if (verdict.kind === 'keep') {
       // Missing metadata blocks retention for good, unless the segment was simply sealed after
       // `next`.

@@ -67,7 +67,7 @@ async function upgradeLayout(table: Table): Promise<void> {
     },
     'harmless',
   );
-  if (result.kind === 'refused') supportedLayout(result.item);
+  if (result.kind === 'conflict') supportedLayout(result.item);
 }
 
 function supportedLayout(item: Item | undefined): number {

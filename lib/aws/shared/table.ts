@@ -55,13 +55,13 @@ export type TransactionStep =
 /** `item` is the new item after an update, or the current item after a failed condition. */
 export type WriteResult =
   | { readonly kind: 'done'; readonly item?: Item }
-  | { readonly kind: 'refused'; readonly item?: Item };
+  | { readonly kind: 'conflict'; readonly item?: Item };
 
 export type TransactionResult =
   | { readonly kind: 'done' }
   /** Per step: whether its condition failed, and the current item. */
   | {
-      readonly kind: 'refused';
+      readonly kind: 'conflict';
       readonly steps: readonly { readonly conditionFailed: boolean; readonly item?: Item }[];
     };
 

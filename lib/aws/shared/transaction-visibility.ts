@@ -63,7 +63,7 @@ export async function transactTracked(
     [{ ...anchor, kind: 'update', update, values }, ...steps],
     Buffer.from(id).toString('hex'),
   );
-  if (result.kind === 'refused') return result;
+  if (result.kind === 'conflict') return result;
   return { kind: 'done', anchor: await removeEntries(context.table, anchor.key, [entry]) };
 }
 

@@ -114,6 +114,6 @@ async function saveRevision(
     },
     'once',
   );
-  if (saved.kind === 'refused') return false;
+  if (saved.kind === 'conflict') return false;
   return await streams.advanceEpoch(stream, revision);
 }

@@ -67,7 +67,7 @@ export async function advanceFirst(
     },
     'once',
   );
-  if (result.kind === 'refused' || result.item === undefined) return undefined;
+  if (result.kind === 'conflict' || result.item === undefined) return undefined;
   await streams.adopt(name, result.item);
   return decodeTail(result.item);
 }

@@ -68,7 +68,7 @@ async function beginCreation(
     if (found.state === 'creating') {
       return superStreamDifference(entry, found.entry) === undefined
         ? found
-        : { kind: 'under_way' };
+        : { kind: 'in_progress' };
     }
     const removal = await finishRemoval(context, found.entry);
     if (removal.kind === 'remaining') throw removal.cause;
@@ -141,7 +141,7 @@ async function makeVisible(
 ): Promise<SuperStreamCreation> {
   const change = stateChange(entry, { from: 'creating', to: 'live' });
   const result = await context.table.update(change, 'harmless');
-  if (result.kind === 'refused') return await overtaken(context, entry);
+  if (result.kind === 'conflict') return await overtaken(context, entry);
   context.superStreams.seen({ entry, state: 'live' });
   return { kind: 'created' };
 }

@@ -35,7 +35,7 @@ export async function removeSuperStream(
   const change = stateChange(entry, { from: 'live', to: 'deleting' });
   const begun = await context.table.update(change, 'harmless');
   // Another deletion started first, so join it.
-  if (begun.kind === 'refused') return await removeSuperStream(context, name);
+  if (begun.kind === 'conflict') return await removeSuperStream(context, name);
   context.superStreams.seen({ entry, state: 'deleting' });
   return await finishRemoval(context, entry);
 }

@@ -128,8 +128,8 @@ export function resolveScopes(
   const scopes = matching.some(isExact)
     ? matching.filter((scope) => !scope.target || isExact(scope))
     : matching;
-  const patterns = (wanted: ResourceGrant) =>
-    scopes.flatMap(({ grant, target }) => (grant === wanted && target ? [target.name] : []));
+  const patterns = (requested: ResourceGrant) =>
+    scopes.flatMap(({ grant, target }) => (grant === requested && target ? [target.name] : []));
   return {
     scopes: scopes.map(({ text }) => text),
     rights: {

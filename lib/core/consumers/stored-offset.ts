@@ -10,9 +10,9 @@ export interface StoredOffset {
   readonly writtenMs: number;
 }
 
-/** `set` can move the offset back; `raise` only advances it (SPEC C1). */
+/** `set` can move the offset back; `advance` cannot (SPEC C1). */
 export interface OffsetChange {
-  readonly kind: 'set' | 'raise';
+  readonly kind: 'set' | 'advance';
   readonly next: Offset;
   readonly nowMs: number;
 }
@@ -29,7 +29,7 @@ export function applyOffsetChange(
   { next }: { readonly next: Offset },
 ): OffsetOutcome {
   if (change.next > next) return { kind: 'beyond', next };
-  if (change.kind === 'raise' && before !== undefined && before.next >= change.next) {
+  if (change.kind === 'advance' && before !== undefined && before.next >= change.next) {
     return { kind: 'stored', stored: before };
   }
   return { kind: 'stored', stored: { next: change.next, writtenMs: change.nowMs } };

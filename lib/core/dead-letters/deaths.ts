@@ -59,8 +59,8 @@ export function cyclicDestinations(
   const end = earlier.findIndex((one) => one.reason === 'rejected');
   const since = end < 0 ? earlier : earlier.slice(0, end);
   const alike = since.filter((one) => one.reason === reason);
-  const isRepeat = alike.some((one) => one.queue === queue);
-  return new Set([queue, ...(isRepeat ? since : alike).map((one) => one.queue)]);
+  const hasDiedHere = alike.some((one) => one.queue === queue);
+  return new Set([queue, ...(hasDiedHere ? since : alike).map((one) => one.queue)]);
 }
 
 /** A group's row holds the worker's own text, so its reason is derived from the counters (SPEC DL9). */

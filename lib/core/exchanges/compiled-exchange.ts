@@ -25,11 +25,11 @@ export interface RoutedMessage {
 }
 
 export type DelayVerdict =
-  | { readonly kind: 'at_once' }
+  | { readonly kind: 'immediate' }
   | { readonly kind: 'held' }
   | ({ readonly kind: 'reject' } & MatchError);
 
-export const NOT_DELAYED: DelayVerdict = { kind: 'at_once' };
+export const NOT_DELAYED: DelayVerdict = { kind: 'immediate' };
 
 export interface MatchSink {
   /** Called for each match. Destinations may repeat or may have been deleted. */

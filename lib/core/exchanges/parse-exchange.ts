@@ -176,8 +176,8 @@ function declaredType({ type, delayed }: ExchangeSettings) {
 }
 
 /** The first differing field. An object that only one side has is reported as "set" (SPEC X10). */
-export function exchangeDifference(wanted: ExchangeSettings, existing: ExchangeSettings) {
-  const found = compareFields(exchangeFields(wanted), exchangeFields(existing));
+export function exchangeDifference(requested: ExchangeSettings, existing: ExchangeSettings) {
+  const found = compareFields(exchangeFields(requested), exchangeFields(existing));
   const brief = (value: FormattedSetting) =>
     typeof value === 'object' && value !== null ? 'set' : value;
   return found && { ...found, expected: brief(found.expected), actual: brief(found.actual) };

@@ -48,9 +48,9 @@ export interface ValueAttempt {
 }
 
 export type RecordPlan =
-  | { readonly kind: 'known'; readonly record: RoutingRecord }
+  | { readonly kind: 'existing'; readonly record: RoutingRecord }
   /** Replaces any existing record. */
-  | { readonly kind: 'made'; readonly record: RoutingRecord }
+  | { readonly kind: 'created'; readonly record: RoutingRecord }
   | { readonly kind: 'none' };
 
 export interface RecordContext {
@@ -62,21 +62,21 @@ export interface RecordContext {
 
 export function planRecord(
   current: RoutingRecord | undefined,
-  wanted: ValueAttempt,
+  attempt: ValueAttempt,
   { settings, count, nowMs }: RecordContext,
 ): RecordPlan {
   // An attempt's own record stays valid however short the TTL.
-  const isOwn = current?.rid === wanted.rid;
+  const isOwn = current?.rid === attempt.rid;
   if (current && (isOwn || isCached(current, { settings, count, nowMs }))) {
-    if (current.taken.size > 0 || isInFlight(current, wanted, nowMs)) {
-      return { kind: 'known', record: current };
+    if (current.taken.size > 0 || isInFlight(current, attempt, nowMs)) {
+      return { kind: 'existing', record: current };
     }
   }
-  const { rid, destinations, ttlMs = settings.cache_ttl } = wanted;
+  const { rid, destinations, ttlMs = settings.cache_ttl } = attempt;
   if (destinations.length === 0) return { kind: 'none' };
   const expiresMs = ttlMs === null ? NEVER_MS : Math.min(nowMs + ttlMs, NEVER_MS);
   const record = { rid, number: count + 1, startedMs: nowMs, expiresMs, destinations };
-  return { kind: 'made', record: { ...record, taken: new Set() } };
+  return { kind: 'created', record: { ...record, taken: new Set() } };
 }
 
 /** Whether appends may still refer to the record, even if the cache has evicted it. */
@@ -97,10 +97,10 @@ function isCached(
   return number > evictedThrough(count, settings.cache_size) && nowMs < expiresMs;
 }
 
-function isInFlight(current: RoutingRecord, wanted: ValueAttempt, nowMs: number): boolean {
+function isInFlight(current: RoutingRecord, attempt: ValueAttempt, nowMs: number): boolean {
   const ids = new Set(current.destinations.map(({ id }) => id));
   const isSame =
-    ids.size === wanted.destinations.length && wanted.destinations.every(({ id }) => ids.has(id));
+    ids.size === attempt.destinations.length && attempt.destinations.every(({ id }) => ids.has(id));
   return isSame && nowMs < current.startedMs + IN_FLIGHT_MS;
 }
 

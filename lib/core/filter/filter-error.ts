@@ -4,15 +4,15 @@ import { quote } from '../quote.ts';
 export class FilterError extends Error {
   override readonly name = 'FilterError';
   /** The field path, such as `filter[1].geo-bbox.min_lat`. */
-  readonly place: string;
+  readonly path: string;
 
-  constructor(place: string, reason: string) {
-    super(`${place}: ${reason}`);
-    this.place = place;
+  constructor(path: string, reason: string) {
+    super(`${path}: ${reason}`);
+    this.path = path;
   }
 }
 
 /** Quotes unusual names so that client input cannot break or bloat the message. */
-export function fieldPath(place: string, name: string): string {
-  return /^[\w-]{1,64}$/.test(name) ? `${place}.${name}` : `${place}[${quote(name)}]`;
+export function fieldPath(path: string, name: string): string {
+  return /^[\w-]{1,64}$/.test(name) ? `${path}.${name}` : `${path}[${quote(name)}]`;
 }

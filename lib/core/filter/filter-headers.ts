@@ -53,8 +53,8 @@ export class FilterHeaders {
   }
 
   /** A number is compared by the digits it was written with; objects and arrays equal nothing. */
-  equals(wanted: string, text: string): boolean {
-    const name = storedName(this.#text, wanted);
+  equals(expected: string, text: string): boolean {
+    const name = storedName(this.#text, expected);
     if (!Object.hasOwn(this.members, name)) return false;
     const value = this.members[name];
     if (typeof value !== 'number') return comparedText(value) === text;

@@ -43,28 +43,28 @@ function testsOf({ match, parts }: MessageFilter): readonly HeadersTest[] {
   return values.length === 0 ? others : [valuesTest(values, match), ...others];
 }
 
-function valuesTest(wanted: readonly string[], match: MessageFilter['match']): HeadersTest {
+function valuesTest(expected: readonly string[], match: MessageFilter['match']): HeadersTest {
   const isAll = match === 'all';
   const mayMatch: HeadersTest = isAll
-    ? (headers) => wanted.every((value) => headers.mayHold(value))
-    : (headers) => wanted.some((value) => headers.mayHold(value));
+    ? (headers) => expected.every((value) => headers.mayHold(value))
+    : (headers) => expected.some((value) => headers.mayHold(value));
   return (headers) => {
     if (!mayMatch(headers)) return false;
     const values = headers.values();
     if (values === undefined) return false;
-    return isAll ? hasAll(values, wanted) : hasAny(values, wanted);
+    return isAll ? hasAll(values, expected) : hasAny(values, expected);
   };
 }
 
-function hasAll(values: readonly string[], wanted: readonly string[]): boolean {
-  if (wanted.length <= SEARCHED_MAX) return wanted.every((value) => values.includes(value));
-  const missing = new Set(wanted);
+function hasAll(values: readonly string[], expected: readonly string[]): boolean {
+  if (expected.length <= SEARCHED_MAX) return expected.every((value) => values.includes(value));
+  const missing = new Set(expected);
   return values.some((value) => missing.delete(value) && missing.size === 0);
 }
 
-function hasAny(values: readonly string[], wanted: readonly string[]): boolean {
-  if (wanted.length <= SEARCHED_MAX) return wanted.some((value) => values.includes(value));
-  const wantedSet = new Set(wanted);
+function hasAny(values: readonly string[], expected: readonly string[]): boolean {
+  if (expected.length <= SEARCHED_MAX) return expected.some((value) => values.includes(value));
+  const wantedSet = new Set(expected);
   return values.some((value) => wantedSet.has(value));
 }
 

@@ -25,7 +25,7 @@ export type ParsedFilter =
       readonly unmatchable?: string;
     }
   /** `reason` includes the field path. */
-  | { readonly kind: 'reject'; readonly place: string; readonly reason: string };
+  | { readonly kind: 'reject'; readonly path: string; readonly reason: string };
 
 const VALUES = 'x-stream-filter';
 const ROOT_PATH = 'filter';
@@ -40,7 +40,7 @@ export function parseFilter({ kind, text, match, matchUnfiltered }: RawFilter): 
     addFilter(parts, isJson ? parseJson(text) : text, ROOT_PATH);
   } catch (error) {
     if (!(error instanceof FilterError)) throw error;
-    return { kind: 'reject', place: error.place, reason: error.message };
+    return { kind: 'reject', path: error.path, reason: error.message };
   }
   return {
     kind: 'ok',
@@ -60,18 +60,18 @@ class Parts {
   unmatchable: string | undefined;
   #points = 0;
 
-  add(part: FilterPart, place: string): void {
+  add(part: FilterPart, path: string): void {
     if (part.kind === 'polygon') this.#points += part.points.length;
     if (this.#points > FILTER_POINTS_MAX) {
       throw new FilterError(
-        place,
+        path,
         `a filter may have at most ${FILTER_POINTS_MAX} points; simplify the polygons`,
       );
     }
     if (this.all.length === FILTER_PARTS_MAX) {
-      throw new FilterError(place, `a filter may have at most ${FILTER_PARTS_MAX} parts`);
+      throw new FilterError(path, `a filter may have at most ${FILTER_PARTS_MAX} parts`);
     }
-    if (part === MATCHES_NOTHING) this.unmatchable ??= place;
+    if (part === MATCHES_NOTHING) this.unmatchable ??= path;
     this.all.push(part);
   }
 }
@@ -88,41 +88,41 @@ function parseJson(text: string): unknown {
   throw new FilterError(ROOT_PATH, 'must be valid JSON when it starts with [ or {');
 }
 
-function addFilter(parts: Parts, value: unknown, place: string): void {
+function addFilter(parts: Parts, value: unknown, path: string): void {
   if (typeof value === 'string') {
-    addValues(parts, value, place);
+    addValues(parts, value, path);
   } else if (Array.isArray(value)) {
     value.forEach((element: unknown, at) => {
-      addFilter(parts, element, `${place}[${at}]`);
+      addFilter(parts, element, `${path}[${at}]`);
     });
   } else if (isRawObject(value)) {
-    for (const [name, member] of Object.entries(value)) addField(parts, { name, member, place });
+    for (const [name, member] of Object.entries(value)) addField(parts, { name, member, path });
   } else {
-    throw new FilterError(place, 'must be a string, an object, or an array of those');
+    throw new FilterError(path, 'must be a string, an object, or an array of those');
   }
 }
 
-function addValues(parts: Parts, list: string, place: string): void {
+function addValues(parts: Parts, list: string, path: string): void {
   for (const part of list.split(',')) {
     const value = part.trim();
     if (value === '') {
       throw new FilterError(
-        place,
+        path,
         'contains an empty value; use non-empty values separated by commas',
       );
     }
-    parts.add({ kind: 'value', value }, place);
+    parts.add({ kind: 'value', value }, path);
   }
 }
 
 interface FilterField {
   readonly name: string;
   readonly member: unknown;
-  readonly place: string;
+  readonly path: string;
 }
 
-function addField(parts: Parts, { name, member, place }: FilterField): void {
-  const inside = fieldPath(place, name);
+function addField(parts: Parts, { name, member, path }: FilterField): void {
+  const inside = fieldPath(path, name);
   const parseGeo = GEO_PARSERS.get(name);
   if (parseGeo !== undefined) {
     parts.add(parseGeo(member, inside), inside);

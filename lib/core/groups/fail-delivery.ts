@@ -50,12 +50,12 @@ export function rejectDelivery(
 /** Not counted as an attempt (SPEC S7). */
 function delayDelivery(
   past: DeliveryHistory,
-  { delayMs = 0, reason: said }: Rejection,
+  { delayMs = 0, reason: statedReason }: Rejection,
   { policy, nowMs, expiries }: FailureContext,
 ): Moved {
   const delays = past.delays + 1;
   const isDead = policy.maxDelays !== undefined && delays > policy.maxDelays;
-  const reason = isDead ? REASONS.delayLimit : said;
+  const reason = isDead ? REASONS.delayLimit : statedReason;
   return {
     state: isDead ? 'dead' : 'ready',
     dueMs: isDead ? nowMs : nowMs + delayMs,

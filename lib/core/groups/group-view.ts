@@ -218,7 +218,7 @@ export function openRowsAfter(
   const isOpen = (row: DeliveryRow) => classOf(row) === kind;
   const touched = changes.flatMap(({ before, after }) => [before ?? [], after ?? []].flat());
   const replaced = new Set(touched.filter(isOpen).map(rowOffset));
-  const made = changes.flatMap(({ after }) => after ?? []).filter(isOpen);
+  const created = changes.flatMap(({ after }) => after ?? []).filter(isOpen);
   const kept = rows.filter((row) => !replaced.has(rowOffset(row)));
-  return [...kept, ...made].sort((a, b) => rowOffset(a) - rowOffset(b));
+  return [...kept, ...created].sort((a, b) => rowOffset(a) - rowOffset(b));
 }

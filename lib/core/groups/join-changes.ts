@@ -67,14 +67,16 @@ function joinClaims(
   first: readonly ClaimChange[],
   second: readonly ClaimChange[],
 ): readonly ClaimChange[] {
-  const made = new Map<number, ClaimChange>();
-  for (const one of first) if (one.after !== undefined) made.set(one.after.n, one);
+  const created = new Map<number, ClaimChange>();
+  for (const one of first) if (one.after !== undefined) created.set(one.after.n, one);
   const joined = second.map((one) => {
-    const behind = one.before && made.get(one.before.n);
-    if (one.before !== undefined) made.delete(one.before.n);
-    return behind === undefined ? one : chained(behind.before, one.after);
+    const earlier = one.before && created.get(one.before.n);
+    if (one.before !== undefined) created.delete(one.before.n);
+    return earlier === undefined ? one : chained(earlier.before, one.after);
   });
-  const ended = first.filter(({ after }) => after === undefined || made.get(after.n) !== undefined);
+  const ended = first.filter(
+    ({ after }) => after === undefined || created.get(after.n) !== undefined,
+  );
   return [...ended, ...joined.filter(({ before, after }) => before ?? after)];
 }
 

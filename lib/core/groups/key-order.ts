@@ -14,33 +14,33 @@ export interface KeyOrderInput {
   /** Messages in rows that are not in flight. */
   readonly open: OffsetRuns;
   /** Candidates for delivery. May overlap `open`. */
-  readonly wanted: OffsetRuns;
+  readonly candidates: OffsetRuns;
   readonly max: number;
   readonly keyOf: KeyOf;
 }
 
 export interface OrderedMessages {
-  readonly given: OffsetRuns;
+  readonly deliverable: OffsetRuns;
   /** Candidates that were examined before `max` was reached and must wait for their key. */
-  readonly left: OffsetRuns;
+  readonly blocked: OffsetRuns;
 }
 
-export function inKeyOrder({ out, open, wanted, max, keyOf }: KeyOrderInput): OrderedMessages {
+export function inKeyOrder({ out, open, candidates, max, keyOf }: KeyOrderInput): OrderedMessages {
   const busy = keysOf(out, keyOf);
   const waiting = offsetsByKey(open, keyOf);
-  const [given, left]: [number[], number[]] = [[], []];
-  for (const at of offsetsOf(wanted)) {
-    if (given.length === max) break;
+  const [deliverable, blocked]: [number[], number[]] = [[], []];
+  for (const at of offsetsOf(candidates)) {
+    if (deliverable.length === max) break;
     const key = keyOf(at);
-    if (key === undefined) given.push(at);
-    else if (!busy.has(key) && isNext(waiting.get(key), at)) given.push(at);
+    if (key === undefined) deliverable.push(at);
+    else if (!busy.has(key) && isNext(waiting.get(key), at)) deliverable.push(at);
     else {
       // Later messages with this key must wait too.
       busy.add(key);
-      left.push(at);
+      blocked.push(at);
     }
   }
-  return { given: runsOf(given), left: runsOf(left) };
+  return { deliverable: runsOf(deliverable), blocked: runsOf(blocked) };
 }
 
 /** Whether no earlier message of the key is waiting. If so, removes `at` from `waiting`. */
@@ -58,12 +58,12 @@ export function successorsInKey(runs: OffsetRuns, others: OffsetRuns, keyOf: Key
     const key = keyOf(at);
     if (key !== undefined && !lowest.has(key)) lowest.set(key, at);
   }
-  const behind: number[] = [];
+  const successors: number[] = [];
   for (const at of offsetsOf(runs)) {
     const key = keyOf(at);
-    if (key !== undefined && at > (lowest.get(key) ?? at)) behind.push(at);
+    if (key !== undefined && at > (lowest.get(key) ?? at)) successors.push(at);
   }
-  return runsOf(behind);
+  return runsOf(successors);
 }
 
 function keysOf(runs: OffsetRuns, keyOf: KeyOf): Set<string> {

@@ -50,17 +50,17 @@ export function* offsetsOf(runs: OffsetRuns): Generator<Offset> {
   }
 }
 
-export function hasOffset(runs: OffsetRuns, wanted: number): boolean {
-  const run = runs[findRunIndex(runs, wanted)];
-  return run !== undefined && run.first <= wanted;
+export function hasOffset(runs: OffsetRuns, target: number): boolean {
+  const run = runs[findRunIndex(runs, target)];
+  return run !== undefined && run.first <= target;
 }
 
 /** Index of the first run that ends after the offset, or `runs.length`. */
-function findRunIndex(runs: OffsetRuns, wanted: number): number {
+function findRunIndex(runs: OffsetRuns, target: number): number {
   let [low, high] = [0, runs.length];
   while (low < high) {
     const middle = (low + high) >>> 1;
-    if (endOf(runAt(runs, middle)) > wanted) high = middle;
+    if (endOf(runAt(runs, middle)) > target) high = middle;
     else low = middle + 1;
   }
   return low;

@@ -168,7 +168,7 @@ function filterOf(
 ): GroupFilter {
   if (text === undefined || text === 'null') return { match, matchUnfiltered };
   const parsed = parseFilter({ kind: 'json', text, match, matchUnfiltered });
-  if (parsed.kind === 'reject') throw new FieldError('invalid_filter', parsed.place, parsed.reason);
+  if (parsed.kind === 'reject') throw new FieldError('invalid_filter', parsed.path, parsed.reason);
   return { ...(parsed.filter.parts.length > 0 && { text }), match, matchUnfiltered };
 }
 
@@ -212,11 +212,11 @@ export function decodeGroup(text: string): ParsedGroup | RejectedSetting {
 }
 
 /** The first differing field, with both values as JSON text (SPEC T17). */
-export function groupDifference(wanted: GroupSettings, existing: GroupSettings) {
+export function groupDifference(requested: GroupSettings, existing: GroupSettings) {
   const format = (settings: GroupSettings) => {
     const fields = { ...groupFields(settings), filter: settings.filter.text ?? null };
     return mapFields(GROUP_FIELDS, (_, name) => JSON.stringify(fields[name]));
   };
-  const found = compareFields(format(wanted), format(existing));
+  const found = compareFields(format(requested), format(existing));
   return found && { ...found, expected: String(found.expected), actual: String(found.actual) };
 }

@@ -60,22 +60,22 @@ export interface ClaimContext {
 /** Selects candidates from rows. The caller reads their bodies and claims the lowest that fit. */
 export function chooseFromRows(
   { view, keyOf }: Pick<ClaimContext, 'view' | 'keyOf'>,
-  wanted: OffsetRuns,
+  candidates: OffsetRuns,
   max: number,
 ): OffsetRuns {
   if (view.settings.queue) return nextFromRows(view, max);
   const allowed =
     keyOf === undefined
-      ? wanted
-      : inKeyOrder({ ...openAndInFlight(view, max), wanted, max, keyOf }).given;
+      ? candidates
+      : inKeyOrder({ ...openAndInFlight(view, max), candidates, max, keyOf }).deliverable;
   return takeLowest(limitToRowBudget(idleRows(view, max), allowed), max, GATHERED_MAX);
 }
 
 /** The longest prefix within the row limit. Skipping a message could break key order (SPEC S13). */
-function limitToRowBudget(rows: readonly IdleRow[], wanted: OffsetRuns): OffsetRuns {
-  const firsts = rows.flatMap(({ runs }) => firstOf(common(runs, wanted)) ?? []);
+function limitToRowBudget(rows: readonly IdleRow[], candidates: OffsetRuns): OffsetRuns {
+  const firsts = rows.flatMap(({ runs }) => firstOf(common(runs, candidates)) ?? []);
   const end = firsts.sort((a, b) => a - b)[ROWS_PER_CLAIM_MAX];
-  return end === undefined ? wanted : belowOffset(wanted, end);
+  return end === undefined ? candidates : belowOffset(candidates, end);
 }
 
 export function planRowClaim(context: ClaimContext, taken: OffsetRuns): PlannedClaim {
@@ -116,18 +116,18 @@ export function planFreshClaim(
   const source = laneView(view, sourceLane);
   const ordered =
     keyOf === undefined
-      ? { given: matched, left: NO_OFFSETS }
-      : inKeyOrder({ ...openAndInFlight(view, 1), wanted: matched, max, keyOf });
-  const given = takeLowest(ordered.given, max, CLAIM_RUNS_MAX);
-  const isCut = countOf(given) + countOf(ordered.left) < countOf(matched);
-  const end = isCut ? endOfRuns(given) : passedTo;
+      ? { deliverable: matched, blocked: NO_OFFSETS }
+      : inKeyOrder({ ...openAndInFlight(view, 1), candidates: matched, max, keyOf });
+  const claimed = takeLowest(ordered.deliverable, max, CLAIM_RUNS_MAX);
+  const isCut = countOf(claimed) + countOf(ordered.blocked) < countOf(matched);
+  const end = isCut ? endOfRuns(claimed) : passedTo;
   assert(end > (firstOf(unscannedRuns(source)) ?? end), 'a scan must advance the cursor');
   const scan = {
     structure: { ...nextStructure(source), ...scannedTo(source.state, end) },
-    rows: keyOf ? deferMessages(view, belowOffset(ordered.left, end), keyOf) : [],
+    rows: keyOf ? deferMessages(view, belowOffset(ordered.blocked, end), keyOf) : [],
   };
-  if (given.length === 0) return { change: inLane(sourceLane, scan) };
-  const claim = newClaim(context, given, { ofRows: false, expiries: 0 });
+  if (claimed.length === 0) return { change: inLane(sourceLane, scan) };
+  const claim = newClaim(context, claimed, { ofRows: false, expiries: 0 });
   if (sourceLane === 0) return { claim, change: claimChange(context, claim, scan) };
   return {
     claim,

@@ -74,7 +74,7 @@ export function lanesInUse({ lanes = [] }: GroupState): readonly number[] {
 }
 
 /** The root, and the member's lane if it is in use. */
-export function placesOf(state: GroupState, key: string): readonly number[] {
+export function lanesOfMember(state: GroupState, key: string): readonly number[] {
   return entryOf(state, homeLane(key)) ? [0, homeLane(key)] : [0];
 }
 
@@ -149,12 +149,12 @@ function reservationSize(view: GroupView, { key, max, isContended }: LaneRequest
   const { granted = 0, reviewMs = 0 } = entryOf(view.state, homeLane(key)) ?? {};
   if (granted === 0 && !isContended) return 0;
   const tookMs = Math.max(view.nowMs - (reviewMs - RESERVATION_MS), 1);
-  const wanted =
+  const target =
     granted === 0
       ? FIRST_RESERVATION * max
       : granted * Math.min(RESERVATION_TARGET_MS / tookMs, GROWTH_MAX);
   // A fair share at most, so that blocks shrink with the backlog.
-  return Math.floor(Math.min(wanted, countOf(unscannedRuns(view)) / LANES) / max) * max;
+  return Math.floor(Math.min(target, countOf(unscannedRuns(view)) / LANES) / max) * max;
 }
 
 /** Adds the root's updated summary of the lane. The change must be conditional on the lane's version. */

@@ -7,7 +7,7 @@ import { CLAIM_CHANGES_MAX, planWhatFits } from './group-change.ts';
 import { type Claim, laneOfClaim, memberBy } from './group-state.ts';
 import type { GroupView } from './group-view.ts';
 import { inLane, laneView } from './group-view.ts';
-import { placesOf } from './plan-lanes.ts';
+import { lanesOfMember } from './plan-lanes.ts';
 import { moveRows, nextStructure, requeueExpired } from './plan-maintenance.ts';
 import { renumbered } from './plan-receive.ts';
 
@@ -17,12 +17,12 @@ const SINGLES_MAX = 20;
 export type LeaveStep =
   | { readonly kind: 'leave'; readonly change: GroupChange }
   /** The claims exceed one write. Apply this change and plan again. */
-  | { readonly kind: 'give_back'; readonly change: GroupChange }
+  | { readonly kind: 'release'; readonly change: GroupChange }
   | { readonly kind: 'unknown' };
 
-/** The lanes of {@link placesOf} must be loaded. */
+/** The lanes of {@link lanesOfMember} must be loaded. */
 export function planLeave(view: GroupView, key: string): LeaveStep {
-  const [, index] = placesOf(view.state, key);
+  const [, index] = lanesOfMember(view.state, key);
   return (index === undefined ? undefined : leaveLane(view, key, index)) ?? leaveRoot(view, key);
 }
 
@@ -33,11 +33,11 @@ function leaveLane(view: GroupView, key: string, index: number): LeaveStep | und
   const own = [...lane.state.claims.values()].filter(({ order }) => order === member.order);
   if (own.length > 0)
     return {
-      kind: 'give_back',
+      kind: 'release',
       change: planWhatFits(own, (some) => inLane(index, releaseClaims(lane, some))),
     };
   const change = inLane(index, { structure: { ...nextStructure(lane), gone: [key] } });
-  return { kind: memberBy(view.state, key) ? 'give_back' : 'leave', change };
+  return { kind: memberBy(view.state, key) ? 'release' : 'leave', change };
 }
 
 function leaveRoot(view: GroupView, key: string): LeaveStep {
@@ -47,13 +47,13 @@ function leaveRoot(view: GroupView, key: string): LeaveStep {
   const own = [...state.claims.values()].filter(({ order }) => order === member.order);
   if (own.length > (view.settings.queue ? 0 : CLAIM_CHANGES_MAX))
     return {
-      kind: 'give_back',
+      kind: 'release',
       change: planWhatFits(own.toReversed(), (some) => releaseClaims(view, some)),
     };
   // Expiring a single-message claim would count as a failure, and leaving is not one.
   const singles = own.filter(({ isSingle }) => isSingle);
   const back = releaseClaims(view, singles.slice(0, SINGLES_MAX));
-  if (singles.length > SINGLES_MAX) return { kind: 'give_back', change: back };
+  if (singles.length > SINGLES_MAX) return { kind: 'release', change: back };
   const others = own.filter(({ isSingle }) => !isSingle);
   const { structure, claims = [] } = renumbered(view, others, { deadlineMs: nowMs });
   const change = {

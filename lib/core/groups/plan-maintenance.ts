@@ -135,15 +135,17 @@ const HOLD_STEP = 1_000;
 
 /** A busy key's backlog can be most of the stream, which retention must not delete undelivered (SPEC S4). */
 function planDeferredHold(view: GroupView): GroupChange | undefined {
-  const held = view.state.deferredFrom;
+  const deferredFrom = view.state.deferredFrom;
   const keyed = view.rows.filter(({ key }) => key !== undefined);
   const hold = (deferredFrom: Offset | null) => ({
     structure: { ...nextStructure(view), deferredFrom },
   });
-  if (keyed[0] === undefined) return held === undefined ? undefined : hold(null);
+  if (keyed[0] === undefined) return deferredFrom === undefined ? undefined : hold(null);
   const lowest = rowOffset(keyed[0]);
   const isDue =
-    held === undefined ? countOfRows(keyed) >= DEFERRED_MAX : lowest >= held + HOLD_STEP;
+    deferredFrom === undefined
+      ? countOfRows(keyed) >= DEFERRED_MAX
+      : lowest >= deferredFrom + HOLD_STEP;
   return isDue ? hold(lowest) : undefined;
 }
 

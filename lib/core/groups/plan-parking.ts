@@ -56,7 +56,7 @@ export function planRowPreparation(
   head: readonly DeliveryRow[],
   max: number,
 ): GroupChange | undefined {
-  const wanted = Math.min(max, GATHERED_MAX);
+  const target = Math.min(max, GATHERED_MAX);
   const { due = [], later = [] } = Object.groupBy(
     idleRows(view, 0).filter(({ row }) => row.state === 'ready'),
     ({ row }) => (row.dueMs <= view.nowMs ? 'due' : 'later'),
@@ -70,7 +70,7 @@ export function planRowPreparation(
         .slice(OPEN_ROWS_MAX * 2)
         .slice(0, PARKED_PAGE);
   if (surplus.length > 0) return replaceRows(view, surplus, surplus.map(parked));
-  if (countOfRows(due.slice(0, ROWS_PER_CLAIM_MAX)) >= wanted) return undefined;
+  if (countOfRows(due.slice(0, ROWS_PER_CLAIM_MAX)) >= target) return undefined;
   if (due.length > ROWS_PER_CLAIM_MAX) return planMerge(view, wholeRows(view, due));
   const page = head.filter(({ dueMs }) => dueMs <= view.nowMs);
   return page.length === 0 ? undefined : replaceRows(view, page, page.map(asOpenRow));

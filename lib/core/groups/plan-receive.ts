@@ -35,8 +35,8 @@ import {
   hasReservation,
   type LaneRequest,
   laneFor,
+  lanesOfMember,
   laneToReview,
-  placesOf,
   planReview,
   toleratesLanes,
   withEntry,
@@ -61,8 +61,8 @@ export interface Receiver extends LaneRequest {
 }
 
 export type Source =
-  | { readonly kind: 'expired'; readonly claim: Claim; readonly wanted: OffsetRuns }
-  | { readonly kind: 'rows'; readonly wanted: OffsetRuns }
+  | { readonly kind: 'expired'; readonly claim: Claim; readonly candidates: OffsetRuns }
+  | { readonly kind: 'rows'; readonly candidates: OffsetRuns }
   | { readonly kind: 'fresh'; readonly from: Offset; readonly end: Offset };
 
 export type ReceiveStep =
@@ -91,7 +91,7 @@ export type ReceiveStep =
     }
   | {
       readonly kind: 'full';
-      readonly what: 'claims' | 'members';
+      readonly limit: 'claims' | 'members';
       readonly againMs: number | undefined;
     };
 
@@ -109,7 +109,9 @@ export function planReceive(
   hints: ReceiveHints = { blocked: false },
 ): ReceiveStep {
   const index = laneFor(view, receiver);
-  const lanes = unloadedLanes(view, [...new Set([index, ...placesOf(view.state, receiver.key)])]);
+  const lanes = unloadedLanes(view, [
+    ...new Set([index, ...lanesOfMember(view.state, receiver.key)]),
+  ]);
   if (lanes.length > 0) return { kind: 'load', lanes };
   const again = claimOfRequest(view, receiver);
   if (again !== undefined) return { kind: 'again', claim: again };
@@ -119,7 +121,7 @@ export function planReceive(
   const preparation = isLocal ? undefined : planPreparation(view, receiver);
   if (preparation !== undefined) return preparation;
   const member = memberOf(target, receiver);
-  if (member === undefined) return { kind: 'full', what: 'members', againMs: nextMs(view) };
+  if (member === undefined) return { kind: 'full', limit: 'members', againMs: nextMs(view) };
   // After a change to key ordering or single_active, the claims in lanes must end first.
   if (view.state.lanes && !toleratesLanes(view)) return idleStep(view, receiver);
   const activation = planActivation(view, receiver, member);
@@ -170,7 +172,7 @@ export function claimOfRequest(
 }
 
 function claimsOfMember(view: GroupView, key: string): readonly Claim[] {
-  return placesOf(view.state, key).flatMap((index) => {
+  return lanesOfMember(view.state, key).flatMap((index) => {
     const { state } = laneView(view, index);
     const member = memberBy(state, key);
     if (member === undefined || member.untilMs <= view.nowMs) return [];
@@ -178,9 +180,9 @@ function claimsOfMember(view: GroupView, key: string): readonly Claim[] {
   });
 }
 
-/** The lanes of {@link placesOf} must be loaded. */
+/** The lanes of {@link lanesOfMember} must be loaded. */
 export function isRegistered(view: GroupView, key: string): boolean {
-  return placesOf(view.state, key).some((index) => memberBy(laneView(view, index).state, key));
+  return lanesOfMember(view.state, key).some((index) => memberBy(laneView(view, index).state, key));
 }
 
 /** An idle member stays in the root once it is registered there. */
@@ -213,8 +215,8 @@ export function planPresence(
   const index = presenceLane(view, receiver.key);
   const target = laneView(view, index);
   const member = memberOf(target, receiver);
-  if (member === undefined) return { kind: 'full', what: 'members', againMs: nextMs(view) };
-  if (!placesOf(view.state, receiver.key).includes(index)) {
+  if (member === undefined) return { kind: 'full', limit: 'members', againMs: nextMs(view) };
+  if (!lanesOfMember(view.state, receiver.key).includes(index)) {
     return {
       kind: 'present',
       change: withEntry(
@@ -293,7 +295,7 @@ function takeMessages(
   );
   const isFragmented = replaced === undefined && runCountOf(others) >= IN_FLIGHT_RUNS_MAX;
   if (others.length >= CLAIMS_MAX || isFragmented)
-    return { kind: 'full', what: 'claims', againMs: nextMs(view) };
+    return { kind: 'full', limit: 'claims', againMs: nextMs(view) };
   return { kind: 'take', source, max, member };
 }
 
@@ -305,10 +307,10 @@ function sourceOf(
 ): Source | undefined {
   const [claim] = expiredClaims(view).toSorted((a, b) => a.first - b.first);
   if (claim !== undefined) {
-    return { kind: 'expired', claim, wanted: retainedRuns(view, claim.runs) };
+    return { kind: 'expired', claim, candidates: retainedRuns(view, claim.runs) };
   }
   const due = blocked ? [] : dueMessages(view, max);
-  if (due.length > 0) return { kind: 'rows', wanted: due };
+  if (due.length > 0) return { kind: 'rows', candidates: due };
   return isAtDeferralLimit(view) ? undefined : freshSource(view);
 }
 
@@ -355,9 +357,9 @@ function idleStep(
 function presenceOf(view: GroupView, member: Member): GroupChange | undefined {
   const { state, nowMs } = view;
   const current = memberBy(state, member.key);
-  const isKnown = current?.order === member.order;
-  if (isKnown && current.untilMs - nowMs > (member.untilMs - nowMs) / 2) return undefined;
-  if (isKnown) return { members: [member] };
+  const isCurrent = current?.order === member.order;
+  if (isCurrent && current.untilMs - nowMs > (member.untilMs - nowMs) / 2) return undefined;
+  if (isCurrent) return { members: [member] };
   return { structure: nextStructure(view), members: [member] };
 }
 

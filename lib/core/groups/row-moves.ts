@@ -34,8 +34,8 @@ export function planMoves(
   const moved = runsOfRows(moves);
   const touched = rows.filter(({ runs }) => common(runs, moved).length > 0);
   const left = touched.flatMap((row) => withRuns(row, without(row.runs, moved)) ?? []);
-  const made = moves.flatMap((move) => movedRows(touched, move, epoch));
-  return rowChanges(touched, [...left, ...mergeEqual(made)]);
+  const created = moves.flatMap((move) => movedRows(touched, move, epoch));
+  return rowChanges(touched, [...left, ...mergeEqual(created)]);
 }
 
 function movedRows(
@@ -44,14 +44,14 @@ function movedRows(
   epoch: number,
 ): readonly DeliveryRow[] {
   if (becomes === undefined) return [];
-  const made = rows.flatMap((row) => {
+  const created = rows.flatMap((row) => {
     const some = withRuns(row, common(row.runs, runs));
     return some
       ? [{ ...becomes(row), runs: some.runs, epoch, ...(some.merged && { merged: some.merged }) }]
       : [];
   });
   const fresh = without(runs, runsOfRows(rows));
-  return fresh.length === 0 ? made : [...made, { ...becomes(FRESH), runs: fresh, epoch }];
+  return fresh.length === 0 ? created : [...created, { ...becomes(FRESH), runs: fresh, epoch }];
 }
 
 function mergeEqual(rows: readonly DeliveryRow[]): readonly DeliveryRow[] {

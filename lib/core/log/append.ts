@@ -143,14 +143,14 @@ export function applyAppend(
   const earlyOutcome = checkPreconditions(state, verdict, command);
   if (earlyOutcome !== undefined) return { outcome: earlyOutcome, state, record, recorded: [] };
 
-  const known = verdict?.kind === 'new' ? verdict.duplicates : 0;
-  const messages = carried.messages.filter(({ index }) => index >= known);
+  const duplicatePrefix = verdict?.kind === 'new' ? verdict.duplicates : 0;
+  const messages = carried.messages.filter(({ index }) => index >= duplicatePrefix);
   const { duplicates, recorded } =
     settings === null || messages.length === 0
       ? { duplicates: [], recorded: [] }
       : deduplicateValues(messages, values, { settings, nowMs: command.timeMs });
-  const held = delaysOf(command, known, duplicates);
-  const cut = { known, duplicates, held };
+  const held = delaysOf(command, duplicatePrefix, duplicates);
+  const cut = { duplicatePrefix, duplicates, held };
   const fitting = countFitting(state, command, cut);
   if (fitting < command.count)
     return {
@@ -159,14 +159,14 @@ export function applyAppend(
       record,
       recorded: [],
     };
-  const isStored = known + duplicates.length + held.length < command.count;
+  const isStored = duplicatePrefix + duplicates.length + held.length < command.count;
   const change = isStored ? store : acceptWithoutStoring;
   return { ...change(state, record, { command, cut }), recorded };
 }
 
 /** Messages not appended: a prefix of duplicates by id, duplicates by value, and delayed messages. */
 interface SkippedMessages {
-  readonly known: number;
+  readonly duplicatePrefix: number;
   readonly duplicates: readonly ValuedMessage[];
   readonly held: readonly Delay[];
 }
@@ -180,16 +180,16 @@ function countFitting(
   if (capacity === undefined) return count;
   const fits = (end: number) => {
     const skipped = [...cut.duplicates, ...cut.held].filter(({ index }) => index < end);
-    const added = end - cut.known - skipped.length;
+    const added = end - cut.duplicatePrefix - skipped.length;
     const bytes = skipped.reduce(
       (sum, one) => sum - one.bytes,
-      bytesFrom(cut.known) - (end < count ? bytesFrom(end) : 0),
+      bytesFrom(cut.duplicatePrefix) - (end < count ? bytesFrom(end) : 0),
     );
     return (
       added === 0 || (state.next + added <= capacity.next && state.bytes + bytes <= capacity.bytes)
     );
   };
-  let [low, high] = [fits(count) ? count : cut.known, count];
+  let [low, high] = [fits(count) ? count : cut.duplicatePrefix, count];
   while (high - low > 1) {
     const middle = (low + high) >>> 1;
     if (fits(middle)) low = middle;
@@ -200,12 +200,12 @@ function countFitting(
 
 function delaysOf(
   { delays = [] }: AppendCommand,
-  known: number,
+  duplicatePrefix: number,
   duplicates: readonly ValuedMessage[],
 ): readonly Delay[] {
   if (delays.length === 0) return delays;
   const left = new Set(duplicates.map(({ index }) => index));
-  return delays.filter(({ index }) => index >= known && !left.has(index));
+  return delays.filter(({ index }) => index >= duplicatePrefix && !left.has(index));
 }
 
 type Rejected = Extract<AppendOutcome, { kind: 'reject' }>;
@@ -242,7 +242,7 @@ function acceptWithoutStoring(
   const { next } = state;
   const updated =
     command.publisher && applyStored(record, command.publisher, { start: next, end: next });
-  const duplicates = cut.known + cut.duplicates.length;
+  const duplicates = cut.duplicatePrefix + cut.duplicates.length;
   return {
     outcome:
       cut.held.length > 0
@@ -286,7 +286,7 @@ function store(
   record: PublisherRecord | undefined,
   { command, cut }: { readonly command: AppendCommand; readonly cut: SkippedMessages },
 ): Omit<AppendResult, 'recorded'> {
-  const duplicates = cut.known + cut.duplicates.length;
+  const duplicates = cut.duplicatePrefix + cut.duplicates.length;
   const count = command.count - duplicates - cut.held.length;
   assert(count > 0, 'a stored append must contain at least one new message');
   const start = state.next;
@@ -308,10 +308,11 @@ function store(
     next: end,
     lastChunk: start,
     timeMs,
-    bytes: state.bytes + command.bytesFrom(cut.known) - leftOutBytes,
+    bytes: state.bytes + command.bytesFrom(cut.duplicatePrefix) - leftOutBytes,
     ...(opens && { segment: opened }),
   };
-  const known = command.publisher && applyStored(record, command.publisher, { start, end });
+  const duplicatePrefix =
+    command.publisher && applyStored(record, command.publisher, { start, end });
   return {
     outcome: {
       kind: 'stored',
@@ -324,6 +325,6 @@ function store(
       opensSegment: opens,
     },
     state: next,
-    record: known ?? record,
+    record: duplicatePrefix ?? record,
   };
 }

@@ -152,12 +152,12 @@ export interface SettingDifference {
 
 /** The first difference between two formatted sets of settings (SPEC T17). */
 export function compareFields(
-  wanted: Fields,
+  requested: Fields,
   existing: Fields,
   prefix = '',
 ): SettingDifference | undefined {
-  for (const name of Object.keys({ ...wanted, ...existing })) {
-    const [expected, actual] = [wanted[name] ?? null, existing[name] ?? null];
+  for (const name of Object.keys({ ...requested, ...existing })) {
+    const [expected, actual] = [requested[name] ?? null, existing[name] ?? null];
     if (isFields(expected) && isFields(actual)) {
       const nested = compareFields(expected, actual, `${prefix}${name}.`);
       if (nested !== undefined) return nested;

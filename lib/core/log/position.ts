@@ -94,6 +94,6 @@ function startAtFound(found: Offset, range: Retained): Offset {
 }
 
 /** A trim may have removed the start of the newest chunk or the message found. */
-function notBelow(first: Offset, wanted: Offset): Offset {
-  return wanted > first ? wanted : first;
+function notBelow(first: Offset, target: Offset): Offset {
+  return target > first ? target : first;
 }

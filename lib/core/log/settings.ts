@@ -200,12 +200,12 @@ export function settingFromNumber(name: SettingName, value: number): SettingValu
 
 /** Compares effective values, so an explicit default equals an omitted one (SPEC T17). */
 export function firstDifference(
-  wanted: StreamSettings,
+  requested: StreamSettings,
   existing: StreamSettings,
 ): SettingDifference | undefined {
   const format = ({ policy: _, ...settings }: StreamSettings) =>
     formatFields(STREAM_FIELDS, effectiveSettings(settings));
-  return compareFields(format(wanted), format(existing));
+  return compareFields(format(requested), format(existing));
 }
 
 /** Applies a patch. Objects are replaced whole, reset settings are removed, and the rest are unchanged. */

@@ -13,7 +13,7 @@ import { leasedRuns, planRemoval, type QueueView, withQueueState } from './plan-
 import { waitingRow } from './queue-order.ts';
 import { type ExpiryRange, rankOf } from './queue-state.ts';
 
-export interface MessageFacts {
+export interface MessageAttributes {
   readonly offset: number;
   readonly timeMs: number;
   readonly bytes: number;
@@ -26,7 +26,7 @@ export interface IndexPage {
   readonly first: number;
   readonly end: number;
   /** Every waiting or leased message in [first, end), ascending. */
-  readonly messages: readonly MessageFacts[];
+  readonly messages: readonly MessageAttributes[];
   readonly parked: readonly DeliveryRow[];
 }
 
@@ -47,7 +47,7 @@ function planPage(view: QueueView, page: IndexPage): GroupChange {
   const { rules, queue, nowMs } = view;
   const { first, end, messages, parked } = page;
   const leased = leasedRuns(view);
-  const expiryOf = ({ timeMs, expirationMs }: MessageFacts) =>
+  const expiryOf = ({ timeMs, expirationMs }: MessageAttributes) =>
     timeMs + Math.min(expirationMs, rules.ttlMs ?? expirationMs);
   const {
     alive = [],
@@ -76,7 +76,7 @@ function planPage(view: QueueView, page: IndexPage): GroupChange {
 /** Trailing messages without a priority stay fresh, which already puts them last. */
 function rowsByPriority(
   view: QueueView,
-  messages: readonly MessageFacts[],
+  messages: readonly MessageAttributes[],
 ): readonly DeliveryRow[] {
   const urgent = messages.filter(
     ({ offset, priority }) => priority > 0 && offset >= view.state.claimed,
@@ -113,10 +113,10 @@ function withRange(
   return all;
 }
 
-function offsetsIn(messages: readonly MessageFacts[]): OffsetRuns {
+function offsetsIn(messages: readonly MessageAttributes[]): OffsetRuns {
   return runsOf(messages.map(({ offset }) => offset));
 }
 
-function bytesOf(messages: readonly MessageFacts[]): number {
+function bytesOf(messages: readonly MessageAttributes[]): number {
   return messages.reduce((sum, { bytes }) => sum + bytes, 0);
 }

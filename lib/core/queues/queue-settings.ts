@@ -124,10 +124,13 @@ export function effectiveQueueSettings({
 }
 
 /** An explicit default equals an omitted field (SPEC T17). */
-export function queueDifference(wanted: Fields, existing: Fields): SettingDifference | undefined {
+export function queueDifference(
+  requested: Fields,
+  existing: Fields,
+): SettingDifference | undefined {
   const format = (declared: Fields) =>
     formatFields(QUEUE_FIELDS, withDefaults(QUEUE_FIELDS, declared));
-  return compareFields(format(wanted), format(existing));
+  return compareFields(format(requested), format(existing));
 }
 
 export function streamSettingsOf(queue: QueueDefinition): StreamSettings {

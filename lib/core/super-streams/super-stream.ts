@@ -108,23 +108,23 @@ export interface SuperStreamDifference {
 
 /** The first field that differs between the requested and existing declarations (SPEC SS4, T17). */
 export function superStreamDifference(
-  wanted: SuperStreamDeclaration,
+  requested: SuperStreamDeclaration,
   existing: SuperStreamDeclaration,
 ): SuperStreamDifference | undefined {
   return (
-    layoutDifference(wanted.layout, existing.layout) ??
-    firstDifference(wanted.settings, existing.settings)
+    layoutDifference(requested.layout, existing.layout) ??
+    firstDifference(requested.settings, existing.settings)
   );
 }
 
 function layoutDifference(
-  wanted: PartitionLayout,
+  declared: PartitionLayout,
   existing: PartitionLayout,
 ): SuperStreamDifference | undefined {
-  if (wanted.partitions !== existing.partitions) {
-    return { field: 'partitions', expected: wanted.partitions, actual: existing.partitions };
+  if (declared.partitions !== existing.partitions) {
+    return { field: 'partitions', expected: declared.partitions, actual: existing.partitions };
   }
-  const [requested, current] = [wanted.bindingKeys, existing.bindingKeys];
+  const [requested, current] = [declared.bindingKeys, existing.bindingKeys];
   if (requested === undefined || current === undefined) {
     if (requested === current) return undefined;
     const shown = (keys: readonly string[] | undefined) => (keys ? 'set' : null);

@@ -75,8 +75,8 @@ export class DelayedTable {
     const rows =
       target === undefined ? this.#page.all(range) : this.#pageOf.all({ ...range, id: target.id });
     return rows.flatMap((row) => {
-      const { target: known, ...held } = decodeDelayed(row);
-      return known === undefined ? [] : [{ ...held, target: known }];
+      const { target: resolved, ...held } = decodeDelayed(row);
+      return resolved === undefined ? [] : [{ ...held, target: resolved }];
     });
   }
 

@@ -28,7 +28,7 @@ interface CachedExchange extends ExtendedExchange {
 export class ExchangeReader {
   readonly #database: DatabaseSync;
   readonly #table: ExchangeTable;
-  readonly #known = new LRUCache<ExchangeId, CachedExchange>({
+  readonly #cache = new LRUCache<ExchangeId, CachedExchange>({
     maxSize: CACHED_BINDINGS_MAX,
     sizeCalculation: ({ bindings }) => bindings + 1,
   });
@@ -67,12 +67,12 @@ export class ExchangeReader {
     binding: Binding,
     bind: () => Promise<BindOutcome>,
   ): Promise<BindOutcome> {
-    const before = this.#known.get(id);
+    const before = this.#cache.get(id);
     const outcome = await bind();
     const extended = outcome === 'bound' && before && extendExchange(before, [binding]);
     // After any other change the stored revision is higher than this one, so the entry is never used.
     if (extended)
-      this.#known.set(id, {
+      this.#cache.set(id, {
         ...extended,
         revision: before.revision + 1,
         bindings: before.bindings + 1,
@@ -95,20 +95,20 @@ export class ExchangeReader {
 
   #behind(
     { next, settings: { alternateExchange } }: CompiledExchange,
-    known: ReadonlyMap<ExchangeId, CompiledExchange>,
+    cached: ReadonlyMap<ExchangeId, CompiledExchange>,
   ): readonly CompiledExchange[] {
-    const bound = next.filter((id) => !known.has(id)).map((id) => this.#table.byId(id));
+    const bound = next.filter((id) => !cached.has(id)).map((id) => this.#table.byId(id));
     const alternate = alternateExchange && this.#table.byName(alternateExchange);
     return [...bound, alternate].flatMap((stored) => (stored ? [this.#compiled(stored)] : []));
   }
 
   #compiled({ no, revision, entry }: StoredExchange): CompiledExchange {
     const { exchangeId: id, name, settings } = entry;
-    const known = this.#known.get(id);
-    if (known?.revision === revision) return known.compiled;
+    const cached = this.#cache.get(id);
+    if (cached?.revision === revision) return cached.compiled;
     const bindings = this.#table.bindings(no);
     const compiled = compileExchange({ id, name, settings }, bindings);
-    this.#known.set(id, { revision, compiled, bindings: bindings.length });
+    this.#cache.set(id, { revision, compiled, bindings: bindings.length });
     return compiled;
   }
 

@@ -126,7 +126,7 @@ export class ExchangeWriter {
     if (from === undefined) return 'source_gone';
     const to = this.#destinationNo(binding.destination);
     if (to === undefined) return 'destination_gone';
-    if (!this.#bindings.insert(from.no, to, binding)) return 'known';
+    if (!this.#bindings.insert(from.no, to, binding)) return 'already_bound';
     this.#raise.run(from.no);
     return 'bound';
   }

@@ -13,7 +13,7 @@ import { RoutingRecordTable } from './routing-record-table.ts';
 
 export interface RecordRequest {
   readonly exchange: DeduplicatingExchange;
-  readonly tries: readonly ValueAttempt[];
+  readonly attempts: readonly ValueAttempt[];
   readonly nowMs: number;
 }
 
@@ -31,26 +31,26 @@ export class RecordWriter {
     this.#records = new RoutingRecordTable(database);
   }
 
-  remember({ exchange, tries, nowMs }: RecordRequest): RecordResult {
+  recordValues({ exchange, attempts, nowMs }: RecordRequest): RecordResult {
     const { exchangeId, deduplication: settings } = exchange;
     return transact(this.#database, () => {
       const no = this.#exchanges.byId(exchangeId)?.no;
       if (no === undefined) return undefined;
       const before = this.#records.count(no);
       let count = before;
-      const remembered = tries.map((wanted) => {
-        const there = this.#records.find(no, wanted.value);
-        const plan = planRecord(there, wanted, { settings, count, nowMs });
+      const records = attempts.map((attempt) => {
+        const there = this.#records.find(no, attempt.value);
+        const plan = planRecord(there, attempt, { settings, count, nowMs });
         if (plan.kind === 'none') return undefined;
-        if (plan.kind === 'made') {
-          this.#records.put(no, wanted.value, plan.record);
+        if (plan.kind === 'created') {
+          this.#records.put(no, attempt.value, plan.record);
           count = plan.record.number;
         }
         return plan.record;
       });
       const made = count - before;
       if (made > 0) this.#records.keepWithin(no, { size: keptRecords(settings), made });
-      return remembered;
+      return records;
     });
   }
 }

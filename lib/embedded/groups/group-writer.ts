@@ -63,7 +63,7 @@ export type GroupCommand =
       readonly name: MemberName;
     };
 
-export type GroupCommandOutcome = CreateGroupOutcome | SeekOutcome | 'done' | 'refused' | 'gone';
+export type GroupCommandOutcome = CreateGroupOutcome | SeekOutcome;
 
 export class GroupWriter {
   readonly #database: DatabaseSync;
@@ -169,7 +169,7 @@ export class GroupWriter {
   ) {
     const { inactiveAfterMs = null } = settings;
     const { changes } = this.#settings.run(encodeGroup(settings), inactiveAfterMs, no, expected);
-    if (changes === 0) return 'refused';
+    if (changes === 0) return 'conflict';
     this.#saveState(no, { ...state, version: state.version + 1 });
     return 'done';
   }
@@ -185,7 +185,7 @@ export class GroupWriter {
       !preconditionsHold(state, change) ||
       !rows.every((one) => this.#holdsRow(no, one))
     )
-      return 'refused';
+      return 'conflict';
     for (const one of rows) this.#rows.change(no, one);
     for (const [index, lane] of lanes) this.#saveLane.run(no, index, encodeState(lane));
     changed.set(group.groupId, { ...found, state: changedState(state, change) });
@@ -201,12 +201,12 @@ export class GroupWriter {
 
   #seek(found: GroupRow, { epoch, target, first }: SeekRequest): SeekOutcome {
     const { no, entry, state } = found;
-    if (state.epoch !== epoch || state.lanes !== undefined) return 'refused';
+    if (state.epoch !== epoch || state.lanes !== undefined) return 'conflict';
     if (this.#streams.byId(entry.streamId)?.state.first !== first) return 'moved';
     const rows = planCut(this.#rows.reaching(no, target), target);
     for (const one of rows) this.#rows.change(no, one);
     this.#saveState(no, stateAfterSeek(state, target, totalsAfter(state.totals, rows)));
-    return 'sought';
+    return 'done';
   }
 
   #saveState(no: number, state: GroupState): void {

@@ -57,7 +57,7 @@ export function createGroups(
     change: (group, change) => saves.submit({ group, change }),
     async seek(group, request) {
       const outcome = await apply({ kind: 'seek', group, request });
-      return outcomeOf(outcome, 'sought', 'moved', 'refused', 'gone');
+      return outcomeOf(outcome, 'done', 'moved', 'conflict', 'gone');
     },
     async saveMemberName(group, key, name) {
       await apply({ kind: 'name', group, key, name });

@@ -85,7 +85,7 @@ class StreamWalk {
       for (const { name } of page) {
         if (signal.aborted) return;
         const stream = this.#streams.byName(name);
-        this.#watcher.looked({ streams: 1 });
+        this.#watcher.progress({ streams: 1 });
         if (stream !== undefined) await this.#stream(stream, signal);
       }
       const last = page.at(-1);
@@ -98,7 +98,7 @@ class StreamWalk {
     const { first, next } = stream.state;
     for (let at: number = first; at < next && !signal.aborted; ) {
       const end = this.#step(stream, at);
-      this.#watcher.looked({ messages: end - at });
+      this.#watcher.progress({ messages: end - at });
       at = end;
       await new Promise(setImmediate);
     }
@@ -118,10 +118,10 @@ class StreamWalk {
       for (let next = at; next < piece.end; ) {
         const block = this.#files.blockAt(piece, next);
         this.#files.chunks(piece, block);
-        this.#watcher.looked({ bytes: block.size });
+        this.#watcher.progress({ bytes: block.size });
         next = block.end;
       }
-      this.#watcher.looked({ objects: 1 });
+      this.#watcher.progress({ objects: 1 });
     } catch (error) {
       if (error instanceof MissingPiece) this.#report(name, 'dangling', error.message);
       else this.#reportDamage(name, error);
@@ -143,9 +143,9 @@ class StreamWalk {
     const end = offset(Math.min(this.#followingPiece(no, at) ?? next, next));
     try {
       const chunks = this.#chunks.read({ streamId, from: offset(at), end, bytesMax });
-      this.#chunks.forget();
+      this.#chunks.clearCaches();
       const last = chunks.at(-1);
-      this.#watcher.looked({
+      this.#watcher.progress({
         objects: chunks.length,
         bytes: chunks.reduce((sum, { records }) => sum + records.length, 0),
       });
@@ -170,8 +170,8 @@ class StreamWalk {
     return end;
   }
 
-  #report(name: string, kind: AuditKind, what: string): void {
-    this.#watcher.found({ kind, what: `stream ${JSON.stringify(name)}: ${what}` });
+  #report(name: string, kind: AuditKind, problem: string): void {
+    this.#watcher.found({ kind, what: `stream ${JSON.stringify(name)}: ${problem}` });
   }
 
   /** Rethrows errors that do not indicate corruption. */
@@ -200,14 +200,14 @@ interface AuditedFiles {
 
 async function auditFiles(
   { database, files, folder, clock }: AuditedFiles,
-  { found, looked }: AuditWatcher,
+  { found, progress }: AuditWatcher,
 ): Promise<void> {
   const pieces = new PieceTable(database);
   const isReferred = (file: SegmentFile) => file.kind === 'piece' && pieces.has(file.piece);
   for (const stream of await files.streams()) {
     for (const file of await files.files(stream)) {
       if (isReferred(file)) {
-        looked({ objects: 1 });
+        progress({ objects: 1 });
         continue;
       }
       const name = join('segments', String(stream), file.name);

@@ -26,7 +26,7 @@ export class HistorySample {
   }
 
   /** Returns the corruption found in the sample, if any. */
-  fault(): Error | undefined {
+  error(): Error | undefined {
     const piece = this.#pick();
     if (piece === undefined) return undefined;
     const at = piece.first + this.#below(piece.end - piece.first);

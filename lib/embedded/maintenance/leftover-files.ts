@@ -9,13 +9,13 @@ import type { SegmentFile, SegmentFiles } from '../segments/segment-files.ts';
 export class LeftoverFiles {
   readonly #files: SegmentFiles;
   readonly #pieces: PieceTable;
-  readonly #known: StatementSync;
+  readonly #findStream: StatementSync;
 
   constructor(database: DatabaseSync, files: SegmentFiles) {
     this.#files = files;
     this.#pieces = new PieceTable(database);
     // The removal queue deletes the folders of deleted streams.
-    this.#known = database.prepare(
+    this.#findStream = database.prepare(
       `SELECT 1 FROM stream WHERE no = :no
        UNION ALL SELECT 1 FROM removal WHERE stream = :no AND kind = 'deleted'`,
     );
@@ -32,7 +32,7 @@ export class LeftoverFiles {
         await this.#files.removeFile(stream, file);
         removed++;
       }
-      if (!signal.aborted && this.#known.get({ no: stream }) === undefined) {
+      if (!signal.aborted && this.#findStream.get({ no: stream }) === undefined) {
         this.#files.removeStream(stream);
       }
     }

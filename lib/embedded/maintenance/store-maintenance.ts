@@ -22,7 +22,7 @@ export interface PackingDependencies {
   readonly packer: Packer;
   readonly files: SegmentFiles;
   readonly leftovers: LeftoverFiles;
-  readonly sample: Pick<HistorySample, 'fault'>;
+  readonly sample: Pick<HistorySample, 'error'>;
   /** Throws if disk space is low. Packing needs space before it frees any. */
   checkSpace(): void;
 }
@@ -40,7 +40,7 @@ export interface MaintenanceDependencies {
 
 export interface StoreMaintenance extends Maintenance {
   /** Requests an early run. Unpacked segments grow the database file, which rarely shrinks. */
-  want(): void;
+  request(): void;
   /** Resolves when no run is in progress. */
   ended(): Promise<void>;
 }
@@ -64,11 +64,11 @@ export function createMaintenance(
     return report;
   };
   return {
-    want: () => {
+    request: () => {
       isWanted = dependencies.packing !== undefined;
       if (isWanted) wake?.();
     },
-    whenWanted: (listener) => {
+    onRequest: (listener) => {
       wake = listener;
       if (isWanted) listener();
       return () => {
@@ -143,7 +143,7 @@ class MaintenanceRun {
 
   #lookAtHistory(): void {
     const { packing, telemetry } = this.#dependencies;
-    const error = packing?.sample.fault();
+    const error = packing?.sample.error();
     if (error !== undefined) telemetry?.error('audit_fault', { error });
   }
 

@@ -121,7 +121,7 @@ export class CommitWriter {
   }
 
   /** Invalidates the cached state. Call after changing a stream outside this class. */
-  forget(stream: StreamName): void {
+  invalidate(stream: StreamName): void {
     this.#cachedStreams.delete(stream);
   }
 

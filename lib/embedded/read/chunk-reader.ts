@@ -83,7 +83,7 @@ export class ChunkReader {
   }
 
   /** Call after messages are dropped. */
-  forget(): void {
+  clearCaches(): void {
     this.#ranges.clear();
   }
 

@@ -118,23 +118,23 @@ export class SegmentPacker {
     for (let next = first; next < end; ) {
       const batch = this.#readBatch({ stream, first: next, end });
       if (batch.length === 0) return;
-      for (const { stored, ref, what } of batch) {
-        yield readChunk(stored, ref, what);
+      for (const { stored, ref, label } of batch) {
+        yield readChunk(stored, ref, label);
         next = ref.end;
         this.#freeBuffers?.();
       }
     }
   }
 
-  #readBatch({ stream, first, end }: PieceRange): readonly StoredChunkPlace[] {
-    const batch: StoredChunkPlace[] = [];
+  #readBatch({ stream, first, end }: PieceRange): readonly StoredChunkRow[] {
+    const batch: StoredChunkRow[] = [];
     let [next, bytes] = [first, 0];
     for (const row of this.#runs.iterate(stream, first, end)) {
-      const what = `stream number ${stream}, run at ${row['base']}`;
+      const label = `stream number ${stream}, run at ${row['base']}`;
       const stored = blobOf(row, 'chunks');
-      for (const ref of placedRefs(row, what)) {
+      for (const ref of placedRefs(row, label)) {
         if (ref.base !== next) break;
-        batch.push({ stored, ref, what });
+        batch.push({ stored, ref, label });
         next = ref.end;
       }
       bytes += stored.length;
@@ -147,11 +147,11 @@ export class SegmentPacker {
   }
 }
 
-interface StoredChunkPlace {
+interface StoredChunkRow {
   /** The bytes of the whole run. */
   readonly stored: Uint8Array;
   readonly ref: PlacedRef;
-  readonly what: string;
+  readonly label: string;
 }
 
 function writeAll(descriptor: number, bytes: Uint8Array): void {

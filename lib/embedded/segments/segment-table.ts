@@ -117,9 +117,9 @@ export class SegmentTable {
     for (const row of this.#sealed.iterate({ no, from, active })) {
       yield {
         first: integerOf(row, 'first'),
-        end: knownOf(row, 'end') ?? UNKNOWN_END,
-        bytesThrough: knownOf(row, 'bytes_through'),
-        lastTimeMs: knownOf(row, 'last_ms'),
+        end: optionalNumber(row, 'end') ?? UNKNOWN_END,
+        bytesThrough: optionalNumber(row, 'bytes_through'),
+        lastTimeMs: optionalNumber(row, 'last_ms'),
       };
     }
   }
@@ -140,12 +140,12 @@ function decodeSegment(row: Row): StoredSegment {
     number: integerOf(row, 'number'),
     bytesBefore: integerOf(row, 'bytes_before'),
     firstTimeMs: integerOf(row, 'first_ms'),
-    end: knownOf(row, 'end'),
-    bytesThrough: knownOf(row, 'bytes_through'),
-    lastTimeMs: knownOf(row, 'last_ms'),
+    end: optionalNumber(row, 'end'),
+    bytesThrough: optionalNumber(row, 'bytes_through'),
+    lastTimeMs: optionalNumber(row, 'last_ms'),
   };
 }
 
-function knownOf(row: Row, column: string): number | undefined {
+function optionalNumber(row: Row, column: string): number | undefined {
   return isNull(row, column) ? undefined : integerOf(row, column);
 }

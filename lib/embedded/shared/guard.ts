@@ -34,7 +34,7 @@ export class Guard {
     try {
       return await this.write(work);
     } finally {
-      this.#dependencies.reader.forget();
+      this.#dependencies.reader.clearCaches();
     }
   }
 

@@ -18,11 +18,11 @@ export function createSpaceCheck(database: DatabaseSync, folder: string): () => 
   return () => {
     const { bavail, blocks, bsize } = statfsSync(folder);
     const free = bavail * bsize;
-    const wanted = Math.min(FREE_BYTES_MIN, blocks * bsize * FREE_SHARE_MIN);
-    if (free >= wanted) return;
+    const target = Math.min(FREE_BYTES_MIN, blocks * bsize * FREE_SHARE_MIN);
+    if (free >= target) return;
 
     const reusable = pragma(database, 'freelist_count') * pragma(database, 'page_size');
-    if (free >= wanted / 2 && reusable >= wanted) return;
+    if (free >= target / 2 && reusable >= target) return;
 
     const left = Math.floor(free / MIB);
     throw new StoreError(

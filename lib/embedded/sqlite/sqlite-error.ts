@@ -40,10 +40,10 @@ export function toStoreError(
     return new StoreError(error.message, { kind: 'corrupt', sideEffects: 'none', cause: error });
   }
   const code = sqliteCode(error);
-  const fault = code === undefined ? undefined : FAILURES.get(code);
-  if (fault === undefined) return error;
+  const failure = code === undefined ? undefined : FAILURES.get(code);
+  if (failure === undefined) return error;
 
-  const { kind, message, undone } = fault;
+  const { kind, message, undone } = failure;
   const sideEffects = during === 'committing' && !undone ? 'possible' : 'none';
   return new StoreError(message, { kind, sideEffects, cause: error });
 }

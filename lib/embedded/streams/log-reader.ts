@@ -51,8 +51,8 @@ export class LogReader {
   }
 
   tail(stream: StreamName): StreamState | undefined {
-    const known = this.#tails.get(stream);
-    if (known !== undefined) return known;
+    const cached = this.#tails.get(stream);
+    if (cached !== undefined) return cached;
     const state = this.#streams.byName(stream)?.state;
     if (state !== undefined) this.#tails.set(stream, state);
     return state;
@@ -69,9 +69,9 @@ export class LogReader {
   }
 
   /** Call after any other change to any stream. */
-  forget(): void {
+  clearCaches(): void {
     this.#tails.clear();
-    this.chunks.forget();
+    this.chunks.clearCaches();
   }
 
   /**
@@ -80,14 +80,14 @@ export class LogReader {
    */
   read(range: ChunkRange): readonly StoredChunk[] {
     const chunks = this.chunks.read(range);
-    if (chunks.length === 0) this.forget();
+    if (chunks.length === 0) this.clearCaches();
     return chunks;
   }
 
   /** Like {@link read}, with a filter. */
   scan(range: ChunkRange, filter: MessageFilter): ScannedChunks {
     const scanned = this.chunks.scan(range, filter);
-    if (scanned.end === range.from) this.forget();
+    if (scanned.end === range.from) this.clearCaches();
     return scanned;
   }
 

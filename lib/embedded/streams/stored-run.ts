@@ -18,8 +18,8 @@ export interface PlacedRef {
 }
 
 /** Requires the columns `base`, `end` and `refs`, and throws if they are inconsistent. */
-export function placedRefs(row: Row, what: string): PlacedRef[] {
-  const { base, refs } = decodeRunRefs(blobOf(row, 'refs'), what);
+export function placedRefs(row: Row, label: string): PlacedRef[] {
+  const { base, refs } = decodeRunRefs(blobOf(row, 'refs'), label);
   const placed: PlacedRef[] = [];
   let [start, position] = [base, 0];
   for (const { count, chunkBytes, timeMs } of refs) {
@@ -28,15 +28,15 @@ export function placedRefs(row: Row, what: string): PlacedRef[] {
     position += chunkBytes;
   }
   if (base !== integerOf(row, 'base') || start !== integerOf(row, 'end')) {
-    throw new CorruptChunk(`${what}: its refs are for [${base}, ${start})`);
+    throw new CorruptChunk(`${label}: its refs are for [${base}, ${start})`);
   }
   return placed;
 }
 
 /** `stored` is the row's column `chunks`. */
-export function readChunk(stored: Uint8Array, ref: PlacedRef, what: string): StoredChunk {
+export function readChunk(stored: Uint8Array, ref: PlacedRef, label: string): StoredChunk {
   const { base, end, position, timeMs } = ref;
-  const name = `${what}, chunk at ${base}`;
+  const name = `${label}, chunk at ${base}`;
   const content = decodeChunk(stored.subarray(position, position + ref.chunkBytes), name);
   if (content.count !== end - base) throw new CorruptChunk(`${name}: ${content.count} messages`);
   return { ...content, base: offset(base), timeMs };

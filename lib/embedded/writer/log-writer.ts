@@ -38,7 +38,7 @@ export function createLogWriter(database: DatabaseSync, options: LogWriterOption
   const streams: StreamWriter = new StreamWriter(database, {
     removals,
     retention,
-    changed: (stream) => commits.forget(stream),
+    changed: (stream) => commits.invalidate(stream),
     removed: (no) => exchanges.streamRemoved(no),
   });
   const removeStream = streams.removeIn.bind(streams);
@@ -62,7 +62,7 @@ export function createLogWriter(database: DatabaseSync, options: LogWriterOption
     saveOffsets: consumers.save.bind(consumers),
     removeOffset: consumers.remove.bind(consumers),
     changeExchange: exchanges.apply.bind(exchanges),
-    remember: records.remember.bind(records),
+    recordValues: records.recordValues.bind(records),
     applyGroup: groups.apply.bind(groups),
     changeGroups: groups.change.bind(groups),
     createSuperStream: superStreams.create.bind(superStreams),

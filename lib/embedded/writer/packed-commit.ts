@@ -46,8 +46,8 @@ export function packCommit(appends: readonly Append[]): PackedCommit {
 function addAppend(table: AppendTable, append: Append, index: number): void {
   const { stream, timeMs, createAs, batch } = append;
   const { count, bytes, records, jsonChecked } = batch;
-  const known = table.streams.lastIndexOf(stream);
-  const which = known < 0 ? table.streams.push(stream) - 1 : known;
+  const existing = table.streams.lastIndexOf(stream);
+  const which = existing < 0 ? table.streams.push(stream) - 1 : existing;
   table.rows.push(which, timeMs, count, bytes, records.length, jsonChecked ? 1 : 0);
   table.createAs.push(createAs ?? null);
   const rare = rareFields(append);
@@ -129,8 +129,8 @@ function isPlainOutcome({ byValue, held }: Stored): boolean {
 
 function addStored({ ids, rows }: OutcomeTable, outcome: Stored): void {
   const { streamId, start, end, timeMs, duplicates, opensSegment } = outcome;
-  const known = ids.lastIndexOf(streamId);
-  const which = known < 0 ? ids.push(streamId) - 1 : known;
+  const existing = ids.lastIndexOf(streamId);
+  const which = existing < 0 ? ids.push(streamId) - 1 : existing;
   rows.push(which, start, end, timeMs, duplicates, opensSegment ? 1 : 0);
 }
 

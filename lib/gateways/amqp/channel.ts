@@ -61,7 +61,7 @@ export class Channel {
     this.#context = {
       ...connection,
       send: (method, content) => connection.transport.send(id, method, content),
-      answered: async () => await this.#running,
+      responsesSent: async () => await this.#running,
       fail: (error, cause) => this.#fail(error, cause),
     };
     this.#assembler = new ContentAssembler(connection.transport);

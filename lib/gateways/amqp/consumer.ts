@@ -10,7 +10,7 @@ export type Outcome = 'ack' | 'requeue' | 'reject';
 export interface Write {
   readonly done: Promise<void>;
   /** Starts the write now if it is waiting for more outcomes. */
-  hurry?(): void;
+  flush?(): void;
 }
 
 /** Outlives its consumer, and holds no message body. */

@@ -37,7 +37,7 @@ export interface ConnectionContext extends Gateway {
 export interface ChannelContext extends ConnectionContext {
   send(method: OutgoingMethod, content?: Content): void;
   /** Resolves when the received commands have been answered. */
-  answered(): Promise<void>;
+  responsesSent(): Promise<void>;
   /** Closes the channel or the connection, depending on the error. */
   fail(error: unknown, cause?: MethodName): void;
 }

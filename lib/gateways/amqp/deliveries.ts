@@ -174,7 +174,7 @@ export class Deliveries {
 
   /** Resolves when all settlements so far are durable or have failed the channel. */
   async flush(): Promise<void> {
-    for (const write of this.#writes.values()) write.hurry?.();
+    for (const write of this.#writes.values()) write.flush?.();
     await Promise.allSettled(this.#writes.keys());
   }
 
@@ -243,12 +243,12 @@ export class Deliveries {
   }
 
   #failConsumer(consumerTag: string, state: ConsumerState, error: unknown): void {
-    const { fail, client, send, answered } = this.#context;
+    const { fail, client, send, responsesSent } = this.#context;
     if (this.#consumers.get(consumerTag) !== state || this.#isStopped) return;
     if (isMissing(error) && state.isActive) {
       this.cancel({ consumerTag }).catch(fail);
       // As in RabbitMQ, a channel that deletes the queue gets its delete-ok first.
-      void answered().then(() => {
+      void responsesSent().then(() => {
         if (client.acceptsCancel && !this.#isStopped && !this.#consumers.has(consumerTag))
           send({ name: 'basic.cancel', consumerTag, noWait: true });
       });

@@ -62,10 +62,10 @@ export class Identity {
 
   /** Logs denials and internal errors, and returns the error to send. */
   report(error: unknown, operation?: MethodName): AmqpError {
-    const known = clientError(error);
-    if (known?.code === 403)
-      this.audit('access_denied', { operation, status: 403, reason: known.message });
-    if (known) return known;
+    const mapped = clientError(error);
+    if (mapped?.code === 403)
+      this.audit('access_denied', { operation, status: 403, reason: mapped.message });
+    if (mapped) return mapped;
     this.#dependencies.telemetry.error('amqp_failed', { operation, error });
     return new AmqpError(
       'INTERNAL_ERROR',

@@ -154,7 +154,7 @@ export class OpenClaims {
       this.#delayedWrite = undefined;
       return this.flush();
     });
-    return { done, hurry: () => waiting.abort() };
+    return { done, flush: () => waiting.abort() };
   }
 
   async #write(): Promise<void> {

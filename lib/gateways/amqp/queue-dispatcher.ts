@@ -245,7 +245,7 @@ class QueueDispatcher {
     this.#receiving++;
     try {
       await this.#leaving;
-      const { given } = await receiveFromQueue(
+      const { delivered } = await receiveFromQueue(
         components,
         {
           ...bounds,
@@ -257,26 +257,26 @@ class QueueDispatcher {
         },
         signal,
       );
-      if (!given) return [];
+      if (!delivered) return [];
       // The name may now belong to a new queue.
-      if (parseToken(given.token).groupId !== queueGroupId(streamId)) {
+      if (parseToken(delivered.token).groupId !== queueGroupId(streamId)) {
         await settleInQueue(components, queue, {
-          claim: given.token,
+          claim: delivered.token,
           selection: { kind: 'all' },
           rejection: QUEUE_REJECTIONS.unsent,
         });
         throw queueNotFound(queue);
       }
       const mapper = new OutgoingMapper();
-      const messages = Array.from(recordsOf(given.chunks), ([at, record]) => ({
+      const messages = Array.from(recordsOf(delivered.chunks), ([at, record]) => ({
         at,
         message: mapper.map(record),
       }));
       if (messages.length === 0) return [];
-      const receiptOf = this.#claims.open(given.token);
+      const receiptOf = this.#claims.open(delivered.token);
       return messages.map(({ at, message }) => ({
         message,
-        redelivered: given.again.has(at),
+        redelivered: delivered.again.has(at),
         receipt: receiptOf(at),
       }));
     } finally {

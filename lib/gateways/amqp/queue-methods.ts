@@ -109,9 +109,10 @@ export class QueueMethods {
     return status;
   }
 
-  async consume(given: Method<'basic.consume'>): Promise<{ consumerTag: string }> {
-    const consumerTag = given.consumerTag || `amq.ctag-${this.#context.components.random.hex128()}`;
-    const method = { ...given, consumerTag, queue: given.queue || this.#lastDeclared };
+  async consume(requested: Method<'basic.consume'>): Promise<{ consumerTag: string }> {
+    const consumerTag =
+      requested.consumerTag || `amq.ctag-${this.#context.components.random.hex128()}`;
+    const method = { ...requested, consumerTag, queue: requested.queue || this.#lastDeclared };
     await this.#deliveries.consume(method, (consumer) =>
       method.queue === DIRECT_REPLY_TO
         ? this.#subscribeToReplies(method, consumer)
@@ -265,9 +266,9 @@ export class QueueMethods {
   }
 
   /** An empty name means the queue that the channel declared last. */
-  async #load(given: string, grant: ResourceGrant): Promise<Target> {
+  async #load(requested: string, grant: ResourceGrant): Promise<Target> {
     const { components, identity, presence } = this.#context;
-    const text = given || this.#lastDeclared;
+    const text = requested || this.#lastDeclared;
     authorize(identity.principal, grant, text);
     if (/^amq\.delayed[-.]/.test(text))
       throw new AmqpError('ACCESS_REFUSED', 'the queue of a delayed exchange is internal');

@@ -157,9 +157,9 @@ class StreamSubscription implements Subscription {
       await storeOffset(this.#gateway.components, state, {
         stream,
         name,
-        kind: 'raise',
+        kind: 'advance',
         next,
-        given: { field: 'x-stream-offset', value: next },
+        input: { field: 'x-stream-offset', value: next },
       });
   }
 }

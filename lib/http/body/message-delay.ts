@@ -21,6 +21,6 @@ export function messageDelay(
     );
   }
   const parsed = delayMs === undefined ? parseDeliverAt(deliverAt) : parseDelayMs(delayMs);
-  if (parsed.kind === 'ok') return { delay: { asked: parsed.delay, field: field(name) } };
+  if (parsed.kind === 'ok') return { delay: { requested: parsed.delay, field: field(name) } };
   throw invalid(field(name), `${field(name)}: ${parsed.reason}`);
 }

@@ -133,7 +133,7 @@ class MessageFields {
 }
 
 function rejectUnknown(name: string, fieldPath: string): void {
-  if (OTHER_FIELDS.has(name) || BODY_FIELDS.some((known) => known === name)) return;
+  if (OTHER_FIELDS.has(name) || BODY_FIELDS.some((bodyField) => bodyField === name)) return;
   const field = `${fieldPath}.${name.slice(0, 64)}`;
   throw invalid(
     field,

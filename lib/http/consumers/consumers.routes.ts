@@ -133,8 +133,8 @@ export const consumerRoutes: readonly Route[] = [
     errors: STREAM_ERRORS,
     example: { body: '{"through":0}' },
     async handle({ components, params: { stream, consumer: name }, body: { through } }) {
-      const given = { field: 'through', value: through };
-      const change = { stream, name, kind: 'raise', next: through + 1, given } as const;
+      const input = { field: 'through', value: through };
+      const change = { stream, name, kind: 'advance', next: through + 1, input } as const;
       return serializeConsumer(await saveOffset(components, change));
     },
   }),
@@ -168,12 +168,12 @@ function wantedOffset({
     throw invalid('processed', 'processed and next are mutually exclusive');
   }
   if (processed !== undefined) {
-    return { next: processed + 1, given: { field: 'processed', value: processed } };
+    return { next: processed + 1, input: { field: 'processed', value: processed } };
   }
   if (next === undefined) {
     throw invalid('next', 'next is required; set it to the first unread offset');
   }
-  return { next, given: { field: 'next', value: next } };
+  return { next, input: { field: 'next', value: next } };
 }
 
 function serializeConsumer({ name, stored, lag }: ConsumerDescription): Json<typeof consumer> {

@@ -55,7 +55,7 @@ export const exchangePublishRoute = defineRoute({
     body: '{"messages":[{"json":{"magnitude":5.1},"routing_key":"eu.quake"}]}',
   },
   async handle({ principal, request, params: { exchange }, query }) {
-    const answer = await takeRoutedPublish(request, query, (routed) =>
+    const result = await takeRoutedPublish(request, query, (routed) =>
       publishToExchange(request.components, {
         exchange,
         principal,
@@ -64,13 +64,13 @@ export const exchangePublishRoute = defineRoute({
       }),
     );
     // The response is 200, so these failures are not logged anywhere else.
-    for (const error of failuresOf(answer)) {
+    for (const error of failuresOf(result)) {
       request.telemetry.error('destination_failed', { ...logFields(request), exchange, error });
     }
-    if (answer.destinations.every(({ destination }) => destination.kind === 'stream')) {
+    if (result.destinations.every(({ destination }) => destination.kind === 'stream')) {
       checkUnusedDelay(request.raw.headers, warningsOf(request));
     }
-    return serializeExchangePublish(answer);
+    return serializeExchangePublish(result);
   },
 });
 
@@ -86,12 +86,12 @@ export async function takeRoutedPublish<Result>(
 ): Promise<Result> {
   const body = await readBody(raw, bodies);
   try {
-    const { built, options: given } = parsePublish(body.bytes, {
+    const { built, options: inBody } = parsePublish(body.bytes, {
       headers: raw.headers,
       warnings: warningsOf({ raw }),
       query,
     });
-    const options = mergeOptions(query, given);
+    const options = mergeOptions(query, inBody);
     rejectStreamOptions(options);
     const publisher = publisherClaim(options, built);
     const { batch, delayed } = built;
@@ -101,8 +101,8 @@ export async function takeRoutedPublish<Result>(
   }
 }
 
-export function serializeExchangePublish(answer: ExchangeResult) {
-  const { routed, destinations, unrouted, deduplicated, repeatable } = answer;
+export function serializeExchangePublish(result: ExchangeResult) {
+  const { routed, destinations, unrouted, deduplicated, repeatable } = result;
   const repeat = retryAdvice(destinations, repeatable);
   return {
     routed,
@@ -115,7 +115,7 @@ export function serializeExchangePublish(answer: ExchangeResult) {
 }
 
 function heldBy({ outcome }: RoutedOutcome): readonly DelayedReceipt[] {
-  return 'answer' in outcome ? outcome.answer.held : [];
+  return 'published' in outcome ? outcome.published.held : [];
 }
 
 export function failuresOf({ destinations }: ExchangeResult): readonly unknown[] {
@@ -126,15 +126,15 @@ function serializeOutcome({ destination, outcome }: RoutedOutcome) {
   const { kind, name, id } = destination;
   const named = { [publicKind(destination)]: name };
   const own = kind === 'stream' ? { stream_id: id } : { exchange_id: id };
-  if ('answer' in outcome) {
-    const { answer } = outcome;
-    const { held: _, stream_id: _id, ...fields } = serializePublish(answer);
+  if ('published' in outcome) {
+    const { published } = outcome;
+    const { held: _, stream_id: _id, ...fields } = serializePublish(published);
     // The offsets of an exchange's delay buffer are internal.
-    const reported = kind === 'stream' ? fields : { stored: 0, duplicates: answer.duplicates };
+    const reported = kind === 'stream' ? fields : { stored: 0, duplicates: published.duplicates };
     return { ...named, outcome: outcome.kind, ...reported, ...own };
   }
   const nothing = { ...named, outcome: outcome.kind, stored: 0, duplicates: 0, ...own };
-  if (outcome.kind === 'known') {
+  if (outcome.kind === 'already_routed') {
     const nowhere = kind === 'stream' ? { start: null, end: null, timestamp: null } : {};
     return { ...nothing, ...nowhere, outcome: 'duplicate' as const, duplicates: outcome.messages };
   }
@@ -150,10 +150,10 @@ export function serializeFailure(outcome: FailedOutcome) {
 }
 
 function failureFields(error: unknown) {
-  const matchesEtag = error instanceof StoreError;
-  const sideEffects: SideEffects = matchesEtag ? error.sideEffects : 'possible';
+  const isStoreError = error instanceof StoreError;
+  const sideEffects: SideEffects = isStoreError ? error.sideEffects : 'possible';
   return {
-    code: matchesEtag ? CODE_OF_STORE[error.kind] : 'internal',
+    code: isStoreError ? CODE_OF_STORE[error.kind] : 'internal',
     message: STORE_DETAIL[sideEffects],
     side_effects: sideEffects,
   };
@@ -167,7 +167,7 @@ export function retryAdvice(
   repeatable: ExchangeResult['repeatable'],
 ) {
   const isTaken = ({ outcome: { kind } }: HasOutcome) =>
-    kind === 'stored' || kind === 'duplicate' || kind === 'held' || kind === 'known';
+    kind === 'stored' || kind === 'duplicate' || kind === 'held' || kind === 'already_routed';
   if (destinations.every(isTaken)) return undefined;
   if (repeatable !== 'no') {
     const same = repeatable === 'named' ? 'publisher and ids' : 'values';

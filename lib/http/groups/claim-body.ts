@@ -83,8 +83,10 @@ function truncatedReason(reason: string): string {
 }
 
 function selectionOf({ offsets, through, all }: SelectionBody, fieldPath: string): Selection {
-  const given = Object.entries({ offsets, through, all }).filter(([, one]) => one !== undefined);
-  const [, second] = given;
+  const specified = Object.entries({ offsets, through, all }).filter(
+    ([, one]) => one !== undefined,
+  );
+  const [, second] = specified;
   if (second !== undefined) {
     const field = `${fieldPath}${second[0]}`;
     throw invalid(field, `${field}: offsets, through and all are mutually exclusive`);

@@ -89,7 +89,7 @@ export function claimRoutes<Reference>(target: ClaimTarget<Reference>): Route[] 
         const format = query.body_format ?? query.body;
         const receive: Receive = (options, signal) =>
           target.receive(components, { ...target.reference(params), ...options }, signal);
-        const bytes = receivedJson(await receiveInTurn(request, receive, receiveOf(body)), {
+        const bytes = receivedJson(await receiveAndYield(request, receive, receiveOf(body)), {
           base64: format === 'base64',
           parsed: format === 'parsed',
           isQueue: target.isQueue,
@@ -220,7 +220,7 @@ export function batchBytesMax(request: RouteRequest): number {
   );
 }
 
-async function receiveInTurn(
+async function receiveAndYield(
   request: RouteRequest,
   receive: Receive,
   input: ReturnType<typeof receiveOf>,
@@ -230,9 +230,9 @@ async function receiveInTurn(
   const takeTurn = () => request.turns.pages.take();
   try {
     if (lifetime.signal.aborted) throw cancelled();
-    const wanted = { ...boundedWait(request, input), bytesMax, takeTurn };
-    const received = await receive(wanted, lifetime.signal);
-    const chunks = received.given?.chunks ?? [];
+    const requested = { ...boundedWait(request, input), bytesMax, takeTurn };
+    const received = await receive(requested, lifetime.signal);
+    const chunks = received.delivered?.chunks ?? [];
     const bytes = chunks.reduce((sum, chunk) => sum + chunk.bytes, 0);
     request.unsent.add(bytes);
     if (bytes > LARGE_PAGE_BYTES) await takeTurn();

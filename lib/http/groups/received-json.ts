@@ -47,23 +47,23 @@ function render(
   received: ReceivedResponse,
   { base64, parsed, waited, isQueue }: ReceivedForm,
 ): Uint8Array<ArrayBuffer> {
-  const { given, gap, clamped, committed, member, isCut, location } = received;
+  const { delivered, gap, clamped, committed, member, isCut, location } = received;
   const writer = new ByteWriter();
   const claimed = {
-    claim: given?.token ?? null,
-    deadline: given?.claim.deadlineMs ?? null,
+    claim: delivered?.token ?? null,
+    deadline: delivered?.claim.deadlineMs ?? null,
     member,
     ...location,
   };
   writer.utf8(`${JSON.stringify(claimed).slice(0, -1)},"messages":[`);
-  if (given !== undefined) writeBatch(writer, given, { base64, parsed, location, isQueue });
-  const facts = {
+  if (delivered !== undefined) writeBatch(writer, delivered, { base64, parsed, location, isQueue });
+  const fields = {
     ...(gap && { gap: serializeGap(gap) }),
     ...(clamped && { clamped }),
     committed,
-    poll_after_ms: given === undefined && !waited && !isCut ? POLL_AFTER_MS : 0,
+    poll_after_ms: delivered === undefined && !waited && !isCut ? POLL_AFTER_MS : 0,
   };
-  writer.utf8(`],${JSON.stringify(facts).slice(1)}`);
+  writer.utf8(`],${JSON.stringify(fields).slice(1)}`);
   return writer.finish();
 }
 

@@ -155,15 +155,15 @@ function setRoute({ kind, path, id, noun, permission }: Variant): Route {
     errors: [...STORE_ERRORS, 'invalid_name', 'invalid_setting'],
     example: { body: JSON.stringify(EXAMPLE) },
     async handle({ components, params, body }) {
-      const { wanted } = accepted(
-        tryParse(() => ({ wanted: parsePolicy(kind, params.policy, body) })),
+      const { policy } = accepted(
+        tryParse(() => ({ policy: parsePolicy(kind, params.policy, body) })),
       );
       const { before, progress: rollout } = await changePolicies(components, (existing) =>
-        withPolicies(existing, [wanted]),
+        withPolicies(existing, [policy]),
       );
       return {
-        created: !before.some(isPolicy(wanted)),
-        value: { ...policyFields(wanted), rollout },
+        created: !before.some(isPolicy(policy)),
+        value: { ...policyFields(policy), rollout },
       };
     },
   });

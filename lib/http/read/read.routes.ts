@@ -208,6 +208,6 @@ function readFilter(
   const syntax = /^\s*[[{]/.test(source.text) && describeSyntaxError(Buffer.from(source.text));
   throw new LogError(syntax ? `${parsed.reason}: ${syntax}` : parsed.reason, {
     code: 'invalid_filter',
-    details: { field: parsed.place },
+    details: { field: parsed.path },
   });
 }

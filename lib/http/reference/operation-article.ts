@@ -60,12 +60,12 @@ function resolveParameter(
 }
 
 function parametersPart(parameters: readonly (Parameter | undefined)[]): readonly Html[] {
-  const places = [
+  const locations = [
     ['path', 'Path'],
     ['query', 'Query parameters'],
     ['header', 'Request headers'],
   ] as const;
-  return places.flatMap(([location, title]) => {
+  return locations.flatMap(([location, title]) => {
     const there = parameters.filter((parameter) => parameter !== undefined);
     const rows = there.filter((parameter) => parameter.in === location);
     return rows.length === 0 ? [] : [html`<h4>${title}</h4>${parameterTable(rows)}`];

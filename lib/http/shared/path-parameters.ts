@@ -166,21 +166,21 @@ export async function explainNotFound(error: unknown, request: RouteRequest): Pr
   if (!(error instanceof LogError)) return error;
   const { code, details, sideEffects } = error;
   if (code !== 'stream_not_found' && code !== 'queue_not_found') return error;
-  const wanted = code === 'queue_not_found' ? 'queue' : 'stream';
-  const message = await otherKind(request, wanted).catch(() => undefined);
+  const expected = code === 'queue_not_found' ? 'queue' : 'stream';
+  const message = await otherKind(request, expected).catch(() => undefined);
   return message === undefined ? error : new LogError(message, { code, details, sideEffects });
 }
 
 async function otherKind(
   { components, param }: RouteRequest,
-  wanted: 'queue' | 'stream',
+  expected: 'queue' | 'stream',
 ): Promise<string | undefined> {
-  const stream = parseStreamName(param(wanted));
+  const stream = parseStreamName(param(expected));
   if (stream.kind !== 'ok') return undefined;
   const state = await components.log.tail(stream.name);
   if (state !== undefined) {
     const actual = state.settings.queue ? 'queue' : 'stream';
-    return actual === wanted ? undefined : wrongKind(stream.name, actual, 'not_found').message;
+    return actual === expected ? undefined : wrongKind(stream.name, actual, 'not_found').message;
   }
   const parsed = parseSuperStreamName(param('stream'));
   if (parsed.kind !== 'ok' || !(await components.superStreams.load(parsed.name))) return undefined;

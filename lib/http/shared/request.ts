@@ -70,8 +70,8 @@ export interface RouteRequest extends HttpOptions, ResponseContext {
 export const URL_BYTES_MAX = 16 * 1024;
 
 /** Uses the client's id if it is safe in a header and a log line. */
-export function requestIdFrom(given: string | null, { components }: HttpOptions): string {
-  return given !== null && /^[!-~]{1,128}$/.test(given) ? given : components.random.hex128();
+export function requestIdFrom(header: string | null, { components }: HttpOptions): string {
+  return header !== null && /^[!-~]{1,128}$/.test(header) ? header : components.random.hex128();
 }
 
 export function checkRequest({

@@ -72,8 +72,8 @@ export function sha256(text: string): string {
 }
 
 /** RFC 9110: a list of tags, each perhaps marked as weak, or `*`. */
-function matches(given: string | null, etag: string): boolean {
-  const tags = (given ?? '').split(',').map((tag) => tag.trim().replace(/^W\//, ''));
+function matches(header: string | null, etag: string): boolean {
+  const tags = (header ?? '').split(',').map((tag) => tag.trim().replace(/^W\//, ''));
   return tags.includes(etag) || tags.includes('*');
 }
 

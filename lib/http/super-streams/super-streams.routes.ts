@@ -198,15 +198,15 @@ export const superStreamPublishRoute = defineRoute({
     body: '{"messages":[{"json":{"page":"/"},"key":"visitor-7"}]}',
   },
   async handle({ request, params: { super_stream: superStream }, query }) {
-    const answer = await takeRoutedPublish(request, query, (routed) =>
+    const result = await takeRoutedPublish(request, query, (routed) =>
       publishToSuperStream(request.components, { superStream, ...routed }),
     );
     // The response is 200, so these failures are not logged anywhere else.
-    for (const error of partitionFailures(answer)) {
+    for (const error of partitionFailures(result)) {
       const fields = { ...logFields(request), super_stream: superStream, error };
       request.telemetry.error('partition_failed', fields);
     }
-    const response = serializeSuperStreamPublish(answer);
+    const response = serializeSuperStreamPublish(result);
     if (response.held.length === 0) checkUnusedDelay(request.raw.headers, warningsOf(request));
     return response;
   },
@@ -255,7 +255,7 @@ function serializeSuperStreamPublish({ partitions, repeatable }: SuperStreamResu
     partitions: reported,
     ...(repeat && { repeat }),
     held: serializeReceipts(
-      partitions.flatMap(({ outcome }) => ('answer' in outcome ? outcome.answer.held : [])),
+      partitions.flatMap(({ outcome }) => ('published' in outcome ? outcome.published.held : [])),
     ),
   };
 }
@@ -266,9 +266,9 @@ function partitionFailures({ partitions }: SuperStreamResult): readonly unknown[
 
 function serializeOutcome({ number, stream, outcome }: PartitionOutcome) {
   const named = { partition: number, stream, outcome: outcome.kind };
-  if (!('answer' in outcome)) {
+  if (!('published' in outcome)) {
     return { ...named, stored: 0, duplicates: 0, ...serializeFailure(outcome) };
   }
-  const { held: _, ...fields } = serializePublish(outcome.answer);
+  const { held: _, ...fields } = serializePublish(outcome.published);
   return { ...named, ...fields };
 }

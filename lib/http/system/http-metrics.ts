@@ -121,8 +121,8 @@ export class RouteMetrics {
     this.#seconds.observe(elapsedMs / 1000);
   }
 
-  #create(given: string, status: number): Counter {
-    const method = METHODS.has(given) ? given : 'other';
+  #create(rawMethod: string, status: number): Counter {
+    const method = METHODS.has(rawMethod) ? rawMethod : 'other';
     const { requests } = this.#families;
     const counter = requests.with({ route: this.#route, method, status: String(status) });
     if (method === 'other') return counter;

@@ -28,7 +28,7 @@ export interface SaveOffsetRequest {
   /** The first unread offset. */
   readonly next: number;
   /** The field and value that the client sent, for error messages. */
-  readonly given: { readonly field: string; readonly value: number };
+  readonly input: { readonly field: string; readonly value: number };
 }
 
 export async function saveOffset(
@@ -45,13 +45,13 @@ export async function saveOffset(
 export async function storeOffset(
   { consumers, clock, metrics }: Components,
   { streamId }: StreamState,
-  { stream, name, kind, next, given }: SaveOffsetRequest,
+  { stream, name, kind, next, input }: SaveOffsetRequest,
 ): Promise<StoredOffset> {
   if (isNeverStored(name)) throw neverStored(name);
   const change = { kind, next: offset(next), nowMs: clock.nowMs() };
   const outcome = await consumers.save(streamId, name, change);
   if (outcome === undefined) throw streamNotFound(stream);
-  if (outcome.kind === 'beyond') throw beyond(given, outcome.next);
+  if (outcome.kind === 'beyond') throw beyond(input, outcome.next);
   metrics.storedOffsets.add(1);
   return outcome.stored;
 }
@@ -136,7 +136,7 @@ function neverStored(name: ConsumerName): LogError {
   );
 }
 
-function beyond({ field, value }: SaveOffsetRequest['given'], next: number): LogError {
+function beyond({ field, value }: SaveOffsetRequest['input'], next: number): LogError {
   return new LogError(`${field} is ${value}, but the stream ends at ${next}`, {
     code: 'invalid_request',
     details: { field, next },

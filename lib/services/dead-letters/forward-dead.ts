@@ -150,11 +150,11 @@ async function routeRows(
     death,
   }: { readonly rows: readonly DeliveryRow[]; readonly death: Omit<CopyPlan, 'copies'> },
 ) {
-  const wanted = takeLowest(runsOfRows(rows), STEP_MESSAGES_MAX);
+  const runs = takeLowest(runsOfRows(rows), STEP_MESSAGES_MAX);
   const router = new DeadLetterRouter(components, loaded);
   const routed: (PlannedMessage & { readonly offset: number; readonly loss?: LossReason })[] = [];
-  let [total, end] = [0, endOfRuns(wanted)];
-  for await (const messages of readStored(components.log, loaded, wanted)) {
+  let [total, end] = [0, endOfRuns(runs)];
+  for await (const messages of readStored(components.log, loaded, runs)) {
     if (total >= REQUEST_BYTES_MAX && messages[0]) {
       end = messages[0].offset;
       break;
@@ -174,7 +174,7 @@ async function routeRows(
   const { count, sendings } =
     routed.length === 0 ? { count: 0, sendings: [] } : planRelease(routed);
   return {
-    covered: belowOffset(wanted, routed[count]?.offset ?? end),
+    covered: belowOffset(runs, routed[count]?.offset ?? end),
     copies: sendings.map(({ destination: { name, id }, indexes }) => ({
       name,
       id,

@@ -66,8 +66,8 @@ export function delayMessages(
   { nowMs, ids, removesHeader }: DelayOptions,
 ): DelayedBatch {
   if (held.length === 0) return { batch, delays: [] };
-  const places = held.map(({ index }) => index);
-  const changed = recordsAt(batch.records, places).map((bytes) => {
+  const indexes = held.map(({ index }) => index);
+  const changed = recordsAt(batch.records, indexes).map((bytes) => {
     const record = decodeRecord(new VarintReader(bytes));
     return stamped(removesHeader ? withoutHeaders(record, DELAY_NAMES) : record, nowMs);
   });
@@ -77,7 +77,7 @@ export function delayMessages(
     return { index, id: ids.mint(dueMs, nowMs), bytes: recordBytes(record) };
   });
   const replaced = changed.map((record) => encodeRecords([record]));
-  return { batch: { ...batch, ...replaceRecords(batch, places, replaced) }, delays };
+  return { batch: { ...batch, ...replaceRecords(batch, indexes, replaced) }, delays };
 }
 
 /** Records the arrival time in a property, because the timestamp will be the release time (SPEC L7). */

@@ -35,8 +35,8 @@ export function withPlainName(headers: Uint8Array, copies: unknown): Uint8Array 
   return Buffer.concat([Buffer.from(member), rest.subarray(1)]);
 }
 
-function includes(bytes: Uint8Array, wanted: Buffer): boolean {
-  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).includes(wanted);
+function includes(bytes: Uint8Array, needle: Buffer): boolean {
+  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).includes(needle);
 }
 
 function hide(chunk: StoredChunk): StoredChunk {

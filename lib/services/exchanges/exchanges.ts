@@ -97,8 +97,8 @@ export function rejectDefault(name: ExchangeReference): ExchangeName {
   );
 }
 
-function requireSameSettings(wanted: ExchangeSettings, existing: ExchangeSettings): void {
-  const difference = exchangeDifference(wanted, existing);
+function requireSameSettings(requested: ExchangeSettings, existing: ExchangeSettings): void {
+  const difference = exchangeDifference(requested, existing);
   if (difference === undefined) return;
   const { field, expected, actual } = difference;
   throw new LogError(

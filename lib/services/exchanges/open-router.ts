@@ -35,7 +35,7 @@ export interface OpenRouter extends Router {
   /** Set if the exchange is delayed (SPEC L1). */
   readonly holding?: ExchangeDestination;
   /** Reports destinations that turned out to be deleted. */
-  forget(gone: readonly StreamDestination[]): Promise<void>;
+  pruneBindings(gone: readonly StreamDestination[]): Promise<void>;
 }
 
 export async function openRouter(
@@ -43,7 +43,7 @@ export async function openRouter(
   name: ExchangeReference,
 ): Promise<OpenRouter> {
   if (name === DEFAULT_EXCHANGE)
-    return { name, route: nameRouter(components), forget: async () => {} };
+    return { name, route: nameRouter(components), pruneBindings: async () => {} };
   let graph = await components.exchanges.routes(name);
   if (graph === undefined && STANDARD_EXCHANGES.has(name)) {
     await loadExchange(components, name);
@@ -56,7 +56,7 @@ export async function openRouter(
   return {
     name,
     route: (message, gone) => routeMessage(graph, message, { gone }),
-    forget: (gone) => graph.forget(gone),
+    pruneBindings: (gone) => graph.pruneBindings(gone),
     ...(deduplication && { deduplicating: { exchangeId, deduplication } }),
     ...(delayed && { holding: { name, id: exchangeId } }),
   };

@@ -64,7 +64,7 @@ export interface RoutedOutcome {
   readonly outcome:
     | Exclude<DestinationOutcome, { kind: 'gone' | 'changed' }>
     /** The routing records show that the destination already has all its messages. */
-    | { readonly kind: 'known'; readonly messages: number };
+    | { readonly kind: 'already_routed'; readonly messages: number };
 }
 
 /** Throws the store's error if every destination failed. */
@@ -121,11 +121,11 @@ export async function publishToExchange(
     });
     for (const { destination, messages } of routed.duplicates.values()) {
       if (routed.sendings.has(destination.id)) continue;
-      outcomes.set(destination.id, { destination, outcome: { kind: 'known', messages } });
+      outcomes.set(destination.id, { destination, outcome: { kind: 'already_routed', messages } });
     }
     if (!isDone.every(Boolean)) continue;
     const streams = lost.filter((one) => one.kind === 'stream');
-    if (streams.length > 0) await router.forget(streams);
+    if (streams.length > 0) await router.pruneBindings(streams);
     components.metrics.dropped.unroutable.add(routed.unrouted.length);
     return resultOf([...outcomes.values()], routed, repeatableBy(request, values));
   }
@@ -156,9 +156,9 @@ function withDuplicates(
 ): RoutedOutcome {
   const { destination, outcome } = routed;
   const { messages = 0 } = duplicateCounts.get(destination.id) ?? {};
-  if (messages === 0 || !('answer' in outcome)) return routed;
-  const duplicates = outcome.answer.duplicates + messages;
-  return { ...routed, outcome: { ...outcome, answer: { ...outcome.answer, duplicates } } };
+  if (messages === 0 || !('published' in outcome)) return routed;
+  const duplicates = outcome.published.duplicates + messages;
+  return { ...routed, outcome: { ...outcome, published: { ...outcome.published, duplicates } } };
 }
 
 function repeatableBy(
@@ -181,7 +181,7 @@ function resultOf(
   if (failures.length > 0 && failures.length === destinations.length) throw worstFailure(failures);
   const routed = destinations.some(
     ({ outcome: { kind } }) =>
-      kind === 'stored' || kind === 'duplicate' || kind === 'held' || kind === 'known',
+      kind === 'stored' || kind === 'duplicate' || kind === 'held' || kind === 'already_routed',
   );
   return {
     routed,
@@ -201,7 +201,7 @@ function undeliveredOf(
   const undelivered = new Map<number, Undelivered>(unrouted.map((index) => [index, 'unrouted']));
   for (const { outcome, indexes = [] } of destinations) {
     const kind = outcome.kind === 'failed' ? 'failed' : 'rejected';
-    const missed = 'answer' in outcome ? outcome.overflow : indexes;
+    const missed = 'published' in outcome ? outcome.overflow : indexes;
     for (const index of missed ?? [])
       if (undelivered.get(index) !== 'failed') undelivered.set(index, kind);
   }

@@ -81,6 +81,6 @@ export async function recordLeads(
 ): Promise<readonly RecordedLead[] | undefined> {
   if (leads.length === 0) return [];
   const valueAttempts = leads.map(({ own, destinations }) => ({ ...own, destinations }));
-  const records = await exchanges.remember(exchange, valueAttempts, clock.nowMs());
+  const records = await exchanges.recordValues(exchange, valueAttempts, clock.nowMs());
   return records && leads.map((lead, at) => ({ ...lead, record: records[at] }));
 }

@@ -50,7 +50,7 @@ export interface DestinationBatch {
 export type DestinationOutcome =
   | {
       readonly kind: 'stored' | 'duplicate' | 'held';
-      readonly answer: PublishResult;
+      readonly published: PublishResult;
       /** With `storesPrefix`, the request indexes of the messages that did not fit. */
       readonly overflow?: readonly number[];
     }
@@ -122,7 +122,7 @@ async function send(
       timeMs: nowMs,
       ...(delays.length > 0 && { delays }),
       ...(own && { publisher: own }),
-      ...(records.length > 0 && { records: placedIn(indexes, records) }),
+      ...(records.length > 0 && { records: reindexed(indexes, records) }),
     };
     const { destination } = sending;
     const { outcome, count } =
@@ -133,8 +133,8 @@ async function send(
       return await sendInHalves(components, sending, options);
     const request = { stream: target.stream, ...(own && { publisher: own }) };
     const result = destinationOutcome(outcome, { request, delays, sending });
-    if (!('answer' in result)) return result;
-    notifyDelayed(components, result.answer);
+    if (!('published' in result)) return result;
+    notifyDelayed(components, result.published);
     return count < batch.count ? { ...result, overflow: indexes.slice(count) } : result;
   } catch (error) {
     return { kind: 'failed', error };
@@ -155,7 +155,7 @@ async function sendInHalves(
     );
   const rest = indexes.slice(indexes.length >> 1);
   const first = await sendPart(indexes.slice(0, -rest.length));
-  if (!('answer' in first)) return first;
+  if (!('published' in first)) return first;
   if (first.overflow) return { ...first, overflow: [...first.overflow, ...rest] };
   const second = await sendPart(rest);
   return second.kind === 'rejected' && second.reason.code === 'queue_full'
@@ -214,7 +214,7 @@ function dueAmong(
   });
 }
 
-function placedIn(
+function reindexed(
   indexes: readonly number[],
   records: readonly RecordClaim[],
 ): readonly RecordClaim[] {
@@ -240,12 +240,12 @@ function destinationOutcome(
   { request, delays, sending }: Sent,
 ): DestinationOutcome {
   if (outcome.kind !== 'reject') {
-    const answer = publishResultOf(outcome, delays);
+    const published = publishResultOf(outcome, delays);
     // Map indexes in the destination's batch back to the request.
-    const held = answer.held.map(({ index, id }) => {
+    const held = published.held.map(({ index, id }) => {
       return { index: sending.indexes[index] ?? index, id };
     });
-    return { kind: outcome.kind, answer: { ...answer, held } };
+    return { kind: outcome.kind, published: { ...published, held } };
   }
   if (outcome.code === 'stream_not_found') return { kind: 'gone' };
   if (outcome.code === 'record_changed') return { kind: 'changed' };

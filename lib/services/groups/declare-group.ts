@@ -32,17 +32,17 @@ interface DeclareRequest {
 export async function declareGroup(
   components: Components,
   reference: GroupReference,
-  wanted: DeclareRequest,
+  requested: DeclareRequest,
 ): Promise<GroupDeclaration> {
   const { groups } = components;
   return await retryOnConflict('group', async () => {
     const { streamId } = await loadStream(components, reference.stream);
     const existing = await groups.load(streamId, reference.group);
     if (existing !== undefined) {
-      if (wanted.settings) requireSameSettings(wanted.settings, existing.entry.settings);
+      if (requested.settings) requireSameSettings(requested.settings, existing.entry.settings);
       return { created: false, entry: existing.entry };
     }
-    return await create(components, reference, wanted);
+    return await create(components, reference, requested);
   });
 }
 
@@ -118,8 +118,8 @@ export async function deleteGroup(
   return isRemoved;
 }
 
-function requireSameSettings(wanted: GroupSettings, existing: GroupSettings): void {
-  const difference = groupDifference(wanted, existing);
+function requireSameSettings(requested: GroupSettings, existing: GroupSettings): void {
+  const difference = groupDifference(requested, existing);
   if (difference === undefined) return;
   const { field, expected, actual } = difference;
   throw new LogError(

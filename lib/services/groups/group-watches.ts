@@ -8,7 +8,7 @@ import type { GroupReference } from './load-group.ts';
  * Receives that found the group empty wait in line. Only the first watches for messages, so that the cost of a message
  * does not depend on the number of idle workers.
  */
-export interface PlaceInLine extends Watch {
+export interface QueuedWatch extends Watch {
   /** Keeps an existing place. Returns whether this receive is first. */
   enter(): boolean;
   /** Wakes the new first receive. After a delivery it wakes two, so that a burst reaches all in a few rounds. */
@@ -42,7 +42,7 @@ export class GroupWatches {
     return watch;
   }
 
-  placeInLine(reference: GroupReference, member: MemberName): PlaceInLine {
+  enqueue(reference: GroupReference, member: MemberName): QueuedWatch {
     const key = keyOf(reference);
     const watch = new GroupWatch(() => leave(false));
     const enter = () => {

@@ -2,7 +2,7 @@
 import type { MemberName } from '../../core/groups/group.ts';
 import { laneOfClaim } from '../../core/groups/group-state.ts';
 import { viewAfter } from '../../core/groups/group-view.ts';
-import { placesOf } from '../../core/groups/plan-lanes.ts';
+import { lanesOfMember } from '../../core/groups/plan-lanes.ts';
 import { planLeave, planRequeue } from '../../core/groups/plan-leave.ts';
 import { shortHash } from '../../core/groups/short-hash.ts';
 import type { Components } from '../components.ts';
@@ -18,7 +18,11 @@ export async function leaveGroup(
 ): Promise<boolean> {
   return await retryGroupUpdate(components, async () => {
     let { loaded, view } = await loadView(components, reference);
-    view = await withLanes(components, { loaded, view }, placesOf(view.state, shortHash(member)));
+    view = await withLanes(
+      components,
+      { loaded, view },
+      lanesOfMember(view.state, shortHash(member)),
+    );
     // Working from one snapshot bounds the loop. If the member keeps claiming, the last step conflicts.
     for (;;) {
       const step = planLeave(view, shortHash(member));

@@ -87,12 +87,12 @@ function inflightParts({ state, rows }: GroupView): readonly Part[] {
     const ofRows = claim.ofRows
       ? rows.filter(({ runs }) => common(runs, claim.runs).length > 0)
       : [];
-    const known = ofRows.map((row) => ({
+    const retried = ofRows.map((row) => ({
       runs: common(claim.runs, row.runs),
       delivery: inflight(row, claim),
     }));
     const fresh = without(claim.runs, runsOfRows(ofRows));
-    return [...known, { runs: fresh, delivery: inflight(FRESH, claim) }];
+    return [...retried, { runs: fresh, delivery: inflight(FRESH, claim) }];
   });
 }
 

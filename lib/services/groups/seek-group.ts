@@ -36,7 +36,7 @@ export async function seekGroup(
     const { first } = stream;
     const outcome = await components.groups.seek(entry, { epoch: state.epoch, target, first });
     if (outcome === 'gone') throw groupNotFound(reference);
-    if (outcome !== 'sought') return undefined;
+    if (outcome !== 'done') return undefined;
     notifyChange(components, reference);
     return { next: target, ...(gap && { gap }), ...(clamped && { clamped }) };
   });

@@ -106,8 +106,8 @@ export async function extendClaim(
     const { entry } = loaded;
     const index = laneOfClaim(n);
     const view = await viewOfLanes(components, loaded, [index]);
-    const wanted = { n, leaseMs: leaseMs ?? entry.settings.leaseMs };
-    const planned = planExtension(laneView(view, index), wanted);
+    const requested = { n, leaseMs: leaseMs ?? entry.settings.leaseMs };
+    const planned = planExtension(laneView(view, index), requested);
     if (planned.kind === 'lost' || entry.groupId !== groupId) throw claimLost(claim);
     const saved = await saveChange(components, loaded, inLane(index, planned.change));
     return saved && { deadlineMs: planned.deadlineMs };

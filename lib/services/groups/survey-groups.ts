@@ -77,15 +77,15 @@ async function surveyQueues(
   { streams, takeTurn }: { readonly streams: readonly StreamEntry[]; takeTurn(): Promise<void> },
 ): Promise<boolean> {
   const entries = streams.filter(({ settings }) => settings.queue);
-  const room = GROUPS_MAX - queues.length;
-  await inWaves(entries.slice(0, room), async ({ name }) => {
+  const capacity = GROUPS_MAX - queues.length;
+  await inWaves(entries.slice(0, capacity), async ({ name }) => {
     await takeTurn();
     const snapshot = await loadQueue(components, name).catch(ignoreGone);
     if (snapshot === undefined) return;
     const counts = await countQueue(components, snapshot);
     queues.push({ ...counts, name, oldestAgeMs: ageOf(counts.oldestMs, snapshot.view.nowMs) });
   });
-  return entries.length <= room;
+  return entries.length <= capacity;
 }
 
 function ageOf(oldestTimeMs: number | null | undefined, nowMs: number): number {

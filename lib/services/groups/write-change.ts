@@ -22,7 +22,7 @@ export async function writeChange(
 ): Promise<GroupState | undefined> {
   const outcome = await openRows.change(entry, change);
   if (outcome.kind === 'gone') throw groupNotFound(reference);
-  if (outcome.kind === 'refused') return undefined;
+  if (outcome.kind === 'conflict') return undefined;
   groupWatches.wake(reference);
   metrics.deadMessages.add(countNewlyDead(change));
   return outcome.state ?? state;

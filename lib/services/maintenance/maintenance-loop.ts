@@ -44,7 +44,7 @@ async function waitForNextRun(
   const pauseMs = Math.min(PAUSE_MS, everyMs);
   await clock.wait(pauseMs, signal);
   const waiting = linkAbort(signal);
-  const unsubscribe = maintenance.whenWanted?.(waiting.end);
+  const unsubscribe = maintenance.onRequest?.(waiting.end);
   await clock.wait(everyMs - pauseMs, waiting.signal);
   unsubscribe?.();
   waiting.end();

@@ -183,7 +183,7 @@ async function applyToExchange(
 /** A store's maintenance together with unfinished rollouts, so that neither can starve the other. */
 export function withPolicyRollout(maintenance: Maintenance, components: Components): Maintenance {
   return {
-    ...(maintenance.whenWanted && { whenWanted: maintenance.whenWanted.bind(maintenance) }),
+    ...(maintenance.onRequest && { onRequest: maintenance.onRequest.bind(maintenance) }),
     async run(signal) {
       const work = [
         maintenance.run(signal),

@@ -125,9 +125,9 @@ class ImportPlan {
     this.#exchangeSettings = new Map(exchanges.map(({ name, settings }) => [name, settings]));
   }
 
-  policies(wanted: readonly Policy[]): Step[] {
-    withPolicies(this.#policies, wanted);
-    const changed = wanted.filter((policy) => {
+  policies(requested: readonly Policy[]): Step[] {
+    withPolicies(this.#policies, requested);
+    const changed = requested.filter((policy) => {
       const before = this.#policies.find(isPolicy(policy));
       return this.#record(
         policy.kind === 'policy' ? 'policies' : 'operator_policies',
@@ -211,7 +211,7 @@ class ImportPlan {
   /** One step, because concurrent binds to one exchange would conflict. */
   async bindings(
     source: ExchangeName,
-    wanted: readonly BindingDefinition[],
+    requested: readonly BindingDefinition[],
     hash: ImportOptions['hash'],
   ): Promise<Step> {
     const entry = this.#exchanges.get(source);
@@ -219,7 +219,7 @@ class ImportPlan {
       ? await listAll((query) => this.#components.exchanges.bindings(entry, query))
       : [];
     const names = new Set(existing.map(({ name }) => name));
-    const missing = wanted.flatMap((binding) => {
+    const missing = requested.flatMap((binding) => {
       this.#checkBinding(binding);
       const key = propertiesKey(binding.routingKey, binding.arguments, hash);
       const name = bindingName(binding.destination, key);

@@ -36,7 +36,7 @@ export interface MessageInput {
   readonly properties?: JsonObject;
   readonly publishingId?: number;
   /** The requested delay and its field path, for error messages. */
-  readonly delay?: { readonly asked: RequestedDelay; readonly field: string };
+  readonly delay?: { readonly requested: RequestedDelay; readonly field: string };
 }
 
 export interface BuiltBatch {
@@ -71,22 +71,22 @@ export class BatchBuilder {
     return this.#bytes;
   }
 
-  /** `place` identifies the message in errors, such as `messages[3]` or `line 4`. */
-  add(input: MessageInput, place: string): void {
+  /** `path` identifies the message in errors, such as `messages[3]` or `line 4`. */
+  add(input: MessageInput, path: string): void {
     if (this.#records.length >= MESSAGES_PER_REQUEST_MAX) throw tooManyMessages();
 
-    const record = buildRecord(input, place);
+    const record = buildRecord(input, path);
     const bytes = recordBytes(record);
     const headersBytes = record.headers?.length ?? 0;
     const error =
       checkContentType(input.contentType) ?? checkSizes({ messageBytes: bytes, headersBytes });
-    if (error !== undefined) throw messageError(error, place);
+    if (error !== undefined) throw messageError(error, path);
 
     const { delay } = input;
     if (delay !== undefined) {
       this.#delayed.push({
         index: this.#records.length,
-        delay: delay.asked,
+        delay: delay.requested,
         field: delay.field,
       });
     }
@@ -122,15 +122,15 @@ export function bodyBatch(body: Uint8Array, contentType: string): Batch {
   return { count: 1, records, bytes: body.length, jsonChecked: true };
 }
 
-function buildRecord(input: MessageInput, place: string): WireRecord {
-  const headers = input.headers && storedHeaders(input.headers, place);
-  const properties = input.properties && storedProperties(input.properties, place);
+function buildRecord(input: MessageInput, path: string): WireRecord {
+  const headers = input.headers && storedHeaders(input.headers, path);
+  const properties = input.properties && storedProperties(input.properties, path);
   return {
     body: input.body,
     contentType: input.contentType,
-    ...(input.key !== undefined && { key: encodeText(input.key, `${place}.key`) }),
+    ...(input.key !== undefined && { key: encodeText(input.key, `${path}.key`) }),
     ...(input.routingKey !== undefined && {
-      routingKey: encodeText(input.routingKey, `${place}.routing_key`),
+      routingKey: encodeText(input.routingKey, `${path}.routing_key`),
     }),
     ...(headers && { headers }),
     ...(properties && { properties }),
@@ -149,11 +149,11 @@ export function encodeText(text: string, field: string): Uint8Array {
 /** Returns one line of JSON, because line-based responses embed it verbatim, or undefined if no headers remain. */
 function storedHeaders(
   { text, parsed }: NonNullable<MessageInput['headers']>,
-  place: string,
+  path: string,
 ): Uint8Array | undefined {
   const named = text.includes(BACKSLASH) ? namedBySource(text) : parsed;
   const plan = planHeaders(named);
-  if (plan.kind === 'reject') throw messageError(plan, place);
+  if (plan.kind === 'reject') throw messageError(plan, path);
   if (Object.keys(parsed).length === 0) return undefined;
   const kept = Object.hasOwn(named, 'BCC') ? withPlainName(text, named['BCC']) : text;
   // Compacting would remove the marks of HTTP headers.
@@ -178,21 +178,21 @@ function nonEmpty(objectText: Uint8Array): Uint8Array | undefined {
   return objectText.length > '{}'.length ? objectText : undefined;
 }
 
-function storedProperties(properties: JsonObject, place: string): Uint8Array | undefined {
+function storedProperties(properties: JsonObject, path: string): Uint8Array | undefined {
   const error = propertiesError(properties);
-  if (error !== undefined) throw invalid(`${place}.${error.field}`, `${place}: ${error.reason}`);
+  if (error !== undefined) throw invalid(`${path}.${error.field}`, `${path}: ${error.reason}`);
   const { expiration } = properties;
   const stored =
     typeof expiration === 'number' ? { ...properties, expiration: String(expiration) } : properties;
   return nonEmpty(Buffer.from(JSON.stringify(stored)));
 }
 
-function messageError(error: RejectedMessage, place: string): LogError {
+function messageError(error: RejectedMessage, path: string): LogError {
   const { limit, actual } = error;
-  return new LogError(`${place}: ${error.reason}`, {
+  return new LogError(`${path}: ${error.reason}`, {
     code: error.code,
     details: {
-      field: error.field === 'message' ? place : `${place}.${error.field}`,
+      field: error.field === 'message' ? path : `${path}.${error.field}`,
       ...(limit !== undefined && { limit }),
       ...(actual !== undefined && { actual }),
     },

@@ -59,11 +59,11 @@ export async function publishMessages(
 ): Promise<PublishResult> {
   if (request.batch.count === 0) return await publishNothing(components, request);
   const { appends, clock, random, delayedIds: ids } = components;
-  const { create, delayed = [], batch: given, ...append } = request;
+  const { create, delayed = [], batch: submitted, ...append } = request;
   const nowMs = clock.nowMs();
   const held = planDelays(delayed, nowMs);
   if (held.length > 0 && append.expectedOffset !== undefined) throw delayedWithExpectedOffset();
-  const { batch, delays } = delayMessages(given, held, { nowMs, ids, removesHeader: false });
+  const { batch, delays } = delayMessages(submitted, held, { nowMs, ids, removesHeader: false });
   const outcome = await appends.submit({
     ...append,
     batch,
@@ -75,12 +75,12 @@ export async function publishMessages(
   if (create && outcome.kind === 'reject' && outcome.code === 'stream_not_found')
     throw wrongKind(request.stream, 'queue', 'name_taken');
   if (outcome.kind === 'reject') throw rejectionError(outcome, request);
-  const answer = publishResultOf(outcome, delays);
-  notifyDelayed(components, answer);
+  const result = publishResultOf(outcome, delays);
+  notifyDelayed(components, result);
   // Also true for a named retry, which completes an interrupted creation.
-  if (create && (answer.start ?? answer.tail) === 0)
+  if (create && (result.start ?? result.tail) === 0)
     await applyToNewStreams(components, [request.stream]).catch(afterWrite);
-  return answer;
+  return result;
 }
 
 /** Wakes this process's release loop if a message is due before its next run. */
@@ -105,14 +105,14 @@ export function publishResultOf(
   const { duplicates, byValue = [], streamId: id } = outcome;
   const isHeld = new Set(outcome.kind === 'duplicate' ? [] : outcome.held);
   const held = delays.filter(({ index }) => isHeld.has(index));
-  const known = { duplicates, byValue, held, streamId: id };
+  const shared = { duplicates, byValue, held, streamId: id };
   if (outcome.kind === 'stored') {
     const { start, end, timeMs: timestampMs } = outcome;
-    return { start, end, tail: end, timestampMs, stored: end - start, ...known };
+    return { start, end, tail: end, timestampMs, stored: end - start, ...shared };
   }
   const range = outcome.kind === 'duplicate' ? outcome.range : undefined;
   const { start, end } = range ?? { start: null, end: null };
-  return { start, end, tail: outcome.next, timestampMs: null, stored: 0, ...known };
+  return { start, end, tail: outcome.next, timestampMs: null, stored: 0, ...shared };
 }
 
 export function rejectionError(

@@ -102,11 +102,11 @@ const NO_MESSAGES = {
 
 function requireSameQueue(
   { name, settings: { queue } }: StreamEntry,
-  wanted: QueueSettings | undefined,
+  requested: QueueSettings | undefined,
 ): void {
   if (queue?.is_deleted) return;
   if (queue === undefined) throw wrongKind(name, 'stream', 'name_taken');
-  const difference = wanted && queueDifference(wanted, queue.declared);
+  const difference = requested && queueDifference(requested, queue.declared);
   if (difference === undefined) return;
   const { field } = difference;
   const [expected, actual] = [scalarOf(difference.expected), scalarOf(difference.actual)];

@@ -21,14 +21,14 @@ export interface QueuePublish extends Pick<PublishRequest, 'batch' | 'publisher'
 
 export async function publishToQueue(
   components: Components,
-  { queue, batch: given, publisher, delayed = [] }: QueuePublish,
+  { queue, batch: submitted, publisher, delayed = [] }: QueuePublish,
 ): Promise<PublishResult> {
   const stream = await loadQueueStream(components, queue);
   const { streamId, next } = stream;
-  if (given.count === 0)
+  if (submitted.count === 0)
     return publishResultOf({ kind: 'duplicate', duplicates: 0, next, streamId }, []);
   const nowMs = components.clock.nowMs();
-  const { batch, delays } = delayMessages(given, planDelays(delayed, nowMs), {
+  const { batch, delays } = delayMessages(submitted, planDelays(delayed, nowMs), {
     nowMs,
     ids: components.delayedIds,
     removesHeader: false,

@@ -12,7 +12,7 @@ import {
 } from '../../core/groups/offset-runs.ts';
 import { offset } from '../../core/log/ids.ts';
 import type { StreamState } from '../../core/log/stream-state.ts';
-import type { MessageFacts } from '../../core/queues/plan-index.ts';
+import type { MessageAttributes } from '../../core/queues/plan-index.ts';
 import { queueView, withQueueState } from '../../core/queues/plan-sweep.ts';
 import type { LogStore, StoredChunk } from '../../ports/log-store.ts';
 import { LostMessages, StoreError } from '../../ports/store-error.ts';
@@ -88,21 +88,26 @@ function messagesIn(
   return messages;
 }
 
-export async function readFacts(
+export async function readAttributes(
   log: LogStore,
   loaded: LoadedGroup,
   runs: OffsetRuns,
-): Promise<readonly MessageFacts[]> {
-  const facts: MessageFacts[] = [];
+): Promise<readonly MessageAttributes[]> {
+  const attributes: MessageAttributes[] = [];
   for await (const messages of readStored(log, loaded, runs))
     for (const { offset: at, timeMs, record } of messages)
-      facts.push({ offset: at, timeMs, bytes: recordBytes(record), ...deliveryProperties(record) });
-  return facts;
+      attributes.push({
+        offset: at,
+        timeMs,
+        bytes: recordBytes(record),
+        ...deliveryProperties(record),
+      });
+  return attributes;
 }
 
 export function deliveryProperties({
   properties,
-}: WireRecord): Pick<MessageFacts, 'priority' | 'expirationMs'> {
+}: WireRecord): Pick<MessageAttributes, 'priority' | 'expirationMs'> {
   const { priority = 0, expiration = Number.POSITIVE_INFINITY } = parsePart(properties);
   return { priority: Number(priority), expirationMs: Number(expiration) };
 }

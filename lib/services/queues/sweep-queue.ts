@@ -52,7 +52,7 @@ import {
 } from '../groups/load-group.ts';
 import { rowPages } from '../groups/open-rows.ts';
 import { retryGroupUpdate, saveScheduled } from '../groups/save-change.ts';
-import { readFacts, readStored, releaseBytes, STEP_MESSAGES_MAX } from './queued-messages.ts';
+import { readAttributes, readStored, releaseBytes, STEP_MESSAGES_MAX } from './queued-messages.ts';
 
 export interface QueueSnapshot {
   readonly loaded: LoadedGroup;
@@ -168,7 +168,7 @@ async function readIndexPage(
 ): Promise<IndexPage> {
   const { totals, claimed } = view.state;
   const parked: DeliveryRow[] = [];
-  let known = end;
+  let scannedEnd = end;
   const from = totals.wideRows > 0 ? 0 : Math.max(first - ROW_SPAN, 0);
   const hasParked = totals.parked > 0 && first < claimed;
   for await (const page of hasParked
@@ -177,19 +177,19 @@ async function readIndexPage(
     parked.push(...page.filter((row) => !isDropped(row, first)));
     const reached = Math.max(...page.map(rowOffset));
     if (reached < Math.min(end, first + STEP_MESSAGES_MAX)) continue;
-    known = Math.min(end, reached);
+    scannedEnd = Math.min(end, reached);
     break;
   }
   const remaining = common(
-    runOf(first, known),
+    runOf(first, scannedEnd),
     unionOf(runsOfRows([...view.rows, ...parked]), leasedRuns(view), unscannedRuns(view)),
   );
   const runs = takeLowest(remaining, STEP_MESSAGES_MAX);
   return {
     first,
-    end: equalRuns(runs, remaining) ? known : endOfRuns(runs),
+    end: equalRuns(runs, remaining) ? scannedEnd : endOfRuns(runs),
     parked,
-    messages: await readFacts(log, loaded, runs),
+    messages: await readAttributes(log, loaded, runs),
   };
 }
 

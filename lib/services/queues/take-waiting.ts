@@ -61,8 +61,8 @@ export async function getFromQueue(
     const { loaded, view } = snapshot;
     const rowsMax = mode === 'peek' ? max : undefined;
     const parked = await firstParked(components, snapshot, rowsMax);
-    const wanted = leadingRuns(waitingRuns(view, parked), max, rowsMax);
-    const found = await collectRuns(components, loaded.stream.streamId, { wanted, bytesMax });
+    const candidates = leadingRuns(waitingRuns(view, parked), max, rowsMax);
+    const found = await collectRuns(components, loaded.stream.streamId, { candidates, bytesMax });
     if (found === undefined) return undefined;
     const runs = mode === 'remove' ? unionOf(found.runs, found.lost) : [];
     if (

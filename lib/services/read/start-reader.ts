@@ -108,8 +108,8 @@ async function commit(
   state: StreamState,
   { stream, consumer: { name, commit: next = 0 } }: ConsumerRequest,
 ): Promise<StoredOffset> {
-  const given = { field: 'commit', value: next };
-  return await storeOffset(components, state, { stream, name, kind: 'raise', next, given });
+  const input = { field: 'commit', value: next };
+  return await storeOffset(components, state, { stream, name, kind: 'advance', next, input });
 }
 
 /** Marks errors as having possible side effects if an offset was already committed (SPEC P7). */

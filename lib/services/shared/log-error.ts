@@ -78,13 +78,13 @@ export function queueNotFound(queue: string): LogError {
 
 /** Queues and streams share one namespace (SPEC Q1). */
 export function wrongKind(name: string, actual: 'queue' | 'stream', code: ErrorCode): LogError {
-  const [wanted, usage] =
+  const [requested, usage] =
     actual === 'queue'
       ? ['stream', 'use /v1/queues/{queue}']
       : ['queue', 'read it with GET /v1/streams/{stream}/messages'];
   return new LogError(
-    `${JSON.stringify(name)} is a ${actual}, not a ${wanted}; ${code === 'name_taken' ? 'choose another name' : usage}`,
-    { code, details: { [wanted]: name } },
+    `${JSON.stringify(name)} is a ${actual}, not a ${requested}; ${code === 'name_taken' ? 'choose another name' : usage}`,
+    { code, details: { [requested]: name } },
   );
 }
 

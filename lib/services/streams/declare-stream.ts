@@ -15,24 +15,24 @@ export interface Declaration {
   readonly description: StreamDescription;
 }
 
-/** If `wanted` is undefined, an existing stream is accepted with any settings. */
+/** If `requested` is undefined, an existing stream is accepted with any settings. */
 export async function declareStream(
   components: Components,
   name: StreamName,
-  wanted: StreamSettings | undefined,
+  requested: StreamSettings | undefined,
 ): Promise<Declaration> {
   const { catalog, clock, random } = components;
   return await retryOnConflict('stream', async () => {
     const existing = await catalog.load(name);
     if (existing?.settings.queue) throw wrongKind(name, 'queue', 'name_taken');
     if (existing !== undefined) {
-      if (wanted !== undefined) requireSameSettings(wanted, existing);
+      if (requested !== undefined) requireSameSettings(requested, existing);
       return { created: false, description: await describeStream(components, name) };
     }
     const created = await createWithPolicy(components, {
       name,
       streamId: streamId(random.hex128()),
-      settings: wanted ?? {},
+      settings: requested ?? {},
       createdMs: clock.nowMs(),
     });
     if (created) return { created, description: await describeStream(components, name) };
@@ -49,10 +49,10 @@ export async function rejectReserved({ superStreams, catalog }: Components, name
 }
 
 function requireSameSettings(
-  wanted: StreamSettings,
+  requested: StreamSettings,
   { settings: existing, superStream }: StreamEntry,
 ): void {
-  const difference = firstDifference(wanted, existing);
+  const difference = firstDifference(requested, existing);
   if (difference === undefined) return;
 
   const { field, expected, actual } = difference;

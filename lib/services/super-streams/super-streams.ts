@@ -24,20 +24,20 @@ export interface DeclaredSuperStream {
   readonly entry: SuperStreamEntry;
 }
 
-/** If `wanted` is undefined, an existing super stream is accepted with any settings. */
+/** If `requested` is undefined, an existing super stream is accepted with any settings. */
 export async function declareSuperStream(
   components: Components,
   name: SuperStreamName,
-  wanted: SuperStreamDeclaration | undefined,
+  requested: SuperStreamDeclaration | undefined,
 ): Promise<DeclaredSuperStream> {
   const { superStreams } = components;
   const declared = await retryOnConflict('super stream', async () => {
     const existing = await superStreams.load(name);
     if (existing !== undefined) {
-      if (wanted !== undefined) requireSameSettings(wanted, existing);
+      if (requested !== undefined) requireSameSettings(requested, existing);
       return { created: false, entry: existing };
     }
-    const entry = newEntry(components, name, wanted);
+    const entry = newEntry(components, name, requested);
     const creation = await superStreams.create(entry);
     if (creation.kind === 'created') return { created: true, entry };
     rejectTaken(name, creation);
@@ -54,20 +54,20 @@ export async function declareSuperStream(
 function newEntry(
   { random, clock }: Components,
   name: SuperStreamName,
-  wanted: SuperStreamDeclaration | undefined,
+  requested: SuperStreamDeclaration | undefined,
 ): SuperStreamEntry {
-  if (wanted === undefined) {
+  if (requested === undefined) {
     throw invalid(
       'partitions',
       `super stream ${JSON.stringify(name)} does not exist; specify partitions or binding_keys to create it`,
     );
   }
-  const error = partitionNameError(name, wanted.layout.partitions);
+  const error = partitionNameError(name, requested.layout.partitions);
   if (error !== undefined) {
     throw new LogError(error, { code: 'invalid_name', details: { field: 'super_stream' } });
   }
   const id = superStreamId(random.hex128());
-  return { name, superStreamId: id, ...wanted, createdMs: clock.nowMs() };
+  return { name, superStreamId: id, ...requested, createdMs: clock.nowMs() };
 }
 
 function rejectTaken(name: SuperStreamName, creation: SuperStreamCreation): void {
@@ -78,7 +78,7 @@ function rejectTaken(name: SuperStreamName, creation: SuperStreamCreation): void
       { code: 'name_taken', details: { stream } },
     );
   }
-  if (creation.kind === 'under_way') {
+  if (creation.kind === 'in_progress') {
     throw new LogError(
       `super stream ${JSON.stringify(name)} is being created with different settings`,
       {
@@ -90,10 +90,10 @@ function rejectTaken(name: SuperStreamName, creation: SuperStreamCreation): void
 }
 
 function requireSameSettings(
-  wanted: SuperStreamDeclaration,
+  requested: SuperStreamDeclaration,
   existing: SuperStreamDeclaration,
 ): void {
-  const difference = superStreamDifference(wanted, existing);
+  const difference = superStreamDifference(requested, existing);
   if (difference === undefined) return;
   const [expected, actual] = [plain(difference.expected), plain(difference.actual)];
   const { field } = difference;

@@ -22,7 +22,7 @@ test('C6: the two that were written first go from behind 100 000, and no other',
 
   await store.log.tail(STREAM);
   for (const n of [COUNT, COUNT + 1]) {
-    const change = { kind: 'raise', next: at(1), nowMs: store.clock.nowMs() } as const;
+    const change = { kind: 'advance', next: at(1), nowMs: store.clock.nowMs() } as const;
     await store.consumers.save(STREAM_ID, nameOf(n), change);
   }
   const { failed } = await store.maintenance.run(new AbortController().signal);

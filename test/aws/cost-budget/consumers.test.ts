@@ -22,7 +22,7 @@ async function openWithMessages(settings = {}) {
 
 const save = (
   { consumers, clock }: CountedStore,
-  { name = C, next = 1, kind = 'raise' as 'raise' | 'set' } = {},
+  { name = C, next = 1, kind = 'advance' as 'advance' | 'set' } = {},
 ) => consumers.save(STREAM_ID, name, { kind, next: at(next), nowMs: clock.nowMs() });
 
 test.each(['c', 'x'.repeat(255)].map(consumerName))(

@@ -89,9 +89,11 @@ test('X7 T13: a stream that is found to be gone is looked for once', async () =>
   await store.catalog.remove(STREAM, STREAM_ID);
   const graph = await route(store);
   const gone = [{ name: STREAM, id: STREAM_ID }];
-  const cost = await store.costOf(async () => await graph?.forget(gone));
+  const cost = await store.costOf(async () => await graph?.pruneBindings(gone));
   expect(cost).toMatchObject({ writeUnits: unbind.writeUnits });
-  expect(await other.costOf(async () => await (await route(other))?.forget([]))).toMatchObject({
+  expect(
+    await other.costOf(async () => await (await route(other))?.pruneBindings([])),
+  ).toMatchObject({
     writeUnits: 0,
   });
   const bindings = await store.table.query({ k: bindingPartition(exchangeIdOf(2)) });

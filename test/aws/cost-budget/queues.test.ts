@@ -39,7 +39,7 @@ async function setUp(settings) {
     async receive() {
       claim = (
         await receiveFromQueue(worker, { queue: 'q', max: 2, bytesMax: 1_000, waitMs: 0 }, signal)
-      ).given?.token;
+      ).delivered?.token;
     },
     settle: (rejection) =>
       settleInQueue(worker, 'q', { claim, selection: { kind: 'all' }, rejection }),

@@ -14,7 +14,7 @@ const destinations = [{ name: STREAM, id: STREAM_ID }];
 const tries = (values: readonly string[]) =>
   values.map((value, at) => ({ value, rid: `${at}`.padStart(32, '0'), destinations }));
 const remember = ({ exchanges }: CountedStore, ...values: readonly string[]) =>
-  exchanges.remember(exchange, tries(values), 1_000);
+  exchanges.recordValues(exchange, tries(values), 1_000);
 
 /** One message that carries all of these values, which is as many notes as if there were one for each. */
 async function commit(store: CountedStore, ...values: readonly string[]) {

@@ -172,7 +172,7 @@ test('T14: what killed functions left half done is done by others, and all of it
   const findings: AuditFinding[] = [];
   const watcher = {
     found: (finding: AuditFinding) => void findings.push(finding),
-    looked: () => {},
+    progress: () => {},
   };
   await createAwsAudit(context).run(watcher, new AbortController().signal);
   expect(findings).toEqual([]);

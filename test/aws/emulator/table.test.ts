@@ -56,7 +56,7 @@ describe('an item', () => {
       );
 
     expect(await put('1')).toEqual({ kind: 'done' });
-    expect(await put('2')).toEqual({ kind: 'refused', item: itemOf(key, { n: { N: '1' } }) });
+    expect(await put('2')).toEqual({ kind: 'conflict', item: itemOf(key, { n: { N: '1' } }) });
   });
 
   test('is deleted under a condition', async () => {
@@ -65,11 +65,11 @@ describe('an item', () => {
       table.delete({ key, condition: '#n = :n', values: { ':n': { N: n } } }, 'once');
 
     expect(await remove('2')).toEqual({
-      kind: 'refused',
+      kind: 'conflict',
       item: itemOf(key, { n: { N: '1' } }),
     });
     expect(await remove('1')).toEqual({ kind: 'done' });
-    expect(await remove('1')).toEqual({ kind: 'refused' });
+    expect(await remove('1')).toEqual({ kind: 'conflict' });
     expect(await table.delete({ key }, 'harmless')).toEqual({ kind: 'done' });
   });
 });
@@ -110,7 +110,7 @@ describe('an update', () => {
 
     expect(await table.update({ key, ...append }, 'once')).toEqual({ kind: 'done', item: after });
     expect(await table.update({ key, ...append }, 'once')).toEqual({
-      kind: 'refused',
+      kind: 'conflict',
       item: after,
     });
   });
@@ -118,7 +118,7 @@ describe('an update', () => {
   test('of an item that is not there is refused without one', async () => {
     const key = { k: 'gone', s: 't' };
 
-    expect(await table.update({ key, ...append }, 'once')).toEqual({ kind: 'refused' });
+    expect(await table.update({ key, ...append }, 'once')).toEqual({ kind: 'conflict' });
     expect(await table.get(key)).toBeUndefined();
   });
 

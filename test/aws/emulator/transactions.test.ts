@@ -55,7 +55,7 @@ test.each([
   const before = await content();
 
   expect(await table.transact(steps, token)).toEqual({
-    kind: 'refused',
+    kind: 'conflict',
     steps: [0, 1, 2, 3].map((step) =>
       step === index ? { conditionFailed: true, item: item(s, 7) } : { conditionFailed: false },
     ),
@@ -69,7 +69,7 @@ test('a step that refuses for want of its item has none', async () => {
   await table.delete({ key: key('c') }, 'harmless');
 
   expect(await table.transact(steps, token)).toEqual({
-    kind: 'refused',
+    kind: 'conflict',
     steps: [
       { conditionFailed: true },
       { conditionFailed: false },

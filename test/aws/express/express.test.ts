@@ -45,7 +45,10 @@ async function audit() {
   const kinds = [];
   const { table, objects, clock } = store;
   const context = createAwsContext({ table, objects, clock, meter: createPrometheusMeter() });
-  await createAwsAudit(context).run({ found: ({ kind }) => kinds.push(kind), looked() {} }, signal);
+  await createAwsAudit(context).run(
+    { found: ({ kind }) => kinds.push(kind), progress() {} },
+    signal,
+  );
   return kinds;
 }
 

@@ -176,7 +176,7 @@ describe('rows', () => {
   test('S6: one that is written twice was planned from a torn read, and is refused', async () => {
     const { store, key } = await openGroup();
     const rows = [{ after: rowOf([1, 2]) }, { after: rowOf([1, 3]) }];
-    expect(await changeBy(store, key, { rows })).toEqual({ kind: 'refused' });
+    expect(await changeBy(store, key, { rows })).toEqual({ kind: 'conflict' });
   });
 
   test('S6: more than a transaction holds are a fault of who plans', async () => {

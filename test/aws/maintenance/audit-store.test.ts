@@ -40,7 +40,7 @@ async function audit({ table, objects, clock }: MemoryAws) {
   await createAwsAudit(context).run(
     {
       found: (finding) => findings.push(finding),
-      looked: (counts) => {
+      progress: (counts) => {
         messages += counts.messages ?? 0;
       },
     },

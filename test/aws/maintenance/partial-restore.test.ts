@@ -133,7 +133,7 @@ test('the audit does not report the body of a delayed message as an orphan', asy
   const findings = [];
 
   await auditOf(store).run(
-    { found: (one) => findings.push(one), looked() {} },
+    { found: (one) => findings.push(one), progress() {} },
     new AbortController().signal,
   );
 

@@ -99,7 +99,7 @@ describe('a seek', () => {
       });
       await dying.log.tail(STREAM);
       const request = { epoch: 1, target: 6 as never, first: 0 as never };
-      expect(await dying.groups.seek(key, request)).toBe('sought');
+      expect(await dying.groups.seek(key, request)).toBe('done');
       expect(dying.told).toEqual(['seek_left']);
       const [listed] = await store.groups.list(STREAM_ID, { prefix: '', startAfter: '', limit: 9 });
       expect(listed?.state).toMatchObject({ epoch: 2, claimed: 6 });
@@ -120,7 +120,7 @@ describe('a seek', () => {
     const redrive = { rows: rowChanges([dead], [rowOf([5, 9])]) };
     await other.log.tail(STREAM);
     const request = { epoch: 1, target: 4 as never, first: 0 as never };
-    expect(await other.groups.seek(key, request)).toBe('sought');
+    expect(await other.groups.seek(key, request)).toBe('done');
     expect(await steps.rows(key)).toEqual([rowOf([1, 2])]);
     expect(await steps.rows(key, 'dead')).toEqual([]);
   });
@@ -138,7 +138,7 @@ describe('a seek', () => {
     });
     await slow.log.tail(STREAM);
     const request = { epoch: 1, target: 3 as never, first: 0 as never };
-    expect(await slow.groups.seek(key, request)).toBe('sought');
+    expect(await slow.groups.seek(key, request)).toBe('done');
     expect(await steps.rows(key)).toEqual([rowOf([1, 2]), later]);
   });
 });

@@ -75,7 +75,7 @@ describe('an unnamed publish', () => {
     });
     await publish(losing, append(['a']));
 
-    expect(await late()).toMatchObject({ kind: 'refused' });
+    expect(await late()).toMatchObject({ kind: 'conflict' });
     expect(await all(store)).toEqual(['first', 'a']);
   });
 
@@ -164,7 +164,7 @@ describe('a named publish', () => {
     });
     expect(await publish(losing, named(1, 'a'))).toMatchObject([{ kind: 'stored', start: 1 }]);
 
-    expect(await late()).toMatchObject({ kind: 'refused' });
+    expect(await late()).toMatchObject({ kind: 'conflict' });
     expect(await all(store)).toEqual(['first', 'a']);
   });
 
@@ -203,7 +203,7 @@ describe('a named publish', () => {
     ]);
 
     await store.log.setFencingToken(STREAM_ID, 't');
-    expect(await late()).toMatchObject({ kind: 'refused' });
+    expect(await late()).toMatchObject({ kind: 'conflict' });
     expect(await all(store)).toEqual(['first']);
   });
 });

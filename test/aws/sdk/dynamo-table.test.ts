@@ -167,7 +167,7 @@ test.each<ResendPolicy>(['once', 'harmless'])(
     const aws = createOfflineAws();
     aws.faults.next('UpdateItem', REFUSED);
 
-    expect(await update(aws, repeat)).toEqual({ kind: 'refused', item: { n: { N: '7' } } });
+    expect(await update(aws, repeat)).toEqual({ kind: 'conflict', item: { n: { N: '7' } } });
     expect(aws.faults.requests('UpdateItem')).toHaveLength(1);
   },
 );

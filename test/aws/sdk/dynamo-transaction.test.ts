@@ -97,7 +97,7 @@ const CASES: readonly Case[] = [
   {
     met: 'a condition',
     faults: [canceled('None', 'ConditionalCheckFailed')],
-    outcome: { kind: 'refused', steps: [{ conditionFailed: false }, { conditionFailed: true }] },
+    outcome: { kind: 'conflict', steps: [{ conditionFailed: false }, { conditionFailed: true }] },
     sent: 1,
   },
   {
@@ -106,7 +106,7 @@ const CASES: readonly Case[] = [
       canceled('ConditionalCheckFailed', 'TransactionConflict'),
       canceled('ConditionalCheckFailed', 'ConditionalCheckFailed'),
     ],
-    outcome: { kind: 'refused', steps: [{ conditionFailed: true }, { conditionFailed: true }] },
+    outcome: { kind: 'conflict', steps: [{ conditionFailed: true }, { conditionFailed: true }] },
     sent: 2,
   },
   {
@@ -153,7 +153,7 @@ test('a refusal has the items as they are', async () => {
   });
 
   expect(await table.transact(STEPS, 'token')).toEqual({
-    kind: 'refused',
+    kind: 'conflict',
     steps: [{ conditionFailed: true, item: { n: { N: '7' } } }, { conditionFailed: false }],
   });
 });

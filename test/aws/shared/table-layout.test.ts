@@ -26,7 +26,8 @@ const parts = () => ({
   telemetry: { error() {} },
 });
 const openFunction = () => openFunctionStore({ settings, ...parts() });
-const audit = () => openAwsAudit(settings, parts()).audit.run({ found() {}, looked() {} }, signal);
+const audit = () =>
+  openAwsAudit(settings, parts()).audit.run({ found() {}, progress() {} }, signal);
 const stamp = (layout) =>
   aws.table.update({
     key: LAYOUT_KEY,

@@ -123,7 +123,7 @@ describe.each(STEPS.filter(({ isLast }) => !isLast))(
       const store = openMemoryAws();
       await begin(store, entryOf(1), endingAt(write, when));
       const other = superStreamOf('orders', 2, { partitions: 2 });
-      expect(await created(store, other)).toBe(isBegun ? 'under_way' : 'created');
+      expect(await created(store, other)).toBe(isBegun ? 'in_progress' : 'created');
       if (!isBegun) return;
       await sweep(store);
       await expectAbsent(store);
@@ -180,7 +180,7 @@ describe('two creations at a time', () => {
       const outcomes: string[] = [];
       const held = heldUpAt(write, async () => outcomes.push(await created(store, THREE(2))));
       outcomes.push(await created(store.another({ table: held }), MANY(1)));
-      expect(outcomes).toEqual(write < 2 ? ['created', 'exists'] : ['under_way', 'created']);
+      expect(outcomes).toEqual(write < 2 ? ['created', 'exists'] : ['in_progress', 'created']);
       await expectWhole(store, write < 2 ? THREE(2) : MANY(1));
     },
   );

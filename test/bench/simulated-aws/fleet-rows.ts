@@ -127,7 +127,7 @@ export async function receiveAs(instance, member, request = {}) {
     waitMs: 0,
     takeTurn: async () => {},
   };
-  return (await receiveClaim(instance, { ...defaults, ...request }, NEVER)).given;
+  return (await receiveClaim(instance, { ...defaults, ...request }, NEVER)).delivered;
 }
 
 export function settleAll(instance, { token }, request = {}) {
@@ -209,13 +209,13 @@ export async function measurePartitions({ seed, seconds }) {
     fleet,
     { count: 1, seconds: 4 * seconds },
     async (instance, _, round) => {
-      const { given } = await receiveFromPartitions(
+      const { delivered } = await receiveFromPartitions(
         instance,
         { ...request, requestId: `${round}` },
         NEVER,
       );
       await settleInPartition(instance, reference, {
-        claim: given.token,
+        claim: delivered.token,
         selection: { kind: 'all' },
       });
     },

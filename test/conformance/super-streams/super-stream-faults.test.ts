@@ -123,7 +123,7 @@ describe('a name reserved by an incomplete super stream', () => {
 
   test('SS1: cannot be declared as another super stream', async () => {
     const api = createApiOn((log) => log);
-    const create = async () => ({ kind: 'under_way' });
+    const create = async () => ({ kind: 'in_progress' });
     Object.assign(api.components.superStreams, { create });
     expect(await declareSuper(api, 'o', { partitions: 2 })).toMatchObject({
       status: 409,

@@ -61,12 +61,12 @@ export function describeConsumers({ ports, restart }: Subject): void {
 
     test('C1: a raise never lowers, and says what is stored', async () => {
       await withMessages(9);
-      await save('raise', 5);
+      await save('advance', 5);
       const writtenMs = nowMs;
 
-      expect(await save('raise', 3)).toEqual({ kind: 'stored', stored: { next: 5, writtenMs } });
-      expect(await save('raise', 5)).toEqual({ kind: 'stored', stored: { next: 5, writtenMs } });
-      expect(await save('raise', 6)).toMatchObject({ stored: { next: 6, writtenMs: nowMs } });
+      expect(await save('advance', 3)).toEqual({ kind: 'stored', stored: { next: 5, writtenMs } });
+      expect(await save('advance', 5)).toEqual({ kind: 'stored', stored: { next: 5, writtenMs } });
+      expect(await save('advance', 6)).toMatchObject({ stored: { next: 6, writtenMs: nowMs } });
       await restart();
       expect(await nextOf()).toBe(6);
     });
@@ -74,7 +74,7 @@ export function describeConsumers({ ports, restart }: Subject): void {
     test('C1: raises at the same time come to the highest', async () => {
       await withMessages(99);
       const offsets = Array.from({ length: 99 }, (_, index) => ((index * 37) % 99) + 1);
-      await Promise.all(offsets.map((next) => save('raise', next)));
+      await Promise.all(offsets.map((next) => save('advance', next)));
 
       expect(await nextOf()).toBe(99);
     });
@@ -83,7 +83,7 @@ export function describeConsumers({ ports, restart }: Subject): void {
       await withMessages(1);
 
       expect(await nextOf()).toBeUndefined();
-      expect(await save('raise', 0)).toMatchObject({ kind: 'stored', stored: { next: 0 } });
+      expect(await save('advance', 0)).toMatchObject({ kind: 'stored', stored: { next: 0 } });
       expect(await nextOf()).toBe(0);
     });
 
@@ -92,11 +92,11 @@ export function describeConsumers({ ports, restart }: Subject): void {
       await save('set', 1);
 
       expect(await save('set', 3)).toEqual({ kind: 'beyond', next: 2 });
-      expect(await save('raise', 3)).toEqual({ kind: 'beyond', next: 2 });
+      expect(await save('advance', 3)).toEqual({ kind: 'beyond', next: 2 });
       expect(await save('set', 3, 'd')).toEqual({ kind: 'beyond', next: 2 });
       expect([await nextOf(), await nextOf('d')]).toEqual([1, undefined]);
       await publish(ports(), append(['x']));
-      expect(await ports().consumers.save(STREAM_ID, C, change('raise', 3))).toMatchObject({
+      expect(await ports().consumers.save(STREAM_ID, C, change('advance', 3))).toMatchObject({
         kind: 'stored',
       });
     });
@@ -119,7 +119,7 @@ export function describeConsumers({ ports, restart }: Subject): void {
       expect(await ports().consumers.remove(STREAM_ID, C)).toBe(false);
       await restart();
       expect([await nextOf(), await nextOf('d')]).toEqual([undefined, 3]);
-      await save('raise', 1);
+      await save('advance', 1);
       expect(await nextOf()).toBe(1);
     });
 
@@ -160,15 +160,15 @@ export function describeConsumers({ ports, restart }: Subject): void {
       await maintain();
       expect(await names()).toEqual(['a', 'b', 'c']);
 
-      await save('raise', 1, 'd');
+      await save('advance', 1, 'd');
       await maintain();
       expect(await names()).toEqual(['a', 'c', 'd']);
       await save('set', 1, 'b');
       await maintain();
       expect(await names()).toEqual(['a', 'b', 'd']);
       // It was written before them all; a raise that raises nothing does not count.
-      await save('raise', 1, 'a');
-      await save('raise', 2, 'e');
+      await save('advance', 1, 'a');
+      await save('advance', 2, 'e');
       await maintain();
       expect(await names()).toEqual(['b', 'd', 'e']);
     });

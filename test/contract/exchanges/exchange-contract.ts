@@ -75,7 +75,7 @@ export function describeExchanges({ ports, restart }: Subject): void {
       const e = await declare('e', settingsOf('headers'));
       const wanted = binding(await createStream('q'), 'k', { a: [1, { b: 'é' }] });
       expect(await ports().exchanges.bind(e, wanted)).toBe('bound');
-      expect(await ports().exchanges.bind(e, wanted)).toBe('known');
+      expect(await ports().exchanges.bind(e, wanted)).toBe('already_bound');
       await restart();
       expect(await ports().exchanges.bindings(e, EVERYTHING)).toEqual([wanted]);
       expect(await ports().exchanges.unbind(e, wanted.name)).toBe('unbound');
@@ -241,10 +241,10 @@ export function describeExchanges({ ports, restart }: Subject): void {
       const graph = await ports().exchanges.routes(e.name);
       if (q.kind !== 'stream') throw new Error('no stream');
       await ports().catalog.remove(q.name, q.id);
-      await graph?.forget([q]);
+      await graph?.pruneBindings([q]);
       const again = await createStream('q');
       expect(await ports().exchanges.bind(e, binding(again, 'c'))).toBe('bound');
-      await graph?.forget([q]);
+      await graph?.pruneBindings([q]);
       expect(await reached('e')).toEqual(['q', 'r']);
       expect([await bound(e), await bound(ae)]).toEqual([['stream/q/c', 'stream/r/~'], []]);
     });

@@ -35,7 +35,7 @@ export function describeRecords({ ports, restart, maintain }: Subject): void {
   ) => {
     const exchange = { exchangeId: EXCHANGE_ID, deduplication: { ...VALUES, ...rest } };
     const all = tries.map((one) => ({ rid: rid(), ...one }));
-    return await ports().exchanges.remember(exchange, all, nowMs);
+    return await ports().exchanges.recordValues(exchange, all, nowMs);
   };
   const one = async (
     value: string,
@@ -188,7 +188,7 @@ export function describeRecords({ ports, restart, maintain }: Subject): void {
       expect(await ports().exchanges.create(entry)).toBe(true);
       const exchange = { exchangeId: exchangeIdOf(2), deduplication: VALUES };
       const tries = [{ value: 'A', rid: rid(), destinations: R ? [R] : [] }];
-      expect(await ports().exchanges.remember(exchange, tries, 1_000)).toMatchObject([
+      expect(await ports().exchanges.recordValues(exchange, tries, 1_000)).toMatchObject([
         { number: 1, taken: new Set() },
       ]);
     });

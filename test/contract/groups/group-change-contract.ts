@@ -13,7 +13,7 @@ import {
 import { createStream, type Subject } from '../contract-steps.ts';
 import { createGroupSteps } from './group-steps.ts';
 
-const REFUSED = { kind: 'refused' };
+const REFUSED = { kind: 'conflict' };
 
 export function describeClaims({ ports, restart }: Subject): void {
   const { create, state, change, claim, rows } = createGroupSteps({ ports });

@@ -58,9 +58,9 @@ export function describeHolding({ ports, restart }: Subject): void {
   test('T8: a seek back holds what it went back to', async () => {
     await publishSegments();
     const key = await create('g', { claimed: 50 });
-    expect(await seek(key, 12)).toBe('sought');
+    expect(await seek(key, 12)).toBe('done');
     expect(await retain()).toBe(10);
-    expect(await seek(key, 30, { first: 10 })).toBe('sought');
+    expect(await seek(key, 30, { first: 10 })).toBe('done');
     expect(await retain()).toBe(30);
   });
 

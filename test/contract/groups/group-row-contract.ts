@@ -18,7 +18,7 @@ import {
 import { createStream, type Subject } from '../contract-steps.ts';
 import { createGroupSteps } from './group-steps.ts';
 
-const REFUSED = { kind: 'refused' };
+const REFUSED = { kind: 'conflict' };
 
 export function describeRows({ ports, restart }: Subject): void {
   const { create, change, putRows, rows, groups, state, seek } = createGroupSteps({ ports });
@@ -101,11 +101,11 @@ export function describeRows({ ports, restart }: Subject): void {
       { state: changedState(initial, lanes.get(7)), rows: [row] },
       { state: newLaneState(8), rows: [] },
     ]);
-    expect(await seek(key, 0)).toBe('refused');
+    expect(await seek(key, 0)).toBe('conflict');
     const ack = { lanes: new Map([[7, { claims: [{ before: claim }] }]]) };
     expect([(await change(key, ack)).kind, (await change(key, ack)).kind]).toEqual([
       'done',
-      'refused',
+      'conflict',
     ]);
   });
 
@@ -167,7 +167,7 @@ export function describeSeeks({ ports, restart }: Subject): void {
       rowOf([5, 6], { state: 'dead' }),
       rowOf([11, 12], { state: 'dead' }),
     ]);
-    expect(await seek(key, 10)).toBe('sought');
+    expect(await seek(key, 10)).toBe('done');
     await restart();
     expect(await state(key)).toEqual({
       epoch: 2,
@@ -190,10 +190,10 @@ export function describeSeeks({ ports, restart }: Subject): void {
   test('S12: of two seeks as of one epoch one takes effect', async () => {
     await createStream(ports());
     const key = await create('g');
-    expect(await seek(key, 10, { epoch: 1 })).toBe('sought');
-    expect(await seek(key, 20, { epoch: 1 })).toBe('refused');
+    expect(await seek(key, 10, { epoch: 1 })).toBe('done');
+    expect(await seek(key, 20, { epoch: 1 })).toBe('conflict');
     expect(await state(key)).toMatchObject({ epoch: 2, claimed: 10 });
-    expect(await seek(key, 5)).toBe('sought');
+    expect(await seek(key, 5)).toBe('done');
     expect(await state(key)).toMatchObject({ epoch: 3, claimed: 5 });
   });
 

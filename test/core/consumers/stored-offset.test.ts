@@ -6,7 +6,7 @@ import { at, consumerName } from '../../support/batches.ts';
 
 const END = { next: at(10) };
 const stored = (next: number, writtenMs = 1) => ({ next: at(next), writtenMs });
-const change = (kind: 'set' | 'raise', next: number) => ({ kind, next: at(next), nowMs: 5 });
+const change = (kind: 'set' | 'advance', next: number) => ({ kind, next: at(next), nowMs: 5 });
 
 describe('a change of a stored offset', () => {
   test.each([
@@ -14,11 +14,11 @@ describe('a change of a stored offset', () => {
     ['C1: set goes up', stored(3), 'set', 7, stored(7, 5)],
     ['C1: set goes back', stored(7), 'set', 3, stored(3, 5)],
     ['C1: set writes again what is there', stored(7), 'set', 7, stored(7, 5)],
-    ['C1: raise stores the first one', undefined, 'raise', 4, stored(4, 5)],
-    ['C3: raise to 0 stores 0', undefined, 'raise', 0, stored(0, 5)],
-    ['C1: raise goes up', stored(3), 'raise', 4, stored(4, 5)],
-    ['C1 C6: raise to what is there writes nothing', stored(4), 'raise', 4, stored(4, 1)],
-    ['C1 C6: raise to less writes nothing', stored(4), 'raise', 3, stored(4, 1)],
+    ['C1: raise stores the first one', undefined, 'advance', 4, stored(4, 5)],
+    ['C3: raise to 0 stores 0', undefined, 'advance', 0, stored(0, 5)],
+    ['C1: raise goes up', stored(3), 'advance', 4, stored(4, 5)],
+    ['C1 C6: raise to what is there writes nothing', stored(4), 'advance', 4, stored(4, 1)],
+    ['C1 C6: raise to less writes nothing', stored(4), 'advance', 3, stored(4, 1)],
     ['C4: the end itself can be stored', stored(4), 'set', 10, stored(10, 5)],
   ] as const)('%s', (...[, before, kind, next, after]) => {
     expect(applyOffsetChange(before, change(kind, next), END)).toEqual({
@@ -27,7 +27,7 @@ describe('a change of a stored offset', () => {
     });
   });
 
-  test.each(['set', 'raise'] as const)('C4: %s behind the end stores nothing', (kind) => {
+  test.each(['set', 'advance'] as const)('C4: %s behind the end stores nothing', (kind) => {
     for (const before of [undefined, stored(4)]) {
       expect(applyOffsetChange(before, change(kind, 11), END)).toEqual({
         kind: 'beyond',
@@ -42,7 +42,7 @@ describe('a change of a stored offset', () => {
       fc.property(raises, (offsets) => {
         let now: ReturnType<typeof stored> | undefined;
         for (const next of offsets) {
-          const outcome = applyOffsetChange(now, change('raise', next), END);
+          const outcome = applyOffsetChange(now, change('advance', next), END);
           if (outcome.kind === 'stored') now = outcome.stored;
         }
         expect(now?.next).toBe(Math.max(...offsets));

@@ -27,29 +27,34 @@ const hasIt = { taken: new Set([Q.id]) };
 
 test('M5: made anew for where it would go now, with the next number', () => {
   expect(planRecord(undefined, wanted, moment)).toEqual({
-    kind: 'made',
+    kind: 'created',
     record: { ...there(), rid: 'new', number: 9, startedMs: 2_000, expiresMs: 2_100 },
   });
 });
 
 test.each([
-  ['M5: one that somebody has', there(hasIt), {}, 'known'],
-  ['M5: that somebody has, and goes elsewhere now', there(hasIt), { destinations: [R] }, 'known'],
-  ['M5: that somebody has, and goes nowhere now', there(hasIt), { destinations: [] }, 'known'],
-  ['M5: that nobody has yet', there(), {}, 'known'],
-  ['M5: that nobody has, and goes elsewhere now', there(), { destinations: [Q, R] }, 'made'],
-  ['M5: that nobody has, for long', there({ startedMs: -9_000 }), {}, 'made'],
+  ['M5: one that somebody has', there(hasIt), {}, 'existing'],
+  [
+    'M5: that somebody has, and goes elsewhere now',
+    there(hasIt),
+    { destinations: [R] },
+    'existing',
+  ],
+  ['M5: that somebody has, and goes nowhere now', there(hasIt), { destinations: [] }, 'existing'],
+  ['M5: that nobody has yet', there(), {}, 'existing'],
+  ['M5: that nobody has, and goes elsewhere now', there(), { destinations: [Q, R] }, 'created'],
+  ['M5: that nobody has, for long', there({ startedMs: -9_000 }), {}, 'created'],
   ['M5: that nobody has, and goes nowhere now', there(), { destinations: [] }, 'none'],
-  ['M3: that has expired', there({ ...hasIt, expiresMs: 2_000 }), {}, 'made'],
-  ['M3: that it made itself', there({ ...hasIt, rid: 'new', expiresMs: 2_000 }), {}, 'known'],
-  ['M3: that two others have pushed out', there({ ...hasIt, number: 6 }), {}, 'made'],
+  ['M3: that has expired', there({ ...hasIt, expiresMs: 2_000 }), {}, 'created'],
+  ['M3: that it made itself', there({ ...hasIt, rid: 'new', expiresMs: 2_000 }), {}, 'existing'],
+  ['M3: that two others have pushed out', there({ ...hasIt, number: 6 }), {}, 'created'],
 ] as const)('%s', (...[, record, rest, kind]) => {
   expect(planRecord(record, { ...wanted, ...rest }, moment).kind).toBe(kind);
 });
 
 test('M4: its own time stands above that of the setting', () => {
   const plan = planRecord(undefined, { ...wanted, ttlMs: 5 }, moment);
-  expect(plan.kind === 'made' && plan.record.expiresMs).toBe(2_005);
+  expect(plan.kind === 'created' && plan.record.expiresMs).toBe(2_005);
 });
 
 test('M5: a claim is taken once, and not for a message that is left out', () => {

@@ -123,7 +123,7 @@ describe('refused, and the part named:', () => {
   ])('F8: %s', (text, place) => {
     expect(parse(text)).toMatchObject({
       kind: 'reject',
-      place,
+      path: place,
       reason: expect.stringContaining(place),
     });
   });
@@ -164,7 +164,7 @@ describe('refused, and the part named:', () => {
 
     expect(parse(geo(name, argument))).toMatchObject({
       kind: 'reject',
-      place,
+      path: place,
       reason: expect.stringContaining(`${place}: `),
     });
   });

@@ -146,10 +146,10 @@ export class GroupHarness {
           return { change: planned.change, claim: planned.claim };
         }
         if (source.kind === 'expired') {
-          const planned = planTakeover(claiming, source.claim, takeLowest(source.wanted, max));
+          const planned = planTakeover(claiming, source.claim, takeLowest(source.candidates, max));
           return { change: planned.change, claim: planned.claim };
         }
-        const chosen = chooseFromRows(claiming, source.wanted, max);
+        const chosen = chooseFromRows(claiming, source.candidates, max);
         if (chosen.length === 0) return this.#planFor(view, receiver, true);
         const planned = planRowClaim(claiming, chosen);
         return { change: planned.change, claim: planned.claim };

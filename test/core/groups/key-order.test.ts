@@ -24,9 +24,12 @@ describe('messages that wait for others of their key', () => {
     ['with those before it', { open: [2, 4], wanted: [2, 4], given: [2, 4] }],
     ['fresh ones behind it', { open: [2], wanted: [3, 4, 5], given: [3, 5], left: [4] }],
   ])('S13: %s', (_, { out = [], open = [], wanted, max = 10, given, left = [] }) => {
-    const sets = { out: runsOf(out), open: runsOf(open), wanted: runsOf(wanted) };
+    const sets = { out: runsOf(out), open: runsOf(open), candidates: runsOf(wanted) };
     const found = inKeyOrder({ ...sets, max, keyOf });
-    expect([[...offsetsOf(found.given)], [...offsetsOf(found.left)]]).toEqual([given, left]);
+    expect([[...offsetsOf(found.deliverable)], [...offsetsOf(found.blocked)]]).toEqual([
+      given,
+      left,
+    ]);
   });
 
   test('S13: those of a claim behind one that is given back', () => {

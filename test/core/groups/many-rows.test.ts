@@ -39,7 +39,7 @@ test('S2 S13: the lowest of them are given when all are due', () => {
   const view = viewAt(DUE_MS);
   const step = planReceive(view, RECEIVER);
   if (step.kind !== 'take' || step.source.kind !== 'rows') throw new Error(step.kind);
-  const { wanted } = step.source;
-  expect(chooseFromRows({ view }, wanted, 3)).toEqual(runsOf([0, 2, 4]));
-  expect(chooseFromRows({ view, keyOf: String }, wanted, 3)).toEqual(runsOf([0, 2, 4]));
+  const { candidates } = step.source;
+  expect(chooseFromRows({ view }, candidates, 3)).toEqual(runsOf([0, 2, 4]));
+  expect(chooseFromRows({ view, keyOf: String }, candidates, 3)).toEqual(runsOf([0, 2, 4]));
 });

@@ -174,7 +174,7 @@ test('T14: the folder holds what is referred to, all of it sound', async () => {
   const findings: AuditFinding[] = [];
   const looked = () => {};
   await audit.run(
-    { found: (finding) => findings.push(finding), looked },
+    { found: (finding) => findings.push(finding), progress: looked },
     new AbortController().signal,
   );
   close();

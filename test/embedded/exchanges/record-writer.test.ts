@@ -21,7 +21,11 @@ test.each([
       const value = `${round * 99 + at}`;
       return { value, rid: value.padStart(32, '0'), destinations };
     });
-    writer.remember({ exchange: { exchangeId, deduplication: settings }, tries, nowMs: 0 });
+    writer.recordValues({
+      exchange: { exchangeId, deduplication: settings },
+      attempts: tries,
+      nowMs: 0,
+    });
   }
   const row = database.prepare('SELECT count(*) AS count FROM routing_record').get();
   expect(row && integerOf(row, 'count')).toBe(kept);

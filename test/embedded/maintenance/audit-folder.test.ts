@@ -68,7 +68,7 @@ async function audit(folder: string) {
     counts.streams += some.streams ?? 0;
     counts.messages += some.messages ?? 0;
   };
-  await opened.audit.run({ found: (finding) => findings.push(finding), looked }, NEVER);
+  await opened.audit.run({ found: (finding) => findings.push(finding), progress: looked }, NEVER);
   return { findings, streams: counts.streams, messages: counts.messages };
 }
 

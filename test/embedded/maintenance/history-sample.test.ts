@@ -42,12 +42,12 @@ async function prepare(segments: number) {
 
 /** Each looks at one that chance picks. */
 function faultsOf(sample: HistorySample, looks: number): readonly (Error | undefined)[] {
-  return Array.from({ length: looks }, () => sample.fault());
+  return Array.from({ length: looks }, () => sample.error());
 }
 
 test('T14: a sample of a sound history tells nothing', async () => {
   expect(faultsOf((await prepare(3)).sample, 20)).toEqual(Array(20).fill(undefined));
-  expect((await prepare(0)).sample.fault()).toBeUndefined();
+  expect((await prepare(0)).sample.error()).toBeUndefined();
 });
 
 test('T14: damage is met sooner or later, and names the file', async () => {

@@ -82,7 +82,7 @@ describe('a sealed segment', () => {
           packer: createInlinePacker(new SegmentPacker(database, { files, pieceBytes: 1 })),
           files,
           leftovers: new LeftoverFiles(database, files),
-          sample: { fault: () => undefined },
+          sample: { error: () => undefined },
           checkSpace: () => {
             throw new Error('the disk is nearly full');
           },

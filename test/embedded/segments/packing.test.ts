@@ -278,7 +278,7 @@ function perform({ writer, reader }: Store, given: Step): void {
     }
     default:
   }
-  reader.forget();
+  reader.clearCaches();
 }
 
 function observe({ reader }: Store) {

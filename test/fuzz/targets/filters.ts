@@ -22,7 +22,7 @@ export const filters = plainTarget('filters', 5_000, (chance) => {
     matchUnfiltered: chance.oneIn(2),
   });
   if (parsed.kind === 'reject') {
-    assert.ok(parsed.place.startsWith('filter') && parsed.reason.startsWith(`${parsed.place}: `));
+    assert.ok(parsed.path.startsWith('filter') && parsed.reason.startsWith(`${parsed.path}: `));
     assert.ok(parsed.reason.length < 1_000 && !/\p{Cc}/u.test(parsed.reason), parsed.reason);
     return;
   }

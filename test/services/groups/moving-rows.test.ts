@@ -29,7 +29,7 @@ function instanceOn(store) {
   const request = { ...GROUP, bytesMax: 1_000, waitMs: 0, takeTurn: async () => {} };
   return {
     components,
-    receive: async (max) => (await receiveClaim(components, { ...request, max }, signal)).given,
+    receive: async (max) => (await receiveClaim(components, { ...request, max }, signal)).delivered,
     settle: ({ token }, rejection) =>
       settleClaim(components, GROUP, { claim: token, selection: { kind: 'all' }, rejection }),
   };

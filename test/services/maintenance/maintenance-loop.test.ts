@@ -104,7 +104,7 @@ test('work that is wanted at once does not wait for the next turn, but for more 
       runs++;
       return REPORT;
     },
-    whenWanted: (listener: () => void) => {
+    onRequest: (listener: () => void) => {
       wake = listener;
       return () => {
         wake = () => {};

@@ -20,11 +20,11 @@ export interface ExpressionCase extends Expression {
 export type Outcome =
   /** The item afterwards, without its key, where that matters. */
   | { readonly kind: 'done'; readonly item?: Item }
-  | { readonly kind: 'refused' }
+  | { readonly kind: 'conflict' }
   | { readonly kind: 'invalid'; readonly says: RegExp };
 
 export const DONE: Outcome = { kind: 'done' };
-export const REFUSED: Outcome = { kind: 'refused' };
+export const REFUSED: Outcome = { kind: 'conflict' };
 
 export function leaves(item: Item): Outcome {
   return { kind: 'done', item };

@@ -42,7 +42,7 @@ function evaluate(one: ExpressionCase): WritePlan {
 
 /** In the words of a case. */
 function shown({ outcome }: ExpressionCase, plan: WritePlan): object {
-  if (plan.kind === 'refused') return plan;
+  if (plan.kind === 'conflict') return plan;
   const says = outcome.kind === 'done' && outcome.item !== undefined;
   return says ? { kind: 'done', item: withoutKey(plan.after ?? {}) } : { kind: 'done' };
 }

@@ -18,14 +18,14 @@ const PARTITION_KEY_BYTES_MAX = 2048;
 const SORT_KEY_BYTES_MAX = 1024;
 
 export type WritePlan =
-  | { readonly kind: 'refused' }
+  | { readonly kind: 'conflict' }
   /** No item afterwards: deleted, or none to check. */
   | { readonly kind: 'write'; readonly after: Item | undefined };
 
 export function planWrite(step: TransactionStep, before: Item | undefined): WritePlan {
   const key = keyOf(step);
   const { condition, update } = parse(step);
-  if (condition !== undefined && !holds(condition, before ?? {})) return { kind: 'refused' };
+  if (condition !== undefined && !holds(condition, before ?? {})) return { kind: 'conflict' };
   switch (step.kind) {
     case 'check':
       return { kind: 'write', after: before };

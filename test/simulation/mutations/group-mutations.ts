@@ -166,8 +166,8 @@ export const GROUP_MUTATIONS: readonly Mutation[] = [
     patches: [
       {
         file: CLAIM,
-        find: 'keyOf === undefined ? { given: matched, left: NO_OFFSETS }',
-        replace: 'view !== undefined ? { given: matched, left: NO_OFFSETS }',
+        find: 'keyOf === undefined ? { deliverable: matched, blocked: NO_OFFSETS }',
+        replace: 'view !== undefined ? { deliverable: matched, blocked: NO_OFFSETS }',
       },
     ],
   },

@@ -56,6 +56,6 @@ export const PUBLISHER_MUTATIONS: readonly Mutation[] = [
     what: 'removes entries although they could not be copied',
     scenario: 'publishers',
     seedsMax: 1_000,
-    patches: [{ file: SIDE, find: `if (isWritten.kind === 'refused') return;`, replace: '' }],
+    patches: [{ file: SIDE, find: `if (isWritten.kind === 'conflict') return;`, replace: '' }],
   },
 ];

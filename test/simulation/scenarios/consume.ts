@@ -14,11 +14,11 @@ const LIMIT_END = 5;
 const BEYOND = 2;
 
 export async function acknowledge(stage: Stage): Promise<void> {
-  await change(stage, 'raise', `${RAISING}${stage.chance.below(NAMES_END)}`);
+  await change(stage, 'advance', `${RAISING}${stage.chance.below(NAMES_END)}`);
 }
 
 export async function setOffset(stage: Stage): Promise<void> {
-  await change(stage, stage.chance.percent(70) ? 'set' : 'raise', someSetter(stage));
+  await change(stage, stage.chance.percent(70) ? 'set' : 'advance', someSetter(stage));
 }
 
 export async function forget(stage: Stage): Promise<void> {

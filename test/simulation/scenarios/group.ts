@@ -187,9 +187,9 @@ function planNext(view: GroupView, receiver: Receiver, blocked = false): Planned
         return planFreshClaim(claiming, { matched: runOf(source.from, passedTo), passedTo }, max);
       }
       if (source.kind === 'expired') {
-        return planTakeover(claiming, source.claim, takeLowest(source.wanted, max));
+        return planTakeover(claiming, source.claim, takeLowest(source.candidates, max));
       }
-      const chosen = chooseFromRows(claiming, source.wanted, max);
+      const chosen = chooseFromRows(claiming, source.candidates, max);
       return chosen.length === 0 ? planNext(view, receiver, true) : planRowClaim(claiming, chosen);
     }
   }

@@ -91,7 +91,7 @@ export async function routeAndPublish(
     const [outcome] = await publish(stage.oracle, log, [request]);
     if (outcome?.kind === 'reject' && outcome.code === 'stream_not_found') gone.push(destination);
   }
-  await graph.forget(gone);
+  await graph.pruneBindings(gone);
 }
 
 async function find(

@@ -49,7 +49,7 @@ async function send(stage: Stage, service: Service, wanted: Wanted): Promise<voi
   });
   for (let round = 0; round < ROUNDS_MAX; round++) {
     const tries = [{ value, rid, destinations }];
-    const records = await exchanges.remember(remembering, tries, process.clock.nowMs());
+    const records = await exchanges.recordValues(remembering, tries, process.clock.nowMs());
     const record = records?.[0];
     if (record === undefined || (await complete(stage, service, { ...wanted, record }))) return;
   }

@@ -94,11 +94,11 @@ export interface SuperGroupDeclaration {
 export async function declareSuperGroup(
   components: Components,
   reference: SuperGroupReference,
-  wanted: { readonly settings: GroupSettings | undefined; readonly start: GroupStart },
+  requested: { readonly settings: GroupSettings | undefined; readonly start: GroupStart },
 ): Promise<SuperGroupDeclaration> {
   const { all, first } = await partitionGroups(components, reference);
-  const { created, entry, clamped } = await declareGroup(components, first.reference, wanted);
-  const others = { ...wanted, defaults: entry.settings };
+  const { created, entry, clamped } = await declareGroup(components, first.reference, requested);
+  const others = { ...requested, defaults: entry.settings };
   const rest = await inWaves(all.slice(1), (one) =>
     declareGroup(components, one.reference, others),
   );

@@ -11,7 +11,7 @@ import {
   presentMembers,
 } from '../../../core/groups/group-state.ts';
 import { type GroupView, inLane, laneView } from '../../../core/groups/group-view.ts';
-import { placesOf } from '../../../core/groups/plan-lanes.ts';
+import { lanesOfMember } from '../../../core/groups/plan-lanes.ts';
 import { isRegistered, planPresence, presenceLane } from '../../../core/groups/plan-receive.ts';
 import { shortHash } from '../../../core/groups/short-hash.ts';
 import { assignedMember } from '../../../core/groups/single-active.ts';
@@ -105,7 +105,7 @@ async function presenceView(
 ): Promise<GroupView> {
   const view = viewWithoutRows(components, loaded);
   return await withLanes(components, { loaded, view }, [
-    ...placesOf(view.state, key),
+    ...lanesOfMember(view.state, key),
     presenceLane(view, key),
   ]);
 }

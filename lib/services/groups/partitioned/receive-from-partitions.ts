@@ -4,7 +4,7 @@
  */
 import { UNNAMED_MEMBER } from '../../../core/groups/group.ts';
 import type { GroupView } from '../../../core/groups/group-view.ts';
-import { placesOf } from '../../../core/groups/plan-lanes.ts';
+import { lanesOfMember } from '../../../core/groups/plan-lanes.ts';
 import { nextStructure, planGroupMaintenance } from '../../../core/groups/plan-maintenance.ts';
 import { claimOfRequest } from '../../../core/groups/plan-receive.ts';
 import { shortHash } from '../../../core/groups/short-hash.ts';
@@ -74,15 +74,15 @@ class PartitionsReceive {
 
   constructor(
     components: Components,
-    given: { readonly request: SuperReceiveRequest; readonly partitions: PartitionGroups },
+    dependencies: { readonly request: SuperReceiveRequest; readonly partitions: PartitionGroups },
     signal: AbortSignal,
   ) {
     this.#components = components;
-    this.#request = given.request;
-    this.#partitions = given.partitions;
+    this.#request = dependencies.request;
+    this.#partitions = dependencies.partitions;
     this.#signal = signal;
-    const { settle } = given.request;
-    this.#settling = settle && parsePartitionToken(settle.claim, given.partitions);
+    const { settle } = dependencies.request;
+    this.#settling = settle && parsePartitionToken(settle.claim, dependencies.partitions);
   }
 
   /** Starts watching before the first read, so that no change is missed (SPEC LR2). */
@@ -106,8 +106,8 @@ class PartitionsReceive {
     const again = await this.#partitionOfRequest();
     if (again !== undefined) return await this.#receiveFrom(again);
     for (let wasRegistered = false; ; wasRegistered = true) {
-      const asking = { ...this.#request, wasRegistered };
-      const assignment = await assignPartitions(this.#components, this.#partitions, asking);
+      const request = { ...this.#request, wasRegistered };
+      const assignment = await assignPartitions(this.#components, this.#partitions, request);
       if (assignment === 'left') return this.#nothing();
       // A read from before a wait is outdated.
       const reusable = [assignment.first, wasRegistered ? undefined : this.#start];
@@ -133,7 +133,7 @@ class PartitionsReceive {
     const key = shortHash(this.#member());
     const components = this.#components;
     const hasClaim = async (loaded: LoadedGroup) =>
-      claimOfRequest(await viewOfLanes(components, loaded, placesOf(loaded.state, key)), {
+      claimOfRequest(await viewOfLanes(components, loaded, lanesOfMember(loaded.state, key)), {
         key,
         request,
       }) !== undefined;
@@ -292,12 +292,12 @@ function isDrained(view: GroupView): boolean {
 
 /** Gaps and clamped cursors are reported even without messages. */
 function ofPartition(partition: PartitionGroup, received: Received): SuperReceived {
-  const { given, gap, clamped, committed, ...rest } = received;
-  if (given === undefined && gap === undefined && !clamped) return { ...rest, clamped };
-  const token = given && formatPartitionToken(partition.number, given.token);
+  const { delivered, gap, clamped, committed, ...rest } = received;
+  if (delivered === undefined && gap === undefined && !clamped) return { ...rest, clamped };
+  const token = delivered && formatPartitionToken(partition.number, delivered.token);
   return {
     ...rest,
-    ...(given && token && { given: { ...given, token } }),
+    ...(delivered && token && { delivered: { ...delivered, token } }),
     ...(gap && { gap }),
     clamped,
     partition,

@@ -21,13 +21,13 @@ export async function settleInPartition(
 export async function extendInPartition(
   components: Components,
   reference: SuperGroupReference,
-  wanted: { readonly claim: string; readonly leaseMs: number | undefined },
+  requested: { readonly claim: string; readonly leaseMs: number | undefined },
 ): Promise<{ readonly deadlineMs: number }> {
   const partitions = await partitionGroups(components, reference);
-  const token = parsePartitionToken(wanted.claim, partitions);
+  const token = parsePartitionToken(requested.claim, partitions);
   const { partition, claim } = token;
-  const extending = extendClaim(components, partition.reference, { ...wanted, claim });
-  const extended = await withToken(wanted.claim, extending);
+  const extending = extendClaim(components, partition.reference, { ...requested, claim });
+  const extended = await withToken(requested.claim, extending);
   await renewPresence(components, partitions, { ...token, untilMs: extended.deadlineMs });
   return extended;
 }

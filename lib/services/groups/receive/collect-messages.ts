@@ -68,10 +68,10 @@ export interface RunMessages {
 export async function collectRuns(
   { log }: Pick<Components, 'log'>,
   streamId: StreamId,
-  { wanted, bytesMax }: { readonly wanted: OffsetRuns; readonly bytesMax: number },
+  { candidates, bytesMax }: { readonly candidates: OffsetRuns; readonly bytesMax: number },
 ): Promise<RunMessages | undefined> {
   const found = new RunCollector(bytesMax);
-  for (const run of wanted) {
+  for (const run of candidates) {
     if (found.isFull) break;
     if (!(await collectRun(log, streamId, { run, found }))) return undefined;
   }
@@ -87,11 +87,11 @@ const PREFETCHES_MAX = 8;
 export async function prefetchRuns(
   { log }: Pick<Components, 'log'>,
   streamId: StreamId,
-  { wanted, bytesMax }: { readonly wanted: OffsetRuns; readonly bytesMax: number },
+  { candidates, bytesMax }: { readonly candidates: OffsetRuns; readonly bytesMax: number },
 ): Promise<void> {
-  if (wanted.length < 2) return;
+  if (candidates.length < 2) return;
   const spans = unionOf(
-    wanted.map(({ first, count }) => ({ first, count: count + PREFETCH_GAP_MAX })),
+    candidates.map(({ first, count }) => ({ first, count: count + PREFETCH_GAP_MAX })),
   ).slice(0, PREFETCHES_MAX);
   await Promise.all(
     spans.map((span) =>
@@ -155,9 +155,9 @@ async function collectRun(
     const bytesMax = Math.max(found.bytesLeft, 1);
     const chunks = await found.read(log, { streamId, from, end, bytesMax });
     if (chunks instanceof LostMessages) {
-      const behind = offset(Math.min(chunks.end, end));
-      found.lost = unionOf(found.lost, runOf(from, behind));
-      from = behind;
+      const resumeAt = offset(Math.min(chunks.end, end));
+      found.lost = unionOf(found.lost, runOf(from, resumeAt));
+      from = resumeAt;
       continue;
     }
     if (chunks.length === 0) return false;

@@ -25,7 +25,7 @@ interface Written {
 
 export interface ReadClaim {
   /** Absent if none of the messages is still stored. */
-  readonly given?: DeliveredMessages;
+  readonly delivered?: DeliveredMessages;
   readonly gap?: Gap;
 }
 
@@ -37,8 +37,8 @@ export async function readClaimed(
 ): Promise<ReadClaim> {
   try {
     const { chunks, gap } = await readAll(components, written.loaded, claim);
-    const given = { claim, chunks, again: new Map() };
-    return { ...(chunks.length > 0 && { given }), ...(gap && { gap }) };
+    const delivered = { claim, chunks, again: new Map() };
+    return { ...(chunks.length > 0 && { delivered }), ...(gap && { gap }) };
   } catch (error) {
     const isBack = await releaseClaim(components, written, claim);
     throw isBack || !(error instanceof StoreError) ? error : withEffects(error);

@@ -8,7 +8,7 @@ import type { Watch } from '../../../ports/waker.ts';
 import type { Components } from '../../components.ts';
 import { LogError } from '../../shared/log-error.ts';
 import { loadQueueStream, loadStream } from '../../streams/load-stream.ts';
-import type { PlaceInLine } from '../group-watches.ts';
+import type { QueuedWatch } from '../group-watches.ts';
 import { backOffWithJitter } from '../save-change.ts';
 import { type Outcome, ReceivePlanner } from './receive-planner.ts';
 import type { Received, ReceiveRequest } from './receive-request.ts';
@@ -37,15 +37,15 @@ export async function receiveClaim(
   const watches = [waker.watch(streamId), groupWatches.watch(request)];
   try {
     const received = await receiving.run(watches);
-    receiving.place.leave(received.given !== undefined);
+    receiving.watch.leave(received.delivered !== undefined);
     return received;
   } finally {
-    for (const watch of [...watches, receiving.place]) watch.close();
+    for (const watch of [...watches, receiving.watch]) watch.close();
   }
 }
 
 class ReceiveLoop {
-  readonly place: PlaceInLine;
+  readonly watch: QueuedWatch;
   readonly #components: Components;
   readonly #request: ReceiveRequest;
   readonly #signal: AbortSignal;
@@ -56,7 +56,7 @@ class ReceiveLoop {
     this.#components = components;
     this.#request = request;
     this.#signal = signal;
-    this.place = components.groupWatches.placeInLine(request, request.member ?? UNNAMED_MEMBER);
+    this.watch = components.groupWatches.enqueue(request, request.member ?? UNNAMED_MEMBER);
     this.#planner = new ReceivePlanner(components, request, signal);
   }
 
@@ -116,11 +116,11 @@ class ReceiveLoop {
     { isEmpty, view }: Extract<Outcome, { readonly kind: 'nothing' }>,
     waiting: Waiting,
   ): Waiting {
-    if (!isEmpty) this.place.leave(false);
-    if (!isEmpty || this.place.enter()) return waiting;
+    if (!isEmpty) this.watch.leave(false);
+    if (!isEmpty || this.watch.enter()) return waiting;
     // Wakes in time to renew the membership.
     const againMs = view.nowMs + (this.#request.leaseMs ?? view.settings.leaseMs) / 2;
-    return { ...waiting, watches: [this.place], againMs, isInLine: true };
+    return { ...waiting, watches: [this.watch], againMs, isInLine: true };
   }
 
   async #countConflict(): Promise<void> {

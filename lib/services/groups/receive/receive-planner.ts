@@ -11,7 +11,7 @@ import { committedOf, laneOfClaim, NO_REQUEST } from '../../../core/groups/group
 import { type GroupView, unloadedLanes, viewAfter } from '../../../core/groups/group-view.ts';
 import { joinChanges } from '../../../core/groups/join-changes.ts';
 import { countOf } from '../../../core/groups/offset-runs.ts';
-import { lanesInUse, placesOf } from '../../../core/groups/plan-lanes.ts';
+import { lanesInUse, lanesOfMember } from '../../../core/groups/plan-lanes.ts';
 import type { MaintenancePlan } from '../../../core/groups/plan-maintenance.ts';
 import { DEFERRED_MAX } from '../../../core/groups/plan-maintenance.ts';
 import {
@@ -122,7 +122,7 @@ export class ReceivePlanner {
     const receiver = { ...this.#receiver(snapshot), isContended };
     const { settle } = this.#request;
     const lanes = unloadedLanes(snapshot.view, [
-      ...placesOf(snapshot.view.state, receiver.key),
+      ...lanesOfMember(snapshot.view.state, receiver.key),
       ...(isRegulated(snapshot.view.settings.queue) ? lanesInUse(snapshot.view.state) : []),
       settle ? laneOfClaim(parseToken(settle.claim).n) : 0,
     ]);
@@ -242,10 +242,10 @@ export class ReceivePlanner {
     claim: DeliveredMessages['claim'],
   ): Promise<Planned<Outcome>> {
     if (!snapshot.isFresh) return { kind: 'stale' };
-    const given = await replayClaim(this.#components, snapshot, claim);
-    if (given === undefined) return { kind: 'result', result: CONFLICT };
-    this.#count('again', given);
-    const received = this.received(snapshot.view, this.#withToken(snapshot, given));
+    const delivered = await replayClaim(this.#components, snapshot, claim);
+    if (delivered === undefined) return { kind: 'result', result: CONFLICT };
+    this.#count('again', delivered);
+    const received = this.received(snapshot.view, this.#withToken(snapshot, delivered));
     return { kind: 'result', result: { kind: 'delivered', received } };
   }
 
@@ -262,10 +262,10 @@ export class ReceivePlanner {
     },
   ): Promise<Planned<Outcome> | 'blocked'> {
     const { bytesMax, takeTurn } = this.#request;
-    const turns: Pick<Scan, 'takeTurn' | 'signal'> = { takeTurn, signal: this.#signal };
+    const scheduling: Pick<Scan, 'takeTurn' | 'signal'> = { takeTurn, signal: this.#signal };
     const taken = await takeMessages(
       this.#components,
-      { ...snapshot, receiver, bytesMax, turns, scanMax: this.#scanMax },
+      { ...snapshot, receiver, bytesMax, scheduling, scanMax: this.#scanMax },
       step,
     );
     if (taken === 'blocked') return 'blocked';
@@ -275,23 +275,29 @@ export class ReceivePlanner {
     const change = joinMaybe(before.change, taken.change) ?? taken.change;
     if (!fitsOneWrite(change) && before.change !== undefined) return this.#writePreliminary(before);
 
-    const claim = taken.given?.claim ?? taken.unread;
+    const claim = taken.delivered?.claim ?? taken.unread;
     if (claim) await this.#request.beforeClaim?.(claim.deadlineMs);
     else this.#scanMax = Math.min(10 * Math.max(this.#scanMax, step.max), DEFERRED_MAX);
     const saved = async (view: GroupView): Promise<Outcome> => {
       this.#recordWritten(before);
       const { unread } = taken;
-      const { given, gap } =
+      const { delivered, gap } =
         unread === undefined
           ? taken
           : await readClaimed(this.#components, { loaded: snapshot.loaded, view }, unread);
       if (gap !== undefined) this.#gap ??= gap;
-      if (given === undefined) return { kind: 'skipped', view };
-      this.#count(step.source.kind, given);
+      if (delivered === undefined) return { kind: 'skipped', view };
+      this.#count(step.source.kind, delivered);
       this.#components.leaseAlarm.notice(
-        Math.min(given.claim.deadlineMs, change.structure?.leaseDueMs ?? Number.POSITIVE_INFINITY),
+        Math.min(
+          delivered.claim.deadlineMs,
+          change.structure?.leaseDueMs ?? Number.POSITIVE_INFINITY,
+        ),
       );
-      return { kind: 'delivered', received: this.received(view, this.#withToken(snapshot, given)) };
+      return {
+        kind: 'delivered',
+        received: this.received(view, this.#withToken(snapshot, delivered)),
+      };
     };
     return { kind: 'change', change, saved, conflicted: () => CONFLICT };
   }
@@ -357,19 +363,19 @@ export class ReceivePlanner {
     }
   }
 
-  #withToken({ loaded }: GroupSnapshot, given: DeliveredMessages) {
+  #withToken({ loaded }: GroupSnapshot, delivered: DeliveredMessages) {
     const { groupId, settings } = loaded.entry;
     return {
-      ...given,
-      chunks: withDeliveryCounts(settings, given),
-      token: formatToken({ groupId, n: given.claim.n }),
+      ...delivered,
+      chunks: withDeliveryCounts(settings, delivered),
+      token: formatToken({ groupId, n: delivered.claim.n }),
     };
   }
 
-  received({ state, first }: GroupView, given?: Received['given']): Received {
+  received({ state, first }: GroupView, delivered?: Received['delivered']): Received {
     const gap = this.#gap;
     return {
-      ...(given && { given }),
+      ...(delivered && { delivered }),
       ...(gap && { gap }),
       member: this.#member,
       committed: committedOf(state, first),

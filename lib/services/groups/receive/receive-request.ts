@@ -34,7 +34,7 @@ export interface ReceiveRequest extends GroupReference {
 
 export interface Received {
   /** Absent if no messages were claimed. */
-  readonly given?: DeliveredMessages & { readonly token: string };
+  readonly delivered?: DeliveredMessages & { readonly token: string };
   readonly member: MemberName;
   readonly committed: Offset;
   readonly gap?: Gap;
@@ -47,13 +47,13 @@ export interface Received {
 }
 
 export function groupFull(
-  { what, againMs }: Extract<ReceiveStep, { readonly kind: 'full' }>,
+  { limit, againMs }: Extract<ReceiveStep, { readonly kind: 'full' }>,
   nowMs: number,
   hasSettled = false,
 ): LogError {
   const afterS = againMs === undefined ? 1 : Math.max(Math.ceil((againMs - nowMs) / 1_000), 1);
   return new LogError(
-    `the group has reached its limit of ${what}; settle a claim or wait for a lease to expire`,
+    `the group has reached its limit of ${limit}; settle a claim or wait for a lease to expire`,
     {
       code: 'too_many_claims',
       details: { retry_after: Math.min(afterS, 30) },

@@ -55,7 +55,7 @@ export interface DeliveredMessages {
 export interface Taken {
   readonly change: GroupChange;
   /** The messages to deliver after the change is written. */
-  readonly given?: DeliveredMessages;
+  readonly delivered?: DeliveredMessages;
   /** A claim planned from message sizes only. `readClaimed` reads its messages after the write. */
   readonly unread?: Claim;
   /** Messages dropped before delivery. */
@@ -71,7 +71,7 @@ export interface TakeContext {
   readonly bytesMax: number;
   /** Lets a key-ordered scan read more messages than it can claim, to get past a busy key. */
   readonly scanMax: number;
-  readonly turns: Pick<Scan, 'takeTurn' | 'signal'>;
+  readonly scheduling: Pick<Scan, 'takeTurn' | 'signal'>;
 }
 
 type Take = Extract<ReceiveStep, { readonly kind: 'take' }>;
@@ -89,14 +89,14 @@ export async function takeMessages(
 
 async function takeFresh(
   dependencies: Dependencies,
-  { loaded, view, receiver, bytesMax, turns, scanMax }: TakeContext,
+  { loaded, view, receiver, bytesMax, scheduling, scanMax }: TakeContext,
   {
     source: { from, end: limit },
     max,
     member,
   }: Take & { readonly source: Extract<Source, { readonly kind: 'fresh' }> },
 ): Promise<Taken | undefined> {
-  const scan = groupScan(dependencies, view.settings, turns);
+  const scan = groupScan(dependencies, view.settings, scheduling);
   if (scan === undefined && view.settings.ordering !== 'key') {
     const { streamId } = loaded.stream;
     const end = offset(Math.min(from + max, limit));
@@ -118,7 +118,7 @@ async function takeFresh(
   const passedTo = offset(Math.min(found.passedTo, limit));
   if (passedTo <= from) return undefined;
   const matched = belowOffset(found.runs, passedTo);
-  const keyOf = await keysFor(dependencies, { loaded, view }, { wanted: matched, max: 1 });
+  const keyOf = await keysFor(dependencies, { loaded, view }, { candidates: matched, max: 1 });
   const claiming = { view, receiver, member, ...(keyOf && { keyOf }) };
   const planned = planFreshClaim(claiming, { matched, passedTo }, max);
   return { ...takenOf(view, planned, chunks), ...(gap && { gap }) };
@@ -131,16 +131,16 @@ async function takeFromRuns(
 ): Promise<Taken | 'blocked' | undefined> {
   const isRows = source.kind === 'rows';
   const keyOf = isRows
-    ? await keysFor(dependencies, { loaded, view }, { wanted: source.wanted, max })
+    ? await keysFor(dependencies, { loaded, view }, { candidates: source.candidates, max })
     : undefined;
   const claiming: ClaimContext = { view, receiver, member, ...(keyOf && { keyOf }) };
-  const wanted = isRows
-    ? chooseFromRows(claiming, source.wanted, max)
-    : takeLowest(source.wanted, max);
-  if (wanted.length === 0 && isRows) return 'blocked';
+  const candidates = isRows
+    ? chooseFromRows(claiming, source.candidates, max)
+    : takeLowest(source.candidates, max);
+  if (candidates.length === 0 && isRows) return 'blocked';
   if (view.settings.queue)
-    await prefetchRuns(dependencies, loaded.stream.streamId, { wanted, bytesMax });
-  const found = await collectRuns(dependencies, loaded.stream.streamId, { wanted, bytesMax });
+    await prefetchRuns(dependencies, loaded.stream.streamId, { candidates, bytesMax });
+  const found = await collectRuns(dependencies, loaded.stream.streamId, { candidates, bytesMax });
   if (found === undefined) return undefined;
   const requested = firstOf(found.lost);
   if (requested !== undefined) {
@@ -165,9 +165,9 @@ export async function replayClaim(
   claim: Claim,
 ): Promise<DeliveredMessages | undefined> {
   // A lane is read after the stream, so its claims can be past `view.next`.
-  const wanted = fromOffset(claim.runs, view.first);
+  const candidates = fromOffset(claim.runs, view.first);
   const whole = {
-    wanted: view.settings.queue ? inDeliveryOrder(view, wanted) : wanted,
+    candidates: view.settings.queue ? inDeliveryOrder(view, candidates) : candidates,
     bytesMax: Number.POSITIVE_INFINITY,
   };
   const found = await collectRuns(dependencies, loaded.stream.streamId, whole);
@@ -187,12 +187,12 @@ function takenOf(
 ): Taken {
   if (claim === undefined) return { change };
   const own = chunks.flatMap((chunk) => sliceToRuns(chunk, claim.runs));
-  return { change, given: { claim, chunks: own, again: redeliveriesOf(view, claim) } };
+  return { change, delivered: { claim, chunks: own, again: redeliveriesOf(view, claim) } };
 }
 
 export function sliceToRuns(chunk: StoredChunk, runs: OffsetRuns): readonly StoredChunk[] {
-  const wanted = common(runOf(chunk.base, chunk.base + chunk.count), runs);
-  return wanted.flatMap(({ first, count }) => {
+  const candidates = common(runOf(chunk.base, chunk.base + chunk.count), runs);
+  return candidates.flatMap(({ first, count }) => {
     const bounds = {
       from: first,
       end: offset(first + count),
@@ -210,23 +210,23 @@ export function redeliveriesOf(
 ): ReadonlyMap<number, Redelivery> {
   const again = new Map<number, Redelivery>();
   const note = (runs: OffsetRuns, past: DeliveryHistory) => {
-    const given = { attempt: attemptOf(past, claim.expiries), delays: past.delays };
-    if (given.attempt === 1 && given.delays === 0) return;
-    for (const at of offsetsOf(runs)) again.set(at, given);
+    const delivered = { attempt: attemptOf(past, claim.expiries), delays: past.delays };
+    if (delivered.attempt === 1 && delivered.delays === 0) return;
+    for (const at of offsetsOf(runs)) again.set(at, delivered);
   };
   note(claim.runs, FRESH);
   for (const row of claim.ofRows ? rows : []) note(common(row.runs, claim.runs), row);
   return again;
 }
 
-/** Loads the keys of in-flight, waiting and wanted messages. Returns undefined unless the group is key-ordered. */
+/** Loads the keys of in-flight, waiting and candidate messages. Returns undefined unless the group is key-ordered. */
 async function keysFor(
   { messageKeys }: Dependencies,
   { loaded, view }: Pick<TakeContext, 'loaded' | 'view'>,
-  { wanted, max }: { readonly wanted: OffsetRuns; readonly max: number },
+  { candidates, max }: { readonly candidates: OffsetRuns; readonly max: number },
 ): Promise<KeyOf | undefined> {
   if (view.settings.ordering !== 'key') return undefined;
   const { out, open } = openAndInFlight(view, max);
-  const all = retainedRuns(view, unionOf(wanted, out, open));
+  const all = retainedRuns(view, unionOf(candidates, out, open));
   return await messageKeys.of(loaded, all);
 }

@@ -31,7 +31,7 @@ async function open(messages: number, members: object = {}) {
     change: async (...given) => {
       calls.change++;
       const outcome = await groups.change(...given);
-      if (outcome.kind === 'refused') calls.refused++;
+      if (outcome.kind === 'conflict') calls.refused++;
       return outcome;
     },
   };
@@ -64,11 +64,11 @@ async function receive(components: Components, member: string, max = 1) {
     { ...REFERENCE, ...request, takeTurn: async () => {} },
     never,
   );
-  const chunks = received.given?.chunks ?? [];
+  const chunks = received.delivered?.chunks ?? [];
   const offsets = chunks.flatMap(({ base, count }) =>
     [...Array(count).keys()].map((at) => base + at),
   );
-  return { token: received.given?.token ?? '', offsets };
+  return { token: received.delivered?.token ?? '', offsets };
 }
 
 describe('receives of one process', () => {

@@ -62,8 +62,8 @@ function receive(components: Components, member: string, given: Partial<ReceiveR
   return receiveClaim(components, request, never);
 }
 
-function offsetsOf({ given }: Received): number[] {
-  return (given?.chunks ?? []).flatMap(({ base, count }) =>
+function offsetsOf({ delivered }: Received): number[] {
+  return (delivered?.chunks ?? []).flatMap(({ base, count }) =>
     Array.from({ length: count }, (_, index) => base + index),
   );
 }
@@ -83,13 +83,13 @@ describe('a receive', () => {
     const first = await receive(components, 'm');
     const waiting = receive(components, 'n', { waitMs: 20_000 });
     const settled = await settleClaim(components, reference, {
-      claim: first.given?.token ?? '',
+      claim: first.delivered?.token ?? '',
       selection: { kind: 'all' },
       rejection: { kind: 'failed', reason: 'not today' },
     });
     expect(settled).toEqual({ settled: 1, committed: 1, already: false });
     const second = await waiting;
     expect(offsetsOf(second)).toEqual([0]);
-    expect([...(second.given?.again ?? [])]).toEqual([[0, { attempt: 2, delays: 0 }]]);
+    expect([...(second.delivered?.again ?? [])]).toEqual([[0, { attempt: 2, delays: 0 }]]);
   });
 });
