@@ -145,7 +145,9 @@ test('S1: a missing group fails immediately, without retries', async ({ api }) =
   expect(calls).toHaveLength(1);
 });
 
-test('S2: a running member outlasts any outage, but a starting one gives up', async ({ api }) => {
+test('S2: a running member outlasts any outage, but gives up once it is stopping', async ({
+  api,
+}) => {
   await createStream(api);
   await publishEach(api, 4);
   let number = 0;

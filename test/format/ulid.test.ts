@@ -51,7 +51,7 @@ test.each([
   ['01M8KBYJ80008J4CT4ANK7F24SS', 'too long'],
   ['81M8KBYJ80008J4CT4ANK7F24S', 'above 128 bits'],
   ['01m8kbyj80008j4ct4ank7f24s', 'lower case'],
-  ['01M8KBYJ80008I4CT4ANK7F24S', 'a digit that is none'],
+  ['01M8KBYJ80008I4CT4ANK7F24S', 'an invalid digit'],
 ])('%j is not an id: %s', (text) => {
   expect(parseUlid(text)).toBeUndefined();
 });

@@ -25,7 +25,7 @@ test.for(
     (encoding) =>
       [
         [encoding, 'parts', [of(encoding, 'ab'), of(encoding, 'cd')], 'abcd'],
-        [encoding, 'a part and none', [of(encoding, 'ab'), of(encoding, '')], 'ab'],
+        [encoding, 'a part and an empty one', [of(encoding, 'ab'), of(encoding, '')], 'ab'],
         [
           encoding,
           'a thousand parts',
@@ -64,29 +64,29 @@ const notEncoded = { status: 400, code: 'invalid_request', field: 'Content-Encod
 const tooLarge = { status: 413, code: 'request_too_large', limit: 4 * MIB };
 
 test.for([
-  ['gzip', 'junk behind it', [of('gzip', 'a'), Buffer.from('junk')], notEncoded],
-  ['gzip', 'zeros behind it', [of('gzip', 'a'), zeros(10)], notEncoded],
+  ['gzip', 'trailing junk', [of('gzip', 'a'), Buffer.from('junk')], notEncoded],
+  ['gzip', 'trailing zeros', [of('gzip', 'a'), zeros(10)], notEncoded],
   ['gzip', 'a zero between parts', [of('gzip', 'a'), zeros(1), of('gzip', 'b')], notEncoded],
-  ['gzip', 'half of another part', [of('gzip', 'a'), of('gzip', 'b').subarray(0, 12)], notEncoded],
-  ['zstd', 'junk behind it', [of('zstd', 'a'), Buffer.from('junk')], notEncoded],
-  ['zstd', 'zeros behind it', [of('zstd', 'a'), zeros(10)], notEncoded],
-  ['zstd', 'half of another part', [of('zstd', 'a'), of('zstd', 'b').subarray(0, 8)], notEncoded],
   [
-    'zstd',
-    'more parts than anybody needs',
-    Array<Uint8Array>(1_001).fill(of('zstd', '')),
+    'gzip',
+    'a truncated second part',
+    [of('gzip', 'a'), of('gzip', 'b').subarray(0, 12)],
     notEncoded,
   ],
+  ['zstd', 'trailing junk', [of('zstd', 'a'), Buffer.from('junk')], notEncoded],
+  ['zstd', 'trailing zeros', [of('zstd', 'a'), zeros(10)], notEncoded],
+  [
+    'zstd',
+    'a truncated second part',
+    [of('zstd', 'a'), of('zstd', 'b').subarray(0, 8)],
+    notEncoded,
+  ],
+  ['zstd', 'too many parts', Array<Uint8Array>(1_001).fill(of('zstd', '')), notEncoded],
   ['gzip', '256 MiB', [gzipSync(zeros(256 * MIB))], tooLarge],
   ['zstd', '256 MiB', [zstdCompressSync(zeros(256 * MIB))], tooLarge],
   ['gzip', '5 MiB in parts', Array<Uint8Array>(5).fill(gzipSync(zeros(MIB))), tooLarge],
   ['zstd', '5 MiB in parts', Array<Uint8Array>(5).fill(zstdCompressSync(zeros(MIB))), tooLarge],
-  [
-    'zstd',
-    'a bomb behind a message',
-    [of('zstd', 'a'), zstdCompressSync(zeros(4 * MIB))],
-    tooLarge,
-  ],
+  ['zstd', 'a bomb after a message', [of('zstd', 'a'), zstdCompressSync(zeros(4 * MIB))], tooLarge],
 ] as const)('P6 P10: %s is rejected with %s', async ([encoding, , parts, refusal], { api }) => {
   await createStream(api);
   const headers = { 'content-encoding': encoding, 'content-type': 'text/plain' };

@@ -56,15 +56,15 @@ test.for(['br', 'gzip, gzip', 'constructor'])(
 );
 
 test.for([
-  ['gzip', 'no such bytes', Buffer.from(envelope)],
-  ['gzip', 'a cut end', gzipSync(envelope).subarray(0, -1)],
+  ['gzip', 'uncompressed bytes', Buffer.from(envelope)],
+  ['gzip', 'a truncated end', gzipSync(envelope).subarray(0, -1)],
   [
     'gzip',
     'a wrong checksum',
     gzipSync(envelope).map((byte, index) => (index === 40 ? ~byte : byte)),
   ],
-  ['zstd', 'no such bytes', Buffer.from(envelope)],
-  ['zstd', 'a cut end', zstdCompressSync(envelope).subarray(0, -1)],
+  ['zstd', 'uncompressed bytes', Buffer.from(envelope)],
+  ['zstd', 'a truncated end', zstdCompressSync(envelope).subarray(0, -1)],
 ] as const)('P10: broken %s is refused: %s', async ([encoding, , body], { api }) => {
   await createStream(api);
   const headers = { ...json, 'content-encoding': encoding };

@@ -100,7 +100,7 @@ describe('the newest chunk', () => {
     expect(offsetsOf(await readPage(api, { from: 'last' }))).toEqual([6, 7, 8, 9]);
   });
 
-  test('O2: is followed by what is published later', async ({ api }) => {
+  test('O2: is followed by messages published later', async ({ api }) => {
     await createStream(api);
     await publishEach(api, 6, 4);
     const events = await openEvents(api, { from: 'last' });

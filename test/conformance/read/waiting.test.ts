@@ -1,4 +1,4 @@
-/** Long polling: when a waiting read returns, and with what. */
+/** Long polling: when a waiting read returns, and its response. */
 import { describe, expect } from 'vitest';
 import { type Answer, type Api, START_MS } from '../../support/api.ts';
 import { inProcess, test } from '../../support/api-test.ts';
