@@ -1,16 +1,16 @@
 import { expect, test } from 'vitest';
 import { AssertionFailed, assert } from '../../lib/core/assert.ts';
 
-test('a claim that holds passes', () => {
+test('a true condition passes', () => {
   expect(() => assert(true, 'never said')).not.toThrow();
 });
 
-test('a broken claim throws its own kind of error with the message', () => {
+test('a false condition throws AssertionFailed with the message', () => {
   expect(() => assert(false, 'first 7 is above next 3')).toThrow(
     new AssertionFailed('first 7 is above next 3'),
   );
 });
 
-test('the error is told apart by its name', () => {
+test('the error is named AssertionFailed', () => {
   expect(new AssertionFailed('broken').name).toBe('AssertionFailed');
 });

@@ -10,15 +10,15 @@ const change = (kind: 'set' | 'advance', next: number) => ({ kind, next: at(next
 
 describe('a change of a stored offset', () => {
   test.each([
-    ['C1: set stores the first one', undefined, 'set', 0, stored(0, 5)],
-    ['C1: set goes up', stored(3), 'set', 7, stored(7, 5)],
-    ['C1: set goes back', stored(7), 'set', 3, stored(3, 5)],
-    ['C1: set writes again what is there', stored(7), 'set', 7, stored(7, 5)],
-    ['C1: raise stores the first one', undefined, 'advance', 4, stored(4, 5)],
+    ['C1: set stores the first offset', undefined, 'set', 0, stored(0, 5)],
+    ['C1: set moves forward', stored(3), 'set', 7, stored(7, 5)],
+    ['C1: set moves backward', stored(7), 'set', 3, stored(3, 5)],
+    ['C1: set rewrites an unchanged offset', stored(7), 'set', 7, stored(7, 5)],
+    ['C1: advance stores the first offset', undefined, 'advance', 4, stored(4, 5)],
     ['C3: raise to 0 stores 0', undefined, 'advance', 0, stored(0, 5)],
-    ['C1: raise goes up', stored(3), 'advance', 4, stored(4, 5)],
-    ['C1 C6: raise to what is there writes nothing', stored(4), 'advance', 4, stored(4, 1)],
-    ['C1 C6: raise to less writes nothing', stored(4), 'advance', 3, stored(4, 1)],
+    ['C1: advance moves forward', stored(3), 'advance', 4, stored(4, 5)],
+    ['C1 C6: advance to the stored offset writes nothing', stored(4), 'advance', 4, stored(4, 1)],
+    ['C1 C6: advance to a lower offset writes nothing', stored(4), 'advance', 3, stored(4, 1)],
     ['C4: the end itself can be stored', stored(4), 'set', 10, stored(10, 5)],
   ] as const)('%s', (...[, before, kind, next, after]) => {
     expect(applyOffsetChange(before, change(kind, next), END)).toEqual({
@@ -27,7 +27,7 @@ describe('a change of a stored offset', () => {
     });
   });
 
-  test.each(['set', 'advance'] as const)('C4: %s behind the end stores nothing', (kind) => {
+  test.each(['set', 'advance'] as const)('C4: %s past the end stores nothing', (kind) => {
     for (const before of [undefined, stored(4)]) {
       expect(applyOffsetChange(before, change(kind, 11), END)).toEqual({
         kind: 'beyond',
@@ -36,7 +36,7 @@ describe('a change of a stored offset', () => {
     }
   });
 
-  test('C1: raises come to their highest, in any order and however often', () => {
+  test('C1: advancing converges on the highest offset, in any order and with duplicates', () => {
     const raises = fc.array(fc.nat(10), { minLength: 1 });
     fc.assert(
       fc.property(raises, (offsets) => {
@@ -51,7 +51,7 @@ describe('a change of a stored offset', () => {
   });
 });
 
-describe('what goes beyond the limit', () => {
+describe('eviction beyond the consumer limit', () => {
   const all = new Map([
     [consumerName('b'), stored(1, 20)],
     [consumerName('a'), stored(9, 30)],
@@ -62,11 +62,11 @@ describe('what goes beyond the limit', () => {
     [3, []],
     [2, ['c']],
     [1, ['c', 'b']],
-  ] as const)('C6: for a limit of %d', (limit, names) => {
+  ] as const)('C6: removes the oldest offsets for a limit of %d', (limit, names) => {
     expect(planRemoval(all, limit)).toEqual(names);
   });
 
-  test('C6: of those written at the same time in the order of the bytes of their names', () => {
+  test('C6: breaks ties by the UTF-8 bytes of the names', () => {
     const names = ['\u{ffff}', '\u{10000}', 'ab', 'a', 'ä', '~'];
     const same = new Map(names.map((name) => [consumerName(name), stored(1)]));
     const byBytes = names.toSorted((a, b) => Buffer.compare(Buffer.from(a), Buffer.from(b)));
@@ -84,9 +84,9 @@ describe('what goes beyond the limit', () => {
   });
 });
 
-describe('the name of a consumer', () => {
+describe('a consumer name', () => {
   test.each(['a', 'amq.ctag-x', 'amq.ctag-', '語'.repeat(85), 'amqp'])(
-    'C5 C7: %s is one',
+    'C5 C7: %s is valid',
     (name) => {
       expect(parseConsumerName(name)).toEqual({ kind: 'ok', name });
     },
@@ -102,11 +102,11 @@ describe('the name of a consumer', () => {
     'x'.repeat(256),
     'amq.ctag-\u0000',
     '\ud800',
-  ])('C5 C7: %j is none', (name) => {
+  ])('C5 C7: %j is invalid', (name) => {
     expect(parseConsumerName(name)).toMatchObject({ kind: 'reject' });
   });
 
-  test('C5: which a broker gave is never stored', () => {
+  test('C5: with the amq.ctag- prefix is never stored', () => {
     expect(['amq.ctag-x', 'a'].map((name) => isNeverStored(consumerName(name)))).toEqual([
       true,
       false,

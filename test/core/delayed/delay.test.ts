@@ -10,10 +10,10 @@ import { parseRawJson } from '../../../lib/core/filter/raw-json.ts';
 
 const NOW_MS = 1_795_946_400_000;
 
-/** As a header is read: numbers keep the digits they were written with. */
+/** Parses as for a real header, so that numbers keep their digits. */
 const header = (json: string) => parseDelayHeader(parseRawJson(json)?.value);
 
-describe('the header', () => {
+describe('the x-delay header', () => {
   test.each([
     ['0', 0],
     ['-5', -5],
@@ -42,7 +42,7 @@ describe('the header', () => {
     'null',
     '[]',
     '{}',
-  ])('L3: %s is refused, naming the maximum', (json) => {
+  ])('L3: %s is rejected with the maximum', (json) => {
     expect(header(json)).toEqual({
       kind: 'reject',
       reason: expect.stringContaining('315360000000'),
@@ -58,9 +58,12 @@ test.each([
   expect(parseDelayMs(value)).toEqual({ kind: 'ok', delay: { kind: 'after', ms } });
 });
 
-test.each([1.5, '5', null, Number.NaN, DELAY_MS_MAX + 1])('L3: delay_ms %j is refused', (value) => {
-  expect(parseDelayMs(value).kind).toBe('reject');
-});
+test.each([1.5, '5', null, Number.NaN, DELAY_MS_MAX + 1])(
+  'L3: delay_ms %j is rejected',
+  (value) => {
+    expect(parseDelayMs(value).kind).toBe('reject');
+  },
+);
 
 test.each([
   [NOW_MS, NOW_MS],
@@ -72,19 +75,19 @@ test.each([
 });
 
 test.each([1_795_946_400, 'tomorrow', '10:00', null, true, 1.5])(
-  'L3: deliver_at %j is refused',
+  'L3: deliver_at %j is rejected',
   (value) => {
     expect(parseDeliverAt(value).kind).toBe('reject');
   },
 );
 
-describe('when it is due', () => {
+describe('the due time', () => {
   test.each([
     [{ kind: 'after', ms: 1 }, NOW_MS + 1],
     [{ kind: 'after', ms: DELAY_MS_MAX }, NOW_MS + DELAY_MS_MAX],
     [{ kind: 'at', ms: NOW_MS + 1 }, NOW_MS + 1],
     [{ kind: 'at', ms: NOW_MS + DELAY_MS_MAX }, NOW_MS + DELAY_MS_MAX],
-  ] as const)('L4: %j: at that time', (delay, dueMs) => {
+  ] as const)('L4: of %j is in the future', (delay, dueMs) => {
     expect(planDue(delay, NOW_MS)).toEqual({ kind: 'ok', dueMs });
   });
 
@@ -93,11 +96,11 @@ describe('when it is due', () => {
     { kind: 'after', ms: -5 },
     { kind: 'at', ms: NOW_MS },
     { kind: 'at', ms: 1 },
-  ] as const)('L3: %j: at once', (delay) => {
+  ] as const)('L3: of %j is immediate', (delay) => {
     expect(planDue(delay, NOW_MS)).toEqual({ kind: 'ok' });
   });
 
-  test('L3: a time further away than the maximum is refused', () => {
+  test('L3: is rejected beyond the maximum delay', () => {
     expect(planDue({ kind: 'at', ms: NOW_MS + DELAY_MS_MAX + 1 }, NOW_MS).kind).toBe('reject');
   });
 });

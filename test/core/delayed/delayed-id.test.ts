@@ -11,7 +11,7 @@ const times = fc.integer({ min: 0, max: 2 ** 48 - 2 });
 const arrivals = fc.bigInt({ min: 0n, max: 2n ** 128n - 1n });
 const hex = (number: bigint) => number.toString(16).padStart(32, '0');
 
-test('L4: ids sort by when they are due, then by when they came', () => {
+test('L4: ids sort by due time, then by arrival', () => {
   const ids = fc.tuple(times, arrivals);
   fc.assert(
     fc.property(ids, ids, ([dueA, cameA], [dueB, cameB]) => {
@@ -21,7 +21,7 @@ test('L4: ids sort by when they are due, then by when they came', () => {
   );
 });
 
-test('L4: what is due by a time is what sorts below it', () => {
+test('L4: an id sorts below delayedIdAfter(time) exactly when it is due', () => {
   fc.assert(
     fc.property(times, times, arrivals, (dueMs, nowMs, came) => {
       const id = delayedId(dueMs, hex(came));
@@ -32,7 +32,7 @@ test('L4: what is due by a time is what sorts below it', () => {
 });
 
 test.each(['', '0', 'x'.repeat(44), '0'.repeat(43), '0'.repeat(45), 'A'.repeat(44)])(
-  'L10: %j is no id',
+  'L10: %j is not an id',
   (text) => {
     expect(parseDelayedId(text)).toBeUndefined();
   },

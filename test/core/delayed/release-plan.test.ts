@@ -19,7 +19,7 @@ const dropped = (reason: 'unroutable' | 'target_deleted'): PlannedMessage => ({
 });
 
 describe('a release', () => {
-  test('L4 L7: gives each stream what is its own, in its order', () => {
+  test('L4 L7: groups messages by destination stream, in order', () => {
     expect(
       planRelease([
         to([1]),
@@ -38,7 +38,7 @@ describe('a release', () => {
     });
   });
 
-  test('L5: covers so many, and reads no further', () => {
+  test('L5: takes at most RELEASED_MAX messages, and reads no further', () => {
     let read = 0;
     function* endless() {
       for (;;) {
@@ -50,18 +50,18 @@ describe('a release', () => {
     expect(read).toBe(RELEASED_MAX + 1);
   });
 
-  test('L5: ends before a stream would get more than a publish may store', () => {
+  test("L5: ends before a stream's batch would exceed the publish limit", () => {
     const plan = planRelease([to([1], 3 * MIB), to([2], 3 * MIB), to([1], MIB), to([1]), to([2])]);
     expect(plan.count).toBe(3);
     expect(plan.sendings.map(({ indexes }) => indexes)).toEqual([[0, 2], [1]]);
   });
 
-  test('L5: one message goes, whatever its size and the number of its streams', () => {
+  test('L5: always takes one message, whatever its size and number of streams', () => {
     const many = Array.from({ length: 100 }, (_, number) => number + 1);
     expect(planRelease([to(many, 5 * MIB), to([1])])).toMatchObject({ count: 1 });
   });
 
-  test('L4: nothing is passed over for what fits', () => {
+  test('L4: never skips a message to fit a later one', () => {
     const message = fc.record({
       streams: fc.uniqueArray(fc.integer({ min: 1, max: 4 }), { maxLength: 3 }),
       bytes: fc.integer({ min: 1, max: 2 * MIB }),
@@ -73,7 +73,7 @@ describe('a release', () => {
         );
         const { count, sendings, dropped: gone } = planRelease(all);
         const covered = messages.slice(0, count);
-        // Every message that is covered goes to each of its streams once, or is counted.
+        // Every message in the plan goes to each of its streams once, or is counted as dropped.
         for (const { destination, indexes } of sendings) {
           const own = covered.flatMap(({ streams }, index) =>
             streams.some((number) => idOf(number) === destination.id) ? [index] : [],

@@ -36,7 +36,7 @@ describe('properties key', () => {
     expect(propertiesKey(key, args(text), hash)).toBe(expected);
   });
 
-  test('X6: different keys and arguments have different ones', () => {
+  test('X6: is distinct for distinct keys and arguments', () => {
     const part = fc.tuple(
       fc.string({ unit: fc.constantFrom('a', '~', '%', '.', '7', 'E'), maxLength: 4 }),
       fc.constantFrom('{}', '{"a":1}', '{"a":2}'),
@@ -57,30 +57,30 @@ describe('arguments', () => {
     ['{ "a" : [ 1 , {"d":1,"c":2} ] }', '{"a":[1,{"c":2,"d":1}]}'],
     ['{"a":1e3}', '{"a":1e3}'],
     ['{"a":"\\u00e9"}', '{"a":"é"}'],
-  ])('X6: %s is kept as %s', (text, kept) => {
+  ])('X6: %s is normalized to %s', (text, kept) => {
     expect(parseArguments(text)).toBe(kept);
   });
 
-  test.each(['[]', '1', 'null', '{', '"a"'])('X6: %s is no object', (text) => {
+  test.each(['[]', '1', 'null', '{', '"a"'])('X6: %s is rejected as a non-object', (text) => {
     expect(parseArguments(text)).toBeUndefined();
   });
 });
 
-test('X6: a stream and an exchange of one name are two destinations', () => {
+test('X6: a stream and an exchange with the same name are different destinations', () => {
   const [a, b] = [binding(toStream('a/b'), 'k'), binding(toExchange('a/b'), 'k')];
   expect(a.propertiesKey).toBe(b.propertiesKey);
   expect([a.name, b.name]).toEqual(['stream/a%2Fb/k', 'exchange/a%2Fb/k']);
   expect(bindingName(toStream('q'), a.propertiesKey)).toBe('stream/q/k');
 });
 
-describe('what an exchange takes', () => {
-  test.each(['1', '250', '1000'])('X1: weight %j', (routingKey) => {
+describe('binding validation', () => {
+  test.each(['1', '250', '1000'])('X1: accepts the weight %j', (routingKey) => {
     const one = { routingKey, arguments: NO_ARGUMENTS };
     expect(bindingError(settingsOf('x-consistent-hash'), one)).toBeUndefined();
   });
 
   test.each(['', 'abc', '0', '-1', '1.5', '1001', ' 1', '1 ', '01', '1e2', '10000', '١'])(
-    'X1: no weight %j',
+    'X1: rejects the weight %j',
     (routingKey) => {
       const one = { routingKey, arguments: NO_ARGUMENTS };
       expect(parseWeight(routingKey)).toBeUndefined();
@@ -95,7 +95,7 @@ describe('what an exchange takes', () => {
     ['{"x-match":"both"}', 'arguments.x-match'],
     ['{"x-match":1}', 'arguments.x-match'],
     ['{"x-match":null}', 'arguments.x-match'],
-  ])('X1: a headers exchange, of arguments %s, refuses %s', (text, field) => {
+  ])('X1: on a headers exchange with arguments %s reports the field %s', (text, field) => {
     const one = { routingKey: '', arguments: args(text) };
     expect(bindingError(settingsOf('headers'), one)?.field).toBe(field);
     expect(bindingError(settingsOf('direct'), one)).toBeUndefined();
@@ -108,6 +108,6 @@ test.each([
   ['a'.repeat(256), 'is longer than 255 bytes of UTF-8'],
   ['é'.repeat(128), 'is longer than 255 bytes of UTF-8'],
   ['\ud800', 'contains an unpaired surrogate; send valid Unicode'],
-])('X1: routing key %j: %s', (key, fault) => {
+])('X1: of the routing key %j: %s', (key, fault) => {
   expect(routingKeyError(key)).toBe(fault);
 });

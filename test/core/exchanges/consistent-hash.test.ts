@@ -10,12 +10,12 @@ function hashOf(weights: Readonly<Record<string, number>>): ConsistentHash<strin
 
 const keys = (count: number) => Array.from({ length: count }, (_, at) => `key-${at}`);
 
-/** The part of the keys that belongs to `id`. */
+/** Returns the fraction of the keys that hash to `id`. */
 function share(hash: ConsistentHash<string>, id: string, of = keys(10_000)): number {
   return of.filter((key) => hash.pick(key) === id).length / of.length;
 }
 
-test('X1: two of weight 1 share the keys, whatever they are called', () => {
+test('X1: two destinations of weight 1 split the keys evenly, whatever their names', () => {
   for (const [a, b] of [
     ['stream=q1', 'stream=q2'],
     ['stream=a', 'exchange=a'],
@@ -27,19 +27,19 @@ test('X1: two of weight 1 share the keys, whatever they are called', () => {
   }
 });
 
-test('X1: a weight of 3 beside one of 1 takes three quarters', () => {
+test('X1: a weight of 3 against 1 gets three quarters of the keys', () => {
   const part = share(hashOf({ a: 1, b: 3 }), 'b');
   expect(part).toBeGreaterThan(0.65);
   expect(part).toBeLessThan(0.85);
 });
 
-test('X1: the largest weight beside the smallest leaves it a thousandth', () => {
+test('X1: the smallest weight against the largest gets a thousandth of the keys', () => {
   const part = share(hashOf({ a: 1, b: 1_000 }), 'a', keys(100_000));
   expect(part).toBeGreaterThan(0.0005);
   expect(part).toBeLessThan(0.002);
 });
 
-test('X1: one-letter keys and numbers are spread too', () => {
+test('X1: short numeric keys are spread evenly too', () => {
   const numbers = Array.from({ length: 1_000 }, (_, at) => String(at));
   for (const id of ['a', 'b', 'c', 'd']) {
     const part = share(hashOf({ a: 1, b: 1, c: 1, d: 1 }), id, numbers);
@@ -58,7 +58,7 @@ const destinations = fc.dictionary(
   { minKeys: 2, maxKeys: 12 },
 );
 
-test('X1: when a destination goes, its keys move and no others; when it returns, they return', () => {
+test('X1: removing a destination moves only its keys, and restoring it moves them back', () => {
   fc.assert(
     fc.property(destinations, fc.nat(), (weights, which) => {
       const ids = Object.keys(weights);
@@ -76,7 +76,7 @@ test('X1: when a destination goes, its keys move and no others; when it returns,
   );
 });
 
-test('X1: of n alike, one that goes moves a part of 1/n of the keys', () => {
+test('X1: removing one of n equal destinations moves about 1/n of the keys', () => {
   for (const count of [3, 10]) {
     const weights = Object.fromEntries(Array.from({ length: count }, (_, at) => [`q${at}`, 1]));
     const { q1: _, ...left } = weights;
@@ -86,7 +86,7 @@ test('X1: of n alike, one that goes moves a part of 1/n of the keys', () => {
   }
 });
 
-test('X1: a key belongs to the same destination in every process, and in the next version', () => {
+test('X1: the hash is stable across processes and versions', () => {
   const hash = hashOf({ 'stream=q1': 1, 'stream=q2': 1, 'stream=q3': 1 });
   expect(keys(12).map((key) => hash.pick(key)?.at(-1))).toMatchInlineSnapshot(`
     [

@@ -48,12 +48,12 @@ describe('headers', () => {
     expect(isMatch(args, headers)).toBe(matches);
   });
 
-  test('X1: what the exchange says holds for bindings that say nothing', () => {
+  test("X1: the exchange's x-match is the default for its bindings", () => {
     expect(isMatch('{"a":1,"b":2}', '{"a":1}', 'any')).toBe(true);
     expect(isMatch('{"x-match":"all","a":1,"b":2}', '{"a":1}', 'any')).toBe(false);
   });
 
-  test('X1: a header that is nested deeper than any argument equals none', () => {
+  test('X1: a header nested deeper than any argument can be does not match', () => {
     expect(parseArguments(deep(16))).toBeUndefined();
     expect(isMatch(deep(15), deep(15))).toBe(true);
     expect(isMatch(deep(15), deep(20_000))).toBe(false);

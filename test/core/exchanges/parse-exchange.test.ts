@@ -50,7 +50,7 @@ describe('declarations', () => {
     ['direct', {}],
     ['headers', { 'x-match': 'any' }],
     ['x-consistent-hash', { hash_on: 'tenant' }],
-  ])('X1 X10: %s with %j is shown as it was declared', (type, args) => {
+  ])('X1 X10: %s with %j round-trips through exchangeFields', (type, args) => {
     const members = {
       type,
       delayed: true,
@@ -66,7 +66,7 @@ describe('declarations', () => {
   });
 });
 
-test('L1: one that holds by its type is shown by that', () => {
+test('L1: an x-delayed-message exchange is shown with that type', () => {
   const members = { type: 'x-delayed-message', delayed_type: 'topic' };
   const parsed = parseExchange(members);
   expect(parsed).toMatchObject({ settings: { type: 'topic', delayed: 'type' } });
@@ -85,6 +85,6 @@ test.each([
     settingsOf('direct', { deduplication: { header: 'h', cache_size: 1, cache_ttl: null } }),
     { field: 'deduplication', expected: 'set', actual: null },
   ],
-])('X10: %j beside a plain direct one differs by %j', (wanted, difference) => {
+])('X10: %j differs from a plain direct exchange by %j', (wanted, difference) => {
   expect(exchangeDifference(wanted, settingsOf('direct'))).toEqual(difference);
 });

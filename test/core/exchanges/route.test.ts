@@ -37,7 +37,7 @@ describe('types', () => {
     ['A', ['q2']],
     ['', ['q4']],
     ['b', []],
-  ])('X1: a direct exchange takes key %j for itself alone', (key, names) => {
+  ])('X1: a direct exchange matches the key %j exactly', (key, names) => {
     expect(routed(direct, { key })).toEqual(names);
   });
 
@@ -55,7 +55,7 @@ describe('types', () => {
     ]),
   );
 
-  test('X1: a header that is hashed decides alone', () => {
+  test('X1: with hash_on, only that header decides the destination', () => {
     const first = routed(hash, { key: 'a', headers: { tenant: 'x' } });
     expect(first).toHaveLength(1);
     for (const key of ['b', 'c', 'd', 'e', 'f']) {
@@ -63,18 +63,18 @@ describe('types', () => {
     }
   });
 
-  test('X1: a missing header is hashed as an empty text', () => {
+  test('X1: a missing header is hashed as an empty string', () => {
     const empty = routed(hash, { key: 'a', headers: { tenant: '' } });
     expect(routed(hash, { key: 'b', headers: { other: 1 } })).toEqual(empty);
     expect(routed(hash, { key: 'c' })).toEqual(empty);
   });
 
-  test.each([5, [], ['a'], {}, null, true])('X1: header %j is refused', (tenant) => {
+  test.each([5, [], ['a'], {}, null, true])('X1: a hash_on header of %j is rejected', (tenant) => {
     const reason = 'header tenant must be a string: the exchange hashes it';
     expect(routed(hash, { headers: { tenant } })).toBe(reason);
   });
 
-  test('X1: bound twice with other arguments, and once removed, it still receives', () => {
+  test('X1: a stream bound twice still gets messages after one binding is removed', () => {
     const twice = [binding(toStream('q'), '1', { a: 1 }), binding(toStream('q'), '1', { a: 2 })];
     const graph = graphOf(drawn('e', 'x-consistent-hash', twice.slice(1)));
     expect(routed(graph, { key: 'x' })).toEqual(['q']);
@@ -82,7 +82,7 @@ describe('types', () => {
 });
 
 describe('graphs', () => {
-  test('X2: a loop ends, and each stream gets one copy', () => {
+  test('X2: a cycle terminates, and each stream gets one copy', () => {
     const q = binding(toStream('q'));
     const graph = graphOf(
       drawn('e1', 'fanout', [binding(toExchange('e2')), q]),
@@ -114,14 +114,14 @@ describe('graphs', () => {
     expect(routed(withAlternate, sent)).toEqual(names);
   });
 
-  test('X3: alternate exchanges that lead back end, and one that is missing takes nothing', () => {
+  test('X3: a cycle of alternate exchanges terminates, and a missing one routes nothing', () => {
     const loop = graphOf(drawn('a', alternate('b'), []), drawn('b', alternate('a'), []));
     const missing = graphOf(drawn('a', alternate('b'), []));
     expect(routed(loop)).toEqual([]);
     expect(routed(missing)).toEqual([]);
   });
 
-  test('X3 T13: what leads only to something gone does not match', () => {
+  test('X3 T13: a binding to a deleted destination does not count as a match', () => {
     const [gone, there] = [toStream('q', idOf(1)), toStream('lost', idOf(2))];
     const graph = graphOf(
       drawn('e', alternate('ae'), [binding(gone), binding(toExchange('deleted'))]),
@@ -131,7 +131,7 @@ describe('graphs', () => {
     expect(routed(graph, {}, new Set([idOf(1)]))).toEqual(['lost']);
   });
 
-  test('X4: a copy that names the key again is none', () => {
+  test('X4: a CC key equal to the routing key adds no copy', () => {
     const graph = graphOf(
       drawn('e', 'direct', [
         binding(toStream('k'), 'k'),
@@ -143,20 +143,20 @@ describe('graphs', () => {
   });
 });
 
-describe('how many', () => {
+describe('the destination limit', () => {
   const streams = (count: number) =>
     Array.from({ length: count }, (_, at) => binding(toStream(`q${at}`)));
 
   test.each([
     [500, 500],
     [501, undefined],
-  ])('X11: %j bound to a fanout', (count, expected) => {
+  ])('X11: with %j streams bound to a fanout', (count, expected) => {
     const found = routed(graphOf(drawn('e', 'fanout', streams(count))));
     expect(found).toEqual(expected === undefined ? 'too many' : expect.any(Array));
     if (expected !== undefined) expect(found).toHaveLength(expected);
   });
 
-  test('X11: one that is bound twice counts once, and exchanges do not count', () => {
+  test('X11: counts a stream bound twice once, and does not count exchanges', () => {
     const twice = [...streams(500), binding(toStream('q0'), 'again')];
     const chain = graphOf(
       drawn('e', 'fanout', [binding(toExchange('f')), binding(toExchange('g'))]),
@@ -167,7 +167,7 @@ describe('how many', () => {
     expect(routed(chain)).toHaveLength(500);
   });
 
-  test('X11: copies count with the key', () => {
+  test('X11: covers the routing key and its CC keys together', () => {
     const keyed = Array.from({ length: 501 }, (_, at) => binding(toStream(`q${at}`), `k${at}`));
     const graph = graphOf(drawn('e', 'direct', keyed));
     const copies = Array.from({ length: 500 }, (_, at) => `k${at}`);
@@ -176,13 +176,13 @@ describe('how many', () => {
   });
 });
 
-describe('bindings to what is gone, beside what has its name now', () => {
+describe('stale bindings to a deleted destination whose name was reused', () => {
   const [before, now] = [exchangeIdOf(7), exchangeIdOf(8)];
 
   test.each([
     ['fanout', '1'],
     ['x-consistent-hash', '1'],
-  ] as const)('T13: a %s exchange leads to the one that is there', (type, key) => {
+  ] as const)('T13: a %s exchange routes to the current incarnation', (type, key) => {
     const [f, g] = [drawn('f', 'fanout', [binding(toStream('q'))]), toExchange('f', now)];
     for (const bound of [
       [binding(g, key), binding(toExchange('f', before), '2')],
@@ -197,7 +197,7 @@ describe('bindings to what is gone, beside what has its name now', () => {
     }
   });
 
-  test('X1 T13: keys of a stream that is gone belong to the others', () => {
+  test('X1 T13: the keys of a deleted stream are hashed to the others', () => {
     const streams = ['q', 'r', 's'].map((name) => toStream(name));
     const bound = streams.map((one) => binding(one, '1'));
     const all = graphOf(drawn('e', 'x-consistent-hash', bound));
@@ -211,7 +211,7 @@ describe('bindings to what is gone, beside what has its name now', () => {
   });
 });
 
-test('X1: ten thousand patterns of a topic exchange are no work', () => {
+test('X1: a topic exchange with ten thousand patterns visits only a few', () => {
   const words = ['eu', 'us', 'asia', 'quake', 'wave', '*', '#'];
   const word = (at: number) => words[at % words.length] ?? '';
   const bindings = Array.from({ length: 10_000 }, (_, at) =>

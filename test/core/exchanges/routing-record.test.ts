@@ -25,7 +25,7 @@ const moment = { settings, count: 8, nowMs: 2_000 };
 const wanted = { value: 'A', rid: 'new', destinations: [Q] };
 const hasIt = { taken: new Set([Q.id]) };
 
-test('M5: made anew for where it would go now, with the next number', () => {
+test('M5: a new record has the current destinations and the next number', () => {
   expect(planRecord(undefined, wanted, moment)).toEqual({
     kind: 'created',
     record: { ...there(), rid: 'new', number: 9, startedMs: 2_000, expiresMs: 2_100 },
@@ -33,31 +33,41 @@ test('M5: made anew for where it would go now, with the next number', () => {
 });
 
 test.each([
-  ['M5: one that somebody has', there(hasIt), {}, 'existing'],
+  ['M5: a marked record is reused', there(hasIt), {}, 'existing'],
   [
-    'M5: that somebody has, and goes elsewhere now',
+    'M5: a marked record is reused after rebinding',
     there(hasIt),
     { destinations: [R] },
     'existing',
   ],
-  ['M5: that somebody has, and goes nowhere now', there(hasIt), { destinations: [] }, 'existing'],
-  ['M5: that nobody has yet', there(), {}, 'existing'],
-  ['M5: that nobody has, and goes elsewhere now', there(), { destinations: [Q, R] }, 'created'],
-  ['M5: that nobody has, for long', there({ startedMs: -9_000 }), {}, 'created'],
-  ['M5: that nobody has, and goes nowhere now', there(), { destinations: [] }, 'none'],
-  ['M3: that has expired', there({ ...hasIt, expiresMs: 2_000 }), {}, 'created'],
-  ['M3: that it made itself', there({ ...hasIt, rid: 'new', expiresMs: 2_000 }), {}, 'existing'],
-  ['M3: that two others have pushed out', there({ ...hasIt, number: 6 }), {}, 'created'],
+  ['M5: a marked record is reused without a route', there(hasIt), { destinations: [] }, 'existing'],
+  ['M5: a recent unmarked record is reused', there(), {}, 'existing'],
+  [
+    'M5: an unmarked record is replaced after rebinding',
+    there(),
+    { destinations: [Q, R] },
+    'created',
+  ],
+  ['M5: an old unmarked record is replaced', there({ startedMs: -9_000 }), {}, 'created'],
+  ['M5: an unmarked record is ignored without a route', there(), { destinations: [] }, 'none'],
+  ['M3: an expired record is replaced', there({ ...hasIt, expiresMs: 2_000 }), {}, 'created'],
+  [
+    'M3: an expired record is reused by its own request',
+    there({ ...hasIt, rid: 'new', expiresMs: 2_000 }),
+    {},
+    'existing',
+  ],
+  ['M3: an evicted record is replaced', there({ ...hasIt, number: 6 }), {}, 'created'],
 ] as const)('%s', (...[, record, rest, kind]) => {
   expect(planRecord(record, { ...wanted, ...rest }, moment).kind).toBe(kind);
 });
 
-test('M4: its own time stands above that of the setting', () => {
+test("M4: a message's own TTL overrides the setting", () => {
   const plan = planRecord(undefined, { ...wanted, ttlMs: 5 }, moment);
   expect(plan.kind === 'created' && plan.record.expiresMs).toBe(2_005);
 });
 
-test('M5: a claim is taken once, and not for a message that is left out', () => {
+test('M5: a claim is taken once, and not for a skipped message', () => {
   const claims = ['A', 'B'].map((value, index) => {
     return { exchangeId: exchangeIdOf(1), value, rid: 'r', index };
   });

@@ -61,7 +61,7 @@ describe('patterns', () => {
   });
 });
 
-/** By its definition, without any cleverness. */
+/** A naive matcher, written directly from the definition. */
 function naive(pattern: readonly string[], key: readonly string[]): boolean {
   const [first, ...rest] = pattern;
   if (first === undefined) return key.length === 0;
@@ -82,7 +82,7 @@ const key = fc
   .array(fc.constantFrom('a', 'b', 'c', ''), { maxLength: 7 })
   .map((all) => all.join('.'));
 
-test('X1: a walk finds what a look at each pattern finds, each once', () => {
+test('X1: the trie finds the same patterns as the naive matcher, each once', () => {
   fc.assert(
     fc.property(fc.uniqueArray(pattern, { maxLength: 30 }), key, (patterns, wanted) => {
       const expected = patterns.filter((one) => naive(words(one), words(wanted)));
@@ -92,7 +92,7 @@ test('X1: a walk finds what a look at each pattern finds, each once', () => {
   );
 });
 
-test('X1: a key of many words against patterns of many # ends', () => {
+test('X1: matching a long key against patterns with many # terminates', () => {
   const trie = new TopicTrie<number>();
   for (let at = 0; at < 100; at++) trie.add(`${'#.a.'.repeat(30)}${at}`, at);
   let matched = 0;

@@ -18,7 +18,7 @@ describe('filter values are', () => {
     ['{"a":1,\n "x-stream-filter-value" : "\\u00e9"}', ['é']],
     ['{"x-stream-filter-v\\u0061lue":"escaped"}', ['escaped']],
     ['{"x-stream-filter-value":"a","x-stream-filter-value":"b"}', ['b']],
-  ])('those of %s', (text, values) => {
+  ])('parsed from %s', (text, values) => {
     expect(parse(text)).toEqual({ values });
   });
 
@@ -35,12 +35,12 @@ describe('filter values are', () => {
     'null \\',
     'x-stream-filter-value',
     '',
-  ])('none in %s', (text) => {
+  ])('absent in %s', (text) => {
     expect(parse(text)).toEqual({});
   });
 });
 
-describe('a place is', () => {
+describe('a location is', () => {
   const at = (lat: string, lon: string) => parse(`{"x-geo-lat":${lat},"x-geo-lon":${lon}}`);
 
   test.each([
@@ -48,7 +48,7 @@ describe('a place is', () => {
     ['"48.8566"', '"-2.5"', { lat: 48.8566, lon: -2.5 }],
     ['-90', '180', { lat: -90, lon: 180 }],
     ['"007"', '1e1', { lat: 7, lon: 10 }],
-  ])('at %s, %s', (lat, lon, point) => {
+  ])('parsed from %s, %s', (lat, lon, point) => {
     expect(at(lat, lon)).toEqual({ point });
   });
 
@@ -66,23 +66,23 @@ describe('a place is', () => {
     ['true', '0'],
     ['[1]', '0'],
     ['null', '0'],
-  ])('none at %s, %s', (lat, lon) => {
+  ])('absent for %s, %s', (lat, lon) => {
     expect(at(lat, lon)).toEqual({});
   });
 
-  test('none of which one coordinate is missing', () => {
+  test('absent when one coordinate is missing', () => {
     expect(parse('{"x-geo-lat":1}')).toEqual({});
     expect(parse('{"x-geo-lon":1}')).toEqual({});
   });
 
-  test('beside filter values', () => {
+  test('parsed together with filter values', () => {
     const text = '{"x-geo-lat":1,"x-geo-lon":2,"x-stream-filter-value":"a"}';
 
     expect(parse(text)).toEqual({ values: ['a'], point: { lat: 1, lon: 2 } });
   });
 });
 
-describe('a header equals a text', () => {
+describe('comparing a header with a string', () => {
   const text = (value: string) => `{"b":{"a":7},"a":${value},"c":[{"a":8}]}`;
 
   test.each([
@@ -96,7 +96,7 @@ describe('a header equals a text', () => {
     ['true', 'true'],
     ['null', 'null'],
     ['1,"a":2', '2'],
-  ])('%s as %s', (value, same) => {
+  ])('%s equals %s', (value, same) => {
     expect(read(text(value)).equals('a', same)).toBe(true);
   });
 
@@ -111,11 +111,11 @@ describe('a header equals a text', () => {
     ['1,"a":2', '1'],
     ['9', '7'],
     ['9', '8'],
-  ])('%s not as %s', (value, other) => {
+  ])('%s does not equal %s', (value, other) => {
     expect(read(text(value)).equals('a', other)).toBe(false);
   });
 
-  test('none that is absent, of whatever object', () => {
+  test('an absent or inherited property never equals', () => {
     expect(read('{}').equals('a', 'undefined')).toBe(false);
     expect(read('{}').equals('toString', String(Object.prototype.toString))).toBe(false);
     expect(read('[1]').equals('0', '1')).toBe(false);

@@ -51,7 +51,7 @@ describe('within a radius', () => {
     expect(withinRadius(center, km)(point)).toBe(isWithin);
   });
 
-  test('G2: is what the distance says, wherever', () => {
+  test('G2: agrees with the distance for arbitrary points', () => {
     fc.assert(
       fc.property(
         points,
@@ -105,7 +105,7 @@ describe('within a polygon', () => {
     [41, -73, false],
     [40, -73, false],
     [40.9999999, -73.0000001, true],
-  ])('G4: %d, %d in a rectangle: %s, however it is given', (lat, lon, isWithin) => {
+  ])('G4: %d, %d in a rectangle: %s, for any way of listing its points', (lat, lon, isWithin) => {
     const found = spellings(rectangle).map((outline) => withinPolygon(outline)(at(lat, lon)));
 
     expect(found).toEqual([isWithin, isWithin, isWithin, isWithin]);
@@ -118,13 +118,13 @@ describe('within a polygon', () => {
     [42, -72, false],
     [40.5, -73, false],
     [40.1, -73.7, false],
-  ])('G4: %d, %d in a triangle: %s, however it is given', (lat, lon, isWithin) => {
+  ])('G4: %d, %d in a triangle: %s, for any way of listing its points', (lat, lon, isWithin) => {
     const found = spellings(triangle).map((outline) => withinPolygon(outline)(at(lat, lon)));
 
     expect(found).toEqual([isWithin, isWithin, isWithin, isWithin]);
   });
 
-  test('G4: of two that share an edge, each point is in one', () => {
+  test('G4: each point is in only one of two polygons that share an edge', () => {
     const integers = fc.integer({ min: 0, max: 4 });
     const corner = fc.tuple(integers, integers).map(([lat, lon]) => at(lat, lon));
     fc.assert(
@@ -139,7 +139,7 @@ describe('within a polygon', () => {
         for (let lat = 0; lat <= 4; lat += 0.5) {
           for (let lon = 0; lon <= 4; lon += 0.5) {
             const point = at(lat, lon);
-            // Even-odd over the whole outline is the two halves, each point once.
+            // Under the even-odd rule, the whole outline is the disjoint union of its two halves.
             expect(whole(point)).toBe(inBoth(point) !== withinPolygon(east)(point));
           }
         }
@@ -147,7 +147,7 @@ describe('within a polygon', () => {
     );
   });
 
-  test('G4: crossing the edges is told as for boxes of the same corners', () => {
+  test('G4: a rectangle agrees with the half-open box of the same corners', () => {
     const sides = fc.tuple(
       fc.integer({ min: -90, max: 89 }),
       fc.integer({ min: 1, max: 5 }),

@@ -13,7 +13,7 @@ function parsed(filter: unknown, rest: Partial<MessageFilter> = {}): MessageFilt
   return found.filter;
 }
 
-/** Headers as text. */
+/** Takes the headers as JSON text. */
 function isMatch(headers: string | undefined, filter: MessageFilter): boolean {
   return createMatcher(filter)(headers === undefined ? undefined : bytes(headers));
 }
@@ -36,16 +36,16 @@ describe('filter values', () => {
     ['\u00e9', 'e\u0301', false],
     ['a,b,c,d,e', 'e,d,c,b,a', true],
     ['a,b,c,d,e', 'e,d,c,b', false],
-  ])('F1 F2: %j of a message valued %j: %s', (filter, value, matches) => {
+  ])('F1 F2: filter %j against the value %j: %s', (filter, value, matches) => {
     expect(isMatch(valued(value), parsed(filter))).toBe(matches);
   });
 
-  test('F2: written with escapes are the same', () => {
+  test('F2: match when written with JSON escapes', () => {
     expect(isMatch('{"x-stream-filter-value":"f\\u006fo"}', parsed('foo'))).toBe(true);
     expect(isMatch('{"x-stream-filter-v\\u0061lue":"foo"}', parsed('foo'))).toBe(true);
   });
 
-  test('F2: of another header are none', () => {
+  test('F2: are not taken from another header', () => {
     const other = '{"orig-x-stream-filter-value":"foo"}';
 
     expect(isMatch(other, parsed('foo'))).toBe(false);
@@ -73,7 +73,7 @@ describe('headers', () => {
     expect(isMatch(`{"a":0,"x":${header}}`, parsed(`{"x":${wanted}}`))).toBe(matches);
   });
 
-  test('F3: that are absent do not equal an empty text', () => {
+  test('F3: that are absent do not equal an empty string', () => {
     expect(isMatch('{"y":""}', parsed({ x: '' }))).toBe(false);
     expect(isMatch('{"y":""}', parsed({ x: {} }, { match: 'any' }))).toBe(false);
   });
@@ -84,7 +84,7 @@ describe('headers', () => {
   });
 });
 
-describe('a message without filter value', () => {
+describe('a message without a filter value', () => {
   const far = '{"x-geo-lat":40,"x-geo-lon":2}';
   const near = { 'geo-within-radius': { lat: 0, lon: 0, radius_km: 1 } };
 
@@ -99,20 +99,23 @@ describe('a message without filter value', () => {
     expect(isMatch(headers, parsed(near))).toBe(false);
   });
 
-  test('F6: and without headers matches nothing', () => {
+  test('F6: or headers matches no filter', () => {
     expect(isMatch(undefined, parsed({ a: '1' }))).toBe(false);
     expect(isMatch(undefined, parsed({ a: '1' }, { match: 'any' }))).toBe(false);
   });
 });
 
-test.each(['{}', '[]', '[[]]'])('F6: %s matches everything, whatever it has', (filter) => {
-  for (const match of ['all', 'any'] as const) {
-    expect(isMatch(undefined, parsed(filter, { match }))).toBe(true);
-    expect(isMatch(valued('a'), parsed(filter, { match }))).toBe(true);
-  }
-});
+test.each(['{}', '[]', '[[]]'])(
+  'F6: matches the empty filter %s like any other message',
+  (filter) => {
+    for (const match of ['all', 'any'] as const) {
+      expect(isMatch(undefined, parsed(filter, { match }))).toBe(true);
+      expect(isMatch(valued('a'), parsed(filter, { match }))).toBe(true);
+    }
+  },
+);
 
-describe('places', () => {
+describe('locations', () => {
   const box = { 'geo-bbox': { min_lat: 39, max_lat: 41, min_lon: -75, max_lon: -73 } };
   const everywhere = { 'geo-bbox': { min_lat: -90, max_lat: 90, min_lon: -180, max_lon: 180 } };
 
@@ -120,7 +123,7 @@ describe('places', () => {
     ['40', '-74'],
     ['"40"', '"-74.0"'],
     ['4e1', '-74.0'],
-  ])('G1: %s, %s match alike', (lat, lon) => {
+  ])('G1: %s, %s match as the same point', (lat, lon) => {
     expect(isMatch(`{"x-geo-lat":${lat},"x-geo-lon":${lon}}`, parsed(box))).toBe(true);
   });
 
@@ -131,13 +134,13 @@ describe('places', () => {
     },
   );
 
-  test('G1: one coordinate alone is never matched', () => {
+  test('G1: a single coordinate never matches', () => {
     expect(isMatch('{"x-geo-lat":1}', parsed(everywhere))).toBe(false);
     expect(isMatch('{"x-geo-lon":1}', parsed(everywhere))).toBe(false);
   });
 });
 
-/** The same by the words of the rules alone, for messages whose headers are text. */
+/** A naive implementation of the SPEC's rules, for messages with string headers. */
 function naively(headers: Record<string, string> | undefined, filter: MessageFilter): boolean {
   const own = headers?.['x-stream-filter-value'];
   if (filter.parts.length === 0) return true;
@@ -149,7 +152,7 @@ function naively(headers: Record<string, string> | undefined, filter: MessageFil
   return filter.match === 'all' ? !holds.includes(false) : holds.includes(true);
 }
 
-test('F3 F4 F5 F7: any filter matches what the rules say, whatever the headers', () => {
+test('F3 F4 F5 F7: the matcher agrees with the naive implementation for any filter and headers', () => {
   const text = fc.constantFrom('', 'a', 'b', 'ab', 'a,b', '"', '\\', 'é', '\u2028', '1', '1.0');
   const name = fc.constantFrom('x-stream-filter-value', 'x', 'a', '"', 'é\\');
   const part: fc.Arbitrary<FilterPart> = fc.oneof(

@@ -11,16 +11,16 @@ test.each<[string, Record<string, string>]>([
   ['{"a\\"b":1,"\\u0063":2,"":3}', { 'a"b': '1', c: '2', '': '3' }],
   ['{"a":"\\\\","b":1}', { b: '1' }],
   ['{"a":"{[,:1","b":true,"c":null,"d":-0}', { d: '-0' }],
-])('F3: of %s they are those', (text, numbers) => {
+])('F3: finds the top-level numbers of %s', (text, numbers) => {
   expect(Object.fromEntries(outerNumbers(text))).toEqual(numbers);
 });
 
-test('F3: of any object they are its members that are numbers', () => {
+test('F3: finds exactly the numeric fields of any object', () => {
   const members = fc.dictionary(fc.string(), fc.jsonValue());
   const spaces = fc.constantFrom(undefined, 1, '\t');
   fc.assert(
     fc.property(members, spaces, (object, space) => {
-      // Written once and parsed, so that -0 is 0 on both sides.
+      // Serialize and parse once, so that -0 is 0 on both sides.
       const text = JSON.stringify(object, undefined, space);
       const parsed: Record<string, unknown> = JSON.parse(text);
       const numbers = Object.entries(parsed).filter(([, value]) => typeof value === 'number');
@@ -31,10 +31,10 @@ test('F3: of any object they are its members that are numbers', () => {
   );
 });
 
-test('F3: an end that is missing ends the search', () => {
+test('F3: terminates on truncated input', () => {
   fc.assert(
     fc.property(fc.string(), (text) => {
-      // Escapes are right in all that was found to be JSON.
+      // Remove backslashes: the input has been validated as JSON, so its escapes are always valid.
       expect(outerNumbers(`{"a":1,${text.replaceAll('\\', '')}`).size).toBeGreaterThan(0);
     }),
   );

@@ -19,7 +19,7 @@ const points = [
   [41, -73],
 ];
 
-describe('a text of a query', () => {
+describe('a filter in a query', () => {
   test.each<[string, readonly FilterPart[]]>([
     ['foo', [value('foo')]],
     ['foo,bar', [value('foo'), value('bar')]],
@@ -67,11 +67,11 @@ describe('JSON', () => {
     ['true', 'true'],
     ['null', 'null'],
     ['"a"', 'a'],
-  ])('F3: a header that is %s is looked for as %j', (written, text) => {
+  ])('F3: a header value of %s is compared as %j', (written, text) => {
     expect(partsOf(`{"x":${written}}`, 'json')).toEqual([header('x', text)]);
   });
 
-  test('G2 G3 G4: places', () => {
+  test('G2 G3 G4: geographic areas', () => {
     const filter = { 'geo-within-radius': radius, 'geo-bbox': box, 'geo-polygon': { points } };
 
     expect(partsOf(JSON.stringify(filter))).toEqual([
@@ -82,7 +82,7 @@ describe('JSON', () => {
   });
 });
 
-test('F4 F5: how the parts are taken together is passed on', () => {
+test('F4 F5: match and match_unfiltered are passed through', () => {
   const written = { kind: 'query', text: 'a', match: 'any', matchUnfiltered: true } as const;
 
   expect(parseFilter(written)).toEqual({
@@ -104,7 +104,7 @@ test.each([
 
 const geo = (name: string, value: unknown) => JSON.stringify([{ [name]: value }]);
 
-describe('refused, and the part named:', () => {
+describe('rejected with the field path:', () => {
   test.each([
     ['', 'filter'],
     ['foo,', 'filter'],
@@ -169,13 +169,13 @@ describe('refused, and the part named:', () => {
     });
   });
 
-  test('G2: a radius beyond all numbers', () => {
+  test('G2: an infinite radius', () => {
     expect(partsOf('{"geo-within-radius":{"lat":1,"lon":1,"radius_km":1e999}}')).toContain(
       'radius_km',
     );
   });
 
-  test('F8: a name that breaks the line, without breaking the answer', () => {
+  test('F8: a long name with line breaks is escaped and truncated', () => {
     const name = 'c\nd'.repeat(99);
 
     expect(partsOf(JSON.stringify({ 'geo-bbox': { ...box, [name]: 1 } }))).toMatch(
@@ -187,7 +187,7 @@ describe('refused, and the part named:', () => {
   });
 });
 
-describe('bounded:', () => {
+describe('limits:', () => {
   const list = (count: number) => Array.from({ length: count }, (_, n) => `v${n}`).join(',');
   const polygon = (count: number) => ({
     'geo-polygon': { points: Array.from({ length: count }, (_, n) => [n / 100, (n % 7) - 3]) },
@@ -210,7 +210,7 @@ describe('bounded:', () => {
     expect(partsOf(`["${'['.repeat(100)}\\"${'{'.repeat(100)}"]`)).toHaveLength(1);
   });
 
-  test('F8: one that takes long to refuse does not exist', () => {
+  test('F8: a hostile unterminated string is rejected quickly', () => {
     const hostile = `[${'"\\"'.repeat(30_000)}`;
 
     expect(partsOf(hostile)).toContain('must be valid JSON');

@@ -6,11 +6,11 @@ test.each([
   [{ baseMs: 1_000, factor: 3, capMs: 10_000 }, [1, 3, 9, 10, 10]],
   [{ baseMs: 0, factor: 2, capMs: 300_000 }, [0, 0, 0]],
   [{ baseMs: 7_000, factor: 2, capMs: 2_000 }, [2, 2]],
-])('S7: waits %j for %j seconds', (backOff, seconds) => {
+])('S7: the back-off %j gives waits of %j seconds', (backOff, seconds) => {
   const waited = seconds.map((_, index) => backOffMs(backOff, index + 1) / 1_000);
   expect(waited).toEqual(seconds);
 });
 
-test('S7: never beyond the cap, however often it failed', () => {
+test('S7: the back-off never exceeds the cap', () => {
   expect(backOffMs(BACK_OFF_DEFAULT, 10_000)).toBe(300_000);
 });

@@ -1,6 +1,6 @@
 /**
- * A group driven through core alone, with all that may go wrong around it: members that come late with what they planned,
- * answers that are lost, clocks that jump. What each message has gone through is kept beside it, and compared.
+ * Drives a group through core only, with stale plans, lost responses and clock jumps. A ledger records each
+ * message's history and checks the group against it.
  */
 import { expect } from 'vitest';
 import type { DeliveryRow } from '../../../lib/core/groups/delivery-row.ts';
@@ -44,7 +44,7 @@ import { GroupLedger } from './group-ledger.ts';
 export interface HarnessOptions {
   readonly settings?: Partial<GroupSettings>;
   readonly keys?: readonly (string | undefined)[];
-  /** Messages at these places of every ten are not for the group. */
+  /** Messages whose offset modulo 10 is listed do not match the group's filter. */
   readonly unwanted?: readonly number[];
 }
 
@@ -96,7 +96,7 @@ export class GroupHarness {
     return { key: member, request, max, leaseMs, partition: 0 };
   }
 
-  /** Claims what it can; undefined when there is nothing. */
+  /** Claims the available messages, or returns undefined if there are none. */
   receive(
     member: string,
     options: Parameters<GroupHarness['receiver']>[1] = {},
@@ -111,7 +111,7 @@ export class GroupHarness {
     throw new Error('a receive that never ends');
   }
 
-  /** What it would write next, for the group as it is. */
+  /** Plans the next write for the group's current state. */
   plan(receiver: Receiver): PlannedReceive | { readonly again: Claim } | undefined {
     return this.#planFor(this.view(), receiver, false);
   }
@@ -161,7 +161,7 @@ export class GroupHarness {
     return !this.#unwanted.includes(at % 10);
   }
 
-  /** Writes what was planned, perhaps long ago. False when it is refused. */
+  /** Writes a plan, which may be stale. Returns false on a conflict. */
   save({ change, claim }: PlannedReceive): boolean {
     const before = this.content.state;
     const saved = this.apply(change);
@@ -244,7 +244,7 @@ export class GroupHarness {
     }
   }
 
-  /** As stores do it (SPEC S12). */
+  /** Seeks as the stores do (SPEC S12). */
   seek(target: number): void {
     const { leaseDueMs: _, ...state } = this.content.state;
     const rows = [...this.content.rows.values()].flatMap((row) => {
@@ -262,7 +262,7 @@ export class GroupHarness {
       },
       rows: new Map(rows.map((row) => [rowKey(row), row])),
     };
-    // Nothing below the target is owed any more, but what has a row.
+    // Below the target, only messages that have a row still need delivery.
     this.ledger.forget();
     for (let at: number = this.first; at < target; at++) {
       if (!this.ledger.hasRow(at)) this.ledger.of(at).acknowledged = true;
@@ -281,7 +281,7 @@ export class GroupHarness {
     }
   }
 
-  /** What several members are given by one write, each planned for what the one before makes of the group. */
+  /** Serves several members in one write, each planned on the result of the previous one. */
   together(members: readonly string[]): void {
     const claims: Claim[] = [];
     let view = this.view();

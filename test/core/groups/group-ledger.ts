@@ -1,15 +1,15 @@
-/** What must hold of a group at every moment, by what its messages have gone through (SPEC S2-S5, S13, S16). */
+/** A group's invariants, checked against each message's history (SPEC S2-S5, S13, S16). */
 import { expect } from 'vitest';
 import { type Claim, committedOf } from '../../../lib/core/groups/group-state.ts';
 import { hasOffset, offsetsOf } from '../../../lib/core/groups/offset-runs.ts';
 import { offset } from '../../../lib/core/log/ids.ts';
 import type { GroupHarness } from './group-harness.ts';
 
-/** What a message has gone through since the last seek. */
+/** A message's history since the last seek. */
 interface Past {
   acknowledged: boolean;
   dead: boolean;
-  /** Those behind it in its key went on when it was dead: it waits for nobody, and nobody for it. */
+  /** Later messages of its key went ahead while it was dead, so it is exempt from key ordering. */
   redriven: boolean;
 }
 
@@ -27,7 +27,7 @@ export class GroupLedger {
     this.#past = new Map();
   }
 
-  /** What holds at every moment. */
+  /** Checks the invariants. */
   check(): void {
     const { state } = this.#group.content;
     const out = new Map<number, Claim>();
@@ -78,7 +78,7 @@ export class GroupLedger {
     expect(committed).toBeLessThanOrEqual(Math.max(state.claimed, this.#group.first));
   }
 
-  /** Of a key only one claim is out at a time, and nothing of it before what is open below. */
+  /** At most one claim has messages of a key, and none of them overtakes an earlier open message of that key. */
   #checkKeys(out: ReadonlyMap<number, Claim>): void {
     if (this.#group.settings.ordering !== 'key') return;
     const claims = new Map<string, number>();

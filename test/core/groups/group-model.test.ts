@@ -8,7 +8,7 @@ const MEMBERS = ['a', 'b', 'c'];
 
 type Step = readonly [kind: number, a: number, b: number];
 
-/** What is under way: planned by somebody who may come back late, or never. */
+/** An in-flight plan, whose member may save it late or never. */
 interface Pending {
   readonly receive?: PlannedReceive;
   readonly settle?: {
@@ -61,7 +61,7 @@ class Run {
       receiver.call(this.#group, this.#member(a), { max: 1 + (b % 5) }),
     );
     if (planned === undefined || 'again' in planned) return;
-    // Half of them get no further than one change.
+    // Half of the plans are saved immediately, and the rest stay pending.
     if (b % 2 === 0) this.#group.save(planned);
     else this.#pending.push({ receive: planned });
   }
@@ -138,8 +138,8 @@ const steps = fc.array(fc.tuple(fc.nat(12), fc.nat(1_000), fc.nat(1_000)), {
 });
 
 const KINDS: readonly (readonly [string, HarnessOptions])[] = [
-  ['S2 S3 S4 S5 S7 S8 S12: shared, no order', {}],
-  ['S4 F9: shared, some messages are not for it', { unwanted: [1, 2, 6] }],
+  ['S2 S3 S4 S5 S7 S8 S12: shared, unordered', {}],
+  ['S4 F9: shared, with a filter', { unwanted: [1, 2, 6] }],
   ['S13: ordered by two keys', settings({ ordering: 'key' }, ['x', 'y', undefined, 'x', 'z'])],
   ['S16: single active', settings({ mode: 'single_active' })],
   [
@@ -159,7 +159,7 @@ function settings(
   return { settings: given, ...(keys && { keys }) };
 }
 
-describe('a group, whatever happens around it', () => {
+describe('a group keeps its invariants under random operations', () => {
   test.each(KINDS)('%s', (_, options) => {
     fc.assert(
       fc.property(steps, (all) => {

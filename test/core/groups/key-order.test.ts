@@ -14,15 +14,33 @@ interface Case {
   readonly left?: number[];
 }
 
-describe('messages that wait for others of their key', () => {
+describe('key ordering', () => {
   test.each<readonly [string, Case]>([
-    ['all to one member', { wanted: [0, 1, 2, 3, 4, 5], given: [0, 1, 2, 3, 4, 5] }],
-    ['some to one member', { wanted: [0, 1, 2, 3, 4, 5], max: 3, given: [0, 1, 2] }],
-    ['keys that are out', { out: [0, 1, 2], wanted: [3, 4, 5], given: [3], left: [4, 5] }],
-    ['one that is free again', { out: [2], open: [4, 5], wanted: [4, 5], given: [5], left: [4] }],
-    ['one that waits for its time', { open: [2, 4], wanted: [4], given: [], left: [4] }],
-    ['with those before it', { open: [2, 4], wanted: [2, 4], given: [2, 4] }],
-    ['fresh ones behind it', { open: [2], wanted: [3, 4, 5], given: [3, 5], left: [4] }],
+    [
+      'delivers everything to one member',
+      { wanted: [0, 1, 2, 3, 4, 5], given: [0, 1, 2, 3, 4, 5] },
+    ],
+    ['stops at max', { wanted: [0, 1, 2, 3, 4, 5], max: 3, given: [0, 1, 2] }],
+    [
+      'defers keys that are in flight',
+      { out: [0, 1, 2], wanted: [3, 4, 5], given: [3], left: [4, 5] },
+    ],
+    [
+      'delivers a key that is free again',
+      { out: [2], open: [4, 5], wanted: [4, 5], given: [5], left: [4] },
+    ],
+    [
+      'defers a message whose predecessor awaits a retry',
+      { open: [2, 4], wanted: [4], given: [], left: [4] },
+    ],
+    [
+      'delivers a message together with its predecessors',
+      { open: [2, 4], wanted: [2, 4], given: [2, 4] },
+    ],
+    [
+      'defers fresh messages after an open one of their key',
+      { open: [2], wanted: [3, 4, 5], given: [3, 5], left: [4] },
+    ],
   ])('S13: %s', (_, { out = [], open = [], wanted, max = 10, given, left = [] }) => {
     const sets = { out: runsOf(out), open: runsOf(open), candidates: runsOf(wanted) };
     const found = inKeyOrder({ ...sets, max, keyOf });
@@ -32,7 +50,7 @@ describe('messages that wait for others of their key', () => {
     ]);
   });
 
-  test('S13: those of a claim behind one that is given back', () => {
+  test("S13: finds the later messages of a nacked message's key in its claim", () => {
     const behind = successorsInKey(runsOf([1, 2, 3, 4]), runsOf([0]), keyOf);
     expect([...offsetsOf(behind)]).toEqual([2, 4]);
   });

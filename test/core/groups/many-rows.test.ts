@@ -9,7 +9,7 @@ import { planReceive } from '../../../lib/core/groups/plan-receive.ts';
 import { at } from '../../support/batches.ts';
 import { hashOf, rowOf } from '../../support/groups/stored-groups.ts';
 
-/** More than a call takes arguments, and too many to compare each with each. */
+/** More than the argument limit of a call, and too many for a quadratic algorithm. */
 const ROWS = 150_000;
 const DUE_MS = 5_000;
 const RECEIVER = { key: hashOf(1), request: hashOf(2), max: 3, leaseMs: 1_000, partition: 0 };
@@ -27,7 +27,7 @@ function viewAt(nowMs: number): GroupView {
   };
 }
 
-test('S7 S10: messages that were put off one by one are counted and waited for', () => {
+test('S7 S10: many individually delayed rows are counted and waited for', () => {
   const view = viewAt(0);
   expect(countGroup(view, { parked: 0, dead: 0 })).toMatchObject({ ready: ROWS, oldest: 0 });
   // Any other group would park the rows first.
@@ -35,7 +35,7 @@ test('S7 S10: messages that were put off one by one are counted and waited for',
   expect(planReceive(ordered, RECEIVER)).toMatchObject({ kind: 'nothing', againMs: DUE_MS });
 });
 
-test('S2 S13: the lowest of them are given when all are due', () => {
+test('S2 S13: the lowest offsets are delivered when all rows are due', () => {
   const view = viewAt(DUE_MS);
   const step = planReceive(view, RECEIVER);
   if (step.kind !== 'take' || step.source.kind !== 'rows') throw new Error(step.kind);

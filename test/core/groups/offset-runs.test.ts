@@ -29,7 +29,7 @@ function sorted(set: ReadonlySet<number>): number[] {
   return [...set].sort((a, b) => a - b);
 }
 
-/** In rising order, with a gap between two. */
+/** Checks that the runs are ascending, with a gap between neighbours. */
 function checkForm(runs: OffsetRuns): void {
   let end = -1;
   for (const { first, count } of runs) {
@@ -40,7 +40,7 @@ function checkForm(runs: OffsetRuns): void {
 }
 
 describe('sets of offsets', () => {
-  test('are what sets of numbers are', () => {
+  test('behave like sets of numbers', () => {
     fc.assert(
       fc.property(offsets, offsets, fc.nat(60), (left, right, at) => {
         const [a, b] = [new Set(left), new Set(right)];
@@ -69,13 +69,13 @@ describe('sets of offsets', () => {
     );
   });
 
-  test('a run without an offset is none', () => {
+  test('an empty range has no runs', () => {
     expect(runOf(5, 5)).toEqual(NO_OFFSETS);
     expect(runOf(5, 3)).toEqual(NO_OFFSETS);
     expect(runOf(5, 8)).toEqual([{ first: 5, count: 3 }]);
   });
 
-  test('of many runs only some are taken', () => {
+  test('takeLowest limits the number of runs', () => {
     const runs = runsOf([0, 2, 4, 5, 6, 8]);
     expect(all(takeLowest(runs, 10, 3))).toEqual([0, 2, 4, 5, 6]);
     expect(all(takeLowest(runs, 4, 3))).toEqual([0, 2, 4, 5]);

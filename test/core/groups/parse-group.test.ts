@@ -28,14 +28,14 @@ const FULL = {
   inactive_after: '7D',
 };
 
-describe('a declaration of a group', () => {
-  test('S1: nothing said means the defaults, as null does', () => {
+describe('a group declaration', () => {
+  test('S1: uses the defaults for omitted and null fields', () => {
     expect(settingsOf({})).toEqual(GROUP_DEFAULTS);
     const nulls = Object.fromEntries(Object.keys(FULL).map((name) => [name, null]));
     expect(settingsOf(nulls)).toEqual(GROUP_DEFAULTS);
   });
 
-  test('S1 F9: is stored as it was given, all digits of its filter included', () => {
+  test('S1 F9: round-trips, including every digit of its filter', () => {
     const filter = '[{"magnitude": 5.00000000000000000001}]';
     const settings = settingsOf(FULL, filter);
     expect(settings).toEqual({
@@ -54,7 +54,7 @@ describe('a declaration of a group', () => {
     expect(groupDifference(settings, settings)).toBeUndefined();
   });
 
-  test('T17: a difference names the first member that differs', () => {
+  test('T17: names the first field that differs', () => {
     const difference = groupDifference(settingsOf({ lease: '10s' }), settingsOf({}));
     expect(difference).toEqual({ field: 'lease', expected: '"10s"', actual: '"30s"' });
     const filters = groupDifference(settingsOf({}, '"a"'), settingsOf({}, '"b"'));
@@ -83,11 +83,11 @@ describe('a declaration of a group', () => {
     [{ inactive_after: 0 }, 'inactive_after', 'invalid_setting'],
     [{ dead_letter_exchange: 1 }, 'dead_letter_exchange', 'invalid_setting'],
     [{ dead_letter_routing_key: 'k' }, 'dead_letter_routing_key', 'invalid_setting'],
-  ])('S2: %j is refused for %s', (members, field, code) => {
+  ])('S2: %j is rejected for %s', (members, field, code) => {
     expect(parseGroup(members, undefined)).toMatchObject({ kind: 'reject', field, code });
   });
 
-  test('F8: a filter that is none names the place', () => {
+  test('F8: with an invalid filter is rejected as invalid_filter', () => {
     const parsed = parseGroup({ filter: 0 }, '{"geo-bbox": 5}');
     expect(parsed).toMatchObject({ kind: 'reject', code: 'invalid_filter' });
   });

@@ -29,12 +29,12 @@ const CASES: readonly Case[] = [
   [['a*b*c'], 'a-c-b', false],
 ];
 
-describe('bindings of a group', () => {
+describe('routing key globs', () => {
   test.each(CASES)('S14: %j and %j: %s', (globs, key, reaches) => {
     expect(globMatcher(globs)(key)).toBe(reaches);
   });
 
-  test('S14: match as the regular expression does that they stand for', () => {
+  test('S14: match like the equivalent regular expression', () => {
     const texts = fc.string({ unit: fc.constantFrom('a', 'b', '.', '*'), maxLength: 12 });
     fc.assert(
       fc.property(texts, texts, (glob, key) => {
@@ -45,7 +45,7 @@ describe('bindings of a group', () => {
     );
   });
 
-  test('S14: each once, in a fixed order', () => {
+  test('S14: are deduplicated and sorted', () => {
     expect(parseGlobs(['us.*', 'eu.*', 'us.*'])).toEqual(['eu.*', 'us.*']);
   });
 
@@ -55,7 +55,7 @@ describe('bindings of a group', () => {
     [['\ud800']],
     [['x'.repeat(512)]],
     [Array.from({ length: GLOBS_MAX + 1 }, (_, index) => `${index}`)],
-  ])('S14: %j is refused', (value) => {
+  ])('S14: %j is rejected', (value) => {
     expect(typeof parseGlobs(value)).toBe('string');
   });
 });

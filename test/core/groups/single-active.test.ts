@@ -22,6 +22,6 @@ test.each([
   ],
   [[3], [3, 3, 3]],
   [[], [undefined, undefined, undefined]],
-])('S16: of members %j the partitions have %j', (orders, active) => {
+])('S16: with members %j the partitions are assigned to %j', (orders, active) => {
   expect([0, 1, 2].map((partition) => assignedMember(members(orders), partition))).toEqual(active);
 });

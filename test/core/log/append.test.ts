@@ -15,7 +15,7 @@ function append(count: number, rest: Partial<AppendCommand> = {}): AppendCommand
 
 const empty = newStreamState(idOf(1), {});
 const segment = { first: at(0), bytesBefore: 0, firstTimeMs: 900 };
-/** [2, 5) is retained, the newest chunk begins at 3. */
+/** [2, 5) is retained, and the newest chunk begins at 3. */
 const full: StreamState = {
   ...empty,
   first: at(2),
@@ -57,7 +57,7 @@ describe('a stored append', () => {
     });
   });
 
-  test('P1: leaves first, token, settings and an open segment as they are', () => {
+  test('P1: leaves first, the token, the settings and the active segment unchanged', () => {
     expect(applyAppend(full, {}, append(2)).state).toEqual({
       ...full,
       next: 7,
@@ -74,7 +74,7 @@ describe('a stored append', () => {
     expect(state.timeMs).toBe(900);
   });
 
-  test('T6: a full segment is followed by the next one', () => {
+  test('T6: opens a new segment when the active one is full', () => {
     const state = { ...full, settings: { segment_max_bytes: 50 } };
 
     expect(applyAppend(state, {}, append(1))).toMatchObject({
@@ -83,7 +83,7 @@ describe('a stored append', () => {
     });
   });
 
-  test('D1 D4: of a publisher stores what is new, and remembers all of it', () => {
+  test('D1 D4: from a named publisher skips duplicates, and records the whole request', () => {
     const {
       outcome,
       state,
@@ -109,7 +109,7 @@ describe('the order of checks', () => {
     ['expected offset', named([13]), { kind: 'reject', code: 'offset_mismatch', next: 5 }],
   ] as const;
 
-  test.each(steps)('P11 D10: a fault of the %s changes nothing', (_what, mended, expected) => {
+  test.each(steps)('P11 D10: failing the %s check changes nothing', (_what, mended, expected) => {
     const index = steps.findIndex(([, step]) => step === mended);
     const command = append(
       1,
@@ -124,13 +124,13 @@ describe('the order of checks', () => {
     });
   });
 
-  test('P11: with all of them mended it is stored', () => {
+  test('P11: an append that passes every check is stored', () => {
     const command = append(1, { fencingToken: 'a', ...named([13]), expectedOffset: 5 });
 
     expect(applyAppend(full, { record }, command).outcome.kind).toBe('stored');
   });
 
-  test('D5: the repeat of the latest request is told where it stands', () => {
+  test('D5: a retry of the latest request gets the original offsets', () => {
     expect(applyAppend(full, { record }, append(2, named([11, 12]))).outcome).toEqual({
       kind: 'duplicate',
       range: { start: 3, end: 5 },
@@ -139,7 +139,7 @@ describe('the order of checks', () => {
     });
   });
 
-  test('P5: a token is refused on a stream without one, and none is never checked', () => {
+  test('P5: a token is rejected by a stream without one, and an absent token is not checked', () => {
     const token = { fencingToken: 'a' };
 
     expect(applyAppend(empty, {}, append(1, token)).outcome).toEqual({
@@ -149,7 +149,7 @@ describe('the order of checks', () => {
     expect(applyAppend(full, {}, append(1)).outcome.kind).toBe('stored');
   });
 
-  test('P4: an expected offset of 0 is one', () => {
+  test('P4: an expected offset of 0 is checked', () => {
     expect(applyAppend(empty, {}, append(1, { expectedOffset: 0 })).outcome.kind).toBe('stored');
     expect(applyAppend(full, {}, append(1, { expectedOffset: 0 })).outcome).toEqual({
       kind: 'reject',
@@ -159,16 +159,16 @@ describe('the order of checks', () => {
   });
 });
 
-describe('messages that are held', () => {
+describe('delayed messages', () => {
   const delay = (index: number) => ({ index, id: delayedId(9_000, '0'.repeat(32)), bytes: 10 });
 
-  test('L13: those that are not held are stored in a row', () => {
+  test('L13: leave the immediate ones to be stored contiguously', () => {
     const result = applyAppend(full, {}, append(4, { delays: [delay(0), delay(2)] }));
     expect(result.outcome).toMatchObject({ kind: 'stored', start: 5, end: 7, held: [0, 2] });
     expect(result.state).toMatchObject({ next: 7, lastChunk: 5, bytes: 70 });
   });
 
-  test('L13: when all are, the stream is as it was', () => {
+  test('L13: leave the stream unchanged when all are delayed', () => {
     const result = applyAppend(full, {}, append(2, { delays: [delay(0), delay(1)] }));
     expect(result).toEqual({
       outcome: { kind: 'held', held: [0, 1], duplicates: 0, next: 5 },
@@ -178,7 +178,7 @@ describe('messages that are held', () => {
     });
   });
 
-  test('L3: known ones are not held again, and the publisher is heard', () => {
+  test("L3: are not delayed again as duplicates, and advance the publisher's record", () => {
     const command = append(3, { delays: [delay(0), delay(1), delay(2)], ...named([11, 12, 13]) });
     const result = applyAppend(full, { record }, command);
     expect(result.outcome).toMatchObject({ kind: 'held', held: [2], duplicates: 2 });
@@ -187,7 +187,7 @@ describe('messages that are held', () => {
     expect(repeat.outcome).toEqual({ kind: 'duplicate', duplicates: 3, next: 5 });
   });
 
-  test('P4 P5: nothing is held of what is refused', () => {
+  test('P4 P5: are not accepted from a rejected append', () => {
     const delays = [delay(0)];
     expect(applyAppend(full, {}, append(1, { delays, fencingToken: 'b' })).outcome).toEqual({
       kind: 'reject',
@@ -196,6 +196,6 @@ describe('messages that are held', () => {
   });
 });
 
-test('an append of no message is a fault of this program', () => {
+test('an empty append fails an assertion', () => {
   expect(() => applyAppend(empty, {}, append(0))).toThrow(AssertionFailed);
 });

@@ -18,7 +18,7 @@ function append(count: number, rest: Partial<CreatingAppend> = {}): CreatingAppe
   return { count, timeMs: 1_000, bytesFrom: (index) => (count - index) * 10, ...rest };
 }
 
-/** Small numbers everywhere, so that appends meet each other's ids, offsets and epochs. */
+/** Small numbers everywhere, so that the appends' ids, offsets and epochs collide. */
 const anyAppend: fc.Arbitrary<CreatingAppend> = fc.integer({ min: 1, max: 3 }).chain((count) =>
   fc.record(
     {
@@ -42,7 +42,7 @@ const anyAppend: fc.Arbitrary<CreatingAppend> = fc.integer({ min: 1, max: 3 }).c
   ),
 );
 
-/** Some are of a record that is not there. */
+/** Some claims refer to a record that does not exist. */
 function anyClaim(count: number): fc.Arbitrary<RecordClaim> {
   return fc.record({
     index: fc.nat(count - 1),
@@ -52,12 +52,12 @@ function anyClaim(count: number): fc.Arbitrary<RecordClaim> {
   });
 }
 
-/** As a store knows it that has written down who was noted. */
+/** Reports which claims are open, like a store that has persisted the taken ones. */
 function opennessOf(taken: readonly RecordClaim[]) {
   return ({ value, rid }: RecordClaim) => rid === 'r' && !taken.some((one) => one.value === value);
 }
 
-/** Of a few messages, so that values are met again soon; now and then something that cannot be read. */
+/** Few distinct values, so that duplicates are frequent, and occasionally an invalid one. */
 function anyValues(count: number) {
   const message = fc.record(
     { index: fc.nat(count - 1), value: fc.constantFrom('A', 'B', 'C'), ttlMs: fc.nat(20) },
@@ -94,7 +94,7 @@ const anyState: fc.Arbitrary<StreamState | undefined> = fc.option(
   { nil: undefined },
 );
 
-/** Commits one by one, each on what the one before left. */
+/** Commits the appends one by one, each on the result of the previous one. */
 function commitEach(initial: StreamState | undefined, appends: readonly CreatingAppend[]) {
   const records = new Map<PublisherName, PublisherRecord>();
   const recorded: RecordedValue[] = [];
@@ -125,7 +125,7 @@ const base = (state: StreamState | undefined) => {
 };
 
 describe('a batch of appends', () => {
-  test('P1 P11 D2: is the same as its appends one by one', () => {
+  test('P1 P11 D2: is equivalent to committing them one by one', () => {
     fc.assert(
       fc.property(anyState, fc.array(anyAppend, { maxLength: 12 }), (state, appends) => {
         expect(planCommit(base(state), appends)).toEqual(commitEach(state, appends));
@@ -134,7 +134,7 @@ describe('a batch of appends', () => {
     );
   });
 
-  test('P1 P11 D2: is the same however it is cut in two', () => {
+  test('P1 P11 D2: is equivalent however it is split in two', () => {
     fc.assert(
       fc.property(
         anyState,
@@ -163,7 +163,7 @@ describe('a batch of appends', () => {
     );
   });
 
-  test('P1: leaves no hole and stores no offset twice', () => {
+  test('P1: leaves no gap and stores no offset twice', () => {
     fc.assert(
       fc.property(anyState, fc.array(anyAppend, { maxLength: 12 }), (state, appends) => {
         const { outcomes, state: after } = planCommit({ state, record: none }, appends);
@@ -178,7 +178,7 @@ describe('a batch of appends', () => {
     );
   });
 
-  test('D2: sees the ids of those before it', () => {
+  test('D2: deduplicates against earlier appends of the same batch', () => {
     const publisher = (ids: readonly number[]) => ({
       publisher: { name: NAMES[0] ?? publisherName('p'), ids },
     });
@@ -236,7 +236,7 @@ describe('a missing stream', () => {
     });
   });
 
-  test('T13: asks for no publisher of the one that had its name before', () => {
+  test('T13: does not look up the publishers of a previous incarnation', () => {
     const record = () => {
       throw new Error('a stream that is being created has no publishers');
     };

@@ -17,7 +17,7 @@ interface Arrival {
   readonly ttlMs: number | undefined;
 }
 
-/** A list, the oldest first: what everybody would write who never heard of numbers. */
+/** A naive model: a list of values, oldest first, without sequence numbers. */
 function naive(arrivals: readonly Arrival[], size: number, ttlMs: number | null): boolean[] {
   let cache: { value: string; expiresMs: number }[] = [];
   let nowMs = 0;
@@ -48,8 +48,8 @@ function memoryOf(recorded: readonly RecordedValue[]) {
   };
 }
 
-describe('values', () => {
-  test('M3 M4: are remembered as in a list of the latest', () => {
+describe('deduplication values', () => {
+  test('M3 M4: are cached like a list of the latest values', () => {
     fc.assert(
       fc.property(
         fc.array(arrival, { maxLength: 40 }),
@@ -74,7 +74,7 @@ describe('values', () => {
     );
   });
 
-  test('M3 P1: of one request are judged as if they came one by one', () => {
+  test('M3 P1: of one request are evaluated as if they arrived one by one', () => {
     fc.assert(
       fc.property(
         fc.array(arrival, { maxLength: 20 }),
@@ -103,7 +103,7 @@ describe('values', () => {
     );
   });
 
-  test('M4: without a time, or with a very long one, are remembered until they are pushed out', () => {
+  test('M4: never expire without a TTL or with a huge one', () => {
     const settings = { header: 'h', cache_size: 2, cache_ttl: null };
     const expiresMs = (ttlMs?: number) =>
       deduplicateValues(
@@ -122,11 +122,11 @@ describe('values', () => {
     ]);
   });
 
-  test('M3: are pushed out when so many others came behind them', () => {
+  test('M3: are evicted after cache_size newer values', () => {
     expect([0, 1, 2, 3, 9].map((count) => evictedThrough(count, 2))).toEqual([0, 0, 0, 1, 7]);
   });
 
-  test('M2: are the same only under the same header', () => {
+  test('M2: are equal only under the same header', () => {
     const keys = [
       valueKey('a', 'b'),
       valueKey('ab', ''),
@@ -141,12 +141,12 @@ describe('values', () => {
   });
 });
 
-test.each(['1', '10000', '010', '9007199254740991'])('M4: %s ms are a time to live', (text) => {
+test.each(['1', '10000', '010', '9007199254740991'])('M4: %s ms is a valid TTL', (text) => {
   expect(parseCacheTtl(text)).toEqual({ kind: 'ok', ttlMs: Number(text) });
 });
 
 test.each(['', '0', '-1', '1.5', '1e-3', 'abc', 'true', ' 1', '9007199254740992', '٣'])(
-  'M4: %j is none',
+  'M4: %j is not a valid TTL',
   (text) => {
     expect(parseCacheTtl(text)).toEqual({
       kind: 'reject',

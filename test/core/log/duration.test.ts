@@ -23,11 +23,11 @@ describe('a duration', () => {
     ['9007199254740991ms', 9_007_199_254_740_991],
     ['285616Y', 9_007_186_176_000_000],
     [9_007_199_254_740_991, 9_007_199_254_740_991],
-  ])('reads %j as %d ms', (value, ms) => {
+  ])('parses %j as %d ms', (value, ms) => {
     expect(parseDuration(value)).toEqual(ok(ms));
   });
 
-  test.each(['0s', '0ms', '0Y', 0, -0])('reads %j as no time at all', (value) => {
+  test.each(['0s', '0ms', '0Y', 0, -0])('parses %j as zero', (value) => {
     expect(parseDuration(value)).toEqual(ok(0));
   });
 
@@ -38,11 +38,11 @@ describe('a duration', () => {
     ...['1D2', '2h1D', '1DD', 'D1'],
     ...['1 D', ' 1D', '1D ', '1D\n', '٥D'],
     ...['10', '-10', '0'],
-  ])('is not %j', (text) => {
+  ])('rejects %j', (text) => {
     expect(parseDuration(text)).toEqual(reject(NOT_ONE));
   });
 
-  test.each([-10, 1.5, Number.NaN, Number.POSITIVE_INFINITY])('is not the number %d', (value) => {
+  test.each([-10, 1.5, Number.NaN, Number.POSITIVE_INFINITY])('rejects the number %d', (value) => {
     expect(parseDuration(value)).toEqual(reject(NOT_ONE));
   });
 
@@ -55,7 +55,7 @@ describe('a duration', () => {
     '9'.repeat(400).concat('D'),
     9_007_199_254_740_992,
     1e16,
-  ])('is refused beyond 2^53 - 1 ms, not rounded: %j', (value) => {
+  ])('is rejected beyond 2^53 - 1 ms, not rounded: %j', (value) => {
     expect(parseDuration(value)).toEqual(reject(TOO_LONG));
   });
 
@@ -75,15 +75,15 @@ describe('a duration', () => {
     [2_592_000_000, '1M'],
     [31_104_000_000, '12M'],
     [31_536_000_000, '1Y'],
-  ])('of %d ms is written %s', (ms, text) => {
+  ])('of %d ms is formatted as %s', (ms, text) => {
     expect(formatDuration(ms)).toBe(text);
   });
 
-  test.each([-1, 1.5, 2 ** 53, Number.NaN])('of %d ms is a fault of this program', (ms) => {
+  test.each([-1, 1.5, 2 ** 53, Number.NaN])('of %d ms fails an assertion when formatted', (ms) => {
     expect(() => formatDuration(ms)).toThrow(AssertionFailed);
   });
 
-  test('comes back from its text', () => {
+  test('round-trips through its text', () => {
     fc.assert(
       fc.property(fc.maxSafeNat(), (ms) => {
         expect(parseDuration(formatDuration(ms))).toEqual(ok(ms));
@@ -91,7 +91,7 @@ describe('a duration', () => {
     );
   });
 
-  test('has one text, however it was written, in the largest unit that fits', () => {
+  test('is formatted canonically, in the largest unit that divides it', () => {
     const units = [
       ['Y', 31_536_000_000],
       ['M', 2_592_000_000],

@@ -36,11 +36,11 @@ test.each<[string, string | number | boolean]>([
 describe.each(['specversion', 'id', 'source', 'type', 'subject', 'dataschema', 'time'])(
   '%s',
   (name) => {
-    test.each([5, true, null, undefined, Number.NaN])('CE2: is no %s', (value) => {
+    test.each([5, true, null, undefined, Number.NaN])('CE2: rejects the non-string %s', (value) => {
       expect(parseAttribute(name, value)).toEqual({ kind: 'reject', reason: 'must be a string' });
     });
 
-    test('CE2: is not empty', () => {
+    test('CE2: rejects an empty string', () => {
       expect(parseAttribute(name, '')).toEqual({ kind: 'reject', reason: 'must not be empty' });
     });
   },
@@ -83,6 +83,6 @@ test.each<[string, unknown, string]>([
   ['a-b', 'a', NAMES],
   ['ä', 'a', NAMES],
   ['__proto__', 'a', NAMES],
-])('CE2: %s is not %j', (name, value, reason) => {
+])('CE2: %s may not be %j', (name, value, reason) => {
   expect(parseAttribute(name, value)).toEqual({ kind: 'reject', reason });
 });

@@ -17,15 +17,15 @@ describe('names', () => {
     ['255 bytes of ASCII', 'a'.repeat(255)],
     ['255 bytes in 128 characters', `${'é'.repeat(127)}a`],
     ['a reserved prefix without its dot', 'amqx'],
-    ['a reserved prefix further in', 'my.amq.x'],
+    ['a reserved prefix in the middle', 'my.amq.x'],
     ['a reserved prefix in capitals', 'AMQ.x'],
     ['other scripts, and characters beyond the basic plane', '日本/🜁'],
     ['a space', 'a b'],
     ['a slash', 'a/b'],
     ['a slash that is still encoded', 'a%2Fb'],
     ['a plus', 'a+b'],
-    ['a letter of two bytes', 'ä'],
-    ['what ends a path elsewhere', 'a?b#c'],
+    ['a two-byte letter', 'ä'],
+    ['URL delimiters', 'a?b#c'],
     ['three dots', '...'],
     ['a leading dot', '.a'],
     ['a trailing dot', 'a.'],
@@ -51,7 +51,11 @@ describe('names', () => {
     ['one dot', '.', '"." is a relative path segment; choose another name'],
     ['two dots', '..', '".." is a relative path segment; choose another name'],
     ['amq.', 'amq.x', '"amq.x" starts with the reserved prefix "amq."; choose another name'],
-    ['amq. alone', 'amq.', '"amq." starts with the reserved prefix "amq."; choose another name'],
+    [
+      'amq. on its own',
+      'amq.',
+      '"amq." starts with the reserved prefix "amq."; choose another name',
+    ],
     [
       'varve.',
       'varve.x',
@@ -82,13 +86,13 @@ describe('names', () => {
     ['a low one', '\ude00'],
     ['two in the wrong order', '\ude00\ud83d'],
     ['one inside', 'a\ud83db'],
-  ])('P9: rejects half a surrogate pair: %s', (_what, text) => {
+  ])('P9: rejects an unpaired surrogate: %s', (_what, text) => {
     expect(parseName(text)).toEqual(
       reject(expect.stringMatching(/contains an unpaired surrogate; send valid Unicode$/)),
     );
   });
 
-  test('P9: an accepted name survives UTF-8 within its limit, free of what the rule forbids', () => {
+  test('P9: accepts exactly the names that the rule allows', () => {
     fc.assert(
       fc.property(fc.string({ unit: 'binary', maxLength: 300 }), (text) => {
         const fits = bytesOf(text) >= 1 && bytesOf(text) <= 255;
@@ -103,7 +107,7 @@ describe('names', () => {
     );
   });
 
-  test('P9: streams and publishers hold to it alike', () => {
+  test('P9: the same rule applies to streams and publishers', () => {
     for (const parse of [parseStreamName, parsePublisherName]) {
       expect(parse('orders')).toEqual({ kind: 'ok', name: 'orders' });
       expect(parse('amq.orders')).toEqual(parseName('amq.orders'));
@@ -118,7 +122,7 @@ describe('offsets', () => {
   });
 
   test.each([-1, 1.5, 2 ** 53, Number.NaN, Number.POSITIVE_INFINITY])(
-    '%d is no offset but a fault of this program',
+    '%d fails an assertion',
     (n) => {
       expect(() => offset(n)).toThrow(AssertionFailed);
     },
@@ -133,7 +137,7 @@ describe('stream ids', () => {
   });
 
   test.each([id.slice(1), `${id}0`, id.toUpperCase(), id.replace('a', 'g'), `${id}\n`, ''])(
-    'are not %j',
+    'reject %j',
     (text) => {
       expect(() => streamId(text)).toThrow(AssertionFailed);
     },

@@ -15,11 +15,11 @@ describe('milliseconds', () => {
     expect(parseInstant(text)).toEqual(ok(ms));
   });
 
-  test.each(['1700000000', '631151999999', '0', '1'])('O8: %s reads as seconds', (text) => {
+  test.each(['1700000000', '631151999999', '0', '1'])('O8: %s is rejected as seconds', (text) => {
     expect(parseInstant(text)).toEqual(reject(/before 1990 in milliseconds.*send milliseconds/));
   });
 
-  test.each(['9007199254740992', '9'.repeat(400)])('O8: %s is refused, not rounded', (text) => {
+  test.each(['9007199254740992', '9'.repeat(400)])('O8: %s is rejected, not rounded', (text) => {
     expect(parseInstant(text)).toEqual(reject(/is beyond 2\^53 - 1/));
   });
 });
@@ -56,7 +56,7 @@ describe('RFC 3339', () => {
     '2026-13-01T00:00:00Z',
     '2026-00-01T00:00:00Z',
     '2026-01-00T00:00:00Z',
-  ])('O12: no calendar has %s', (text) => {
+  ])('O12: %s is not a calendar date', (text) => {
     expect(parseInstant(text)).toEqual(reject(/is not a valid calendar date/));
   });
 
@@ -69,7 +69,7 @@ describe('RFC 3339', () => {
     ...['2026-11-29T10:00:00+1', '2026-11-29T10:00:00 Z', '2026-11-29T10:00:00ZZ'],
     ...['12026-11-29T10:00:00Z', '-2026-11-29T10:00:00Z', '٢٠٢٦-11-29T10:00:00Z'],
     ...['2026-11-29T10:00:00Z\n', 'x2026-11-29T10:00:00Z'],
-  ])('O12: %j is no instant', (text) => {
+  ])('O12: %j is not a time', (text) => {
     expect(parseInstant(text)).toEqual(
       reject(/is not a time: use milliseconds since 1970 .* or RFC 3339 such as \S+Z$/),
     );
@@ -77,7 +77,7 @@ describe('RFC 3339', () => {
 
   const years1600To3000 = fc.integer({ min: Date.UTC(1600, 0), max: Date.UTC(3000, 0) });
 
-  test('O8: agrees with the calendar of the platform in every zone', () => {
+  test('O8: agrees with Date in every time zone', () => {
     const offsetMinutes = fc.integer({ min: -1_439, max: 1_439 });
 
     fc.assert(
@@ -90,7 +90,7 @@ describe('RFC 3339', () => {
     );
   });
 
-  test('O12: takes exactly the days that exist', () => {
+  test('O12: accepts exactly the days that exist', () => {
     const yearMonthDay = fc.tuple(
       fc.integer({ min: 1600, max: 3000 }),
       fc.integer({ min: 1, max: 12 }),

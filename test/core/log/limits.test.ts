@@ -31,15 +31,15 @@ test('P9: a name has at most 255 bytes', () => {
   expect(NAME_BYTES_MAX).toBe(255);
 });
 
-test('D9: at least 255 publishers are remembered', () => {
+test('D9: a stream keeps at least 255 publisher records', () => {
   expect(PUBLISHERS_PER_STREAM_MAX).toBeGreaterThanOrEqual(255);
 });
 
-test('a segment has 64 MiB unless set otherwise', () => {
+test('the default segment size is 64 MiB', () => {
   expect(SEGMENT_BYTES_DEFAULT).toBe(67_108_864);
 });
 
-test('what one request stores, one read can return', () => {
+test('one read can return everything that one request stores', () => {
   expect(READ_BYTES_MAX).toBeGreaterThanOrEqual(REQUEST_BYTES_MAX);
   expect(READ_LIMIT_MAX).toBeGreaterThanOrEqual(MESSAGES_PER_REQUEST_MAX);
 });

@@ -21,7 +21,7 @@ describe('headers', () => {
       { 'x-first-death-queue': 'q', 'x-first-death-': 1, 'x-first-deaths': 1, 'X-Death': 1 },
       ok('x-first-death-queue', 'x-first-death-'),
     ],
-  ])('P10: are taken: %j', (headers, plan) => {
+  ])('P10: are accepted: %j', (headers, plan) => {
     expect(planHeaders(headers)).toEqual(plan);
   });
 
@@ -33,7 +33,7 @@ describe('headers', () => {
     ['CC', null, 'must be an array of strings'],
     ['CC', ['a', 1], 'must be an array of strings'],
     ['BCC', {}, 'must be an array of strings'],
-  ])('P10: are refused: %s %j', (name, value, reason) => {
+  ])('P10: are rejected: %s %j', (name, value, reason) => {
     expect(planHeaders({ [name]: value })).toEqual({
       kind: 'reject',
       code: 'invalid_request',
@@ -47,7 +47,7 @@ describe('sizes', () => {
   test.each([
     [0, 0],
     [1_048_576, 65_536],
-  ])('P6: %d bytes with %d of headers fit', (messageBytes, headersBytes) => {
+  ])('P6: %d bytes with %d of headers are accepted', (messageBytes, headersBytes) => {
     expect(checkSizes({ messageBytes, headersBytes })).toBeUndefined();
   });
 
@@ -56,7 +56,7 @@ describe('sizes', () => {
     [70_000, 65_537, 'headers', 65_536, 65_537],
     [2_000_000, 70_000, 'headers', 65_536, 70_000],
   ] as const)(
-    'P6: %d bytes with %d of headers do not',
+    'P6: %d bytes with %d of headers are rejected',
     ([messageBytes, headersBytes, field, limit, actual]) => {
       expect(checkSizes({ messageBytes, headersBytes })).toEqual({
         kind: 'reject',
@@ -77,7 +77,7 @@ describe('a content type', () => {
     'text/plain; charset=utf-8',
     'application/vnd.x+json; a="b c"',
     `a/${'b'.repeat(253)}`,
-  ])('is taken: %s', (type) => {
+  ])('is accepted: %s', (type) => {
     expect(checkContentType(type)).toBeUndefined();
   });
 
@@ -93,7 +93,7 @@ describe('a content type', () => {
     'a/é',
     'a/b\u0000',
     `a/${'b'.repeat(254)}`,
-  ])('is refused: %j', (type) => {
+  ])('is rejected: %j', (type) => {
     expect(checkContentType(type)).toMatchObject({
       kind: 'reject',
       code: 'invalid_request',

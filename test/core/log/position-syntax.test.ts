@@ -8,7 +8,7 @@ const reject = (reason: RegExp) => ({ kind: 'reject', reason: expect.stringMatch
 const LISTS_ALL =
   /is not a position: use first, last, next, stored .* offset .* negative .* ts:.* or ago:/;
 
-describe('a position is written', () => {
+describe('parsePosition', () => {
   test.each<[rule: string, text: string, position: Position]>([
     ['O1', 'first', { kind: 'first' }],
     ['O2', 'last', { kind: 'last' }],
@@ -39,7 +39,7 @@ describe('a position is written', () => {
     ['O9', '3600000ms', { kind: 'ago', ms: 3_600_000 }],
     ['O9', '1D', { kind: 'ago', ms: 86_400_000 }],
     ['O10', 'stored', { kind: 'stored' }],
-  ])('%s: %s', (_rule, text, position) => {
+  ])('%s: accepts %s', (_rule, text, position) => {
     expect(parsePosition(text)).toEqual(ok(position));
   });
 
@@ -50,43 +50,46 @@ describe('a position is written', () => {
     ...['1S', '1.5ms', '-1h', 'h', '1h30M', '99999999999999999999Y'],
     ...['ts', 'TS:1795946400000', 'ago', 'Ago:1h', 'at:5', 'offset:5'],
     ...['5'.repeat(65), `ts:2026-11-29T10:00:00.${'1'.repeat(50)}Z`],
-  ])('O12: not as %j', (text) => {
+  ])('O12: rejects %j', (text) => {
     expect(parsePosition(text)).toEqual(reject(LISTS_ALL));
   });
 
   test.each([
     ...['ts:', 'ts:abc', 'ts:-1', 'ts: 1795946400000', 'ts:first', 'ts:ts:1795946400000'],
-  ])('O12: not as %j, which no instant follows', (text) => {
+  ])('O12: rejects the invalid time in %j', (text) => {
     expect(parsePosition(text)).toEqual(reject(/is not a time: use milliseconds since 1970/));
   });
 
-  test('O12: not with a day that does not exist', () => {
+  test('O12: rejects a day that does not exist', () => {
     expect(parsePosition('ts:2026-02-30T00:00:00Z')).toEqual(reject(/not a valid calendar date/));
   });
 
-  test.each(['ts:1700000000', 'ts:631151999999', 'ts:0'])('O8: not in seconds: %s', (text) => {
-    expect(parsePosition(text)).toEqual(reject(/milliseconds/));
-  });
+  test.each(['ts:1700000000', 'ts:631151999999', 'ts:0'])(
+    'O8: rejects a time in seconds: %s',
+    (text) => {
+      expect(parsePosition(text)).toEqual(reject(/milliseconds/));
+    },
+  );
 
   test.each([
     ...['ago:', 'ago:h', 'ago:1S', 'ago:1.5ms', 'ago:-1h', 'ago:3600000', 'ago:1h '],
     ...['ago:ago:1h', 'ago:first'],
-  ])('O9: not as %j, which no duration follows', (text) => {
+  ])('O9: rejects the invalid duration in %j', (text) => {
     expect(parsePosition(text)).toEqual(reject(/is not a duration: use numbers with the units/));
   });
 
   test.each(['9007199254740992', '9223372036854775808', '9'.repeat(64)])(
-    'O12: not as %s, beyond what a number holds exactly',
+    'O12: rejects the unsafe integer %s',
     (text) => {
       expect(parsePosition(text)).toEqual(reject(/is beyond 2\^53 - 1/));
     },
   );
 
-  test('O7: not farther from the end than 2^63', () => {
+  test('O7: rejects a negative offset below -2^63', () => {
     expect(parsePosition('-9223372036854775809')).toEqual(reject(/is below -2\^63/));
   });
 
-  test('O4: any offset by its digits', () => {
+  test('O4: accepts any offset', () => {
     fc.assert(
       fc.property(fc.maxSafeNat(), (n) => {
         expect(parsePosition(`${n}`)).toEqual(ok({ kind: 'offset', offset: n }));
@@ -94,7 +97,7 @@ describe('a position is written', () => {
     );
   });
 
-  test('O7: any count from the end by its digits', () => {
+  test('O7: accepts any negative offset', () => {
     fc.assert(
       fc.property(fc.bigInt({ min: 1n, max: 2n ** 63n }), (count) => {
         expect(parsePosition(`-${count}`)).toEqual(ok({ kind: 'from-end', count }));
@@ -102,7 +105,7 @@ describe('a position is written', () => {
     );
   });
 
-  test('O12: a single wrong character before or behind is never ignored', () => {
+  test('O12: never ignores a stray leading or trailing character', () => {
     const valid = fc.constantFrom(
       'first',
       'last',
@@ -134,6 +137,6 @@ test.each<[rule: string, why: string, position: Position]>([
   ['O8', 'first message at or after 1795946400000', { kind: 'time', ms: 1_795_946_400_000 }],
   ['O9', 'first message at or after 1h ago', { kind: 'ago', ms: 3_600_000 }],
   ['O10', 'the stored offset of the consumer', { kind: 'stored' }],
-])('%s: an answer explains itself: %s', (_rule, why, position) => {
+])('%s: a position is described as: %s', (_rule, why, position) => {
   expect(describePosition(position)).toBe(why);
 });

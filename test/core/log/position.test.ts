@@ -34,7 +34,7 @@ describe('an empty stream', () => {
     ['O2: last', LAST, { offset: 0 }],
     ['O3: next', NEXT, { offset: 0 }],
     ['O6: 0', number(0), { offset: 0 }],
-    ['O6: 1000, saying that nobody waits for it', number(1_000), clamped(0)],
+    ['O6: 1000 is clamped', number(1_000), clamped(0)],
     ['O7: -100', back(100n), { offset: 0 }],
     ['O8: any time', at(0), { offset: 0 }],
   ])('%s', (_rule, position, start) => {
@@ -59,14 +59,14 @@ describe('the newest chunk', () => {
   test.each<[rule: string, retained: Retained, start: number]>([
     ['O2: of three, the last with one message', range(0, 6, 5), 5],
     ['O2: a fourth of four messages', range(0, 10, 6), 6],
-    ['O2: untouched by a trim below it', range(2, 8, 4), 4],
-    ['O2: cut by a trim gives what is left of it', range(6, 8, 4), 6],
-    ['O2: trimmed away gives next', range(8, 8, 4), 8],
+    ['O2: unaffected by a trim below it', range(2, 8, 4), 4],
+    ['O2: starts at first after a trim inside it', range(6, 8, 4), 6],
+    ['O2: is next after it is trimmed away', range(8, 8, 4), 8],
   ])('%s', (_rule, retained, start) => {
     expect(resolvePosition(LAST, retained)).toEqual({ offset: start });
   });
 
-  test('O1: and first and next meet when everything is trimmed', () => {
+  test('O1: first equals next when everything is trimmed', () => {
     const trimmed = range(8, 8, 4);
 
     expect(resolvePosition(FIRST, trimmed)).toEqual({ offset: 8 });
@@ -84,7 +84,7 @@ describe('retained [501, 901)', () => {
     ['O5: 100 misses 401', number(100), gap(100, 501, 401)],
     ['O5: 1 misses 500', number(1), gap(1, 501, 500)],
     ['O5: 0 is no exception', number(0), gap(0, 501, 501)],
-    ['O6: exactly next, without remark', number(901), { offset: 901 }],
+    ['O6: exactly next, without clamping', number(901), { offset: 901 }],
     ['O6: one beyond next', number(902), clamped(901)],
     ['O6: 950', number(950), clamped(901)],
     ['O6: the largest offset', number(2 ** 53 - 1), clamped(901)],
@@ -93,7 +93,7 @@ describe('retained [501, 901)', () => {
     ['O7: more than are retained, without a gap', back(1_000n), { offset: 501 }],
     ['O7: -2^63, without overflow', back(2n ** 63n), { offset: 501 }],
     ['O8: a time found inside', at(600), { offset: 600 }],
-    ['O8: a time found in what retention dropped, without a gap', at(100), { offset: 501 }],
+    ['O8: a time in dropped messages, without a gap', at(100), { offset: 501 }],
     ['O8: a time after the newest', at(901), { offset: 901 }],
   ])('%s', (_rule, position, start) => {
     expect(resolvePosition(position, range(501, 901, 890))).toEqual(start);
@@ -113,11 +113,11 @@ describe('counting from the end', () => {
   });
 });
 
-test('O6: 1000 on ten messages waits for the tenth, not the thousandth', () => {
+test('O6: 1000 on ten messages is clamped to 10', () => {
   expect(resolvePosition(number(1_000), range(0, 10))).toEqual(clamped(10));
 });
 
-test('O4: every retained offset is met exactly, wherever its chunk begins', () => {
+test('O4: every retained offset resolves exactly, wherever its chunk begins', () => {
   const retained = range(0, 1_000, 992);
   const offsets = Array.from({ length: 1_000 }, (_, n) => n);
 
@@ -126,7 +126,7 @@ test('O4: every retained offset is met exactly, wherever its chunk begins', () =
   );
 });
 
-describe('whatever is asked of whatever is retained', () => {
+describe('for any position and retained range', () => {
   const LARGEST = Number.MAX_SAFE_INTEGER;
   const ranges = fc
     .tuple(fc.maxSafeNat(), fc.maxSafeNat(), fc.maxSafeNat())
@@ -137,7 +137,7 @@ describe('whatever is asked of whatever is retained', () => {
       .integer({ min: -2, max: 2 })
       .map((distance) => Math.min(LARGEST, Math.max(0, bound + distance)));
 
-  test('O5: a start lies in [first, next], and a gap names exactly what is gone', () => {
+  test('O5: the start is in [first, next], and a gap covers exactly the dropped messages', () => {
     const rangeAndOffset = ranges.chain((retained) =>
       fc.tuple(
         fc.constant(retained),
@@ -157,7 +157,7 @@ describe('whatever is asked of whatever is retained', () => {
     );
   });
 
-  test('O7: counting back never leaves the range nor rounds', () => {
+  test('O7: a negative offset stays in range and is never rounded', () => {
     fc.assert(
       fc.property(ranges, fc.bigInt({ min: 1n, max: 2n ** 63n }), (retained, count) => {
         const wanted = BigInt(retained.next) - count;
@@ -168,7 +168,7 @@ describe('whatever is asked of whatever is retained', () => {
     );
   });
 
-  test('O2: last lies in [first, next], without a gap', () => {
+  test('O2: last is in [first, next], without a gap', () => {
     fc.assert(
       fc.property(ranges, (retained) => {
         const start = resolvePosition(LAST, retained);
@@ -180,12 +180,12 @@ describe('whatever is asked of whatever is retained', () => {
   });
 });
 
-describe('a fault of this program', () => {
+describe('an assertion fails for', () => {
   test.each<[what: string, position: ResolvablePosition, retained: Retained]>([
     ['O1: a range that ends before it begins', FIRST, range(5, 4, 0)],
     ['O2: a chunk that begins above next', LAST, range(0, 4, 5)],
-    ['O4: half an offset', number(1.5), range(0, 4)],
-    ['O7: no message before the end', back(0n), range(0, 4)],
+    ['O4: a fractional offset', number(1.5), range(0, 4)],
+    ['O7: a count of zero from the end', back(0n), range(0, 4)],
     ['O8: a time found above next', at(5), range(0, 4)],
   ])('%s', (_what, position, retained) => {
     expect(() => resolvePosition(position, retained)).toThrow(AssertionFailed);

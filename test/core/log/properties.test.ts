@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { propertiesError } from '../../../lib/core/log/properties.ts';
 
-test('all properties there are', () => {
+test('every known property is accepted', () => {
   expect(
     propertiesError({
       message_id: '',
@@ -57,6 +57,6 @@ test.each([
   });
 });
 
-test('a long name is cut where it is repeated', () => {
+test('a long property name is truncated in the error', () => {
   expect(propertiesError({ ['x'.repeat(1_000)]: 1 })?.field).toBe(`properties.${'x'.repeat(64)}`);
 });

@@ -20,23 +20,28 @@ const record: PublisherRecord = {
   latest: { firstId: 10, count: 5, start: at(50), end: at(55) },
 };
 
-describe('the verdict on a claim', () => {
+describe('the verdict on publishing ids', () => {
   test.for([
     ['of an unknown publisher', undefined, [0], { kind: 'new', duplicates: 0 }],
     ['with any first id', undefined, [41, 77], { kind: 'new', duplicates: 0 }],
     ['above the highest', record, [15], { kind: 'new', duplicates: 0 }],
     ['with a gap', record, [100, 2 ** 53 - 1], { kind: 'new', duplicates: 0 }],
-    ['that is partly known', record, [13, 14, 15, 20], { kind: 'new', duplicates: 2 }],
+    ['that are partly duplicates', record, [13, 14, 15, 20], { kind: 'new', duplicates: 2 }],
     ['at the highest', record, [14], { kind: 'duplicate' }],
     ['below the highest', record, [1, 2], { kind: 'duplicate' }],
     [
-      'that is the latest',
+      'that repeat the latest request',
       record,
       [10, 11, 12, 13, 14],
       { kind: 'duplicate', range: { start: 50, end: 55 } },
     ],
-    ['that is the front of the latest', record, [10, 11], { kind: 'duplicate' }],
-    ['as long as the latest', record, [9, 10, 11, 12, 13], { kind: 'duplicate' }],
+    ['that are a prefix of the latest request', record, [10, 11], { kind: 'duplicate' }],
+    [
+      "that only match the latest request's count",
+      record,
+      [9, 10, 11, 12, 13],
+      { kind: 'duplicate' },
+    ],
   ] as const)('D2 D3 D4 D5: %s', ([, known, ids, verdict]) => {
     expect(evaluatePublisher(known, claim(ids))).toEqual(verdict);
   });
@@ -50,7 +55,7 @@ describe('the verdict on a claim', () => {
     [2, 3, 'new'],
     [0, undefined, 'fenced'],
     [0, 0, 'new'],
-  ] as const)('D11: epoch %s known, %s claimed: %s', (known, claimed, kind) => {
+  ] as const)('D11: stored epoch %s, sent epoch %s: %s', (known, claimed, kind) => {
     const verdict = evaluatePublisher(
       { ...record, ...(known !== undefined && { epoch: known }) },
       claim([15], claimed),
@@ -59,7 +64,7 @@ describe('the verdict on a claim', () => {
     expect(verdict).toEqual(kind === 'new' ? { kind, duplicates: 0 } : { kind, epoch: known });
   });
 
-  test('D11: a fenced publisher is fenced whether its ids are known or not', () => {
+  test('D11: a fenced publisher is rejected whether or not its ids are duplicates', () => {
     for (const ids of [[14], [15], [10, 11, 12, 13, 14]]) {
       expect(evaluatePublisher({ ...record, epoch: 2 }, claim(ids, 1)).kind).toBe('fenced');
     }
@@ -69,14 +74,14 @@ describe('the verdict on a claim', () => {
 describe('the record after messages were stored', () => {
   const stored = { start: 60, end: 62 };
 
-  test('D1 D5: holds the highest id and the place of the request', () => {
+  test('D1 D5: has the highest id and the offsets of the request', () => {
     expect(applyStored(record, claim([13, 14, 15, 20]), stored)).toEqual({
       highestId: 20,
       latest: { firstId: 13, count: 4, start: 60, end: 62 },
     });
   });
 
-  test('D11: keeps the epoch unless another one is claimed', () => {
+  test('D11: keeps the epoch unless another one is sent', () => {
     const known = { ...record, epoch: 2 };
 
     expect(applyStored(known, claim([15]), stored).epoch).toBe(2);
@@ -85,12 +90,12 @@ describe('the record after messages were stored', () => {
     expect(applyStored(undefined, claim([15]), stored)).not.toHaveProperty('epoch');
   });
 
-  test('that would fall, or of a claim without ids, is a fault of this program', () => {
+  test('fails an assertion for an id that does not increase, or for no ids', () => {
     expect(() => applyStored(record, claim([14]), stored)).toThrow(AssertionFailed);
     expect(() => applyStored(undefined, claim([]), stored)).toThrow(AssertionFailed);
   });
 
-  test('D2: however a publisher repeats itself, each id is stored once', () => {
+  test('D2: each id is stored once, however a publisher retries', () => {
     const requests = fc.array(fc.tuple(fc.nat(20), fc.integer({ min: 1, max: 4 })), {
       maxLength: 30,
     });
@@ -114,7 +119,7 @@ describe('the record after messages were stored', () => {
   });
 });
 
-describe('who is forgotten', () => {
+describe('publisher eviction removes', () => {
   const recordsEnding = (...ends: readonly number[]) =>
     new Map(
       ends.map((end, index) => [
@@ -124,10 +129,10 @@ describe('who is forgotten', () => {
     );
 
   test.for([
-    ['nobody below the limit', [5, 3], 3, []],
-    ['nobody at the limit', [5, 3, 9], 3, []],
+    ['none below the limit', [5, 3], 3, []],
+    ['none at the limit', [5, 3, 9], 3, []],
     ['the one whose last message is oldest', [5, 3, 9, 4], 3, ['p1']],
-    ['as many as are too many, the oldest first', [5, 3, 9, 4], 1, ['p1', 'p3', 'p0']],
+    ['exactly the excess, oldest first', [5, 3, 9, 4], 1, ['p1', 'p3', 'p0']],
     ['everybody', [1], 0, ['p0']],
   ] as const)('D9: %s', ([, ends, countMax, names]) => {
     expect(planEviction(recordsEnding(...ends), countMax)).toEqual(names);

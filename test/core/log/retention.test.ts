@@ -9,7 +9,7 @@ import {
 } from '../../../lib/core/log/retention.ts';
 import { effectiveSettings, type StreamSettings } from '../../../lib/core/log/settings.ts';
 
-/** Sealed segments of these lengths, 10 bytes a message, the last message of each at the given times. */
+/** Builds sealed segments of these lengths, with 10 bytes per message and these last timestamps. */
 function sealed(
   lengths: readonly number[],
   lastTimesMs: readonly number[] = [],
@@ -22,7 +22,7 @@ function sealed(
   });
 }
 
-/** With `active` messages of 10 bytes behind the sealed ones. */
+/** Builds the retention input for a stream that ends at `next`, with 10 bytes per message. */
 function ask(
   settings: StreamSettings,
   { next, nowMs = 0, holders = [] }: { next: number } & Partial<RetentionInput>,
@@ -43,11 +43,11 @@ describe('lengths', () => {
     ],
     ['101 remain', [100, 100, 100, 100], 500, { max_length: 101 }, 300],
     ['200 remain', [100, 100, 100, 100], 500, { max_length: 200 }, 300],
-    ['all of 500 are wanted', [100, 100, 100, 100], 500, { max_length: 500 }, undefined],
-    ['more than there are', [100, 100, 100, 100], 500, { max_length: 1_000 }, undefined],
-    ['none is wanted: the active one stays', [1, 1], 3, { max_length: 0 }, 2],
-    ['one is wanted', [1, 1], 3, { max_length: 1 }, 2],
-    ['one byte is wanted', [1, 1], 3, { max_length_bytes: 1 }, 2],
+    ['max_length covers all 500', [100, 100, 100, 100], 500, { max_length: 500 }, undefined],
+    ['max_length exceeds the stream', [100, 100, 100, 100], 500, { max_length: 1_000 }, undefined],
+    ['max_length 0 keeps the active segment', [1, 1], 3, { max_length: 0 }, 2],
+    ['max_length 1', [1, 1], 3, { max_length: 1 }, 2],
+    ['max_length_bytes 1', [1, 1], 3, { max_length_bytes: 1 }, 2],
     ['bytes reached exactly', [100, 100, 100, 100], 440, { max_length_bytes: 2_400 }, 200],
     ['a byte more', [100, 100, 100, 100], 440, { max_length_bytes: 2_401 }, 100],
     ['all bytes', [100, 100, 100, 100], 440, { max_length_bytes: 4_400 }, undefined],
@@ -62,14 +62,17 @@ describe('age', () => {
     [59_999, undefined],
     [60_000, 10],
     [9_999_999, 10],
-  ])('T4: of the last message, reached exactly: at %d ms drops below %s', (nowMs, dropBelow) => {
-    const [old] = sealed([10], [0]);
-    const question = ask({ max_age: 60_000 }, { next: 11, nowMs });
+  ])(
+    'T4: is that of the last message, to the millisecond: at %d ms drops below %s',
+    (nowMs, dropBelow) => {
+      const [old] = sealed([10], [0]);
+      const question = ask({ max_age: 60_000 }, { next: 11, nowMs });
 
-    expect(planRetention(old ? [old] : [], question).dropBelow).toBe(dropBelow);
-  });
+      expect(planRetention(old ? [old] : [], question).dropBelow).toBe(dropBelow);
+    },
+  );
 
-  test('T4: says when the oldest that stays will reach it', () => {
+  test('T4: reports when the oldest retained segment expires', () => {
     const question = ask({ max_age: 60_000 }, { next: 30, nowMs: 61_000 });
 
     expect(planRetention(sealed([10, 10], [1_000, 2_000]), question)).toEqual({
@@ -81,7 +84,7 @@ describe('age', () => {
     });
   });
 
-  test('T1: any of several limits drops', () => {
+  test('T1: any one of several limits drops a segment', () => {
     const segments = sealed([100, 100], [1_000, 2_000]);
     const limits = { max_length: 1_000, max_age: 10_000 };
 
@@ -89,7 +92,7 @@ describe('age', () => {
   });
 });
 
-describe('what is held', () => {
+describe('groups that block retention', () => {
   const segments = sealed([100, 100, 100]);
   const expired = (holders: RetentionInput['holders'], settings: StreamSettings = {}) =>
     planRetention(
@@ -111,7 +114,7 @@ describe('what is held', () => {
     expect(expired([{ group: 'g', committed: 300 }]).dropBelow).toBe(300);
   });
 
-  test('T8: a group that nobody used for long enough holds no longer', () => {
+  test('T8: an inactive group no longer blocks it', () => {
     const [idle, busy] = [
       { group: 'g', committed: 150, inactiveAtMs: 10_001 },
       { group: 'h', committed: 250 },
@@ -124,7 +127,7 @@ describe('what is held', () => {
     });
   });
 
-  test('T8: or all of them are passed over, when the stream says so', () => {
+  test('T8: allow_drop_past_committed ignores all groups', () => {
     const holders = [{ group: 'g', committed: 150 }];
 
     expect(expired(holders, { allow_drop_past_committed: true }).dropBelow).toBe(300);
@@ -137,19 +140,16 @@ describe('what is held', () => {
     [14, { offset: 14, count: 1 }],
     [15, undefined],
     [99, undefined],
-  ])(
-    'T10: of a delivery of [5, 15) is left, with everything below %d dropped: %j',
-    (first, left) => {
-      expect(keptDelivery({ offset: 5, count: 10 }, first)).toEqual(left);
-    },
-  );
+  ])('T10: a delivery of [5, 15) with everything below %d dropped becomes %j', (first, left) => {
+    expect(keptDelivery({ offset: 5, count: 10 }, first)).toEqual(left);
+  });
 });
 
-describe('what is not known', () => {
+describe('unknown segment metadata', () => {
   test.each([
     ['its last timestamp', { lastTimeMs: undefined }],
-    ['its bytes', { bytesThrough: undefined }],
-  ])('T7: keeps a segment without %s, and all behind it', (_name, unknown) => {
+    ['its size', { bytesThrough: undefined }],
+  ])('T7: keeps a segment without %s, and all later ones', (_name, unknown) => {
     const [first, second] = sealed([10, 10]);
     if (first === undefined || second === undefined) throw new Error('no segments');
     const question = ask({ max_age: 1, max_length: 0 }, { next: 21, nowMs: 1_000 });
@@ -167,7 +167,7 @@ const history = fc.record({
   wanted: fc.nat(300),
 });
 
-test('T2 T3: drops a prefix of whole segments, as much as possible, and leaves what was asked for', () => {
+test('T2 T3: drops the longest prefix of whole segments that leaves max_length', () => {
   fc.assert(
     fc.property(history, ({ lengths, active, wanted }) => {
       const segments = sealed(lengths);
@@ -186,7 +186,7 @@ test('T2 T3: drops a prefix of whole segments, as much as possible, and leaves w
   );
 });
 
-test('T2: takes no more segments than it needs', () => {
+test('T2: reads no more segments than it needs', () => {
   const taken: number[] = [];
   function* lazily() {
     for (const segment of sealed([10, 10, 10, 10])) {
@@ -196,6 +196,6 @@ test('T2: takes no more segments than it needs', () => {
   }
   planRetention(lazily(), ask({ max_length: 25 }, { next: 45 }));
 
-  // [0, 10) and [10, 20) go: 25 remain. The third one stays.
+  // Dropping [0, 10) and [10, 20) leaves 25 messages, so the third segment stays.
   expect(taken).toEqual([0, 10, 20]);
 });

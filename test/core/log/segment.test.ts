@@ -11,9 +11,9 @@ test('T6: the first message of a stream opens its first segment', () => {
 
 test.for([
   ['below both limits', 599, 11_000, false],
-  ['at its bytes', 600, 10_000, true],
-  ['above its bytes, as one request may fill it', 9_999, 10_000, true],
-  ['as old as it may be', 500, 11_000, false],
+  ['at the size limit', 600, 10_000, true],
+  ['above the size limit, which one request may overshoot', 9_999, 10_000, true],
+  ['exactly at the age limit', 500, 11_000, false],
   ['older', 500, 11_001, true],
   ['full and old', 600, 11_001, true],
   ['just opened', 500, 10_000, false],

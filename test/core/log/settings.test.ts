@@ -15,7 +15,7 @@ import {
 
 const DAY_MS = 86_400_000;
 
-describe('settings that are given', () => {
+describe('declared settings', () => {
   test.each([
     [{}, {}],
     [{ segment_max_bytes: 1 }, { segment_max_bytes: 1 }],
@@ -36,7 +36,7 @@ describe('settings that are given', () => {
     [{ max_length_bytes: 0 }, { max_length_bytes: 0 }],
     [{ allow_drop_past_committed: true }, { allow_drop_past_committed: true }],
     [{ consumer_limit: 1 }, { consumer_limit: 1 }],
-  ])('T1 T6 T8 C6: are kept in bytes and milliseconds: %j', (members, settings) => {
+  ])('T1 T6 T8 C6: are stored in bytes and milliseconds: %j', (members, settings) => {
     expect(parseSettings(members)).toEqual({ kind: 'ok', settings, reset: [] });
   });
 
@@ -85,7 +85,7 @@ describe('settings that are given', () => {
     ['consumer_limit', 0],
     ['consumer_limit', 2.5],
     ['consumer_limit', '3'],
-  ])('T1 T6 C6: %s is refused as %j', (field, value) => {
+  ])('T1 T6 C6: %s is rejected as %j', (field, value) => {
     expect(parseSettings({ [field]: value })).toEqual({
       kind: 'reject',
       code: 'invalid_setting',
@@ -103,20 +103,20 @@ describe('settings that are given', () => {
     ['__proto__', 'invalid_request'],
     ['constructor', 'invalid_request'],
     ['', 'invalid_request'],
-  ])('%j is refused with %s', (field, code) => {
-    // JSON makes a member of its own of every name.
+  ])('%j is rejected with %s', (field, code) => {
+    // JSON.parse creates an own property for any name, including __proto__.
     const members = JSON.parse(`{${JSON.stringify(field)}:1}`);
 
     expect(parseSettings(members)).toMatchObject({ kind: 'reject', code, field });
   });
 
-  test('a long name is cut where it is repeated', () => {
+  test('a long name is truncated in the error', () => {
     expect(parseSettings({ ['x'.repeat(1_000)]: 1 })).toMatchObject({ field: 'x'.repeat(64) });
   });
 });
 
-describe('settings in force', () => {
-  test('T6: are 64 MiB and a day unless they are set', () => {
+describe('effective settings', () => {
+  test('T6: default to segments of 64 MiB and one day', () => {
     const none = {
       max_age: null,
       max_length: null,
@@ -152,13 +152,13 @@ describe('settings in force', () => {
     expect(defaultSegmentMaxAgeMs(maxAgeMs)).toBe(ms);
   });
 
-  test('are shown as they are written', () => {
+  test('are formatted in their input syntax', () => {
     expect(formatSetting('segment_max_age', DAY_MS)).toBe('1D');
     expect(formatSetting('segment_max_age', 90_000)).toBe('90s');
     expect(formatSetting('segment_max_bytes', 67_108_864)).toBe(67_108_864);
   });
 
-  test('read back as they are shown', () => {
+  test('round-trip through their formatted values', () => {
     fc.assert(
       fc.property(
         fc.constantFrom(...SETTING_NAMES),
@@ -183,7 +183,7 @@ describe('settings in force', () => {
 
 const CACHE = { header: 'h', cache_size: 5, cache_ttl: 1_000 };
 
-describe('the setting deduplication', () => {
+describe('the deduplication setting', () => {
   const all = { header: 'x-deduplication-header', cache_size: 128, cache_ttl: null };
 
   test.each([
@@ -194,7 +194,7 @@ describe('the setting deduplication', () => {
     [{ cache_size: 100_000 }, { ...all, cache_size: 100_000 }],
     [{ cache_ttl: '2m' }, { ...all, cache_ttl: 120_000 }],
     [{ cache_ttl: 1 }, { ...all, cache_ttl: 1 }],
-  ])('M1: has defaults for what %j leaves out', (given, deduplication) => {
+  ])('M1: has defaults for the fields that %j omits', (given, deduplication) => {
     expect(parseSettings({ deduplication: given })).toEqual({
       kind: 'ok',
       settings: { deduplication },
@@ -219,7 +219,7 @@ describe('the setting deduplication', () => {
     ['.cache_ttl', { cache_ttl: 0 }],
     ['.cache_ttl', { cache_ttl: '5' }],
     ['.cache_ttl', { cache_ttl: false }],
-  ])('M1: names the member at fault: deduplication%s of %j', (member, given) => {
+  ])('M1: names the invalid field: deduplication%s of %j', (member, given) => {
     const field = `deduplication${member}`;
 
     expect(parseSettings({ deduplication: given })).toEqual({
@@ -230,7 +230,7 @@ describe('the setting deduplication', () => {
     });
   });
 
-  test('T17: a change gives it whole, null takes it back', () => {
+  test('T17: is replaced whole by a change, and removed by null', () => {
     const existing = { deduplication: CACHE };
     const changed = { deduplication: all };
 
@@ -239,7 +239,7 @@ describe('the setting deduplication', () => {
   });
 });
 
-describe('a declaration of what exists', () => {
+describe('the first difference in a redeclaration', () => {
   test.each<[StreamSettings, StreamSettings, object | undefined]>([
     [{}, {}, undefined],
     [{ segment_max_age: DAY_MS }, {}, undefined],
@@ -269,7 +269,7 @@ describe('a declaration of what exists', () => {
       { deduplication: { ...CACHE, cache_ttl: null } },
       { field: 'deduplication.cache_ttl', expected: '1s', actual: null },
     ],
-  ])('T17: %j against %j', (wanted, existing, difference) => {
+  ])('T17: of %j against %j', (wanted, existing, difference) => {
     expect(firstDifference(wanted, existing)).toEqual(difference);
   });
 });

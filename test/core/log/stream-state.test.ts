@@ -10,7 +10,7 @@ import { at, idOf } from '../../support/batches.ts';
 const empty = newStreamState(idOf(1), { segment_max_bytes: 7 });
 const state = { ...empty, first: at(3), next: at(9) };
 
-test('T13: a new stream begins at 0, with nothing', () => {
+test('T13: a new stream is empty and begins at 0', () => {
   expect(empty).toEqual({
     streamId: idOf(1),
     settings: { segment_max_bytes: 7 },
@@ -28,15 +28,15 @@ test.each([
   [3, 3],
   [4, 4],
   [9, 9],
-])('T11: a trim before %d leaves first at %d, and all else as it is', (before, first) => {
+])('T11: a trim before %d sets first to %d, and changes nothing else', (before, first) => {
   expect(applyTrim(state, at(before))).toEqual({ ...state, first });
 });
 
-test('a trim beyond the end is a fault of this program', () => {
+test('a trim beyond the end fails an assertion', () => {
   expect(() => applyTrim(state, at(10))).toThrow(AssertionFailed);
 });
 
-test('P5: a token is set, changed and taken away, and nothing else', () => {
+test('P5: a fencing token is set, changed and removed without other changes', () => {
   const fenced = applyFencingToken(state, 'a');
 
   expect(fenced).toEqual({ ...state, fencingToken: 'a' });

@@ -39,26 +39,29 @@ const NEITHER = [
   'a[b]',
 ];
 
-test.each(EITHER)('CE2: %j is a URI, and so a reference to one', (text) => {
+test.each(EITHER)('CE2: %j is both a URI and a URI reference', (text) => {
   expect([isUri(text), isUriReference(text)]).toEqual([true, true]);
 });
 
-test.each([...REFERENCES, 'http:', 'my_service:orders'])('CE2: %j is a reference alone', (text) => {
-  expect([isUri(text), isUriReference(text)]).toEqual([false, true]);
-});
+test.each([...REFERENCES, 'http:', 'my_service:orders'])(
+  'CE2: %j is only a URI reference',
+  (text) => {
+    expect([isUri(text), isUriReference(text)]).toEqual([false, true]);
+  },
+);
 
 test.each(NEITHER)('CE2: %j is neither', (text) => {
   expect([isUri(text), isUriReference(text)]).toEqual([false, false]);
 });
 
-/** What ends or begins a part of a URI, and what stands in one. */
+/** URI delimiters, and fragments that occur between them. */
 const piece = fc.constantFrom(
   ...['a', ':', '/', '//', '?', '#', '[', ']', '@', '%', '%41', '%zz', '-', '.', '~', ' ', 'ä'],
   ...['::1', '[::1]', '[1::2]', '[:]', 'http:', '{', '|', '80'],
 );
 const pieces = fc.array(piece, { minLength: 1, maxLength: 6 }).map((parts) => parts.join(''));
 
-test('CE2: the library that readers use takes every event whose URIs are taken here', () => {
+test('CE2: the CloudEvents SDK accepts every URI that is accepted here', () => {
   const isTaken = (attributes: object) => {
     try {
       return new CloudEvent({ type: 't', source: 's', ...attributes }).validate();
@@ -77,7 +80,7 @@ test('CE2: the library that readers use takes every event whose URIs are taken h
   );
 });
 
-test('a long text is judged at once, whatever its end', () => {
+test('a long invalid text is rejected without catastrophic backtracking', () => {
   for (const unit of ['a', '/', ':', 'a:', '/a:@', '%41']) {
     const text = unit.repeat(100_000);
     expect(isUriReference(`${text} `)).toBe(false);

@@ -18,7 +18,7 @@ test.each([
   expect(hash(key)).toBe(expected);
 });
 
-/** Check values of the reference implementation, with other seeds and every length of the rest. */
+/** Test vectors of the reference implementation, with other seeds and every tail length. */
 test.each([
   ['', 0, 0],
   ['', 1, 0x51_4e_28_b7],
@@ -33,7 +33,7 @@ test.each([
   expect(hash(text, seed)).toBe(expected);
 });
 
-test('SS2: bytes are hashed where they lie', () => {
+test('SS2: a subarray is hashed from its own offset', () => {
   const bytes = new TextEncoder().encode('xhello!');
   expect(murmur3(bytes.subarray(1, 6), SEED)).toBe(hash('hello'));
 });

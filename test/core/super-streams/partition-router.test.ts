@@ -31,13 +31,13 @@ test('SS2: hello1 to hello20 and hello88 over three partitions', () => {
 });
 
 describe('a router', () => {
-  test('SS2: by hash asks for a key, and an empty one is one', () => {
+  test('SS2: by hash requires a key, which may be empty', () => {
     const route = partitionRouter({ partitions: 3 });
     expect(route({ routingKey: 'hello' })).toEqual({ kind: 'key_required' });
     expect(route({ key: bytes(''), routingKey: '' })).toEqual({ kind: 'ok', partition: 1 });
   });
 
-  test('SS3: by binding keys goes by the routing key alone', () => {
+  test('SS3: by binding keys uses only the routing key', () => {
     const route = partitionRouter({ partitions: 3, bindingKeys: ['apac', 'emea', ''] });
     expect(route({ routingKey: 'emea' })).toEqual({ kind: 'ok', partition: 1 });
     expect(route({ key: bytes('emea'), routingKey: '' })).toEqual({ kind: 'ok', partition: 2 });

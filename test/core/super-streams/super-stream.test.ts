@@ -22,7 +22,7 @@ describe('a declaration', () => {
     [{ partitions: 1_000, binding_keys: null }, { partitions: 1_000 }],
     [{ binding_keys: ['b', 'a', ''] }, { partitions: 3, bindingKeys: ['b', 'a', ''] }],
     [{ binding_keys: keys(1_000) }, { partitions: 1_000, bindingKeys: keys(1_000) }],
-  ])('SS1: %j is taken', (members, layout) => {
+  ])('SS1: %j is accepted', (members, layout) => {
     const parsed = parseSuperStream({ ...members, max_age: '1D' });
     const declaration = { layout, settings: { max_age: 86_400_000 } };
     expect(parsed).toEqual({ kind: 'ok', declaration });
@@ -45,12 +45,12 @@ describe('a declaration', () => {
     [{ binding_keys: ['\ud800'] }, 'binding_keys[0]'],
     [{ partitions: 2, max_age: 0 }, 'max_age'],
     [{ partitions: 2, foo: 0 }, 'foo'],
-  ] as const)('SS1: %j is refused', (members, field) => {
+  ] as const)('SS1: %j is rejected', (members, field) => {
     expect(parseSuperStream(members)).toMatchObject({ kind: 'reject', field });
   });
 });
 
-test('SS1: names and ids of partitions follow from the super stream', () => {
+test('SS1: partition names and ids are derived from the super stream', () => {
   const id = superStreamId(`${'f'.repeat(31)}e`);
   expect(partitionsOf(name('o'), id, { partitions: 2 })).toEqual([
     { number: 0, name: 'o-0', streamId: 'f'.repeat(32) },
@@ -68,11 +68,11 @@ test.each([
   ['-1', undefined],
   ['o', undefined],
   ['o-', undefined],
-])('SS1: what %j may be a partition of', (stream, place) => {
+])('SS1: partitionRef parses %j', (stream, place) => {
   expect(partitionRef(stream)).toEqual(place);
 });
 
-test('SS1: the name leaves room for those of the partitions', () => {
+test('SS1: the name must leave space for the partition suffix', () => {
   expect(partitionNameError(name('x'.repeat(253)), 10)).toBeUndefined();
   expect(partitionNameError(name('x'.repeat(253)), 11)).toMatch(/256 bytes/);
   expect(partitionNameError(name('x'.repeat(254)), 3)).toMatch(/256 bytes/);

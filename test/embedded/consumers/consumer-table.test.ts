@@ -1,4 +1,4 @@
-/** Many stored offsets: removed in steps between which commits run, and counted right through all of it. */
+/** Many stored offsets are evicted in steps, with commits in between, and their count stays correct. */
 import { describe, expect, test } from 'vitest';
 import type { OffsetSave, SaveOutcome } from '../../../lib/embedded/consumers/consumer-writer.ts';
 import { SaveQueue } from '../../../lib/embedded/shared/save-queue.ts';
@@ -49,8 +49,8 @@ function openStore(consumers: number, limit?: number) {
   };
 }
 
-describe('a limit that is lowered', () => {
-  test('C6: is kept to in steps, of which the first is part of the change', () => {
+describe('a lowered consumer limit', () => {
+  test('C6: is enforced in steps, the first of them within the update', () => {
     const store = openStore(5_000);
     store.limitTo(10, 1);
     const atOnce = 5_000 - store.stored();
@@ -60,7 +60,7 @@ describe('a limit that is lowered', () => {
     expect([store.stored(), store.counted()]).toEqual([10, 10]);
   });
 
-  test('C6: and raised again leaves what is there by then', () => {
+  test('C6: stops evicting when it is raised again', () => {
     const store = openStore(5_000);
     store.limitTo(10, 1);
     store.limitTo(9_000, 2);
@@ -71,14 +71,14 @@ describe('a limit that is lowered', () => {
   });
 });
 
-test('C6: beyond the limit one goes for each that comes, in the same transaction', () => {
+test('C6: at the limit, each new offset evicts one in the same transaction', () => {
   const store = openStore(5, 5);
   store.save(100, 3);
 
   expect([store.stored(), store.counted(), store.sweepAll()]).toEqual([5, 5, 0]);
 });
 
-test('T13: of a deleted stream they go in steps, with their count', () => {
+test('T13: the offsets of a deleted stream are removed in steps, with their count', () => {
   const store = openStore(5_000);
   store.writer.remove(S, ID);
   expect([store.stored(), store.rows()]).toEqual([0, 5_000]);
@@ -87,14 +87,14 @@ test('T13: of a deleted stream they go in steps, with their count', () => {
   expect([store.rows(), store.counted()]).toEqual([0, undefined]);
 });
 
-describe('saves that wait for one another', () => {
+describe('queued offset saves', () => {
   const save = (n: number) => ({
     streamId: ID,
     name: consumerName(`c${n}`),
     change: { kind: 'set' as const, next: at(n), nowMs: n },
   });
 
-  test('P2: go together while others are written, each with its outcome', async () => {
+  test('P2: are batched while a write is in flight, each with its own outcome', async () => {
     const written: number[] = [];
     const queue = new SaveQueue<OffsetSave, SaveOutcome>(async (saves) => {
       written.push(saves.length);
@@ -107,7 +107,7 @@ describe('saves that wait for one another', () => {
     expect(outcomes).toEqual([1, 2, 3, 4].map((next) => ({ kind: 'beyond', next })));
   });
 
-  test('P7: fail together, and the next ones do not', async () => {
+  test('P7: fail together without affecting later ones', async () => {
     const error = new StoreError('full', { kind: 'unavailable', sideEffects: 'none' });
     let fails = true;
     const queue = new SaveQueue<OffsetSave, SaveOutcome>(async (saves) => {

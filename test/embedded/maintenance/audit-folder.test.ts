@@ -1,4 +1,4 @@
-/** What an audit of a folder tells, of each kind of damage, and that it changes nothing. */
+/** A folder audit reports each kind of damage, and changes nothing. */
 import { createHash } from 'node:crypto';
 import {
   mkdirSync,
@@ -49,7 +49,7 @@ async function prepareFolder(): Promise<string> {
   return folder;
 }
 
-/** Those of packed segments are removed in the background. */
+/** The runs of packed segments are removed in the background. */
 function runs(folder: string): unknown {
   const database = new DatabaseSync(join(folder, 'varve.db'), { readOnly: true });
   try {
@@ -79,7 +79,7 @@ function pieces(folder: string): readonly string[] {
     .map((name) => join(segments, name));
 }
 
-/** Of every file but those by which processes that read a database find each other. */
+/** Covers every file except those that SQLite uses to coordinate readers. */
 function contents(folder: string): readonly string[] {
   return readdirSync(folder, { recursive: true, withFileTypes: true })
     .filter((entry) => entry.isFile() && !/-(?:shm|wal)$/.test(entry.name))
@@ -88,7 +88,7 @@ function contents(folder: string): readonly string[] {
     .sort();
 }
 
-test('T14: of a sound folder tells nothing, and changes nothing', async () => {
+test('T14: an audit of an intact folder has no findings, and changes nothing', async () => {
   const folder = await prepareFolder();
   const before = contents(folder);
 
@@ -96,7 +96,7 @@ test('T14: of a sound folder tells nothing, and changes nothing', async () => {
   expect(contents(folder)).toEqual(before);
 });
 
-test('T14: goes on while a server works on the folder', async () => {
+test('T14: an audit runs while a server uses the folder', async () => {
   const folder = await prepareFolder();
   const store = await openFolder({ folder, clock, writer: 'inline' });
   onTestFinished(() => store.close());
@@ -106,8 +106,8 @@ test('T14: goes on while a server works on the folder', async () => {
   expect(await audit(folder)).toEqual({ findings: [], streams: 1, messages: 35 });
 });
 
-describe('finds', () => {
-  test('a packed segment whose file is gone', async () => {
+describe('an audit finds', () => {
+  test('a packed segment whose file is missing', async () => {
     const folder = await prepareFolder();
     rmSync(pieces(folder)[1] ?? '');
 
@@ -120,7 +120,7 @@ describe('finds', () => {
 
   test.each([
     ['changed', (file: string) => flipByte(file, 100)],
-    ['cut off', (file: string) => truncateSync(file, statSync(file).size - 1)],
+    ['truncated', (file: string) => truncateSync(file, statSync(file).size - 1)],
   ])('a file that was %s', async (_how, damage) => {
     const folder = await prepareFolder();
     damage(pieces(folder)[0] ?? '');
@@ -142,7 +142,7 @@ describe('finds', () => {
     expect((await audit(folder)).findings).toMatchObject([{ kind }]);
   });
 
-  test('files that nothing refers to, once they are old enough', async () => {
+  test('unreferenced files, once they are old enough', async () => {
     const folder = await prepareFolder();
     const [left, foreign] = [
       join(folder, 'segments', '1', `${'9'.repeat(20)}-${'9'.repeat(20)}`),
@@ -161,7 +161,10 @@ describe('finds', () => {
 
 test.each([
   ['a folder without a store', () => {}],
-  ['a file that is no database', (folder: string) => writeFileSync(join(folder, 'varve.db'), 'x')],
+  [
+    'a file that is not a database',
+    (folder: string) => writeFileSync(join(folder, 'varve.db'), 'x'),
+  ],
 ])('%s cannot be audited', (_name, prepare) => {
   const folder = newFolder();
   prepare(folder);

@@ -12,7 +12,7 @@ import { temporaryFolder } from '../../support/temporary-folder.ts';
 
 const NEVER = new AbortController().signal;
 
-/** With so many packed segments of a block each. */
+/** Creates this many packed segments of one block each. */
 async function prepare(segments: number) {
   const folder = temporaryFolder();
   const store = await openFolder({
@@ -40,17 +40,17 @@ async function prepare(segments: number) {
   return { sample, files };
 }
 
-/** Each looks at one that chance picks. */
+/** Each check samples a random segment. */
 function faultsOf(sample: HistorySample, looks: number): readonly (Error | undefined)[] {
   return Array.from({ length: looks }, () => sample.error());
 }
 
-test('T14: a sample of a sound history tells nothing', async () => {
+test('T14: sampling an intact history finds no error', async () => {
   expect(faultsOf((await prepare(3)).sample, 20)).toEqual(Array(20).fill(undefined));
   expect((await prepare(0)).sample.error()).toBeUndefined();
 });
 
-test('T14: damage is met sooner or later, and names the file', async () => {
+test('T14: sampling eventually finds damage, and names the file', async () => {
   const { sample, files } = await prepare(3);
   const [damaged = '', gone = ''] = files();
   const bytes = readFileSync(damaged);

@@ -1,4 +1,4 @@
-/** A store in a folder of its own, with a clock that stands still and all that it told. */
+/** A store in its own folder, with a manual clock and a record of its log events. */
 import { onTestFinished } from 'vitest';
 import type { StreamSettings } from '../../../lib/core/log/settings.ts';
 import { type EmbeddedStore, openFolder } from '../../../lib/embedded/embedded-store.ts';
@@ -30,7 +30,7 @@ export async function openStore(
   return { ...store, clock, told, open, folder: folder.path };
 }
 
-/** A stream by its number: `s1` with the id 1. */
+/** Creates a stream from a number: `s1` has the id 1. */
 export async function create({ catalog }: EmbeddedStore, number: number, settings: StreamSettings) {
   const [name, streamId] = [streamName(`s${number}`), idOf(number)];
   await catalog.create({ name, streamId, settings, createdMs: 0 });

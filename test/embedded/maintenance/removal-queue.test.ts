@@ -48,8 +48,8 @@ function openStore() {
   };
 }
 
-describe('what was trimmed', () => {
-  test('T11: is removed with its segment, never inside one that is partly retained', () => {
+describe('trimmed data', () => {
+  test('T11: is removed by whole segments, never from a partly retained one', () => {
     const store = openStore();
     // Segments [0, 4), [4, 8), [8, 10) of runs of two messages.
     const settings = { segment_max_bytes: 8 };
@@ -70,7 +70,7 @@ describe('what was trimmed', () => {
     expect(store.rows()).toEqual([0, 1, 1, 0]);
   });
 
-  test('T12: leaves a purged stream ready for what comes', () => {
+  test('T12: is removed after a purge, and the stream still accepts publishes', () => {
     const store = openStore();
     store.publish(S, 1, 3);
     store.writer.trim(idOf(1), 'next');
@@ -83,8 +83,8 @@ describe('what was trimmed', () => {
   });
 });
 
-describe('what was deleted', () => {
-  test('T13: is removed in steps of at most 256 runs, other commits in between', () => {
+describe('a deleted stream', () => {
+  test('T13: is removed in steps of at most 256 runs, with other commits in between', () => {
     const store = openStore();
     store.publish(S, 1, 600);
     store.publish(T, 2, 2);
@@ -99,7 +99,7 @@ describe('what was deleted', () => {
     expect(store.reader.tail(S)).toMatchObject({ streamId: idOf(3), first: 0, next: 2 });
   });
 
-  test('T13: is removed in steps of some MiB when its chunks are large', () => {
+  test('T13: is removed in steps of a few MiB when its chunks are large', () => {
     const store = openStore();
     const batch = { ...batchOfSize(1, 1), records: noise(4 * 1024 * 1024) };
     for (let round = 0; round < 10; round++) {
@@ -107,12 +107,12 @@ describe('what was deleted', () => {
     }
     store.writer.remove(S, idOf(1));
 
-    // Four runs are 16 MiB; the last step finds no more.
+    // Four runs are 16 MiB, and the last step finds none.
     expect(store.sweepAll()).toBe(4);
     expect(store.rows()).toEqual([0, 0, 0, 0]);
   });
 
-  test('T13: is given back to the disk when it is a lot', () => {
+  test('T13: returns its disk space when it is large', () => {
     const store = openStore();
     const batch = { ...batchOfSize(1, 1), records: noise(4 * 1024 * 1024) };
     for (let round = 0; round < 25; round++) {
@@ -128,7 +128,7 @@ describe('what was deleted', () => {
     expect(store.bases()).toEqual([0]);
   });
 
-  test('T13: streams with ever so many segments are removed in steps too', () => {
+  test('T13: is removed in steps when it has very many segments', () => {
     const store = openStore();
     const settings = { segment_max_bytes: 1 };
     store.writer.create({ name: S, streamId: idOf(1), settings, createdMs: 0 });
@@ -171,7 +171,7 @@ function perform({ writer }: ReturnType<typeof openStore>, given: Step): void {
   }
 }
 
-test('T11: at no point of a sweep does a reader miss what is retained', () => {
+test('T11: a reader sees every retained message at each step of a sweep', () => {
   fc.assert(
     fc.property(fc.array(step, { minLength: 5, maxLength: 60 }), (steps) => {
       const store = openStore();

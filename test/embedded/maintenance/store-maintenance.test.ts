@@ -20,11 +20,11 @@ const KIB = 1024;
 
 describe('a sealed segment', () => {
   test.each(['inline', 'worker'] as const)(
-    'is packed, and what fails is told: %s',
+    'is packed, and a failure is logged: %s',
     async (writer) => {
       const store = await openStore({ writer, segmentBytesMin: 0 });
       for (const number of [1, 2]) await create(store, number, { segment_max_bytes: 20 });
-      // What is in the records is looked at only when they are packed.
+      // Records are decoded only when they are packed.
       const batch = { ...batchOf('x'), records: noise(30), bytes: 20 };
       await store.log.commit([{ stream: streamName('s1'), batch, timeMs: NOW }]);
       await publish(store, 1, [NOW]);
@@ -34,7 +34,7 @@ describe('a sealed segment', () => {
       const report = { ...IDLE, done: 1, failed: 1, overdueMs: 500 };
       expect(await run(store)).toEqual(report);
       expect(store.told).toMatchObject([{ event: 'maintenance_failed' }]);
-      // The next run looks for what a failure may have left.
+      // The next run cleans up after the failure.
       writeFileSync(join(store.folder, 'segments/1', `${'7'.padStart(20, '0')}.new`), 'VS');
       expect(await run(store)).toEqual({ ...report, done: 1 });
       const states = async (number: number) => {
@@ -111,7 +111,7 @@ describe('a sealed segment', () => {
     await store.close();
   });
 
-  test('P8: is read by others while it is packed, and is the same', async () => {
+  test('P8: reads the same while it is being packed', async () => {
     const store = await openStore({ writer: 'worker' });
     await create(store, 1, { segment_max_bytes: 1_000 * KIB });
     const stream = streamName('s1');
@@ -126,7 +126,7 @@ describe('a sealed segment', () => {
     });
     let reads = 0;
     while (!isOver) {
-      // Another range each time: what was read a moment ago is not read again.
+      // Use a different range each time, to bypass the read cache.
       const chunks = await store.log.readChunks({ ...range, bytesMax: 1e9 + ++reads });
       expect(chunks).toEqual(before);
       await new Promise((resolve) => setImmediate(resolve));
@@ -137,7 +137,7 @@ describe('a sealed segment', () => {
     expect(reads).toBeGreaterThan(1);
   });
 
-  test('is left alone when the store closes meanwhile, and packed by the next one', async () => {
+  test('is packed after a restart when the store closes during packing', async () => {
     const store = await openStore({ writer: 'worker' });
     await create(store, 1, { segment_max_bytes: 12_000 * KIB });
     const batch = batchOfSize(4_000, KIB);
@@ -159,7 +159,7 @@ describe('a sealed segment', () => {
   });
 });
 
-test('runs that are asked for at the same time come one after the other', async () => {
+test('concurrent maintenance runs are serialized', async () => {
   const store = await openStore({ segmentBytesMin: 0 });
   await create(store, 1, { segment_max_bytes: 10 });
   await publish(store, 1, [NOW, NOW, NOW]);
@@ -168,7 +168,7 @@ test('runs that are asked for at the same time come one after the other', async 
   expect(reports).toEqual([{ ...IDLE, done: 2 }, IDLE]);
 });
 
-test('a store that has nothing to do costs two reads, each through an index on what is due', async () => {
+test('an idle maintenance run costs two indexed reads', async () => {
   const store = await openStore();
   expect(await run(store)).toEqual(IDLE);
   expect(existsSync(join(store.folder, 'segments'))).toBe(false);

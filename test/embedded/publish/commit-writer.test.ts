@@ -14,7 +14,7 @@ const T = streamName('t');
 const P = publisherName('p');
 const KIB = 1024;
 
-/** One message as the store sees it: bytes that take all their room. */
+/** One message of incompressible bytes. */
 const noisy = (bytes: number) => ({ ...batchOf('x'), records: noise(bytes) });
 
 function openStore() {
@@ -30,14 +30,14 @@ function other(id = 1): Append {
   return append({ stream: T, createAs: idOf(2), publisher: { name: P, ids: [id] } });
 }
 
-/** Known ids make the writer walk over the records, which here are none. */
+/** Duplicate ids make the writer walk the records, which are malformed here. */
 const broken = append({
   batch: { count: 2, records: Uint8Array.of(0xff), bytes: 2, jsonChecked: false },
   publisher: { name: P, ids: [7, 8] },
 });
 
-describe('a commit in which one append is faulty', () => {
-  test('P1: stores none of the others and says so by throwing', () => {
+describe('a commit with one malformed append', () => {
+  test('P1: throws, and stores none of the others', () => {
     const { writer, reader } = openStore();
     writer.commit([append({ publisher: { name: P, ids: [7] } })]);
 
@@ -46,7 +46,7 @@ describe('a commit in which one append is faulty', () => {
     expect(reader.tail(T)).toBeUndefined();
   });
 
-  test('P1: leaves nothing behind that a later one could take for stored', () => {
+  test('P1: leaves no cached state that a later commit could mistake for stored', () => {
     const { writer } = openStore();
     writer.commit([append({ publisher: { name: P, ids: [7] } }), other(1)]);
     expect(() => writer.commit([other(2), broken])).toThrow('is truncated');
@@ -56,7 +56,7 @@ describe('a commit in which one append is faulty', () => {
   });
 });
 
-test('appends are refused by whoever says that there is too little room, removals go on', () => {
+test('low disk space rejects appends but not removals', () => {
   const database = openDatabase(':memory:');
   const writer = createLogWriter(database, {
     checkSpace: () => {
@@ -70,8 +70,8 @@ test('appends are refused by whoever says that there is too little room, removal
   expect(writer.remove(S, idOf(1))).toBe(true);
 });
 
-describe('a commit for which there is no room', () => {
-  /** No more pages than there are: the disk is full as far as SQLite can tell. */
+describe('a commit on a full disk', () => {
+  /** Cap the page count at its current value, so that SQLite sees a full disk. */
   const fill = (database: DatabaseSync) => {
     database.exec(`PRAGMA max_page_count = 1`);
   };
@@ -79,7 +79,7 @@ describe('a commit for which there is no room', () => {
     database.exec(`PRAGMA max_page_count = 1000000`);
   };
 
-  test('P7: is refused as unavailable, with nothing stored', () => {
+  test('P7: is rejected as unavailable, with nothing stored', () => {
     const { database, writer, reader } = openStore();
     writer.commit([append()]);
     fill(database);
@@ -91,7 +91,7 @@ describe('a commit for which there is no room', () => {
     expect(reader.tail(S)).toMatchObject({ next: 1 });
   });
 
-  test('P7: is followed by ones that succeed as soon as there is room', () => {
+  test('P7: succeeds as soon as there is space again', () => {
     const { database, writer, reader } = openStore();
     writer.commit([append()]);
     fill(database);
@@ -103,7 +103,7 @@ describe('a commit for which there is no room', () => {
     expect(reader.tail(S)).toMatchObject({ next: 2 });
   });
 
-  test('is followed by a trim that makes the room', () => {
+  test('succeeds after a trim frees space', () => {
     const { database, writer } = openStore();
     for (let round = 0; round < 20; round++) {
       writer.commit([append({ batch: noisy(500 * KIB) })]);
@@ -117,8 +117,8 @@ describe('a commit for which there is no room', () => {
   });
 });
 
-describe('what is kept in memory', () => {
-  test('P4: follows every change that is made in another way', () => {
+describe("the writer's cache", () => {
+  test('P4: reflects changes made outside commits', () => {
     const { writer } = openStore();
     writer.commit([append()]);
 
@@ -134,7 +134,7 @@ describe('what is kept in memory', () => {
     ]);
   });
 
-  test('D9: forgets whom the stream forgets', () => {
+  test('D9: evicts the publishers that the stream evicts', () => {
     const { writer, reader } = openStore();
     const by = (n: number, id: number) =>
       append({ publisher: { name: publisherName(`p${n}`), ids: [id] } });
@@ -145,7 +145,7 @@ describe('what is kept in memory', () => {
     expect(writer.commit([by(2, 5)])).toMatchObject([{ kind: 'duplicate' }]);
   });
 
-  test('is no more than it may be, and the rest is read again', () => {
+  test('is bounded, and reloads evicted streams', () => {
     const { writer } = openStore();
     const streams = Array.from({ length: 5_000 }, (_, n) => streamName(`s${n}`));
     const appends = streams.map((stream, n) => append({ stream, createAs: idOf(n) }));
@@ -157,7 +157,7 @@ describe('what is kept in memory', () => {
   });
 });
 
-test('T6 T7: each segment that a commit opens is kept, and what it was as soon as the next one opens', () => {
+test('T6 T7: a commit records each segment that it opens, and the totals of each that it seals', () => {
   const { database, writer } = openStore();
   const settings = { segment_max_bytes: 2 };
   writer.create({ name: S, streamId: idOf(1), settings, createdMs: 0 });
@@ -181,7 +181,7 @@ test('T6 T7: each segment that a commit opens is kept, and what it was as soon a
   ]);
 });
 
-test('the runs of one commit hold 256 KiB at most, but for a chunk that is larger', () => {
+test('a run holds at most 256 KiB, unless a single chunk is larger', () => {
   const { database, writer } = openStore();
   writer.commit([100, 100, 100, 300, 1, 1].map((kib) => append({ batch: noisy(kib * KIB) })));
 

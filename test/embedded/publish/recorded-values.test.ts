@@ -32,15 +32,15 @@ function openStore(cacheSize: number) {
   };
 }
 
-describe('the rows of values', () => {
-  test('M3 M6: are never more than the cache holds', () => {
+describe('the rows of deduplication values', () => {
+  test('M3 M6: never exceed the cache size', () => {
     const store = openStore(100);
     for (const count of [60, 60, 1, 9_000, 9_000, 1]) store.publish(count);
 
     expect(store.rows()).toBe(100);
   });
 
-  test('M5: that a smaller cache does not hold go over some commits', () => {
+  test('M5: are removed over several commits after the cache shrinks', () => {
     const store = openStore(100_000);
     for (let round = 0; round < 60; round++) store.publish(99);
     expect(store.rows()).toBe(5_940);
@@ -54,7 +54,7 @@ describe('the rows of values', () => {
     expect(store.rows()).toBe(10);
   });
 
-  test('T13: go with their stream', () => {
+  test('T13: are removed with their stream', () => {
     const store = openStore(100_000);
     for (let round = 0; round < 30; round++) store.publish(99);
     store.writer.remove(S, idOf(1));

@@ -1,4 +1,4 @@
-/** A filtered reader of packed history reads what may match, and little else (SPEC F7). */
+/** A filtered read of packed history reads the blocks that may match, and little else (SPEC F7). */
 import { expect, test } from 'vitest';
 import type { MessageFilter } from '../../../lib/core/filter/filter.ts';
 import { at } from '../../support/batches.ts';
@@ -7,12 +7,12 @@ import { taggedBatch } from '../../support/tagged-batch.ts';
 import { temporaryFolder } from '../../support/temporary-folder.ts';
 import { openPackedStore, S, S_ID } from '../segments/packed-store.ts';
 
-/** More than a block may grow to with another one: each message is a block of its own. */
+/** Too large to share a block, so each message has its own. */
 const BLOCK_BYTES = 1_000_000;
 const BLOCKS = 20;
 const RARE = [3, 16, 17];
 
-/** Behind the packed ones lies one that is not. */
+/** The packed segments are followed by an unpacked one. */
 function openHistory(folder: string) {
   const store = openPackedStore(folder, 5 * BLOCK_BYTES);
   store.create({ segment_max_bytes: 7 * BLOCK_BYTES });
@@ -48,10 +48,10 @@ test.each([
   ['rare', RARE],
   ['nowhere', []],
   ['common', Array.from({ length: BLOCKS }, (_, n) => n).filter((n) => !RARE.includes(n))],
-])('F7: blocks without a match are passed over: %s', (value, offsets) => {
+])('F7: blocks without a match are skipped: %s', (value, offsets) => {
   using folder = temporaryFolder();
   const store = openHistory(folder.path);
-  // What is not packed has no summary.
+  // Unpacked segments have no summary.
   const packedEnd = store.reader.segments({ streamId: S_ID, from: at(0), limit: 99 }).at(-1)?.first;
   const unpacked = Array.from({ length: BLOCKS + 1 }, (_, n) => n).slice(packedEnd);
 
@@ -61,7 +61,7 @@ test.each([
   }
 });
 
-test('F7: what was dropped is no longer looked at', () => {
+test('F7: dropped messages are not scanned', () => {
   using folder = temporaryFolder();
   const store = openHistory(folder.path);
   store.writer.trim(S_ID, at(7));

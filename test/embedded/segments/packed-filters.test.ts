@@ -1,4 +1,4 @@
-/** Filters over packed segments: the same messages as before, from their summaries or not. */
+/** Filters return the same messages before and after packing, when summaries let them skip blocks. */
 import { expect, onTestFinished, test } from 'vitest';
 import type { MessageFilter } from '../../../lib/core/filter/filter.ts';
 import { openFolder } from '../../../lib/embedded/embedded-store.ts';
@@ -77,7 +77,7 @@ async function pack(store: Store): Promise<void> {
   expect(segments.some(({ state }) => state === 'packed')).toBe(true);
 }
 
-test('F7: of ten thousand values over forty segments each is found, before packing and after it', async () => {
+test('F7: each of ten thousand values in forty segments is found, before and after packing', async () => {
   const store = await openStore(1);
   const nameOf = (n: number) => `value-${n}`;
   for (const segment of range(0, 40)) {
@@ -101,7 +101,7 @@ test('F7: of ten thousand values over forty segments each is found, before packi
   await check();
 });
 
-test('G2 F7: places on both sides of the antimeridian are found, before packing and after it', async () => {
+test('G2 F7: locations on both sides of the antimeridian are found, before and after packing', async () => {
   const store = await openStore(1);
   const radius = (radiusKm: number): MessageFilter => ({
     match: 'all',

@@ -1,4 +1,4 @@
-/** The parts of a store in a folder, to be taken one step further at a time: nothing happens by itself. */
+/** The components of a folder store without background work, so that tests can step them manually. */
 import { join } from 'node:path';
 import type { StreamSettings } from '../../../lib/core/log/settings.ts';
 import {
@@ -19,7 +19,7 @@ export const S_ID = idOf(1);
 
 export function openPackedStore(folder: string, pieceBytes = 64 * 1024 * 1024) {
   const database = openDatabase(join(folder, 'varve.db'));
-  // Waiting for the disk would take nearly all of the time, and no test takes the power away.
+  // Syncing would take nearly all of the time, and these tests do not simulate power loss.
   database.exec('PRAGMA synchronous = OFF');
   const files = new SegmentFiles(folder);
   const writer = createLogWriter(database, { files, packBytesMin: 0 });
@@ -39,13 +39,13 @@ export function openPackedStore(folder: string, pieceBytes = 64 * 1024 * 1024) {
     pack,
     create: (settings: StreamSettings) =>
       writer.create({ name: S, streamId: S_ID, settings, createdMs: 0 }),
-    /** One message of this many bytes a commit. */
+    /** Commits one message of this size for each time. */
     publish: (times: readonly number[], bytes = 10) => {
       for (const timeMs of times) {
         writer.commit([{ stream: S, batch: batchOfSize(1, bytes), timeMs }]);
       }
     },
-    /** Packs all that is sealed; its runs stay until the next sweep. */
+    /** Packs all sealed segments. Their runs stay until the next sweep. */
     packAll: () => {
       let packed = 0;
       for (let next = due.toPack(BEGINNING); next; next = due.toPack(BEGINNING)) {

@@ -1,4 +1,4 @@
-/** The process ends after each single step of sealing, packing, dropping and removing. */
+/** A crash after each step of sealing, packing, dropping and removing a segment. */
 import { cpSync, existsSync, mkdirSync, readdirSync, writeFileSync, writeSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
@@ -20,13 +20,13 @@ function savePacked(store: Store): void {
   store.writer.savePacked(packOldest(store));
 }
 
-/** To 300, where the second of three segments begins. */
+/** Drops up to offset 300, where the second of three segments begins. */
 function drop(store: Store): void {
   store.writer.saveSettings(S_ID, { settings: { max_length: 600 }, expected: 1, nowMs: 0 });
   store.writer.retain(S_ID, 0);
 }
 
-/** What is done before the process ends, with the first offset that is retained then. */
+/** The steps before each crash, with the first offset that is retained afterwards. */
 const STEPS: readonly (readonly [
   what: string,
   first: number | undefined,
@@ -34,29 +34,29 @@ const STEPS: readonly (readonly [
 ])[] = [
   ['a segment was sealed', 0, () => {}],
   [
-    'a part of a file was written',
+    'part of a file was written',
     0,
     ({ files }) => {
       writeSync(files.createNew(OLDEST), 'VS');
     },
   ],
-  ['its file was written and has its name', 0, packOldest],
+  ['its file was written and renamed', 0, packOldest],
   [
-    'a file of it was written that it would not have again',
+    'a file was written that repacking would not produce',
     0,
     ({ files }) => {
       files.finishNew(files.createNew(OLDEST), { ...OLDEST, end: 200 });
     },
   ],
   [
-    'it was dropped while a part of a file was written',
+    'it was dropped while its file was partly written',
     300,
     (store) => {
       writeSync(store.files.createNew(OLDEST), 'VS');
       drop(store);
     },
   ],
-  ['its file is what is read', 0, savePacked],
+  ['its file was recorded in the database', 0, savePacked],
   [
     'some of its runs were removed',
     0,
@@ -73,9 +73,9 @@ const STEPS: readonly (readonly [
       store.sweepAll();
     },
   ],
-  ['it was dropped as it was sealed', 300, drop],
+  ['it was dropped before packing', 300, drop],
   [
-    'it was dropped while it was packed',
+    'it was dropped during packing',
     300,
     (store) => {
       const segment = packOldest(store);
@@ -84,7 +84,7 @@ const STEPS: readonly (readonly [
     },
   ],
   [
-    'it was dropped when it was packed',
+    'it was dropped after packing',
     300,
     (store) => {
       savePacked(store);
@@ -110,7 +110,7 @@ const STEPS: readonly (readonly [
     },
   ],
   [
-    'all of it was removed, but the disk had not taken in that its file is gone',
+    "it was removed, but the file's deletion was not synced",
     300,
     (store) => {
       savePacked(store);
@@ -128,7 +128,7 @@ const STEPS: readonly (readonly [
     },
   ],
   [
-    'its stream was deleted and all removed, but the disk had not taken that in',
+    'its stream was deleted and removed, but that was not synced',
     undefined,
     (store) => {
       savePacked(store);
@@ -139,7 +139,7 @@ const STEPS: readonly (readonly [
   ],
 ];
 
-describe('T14: nothing retained is lost, and nothing dropped comes back, when it ends after', () => {
+describe('T14: nothing retained is lost, and nothing dropped returns, on a crash after', () => {
   test.each(STEPS)('%s', async (_what, first, act) => {
     using folder = temporaryFolder();
     const [live, crashed] = [join(folder.path, 'live'), join(folder.path, 'crashed')];
@@ -179,7 +179,7 @@ describe('T14: nothing retained is lost, and nothing dropped comes back, when it
   });
 });
 
-/** Files and rows are of the same pieces, and none is of what was dropped. */
+/** Checks that files and rows describe the same pieces, and that none belongs to dropped data. */
 function expectNothingLeft(path: string, first: number | undefined): void {
   const store = openPackedStore(path);
   store.sweepAll();
@@ -195,7 +195,7 @@ function expectNothingLeft(path: string, first: number | undefined): void {
   expect(existsSync(folder)).toBe(first !== undefined);
 }
 
-test('T14: what Varve did not write stays where it is', async () => {
+test('T14: files that Varve did not write are left untouched', async () => {
   using folder = temporaryFolder();
   mkdirSync(join(folder.path, 'segments', '1'), { recursive: true });
   mkdirSync(join(folder.path, 'segments', 'notes'));

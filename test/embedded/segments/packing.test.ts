@@ -37,7 +37,7 @@ const runs = ({ database }: Store) =>
     .map(({ base }) => base);
 
 class WatchedFiles extends SegmentFiles {
-  /** First offsets of the files that were finished. */
+  /** The first offsets of the finished files. */
   readonly finished: number[] = [];
 
   override finishNew(descriptor: number, piece: PieceRange): void {
@@ -47,7 +47,7 @@ class WatchedFiles extends SegmentFiles {
 }
 
 describe('a packed segment', () => {
-  test('T2: is read from files of its own, whose names say what they hold', () => {
+  test('T2: is read from its own files, which are named by their offsets', () => {
     const store = openStore();
     store.create({ segment_max_bytes: 30 });
     store.publish([1, 2, 3, 4, 5, 6, 7]);
@@ -72,8 +72,8 @@ describe('a packed segment', () => {
     expect(readdirSync(join(store.folder, 'segments/1'))).toHaveLength(2);
   });
 
-  // Many that take a few KiB together may be all of a segment when they are decoded.
-  test('T2: is written before what follows is decoded', () => {
+  // A few KiB of compressed runs can decode to a whole segment.
+  test('T2: writes each piece before it decodes the next', () => {
     const store = openStore();
     store.create({ segment_max_bytes: 3 * MIB });
     store.publish([1, 2, 3, 4], MIB);
@@ -85,14 +85,14 @@ describe('a packed segment', () => {
     expect(files.finished).toEqual([0, 1]);
   });
 
-  test('T2: is read from its runs or its files, whatever is left of the runs', () => {
+  test('T2: reads the same at every step of removing its runs', () => {
     const store = openStore();
     store.create({ segment_max_bytes: 6_000 });
     store.publish(Array.from({ length: 700 }, (_, n) => n));
     const before = read(store, 0);
     store.packAll();
 
-    // 256 runs a step: the first one ends in the middle of the segment.
+    // Each step removes 256 runs, so the first ends in the middle of the segment.
     do {
       expect(read(store, 0)).toEqual(before);
       expect(bases(read(store, 250, { end: 600 }))).toEqual(bases(before).slice(250, 600));
@@ -100,7 +100,7 @@ describe('a packed segment', () => {
     expect(runs(store)).toHaveLength(100);
   });
 
-  test('T2: takes several files when it is large, and pages go on from one to the next', () => {
+  test('T2: takes several files when it is large, and pages span them', () => {
     const store = openStore(2 * MIB);
     store.create({ segment_max_bytes: 8 * MIB });
     const batch = batchOf(noise(MIB));
@@ -122,7 +122,7 @@ describe('a packed segment', () => {
     expect(bases(read(store, 7))).toEqual([7, 8]);
   });
 
-  test('T2: leaves its neighbours where they are, and pages go from runs to files and back', () => {
+  test('T2: leaves its neighbours unpacked, and pages span runs and files', () => {
     const store = openStore();
     store.create({ segment_max_bytes: 30 });
     store.publish([1, 2, 3, 4, 5, 6, 7, 8, 9, 10]);
@@ -141,7 +141,7 @@ describe('a packed segment', () => {
     expect(store.reader.chunks.findTime({ ...range, timeMs: 7 })).toBe(6);
   });
 
-  test('T2: is packed in the order in which segments were sealed, of all streams', () => {
+  test('T2: is packed in the order of sealing, across all streams', () => {
     const store = openStore();
     store.create({ segment_max_bytes: 10 });
     store.publish([5, 6]);
@@ -153,7 +153,7 @@ describe('a packed segment', () => {
     expect(due.toPack({ dueMs: 6, stream: 1, first: 1 })).toMatchObject({ first: 2, dueMs: 8 });
   });
 
-  test('T13: of a stream that was deleted meanwhile is none, and leaves no file', () => {
+  test('T13: is discarded without leaving a file when its stream was deleted', () => {
     const store = openStore();
     store.create({ segment_max_bytes: 10 });
     store.publish([1, 2]);
@@ -169,7 +169,7 @@ describe('a packed segment', () => {
     expect(readdirSync(join(store.folder, 'segments/1'))).toEqual([]);
   });
 
-  test('T13: of a stream that is deleted while it is written is none, and no failure', () => {
+  test('T13: is discarded without an error when its stream is deleted during the write', () => {
     const store = openStore();
     store.create({ segment_max_bytes: 10 });
     store.publish([1, 2]);
@@ -185,7 +185,7 @@ describe('a packed segment', () => {
     expect(readdirSync(join(store.folder, 'segments'))).toEqual([]);
   });
 
-  test('T2: that was dropped is not packed, although it is not removed yet', () => {
+  test('T2: is not packed once it is dropped, even before its removal', () => {
     const store = openStore();
     store.create({ segment_max_bytes: 10 });
     store.publish([1, 2, 3]);
@@ -194,7 +194,7 @@ describe('a packed segment', () => {
     expect(store.due.toPack(BEGINNING)).toMatchObject({ first: 1, end: 2 });
   });
 
-  test('T2: that fails in the middle leaves none of its files', () => {
+  test('T2: leaves no files when packing fails halfway', () => {
     const store = openStore(MIB);
     store.create({ segment_max_bytes: 4 * MIB });
     const batch = batchOf(noise(MIB));
@@ -205,7 +205,7 @@ describe('a packed segment', () => {
     expect(readdirSync(join(store.folder, 'segments/1'))).toEqual([]);
   });
 
-  test('T2 T12: begins with what was not dropped, as a purge leaves a segment without its beginning', () => {
+  test('T2 T12: omits the beginning that a purge has dropped', () => {
     const store = openStore();
     store.create({ segment_max_bytes: 50 });
     store.publish([1, 2]);
@@ -226,7 +226,7 @@ describe('a packed segment', () => {
     });
   });
 
-  test('T2: that lacks a run although nobody dropped it is not packed', () => {
+  test('T2: is not packed when a retained run is missing', () => {
     const store = openStore();
     store.create({ segment_max_bytes: 30 });
     store.publish([1, 2, 3, 4]);
@@ -254,7 +254,7 @@ const step = fc.oneof(
 
 type Step = typeof step extends fc.Arbitrary<infer Value> ? Value : never;
 
-/** What both stores are given. */
+/** Applies a step. Both stores get the same steps. */
 function perform({ writer, reader }: Store, given: Step): void {
   switch (given.kind) {
     case 'publish':
@@ -312,7 +312,7 @@ const asSealed = (seen: ReturnType<typeof observe>) => {
   return { ...seen, usage: { ...seen.usage, oldest: { ...oldest, state: 'sealed', objects: [] } } };
 };
 
-test('T2 T11: whatever is packed and removed, readers see what they would without', () => {
+test('T2 T11: packing and removal never change the results of reads', () => {
   let pagesOfPacked = 0;
   fc.assert(
     fc.property(fc.array(step, { minLength: 10, maxLength: 60 }), (steps) => {

@@ -10,7 +10,7 @@ import { openPackedStore, S_ID } from './packed-store.ts';
 
 const FILE = 'segments/1/00000000000000000003-00000000000000000006';
 
-/** Segments [0, 3), [3, 6), [6, 9) are packed, 9 is in the active one; something happens to the second file. */
+/** Segments [0, 3), [3, 6) and [6, 9) are packed, and 9 is in the active one. `damage` gets the second file. */
 async function openDamaged(folder: string, damage: (file: string) => void) {
   const parts = openPackedStore(folder);
   parts.create({ segment_max_bytes: 30 });
@@ -30,7 +30,7 @@ async function openDamaged(folder: string, damage: (file: string) => void) {
   return { ...store, read, told };
 }
 
-/** A byte becomes another; counted from the end when it is negative. */
+/** Changes one byte. A negative position counts from the end. */
 const flip = (position: number) => (file: string) => {
   const bytes = readFileSync(file);
   const index = position < 0 ? bytes.length + position : position;
@@ -38,7 +38,7 @@ const flip = (position: number) => (file: string) => {
   writeFileSync(file, bytes);
 };
 
-describe('O16: a file that fails its check is an error that names it', () => {
+describe('O16: a corrupt file causes an error that names it', () => {
   test.each([
     ['in a block', flip(20), `${FILE}, block at offset 3: `],
     ['in the index', flip(-28), `${FILE}, its index: `],
@@ -63,7 +63,7 @@ describe('O16: a file that fails its check is an error that names it', () => {
     await store.close();
   });
 
-  test('in the file of other messages', async () => {
+  test("when it has another segment's contents", async () => {
     using folder = temporaryFolder();
     const store = await openDamaged(folder.path, (file) => {
       writeFileSync(file, readFileSync(join(folder.path, 'segments/1', FIRST)));
@@ -76,8 +76,8 @@ describe('O16: a file that fails its check is an error that names it', () => {
 
 const FIRST = '00000000000000000000-00000000000000000003';
 
-describe('O16: a file that is gone although nobody dropped its messages', () => {
-  test('ends the page before it, and a page that begins with it says what is lost', async () => {
+describe('O16: a missing file of retained messages', () => {
+  test('ends the page before it, and a page that starts in it reports the loss', async () => {
     using folder = temporaryFolder();
     const store = await openDamaged(folder.path, rmSync);
 
@@ -91,7 +91,7 @@ describe('O16: a file that is gone although nobody dropped its messages', () => 
     await store.close();
   });
 
-  test('costs what is told of the stream no more than the time that lay in it', async () => {
+  test("removes only the oldest timestamp from the stream's usage", async () => {
     using folder = temporaryFolder();
     const store = await openDamaged(folder.path, rmSync);
     await store.log.trim(S_ID, at(4));
@@ -103,14 +103,14 @@ describe('O16: a file that is gone although nobody dropped its messages', () => 
   });
 });
 
-test('O16: a file that goes since its messages are dropped while it is looked for is no loss', () => {
+test('O16: a file removed by a concurrent drop is not reported as lost', () => {
   using folder = temporaryFolder();
   const parts = openPackedStore(folder.path);
   parts.create({ segment_max_bytes: 30 });
   parts.publish([1, 2, 3, 4, 5, 6, 7, 8, 9, 10]);
   parts.packAll();
   parts.sweepAll();
-  // As when the look-up came just before the drop, and the file just after it.
+  // Simulate a drop between the lookup and opening the file.
   const { files } = parts;
   const pathOf = files.pathOf.bind(files);
   files.pathOf = (piece) => {

@@ -27,29 +27,25 @@ async function openDamaged(path: string, damage: string): Promise<EmbeddedStore>
   return await openFolder({ folder: path, writer: 'inline', clock });
 }
 
-/** A byte of the column becomes another, its length stays. */
+/** Changes one byte of the column, keeping its length. */
 const flip = (column: string, position: number, base: number) =>
   `UPDATE run SET ${column} = CAST(substr(${column}, 1, ${position}) || x'ee' ||
    substr(${column}, ${position + 2}) AS BLOB) WHERE base = ${base}`;
 
-describe('stored bytes that fail their check are an error that names them', () => {
+describe('corrupt stored bytes cause an error that names them', () => {
   const stream = `stream ${idOf(1)}`;
 
   test.each([
     ['in the second chunk of a run', flip('chunks', 30, 0), 'run at 0, chunk at 1: the checksum'],
     ['in a compressed chunk', flip('chunks', 20, 3), 'run at 3, chunk at 3: the checksum'],
     ['in refs', flip('refs', 2, 2), 'run at 2: the checksum of the refs does not match'],
-    ['a run cut short', "UPDATE run SET chunks = x'5643' WHERE base = 2", 'run at 2, chunk at 2: '],
+    ['a truncated run', "UPDATE run SET chunks = x'5643' WHERE base = 2", 'run at 2, chunk at 2: '],
     [
       'a run that moved',
       'UPDATE run SET base = 1 WHERE base = 2',
       'run at 1: its refs are for [2, 3)',
     ],
-    [
-      'a run that is missing',
-      'DELETE FROM run WHERE base = 2',
-      'run at 3: messages from 2 are missing',
-    ],
+    ['a missing run', 'DELETE FROM run WHERE base = 2', 'run at 3: messages from 2 are missing'],
   ])('%s', async (_what, damage, message) => {
     using folder = temporaryFolder();
     const store = await openDamaged(folder.path, damage);
@@ -62,7 +58,7 @@ describe('stored bytes that fail their check are an error that names them', () =
     expect(String(failure)).not.toContain(folder.path);
   });
 
-  test('a first run that is missing gives nothing, as a trim that has just passed would', async () => {
+  test('a missing first run reads as empty, like a concurrent trim', async () => {
     using folder = temporaryFolder();
     const store = await openDamaged(folder.path, 'DELETE FROM run WHERE base = 0');
 
@@ -70,7 +66,7 @@ describe('stored bytes that fail their check are an error that names them', () =
     await store.close();
   });
 
-  test('what lies before the damage can still be read', async () => {
+  test('undamaged chunks can still be read', async () => {
     using folder = temporaryFolder();
     const store = await openDamaged(folder.path, flip('chunks', 30, 0));
 
@@ -79,7 +75,7 @@ describe('stored bytes that fail their check are an error that names them', () =
     await store.close();
   });
 
-  test('a stream whose row makes no sense is corrupt, not a fault of the program', async () => {
+  test('an invalid stream row is reported as corrupt, not as an internal error', async () => {
     using folder = temporaryFolder();
     const store = await openDamaged(folder.path, `UPDATE stream SET settings = '{"x": 1}'`);
 
@@ -87,7 +83,7 @@ describe('stored bytes that fail their check are an error that names them', () =
     await store.close();
   });
 
-  test('so are pages of the database that were overwritten', async () => {
+  test('overwritten database pages are reported as corrupt', async () => {
     using folder = temporaryFolder();
     await (await openDamaged(folder.path, 'VACUUM')).close();
     const file = openSync(join(folder.path, 'varve.db'), 'r+');

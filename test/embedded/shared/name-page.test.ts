@@ -13,7 +13,7 @@ test.each([
     `SELECT * FROM publisher WHERE stream = 1 AND ${PAGE}`,
     'SEARCH publisher USING PRIMARY KEY (stream=? AND name>?)',
   ],
-])('a page of %s enters the index where it begins and sorts nothing', (_what, sql, plan) => {
+])('a page of %s seeks in the index and needs no sort', (_what, sql, plan) => {
   const database = openDatabase(':memory:');
   const steps = database.prepare(`EXPLAIN QUERY PLAN ${sql}`).all();
 

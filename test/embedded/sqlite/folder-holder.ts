@@ -1,4 +1,4 @@
-/** A process that opens a folder, says so, and keeps it until it is killed. */
+/** A process that opens a folder, reports that, and keeps it open until it is killed. */
 import { openFolder } from '../../../lib/embedded/embedded-store.ts';
 import { createSystemClock } from '../../../lib/process/system-clock.ts';
 

@@ -12,7 +12,7 @@ import { temporaryFolder } from '../../support/temporary-folder.ts';
 const clock = createSystemClock();
 const open = (folder: string) => openFolder({ folder, writer: 'inline', clock });
 
-/** The message, without the path of the folder. */
+/** Returns the error message, without the folder's path. */
 async function refusal(folder: string): Promise<string> {
   const error = await open(folder).then(
     async (store) => {
@@ -28,7 +28,7 @@ async function refusal(folder: string): Promise<string> {
 const modeOf = (path: string) => (statSync(path).mode & 0o777).toString(8);
 
 describe('a folder', () => {
-  test('A6: is made for its owner alone, with the folders above it', async () => {
+  test('A6: is created with its parents, accessible only to its owner', async () => {
     using temporary = temporaryFolder();
     const folder = join(temporary.path, 'a', 'b');
     const store = await open(folder);
@@ -41,7 +41,7 @@ describe('a folder', () => {
     expect(readdirSync(folder).sort()).toEqual(['lock', 'varve.db']);
   });
 
-  test('A6: that others could read is closed to them', async () => {
+  test('A6: that others could read is restricted to its owner', async () => {
     using temporary = temporaryFolder();
     await (await open(temporary.path)).close();
     chmodSync(temporary.path, 0o755);
@@ -52,7 +52,7 @@ describe('a folder', () => {
     expect(modeOf(join(temporary.path, 'varve.db'))).toBe('600');
   });
 
-  test('may be reached through a link', async () => {
+  test('can be opened through a symbolic link', async () => {
     using temporary = temporaryFolder();
     const [folder, link] = [join(temporary.path, 'data'), join(temporary.path, 'link')];
     mkdirSync(folder);
@@ -64,7 +64,7 @@ describe('a folder', () => {
   });
 
   test.each(['inline', 'worker'] as const)(
-    'is opened once at a time, written %s',
+    'cannot be opened twice, with the %s writer',
     async (writer) => {
       using temporary = temporaryFolder();
       const store = await openFolder({ folder: temporary.path, writer, clock });
@@ -77,7 +77,7 @@ describe('a folder', () => {
     },
   );
 
-  test('is free again when the process that has it is killed', async () => {
+  test('is unlocked when the process that has it open is killed', async () => {
     using temporary = temporaryFolder();
     const holder = spawn(process.execPath, [
       join(import.meta.dirname, 'folder-holder.ts'),
@@ -91,7 +91,7 @@ describe('a folder', () => {
     await (await open(temporary.path)).close();
   });
 
-  test('that is a file, or below one, is refused', async () => {
+  test('that is a file, or below one, is rejected', async () => {
     using temporary = temporaryFolder();
     const file = join(temporary.path, 'file');
     writeFileSync(file, 'text');
@@ -101,8 +101,8 @@ describe('a folder', () => {
     expect(await refusal(join(file, 'data'))).toBe(message);
   });
 
-  test('that cannot be made is refused with the reason', async () => {
-    // Nobody, not even root, makes a folder here.
+  test('that cannot be created is rejected with the reason', async () => {
+    // Not even root can create a folder here.
     expect(await refusal('/proc/varve')).toBe(
       '<folder> cannot be written (ENOENT); fix its permissions or choose another folder',
     );
@@ -113,10 +113,10 @@ describe('a database', () => {
   test.each([
     ['text', Buffer.from('not a database, but long enough to be read as one\n'.repeat(100))],
     [
-      'noise behind the magic',
+      'noise after the SQLite header',
       Buffer.concat([Buffer.from('SQLite format 3\0'), Buffer.alloc(4_080, 7)]),
     ],
-  ])('that is %s is refused', async (_what, bytes) => {
+  ])('that is %s is rejected', async (_what, bytes) => {
     using temporary = temporaryFolder();
     writeFileSync(join(temporary.path, 'varve.db'), bytes);
 
@@ -136,7 +136,7 @@ describe('a database', () => {
       'PRAGMA user_version = 99',
       `<folder>/varve.db was made by a newer Varve (format 99); this version supports up to format ${FORMAT_VERSION}, so upgrade Varve`,
     ],
-  ])('%s is refused and left as it was', async (what, sql, message) => {
+  ])('%s is rejected and left unchanged', async (what, sql, message) => {
     using temporary = temporaryFolder();
     if (what.includes('newer')) await (await open(temporary.path)).close();
     const database = new DatabaseSync(join(temporary.path, 'varve.db'));
@@ -147,7 +147,7 @@ describe('a database', () => {
     expect(await refusal(temporary.path)).toBe(message);
   });
 
-  test('carries the application id and the version of its format', async () => {
+  test('has the application id and the format version', async () => {
     using temporary = temporaryFolder();
     await (await open(temporary.path)).close();
     const database = new DatabaseSync(join(temporary.path, 'varve.db'));

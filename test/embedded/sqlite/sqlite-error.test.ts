@@ -4,14 +4,14 @@ import { toStoreError } from '../../../lib/embedded/sqlite/sqlite-error.ts';
 import { CorruptChunk } from '../../../lib/format/corrupt-chunk.ts';
 import { StoreError } from '../../../lib/ports/store-error.ts';
 
-/** What node:sqlite throws: an error with the extended result code of SQLite. */
+/** An error as node:sqlite throws it, with SQLite's extended result code. */
 const sqliteError = (errcode: number) => Object.assign(new Error('from SQLite'), { errcode });
 
 const IOERR_WRITE = 10 | (3 << 8);
 const IOERR_FSYNC = 10 | (4 << 8);
 const CORRUPT_INDEX = 11 | (3 << 8);
 
-describe('P7: what SQLite throws says whether anything can have been stored', () => {
+describe('P7: a SQLite error maps to a store error with the right side effects', () => {
   test.each([
     ['another program holds the lock', 5, 'unavailable', 'none'],
     ['a table is locked', 6, 'unavailable', 'none'],
@@ -21,8 +21,8 @@ describe('P7: what SQLite throws says whether anything can have been stored', ()
     ['the disk is full', 13, 'unavailable', 'none'],
     ['the database is damaged', 11, 'corrupt', 'possible'],
     ['an index is damaged', CORRUPT_INDEX, 'corrupt', 'possible'],
-    ['the file is no database', 26, 'corrupt', 'possible'],
-  ])('while it commits: %s', (...[, errcode, kind, sideEffects]) => {
+    ['the file is not a database', 26, 'corrupt', 'possible'],
+  ])('while committing: %s', (...[, errcode, kind, sideEffects]) => {
     const cause = sqliteError(errcode);
 
     expect(toStoreError(cause, 'committing')).toMatchObject({ kind, sideEffects, cause });
@@ -35,7 +35,7 @@ describe('P7: what SQLite throws says whether anything can have been stored', ()
 test.each([
   ['chunks', new CorruptChunk('chunk at 7: the checksum does not match')],
   ['rows', new CorruptRow('column base holds no integer')],
-])('damaged %s keep their names', (_what, cause) => {
+])('corrupt %s keep their error message', (_what, cause) => {
   const { message } = cause;
 
   expect(toStoreError(cause, 'reading')).toMatchObject({
@@ -47,9 +47,9 @@ test.each([
 });
 
 test.each([
-  ['a mistake in a statement', sqliteError(1)],
-  ['a fault of the program', new TypeError('x is undefined')],
-  ['what is no error', 'text'],
-])('%s stays as it is', (_what, thrown) => {
+  ['an SQL error', sqliteError(1)],
+  ['a programming error', new TypeError('x is undefined')],
+  ['a thrown string', 'text'],
+])('%s is passed through unchanged', (_what, thrown) => {
   expect(toStoreError(thrown, 'committing')).toBe(thrown);
 });

@@ -13,7 +13,7 @@ import { S, S_ID } from '../segments/packed-store.ts';
 
 const KIB = 1024;
 
-/** As format 1 had them. */
+/** The schema of format 1. */
 const SCHEMA_1 = `
   CREATE TABLE stream (
     no INTEGER PRIMARY KEY AUTOINCREMENT,
@@ -71,7 +71,7 @@ const SCHEMA_1 = `
   ) STRICT;
 `;
 
-/** Ten messages a segment, the first ones too small to be packed; a third segment is active. */
+/** Ten messages per segment. The first is too small to be packed, and the third is active. */
 const SEGMENTS = [
   { first: 0, timeMs: 1_000, bytes: 10 },
   { first: 10, timeMs: 2_000, bytes: 30 * KIB },
@@ -79,7 +79,7 @@ const SEGMENTS = [
 ];
 const BYTES = SEGMENTS.map(({ bytes }) => 10 * bytes);
 
-/** Two runs a segment. `damage` is done in the end. */
+/** Writes two runs per segment, then executes the `damage` SQL. */
 function makeFormat1(folder: string, damage = ''): void {
   const database = new DatabaseSync(join(folder, 'varve.db'));
   database.exec(`PRAGMA auto_vacuum = INCREMENTAL; PRAGMA journal_mode = WAL; ${SCHEMA_1};
@@ -129,7 +129,7 @@ const columns = (database: DatabaseSync, table: string) =>
   database.prepare(`PRAGMA table_info(${table})`).all();
 
 describe('a database of format 1', () => {
-  test('gets the tables and columns that a new one has', () => {
+  test('gets the same tables and columns as a new one', () => {
     using folder = temporaryFolder();
     makeFormat1(folder.path);
     const upgraded = openDatabase(join(folder.path, 'varve.db'));
@@ -157,7 +157,7 @@ describe('a database of format 1', () => {
     made.close();
   });
 
-  test('P2 T7: keeps what it holds, and learns what its segments are', async () => {
+  test('P2 T7: keeps its messages, and backfills its segment metadata', async () => {
     using folder = temporaryFolder();
     makeFormat1(folder.path);
     const store = await open(folder.path);
@@ -212,7 +212,7 @@ describe('a database of format 1', () => {
     await (await open(folder.path)).close();
   });
 
-  test('T7: keeps a segment of which it cannot know how old it is', async () => {
+  test('T7: keeps a segment whose age cannot be determined', async () => {
     using folder = temporaryFolder();
     makeFormat1(folder.path, 'DELETE FROM run WHERE base = 15; DELETE FROM run WHERE base = 10');
     const store = await open(folder.path);
@@ -228,7 +228,7 @@ describe('a database of format 1', () => {
     await store.close();
   });
 
-  test('T4 T7: goes by age again as soon as that segment is gone', async () => {
+  test('T4 T7: resumes retention by age once that segment is gone', async () => {
     using folder = temporaryFolder();
     makeFormat1(folder.path, 'DELETE FROM run WHERE base < 10');
     const store = await open(folder.path, 1e9);
@@ -242,7 +242,7 @@ describe('a database of format 1', () => {
     await store.close();
   });
 
-  test('is as it was when the upgrade fails', () => {
+  test('is unchanged when the upgrade fails', () => {
     using folder = temporaryFolder();
     makeFormat1(folder.path, 'CREATE TABLE piece (x)');
     const location = join(folder.path, 'varve.db');

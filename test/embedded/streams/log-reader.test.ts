@@ -1,4 +1,4 @@
-/** Reads on a connection of their own, beside a writer whose end of a commit is told of a moment later. */
+/** Reads on a separate connection, which is notified of the writer's commits slightly later. */
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { openDatabase, openReadOnly } from '../../../lib/embedded/sqlite/database.ts';
@@ -8,7 +8,7 @@ import { append, STREAM, STREAM_ID } from '../../contract/contract-steps.ts';
 import { at, batchOfSize } from '../../support/batches.ts';
 import { temporaryFolder } from '../../support/temporary-folder.ts';
 
-test('O16: who finds nothing where it was dropped a moment ago sees that at its next look', () => {
+test('O16: a read that finds its messages dropped refreshes the cached tail', () => {
   const folder = temporaryFolder();
   const location = join(folder.path, 'varve.db');
   const database = openDatabase(location);
@@ -24,7 +24,7 @@ test('O16: who finds nothing where it was dropped a moment ago sees that at its 
   expect(reader.tail(STREAM)).toMatchObject({ first: 0, next: 10 });
   writer.trim(STREAM_ID, at(5));
 
-  // Nobody has told the reader of it.
+  // The reader has not been notified of the trim.
   expect(reader.tail(STREAM)).toMatchObject({ first: 0 });
   const range = { streamId: STREAM_ID, from: at(0), end: at(10), bytesMax: 1_000 };
   expect(reader.read(range)).toEqual([]);

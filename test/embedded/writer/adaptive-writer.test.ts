@@ -102,7 +102,7 @@ test('an inline write yields to the event loop', async () => {
   expect(other).toHaveBeenCalled();
 });
 
-test('P1 D2: two connections that take turns see each other’s offsets and publishers', async () => {
+test("P1 D2: two connections that alternate see each other's offsets and publishers", async () => {
   using folder = temporaryFolder();
   const open = () => createInlineWriter(openDatabase(`${folder.path}/varve.db`), {});
   const [a, b] = [open(), open()];

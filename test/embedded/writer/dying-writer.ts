@@ -1,4 +1,4 @@
-/** Runs in the place of the writer thread, takes jobs and dies of one. */
+/** A replacement for the writer thread that accepts jobs and crashes on one. */
 import { parentPort, workerData } from 'node:worker_threads';
 
 const patience = workerData.location === 'at once' ? 0 : 2;

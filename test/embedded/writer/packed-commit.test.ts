@@ -9,8 +9,8 @@ import {
 } from '../../../lib/embedded/writer/packed-commit.ts';
 import { batchOf, idOf, publisherName, streamName } from '../../support/batches.ts';
 
-describe('a commit that crosses', () => {
-  test('is the same on the other side', () => {
+describe('a commit sent between threads', () => {
+  test('round-trips', () => {
     const [stream, other] = [streamName('s'), streamName('"other" 🜁')];
     const appends = [
       { stream, batch: batchOf('a', 'bc'), timeMs: 1, createAs: idOf(1) },
@@ -31,7 +31,7 @@ describe('a commit that crosses', () => {
     );
   });
 
-  test('of one append, or of a thousand to as many streams', () => {
+  test('round-trips with one append, or with a thousand to different streams', () => {
     for (const count of [1, 1_000]) {
       const appends = Array.from({ length: count }, (_, index) => ({
         stream: streamName(`s${index}`),
@@ -44,8 +44,8 @@ describe('a commit that crosses', () => {
   });
 });
 
-describe('outcomes that cross', () => {
-  test('are the same on the other side, whatever their kind', () => {
+describe('outcomes sent between threads', () => {
+  test('round-trip for every kind', () => {
     const stored = {
       kind: 'stored',
       start: offset(5),

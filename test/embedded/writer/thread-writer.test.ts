@@ -11,10 +11,10 @@ const append = { stream: S, batch: batchOf('x'), timeMs: 1, createAs: idOf(1) };
 const clock = createSystemClock();
 const options = { packBytesMin: 0, enqueued: () => {} };
 
-describe('a writer thread that dies', () => {
+describe('a writer thread that crashes', () => {
   const entry = new URL('./dying-writer.ts', import.meta.url);
 
-  test('P7: leaves open what became of the calls under way, and refuses later ones', async () => {
+  test('P7: fails in-flight calls with an unknown outcome, and rejects later ones', async () => {
     const writer = await startThreadWriter({ location: 'after 2 jobs', ...options, entry });
     const calls = [
       writer.call('commit', [append]),
@@ -37,7 +37,7 @@ describe('a writer thread that dies', () => {
     await writer.close();
   });
 
-  test('before it is ready is an error of whoever starts it', async () => {
+  test('before it is ready rejects startThreadWriter', async () => {
     const started = startThreadWriter({ location: 'at once', ...options, entry });
 
     await expect(started).rejects.toThrow('the thread had enough');
@@ -45,7 +45,7 @@ describe('a writer thread that dies', () => {
 });
 
 describe('a writer thread', () => {
-  test('leaves the buffers of its callers as they are', async () => {
+  test("leaves its callers' buffers intact", async () => {
     using folder = temporaryFolder();
     const store = await openFolder({ folder: folder.path, writer: 'worker', clock });
     // A slice of a pool that other requests use too.
@@ -67,7 +67,7 @@ describe('a writer thread', () => {
     await store.close();
   });
 
-  test('tells of errors what they say, and of faults what they were', async () => {
+  test('forwards store errors and programming errors with their messages', async () => {
     using folder = temporaryFolder();
     const store = await openFolder({ folder: folder.path, writer: 'worker', clock });
     const publisher = { name: publisherName('p'), ids: [1] };
@@ -81,7 +81,7 @@ describe('a writer thread', () => {
     await store.close();
   });
 
-  test('P2: does what it was given before it ends', async () => {
+  test('P2: finishes queued jobs before it closes', async () => {
     using folder = temporaryFolder();
     const store = await openFolder({ folder: folder.path, writer: 'worker', clock });
     const pending = Array.from({ length: 20 }, () => store.log.commit([append]));
@@ -94,7 +94,7 @@ describe('a writer thread', () => {
   });
 
   test.each(['inline', 'worker'] as const)(
-    'P7: a closed store refuses, written %s',
+    'P7: a closed store rejects calls, with the %s writer',
     async (writer) => {
       using folder = temporaryFolder();
       const store = await openFolder({ folder: folder.path, writer, clock });

@@ -2,8 +2,8 @@ import { describe, expect, test } from 'vitest';
 import { deserializeError, serializeError } from '../../../lib/embedded/writer/write-job.ts';
 import { StoreError } from '../../../lib/ports/store-error.ts';
 
-describe('an error that crosses', () => {
-  test('P7: of the store says the same on the other side, and why', () => {
+describe('an error sent between threads', () => {
+  test('P7: keeps the kind, side effects and cause of a StoreError', () => {
     const cause = new Error('database or disk is full');
     const error = new StoreError('the disk is full', {
       kind: 'unavailable',
@@ -22,9 +22,9 @@ describe('an error that crosses', () => {
   });
 
   test.each([
-    ['a fault of the program', new TypeError('x is undefined'), 'x is undefined'],
-    ['what is no error', 'text', 'text'],
-  ])('%s is an error that is none of the store', (_what, thrown, message) => {
+    ['a programming error', new TypeError('x is undefined'), 'x is undefined'],
+    ['a thrown string', 'text', 'text'],
+  ])('%s does not become a StoreError', (_what, thrown, message) => {
     const crossed = deserializeError(structuredClone(serializeError(thrown)));
 
     expect(crossed).not.toBeInstanceOf(StoreError);

@@ -1,4 +1,4 @@
-/** What it takes of a store to look after many dead messages. */
+/** The store calls needed to handle many dead messages. */
 import { describe, expect } from 'vitest';
 import type { Groups } from '../../../lib/ports/groups.ts';
 import { StoreError } from '../../../lib/ports/store-error.ts';
@@ -24,7 +24,7 @@ import { publishEach, range, trim } from '../../support/read/read-steps.ts';
 const REFERENCE = { stream: streamName('s'), group: groupName('g') };
 const ROWS = 120;
 
-/** Two messages a row. */
+/** Two messages per row. */
 async function killAll(api: LocalApi): Promise<void> {
   await createStream(api);
   await publishEach(api, 2 * ROWS);
@@ -57,9 +57,7 @@ describe.each(STORES)('dead rows, in %s', (store) => {
     expect(read).toBe(ROWS);
   });
 
-  test('S12: all come back, though another redrive takes a part of one meanwhile', async ({
-    api,
-  }) => {
+  test('S12: are all redriven even if a concurrent redrive takes part of one', async ({ api }) => {
     await killAll(api);
     const overtaken = componentsWith(api, {
       async change(...asked) {
@@ -72,13 +70,13 @@ describe.each(STORES)('dead rows, in %s', (store) => {
     expect(await shown(api)).toMatchObject({ dead: 0, ready: 2 * ROWS });
   });
 
-  test('T10 S12: bring nothing back that was dropped', async ({ api }) => {
+  test('T10 S12: do not restore dropped messages in a redrive', async ({ api }) => {
     await killAll(api);
     await trim(api, 2 * ROWS - 3);
     expect(await redrive(api)).toMatchObject({ redriven: 3 });
   });
 
-  test('T10: of dropped messages are removed by whoever looks at them', async ({ api }) => {
+  test('T10: of dropped messages are removed when the group is described', async ({ api }) => {
     await killAll(api);
     await trim(api, 2 * ROWS - 3);
     expect(await shown(api)).toMatchObject({ dead: 3 });
@@ -87,7 +85,7 @@ describe.each(STORES)('dead rows, in %s', (store) => {
     ).toHaveLength(2);
   });
 
-  test('T10: can be looked at while nothing can be written', async ({ api }) => {
+  test('T10: can be counted while the store rejects writes', async ({ api }) => {
     await killAll(api);
     await trim(api, 2 * ROWS - 3);
     const full = new StoreError('the disk is full', { kind: 'unavailable', sideEffects: 'none' });

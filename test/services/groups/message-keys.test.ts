@@ -43,10 +43,10 @@ async function open(api: LocalApi) {
   return { keysOf, reads };
 }
 
-describe.each(STORES)('keys of messages, in %s', (store) => {
+describe.each(STORES)('message keys, in %s', (store) => {
   const test = groupTest(store);
 
-  test('S13: are read once, and an empty one is a key', async ({ api }) => {
+  test('S13: are read once, and an empty key counts as a key', async ({ api }) => {
     const { keysOf, reads } = await open(api);
     expect(await keysOf(250, 260)).toEqual(range(250, 260).map(keyAt));
     expect(await keysOf(0, 600)).toEqual(range(0, 600).map(keyAt));
@@ -55,7 +55,7 @@ describe.each(STORES)('keys of messages, in %s', (store) => {
     expect(reads).toEqual([]);
   });
 
-  test('S13 T10: are found behind messages that were dropped since the group was loaded', async ({
+  test('S13 T10: are found after messages that were dropped since the group was loaded', async ({
     api,
   }) => {
     const { keysOf } = await open(api);

@@ -1,4 +1,4 @@
-/** Rows that a process goes by without reading them, beside another process on the same table (PROTOCOL R15). */
+/** One process's cache of open rows, with another process on the same table (PROTOCOL R15). */
 import { expect, test } from 'vitest';
 import type { Table } from '../../../lib/aws/shared/table.ts';
 import { StoreError } from '../../../lib/ports/store-error.ts';
@@ -34,7 +34,7 @@ async function open(faults: Partial<Table> = {}) {
   return { store, other, key, openRows, look };
 }
 
-test('S6: rows are not read again behind claims, nor behind changes of this process', async () => {
+test("S6: rows are not reread after claims, or after this process's own changes", async () => {
   const { other, key, openRows, look } = await open();
   await other.claim(key, claimOf(1, [0, 10]));
   await openRows.change(key, { rows: [{ after: HIGH }] });
@@ -44,21 +44,21 @@ test('S6: rows are not read again behind claims, nor behind changes of this proc
   expect(await look()).toEqual({ rows: [LOW, HIGH], reads: 1 });
 });
 
-test('S6: they are when another one came between', async () => {
+test('S6: rows are reread after another process changed them', async () => {
   const { other, key, openRows, look } = await open();
   await other.putRows(key, [LOW]);
   await openRows.change(key, { rows: [{ after: HIGH }] });
   expect(await look()).toEqual({ rows: [LOW, HIGH], reads: 2 });
 });
 
-test('S12: they are behind a seek', async () => {
+test('S12: rows are reread after a seek', async () => {
   const { store, key, openRows, look } = await open();
   await openRows.change(key, { rows: [{ after: LOW }, { after: HIGH }] });
   await store.groups.seek(key, { epoch: 1, target: at(5), first: at(0) });
   expect(await look()).toEqual({ rows: [LOW], reads: 2 });
 });
 
-test('S3: they are when a lost settlement may be its repeat, by the clock of another', async () => {
+test("S3: rows are reread when a lost settlement may have been applied with another process's clock", async () => {
   const lost = new StoreError('the answer was lost', { kind: 'timeout', sideEffects: 'possible' });
   const { other, key, openRows, look } = await open({ transact: () => Promise.reject(lost) });
   const before = await other.claim(key, claimOf(1, [0, 10]));
@@ -72,7 +72,7 @@ test('S3: they are when a lost settlement may be its repeat, by the clock of ano
   expect(await look()).toEqual({ rows: [rowOf([0, 10], { dueMs: 6_000 })], reads: 2 });
 });
 
-test('S6: a change is not laid over rows that were read while its answer was under way', async () => {
+test('S6: a change is not applied to cached rows that were read while it was in flight', async () => {
   const { store, other, key } = await open();
   const stale = (await store.groups.load(key.streamId, key.name)) ?? expect.unreachable();
   const rest = rowOf([8, 9]);

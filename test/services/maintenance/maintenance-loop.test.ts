@@ -7,7 +7,7 @@ import { createManualClock } from '../../support/manual-clock.ts';
 const REPORT = { done: 0, failed: 0, overdueMs: 0, trimmed: [] };
 const EVERY_MS = 10_000;
 
-/** What a store may want sooner it is asked for after this. */
+/** The pause before a run that the store requests early. */
 const PAUSE_MS = 250;
 
 async function turn({ clock }: ReturnType<typeof partsOf>): Promise<void> {
@@ -24,7 +24,7 @@ function partsOf(told: string[] = []) {
   };
 }
 
-test('a store is maintained as often as is said, also after a run that failed, until it is told to end', async () => {
+test('maintenance runs at its interval until aborted, even after a failed run', async () => {
   const told: string[] = [];
   const parts = partsOf(told);
   const end = new AbortController();
@@ -49,7 +49,7 @@ test('a store is maintained as often as is said, also after a run that failed, u
   expect(runs).toBe(3);
 });
 
-test('a run that takes long is not joined by another', async () => {
+test('a slow run does not overlap the next', async () => {
   const parts = partsOf();
   const end = new AbortController();
   const { promise, resolve } = Promise.withResolvers<typeof REPORT>();
@@ -71,7 +71,7 @@ test('a run that takes long is not joined by another', async () => {
   await ended;
 });
 
-test('O16: who waits on a stream that was cut is woken, and no other', async () => {
+test('O16: only readers waiting on a trimmed stream are woken', async () => {
   const parts = partsOf();
   const end = new AbortController();
   const trimmed = [idOf(1)];
@@ -95,7 +95,7 @@ test('O16: who waits on a stream that was cut is woken, and no other', async () 
   await ended;
 });
 
-test('work that is wanted at once does not wait for the next turn, but for more of it', async () => {
+test('requested work runs after a short batching pause, before the next interval', async () => {
   const parts = partsOf();
   const end = new AbortController();
   let [runs, wake] = [0, () => {}];

@@ -10,7 +10,7 @@ import { settle } from '../../support/manual-clock.ts';
 
 const MIB = 1024 * 1024;
 
-/** A queue on a real store, that runs when told to, and what it committed together. */
+/** Returns a manually run queue on a real store, and the batches that it committed. */
 function createQueue(commit?: LogStore['commit'], lanes?: 'one' | 'stream') {
   const store = openMemory({ clock: createSystemClock() });
   onTestFinished(() => store.close());
@@ -48,7 +48,7 @@ const creating = (body: string, stream = 's') =>
 
 const sizesOf = (groups: readonly (readonly Append[])[]) => groups.map(({ length }) => length);
 
-test('P1: what arrives together is committed together, in order, over all streams', async () => {
+test('P1: concurrent appends are committed together, in order, across streams', async () => {
   const { queue, run, groups } = createQueue();
   const outcomes = [creating('a'), creating('b', 't'), creating('c')].map((one) =>
     queue.submit(one),
@@ -64,7 +64,7 @@ test('P1: what arrives together is committed together, in order, over all stream
   ]);
 });
 
-test('D6: one commit is under way at a time, and what comes meanwhile is the next', async () => {
+test('D6: one commit is in flight at a time, and later appends form the next', async () => {
   const gate = Promise.withResolvers<void>();
   const { queue, run, store, groups, deferred } = createQueue(async (appends) => {
     if (groups.length === 1) await gate.promise;
@@ -86,7 +86,7 @@ test('D6: one commit is under way at a time, and what comes meanwhile is the nex
   expect(sizesOf(groups)).toEqual([1, 2]);
 });
 
-test('P1: after a pause it begins again', async () => {
+test('P1: the queue restarts after being idle', async () => {
   const { queue, run, groups } = createQueue();
   for (const body of ['a', 'b']) {
     const outcome = queue.submit(creating(body));
@@ -108,7 +108,7 @@ describe('a commit takes', () => {
     expect(ranges).toMatchObject(outcomes.map((_, start) => ({ kind: 'stored', start })));
   });
 
-  test('P1: at most 8 MiB, but one append however large', async () => {
+  test('P1: at most 8 MiB, but always one append however large', async () => {
     const sizes = [9, 1, 4, 3.5, 1, 9, 9, 1];
     const { queue, run, groups } = createQueue();
     const outcomes = sizes.map((mib) => {
@@ -122,8 +122,8 @@ describe('a commit takes', () => {
   });
 });
 
-describe('a commit that fails', () => {
-  test('P7: refuses all of its appends with the very error, and no later one', async () => {
+describe('a failed commit', () => {
+  test('P7: rejects all of its appends with the same error, and no later ones', async () => {
     const failure = new Error('disk');
     const { queue, run, store, groups, woken } = createQueue((appends) => {
       if (groups.length === 1) throw failure;
@@ -143,7 +143,7 @@ describe('a commit that fails', () => {
     expect(await later).toMatchObject({ kind: 'stored', start: 0 });
   });
 
-  test('P7: to decide every append refuses the one left out', async () => {
+  test('P7: that omits an outcome rejects that append', async () => {
     const { queue, run, store } = createQueue(async (appends) =>
       (await store.log.commit(appends)).slice(0, 1),
     );
@@ -158,7 +158,7 @@ describe('a commit that fails', () => {
   });
 });
 
-test('LR2: each stream that something was stored on is woken once', async () => {
+test('LR2: each stream that stored a message is woken once', async () => {
   const { queue, run, woken } = createQueue();
   const outcomes = [
     creating('a'),
@@ -179,7 +179,7 @@ test('LR2: each stream that something was stored on is woken once', async () => 
   expect(woken).toEqual([idOf('s'.charCodeAt(0)), idOf('t'.charCodeAt(0))]);
 });
 
-test('P1: with a lane for each stream a slow commit holds up its own stream only', async () => {
+test('P1: with a lane per stream, a slow commit blocks only its own stream', async () => {
   const slow = Promise.withResolvers<never>();
   const { queue, run, groups, store } = createQueue(
     (appends) => (appends[0]?.stream === 's' ? slow.promise : store.log.commit(appends)),

@@ -40,7 +40,7 @@ function messagesIn(chunks: readonly StoredChunk[]): Message[] {
   });
 }
 
-/** Message by message, as the rules are written. */
+/** A naive implementation that takes one message at a time. */
 function sliceNaively(chunks: readonly StoredChunk[], bounds: PageBounds) {
   const { from, end, limit, bytesMax, firstBytesMax, untilMs } = bounds;
   const taken: Message[] = [];
@@ -97,7 +97,7 @@ const cases = fc
     return { chunks, bounds };
   });
 
-test('LR4 O4: a page is what taking message by message gives', () => {
+test('LR4 O4: a page equals the result of taking messages one by one', () => {
   fc.assert(
     fc.property(cases, ({ chunks, bounds }) => {
       const slices = takeSlices(chunks, bounds);
@@ -114,7 +114,7 @@ test('LR4 O4: a page is what taking message by message gives', () => {
   );
 });
 
-test('LR4: pages that follow one another give every message once', () => {
+test('LR4: consecutive pages return every message once', () => {
   fc.assert(
     fc.property(
       cases,
@@ -143,7 +143,7 @@ describe('a chunk', () => {
     { sizes: [4, 4], timeMs: 2 },
   ]);
 
-  test('LR4: that fits as a whole is passed on untouched', () => {
+  test('LR4: that fits entirely is passed through uncopied', () => {
     const page = takeSlices(chunks, { ...WIDE, from: at(10), end: at(15) });
 
     expect(page.chunks[0]).toBe(chunks[0]);
@@ -151,20 +151,20 @@ describe('a chunk', () => {
     expect(page).toMatchObject({ count: 5, bytes: 20, next: 15, ended: 'chunks' });
   });
 
-  test('O4: is cut to begin at the offset asked for', () => {
+  test('O4: is sliced to begin at the requested offset', () => {
     const page = takeSlices(chunks, { ...WIDE, from: at(11), end: at(15) });
 
     expect(page.chunks[0]).toMatchObject({ base: 11, count: 2, bytes: 8, timeMs: 1 });
     expect(page.chunks[1]).toBe(chunks[1]);
   });
 
-  test('O4: is cut to end at what was published when the reader looked', () => {
+  test('O4: is sliced to end at the tail that the reader saw', () => {
     const page = takeSlices(chunks, { ...WIDE, from: at(10), end: at(14) });
 
     expect(page).toMatchObject({ count: 4, next: 14, ended: 'chunks' });
   });
 
-  test('O4: that does not hold the offset asked for is a fault', () => {
+  test('O4: that does not contain the requested offset throws', () => {
     expect(() => takeSlices(chunks, { ...WIDE, from: at(9), end: at(15) })).toThrow('outside');
     expect(() => takeSlices(chunks, { ...WIDE, from: at(13), end: at(15) })).toThrow('outside');
   });

@@ -4,8 +4,8 @@ import { createApi } from '../../support/api.ts';
 import { createStream, numbered, publish, STREAM } from '../../support/publish/publish-steps.ts';
 import { read } from '../../support/read/read-steps.ts';
 
-test('O5 O16: a gap that grows while it is read is told as one', async () => {
-  /** Trims once more when the start is found already, just before the messages are read. */
+test('O5 O16: a gap that grows during the read is reported as one gap', async () => {
+  /** Trims again after the start is resolved, just before the messages are read. */
   const trimming = (log: LogStore): LogStore => ({
     ...log,
     readChunks: async (range) => {
@@ -24,7 +24,7 @@ test('O5 O16: a gap that grows while it is read is told as one', async () => {
   expect(page).toMatchObject({ messages: [], next: 4, first: 4, resolved: { offset: 2 } });
 });
 
-test('O5 LR1: a gap is told at once, although nothing is left to read', async () => {
+test('O5 LR1: a gap is reported without waiting, even if no messages remain', async () => {
   const api = createApi();
   onTestFinished(() => api.close());
   await createStream(api);

@@ -33,7 +33,7 @@ async function openStream() {
   return store;
 }
 
-/** The log, and something that happens just before each reading of messages. */
+/** Wraps the log so that `happen` runs just before each chunk read. */
 function beforeReading(log: LogStore, happen: (time: number) => Promise<unknown>): LogStore {
   let times = 0;
   return {
@@ -45,7 +45,7 @@ function beforeReading(log: LogStore, happen: (time: number) => Promise<unknown>
   };
 }
 
-test('O4: a page begins where it is asked to', async () => {
+test('O4: a page begins at the requested offset', async () => {
   const { log } = await openStream();
   const page = await readPage(log, { ...REQUEST, from: at(2), limit: 3 });
 
@@ -54,7 +54,7 @@ test('O4: a page begins where it is asked to', async () => {
   expect(page).not.toHaveProperty('gap');
 });
 
-test.each([6, 7])('O6: at %d there is nothing, and nothing is read', async (from) => {
+test.each([6, 7])('O6: a page from %d is empty, and reads no chunks', async (from) => {
   const { log } = await openStream();
   const blind = { ...log, readChunks: () => Promise.reject(new Error('read')) };
 
@@ -66,8 +66,8 @@ test.each([6, 7])('O6: at %d there is nothing, and nothing is read', async (from
   });
 });
 
-describe('what was trimmed', () => {
-  test('O5: before is a gap that the page begins behind', async () => {
+describe('a trim', () => {
+  test('O5: before the read is a gap, and the page begins after it', async () => {
     const { log } = await openStream();
     await log.trim(STREAM_ID, at(2));
     const page = await readPage(log, { ...REQUEST, from: at(1) });
@@ -76,7 +76,7 @@ describe('what was trimmed', () => {
     expect(bodiesOf(page.chunks)).toEqual(['c', 'd', 'e', 'f']);
   });
 
-  test('O16: between the two readings is a gap too', async () => {
+  test('O16: between the tail and chunk reads is a gap too', async () => {
     const { log } = await openStream();
     const racing = beforeReading(log, async (time) => {
       if (time === 1) await log.trim(STREAM_ID, at(4));
@@ -88,7 +88,7 @@ describe('what was trimmed', () => {
     expect(page.state.first).toBe(4);
   });
 
-  test('O16: again and again, before each reading, is one gap in the end', async () => {
+  test('O16: before every chunk read results in a single gap', async () => {
     const { log } = await openStream();
     const racing = beforeReading(log, (time) => log.trim(STREAM_ID, at(Math.min(time + 1, 5))));
     const page = await readPage(racing, { ...REQUEST, from: at(1) });
@@ -97,7 +97,7 @@ describe('what was trimmed', () => {
     expect(bodiesOf(page.chunks)).toEqual(['f']);
   });
 
-  test('O5 T12: to the last message is a gap without messages', async () => {
+  test('O5 T12: of every message is a gap without messages', async () => {
     const { log } = await openStream();
     const racing = beforeReading(log, () => log.trim(STREAM_ID, 'next'));
 
@@ -110,8 +110,8 @@ describe('what was trimmed', () => {
   });
 });
 
-describe('what is retained but not found', () => {
-  test('O17: is an error that names the place, never a jump', async () => {
+describe('retained messages that are not found', () => {
+  test('O17: cause an error that names the offset, and are never skipped', async () => {
     const { log } = await openStream();
     let readings = 0;
     const lost: LogStore = {
@@ -129,7 +129,7 @@ describe('what is retained but not found', () => {
     expect(readings).toBe(2);
   });
 
-  test('O17: may be found at the next try', async () => {
+  test('O17: may be found on the retry', async () => {
     const { log } = await openStream();
     let readings = 0;
     const late: LogStore = {
@@ -141,23 +141,23 @@ describe('what is retained but not found', () => {
   });
 });
 
-describe('a stream that is gone', () => {
+describe('a deleted stream', () => {
   const missing = { code: 'stream_not_found', details: { stream: STREAM } };
 
-  test('T13: is refused', async () => {
+  test('T13: is stream_not_found', async () => {
     const { log, catalog } = await openStream();
     await catalog.remove(STREAM, STREAM_ID);
 
     await expect(readPage(log, REQUEST)).rejects.toMatchObject(missing);
   });
 
-  test('T13: is refused also when there is another one of its name', async () => {
+  test('T13: is stream_not_found even if its name was reused', async () => {
     const { log } = await openStream();
 
     await expect(readPage(log, { ...REQUEST, streamId: idOf(2) })).rejects.toMatchObject(missing);
   });
 
-  test('T13: is refused when it goes between the two readings', async () => {
+  test('T13: is stream_not_found when deleted between the tail and chunk reads', async () => {
     const { log, catalog } = await openStream();
     const racing = beforeReading(log, () => catalog.remove(STREAM, STREAM_ID));
 
@@ -165,7 +165,7 @@ describe('a stream that is gone', () => {
   });
 });
 
-test('O16: messages that are lost are a gap over exactly those, and reading goes on behind them', async () => {
+test('O16: lost messages are a gap that covers exactly them, and reading continues after it', async () => {
   const { log } = await openStream();
   const losing: LogStore = {
     ...log,

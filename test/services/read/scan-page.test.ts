@@ -33,7 +33,7 @@ const FILTER = {
   matchUnfiltered: false,
 } as const;
 
-/** A chunk of messages that are named by their body: those in upper case match. */
+/** Builds a chunk from these bodies. Those in upper case match the filter. */
 function chunkOf(...bodies: readonly string[]) {
   const records = bodies.map((body) => ({
     body: new Uint8Array(Buffer.from(body)),
@@ -79,7 +79,7 @@ function scanning(
 
 const scan = (log: LogStore, request: Partial<PageRequest> = {}) => scanning(log, request).page;
 
-/** The log, and what it was asked for. */
+/** Wraps the log and records the scanned ranges. */
 function watched(log: LogStore, chunks: LogStore['scanChunks'] = log.scanChunks) {
   const asked: ChunkRange[] = [];
   const scanChunks: LogStore['scanChunks'] = (one, filter) => {
@@ -89,7 +89,7 @@ function watched(log: LogStore, chunks: LogStore['scanChunks'] = log.scanChunks)
   return { log: { ...log, scanChunks }, asked };
 }
 
-describe('a page of what matches', () => {
+describe('a filtered page', () => {
   test('F7: has a chunk for each run of matches', async () => {
     const { log } = await openStream();
     const page = await scan(log);
@@ -104,7 +104,7 @@ describe('a page of what matches', () => {
     expect(page.bytes).toBe(page.chunks.reduce((sum, { bytes }) => sum + bytes, 0));
   });
 
-  test('F7: passes a chunk that matches as a whole on untouched', async () => {
+  test('F7: passes a fully matching chunk through uncopied', async () => {
     const { log } = await openStream();
     const { batch } = chunkOf('B', 'C', 'D', 'E', 'F', 'G', 'H', 'I');
     const whole = { ...batch, records: batch.records.slice(), base: at(0), timeMs: 0 };
@@ -138,7 +138,7 @@ describe('a page of what matches', () => {
     expect(page).toMatchObject({ next, ended: 'bytes' });
   });
 
-  test('LR4: without room for a first message is empty, and ends before it', async () => {
+  test('LR4: is empty and ends before the first match when that does not fit', async () => {
     const { log } = await openStream();
 
     expect(await scan(log, { bytesMax: 1, firstBytesMax: 1 })).toMatchObject({
@@ -149,14 +149,14 @@ describe('a page of what matches', () => {
   });
 });
 
-describe('how much is looked at', () => {
+describe('scan limits', () => {
   const rounds = async (log: LogStore) => {
     const { log: seen, asked } = watched(log);
     const { page, turns } = scanning(seen);
     return { page: await page, asked, turns: turns() };
   };
 
-  test('F7: a page ends behind 32 MiB, in rounds that begin small, others served in between', async () => {
+  test('F7: a page ends after 32 MiB, in rounds that start small and yield in between', async () => {
     const store = openMemory({ clock: createSystemClock() });
     onTestFinished(() => store.close());
     await createStream(store);
@@ -170,7 +170,7 @@ describe('how much is looked at', () => {
     expect((await scan(store.log, { from: page.next })).next).toBe(160);
   });
 
-  test('F7: a page ends behind 64 rounds, although nothing was worth a look', async () => {
+  test('F7: a page ends after 64 rounds, even if every block was skipped', async () => {
     const { log } = await openStream();
     await publish({ log, catalog: (await openStream()).catalog }, append(batchOfSize(100, 1)));
     const oneByOne = watched(log, async ({ from }) => ({ chunks: [], end: at(from + 1) }));
@@ -179,7 +179,7 @@ describe('how much is looked at', () => {
     expect(oneByOne.asked).toHaveLength(64);
   });
 
-  test('F7: a page ends behind two seconds, however little was looked at by then', async () => {
+  test('F7: a page ends after two seconds, however little was scanned', async () => {
     const { log } = await openStream();
     const clock = createManualClock(0);
     const slow = watched(log, async ({ from }) => {
@@ -191,7 +191,7 @@ describe('how much is looked at', () => {
     expect(slow.asked).toHaveLength(3);
   });
 
-  test('LR5: nothing more when the reader went away', async () => {
+  test('LR5: the scan stops when the reader disconnects', async () => {
     const { log } = await openStream();
     const life = new AbortController();
     const leaving = watched(log, async ({ from }) => {
@@ -205,8 +205,8 @@ describe('how much is looked at', () => {
   });
 });
 
-describe('what is gone', () => {
-  test('O16: while it looks ends the page, and the next begins with the gap', async () => {
+describe('missing messages', () => {
+  test('O16: dropped during the scan end the page, and the next begins with the gap', async () => {
     const { log } = await openStream();
     const racing = watched(log, async (one, filter) => {
       if (one.from === 2) await log.trim(STREAM_ID, at(5));
@@ -221,7 +221,7 @@ describe('what is gone', () => {
     expect(bodiesOf(second.chunks)).toEqual(['H']);
   });
 
-  test('O16: before it begins is a gap, however often', async () => {
+  test('O16: dropped repeatedly before the scan begins are one gap', async () => {
     const { log } = await openStream();
     let times = 0;
     const racing = watched(log, async (one, filter) => {
@@ -234,7 +234,7 @@ describe('what is gone', () => {
     expect(bodiesOf(page.chunks)).toEqual(['D', 'E', 'H']);
   });
 
-  test('O16: although nobody dropped it is told exactly', async () => {
+  test('O16: that are lost are reported exactly', async () => {
     const { log } = await openStream();
     const losing = watched(log, async (one, filter) => {
       if (one.from === 2) throw new LostMessages('a chunk', { start: at(2), end: at(6) });
@@ -252,7 +252,7 @@ describe('what is gone', () => {
     expect(bodiesOf((await scan(losing.log, { from: second.next })).chunks)).toEqual(['H']);
   });
 
-  test('O17: and retained is an error, never a jump', async () => {
+  test('O17: that should be retained cause an error, and are never skipped', async () => {
     const { log } = await openStream();
     const lost = watched(log, async ({ from }) => ({ chunks: [], end: from }));
     const failure = await scan(lost.log, { from: at(3) }).catch((error) => error);
@@ -262,7 +262,7 @@ describe('what is gone', () => {
     expect(lost.asked).toHaveLength(2);
   });
 
-  test('T13: with its stream is refused', async () => {
+  test('T13: of a deleted stream cause stream_not_found', async () => {
     const { log } = await openStream();
 
     await expect(scan(log, { streamId: idOf(2) })).rejects.toMatchObject({

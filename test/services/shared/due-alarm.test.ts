@@ -14,7 +14,7 @@ function wait(atMs: number) {
 }
 
 describe('the alarm', () => {
-  test('L11: rings at its time, and not before', async () => {
+  test('L11: fires at its time, and not before', async () => {
     const { clock, isOver } = wait(1_500);
     await clock.advance(499);
     expect(isOver()).toBe(false);
@@ -23,7 +23,7 @@ describe('the alarm', () => {
     expect(clock.waiting()).toBe(0);
   });
 
-  test('L11: rings sooner for what comes in and is due sooner', async () => {
+  test('L11: fires earlier when notified of an earlier due time', async () => {
     const { clock, alarm, isOver } = wait(9_000);
     alarm.notice(1_200);
     alarm.notice(5_000);
@@ -33,21 +33,21 @@ describe('the alarm', () => {
     expect(isOver()).toBe(true);
   });
 
-  test('L11: at once for what is due, and for what was noticed while nobody waited', async () => {
+  test('L11: fires immediately for a past time, or one noticed while nothing was waiting', async () => {
     const clock = createManualClock(1_000);
     const alarm = new DueAlarm(clock);
     const { signal } = new AbortController();
     await alarm.until(1_000, signal);
     alarm.notice(900);
     await alarm.until(9_000, signal);
-    // What it has rung for is forgotten.
+    // Firing clears the noticed time.
     const waiting = alarm.until(1_100, signal);
     expect(clock.waiting()).toBe(1);
     await clock.advance(100);
     await waiting;
   });
 
-  test('L11: a wall clock that lags behind elapsed time makes it wait on', async () => {
+  test('L11: keeps waiting when the wall clock lags behind elapsed time', async () => {
     const { clock, isOver } = wait(1_500);
     clock.set(900);
     await clock.advance(500);
@@ -56,7 +56,7 @@ describe('the alarm', () => {
     expect(isOver()).toBe(true);
   });
 
-  test('ends when it is told to', async () => {
+  test('stops when aborted', async () => {
     const { clock, signal, over } = wait(9_000);
     signal.abort();
     await over;

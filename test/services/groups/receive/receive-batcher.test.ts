@@ -17,7 +17,7 @@ const GROUP = groupName('g');
 const REFERENCE = { stream: STREAM, group: GROUP };
 const never = new AbortController().signal;
 
-/** Several processes over one store, with what they ask of its groups. */
+/** Starts several processes on one store, and counts their calls to its groups port. */
 async function open(messages: number, members: object = {}) {
   const api = createApi();
   const calls = { load: 0, change: 0, refused: 0 };
@@ -71,8 +71,8 @@ async function receive(components: Components, member: string, max = 1) {
   return { token: received.delivered?.token ?? '', offsets };
 }
 
-describe('receives of one process', () => {
-  test('S2: that come together are one write, each with messages of its own', async () => {
+describe('receives in one process', () => {
+  test('S2: share one write when concurrent, and get different messages', async () => {
     const { start, calls } = await open(20);
     const process = start();
     const members = Array.from({ length: 10 }, (_, index) => `m${index}`);
@@ -85,7 +85,7 @@ describe('receives of one process', () => {
     expect(calls).toEqual({ load: expect.any(Number), change: 2, refused: 0 });
   });
 
-  test('S2: go by what this process knows, without a look', async () => {
+  test('S2: use the cached snapshot without loading the group', async () => {
     const { start, calls } = await open(20);
     const process = start();
     await receive(process, 'm');
@@ -95,7 +95,7 @@ describe('receives of one process', () => {
     expect(calls).toEqual({ load: 0, change: 5, refused: 0 });
   });
 
-  test('S2: look again when another process was first', async () => {
+  test('S2: reload after a conflict with another process', async () => {
     const { start, calls } = await open(6);
     const [one, two] = [start(), start()];
     const given: number[] = [];
@@ -107,7 +107,7 @@ describe('receives of one process', () => {
     expect((await receive(one, 'm')).offsets).toEqual([]);
   });
 
-  test('S2 S7: what another process gives back comes first after a moment', async () => {
+  test('S2 S7: prefer a message nacked by another process once the snapshot expires', async () => {
     const { start, api } = await open(9, { backoff: { base: 0 } });
     const [one, two] = [start(), start()];
     const { token } = await receive(two, 'n');
@@ -118,7 +118,7 @@ describe('receives of one process', () => {
     expect((await receive(one, 'm')).offsets).toEqual([0]);
   });
 
-  test('S6: what another process settled is not given again by rows that were known', async () => {
+  test('S6: do not redeliver from cached rows a message that another process settled', async () => {
     const { start, api } = await open(4, { backoff: { base: 0 } });
     const [one, two] = [start(), start()];
     const rejection = { kind: 'failed', reason: '' } as const;
@@ -136,7 +136,7 @@ describe('receives of one process', () => {
     expect((await receive(one, 'n', 4)).offsets).toEqual([]);
   });
 
-  test('S14 S2: settings that were changed elsewhere count at once', async () => {
+  test('S14 S2: apply settings changed by another process immediately', async () => {
     const { start } = await open(9);
     const [one, two] = [start(), start()];
     await receive(one, 'm');
@@ -151,7 +151,7 @@ describe('receives of one process', () => {
 describe('an acknowledgement', () => {
   const all = { kind: 'all' } as const;
 
-  test('S3: goes by what this process knows, without a look', async () => {
+  test('S3: uses the cached snapshot without loading the group', async () => {
     const { start, calls } = await open(9);
     const process = start();
     const [first, second] = [await receive(process, 'm', 2), await receive(process, 'n', 3)];
@@ -164,7 +164,7 @@ describe('an acknowledgement', () => {
     expect(await settle(first)).toEqual({ settled: 0, committed: 5, already: true });
   });
 
-  test('S3: settles what another process left of a claim', async () => {
+  test('S3: settles the rest of a claim that another process partly settled', async () => {
     const { start, calls } = await open(9);
     const [one, two] = [start(), start()];
     const { token: claim } = await receive(one, 'm', 4);
@@ -175,7 +175,7 @@ describe('an acknowledgement', () => {
     expect(calls.refused).toBe(1);
   });
 
-  test('S3 T13: of a group that another process has made anew is refused', async () => {
+  test('S3 T13: is rejected when another process has recreated the group', async () => {
     const { start, declare } = await open(9);
     const [one, two] = [start(), start()];
     const { token: claim } = await receive(one, 'm', 4);

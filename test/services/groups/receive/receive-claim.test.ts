@@ -69,7 +69,7 @@ function offsetsOf({ delivered }: Received): number[] {
 }
 
 describe('a receive', () => {
-  test('S2: that waits is answered by the next publish', async () => {
+  test('S2: stops waiting at the next publish', async () => {
     const { components, publish } = await open();
     const first = await receive(components, 'm');
     expect(offsetsOf(first)).toEqual([0]);
@@ -78,7 +78,7 @@ describe('a receive', () => {
     expect(offsetsOf(await waiting)).toEqual([1, 2]);
   });
 
-  test('S2 S7: that waits is answered by what another one gives back', async () => {
+  test('S2 S7: stops waiting when another member nacks a message', async () => {
     const { components } = await open({ backoff: { base: 0 } });
     const first = await receive(components, 'm');
     const waiting = receive(components, 'n', { waitMs: 20_000 });

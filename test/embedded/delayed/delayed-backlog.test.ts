@@ -1,4 +1,4 @@
-/** Very many messages that are due together: released once each, in their order, and in few commits. */
+/** A large backlog of due messages is released once each, in order and in few commits. */
 import { expect, test } from 'vitest';
 import type { Append } from '../../../lib/ports/log-store.ts';
 import { createStream, STREAM } from '../../contract/contract-steps.ts';
@@ -10,7 +10,7 @@ const TOGETHER = 99;
 const DUE_MS = 5_000;
 const APPENDS = 200;
 
-/** All are due within one second, in an order that is not that in which they come. */
+/** All are due within one second, in a different order from their arrival. */
 function dueMsOf(index: number): number {
   return DUE_MS + ((index * 7_919) % 1_000);
 }
@@ -29,7 +29,7 @@ async function holdAll({ log }: StoreUnderTest): Promise<void> {
   }
 }
 
-test('L4 L5: a hundred thousand that are due in one second', async () => {
+test('L4 L5: releases a hundred thousand messages that are due in one second', async () => {
   const store = await openMemoryUnderTest();
   await createStream(store);
   await holdAll(store);

@@ -15,10 +15,10 @@ import {
 
 const S = streamName('s');
 
-describe('what is due by the clock', () => {
+describe('scheduled retention', () => {
   const settings = { segment_max_bytes: 10, max_age: 60_000 };
 
-  test('T4: is dropped at the millisecond, without any publish', async () => {
+  test('T4: drops a segment on the millisecond, without a publish', async () => {
     const store = await openStore();
     await create(store, 1, settings);
     await publish(store, 1, [NOW, NOW + 1, NOW + 2]);
@@ -49,7 +49,7 @@ describe('what is due by the clock', () => {
     await again.close();
   });
 
-  test('T5: is what new settings drop, when whoever saved them did not come to it', async () => {
+  test('T5: applies new settings whose update did not get to run retention', async () => {
     const store = await openStore();
     await create(store, 1, { segment_max_bytes: 10 });
     await create(store, 2, { segment_max_bytes: 10 });
@@ -64,7 +64,7 @@ describe('what is due by the clock', () => {
     await again.close();
   });
 
-  test('T4: is done for the stream that waits for longest first, until it is told to stop', async () => {
+  test('T4: handles the most overdue stream first, until it is aborted', async () => {
     const store = await openStore();
     for (const number of [1, 2, 3]) await create(store, number, settings);
     await publish(store, 2, [NOW, NOW]);
@@ -73,7 +73,7 @@ describe('what is due by the clock', () => {
     by(store.clock, 61_000);
     const stop = new AbortController();
     const { clock } = store;
-    // The clock is asked before each look and before each step.
+    // The clock is read before each query and before each step.
     let asked = 0;
     const nowMs = clock.nowMs;
     clock.nowMs = () => {
@@ -91,7 +91,7 @@ describe('what is due by the clock', () => {
     expect(await run(store)).toMatchObject({ overdueMs: 0, trimmed: [idOf(3), idOf(1)] });
   });
 
-  test('T13: is nothing of a stream that is gone', async () => {
+  test('T13: has no work for a deleted stream', async () => {
     const store = await openStore();
     await create(store, 1, settings);
     await publish(store, 1, [NOW, NOW]);
@@ -101,7 +101,7 @@ describe('what is due by the clock', () => {
     expect(await run(store)).toEqual(IDLE);
   });
 
-  test('P8: is seen by readers as soon as it is done', async () => {
+  test('P8: is visible to readers immediately', async () => {
     const store = await openStore();
     await create(store, 1, settings);
     await publish(store, 1, [NOW, NOW]);
@@ -115,7 +115,7 @@ describe('what is due by the clock', () => {
     expect(await store.log.readChunks(range)).toEqual([]);
   });
 
-  test('T15: is dropped although nothing more can be stored', () => {
+  test('T15: runs even when the disk is too full for publishes', () => {
     const database = openDatabase(':memory:');
     let isFull = false;
     const writer = createLogWriter(database, {

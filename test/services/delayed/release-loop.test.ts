@@ -10,7 +10,7 @@ const test = inProcess('its hand on the clock');
 
 const EVERY_MS = 60_000;
 
-/** What the server does by itself, and how often it asks the store. */
+/** Starts the server's release loop, and counts its store calls. */
 function keep({ components, http }: LocalApi) {
   const { timers } = components;
   let releases = 0;
@@ -39,13 +39,15 @@ function keep({ components, http }: LocalApi) {
   };
 }
 
-/** When it was stored, by its text. */
+/** Returns each stored message's text and timestamp. */
 async function stored(api: LocalApi): Promise<readonly (readonly [unknown, unknown])[]> {
   return (await readMessages(api)).map(({ text, timestamp }) => [text, timestamp] as const);
 }
 
-describe('a server', () => {
-  test('L5 L11: releases each at its time, those that come in later too', async ({ api }) => {
+describe('the release loop', () => {
+  test('L5 L11: releases each message on time, including those published later', async ({
+    api,
+  }) => {
     await createStream(api);
     const nowMs = api.clock.nowMs();
     await publish(api, [{ text: 'c', delay_ms: 3_000 }]);
@@ -69,7 +71,7 @@ describe('a server', () => {
     await running.end();
   });
 
-  test('L11: wakes for what an exchange holds, too', async ({ api }) => {
+  test('L11: also wakes for a message delayed by an exchange', async ({ api }) => {
     await createStream(api);
     await declareExchange(api, 'e', { type: 'fanout', delayed: true });
     await bind(api, ['e', 's']);
@@ -81,7 +83,9 @@ describe('a server', () => {
     await running.end();
   });
 
-  test('L11: asks the store for nothing while nothing is due', async ({ api }) => {
+  test('L11: calls the store only at its regular interval while nothing is due', async ({
+    api,
+  }) => {
     await createStream(api);
     const running = keep(api);
     await settle();
@@ -96,7 +100,7 @@ describe('a server', () => {
     await running.end();
   });
 
-  test('L5: tries again a second after the store failed', async ({ api }) => {
+  test('L5: retries one second after a store failure', async ({ api }) => {
     await createStream(api);
     await publish(api, [{ text: 'a', delay_ms: 1_000 }]);
     const { timers } = api.components;
