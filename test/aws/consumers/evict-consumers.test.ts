@@ -1,4 +1,4 @@
-/** Stored offsets beyond a limit, with somebody in between any two steps (PROTOCOL R16). */
+/** Evicting stored offsets beyond the limit, with another process acting between any two steps (PROTOCOL R16). */
 import { describe, expect, test } from 'vitest';
 import type { Table, TransactionStep } from '../../../lib/aws/shared/table.ts';
 import { append, createStream, publish, STREAM, STREAM_ID } from '../../contract/contract-steps.ts';
@@ -8,7 +8,7 @@ import { keysOf } from '../segments/segment-steps.ts';
 
 const MINUTE_MS = 60_000;
 
-/** Of nine messages, with a stored offset of each name, one written after the other. */
+/** Creates a stream of nine messages, and stores an offset for each name in order. */
 async function storeWith(names: string, settings = {}): Promise<MemoryAws> {
   const store = openMemoryAws();
   await createStream(store, settings);
@@ -43,7 +43,7 @@ async function namesOf({ log, consumers }: MemoryAws): Promise<string> {
 const isDue = (store: MemoryAws, letter: string) =>
   keysOf(store, 'D').some((sortKey) => sortKey.charAt(12) === letter);
 
-/** Another process, in which `work` is done once, before the first of its transactions that are meant. */
+/** Returns another process that runs `work` once, before its first transaction that matches `isMeant`. */
 function interrupted(
   store: MemoryAws,
   isMeant: (steps: readonly TransactionStep[]) => boolean,
@@ -68,8 +68,8 @@ function interrupted(
 const removes = (steps: readonly TransactionStep[]) => steps.some(({ kind }) => kind === 'delete');
 const stores = (steps: readonly TransactionStep[]) => steps.some(({ kind }) => kind === 'put');
 
-describe('whoever removes what is beyond the limit', () => {
-  test('C6: leaves what was written since, and takes the next one', async () => {
+describe('the evictor', () => {
+  test('C6: keeps an offset that was rewritten concurrently, and evicts the next oldest', async () => {
     const store = await storeWith('abc', { consumer_limit: 1 });
     expect(isDue(store, 'o')).toBe(true);
     const sweeper = interrupted(store, removes, () => save(store, 'a', 5));
@@ -81,7 +81,7 @@ describe('whoever removes what is beyond the limit', () => {
     expect(isDue(store, 'o')).toBe(false);
   });
 
-  test('C6: comes again when all of them were written since', async () => {
+  test('C6: tries again when every candidate was rewritten concurrently', async () => {
     const store = await storeWith('ab', { consumer_limit: 1 });
     const sweeper = interrupted(store, removes, async () => {
       for (const name of 'ab') await save(store, name);
@@ -91,7 +91,7 @@ describe('whoever removes what is beyond the limit', () => {
     expect([await namesOf(store), isDue(store, 'o')]).toEqual(['b', false]);
   });
 
-  test('C6: does not count what somebody else removed meanwhile', async () => {
+  test('C6: stops when concurrent deletions have already met the limit', async () => {
     const store = await storeWith('abcd', { consumer_limit: 2 });
     const sweeper = interrupted(store, removes, async () => {
       for (const name of 'cd') await store.consumers.remove(STREAM_ID, consumerName(name));
@@ -101,7 +101,7 @@ describe('whoever removes what is beyond the limit', () => {
     expect(await namesOf(store)).toBe('ab');
   });
 
-  test('C6: does not go by a limit that was raised meanwhile', async () => {
+  test('C6: respects a limit that was raised concurrently', async () => {
     const store = await storeWith('abc', { consumer_limit: 2 });
     const sweeper = interrupted(store, removes, () => limitTo(store, 9));
     await maintain(sweeper);
@@ -110,7 +110,7 @@ describe('whoever removes what is beyond the limit', () => {
     expect([await namesOf(store), isDue(store, 'o')]).toEqual(['abc', false]);
   });
 
-  test('C6: comes for what was stored while the work ended', async () => {
+  test('C6: also evicts for an offset stored while its task was being completed', async () => {
     const store = await storeWith('ab', { consumer_limit: 1 });
     let isDone = false;
     const sweeper = store.another({
@@ -119,7 +119,7 @@ describe('whoever removes what is beyond the limit', () => {
         async delete(request, repeat) {
           if (!isDone && request.key.s.charAt(12) === 'o') {
             isDone = true;
-            // In the same ten seconds, and so by the same item.
+            // This falls in the same ten seconds, and so uses the same task item.
             await save(store, 'c');
           }
           return await table.delete(request, repeat);
@@ -132,8 +132,8 @@ describe('whoever removes what is beyond the limit', () => {
   });
 });
 
-describe('whoever stores the first offset of a name', () => {
-  test('C6: by a limit that was lowered meanwhile leaves work for it', async () => {
+describe("storing a consumer's first offset", () => {
+  test('C6: schedules eviction when the limit was lowered concurrently', async () => {
     const store = await storeWith('ab');
     const other = interrupted(store, stores, async () => {
       await limitTo(store, 2);
@@ -146,7 +146,7 @@ describe('whoever stores the first offset of a name', () => {
     expect(await namesOf(store)).toBe('bc');
   });
 
-  test('C1: while another one does comes behind it', async () => {
+  test('C1: applies after a concurrent first write for the same name', async () => {
     const store = await storeWith('a');
     const other = interrupted(store, stores, () => save(store, 'c', 2));
     expect(await save(other, 'c', 3)).toMatchObject({ stored: { next: 3 } });
@@ -157,7 +157,7 @@ describe('whoever stores the first offset of a name', () => {
   });
 });
 
-test('C6: a limit is on the counter before its change is answered', async () => {
+test('C6: a new limit is written to the counter before the update returns', async () => {
   const store = await storeWith('abc');
   await limitTo(store, 2);
   const counter = await store.table.get({ k: `O${STREAM_ID}`, s: '!' });
@@ -165,7 +165,7 @@ test('C6: a limit is on the counter before its change is answered', async () => 
   expect(counter).toMatchObject({ c: { N: '3' }, l: { N: '2' }, r: { N: '2' } });
 });
 
-test('C6: a lower limit is kept to by whoever comes for the change, and who changed it may have died', async () => {
+test('C6: maintenance enforces a lower limit after its writer crashed', async () => {
   const store = await storeWith('abc');
   const dying = store.another({
     table: (table) => ({

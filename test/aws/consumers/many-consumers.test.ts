@@ -1,4 +1,4 @@
-/** A stream with as many stored offsets as it may have: what is beyond goes, and any page of them is found. */
+/** A stream at the default consumer limit: the excess is evicted, and any page of the list can be read. */
 import { expect, test } from 'vitest';
 import { append, createStream, publish, STREAM, STREAM_ID } from '../../contract/contract-steps.ts';
 import { openMemoryAws } from '../../support/aws/memory-aws.ts';
@@ -7,12 +7,12 @@ import { at, consumerName } from '../../support/batches.ts';
 const COUNT = 100_000;
 const nameOf = (n: number) => consumerName(`c${`${n}`.padStart(6, '0')}`);
 
-test('C6: the two that were written first go from behind 100 000, and no other', async () => {
+test('C6: only the two oldest of more than 100 000 offsets are evicted', async () => {
   const store = openMemoryAws();
   await createStream(store);
   await publish(store, append(['a']));
   for (let n = 0; n < COUNT; n++) {
-    // Written in another order than that of their names.
+    // The write order differs from the name order.
     const m = { N: `${1 + ((n * 7_919) % COUNT)}` };
     const item = { k: { S: `O${STREAM_ID}` }, s: { S: `=${nameOf(n)}` }, o: { N: '1' }, m };
     await store.table.put({ item }, 'harmless');

@@ -1,4 +1,4 @@
-/** What it costs to create, change, trim and delete a stream. None of it touches S3. */
+/** The cost of creating, changing, trimming and deleting a stream. None of these touches S3. */
 import { describe, expect, test } from 'vitest';
 import { OPERATION_UNITS } from '../../../scripts/cost/operation-units.ts';
 import { varveBill } from '../../../scripts/cost/varve-bill.ts';
@@ -30,7 +30,7 @@ test('a stream is deleted by one transaction over three items', async () => {
 });
 
 test.each([['an offset', at(3)] as const, ['next', 'next'] as const])(
-  'a trim to %s reads the tail once, notes what is to be removed, and raises the start',
+  'a trim to %s reads the tail once, schedules the removal and advances first',
   async (_name, before) => {
     const store = await openStream();
     await publishTimes(store, 5);
@@ -39,7 +39,7 @@ test.each([['an offset', at(3)] as const, ['next', 'next'] as const])(
   },
 );
 
-test('a trim of nothing costs no write', async () => {
+test('a trim that drops nothing costs no write', async () => {
   const store = await openStream();
 
   expect(await store.costOf(() => store.log.trim(STREAM_ID, at(0)))).toEqual({
@@ -59,7 +59,7 @@ test.each([['a token'], [undefined]])(
   },
 );
 
-test('a change of settings writes them, a note for maintenance, and then the tail, and reads both', async () => {
+test('a settings change writes the settings, a maintenance task and the tail, and reads both items', async () => {
   const store = await openStream();
   const change = { settings: { segment_max_bytes: 1_000 }, expected: 1 };
 
@@ -69,7 +69,7 @@ test('a change of settings writes them, a note for maintenance, and then the tai
 });
 
 describe('an idle deployment', () => {
-  test('writes nothing, and costs what its passes of upkeep read', async () => {
+  test('writes nothing, and costs only the reads of its maintenance passes', async () => {
     const store = await openStream();
     await store.clock.advance(86_400_000);
 
@@ -92,7 +92,7 @@ describe('an idle deployment', () => {
     expect(await store.costOf(pass)).toEqual(maintenancePass);
   });
 
-  test('comes to at most 15 cents a month, without monitoring', () => {
+  test('costs at most 15 cents a month, without monitoring', () => {
     const idle = { messagesPerSecond: 1e-6, messageBytes: 1, batch: 1, streams: 1, readers: 0 };
     const rest = {
       readEveryMs: 1_000,

@@ -1,4 +1,4 @@
-/** What it costs to store, find and remove offsets of consumers. None of it touches S3. */
+/** The cost of storing, reading and removing consumer offsets. None of these touches S3. */
 import { expect, test } from 'vitest';
 import { OPERATION_UNITS } from '../../../scripts/cost/operation-units.ts';
 import { at, consumerName } from '../../support/batches.ts';
@@ -26,25 +26,25 @@ const save = (
 ) => consumers.save(STREAM_ID, name, { kind, next: at(next), nowMs: clock.nowMs() });
 
 test.each(['c', 'x'.repeat(255)].map(consumerName))(
-  'C6: the first offset of %s is a transaction over two items, a later one a write',
+  'C6: the first offset of %s is a transaction over two items, and a later one is a write',
   async (name) => {
     const store = await openWithMessages();
 
-    // A write that is refused is charged too.
+    // A write that fails its condition is billed too.
     expect(await store.costOf(() => save(store, { name }))).toEqual(storeFirstOffset);
     expect(await store.costOf(() => save(store, { name, next: 2 }))).toEqual(storeOffset);
     expect(await store.costOf(() => save(store, { name, kind: 'set' }))).toEqual(storeOffset);
   },
 );
 
-test('C1: a raise at or below what is stored is charged as a write, and is none', async () => {
+test('C1: an ack at or below the stored offset is billed as a write', async () => {
   const store = await openWithMessages();
   await save(store, { next: 3 });
 
   expect(await store.costOf(() => save(store, { next: 3 }))).toEqual(storeOffset);
 });
 
-test('C4: an offset behind the end is refused by a look at the tail', async () => {
+test('C4: an offset past the end is rejected after one read of the tail', async () => {
   const store = await openWithMessages();
 
   expect(await store.costOf(() => save(store, { next: 6 }))).toEqual({
@@ -54,7 +54,7 @@ test('C4: an offset behind the end is refused by a look at the tail', async () =
   });
 });
 
-test('C3: what is stored is found by one read, removed by a transaction', async () => {
+test('C3: an offset is loaded by one read, and removed by a transaction', async () => {
   const store = await openWithMessages();
   await save(store);
 
@@ -62,7 +62,7 @@ test('C3: what is stored is found by one read, removed by a transaction', async 
   expect(await store.costOf(() => store.consumers.remove(STREAM_ID, C))).toEqual(removeOffset);
 });
 
-test('C6: beyond the limit a first offset leaves work, and the work removes one', async () => {
+test('C6: a first offset beyond the limit schedules a task that evicts one', async () => {
   const store = await openWithMessages({ consumer_limit: 1 });
   await save(store);
   await store.clock.advance(60_000);
@@ -70,7 +70,7 @@ test('C6: beyond the limit a first offset leaves work, and the work removes one'
 
   expect(await store.costOf(() => save(store, { name }))).toEqual(storeBeyondLimit);
   const sweep = await store.costOf(() => store.maintenance.run(new AbortController().signal));
-  // The limit, the removal with the counter, the item of the work; the counter and all that are stored are read.
+  // Writes: the limit, the removal with the counter, and the task item. Reads: the counter and all offsets.
   expect(sweep).toEqual({ ...maintenancePass, writeUnits: 1 + 4 + 1, readUnits: sweep.readUnits });
   expect(sweep.readUnits).toBeLessThan(3 * maintenancePass.readUnits);
 });

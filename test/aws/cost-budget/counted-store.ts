@@ -1,4 +1,4 @@
-/** The store in memory, with what each operation on it costs. */
+/** The in-memory AWS store, with the cost of each operation. */
 import { type AwsStore, createAwsStore } from '../../../lib/aws/aws-store.ts';
 import type { Item } from '../../../lib/aws/shared/table.ts';
 import { tailKey } from '../../../lib/aws/shared/table-key.ts';
@@ -16,7 +16,7 @@ import { START_MS } from '../../support/api.ts';
 import { batchOf, idOf, streamName } from '../../support/batches.ts';
 import { createManualClock, type ManualClock } from '../../support/manual-clock.ts';
 
-/** Ten bytes, as the sizes that the layout promises are counted with. */
+/** Ten bytes, the name length that the layout's documented sizes assume. */
 export const STREAM = streamName('ten-bytes-');
 export const STREAM_ID = idOf(1);
 
@@ -24,13 +24,13 @@ export interface CountedStore extends AwsStore {
   readonly table: MemoryTable;
   readonly objects: MemoryObjects;
   readonly clock: ManualClock;
-  /** What the calls that `run` makes are charged. */
+  /** Returns the units billed for the calls that `run` makes. */
   costOf(run: () => Promise<unknown>): Promise<Units>;
-  /** Another process on the same table and objects: it knows nothing. */
+  /** Another process on the same table and objects, with empty caches. */
   another(): CountedStore;
 }
 
-/** Whether what is done now and then is done. */
+/** Whether randomly sampled work runs. */
 type Chance = 'likely' | 'unlikely';
 
 interface Parts {
@@ -56,7 +56,7 @@ function openOn({ chance, ...parts }: Parts): CountedStore {
     random: withChance(chance),
     meter: createPrometheusMeter(),
     telemetry: {
-      // It would be told to the operators only: here it fails the test.
+      // In production this is only logged. Here it fails the test.
       error(event, details) {
         throw new Error(event, { cause: details['error'] });
       },
@@ -86,7 +86,7 @@ function withChance(chance: Chance): Random {
   return { ...random, hex128: () => begin + random.hex128().slice(begin.length) };
 }
 
-/** With {@link STREAM}, about which the process knows everything. */
+/** Opens a store with {@link STREAM}, whose state the process has fully cached. */
 export async function openStream(
   settings: StreamSettings = {},
   chance: Chance = 'unlikely',
@@ -97,7 +97,7 @@ export async function openStream(
   return store;
 }
 
-/** {@link STREAM}, unless `other` says otherwise. */
+/** Creates {@link STREAM}, unless `other` overrides it. */
 export async function create(
   { catalog }: Pick<CountedStore, 'catalog'>,
   settings: StreamSettings = {},
@@ -109,7 +109,7 @@ export async function create(
 
 type Publishing = Pick<CountedStore, 'log' | 'clock'>;
 
-/** An append to {@link STREAM} that was accepted now. */
+/** Builds an append to {@link STREAM} at the current time. */
 export function appendTo(
   { clock }: Pick<CountedStore, 'clock'>,
   rest: Partial<Append> & { readonly name?: StreamName } = {},
@@ -118,7 +118,7 @@ export function appendTo(
   return { stream: name, timeMs: clock.nowMs(), batch: batchOf('a message'), ...append };
 }
 
-/** One commit for each, one after the other; all of them must store something. */
+/** Commits each append separately, in order. Each must store something. */
 export async function publishEach(store: Publishing, appends: readonly Partial<Append>[]) {
   for (const append of appends) {
     await store.clock.advance(1);
@@ -127,7 +127,7 @@ export async function publishEach(store: Publishing, appends: readonly Partial<A
   }
 }
 
-/** So many publishes of one unnamed message. */
+/** Publishes one unnamed message this many times. */
 export async function publishTimes(store: Publishing, times: number) {
   await publishEach(
     store,
@@ -135,7 +135,7 @@ export async function publishTimes(store: Publishing, times: number) {
   );
 }
 
-/** The tail as somebody else left it: every process is to look at it anew. */
+/** Rewrites the tail as another process would, so that every process must reload it. */
 export async function rewriteTail(
   { table }: CountedStore,
   change: (tail: Item) => Item,

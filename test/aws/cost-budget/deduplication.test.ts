@@ -1,4 +1,4 @@
-/** What message deduplication costs: nothing where it is off, a ring in the tail, or items beside it. */
+/** The cost of message deduplication: nothing when it is off, else a ring in the tail or separate items. */
 import { describe, expect, test } from 'vitest';
 import { OPERATION_UNITS } from '../../../scripts/cost/operation-units.ts';
 import { batchWith } from '../../support/batches.ts';
@@ -21,7 +21,7 @@ const carrying = (...values: readonly (number | undefined)[]) => {
 };
 const numbers = (count: number, first = 0) => Array.from({ length: count }, (_, n) => first + n);
 
-/** Units of one publish; what is done now and then (every 16th spills) is left out. */
+/** Returns the units of one publish, without periodic work such as the spill of every 16th. */
 async function costOfOne(store: CountedStore, values: readonly (number | undefined)[]) {
   return await store.costOf(() => store.log.commit([appendTo(store, carrying(...values))]));
 }
@@ -38,7 +38,7 @@ describe('a ring in the tail', () => {
     [30, 1],
     [60, 2],
     [127, 3],
-  ])('behind %i values a publish of one more takes %i write units', async (before, writeUnits) => {
+  ])('with %i values, a publish of one more takes %i write units', async (before, writeUnits) => {
     const store = await openStream(remembering(128));
     await publishEach(store, [carrying(...numbers(before))]);
 
@@ -46,14 +46,14 @@ describe('a ring in the tail', () => {
     expect(await costOfOne(store, [undefined])).toEqual({ ...publish, writeUnits });
   });
 
-  test('never takes more than three, however many values come', async () => {
+  test('never takes more than three write units, however many values arrive', async () => {
     const store = await openStream(remembering(128));
     await publishEach(store, [carrying(...numbers(1_000))]);
 
     expect(await costOfOne(store, numbers(1_000, 1_000))).toEqual({ ...publish, writeUnits: 3 });
   });
 
-  test('a duplicate that this process has just stored takes one read unit', async () => {
+  test('takes one read unit for a duplicate that this process has just stored', async () => {
     const store = await openStream(remembering(128));
     await publishEach(store, [carrying(1)]);
 
@@ -65,7 +65,7 @@ describe('a ring in the tail', () => {
     });
   });
 
-  test('goes with the setting: the next publish but one takes one unit again', async () => {
+  test('is removed with the setting, so the second publish after that takes one unit again', async () => {
     const store = await openStream(remembering(128));
     await publishEach(store, [carrying(...numbers(128))]);
     await store.catalog.saveSettings(STREAM_ID, { settings: {}, expected: 1 });
@@ -83,19 +83,19 @@ describe('values with items of their own', () => {
   ])('%i in a publish take %i write units', async (count, writeUnits) => {
     const store = await openStream(remembering(1_000));
 
-    // One to look for each, one for where the messages came to lie.
+    // One read per value, and one for the offsets that the messages got.
     const readUnits = count + 1;
     expect(await costOfOne(store, numbers(count))).toEqual({ ...publish, writeUnits, readUnits });
   });
 
-  test('a publish without a value is as cheap as ever', async () => {
+  test('add no cost to a publish without a value', async () => {
     const store = await openStream(remembering(1_000));
     await publishEach(store, [carrying(...numbers(99))]);
 
     expect(await costOfOne(store, [undefined])).toEqual(publish);
   });
 
-  test('those that were pushed out are removed for a unit each, and never pile up', async () => {
+  test('are removed for one unit each after eviction, and never accumulate', async () => {
     const store = await openStream(remembering(200));
     for (let first = 0; first < 4_950; first += 99) {
       await publishEach(store, [carrying(...numbers(99, first))]);

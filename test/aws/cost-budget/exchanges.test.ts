@@ -1,4 +1,4 @@
-/** What it costs to bind, to unbind and to route. None of it touches S3, and none of it the tails of streams. */
+/** The cost of binding, unbinding and routing. None of these touches S3 or the tails of streams. */
 import { expect, test } from 'vitest';
 import { bindingPartition } from '../../../lib/aws/shared/table-key.ts';
 import { OPERATION_UNITS } from '../../../scripts/cost/operation-units.ts';
@@ -30,7 +30,7 @@ function entryOf(name: string, number: number) {
 
 const TO_STREAM = toStream(STREAM, STREAM_ID);
 
-/** A chain of so many exchanges, with the stream at its end. */
+/** Opens a chain of this many exchanges, with the stream at its end. */
 async function openChain(length: number) {
   const store = await openStream();
   const chain = Array.from({ length }, (_, at) => entryOf(`e${at}`, at + 1));
@@ -45,7 +45,7 @@ async function openChain(length: number) {
 
 const route = ({ exchanges }: CountedStore) => exchanges.routes(exchangeName('e0'));
 
-test('X10: an exchange is made and deleted by a transaction each', async () => {
+test('X10: an exchange is created and deleted by one transaction each', async () => {
   const store = await openStream();
   const entry = entryOf('e', 1);
   expect(await store.costOf(() => store.exchanges.create(entry))).toEqual(declareExchange);
@@ -53,7 +53,7 @@ test('X10: an exchange is made and deleted by a transaction each', async () => {
   expect(await store.costOf(remove)).toEqual(deleteExchange);
 });
 
-test('X6: to bind is a transaction over three items, to unbind one over two', async () => {
+test('X6: a bind is a transaction over three items, and an unbind over two', async () => {
   const store = await openChain(1);
   const [entry, one] = [entryOf('e0', 1), binding(TO_STREAM, 'eu.*')];
   expect(await store.costOf(() => store.exchanges.bind(entry, one))).toEqual(bind);
@@ -61,7 +61,7 @@ test('X6: to bind is a transaction over three items, to unbind one over two', as
 });
 
 test.each([1, 2, 7, 150])(
-  'X7: with %j exchanges behind it a message is routed for a read unit of each',
+  'X7: routing through %j exchanges costs one read unit for each',
   async (length) => {
     const store = await openChain(length);
     await route(store);
@@ -70,7 +70,7 @@ test.each([1, 2, 7, 150])(
   },
 );
 
-test('X7: what was bound since is read once, for that exchange alone', async () => {
+test('X7: a new binding is read once, and only for its exchange', async () => {
   const store = await openChain(3);
   await route(store);
   const other = store.another();
@@ -82,7 +82,7 @@ test('X7: what was bound since is read once, for that exchange alone', async () 
   expect(await other.costOf(() => route(other))).toMatchObject({ readUnits });
 });
 
-test('X7 T13: a stream that is found to be gone is looked for once', async () => {
+test('X7 T13: a deleted destination stream is looked up and pruned once', async () => {
   const store = await openChain(2);
   const other = store.another();
   await route(other);

@@ -1,4 +1,4 @@
-/** What filtered readers cost: no more than readers of everything, and bounded for each page. */
+/** Filtered readers cost no more than unfiltered ones, and each page's cost is bounded. */
 import { beforeEach, expect, test } from 'vitest';
 import { createScan, readWanted } from '../../../lib/services/read/scan-page.ts';
 import { OPERATION_UNITS, sumUnits } from '../../../scripts/cost/operation-units.ts';
@@ -41,11 +41,11 @@ async function readerOf(): Promise<CountedStore> {
   return reader;
 }
 
-test('a look that finds nothing new is one read unit and no GET', async () => {
+test('a poll that finds nothing new is one read unit and no GET', async () => {
   expect(await scanCost(await readerOf(), 5)).toEqual(tailRead);
 });
 
-test.each([1, 3, 10])('%i new chunks are as many GETs and one read unit', async (chunks) => {
+test.each([1, 3, 10])('%i new chunks cost one GET each and one read unit', async (chunks) => {
   const reader = await readerOf();
   await publishTimes(store, chunks);
 

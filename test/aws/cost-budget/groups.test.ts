@@ -1,4 +1,4 @@
-/** What it costs to receive and to settle. None of it touches S3, and only what changes a group the tail of its stream. */
+/** The cost of receiving and settling. Neither touches S3, and only changes to a group touch its stream's tail. */
 import { describe, expect, test } from 'vitest';
 import { hotKey } from '../../../lib/aws/shared/table-key.ts';
 import type { Claim } from '../../../lib/core/groups/group-state.ts';
@@ -30,7 +30,7 @@ async function openGroup() {
   return { store, steps, key, groups: store.groups };
 }
 
-/** Eight runs of a hundred messages each, a part of them settled. */
+/** A partly settled claim with eight runs of a hundred messages. */
 function claimOf8(n: number): Claim {
   const base = 100_000 + n * 10_000;
   const offsets = Array.from({ length: 8 }, (_, run) =>
@@ -40,7 +40,7 @@ function claimOf8(n: number): Claim {
   return claimOfRuns(n, runsOf(offsets.flat()), { ...rest, order: 1 + (n % 8) });
 }
 
-/** All the ring of what was settled is full, and eight members are there. */
+/** Opens a group with eight members and a full ring of settlement hashes. */
 async function openBusy(claims: number) {
   const opened = await openGroup();
   const { steps, key } = opened;
@@ -60,7 +60,7 @@ async function openBusy(claims: number) {
 }
 
 describe('a group', () => {
-  test('S1: is made, changed and deleted by a transaction over three items each', async () => {
+  test('S1: is created, changed and deleted by one transaction over three items each', async () => {
     const { store, steps, key, groups } = await openGroup();
     const other = steps.newGroup('h');
     expect(await store.costOf(() => groups.create(other))).toEqual(units.createGroup);
@@ -70,7 +70,7 @@ describe('a group', () => {
     expect(await store.costOf(() => groups.remove(key))).toEqual(units.deleteGroup);
   });
 
-  test('S12: is sought by one transaction with the tail, and one for the rows of each class that it cuts', async () => {
+  test('S12: seeks with one transaction on the tail, and one for each class of rows that it cuts', async () => {
     const { store, steps, key, groups } = await openGroup();
     const seek = async (epoch: number) =>
       await groups.seek(key, { epoch, target: at(5), first: at(0) });
@@ -85,7 +85,7 @@ describe('a group', () => {
 
 describe('a receive', () => {
   test.each([0, 7])(
-    'S4: reads the group and its rows and writes once, with %i claims that are open',
+    'S4: reads the group and its rows and writes once, with %i open claims',
     async (open) => {
       const { store, key, groups, steps } = await openBusy(open);
       const look = async () => {
@@ -102,7 +102,7 @@ describe('a receive', () => {
     },
   );
 
-  test('S3 S4: with what it settles it is one write as well', async () => {
+  test('S3 S4: with a settlement is also one write', async () => {
     const { store, key, groups, steps } = await openBusy(7);
     const state = await steps.state(key);
     const [before] = [...state.claims.values()];
@@ -114,7 +114,7 @@ describe('a receive', () => {
     expect(await store.costOf(both)).toEqual(units.claim);
   });
 
-  test('S5: one message alone is noted besides', async () => {
+  test('S5: of a single message also schedules a lease check', async () => {
     const { store, key, groups } = await openGroup();
     const claim = claimOf(1, [0, 1], { isSingle: true });
     const structure = structureOf({ epoch: 1, version: 0 }, { leaseDueMs: claim.deadlineMs });
@@ -123,7 +123,7 @@ describe('a receive', () => {
     expect(writeUnits).toBe(units.claim.writeUnits + units.noteLease.writeUnits);
   });
 
-  test('S4: 64 claims of 8 runs take four units', async () => {
+  test('S4: takes four units with 64 claims of 8 runs', async () => {
     const { store, key } = await openBusy(64);
     const hot = await store.table.get(hotKey(key.groupId));
     expect(Math.ceil(itemBytes(hot ?? {}) / 1_024)).toBe(4);
@@ -131,7 +131,7 @@ describe('a receive', () => {
 });
 
 describe('a settlement', () => {
-  test('S3: reads once and writes once, of a claim of any size', async () => {
+  test('S3: reads once and writes once, for a claim of any size', async () => {
     const { store, key, groups, steps } = await openBusy(8);
     const [before] = [...(await steps.state(key)).claims.values()];
     if (before === undefined) throw new Error('no claim');
@@ -143,7 +143,7 @@ describe('a settlement', () => {
     expect(await store.costOf(settle)).toEqual(units.settle);
   });
 
-  test('S6: with rows it is a transaction, whatever a row covers', async () => {
+  test('S6: with rows is a transaction, whatever a row covers', async () => {
     const { store, key, groups, steps } = await openGroup();
     const settle = async (n: number, rows: number) => {
       const before = await steps.claim(key, claimOf(n, [0, 100]));
@@ -162,7 +162,7 @@ describe('a settlement', () => {
     expect(large.writeUnits).toBe(7);
   });
 
-  test('S16: a name is written once for each that comes, and looked for in one request', async () => {
+  test("S16: a member's name is written once, and names are looked up in one request", async () => {
     const { store, key, groups } = await openGroup();
     const save = () => groups.saveMemberName(key, hashOf(1), memberName('m'));
     expect((await store.costOf(save)).writeUnits).toBe(1);

@@ -1,4 +1,4 @@
-/** The tail at its largest, one thing at a time: each commit is charged for all of it. */
+/** The tail at its largest, one dimension at a time. Each commit is billed for the whole item. */
 import { expect, test } from 'vitest';
 import {
   bytesValue,
@@ -23,9 +23,9 @@ import {
 } from './counted-store.ts';
 
 const SHORT = streamName('ten-bytes-');
-/** In the key it would be charged with every commit, so the key has its hash. */
+/** The key has only the name's hash, because a name in the key would be billed with every commit. */
 const LONGEST = streamName('n'.repeat(255));
-/** Sixteen digits: as far as offsets, ids and sizes go. */
+/** Sixteen digits, the maximum for offsets, ids and sizes. */
 const GREATEST = Number.MAX_SAFE_INTEGER - 1_000;
 const TOKEN = 'a-token-of-36-bytes-as-uuids-have-it';
 
@@ -41,16 +41,16 @@ interface LargeTail {
 const USUAL: LargeTail = { name: SHORT, refs: 15, publishers: 0 };
 
 test.each([
-  ['as a rule', USUAL, 1],
+  ['typical contents', USUAL, 1],
   ['8 publishers', { ...USUAL, publishers: 8 }, 1],
   ['8 cancelled ids', { ...USUAL, cancelled: 8 }, 1],
   ['8 cancelled ids and 8 publishers', { ...USUAL, cancelled: 8, publishers: 8 }, 1],
   ['a name of 255 bytes', { ...USUAL, name: LONGEST }, 1],
   ['a name of 255 bytes and 8 publishers', { ...USUAL, name: LONGEST, publishers: 8 }, 1],
   ['a fencing token and 8 publishers', { ...USUAL, token: TOKEN, publishers: 8 }, 1],
-  ['the greatest numbers', { ...USUAL, greatest: true }, 1],
+  ['the largest numbers', { ...USUAL, greatest: true }, 1],
   [
-    'the greatest numbers, 8 publishers, a token, a name of 255 bytes, 2 cancelled ids',
+    'the largest numbers, 8 publishers, a token, a name of 255 bytes, 2 cancelled ids',
     { name: LONGEST, refs: 15, publishers: 8, greatest: true, token: TOKEN, cancelled: 2 },
     1,
   ],
@@ -58,7 +58,7 @@ test.each([
   ['64 refs', { ...USUAL, refs: 63 }, 2],
   ['64 refs and 31 publishers', { ...USUAL, refs: 63, publishers: 31 }, 3],
   [
-    'all of it at the same time',
+    'every maximum together',
     { name: LONGEST, refs: 63, publishers: 31, greatest: true, token: TOKEN, cancelled: 8 },
     4,
   ],
@@ -68,12 +68,12 @@ test.each([
   expect(await commitUnits(store, tail)).toBe(units);
 });
 
-test('a tail that nobody could spill is made room in before the commit that found it full', async () => {
+test('a full tail is spilled before the commit that found it full', async () => {
   const store = await openWith({ ...USUAL, refs: 64 });
 
   const cost = await store.costOf(() => store.log.commit([appendTo(store)]));
 
-  // A tail of 64 or 48 refs is two units, one of 32 or 16 is one; each index item is one more.
+  // A tail of 64 or 48 refs is two units, and one of 32 or 16 is one. Each index item adds one.
   const [refusal, room, commit, spills] = [2, 2 + 1, 1, 2 + 1 + (1 + 1) + (1 + 1)];
   const writeUnits = refusal + room + commit + spills;
   expect(cost).toEqual({ puts: 1, gets: 0, writeUnits, readUnits: 0 });
@@ -84,7 +84,7 @@ async function openWith(tail: LargeTail): Promise<CountedStore> {
   await create(store, {}, { name: tail.name });
   await rewriteTail(store, () => largeTail(tail), tail.name);
   await store.log.tail(tail.name);
-  // A publish of each is what their entries are made by; then the tail gets its refs.
+  // One publish per publisher creates its entry. The tail's refs are added afterwards.
   for (let number = 0; number < tail.publishers; number++) {
     await store.log.commit([appendTo(store, by(tail, number, 1))]);
   }
@@ -102,7 +102,7 @@ function largeTail({ greatest, cancelled = 0, token }: LargeTail): Item {
     t: number,
     y: number,
     a: numberValue(START_MS),
-    // Segments do not end by their bytes here.
+    // Keep the segment from reaching its size limit.
     g: listValue(numberValue(1), number, numberValue(START_MS)),
     h: bytesValue(encodeUlid(1, '0'.repeat(20))),
     ...(cancelled > 0 && {
@@ -112,7 +112,7 @@ function largeTail({ greatest, cancelled = 0, token }: LargeTail): Item {
   };
 }
 
-/** So many refs of one message each, behind which the offsets go on as they did. */
+/** Builds this many single-message refs, without changing the next offset. */
 function refsOf(item: Item, { refs, greatest }: LargeTail): Item {
   const [next] = listOf(item, 'n');
   const end = next !== undefined && 'N' in next ? Number(next.N) : 0;

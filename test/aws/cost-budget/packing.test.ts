@@ -1,4 +1,4 @@
-/** What it costs to pack segments, to remove what their index said, and to read what was packed. */
+/** The cost of packing segments, removing their index items and reading packed data. */
 import { randomBytes } from 'node:crypto';
 import { describe, expect, test } from 'vitest';
 import type { StreamSettings } from '../../../lib/core/log/settings.ts';
@@ -23,10 +23,10 @@ const [FIVE_SECONDS_MS, HOUR_MS] = [5_000, 3_600_000];
 const MIB = 1024 * 1024;
 
 const run = (store: CountedStore) => store.maintenance.run(new AbortController().signal);
-/** One that finds something looks again behind it. */
+/** A pass that finds work queries once more after it. */
 const LOOKS = [maintenancePass, 2] as const;
 
-/** So many publishes in each of so many segments, and one that opened the next. */
+/** Fills `segments` segments with `publishes` publishes each, plus one that opens the next segment. */
 async function openSegments({
   segments = 1,
   publishes,
@@ -67,7 +67,7 @@ describe('a segment', () => {
         [packSegment, 1],
         [packPiece, 1],
         [newChunk, publishes],
-        // Those behind the first are one more read.
+        // Index items after the first need one more read.
         [tailRead, items > 1 ? 1 : 0],
       ]),
     );
@@ -83,7 +83,7 @@ describe('a segment', () => {
     expect(store.objects.names()).toHaveLength(2);
   });
 
-  test('is looked into now and then', async () => {
+  test('is occasionally sampled by the audit', async () => {
     const store = await pack(await openSegments({ publishes: 16, chance: 'likely' }));
     await store.clock.advance(2 * HOUR_MS);
 
@@ -92,7 +92,7 @@ describe('a segment', () => {
     );
   });
 
-  test('that has nothing to be done is looked at', async () => {
+  test('with no work to do is only checked', async () => {
     const store = await pack(await openSegments({ publishes: 16 }));
     await store.clock.advance(2 * HOUR_MS);
     await run(store);
@@ -129,14 +129,14 @@ describe('a packed segment', () => {
       firstBytesMax: Number.POSITIVE_INFINITY,
     });
 
-  /** A process that has seen the stream, but nothing of what it holds. */
+  /** Returns a process that has cached the stream's tail, but none of its messages. */
   async function readerOf(store: CountedStore): Promise<CountedStore> {
     const reader = store.another();
     await reader.log.tail(STREAM);
     return reader;
   }
 
-  test('is read by two GETs and two read units, and then by nothing but the look', async () => {
+  test('is read with two GETs and two read units, and after that with only the tail read', async () => {
     const reader = await readerOf(await pack(await openSegments({ publishes: 32 })));
 
     expect(await reader.costOf(() => read(reader, 5))).toEqual(packedPage);
@@ -174,7 +174,7 @@ describe('a packed segment', () => {
     expect(cost.readUnits).toBeLessThanOrEqual(pages + packedPage.readUnits);
   });
 
-  test('and those that follow on it are found by one query', async () => {
+  test('is found together with its successors by one query', async () => {
     const reader = await readerOf(await pack(await openSegments({ segments: 4, publishes: 16 })));
     await read(reader, 0);
     const { readUnits } = await reader.costOf(() => read(reader, 16));

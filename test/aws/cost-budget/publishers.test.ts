@@ -1,4 +1,4 @@
-/** What named publishers add to the cost of publishing: 40 bytes of the tail for each, and moving them. */
+/** The extra cost of named publishers: 40 bytes of the tail for each, and their eviction from it. */
 import { describe, expect, test } from 'vitest';
 import { sideKey } from '../../../lib/aws/shared/table-key.ts';
 import type { Append } from '../../../lib/ports/log-store.ts';
@@ -22,9 +22,9 @@ import {
 } from './counted-store.ts';
 
 const { publish, firstOfPublisher, evictPublishers, returnOfPublisher } = OPERATION_UNITS;
-/** The publisher that makes an eviction necessary when 255 are remembered and others were forgotten. */
+/** The publisher that triggers an eviction once 255 are recorded and others have been evicted. */
 const FULL = 255 + 2 * PUBLISHERS_PER_EVICTION + 1;
-/** As numbers of a stream and its publishers are after years. */
+/** The size of a stream's and its publishers' numbers after years of use. */
 const TEN_DIGITS = 1_234_567_891;
 const BYTES_SO_FAR = 12_345_678_912_345;
 
@@ -36,7 +36,7 @@ function numbers(count: number): readonly number[] {
   return Array.from({ length: count }, (_, index) => index);
 }
 
-/** A stream of long standing in which so many publishers have published. */
+/** Opens a long-lived stream with this many publishers. */
 async function openWithPublishers(count: number): Promise<CountedStore> {
   const young = await openStream();
   const next = { N: String(TEN_DIGITS) };
@@ -50,7 +50,7 @@ async function openWithPublishers(count: number): Promise<CountedStore> {
   return store;
 }
 
-/** What an eviction that this publish brings about is charged, beside the publish itself. */
+/** Returns the cost of the eviction that this publish triggers, without the publish itself. */
 async function evictionBy(store: CountedStore, append: Partial<Append>) {
   const before = store.table.costs.length;
   await publishEach(store, [append]);
@@ -66,7 +66,7 @@ function isUpdate({ operation }: OperationCost): boolean {
   return operation === 'update';
 }
 
-/** The units of each of the publishes until the tail has held every number of refs up to 16. */
+/** Returns the units of each publish until the tail has had every number of refs up to 16. */
 async function unitsOfEach(store: CountedStore, publishers: number): Promise<readonly number[]> {
   const units: number[] = [];
   for (const number of numbers(PUBLISHES_PER_SPILL)) {
@@ -85,7 +85,7 @@ test.each([1, 2, 8, 12])('with %i publishers each publish is one write unit', as
 });
 
 test.each([13, 16, 24, PUBLISHERS_IN_TAIL_MAX])(
-  'with %i publishers each publish is one unit more at most',
+  'with %i publishers each publish costs at most one more unit',
   async (count) => {
     const store = await openWithPublishers(count);
 
@@ -118,12 +118,12 @@ test('64 publishers that are committed together share one PUT and one update', a
   const [commit] = store.table.costs.slice(before).filter(isUpdate);
 
   expect(puts).toBe(1);
-  // The tail has 64 publishers until the upkeep of this very commit is done.
+  // The tail has 64 publishers until this commit's follow-up eviction is done.
   expect(commit?.writeUnits).toBeLessThanOrEqual(publishWriteUnits(64));
 });
 
 describe('when the tail has 32 publishers', () => {
-  test('half of them leave: the first time for a unit of their own and the two of the tail', async () => {
+  test("half of them are evicted, the first time for one unit plus the tail's two", async () => {
     const store = await openWithPublishers(PUBLISHERS_IN_TAIL_MAX);
 
     expect(await evictionBy(store, by(PUBLISHERS_IN_TAIL_MAX, TEN_DIGITS))).toEqual({
@@ -132,15 +132,15 @@ describe('when the tail has 32 publishers', () => {
     });
   });
 
-  test('and 255 are remembered, that is what an eviction costs at most', async () => {
+  test('an eviction costs the most with 255 recorded publishers', async () => {
     const { writeUnits, readUnits } = evictPublishers;
-    // One more is forgotten with each that comes, so the side item grows no more.
+    // Each new publisher displaces an old one, so the side item stops growing.
     const store = await openWithPublishers(FULL - 1);
 
     expect(await evictionBy(store, by(FULL, TEN_DIGITS))).toEqual({ writeUnits, readUnits });
   });
 
-  test('one eviction makes room for 16 publishers', async () => {
+  test('one eviction frees space for 16 publishers', async () => {
     const store = await openWithPublishers(PUBLISHERS_IN_TAIL_MAX + 1);
 
     await publishEach(
@@ -153,15 +153,15 @@ describe('when the tail has 32 publishers', () => {
   });
 });
 
-test('a publisher that left the tail comes back for at most three read units, once', async () => {
+test('a publisher evicted from the tail returns for at most three read units, once', async () => {
   const store = await openWithPublishers(FULL + 4);
-  // The oldest one that is still remembered.
+  // The oldest publisher that is still recorded.
   const returning = FULL + 4 - 255;
 
   const first = await store.costOf(() => publishEach(store, [by(returning, TEN_DIGITS + 1)]));
   const second = await store.costOf(() => publishEach(store, [by(returning, TEN_DIGITS + 2)]));
 
-  // No write unit for its name: that is there.
+  // Its name is already stored, so that costs no write unit.
   const tail = publishWriteUnits(PUBLISHERS_IN_TAIL_MAX);
   expect(first).toEqual({ ...publish, writeUnits: tail, readUnits: returnOfPublisher.readUnits });
   expect(second).toEqual({ ...publish, writeUnits: tail });

@@ -1,4 +1,4 @@
-/** What a publish costs: requests to S3 and capacity units of DynamoDB, counted on the store itself. */
+/** The cost of a publish in S3 requests and DynamoDB capacity units, measured on the store itself. */
 import { describe, expect, test } from 'vitest';
 import {
   OPERATION_UNITS,
@@ -54,8 +54,8 @@ test('appends to three streams that are committed together are three publishes',
   expect(cost).toEqual(sumUnits([[publish, 3]]));
 });
 
-// Counted are the index item and the tail without its refs; that the item goes once its messages
-// are dropped is a sixteenth of a unit more (removing.test.ts): 3/16 in all.
+// This counts the index item and the tail without its refs. Deleting the item once its messages are dropped adds
+// 1/16 of a unit (removing.test.ts), for 3/16 in total.
 test('every 16th publish spills the tail: two units, so an eighth for each publish', async () => {
   const store = await openStream();
   const publishes = 10 * PUBLISHES_PER_SPILL;
@@ -68,7 +68,7 @@ test('every 16th publish spills the tail: two units, so an eighth for each publi
   );
 });
 
-test('what spills is the 16th publish, and none before it', async () => {
+test('only the 16th publish spills', async () => {
   const store = await openStream();
 
   const before = await store.costOf(() => publishTimes(store, PUBLISHES_PER_SPILL - 1));
@@ -85,7 +85,7 @@ test('what spills is the 16th publish, and none before it', async () => {
 
 describe('a publish that opens a segment', () => {
   test.each([1, 5, 15, 16, 32, 40, 145])(
-    'seals %i publishes by at most ten units more than others',
+    'seals %i publishes for at most ten extra units',
     async (inSegment) => {
       const message = batchOf('x'.repeat(100));
       const store = await openStream({ segment_max_bytes: inSegment * message.bytes });
@@ -98,7 +98,7 @@ describe('a publish that opens a segment', () => {
 
       const expected = sumUnits([
         [publish, 1],
-        // What the tail still held of the segment before; with 16 refs it was empty.
+        // The previous segment's refs that were still in the tail. After a multiple of 16 there are none.
         [spill, inSegment % PUBLISHES_PER_SPILL === 0 ? 0 : 1],
         [sealSegment, 1],
       ]);
@@ -125,7 +125,7 @@ describe('another process', () => {
     expect(second).toEqual(publish);
   });
 
-  test('makes no publish dearer by its own', async () => {
+  test('does not raise the cost of interleaved publishes', async () => {
     const store = await openStream();
     await publishTimes(store, 1);
     const other = store.another();
@@ -149,7 +149,7 @@ test('a publish that creates its stream is one PUT and three units more than cre
   expect(await store.costOf(() => store.log.commit([append]))).toEqual(createByPublish);
 });
 
-test('what is refused by what is known costs no PUT and no write unit', async () => {
+test('a publish rejected from cached state costs no PUT and no write unit', async () => {
   const store = openCountedStore();
   await create(store);
   const fenced = appendTo(store, { fencingToken: 'another' });

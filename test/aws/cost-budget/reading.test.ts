@@ -1,4 +1,4 @@
-/** What readers cost, by the pages that they read (services/read-page): looks at the table, and GETs. */
+/** The cost of reading pages (services/read-page), in table reads and GETs. */
 import { beforeEach, describe, expect, test } from 'vitest';
 import { createPrometheusMeter } from '../../../lib/http/system/prometheus-meter.ts';
 import { createLocalWaker } from '../../../lib/process/local-waker.ts';
@@ -20,7 +20,7 @@ import {
 
 const { firstContact, tailRead, newChunk, historyPage } = OPERATION_UNITS;
 const KIB = 1024;
-/** As requests have it unless they say otherwise. */
+/** The defaults of a read request. */
 const PAGE = {
   stream: STREAM,
   streamId: STREAM_ID,
@@ -36,7 +36,7 @@ function pageCost(
   return store.costOf(() => readPage(store.log, { ...PAGE, ...request }));
 }
 
-/** A process that has seen the stream, but none of its chunks. */
+/** Returns a process that has cached the stream's tail, but none of its chunks. */
 async function readerOf(store: CountedStore): Promise<CountedStore> {
   const reader = store.another();
   await reader.log.tail(STREAM);
@@ -50,17 +50,17 @@ describe('at the tail', () => {
     await publishTimes(store, 5);
   });
 
-  test('a look that finds nothing new is one read unit and no GET', async () => {
+  test('a poll that finds nothing new is one read unit and no GET', async () => {
     const reader = await readerOf(store);
 
     expect(await pageCost(reader, { from: at(5) })).toEqual(tailRead);
   });
 
-  test('the first look of a process reads the settings too', async () => {
+  test("a process's first read also loads the settings", async () => {
     expect(await pageCost(store.another(), { from: at(5) })).toEqual(firstContact);
   });
 
-  test.each([1, 3, 10])('%i new chunks are as many GETs and one read unit', async (chunks) => {
+  test.each([1, 3, 10])('%i new chunks cost one GET each and one read unit', async (chunks) => {
     const reader = await readerOf(store);
     await publishTimes(store, chunks);
 
@@ -72,14 +72,14 @@ describe('at the tail', () => {
     );
   });
 
-  test('chunks that the process has are not fetched again', async () => {
+  test('cached chunks are not fetched again', async () => {
     const reader = await readerOf(store);
     await pageCost(reader, { from: at(0) });
 
     expect(await pageCost(reader, { from: at(0) })).toEqual(tailRead);
   });
 
-  test('two readers of a process that ask at the same time share the GETs', async () => {
+  test('two concurrent readers in one process share the GETs', async () => {
     const reader = await readerOf(store);
 
     const { gets } = await reader.costOf(() =>
@@ -97,7 +97,7 @@ describe('at the tail', () => {
 });
 
 describe('a page of history', () => {
-  /** Of {@link CHUNKS} chunks all but the last few have left the tail. */
+  /** All but the last few of {@link CHUNKS} chunks have been spilled from the tail. */
   const CHUNKS = 40;
 
   async function openHistory(messages: number): Promise<CountedStore> {
@@ -110,7 +110,7 @@ describe('a page of history', () => {
     return await readerOf(store);
   }
 
-  /** As many GETs as chunks that hold what was asked for, and no more read units than the budget has. */
+  /** Expects one GET per chunk of the requested range, and read units within the budget. */
   function expectPage(cost: Units, chunks: number): void {
     expect(cost).toEqual({ ...historyPage, gets: chunks, readUnits: expect.any(Number) });
     expect(cost.readUnits).toBeLessThanOrEqual(historyPage.readUnits);
@@ -144,7 +144,7 @@ describe('a page of history', () => {
     expectPage(await pageCost(reader, { from: at(3), limit: 1 }), 1);
   });
 
-  test('after page looks into the index once for all chunks that lie together there', async () => {
+  test('after another reads the index once for all chunks of an item', async () => {
     const reader = await openHistory(10);
 
     const costs = [];
@@ -156,15 +156,15 @@ describe('a page of history', () => {
     expect(readUnits).toBe(40 * tailRead.readUnits + 1);
   });
 
-  test('of as many small chunks as there are', async () => {
+  test('of many small chunks fetches each once', async () => {
     const reader = await openHistory(1);
 
     expectPage(await pageCost(reader, { from: at(0) }), CHUNKS);
   });
 });
 
-describe('a time', () => {
-  test.each([100, 1_000])('is found among %i chunks by halving, and one GET', async (chunks) => {
+describe('a time lookup', () => {
+  test.each([100, 1_000])('among %i chunks is a binary search and one GET', async (chunks) => {
     const store = await openStream();
     const startMs = store.clock.nowMs();
     await publishTimes(store, chunks);
@@ -181,7 +181,7 @@ describe('a time', () => {
     }
   });
 
-  test('that is not there yet costs nothing: the tail that the reader has just seen tells', async () => {
+  test('past the newest message is free, because the cached tail decides it', async () => {
     const store = await openStream();
     await publishTimes(store, 100);
     const reader = await readerOf(store);
@@ -195,7 +195,7 @@ describe('a time', () => {
   });
 });
 
-/** As a request reads, from finding the stream to its page. */
+/** Returns the cost of a whole read request, from finding the stream to its page. */
 async function requestCost(store: CountedStore, from: number): Promise<Units> {
   const waker = createLocalWaker();
   const components = createComponents({

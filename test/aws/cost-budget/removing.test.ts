@@ -1,4 +1,4 @@
-/** What it costs to remove what describes dropped messages. Objects are deleted for nothing. */
+/** The cost of removing the metadata of dropped messages. Deleting objects is free. */
 import { expect, test } from 'vitest';
 import {
   OPERATION_UNITS,
@@ -9,7 +9,7 @@ import { at, batchOf } from '../../support/batches.ts';
 import { openStream, publishEach, STREAM_ID } from './counted-store.ts';
 
 const { removeIndexItem, removeSegment, removalPass } = OPERATION_UNITS;
-/** Upkeep that is due is done behind an hour of grace; segments that ended are looked at before. */
+/** Removal runs after a grace period of one hour. Sealed segments are checked before that. */
 const [FIVE_SECONDS_MS, TWO_HOURS_MS] = [5_000, 7_200_000];
 
 test.each([1, 10])('%i index items of a dropped segment are a unit each', async (items) => {

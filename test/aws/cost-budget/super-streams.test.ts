@@ -1,4 +1,4 @@
-/** What super streams cost, and that streams which are none of their partitions pay nothing for them. */
+/** The cost of super streams. Streams that are not partitions pay nothing for them. */
 import { expect, test } from 'vitest';
 import { OPERATION_UNITS, sumUnits } from '../../../scripts/cost/operation-units.ts';
 import { superStreamOf } from '../../contract/super-streams/super-stream-contract.ts';
@@ -30,7 +30,7 @@ test.each([
   [24, 1],
   [25, 2],
   [1_000, 42],
-])('SS1: %j partitions are made in %j transactions', async (partitions, transactions) => {
+])('SS1: %j partitions are created in %j transactions', async (partitions, transactions) => {
   const store = openCountedStore();
   const entry = superStreamOf('o', 1, { partitions });
   expect(await store.costOf(() => store.superStreams.create(entry))).toEqual(
@@ -42,7 +42,7 @@ test.each([
   );
 });
 
-test('SS1: each partition is deleted as a stream is', async () => {
+test('SS1: each partition is deleted like a stream', async () => {
   const { store, entry } = await openSuper(3);
   expect(await store.costOf(() => store.superStreams.remove(entry.name))).toEqual(
     sumUnits([
@@ -53,7 +53,7 @@ test('SS1: each partition is deleted as a stream is', async () => {
   );
 });
 
-test('SS1: a process asks once whether a super stream is there, and publishes as to any stream', async () => {
+test('SS1: a process looks a super stream up once, then publishes as to any stream', async () => {
   const { store, entry } = await openSuper(3);
   // The first publish of a stream opens its first segment.
   for (const number of [0, 1]) await publish(store, number);
@@ -75,7 +75,7 @@ test('SS1: a process asks once whether a super stream is there, and publishes as
   expect(await other.costOf(() => other.superStreams.recall(entry.name))).toEqual(sumUnits([]));
 });
 
-test('SS1: one record is read for a list of its partitions, and none for other streams', async () => {
+test('SS1: listing partitions reads one super stream record, and other streams need none', async () => {
   const store = await openStream();
   const plain = await store.costOf(() => store.another().catalog.list(EVERYTHING));
   await store.superStreams.create(superStreamOf('o', 1, { partitions: 9 }));
@@ -97,7 +97,7 @@ test.each([
   ['s-', 0],
   ['s-01', 0],
   ['s-7', 1],
-])('SS1: to create a stream called %j costs %j looks more', async (name, looks) => {
+])('SS1: creating a stream called %j costs %j extra reads', async (name, looks) => {
   const store = openCountedStore();
   const other = { name: streamName(name), streamId: idOf(3) };
   expect(await store.costOf(() => create(store, {}, other))).toEqual(

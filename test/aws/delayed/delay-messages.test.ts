@@ -1,4 +1,4 @@
-/** Held messages on S3 and DynamoDB: what is lost on the way, where large ones lie, and who releases (PROTOCOL R12). */
+/** Delayed messages on S3 and DynamoDB: lost responses, large bodies and the releasing publisher (PROTOCOL R12). */
 import { describe, expect, test } from 'vitest';
 import { releasePublisher } from '../../../lib/aws/publish/release-publisher.ts';
 import type { Table } from '../../../lib/aws/shared/table.ts';
@@ -37,7 +37,7 @@ async function hold(store: MemoryAws, wanted: readonly Wanted[], rest: object = 
   return { outcome, ids: delays.map(({ id }) => id) };
 }
 
-/** The first write of messages gets no answer, having taken effect or not; counts how often it is sent. */
+/** Drops the response to the first write of messages, applied or not, and counts the attempts. */
 function losing(takesEffect: boolean) {
   const sent = { count: 0 };
   const lose = async <Result>(write: () => Promise<Result>): Promise<Result> => {
@@ -55,17 +55,17 @@ function losing(takesEffect: boolean) {
   return { sent, layer };
 }
 
-describe('a request whose answer is lost', () => {
+describe('a delayed publish whose response is lost', () => {
   test.each([
     ['one', several(1, 5_000), {}],
     ['several', several(3, 5_000), {}],
-    ['some beside others', [{ body: 'now' }, ...several(2, 5_000)], {}],
+    ['mixed with immediate messages', [{ body: 'now' }, ...several(2, 5_000)], {}],
     [
-      'those of a publisher',
+      'from a named publisher',
       several(2, 5_000),
       { publisher: { name: publisherName('p'), ids: [1, 2] } },
     ],
-  ])('P7: %s is found to be held', async (_name, wanted, rest) => {
+  ])('P7: is confirmed when it was applied: %s', async (_name, wanted, rest) => {
     const store = await openStream();
     const { sent, layer } = losing(true);
     const { outcome } = await hold(store.another({ table: layer }), wanted, rest);
@@ -75,18 +75,25 @@ describe('a request whose answer is lost', () => {
     expect(await bodies(store)).toEqual(wanted.map(({ body }) => body));
   });
 
-  test.each([1, 3])('P7: %i of nobody that came to nothing may come yet', async (count) => {
-    const store = await openStream();
-    const { sent, layer } = losing(false);
-    const held = hold(store.another({ table: layer }), several(count, 5_000));
-    await expect(held).rejects.toMatchObject({ sideEffects: 'possible' });
-    expect(sent.count).toBe(1);
-  });
+  test.each([1, 3])(
+    'P7: has an unknown outcome when %i unnamed messages are not found',
+    async (count) => {
+      const store = await openStream();
+      const { sent, layer } = losing(false);
+      const held = hold(store.another({ table: layer }), several(count, 5_000));
+      await expect(held).rejects.toMatchObject({ sideEffects: 'possible' });
+      expect(sent.count).toBe(1);
+    },
+  );
 
   test.each([
-    ['beside others', [{ body: 'now' }, ...several(1, 5_000)], {}],
-    ['of a publisher', several(2, 5_000), { publisher: { name: publisherName('p'), ids: [1, 2] } }],
-  ])('P7: %s that came to nothing is held by a second try', async (_name, wanted, rest) => {
+    ['mixed with an immediate message', [{ body: 'now' }, ...several(1, 5_000)], {}],
+    [
+      'from a named publisher',
+      several(2, 5_000),
+      { publisher: { name: publisherName('p'), ids: [1, 2] } },
+    ],
+  ])('P7: is retried when it was not applied: %s', async (_name, wanted, rest) => {
     const store = await openStream();
     const { sent, layer } = losing(false);
     await hold(store.another({ table: layer }), wanted, rest);
@@ -97,7 +104,7 @@ describe('a request whose answer is lost', () => {
 });
 
 describe('large messages', () => {
-  test('L13: of a request lie in one object, which goes with the last of them', async () => {
+  test('L13: of one request share an object, which is deleted with the last of them', async () => {
     const store = await openStream();
     const { ids } = await hold(store, [
       { body: `${LARGE}1`, dueMs: 5_000 },
@@ -115,7 +122,7 @@ describe('large messages', () => {
     expect(heldObjects(store)).toEqual([]);
   });
 
-  test('L12: go with their target, and hold up nobody', async () => {
+  test('L12: are deleted with their target, and do not block the release', async () => {
     const store = await openStream();
     await hold(store, [{ body: LARGE, dueMs: 5_000 }]);
     await store.catalog.remove(STREAM, STREAM_ID);
@@ -127,7 +134,7 @@ describe('large messages', () => {
   });
 });
 
-test('T13: what is held is for the stream as it is, however it is remembered', async () => {
+test('T13: a message is delayed for the current incarnation, despite a stale cache', async () => {
   const store = await openStream();
   const other = store.another();
   await hold(other, several(1, 5_000));
@@ -139,7 +146,7 @@ test('T13: what is held is for the stream as it is, however it is remembered', a
   expect(await bodies(store)).toEqual(['m0']);
 });
 
-test('D9: who releases is in no list, and is forgotten for nobody', async () => {
+test('D9: the releasing publisher is never listed or evicted', async () => {
   const store = await openStream();
   await hold(store, several(1, 5_000));
   await release(store);

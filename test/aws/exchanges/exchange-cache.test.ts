@@ -1,6 +1,6 @@
 /**
- * Routing while others bind: in every order in which the reads of a publish and the changes of others can come, what
- * was bound from its beginning to its end is honoured, and what was bound at no moment of it is not (PROTOCOL R13).
+ * Routing during concurrent binds, in every interleaving. A binding that exists for the whole publish is used, and
+ * one that exists at no point of it is not (PROTOCOL R13).
  */
 import { describe, expect, test } from 'vitest';
 import { createAwsStore } from '../../../lib/aws/aws-store.ts';
@@ -43,7 +43,7 @@ const unbind =
   (exchanges) =>
     exchanges.unbind(from, binding(destination).name);
 
-/** A table that lets something happen before the read with this number. */
+/** Wraps a table so that an action runs before the read with a specified number. */
 function interruptible(table: Table) {
   let [reads, at] = [0, -1];
   let happen: () => Promise<unknown> = async () => {};
@@ -96,32 +96,32 @@ async function openTwo() {
 
 interface Scene {
   readonly name: string;
-  /** Before anything is known. */
+  /** Changes made before the publisher caches anything. */
   readonly first?: readonly Change[];
-  /** What the publisher has seen before, from which exchange. */
+  /** The exchanges whose routes the publisher has cached. */
   readonly known: readonly ExchangeEntry[];
   readonly changes: readonly Change[];
 }
 
 const SCENES: readonly Scene[] = [
   {
-    name: 'a chain bound from its far end, of which all was known empty',
+    name: 'a chain bound from its far end, with every exchange cached as empty',
     known: [E0, E1],
     changes: [bind(E1, Q), bind(E0, to(E1)), bind(E0, to(E2)), unbind(E0, to(E2))],
   },
   {
-    name: 'a chain bound while nothing was known',
+    name: 'a chain bound with nothing cached',
     known: [],
     changes: [bind(E0, Q), bind(E1, R), bind(E0, to(E1))],
   },
   {
-    name: 'a loop that is opened',
+    name: 'a cycle that is broken',
     first: [bind(E1, to(E0)), bind(E0, to(E1)), bind(E1, Q)],
     known: [E0],
     changes: [unbind(E0, to(E1)), bind(E0, R), bind(E0, to(E1))],
   },
   {
-    name: 'an exchange deleted and created again, with as many changes as before',
+    name: 'an exchange that is recreated with the same revision',
     first: [bind(E1, Q), bind(E0, to(E1))],
     known: [E0],
     changes: [
@@ -133,14 +133,14 @@ const SCENES: readonly Scene[] = [
   },
 ];
 
-/** What a publish that nothing comes between would reach after so many of the changes. */
+/** Returns the streams that an uninterrupted publish reaches after this many changes. */
 async function reachedAfter({ first = [], changes }: Scene, count: number) {
   const { others, route } = await openTwo();
   for (const change of [...first, ...changes.slice(0, count)]) await change(others);
   return await route();
 }
 
-/** So many changes before the publish begins, up to so many before this read of it. */
+/** `begun` changes precede the publish, and those up to `ended` precede its read number `read`. */
 interface Interruption {
   readonly begun: number;
   readonly ended: number;
@@ -158,7 +158,7 @@ function interruptions(changes: number): readonly Interruption[] {
   );
 }
 
-/** Undefined when the publish ended before that read. */
+/** Returns undefined if the publish ended before that read. */
 async function routeDuring({ first = [], known, changes }: Scene, interruption: Interruption) {
   const { begun, ended, read } = interruption;
   const { stopped, route, publisher, others } = await openTwo();
@@ -172,7 +172,7 @@ async function routeDuring({ first = [], known, changes }: Scene, interruption: 
   return stopped.reads() <= read && ended > begun ? undefined : found;
 }
 
-/** All that was reached at every moment, and nothing that was at none. */
+/** Expects every stream that was always reachable, and none that never was. */
 function expectBetween(found: readonly string[], during: readonly (readonly string[])[]): void {
   const always = (during[0] ?? []).filter((one) => during.every((names) => names.includes(one)));
   const never = found.filter((one) => !during.some((names) => names.includes(one)));
@@ -184,7 +184,7 @@ describe.each(SCENES)('$name', (scene) => {
   const { first = [], known, changes } = scene;
   const moments = Array.from({ length: changes.length + 1 }, (_, at) => at);
 
-  test('X7: is routed by as it was between the beginning and the end', async () => {
+  test('X7: a concurrent publish uses the bindings from between its start and its end', async () => {
     const reached: (readonly string[])[] = [];
     for (const count of moments) reached.push(await reachedAfter(scene, count));
     let looked = 0;
@@ -197,7 +197,7 @@ describe.each(SCENES)('$name', (scene) => {
     expect(looked).toBeGreaterThan(20);
   });
 
-  test('X7: and the next publish is routed by all of it', async () => {
+  test('X7: the next publish uses all of the changes', async () => {
     const last = await reachedAfter(scene, changes.length);
     for (let read = 0; read < 8; read++) {
       const { stopped, route, publisher, others } = await openTwo();

@@ -1,4 +1,4 @@
-/** Changes of groups whose answer is lost, or that others come before (PROTOCOL R15, R14). */
+/** Group changes with lost responses or concurrent writers (PROTOCOL R15, R14). */
 import { describe, expect, test } from 'vitest';
 import type { Table, TransactionStep, UpdateRequest } from '../../../lib/aws/shared/table.ts';
 import { leasePartition } from '../../../lib/aws/shared/table-key.ts';
@@ -27,7 +27,7 @@ async function openGroup() {
   return { store, steps, key: await steps.create('g') };
 }
 
-/** Another process whose updates of the hot item lose their answers, having taken effect or not. */
+/** Returns another process that loses the responses to its hot item updates, applied or not. */
 function losing(store: MemoryAws, takesEffect: boolean): MemoryAws {
   return store.another({
     table: (table): Table => ({
@@ -55,24 +55,24 @@ async function changeBy(
   return await groups.change(key, change);
 }
 
-describe('an answer that is lost', () => {
+describe('after a lost response', () => {
   const claim = claimOf(1, [0, 10], { request: hashOf(7) });
   const structure = structureOf({ epoch: 1, version: 0 }, { claimed: at(10) });
   const claiming = { structure, members: [memberOf(1)], claims: [{ after: claim }] };
 
-  test('S4: a claim that is there was made', async () => {
+  test('S4: a claim that is present counts as applied', async () => {
     const { store, steps, key } = await openGroup();
     const outcome = await changeBy(losing(store, true), key, claiming);
     expect(outcome).toEqual({ kind: 'done', state: await steps.state(key), isInferred: true });
   });
 
-  test('S4: of one that is not there nobody can tell, as it may still come', async () => {
+  test('S4: an absent claim has an unknown outcome, because it may still arrive', async () => {
     const { store, key } = await openGroup();
     const lost = changeBy(losing(store, false), key, claiming);
     await expect(lost).rejects.toMatchObject({ sideEffects: 'possible' });
   });
 
-  test('S4: the claim of another who was first is not taken for it', async () => {
+  test("S4: another writer's claim is not mistaken for it", async () => {
     const { store, steps, key } = await openGroup();
     await steps.claim(key, claimOf(1, [0, 10], { request: hashOf(8) }));
     const lost = changeBy(losing(store, true), key, claiming);
@@ -82,10 +82,10 @@ describe('an answer that is lost', () => {
   test.each([
     ['a settlement', { settled: [{ n: 1, hash: hashOf(3) }] }],
     [
-      'one with rows',
+      'a settlement with rows',
       { settled: [{ n: 1, hash: hashOf(3) }], rows: [{ after: rowOf([3, 5], { failures: 1 }) }] },
     ],
-  ])('S3: %s that is remembered took effect', async (_what, rest) => {
+  ])('S3: %s whose hash is recorded counts as applied', async (_what, rest) => {
     const { store, steps, key } = await openGroup();
     await steps.claim(key, claim);
     const settling = { claims: [{ before: claim }], ...rest };
@@ -95,7 +95,7 @@ describe('an answer that is lost', () => {
     expect((await again).kind).toBe('done');
   });
 
-  test('S5: of a claim that only ended nothing tells who ended it', async () => {
+  test('S5: a claim that ended without a hash has an unknown outcome', async () => {
     const { store, steps, key } = await openGroup();
     await steps.claim(key, claim);
     const ending = { claims: [{ before: claim }], rows: [{ after: rowOf([0, 10]) }] };
@@ -103,7 +103,7 @@ describe('an answer that is lost', () => {
     await expect(lost).rejects.toMatchObject({ sideEffects: 'possible' });
   });
 
-  test('T13: of a group that is gone nothing can be told', async () => {
+  test('T13: a change to a deleted group has an unknown outcome', async () => {
     const { store, steps, key } = await openGroup();
     await (await steps.groups()).remove(key);
     const lost = changeBy(losing(store, false), key, claiming);
@@ -111,10 +111,10 @@ describe('an answer that is lost', () => {
   });
 });
 
-describe('work that is noted', () => {
+describe('a lease check', () => {
   const noting = { structure: structureOf({ epoch: 1, version: 0 }, { leaseDueMs: 9_000 }) };
 
-  test('S5: is noted before what makes it necessary', async () => {
+  test('S5: is scheduled before the change that needs it', async () => {
     const { store, key } = await openGroup();
     const dying = store.another({
       table: (table): Table => ({
@@ -129,7 +129,7 @@ describe('work that is noted', () => {
     expect(await store.groups.dueLeases(10_000, 10)).toMatchObject([{ ...key, dueMs: 9_000 }]);
   });
 
-  test('S5: is nothing that maintenance looks at', async () => {
+  test('S5: is ignored by regular maintenance', async () => {
     const { store, key } = await openGroup();
     expect((await changeBy(store, key, noting)).kind).toBe('done');
     await store.clock.advance(3_600_000);
@@ -137,7 +137,7 @@ describe('work that is noted', () => {
     expect(keysOf(store, leasePartition(0).charAt(0))).toHaveLength(1);
   });
 
-  test('S5: of 5 000 groups the first due come first', async () => {
+  test('S5: is listed in due order among 5 000 groups', async () => {
     const { store, key } = await openGroup();
     for (let n = 1; n <= 5_000; n++) {
       const groupId = n.toString(16).padStart(32, '0') as never;
@@ -156,7 +156,7 @@ describe('work that is noted', () => {
 describe('rows', () => {
   const twoRows = { rows: [{ after: rowOf([1, 2]) }, { after: rowOf([3, 4]) }] };
 
-  test('S6: are one transaction with the item that counts their changes', async () => {
+  test('S6: are written in one transaction with the item that counts their changes', async () => {
     const { store, key } = await openGroup();
     const sent: (readonly TransactionStep[])[] = [];
     const counting = store.another({
@@ -173,13 +173,13 @@ describe('rows', () => {
     expect(sent.map((steps) => steps.length)).toEqual([2, 3]);
   });
 
-  test('S6: one that is written twice was planned from a torn read, and is refused', async () => {
+  test('S6: that are written twice come from a torn read, and are a conflict', async () => {
     const { store, key } = await openGroup();
     const rows = [{ after: rowOf([1, 2]) }, { after: rowOf([1, 3]) }];
     expect(await changeBy(store, key, { rows })).toEqual({ kind: 'conflict' });
   });
 
-  test('S6: more than a transaction holds are a fault of who plans', async () => {
+  test('S6: beyond the transaction limit are a planning error', async () => {
     const { store, key } = await openGroup();
     const rows = Array.from({ length: 91 }, (_, n) => ({ after: rowOf([2 * n, 2 * n + 1]) }));
     await expect(changeBy(store, key, { rows })).rejects.toThrow('91 rows');

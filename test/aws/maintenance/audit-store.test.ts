@@ -1,4 +1,4 @@
-/** What an audit of a bucket and a table tells of each kind of damage, and that it changes nothing. */
+/** An audit of a bucket and a table reports each kind of damage, and changes nothing. */
 import { describe, expect, test } from 'vitest';
 import { createAwsContext } from '../../../lib/aws/create-context.ts';
 import { createAwsAudit } from '../../../lib/aws/maintenance/audit-store.ts';
@@ -12,7 +12,7 @@ import { at, batchOfSize, idOf, streamName } from '../../support/batches.ts';
 const HOUR_MS = 3_600_000;
 const NEVER = new AbortController().signal;
 
-/** Segments [0, 20) and [20, 40), packed if wanted, and [40, 50), of 10 messages an object. */
+/** Segments [0, 20) and [20, 40), optionally packed, and [40, 50), with 10 messages per object. */
 async function openStream(hours: number): Promise<MemoryAws> {
   const store = openMemoryAws();
   await createStream(store, { segment_max_bytes: 2_000 });
@@ -62,11 +62,11 @@ async function damage(store: MemoryAws, name: string): Promise<void> {
 }
 
 test.each([
-  ['as they were published', 0],
+  ['unpacked', 0],
   ['packed, with their chunks', 1],
-  ['packed alone', 4],
+  ['packed and collected', 4],
 ])(
-  'T14: of a sound store with segments %s tells nothing, and changes nothing',
+  'T14: an audit of an intact store with segments %s has no findings, and changes nothing',
   async (_how, hours) => {
     const store = await openStream(hours);
     const [items, names] = [store.table.items(), store.objects.names()];
@@ -77,7 +77,7 @@ test.each([
   },
 );
 
-test('T14: looks at what is retained, and leaves alone what is to be removed', async () => {
+test('T14: an audit checks retained data, and skips data that awaits removal', async () => {
   const store = await openStream(4);
   await store.log.trim(STREAM_ID, at(25));
   await store.catalog.create({
@@ -91,8 +91,8 @@ test('T14: looks at what is retained, and leaves alone what is to be removed', a
   expect(await audit(store)).toEqual({ findings: [], messages: 25 });
 });
 
-describe('finds', () => {
-  test('objects that are gone, each with its messages', async () => {
+describe('an audit finds', () => {
+  test('missing objects, each with its offset range', async () => {
     const store = await openStream(4);
     const [piece = ''] = named(store, '/s/');
     const [chunk = ''] = named(store, '/c/');
@@ -107,7 +107,7 @@ describe('finds', () => {
     });
   });
 
-  test.each([['/s/'], ['/c/']])('damaged bytes of an object below %s', async (part) => {
+  test.each([['/s/'], ['/c/']])('corrupt bytes in an object under %s', async (part) => {
     const store = await openStream(4);
     const [name = ''] = named(store, part);
     await damage(store, name);
@@ -118,7 +118,7 @@ describe('finds', () => {
     });
   });
 
-  test('messages that nothing refers to', async () => {
+  test('offsets without metadata', async () => {
     const store = await openStream(4);
     await store.table.delete({ key: { k: `G${STREAM_ID}`, s: '0000000000000020' } }, 'once');
 
@@ -126,7 +126,7 @@ describe('finds', () => {
     expect(findings).toEqual([{ kind: 'hole', what: expect.stringContaining('[20, 40)') }]);
   });
 
-  test('an item that is damaged, and goes on with other streams', async () => {
+  test('a corrupt item, and continues with other streams', async () => {
     const store = await openStream(4);
     const other = { name: streamName('t'), streamId: idOf(7), settings: {}, createdMs: 1 };
     await store.catalog.create(other);
@@ -145,7 +145,7 @@ describe('finds', () => {
     expect(messages).toBe(3);
   });
 
-  test('objects that nothing refers to, once they are old enough', async () => {
+  test('unreferenced objects, once they are old enough', async () => {
     const store = await openStream(4);
     const [name = ''] = named(store, '/c/');
     const ofThis = name.replace(/.{4}$/, 'ZZZZ');

@@ -13,11 +13,11 @@ const NOTHING = { done: 0, failed: 0, overdueMs: 0, trimmed: [] };
 const run = (store: MemoryAws) => store.maintenance.run(NEVER);
 const keys = ({ table }: MemoryAws) =>
   table.items().map(({ k, s }) => [k, s].map((key) => (key && 'S' in key ? key.S : '')).join(' '));
-/** Without the notes of what is to be done. */
+/** Excludes task items. */
 const ofStream = (store: MemoryAws) =>
   keys(store).filter((key) => key.includes(STREAM_ID) && !key.startsWith('D'));
 
-/** Segments [0, 20), [20, 40), [40, 50), of 10 messages of 100 bytes an object. */
+/** Segments [0, 20), [20, 40) and [40, 50), with 10 messages of 100 bytes per object. */
 async function publishSegments(store: MemoryAws): Promise<void> {
   await createStream(store, { segment_max_bytes: 2_000 });
   for (let n = 0; n < 5; n++) {
@@ -26,15 +26,15 @@ async function publishSegments(store: MemoryAws): Promise<void> {
   }
 }
 
-test('a store of which nothing is due has nothing to do, and says so', async () => {
+test('a run with nothing due reports no work', async () => {
   const store = openMemoryAws();
   await publishSegments(store);
 
   expect(await run(store)).toEqual(NOTHING);
 });
 
-describe('what was dropped', () => {
-  test('is kept for an hour, then its items and objects go, and no other', async () => {
+describe('dropped data', () => {
+  test('is kept for an hour, then exactly its items and objects are deleted', async () => {
     const store = openMemoryAws();
     await publishSegments(store);
     const [items, objects] = [ofStream(store), store.objects.names()];
@@ -55,7 +55,7 @@ describe('what was dropped', () => {
     expect(await run(store)).toEqual(NOTHING);
   });
 
-  test('of a segment that was still open then is removed when it has ended', async () => {
+  test('in the active segment is removed once that is sealed', async () => {
     const store = openMemoryAws();
     await publishSegments(store);
     const next = () => append(batchOfSize(10, 100), { timeMs: store.clock.nowMs() });
@@ -63,7 +63,7 @@ describe('what was dropped', () => {
     await store.log.trim(STREAM_ID, 'next');
     await store.clock.advance(2 * HOUR_MS);
     await run(store);
-    // The open segment stays until it has ended, though nothing of it is retained.
+    // The active segment stays until it is sealed, although none of it is retained.
     expect(store.objects.names()).toHaveLength(2);
     await publish(store, next());
     await store.clock.advance(2 * HOUR_MS);
@@ -73,7 +73,7 @@ describe('what was dropped', () => {
     expect(store.objects.names()).toHaveLength(1);
   });
 
-  test('of many trims within an hour is one piece of work', async () => {
+  test('from many trims within an hour is one task', async () => {
     const store = openMemoryAws();
     await publishSegments(store);
     for (let before = 1; before <= 30; before++) await store.log.trim(STREAM_ID, at(before));
@@ -81,7 +81,7 @@ describe('what was dropped', () => {
     expect(keys(store).filter((key) => /^D\d [0-9a-f]{12}d/.test(key))).toHaveLength(1);
   });
 
-  test('of a stream that is gone by then is nothing', async () => {
+  test('needs no work once its stream is deleted', async () => {
     const store = openMemoryAws();
     await publishSegments(store);
     await store.log.trim(STREAM_ID, at(25));
@@ -96,14 +96,14 @@ describe('what was dropped', () => {
 });
 
 describe('a deleted stream', () => {
-  test('T13: leaves nothing, and its grave stays for a week', async () => {
+  test('T13: leaves only its tombstone, which stays for a week', async () => {
     const store = openMemoryAws();
     await publishSegments(store);
     const publisher = { name: publisherName('p'), ids: [1] };
     await publish(store, append(['x'], { publisher }));
     await store.clock.advance(5_000);
     await store.catalog.remove(STREAM, STREAM_ID);
-    // Two segments that ended, a sweep, and one that finds nothing any more.
+    // Two sealed segments, a sweep, and a second sweep that finds nothing.
     expect(await run(store)).toMatchObject({ done: 4, failed: 0 });
     expect(keys(store)).toEqual([`X ${STREAM_ID}`]);
     expect(store.objects.names()).toEqual([]);
@@ -116,7 +116,7 @@ describe('a deleted stream', () => {
     expect(keys(store)).toEqual([]);
   });
 
-  test('T13: what arrives late is swept too', async () => {
+  test('T13: has late uploads swept too', async () => {
     const store = openMemoryAws();
     await publishSegments(store);
     const [late = ''] = store.objects.names();
@@ -131,7 +131,7 @@ describe('a deleted stream', () => {
     expect(store.objects.names()).toEqual([]);
   });
 
-  test('one of which a grave says that it is gone, and is not, is never swept', async () => {
+  test('is never swept if it still exists despite its tombstone', async () => {
     const store = openMemoryAws();
     await publishSegments(store);
     const [before, objects] = [ofStream(store), store.objects.names()];
@@ -145,10 +145,10 @@ describe('a deleted stream', () => {
   });
 });
 
-describe('a stream that a publish was to create', () => {
+describe('a stream created by a publish', () => {
   const creating = () => append(['a'], { createAs: STREAM_ID });
 
-  test('P12: has no grave once it is there', async () => {
+  test('P12: has no tombstone once it exists', async () => {
     const store = openMemoryAws();
     await publish(store, creating());
     await store.clock.advance(2 * HOUR_MS);
@@ -157,7 +157,7 @@ describe('a stream that a publish was to create', () => {
     expect(await store.log.tail(STREAM)).toMatchObject({ next: 1 });
   });
 
-  test('P12: leaves nothing when it never came to be', async () => {
+  test('P12: leaves nothing when its creation fails', async () => {
     const store = openMemoryAws({
       table: (table) => ({
         ...table,
@@ -177,7 +177,7 @@ describe('a stream that a publish was to create', () => {
     expect(keys(store)).toEqual([]);
   });
 
-  test('P12: cannot come to be any more once it was swept', async () => {
+  test('P12: cannot be created by a late transaction after its sweep', async () => {
     const waiting = Promise.withResolvers<void>();
     const store = openMemoryAws({
       table: (table) => ({
@@ -199,8 +199,8 @@ describe('a stream that a publish was to create', () => {
   });
 });
 
-describe('what was cancelled', () => {
-  test('P7: leaves the tail when nobody can mean it any more', async () => {
+describe('a cancelled commit id', () => {
+  test('P7: is removed from the tail once its commit can no longer arrive', async () => {
     const store = openMemoryAws();
     await createStream(store);
     await publish(store, append(['a']));
@@ -230,8 +230,8 @@ describe('what was cancelled', () => {
   });
 });
 
-describe('a tail that could not be spilled', () => {
-  test('is spilled later, and the publish was told nothing of it', async () => {
+describe('a tail whose spill failed', () => {
+  test('is spilled later, without failing the publish', async () => {
     const store = openMemoryAws();
     await createStream(store);
     const failing = store.another({
@@ -255,7 +255,7 @@ describe('a tail that could not be spilled', () => {
 });
 
 describe('a run', () => {
-  test('goes on when one piece of work fails, and says how long that is overdue', async () => {
+  test('continues when one task fails, and reports how overdue it is', async () => {
     const store = openMemoryAws({
       objects: (objects) => ({
         ...objects,
@@ -268,14 +268,14 @@ describe('a run', () => {
     await store.clock.advance(3 * HOUR_MS);
     const report = await run(store);
 
-    // Segments that ended, which need no list.
+    // The tasks for sealed segments, which need no listing.
     expect(report).toMatchObject({ done: 2, failed: 1 });
     expect(report.overdueMs).toBeGreaterThan(HOUR_MS);
     expect(store.told).toEqual(['maintenance_failed']);
     expect(await run(store.another())).toMatchObject({ done: 1, failed: 0, overdueMs: 0 });
   });
 
-  test('ends when it is told to', async () => {
+  test('stops when aborted', async () => {
     const store = openMemoryAws();
     await publishSegments(store);
     await store.log.trim(STREAM_ID, at(25));

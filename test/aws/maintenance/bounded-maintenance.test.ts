@@ -1,4 +1,4 @@
-/** How much one run of the maintenance takes upon itself, whatever the size of a stream. */
+/** The work of one maintenance run is bounded, whatever the size of a stream. */
 import { expect, test } from 'vitest';
 import type { Table } from '../../../lib/aws/shared/table.ts';
 import { append, createStream, publish, STREAM, STREAM_ID } from '../../contract/contract-steps.ts';
@@ -8,7 +8,7 @@ import { at, batchOfSize } from '../../support/batches.ts';
 const HOUR_MS = 3_600_000;
 const NEVER = new AbortController().signal;
 
-/** A segment of 10 objects, and behind it one of many, three seconds apart. */
+/** A segment of 10 objects, followed by one of many objects three seconds apart. */
 async function openStream(objects: number): Promise<MemoryAws> {
   const store = openMemoryAws();
   await createStream(store, { segment_max_bytes: 1_000 });
@@ -23,9 +23,9 @@ async function openStream(objects: number): Promise<MemoryAws> {
   return store;
 }
 
-test('objects are looked for where something was dropped, not in all that a stream holds', async () => {
+test('collection lists only the dropped range of objects, not the whole stream', async () => {
   const store = await openStream(3_000);
-  // Of a publish that came to nothing, among what was dropped.
+  // An orphan from a failed publish, within the dropped range.
   const [name = ''] = store.objects.names();
   await store.objects.put(name.replace(/.{4}$/, 'ZZZZ'), Uint8Array.of(1));
   await store.log.trim(STREAM_ID, at(10));
@@ -37,7 +37,7 @@ test('objects are looked for where something was dropped, not in all that a stre
   expect(store.objects.calls.list - before).toBeLessThanOrEqual(3);
 });
 
-test('work that only a newer version knows is left to it', async () => {
+test('a task of an unknown kind is left for a newer version', async () => {
   const store = await openStream(1);
   const item = {
     k: { S: 'D1' },
@@ -55,7 +55,7 @@ test('work that only a newer version knows is left to it', async () => {
   expect(store.table.items()).toContainEqual(item);
 });
 
-test('work that is under way ends at once when it is told to, and goes on where it was', async () => {
+test('a running task stops immediately on abort, and resumes in the next run', async () => {
   const ending = new AbortController();
   const interrupting = (table: Table): Table => ({
     ...table,
@@ -69,7 +69,7 @@ test('work that is under way ends at once when it is told to, and goes on where 
   const objects = store.objects.names();
   const stopped = store.another({ table: interrupting });
 
-  // The segment that ended is no work any more.
+  // The sealed segment's task has nothing left to do.
   expect(await stopped.maintenance.run(ending.signal)).toMatchObject({ done: 1, failed: 0 });
   expect(store.objects.names()).toEqual(objects);
   expect(stopped.told).toEqual([]);

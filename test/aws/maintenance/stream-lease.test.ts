@@ -1,4 +1,4 @@
-/** A lease saves work; nothing goes by it alone. */
+/** A lease only avoids duplicate work. Correctness never depends on it. */
 import { expect, test } from 'vitest';
 import type { Objects } from '../../../lib/aws/shared/objects.ts';
 import type { Table } from '../../../lib/aws/shared/table.ts';
@@ -19,7 +19,7 @@ import {
 const LEASE_MS = 60_000;
 const everyOffset = (count: number) => Array.from({ length: count }, (_, offset) => offset);
 
-/** Two segments that ended, and one who is at the first piece, and waits. */
+/** Two sealed segments, and a maintainer that is blocked at the first piece. */
 async function openPacking() {
   const waiting = Promise.withResolvers<void>();
   const begun = Promise.withResolvers<void>();
@@ -45,7 +45,7 @@ async function openPacking() {
   return { store, finish };
 }
 
-test('another maintainer leaves what one is at, and comes again', async () => {
+test('a second maintainer skips a leased stream, and returns later', async () => {
   const { store, finish } = await openPacking();
   const gets = store.objects.calls.get;
   expect(await maintain(store)).toMatchObject({ failed: 0 });
@@ -59,7 +59,7 @@ test('another maintainer leaves what one is at, and comes again', async () => {
   expect(store.objects.calls.put).toBe(41 + 2);
 });
 
-test('one that outstayed its lease changes nothing: what others packed stays', async () => {
+test('a maintainer whose lease expired does not overwrite what others packed', async () => {
   const { store, finish } = await openPacking();
   await maintain(store);
   await store.clock.advance(LEASE_MS + 1);
@@ -71,7 +71,7 @@ test('one that outstayed its lease changes nothing: what others packed stays', a
   expect(await finish()).toMatchObject({ failed: 0 });
   expect(await segmentItems(store)).toEqual(segments);
   expect(await walk(store.another(), 1_000)).toEqual(everyOffset(41));
-  // Its own piece is nobody's, and goes.
+  // Its own piece is unreferenced, and is collected.
   expect(objectsOf(store, 'pieces')).toHaveLength(3);
   await collectAll(store);
   await collectAll(store);
@@ -79,7 +79,7 @@ test('one that outstayed its lease changes nothing: what others packed stays', a
   expect(await walk(store.another(), 1_000)).toEqual(everyOffset(41));
 });
 
-test('one that wakes up after its id was passed over changes nothing', async () => {
+test('a maintainer that resumes after its piece id was fenced changes nothing', async () => {
   const { store, finish } = await openPacking();
   await maintain(store);
   await store.clock.advance(LEASE_MS + 1);
@@ -93,7 +93,7 @@ test('one that wakes up after its id was passed over changes nothing', async () 
   expect(await walk(store.another(), 1_000)).toEqual(everyOffset(41));
 });
 
-test('one that wakes up when its piece was collected changes nothing', async () => {
+test('a maintainer that resumes after its piece was collected changes nothing', async () => {
   const waiting = Promise.withResolvers<void>();
   const begun = Promise.withResolvers<void>();
   const slow = (table: Table): Table => ({
@@ -109,7 +109,7 @@ test('one that wakes up when its piece was collected changes nothing', async () 
   await store.clock.advance(SOON_MS);
   const slowRun = maintain(store.another({ table: slow }));
   await begun.promise;
-  // One that can pack nothing itself.
+  // A process that cannot pack anything itself.
   const blind = (objects: Objects): Objects => ({ ...objects, get: async () => undefined });
   const other = store.another({ objects: blind });
   await other.log.trim(STREAM_ID, at(1));
@@ -121,7 +121,7 @@ test('one that wakes up when its piece was collected changes nothing', async () 
   expect(await walk(store.another(), 1_000)).toEqual(everyOffset(21).slice(1));
 });
 
-test('the lease of one that failed is no lease any more', async () => {
+test('a maintainer that fails releases its lease', async () => {
   const store = openMemoryAws();
   await publishSegments(store, 21, { inSegment: 20 });
   const failing = (objects: Objects): Objects => ({

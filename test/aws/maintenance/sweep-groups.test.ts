@@ -1,4 +1,4 @@
-/** What is left of groups that are gone, and of seeks that nobody ended (PROTOCOL R10, R15). */
+/** Cleaning up after deleted groups and unfinished seeks (PROTOCOL R10, R15). */
 import { describe, expect, test } from 'vitest';
 import { rowItemKey } from '../../../lib/aws/groups/row-item.ts';
 import type { Table } from '../../../lib/aws/shared/table.ts';
@@ -35,8 +35,8 @@ async function maintainFor(store: MemoryAws, days: number) {
   }
 }
 
-describe('groups that are gone', () => {
-  test('T13: go with their stream, and what is written of them late', async () => {
+describe('deleted groups', () => {
+  test('T13: are swept with their stream, including late writes', async () => {
     const { store, keys } = await openGroups(Array.from({ length: 40 }, (_, n) => `g${n}`));
     await store.catalog.remove(STREAM, STREAM_ID);
     await maintain(store);
@@ -54,7 +54,7 @@ describe('groups that are gone', () => {
     expect(store.told).toEqual([]);
   });
 
-  test('S1: one that is deleted leaves the others as they are', async () => {
+  test('S1: are swept without affecting the others', async () => {
     const { store, steps, keys } = await openGroups(['g', 'h']);
     const [g, h] = keys;
     if (g === undefined || h === undefined) throw new Error('no group');
@@ -69,7 +69,7 @@ describe('groups that are gone', () => {
 });
 
 describe('a seek', () => {
-  /** Another process: what it meets at its calls, which may be its end. */
+  /** Returns another process that runs `meet` at each call, which may crash it. */
   const between = (store: MemoryAws, meet: (call: string, at: number) => Promise<void>) => {
     let calls = 0;
     return store.another({
@@ -89,7 +89,7 @@ describe('a seek', () => {
   const ended = new StoreError('it ends here', { kind: 'unavailable', sideEffects: 'none' });
 
   test.each(['query', 'update'])(
-    'S12: that was left at its %s is ended by the next',
+    'S12: that crashed at its %s is finished by the next reader',
     async (end) => {
       const { store, steps, keys } = await openGroups(['g']);
       const [key] = keys;
@@ -108,13 +108,13 @@ describe('a seek', () => {
     },
   );
 
-  test('S12: finds what is redriven while it looks', async () => {
+  test('S12: cuts rows that are redriven during its queries', async () => {
     const { store, steps, keys } = await openGroups(['g']);
     const [key] = keys;
     if (key === undefined) throw new Error('no group');
     const dead = rowOf([5, 9], { state: 'dead' });
     const other = between(store, async (call, at) => {
-      // Behind the look at what is dead, before that at what is open.
+      // After the query of dead rows, and before that of open rows.
       if (call === 'query' && at === 1) await steps.change(key, redrive);
     });
     const redrive = { rows: rowChanges([dead], [rowOf([5, 9])]) };
@@ -125,14 +125,14 @@ describe('a seek', () => {
     expect(await steps.rows(key, 'dead')).toEqual([]);
   });
 
-  test('S12: one that comes late takes nothing from what came after', async () => {
+  test('S12: that stalls does not cut rows of a later epoch', async () => {
     const { store, steps, keys } = await openGroups(['g']);
     const [key] = keys;
     if (key === undefined) throw new Error('no group');
     const later = rowOf([7, 8], { epoch: 2 });
     const slow = between(store, async (call, at) => {
       if (call !== 'query' || at !== 0) return;
-      // Ended by another, who went on.
+      // Another process finishes the seek and continues.
       await steps.load(key);
       await steps.putRows(key, [later]);
     });

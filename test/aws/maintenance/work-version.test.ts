@@ -1,6 +1,6 @@
 /**
- * Work that is left for maintainers is forgotten by none of them, whoever comes between the item for it and what
- * makes it necessary (PROTOCOL R14).
+ * A scheduled task is never lost, whatever happens between writing its item and the change that needs it (PROTOCOL
+ * R14).
  */
 import { describe, expect, test } from 'vitest';
 import { createAwsContext } from '../../../lib/aws/create-context.ts';
@@ -18,17 +18,17 @@ import { HOUR_MS, keysOf, maintain, publishSegments } from '../segments/segment-
 
 interface Creator {
   create(store: MemoryAws): Promise<unknown>;
-  /** By which it takes effect. */
+  /** Matches the update that applies the change. */
   readonly update: RegExp;
-  /** Of the items of its work. */
+  /** The letter in the keys of its task items. */
   readonly letter: string;
-  /** Whether that has been done. */
+  /** Whether the task has been done. */
   isDone(store: MemoryAws): Promise<boolean>;
 }
 
 const isRemoved = async (store: MemoryAws) => keysOf(store, `G${STREAM_ID}`).length === 0;
 
-/** What makes work necessary. */
+/** The operations that schedule a task. */
 const CREATORS: readonly (readonly [name: string, creator: Creator])[] = [
   [
     'a trim',
@@ -82,7 +82,7 @@ async function openSegment(store: MemoryAws): Promise<void> {
   await publish(store, append(batchOfSize(20, 100), { timeMs }));
 }
 
-/** Segments [0, 10) and [10, 20), with nothing left to be done, and the active one full. */
+/** Segments [0, 10) and [10, 20) with no pending tasks, and a full active segment. */
 async function openStream(): Promise<MemoryAws> {
   const store = openMemoryAws();
   await publishSegments(store, 30, { inSegment: 10 });
@@ -94,14 +94,14 @@ async function openStream(): Promise<MemoryAws> {
   return store;
 }
 
-/** Letters of the work that is left. */
+/** Returns the letters of the pending tasks. */
 function dueOf(store: MemoryAws): readonly string[] {
   return Array.from({ length: 8 }, (_, shard) => keysOf(store, `D${shard}`))
     .flat()
     .map((key) => key.charAt(12));
 }
 
-/** Another process, before whose first update of this kind something happens. */
+/** Returns another process that runs `before` ahead of its first matching update. */
 function interrupted(store: MemoryAws, update: RegExp, before: () => Promise<unknown>): MemoryAws {
   let isOver = false;
   const layer = (table: Table): Table => ({
@@ -118,7 +118,7 @@ function interrupted(store: MemoryAws, update: RegExp, before: () => Promise<unk
 }
 
 describe.each(CREATORS)('%s', (_name, { create, update, letter, isDone }) => {
-  test('leaves an item anew when a maintainer took the first one for nothing', async () => {
+  test('schedules its task again when a maintainer completed the first one too early', async () => {
     const store = await openStream();
     const late = interrupted(store, update, async () => {
       expect(dueOf(store)).toContain(letter);
@@ -126,16 +126,16 @@ describe.each(CREATORS)('%s', (_name, { create, update, letter, isDone }) => {
       await maintain(store);
       expect(dueOf(store)).not.toContain(letter);
     });
-    // As a process that has known the stream for long.
+    // Cache the tail, as a long-running process would have.
     await late.log.tail(STREAM);
     await create(late);
 
     expect(dueOf(store)).toContain(letter);
   });
 
-  test('is not forgotten by a maintainer that looked before it and ends behind it', async () => {
+  test('keeps its task when a maintainer reads before it and finishes after it', async () => {
     const store = await openStream();
-    // Both have known the stream for long.
+    // Both processes have the stream cached.
     const maintainer = await prepareMaintainer(store);
     let isOver = false;
     const late = store.another({
@@ -159,7 +159,7 @@ describe.each(CREATORS)('%s', (_name, { create, update, letter, isDone }) => {
   });
 });
 
-/** A maintainer that finds nothing to do, and stands still before it says so. */
+/** A maintainer that finds nothing to do, and pauses before it records that. */
 async function prepareMaintainer(store: MemoryAws) {
   const [reached, gate] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
   const slow = interrupted(store, /^SET #w = :ended$/, async () => {
@@ -180,7 +180,7 @@ async function prepareMaintainer(store: MemoryAws) {
   };
 }
 
-test('an item that was put again for the same time is not the one that was seen', async () => {
+test('a task item that is rewritten for the same time is not deleted under its old version', async () => {
   const store = await openStream();
   await store.log.trim(STREAM_ID, at(1));
   await store.clock.advance(3 * HOUR_MS);
@@ -191,7 +191,7 @@ test('an item that was put again for the same time is not the one that was seen'
       async delete(request, repeat) {
         if (!isOver && request.key.k.startsWith('D')) {
           isOver = true;
-          // Whoever leaves work for the same hour writes over the item.
+          // Any writer that schedules work for the same hour overwrites the item.
           const item = store.table.items().find(({ k }) => k && 'S' in k && k.S === request.key.k);
           if (item === undefined) throw new Error('no item');
           await table.put({ item: { ...item, v: { B: Uint8Array.of(1, 2, 3) } } }, 'harmless');
@@ -205,12 +205,12 @@ test('an item that was put again for the same time is not the one that was seen'
   });
   await maintain(slow);
 
-  // It was done once more by the same run, under what it saw then.
+  // The same run then processed the rewritten item under its new version.
   expect(survived).toBe(true);
   expect(dueOf(store)).toEqual([]);
 });
 
-test('each item has a version of its own', async () => {
+test('each write of a task item has a new version', async () => {
   const store = await openStream();
   const versions = new Set<string>();
   for (let before = 1; before <= 3; before++) {
@@ -222,7 +222,7 @@ test('each item has a version of its own', async () => {
   expect(versions.size).toBe(3);
 });
 
-test('T14: a collection goes no higher than its horizon, wherever it looks', async () => {
+test('T14: collection never deletes above its horizon, whatever range it lists', async () => {
   const store = await openStream();
   const { table, objects, clock } = store;
   const context = createAwsContext({
@@ -239,7 +239,7 @@ test('T14: a collection goes no higher than its horizon, wherever it looks', asy
   const young = encodeUlid(nowMs - 1, '0'.repeat(20));
   await objects.put(chunkObjectName({ streamId: STREAM_ID, ulid: young }), Uint8Array.of(1));
   const before = objects.names();
-  // A commit of it may still land, as the horizon is below.
+  // This object is above the horizon, so its commit may still arrive.
   await collectObjects(context, stream, {
     horizon: horizonAt(nowMs - HOUR_MS),
     chunksUpTo: horizonAt(nowMs),

@@ -1,4 +1,4 @@
-/** Publishers that leave the tail, and those that come back (PROTOCOL R9, SPEC D9). */
+/** Publishers that are evicted from the tail to the side item, and their return (PROTOCOL R9, SPEC D9). */
 import { describe, expect, test } from 'vitest';
 import { expressionInput } from '../../../lib/aws/sdk/dynamo-request.ts';
 import { mapOf } from '../../../lib/aws/shared/attribute.ts';
@@ -22,7 +22,7 @@ async function openStream(): Promise<MemoryAws> {
   return store;
 }
 
-/** Publishers with one message each, under id 100, oldest first. */
+/** Publishes one message with id 100 for each name, oldest first. */
 async function publishAll(store: MemoryAws, names: readonly string[]): Promise<void> {
   for (const name of names) await publish(store, by(name, 100));
 }
@@ -30,7 +30,7 @@ async function publishAll(store: MemoryAws, names: readonly string[]): Promise<v
 const numbered = (count: number, from = 0) =>
   Array.from({ length: count }, (_, n) => `p${String(from + n).padStart(3, '0')}`);
 
-/** The publishers that an item holds. */
+/** Returns the publishers stored in an item. */
 function entries(store: MemoryAws, kind: 'T' | 'V'): Item {
   const item = store.table.items().find(({ k, p }) => k && 'S' in k && k.S.startsWith(kind) && p);
   return item === undefined ? {} : mapOf(item, 'p');
@@ -38,7 +38,7 @@ function entries(store: MemoryAws, kind: 'T' | 'V'): Item {
 
 const held = (store: MemoryAws, kind: 'T' | 'V') => Object.keys(entries(store, kind)).length;
 
-/** Another process, which cannot write side items: nobody ever leaves the tail. */
+/** Returns another process that cannot write side items, so that it never evicts from the tail. */
 const withoutSide = (store: MemoryAws) => store.another({ table: withoutSideItems });
 
 function withoutSideItems(table: Table): Table {
@@ -51,7 +51,7 @@ function withoutSideItems(table: Table): Table {
 }
 
 describe('a tail with many publishers', () => {
-  test('D9: lets the least recent leave together', async () => {
+  test('D9: evicts the least recent ones together', async () => {
     const store = await openStream();
     await publishAll(store, numbered(31));
     expect([held(store, 'T'), held(store, 'V')]).toEqual([31, 0]);
@@ -63,9 +63,9 @@ describe('a tail with many publishers', () => {
   });
 
   test.each([
-    ['the process that knows all', false],
-    ['a process that knows nothing', true],
-  ])('D1: judges those that left as before, by %s', async (_who, isCold) => {
+    ['a warm process', false],
+    ['a cold process', true],
+  ])('D1: still deduplicates evicted publishers, in %s', async (_who, isCold) => {
     const store = await openStream();
     await publishAll(store, numbered(40));
     const reader = isCold ? store.another() : store;
@@ -80,7 +80,7 @@ describe('a tail with many publishers', () => {
     });
   });
 
-  test('D1: a process whose knowledge is old stores nothing twice', async () => {
+  test('D1: stores nothing twice from a process with a stale cache', async () => {
     const store = await openStream();
     const old = store.another();
     await publish(old, by('p', 1));
@@ -95,11 +95,11 @@ describe('a tail with many publishers', () => {
     ]);
   });
 
-  test('D9: one that was forgotten begins anew, and is not taken for what it was', async () => {
+  test('D9: lets a fully evicted publisher start afresh, ignoring its old entry', async () => {
     const store = await openStream();
     await publishAll(store, ['p', ...numbered(PUBLISHERS_PER_STREAM_MAX)]);
     expect(await publish(store, by('p', 1))).toMatchObject([{ kind: 'stored' }]);
-    // It leaves the tail again, into the item that may still hold its old entry.
+    // It is evicted again, into the side item that may still have its old entry.
     await publishAll(store, numbered(40, 300));
 
     expect(await publish(store, by('p', 2), by('p', 1))).toMatchObject([
@@ -108,7 +108,7 @@ describe('a tail with many publishers', () => {
     ]);
   });
 
-  test('D9: remembers as many as it must, and no more than fit an item', async () => {
+  test('D9: keeps the latest 255 publishers, and bounds the side item', async () => {
     const store = await openStream();
     await publishAll(store, numbered(400));
     const query = { prefix: '', startAfter: '', limit: 1_000 };
@@ -120,7 +120,7 @@ describe('a tail with many publishers', () => {
     expect(held(store, 'V')).toBeLessThanOrEqual(PUBLISHERS_PER_STREAM_MAX);
   });
 
-  test('D9: lets the least recent leave, also when more than can leave together were held up', async () => {
+  test('D9: evicts the least recent ones after a backlog larger than one eviction', async () => {
     const store = await openStream();
     await publishAll(withoutSide(store), numbered(160));
     expect([held(store, 'T'), held(store, 'V')]).toEqual([160, 0]);
@@ -131,7 +131,7 @@ describe('a tail with many publishers', () => {
     expect(held(store, 'T')).toBe(161 - 64);
   });
 
-  test('D2: judges all that a tail holds, if those are more than must be remembered', async () => {
+  test('D2: deduplicates every publisher in the tail, even beyond 255', async () => {
     const store = withoutSide(await openStream());
     await publishAll(store, numbered(PUBLISHERS_PER_STREAM_MAX + 5));
 
@@ -141,7 +141,7 @@ describe('a tail with many publishers', () => {
     ]);
   });
 
-  test('D1: 64 of them, with the greatest numbers there are, fit the limits of one update', async () => {
+  test('D1: fits 64 publishers with the largest numbers in one update', async () => {
     const store = await openStream();
     const [token, epoch] = ['t'.repeat(255), Number.MAX_SAFE_INTEGER];
     await store.log.setFencingToken(STREAM_ID, token);
@@ -169,7 +169,7 @@ describe('a tail with many publishers', () => {
     expect(held(store, 'T')).toBe(64);
   });
 
-  test('D9: an eviction that is interrupted between its steps blocks nobody', async () => {
+  test('D9: is not blocked by an interrupted eviction', async () => {
     const store = await openStream();
     await publishAll(store, numbered(31));
     const crashing = store.another({

@@ -1,4 +1,4 @@
-/** Commits whose answer is lost: what is found to have become of them, and what is done then (PROTOCOL R1). */
+/** Commits whose response is lost: determining the outcome, and recovering (PROTOCOL R1). */
 import { describe, expect, test } from 'vitest';
 import type { Table, UpdateRequest } from '../../../lib/aws/shared/table.ts';
 import { StoreError } from '../../../lib/ports/store-error.ts';
@@ -16,7 +16,7 @@ import { publisherName, streamName } from '../../support/batches.ts';
 const LOST = new StoreError('no answer', { kind: 'timeout', sideEffects: 'possible' });
 const isCommit = ({ update }: UpdateRequest) => update.includes('list_append(#r');
 
-/** The first commit gets no answer; `happens` says when it takes effect, if at all. */
+/** Drops the response to the first commit. `happens` decides when the commit applies, if at all. */
 function losingFirst(happens: (commit: () => Promise<unknown>) => Promise<void>) {
   let isFirst = true;
   return (table: Table): Table => ({
@@ -45,8 +45,8 @@ async function openStream(): Promise<MemoryAws> {
   return store;
 }
 
-describe('an unnamed publish', () => {
-  test('P7: that took effect is answered with its offsets', async () => {
+describe('an unnamed publish with a lost response', () => {
+  test('P7: returns its offsets when it was applied', async () => {
     const store = await openStream();
     const losing = store.another({ table: losingFirst(async (commit) => void (await commit())) });
 
@@ -55,7 +55,7 @@ describe('an unnamed publish', () => {
     expect(outcomes(losing)).toEqual(['stored']);
   });
 
-  test('P7: that never took effect is stored by a second try, under another id', async () => {
+  test('P7: is retried under a new id when it was not applied', async () => {
     const store = await openStream();
     const losing = store.another({ table: losingFirst(async () => {}) });
 
@@ -65,7 +65,7 @@ describe('an unnamed publish', () => {
     expect(outcomes(losing)).toEqual(['absent']);
   });
 
-  test('P7: that is still on its way can no longer take effect', async () => {
+  test('P7: cannot apply late once it is cancelled', async () => {
     const store = await openStream();
     let late: () => Promise<unknown> = async () => {};
     const losing = store.another({
@@ -79,7 +79,7 @@ describe('an unnamed publish', () => {
     expect(await all(store)).toEqual(['first', 'a']);
   });
 
-  test('P7: that took effect and was spilled is found in the index', async () => {
+  test('P7: is found in the index when it was applied and spilled', async () => {
     const store = await openStream();
     const losing = store.another({
       table: losingFirst(async (commit) => {
@@ -93,13 +93,13 @@ describe('an unnamed publish', () => {
     expect(outcomes(losing)).toEqual(['stored']);
   });
 
-  test('P7: of which nothing can be found out is told as possible, and not sent again', async () => {
+  test('P7: reports possible side effects and is not resent when its outcome is unknown', async () => {
     const store = await openStream();
     const losing = store.another({
       table: losingFirst(async (commit) => {
         await commit();
         for (let n = 0; n < 40; n++) await publish(store, append([`other ${n}`]));
-        // What the index held is dropped and removed before anybody looks.
+        // The index items are dropped and removed before recovery reads them.
         for (const item of store.table.items()) {
           const [k, s] = [item['k'], item['s']];
           if (k && s && 'S' in k && 'S' in s && k.S.startsWith('I')) {
@@ -115,7 +115,7 @@ describe('an unnamed publish', () => {
     expect(outcomes(losing)).toEqual(['unknown']);
   });
 
-  test('P7: whose stream is deleted meanwhile may have been stored', async () => {
+  test('P7: reports possible side effects when its stream is deleted concurrently', async () => {
     const store = await openStream();
 
     const losing = store.another({
@@ -130,7 +130,7 @@ describe('an unnamed publish', () => {
     });
   });
 
-  test('P7: many of them in a row find room among what is cancelled', async () => {
+  test('P7: keeps the set of cancelled ids bounded when it happens repeatedly', async () => {
     const store = await openStream();
     for (let n = 0; n < 12; n++) {
       const losing = store.another({ table: losingFirst(async () => {}) });
@@ -144,8 +144,8 @@ describe('an unnamed publish', () => {
   });
 });
 
-describe('a named publish', () => {
-  test('D1: that took effect is answered as stored, without a fence', async () => {
+describe('a named publish with a lost response', () => {
+  test('D1: is reported as stored when it was applied, without cancelling its id', async () => {
     const store = await openStream();
     const losing = store.another({ table: losingFirst(async (commit) => void (await commit())) });
 
@@ -154,7 +154,7 @@ describe('a named publish', () => {
     expect(store.table.items().some(({ c }) => c !== undefined)).toBe(false);
   });
 
-  test('D1: that lands after its repeat is refused by its id', async () => {
+  test('D1: is rejected by its publishing id when it arrives after its retry', async () => {
     const store = await openStream();
     let late: () => Promise<unknown> = async () => {};
     const losing = store.another({
@@ -168,7 +168,7 @@ describe('a named publish', () => {
     expect(await all(store)).toEqual(['first', 'a']);
   });
 
-  test('D1 P7: that may still land is possible when its repeat fails', async () => {
+  test('D1 P7: reports possible side effects when its retry fails', async () => {
     const store = await openStream();
     let commits = 0;
     const losing = store.another({
@@ -188,7 +188,7 @@ describe('a named publish', () => {
     });
   });
 
-  test('P5 P7: with a token is fenced, since the token may come back', async () => {
+  test('P5 P7: is cancelled if it has a fencing token, because the token may be restored', async () => {
     const store = await openStream();
     await store.log.setFencingToken(STREAM_ID, 't');
     let late: () => Promise<unknown> = async () => {};
@@ -208,7 +208,7 @@ describe('a named publish', () => {
   });
 });
 
-test('P7: of a commit with several runs a later failure is told as possible', async () => {
+test('P7: a failure in a later run of a commit reports possible side effects', async () => {
   const store = openMemoryAws();
   await createStream(store, { segment_max_bytes: 1 });
   let commits = 0;

@@ -1,4 +1,4 @@
-/** Times are found wherever their messages lie by now (SPEC O8). */
+/** Time lookups work wherever the messages are stored (SPEC O8). */
 import { expect, test } from 'vitest';
 import { append, createStream, publish, STREAM, STREAM_ID } from '../../contract/contract-steps.ts';
 import { type MemoryAws, openMemoryAws } from '../../support/aws/memory-aws.ts';
@@ -7,7 +7,7 @@ import { collectAll, objectsOf, packAll } from '../segments/segment-steps.ts';
 
 const MESSAGES = 100;
 
-/** Two messages of each time, all even, each in a commit of three requests or alone. */
+/** Two messages for each even time, in commits of three requests or of one. */
 async function openTimes(): Promise<MemoryAws> {
   const store = openMemoryAws({ packing: { pieceBytes: 1e9, pieceObjectsMax: 3 } });
   await createStream(store, { segment_max_bytes: 1_500 });
@@ -21,7 +21,7 @@ async function openTimes(): Promise<MemoryAws> {
   return store;
 }
 
-/** By the rule: the first at or above `first` of this time or later. */
+/** By the SPEC: the first message from `first` on whose timestamp is at or after this time. */
 function expected(timeMs: number, first: number): number {
   const offsets = Array.from({ length: MESSAGES }, (_, offset) => offset);
   return (
@@ -30,7 +30,7 @@ function expected(timeMs: number, first: number): number {
 }
 
 const nothing = async () => {};
-/** One that was not there then keeps its segment from being packed. */
+/** A chunk that is missing during packing keeps its segment unpacked. */
 const partlyPacked = async (store: MemoryAws) => {
   const [name = ''] = objectsOf(store, 'chunks').slice(20);
   const bytes = (await store.objects.get(name)) ?? new Uint8Array();
@@ -46,9 +46,9 @@ const collected = async (store: MemoryAws) => {
 test.each([
   ['in chunks', nothing],
   ['packed', packAll],
-  ['packed, and chunks where a segment could not be', partlyPacked],
+  ['partly packed', partlyPacked],
   ['packed and collected', collected],
-])('O8: every time is found in what is %s', async (_what, prepare) => {
+])('O8: every time is found when the messages are %s', async (_what, prepare) => {
   const store = await openTimes();
   await prepare(store);
   const reader = store.another();
@@ -60,7 +60,7 @@ test.each([
   }
 });
 
-test('O8: who saw the stream before it was packed and collected finds every time', async () => {
+test('O8: a process with a tail cached before packing and collection finds every time', async () => {
   const store = await openTimes();
   const stale = Array.from({ length: 8 }, () => store.another());
   for (const one of stale) await one.log.tail(STREAM);

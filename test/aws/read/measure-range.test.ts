@@ -20,16 +20,24 @@ async function openHundreds(): Promise<CountedStore> {
   return store;
 }
 
-describe('a range is measured', () => {
+describe('measuring a range', () => {
   test.each([
-    ['whole chunks that fit', { from: 0, end: 400, bytesMax: 3_999 }, 30],
-    ['all of them', { from: 0, end: 400, bytesMax: 40_000 }, 400],
-    ['up to its end', { from: 5, end: 17, bytesMax: 40_000 }, 17],
-    ['up to the end of the stream', { from: 395, end: 1_000, bytesMax: 40_000 }, 400],
-    ['a part as all of its chunk', { from: 9, end: 10, bytesMax: 999 }, undefined],
-    ['nothing that may be too large', { from: 0, end: 400, bytesMax: 999 }, undefined],
-    ['nothing that is not there', { from: 400, end: 500, bytesMax: 999 }, undefined],
-  ])('by %s', async (_what, { from, end, bytesMax }, expected) => {
+    ['the whole chunks that fit', { from: 0, end: 400, bytesMax: 3_999 }, 30],
+    ['all chunks when they fit', { from: 0, end: 400, bytesMax: 40_000 }, 400],
+    ['the end of the range', { from: 5, end: 17, bytesMax: 40_000 }, 17],
+    ['the end of the stream', { from: 395, end: 1_000, bytesMax: 40_000 }, 400],
+    [
+      'nothing when a partial chunk does not fit whole',
+      { from: 9, end: 10, bytesMax: 999 },
+      undefined,
+    ],
+    [
+      'nothing when the first chunk may be too large',
+      { from: 0, end: 400, bytesMax: 999 },
+      undefined,
+    ],
+    ['nothing past the end', { from: 400, end: 500, bytesMax: 999 }, undefined],
+  ])('without a GET returns %s', async (_what, { from, end, bytesMax }, expected) => {
     const { log, objects } = await openHundreds();
     const gets = objects.calls.get;
     const range = { streamId: STREAM_ID, from: at(from), end: at(end), bytesMax };
@@ -37,7 +45,7 @@ describe('a range is measured', () => {
     expect(objects.calls.get).toBe(gets);
   });
 
-  test('never below what is retained', async () => {
+  test('returns nothing below first', async () => {
     const { log } = await openHundreds();
     await log.trim(STREAM_ID, at(15));
     const range = { streamId: STREAM_ID, end: at(400), bytesMax: 2_000 };

@@ -1,4 +1,4 @@
-/** How much one plan for reading past the service may be (SPEC LR7). */
+/** The size limits of a read plan (SPEC LR7). */
 import { expect, test } from 'vitest';
 import { decodeSegmentBlock } from '../../../lib/format/segments/segment-block.ts';
 import {
@@ -13,7 +13,7 @@ import { collectAll, packAll, publishSegments } from '../segments/segment-steps.
 const OBJECTS = 1_040;
 const EVERYTHING = { streamId: STREAM_ID, end: at(OBJECTS), bytesMax: Number.MAX_SAFE_INTEGER };
 
-test('LR7: a plan over any number of small objects names a thousand and reads no further', async () => {
+test('LR7: a plan lists at most a thousand objects, and reads no further', async () => {
   const store = openMemoryAws();
   await createStream(store);
   for (let n = 0; n < OBJECTS; n++) await publish(store, append(['']));
@@ -27,7 +27,7 @@ test('LR7: a plan over any number of small objects names a thousand and reads no
   expect(await store.directReads.plan({ ...EVERYTHING, from: at(1_000) }, 1)).toHaveLength(40);
 });
 
-test('LR7: what is packed is named as pieces, of which every block can be read', async () => {
+test('LR7: packed segments are listed as pieces, whose blocks all decode', async () => {
   const store = openMemoryAws({ packing: { pieceBytes: 1e9, pieceObjectsMax: 10 } });
   await publishSegments(store, 50, { inSegment: 20 });
   await packAll(store);

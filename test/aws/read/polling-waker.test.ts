@@ -10,7 +10,7 @@ import { createManualClock } from '../../support/manual-clock.ts';
 
 const S = idOf(1);
 
-/** A stream whose version is read, and how often it was. */
+/** A stream with a pollable version, and the number of polls. */
 function createWatched(known: string | undefined = 'v1') {
   const clock = createManualClock(0);
   const stream = { version: 'v1' as string | undefined, reads: 0, fails: false };
@@ -40,7 +40,7 @@ function createWatched(known: string | undefined = 'v1') {
   return { clock, stream, waker, watch };
 }
 
-test('LR2: a change by another process wakes every reader that waits, by one poll for all', async () => {
+test('LR2: a change by another process wakes every waiting reader with one shared poll', async () => {
   const { clock, stream, watch } = createWatched();
   const watches = [watch(), watch(), watch()];
   await clock.advance(POLL_MS_MIN);
@@ -53,7 +53,7 @@ test('LR2: a change by another process wakes every reader that waits, by one pol
   expect(watches.map(({ seen }) => seen.changes)).toEqual([1, 1, 1]);
 });
 
-test('LR2: a change between what is known and the first poll is not slept through', async () => {
+test('LR2: a change between the cached version and the first poll is not missed', async () => {
   const { clock, stream, watch } = createWatched();
   const { seen } = watch();
   stream.version = 'v2';
@@ -62,7 +62,7 @@ test('LR2: a change between what is known and the first poll is not slept throug
   expect(seen.changes).toBe(1);
 });
 
-test('LR2: of a stream that is not known the first poll wakes, for its change may be older', async () => {
+test('LR2: the first poll of an uncached stream wakes its readers, since it may have changed earlier', async () => {
   const { clock, watch } = createWatched('');
   const { seen } = watch();
   await clock.advance(POLL_MS_MIN);
@@ -79,7 +79,7 @@ test('T13: readers of a deleted stream are woken', async () => {
   expect(seen.changes).toBe(1);
 });
 
-test('a silent stream is polled less and less often, one that changed often again', async () => {
+test('polling backs off for an idle stream, and speeds up after a change', async () => {
   const { clock, stream, watch } = createWatched();
   watch();
   for (let second = 0; second < 60; second++) {
@@ -94,7 +94,7 @@ test('a silent stream is polled less and less often, one that changed often agai
   expect(stream.reads - silent).toBeGreaterThan(4);
 });
 
-test('a poll that fails wakes nobody, and the next one is made', async () => {
+test('a failed poll wakes no reader, and polling continues', async () => {
   const { clock, stream, watch } = createWatched();
   const { seen } = watch();
   stream.fails = true;
@@ -106,7 +106,7 @@ test('a poll that fails wakes nobody, and the next one is made', async () => {
   expect(seen.changes).toBe(1);
 });
 
-test('LR5: nothing is read when nobody waits any more', async () => {
+test('LR5: polling stops when no reader is waiting', async () => {
   const { clock, stream, watch } = createWatched();
   const watches = [watch(), watch()];
   watches[0]?.close();
@@ -120,7 +120,7 @@ test('LR5: nothing is read when nobody waits any more', async () => {
   expect(clock.waiting()).toBe(0);
 });
 
-test('LR2: what this process commits wakes at once', async () => {
+test('LR2: a local commit wakes readers immediately', async () => {
   const { clock, waker, watch } = createWatched();
   const { seen } = watch();
   waker.wake(S);

@@ -1,4 +1,4 @@
-/** What readers of objects ask for, and what they are told of an object that is not there (PROTOCOL R8). */
+/** The requests made by chunk readers, and how a missing object is reported (PROTOCOL R8). */
 import { describe, expect, test } from 'vitest';
 import type { Objects } from '../../../lib/aws/shared/objects.ts';
 import type { Batch } from '../../../lib/ports/log-store.ts';
@@ -25,7 +25,7 @@ const failure = (caught: Promise<unknown>) =>
     (error: unknown) => error,
   );
 
-/** Twenty objects of two messages: the first sixteen are in the index, four in the tail. */
+/** Twenty objects of two messages. The first sixteen are in the index, and four are in the tail. */
 async function openStream(): Promise<MemoryAws> {
   const store = openMemoryAws();
   await createStream(store);
@@ -40,26 +40,29 @@ async function deleteObject(store: MemoryAws, number: number): Promise<void> {
   await store.objects.deleteMany([name]);
 }
 
-describe('an object that is lost', () => {
+describe('a missing object', () => {
   test.each([
     ['in the index', 3],
     ['in the tail', 18],
-  ])('O16: %s ends the page before it, and is told exactly', async (_where, number) => {
-    const store = await openStream();
-    await deleteObject(store, number);
-    await store.clock.advance(16 * 60_000);
-    const reader = store.another();
-    const before = await read(reader, 2 * number - 2, 40);
-    expect(bodiesOf(before)).toEqual([`a${number - 1}`, `b${number - 1}`]);
+  ])(
+    'O16: %s ends the page before it, and its exact range is reported as lost',
+    async (_where, number) => {
+      const store = await openStream();
+      await deleteObject(store, number);
+      await store.clock.advance(16 * 60_000);
+      const reader = store.another();
+      const before = await read(reader, 2 * number - 2, 40);
+      expect(bodiesOf(before)).toEqual([`a${number - 1}`, `b${number - 1}`]);
 
-    const lost = await failure(read(reader, 2 * number + 1, 40));
-    expect(lost).toBeInstanceOf(LostMessages);
-    expect(lost).toMatchObject({ start: 2 * number + 1, end: 2 * number + 2, kind: 'corrupt' });
-    expect(reader.told).toEqual(['object_lost']);
-    expect(reader.metrics()).toContain('varve_lost_objects_total 1');
-    const behind = await read(reader, 2 * number + 2, 40);
-    expect(bodiesOf(behind)).toHaveLength(40 - (2 * number + 2));
-  });
+      const lost = await failure(read(reader, 2 * number + 1, 40));
+      expect(lost).toBeInstanceOf(LostMessages);
+      expect(lost).toMatchObject({ start: 2 * number + 1, end: 2 * number + 2, kind: 'corrupt' });
+      expect(reader.told).toEqual(['object_lost']);
+      expect(reader.metrics()).toContain('varve_lost_objects_total 1');
+      const behind = await read(reader, 2 * number + 2, 40);
+      expect(bodiesOf(behind)).toHaveLength(40 - (2 * number + 2));
+    },
+  );
 
   test('is unavailable, not lost, while it is only minutes old', async () => {
     const store = await openStream();
@@ -71,7 +74,7 @@ describe('an object that is lost', () => {
     expect(reader.told).toEqual([]);
   });
 
-  test('O16: is looked for in a fresh tail twice before it is', async () => {
+  test('O16: is retried twice with a fresh tail before it is reported', async () => {
     const store = await openStream();
     await deleteObject(store, 18);
     let asked = 0;
@@ -87,7 +90,7 @@ describe('an object that is lost', () => {
     expect(asked).toBe(3);
   });
 
-  test('O16: was dropped meanwhile, so nothing is lost', async () => {
+  test('O16: is not lost if it was dropped concurrently', async () => {
     const store = await openStream();
     await deleteObject(store, 3);
     const reader = store.another();
@@ -100,7 +103,7 @@ describe('an object that is lost', () => {
   });
 });
 
-test('bytes that fail their check are an error that names the object', async () => {
+test('a checksum failure is an error that names the object', async () => {
   const store = await openStream();
   const damaging = (objects: Objects): Objects => ({
     ...objects,
@@ -116,7 +119,7 @@ test('bytes that fail their check are an error that names the object', async () 
   expect(String(error)).toMatch(/object [0-9a-f]{2}\/0{31}1\/c\/[0-9A-Z]{26}/);
 });
 
-test('LR2: readers of the same object at the same time ask for it once', async () => {
+test('LR2: concurrent readers of one object share one GET', async () => {
   const store = await openStream();
   const reader = store.another();
   const before = store.objects.calls.get;
@@ -125,7 +128,7 @@ test('LR2: readers of the same object at the same time ask for it once', async (
   expect(store.objects.calls.get - before).toBe(1);
 });
 
-test('a request that failed is not remembered', async () => {
+test('a failed GET is not cached', async () => {
   const store = await openStream();
   let fails = true;
   const failing = (objects: Objects): Objects => ({
@@ -142,7 +145,7 @@ test('a request that failed is not remembered', async () => {
   expect(bodiesOf(await read(reader, 10, 12))).toEqual(['a5', 'b5']);
 });
 
-test('what was read is kept only as far as there is room for it', async () => {
+test('the chunk cache evicts old objects at its capacity', async () => {
   const store = openMemoryAws();
   await createStream(store);
   for (let n = 0; n < 24; n++) await publish(store, append(batchOfSize(4, 1_000_000)));
@@ -160,9 +163,9 @@ test('what was read is kept only as far as there is room for it', async () => {
 
 test.each([
   ['was read', true],
-  ['was stored here', false],
+  ['was stored by this process', false],
 ])(
-  'what %s takes the room of its bytes, of which content types are no logical ones',
+  'a chunk that %s counts towards the cache by physical size, including content types',
   async (_how, isRead) => {
     const store = openMemoryAws();
     await createStream(store);
@@ -180,7 +183,7 @@ test.each([
   },
 );
 
-/** Messages of 0 logical bytes, and of 260 bytes each. */
+/** Messages of 0 logical bytes and 260 stored bytes each. */
 function batchOfTypes(count: number): Batch {
   const contentType = `text/${'x'.repeat(250)}`;
   const records = Array.from({ length: count }, () => ({ body: new Uint8Array(), contentType }));

@@ -1,4 +1,4 @@
-/** A filtered reader of packed history fetches what may match, and little else (SPEC F7). */
+/** A filtered read of packed history fetches the blocks that may match, and little else (SPEC F7). */
 import { describe, expect, test } from 'vitest';
 import type { Objects } from '../../../lib/aws/shared/objects.ts';
 import type { MessageFilter } from '../../../lib/core/filter/filter.ts';
@@ -9,16 +9,16 @@ import { noise } from '../../support/noise.ts';
 import { taggedBatch } from '../../support/tagged-batch.ts';
 import { collectAll, packAll } from '../segments/segment-steps.ts';
 
-/** More than a block may grow to with another one: each message is a block of its own. */
+/** Too large to share a block, so each message has its own. */
 const BLOCK_BYTES = 1_000_000;
 const BLOCKS = 30;
 const IN_SEGMENT = 10;
 const IN_PIECE = 5;
 const PIECES = BLOCKS / IN_PIECE;
-/** Two of them side by side in one piece. */
+/** Two of them are adjacent in one piece. */
 const RARE = [3, 16, 17, 19, 29];
 
-/** A message of noise a commit; those with a rare value are few. Behind them one that is not packed. */
+/** One incompressible message per commit, a few of them with a rare value. One unpacked message follows. */
 async function openHistory(): Promise<MemoryAws> {
   const packing = { pieceBytes: Number.MAX_SAFE_INTEGER, pieceObjectsMax: IN_PIECE };
   const store = openMemoryAws({ packing });
@@ -35,7 +35,7 @@ async function openHistory(): Promise<MemoryAws> {
 
 interface Counted {
   readonly reader: MemoryAws;
-  /** Bytes of each read of a part of an object. */
+  /** The size of each range read. */
   readonly reads: number[];
 }
 
@@ -55,7 +55,7 @@ function wanting(value: string): MessageFilter {
   return { match: 'all', parts: [{ kind: 'value', value }], matchUnfiltered: false };
 }
 
-/** Offsets of the chunks that a reader is given as it goes on from `end` to where the stream ends. */
+/** Scans to the end of the stream, and returns the offsets of the chunks returned. */
 async function scan({ log }: MemoryAws, filter: MessageFilter, bytesMax = 9 * BLOCK_BYTES) {
   const end = (await log.tail(STREAM))?.next ?? at(0);
   const seen: number[] = [];
@@ -69,28 +69,28 @@ async function scan({ log }: MemoryAws, filter: MessageFilter, bytesMax = 9 * BL
   return seen;
 }
 
-describe('F7: of packed history', () => {
+describe('F7: scanning packed history', () => {
   test('blocks without a match are not fetched', async () => {
     const { reader, reads } = countReads(await openHistory());
     expect(await scan(reader, wanting('rare'))).toEqual([...RARE, BLOCKS]);
 
     const ofBlocks = reads.filter((bytes) => bytes >= BLOCK_BYTES);
     const ofIndexes = reads.filter((bytes) => bytes < BLOCK_BYTES);
-    // Two that lie side by side are one request.
+    // Two adjacent blocks are one request.
     expect(ofBlocks).toHaveLength(RARE.length - 1);
     expect(sum(ofBlocks)).toBeLessThan(BLOCK_BYTES * RARE.length * 1.01);
     expect(ofIndexes).toHaveLength(PIECES);
     expect(sum(ofIndexes)).toBeLessThan(PIECES * 1_000);
   }, 30_000);
 
-  test('nothing but the indexes is fetched for a value that is nowhere', async () => {
+  test('only the indexes are fetched for an absent value', async () => {
     const { reader, reads } = countReads(await openHistory());
     expect(await scan(reader, wanting('nowhere'))).toEqual([BLOCKS]);
 
     expect(reads).toHaveLength(PIECES);
   }, 30_000);
 
-  test('all is fetched for what every message has, in whatever pages', async () => {
+  test('every matching block is returned for a common value, even with tiny pages', async () => {
     const { reader } = countReads(await openHistory());
     const all = Array.from({ length: BLOCKS + 1 }, (_, index) => index);
 

@@ -1,4 +1,4 @@
-/** Which requests are sent again, how often, how far apart, and what is said of their effect. */
+/** Retries of AWS requests: which are retried, how often, with what back-off, and the side effects reported. */
 import { expect, test } from 'vitest';
 import { type AwsRequest, createAwsCalls } from '../../../lib/aws/sdk/aws-call.ts';
 import { createAwsMetrics } from '../../../lib/aws/sdk/aws-metrics.ts';
@@ -17,7 +17,7 @@ function named(name: string): Error {
   return Object.assign(new Error('made up'), { name });
 }
 
-/** `jitter` is the part of the longest pause that is waited. */
+/** `jitter` is the fraction of the maximum back-off that is waited. */
 function createCalls(jitter: number) {
   const clock = createManualClock(0);
   const meter = createPrometheusMeter();
@@ -27,7 +27,7 @@ function createCalls(jitter: number) {
   return { calls, clock, meter, send: calls.operation('dynamodb', 'UpdateItem') };
 }
 
-/** Fails with the errors one after the other, then answers. */
+/** Fails with each error in turn, then succeeds. */
 function failing(errors: readonly unknown[], effect: Effect) {
   const left = [...errors];
   const request = {
@@ -53,7 +53,7 @@ interface Case {
   readonly effect: Effect;
   readonly met: string;
   readonly errors: readonly unknown[];
-  /** An answer, or the side effects and the code of the error. */
+  /** The result, or the error's side effects and code. */
   readonly outcome: string;
   readonly sent: number;
 }
@@ -67,17 +67,23 @@ const NONE = 'unavailable none: UpdateItem failed:';
 
 test.each<Case>([
   { effect: 'once', met: 'an unknown effect', errors: [UNKNOWN], outcome: POSSIBLE, sent: 1 },
-  { effect: 'once', met: 'no effect', errors: times(3, NO_EFFECT), outcome: 'answer', sent: 4 },
   {
     effect: 'once',
-    met: 'no effect, then an unknown one',
+    met: 'an error without effect',
+    errors: times(3, NO_EFFECT),
+    outcome: 'answer',
+    sent: 4,
+  },
+  {
+    effect: 'once',
+    met: 'an error without effect, then an unknown effect',
     errors: [NO_EFFECT, UNKNOWN],
     outcome: POSSIBLE,
     sent: 2,
   },
   {
     effect: 'once',
-    met: 'a refusal to serve',
+    met: 'missing credentials',
     errors: [DENIED],
     outcome: `${NONE} CredentialsProviderError`,
     sent: 1,
@@ -98,26 +104,26 @@ test.each<Case>([
   },
   {
     effect: 'repeatable',
-    met: 'an unknown effect that stays',
+    met: 'a persistent unknown effect',
     errors: times(4, UNKNOWN),
     outcome: POSSIBLE,
     sent: 4,
   },
   {
     effect: 'none',
-    met: 'an unknown end that stays',
+    met: 'a persistent server error',
     errors: times(4, UNKNOWN),
     outcome: `${NONE} InternalServerError`,
     sent: 4,
   },
   {
     effect: 'none',
-    met: 'a fault of this program',
+    met: 'a programming error',
     errors: [named('ValidationException')],
     outcome: 'Error: UpdateItem failed: ValidationException',
     sent: 1,
   },
-])('$effect meets $met', async ({ effect, errors, outcome, sent }) => {
+])('a request with effect $effect handles $met', async ({ effect, errors, outcome, sent }) => {
   const { send } = createCalls(0);
   const request = failing(errors, effect);
 
@@ -128,34 +134,37 @@ test.each<Case>([
 test.each<[Effect, string, number]>([
   ['once', 'timeout possible: UpdateItem failed: AttemptTimeout', 1],
   ['none', 'timeout none: UpdateItem failed: AttemptTimeout', 4],
-])('%s: what never answers is given up after five seconds', async (effect, outcome, sent) => {
-  const { send, clock } = createCalls(0);
-  const signals: AbortSignal[] = [];
-  const answer = outcomeOf(
-    send({
-      effect,
-      send(signal) {
-        signals.push(signal);
-        return NEVER;
-      },
-    }),
-  );
-  for (let attempt = 1; attempt <= sent; attempt++) {
-    await settle();
-    await clock.advance(4_999);
-    expect(signals.map(({ aborted }) => aborted)).toEqual([
-      ...Array(attempt - 1).fill(true),
-      false,
-    ]);
-    await clock.advance(1);
-  }
+])(
+  '%s: an attempt without a response times out after five seconds',
+  async (effect, outcome, sent) => {
+    const { send, clock } = createCalls(0);
+    const signals: AbortSignal[] = [];
+    const answer = outcomeOf(
+      send({
+        effect,
+        send(signal) {
+          signals.push(signal);
+          return NEVER;
+        },
+      }),
+    );
+    for (let attempt = 1; attempt <= sent; attempt++) {
+      await settle();
+      await clock.advance(4_999);
+      expect(signals.map(({ aborted }) => aborted)).toEqual([
+        ...Array(attempt - 1).fill(true),
+        false,
+      ]);
+      await clock.advance(1);
+    }
 
-  expect(await answer).toBe(outcome);
-  expect(signals.map(({ aborted }) => aborted)).toEqual(Array(sent).fill(true));
-  expect(clock.waiting()).toBe(0);
-});
+    expect(await answer).toBe(outcome);
+    expect(signals.map(({ aborted }) => aborted)).toEqual(Array(sent).fill(true));
+    expect(clock.waiting()).toBe(0);
+  },
+);
 
-test('nothing is sent again twenty seconds after the first', async () => {
+test('no retry starts later than twenty seconds after the first attempt', async () => {
   const { calls, clock } = createCalls(0);
   const request = { effect: 'none', sent: 0, send: () => NEVER } as const;
   const signals: AbortSignal[] = [];
@@ -182,7 +191,7 @@ test.each([NO_EFFECT, CONFLICT])('$name is retried for five seconds', async (err
   expect(outcomes).toEqual([`${NONE} ${error.name}`]);
 });
 
-test('pauses double, by chance shorter, up to a second', async () => {
+test('the back-off doubles, with jitter', async () => {
   const { send, clock } = createCalls(0.5);
   const request = failing([UNKNOWN, UNKNOWN, UNKNOWN], 'none');
   const answer = send(request);
@@ -201,7 +210,7 @@ test('pauses double, by chance shorter, up to a second', async () => {
   expect(await answer).toBe('answer');
 });
 
-test('closing ends pauses: what waits to be sent again fails', async () => {
+test('closing ends the back-off, and fails the pending retry', async () => {
   const { calls, send, clock } = createCalls(1);
   const request = failing([UNKNOWN], 'none');
   const answer = outcomeOf(send(request));
@@ -213,7 +222,7 @@ test('closing ends pauses: what waits to be sent again fails', async () => {
   expect(request.sent).toBe(1);
 });
 
-test('an error that stands for an answer is one, and counted as a refusal', async () => {
+test('a recovered error becomes a response, and is counted as refused', async () => {
   const { send, meter } = createCalls(0);
   const refused = named('ConditionalCheckFailedException');
   const request = {

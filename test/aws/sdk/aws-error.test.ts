@@ -1,4 +1,4 @@
-/** What errors of the services and of the network mean. */
+/** How errors from AWS and from the network are classified. */
 import { TransactionCanceledException } from '@aws-sdk/client-dynamodb';
 import { S3ServiceException } from '@aws-sdk/client-s3';
 import { expect, test } from 'vitest';
@@ -73,7 +73,7 @@ test.each<[string, Error, string]>([
     'failed unavailable none no',
   ],
   [
-    'a wrong clock',
+    'a skewed clock',
     serviceError('RequestTimeTooSkewed', 403, { clockSkewCorrected: true }),
     'failed unavailable none later',
   ],
@@ -90,7 +90,7 @@ test.each<[string, Error, string]>([
     'failed unavailable none later',
   ],
   [
-    'refused on all addresses',
+    'connection refused on all addresses',
     Object.assign(new AggregateError([]), { code: 'ECONNREFUSED' }),
     'failed unavailable none later',
   ],
@@ -105,7 +105,7 @@ test.each<[string, Error, string]>([
     'failed unavailable none later',
   ],
   [
-    'no connection in time',
+    'a connection timeout',
     networkError('TimeoutError', NO_CONNECTION),
     'failed unavailable none later',
   ],
@@ -119,8 +119,8 @@ test.each<[string, Error, string]>([
     networkError('TimeoutError', '', { code: 'EPIPE', syscall: 'write' }),
     'failed unavailable unknown later',
   ],
-  ['no answer in time', new AttemptTimeout(), 'timeout timeout unknown later'],
-  ['something else', new SyntaxError('unexpected token'), 'failed unavailable unknown later'],
+  ['a response timeout', new AttemptTimeout(), 'timeout timeout unknown later'],
+  ['an unknown error', new SyntaxError('unexpected token'), 'failed unavailable unknown later'],
 ])('%s', (_name, error, meaning) => {
   const { outcome, kind, effect, again } = failureOf(error);
 
@@ -142,7 +142,7 @@ test.each([
   expect(effect).toBe('none');
 });
 
-test('an error names the operation and the code alone, and keeps its cause', () => {
+test('an error names only the operation and the code, and keeps its cause', () => {
   const cause = serviceError('SlowDown', 503);
   const error = errorOf(failureOf(cause), { operation: 'PutObject', sideEffects: 'none', cause });
 
@@ -156,7 +156,7 @@ test('an error names the operation and the code alone, and keeps its cause', () 
   expect(error.cause).toBe(cause);
 });
 
-test('a fault of this program is no StoreError', () => {
+test('a programming error is not a StoreError', () => {
   const cause = serviceError('ValidationException', 400);
   const error = errorOf(failureOf(cause), { operation: 'Query', sideEffects: 'none', cause });
 

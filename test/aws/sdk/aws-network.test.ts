@@ -1,4 +1,4 @@
-/** The clients against real sockets: what is known of a request that got no answer, and that none hangs. */
+/** The AWS clients on real sockets: the outcome of a request without a response, and that none hangs. */
 import { once } from 'node:events';
 import { createServer, type RequestListener } from 'node:http';
 import { ListBucketsCommand, S3Client } from '@aws-sdk/client-s3';
@@ -12,11 +12,11 @@ interface Service extends AsyncDisposable {
   readonly url: string;
   readonly aws: Aws;
   readonly clock: ManualClock;
-  /** How many requests arrived. */
+  /** The number of requests that have arrived. */
   arrived(): number;
-  /** Resolves when so many requests have arrived. */
+  /** Resolves when this many requests have arrived. */
   arrivals(count: number): Promise<void>;
-  /** Resolves when the client has broken so many of them off. */
+  /** Resolves when the client has aborted this many requests. */
   brokenOff(count: number): Promise<void>;
   close(): Promise<void>;
 }
@@ -78,7 +78,7 @@ async function outcomeOf(answer: Promise<unknown>): Promise<unknown> {
   );
 }
 
-test('where nobody listens nothing was sent', async () => {
+test('a refused connection has no side effects', async () => {
   const service = await startService(() => undefined);
   await service.close();
 
@@ -87,7 +87,7 @@ test('where nobody listens nothing was sent', async () => {
   );
 });
 
-test('a connection that ends without an answer leaves an update to be sent once unknown', async () => {
+test('a reset connection leaves a send-once update with an unknown outcome', async () => {
   await using service = await startService((request) => request.socket.destroy());
 
   expect(await outcomeOf(service.aws.table.update(UPDATE, 'once'))).toBe(
@@ -96,7 +96,7 @@ test('a connection that ends without an answer leaves an update to be sent once 
   expect(service.arrived()).toBe(1);
 });
 
-test('a request without an answer is broken off at its limit', async () => {
+test('a request without a response is aborted at its timeout', async () => {
   await using service = await startService(() => undefined);
   const outcome = outcomeOf(service.aws.table.update(UPDATE, 'once'));
   await service.arrivals(1);
@@ -106,7 +106,7 @@ test('a request without an answer is broken off at its limit', async () => {
   await service.brokenOff(1);
 });
 
-test('an object that stops in the middle is broken off, whichever of two GETs it was', async () => {
+test('a stalled object body is aborted, for both the original and the hedged GET', async () => {
   await using service = await startService((_request, response) => {
     response.writeHead(200, { 'content-length': '100' });
     response.write('the beginning');
@@ -123,9 +123,9 @@ test('an object that stops in the middle is broken off, whichever of two GETs it
   await service.brokenOff(3);
 });
 
-test('the GET that comes second is broken off when the other has answered', async () => {
+test('the slower of two GETs is aborted when the other completes', async () => {
   await using service = await startService((_request, response) => {
-    // The first is answered up to its last byte.
+    // The first response stalls before its last byte.
     response.writeHead(200, { 'content-length': '3' });
     response.write('ab');
     if (service.arrived() === 2) response.end('c');
@@ -138,7 +138,7 @@ test('the GET that comes second is broken off when the other has answered', asyn
   await service.brokenOff(1);
 });
 
-test('a request that found no connection in time was never sent', async () => {
+test('a request that times out waiting for a connection has no side effects', async () => {
   await using service = await startService(() => undefined);
   const client = new S3Client({
     region: 'us-east-1',
@@ -157,7 +157,7 @@ test('a request that found no connection in time was never sent', async () => {
   await first;
 });
 
-test('connections are kept for the next request', async () => {
+test('connections are reused', async () => {
   const ports = new Set<number | undefined>();
   await using service = await startService((request, response) => {
     ports.add(request.socket.remotePort);

@@ -1,8 +1,8 @@
-/** Making the gateway costs nothing until it is used. */
+/** Creating the AWS gateway costs nothing until it is used. */
 import { expect, test } from 'vitest';
 import { createOfflineAws } from '../../support/aws/offline-aws.ts';
 
-test('clients are made by the first request of each service, once', async () => {
+test("each service's client is created once, by its first request", async () => {
   let made = 0;
   const aws = createOfflineAws({
     wrapHandler: (handler) => {
@@ -20,6 +20,6 @@ test('clients are made by the first request of each service, once', async () => 
   expect(made).toBe(2);
 });
 
-test('closing what was never used is fine', () => {
+test('closing an unused gateway does not throw', () => {
   expect(() => createOfflineAws().close()).not.toThrow();
 });

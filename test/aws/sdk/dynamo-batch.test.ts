@@ -1,4 +1,4 @@
-/** What DynamoDB leaves undone of a batch is asked for again, but not for ever. */
+/** Unprocessed items of a DynamoDB batch are retried, but not indefinitely. */
 import { expect, test } from 'vitest';
 import type { ItemKey } from '../../../lib/aws/shared/table.ts';
 import { OVER_CAPACITY, RESET } from '../../support/aws/aws-faults.ts';
@@ -21,7 +21,7 @@ function numbered(count: number): ItemKey[] {
   return Array.from({ length: count }, (_, n) => ({ k: 'k', s: String(n) }));
 }
 
-test('keys that were left over are read again', async () => {
+test('unprocessed keys are read again', async () => {
   const { table, faults } = createOfflineAws();
   faults.next(
     'BatchGetItem',
@@ -41,7 +41,7 @@ test('keys that were left over are read again', async () => {
   ]);
 });
 
-test('no keys are no request', async () => {
+test('an empty key list sends no request', async () => {
   const { table, faults } = createOfflineAws();
 
   expect(await table.getMany([])).toEqual([]);
@@ -50,7 +50,7 @@ test('no keys are no request', async () => {
   expect(faults.requests('BatchWriteItem')).toEqual([]);
 });
 
-test('a read that makes no progress is given up', async () => {
+test('a read that makes no progress fails', async () => {
   const { table, faults } = createOfflineAws();
   faults.next('BatchGetItem', ...Array(9).fill(result(unread(...KEYS))));
 
@@ -62,7 +62,7 @@ test('a read that makes no progress is given up', async () => {
   expect(faults.requests('BatchGetItem')).toHaveLength(6);
 });
 
-test('as long as there is progress it is not given up', async () => {
+test('a read continues as long as it makes progress', async () => {
   const { table, faults } = createOfflineAws();
   const keys = numbered(9);
   faults.next('BatchGetItem', ...keys.map((_, done) => result(unread(...keys.slice(done + 1)))));
@@ -71,7 +71,7 @@ test('as long as there is progress it is not given up', async () => {
   expect(faults.requests('BatchGetItem')).toHaveLength(9);
 });
 
-test('deletions go out by 25, and those that were left over again', async () => {
+test('deletions are sent in batches of 25, and unprocessed ones are resent', async () => {
   const { table, faults } = createOfflineAws();
   const keys = numbered(60);
   faults.next('BatchWriteItem', RESET, result(undeleted(...keys.slice(0, 2))));
@@ -93,7 +93,7 @@ test('deletions go out by 25, and those that were left over again', async () => 
   ]);
 });
 
-test('a deletion that is given up may have deleted some', async () => {
+test('a failed deletion reports possible side effects', async () => {
   const { table, faults } = createOfflineAws();
   faults.next('BatchWriteItem', ...Array(9).fill(result(undeleted(...KEYS))));
 

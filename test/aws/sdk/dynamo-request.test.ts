@@ -1,4 +1,4 @@
-/** The limits of AWS that emulators do not hold. */
+/** The limits of AWS that emulators do not enforce. */
 import { expect, test } from 'vitest';
 import { AssertionFailed } from '../../../lib/core/assert.ts';
 import { createOfflineAws } from '../../support/aws/offline-aws.ts';
@@ -8,7 +8,10 @@ const check = (s: string) =>
   ({ kind: 'check', key: key(s), condition: 'attribute_exists(#k)' }) as const;
 const numbered = (count: number) => Array.from({ length: count }, (_, n) => String(n));
 
-/** `AND`, `=`, `size(…)` and `<` are one each, a path is none: 4 a clause and 1 between two. */
+/**
+ * `AND`, `=`, `size(…)` and `<` count as one operator each and a path as none: 4 per clause, and 1 between
+ * clauses.
+ */
 const CLAUSES_OF_4 = (count: number) =>
   numbered(count)
     .map((n) => `#a.#b[${n}] = :a AND size(#c) < :b`)
@@ -29,11 +32,11 @@ test.each([
 test.each([
   ['301 operators', `NOT (NOT (${CLAUSES_OF_4(60)}))`],
   ['4097 bytes', `#${'x'.repeat(4_091)} = :a`],
-])('an expression of %s is a fault', async (_name, condition) => {
+])('an expression of %s fails an assertion', async (_name, condition) => {
   await expect(async () => conditional(condition)).rejects.toThrow(AssertionFailed);
 });
 
-test('a hundred steps are sent, one more or one item twice is a fault', async () => {
+test('a transaction takes a hundred steps, but not more or the same item twice', async () => {
   const { table } = createOfflineAws();
 
   expect(await table.transact(numbered(100).map(check), 'token')).toEqual({ kind: 'done' });
@@ -52,7 +55,7 @@ test('a token has at most 36 characters', async () => {
   await expect(async () => table.transact([check('a')], 'x'.repeat(37))).rejects.toThrow('token');
 });
 
-test('a hundred keys are read at once, one more or one twice is a fault', async () => {
+test('a batch read takes a hundred keys, but not more or the same key twice', async () => {
   const { table } = createOfflineAws();
 
   expect(await table.getMany(numbered(100).map(key))).toEqual([]);
@@ -60,7 +63,7 @@ test('a hundred keys are read at once, one more or one twice is a fault', async 
   await expect(table.getMany([key('a'), key('a')])).rejects.toThrow('one item twice');
 });
 
-test('an empty set is a fault, wherever it stands', async () => {
+test('an empty set is rejected at any depth', async () => {
   const { table } = createOfflineAws();
   const item = { ...key('s'), m: { M: { c: { L: [{ BS: [] }] } } } };
   const keyed = { ...item, k: { S: 'k' }, s: { S: 's' } };

@@ -1,4 +1,4 @@
-/** What is asked of DynamoDB, and what its errors become, without a service. */
+/** The requests sent to DynamoDB and the mapping of its errors, without a service. */
 import { expect, test } from 'vitest';
 import type { ResendPolicy, WriteResult } from '../../../lib/aws/shared/table.ts';
 import {
@@ -39,7 +39,7 @@ async function outcomeOf(written: Promise<unknown>): Promise<unknown> {
   );
 }
 
-test('an update names every alias it uses, and asks for the item after it or as it is', async () => {
+test('an update defines every alias that it uses, and requests the new or the conflicting item', async () => {
   const aws = createOfflineAws();
   await aws.table.update(
     {
@@ -104,7 +104,7 @@ test.each([
   expect(bodies(aws, 'Query')).toMatchObject([{ KeyConditionExpression: condition }]);
 });
 
-test('a range that ends before it begins is empty and never asked for', async () => {
+test('a range that ends before it begins is empty, and sends no request', async () => {
   const aws = createOfflineAws();
 
   expect(await aws.table.query({ k: 'I', from: 'b', to: 'a' })).toEqual({ items: [] });
@@ -118,29 +118,29 @@ interface Case {
   readonly sent: number;
 }
 
-/** What became of an update that is to be sent once, and how many requests there were. */
+/** The outcome of a send-once update, and the number of requests. */
 const CASES: readonly Case[] = [
-  { fault: 'a lost answer', faults: [LOST_ANSWER], once: 'unavailable possible', sent: 1 },
+  { fault: 'a lost response', faults: [LOST_ANSWER], once: 'unavailable possible', sent: 1 },
   { fault: 'a reset', faults: [RESET], once: 'unavailable possible', sent: 1 },
-  { fault: 'an error inside', faults: [INTERNAL_ERROR], once: 'unavailable possible', sent: 1 },
+  { fault: 'an internal error', faults: [INTERNAL_ERROR], once: 'unavailable possible', sent: 1 },
   { fault: 'no connection', faults: [NO_CONNECTION], once: 'done', sent: 2 },
   { fault: 'throttling', faults: [THROTTLED, OVER_CAPACITY], once: 'done', sent: 3 },
-  { fault: 'a transaction', faults: [MET_TRANSACTION], once: 'done', sent: 2 },
+  { fault: 'a transaction conflict', faults: [MET_TRANSACTION], once: 'done', sent: 2 },
   {
-    fault: 'a transaction, then a lost answer',
+    fault: 'a transaction conflict, then a lost response',
     faults: [MET_TRANSACTION, LOST_ANSWER],
     once: 'unavailable possible',
     sent: 2,
   },
   {
-    fault: 'throttling that stays',
+    fault: 'persistent throttling',
     faults: untilDeadline(4, THROTTLED),
     once: 'unavailable none',
     sent: 4,
   },
 ];
 
-test.each(CASES)('an update to be sent once meets $fault', async ({ faults, once, sent }) => {
+test.each(CASES)('a send-once update handles $fault', async ({ faults, once, sent }) => {
   const aws = createOfflineAws();
   aws.faults.next('UpdateItem', ...faults);
   const written = update(aws, 'once').then(({ kind }) => kind);
@@ -150,10 +150,10 @@ test.each(CASES)('an update to be sent once meets $fault', async ({ faults, once
 });
 
 test.each([
-  ['a lost answer', LOST_ANSWER],
+  ['a lost response', LOST_ANSWER],
   ['a reset', RESET],
-  ['an error inside', INTERNAL_ERROR],
-])('an update that may be repeated is sent again after %s', async (_name, fault) => {
+  ['an internal error', INTERNAL_ERROR],
+])('an idempotent update is retried after %s', async (_name, fault) => {
   const aws = createOfflineAws();
   aws.faults.next('UpdateItem', fault);
 
@@ -162,7 +162,7 @@ test.each([
 });
 
 test.each<ResendPolicy>(['once', 'harmless'])(
-  'a refusal (%s) is an answer with the item',
+  'a failed condition (%s) is a result with the current item',
   async (repeat) => {
     const aws = createOfflineAws();
     aws.faults.next('UpdateItem', REFUSED);
@@ -172,7 +172,7 @@ test.each<ResendPolicy>(['once', 'harmless'])(
   },
 );
 
-test('reads are sent again after anything, and never have effects', async () => {
+test('reads are retried after any transient error, and never have side effects', async () => {
   const aws = createOfflineAws();
   aws.faults.next('GetItem', RESET, INTERNAL_ERROR, THROTTLED);
   expect(await aws.table.get(KEY)).toBeUndefined();
@@ -181,14 +181,14 @@ test('reads are sent again after anything, and never have effects', async () => 
   expect(await outcomeOf(aws.table.get(KEY))).toBe('unavailable none');
 });
 
-test('what an item cannot hold is damage', async () => {
+test('an unsupported attribute type is reported as corrupt', async () => {
   const aws = createOfflineAws();
   aws.faults.next('GetItem', result({ Item: { n: { BOOL: true } } }));
 
   expect(await outcomeOf(aws.table.get(KEY))).toBe('corrupt none');
 });
 
-test('what DynamoDB charges is counted', async () => {
+test('consumed capacity is counted', async () => {
   const aws = createOfflineAws();
   const charged = (units: number) => result({ ConsumedCapacity: { CapacityUnits: units } });
   aws.faults.next('GetItem', charged(1.5));

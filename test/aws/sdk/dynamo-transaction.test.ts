@@ -1,4 +1,4 @@
-/** What becomes of transactions that DynamoDB cancels, loses or is still working on. */
+/** Transactions that DynamoDB cancels, loses or is still processing. */
 import { expect, test } from 'vitest';
 import type { TransactionStep } from '../../../lib/aws/shared/table.ts';
 import {
@@ -50,17 +50,22 @@ const CONFLICT = canceled('TransactionConflict', 'None');
 const FAILED = 'TransactWriteItems failed:';
 
 const CASES: readonly Case[] = [
-  { met: 'nothing', faults: [], outcome: { kind: 'done' }, sent: 1 },
-  { met: 'a lost answer', faults: [LOST_ANSWER], outcome: { kind: 'done' }, sent: 2 },
-  { met: 'itself', faults: [RESET, IN_PROGRESS], outcome: { kind: 'done' }, sent: 3 },
+  { met: 'success', faults: [], outcome: { kind: 'done' }, sent: 1 },
+  { met: 'a lost response', faults: [LOST_ANSWER], outcome: { kind: 'done' }, sent: 2 },
   {
-    met: 'itself for long',
+    met: 'its own attempt in progress',
+    faults: [RESET, IN_PROGRESS],
+    outcome: { kind: 'done' },
+    sent: 3,
+  },
+  {
+    met: 'its own attempt staying in progress',
     faults: untilDeadline(4, IN_PROGRESS),
     outcome: 'unavailable possible',
     sent: 4,
   },
   {
-    met: 'an error inside',
+    met: 'an internal error',
     faults: times(4, INTERNAL_ERROR),
     outcome: 'unavailable possible',
     sent: 4,
@@ -68,7 +73,7 @@ const CASES: readonly Case[] = [
   { met: 'throttling', faults: untilDeadline(4, THROTTLED), outcome: 'unavailable none', sent: 4 },
   { met: 'a conflict', faults: times(7, CONFLICT), outcome: { kind: 'done' }, sent: 8 },
   {
-    met: 'a conflict that stays',
+    met: 'a persistent conflict',
     faults: untilDeadline(8, CONFLICT),
     outcome: 'unavailable none',
     sent: 8,
@@ -83,25 +88,25 @@ const CASES: readonly Case[] = [
     sent: 3,
   },
   {
-    met: 'throttled steps that stay so',
+    met: 'persistently throttled steps',
     faults: untilDeadline(4, canceled('ThrottlingError', 'TransactionConflict')),
     outcome: 'unavailable none',
     sent: 4,
   },
   {
-    met: 'a lost answer, then a conflict that stays',
+    met: 'a lost response, then a persistent conflict',
     faults: [LOST_ANSWER, ...untilDeadline(7, CONFLICT)],
     outcome: 'unavailable possible',
     sent: 8,
   },
   {
-    met: 'a condition',
+    met: 'a failed condition',
     faults: [canceled('None', 'ConditionalCheckFailed')],
     outcome: { kind: 'conflict', steps: [{ conditionFailed: false }, { conditionFailed: true }] },
     sent: 1,
   },
   {
-    met: 'a condition and a conflict',
+    met: 'a failed condition and a conflict',
     faults: [
       canceled('ConditionalCheckFailed', 'TransactionConflict'),
       canceled('ConditionalCheckFailed', 'ConditionalCheckFailed'),
@@ -110,26 +115,26 @@ const CASES: readonly Case[] = [
     sent: 2,
   },
   {
-    met: 'a step that is not possible',
+    met: 'an invalid step',
     faults: [canceled('None', 'ValidationError')],
     outcome: `${FAILED} TransactionCanceledException ValidationError`,
     sent: 1,
   },
   {
-    met: 'a partition that is full',
+    met: 'a full partition',
     faults: [canceled('None', 'ItemCollectionSizeLimitExceeded')],
     outcome: `${FAILED} TransactionCanceledException ItemCollectionSizeLimitExceeded`,
     sent: 1,
   },
   {
-    met: 'its token with other steps',
+    met: 'a token reused with other steps',
     faults: [OTHER_CONTENT],
     outcome: `${FAILED} IdempotentParameterMismatchException`,
     sent: 1,
   },
 ];
 
-test.each(CASES)('a transaction meets $met', async ({ faults, outcome, sent }) => {
+test.each(CASES)('a transaction handles $met', async ({ faults, outcome, sent }) => {
   const { table, faults: network } = createOfflineAws();
   network.next('TransactWriteItems', ...faults);
 
@@ -137,7 +142,7 @@ test.each(CASES)('a transaction meets $met', async ({ faults, outcome, sent }) =
   expect(network.requests('TransactWriteItems')).toHaveLength(sent);
 });
 
-test('a refusal has the items as they are', async () => {
+test('a failed condition returns the current items', async () => {
   const { table, faults } = createOfflineAws();
   const CancellationReasons = [
     { Code: 'ConditionalCheckFailed', Item: { n: { N: '7' } } },

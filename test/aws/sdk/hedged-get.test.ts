@@ -1,4 +1,4 @@
-/** When a second GET is sent, which answer counts, and how many there may be. */
+/** Hedged GETs: when the second is sent, which response wins, and how many are allowed. */
 import { expect, test } from 'vitest';
 import {
   createHedgedGet,
@@ -30,7 +30,7 @@ function createGets() {
       sent.push({ signal, answer: resolve, fail: reject });
       return promise;
     });
-  /** A GET that takes so long and is sent once. */
+  /** Runs a GET that takes this long and is sent once. */
   const took = async (ms: number, sizeClass?: SizeClass) => {
     const answer = get(sizeClass);
     const request = sent.at(-1);
@@ -41,7 +41,7 @@ function createGets() {
   return { clock, sent, get, took, outer, hedges: () => hedges };
 }
 
-/** How long after its first GET the second one is sent. */
+/** Returns the delay between the first GET and the hedged one. */
 async function delayOf({ clock, sent, get }: ReturnType<typeof createGets>, sizeClass: SizeClass) {
   const before = sent.length;
   const answer = get(sizeClass);
@@ -52,7 +52,7 @@ async function delayOf({ clock, sent, get }: ReturnType<typeof createGets>, size
   return delayMs;
 }
 
-test('a GET that answers in time is sent once, and leaves nothing waiting', async () => {
+test('a fast GET is sent once, and leaves no timer', async () => {
   const gets = createGets();
   const answer = gets.get();
   await gets.clock.advance(499);
@@ -68,7 +68,7 @@ test('a GET that answers in time is sent once, and leaves nothing waiting', asyn
 test.each([
   [0, 'first'],
   [1, 'second'],
-])('of two GETs answer %i counts, and the other is aborted', async (index, value) => {
+])('of two GETs, response %i wins and the other is aborted', async (index, value) => {
   const gets = createGets();
   const answer = gets.get();
   await gets.clock.advance(500);
@@ -80,7 +80,7 @@ test.each([
   expect(gets.hedges()).toBe(1);
 });
 
-test('one failure waits for the other GET, and the last one is the error', async () => {
+test('a failure waits for the other GET, and the last failure is thrown', async () => {
   const gets = createGets();
   const [one, two] = [new Error('one'), new Error('two')];
   const answer = gets.get().catch((error) => error);
@@ -102,7 +102,7 @@ test('a GET that fails early is not sent again', async () => {
   expect(gets.sent).toHaveLength(1);
 });
 
-test('whoever gives up aborts both', async () => {
+test('aborting the caller aborts both GETs', async () => {
   const gets = createGets();
   void gets.get();
   await gets.clock.advance(500);
@@ -111,7 +111,7 @@ test('whoever gives up aborts both', async () => {
   expect(gets.sent.map(({ signal }) => signal.aborted)).toEqual([true, true]);
 });
 
-test('the second GET follows what 19 of 20 of about that size took, at least 50 ms', async () => {
+test('the hedge delay is the 95th percentile for the size class, and at least 50 ms', async () => {
   const gets = createGets();
   for (let n = 100; n >= 1; n--) {
     await gets.took(n, 'small');
@@ -124,14 +124,14 @@ test('the second GET follows what 19 of 20 of about that size took, at least 50 
   expect(await delayOf(gets, 'small')).toBe(50);
 });
 
-test('before twenty are known the second one follows after half a second', async () => {
+test('the hedge delay is half a second until there are twenty samples', async () => {
   const gets = createGets();
   for (let n = 1; n < 20; n++) await gets.took(1);
   expect(await delayOf(gets, 'small')).toBe(500);
   expect(await delayOf(gets, 'small')).toBeLessThan(500);
 });
 
-test('in a slow hour at most one GET in twenty is sent twice', async () => {
+test('at most one GET in twenty is hedged when all are slow', async () => {
   const gets = createGets();
   for (let n = 1; n <= 400; n++) {
     const answer = gets.get();

@@ -1,4 +1,4 @@
-/** Invoking a function: signed as AWS wants it, and told when it was not taken. */
+/** Invoking a function: request signing, and reporting a rejected invocation. */
 import { createHash, createHmac } from 'node:crypto';
 import { once } from 'node:events';
 import { createServer, type IncomingHttpHeaders } from 'node:http';
@@ -16,7 +16,7 @@ const hmac = (key: string | Buffer, text: string) =>
   createHmac('sha256', key).update(text).digest();
 const sha256 = (text: string) => createHash('sha256').update(text).digest('hex');
 
-test('what is signed is the line, all headers that are sent, and the empty body', async () => {
+test('the signature covers the request line, all sent headers and the empty body', async () => {
   vi.setSystemTime(Date.UTC(2026, 0, 2, 3, 4, 5, 678));
   const send = vi.spyOn(globalThis, 'fetch').mockResolvedValue(new Response());
   onTestFinished(() => {
@@ -71,7 +71,7 @@ describe('an invocation', () => {
     return { invoke, seen, close: () => server.close() };
   }
 
-  test('is an event for the function of that name', async () => {
+  test('is an asynchronous event for the named function', async () => {
     const { invoke, seen, close } = await serve(202);
     await invoke();
     close();
@@ -83,7 +83,7 @@ describe('an invocation', () => {
     ]);
   });
 
-  test('that is refused is told', async () => {
+  test('that is rejected throws with the status', async () => {
     const { invoke, close } = await serve(403);
     await expect(invoke()).rejects.toThrow('invoking varve-dev-deliver failed with status 403');
     close();

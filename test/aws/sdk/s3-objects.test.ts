@@ -1,4 +1,4 @@
-/** What is asked of S3, and what its errors become, without a service. */
+/** The requests sent to S3 and the mapping of its errors, without a service. */
 import { crc32 } from 'node:zlib';
 import { expect, test } from 'vitest';
 import {
@@ -50,7 +50,7 @@ test('a put is conditional and carries its length and a checksum', async () => {
   expect(request?.body).toBe('\x01\x02\x03');
 });
 
-test('a large put goes out on a kept connection, without asking first', async () => {
+test('a large put is sent without Expect: 100-continue', async () => {
   const { objects, faults } = createOfflineAws();
   await objects.put('ab/1/s/x', new Uint8Array(8 * 1_024 * 1_024));
 
@@ -69,26 +69,36 @@ interface Case {
 }
 
 test.each<Case>([
-  { met: 'nothing', faults: [], outcome: undefined, sent: 1 },
-  { met: 'itself, stored before', faults: [LOST_ANSWER, EXISTS], outcome: undefined, sent: 2 },
-  { met: 'itself under way', faults: [RESET, PUT_CONFLICT], outcome: undefined, sent: 3 },
-  { met: 'a busy service', faults: [SLOW_DOWN, SLOW_DOWN], outcome: undefined, sent: 3 },
-  { met: 'faults', faults: [INTERNAL_ERROR, RESET, NO_CONNECTION], outcome: undefined, sent: 4 },
-  { met: 'faults that stay', faults: times(4, LOST_ANSWER), outcome: 'unavailable none', sent: 4 },
+  { met: 'success', faults: [], outcome: undefined, sent: 1 },
   {
-    met: 'a busy service for long',
+    met: 'its own earlier attempt having succeeded',
+    faults: [LOST_ANSWER, EXISTS],
+    outcome: undefined,
+    sent: 2,
+  },
+  { met: 'its own attempt in flight', faults: [RESET, PUT_CONFLICT], outcome: undefined, sent: 3 },
+  { met: 'throttling', faults: [SLOW_DOWN, SLOW_DOWN], outcome: undefined, sent: 3 },
+  {
+    met: 'transient errors',
+    faults: [INTERNAL_ERROR, RESET, NO_CONNECTION],
+    outcome: undefined,
+    sent: 4,
+  },
+  { met: 'persistent errors', faults: times(4, LOST_ANSWER), outcome: 'unavailable none', sent: 4 },
+  {
+    met: 'persistent throttling',
     faults: untilDeadline(4, SLOW_DOWN),
     outcome: 'unavailable none',
     sent: 4,
   },
   {
-    met: 'a conflict that stays',
+    met: 'a persistent conflict',
     faults: untilDeadline(8, PUT_CONFLICT),
     outcome: 'unavailable none',
     sent: 8,
   },
-  { met: 'a denial', faults: [DENIED], outcome: 'unavailable none', sent: 1 },
-])('a put meets $met', async ({ faults, outcome, sent }) => {
+  { met: 'denied access', faults: [DENIED], outcome: 'unavailable none', sent: 1 },
+])('a put handles $met', async ({ faults, outcome, sent }) => {
   const { objects, faults: network } = createOfflineAws();
   network.next('PutObject', ...faults);
 
@@ -96,7 +106,7 @@ test.each<Case>([
   expect(network.requests('PutObject')).toHaveLength(sent);
 });
 
-test('an object that is not there is no error', async () => {
+test('a missing object is not an error', async () => {
   const { objects, faults } = createOfflineAws();
   faults.next('GetObject', NOT_THERE, RESET, NOT_THERE);
 
@@ -118,14 +128,14 @@ test('a range is half-open', async () => {
 test.each([
   ['inside', { kind: 'answer', status: 206, body: 'ab' } as const],
   ['before', PAST_THE_END],
-])('an object that ends %s the range is damaged', async (_where, fault) => {
+])('an object that ends %s the range is corrupt', async (_where, fault) => {
   const { objects, faults } = createOfflineAws();
   faults.next('GetObject', fault);
 
   expect(await outcomeOf(objects.getRange('a', { start: 4, end: 7 }))).toBe('corrupt none');
 });
 
-test('a GET that is slow is sent twice, and the first answer counts', async () => {
+test('a slow GET is hedged, and the first response wins', async () => {
   const { objects, faults, clock, metrics } = createOfflineAws();
   faults.next('GetObject', SILENCE, { kind: 'answer', status: 200, body: 'abc' });
   const bytes = objects.get('a');
@@ -140,7 +150,7 @@ test('a GET that is slow is sent twice, and the first answer counts', async () =
   ]);
 });
 
-test('a list goes on after its last name', async () => {
+test('a listing continues after its last name', async () => {
   const { objects, faults } = createOfflineAws();
   const contents = '<Contents><Key>p/a</Key></Contents><Contents><Key>p/b</Key></Contents>';
   faults.next(
@@ -188,7 +198,7 @@ test('only requests with a body carry a checksum', async () => {
   expect(await objects.presignedUrl('a', 60)).not.toMatch(/checksum/i);
 });
 
-test('deletions go out by a thousand, sent again until they are answered', async () => {
+test('deletions are sent in batches of a thousand, and retried after a lost response', async () => {
   const { objects, faults } = createOfflineAws();
   const deleted = xml('<DeleteResult></DeleteResult>');
   faults.next('DeleteObjects', LOST_ANSWER, deleted, deleted);
@@ -219,7 +229,7 @@ test('a presigned URL needs no request', async () => {
   expect(faults.requests('GetObject')).toEqual([]);
 });
 
-test('a URL without credentials to sign it is not available', async () => {
+test('presigning without credentials fails as unavailable', async () => {
   const credentials = async () => {
     throw Object.assign(new Error('made up'), { name: 'CredentialsProviderError' });
   };

@@ -5,10 +5,10 @@ const KIB = 1024;
 
 test.each([
   ['none', 10, []],
-  ['some small ones', 10, [1, 0, 2]],
-  ['as many as are expected', 5_000 * KIB, [2_000 * KIB, 2_999 * KIB, KIB]],
-  ['more than are expected', 10, [3, 4, 3_000 * KIB, 3_000 * KIB, 1]],
-])('of %s are all there, in their order', (_what, expectedMax, sizes) => {
+  ['a few small parts', 10, [1, 0, 2]],
+  ['the expected size', 5_000 * KIB, [2_000 * KIB, 2_999 * KIB, KIB]],
+  ['more than the expected size', 10, [3, 4, 3_000 * KIB, 3_000 * KIB, 1]],
+])('keeps every byte in order for %s', (_what, expectedMax, sizes) => {
   const parts = sizes.map((size, index) => new Uint8Array(size).fill(index + 1));
   const bytes = new GrowingBytes(expectedMax);
   for (const part of parts) bytes.add(part);

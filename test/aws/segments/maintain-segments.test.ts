@@ -1,4 +1,4 @@
-/** What becomes of segments by maintenance alone, without a publish (SPEC T4, T5, T7). */
+/** Segment retention, sealing and packing by maintenance only, without a publish (SPEC T4, T5, T7). */
 import { describe, expect, test } from 'vitest';
 import type { Table } from '../../../lib/aws/shared/table.ts';
 import { StoreError } from '../../../lib/ports/store-error.ts';
@@ -20,11 +20,11 @@ const MINUTE_MS = 60_000;
 const firstOf = async (store: MemoryAws, name = STREAM) => (await store.log.tail(name))?.first;
 
 describe('a segment that reaches its age', () => {
-  test('T4: goes at that millisecond, without any publish', async () => {
+  test('T4: is dropped on the millisecond, without a publish', async () => {
     const store = openMemoryAws();
     const startMs = store.clock.nowMs();
     await publishSegments(store, 21, { inSegment: 20, max_age: MINUTE_MS });
-    // The last of its messages came 19 ms behind the first.
+    // Its last message arrived 19 ms after the first.
     const expiresMs = startMs + 19 + MINUTE_MS;
     await store.clock.advance(SOON_MS);
     await maintain(store);
@@ -37,7 +37,7 @@ describe('a segment that reaches its age', () => {
     expect(await firstOf(store)).toBe(20);
   });
 
-  test('T4: of several streams go in the order in which they are due, after an outage too', async () => {
+  test('T4: is dropped in due order across streams, even after an outage', async () => {
     const store = openMemoryAws();
     const ids = [3, 1, 2, 9].map(idOf);
     for (const [index, streamId] of ids.entries()) {
@@ -68,7 +68,7 @@ describe('a segment that reaches its age', () => {
   });
 });
 
-test('T5: of settings whose author died before retention, maintenance makes good', async () => {
+test('T5: maintenance applies new settings whose writer crashed before retention', async () => {
   const store = openMemoryAws();
   await publishSegments(store, 61, { inSegment: 20 });
   await packAll(store);
@@ -80,14 +80,14 @@ test('T5: of settings whose author died before retention, maintenance makes good
   expect(await firstOf(store)).toBe(40);
 });
 
-/** Whoever opens a segment ends before it did what belongs to that. */
+/** The process that opens a segment crashes before it seals the previous one. */
 const dying = (table: Table): Table => ({
   ...table,
   transact: () =>
     Promise.reject(new StoreError('away', { kind: 'unavailable', sideEffects: 'none' })),
 });
 
-test('T5 T6: segments that nobody sealed are sealed, dropped and packed', async () => {
+test('T5 T6: maintenance seals, drops and packs segments that were left unsealed', async () => {
   const store = openMemoryAws();
   await createStream(store, { segment_max_bytes: 500, max_length: 7 });
   const dead = store.another({ table: dying });
@@ -106,30 +106,36 @@ test('T5 T6: segments that nobody sealed are sealed, dropped and packed', async 
   expect(objectsOf(store, 'chunks')).toHaveLength(1);
 });
 
-test.each(['y', 'c', 'a', 'z'])('T7: a segment of which %s is unknown is kept', async (name) => {
-  const store = openMemoryAws();
-  await publishSegments(store, 41, { inSegment: 20, max_age: MINUTE_MS });
-  const [item] = store.table.items().filter(({ k }) => k && 'S' in k && k.S.startsWith('G'));
-  const { [name]: _, ...rest } = item ?? {};
-  await store.table.put({ item: rest }, 'once');
-  const other = { name: streamName('o'), streamId: idOf(2), createdMs: 1 };
-  await store.catalog.create({ ...other, settings: { segment_max_bytes: 1, max_age: MINUTE_MS } });
-  const one = { ...append(['a'], { timeMs: store.clock.nowMs() }), stream: other.name };
-  await publish(store, one, one);
-  await store.clock.advance(HOUR_MS);
-  const late = store.another();
-  await maintain(late);
+test.each(['y', 'c', 'a', 'z'])(
+  'T7: retention keeps a segment that lacks attribute %s, if it needs that',
+  async (name) => {
+    const store = openMemoryAws();
+    await publishSegments(store, 41, { inSegment: 20, max_age: MINUTE_MS });
+    const [item] = store.table.items().filter(({ k }) => k && 'S' in k && k.S.startsWith('G'));
+    const { [name]: _, ...rest } = item ?? {};
+    await store.table.put({ item: rest }, 'once');
+    const other = { name: streamName('o'), streamId: idOf(2), createdMs: 1 };
+    await store.catalog.create({
+      ...other,
+      settings: { segment_max_bytes: 1, max_age: MINUTE_MS },
+    });
+    const one = { ...append(['a'], { timeMs: store.clock.nowMs() }), stream: other.name };
+    await publish(store, one, one);
+    await store.clock.advance(HOUR_MS);
+    const late = store.another();
+    await maintain(late);
 
-  const isNeeded = name === 'c' || name === 'z';
-  expect(await firstOf(store)).toBe(isNeeded ? 0 : 40);
-  // By each of the two publishes that ended a segment.
-  expect(new Set(late.told)).toEqual(new Set(isNeeded ? ['segment_unknown'] : []));
-  expect(await firstOf(store, other.name)).toBe(1);
-  const range = { streamId: STREAM_ID, limit: 10, from: at(0) };
-  expect(await late.log.segments(range)).toHaveLength(isNeeded ? 3 : 1);
-});
+    const isNeeded = name === 'c' || name === 'z';
+    expect(await firstOf(store)).toBe(isNeeded ? 0 : 40);
+    // Logged by each of the two publishes that sealed a segment.
+    expect(new Set(late.told)).toEqual(new Set(isNeeded ? ['segment_unknown'] : []));
+    expect(await firstOf(store, other.name)).toBe(1);
+    const range = { streamId: STREAM_ID, limit: 10, from: at(0) };
+    expect(await late.log.segments(range)).toHaveLength(isNeeded ? 3 : 1);
+  },
+);
 
-test('T11: a packed segment that was dropped stays for an hour, then its piece goes', async () => {
+test('T11: a dropped packed segment stays for an hour, then its piece is deleted', async () => {
   const store = openMemoryAws();
   await publishSegments(store, 50, { inSegment: 20 });
   await packAll(store);

@@ -1,6 +1,6 @@
 /**
- * Packs a segment of 64 MiB as the function that maintains a store does, and says how much memory it took:
- * `node pack-large-segment.ts <KiB of a publish>`. Neither the bucket nor a cache holds any of the bytes.
+ * Packs a segment of 64 MiB as the maintenance function does, and reports its peak memory: `node
+ * pack-large-segment.ts <KiB per publish>`. Neither the bucket nor a cache keeps any of the bytes.
  */
 import { randomFillSync } from 'node:crypto';
 import { readFileSync } from 'node:fs';
@@ -23,7 +23,7 @@ const pieces: number[] = [];
 
 const batch = batchOf(new Uint8Array(bodyBytes));
 
-/** Each is of other bytes, which do not shrink: the body is what a record ends with. */
+/** Each chunk gets different, incompressible bytes. The body is the end of a record. */
 function chunkObject(): Uint8Array {
   randomFillSync(batch.records, batch.records.length - bodyBytes);
   return encodeChunkObject([{ ...batch, timeMs: clock.nowMs() }]);

@@ -1,4 +1,4 @@
-/** Packing changes nothing that a reader sees, and is given up where something is not there. */
+/** Packing is invisible to readers, and stops at a missing or corrupt chunk. */
 import { crc32 } from 'node:zlib';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
@@ -19,11 +19,11 @@ import {
   walk,
 } from './segment-steps.ts';
 
-/** The largest are blocks of their own, three by three. */
+/** Three of the largest fill a block. */
 const LARGE_BODIES = [100, 2_000, 400_000].map(noise);
 const everyOffset = (count: number) => Array.from({ length: count }, (_, offset) => offset);
 
-/** By checksum, as comparing megabytes byte by byte takes a test's time. */
+/** Compares by checksum, because comparing megabytes byte by byte is slow. */
 async function seen(store: MemoryAws) {
   const chunks = await readAll(store);
   return chunks.map(({ records, ...chunk }) => ({ ...chunk, crc: crc32(records) }));
@@ -36,7 +36,7 @@ test('P1 O18: every chunk keeps its messages, its bounds and its time', async ()
     timeMs: fc.nat(5_000),
   });
   const history = fc.record({
-    // Commits of one request or of several, which share an object.
+    // Commits of one request, or of several that share an object.
     commits: fc.array(fc.array(chunk, { minLength: 1, maxLength: 3 }), {
       minLength: 2,
       maxLength: 20,
@@ -66,7 +66,7 @@ test('P1 O18: every chunk keeps its messages, its bounds and its time', async ()
   );
 });
 
-test('pieces end where their limits are reached, and follow on one another', async () => {
+test('pieces end at their limits, and are contiguous', async () => {
   const store = openMemoryAws({ packing: { pieceBytes: 1e6, pieceObjectsMax: 4 } });
   await publishSegments(store, 21, { inSegment: 10 });
   await packAll(store);
@@ -97,13 +97,13 @@ describe('a chunk', () => {
     await publishSegments(store, 5 * 20, { inSegment: 20 });
     await store.clock.advance(2 * HOUR_MS);
     await publishMore(store, 2 * 20);
-    // Of five of the six segments: more than one turn comes to.
+    // Damage five of the six segments, which is more than one attempt handles.
     const names = objectsOf(store, 'chunks');
     for (const segment of [0, 1, 2, 3, 4]) await damage(store, names[20 * segment + 7] ?? '');
     return store;
   };
 
-  test.each(damages)('that %s leaves its segment as it is, and no other', async (_how, damage) => {
+  test.each(damages)('that %s leaves only its own segment unpacked', async (_how, damage) => {
     const store = await unpackable(damage);
     await packAll(store);
 
@@ -115,7 +115,7 @@ describe('a chunk', () => {
     await expect(walk(reader, 1)).rejects.toMatchObject({ kind: 'corrupt' });
   });
 
-  test('that is back after an hour is packed then', async () => {
+  test('that reappears is packed an hour later', async () => {
     const store = openMemoryAws();
     await publishSegments(store, 41, { inSegment: 20 });
     const [name = ''] = objectsOf(store, 'chunks');
@@ -137,11 +137,11 @@ describe('a chunk', () => {
   });
 });
 
-test('O16: who walks through a stream while it is packed and collected sees each message once', async () => {
+test('O16: a reader sees each message once while the stream is packed and collected', async () => {
   const store = openMemoryAws({ packing: { pieceBytes: 1e6, pieceObjectsMax: 7 } });
   await publishSegments(store, 150, { inSegment: 40 });
   const stale = Array.from({ length: 4 }, () => store.another());
-  // Each knows the tail, and some of the index or the segments, as they were by then.
+  // Each process has cached the tail, and some of the index or segments, at a different time.
   for (const one of stale) await one.log.tail(STREAM);
   await walk(stale[0] ?? store, 1_000);
   let page = 0;
@@ -163,7 +163,7 @@ test('O16: who walks through a stream while it is packed and collected sees each
   }
 });
 
-test('what the index says of a packed segment stays for an hour', async () => {
+test('the index items of a packed segment stay for an hour', async () => {
   const store = openMemoryAws();
   await publishSegments(store, 21, { inSegment: 20 });
   await packAll(store);

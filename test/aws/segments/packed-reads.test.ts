@@ -1,4 +1,4 @@
-/** What readers of packed segments are told of a piece that is not there, or not as it was (SPEC O16). */
+/** How a missing or corrupt piece is reported to readers (SPEC O16). */
 import { describe, expect, test } from 'vitest';
 import type { Objects } from '../../../lib/aws/shared/objects.ts';
 import { LostMessages, StoreError } from '../../../lib/ports/store-error.ts';
@@ -35,8 +35,8 @@ async function openPacked(): Promise<MemoryAws> {
   return store;
 }
 
-describe('a piece that is lost', () => {
-  test('O16: ends the page before it, and is told exactly', async () => {
+describe('a missing piece', () => {
+  test('O16: ends the page before it, and its exact range is reported as lost', async () => {
     const store = await openPacked();
     await store.objects.deleteMany([objectsOf(store, 'pieces')[1] ?? '']);
     const reader = store.another();
@@ -49,7 +49,7 @@ describe('a piece that is lost', () => {
     expect(await read(reader, 20, 50)).toHaveLength(30);
   });
 
-  test('O16: is looked for three times before it is', async () => {
+  test('O16: is requested three times before it is reported', async () => {
     const store = await openPacked();
     await store.objects.deleteMany([objectsOf(store, 'pieces')[1] ?? '']);
     let asked = 0;
@@ -65,7 +65,7 @@ describe('a piece that is lost', () => {
     expect(asked).toBe(3);
   });
 
-  test('O16: was dropped meanwhile, so nothing is lost', async () => {
+  test('O16: is not lost if it was dropped concurrently', async () => {
     const store = await openPacked();
     const reader = store.another();
     await read(reader, 0, 1);
@@ -79,7 +79,7 @@ describe('a piece that is lost', () => {
   });
 });
 
-describe('a piece that is damaged', () => {
+describe('a corrupt piece', () => {
   const damaging = (where: (bytes: Uint8Array, start: number) => number) => (objects: Objects) => ({
     ...objects,
     async getRange(name: string, range: { start: number; end: number }) {
@@ -89,12 +89,12 @@ describe('a piece that is damaged', () => {
     },
   });
 
-  test('is an error that names the object and the block, and hides no other', async () => {
+  test('causes an error that names the object and block, and other blocks stay readable', async () => {
     const store = openMemoryAws();
     await createStream(store, { segment_max_bytes: 5_000_000 });
     for (let n = 0; n < 8; n++) await publish(store, append(batchOf(noise(1_000_000))));
     await packAll(store);
-    // Of the second block, which begins behind a million bytes.
+    // Damage the second block, which begins after a million bytes.
     const second = damaging((bytes, start) => (start <= 3 ? 1_100_000 - start : bytes.length));
     const reader = store.another({ objects: second });
     const error = await failure(read(reader, 0, 2));
@@ -106,7 +106,7 @@ describe('a piece that is damaged', () => {
     expect(await read(reader, 2, 5)).toHaveLength(3);
   });
 
-  test('in its index is an error that names the object', async () => {
+  test('with a corrupt index causes an error that names the object', async () => {
     const store = await openPacked();
     const reader = store.another({ objects: damaging((bytes) => bytes.length - 30) });
 
@@ -115,7 +115,7 @@ describe('a piece that is damaged', () => {
   });
 });
 
-test('LR2: readers of the same page at the same time ask for it once', async () => {
+test('LR2: concurrent readers of one page share its GETs', async () => {
   const store = await openPacked();
   const reader = store.another();
   await reader.log.tail(STREAM);

@@ -1,4 +1,4 @@
-/** A piece is held in memory once, whatever publishes it is made of: a function of 256 MiB affords it. */
+/** A piece is in memory only once, whatever the size of its publishes, so a function of 256 MiB can pack it. */
 import { execFile } from 'node:child_process';
 import process from 'node:process';
 import { fileURLToPath } from 'node:url';

@@ -1,4 +1,4 @@
-/** Streams of several segments, and what becomes of them by and by. */
+/** Steps that build streams of several segments and take them through maintenance. */
 import { offset } from '../../../lib/core/log/ids.ts';
 import type { StreamSettings } from '../../../lib/core/log/settings.ts';
 import { append, createStream, publish, STREAM, STREAM_ID } from '../../contract/contract-steps.ts';
@@ -8,14 +8,14 @@ import { batchOfSize } from '../../support/batches.ts';
 export type SegmentStore = Pick<MemoryAws, 'log' | 'catalog' | 'maintenance' | 'clock'>;
 
 export const HOUR_MS = 3_600_000;
-/** When a segment that ended is looked at. */
+/** The delay before maintenance checks a sealed segment. */
 export const SOON_MS = 5_000;
 
 export function maintain(store: SegmentStore) {
   return store.maintenance.run(new AbortController().signal);
 }
 
-/** So many messages of 100 bytes each in a commit of its own, of which `inSegment` fill a segment. */
+/** Publishes messages of 100 bytes, one per commit. `inSegment` of them fill a segment. */
 export async function publishSegments(
   store: SegmentStore,
   messages: number,
@@ -25,7 +25,7 @@ export async function publishSegments(
   await publishMore(store, messages);
 }
 
-/** Each a millisecond later than the one before. */
+/** Publishes messages one millisecond apart. */
 export async function publishMore(store: SegmentStore, messages: number): Promise<void> {
   for (let n = 0; n < messages; n++) {
     await publish(store, append(batchOfSize(1, 100), { timeMs: store.clock.nowMs() }));
@@ -33,13 +33,13 @@ export async function publishMore(store: SegmentStore, messages: number): Promis
   }
 }
 
-/** All that ended by now. */
+/** Packs all segments that are sealed by now. */
 export async function packAll(store: SegmentStore): Promise<void> {
   await store.clock.advance(SOON_MS);
   await maintain(store);
 }
 
-/** What was packed loses its index, and its chunks. */
+/** Deletes the index items and chunks of packed segments. */
 export async function collectAll(store: SegmentStore): Promise<void> {
   await store.clock.advance(2 * HOUR_MS);
   await maintain(store);
@@ -57,7 +57,7 @@ export function keysOf(store: MemoryAws, partition: string): readonly string[] {
   );
 }
 
-/** Everything in pages of so many bytes, as readers walk through it; `between` them others may act. */
+/** Reads the whole stream in pages of this size, calling `between` between pages. */
 export async function walk(
   store: SegmentStore,
   bytesMax: number,

@@ -1,4 +1,4 @@
-/** Maintenance on a versioned bucket, where deleted names still take up room in a listing. */
+/** Maintenance on a versioned bucket, where deleted names still take up space in a listing. */
 import { expect, test } from 'vitest';
 import { horizonAt } from '../../../lib/aws/streams/horizon.ts';
 import { chunkObjectName } from '../../../lib/format/object-key.ts';
@@ -12,7 +12,7 @@ const MESSAGES = 100;
 const oldName = (n) =>
   chunkObjectName({ streamId: STREAM_ID, ulid: horizonAt(START_MS - DAY_MS + n) });
 
-/** A stream behind 100 pages of delete markers. A page holds one name. */
+/** A stream whose objects follow 100 pages of delete markers. A page holds one name. */
 async function openVersioned() {
   const names = new Set(Array.from({ length: 100 }, (_, n) => oldName(n)));
   let onList = () => {};
@@ -50,7 +50,7 @@ test('collection skips the markers it has passed, but no chunk that it had to ke
   expect(store.objects.names()).toHaveLength(1);
 });
 
-test('a weekly full pass collects an upload that arrived behind the position', async () => {
+test('a weekly full pass collects a late upload before the listing position', async () => {
   const store = await openVersioned();
   await store.cycle(1);
   await store.objects.put(oldName(5), new Uint8Array(1));

@@ -67,7 +67,7 @@ test.each([
   ['the server', () => openStore(settings, parts())],
   ['a function', async () => (await openFunction()).maintenance.run(signal)],
   ['the audit', audit],
-])('%s refuses a newer layout', async (_name, run) => {
+])('%s rejects a newer layout', async (_name, run) => {
   await stamp(NEWER);
   const before = aws.table.items();
   await expect(run()).rejects.toThrow(REFUSAL);
@@ -89,7 +89,7 @@ test('a concurrent upgrade by a newer build is not overwritten', async () => {
   expect(await storedLayout()).toBe(`${NEWER}`);
 });
 
-test('a failed check has no side effects for the caller and is repeated', async () => {
+test('a failed check has no side effects for the caller and is retried', async () => {
   const lost = new StoreError('no response', { kind: 'timeout', sideEffects: 'possible' });
   vi.spyOn(aws.table, 'update').mockRejectedValueOnce(lost);
   const { log } = await openFunction();

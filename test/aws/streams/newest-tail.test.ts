@@ -1,11 +1,11 @@
-/** Answers that arrive in another order than they were given: nobody is shown what was seen to be old. */
+/** Responses that arrive out of order: no reader gets a tail that is known to be stale. */
 import { expect, test } from 'vitest';
 import type { Table } from '../../../lib/aws/shared/table.ts';
 import { append, createStream, publish, STREAM } from '../../contract/contract-steps.ts';
 import { openMemoryAws } from '../../support/aws/memory-aws.ts';
 import { settle } from '../../support/manual-clock.ts';
 
-/** Holds the answer to one read of a tail back until it is let go. */
+/** Delays the response to one tail read until it is released. */
 function createHeldAnswer() {
   const held = Promise.withResolvers<void>();
   let isArmed = false;
@@ -22,7 +22,7 @@ function createHeldAnswer() {
   return { layer, arm: () => (isArmed = true), letGo: held.resolve };
 }
 
-test('LR1 LR2: a reader whose answer was overtaken sees what the others see', async () => {
+test('LR1 LR2: a reader whose response was overtaken gets the newer tail', async () => {
   const writer = openMemoryAws();
   await createStream(writer);
   const answer = createHeldAnswer();
@@ -35,11 +35,11 @@ test('LR1 LR2: a reader whose answer was overtaken sees what the others see', as
   await publish(reader, append(['a']));
   answer.letGo();
 
-  // Else it would wait at the old end, and the poll that knows the new one would see no change.
+  // Otherwise it would wait at the old end, and the poller, which has the new one, would see no change.
   expect(await overtaken).toMatchObject({ next: 1 });
 });
 
-test('P8: who asks while a read is under way is shown what came since that began', async () => {
+test('P8: a read that starts during another sees commits made since the first began', async () => {
   const writer = openMemoryAws();
   await createStream(writer);
   const answer = createHeldAnswer();

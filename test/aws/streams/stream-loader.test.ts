@@ -1,11 +1,11 @@
-/** How streams are loaded and remembered by one process. */
+/** How one process loads and caches streams. */
 import { expect, test } from 'vitest';
 import type { Table } from '../../../lib/aws/shared/table.ts';
 import { append, createStream, publish, STREAM } from '../../contract/contract-steps.ts';
 import { openMemoryAws } from '../../support/aws/memory-aws.ts';
 import { settle } from '../../support/manual-clock.ts';
 
-/** Reads of a tail, each held back until it is let go. */
+/** Delays each tail read until it is released. */
 function holding() {
   const waiting: (() => void)[] = [];
   const table = (inner: Table): Table => ({
@@ -23,7 +23,7 @@ function holding() {
   return { table, waiting, letGo };
 }
 
-test('LR2: a crowd that asks at the same time is answered by two reads', async () => {
+test('LR2: many concurrent callers are served by two reads', async () => {
   const store = openMemoryAws();
   await createStream(store);
   const { table, waiting, letGo } = holding();
@@ -39,7 +39,7 @@ test('LR2: a crowd that asks at the same time is answered by two reads', async (
   expect((await Promise.all(asked)).map((state) => state?.next)).toEqual(Array(1_000).fill(0));
 });
 
-test('P8: who asks while a read is under way sees what was acknowledged before', async () => {
+test('P8: a read that starts during another sees every previously acknowledged publish', async () => {
   const store = openMemoryAws();
   await createStream(store);
   const { table, letGo } = holding();
@@ -60,7 +60,7 @@ test('P8: who asks while a read is under way sees what was acknowledged before',
   expect((await third)?.next).toBe(2);
 });
 
-test('a read that fails is not shared with those who ask later', async () => {
+test('a failed read is not shared with later callers', async () => {
   const store = openMemoryAws();
   await createStream(store);
   let fails = true;

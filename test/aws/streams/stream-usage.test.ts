@@ -1,4 +1,4 @@
-/** What a description counts, whatever happens to the stream meanwhile. */
+/** A stream's usage figures under concurrent changes and damage. */
 import { expect, test } from 'vitest';
 import type { Table } from '../../../lib/aws/shared/table.ts';
 import { controlKey } from '../../../lib/aws/shared/table-key.ts';
@@ -6,7 +6,7 @@ import { append, createStream, publish, STREAM, STREAM_ID } from '../../contract
 import { type MemoryAws, openMemoryAws } from '../../support/aws/memory-aws.ts';
 import { at, batchOfSize } from '../../support/batches.ts';
 
-/** Segments [0, 20), [20, 40), [40, 50), of 10 messages of 100 bytes an object. */
+/** Segments [0, 20), [20, 40) and [40, 50), with 10 messages of 100 bytes per object. */
 async function openStream(): Promise<MemoryAws> {
   const store = openMemoryAws();
   await createStream(store, { segment_max_bytes: 2_000 });
@@ -50,7 +50,7 @@ test.each([
       await store.objects.put(name, Uint8Array.of(1));
     },
   ],
-])('an oldest object that %s has no time, and hides nothing else', async (_what, damage) => {
+])('an oldest object that %s removes only the oldest timestamp', async (_what, damage) => {
   const store = await openStream();
   await damage(store, store.objects.names()[0] ?? '');
   await store.clock.advance(3_600_000);

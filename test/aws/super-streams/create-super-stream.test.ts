@@ -1,4 +1,4 @@
-/** A super stream whose creation or deletion ends after any of its steps, or meets another one (PROTOCOL R19). */
+/** Creating or deleting a super stream with a crash after any step, or concurrently with another (PROTOCOL R19). */
 import { describe, expect, test } from 'vitest';
 import type { Table } from '../../../lib/aws/shared/table.ts';
 import { StoreError } from '../../../lib/ports/store-error.ts';
@@ -18,9 +18,9 @@ const ORDERS_1 = streamName('orders-1');
 const EVERYTHING = { prefix: '', startAfter: '', limit: 1_000 };
 
 const THREE = (number: number) => superStreamOf('orders', number);
-/** Made in three transactions. */
+/** Created in three transactions. */
 const MANY = (number: number) => superStreamOf('orders', number, { partitions: 50 });
-/** The work that is left, the record, its partitions, and that it is there. */
+/** The cleanup task, the record, its partitions, and the change to live. */
 const WRITES_OF_THREE = 4;
 const WRITES_OF_MANY = 6;
 
@@ -38,7 +38,7 @@ function ends(entryOf: (number: number) => SuperStreamEntry, writes: number) {
 const created = async ({ superStreams }: MemoryAws, entry: SuperStreamEntry) =>
   (await superStreams.create(entry)).kind;
 
-/** By another process, which ends there. */
+/** Starts the creation in another process, which crashes partway. */
 async function begin(
   store: MemoryAws,
   entry: SuperStreamEntry,
@@ -78,14 +78,14 @@ async function expectReserved(store: MemoryAws, isReserved: boolean): Promise<vo
   expect(await createStream(store)).toBe(false);
   const finding = { ...append(batchOf('a')), stream: ORDERS_1 };
   const creating = { ...finding, createAs: idOf(7) };
-  // The second would find what the first one creates.
+  // The second append would find the stream if the first created it.
   expect(await log.commit([creating, finding])).toEqual([
     { kind: 'reject', code: 'name_taken' },
     { kind: 'reject', code: 'stream_not_found' },
   ]);
 }
 
-/** That all of it is there, and every partition takes messages. */
+/** Expects the whole super stream to exist, and every partition to accept messages. */
 async function expectWhole(store: MemoryAws, entry: SuperStreamEntry): Promise<void> {
   expect(await streams(store)).toHaveLength(entry.layout.partitions);
   for (const number of [0, entry.layout.partitions - 1]) {
@@ -96,11 +96,11 @@ async function expectWhole(store: MemoryAws, entry: SuperStreamEntry): Promise<v
 }
 
 describe.each(STEPS.filter(({ isLast }) => !isLast))(
-  'a creation of $partitions partitions that ends $when its write $write',
+  'a creation of $partitions partitions that crashes $when its write $write',
   ({ entryOf, write, when }) => {
     const isBegun = write > 1 || (write === 1 && when === 'after');
 
-    test('SS1: shows nothing, and keeps the names', async () => {
+    test('SS1: is invisible, and keeps the names reserved', async () => {
       const store = openMemoryAws();
       await begin(store, entryOf(1), endingAt(write, when));
       for (const other of [store, store.another()]) {
@@ -109,7 +109,7 @@ describe.each(STEPS.filter(({ isLast }) => !isLast))(
       }
     });
 
-    test('SS1: is finished by the same one again, once', async () => {
+    test('SS1: is completed exactly once by the same declaration', async () => {
       const store = openMemoryAws();
       await begin(store, entryOf(1), endingAt(write, when));
       expect(await created(store, entryOf(2))).toBe('created');
@@ -136,7 +136,7 @@ describe.each(STEPS.filter(({ isLast }) => !isLast))(
   },
 );
 
-test('SS1 P7: a creation that fails behind its record may go on', async () => {
+test('SS1 P7: a creation that fails after writing its record reports possible side effects', async () => {
   const store = openMemoryAws();
   const failing = store.another({
     table: (table) => ({
@@ -154,27 +154,30 @@ test('SS1 P7: a creation that fails behind its record may go on', async () => {
   await expectAbsent(store);
 });
 
-test('SS1: a creation whose last answer is lost is there', async () => {
+test('SS1: a creation whose last response is lost is complete', async () => {
   const store = openMemoryAws();
   await begin(store, THREE(1), endingAt(WRITES_OF_THREE - 1, 'after'));
   expect(await created(store, THREE(2))).toBe('exists');
   await expectWhole(store, THREE(1));
 });
 
-describe('two creations at a time', () => {
+describe('concurrent creations', () => {
   const places = Array.from({ length: WRITES_OF_MANY }, (_, write) => write);
 
-  test.each(places)('SS1: of the same make one, with the other at its write %j', async (write) => {
-    const store = openMemoryAws();
-    const outcomes: string[] = [];
-    const held = heldUpAt(write, async () => outcomes.push(await created(store, MANY(2))));
-    outcomes.push(await created(store.another({ table: held }), MANY(1)));
-    expect(outcomes).toEqual(['created', 'exists']);
-    await expectWhole(store, MANY(2));
-  });
+  test.each(places)(
+    'SS1: of the same declaration create it once, with the second at write %j',
+    async (write) => {
+      const store = openMemoryAws();
+      const outcomes: string[] = [];
+      const held = heldUpAt(write, async () => outcomes.push(await created(store, MANY(2))));
+      outcomes.push(await created(store.another({ table: held }), MANY(1)));
+      expect(outcomes).toEqual(['created', 'exists']);
+      await expectWhole(store, MANY(2));
+    },
+  );
 
   test.each(places)(
-    'SS1: of different ones make one, with the other at its write %j',
+    'SS1: of different declarations create one of them, with the second at write %j',
     async (write) => {
       const store = openMemoryAws();
       const outcomes: string[] = [];
@@ -185,42 +188,42 @@ describe('two creations at a time', () => {
     },
   );
 
-  test.each(places.slice(2))(
-    'SS1: one that is swept at its write %j makes nothing',
+  test.each(places.slice(2))('SS1: create nothing when swept at write %j', async (write) => {
+    const store = openMemoryAws();
+    const held = heldUpAt(write, () => sweep(store));
+    expect(await created(store.another({ table: held }), MANY(1))).toBe('swept');
+    await expectAbsent(store);
+    await expectReserved(store, false);
+    await sweep(store);
+    expect(await created(store, MANY(2))).toBe('created');
+  });
+
+  test.each(places)(
+    "SS1: of a stream with a partition's name at write %j let only one succeed",
     async (write) => {
       const store = openMemoryAws();
-      const held = heldUpAt(write, () => sweep(store));
-      expect(await created(store.another({ table: held }), MANY(1))).toBe('swept');
-      await expectAbsent(store);
-      await expectReserved(store, false);
-      await sweep(store);
-      expect(await created(store, MANY(2))).toBe('created');
+      const name = streamName('orders-30');
+      let isMade = false;
+      const held = heldUpAt(write, async () => {
+        isMade = await createStream(store, name);
+      });
+      const outcome = await created(store.another({ table: held }), MANY(1));
+      // Once the record exists, the stream is rejected instead.
+      expect([isMade, outcome]).toEqual(write < 2 ? [true, 'stream_exists'] : [false, 'created']);
+      expect(await streams(store)).toHaveLength(write < 2 ? 1 : 50);
     },
   );
-
-  test.each(places)('SS1: a stream that comes first, at its write %j, ends it', async (write) => {
-    const store = openMemoryAws();
-    const name = streamName('orders-30');
-    let isMade = false;
-    const held = heldUpAt(write, async () => {
-      isMade = await createStream(store, name);
-    });
-    const outcome = await created(store.another({ table: held }), MANY(1));
-    // As soon as there is a record, the stream is refused instead.
-    expect([isMade, outcome]).toEqual(write < 2 ? [true, 'stream_exists'] : [false, 'created']);
-    expect(await streams(store)).toHaveLength(write < 2 ? 1 : 50);
-  });
 });
 
 describe('a deletion', () => {
-  /** The work that is left, the state, the partitions, the record. */
+  /** The cleanup task, the state, the partitions and the record. */
   const places = Array.from({ length: 6 }, (_, write) => write);
   const steps = places.flatMap((write) =>
     (['before', 'after'] as const).map((when) => ({ write, when })),
   );
 
   test.each(steps)(
-    'SS1: that ends $when its write $write is finished by a repeat',
+    'SS1: that crashes $when its write $write is finished by a retry',
     async ({ write, when }) => {
       const store = openMemoryAws();
       await store.superStreams.create(THREE(1));
@@ -241,7 +244,7 @@ describe('a deletion', () => {
   );
 
   test.each(steps)(
-    'SS1: that ends $when its write $write is gone on with',
+    'SS1: that crashes $when its write $write is finished by maintenance if it had begun',
     async ({ write, when }) => {
       const store = openMemoryAws();
       await store.superStreams.create(THREE(1));
@@ -256,7 +259,7 @@ describe('a deletion', () => {
   );
 
   test.each(steps)(
-    'SS1: that ends $when its write $write is finished by a declaration',
+    'SS1: that crashes $when its write $write is finished by a declaration',
     async ({ write, when }) => {
       const store = openMemoryAws();
       await store.superStreams.create(THREE(1));
@@ -268,7 +271,7 @@ describe('a deletion', () => {
     },
   );
 
-  test('SS1: of which one partition fails says which, and the others are gone', async () => {
+  test('SS1: reports the partition that fails, and deletes the others', async () => {
     const store = openMemoryAws();
     await store.superStreams.create(THREE(1));
     const failing = store.another({ table: (table) => failingFor(table, 'T=orders-1') });

@@ -1,4 +1,4 @@
-/** What it costs to hold messages, to release them, to cancel one, and to have nothing to do. */
+/** The cost of delaying, releasing and cancelling messages, and of polling when none is due. */
 import { describe, expect, test } from 'vitest';
 import { type DelayedId, delayedId } from '../../../lib/core/delayed/delayed-id.ts';
 import { planDueMessages } from '../../../lib/services/delayed/release-due.ts';
@@ -40,7 +40,7 @@ async function releaseAll(store: CountedStore): Promise<number> {
   return report.released;
 }
 
-/** A stream whose shard has released before. */
+/** Opens a stream whose shard has already released a message. */
 async function openHolding(): Promise<CountedStore> {
   const store = await openStream();
   await publishEach(store, [{}]);
@@ -57,14 +57,14 @@ const plus = (a: Units, b: Partial<Units>): Units => ({
   readUnits: a.readUnits + (b.readUnits ?? 0),
 });
 
-describe('one message by itself', () => {
+describe('a single delayed message', () => {
   test.each([
     [900, 1],
     [940, 1],
     [945, 2],
     [1_900, 2],
     [4_000, 4],
-  ])('of %i bytes is held and released for 2 units a KiB and 3', async (bytes, units) => {
+  ])('of %i bytes is delayed and released for 2 units per KiB plus 3', async (bytes, units) => {
     const store = await openHolding();
     const held = await store.costOf(() => hold(store, bodyOf(bytes)));
     expect(held).toEqual(plus(delayOne, { writeUnits: units - 1 }));
@@ -73,7 +73,7 @@ describe('one message by itself', () => {
     expect(held.writeUnits + released.writeUnits).toBe(2 * units + 3);
   });
 
-  test('of more than 4 KiB lies in an object', async () => {
+  test('of more than 4 KiB is stored in an object', async () => {
     const store = await openHolding();
     expect(await store.costOf(() => hold(store, bodyOf(100_000)))).toEqual(holdLarge);
     const { gets, writeUnits } = plus(plus(release, dropLarge), { writeUnits: 1 });
@@ -83,24 +83,24 @@ describe('one message by itself', () => {
   });
 });
 
-describe('several messages of a request', () => {
-  test.each([2, 10, 99])('%i are held for 2 units each, and 2', async (count) => {
+describe('several delayed messages of one request', () => {
+  test.each([2, 10, 99])('%i are delayed for 2 units each plus 2', async (count) => {
     const store = await openHolding();
     const bodies = Array.from({ length: count }, () => bodyOf(900));
     const cost = await store.costOf(() => hold(store, ...bodies));
     expect(cost).toEqual(plus(holdTogether, { writeUnits: 2 * count }));
   });
 
-  test.each([2, 10, 99])('%i are released together for a unit each', async (count) => {
+  test.each([2, 10, 99])('%i are released together for one unit each', async (count) => {
     const store = await openHolding();
     await hold(store, ...Array.from({ length: count }, () => bodyOf(900)));
     const { puts, writeUnits } = await store.costOf(() => releaseAll(store));
-    // The plan names each of them in 22 bytes, and is written, and taken away.
+    // The plan lists each message in 22 bytes, and is written once and removed once.
     const plans = 2 * Math.ceil((150 + 22 * count) / 1024);
     expect({ puts, writeUnits }).toEqual({ puts: 1, writeUnits: count + 1 + plans });
   });
 
-  test('with some that are stored at once, for the publish by a transaction beside', async () => {
+  test('together with immediate ones cost one transaction with the publish', async () => {
     const store = await openHolding();
     const append = held(store, [bodyOf(900), bodyOf(900)]);
     const [, late] = append.delays ?? [];
@@ -109,7 +109,7 @@ describe('several messages of a request', () => {
     expect(cost).toMatchObject({ puts: 1, writeUnits: 4 });
   });
 
-  test('of a publisher, for as much', async () => {
+  test('from a named publisher cost the same', async () => {
     const store = await openHolding();
     const named = (id: number) => {
       const publisher = { name: publisherName('p'), ids: [id, id + 1] };
@@ -127,7 +127,7 @@ describe('several messages of a request', () => {
 test.each([
   [900, 1],
   [4_000, 4],
-])('L10: to cancel one of %i bytes is a transaction', async (bytes, units) => {
+])('L10: cancelling a message of %i bytes is one transaction', async (bytes, units) => {
   const store = await openHolding();
   const [id = heldIdOf(0, 0)] = await hold(store, bodyOf(bytes));
   const { writeUnits, puts } = await store.costOf(() => store.timers.cancel(id));
@@ -137,15 +137,15 @@ test.each([
   });
 });
 
-describe('a look that finds nothing due', () => {
-  test('is a read unit for each shard', async () => {
+describe('a poll that finds nothing due', () => {
+  test('is one read unit per shard', async () => {
     const store = await openHolding();
     expect(await store.costOf(() => releaseAll(store))).toEqual(pollDue);
     const empty = await openStream();
     expect(await empty.costOf(() => releaseAll(empty))).toEqual(pollDue);
   });
 
-  test('is no more with many that are due later', async () => {
+  test('costs no more when many messages are due later', async () => {
     const store = await openHolding();
     const { clock } = store;
     await hold(store, ...Array.from({ length: 99 }, () => bodyOf(900)));

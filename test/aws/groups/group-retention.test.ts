@@ -1,4 +1,4 @@
-/** What groups hold, with somebody in between any two steps of who drops messages (PROTOCOL R15, T8). */
+/** Groups blocking retention, with another process acting between any two of its steps (PROTOCOL R15, T8). */
 import { describe, expect, test } from 'vitest';
 import type { Table } from '../../../lib/aws/shared/table.ts';
 import { append, publish, STREAM, STREAM_ID } from '../../contract/contract-steps.ts';
@@ -10,7 +10,7 @@ import { maintain, publishSegments, SOON_MS } from '../segments/segment-steps.ts
 
 const MINUTE_MS = 60_000;
 
-/** Two segments of ten messages, of which the first is to go when nothing holds it. */
+/** Two segments of ten messages. The first is dropped unless a group blocks it. */
 async function openHeld() {
   const store = openMemoryAws();
   await publishSegments(store, 21, { inSegment: 10 });
@@ -22,7 +22,7 @@ async function openHeld() {
 
 const firstOf = async ({ log }: MemoryAws) => (await log.tail(STREAM))?.first;
 
-/** Another process that drops messages, in which `work` is done once, just before it does. */
+/** Runs retention in another process, with `work` running once just before it drops messages. */
 async function retainAfter(store: MemoryAws, work: () => Promise<unknown>) {
   let isDone = false;
   const other = store.another({
@@ -41,28 +41,28 @@ async function retainAfter(store: MemoryAws, work: () => Promise<unknown>) {
   expect(isDone).toBe(true);
 }
 
-describe('who drops messages', () => {
-  test('T8: meets a group that was made since it looked', async () => {
+describe('retention', () => {
+  test('T8: respects a group created after it found none', async () => {
     const { store, steps } = await openHeld();
     await retainAfter(store, () => steps.create('g'));
     expect(await firstOf(store)).toBe(0);
   });
 
-  test('T8: meets one that was made as it looked at others', async () => {
+  test('T8: respects a group created after it read the others', async () => {
     const { store, steps } = await openHeld();
     await steps.create('f', { claimed: 21 });
     await retainAfter(store, () => steps.create('g', { claimed: 5 }));
     expect(await firstOf(store)).toBe(0);
   });
 
-  test('T8: meets a seek back, though nobody has ended it', async () => {
+  test('T8: respects a concurrent backward seek, even an unfinished one', async () => {
     const { store, steps } = await openHeld();
     const key = await steps.create('g', { claimed: 21 });
     await retainAfter(store, () => steps.seek(key, 10));
     expect(await firstOf(store)).toBe(10);
   });
 
-  test('T8: meets settings by which a group holds again', async () => {
+  test('T8: respects a settings change that reactivates a group', async () => {
     const { store, steps } = await openHeld();
     const key = await steps.create('g', { settings: groupSettings({ inactive_after: '1s' }) });
     await store.clock.advance(MINUTE_MS);
@@ -73,13 +73,13 @@ describe('who drops messages', () => {
     expect(await firstOf(store)).toBe(0);
   });
 
-  test('T8: is in nobody`s way where no stream has a group', async () => {
+  test('T8: drops messages when the stream has no group', async () => {
     const { store } = await openHeld();
     await retainAfter(store, async () => {});
     expect(await firstOf(store)).toBe(20);
   });
 
-  test('T5 T8: comes again each minute while a group holds', async () => {
+  test('T5 T8: is retried each minute while a group blocks it', async () => {
     const { store, steps } = await openHeld();
     const key = await steps.create('g');
     await store.clock.advance(SOON_MS);
@@ -100,7 +100,7 @@ describe('who drops messages', () => {
     expect(store.told).toEqual([]);
   });
 
-  test('T5 T8: is held when a segment opens', async () => {
+  test('T5 T8: is also blocked when a segment opens', async () => {
     const { store, steps } = await openHeld();
     await steps.create('g', { claimed: 12 });
     const publishing = Array.from({ length: 10 }, () => append(batchOfSize(1, 100)));
@@ -109,7 +109,7 @@ describe('who drops messages', () => {
   });
 });
 
-test('S1 T8: 10 000 groups of a stream are listed in pages, and all of them hold', async () => {
+test('S1 T8: respects all 10 000 groups of a stream, which are listed in pages', async () => {
   const { store, steps } = await openHeld();
   const nameOf = (n: number) => `g${`${n}`.padStart(5, '0')}`;
   for (let n = 0; n < 10_000; n++) await steps.create(nameOf(n), { claimed: n === 7_777 ? 4 : 21 });

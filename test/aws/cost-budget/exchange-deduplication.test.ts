@@ -1,4 +1,4 @@
-/** What it costs that an exchange remembers values: two write units for a new one, and four for each destination. */
+/** The cost of exchange deduplication: two write units for a new value, and four for each destination. */
 import { expect, test } from 'vitest';
 import { OPERATION_UNITS } from '../../../scripts/cost/operation-units.ts';
 import { exchangeIdOf } from '../../support/exchanges/exchange-steps.ts';
@@ -16,7 +16,7 @@ const tries = (values: readonly string[]) =>
 const remember = ({ exchanges }: CountedStore, ...values: readonly string[]) =>
   exchanges.recordValues(exchange, tries(values), 1_000);
 
-/** One message that carries all of these values, which is as many notes as if there were one for each. */
+/** Commits one message with all of these values, which marks as many records as one message per value would. */
 async function commit(store: CountedStore, ...values: readonly string[]) {
   const records = (await remember(store, ...values)) ?? [];
   const claims = values.map((value, at) => {
@@ -27,14 +27,14 @@ async function commit(store: CountedStore, ...values: readonly string[]) {
   return await store.costOf(() => store.log.commit([append]));
 }
 
-test('M5: a new value is two writes, one that is known a look', async () => {
+test('M5: a new value is two writes, and a duplicate is only a read', async () => {
   const store = await openStream();
   expect(await store.costOf(() => remember(store, 'A'))).toEqual(recordValue);
   const look = { ...recordValue, writeUnits: 0 };
   expect(await store.costOf(() => remember(store, 'A'))).toEqual(look);
 });
 
-test('M1: ninety-nine of them share the count', async () => {
+test('M1: ninety-nine values share one counter update', async () => {
   const store = await openStream();
   const values = Array.from({ length: 99 }, (_, at) => `v${at}`);
   const { writeUnits } = await store.costOf(() => remember(store, ...values));
