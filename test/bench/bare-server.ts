@@ -1,4 +1,4 @@
-/** The least a server of this kind can do: node:http that reads a body and answers. The yardstick. */
+/** The baseline: a minimal node:http server that reads a body and responds. */
 import { createServer } from 'node:http';
 
 const ANSWER = '{"start":1}';

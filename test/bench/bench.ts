@@ -1,7 +1,7 @@
 /**
- * `npm run bench`: what the service does on this machine, over real HTTP, every publish synced before its
- * answer, beside a bare `node:http` server and other servers in the same run. Compare rows of one run, and
- * runs by `--compare`; machines differ and drift. Never a test.
+ * `npm run bench`: measures the service on this machine over real HTTP, with every publish synced before its
+ * response, together with a bare `node:http` server and other servers. Compare rows within one run, and runs with
+ * `--compare`, because machines differ and drift. This is never a test.
  */
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -46,7 +46,7 @@ const QUICK = {
   backlog: 50_000,
   groups: 1_000,
 };
-/** One publish takes 70 ms: fewer seconds have no 99th percentile. */
+/** One publish takes 70 ms, so a shorter run has too few samples for a 99th percentile. */
 const SIMULATED = { seed: SIMULATED_SEED, scale: 1, seconds: 15, warmUp: 300 };
 const SIMULATED_QUICK = { ...SIMULATED, seconds: 2, warmUp: 100 };
 

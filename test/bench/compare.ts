@@ -1,4 +1,4 @@
-/** `npm run bench -- --compare A B`: two reports side by side, and how the second differs. */
+/** `npm run bench -- --compare A B`: shows two reports side by side, with the differences. */
 import { formatFigure, type Report, type Result } from './results.ts';
 
 export function compareReports(before: Report, after: Report): string {

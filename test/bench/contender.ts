@@ -1,9 +1,9 @@
-/** A server that takes part: what it can be asked to do, in the same words for all of them. */
+/** The common interface of the servers under comparison. */
 
-/** Senders that each wait for their answer before they send again. */
+/** Senders that each wait for a response before they send again. */
 export interface Lanes {
   readonly senders: readonly (() => Promise<unknown>)[];
-  /** Messages that one send carries. */
+  /** The number of messages in one send. */
   readonly messages: number;
   close(): Promise<void> | void;
 }
@@ -14,7 +14,7 @@ export interface Following {
 
 export interface Contender {
   readonly name: string;
-  /** What an acknowledgement means: only contenders that sync before it can be compared. */
+  /** What an acknowledgement guarantees. Only contenders that sync before it are comparable. */
   readonly durability: string;
   readonly pid: number;
 
@@ -23,15 +23,15 @@ export interface Contender {
   singles(lanes: number): Promise<Lanes>;
   /** The same through a client library that combines concurrent calls. */
   clientSingles?(lanes: number): Promise<Lanes>;
-  /** How batches can be sent and read; empty when that was left out. */
+  /** The formats for sending and reading batches. Empty if the contender skips those rows. */
   readonly batchForms: readonly string[];
   batches(form: string, lanes: number): Promise<Lanes>;
   readonly readForms: readonly string[];
   /** Reads the first `count` messages of the batches; throws when one is missing or out of order. */
   read(form: string, count: number): Promise<void>;
-  /** Every message published from now on, as often as there are followers. */
+  /** Calls `heard` once per follower for every message published from now on. */
   follow(followers: number, heard: (body: string) => void): Promise<Following>;
-  /** Publishes where the followers listen. */
+  /** Publishes to the stream that the followers read. */
   publisher(): Promise<{ send(body: Buffer): Promise<unknown>; close(): Promise<void> | void }>;
   end(): Promise<void>;
 }

@@ -1,4 +1,4 @@
-/** The server of Durable Streams with its file store, as a process that announces itself. */
+/** The Durable Streams server with its file store, as a process that reports when it is ready. */
 import { parseArgs } from 'node:util';
 import { DurableStreamTestServer } from '@durable-streams/server';
 

@@ -1,4 +1,4 @@
-/** Followers of an event stream on bare sockets, so light that a hundred of them fit on one core. */
+/** Event stream followers on bare sockets, light enough that a hundred fit on one core. */
 
 import { openSocket } from '../support/http/raw-exchange.ts';
 import type { Following } from './contender.ts';

@@ -1,10 +1,10 @@
-/** Members of a group that work as fast as they can: each turn settles what it had and receives what is next. */
+/** Group members at full speed. Each round settles the previous claim and receives the next. */
 import { encodeRequest, type RawConnection } from '../support/http/raw-connection.ts';
 
 const TYPE = 'application/json';
 
 export interface Work {
-  /** Turns that gave messages. */
+  /** The number of rounds that delivered messages. */
   readonly turns: number;
   readonly messages: number;
   readonly seconds: number;
@@ -12,13 +12,13 @@ export interface Work {
 
 export interface Workers {
   readonly connections: readonly RawConnection[];
-  /** Of the group, from `/v1` on. */
+  /** The group's path, starting with `/v1`. */
   readonly path: string;
-  /** Of a claim. */
+  /** The maximum number of messages per claim. */
   readonly max: number;
-  /** Ends then, or when there is nothing left. */
+  /** The run ends after this time, or when no messages are left. */
   readonly seconds: number;
-  /** Whether a turn is one request, or two. */
+  /** Whether a round settles and receives in one request instead of two. */
   readonly together: boolean;
 }
 

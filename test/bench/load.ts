@@ -1,4 +1,4 @@
-/** Runs load for a time and says what came of it. */
+/** Runs load for a fixed time and reports the results. */
 import type { Lanes } from './contender.ts';
 import { Missing } from './contender.ts';
 
@@ -8,7 +8,7 @@ export interface LoadResult {
   readonly p99Ms: number;
 }
 
-/** Each lane sends again when it is answered; a fifth of the time goes before, as warm-up. */
+/** Each lane sends again after its response. A warm-up of a fifth of the time comes first. */
 export async function runLoad({ senders, messages }: Lanes, seconds: number): Promise<LoadResult> {
   const latencies: number[] = [];
   const countFromMs = performance.now() + seconds * 200;

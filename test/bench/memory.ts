@@ -1,9 +1,9 @@
-/** What a server's processes hold. */
+/** The memory use of a server's processes. */
 import { readFile } from 'node:fs/promises';
 
 export interface Memory {
   readonly residentMib: number;
-  /** VmHWM: the most the process ever held. */
+  /** VmHWM: the peak resident size of the process. */
   readonly peakMib: number;
 }
 

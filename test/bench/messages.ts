@@ -1,9 +1,9 @@
-/** What is published: earthquakes (USGS, public domain), each filled up to exactly 1 KiB of JSON. */
+/** The published messages: earthquakes (USGS, public domain), each padded to exactly 1 KiB of JSON. */
 import { loadQuakes } from '../demo/quakes.ts';
 
 export const SMALL_BYTES = 256;
 export const LARGE_BYTES = 1024;
-/** Messages of a batch. */
+/** The number of messages in a batch. */
 export const BATCH = 1_000;
 
 export const SMALL = Buffer.alloc(SMALL_BYTES, 'x');
@@ -16,7 +16,7 @@ export async function loadBodies(): Promise<readonly string[]> {
   );
 }
 
-/** Takes the text that is missing from the next one, so that it compresses like real data. */
+/** Pads with text from the next earthquake, so that the body compresses like real data. */
 function fill(text: string, next: string): string {
   const head = `{"quake":${text},"note":"`;
   const room = LARGE_BYTES - Buffer.byteLength(head) - '"}'.length;

@@ -1,6 +1,6 @@
 /**
- * Keeps servers on one core and this program on another: rates of one connection differ threefold between
- * two idle cores and a shared one, so that nothing could be compared without it.
+ * Pins servers to one core and this program to another. The rate of one connection differs threefold between two
+ * idle cores and a shared one, so unpinned results are not comparable.
  */
 import { execFileSync } from 'node:child_process';
 import { availableParallelism } from 'node:os';
@@ -9,12 +9,12 @@ import { pid } from 'node:process';
 const [SERVER_CORE, CLIENT_CORE] = ['0', '1'];
 
 export interface Pinning {
-  /** Goes before the command of a server. */
+  /** The prefix for a server's command. */
   readonly under: readonly string[];
   readonly text: string;
 }
 
-/** Pins this process at once. */
+/** Pins this process immediately. */
 export function pinSides(): Pinning {
   if (availableParallelism() < 2) return { under: [], text: 'one core, shared by both sides' };
   try {

@@ -1,4 +1,4 @@
-/** Somebody who uses the service as usual, on a thread of their own: publishes a message and reads it. */
+/** An ordinary client on its own thread, which publishes a message and reads it. */
 import { parentPort, workerData } from 'node:worker_threads';
 import { encodeRequest, RawConnection } from '../support/http/raw-connection.ts';
 
@@ -13,7 +13,7 @@ const read = encodeRequest({ method: 'GET', path: '/v1/streams/probe/messages?fr
 
 parentPort?.on('message', (count: number) => void probe(count));
 
-/** Answers with the 99th percentile of both requests together, in ms. */
+/** Reports the 99th percentile over both requests, in ms. */
 async function probe(count: number): Promise<void> {
   const latencies: number[] = [];
   for (let index = 0; index < count; index++) {

@@ -1,4 +1,4 @@
-/** What a run measured, as it is printed and as it is kept in a file to be compared later. */
+/** The results of a run, as printed and as saved for later comparison. */
 import { execFileSync } from 'node:child_process';
 import { readFile, writeFile } from 'node:fs/promises';
 import { cpus, loadavg } from 'node:os';
@@ -7,7 +7,7 @@ import { version } from 'node:process';
 export interface Result {
   readonly row: string;
   readonly contender: string;
-  /** Empty when `missing` says why. Names end in their unit. */
+  /** Empty if `missing` has a reason. Each name ends in its unit. */
   readonly figures: { readonly [name: string]: number };
   readonly missing?: string;
 }
@@ -18,7 +18,7 @@ export interface Report {
   readonly node: string;
   readonly machine: string;
   readonly pinning: string;
-  /** Of the machine before the run: above 0.5 others took part in what was measured. */
+  /** The machine's load before the run. Above 0.5, other work affected the measurement. */
   readonly load: number;
   readonly results: readonly Result[];
 }
@@ -35,7 +35,7 @@ export function describeRun(pinning: string): Omit<Report, 'results'> {
   };
 }
 
-/** Empty outside of a clone. */
+/** Empty outside a git clone. */
 function currentCommit(): string {
   try {
     return execFileSync('git', ['rev-parse', '--short', 'HEAD'], { stdio: 'pipe' })

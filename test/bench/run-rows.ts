@@ -1,4 +1,4 @@
-/** Every row with every contender, one after the other, so that nothing else runs beside what is measured. */
+/** Runs every row with every contender in sequence, so that nothing else runs during a measurement. */
 import type { Contender } from './contender.ts';
 import { Missing } from './contender.ts';
 import type { Field } from './contenders/start-all.ts';
@@ -18,17 +18,17 @@ import { measureSingles, type RowOptions } from './rows/singles.ts';
 import { measureTokens } from './rows/tokens.ts';
 
 export interface RunOptions extends RowOptions {
-  /** Messages that Varve's catch-up reads; others read what they wrote in the same time. */
+  /** The messages that Varve's catch-up reads. Peers read as many as they wrote in the same time. */
   readonly catchUp: number;
-  /** MiB published to a stream that keeps a tenth of it. */
+  /** The MiB published to a stream that retains a tenth of it. */
   readonly retention: number;
-  /** Messages of which a reader wants a few. */
+  /** The number of messages in the filtered history. */
   readonly history: number;
-  /** Groups of one stream. */
+  /** The number of groups on one stream. */
   readonly groups: number;
-  /** Messages that are held. */
+  /** The number of delayed messages. */
   readonly backlog: number;
-  /** Words of the rows to run; empty for all. */
+  /** Words that select the rows to run. Empty for all. */
   readonly only: string;
   tell(result: Result): void;
   progress(text: string): void;
@@ -56,7 +56,7 @@ export async function runRows(field: Field, options: RunOptions): Promise<readon
   return results;
 }
 
-/** A peer that fails a row is told of, and the run goes on; with Varve it is over. */
+/** A peer's failure is reported and the run continues. A failure of Varve ends the run. */
 async function outcome(
   run: Step['run'],
   isOurs: boolean,

@@ -1,6 +1,6 @@
 /**
- * Catch-up reading on two bare sockets in turn: the next page is asked for while the one before is
- * decoded. Every message is decoded and its offset checked, in every format.
+ * Catch-up reads on two alternating sockets, which request the next page while the previous one is decoded. Every
+ * message is decoded and its offset checked, in every format.
  */
 import { decodeFrames } from '../../lib/wire/frame.ts';
 import { decodeRecord } from '../../lib/wire/record.ts';
@@ -8,7 +8,7 @@ import { VarintReader } from '../../lib/wire/varint.ts';
 import { encodeRequest, RawConnection } from '../support/http/raw-connection.ts';
 import { LARGE_BYTES } from './messages.ts';
 
-/** As many messages of a KiB as 4 MiB, the most of a page, surely hold. */
+/** The number of 1 KiB messages that safely fit in the maximum page of 4 MiB. */
 const PAGE = 4_000;
 
 /** Each calls back with the offset of every message and the size of its body. */

@@ -1,4 +1,7 @@
-/** A server that only answers: the ceiling of HTTP here. It keeps nothing, so it has one kind of row. */
+/**
+ * A server that only responds, which shows the HTTP ceiling of this machine. It stores nothing, so it has one kind
+ * of row.
+ */
 import { fileURLToPath } from 'node:url';
 import { encodeRequest, RawConnection } from '../../support/http/raw-connection.ts';
 import { startServerProcess } from '../../support/server-process.ts';

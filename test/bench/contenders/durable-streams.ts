@@ -1,4 +1,4 @@
-/** Durable Streams (`@durable-streams/server`): HTTP like Varve, one file a stream. */
+/** Durable Streams (`@durable-streams/server`): HTTP like Varve, with one file per stream. */
 import { fileURLToPath } from 'node:url';
 import { openSocket } from '../../support/http/raw-exchange.ts';
 import { startServerProcess } from '../../support/server-process.ts';

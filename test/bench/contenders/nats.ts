@@ -1,11 +1,11 @@
-/** NATS JetStream, told to sync every message: by default it acknowledges up to two minutes before. */
+/** NATS JetStream, configured to sync every message. By default it acknowledges up to two minutes before syncing. */
 import { writeFile } from 'node:fs/promises';
 import { connect, DeliverPolicy, type NatsConnection, StorageType } from 'nats';
 import type { Contender, Lanes } from '../contender.ts';
 import { LARGE_BYTES, SMALL } from '../messages.ts';
 import { freePort, startPeer } from './peer-process.ts';
 
-/** Debian's 2.9 does not know the setting. */
+/** Debian's 2.9 does not support the setting. */
 const HINT =
   'no nats-server of 2.11 or later is on the path (go install github.com/nats-io/nats-server/v2@v2.15.3)';
 const ACK_MS_MAX = 60_000;

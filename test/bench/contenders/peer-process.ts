@@ -1,4 +1,4 @@
-/** A peer's server as a process: started, waited for, ended by its pid. */
+/** Starts a peer's server as a process, waits until it is ready, and stops it by its pid. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { createServer } from 'node:net';
@@ -23,7 +23,7 @@ export async function freePort(): Promise<number> {
   return typeof address === 'object' ? (address?.port ?? 0) : 0;
 }
 
-/** Throws {@link Missing} with the hint when the program is not there. */
+/** Throws {@link Missing} with the hint if the program is not installed. */
 export async function startPeer(
   [command = '', ...flags]: readonly string[],
   { port, hint }: { readonly port: number; readonly hint: string },

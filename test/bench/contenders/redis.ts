@@ -1,4 +1,4 @@
-/** Redis streams with `appendfsync always`: writes of one turn of its loop are synced together. */
+/** Redis streams with `appendfsync always`. The writes of one event loop iteration are synced together. */
 import { mkdir } from 'node:fs/promises';
 import { Redis } from 'ioredis';
 import type { Contender, Lanes } from '../contender.ts';
@@ -84,7 +84,7 @@ async function followAll(
   };
 }
 
-/** Ends when its connection does. */
+/** Runs until its connection closes. */
 async function followOne(redis: Redis, heard: (body: string) => void): Promise<void> {
   try {
     for (let last = '$'; ; ) {

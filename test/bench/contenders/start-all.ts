@@ -1,4 +1,4 @@
-/** Who takes part. The bare server is the yardstick; those that are not on this machine are named. */
+/** Starts all contenders. The bare server is the baseline, and missing peers are reported. */
 import { type Contender, Missing } from '../contender.ts';
 import { startBare } from './bare.ts';
 import { startDurableStreams } from './durable-streams.ts';
@@ -18,7 +18,7 @@ export interface Field {
   readonly bare: Awaited<ReturnType<typeof startBare>>;
   readonly peers: readonly Contender[];
   readonly missing: readonly { readonly name: string; readonly why: string }[];
-  /** Where further servers may keep their data, and how they are started. */
+  /** The data folder and start options for further servers. */
   readonly place: Pick<StartOptions, 'folder' | 'under' | 'bodies'>;
   end(): Promise<void>;
 }

@@ -1,4 +1,4 @@
-/** Varve over bare sockets with prepared requests, so that the server is measured and no HTTP client. */
+/** Varve over bare sockets with prepared requests, so that the server is measured and not an HTTP client. */
 import { type Client, connect } from '../../../lib/client/connect.ts';
 import { encodeFrameHeader, MESSAGES_TYPE } from '../../../lib/wire/frame.ts';
 import { encodeRecords } from '../../../lib/wire/record.ts';

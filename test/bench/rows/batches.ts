@@ -1,4 +1,4 @@
-/** Batches of 1 000 messages of 1 KiB, four on their way at a time. */
+/** Batches of 1 000 messages of 1 KiB, with four in flight. */
 import type { Contender } from '../contender.ts';
 import { type LoadResult, runLoad } from '../load.ts';
 import { medians, type RowOptions } from './singles.ts';
@@ -20,7 +20,7 @@ export async function measureBatches(
   }
 }
 
-/** Writes batches until at least so many messages are there, or the time is over; returns how many. */
+/** Writes batches until there are at least this many messages or the time is up, and returns the count. */
 export async function fillUp(
   contender: Contender,
   { messages, seconds }: { readonly messages: number; readonly seconds: number },

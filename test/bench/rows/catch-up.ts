@@ -1,4 +1,4 @@
-/** Reading what the batches wrote from its beginning, every message decoded and checked. */
+/** Reads the batches from the beginning, decoding and checking every message. */
 import type { Contender } from '../contender.ts';
 import { median } from '../load.ts';
 

@@ -1,6 +1,6 @@
 /**
- * Delayed messages: how fast they are accepted, what a backlog of them takes, how long those need that are due at
- * once, and how late each is stored that is due at a time of its own (SPEC L11). One server, over HTTP, synced.
+ * Delayed messages: the acceptance rate, the size of a backlog, the time to release many that are due together,
+ * and the lateness of individually due ones (SPEC L11). One server, over HTTP, synced.
  */
 import { readdir, stat } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -11,7 +11,7 @@ import { memoryOf } from '../memory.ts';
 
 const MIB = 1024 * 1024;
 const LANES = 64;
-/** Of a request: as many as it may hold. */
+/** The number of messages per request. */
 const TOGETHER = 99;
 const BODY = 'x'.repeat(256);
 const DAY_MS = 86_400_000;
@@ -24,7 +24,7 @@ export interface DelayedOptions {
   readonly folder: string;
   readonly under: readonly string[];
   readonly seconds: number;
-  /** Messages that wait while others are released. */
+  /** The number of messages that wait while others are released. */
   readonly backlog: number;
   progress(text: string): void;
 }
@@ -66,7 +66,7 @@ export async function measureDelayed(options: DelayedOptions) {
   }
 }
 
-/** A publish of so many messages that are all due then. */
+/** Builds a publish of this many messages with the same due time. */
 function request(
   count: number,
   due: { readonly delay_ms: number } | { readonly deliver_at: number },
@@ -114,7 +114,7 @@ async function hold(
   return (requests * TOGETHER * 1000) / (performance.now() - startMs);
 }
 
-/** From when they are due until the last of them can be read. */
+/** Measures the time from their due time until the last of them is readable. */
 async function releaseAtOnce(
   server: ServerProcess,
   lanes: readonly RawConnection[],
@@ -139,7 +139,7 @@ async function releaseAtOnce(
   return Date.now() - dueMs;
 }
 
-/** Of messages that are due one each millisecond, in the order in which they are. */
+/** Measures the lateness of messages that are due one per millisecond, in order. */
 async function lateness(
   server: ServerProcess,
   lanes: readonly RawConnection[],

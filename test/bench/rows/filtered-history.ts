@@ -1,6 +1,6 @@
 /**
- * Rare messages of a long stream: what a reader of them alone takes, beside one that reads everything. A hundred
- * runs of ten lie evenly in the history, which is packed by then; what is read from disk is counted by the kernel.
+ * A filtered read of rare messages in a long stream, compared with a full read. A hundred runs of ten are spread
+ * evenly over the packed history. The kernel counts the bytes read from disk.
  */
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -79,7 +79,7 @@ async function publishHistory(
   for (const connection of connections) connection.close();
 }
 
-/** The first ones of it are rare. */
+/** The first `rare` messages of the batch are rare. */
 function batchOf(bodies: readonly string[], rare: number): Buffer {
   const records = encodeRecords(
     bodies.map((body, index) => ({
@@ -97,7 +97,7 @@ function batchOf(bodies: readonly string[], rare: number): Buffer {
   });
 }
 
-/** All but what is active. */
+/** Waits until every segment but the active one is packed. */
 async function untilPacked(server: ServerProcess): Promise<void> {
   for (const startMs = performance.now(); performance.now() - startMs < PACKED_WITHIN_MS; ) {
     const { segments } = await call(server, 'GET', `${STREAM}/segments?limit=1000`);
@@ -107,7 +107,7 @@ async function untilPacked(server: ServerProcess): Promise<void> {
   throw new Error(`not packed within ${PACKED_WITHIN_MS} ms`);
 }
 
-/** In pages, one after the other, as a reader that catches up. */
+/** Reads page after page, like a reader that is catching up. */
 async function readAll(server: ServerProcess, filter: string) {
   const connection = await RawConnection.open(server.port);
   const before = await bytesRead(server.pid);
@@ -129,7 +129,7 @@ function header(head: string, name: string): string | undefined {
   return new RegExp(`^${name}: (.*)$`, 'im').exec(head)?.[1]?.trim();
 }
 
-/** By the process so far: files, and the little that it receives. */
+/** The bytes that the process has read so far: files, and the little that it receives. */
 async function bytesRead(pid: number): Promise<number> {
   const counters = await readFile(`/proc/${pid}/io`, 'utf8');
   return Number(/^rchar: ([0-9]+)$/m.exec(counters)?.[1]);

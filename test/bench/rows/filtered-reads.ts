@@ -1,6 +1,6 @@
 /**
- * Reading a stream by pages with a filter that one message in a thousand matches, beside reading all of it:
- * what looking costs. And the question alone, over headers that are in memory.
+ * The cost of filtering: paging with a filter that matches one message in a thousand, compared with a full read.
+ * Also measures the matcher by itself, on headers in memory.
  */
 import { join } from 'node:path';
 import type { MessageFilter } from '../../../lib/core/filter/filter.ts';
@@ -63,7 +63,7 @@ function headersOf(n: number): string {
   return `{"x-stream-filter-value":"${kind}","region":"${kind}","x-geo-lat":${lat},"x-geo-lon":10}`;
 }
 
-/** Logical bytes. */
+/** Returns the logical bytes published. */
 async function fill(server: ServerProcess): Promise<number> {
   await fetch(`${server.url}${STREAM}`, { method: 'PUT' });
   let bytes = 0;
@@ -87,7 +87,7 @@ async function fill(server: ServerProcess): Promise<number> {
   return bytes;
 }
 
-/** Seconds that all pages took, one after the other. */
+/** Returns the seconds taken to read all pages in sequence. */
 async function walk(server: ServerProcess, query: string): Promise<number> {
   const startMs = performance.now();
   for (let next = 0; next < MESSAGES; ) {
@@ -106,7 +106,7 @@ function filterOf(text: string): MessageFilter {
   return parsed.filter;
 }
 
-/** Messages a second whose headers are looked at, without anything around it. */
+/** Returns the messages per second of the matcher by itself. */
 function matchRate(text: string): number {
   const matches = createMatcher(filterOf(text));
   const headers = Array.from(

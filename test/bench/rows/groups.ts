@@ -1,6 +1,6 @@
 /**
- * Groups of one stream: how fast one hands out messages, a thousand a claim and one by one, and what ten thousand of them
- * on one stream do to it. One server, over HTTP, synced.
+ * Group throughput with a thousand messages per claim and with one, and the effect of ten thousand groups on one
+ * stream. One server, over HTTP, synced.
  */
 import { join } from 'node:path';
 import { encodeRequest, RawConnection } from '../../support/http/raw-connection.ts';
@@ -17,9 +17,9 @@ export interface GroupOptions {
   readonly folder: string;
   readonly under: readonly string[];
   readonly seconds: number;
-  /** Messages of the stream. */
+  /** The number of messages in the stream. */
   readonly messages: number;
-  /** Groups beside those that are measured. */
+  /** The number of groups in addition to the measured ones. */
   readonly groups: number;
   progress(text: string): void;
 }

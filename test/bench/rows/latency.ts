@@ -1,11 +1,11 @@
-/** From the begin of a publish until a follower has the message, at 200 messages a second. */
+/** The latency from the start of a publish until a follower has the message, at 200 messages a second. */
 import { setTimeout as pause } from 'node:timers/promises';
 import type { Contender } from '../contender.ts';
 import { percentiles } from '../load.ts';
 import { SMALL_BYTES } from '../messages.ts';
 
 const PER_SECOND = 200;
-/** The first ones find cold code. */
+/** The first messages run on cold code. */
 const WARM_UP_SHARE = 0.1;
 const PACE_MS = 1;
 const LAST_MS_MAX = 5_000;
@@ -34,7 +34,7 @@ export async function measureLatency(
   return { 'p50 ms': p50Ms, 'p99 ms': p99Ms };
 }
 
-/** Each on its time, whether those before were answered or not; one at a time on the way. */
+/** Sends on a fixed schedule that does not shift with slow responses, with one request in flight. */
 async function publishEvenly(send: (body: Buffer) => Promise<unknown>, total: number) {
   const startMs = performance.now();
   let last: Promise<unknown> = Promise.resolve();

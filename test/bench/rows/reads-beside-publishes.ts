@@ -1,4 +1,4 @@
-/** How long a read of one message takes while 64 connections publish: what a writer thread buys. */
+/** Read latency for one message while 64 connections publish, which shows the benefit of the writer thread. */
 
 import { encodeRequest, RawConnection } from '../../support/http/raw-connection.ts';
 import type { Contender } from '../contender.ts';

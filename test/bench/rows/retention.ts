@@ -1,7 +1,7 @@
 /**
- * A stream that keeps its newest part: what it takes up while many times as much is published, whether the
- * rate sags as retention goes on, and how fast its oldest messages and times are found. With noise nothing is
- * gained by compression: that is the most that a folder grows to.
+ * A stream under retention: its disk use while many times its limit is published, whether the rate drops over
+ * time, and how fast its oldest messages and times are found. Random bodies do not compress, so they show the
+ * folder's maximum size.
  */
 import { randomBytes } from 'node:crypto';
 import { readdirSync, statSync } from 'node:fs';
@@ -16,7 +16,7 @@ import { LARGE_BYTES } from '../messages.ts';
 const MIB = 1024 * 1024;
 const LANES = 4;
 const BATCH = 1_000;
-/** Different ones, so that no page of the disk is written twice with the same bytes. */
+/** Distinct batches, so that no disk page is written twice with the same bytes. */
 const BATCHES = 16;
 const SHARES = 10;
 const LOOK_EVERY_MS = 500;
@@ -26,10 +26,10 @@ const STREAM = '/v1/streams/kept';
 export interface RetentionOptions {
   readonly folder: string;
   readonly under: readonly string[];
-  /** Of {@link LARGE_BYTES} each, as JSON; noise instead of them. */
+  /** JSON bodies of {@link LARGE_BYTES} each. `isNoise` replaces them with random bytes. */
   readonly bodies: readonly string[];
   readonly isNoise: boolean;
-  /** Of messages, published and kept. */
+  /** The MiB of messages published, and retained. */
   readonly publishedMib: number;
   readonly keptMib: number;
   progress(text: string): void;
@@ -60,7 +60,7 @@ export async function measureRetention(options: RetentionOptions) {
   }
 }
 
-/** The rate of each tenth, in MiB a second. */
+/** Returns the rate for each tenth of the run, in MiB per second. */
 async function publishShares(
   { port }: ServerProcess,
   { publishedMib, progress, bodies, isNoise }: RetentionOptions,
@@ -102,7 +102,7 @@ function batchOf(messages: readonly WireRecord[]): Buffer {
   return encodeRequest({ method: 'POST', path, contentType: MESSAGES_TYPE, body });
 }
 
-/** What the folder takes up, looked at now and then. */
+/** Samples the folder's size periodically. */
 function watchFolder(folder: string) {
   let most = 0;
   const look = () => {

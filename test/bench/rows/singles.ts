@@ -1,4 +1,4 @@
-/** Publishes of one small message, each acknowledged before the next: what a service call pays. */
+/** Publishes of one small message, each acknowledged before the next: the latency that a calling service sees. */
 import type { Contender } from '../contender.ts';
 import { type LoadResult, median, runLoad } from '../load.ts';
 

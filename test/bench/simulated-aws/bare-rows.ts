@@ -1,4 +1,4 @@
-/** A server that does nothing but wait for the same stores: what HTTP and this machine add by themselves. */
+/** A server that only waits for the same stores, which shows the overhead of HTTP and this machine. */
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import { encodeRequest, RawConnection } from '../../support/http/raw-connection.ts';
@@ -31,7 +31,7 @@ export async function measureBare({
   }
 }
 
-/** As a publish does: an object, then an item. */
+/** Writes an object and then an item, as a publish does. */
 async function listen(stores: SlowStores) {
   const answer = '{"start":1}';
   const head = { 'content-type': 'application/json', 'content-length': answer.length };

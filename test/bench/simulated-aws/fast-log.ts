@@ -1,4 +1,4 @@
-/** The log as another process has it, which waits for nothing: what it publishes the one that is measured has not seen. */
+/** The log of another process without latency. The measured process has not cached its publishes. */
 import { createAwsStore } from '../../../lib/aws/aws-store.ts';
 import { createPrometheusMeter } from '../../../lib/http/system/prometheus-meter.ts';
 import type { LogStore } from '../../../lib/ports/log-store.ts';

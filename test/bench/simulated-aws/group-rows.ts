@@ -1,4 +1,4 @@
-/** Groups over slow stores: how many claims of one message one group gives out and settles, and how fast it works off a backlog. */
+/** Groups on slow stores: one group's rate of single-message claims, and how fast it drains a backlog. */
 
 import { batchOf, idOf, streamName } from '../../support/batches.ts';
 import { encodeRequest } from '../../support/http/raw-connection.ts';
@@ -12,12 +12,12 @@ const STREAM = '/v1/streams/worked';
 const GROUP = `${STREAM}/groups/g`;
 const TYPE = 'application/json';
 const CHUNK_MESSAGES = 1_000;
-/** More than any group gets through. */
+/** More than any group can process. */
 const BACKLOG_PER_SECOND = 250;
 
 export interface GroupRow {
   readonly members: number;
-  /** Whether a turn is one request, or two. */
+  /** Whether a round settles and receives in one request instead of two. */
   readonly together: boolean;
 }
 
@@ -45,7 +45,7 @@ export async function measureGroupTurns(
   }
 }
 
-/** A chunk of a thousand messages a claim, each in an object that this process has not seen. */
+/** Each claim is one chunk of a thousand messages, in an object that this process has not cached. */
 export async function measureBacklog(
   { seed, scale, seconds }: RowOptions,
   members: number,

@@ -1,4 +1,4 @@
-/** What came of requests whose times are known: how long they took, and how much of it was the service's. */
+/** Summarizes timed requests: their latency, and the service's share of it. */
 import { percentiles } from '../load.ts';
 import type { Result } from '../results.ts';
 import type { Span, StoreTime } from './store-time.ts';
@@ -24,7 +24,7 @@ export async function timed(send: () => Promise<unknown>): Promise<Span> {
   return { startMs, endMs: performance.now() };
 }
 
-/** Each sends again when it was answered, until the time is over. */
+/** Each sender sends again after its response, until the time is up. */
 export async function repeatFor(
   senders: readonly (() => Promise<unknown>)[],
   seconds: number,

@@ -1,4 +1,4 @@
-/** Publishes over slow stores: alone, many at a time, and in large batches. */
+/** Publishes on slow stores: one at a time, concurrently, and in large batches. */
 import { encodeFrameHeader, MESSAGES_TYPE } from '../../../lib/wire/frame.ts';
 import { encodeRecords } from '../../../lib/wire/record.ts';
 import { encodeRequest, RawConnection } from '../../support/http/raw-connection.ts';
@@ -11,7 +11,7 @@ export interface RowOptions {
   readonly seed: number;
   readonly scale: number;
   readonly seconds: number;
-  /** Requests before the first that counts, without latency: servers that are asked often run warm code. */
+  /** Warm-up requests without latency, because busy servers run warm code. */
   readonly warmUp: number;
   readonly bodies: readonly string[];
 }
@@ -67,7 +67,7 @@ export async function openMany({ port }: Simulated, count: number): Promise<RawC
   return await Promise.all(Array.from({ length: count }, () => RawConnection.open(port)));
 }
 
-/** All at the same time, as often as it takes: alone each of them would linger. */
+/** Sends on all lanes concurrently, because a lone publish would wait out the linger. */
 export async function sendTimes(
   senders: readonly (() => Promise<unknown>)[],
   times: number,

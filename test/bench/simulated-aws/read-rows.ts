@@ -1,4 +1,4 @@
-/** Reads over slow stores: what was just published, and pages of the past. */
+/** Reads on slow stores: newly published messages, and pages of history. */
 import { batchOf, idOf, streamName } from '../../support/batches.ts';
 import { encodeRequest, type RawConnection } from '../../support/http/raw-connection.ts';
 import type { Result } from '../results.ts';
@@ -8,13 +8,13 @@ import { openMany, type RowOptions, SINGLE } from './publish-rows.ts';
 import { type Simulated, startSimulated } from './start-simulated.ts';
 import type { Span } from './store-time.ts';
 
-/** One page of 1 MiB; another chunk lies behind it, so that the page begins in the index. */
+/** One page of 1 MiB. Another chunk follows it, so that the page begins in the index. */
 const CHUNKS = 16;
 const CHUNK_MESSAGES = 64;
 const STREAMS_PER_SECOND = 8;
 const CACHED_ROUNDS = 4;
 
-/** From the begin of a publish until a reader that waits has the message. */
+/** Measures from the start of a publish until a waiting reader has the message. */
 export async function measureDelivery({ seed, scale, seconds, warmUp }: RowOptions) {
   const service = await startSimulated({ seed, lingerMs: 0 });
   const [reader, publisher] = await openMany(service, 2);
@@ -59,7 +59,7 @@ async function delivery(
   return span;
 }
 
-/** Pages of 1 MiB of streams that the process has never seen, and then of those that it has read before. */
+/** Reads pages of 1 MiB, first from uncached streams and then from cached ones. */
 export async function measurePages({
   seed,
   scale,
@@ -78,7 +78,7 @@ export async function measurePages({
       const least = 0.9 * CHUNKS * CHUNK_MESSAGES * 1_024;
       if ((answer?.body.length ?? 0) < least) throw new Error(`a page of ${answer?.body.length} B`);
     };
-    // The last one is read only for the code to be warm.
+    // The last stream is read only to warm up the code.
     for (let time = 0; time < warmUp; time++) await page(streams);
     service.stores.setScale(scale);
     const [cold, cached]: [Span[], Span[]] = [[], []];

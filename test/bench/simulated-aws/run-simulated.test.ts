@@ -1,4 +1,4 @@
-/** A short run of all rows, so that the bench is known to work; its figures mean nothing. */
+/** A short run of all rows, to check that the benchmark works. Its figures are meaningless. */
 import { expect, test } from 'vitest';
 import type { Result } from '../results.ts';
 import { describeInjected, runSimulated } from './run-simulated.ts';

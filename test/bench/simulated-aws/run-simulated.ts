@@ -1,7 +1,7 @@
 /**
- * `npm run bench -- --simulate-aws`: the server over S3 and DynamoDB in memory that take as long as the
- * real ones, and how much the service adds to what they take. The stores of one request that overlap
- * count once, the linger counts as theirs. The work of the AWS SDK is not in it, nor the network.
+ * `npm run bench -- --simulate-aws`: runs the server on in-memory S3 and DynamoDB with realistic latencies, and
+ * measures the overhead that the service adds. Overlapping store calls of one request count once, and the linger
+ * counts as store time. The AWS SDK and the network are not included.
  */
 import { STORE_LATENCY } from '../../../scripts/cost/store-latency.ts';
 import type { Result } from '../results.ts';
@@ -15,7 +15,7 @@ export const CONTENDER = 'simulated AWS';
 export const SIMULATED_SEED = 20_261_130;
 
 export interface SimulatedRun extends RowOptions {
-  /** Words of the rows to run; empty for all. */
+  /** Words that select the rows to run. Empty for all. */
   readonly only: string;
   tell(result: Result): void;
   progress(text: string): void;
@@ -42,7 +42,7 @@ export async function runSimulated(options: SimulatedRun): Promise<readonly Resu
   return results;
 }
 
-/** What is injected, in words. */
+/** Describes the injected latencies. */
 export function describeInjected({ seed, scale }: Pick<RowOptions, 'seed' | 'scale'>): string {
   const latencies = Object.entries(STORE_LATENCY).map(([call, { medianMs, p99Ms }]) => {
     return `${call} ${scale * medianMs}/${scale * p99Ms}`;

@@ -1,7 +1,6 @@
 /**
- * S3 and DynamoDB in memory that take as long as the real ones: each call is answered after a time drawn
- * from the distribution of its kind, always the same ones for a seed. What it takes to compute the answer
- * passes within that time.
+ * In-memory S3 and DynamoDB with realistic latencies. Each call returns after a time drawn from its operation's
+ * distribution, deterministically for a seed. Computing the response counts towards that time.
  */
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { setTimeout as pause } from 'node:timers/promises';
@@ -18,18 +17,18 @@ type Call = keyof typeof STORE_LATENCY;
 export interface SlowStores {
   readonly table: Table;
   readonly objects: Objects;
-  /** Counts what is put and got. */
+  /** Counts PUTs and GETs. */
   readonly calls: MemoryObjects['calls'];
   readonly storeTime: StoreTime;
-  /** The same ones without any latency, for what goes before a measurement. */
+  /** The same stores without latency, for preparing a measurement. */
   readonly fast: { readonly table: Table; readonly objects: Objects };
-  /** Of all latencies; 0 while code is warmed up. */
+  /** Scales all latencies. Use 0 during warm-up. */
   setScale(scale: number): void;
-  /** What runs in it keeps nobody waiting, so it takes no store time. */
+  /** Work run in here blocks no request, so it does not count as store time. */
   inBackground<Value>(run: () => Promise<Value>): Promise<Value>;
 }
 
-/** Timers come up to a millisecond late; the rest is waited for turn by turn of the event loop. */
+/** Timers fire up to a millisecond late, so the remainder is waited out by polling the event loop. */
 const TIMER_ERROR_MS = 2;
 
 export function createSlowStores(seed: number): SlowStores {
@@ -86,7 +85,7 @@ function slowObjects(objects: MemoryObjects, after: After): Objects {
   };
 }
 
-/** A time in ms, lognormal: two uniform numbers make a normal one (Box and Muller). */
+/** Draws a lognormal time in ms, using the Box-Muller transform. */
 export function createDraw(seed: number): (call: Call) => number {
   const random = seededRandom(seed);
   return (call) => {

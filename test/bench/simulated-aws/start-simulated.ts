@@ -1,4 +1,4 @@
-/** The service over slow stores, behind a real socket: all of the server but its process. */
+/** The service on slow stores, behind a real socket: the whole server except for its process. */
 import { createAwsStore } from '../../../lib/aws/aws-store.ts';
 import { createPollingWaker } from '../../../lib/aws/read/polling-waker.ts';
 import { startServing } from '../../../lib/http/server/serve.ts';
@@ -23,7 +23,7 @@ export interface Simulated {
 
 export interface SimulatedOptions {
   readonly seed: number;
-  /** What the first publish of a group waits for others. */
+  /** How long the first publish of a batch waits for others. */
   readonly lingerMs: number;
 }
 
@@ -61,7 +61,7 @@ export async function startSimulated({ seed, lingerMs }: SimulatedOptions): Prom
   };
 }
 
-/** Polls find what other processes wrote: there are none, and no request waits for them. */
+/** Polling only finds other processes' writes. There are none here, and no request waits for them. */
 function openStore(stores: SlowStores) {
   const [clock, random] = [createSystemClock(), createSystemRandom()];
   const telemetry = {
@@ -70,7 +70,7 @@ function openStore(stores: SlowStores) {
     },
   };
   const own = { clock, random, telemetry };
-  // Its metrics would have the names of the server's own.
+  // A separate meter, because its metric names would collide with the server's.
   const meter = createPrometheusMeter();
   const { table, objects } = stores;
   const { log, catalog, consumers, exchanges, superStreams, policies, groups, timers, versions } =
@@ -98,7 +98,7 @@ function openStore(stores: SlowStores) {
   };
 }
 
-/** As the server does it. That it waits so long is meant, what it waits longer is not. */
+/** Lingers as the server does. The intended wait counts as store time, and any overshoot does not. */
 function lingering({ storeTime }: SlowStores, lingerMs: number): (run: () => void) => void {
   if (lingerMs === 0) return setImmediate;
   const clock = createSystemClock();

@@ -1,6 +1,6 @@
 /**
- * When requests waited for the stores: intervals of time, of which those that overlap count once. What is
- * left of a request's time is the service's own.
+ * Tracks the intervals in which requests waited for the stores, counting overlaps once. The rest of a request's
+ * time is the service's own.
  */
 
 export interface Span {
@@ -10,12 +10,12 @@ export interface Span {
 
 export interface StoreTime {
   add(span: Span): void;
-  /** How much of the span some store, or the linger, took. */
+  /** Returns how much of the span was spent in a store or in the linger. */
   within(span: Span): number;
 }
 
 export function createStoreTime(): StoreTime {
-  /** In the order of their starts: time only goes on. */
+  /** Sorted by start, because time only advances. */
   const spans: Span[] = [];
   return {
     add: (span) => spans.push(span),
