@@ -2,9 +2,11 @@
  * Loads and validates a binary page. To detect truncation, offsets must be contiguous from the requested position to
  * `next`; with a filter they need only increase.
  */
-import { decodeFrames, type Frame, MESSAGES_TYPE } from '../wire/frame.ts';
+import { blockChunks, parseBlock } from '../wire/block.ts';
+import { BLOCKS_PARAMETER, decodeFrames, type Frame, MESSAGES_TYPE } from '../wire/frame.ts';
 import { decodeRecord } from '../wire/record.ts';
 import { Malformed, VarintReader } from '../wire/varint.ts';
+import { canDecompress } from '../wire/zstd.ts';
 import { badAnswer } from './client-error.ts';
 import { type FilterOptions, readRequest } from './filter.ts';
 import { Message } from './message.ts';
@@ -59,7 +61,8 @@ export async function loadPage(
   signal: AbortSignal,
 ): Promise<Page> {
   const { limit, bytesMax, until, waitSeconds } = query;
-  const place = { stream: query.stream, accept: MESSAGES_TYPE };
+  const accept = canDecompress() ? `${MESSAGES_TYPE}; ${BLOCKS_PARAMETER}` : MESSAGES_TYPE;
+  const place = { stream: query.stream, accept };
   const bounds = { limit, max_bytes: bytesMax, until, wait: waitSeconds };
   const response = await transport.exchange({
     ...readRequest(place, query, { ...startQuery(query), ...bounds }),
@@ -90,8 +93,7 @@ function decodePage({ headers, bytes }: WholeAnswer, { from, track, filter }: Pa
   const streamId = headers.get('varve-stream-id');
   if (streamId === null) throw badAnswer('the Varve-Stream-Id header is missing');
 
-  const frames = wellFormed(() => decodeFrames(bytes));
-  const count = frames.reduce((sum, frame) => sum + frame.count, 0);
+  const frames = wellFormed(() => decodeFrames(bytes, { allowsBlocks: true }));
   const start = gap?.firstAvailable ?? resolvedOffset(headers.get('varve-resolved'));
   const requested = gap?.requested ?? start;
   const isOffset = typeof from === 'number' && from >= 0 && !track;
@@ -101,10 +103,11 @@ function decodePage({ headers, bytes }: WholeAnswer, { from, track, filter }: Pa
   if (isExact && (isFiltered ? requested < from : requested !== from)) {
     throw badAnswer(`the page starts at offset ${requested}, expected ${from}`);
   }
-  checkContiguous(frames, { start, next, isFiltered });
+  const skipped = skippedCount(frames, start);
+  checkContiguous(frames, { start: start - skipped, next, isFiltered });
   return {
-    messages: { [Symbol.iterator]: () => decodeMessages(frames) },
-    count,
+    messages: { [Symbol.iterator]: () => decodeMessages(frames, start) },
+    count: frames.reduce((sum, frame) => sum + frame.count, 0) - skipped,
     start,
     next,
     isUpToDate: headers.get('varve-up-to-date') === 'true',
@@ -116,6 +119,12 @@ function decodePage({ headers, bytes }: WholeAnswer, { from, track, filter }: Pa
 /** `{"from":"-100","offset":20,"why":"…"}` */
 function resolvedOffset(text: string | null): number {
   return integer(/"offset":([0-9]+)[,}]/.exec(text ?? '')?.[1], 'Varve-Resolved');
+}
+
+/** The first block may start before the page (SPEC LR10). */
+function skippedCount([first]: readonly Frame[], start: number): number {
+  const skipped = first?.isBlock && first.position ? start - first.position.base : 0;
+  return skipped > 0 && skipped < (first?.count ?? 0) ? skipped : 0;
 }
 
 interface PageRange {
@@ -135,18 +144,26 @@ function checkContiguous(frames: readonly Frame[], { start, next, isFiltered }: 
     throw badAnswer(`the page ends at offset ${end}, expected ${next}`);
 }
 
-function* decodeMessages(frames: readonly Frame[]): Generator<Message, void, void> {
-  for (const { count, records, position } of frames) {
-    const reader = new VarintReader(records);
-    const base = position?.base ?? 0;
-    const timestamp = position?.timestampMs ?? 0;
-    for (let index = 0; index < count; index++) {
-      yield new Message(
-        { offset: base + index, timestamp },
-        wellFormed(() => decodeRecord(reader)),
-      );
+function* decodeMessages(frames: readonly Frame[], start: number): Generator<Message, void, void> {
+  for (const frame of frames) {
+    for (const { base, count, timeMs: timestamp, records } of chunksOf(frame)) {
+      const reader = new VarintReader(records);
+      for (let offset = base; offset < base + count; offset++) {
+        const record = wellFormed(() => decodeRecord(reader));
+        if (offset >= start) yield new Message({ offset, timestamp }, record);
+      }
     }
   }
+}
+
+/** Decompresses a block only when iteration reaches it. */
+function chunksOf({ count, records, position, isBlock }: Frame) {
+  const base = position?.base ?? 0;
+  if (!isBlock) return [{ base, count, timeMs: position?.timestampMs ?? 0, records }];
+  const chunks = wellFormed(() => blockChunks(parseBlock(records)));
+  const total = chunks.reduce((sum, chunk) => sum + chunk.count, 0);
+  if (chunks[0]?.base === base && total === count) return chunks;
+  throw badAnswer(`the block at offset ${base} does not match its frame`);
 }
 
 function wellFormed<Value>(decode: () => Value): Value {

@@ -26,7 +26,7 @@ export interface StartOptions extends FilterOptions {
   readonly onFuture?: 'clamp' | 'error';
   /** Fails with `stream_recreated` unless the stream has this id. */
   readonly ifStreamId?: string;
-  /** Page size: 1 MiB by default, 4 MiB at most. Two pages are in memory at a time. */
+  /** Page size, 4 MiB at most. The default is 1 MiB, or 4 MiB that arrive compressed. Two pages are in memory at a time. */
   readonly pageBytes?: number;
   readonly signal?: AbortSignal;
 }

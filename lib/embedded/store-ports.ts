@@ -104,6 +104,7 @@ function logOf(dependencies: StorePortsDependencies, guard: Guard): LogStore {
     tail: (stream) => guard.read(() => reader.tail(stream)),
     readChunks: (range) => guard.read(() => reader.read(range)),
     scanChunks: (range, filter) => guard.read(() => reader.scan(range, filter)),
+    readBlocks: (range) => guard.read(() => reader.chunks.blocks(range)),
     // Reading is as fast as measuring in this store.
     measure: async () => undefined,
     findTime: (query) => guard.read(() => reader.chunks.findTime(query)),

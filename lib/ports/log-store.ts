@@ -51,6 +51,22 @@ export interface ChunkRange {
   readonly bytesMax: number;
 }
 
+export interface BlockRange extends ChunkRange {
+  /** The stream's first retained offset. */
+  readonly first: Offset;
+}
+
+/** A packed block in its stored form (wire/block). Offsets [base, base + count). */
+export interface StoredBlock {
+  readonly base: number;
+  readonly count: number;
+  /** Logical bytes of its messages. */
+  readonly bytes: number;
+  /** The timestamp of its first message. */
+  readonly timeMs: number;
+  readonly encoded: Uint8Array;
+}
+
 /** Whole chunks, omitting those known to contain no match (SPEC F7). */
 export interface ScannedChunks {
   /** In offset order. */
@@ -138,6 +154,13 @@ export interface LogStore {
    * `end` equals `from` if nothing was scanned.
    */
   scanChunks(range: ChunkRange, filter: MessageFilter): Promise<ScannedChunks>;
+
+  /**
+   * Consecutive blocks without `BCC` headers, starting with the one that contains `from`. They are entirely within
+   * [`first`, `end`), and neither their logical nor their stored bytes exceed `bytesMax`. A store may always return
+   * none; the caller must then read chunks.
+   */
+  readBlocks(range: BlockRange): Promise<readonly StoredBlock[]>;
 
   /**
    * Returns an offset up to which the messages certainly fit in `bytesMax`, without reading them. A store may always

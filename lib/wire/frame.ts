@@ -4,18 +4,21 @@
  *   'V' 0x56 | version 0x01 | flags u8 | varint count
  *   | [varint base offset, varint timestamp ms]              flag 1: set in reads, ignored in a publish
  *   | [varint first publishing id, count - 1 varint steps]   flag 2: ids of a named publisher, steps >= 1
- *   | varint bytes of the records | records
+ *   | varint bytes of the records | records                  flag 4: a block (wire/block) replaces the records
  */
 import { allocateBytes, joinBytes } from './bytes.ts';
 import { Malformed, VarintReader, varintBytes, writeVarint } from './varint.ts';
 
 export const MESSAGES_TYPE = 'application/vnd.varve.messages';
+/** In `Accept`, permits frames that hold a block (SPEC LR10). */
+export const BLOCKS_PARAMETER = 'blocks=zstd';
 
 const MAGIC = 0x56;
 const VERSION = 1;
 /** Other flags are reserved and rejected. */
 const POSITIONED = 1;
 const IDENTIFIED = 2;
+const BLOCK = 4;
 const PREFIX_BYTES = 3;
 
 export interface Frame {
@@ -24,6 +27,8 @@ export interface Frame {
   /** The first message's offset and the timestamp shared by all messages. */
   readonly position?: { readonly base: number; readonly timestampMs: number };
   readonly publishingIds?: readonly number[];
+  /** `records` is a block, which has its own timestamps. */
+  readonly isBlock?: true;
 }
 
 /** Encodes only the header, so stored records can follow it without a copy. */
@@ -34,7 +39,10 @@ export function encodeFrameHeader(frame: Frame): Uint8Array {
   const target = allocateBytes(size);
   target[0] = MAGIC;
   target[1] = VERSION;
-  target[2] = (frame.position ? POSITIONED : 0) | (frame.publishingIds ? IDENTIFIED : 0);
+  target[2] =
+    (frame.position ? POSITIONED : 0) |
+    (frame.publishingIds ? IDENTIFIED : 0) |
+    (frame.isBlock ? BLOCK : 0);
   numbers.reduce((position, value) => writeVarint(target, value, position), PREFIX_BYTES);
   return target;
 }
@@ -58,31 +66,46 @@ function idSteps({ publishingIds }: Frame): number[] {
   return publishingIds?.map((id, index) => id - (publishingIds[index - 1] ?? 0)) ?? [];
 }
 
+interface FrameOptions {
+  /** Blocks are rejected otherwise. */
+  readonly allowsBlocks?: boolean;
+}
+
 /** The records of the frames are views of `source`. Throws {@link Malformed}. */
-export function decodeFrames(source: Uint8Array): Frame[] {
-  return [...readFrames(source)];
+export function decodeFrames(source: Uint8Array, options?: FrameOptions): Frame[] {
+  return [...readFrames(source, options)];
 }
 
 /** Decodes lazily: 4 MiB can contain 800,000 empty frames, which take 270 MB as objects. */
-export function* readFrames(source: Uint8Array): Generator<Frame, void, void> {
+export function* readFrames(
+  source: Uint8Array,
+  { allowsBlocks }: FrameOptions = {},
+): Generator<Frame, void, void> {
   const reader = new VarintReader(source);
-  while (reader.position < source.length) yield decodeFrame(reader);
+  const allowedFlags = POSITIONED | IDENTIFIED | (allowsBlocks ? BLOCK : 0);
+  while (reader.position < source.length) yield decodeFrame(reader, allowedFlags);
 }
 
-function decodeFrame(reader: VarintReader): Frame {
+function decodeFrame(reader: VarintReader, allowedFlags: number): Frame {
   const start = reader.position;
   const [magic, version, flags = 0] = reader.take(PREFIX_BYTES, 'frame');
   if (magic !== MAGIC || version !== VERSION) {
     throw new Malformed(`expected a version ${VERSION} frame at byte ${start}`);
   }
-  if ((flags & ~(POSITIONED | IDENTIFIED)) !== 0) {
+  if ((flags & ~allowedFlags) !== 0) {
     throw new Malformed(`frame at ${start} has unknown flags ${flags}`);
   }
   const count = reader.next('message count');
   const position = (flags & POSITIONED) === 0 ? undefined : decodePosition(reader);
   const publishingIds = (flags & IDENTIFIED) === 0 ? undefined : decodeIds(reader, count);
   const records = reader.take(reader.next('record bytes'), 'records');
-  return { count, records, ...(position && { position }), ...(publishingIds && { publishingIds }) };
+  return {
+    count,
+    records,
+    ...(position && { position }),
+    ...(publishingIds && { publishingIds }),
+    ...((flags & BLOCK) !== 0 && { isBlock: true }),
+  };
 }
 
 function decodePosition(reader: VarintReader) {

@@ -1,6 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { loadPage, type PageQuery } from '../../lib/client/page.ts';
 import { createTransport } from '../../lib/client/transport.ts';
+import { BlockBuilder } from '../../lib/format/segments/block-builder.ts';
 import { encodeFrameHeader, MESSAGES_TYPE } from '../../lib/wire/frame.ts';
 import { encodeRecords } from '../../lib/wire/record.ts';
 import { createPromptTimer } from '../support/client/client-timers.ts';
@@ -101,5 +102,32 @@ describe('a page', () => {
       retryable: true,
       sideEffects: 'none',
     });
+  });
+});
+
+describe('a page of blocks', () => {
+  const body = new Uint8Array(1_000);
+  const records = encodeRecords(Array(6).fill({ body, contentType: 'text/plain' }));
+  const builder = new BlockBuilder(3);
+  builder.add({ count: 6, records, bytes: 6_000, jsonChecked: false, timeMs: 7 });
+  const { encoded } = builder.close();
+  const framed = (block, base = 3) => {
+    const position = { base, timestampMs: 7 };
+    const header = encodeFrameHeader({ count: 9 - base, records: block, position, isBlock: true });
+    return joined(header, block);
+  };
+
+  test('LR10: omits the messages before the requested position', async () => {
+    const { count, offsets } = await load(framed(encoded));
+
+    expect([count, offsets.map(([offset]) => offset)]).toEqual([4, [5, 6, 7, 8]]);
+  });
+
+  test.for([
+    ['is not the one that its frame announces', framed(encoded, 4)],
+    ['starts after the position', framed(encoded, 6)],
+    ['is not valid zstd', framed(encoded.with(13, 0))],
+  ])('LR10: is rejected if the block %s', async ([, page]) => {
+    await expect(load(page)).rejects.toMatchObject({ code: 'bad_answer' });
   });
 });

@@ -52,6 +52,7 @@ const READS = new Set([
   'tail',
   'readChunks',
   'scanChunks',
+  'readBlocks',
   'measure',
   'findTime',
   'usage',

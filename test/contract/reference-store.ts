@@ -135,6 +135,7 @@ export function createReferenceStore(): StoreUnderTest {
         const end = last === undefined ? range.from : Math.min(last.base + last.count, range.end);
         return { chunks, end: offset(end) };
       },
+      readBlocks: async () => [],
       measure: async () => undefined,
       findTime: async ({ streamId, first, next, timeMs }) => {
         const chunk = byId(streamId)?.chunks.find(

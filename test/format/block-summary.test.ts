@@ -69,7 +69,13 @@ describe('a summary', () => {
 
   test('is empty for messages that have only a body', () => {
     const nothing = new Uint8Array(0);
-    const plain = { values: nothing, keys: nothing, headers: nothing, hasUnfiltered: true };
+    const plain = {
+      values: nothing,
+      keys: nothing,
+      headers: nothing,
+      hasUnfiltered: true,
+      isPublic: true,
+    };
 
     expect(summarize([message({}), message({})], [message({})])).toEqual(plain);
   });
@@ -202,7 +208,7 @@ describe('an encoded summary', () => {
   });
 
   test('is rejected with unknown flags', () => {
-    const encoded = encodeBlockSummary(full).with(0, 8);
+    const encoded = encodeBlockSummary(full).with(0, 16);
 
     expect(() => decodeBlockSummary(new VarintReader(encoded))).toThrow(CorruptChunk);
   });

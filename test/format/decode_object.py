@@ -25,7 +25,7 @@ from decode_batch import Malformed, Reader, Tally, decode_record  # noqa: E402
 COMPRESSED, JSON_CHECKED = 1, 2
 SEGMENT_MAGIC = b"VS\x01"
 FOOTER = struct.Struct("<QQI3s")
-UNFILTERED, BOUNDED, HEADED = 1, 2, 4
+UNFILTERED, BOUNDED, HEADED, PUBLIC = 1, 2, 4, 8
 
 
 def decode_object(source: bytes) -> list[dict]:
@@ -170,7 +170,7 @@ def logical_bytes(message: dict) -> int:
 def check_summary(reader: Reader, messages: list[dict]) -> None:
     """What it says must hold of the messages, or a filtered reader would miss some."""
     (flags,) = reader.take(1)
-    if flags & ~(UNFILTERED | BOUNDED | HEADED):
+    if flags & ~(UNFILTERED | BOUNDED | HEADED | PUBLIC):
         raise Malformed(f"unknown flags {flags} of a summary")
     values, keys = reader.part(), reader.part()
     named = reader.part() if flags & HEADED else None
@@ -184,6 +184,7 @@ def check_summary(reader: Reader, messages: list[dict]) -> None:
         and all(may_hold(values, value) for value in held)
         and all(may_hold(keys, message["key"]) for message in messages if "key" in message)
         and (named is None or all(may_equal(named, item) for header in headers for item in header.items()))
+        and not (flags & PUBLIC and any("BCC" in header for header in headers))
         and bounds == (bounds_of(places) if places else None)
     )
     if not holds:

@@ -58,10 +58,11 @@ describe('a segment object', () => {
     const first = builder.close();
     builder.add(two);
     const second = builder.close();
+    // The golden object has no summary flag 8; the example in FORMAT.md has.
     const blocks = [
       { ...first.block, start: 3 },
       { ...second.block, start: 3 + first.encoded.length },
-    ];
+    ].map(({ summary: { isPublic: _, ...summary }, ...block }) => ({ ...block, summary }));
     const ending = encodeSegmentIndex({ first: 300, end: 303, blocks });
     const object = golden('segment-v1-headers.hex');
 

@@ -101,6 +101,7 @@ describe('a segment', () => {
       keys: new Uint8Array(0),
       headers: new Uint8Array(0),
       hasUnfiltered: true,
+      isPublic: true,
     };
     const header = 3;
     const [one, two] = readSegmentIndex(object).blocks.map(({ size }) => size);

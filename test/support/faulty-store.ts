@@ -51,6 +51,7 @@ export function createFaultyStore(log: LogStore): FaultyStore {
       tail: (stream) => call('tail', () => log.tail(stream)),
       readChunks: (range) => call('readChunks', () => log.readChunks(range)),
       scanChunks: (range, filter) => call('scanChunks', () => log.scanChunks(range, filter)),
+      readBlocks: (range) => call('readBlocks', () => log.readBlocks(range)),
       measure: (range) => call('measure', () => log.measure(range)),
       findTime: (query) => call('findTime', () => log.findTime(query)),
       usage: (streamId) => call('usage', () => log.usage(streamId)),

@@ -11,8 +11,13 @@ import type { Tail } from '../streams/tail-item.ts';
 
 export type Source =
   /** Contiguous; the first contains `from`. */
-  | { readonly kind: 'refs'; readonly refs: readonly PlacedRef[] }
-  | { readonly kind: 'piece'; readonly segment: SealedSegment; readonly piece: PlacedPiece };
+  { readonly kind: 'refs'; readonly refs: readonly PlacedRef[] } | PieceSource;
+
+interface PieceSource {
+  readonly kind: 'piece';
+  readonly segment: SealedSegment;
+  readonly piece: PlacedPiece;
+}
 
 /** Segment items prefetched for sequential readers, at one read unit per 30. */
 const SEGMENTS_AHEAD = 50;
@@ -22,17 +27,7 @@ export async function findSource(
   tail: Tail,
   range: RefRange,
 ): Promise<Source | undefined> {
-  const { streamId } = tail;
-  const isSealed = tail.segment !== undefined && range.from < tail.segment.first;
-  const cached = isSealed ? context.packed.holding(streamId, range.from) : undefined;
-  if (cached !== undefined) return pieceOf(cached, range.from);
-  if (isSealed && context.packed.endsAt(streamId, range.from)) {
-    const next = await nextPacked(context, tail, range.from);
-    if (next !== undefined) return pieceOf(next, range.from);
-  }
-  // Chunk objects outlive packing by an hour, so cached refs remain usable.
-  const isListed = context.refCache.holding(streamId, range.from) !== undefined;
-  const packed = isSealed && !isListed ? await packedPiece(context, tail, range.from) : undefined;
+  const packed = await findPiece(context, tail, range.from);
   if (packed !== undefined) return packed;
   const refs = await findRefs(context, tail, range);
   if (refs.length > 0) return { kind: 'refs', refs };
@@ -40,11 +35,30 @@ export async function findSource(
   return range.from < tail.next ? await packedPiece(context, tail, range.from) : undefined;
 }
 
+/** Undefined if the offset is not packed, or if cached refs make it cheaper to read chunk objects. */
+export async function findPiece(
+  context: AwsContext,
+  tail: Tail,
+  from: number,
+): Promise<PieceSource | undefined> {
+  const { streamId } = tail;
+  if (tail.segment === undefined || from >= tail.segment.first) return undefined;
+  const cached = context.packed.holding(streamId, from);
+  if (cached !== undefined) return pieceOf(cached, from);
+  if (context.packed.endsAt(streamId, from)) {
+    const next = await nextPacked(context, tail, from);
+    if (next !== undefined) return pieceOf(next, from);
+  }
+  // Chunk objects outlive packing by an hour, so cached refs remain usable.
+  const isListed = context.refCache.holding(streamId, from) !== undefined;
+  return isListed ? undefined : await packedPiece(context, tail, from);
+}
+
 async function packedPiece(
   { table, packed }: AwsContext,
   { streamId }: Tail,
   from: number,
-): Promise<Source | undefined> {
+): Promise<PieceSource | undefined> {
   const segment = await segmentHolding(table, streamId, from);
   if (segment === undefined) return undefined;
   packed.keep(streamId, segment);
@@ -64,7 +78,7 @@ async function nextPacked(
   return packed.holding(streamId, from);
 }
 
-function pieceOf(segment: SealedSegment, from: number): Source | undefined {
+function pieceOf(segment: SealedSegment, from: number): PieceSource | undefined {
   const piece = segment.pieces.find(({ base, end }) => base <= from && from < end);
   return piece && { kind: 'piece', segment, piece };
 }

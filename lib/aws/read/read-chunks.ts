@@ -9,7 +9,13 @@ import { chunkObjectName, segmentObjectName } from '../../format/object-key.ts';
 import { type BlockFilter, createBlockFilter } from '../../format/segments/block-filter.ts';
 import type { Ulid } from '../../format/ulid.ts';
 import { ChunkPage } from '../../ports/chunk-page.ts';
-import type { ChunkRange, ScannedChunks, StoredChunk } from '../../ports/log-store.ts';
+import type {
+  BlockRange,
+  ChunkRange,
+  ScannedChunks,
+  StoredBlock,
+  StoredChunk,
+} from '../../ports/log-store.ts';
 import { LostMessages } from '../../ports/store-error.ts';
 import type { AwsContext } from '../aws-context.ts';
 import { bundleName } from '../express/bundle.ts';
@@ -17,7 +23,7 @@ import type { PlacedPiece } from '../segments/segment-item.ts';
 import { isNewObject, notYetReadable } from '../shared/objects.ts';
 import type { PlacedRef } from '../streams/placed-refs.ts';
 import type { Tail } from '../streams/tail-item.ts';
-import { findSource } from './find-source.ts';
+import { findPiece, findSource } from './find-source.ts';
 
 /** Each skipped piece costs one request for its index. */
 const SKIPS_MAX = 64;
@@ -43,6 +49,17 @@ export async function scanChunks(
   const mayMatch = createBlockFilter(filter);
   const { chunks, next } = await readPage(context, () => new ChunkPage(range, SKIPS_MAX, mayMatch));
   return { chunks, end: offset(Math.min(next, range.end)) };
+}
+
+/** Returns none if the object is missing; reading chunks then finds out why. */
+export async function readBlocks(
+  context: AwsContext,
+  range: BlockRange,
+): Promise<readonly StoredBlock[]> {
+  const tail = await tailFor(context, range, 1);
+  if (tail === undefined || tail.first > range.first) return [];
+  const source = await findPiece(context, tail, range.from);
+  return source === undefined ? [] : await context.segments.storedBlocks(source.piece, range);
 }
 
 /** Each attempt starts a new page, because data seen earlier may be gone. */

@@ -6,13 +6,14 @@ import { offset, type StreamId } from '../../core/log/ids.ts';
 import { CorruptChunk } from '../../format/corrupt-chunk.ts';
 import { segmentObjectName } from '../../format/object-key.ts';
 import type { BlockFilter } from '../../format/segments/block-filter.ts';
+import { publicBlocks, splitBlocks } from '../../format/segments/public-blocks.ts';
 import { decodeSegmentBlock } from '../../format/segments/segment-block.ts';
 import {
   decodeSegmentIndex,
   type SegmentBlock,
   type SegmentIndex,
 } from '../../format/segments/segment-index.ts';
-import type { StoredChunk } from '../../ports/log-store.ts';
+import type { BlockRange, StoredBlock, StoredChunk } from '../../ports/log-store.ts';
 import { StoreError } from '../../ports/store-error.ts';
 import type { Objects } from '../shared/objects.ts';
 import type { PlacedPiece } from './segment-item.ts';
@@ -76,6 +77,16 @@ export class SegmentReader {
     const { needed, end } = neededBlocks(index, range);
     const blocks = await this.#load(of, needed);
     return blocks && { chunks: blocks.flat(), end };
+  }
+
+  /** One uncached ranged GET. Returns none if the object is missing. */
+  async storedBlocks(piece: PlacedPiece, range: BlockRange): Promise<readonly StoredBlock[]> {
+    const of = named(range.streamId, piece);
+    const index = await this.#index(of);
+    const run = index && publicBlocks(index, range);
+    if (run === undefined) return [];
+    const stored = await this.#objects.getRange(of.name, { start: run.start, end: run.end });
+    return stored ? checked(() => splitBlocks(run, stored, `object ${of.name}`)) : [];
   }
 
   #index(of: NamedPiece): Loading<SegmentIndex> {

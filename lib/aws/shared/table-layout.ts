@@ -8,7 +8,7 @@ import { numberOf, numberValue } from './attribute.ts';
 import type { Item, ItemKey, Table } from './table.ts';
 
 /** Increment it when an older build would misread or damage the table, and add a fixture to test/upgrade. */
-export const LAYOUT_VERSION = 3;
+export const LAYOUT_VERSION = 4;
 export const LAYOUT_KEY: ItemKey = { k: 'Layout', s: 'version' };
 /** How long a running instance can miss an upgrade by a newer build. */
 const RECHECK_MS = 5 * 60_000;
@@ -55,7 +55,7 @@ export function guardLayout(
   };
 }
 
-/** The attributes that layout 2 adds are written on demand, so only the version changes here. */
+/** The data that later layouts add is written on demand, so only the version changes here. */
 async function upgradeLayout(table: Table): Promise<void> {
   if ((await readLayout(table)) === LAYOUT_VERSION) return;
   const result = await table.update(

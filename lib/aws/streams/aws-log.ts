@@ -8,7 +8,7 @@ import { commitToStream } from '../publish/commit-stream.ts';
 import { findPublisher, listPublishers } from '../publish/publisher-list.ts';
 import { findTime } from '../read/find-time.ts';
 import { measureRange } from '../read/measure-range.ts';
-import { readChunks, scanChunks } from '../read/read-chunks.ts';
+import { readBlocks, readChunks, scanChunks } from '../read/read-chunks.ts';
 import { retainStream } from '../segments/retain-stream.ts';
 import { streamStateOf } from './cached-stream.ts';
 import { setFencingToken, trimStream } from './change-tail.ts';
@@ -22,6 +22,7 @@ export function createAwsLog(context: AwsContext): LogStore {
       return stream && streamStateOf(stream);
     },
     readChunks: (range) => readChunks(context, range),
+    readBlocks: (range) => readBlocks(context, range),
     scanChunks: (range, filter) => scanChunks(context, range, filter),
     measure: (range) => measureRange(context, range),
     findTime: (query) => findTime(context, query),

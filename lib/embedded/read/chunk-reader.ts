@@ -9,7 +9,13 @@ import { type Offset, offset, type StreamId } from '../../core/log/ids.ts';
 import { CorruptChunk } from '../../format/corrupt-chunk.ts';
 import { type BlockFilter, createBlockFilter } from '../../format/segments/block-filter.ts';
 import { ChunkPage } from '../../ports/chunk-page.ts';
-import type { ChunkRange, ScannedChunks, StoredChunk } from '../../ports/log-store.ts';
+import type {
+  BlockRange,
+  ChunkRange,
+  ScannedChunks,
+  StoredBlock,
+  StoredChunk,
+} from '../../ports/log-store.ts';
 import { LostMessages } from '../../ports/store-error.ts';
 import { MissingPiece, PieceReader } from '../segments/piece-reader.ts';
 import { PieceTable, type StoredPiece } from '../segments/piece-table.ts';
@@ -80,6 +86,17 @@ export class ChunkReader {
       this.#load(new ChunkPage(range, SKIPS_MAX, wanted)),
     );
     return { chunks: page.chunks, end: offset(Math.min(page.next, range.end)) };
+  }
+
+  /** Returns none if the file is missing; reading chunks then finds out why. */
+  blocks(range: BlockRange): readonly StoredBlock[] {
+    const piece = this.#pieces.holding(range.streamId, range.from);
+    try {
+      return piece === undefined ? [] : this.#files.storedBlocks(piece, range);
+    } catch (error) {
+      if (error instanceof MissingPiece) return [];
+      throw error;
+    }
   }
 
   /** Call after messages are dropped. */

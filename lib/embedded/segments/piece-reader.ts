@@ -3,6 +3,7 @@ import { closeSync, openSync, readSync } from 'node:fs';
 import { LRUCache } from 'lru-cache';
 import { offset } from '../../core/log/ids.ts';
 import { CorruptChunk } from '../../format/corrupt-chunk.ts';
+import { publicBlocks, splitBlocks } from '../../format/segments/public-blocks.ts';
 import { decodeSegmentBlock } from '../../format/segments/segment-block.ts';
 import {
   decodeSegmentIndex,
@@ -10,7 +11,7 @@ import {
   type SegmentBlock,
   type SegmentIndex,
 } from '../../format/segments/segment-index.ts';
-import type { StoredChunk } from '../../ports/log-store.ts';
+import type { BlockRange, StoredBlock, StoredChunk } from '../../ports/log-store.ts';
 import { StoreError } from '../../ports/store-error.ts';
 import type { StoredPiece } from './piece-table.ts';
 import { isMissing, type SegmentFiles } from './segment-files.ts';
@@ -69,6 +70,14 @@ export class PieceReader {
     const chunks = decoded.map((chunk) => ({ ...chunk, base: offset(chunk.base) }));
     this.#blocks.set(key, chunks);
     return chunks;
+  }
+
+  /** Not cached, because they cost only a file read. */
+  storedBlocks(piece: StoredPiece, range: BlockRange): readonly StoredBlock[] {
+    const run = publicBlocks(this.#index(piece), range);
+    if (run === undefined) return [];
+    const stored = this.#read(piece, run.start, run.end - run.start);
+    return splitBlocks(run, stored, this.#files.nameOf(piece));
   }
 
   #index(piece: StoredPiece): SegmentIndex {

@@ -9,7 +9,7 @@
 export const APPLICATION_ID = 0x56_41_52_56;
 
 /** Increment when an older version could not read what this one writes. */
-export const FORMAT_VERSION = 6;
+export const FORMAT_VERSION = 7;
 
 /** Lanes, parked rows and policies. */
 export const FORMAT_6_TABLES = `

@@ -54,8 +54,11 @@ const FROM_4 = `
   ${SUPER_STREAM_TABLES}
 `;
 
+/** Format 7 adds a flag to new segment files, and no tables. */
+const FROM_6 = '';
+
 /** Step n upgrades format n + 1 to the next. */
-const STEPS = [FROM_1, FROM_2, FROM_3, FROM_4, FORMAT_6_TABLES];
+const STEPS = [FROM_1, FROM_2, FROM_3, FROM_4, FORMAT_6_TABLES, FROM_6];
 
 export function upgradeFormat(database: DatabaseSync, version: number): void {
   if (version < 1 || version >= FORMAT_VERSION) return;

@@ -2,9 +2,9 @@
  * Summarizes a block's filter values, keys, headers and coordinates so that filtered reads can skip it. A summary never
  * rules out a message that is present.
  *
- *   flags u8 (1: a message has no filter value, 2: bounds, 4: headers) | varint bytes of the values
- *   | bloom filter | varint bytes of the keys | bloom filter | [varint bytes of the headers | bloom filter]
- *   | [f64 lowest lat, highest lat, lowest lon, highest lon]
+ *   flags u8 (1: a message has no filter value, 2: bounds, 4: headers, 8: no BCC header)
+ *   | varint bytes of the values | bloom filter | varint bytes of the keys | bloom filter
+ *   | [varint bytes of the headers | bloom filter] | [f64 lowest lat, highest lat, lowest lon, highest lon]
  */
 import type { GeoBox } from '../../core/filter/filter.ts';
 import { type VarintReader, varintBytes, writeVarint } from '../../wire/varint.ts';
@@ -19,6 +19,8 @@ export interface BlockSummary {
   readonly headers?: Uint8Array;
   /** True when a message has no filter value. */
   readonly hasUnfiltered: boolean;
+  /** Set if no message has a `BCC` header, so readers may receive the block as stored (SPEC X4). */
+  readonly isPublic?: true;
   /** The bounding box of all valid coordinates, if any. */
   readonly bounds?: GeoBox;
 }
@@ -26,6 +28,7 @@ export interface BlockSummary {
 const UNFILTERED = 1;
 const BOUNDED = 2;
 const HAS_HEADERS = 4;
+const PUBLIC = 8;
 const BOUNDS_BYTES = 4 * 8;
 
 /** False only when no message of the block has this filter value, compared exactly. */
@@ -56,14 +59,15 @@ export function wildcardEntry(name: string): string {
 }
 
 export function encodeBlockSummary(summary: BlockSummary): Uint8Array {
-  const { values, keys, headers, hasUnfiltered, bounds } = summary;
+  const { values, keys, headers, hasUnfiltered, isPublic, bounds } = summary;
   const blooms = headers === undefined ? [values, keys] : [values, keys, headers];
   const boundsStart = blooms.reduce((sum, { length }) => sum + varintBytes(length) + length, 1);
   const target = new Uint8Array(boundsStart + (bounds ? BOUNDS_BYTES : 0));
   target[0] =
     (hasUnfiltered ? UNFILTERED : 0) |
     (bounds ? BOUNDED : 0) |
-    (headers === undefined ? 0 : HAS_HEADERS);
+    (headers === undefined ? 0 : HAS_HEADERS) |
+    (isPublic ? PUBLIC : 0);
   let position = 1;
   for (const bloom of blooms) {
     position = writeVarint(target, bloom.length, position);
@@ -83,17 +87,18 @@ function writeBounds(view: DataView, { minLat, maxLat, minLon, maxLon }: GeoBox)
 /** Reads the summary at the reader's position. */
 export function decodeBlockSummary(reader: VarintReader): BlockSummary {
   const flags = reader.byte('flags of a summary');
-  if ((flags & ~(UNFILTERED | BOUNDED | HAS_HEADERS)) !== 0) {
+  if ((flags & ~(UNFILTERED | BOUNDED | HAS_HEADERS | PUBLIC)) !== 0) {
     throw new CorruptChunk(`unknown summary flags ${flags}`);
   }
   const values = reader.take(reader.next('bytes of the values'), 'values');
   const keys = reader.take(reader.next('bytes of the keys'), 'keys');
   const hasHeaders = (flags & HAS_HEADERS) !== 0;
-  const summary = {
+  const summary: BlockSummary = {
     values,
     keys,
     ...(hasHeaders && { headers: reader.take(reader.next('bytes of the headers'), 'headers') }),
     hasUnfiltered: (flags & UNFILTERED) !== 0,
+    ...((flags & PUBLIC) !== 0 && { isPublic: true }),
   };
   if ((flags & BOUNDED) === 0) return summary;
   const { buffer, byteOffset } = reader.take(BOUNDS_BYTES, 'bounds');

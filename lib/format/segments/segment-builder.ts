@@ -2,7 +2,7 @@
  * Builds a segment object incrementally, keeping one block in memory. Chunks retain their boundaries and timestamps, so
  * packing is invisible to readers.
  *
- *   'V' 0x56 | 'S' 0x53 | version 0x01 | blocks (format/segment-block) | index, footer (format/segment-index)
+ *   'V' 0x56 | 'S' 0x53 | version 0x01 | blocks (wire/block) | index, footer (format/segment-index)
  */
 import { assert } from '../../core/assert.ts';
 import { BlockBuilder } from './block-builder.ts';

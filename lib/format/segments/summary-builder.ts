@@ -13,6 +13,9 @@ const TEXTS_MAX = 256;
 /** The low two bits of the form are the content type; higher bits mark optional parts (wire/record). */
 const BODY_ONLY_FORM_MAX = 3;
 
+/** Publishing stores this name unescaped. */
+const BLIND_COPIES = Buffer.from('"BCC"');
+
 export class SummaryBuilder {
   readonly #values = new BloomBuilder();
   readonly #keys = new BloomBuilder();
@@ -20,6 +23,7 @@ export class SummaryBuilder {
   /** Distinct values per header, until they exceed the limit. */
   readonly #texts = new Map<string, Set<string>>();
   #hasUnfiltered = false;
+  #isPublic = true;
   #bounds: GeoBox | undefined;
 
   /** Throws unless there are exactly `count` valid records, so an unreadable block is never sealed. */
@@ -49,6 +53,7 @@ export class SummaryBuilder {
       keys: this.#keys.finish(),
       headers: this.#finishHeaders(),
       hasUnfiltered: this.#hasUnfiltered,
+      ...(this.#isPublic && { isPublic: true }),
       ...(this.#bounds && { bounds: this.#bounds }),
     };
   }
@@ -59,6 +64,8 @@ export class SummaryBuilder {
       this.#hasUnfiltered = true;
       return;
     }
+    const text = Buffer.from(headers.buffer, headers.byteOffset, headers.length);
+    if (text.includes(BLIND_COPIES)) this.#isPublic = false;
     const read = new FilterHeaders(headers);
     const [values, point] = [read.values(), read.point()];
     if (values === undefined) this.#hasUnfiltered = true;

@@ -20,7 +20,7 @@ export function fitPage(
   options: PageResponseOptions,
   bytesMax: number | undefined,
 ): FittedPage {
-  if (bytesMax === undefined) return { page, options };
+  if (bytesMax === undefined || page.blocks !== undefined) return { page, options };
 
   let fitted = page;
   for (;;) {

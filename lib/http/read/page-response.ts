@@ -3,6 +3,7 @@
 import { remainingMs } from '../../core/access/permission.ts';
 import type { MessageFilter } from '../../core/filter/filter.ts';
 import type { StreamName } from '../../core/log/ids.ts';
+import type { StoredBlock } from '../../ports/log-store.ts';
 import type { MessagePage, PageMetadata } from '../../services/read/read-messages.ts';
 import { VERSION } from '../../version.ts';
 import { encodeFrameHeader } from '../../wire/frame.ts';
@@ -45,6 +46,7 @@ export function pageResponse(
 ): Response {
   const { format, etag } = options;
   const headers = () => metadataHeaders(request, page, { format, ...(etag && { etag }) });
+  if (page.blocks !== undefined) return piecesResponse(page.blocks.flatMap(blockFrame), headers());
   // A streaming Function URL may never finish a 200 that has no body (SPEC LR9).
   const isStreamed =
     request.ingress !== undefined && request.ingress.responseBytesMax === undefined;
@@ -59,6 +61,11 @@ export function pageResponse(
 
   const body = renderPage(page, { ...options, format });
   return new Response(body, { headers: headers() });
+}
+
+function blockFrame({ base, count, timeMs, encoded }: StoredBlock): Uint8Array[] {
+  const position = { base, timestampMs: timeMs };
+  return [encodeFrameHeader({ count, records: encoded, position, isBlock: true }), encoded];
 }
 
 /** Has a position, because clients check that the frames of a page end at `next`. */

@@ -1,6 +1,6 @@
 /** Content negotiation for reads. */
 import { LogError } from '../../services/shared/log-error.ts';
-import { MESSAGES_TYPE } from '../../wire/frame.ts';
+import { BLOCKS_PARAMETER, MESSAGES_TYPE } from '../../wire/frame.ts';
 
 export const READ_FORMATS = ['json', 'ndjson', 'sse', 'text', 'binary', 'cloudevents'] as const;
 export type ReadFormat = (typeof READ_FORMATS)[number];
@@ -16,6 +16,7 @@ export const FORMAT_TYPES: { readonly [Format in ReadFormat]: string } = {
 
 interface Acceptable {
   readonly range: string;
+  readonly parameters: readonly string[];
   readonly quality: number;
 }
 
@@ -33,10 +34,19 @@ export function negotiateFormat(accept: string | null): ReadFormat {
   );
 }
 
+/** Whether a binary page may contain stored blocks (SPEC LR10). */
+export function acceptsBlocks(accept: string | null): boolean {
+  const ranges = (accept ?? '').split(',').map(parseRange);
+  return ranges.some(
+    ({ range, parameters, quality }) =>
+      range === MESSAGES_TYPE && quality > 0 && parameters.includes(BLOCKS_PARAMETER),
+  );
+}
+
 function parseRange(text: string): Acceptable {
   const [range = '', ...parameters] = text.split(';').map((part) => part.trim().toLowerCase());
   const quality = parameters.find((parameter) => parameter.startsWith('q='))?.slice(2);
-  return { range, quality: quality === undefined ? 1 : Number(quality) || 0 };
+  return { range, parameters, quality: quality === undefined ? 1 : Number(quality) || 0 };
 }
 
 /** The most specific matching range decides (RFC 9110). */

@@ -5,7 +5,7 @@ import type { RawFilter } from '../../core/filter/parse-filter.ts';
 import { parseFilter, parseMatch } from '../../core/filter/parse-filter.ts';
 import type { StreamName } from '../../core/log/ids.ts';
 import { READ_BYTES_DEFAULT } from '../../core/log/limits.ts';
-import { readMessages } from '../../services/read/read-messages.ts';
+import { type MessagePage, readMessages } from '../../services/read/read-messages.ts';
 import { resolveOffset } from '../../services/read/resolve-offset.ts';
 import { invalid, LogError } from '../../services/shared/log-error.ts';
 import { linkAbort } from '../../wire/linked-abort.ts';
@@ -23,8 +23,14 @@ import { fitPage } from './fitted-page.ts';
 import { followResponse } from './follow.ts';
 import { bodyEncoding } from './message-json.ts';
 import { READ_RESPONSES, resolvedOffset } from './page.schemas.ts';
-import { boundedWait, LARGE_PAGE_BYTES, pageBytesMax } from './page-limits.ts';
-import { immutablePageTag, metadataHeaders, pageResponse, serializeGap } from './page-response.ts';
+import { blockLimit, boundedWait, LARGE_PAGE_BYTES, pageBytesMax } from './page-limits.ts';
+import {
+  immutablePageTag,
+  metadataHeaders,
+  type PageResponseOptions,
+  pageResponse,
+  serializeGap,
+} from './page-response.ts';
 import { negotiateFormat, type ReadFormat } from './read-format.ts';
 import {
   checkStart,
@@ -53,7 +59,7 @@ export const readRoutes: readonly Route[] = [
     tag: 'Read',
     summary: 'Read messages',
     description:
-      'Returns a page of messages; pass its `next` as `from` to continue. `wait` long-polls for the first message. `as=sse` follows the stream as server-sent events, and `follow=true` follows it as lines.\n\nIf requested messages are no longer retained, the response reports a `gap`.\n\nA read with a `filter` scans about 32 MiB at most, so a page can be empty while `up_to_date` is false. Continue from `next`.\n\nA page within sealed segments that was ended by `limit` or `max_bytes` is immutable. It has an `ETag`, can be cached indefinitely, and omits `first`, `tail` and `up_to_date`.',
+      'Returns a page of messages; pass its `next` as `from` to continue. `wait` long-polls for the first message. `as=sse` follows the stream as server-sent events, and `follow=true` follows it as lines.\n\nIf requested messages are no longer retained, the response reports a `gap`.\n\nA read with a `filter` scans about 32 MiB at most, so a page can be empty while `up_to_date` is false. Continue from `next`.\n\nA page within sealed segments that was ended by `limit` or `max_bytes` is immutable. It has an `ETag`, can be cached indefinitely, and omits `first`, `tail` and `up_to_date`.\n\nWith `Accept: application/vnd.varve.messages; blocks=zstd`, packed history is sent in its stored, compressed form. The first block can start before the requested position, and `max_bytes` defaults to 4 MiB.',
     query: () => readSchema,
     headers: [LAST_EVENT_ID],
     response: rawResponse({ ...READ_RESPONSES, 304: NOT_MODIFIED }),
@@ -146,9 +152,8 @@ async function read(
     const wantsMore = bounds.bytesMax > READ_BYTES_DEFAULT;
     if (wantsMore) await request.turns.pages.take();
     const bytesMax = Math.min(bounds.bytesMax, pageBytesMax(request));
-    const input = { ...start, ...bounds, bytesMax };
+    const input = { ...start, ...bounds, bytesMax, ...blockLimit(request, format, parameters) };
     const found = await readMessages(request.components, input, lifetime.signal);
-    const waited = bounds.waitMs > 0;
     const warnings = warningsOf(request);
     checkStart(warnings, parameters, found);
     warnings.checkTime('until', bounds.untilMs);
@@ -157,22 +162,32 @@ async function read(
       stream,
       format,
       ...bodyEncoding(parameters.body),
-      waited,
+      waited: bounds.waitMs > 0,
       ...warnings.fields,
     };
     const { page, options } = fitPage(found, rendered, request.ingress?.responseBytesMax);
-    const bytes = page.chunks.reduce((sum, chunk) => sum + chunk.bytes, 0);
+    const bytes = bufferedBytes(page);
     request.unsent.add(bytes);
     if (!wantsMore && bytes > LARGE_PAGE_BYTES) await request.turns.pages.take();
     const etag = immutablePageTag(request, parameters, { page, options, filter });
-    if (etag !== undefined && matchesEtag(request, etag)) {
-      return notModifiedResponse(metadataHeaders(request, page, { format, etag }));
-    }
-    if (request.raw.method !== 'HEAD') request.metrics.read(format, page.chunks);
-    return pageResponse(request, page, etag === undefined ? options : { ...options, etag });
+    return respond(request, page, etag === undefined ? options : { ...options, etag });
   } finally {
     lifetime.end();
   }
+}
+
+function respond(request: RouteRequest, page: MessagePage, options: PageResponseOptions): Response {
+  const { format, etag } = options;
+  if (etag !== undefined && matchesEtag(request, etag)) {
+    return notModifiedResponse(metadataHeaders(request, page, { format, etag }));
+  }
+  if (request.raw.method !== 'HEAD') request.metrics.read(format, page.blocks ?? page.chunks);
+  return pageResponse(request, page, options);
+}
+
+function bufferedBytes({ blocks, chunks }: MessagePage): number {
+  const sizes = blocks?.map(({ encoded }) => encoded.length) ?? chunks.map(({ bytes }) => bytes);
+  return sizes.reduce((sum, size) => sum + size, 0);
 }
 
 function rejectBuffering(ingress: Ingress | undefined): void {

@@ -13,7 +13,7 @@ export interface HttpMetrics {
   /** `template` is an OpenAPI path or {@link NO_ROUTE}. */
   route(template: string): RouteMetrics;
   problem(code: ErrorCode): void;
-  read(format: ReadFormat, chunks: readonly StoredChunk[]): void;
+  read(format: ReadFormat, chunks: readonly Pick<StoredChunk, 'count' | 'bytes'>[]): void;
   /** Refresh before calling `exposition`. */
   readonly groups: GroupGauges;
   exposition(): string;

@@ -2,7 +2,7 @@
 import { type Offset, offset, type StreamId } from '../../core/log/ids.ts';
 import type { Gap } from '../../core/log/position.ts';
 import type { StreamState } from '../../core/log/stream-state.ts';
-import type { StoredChunk } from '../../ports/log-store.ts';
+import type { StoredBlock, StoredChunk } from '../../ports/log-store.ts';
 import type { Watch } from '../../ports/waker.ts';
 import { linkAbort } from '../../wire/linked-abort.ts';
 import type { Components } from '../components.ts';
@@ -25,6 +25,8 @@ export interface ReadRequest extends ReaderRequest {
   readonly waitMs: number;
   readonly ifStreamId?: string;
   readonly filtering?: Filtering;
+  /** Permits a page of stored blocks, with this limit instead of `bytesMax` (SPEC LR10). */
+  readonly blockBytesMax?: number;
 }
 
 /** Metadata included in every read response, in any format (SPEC O15). */
@@ -41,6 +43,8 @@ export interface PageMetadata {
 
 export interface MessagePage extends PageMetadata {
   readonly chunks: readonly StoredChunk[];
+  /** If set, the page has no chunks. The first block may start before the page. */
+  readonly blocks?: readonly StoredBlock[];
   readonly ended: ReadPage['ended'];
   /** Retained messages below this offset are in sealed segments. */
   readonly sealedEnd: number;
@@ -56,12 +60,32 @@ export async function readMessages(
   const watch = components.waker.watch(loaded.streamId);
   try {
     const started = await startReader(components, loaded, request);
-    return await afterOffsetCommit(request.consumer, () =>
-      readOrWait(components, request, { started, watch, signal }),
+    return await afterOffsetCommit(
+      request.consumer,
+      async () =>
+        (await readBlockPage(components, request, started)) ??
+        (await readOrWait(components, request, { started, watch, signal })),
     );
   } finally {
     watch.close();
   }
+}
+
+/** Undefined if the messages must be decoded: to filter them, to cut the page, or because they are not packed. */
+async function readBlockPage(
+  { log }: Components,
+  { blockBytesMax: bytesMax, filtering, untilMs, limit }: ReadRequest,
+  { state, start }: StartedReader,
+): Promise<MessagePage | undefined> {
+  const isPlain = filtering === undefined && untilMs === undefined && start.gap === undefined;
+  if (bytesMax === undefined || !isPlain || start.offset >= sealedEnd(state)) return undefined;
+  const { streamId, first } = state;
+  const end = offset(Math.min(state.next, start.offset + limit));
+  const blocks = await log.readBlocks({ streamId, first, from: start.offset, end, bytesMax });
+  const last = blocks.at(-1);
+  if (last === undefined) return undefined;
+  const next = offset(last.base + last.count);
+  return { ...messagePage({ chunks: [], ended: 'chunks', next, state }, start), blocks };
 }
 
 async function readOrWait(
@@ -149,7 +173,7 @@ function mustWait({ count, gap, ended }: ReadPage, waitMs: number): boolean {
   return waitMs > 0 && count === 0 && gap === undefined && mayComeMore;
 }
 
-function messagePage(page: ReadPage, start: LocatedStart): MessagePage {
+function messagePage(page: Omit<ReadPage, 'count' | 'bytes'>, start: LocatedStart): MessagePage {
   const { chunks, ended, gap, next, state } = page;
   return {
     streamId: state.streamId,
@@ -162,6 +186,10 @@ function messagePage(page: ReadPage, start: LocatedStart): MessagePage {
     upToDate: next === state.next,
     chunks,
     ended,
-    sealedEnd: state.segment?.first ?? 0,
+    sealedEnd: sealedEnd(state),
   };
+}
+
+function sealedEnd({ segment }: StreamState): number {
+  return segment?.first ?? 0;
 }

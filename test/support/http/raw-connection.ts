@@ -9,13 +9,15 @@ export interface RawRequest {
   readonly method: 'GET' | 'POST' | 'PUT';
   readonly path: string;
   readonly contentType?: string;
+  readonly accept?: string;
   readonly body?: Uint8Array;
 }
 
-export function encodeRequest({ method, path, contentType, body }: RawRequest): Buffer {
+export function encodeRequest({ method, path, contentType, accept, body }: RawRequest): Buffer {
+  const accepted = accept === undefined ? '' : `accept: ${accept}\r\n`;
   const type = contentType === undefined ? '' : `content-type: ${contentType}\r\n`;
   const length = body === undefined ? '' : `content-length: ${body.length}\r\n`;
-  const head = `${method} ${path} HTTP/1.1\r\nhost: 127.0.0.1\r\n${type}${length}\r\n`;
+  const head = `${method} ${path} HTTP/1.1\r\nhost: 127.0.0.1\r\n${accepted}${type}${length}\r\n`;
   return Buffer.concat([Buffer.from(head), body ?? Buffer.alloc(0)]);
 }
 
