@@ -1,8 +1,8 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { ClientError } from '../../lib/client/client-error.ts';
-import { backoffMs, RETRY_DEFAULTS, retried } from '../../lib/client/retry.ts';
-import { createPromptTimer } from '../support/client/client-timers.ts';
+import { backoffMs, pauseBeforeRetry, RETRY_DEFAULTS, retried } from '../../lib/client/retry.ts';
+import { createManualTimer, createPromptTimer } from '../support/client/client-timers.ts';
 
 const policy = { attempts: 4, firstMs: 100, maxMs: 1_000 };
 
@@ -61,4 +61,19 @@ test('Retry-After is honoured when it exceeds the back-off', async () => {
   const { waits } = await tries(fault(true, 3_000), fault(true, 10));
 
   expect(waits).toEqual([3_000, 100]);
+});
+
+test.each([
+  [59_999, 59_999],
+  [60_001, 60_000],
+  [Number.MAX_SAFE_INTEGER, 60_000],
+])('Retry-After is capped at one minute: %i ms waits %i ms', async (retryAfterMs, waitMs) => {
+  const timer = createManualTimer();
+  const failure = { error: fault(true, retryAfterMs), failures: 1 };
+  const { signal } = new AbortController();
+  const pause = pauseBeforeRetry({ policy, timer, random: () => 0 }, failure, signal);
+
+  expect(timer.waiting()).toEqual([waitMs]);
+  timer.fire(waitMs);
+  await pause;
 });

@@ -44,9 +44,11 @@ describe('LR2: a watch', () => {
   test('is woken together with all others', async () => {
     const waker = createLocalWaker();
     const waits = Array.from({ length: 10_000 }, () => waker.watch(ONE).changed(never()));
+    const woken = Promise.all(waits);
+    expect(await isDone(Promise.race(waits))).toBe(false);
     waker.wake(ONE);
 
-    await Promise.all(waits);
+    expect(await woken).toHaveLength(10_000);
   });
 
   test('of a crowd leaves turns to everyone else', async () => {

@@ -156,7 +156,8 @@ test('D9: the releasing publisher is never listed or evicted', async () => {
   }
   const page = { prefix: '', startAfter: '', limit: 1_000 };
   const names = (await store.log.listPublishers(STREAM_ID, page)).map(({ name }) => name);
-  expect(names.every((name) => name.startsWith('p'))).toBe(true);
+  expect(names).toContain('p299');
+  expect(names.filter((name) => !name.startsWith('p'))).toEqual([]);
   const shards = Array.from({ length: TIMER_SHARDS }, (_, shard) => releasePublisher(shard));
   const records = await Promise.all(shards.map((name) => store.log.publisher(STREAM_ID, name)));
   expect(records.map((record) => record?.highestId)).toContain(1);

@@ -199,6 +199,7 @@ describe.each(SCENES)('$name', (scene) => {
 
   test('X7: the next publish uses all of the changes', async () => {
     const last = await reachedAfter(scene, changes.length);
+    let interrupted = 0;
     for (let read = 0; read < 8; read++) {
       const { stopped, route, publisher, others } = await openTwo();
       for (const change of first) await change(others);
@@ -209,7 +210,10 @@ describe.each(SCENES)('$name', (scene) => {
         for (const change of changes) await change(others);
       });
       await route();
-      if (isDone) expect(await route()).toEqual(last);
+      if (!isDone) continue;
+      expect(await route()).toEqual(last);
+      interrupted++;
     }
+    expect(interrupted).toBeGreaterThan(0);
   });
 });

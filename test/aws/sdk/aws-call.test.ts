@@ -210,6 +210,24 @@ test('the back-off doubles, with jitter', async () => {
   expect(await answer).toBe('answer');
 });
 
+test.each([
+  { error: CONFLICT, pausesMs: [10, 20, 40, 80, 160, 200, 200] },
+  { error: NO_EFFECT, pausesMs: [50, 100, 200, 400, 800, 1_000, 1_000] },
+])('the back-off after $error.name stops doubling at its cap', async ({ error, pausesMs }) => {
+  const { send, clock } = createCalls(1);
+  const request = failing(times(pausesMs.length, error), 'once');
+  const answer = send(request);
+  await settle();
+  for (const [index, pauseMs] of pausesMs.entries()) {
+    await clock.advance(pauseMs - 1);
+    expect(request.sent).toBe(index + 1);
+    await clock.advance(1);
+    expect(request.sent).toBe(index + 2);
+  }
+
+  expect(await answer).toBe('answer');
+});
+
 test('closing ends the back-off, and fails the pending retry', async () => {
   const { calls, send, clock } = createCalls(1);
   const request = failing([UNKNOWN], 'none');

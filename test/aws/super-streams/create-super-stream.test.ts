@@ -255,6 +255,7 @@ describe('a deletion', () => {
       expect(await streams(store)).toHaveLength(isBegun ? 0 : 3);
       expect(store.told).toEqual([]);
       if (isBegun) await expectAbsent(store);
+      else await expectWhole(store, THREE(1));
     },
   );
 

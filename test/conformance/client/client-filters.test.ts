@@ -66,14 +66,19 @@ describe('a reader', () => {
     expect(calls).toEqual(['POST /v1/streams/s/read', 'POST /v1/streams/s/read']);
   });
 
-  test('F8: rejects an invalid filter with invalid_filter', async ({ api }) => {
+  test('F8: rejects an invalid filter without a retry', async ({ api }) => {
     await createFiltered(api);
     const filter = { 'geo-bbox': { min_lat: 5 } };
+    const calls: string[] = [];
+    const fetch = interceptedFetch(api, (call) => void calls.push(call));
 
-    await expect(all(clientOf(api).read({ stream: 's', filter }))).rejects.toMatchObject({
-      code: 'invalid_filter',
-      status: 400,
-    });
+    await expect(all(clientOf(api, { fetch }).read({ stream: 's', filter }))).rejects.toMatchObject(
+      {
+        code: 'invalid_filter',
+        status: 400,
+      },
+    );
+    expect(calls).toHaveLength(1);
   });
 
   test('LR4: applies limit and until to the matching messages', async ({ api }) => {

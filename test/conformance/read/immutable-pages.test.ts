@@ -96,11 +96,10 @@ describe('any other page', () => {
     await prepare(api);
     const answer = await read(api, query);
 
-    if (answer.status !== 400) {
-      expect(answer.headers.get('cache-control')).toBe('no-store');
-      expect(answer.headers.get('etag')).toBeNull();
-      expect(answer.json()).toHaveProperty('up_to_date');
-    }
+    expect(answer.status).toBe(200);
+    expect(answer.headers.get('cache-control')).toBe('no-store');
+    expect(answer.headers.get('etag')).toBeNull();
+    expect(answer.json()).toHaveProperty('up_to_date');
   });
 
   test('LR6: with a gap is not cacheable', async ({ api }) => {

@@ -85,17 +85,16 @@ describe('declaring a super stream', () => {
     }),
     [{ binding_keys: ['a', 'b', 'a'] }, 'invalid_setting', 'binding_keys[2]'],
     [{ partitions: 2, max_age: 0 }, 'invalid_setting', 'max_age'],
-    [{ partitions: 2, expires: 1 }, 'invalid_request', 'expires'],
+    [{ partitions: 2, expires: 1 }, 'invalid_setting', 'expires'],
     [[], 'invalid_request', 'the body'],
   ] as const)('SS1: rejects %j and creates nothing', async ([body, code, field], { api }) => {
-    expect(await declareSuper(api, 'o', body)).toMatchObject({ status: 400, field });
+    expect(await declareSuper(api, 'o', body)).toMatchObject({ status: 400, code, field });
     expect(told(await api.call(`GET ${superStreamPath('o')}`))).toMatchObject({
       status: 404,
       code: 'super_stream_not_found',
       super_stream: 'o',
     });
     expect(await streamsFrom(api, 'o')).toEqual([]);
-    expect(code).toMatch(/^invalid_/);
   });
 
   test('SS1: needs a valid stream name with space for the partition number', async ({ api }) => {

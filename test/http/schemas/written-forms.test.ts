@@ -170,6 +170,8 @@ describe('a filter parses', () => {
   });
 
   test('F1 F3: for every documented example', () => {
+    expect(FILTER_TEXT_FORMS.examples).not.toEqual([]);
+    expect(FILTER_FORMS.examples).not.toEqual([]);
     for (const text of FILTER_TEXT_FORMS.examples) {
       expect(parse(text, 'query')).toMatchObject({ kind: 'ok' });
     }

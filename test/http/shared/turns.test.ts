@@ -5,9 +5,12 @@ const loop = () => new Promise((resolve) => setImmediate(resolve));
 
 test('LR3: a single caller gets its time slice immediately', async () => {
   const turns = createTurns({ batchSizeMax: 32 });
-  await turns.take();
-  await loop();
-  await turns.take();
+  for (let slice = 0; slice < 2; slice++) {
+    // Scheduled first, so it precedes a slice that has to wait for the event loop.
+    const iteration = loop().then(() => 'event loop');
+    expect(await Promise.race([iteration, turns.take().then(() => 'slice')])).toBe('slice');
+    await loop();
+  }
 });
 
 test('LR3: many callers run in arrival order, in smaller batches when they are slow', async () => {
