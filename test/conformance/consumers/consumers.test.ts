@@ -181,7 +181,7 @@ describe('consumer names', () => {
   const long = '語'.repeat(85);
 
   test.for(['x'.repeat(255), long, '...', '.a', 'a.', 'a/..', 'ack', 'amqx', 'amq'])(
-    'C7 P9: %s is one',
+    'C7 P9: %s is valid',
     async (name, { api }) => {
       await retained(api, 0, 10);
 

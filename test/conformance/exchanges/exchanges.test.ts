@@ -16,7 +16,7 @@ import {
 import { told } from '../../support/publish/publish-steps.ts';
 
 describe('declaring an exchange', () => {
-  test('X10: returns the exchange as it was made, and is idempotent', async ({ api }) => {
+  test('X10: returns the exchange as it was declared, and is idempotent', async ({ api }) => {
     const body = { type: 'headers', alternate_exchange: 'ae', arguments: { 'x-match': 'any' } };
     const members = {
       name: 'e/1',
@@ -106,7 +106,7 @@ test('X10: exchanges are listed in pages, without deleted ones', async ({ api })
 });
 
 describe('the default exchange', () => {
-  test('X5: routes by the names of streams', async ({ api }) => {
+  test('X5: routes by stream name', async ({ api }) => {
     await declareStreams(api, 'q', 'r/1');
     expect(await takers(api, 'amq.default', { routing_key: 'q' })).toEqual(['q']);
     const both = { routing_key: 'r/1', headers: { CC: ['q', 'nobody', '', 'amq.x'] } };

@@ -46,12 +46,15 @@ test.for([
   [OBJECTS, '{"text":"a"}\n{"key":"?","text":"a"}\n', 'line 2'],
   [EVENT, '{"specversion":"1.0","id":"?","source":"s","type":"t"}', 'the body'],
   [EVENTS, '[{"specversion":"1.0","id":"?","source":"s","type":"t"}]', 'the body'],
-] as const)('P10: a body with no UTF-8 is refused: %s', async ([type, text, field], { api }) => {
-  await createStream(api);
-  const answer = told(await publish(api, type, broken(text)));
+] as const)(
+  'P10: a body with invalid UTF-8 is rejected: %s',
+  async ([type, text, field], { api }) => {
+    await createStream(api);
+    const answer = told(await publish(api, type, broken(text)));
 
-  await expectRefused(api, answer, invalid(field));
-});
+    await expectRefused(api, answer, invalid(field));
+  },
+);
 
 const nested = (levels: number) => '['.repeat(levels) + ']'.repeat(levels);
 

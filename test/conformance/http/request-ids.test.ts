@@ -49,7 +49,7 @@ describe('a request id', () => {
     expect(answer.json()['request_id']).toBe(answer.headers.get('x-request-id'));
   });
 
-  test('is made when there is none, and is unique', async ({ api }) => {
+  test('is generated when absent, and is unique', async ({ api }) => {
     const ids = await Promise.all(
       [1, 2, 3].map(async () => (await api.call('GET /v1/streams')).headers.get('x-request-id')),
     );

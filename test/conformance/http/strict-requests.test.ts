@@ -40,7 +40,7 @@ describe('a body', () => {
     ['a string', '"a"', 'the body'],
     ['null', 'null', 'the body'],
     ['nothing', '', 'the body'],
-    ['no UTF-8', Uint8Array.of(0x22, 0xff, 0x22), 'the body'],
+    ['invalid UTF-8', Uint8Array.of(0x22, 0xff, 0x22), 'the body'],
     ['no messages', '{"messages":null}', 'messages'],
     ['non-array messages', '{"messages":{"text":"a"}}', 'messages'],
     ['a non-object message', '{"messages":["a"]}', 'messages[0]'],

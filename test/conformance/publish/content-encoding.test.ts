@@ -18,7 +18,7 @@ test.for([
   ['zstd', zstdCompressSync(envelope)],
   ['GZIP', gzipSync(envelope)],
   ['identity', new Uint8Array(Buffer.from(envelope))],
-] as const)('P10: a publish may come as %s', async ([encoding, body], { api }) => {
+] as const)('P10: a publish may be encoded as %s', async ([encoding, body], { api }) => {
   await createStream(api);
   const headers = { ...json, 'content-encoding': encoding };
   const answer = await api.call(`POST ${STREAM}/messages`, { body, headers });
@@ -30,7 +30,7 @@ test.for([
 test.for([
   ['gzip', gzipSync('{"segment_max_bytes":7}')],
   ['zstd', zstdCompressSync('{"segment_max_bytes":7}')],
-] as const)('a declaration may come as %s', async ([encoding, body], { api }) => {
+] as const)('a declaration may be encoded as %s', async ([encoding, body], { api }) => {
   const headers = { ...json, 'content-encoding': encoding };
 
   expect((await api.call(`PUT ${STREAM}`, { body, headers })).json()).toMatchObject({
@@ -39,7 +39,7 @@ test.for([
 });
 
 test.for(['br', 'gzip, gzip', 'constructor'])(
-  'P10: Content-Encoding %s is refused',
+  'P10: Content-Encoding %s is rejected',
   async (encoding, { api }) => {
     await createStream(api);
     const headers = { ...json, 'content-encoding': encoding };
@@ -65,7 +65,7 @@ test.for([
   ],
   ['zstd', 'uncompressed bytes', Buffer.from(envelope)],
   ['zstd', 'a truncated end', zstdCompressSync(envelope).subarray(0, -1)],
-] as const)('P10: broken %s is refused: %s', async ([encoding, , body], { api }) => {
+] as const)('P10: broken %s is rejected: %s', async ([encoding, , body], { api }) => {
   await createStream(api);
   const headers = { ...json, 'content-encoding': encoding };
 

@@ -48,7 +48,7 @@ test('P12: keeps the settings of an existing stream', async ({ api }) => {
   expect((await api.call(`GET ${STREAM}`)).json()['settings']).toEqual({ segment_max_bytes: 7 });
 });
 
-test('P12: publishing 50 at once creates one stream', async ({ api }) => {
+test('P12: 50 concurrent publishes create one stream', async ({ api }) => {
   const answers = await Promise.all(
     Array.from({ length: 50 }, (_, index) => create(api, {}, [{ text: String(index) }])),
   );

@@ -75,7 +75,7 @@ describe('a json body', () => {
     ['CR only', '[1,\r2]'],
     ['CR LF', '{\r\n}'],
   ] as const)(
-    'P10: with %s between its tokens is base64 where lines end messages',
+    'P10: with %s between its tokens is base64 in line-delimited formats',
     async ([, json], { api }) => {
       await createStream(api);
       const body = `{"messages":[{"json":${json}},{"json":1}]}`;

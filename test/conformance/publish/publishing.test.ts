@@ -42,7 +42,7 @@ localTest('P1 P3: the response reports the offsets, timestamp and counts', async
   expect(await readTexts(api)).toEqual(['0', '1', '2', '3', '4']);
 });
 
-test('P1: many publishers at once leave no gap, and each request stays contiguous', async ({
+test('P1: concurrent publishers leave no gap, and each request stays contiguous', async ({
   api,
 }) => {
   await createStream(api);

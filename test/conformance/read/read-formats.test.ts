@@ -120,40 +120,43 @@ const SITUATIONS: readonly [string, Query][] = [
 ];
 
 describe.for(FORMATS)('as %s', (format) => {
-  test.for(SITUATIONS)('O13 O15: %s: the same messages and facts', async ([, query], { api }) => {
-    await createStream(api);
-    await publish(api, numbered(4));
-    await publish(api, texts('ä', '🜁', 'x', 'y', 'z'));
-    await trim(api, 3);
-    // A limit that is reached at the tail also ends an event stream.
-    const page = await readPage(api, query);
-    const answer = await read(api, { ...query, as: format, limit: page.messages.length });
-    const { headers } = answer;
-    const header = (name: string) => headers.get(`varve-${name}`);
+  test.for(SITUATIONS)(
+    'O13 O15: %s: the same messages and metadata',
+    async ([, query], { api }) => {
+      await createStream(api);
+      await publish(api, numbered(4));
+      await publish(api, texts('ä', '🜁', 'x', 'y', 'z'));
+      await trim(api, 3);
+      // A limit that is reached at the tail also ends an event stream.
+      const page = await readPage(api, query);
+      const answer = await read(api, { ...query, as: format, limit: page.messages.length });
+      const { headers } = answer;
+      const header = (name: string) => headers.get(`varve-${name}`);
 
-    expect(BODIES[format](answer.text, answer.bytes)).toEqual(
-      page.messages.map(({ text }) => text),
-    );
-    expect({
-      next: header('next'),
-      first: header('first'),
-      tail: header('tail'),
-      upToDate: header('up-to-date'),
-      streamId: header('stream-id'),
-      resolved: header('resolved'),
-      gap: header('gap'),
-      clamped: header('clamped'),
-    }).toEqual({
-      next: '9',
-      first: '3',
-      tail: '9',
-      upToDate: 'true',
-      streamId: page.stream_id,
-      resolved: JSON.stringify(page.resolved),
-      gap: page.gap === undefined ? null : JSON.stringify(page.gap),
-      clamped: null,
-    });
-  });
+      expect(BODIES[format](answer.text, answer.bytes)).toEqual(
+        page.messages.map(({ text }) => text),
+      );
+      expect({
+        next: header('next'),
+        first: header('first'),
+        tail: header('tail'),
+        upToDate: header('up-to-date'),
+        streamId: header('stream-id'),
+        resolved: header('resolved'),
+        gap: header('gap'),
+        clamped: header('clamped'),
+      }).toEqual({
+        next: '9',
+        first: '3',
+        tail: '9',
+        upToDate: 'true',
+        streamId: page.stream_id,
+        resolved: JSON.stringify(page.resolved),
+        gap: page.gap === undefined ? null : JSON.stringify(page.gap),
+        clamped: null,
+      });
+    },
+  );
 
   test('O6: clamping an offset above next is reported in a header', async ({ api }) => {
     await createStream(api);
@@ -166,7 +169,7 @@ describe.for(FORMATS)('as %s', (format) => {
     expect(answer.headers.get('varve-next')).toBe('2');
   });
 
-  test('O15: is not kept by caches, and sets Vary', async ({ api }) => {
+  test('O15: is not cacheable, and sets Vary', async ({ api }) => {
     await createStream(api);
     await publishEach(api, 1);
     const { headers } = await read(api, { as: format, limit: 1 });

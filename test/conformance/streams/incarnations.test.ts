@@ -32,7 +32,7 @@ async function recreate(api: Api): Promise<void> {
   await createStream(api);
 }
 
-test('O15: every answer names the same stream_id', async ({ api }) => {
+test('O15: every response has the same stream_id', async ({ api }) => {
   await createStream(api);
   const published = (await publish(api, numbered(3))).json();
   const id = published['stream_id'];
@@ -64,7 +64,7 @@ describe('if_stream_id', () => {
     ['an offset lookup', (api, id) => resolve(api, { if_stream_id: id, from: 'first' })],
   ];
 
-  test.for(ASK)('O15 T13: of a deleted stream: %s is refused', async ([, ask], { api }) => {
+  test.for(ASK)('O15 T13: of a deleted stream: %s is rejected', async ([, ask], { api }) => {
     await createStream(api);
     const { stream_id: old } = await readPage(api);
     await recreate(api);
@@ -219,7 +219,7 @@ describe('a reader waiting on a stream that is deleted', () => {
     ]);
   });
 
-  test('T13 LR3: gets the end of its lines with follow=true', async ({ api }) => {
+  test('T13 LR3: gets the end of the response with follow=true', async ({ api }) => {
     await createStream(api);
     await publishEach(api, 2);
     const answer = api.call(`GET ${STREAM}/messages?${queryText({ as: 'text', follow: 'true' })}`);
