@@ -20,9 +20,7 @@ const timed = inProcess('its hand on the clock');
 const COPIED = { text: 'm', routing_key: 'k', headers: { CC: ['a'], BCC: ['blind'] } };
 const TO_DLX = { dead_letter_exchange: 'dlx' };
 
-test('DL1: a rejected message reaches the target with its history (dead-letters-1)', async ({
-  api,
-}) => {
+test('DL1: a rejected message reaches the target with its history', async ({ api }) => {
   const dead = await newQueue(api, 'dead');
   const q = await newQueue(api, 'q', deadTo('dead'));
   await ok(api, 'POST /v1/exchanges/amq.default/messages', {
@@ -48,29 +46,26 @@ test('DL1: a rejected message reaches the target with its history (dead-letters-
   });
 });
 
-timed(
-  'DL4: the copy loses its expiration and names the original exchange (dead-letters-2)',
-  async ({ api }) => {
-    const dead = await newQueue(api, 'dead');
-    await newQueue(api, 'q', { message_ttl: 5, ...deadTo('dead') });
-    await routeToQueues(api, 'in', { q: '' });
-    await ok(api, 'POST /v1/exchanges/in/messages', {
-      messages: [{ text: 'a' }, expiring('b', '1')],
-    });
-    await elapse(api, 5);
-    await elapse(api, 1_000);
-    const [a, b] = await dead.peek();
-    expect(await dead.deaths()).toMatchObject([
-      [{ reason: 'expired', exchange: 'in' }],
-      [{ 'original-expiration': '1' }],
-    ]);
-    expect(JSON.stringify(a)).not.toContain('expiration');
-    expect(b).not.toHaveProperty('properties');
-  },
-);
+timed('DL4: the copy loses its expiration and names the original exchange', async ({ api }) => {
+  const dead = await newQueue(api, 'dead');
+  await newQueue(api, 'q', { message_ttl: 5, ...deadTo('dead') });
+  await routeToQueues(api, 'in', { q: '' });
+  await ok(api, 'POST /v1/exchanges/in/messages', {
+    messages: [{ text: 'a' }, expiring('b', '1')],
+  });
+  await elapse(api, 5);
+  await elapse(api, 1_000);
+  const [a, b] = await dead.peek();
+  expect(await dead.deaths()).toMatchObject([
+    [{ reason: 'expired', exchange: 'in' }],
+    [{ 'original-expiration': '1' }],
+  ]);
+  expect(JSON.stringify(a)).not.toContain('expiration');
+  expect(b).not.toHaveProperty('properties');
+});
 
 timed(
-  'DL1: CC and BCC route unless a key is set, and BCC ends with the first death (dead-letters-3, dead-letters-17)',
+  'DL1: CC and BCC route unless a key is set, and BCC ends with the first death',
   async ({ api }) => {
     const [k, a, b, x, q] = [
       await newQueue(api, 'k'),
@@ -98,7 +93,7 @@ timed(
 );
 
 test.for([{ type: 'fanout', delayed: true }, { type: 'x-consistent-hash' }])(
-  'DL1: a dead letter is neither delayed nor hashed: $type (dead-letters-4)',
+  'DL1: a dead letter is neither delayed nor hashed: $type',
   async (settings, { api }) => {
     const [a, b, q] = [
       await newQueue(api, 'a'),
@@ -113,7 +108,7 @@ test.for([{ type: 'fanout', delayed: true }, { type: 'x-consistent-hash' }])(
   },
 );
 
-timed('DL2: a missing exchange drops and counts (dead-letters-5)', async ({ api }) => {
+timed('DL2: a missing exchange drops and counts', async ({ api }) => {
   const dead = await newQueue(api, 'dead');
   const q = await newQueue(api, 'q', TO_DLX);
   await q.publish('a', 'b');
@@ -127,7 +122,7 @@ timed('DL2: a missing exchange drops and counts (dead-letters-5)', async ({ api 
   expect(await dead.texts()).toEqual(['b']);
 });
 
-test('DL3: headers redirect a message and are removed (dead-letters-6)', async ({ api }) => {
+test('DL3: headers redirect a message and are removed', async ({ api }) => {
   const dead = await newQueue(api, 'dead');
   const q = await newQueue(api, 'q', { dead_letter_exchange: 'e1', dead_letter_routing_key: 'k1' });
   await routeToQueues(api, 'e2', { dead: 'k2' });
@@ -140,90 +135,78 @@ test('DL3: headers redirect a message and are removed (dead-letters-6)', async (
   expect(JSON.stringify(await dead.peek())).not.toContain('x-dead-letter');
 });
 
-timed(
-  'DL4: the history has one entry per queue and reason, newest first (dead-letters-7)',
-  async ({ api }) => {
-    const [q, d1, d2] = [
-      await newQueue(api, 'q', deadTo('d1')),
-      await newQueue(api, 'd1', deadTo('d2')),
-      await newQueue(api, 'd2', deadTo('d1')),
-    ];
-    await q.publish(expiring('m', 1));
-    for (const queue of [d1, d2, d1, d2, d1]) {
-      await elapse(api, 10);
-      await queue.nack(false);
-    }
-    expect((await d2.peek())[0]?.headers).toMatchObject({
-      'x-death': [
-        { queue: 'd1', count: 3, time: api.timeNow() },
-        { queue: 'd2', count: 2 },
-        { queue: 'q', count: 1 },
+timed('DL4: the history has one entry per queue and reason, newest first', async ({ api }) => {
+  const [q, d1, d2] = [
+    await newQueue(api, 'q', deadTo('d1')),
+    await newQueue(api, 'd1', deadTo('d2')),
+    await newQueue(api, 'd2', deadTo('d1')),
+  ];
+  await q.publish(expiring('m', 1));
+  for (const queue of [d1, d2, d1, d2, d1]) {
+    await elapse(api, 10);
+    await queue.nack(false);
+  }
+  expect((await d2.peek())[0]?.headers).toMatchObject({
+    'x-death': [
+      { queue: 'd1', count: 3, time: api.timeNow() },
+      { queue: 'd2', count: 2 },
+      { queue: 'q', count: 1 },
+    ],
+    'x-first-death-reason': 'expired',
+  });
+});
+
+timed('DL5: only a rejection returns a message to its own queue', async ({ api }) => {
+  const q = await newQueue(api, 'q', {
+    max_length: 1,
+    message_ttl: 1,
+    deduplication: {},
+    ...deadTo('q'),
+  });
+  await q.publish('m1');
+  await q.publish({ text: 'm2', headers: { 'x-deduplication-header': 1 } });
+  expect(await q.texts()).toEqual(['m2']);
+  for (const count of [1, 2, 3]) {
+    await q.nack(false);
+    expect(await q.deaths()).toMatchObject([[{ count }]]);
+  }
+  await elapse(api, 1);
+  expect(await q.describe()).toMatchObject({ depth: 0, dropped: 2 });
+});
+
+timed('DL5: a retry loop continues only while the message is rejected', async ({ api }) => {
+  const q = await newQueue(api, 'q', { message_ttl: 1_000, ...deadTo('retry') });
+  const retry = await newQueue(api, 'retry', { message_ttl: 1_000, ...deadTo('q') });
+  await q.publish('m');
+  for (const count of [1, 2, 3]) {
+    await q.nack(false);
+    await elapse(api, 1_000);
+    expect(await q.deaths()).toMatchObject([
+      [
+        { queue: 'retry', count },
+        { queue: 'q', count },
       ],
-      'x-first-death-reason': 'expired',
-    });
-  },
-);
+    ]);
+  }
+  await q.post('purge');
+  await q.publish('n');
+  await elapse(api, 1_000);
+  await elapse(api, 1_000);
+  expect(await retry.describe()).toMatchObject({ depth: 0, dropped: 1 });
+  expect(await q.texts()).toEqual([]);
+});
 
-timed(
-  'DL5: only a rejection returns a message to its own queue (dead-letters-8)',
-  async ({ api }) => {
-    const q = await newQueue(api, 'q', {
-      max_length: 1,
-      message_ttl: 1,
-      deduplication: {},
-      ...deadTo('q'),
-    });
-    await q.publish('m1');
-    await q.publish({ text: 'm2', headers: { 'x-deduplication-header': 1 } });
-    expect(await q.texts()).toEqual(['m2']);
-    for (const count of [1, 2, 3]) {
-      await q.nack(false);
-      expect(await q.deaths()).toMatchObject([[{ count }]]);
-    }
-    await elapse(api, 1);
-    expect(await q.describe()).toMatchObject({ depth: 0, dropped: 2 });
-  },
-);
-
-timed(
-  'DL5: a retry loop continues only while the message is rejected (dead-letters-9)',
-  async ({ api }) => {
-    const q = await newQueue(api, 'q', { message_ttl: 1_000, ...deadTo('retry') });
-    const retry = await newQueue(api, 'retry', { message_ttl: 1_000, ...deadTo('q') });
-    await q.publish('m');
-    for (const count of [1, 2, 3]) {
-      await q.nack(false);
-      await elapse(api, 1_000);
-      expect(await q.deaths()).toMatchObject([
-        [
-          { queue: 'retry', count },
-          { queue: 'q', count },
-        ],
-      ]);
-    }
-    await q.post('purge');
-    await q.publish('n');
-    await elapse(api, 1_000);
-    await elapse(api, 1_000);
-    expect(await retry.describe()).toMatchObject({ depth: 0, dropped: 1 });
-    expect(await q.texts()).toEqual([]);
-  },
-);
-
-timed(
-  'DL5: only the destination that closes a cycle is skipped (dead-letters-10)',
-  async ({ api }) => {
-    const q1 = await newQueue(api, 'q1', { message_ttl: 100, ...deadTo('q2') });
-    await newQueue(api, 'q2', { message_ttl: 100, ...TO_DLX });
-    const q3 = await newQueue(api, 'q3');
-    await routeToQueues(api, 'dlx', { q1: 'q2', q3: 'q2' });
-    await q1.publish('m');
-    await elapse(api, 100);
-    await elapse(api, 100);
-    expect(await q3.deaths()).toMatchObject([[{ queue: 'q2' }, { queue: 'q1' }]]);
-    expect(await q1.texts()).toEqual([]);
-  },
-);
+timed('DL5: only the destination that closes a cycle is skipped', async ({ api }) => {
+  const q1 = await newQueue(api, 'q1', { message_ttl: 100, ...deadTo('q2') });
+  await newQueue(api, 'q2', { message_ttl: 100, ...TO_DLX });
+  const q3 = await newQueue(api, 'q3');
+  await routeToQueues(api, 'dlx', { q1: 'q2', q3: 'q2' });
+  await q1.publish('m');
+  await elapse(api, 100);
+  await elapse(api, 100);
+  expect(await q3.deaths()).toMatchObject([[{ queue: 'q2' }, { queue: 'q1' }]]);
+  expect(await q1.texts()).toEqual([]);
+});
 
 test('DL5: a loop of alternating reasons ends', async ({ api }) => {
   const a = await newQueue(api, 'a', { message_ttl: 0, ...deadTo('b') });
@@ -243,7 +226,7 @@ async function fullQueues(api: Api, count: number, targetOf: (n: number) => numb
 }
 
 timed.for([2, 3])(
-  'DL5: a ring of %i full queues drops the oldest message (dead-letters-11)',
+  'DL5: a ring of %i full queues drops the oldest message',
   async (size, { api }) => {
     const ring = await fullQueues(api, size, (n) => (n + 1) % size);
     await ring[0]?.publish(`m${size}`);
@@ -252,7 +235,7 @@ timed.for([2, 3])(
 );
 
 timed.for(['before', 'after'])(
-  'DL6: a failure %s the copy is stored leaves exactly one copy (dead-letters-12)',
+  'DL6: a failure %s the copy is stored leaves exactly one copy',
   async (when, { api }) => {
     const dead = await newQueue(api, 'dead');
     const q = await newQueue(api, 'q', deadTo('dead'));
@@ -285,7 +268,7 @@ timed('DL6: a full target delays rejected messages and drops overflowing ones', 
   expect(await q.describe()).toMatchObject({ dead_lettering: 0, dropped: 1 });
 });
 
-test('DL7: a published history is discarded (dead-letters-13)', async ({ api }) => {
+test('DL7: a published history is discarded', async ({ api }) => {
   const dead = await newQueue(api, 'dead');
   const q = await newQueue(api, 'q', deadTo('dead'));
   await q.publish({
@@ -301,21 +284,21 @@ test('DL7: a published history is discarded (dead-letters-13)', async ({ api }) 
   expect(await dead.deaths()).toMatchObject(Array(2).fill([{ queue: 'q', count: 1 }]));
 });
 
-timed('DL8: one publish moves a chain of 200 full queues (dead-letters-14)', async ({ api }) => {
+timed('DL8: one publish moves a chain of 200 full queues', async ({ api }) => {
   const chain = await fullQueues(api, 200, (n) => n + 1);
   await chain[0]?.publish('new');
   expect(await chain[199]?.texts()).toEqual(['m198']);
   expect(await chain[1]?.texts()).toEqual(['m0']);
 });
 
-timed('DL8: two queues reject 10,000 messages to each other (dead-letters-14)', async ({ api }) => {
+timed('DL8: two queues reject 10,000 messages to each other', async ({ api }) => {
   const both = [await newQueue(api, 'a', deadTo('b')), await newQueue(api, 'b', deadTo('a'))];
   for (const q of both) await q.publish(...Array(10_000).fill('m'));
   for (const q of both) expect(await q.nack(false, 10_000)).toHaveLength(10_000);
   for (const q of both) expect(await q.describe()).toMatchObject({ depth: 10_000, dropped: 0 });
 });
 
-test('DL1: a stream can be the target (dead-letters-15, dead-letters-17)', async ({ api }) => {
+test('DL1: a stream can be the target', async ({ api }) => {
   await ok(api, 'PUT /v1/streams/s');
   const q = await newQueue(api, 'q', deadTo('s'));
   await api.call('POST /v1/queues/q/messages', {
@@ -331,7 +314,7 @@ test('DL1: a stream can be the target (dead-letters-15, dead-letters-17)', async
 });
 
 timed(
-  'DL9: a group copies its dead messages, and keeps those without a target (dead-letters-16)',
+  'DL9: a group copies its dead messages, and keeps those without a target',
   async ({ api }) => {
     const G = '/v1/streams/s/groups/g';
     const dead = await newQueue(api, 'dead');

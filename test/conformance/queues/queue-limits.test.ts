@@ -18,7 +18,7 @@ const timed = inProcess('its hand on the clock');
 
 const REJECTING = { overflow: 'reject-publish' };
 
-test('Q4: the requeue after the last redelivery dead-letters (queues-8)', async ({ api }) => {
+test('Q4: the requeue after the last redelivery dead-letters', async ({ api }) => {
   const dead = await newQueue(api, 'dead');
   const q = await newQueue(api, 'q', { delivery_limit: 1, ...deadTo('dead') });
   await q.publish({ text: 'a', headers: { 'x-delivery-count': 7 } });
@@ -32,7 +32,7 @@ test('Q4: the requeue after the last redelivery dead-letters (queues-8)', async 
   expect(await once.describe()).toMatchObject({ depth: 0, dropped: 1 });
 });
 
-timed('Q4: the delivery count survives a restart (queues-9)', async ({ api }) => {
+timed('Q4: the delivery count survives a restart', async ({ api }) => {
   const q = await newQueue(api, 'q', { delivery_limit: 2 });
   await q.publish('a');
   await q.nack(true);
@@ -42,9 +42,7 @@ timed('Q4: the delivery count survives a restart (queues-9)', async ({ api }) =>
   expect(await q.describe()).toMatchObject({ depth: 0, dropped: 1 });
 });
 
-test('Q4: a lower limit applies to waiting messages, parked ones included (queues-10)', async ({
-  api,
-}) => {
+test('Q4: a lower limit applies to waiting messages, parked ones included', async ({ api }) => {
   const dead = await newQueue(api, 'dead');
   const q = await newQueue(api, 'q', { delivery_limit: 5, ...deadTo('dead') });
   await q.publish(...Array(40).fill('requeued'), 'fresh');
@@ -58,20 +56,15 @@ test('Q4: a lower limit applies to waiting messages, parked ones included (queue
 test.for([
   ['maxlen', { max_length: 2 }],
   ['maxlenbytes', { max_length_bytes: 4 }],
-] as const)(
-  'Q5: drop-head dead-letters the oldest as %s (queues-11)',
-  async ([reason, limit], { api }) => {
-    const dead = await newQueue(api, 'dead');
-    const q = await newQueue(api, 'q', { ...limit, ...deadTo('dead') });
-    for (const text of ['m1', 'm2', 'm3']) await q.publish(text);
-    expect(await dead.peek()).toMatchObject([{ text: 'm1', headers: { 'x-death': [{ reason }] } }]);
-    expect(await q.texts()).toEqual(['m2', 'm3']);
-  },
-);
+] as const)('Q5: drop-head dead-letters the oldest as %s', async ([reason, limit], { api }) => {
+  const dead = await newQueue(api, 'dead');
+  const q = await newQueue(api, 'q', { ...limit, ...deadTo('dead') });
+  for (const text of ['m1', 'm2', 'm3']) await q.publish(text);
+  expect(await dead.peek()).toMatchObject([{ text: 'm1', headers: { 'x-death': [{ reason }] } }]);
+  expect(await q.texts()).toEqual(['m2', 'm3']);
+});
 
-test('Q5: a full queue rejects its copy of a routed publish (queues-12, queues-20)', async ({
-  api,
-}) => {
+test('Q5: a full queue rejects its copy of a routed publish', async ({ api }) => {
   const dead = await newQueue(api, 'dead');
   const q = await newQueue(api, 'q', { max_length: 1, ...REJECTING, ...deadTo('dead') });
   await routeToQueues(api, 'x', { q: '' });
@@ -90,30 +83,27 @@ test('Q5: a full queue rejects its copy of a routed publish (queues-12, queues-2
 timed.for([
   ['reject-publish', 10],
   ['drop-head', 50],
-] as const)(
-  'Q5: %s is exact under 50 publishers (queues-13)',
-  async ([overflow, accepted], { api }) => {
-    const dead = await newQueue(api, 'dead');
-    const q = await newQueue(api, 'q', { max_length: 10, overflow, ...deadTo('dead') });
-    const stored: string[] = [];
-    await withBackOff(
-      api,
-      Promise.all(
-        Array.from({ length: 50 }, async (_, n) => {
-          const response = await q.call('messages', { messages: [{ text: `m${n}` }] });
-          if (response.status === 200) stored.push(`m${n}`);
-          else expect(response.json()).toMatchObject({ status: 409, code: 'queue_full' });
-          expect((await q.describe())['depth']).toBeLessThanOrEqual(10);
-        }),
-      ),
-    );
-    expect(stored).toHaveLength(accepted);
-    expect(await q.texts()).toHaveLength(10);
-    expect([...(await q.texts()), ...(await dead.texts())].sort()).toEqual(stored.sort());
-  },
-);
+] as const)('Q5: %s is exact under 50 publishers', async ([overflow, accepted], { api }) => {
+  const dead = await newQueue(api, 'dead');
+  const q = await newQueue(api, 'q', { max_length: 10, overflow, ...deadTo('dead') });
+  const stored: string[] = [];
+  await withBackOff(
+    api,
+    Promise.all(
+      Array.from({ length: 50 }, async (_, n) => {
+        const response = await q.call('messages', { messages: [{ text: `m${n}` }] });
+        if (response.status === 200) stored.push(`m${n}`);
+        else expect(response.json()).toMatchObject({ status: 409, code: 'queue_full' });
+        expect((await q.describe())['depth']).toBeLessThanOrEqual(10);
+      }),
+    ),
+  );
+  expect(stored).toHaveLength(accepted);
+  expect(await q.texts()).toHaveLength(10);
+  expect([...(await q.texts()), ...(await dead.texts())].sort()).toEqual(stored.sort());
+});
 
-test('Q5: a limit below one message keeps the queue empty (queues-14)', async ({ api }) => {
+test('Q5: a limit below one message keeps the queue empty', async ({ api }) => {
   const closed = await newQueue(api, 'closed', { max_length: 0, ...REJECTING });
   expect((await closed.call('messages', { messages: [{ text: 'a' }] })).status).toBe(409);
   const dead = await newQueue(api, 'dead');
@@ -122,30 +112,27 @@ test('Q5: a limit below one message keeps the queue empty (queues-14)', async ({
   expect([await dead.texts(), await q.texts()]).toEqual([['abc'], []]);
 });
 
-timed(
-  'Q6: the lower of TTL and expiration applies, without a reader (queues-15)',
-  async ({ api }) => {
-    const dead = await newQueue(api, 'dead');
-    const q = await newQueue(api, 'q', { message_ttl: 1_000, ...deadTo('dead') });
-    const plain = await newQueue(api, 'plain', deadTo('dead'));
-    await q.publish(expiring('long', '2000'));
-    await q.publish(expiring('short', '500'));
-    await plain.publish('stays', expiring('own', '700'));
-    for (const [ms, texts] of [
-      [499, []],
-      [1, ['short']],
-      [200, ['short', 'own']],
-      [299, ['short', 'own']],
-      [1, ['short', 'own', 'long']],
-    ] as const) {
-      await elapse(api, ms);
-      expect(await dead.texts()).toEqual(texts);
-    }
-    expect(await plain.texts()).toEqual(['stays']);
-  },
-);
+timed('Q6: the lower of TTL and expiration applies, without a reader', async ({ api }) => {
+  const dead = await newQueue(api, 'dead');
+  const q = await newQueue(api, 'q', { message_ttl: 1_000, ...deadTo('dead') });
+  const plain = await newQueue(api, 'plain', deadTo('dead'));
+  await q.publish(expiring('long', '2000'));
+  await q.publish(expiring('short', '500'));
+  await plain.publish('stays', expiring('own', '700'));
+  for (const [ms, texts] of [
+    [499, []],
+    [1, ['short']],
+    [200, ['short', 'own']],
+    [299, ['short', 'own']],
+    [1, ['short', 'own', 'long']],
+  ] as const) {
+    await elapse(api, ms);
+    expect(await dead.texts()).toEqual(texts);
+  }
+  expect(await plain.texts()).toEqual(['stays']);
+});
 
-timed('Q6: expiration is a number or a string of digits (queues-16)', async ({ api }) => {
+timed('Q6: expiration is a number or a string of digits', async ({ api }) => {
   const q = await newQueue(api, 'q');
   for (const value of ['foo', '-100', -1])
     expect((await q.call('messages', { messages: [expiring('bad', value)] })).json()).toMatchObject(
@@ -170,7 +157,7 @@ timed('Q6: a leased message expires only if it is requeued', async ({ api }) => 
   expect(await dead.texts()).toEqual(['b']);
 });
 
-test('Q5: removing an overflow policy restores drop-head (queues-19)', async ({ api }) => {
+test('Q5: removing an overflow policy restores drop-head', async ({ api }) => {
   const q = await newQueue(api, 'q');
   await ok(api, 'PUT /v1/policies/p', { pattern: '^q$', definition: REJECTING });
   await q.publish('a', 'b');
@@ -181,7 +168,7 @@ test('Q5: removing an overflow policy restores drop-head (queues-19)', async ({ 
 });
 
 test.for(['max_length', 'max_length_bytes'])(
-  'Q5: %s counts leased messages and rejects a batch whole (queues-20)',
+  'Q5: %s counts leased messages and rejects a batch whole',
   async (limit, { api }) => {
     const q = await newQueue(api, 'q', { [limit]: 3, ...REJECTING });
     await q.publish('a', 'b');
@@ -201,7 +188,7 @@ test.for(['max_length', 'max_length_bytes'])(
   },
 );
 
-test('Q5: drop-head takes the oldest of the lowest priority (queues-21)', async ({ api }) => {
+test('Q5: drop-head takes the oldest of the lowest priority', async ({ api }) => {
   const dead = await newQueue(api, 'dead');
   const q = await newQueue(api, 'q', { max_priority: 5, max_length: 3, ...deadTo('dead') });
   for (const [text, priority] of Object.entries({ a: 2, b: 0, c: 0, d: 1, e: 2, f: 0 }))

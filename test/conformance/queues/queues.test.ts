@@ -14,7 +14,7 @@ import {
 
 const timed = inProcess('its hand on the clock');
 
-test('Q2: an ack removes a message and a requeue keeps its place (queues-1)', async ({ api }) => {
+test('Q2: an ack removes a message and a requeue keeps its place', async ({ api }) => {
   const q = await newQueue(api, 'q');
   await q.publish('a', 'b', 'c');
   const first = await q.receive({ max: 2 });
@@ -36,7 +36,7 @@ test('Q2: an ack removes a message and a requeue keeps its place (queues-1)', as
   expect(await q.describe()).toMatchObject({ depth: 0, oldest: null });
 });
 
-timed('Q2: an expired lease counts as a requeue (queues-2)', async ({ api }) => {
+timed('Q2: an expired lease counts as a requeue', async ({ api }) => {
   const q = await newQueue(api, 'q', { delivery_limit: 3 });
   await q.publish('a', 'b');
   const { claim } = await q.receive({ max: 1, lease: '30s' });
@@ -51,7 +51,7 @@ timed('Q2: an expired lease counts as a requeue (queues-2)', async ({ api }) => 
   });
 });
 
-test('Q2: get peeks at or removes waiting messages (queues-3)', async ({ api }) => {
+test('Q2: get peeks at or removes waiting messages', async ({ api }) => {
   const q = await newQueue(api, 'q');
   expect(await q.post('get')).toEqual({ messages: [], depth: 0 });
   await q.publish('leased', 'a');
@@ -67,7 +67,7 @@ test('Q2: get peeks at or removes waiting messages (queues-3)', async ({ api }) 
   });
 });
 
-timed('Q2: an abandoned response loses nothing (queues-4)', async ({ api }) => {
+timed('Q2: an abandoned response loses nothing', async ({ api }) => {
   const q = await newQueue(api, 'q');
   for (let n = 0; n < 10; n++) await q.publish(...Array(10).fill('x'.repeat(200_000)));
   await (await api.open('POST /v1/queues/q/receive')).body?.cancel();
@@ -78,7 +78,7 @@ timed('Q2: an abandoned response loses nothing (queues-4)', async ({ api }) => {
   expect(offsets).toEqual([...Array(100).keys()]);
 });
 
-test('Q1: the type and maximum priority are validated and fixed (queues-5)', async ({ api }) => {
+test('Q1: the type and maximum priority are validated and fixed', async ({ api }) => {
   for (const max_priority of [undefined, 0, 256, -1, '10'])
     expect(
       (await api.call('PUT /v1/queues/q', { body: { type: 'priority', max_priority } })).json(),
@@ -122,7 +122,7 @@ test('Q1: queues and streams share names but not routes', async ({ api }) => {
   expect(await q.texts()).toEqual([]);
 });
 
-test('Q3: higher priorities come first, also in a retried receive (queues-6)', async ({ api }) => {
+test('Q3: higher priorities come first, also in a retried receive', async ({ api }) => {
   const q = await newQueue(api, 'q', { max_priority: 5 });
   await q.publish(
     urgent('a', 0),
@@ -137,7 +137,7 @@ test('Q3: higher priorities come first, also in a retried receive (queues-6)', a
     expect(textsIn(await q.receive({ request_id: 'r' }))).toEqual([...'cfbead']);
 });
 
-test('Q3: a requeue keeps its place within its priority (queues-7)', async ({ api }) => {
+test('Q3: a requeue keeps its place within its priority', async ({ api }) => {
   const q = await newQueue(api, 'q', { max_priority: 5 });
   await q.publish(urgent('a', 1), urgent('b', 2));
   await q.nack(true);
@@ -155,7 +155,7 @@ test('Q2: a purge spares unacknowledged messages, and leaving requeues them', as
   expect(await q.peek()).toMatchObject([{ text: 'a', redelivered: true }]);
 });
 
-timed('Q7: an unused queue is deleted by the schedule (queues-17)', async ({ api }) => {
+timed('Q7: an unused queue is deleted by the schedule', async ({ api }) => {
   await newQueue(api, 'idle', { expires: '60s' });
   const used = await newQueue(api, 'used', { expires: '60s' });
   await elapse(api, 59_000);
@@ -185,7 +185,7 @@ test.for([
   ['dead_letter_routing_key', ['', 'k'], [1, true]],
   ['overflow', ['drop-head', 'reject-publish'], ['drop-tail', 1, true]],
   ['colour', [], ['red']],
-] as const)('Q8: %s is validated (queues-18)', async ([field, valid, invalid], { api }) => {
+] as const)('Q8: %s is validated', async ([field, valid, invalid], { api }) => {
   const bodyOf = (value: unknown) => ({
     dead_letter_exchange: 'x',
     ...(field.split('.').reduceRight((inner, name) => ({ [name]: inner }), value) as object),
@@ -199,9 +199,7 @@ test.for([
   expect((await api.call('GET /v1/queues/bad')).status).toBe(404);
 });
 
-test('Q9: options that do not apply are rejected by name (queues-18, queues-22)', async ({
-  api,
-}) => {
+test('Q9: options that do not apply are rejected by name', async ({ api }) => {
   for (const [field, value] of Object.entries({
     durable: false,
     exclusive: true,
@@ -224,21 +222,18 @@ test('Q9: options that do not apply are rejected by name (queues-18, queues-22)'
   });
 });
 
-timed(
-  'Q9: a single active consumer is replaced when it misses its lease (queues-22)',
-  async ({ api }) => {
-    const q = await newQueue(api, 'q', { single_active_consumer: true });
-    await q.publish('a', 'b');
-    const { claim } = await q.receive({ member: 'c0', max: 1 });
-    expect(textsIn(await q.receive({ member: 'c1' }))).toEqual([]);
-    await api.clock.advance(30_000);
-    expect((await q.receive({ member: 'c1' })).messages).toMatchObject([
-      { text: 'a', redelivered: true },
-      { text: 'b' },
-    ]);
-    expect((await q.call('ack', { claim })).status).toBe(409);
-  },
-);
+timed('Q9: a single active consumer is replaced when it misses its lease', async ({ api }) => {
+  const q = await newQueue(api, 'q', { single_active_consumer: true });
+  await q.publish('a', 'b');
+  const { claim } = await q.receive({ member: 'c0', max: 1 });
+  expect(textsIn(await q.receive({ member: 'c1' }))).toEqual([]);
+  await api.clock.advance(30_000);
+  expect((await q.receive({ member: 'c1' })).messages).toMatchObject([
+    { text: 'a', redelivered: true },
+    { text: 'b' },
+  ]);
+  expect((await q.call('ack', { claim })).status).toBe(409);
+});
 
 timed(
   'Q1: delays and deduplication apply, and a released message expires unread',
