@@ -12,7 +12,7 @@ export interface Waker {
   readonly polls?: true;
 
   /** Call before reading, so that a change during the read is not missed. */
-  watch(streamId: StreamId): Watch;
+  watch(streamId: StreamId): StreamWatch;
 }
 
 export interface Watch {
@@ -21,4 +21,9 @@ export interface Watch {
 
   /** Must be called exactly once. */
   close(): void;
+}
+
+export interface StreamWatch extends Watch {
+  /** Identifies the latest wake-up, and is the same for all watches that it reached. Undefined before the first. */
+  lastWake(): object | undefined;
 }

@@ -3,7 +3,7 @@
  * an event loop turn in between so that thousands of them do not starve other requests.
  */
 import type { StreamId } from '../core/log/ids.ts';
-import type { Waker, Watch } from '../ports/waker.ts';
+import type { StreamWatch, Waker } from '../ports/waker.ts';
 
 /** Each woken reader loads a page and sends a response. */
 const WAKE_BATCH_SIZE = 32;
@@ -27,7 +27,11 @@ export function createLocalWaker(): Waker {
 
   return {
     wake(streamId) {
-      for (const watch of watches.get(streamId) ?? []) due.add(watch);
+      const wake = {};
+      for (const watch of watches.get(streamId) ?? []) {
+        watch.latest = wake;
+        due.add(watch);
+      }
       if (!isDraining) wakeBatch();
     },
     watch(streamId) {
@@ -44,12 +48,14 @@ export function createLocalWaker(): Waker {
   };
 }
 
-class LocalWatch implements Watch {
+class LocalWatch implements StreamWatch {
+  latest: object | undefined;
   readonly #unregister: () => void;
   /** Set by `wake` and cleared when `changed` resolves. */
   #isChanged = false;
-  #resume: (() => void) | undefined;
-  #wait: Promise<void> | undefined;
+  #wait: PromiseWithResolvers<void> | undefined;
+  /** Its abort listener stays between waits, because a follower waits once per event. */
+  #signal: AbortSignal | undefined;
 
   constructor(unregister: () => void) {
     this.#unregister = unregister;
@@ -57,33 +63,39 @@ class LocalWatch implements Watch {
 
   wake(): void {
     this.#isChanged = true;
-    this.#resume?.();
+    this.#resume();
+  }
+
+  lastWake(): object | undefined {
+    return this.latest;
   }
 
   /** Concurrent callers share one promise. */
   changed(signal: AbortSignal): Promise<void> {
-    if (this.#wait !== undefined) return this.#wait;
-    const { promise, resolve } = Promise.withResolvers<void>();
-    const end = () => {
-      this.#isChanged = false;
-      this.#resume = undefined;
-      this.#wait = undefined;
-      signal.removeEventListener('abort', end);
-      resolve();
-    };
-    this.#resume = end;
-    if (this.#isChanged || signal.aborted) {
-      end();
-      return promise;
-    }
-    this.#wait = promise;
-    signal.addEventListener('abort', end);
+    this.#wait ??= Promise.withResolvers();
+    const { promise } = this.#wait;
+    if (this.#isChanged || signal.aborted) this.#resume();
+    else if (signal !== this.#signal) this.#listenTo(signal);
     return promise;
   }
 
   /** Releases a pending waiter, which would otherwise hang. */
   close(): void {
-    this.#resume?.();
+    this.#resume();
+    this.#listenTo(undefined);
     this.#unregister();
+  }
+
+  readonly #resume = (): void => {
+    if (this.#wait === undefined) return;
+    this.#wait.resolve();
+    this.#wait = undefined;
+    this.#isChanged = false;
+  };
+
+  #listenTo(signal: AbortSignal | undefined): void {
+    this.#signal?.removeEventListener('abort', this.#resume);
+    this.#signal = signal;
+    signal?.addEventListener('abort', this.#resume);
   }
 }

@@ -4,7 +4,7 @@
  */
 import type { StreamId } from '../../core/log/ids.ts';
 import type { Clock } from '../../ports/clock.ts';
-import type { Waker, Watch } from '../../ports/waker.ts';
+import type { StreamWatch, Waker } from '../../ports/waker.ts';
 
 /** A poll costs one read unit. The minimum sets the latency, the maximum the idle cost. */
 export const POLL_MS_MIN = 200;
@@ -80,10 +80,11 @@ export function createPollingWaker({ local, clock, versions }: PollingWakerOptio
   };
 }
 
-function sharing(watch: Watch, end: () => void): Watch {
+function sharing(watch: StreamWatch, end: () => void): StreamWatch {
   let isOpen = true;
   return {
     changed: (signal) => watch.changed(signal),
+    lastWake: () => watch.lastWake(),
     close() {
       watch.close();
       if (isOpen) end();

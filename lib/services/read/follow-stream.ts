@@ -4,17 +4,16 @@
  */
 
 import { type Offset, offset, type StreamId } from '../../core/log/ids.ts';
-import { PING_EVERY_MS, PROGRESS_PING_EVERY_MS } from '../../core/log/limits.ts';
 import type { Gap } from '../../core/log/position.ts';
-import type { Clock } from '../../ports/clock.ts';
 import type { StoredChunk } from '../../ports/log-store.ts';
-import type { Watch } from '../../ports/waker.ts';
+import type { StreamWatch } from '../../ports/waker.ts';
 import type { Components } from '../components.ts';
 import { loadStream } from '../streams/load-stream.ts';
 import { detached } from './detached-chunk.ts';
+import { HeartbeatTimer } from './heartbeat-timer.ts';
 import { offsetTrimmed } from './locate-start.ts';
 import type { PageMetadata, ReadRequest } from './read-messages.ts';
-import type { ReadPage } from './read-page.ts';
+import type { PageRequest, ReadPage } from './read-page.ts';
 import { createScan, readWanted, type Scan } from './scan-page.ts';
 import { startReader } from './start-reader.ts';
 
@@ -126,51 +125,87 @@ async function* followEvents(
   metrics.followers.add(1);
   const heartbeat = new HeartbeatTimer(clock);
   let cursor = start;
+  let wake: object | undefined;
   let wasAtTail = false;
   try {
     while (shouldContinue(follower, cursor)) {
-      const page = await readNext(follower, cursor);
+      // Checked before the read, because messages can arrive while a slow reader takes the page.
+      const isFinalRead = isPastUntil(follower);
+      const page = await readNext(follower, cursor, wake);
       for (const event of pageEvents(page, cursor)) {
         cursor = { from: page.next, progress: event.progress };
         heartbeat.note(event.kind);
         yield event;
       }
-      if (isDone(page, follower, cursor)) return;
-
       const isAtTail = page.next >= page.state.next;
+      if (isAtLimit(page, follower, cursor) || (isAtTail && isFinalRead)) return;
+
       if (heartbeat.isDue() || (isAtTail && !wasAtTail)) yield ping(page, cursor, heartbeat);
       if (!isAtTail) continue;
       wasAtTail = true;
-      yield* pingsUntilChange(follower, { page, cursor }, { watch, heartbeat });
+      const waiting = { page, cursor, watch, heartbeat };
+      wake = (await nextWake(follower, waiting)) ?? (yield* pingsUntilWake(follower, waiting));
     }
   } finally {
     metrics.followers.add(-1);
+    heartbeat.close();
     watch.close();
   }
 }
 
-interface Reached {
+/** A follower at the tail. */
+interface Waiting {
   readonly page: ReadPage;
   readonly cursor: Cursor;
+  readonly watch: StreamWatch;
+  readonly heartbeat: HeartbeatTimer;
+}
+
+/** Undefined when a ping is due or `until` has passed. A disconnect counts as a wake-up. */
+async function nextWake(follower: Follower, { watch, heartbeat }: Waiting) {
+  const { components, request, signal } = follower;
+  const leftMs = (request.untilMs ?? Number.POSITIVE_INFINITY) - components.clock.nowMs();
+  if (leftMs <= 0) return undefined;
+  const cause = await heartbeat.wait(watch.changed(signal), leftMs);
+  return cause === 'change' ? (watch.lastWake() ?? {}) : undefined;
 }
 
 /** Pings let the client distinguish an idle stream from a broken connection (SPEC LR3). */
-async function* pingsUntilChange(
+async function* pingsUntilWake(
   follower: Follower,
-  { page, cursor }: Reached,
-  { watch, heartbeat }: { readonly watch: Watch; readonly heartbeat: HeartbeatTimer },
-): AsyncGenerator<FollowEvent, void, void> {
-  while ((await nextChange(follower, watch, heartbeat.silenceMs())) === 'silence') {
-    // Read once more, since the last message may have come at the same moment.
-    if (isDone(page, follower, cursor)) return;
-    yield ping(page, cursor, heartbeat);
+  waiting: Waiting,
+): AsyncGenerator<FollowEvent, object | undefined, void> {
+  while (!isPastUntil(follower)) {
+    yield ping(waiting.page, waiting.cursor, waiting.heartbeat);
+    const wake = await nextWake(follower, waiting);
+    if (wake !== undefined) return wake;
   }
+  return undefined;
 }
 
-async function readNext(follower: Follower, { from, progress }: Cursor) {
-  const { components, request, streamId, scan } = follower;
+/** The latest read after each wake-up. It began after the change, so it serves every follower that was woken. */
+const SHARED_READS = new WeakMap<
+  object,
+  { readonly request: PageRequest; readonly page: Promise<ReadPage> }
+>();
+
+async function readNext(follower: Follower, cursor: Cursor, wake?: object): Promise<ReadPage> {
+  const request = pageRequest(follower, cursor);
+  // A reader with `until` needs a fresh tail to tell that it is done.
+  const isShareable =
+    wake !== undefined && follower.scan === undefined && request.untilMs === undefined;
+  const shared = isShareable ? SHARED_READS.get(wake) : undefined;
+  const reading =
+    shared && isSameRead(shared.request, request) ? shared.page : readDetached(follower, request);
+  if (isShareable && reading !== shared?.page) SHARED_READS.set(wake, { request, page: reading });
+  const page = await reading;
+  if (page.gap !== undefined && follower.request.onGap === 'error') throw offsetTrimmed(page.gap);
+  return page;
+}
+
+function pageRequest({ request, streamId }: Follower, { from, progress }: Cursor): PageRequest {
   const left = (request.bytesMax ?? Number.POSITIVE_INFINITY) - progress.bytes;
-  const asked = {
+  return {
     stream: request.stream,
     streamId,
     from,
@@ -182,8 +217,20 @@ async function readNext(follower: Follower, { from, progress }: Cursor) {
     ...(request.untilMs !== undefined && { untilMs: request.untilMs }),
     firstBytesMax: progress.count === 0 ? Number.POSITIVE_INFINITY : left,
   };
-  const page = await readWanted(components.log, asked, scan);
-  if (page.gap !== undefined && request.onGap === 'error') throw offsetTrimmed(page.gap);
+}
+
+/** Both requests are for the same stream. */
+function isSameRead(one: PageRequest, other: PageRequest): boolean {
+  return (
+    one.from === other.from &&
+    one.limit === other.limit &&
+    one.bytesMax === other.bytesMax &&
+    one.firstBytesMax === other.firstBytesMax
+  );
+}
+
+async function readDetached({ components, scan }: Follower, request: PageRequest) {
+  const page = await readWanted(components.log, request, scan);
   return { ...page, chunks: page.chunks.map(detached) };
 }
 
@@ -206,16 +253,16 @@ function* pageEvents(page: ReadPage, { progress }: Cursor): Generator<FollowEven
   }
 }
 
-/** Whether a count, byte or time limit has been reached. */
-function isDone(page: ReadPage, { components, request }: Follower, { progress }: Cursor): boolean {
+/** Whether a count or byte limit was reached, or a message after `until`. */
+function isAtLimit(page: ReadPage, { request }: Follower, { progress }: Cursor): boolean {
   if (page.ended === 'until') return true;
   if (page.ended === 'bytes' && page.count === 0) return true;
   if (request.limit !== undefined && progress.count >= request.limit) return true;
-  if (request.bytesMax !== undefined && progress.count > 0 && progress.bytes >= request.bytesMax) {
-    return true;
-  }
-  const isAtTail = page.next >= page.state.next;
-  return isAtTail && request.untilMs !== undefined && components.clock.nowMs() >= request.untilMs;
+  return request.bytesMax !== undefined && progress.count > 0 && progress.bytes >= request.bytesMax;
+}
+
+function isPastUntil({ components, request: { untilMs } }: Follower): boolean {
+  return untilMs !== undefined && components.clock.nowMs() >= untilMs;
 }
 
 /** A resumed reader may already have reached its limit. */
@@ -230,52 +277,4 @@ function ping(
 ): FollowEvent {
   heartbeat.note('ping');
   return { kind: 'ping', next: from, tail: state.next, progress };
-}
-
-/** A disconnect counts as a change. */
-function nextChange(
-  { components: { clock }, request, signal }: Follower,
-  watch: Watch,
-  silenceMs: number,
-): Promise<'change' | 'silence'> {
-  // Also wake at `until`, since no message may arrive to end the wait.
-  const leftMs = (request.untilMs ?? Number.POSITIVE_INFINITY) - clock.nowMs();
-  return new Promise((resolve) => {
-    const cancel = clock.alarm(Math.min(silenceMs, leftMs), () => resolve('silence'));
-    void watch.changed(signal).then(() => {
-      cancel();
-      resolve('change');
-    });
-  });
-}
-
-/**
- * Times pings (SPEC LR3). A ping follows a long silence, to reveal broken connections. It comes sooner after
- * non-matching messages were skipped, so that a resume does not scan them again.
- */
-class HeartbeatTimer {
-  readonly #clock: Clock;
-  #sentMs: number;
-  #isBehind = false;
-
-  constructor(clock: Clock) {
-    this.#clock = clock;
-    this.#sentMs = clock.elapsedMs();
-  }
-
-  note(kind: 'batch' | 'gap' | 'ping' | 'advance'): void {
-    this.#isBehind = kind === 'advance';
-    if (!this.#isBehind) this.#sentMs = this.#clock.elapsedMs();
-  }
-
-  /** Whether skipped messages should be reported now. */
-  isDue(): boolean {
-    return this.#isBehind && this.silenceMs() <= 0;
-  }
-
-  /** Time until the next ping. */
-  silenceMs(): number {
-    if (!this.#isBehind) return PING_EVERY_MS;
-    return this.#sentMs + PROGRESS_PING_EVERY_MS - this.#clock.elapsedMs();
-  }
 }
