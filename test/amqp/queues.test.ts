@@ -255,9 +255,9 @@ base('AM13: a merge of claims with an unknown outcome settles nothing', async ()
   await send(ch, 'q', numbers(40));
   const { groups } = api.components;
   const change = groups.change.bind(groups);
-  vi.spyOn(groups, 'change').mockImplementation(async (...given) => {
-    const outcome = await change(...given);
-    if (given.at(-1).claims?.length > 1)
+  vi.spyOn(groups, 'change').mockImplementation(async (...args) => {
+    const outcome = await change(...args);
+    if (args.at(-1).claims?.length > 1)
       throw new StoreError('no response', { kind: 'unavailable', sideEffects: 'possible' });
     return outcome;
   });

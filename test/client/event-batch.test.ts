@@ -5,14 +5,14 @@ import { decodeEventBatch } from '../../lib/client/event-batch.ts';
 
 const decode = (text: string) => decodeEventBatch(new TextEncoder().encode(text));
 const batch = (message: string) => `{"messages":[${message}],"next":8,"tail":9}`;
-const place = '"offset":7,"timestamp":1';
+const position = '"offset":7,"timestamp":1';
 
 describe('a message in an SSE event', () => {
   test.each([
-    ['json', `{${place},"json": {"a" : 1.0,"a":1}}`, '{"a" : 1.0,"a":1}', 'application/json'],
-    ['text', `{${place},"text":"\\u0000ü"}`, '\u0000ü', 'text/plain; charset=utf-8'],
-    ['base64', `{${place},"base64":"YQ0K"}`, 'a\r\n', 'application/octet-stream'],
-    ['a type', `{${place},"base64":"","content_type":"a/b"}`, '', 'a/b'],
+    ['json', `{${position},"json": {"a" : 1.0,"a":1}}`, '{"a" : 1.0,"a":1}', 'application/json'],
+    ['text', `{${position},"text":"\\u0000ü"}`, '\u0000ü', 'text/plain; charset=utf-8'],
+    ['base64', `{${position},"base64":"YQ0K"}`, 'a\r\n', 'application/octet-stream'],
+    ['a type', `{${position},"base64":"","content_type":"a/b"}`, '', 'a/b'],
   ])('P10: takes its body from %s', (...[, message, text, contentType]) => {
     const { messages, next } = decode(batch(message));
 
@@ -26,7 +26,7 @@ describe('a message in an SSE event', () => {
     fc.assert(
       fc.property(fc.uint8Array(), (bytes) => {
         const base64 = Buffer.from(bytes).toString('base64');
-        const { messages } = decode(batch(`{${place},"base64":"${base64}"}`));
+        const { messages } = decode(batch(`{${position},"base64":"${base64}"}`));
 
         expect(messages[0]?.body).toEqual(bytes);
       }),
@@ -38,11 +38,11 @@ test.each([
   ['invalid JSON', '<html>'],
   ['no messages', '{"next":8}'],
   ['no next', '{"messages":[]}'],
-  ['a message without a body', batch(`{${place}}`)],
+  ['a message without a body', batch(`{${position}}`)],
   ['a message without an offset', batch('{"timestamp":1,"json":1}')],
   ['an offset beyond 2^53', batch('{"offset":9007199254740993,"timestamp":1,"json":1}')],
-  ['invalid base64', batch(`{${place},"base64":"?"}`)],
-  ['a malformed string', batch(`{${place},"text":7x}`)],
+  ['invalid base64', batch(`{${position},"base64":"?"}`)],
+  ['a malformed string', batch(`{${position},"text":7x}`)],
 ])('O17: an event with %s is rejected', (_what, text) => {
   expect(() => decode(text)).toThrow(ClientError);
 });

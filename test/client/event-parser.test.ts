@@ -36,8 +36,8 @@ describe('the parser handles events', () => {
     expect(whole).toHaveLength(3);
     fc.assert(
       fc.property(fc.array(fc.nat(bytes.length)), (cuts) => {
-        const places = [0, ...cuts.sort((a, b) => a - b), bytes.length];
-        const pieces = places.slice(1).map((end, index) => bytes.slice(places[index], end));
+        const boundaries = [0, ...cuts.sort((a, b) => a - b), bytes.length];
+        const pieces = boundaries.slice(1).map((end, index) => bytes.slice(boundaries[index], end));
 
         expect(parse(...pieces)).toEqual(whole);
       }),

@@ -24,7 +24,7 @@ async function workSlowly(api: LocalApi, options: Partial<ConnectOptions> = {}) 
   const timer = createManualTimer();
   const group = groupOf(clientOf(api, { timer, ...options }));
   await group.declare({ lease: LEASE_MS, backoff: { base: 0 } });
-  const held = Promise.withResolvers<void>();
+  const gate = Promise.withResolvers<void>();
   const signals: AbortSignal[] = [];
   const lost: (readonly number[])[] = [];
   const working = work(group, {
@@ -33,11 +33,11 @@ async function workSlowly(api: LocalApi, options: Partial<ConnectOptions> = {}) 
     onLost: (messages) => lost.push(offsets(messages)),
     async handler({ offset }, { signal }) {
       signals.push(signal);
-      if (offset === 0) await held.promise;
+      if (offset === 0) await gate.promise;
     },
   });
   await settle();
-  return { working, group, timer, goOn: () => held.resolve(), signals, lost };
+  return { working, group, timer, goOn: () => gate.resolve(), signals, lost };
 }
 
 test('S3: a claim is extended while its handler runs', async ({ api }) => {
@@ -61,8 +61,8 @@ test('S2 S3: a claim whose response was lost is extended immediately', async ({ 
   const pass = fetchOf(api);
   let isLost = false;
   const fetch: typeof pass = async (input, init) => {
-    const answer = await pass(input, init);
-    if (isLost || !String(input).endsWith('/receive')) return answer;
+    const response = await pass(input, init);
+    if (isLost || !String(input).endsWith('/receive')) return response;
     isLost = true;
     throw new TypeError('fetch failed');
   };
@@ -99,9 +99,9 @@ test('S3 S13: a claim with no messages left is not reported as lost', async ({ a
 
 test('S3: a hanging extension is aborted when the next one is due', async ({ api }) => {
   const pass = fetchOf(api);
-  const given: (AbortSignal | null | undefined)[] = [];
+  const signals: (AbortSignal | null | undefined)[] = [];
   const hanging: typeof fetch = (input, init) => {
-    if (!String(input).endsWith('/extend') || given.push(init?.signal) > 1)
+    if (!String(input).endsWith('/extend') || signals.push(init?.signal) > 1)
       return pass(input, init);
     return new Promise(() => {});
   };
@@ -111,7 +111,7 @@ test('S3: a hanging extension is aborted when the next one is due', async ({ api
     await settle();
     await api.clock.advance(BEAT_MS);
   }
-  expect(given.map((signal) => signal?.aborted)).toEqual([true, true]);
+  expect(signals.map((signal) => signal?.aborted)).toEqual([true, true]);
   await api.clock.advance(LEASE_MS - BEAT_MS - 1);
   goOn();
 

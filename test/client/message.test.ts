@@ -5,9 +5,9 @@ import { decodeRecord } from '../../lib/wire/record.ts';
 import { VarintReader } from '../../lib/wire/varint.ts';
 
 const utf8 = (text: string) => new TextEncoder().encode(text);
-const place = { offset: 1, timestamp: 2 };
+const position = { offset: 1, timestamp: 2 };
 const messageOf = (parts: object) =>
-  new Message(place, { body: utf8(''), contentType: 'text/plain', ...parts });
+  new Message(position, { body: utf8(''), contentType: 'text/plain', ...parts });
 
 describe('a message', () => {
   test('P10: exposes its body as text and as JSON', () => {
@@ -64,7 +64,7 @@ test.each([
 ])('P10: round-trips when published as %s', (_what, outgoing, expected) => {
   const extras = { key: 'k', routingKey: 'r', headers: { h: 1 }, properties: { type: 't' } };
   const encoded = encodeMessage({ ...outgoing, ...extras });
-  const message = new Message(place, decodeRecord(new VarintReader(encoded)));
+  const message = new Message(position, decodeRecord(new VarintReader(encoded)));
 
   expect([message.text(), message.contentType]).toEqual(expected);
   expect(message).toMatchObject(extras);

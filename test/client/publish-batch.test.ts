@@ -37,8 +37,8 @@ describe('a batch', () => {
           const { body } = encodeBatch(entries.slice(0, count));
           expect(body.length).toBeLessThanOrEqual(REQUEST_BYTES_MAX);
           if (count === sizes.length || count === max) return;
-          const room = REQUEST_BYTES_MAX - body.length;
-          expect(sizes[count]).toBeGreaterThan(room - 200);
+          const spareBytes = REQUEST_BYTES_MAX - body.length;
+          expect(sizes[count]).toBeGreaterThan(spareBytes - 200);
         },
       ),
       { numRuns: 30 },
@@ -94,15 +94,15 @@ describe('a publish response maps to per-message outcomes', () => {
       { start: null, end: null, stored: 0, duplicates: 3 },
       [duplicate(), duplicate(), duplicate()],
     ],
-  ])('%s', (_what, answer, expected) => {
-    const given = outcomes(entriesOf([1, 1, 1]), {
+  ])('%s', (_what, response, expected) => {
+    const actual = outcomes(entriesOf([1, 1, 1]), {
       deduplicated: [],
       held: new Map(),
-      ...answer,
+      ...response,
       streamId: 'x',
     });
 
-    expect(given.map(({ outcome, offset }) => ({ outcome, offset }))).toEqual(expected);
+    expect(actual.map(({ outcome, offset }) => ({ outcome, offset }))).toEqual(expected);
   });
 
   test.each([

@@ -44,13 +44,13 @@ describe('a publisher without a name', () => {
     ['the runtime reports no cause', () => new TypeError('Load failed'), 'connection_failed'],
   ] as const)(
     'P7: does not retry when %s, and reports possible side effects',
-    async ([, fault, code]) => {
+    async ([, failure, code]) => {
       const { api, store } = createFaultyApi();
       await createStream(api);
-      if (fault === undefined) store.failNext('after', TIMED_OUT);
+      if (failure === undefined) store.failNext('after', TIMED_OUT);
       const publisher = clientOf(api, {
         fetch: interceptedFetch(api, (_call, number) =>
-          number === 0 && fault ? Promise.reject(fault()) : undefined,
+          number === 0 && failure ? Promise.reject(failure()) : undefined,
         ),
       }).publisher({ stream: 's', maxBatch: 1 });
       const outcomes = await Promise.all(
@@ -65,7 +65,7 @@ describe('a publisher without a name', () => {
         },
         { outcome: 'stored' },
       ]);
-      expect(store.calls('commit')).toBe(fault === undefined ? 2 : 1);
+      expect(store.calls('commit')).toBe(failure === undefined ? 2 : 1);
     },
   );
 

@@ -142,8 +142,8 @@ describe('backpressure', () => {
     // Each message has an overhead beyond its body.
     expect(published.length).toBe(8);
     const forced = range(0, 20).map(() => outcome(publisher.publish({ body })));
-    const refused = (await Promise.all(forced.slice(8))).map((one) => ({ ...Object(one) }).code);
-    expect(refused).toEqual(Array(12).fill('buffer_full'));
+    const rejected = (await Promise.all(forced.slice(8))).map((one) => ({ ...Object(one) }).code);
+    expect(rejected).toEqual(Array(12).fill('buffer_full'));
 
     release();
     await producing;
@@ -167,15 +167,15 @@ describe('flushing and closing a publisher', () => {
 
   test('P2: close flushes, and rejects later publishes', async ({ api }) => {
     await createStream(api);
-    const held: Promise<object>[] = [];
+    const pending: Promise<object>[] = [];
     {
       await using publisher = clientOf(api).publisher({ stream: 's', lingerMs: 60_000 });
-      held.push(publisher.publish({ text: 'a' }));
+      pending.push(publisher.publish({ text: 'a' }));
     }
     const publisher = clientOf(api).publisher({ stream: 's' });
     await publisher.close();
 
-    expect(await Promise.all(held)).toMatchObject([{ offset: 0 }]);
+    expect(await Promise.all(pending)).toMatchObject([{ offset: 0 }]);
     expect(await outcome(publisher.publish({ text: 'b' }))).toMatchObject({
       code: 'publisher_closed',
       sideEffects: 'none',

@@ -27,11 +27,11 @@ describe('a named publisher', () => {
     await createStream(api);
     await publish(api, texts('5', '7'), { publisher: 'p', publishing_id: 5 });
     const publisher = clientOf(api).publisher({ stream: 's', name: 'p' });
-    const given = [5, 6, 9].map((publishingId) =>
+    const published = [5, 6, 9].map((publishingId) =>
       publisher.publish({ text: String(publishingId), publishingId }),
     );
 
-    expect(await Promise.all(given)).toMatchObject([
+    expect(await Promise.all(published)).toMatchObject([
       { outcome: 'duplicate', offset: undefined, publishingId: 5 },
       { outcome: 'duplicate', offset: undefined, publishingId: 6 },
       { outcome: 'stored', offset: 2, publishingId: 9 },
@@ -131,12 +131,12 @@ describe('a named publisher', () => {
     await createStream(api);
     store.failNext('after', TIMED_OUT);
     const pass = fetchOf(api);
-    let isAnswered = false;
+    let hasResponded = false;
     const publisher = clientOf(api, {
       fetch: async (input, init) => {
-        if (isAnswered)
+        if (hasResponded)
           await api.call(`PUT ${STREAM}/fencing-token`, { body: { fencing_token: 'b' } });
-        isAnswered = init?.method === 'POST';
+        hasResponded = init?.method === 'POST';
         return await pass(input, init);
       },
     }).publisher({ stream: 's', name: 'p', fencingToken: 'a' });

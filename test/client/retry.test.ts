@@ -31,12 +31,12 @@ test('the back-off never exceeds maxMs', () => {
   );
 });
 
-const fault = (retryable: boolean, retryAfterMs?: number) =>
+const clientError = (retryable: boolean, retryAfterMs?: number) =>
   new ClientError('no', { code: 'unavailable', retryable, retryAfterMs });
 
-async function tries(...faults: readonly ClientError[]) {
+async function retryThrough(...errors: readonly ClientError[]) {
   const timer = createPromptTimer();
-  const left = [...faults];
+  const left = [...errors];
   const { signal } = new AbortController();
   const result = await retried({ policy, timer, random: () => 0 }, signal, async () => {
     const next = left.shift();
@@ -47,18 +47,21 @@ async function tries(...faults: readonly ClientError[]) {
 }
 
 test('only retryable errors are retried, up to the attempt limit', async () => {
-  const again = fault(true);
-  expect(await tries(again, again, again)).toEqual({ result: 'done', waits: [50, 100, 200] });
-  expect(await tries(again, again, again, again)).toEqual({
+  const again = clientError(true);
+  expect(await retryThrough(again, again, again)).toEqual({
+    result: 'done',
+    waits: [50, 100, 200],
+  });
+  expect(await retryThrough(again, again, again, again)).toEqual({
     result: again,
     waits: [50, 100, 200],
   });
-  const never = fault(false);
-  expect(await tries(again, never)).toEqual({ result: never, waits: [50] });
+  const never = clientError(false);
+  expect(await retryThrough(again, never)).toEqual({ result: never, waits: [50] });
 });
 
 test('Retry-After is honoured when it exceeds the back-off', async () => {
-  const { waits } = await tries(fault(true, 3_000), fault(true, 10));
+  const { waits } = await retryThrough(clientError(true, 3_000), clientError(true, 10));
 
   expect(waits).toEqual([3_000, 100]);
 });
@@ -69,7 +72,7 @@ test.each([
   [Number.MAX_SAFE_INTEGER, 60_000],
 ])('Retry-After is capped at one minute: %i ms waits %i ms', async (retryAfterMs, waitMs) => {
   const timer = createManualTimer();
-  const failure = { error: fault(true, retryAfterMs), failures: 1 };
+  const failure = { error: clientError(true, retryAfterMs), failures: 1 };
   const { signal } = new AbortController();
   const pause = pauseBeforeRetry({ policy, timer, random: () => 0 }, failure, signal);
 

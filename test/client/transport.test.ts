@@ -89,8 +89,8 @@ describe('a failed response becomes a ClientError', () => {
       Response.json(problem, { status: 503, headers: { 'retry-after': 'Mon, 30 Nov 2026' } }),
       { retryAfterMs: undefined },
     ],
-  ])('%s', async (_what, answer, error) => {
-    const { transport } = transportOf(async () => answer);
+  ])('%s', async (_what, response, error) => {
+    const { transport } = transportOf(async () => response);
 
     await expect(transport.exchange(post)).rejects.toMatchObject({ name: 'ClientError', ...error });
   });
@@ -105,10 +105,13 @@ describe('a failed response becomes a ClientError', () => {
     async (_what, code, sideEffects) => {
       const cause = Object.assign(new Error('inner'), code);
       const { transport } = transportOf(() => Promise.reject(new TypeError('failed', { cause })));
-      const told = { code: 'connection_failed', retryable: true, status: undefined };
+      const expected = { code: 'connection_failed', retryable: true, status: undefined };
 
-      await expect(transport.exchange(post)).rejects.toMatchObject({ ...told, sideEffects });
-      await expect(transport.exchange(get)).rejects.toMatchObject({ ...told, sideEffects: 'none' });
+      await expect(transport.exchange(post)).rejects.toMatchObject({ ...expected, sideEffects });
+      await expect(transport.exchange(get)).rejects.toMatchObject({
+        ...expected,
+        sideEffects: 'none',
+      });
     },
   );
 });
@@ -120,22 +123,22 @@ describe('a request without a response', () => {
       signals.push(init?.signal);
       return new Promise(() => undefined);
     });
-    const answer = transport[kind]({ ...post, waitMs: 500 }).catch((error: unknown) => error);
+    const response = transport[kind]({ ...post, waitMs: 500 }).catch((error: unknown) => error);
     await settle();
     expect(timer.waiting()).toEqual([1_500]);
     timer.fire(1_500);
 
-    expect(await answer).toMatchObject({ code: 'connection_failed', sideEffects: 'possible' });
+    expect(await response).toMatchObject({ code: 'connection_failed', sideEffects: 'possible' });
     expect(signals[0]?.aborted).toBe(true);
   });
 
   test('is abandoned when the caller aborts', async () => {
     const life = new AbortController();
     const { transport, timer } = transportOf(() => new Promise(() => undefined));
-    const answer = transport.exchange({ ...get, signal: life.signal });
+    const response = transport.exchange({ ...get, signal: life.signal });
     life.abort(new Error('gone'));
 
-    await expect(answer).rejects.toThrow('gone');
+    await expect(response).rejects.toThrow('gone');
     expect(timer.waiting()).toEqual([]);
   });
 });

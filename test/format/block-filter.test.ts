@@ -108,12 +108,12 @@ describe("G2 G3 G4: the block filter compares an area with a block's bounds", ()
 
   // Deliberately naive: only the distance decides whether a point is within the radius.
   test('and never skips a point within the radius', () => {
-    const place = fc.record({
+    const point = fc.record({
       lat: fc.double({ min: -90, max: 90, noNaN: true }),
       lon: fc.double({ min: -180, max: 180, noNaN: true }),
     });
     fc.assert(
-      fc.property(place, place, (from, to) => {
+      fc.property(point, point, (from, to) => {
         const km = Math.max(distanceKm(from, to), 1e-9);
         const parts = [radius(to.lat, to.lon, km)];
         expect(wants([at(from.lat, from.lon)], { parts })).toBe(true);

@@ -155,22 +155,22 @@ describe('a builder', () => {
 
   test("reports the object's size and where its index begins", () => {
     const builder = new SegmentBuilder(0);
-    const given = builder.add(single(2 * KIB * KIB)).length + builder.add(single(10)).length;
+    const emitted = builder.add(single(2 * KIB * KIB)).length + builder.add(single(10)).length;
     const { rest, indexStart, bytes } = builder.finish();
 
-    expect(bytes).toBe(given + rest.length);
+    expect(bytes).toBe(emitted + rest.length);
     expect(indexStart).toBe(builder.encodedBytes);
   });
 
   test('copies its input, so the caller can overwrite it', () => {
-    const given = chunk('as it was');
+    const original = chunk('as it was');
     const builder = new SegmentBuilder(0);
-    builder.add({ ...given, records: given.records });
-    const kept = given.records.slice();
-    given.records.fill(0);
+    builder.add({ ...original, records: original.records });
+    const kept = original.records.slice();
+    original.records.fill(0);
 
     const object = builder.finish().rest;
-    expect(readSegment(object)).toEqual(atOffsets(0, [{ ...given, records: kept }]));
+    expect(readSegment(object)).toEqual(atOffsets(0, [{ ...original, records: kept }]));
   });
 
   test.each([

@@ -29,11 +29,11 @@ beforeEach(async () => {
     table: (table) => ({
       ...table,
       async update(request, repeat) {
-        const beside = meanwhile?.update === request.update ? meanwhile : undefined;
-        if (beside !== undefined) meanwhile = undefined;
-        if (beside?.moment === 'before') await beside.work();
+        const concurrent = meanwhile?.update === request.update ? meanwhile : undefined;
+        if (concurrent !== undefined) meanwhile = undefined;
+        if (concurrent?.moment === 'before') await concurrent.work();
         const result = await table.update(request, repeat);
-        if (beside?.moment === 'after') await beside.work();
+        if (concurrent?.moment === 'after') await concurrent.work();
         return result;
       },
     }),
@@ -45,11 +45,11 @@ beforeEach(async () => {
 });
 
 /** Runs `work` once, just before or after the next update of this kind. */
-function beside(update: string, moment: 'before' | 'after', work: () => Promise<void>) {
+function interleaved(update: string, moment: 'before' | 'after', work: () => Promise<void>) {
   meanwhile = { update, moment, work };
 }
 
-async function hold(body: string, inMs: number) {
+async function delay(body: string, inMs: number) {
   const nowMs = store.clock.nowMs();
   const { batch, delays } = holding({ body, dueMs: nowMs + inMs });
   await publish(store, append(batch, { delays, timeMs: nowMs }));
@@ -80,7 +80,7 @@ const bodies = () => bodiesIn({ ...store, close: async () => {} }, STREAM);
 
 describe('a run', () => {
   test('L11: ends immediately when nothing is due before its deadline', async () => {
-    await hold('later', 90_000);
+    await delay('later', 90_000);
     const { ended } = deliver();
     await ended;
     expect(store.clock.waiting()).toBe(0);
@@ -88,7 +88,7 @@ describe('a run', () => {
   });
 
   test('L11: waits for a message that is due before its deadline, and releases it on time', async () => {
-    await hold('soon', 10_000);
+    await delay('soon', 10_000);
     const { ended, run } = deliver();
     await settle();
     await pass(9_750);
@@ -100,11 +100,11 @@ describe('a run', () => {
   });
 
   test('L11: picks up an earlier message that arrives while it waits', async () => {
-    await hold('last', 50_000);
+    await delay('last', 50_000);
     const { ended } = deliver();
     await settle();
     await pass(5_000);
-    await hold('first', 1_000);
+    await delay('first', 1_000);
     await pass(2_000);
     expect(await bodies()).toEqual(['first']);
     await pass(50_000);
@@ -131,24 +131,24 @@ test('S5: an open lease keeps the function running, a settled one does not', asy
 
 describe('accepting a delayed message', () => {
   test('wakes the function for a message due within a minute, once until it has run', async () => {
-    await hold('a', 10_000);
-    await hold('b', 5_000);
-    await hold('c', 70_000);
+    await delay('a', 10_000);
+    await delay('b', 5_000);
+    await delay('c', 70_000);
     expect(woken).toBe(1);
     const { ended } = deliver();
     await settle();
     await pass(15_000);
     await ended;
     expect(await bodies()).toEqual(['b', 'a']);
-    await hold('d', 5_000);
+    await delay('d', 5_000);
     expect(woken).toBe(2);
   });
 
   test.each(['before', 'after'] as const)(
     'is not missed just %s the function clears its last wake marker',
     async (moment) => {
-      await hold('early', 1_000);
-      beside(TAKES_DOWN, moment, () => hold('late', 5_000));
+      await delay('early', 1_000);
+      interleaved(TAKES_DOWN, moment, () => delay('late', 5_000));
       const { ended } = deliver();
       await settle();
       await pass(10_000);
@@ -160,10 +160,10 @@ describe('accepting a delayed message', () => {
 
   test('wakes the function only after the message is stored', async () => {
     let there = 0;
-    beside(RAISES, 'before', async () => {
+    interleaved(RAISES, 'before', async () => {
       there = await store.timers.count();
     });
-    await hold('a', 1_000);
+    await delay('a', 1_000);
     expect({ there, woken }).toEqual({ there: 1, woken: 1 });
   });
 });

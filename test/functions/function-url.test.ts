@@ -62,10 +62,10 @@ describe('behind a Function URL', () => {
   ])('P10: a body that the ingress would corrupt is rejected: %s', async (type, more, body) => {
     const stream = await streamOf();
     const headers = { 'content-type': type, ...more };
-    const answer = await call(front, `POST ${stream}/messages`, { body, headers });
+    const response = await call(front, `POST ${stream}/messages`, { body, headers });
 
-    expect(answer.status).toBe(415);
-    expect(jsonOf(answer)).toMatchObject({ side_effects: 'none', field: 'Content-Type' });
+    expect(response.status).toBe(415);
+    expect(jsonOf(response)).toMatchObject({ side_effects: 'none', field: 'Content-Type' });
     expect(jsonOf(await call(front, `GET ${stream}`))).toMatchObject({ next: 0 });
   });
 
@@ -114,9 +114,9 @@ describe('behind a Function URL', () => {
   test.each(['%2E', '%2e%2E', '..', '.%2e'])(
     'P9: a dot segment is rejected as a name: %s',
     async (name) => {
-      const answer = await call(front, `PUT /v1/streams/${name}`);
+      const response = await call(front, `PUT /v1/streams/${name}`);
 
-      expect([answer.status, jsonOf(answer)['code']]).toEqual([400, 'invalid_name']);
+      expect([response.status, jsonOf(response)['code']]).toEqual([400, 'invalid_name']);
     },
   );
 
@@ -127,9 +127,9 @@ describe('behind a Function URL', () => {
 
   test('a duplicate parameter is rejected by name', async () => {
     const stream = await streamOf();
-    const answer = await call(front, `GET ${stream}/messages?limit=1&limit=2`);
+    const response = await call(front, `GET ${stream}/messages?limit=1&limit=2`);
 
-    expect([answer.status, jsonOf(answer)['field']]).toEqual([400, 'limit']);
+    expect([response.status, jsonOf(response)['field']]).toEqual([400, 'limit']);
   });
 
   test('non-ASCII header values arrive unchanged', async () => {
@@ -143,15 +143,15 @@ describe('behind a Function URL', () => {
   });
 
   test('an error is a problem document with its request id', async () => {
-    const answer = await call(front, 'GET /v1/streams/missing', {
+    const response = await call(front, 'GET /v1/streams/missing', {
       headers: { 'x-request-id': 'mine' },
     });
 
-    expect(answer.headers).toMatchObject({
+    expect(response.headers).toMatchObject({
       'content-type': 'application/problem+json',
       'x-request-id': 'mine',
     });
-    expect(jsonOf(answer)).toMatchObject({ code: 'stream_not_found', request_id: 'mine' });
+    expect(jsonOf(response)).toMatchObject({ code: 'stream_not_found', request_id: 'mine' });
   });
 
   test("a request without an id uses the invocation's, as in the runtime's log", async () => {
@@ -172,13 +172,13 @@ describe('behind a Function URL', () => {
     const signed = await serveFunction('function-url', {
       iam: { userArn: 'arn:aws:iam::1:user/u' },
     });
-    const answers = [
+    const responses = [
       await call(front, 'GET /v1/streams', { headers }),
       await call(signed, 'GET /v1/streams', { headers }),
     ];
     await signed.close();
 
-    expect(answers.map(({ status }) => status)).toEqual([403, 200]);
+    expect(responses.map(({ status }) => status)).toEqual([403, 200]);
   });
 });
 

@@ -29,9 +29,9 @@ interface ReadPage {
 async function walk(stream: string, query: string): Promise<readonly ReadPage[]> {
   const pages: ReadPage[] = [];
   for (let from = 0, tail = 1; from < tail; ) {
-    const answer = await call(front, `GET ${stream}/messages?from=${from}&${query}`);
-    if (answer.status !== 200) throw new Error(`no page: ${answer.text}`);
-    const page: ReadPage = JSON.parse(answer.text);
+    const response = await call(front, `GET ${stream}/messages?from=${from}&${query}`);
+    if (response.status !== 200) throw new Error(`no page: ${response.text}`);
+    const page: ReadPage = JSON.parse(response.text);
     pages.push(page);
     [from, tail] = [page.next, page.tail];
   }
@@ -55,10 +55,10 @@ describe('behind an HTTP API', () => {
     'LR4: live reads are 406, and the error suggests wait: %s',
     async (query) => {
       const stream = await emptyStream();
-      const answer = await call(front, `GET ${stream}/messages?${query}`);
+      const response = await call(front, `GET ${stream}/messages?${query}`);
 
-      expect(answer.status).toBe(406);
-      expect(jsonOf(answer)).toMatchObject({ code: 'not_acceptable', field: 'wait' });
+      expect(response.status).toBe(406);
+      expect(jsonOf(response)).toMatchObject({ code: 'not_acceptable', field: 'wait' });
     },
   );
 
@@ -104,9 +104,12 @@ describe('behind an HTTP API', () => {
     const headers = { 'content-type': 'application/vnd.varve.messages+ndjson' };
     const line = `${JSON.stringify({ text: 'a'.repeat(MIB - 1024) })}\n`;
     const taken = await call(front, `POST ${stream}/messages`, { body: line.repeat(4), headers });
-    const refused = await call(front, `POST ${stream}/messages`, { body: line.repeat(6), headers });
+    const rejected = await call(front, `POST ${stream}/messages`, {
+      body: line.repeat(6),
+      headers,
+    });
 
-    expect([taken.status, refused.status]).toEqual([200, 413]);
+    expect([taken.status, rejected.status]).toEqual([200, 413]);
     expect(jsonOf(await call(front, `GET ${stream}`))).toMatchObject({ next: 4 });
   });
 
@@ -127,9 +130,9 @@ describe('behind an HTTP API', () => {
   });
 
   test('an error is a problem document with its request id', async () => {
-    const answer = await call(front, 'GET /v1/nothing', { headers: { 'x-request-id': 'mine' } });
+    const response = await call(front, 'GET /v1/nothing', { headers: { 'x-request-id': 'mine' } });
 
-    expect(answer.headers).toMatchObject({ 'content-type': 'application/problem+json' });
-    expect(jsonOf(answer)).toMatchObject({ code: 'not_found', status: 404, request_id: 'mine' });
+    expect(response.headers).toMatchObject({ 'content-type': 'application/problem+json' });
+    expect(jsonOf(response)).toMatchObject({ code: 'not_found', status: 404, request_id: 'mine' });
   });
 });

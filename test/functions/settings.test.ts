@@ -2,10 +2,10 @@
 import { expect, test } from 'vitest';
 import { parseFunctionSettings } from '../../functions/settings.ts';
 
-const GIVEN = { VARVE_BUCKET: 'b', VARVE_TABLE: 't', AWS_REGION: 'eu-west-1' };
+const REQUIRED = { VARVE_BUCKET: 'b', VARVE_TABLE: 't', AWS_REGION: 'eu-west-1' };
 
 test('unset variables get their defaults', () => {
-  expect(parseFunctionSettings(GIVEN)).toEqual({
+  expect(parseFunctionSettings(REQUIRED)).toEqual({
     bucket: 'b',
     table: 't',
     region: 'eu-west-1',
@@ -17,7 +17,7 @@ test('unset variables get their defaults', () => {
 
 test('set variables override the defaults', () => {
   const environment = {
-    ...GIVEN,
+    ...REQUIRED,
     VARVE_FUNCTION_WAIT_MAX: '2s',
     VARVE_FUNCTION_FOLLOW_MAX: '500ms',
     VARVE_INSECURE: 'true',
@@ -47,5 +47,5 @@ test.each([
   [{ VARVE_FUNCTION_WAIT_MAX: '5' }, /^VARVE_FUNCTION_WAIT_MAX: "5" is not a duration/],
   [{ VARVE_INSECURE: 'yes' }, 'VARVE_INSECURE must be true or false, not "yes"'],
 ])('%j is rejected with a one-line error', (change, message) => {
-  expect(() => parseFunctionSettings({ ...GIVEN, ...change })).toThrow(message);
+  expect(() => parseFunctionSettings({ ...REQUIRED, ...change })).toThrow(message);
 });

@@ -31,8 +31,8 @@ describe('P10: isJsonText agrees with JSON.parse', () => {
   test('for random token sequences', () => {
     const text = fc.array(fc.constantFrom(...TOKENS), { maxLength: 12 }).map((all) => all.join(''));
     fc.assert(
-      fc.property(text, (given) => {
-        expect(isJsonText(bytes(given))).toBe(parses(given));
+      fc.property(text, (input) => {
+        expect(isJsonText(bytes(input))).toBe(parses(input));
       }),
       { numRuns: 20_000 },
     );
@@ -47,8 +47,8 @@ describe('P10: isJsonText agrees with JSON.parse', () => {
     });
     fc.assert(
       fc.property(change, ({ text, at, put, left }) => {
-        const place = at % (text.length + 1);
-        const changed = text.slice(0, place) + put + text.slice(place + left);
+        const position = at % (text.length + 1);
+        const changed = text.slice(0, position) + put + text.slice(position + left);
         fc.pre(changed.isWellFormed());
         expect(isJsonText(bytes(changed))).toBe(parses(changed));
       }),

@@ -73,7 +73,7 @@ const { value } = fc.letrec<{ value: Tokens; array: Tokens; object: Tokens }>((t
   array: fc.array(tie('value'), { maxLength: 4 }).map((values) => arrayTokens(values)),
   object: fc
     .array(fc.tuple(name, tie('value')), { maxLength: 4 })
-    .map((members) => objectTokens(members)),
+    .map((fields) => objectTokens(fields)),
 }));
 const members = fc.array(fc.tuple(name, value), { maxLength: 6 });
 
@@ -132,17 +132,15 @@ describe('the fields of an object', () => {
         const source = bytes(`${'x'.repeat(before)}${object}`);
         const found = scanFields(source, before);
 
-        expect(found.map((member) => member.name)).toEqual(pairs.map(([key]) => JSON.parse(key)));
-        for (const [index, member] of found.entries()) {
+        expect(found.map((field) => field.name)).toEqual(pairs.map(([key]) => JSON.parse(key)));
+        for (const [index, field] of found.entries()) {
           const [key = '', tokens = []] = pairs[index] ?? [];
-          expectVerbatim(sliced(source, member.value), tokens);
-          expect(sliced(source, { start: member.nameStart, end: member.value.end })).toMatch(/^"/);
-          expect(sliced(source, { start: member.nameStart, end: member.value.start })).toContain(
-            key,
-          );
+          expectVerbatim(sliced(source, field.value), tokens);
+          expect(sliced(source, { start: field.nameStart, end: field.value.end })).toMatch(/^"/);
+          expect(sliced(source, { start: field.nameStart, end: field.value.start })).toContain(key);
         }
         // A parser keeps the last of duplicate names.
-        const last = new Map(found.map((member) => [member.name, sliced(source, member.value)]));
+        const last = new Map(found.map((field) => [field.name, sliced(source, field.value)]));
         const again = `{${[...last].map(([key, part]) => `${JSON.stringify(key)}:${part}`).join()}}`;
         expect(parsed(again)).toBe(parsed(object));
       }),
@@ -209,7 +207,7 @@ test('deep nesting is scanned without recursion', () => {
   const source = bytes(`{"deep":${deep},"next":1}`);
 
   expect(
-    scanFields(source, 0).map((member) => [member.name, member.value.end - member.value.start]),
+    scanFields(source, 0).map((field) => [field.name, field.value.end - field.value.start]),
   ).toEqual([
     ['deep', deep.length],
     ['next', 1],

@@ -12,7 +12,7 @@ import {
 
 const { publish } = OPERATION_UNITS;
 
-const remembering = (cache_size: number) => ({
+const withCacheSize = (cache_size: number) => ({
   deduplication: { header: 'h', cache_size, cache_ttl: null },
 });
 const carrying = (...values: readonly (number | undefined)[]) => {
@@ -39,7 +39,7 @@ describe('a ring in the tail', () => {
     [60, 2],
     [127, 3],
   ])('with %i values, a publish of one more takes %i write units', async (before, writeUnits) => {
-    const store = await openStream(remembering(128));
+    const store = await openStream(withCacheSize(128));
     await publishEach(store, [carrying(...numbers(before))]);
 
     expect(await costOfOne(store, [1_000])).toEqual({ ...publish, writeUnits });
@@ -47,14 +47,14 @@ describe('a ring in the tail', () => {
   });
 
   test('never takes more than three write units, however many values arrive', async () => {
-    const store = await openStream(remembering(128));
+    const store = await openStream(withCacheSize(128));
     await publishEach(store, [carrying(...numbers(1_000))]);
 
     expect(await costOfOne(store, numbers(1_000, 1_000))).toEqual({ ...publish, writeUnits: 3 });
   });
 
   test('takes one read unit for a duplicate that this process has just stored', async () => {
-    const store = await openStream(remembering(128));
+    const store = await openStream(withCacheSize(128));
     await publishEach(store, [carrying(1)]);
 
     expect(await costOfOne(store, [1])).toEqual({
@@ -66,7 +66,7 @@ describe('a ring in the tail', () => {
   });
 
   test('is removed with the setting, so the second publish after that takes one unit again', async () => {
-    const store = await openStream(remembering(128));
+    const store = await openStream(withCacheSize(128));
     await publishEach(store, [carrying(...numbers(128))]);
     await store.catalog.saveSettings(STREAM_ID, { settings: {}, expected: 1 });
     await publishEach(store, [carrying(1)]);
@@ -81,7 +81,7 @@ describe('values with items of their own', () => {
     [2, 6],
     [99, 200],
   ])('%i in a publish take %i write units', async (count, writeUnits) => {
-    const store = await openStream(remembering(1_000));
+    const store = await openStream(withCacheSize(1_000));
 
     // One read per value, and one for the offsets that the messages got.
     const readUnits = count + 1;
@@ -89,14 +89,14 @@ describe('values with items of their own', () => {
   });
 
   test('add no cost to a publish without a value', async () => {
-    const store = await openStream(remembering(1_000));
+    const store = await openStream(withCacheSize(1_000));
     await publishEach(store, [carrying(...numbers(99))]);
 
     expect(await costOfOne(store, [undefined])).toEqual(publish);
   });
 
   test('are removed for one unit each after eviction, and never accumulate', async () => {
-    const store = await openStream(remembering(200));
+    const store = await openStream(withCacheSize(200));
     for (let first = 0; first < 4_950; first += 99) {
       await publishEach(store, [carrying(...numbers(99, first))]);
     }

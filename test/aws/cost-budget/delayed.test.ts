@@ -13,7 +13,7 @@ const { publish, dropLarge } = OPERATION_UNITS;
 const LATER_MS = 3_600_000;
 let arrived = 0;
 
-function held(store: CountedStore, bodies: readonly string[]) {
+function delayedBatch(store: CountedStore, bodies: readonly string[]) {
   const dueMs = store.clock.nowMs() + LATER_MS;
   const arrivedAt = store.clock.nowMs().toString(16).padStart(12, '0');
   const delays = bodies.map(({ length: bytes }, index) => {
@@ -23,8 +23,8 @@ function held(store: CountedStore, bodies: readonly string[]) {
   return appendTo(store, { batch: batchOf(...bodies), delays });
 }
 
-async function hold(store: CountedStore, ...bodies: readonly string[]): Promise<DelayedId[]> {
-  const append = held(store, bodies);
+async function delay(store: CountedStore, ...bodies: readonly string[]): Promise<DelayedId[]> {
+  const append = delayedBatch(store, bodies);
   const [outcome] = await store.log.commit([append]);
   if (outcome?.kind !== 'held') throw new Error(`not held: ${JSON.stringify(outcome)}`);
   return append.delays?.map(({ id }) => id) ?? [];
@@ -44,7 +44,7 @@ async function releaseAll(store: CountedStore): Promise<number> {
 async function openHolding(): Promise<CountedStore> {
   const store = await openStream();
   await publishEach(store, [{}]);
-  await hold(store, 'first');
+  await delay(store, 'first');
   await releaseAll(store);
   return store;
 }
@@ -66,16 +66,16 @@ describe('a single delayed message', () => {
     [4_000, 4],
   ])('of %i bytes is delayed and released for 2 units per KiB plus 3', async (bytes, units) => {
     const store = await openHolding();
-    const held = await store.costOf(() => hold(store, bodyOf(bytes)));
-    expect(held).toEqual(plus(delayOne, { writeUnits: units - 1 }));
+    const delayed = await store.costOf(() => delay(store, bodyOf(bytes)));
+    expect(delayed).toEqual(plus(delayOne, { writeUnits: units - 1 }));
     const released = await store.costOf(() => releaseAll(store));
     expect(released).toMatchObject({ writeUnits: release.writeUnits + units, puts: 1, gets: 0 });
-    expect(held.writeUnits + released.writeUnits).toBe(2 * units + 3);
+    expect(delayed.writeUnits + released.writeUnits).toBe(2 * units + 3);
   });
 
   test('of more than 4 KiB is stored in an object', async () => {
     const store = await openHolding();
-    expect(await store.costOf(() => hold(store, bodyOf(100_000)))).toEqual(holdLarge);
+    expect(await store.costOf(() => delay(store, bodyOf(100_000)))).toEqual(holdLarge);
     const { gets, writeUnits } = plus(plus(release, dropLarge), { writeUnits: 1 });
     const released = await store.costOf(() => releaseAll(store));
     expect(released).toMatchObject({ gets, writeUnits, puts: publish.puts });
@@ -87,13 +87,13 @@ describe('several delayed messages of one request', () => {
   test.each([2, 10, 99])('%i are delayed for 2 units each plus 2', async (count) => {
     const store = await openHolding();
     const bodies = Array.from({ length: count }, () => bodyOf(900));
-    const cost = await store.costOf(() => hold(store, ...bodies));
+    const cost = await store.costOf(() => delay(store, ...bodies));
     expect(cost).toEqual(plus(holdTogether, { writeUnits: 2 * count }));
   });
 
   test.each([2, 10, 99])('%i are released together for one unit each', async (count) => {
     const store = await openHolding();
-    await hold(store, ...Array.from({ length: count }, () => bodyOf(900)));
+    await delay(store, ...Array.from({ length: count }, () => bodyOf(900)));
     const { puts, writeUnits } = await store.costOf(() => releaseAll(store));
     // The plan lists each message in 22 bytes, and is written once and removed once.
     const plans = 2 * Math.ceil((150 + 22 * count) / 1024);
@@ -102,7 +102,7 @@ describe('several delayed messages of one request', () => {
 
   test('together with immediate ones cost one transaction with the publish', async () => {
     const store = await openHolding();
-    const append = held(store, [bodyOf(900), bodyOf(900)]);
+    const append = delayedBatch(store, [bodyOf(900), bodyOf(900)]);
     const [, late] = append.delays ?? [];
     const mixed = { ...append, delays: late ? [late] : [] };
     const cost = await store.costOf(() => store.log.commit([mixed]));
@@ -113,7 +113,7 @@ describe('several delayed messages of one request', () => {
     const store = await openHolding();
     const named = (id: number) => {
       const publisher = { name: publisherName('p'), ids: [id, id + 1] };
-      return store.log.commit([{ ...held(store, ['a', 'b']), publisher }]);
+      return store.log.commit([{ ...delayedBatch(store, ['a', 'b']), publisher }]);
     };
     await named(1);
     await store.log.tail(appendTo(store).stream);
@@ -129,7 +129,7 @@ test.each([
   [4_000, 4],
 ])('L10: cancelling a message of %i bytes is one transaction', async (bytes, units) => {
   const store = await openHolding();
-  const [id = heldIdOf(0, 0)] = await hold(store, bodyOf(bytes));
+  const [id = heldIdOf(0, 0)] = await delay(store, bodyOf(bytes));
   const { writeUnits, puts } = await store.costOf(() => store.timers.cancel(id));
   expect({ writeUnits, puts }).toEqual({
     writeUnits: cancelHeld.writeUnits + 2 * (units - 1),
@@ -148,7 +148,7 @@ describe('a poll that finds nothing due', () => {
   test('costs no more when many messages are due later', async () => {
     const store = await openHolding();
     const { clock } = store;
-    await hold(store, ...Array.from({ length: 99 }, () => bodyOf(900)));
+    await delay(store, ...Array.from({ length: 99 }, () => bodyOf(900)));
     await clock.advance(-1);
     expect(await store.costOf(() => releaseAll(store))).toEqual(pollDue);
   });

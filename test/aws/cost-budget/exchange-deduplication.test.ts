@@ -11,14 +11,14 @@ const exchange = {
   deduplication: { header: 'h', cache_size: 1_000, cache_ttl: null },
 };
 const destinations = [{ name: STREAM, id: STREAM_ID }];
-const tries = (values: readonly string[]) =>
+const attempts = (values: readonly string[]) =>
   values.map((value, at) => ({ value, rid: `${at}`.padStart(32, '0'), destinations }));
-const remember = ({ exchanges }: CountedStore, ...values: readonly string[]) =>
-  exchanges.recordValues(exchange, tries(values), 1_000);
+const record = ({ exchanges }: CountedStore, ...values: readonly string[]) =>
+  exchanges.recordValues(exchange, attempts(values), 1_000);
 
 /** Commits one message with all of these values, which marks as many records as one message per value would. */
 async function commit(store: CountedStore, ...values: readonly string[]) {
-  const records = (await remember(store, ...values)) ?? [];
+  const records = (await record(store, ...values)) ?? [];
   const claims = values.map((value, at) => {
     const rid = records[at]?.rid ?? '';
     return { exchangeId: exchange.exchangeId, value, rid, index: 0 };
@@ -29,15 +29,15 @@ async function commit(store: CountedStore, ...values: readonly string[]) {
 
 test('M5: a new value is two writes, and a duplicate is only a read', async () => {
   const store = await openStream();
-  expect(await store.costOf(() => remember(store, 'A'))).toEqual(recordValue);
-  const look = { ...recordValue, writeUnits: 0 };
-  expect(await store.costOf(() => remember(store, 'A'))).toEqual(look);
+  expect(await store.costOf(() => record(store, 'A'))).toEqual(recordValue);
+  const lookup = { ...recordValue, writeUnits: 0 };
+  expect(await store.costOf(() => record(store, 'A'))).toEqual(lookup);
 });
 
 test('M1: ninety-nine values share one counter update', async () => {
   const store = await openStream();
   const values = Array.from({ length: 99 }, (_, at) => `v${at}`);
-  const { writeUnits } = await store.costOf(() => remember(store, ...values));
+  const { writeUnits } = await store.costOf(() => record(store, ...values));
   expect(writeUnits).toBe(100);
 });
 

@@ -88,11 +88,11 @@ describe('a receive', () => {
     'S4: reads the group and its rows and writes once, with %i open claims',
     async (open) => {
       const { store, key, groups, steps } = await openBusy(open);
-      const look = async () => {
+      const readState = async () => {
         await groups.load(STREAM_ID, key.name);
         await groups.rows(key, { kind: 'open', from: 0, limit: 100 });
       };
-      expect(await store.costOf(look)).toEqual(units.pollGroup);
+      expect(await store.costOf(readState)).toEqual(units.pollGroup);
       const state = await steps.state(key);
       const claim = claimOf8(state.version + 1);
       const structure = structureOf(state, { claimed: claim.end, usedMs: START + 10_000 });

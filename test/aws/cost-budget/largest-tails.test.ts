@@ -74,8 +74,8 @@ test('a full tail is spilled before the commit that found it full', async () => 
   const cost = await store.costOf(() => store.log.commit([appendTo(store)]));
 
   // A tail of 64 or 48 refs is two units, and one of 32 or 16 is one. Each index item adds one.
-  const [refusal, room, commit, spills] = [2, 2 + 1, 1, 2 + 1 + (1 + 1) + (1 + 1)];
-  const writeUnits = refusal + room + commit + spills;
+  const [conflict, makeSpace, commit, spills] = [2, 2 + 1, 1, 2 + 1 + (1 + 1) + (1 + 1)];
+  const writeUnits = conflict + makeSpace + commit + spills;
   expect(cost).toEqual({ puts: 1, gets: 0, writeUnits, readUnits: 0 });
 });
 

@@ -24,7 +24,7 @@ const MIB = 1024 * 1024;
 
 const run = (store: CountedStore) => store.maintenance.run(new AbortController().signal);
 /** A pass that finds work queries once more after it. */
-const LOOKS = [maintenancePass, 2] as const;
+const MAINTENANCE_PASSES = [maintenancePass, 2] as const;
 
 /** Fills `segments` segments with `publishes` publishes each, plus one that opens the next segment. */
 async function openSegments({
@@ -62,7 +62,7 @@ describe('a segment', () => {
 
     expect(await store.costOf(() => run(store))).toEqual(
       sumUnits([
-        LOOKS,
+        MAINTENANCE_PASSES,
         [keepSegments, 1],
         [packSegment, 1],
         [packPiece, 1],
@@ -78,7 +78,11 @@ describe('a segment', () => {
     await store.clock.advance(2 * HOUR_MS);
 
     expect(await store.costOf(() => run(store))).toEqual(
-      sumUnits([LOOKS, [removalPass, 1], [removeIndexItem, Math.ceil(publishes / 16)]]),
+      sumUnits([
+        MAINTENANCE_PASSES,
+        [removalPass, 1],
+        [removeIndexItem, Math.ceil(publishes / 16)],
+      ]),
     );
     expect(store.objects.names()).toHaveLength(2);
   });
@@ -88,7 +92,7 @@ describe('a segment', () => {
     await store.clock.advance(2 * HOUR_MS);
 
     expect(await store.costOf(() => run(store))).toEqual(
-      sumUnits([LOOKS, [removalPass, 1], [removeIndexItem, 1], [auditSample, 1]]),
+      sumUnits([MAINTENANCE_PASSES, [removalPass, 1], [removeIndexItem, 1], [auditSample, 1]]),
     );
   });
 
@@ -101,7 +105,7 @@ describe('a segment', () => {
     await store.clock.advance(FIVE_SECONDS_MS);
 
     expect(await store.costOf(() => run(store))).toEqual(
-      sumUnits([LOOKS, [keepSegments, 1], [keepChangedLimit, 1]]),
+      sumUnits([MAINTENANCE_PASSES, [keepSegments, 1], [keepChangedLimit, 1]]),
     );
   });
 
@@ -109,7 +113,7 @@ describe('a segment', () => {
     const store = await pack(await openSegments({ publishes: 16, settings: { max_age: HOUR_MS } }));
     await store.clock.advance(HOUR_MS - FIVE_SECONDS_MS);
     const dropped = await store.costOf(() => run(store));
-    expect(dropped).toEqual(sumUnits([LOOKS, [keepSegments, 1], [dropSegment, 1]]));
+    expect(dropped).toEqual(sumUnits([MAINTENANCE_PASSES, [keepSegments, 1], [dropSegment, 1]]));
 
     await store.clock.advance(2 * HOUR_MS);
     const { writeUnits } = await store.costOf(() => run(store));

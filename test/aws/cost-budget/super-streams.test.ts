@@ -79,12 +79,12 @@ test('SS1: listing partitions reads one super stream record, and other streams n
   const store = await openStream();
   const plain = await store.costOf(() => store.another().catalog.list(EVERYTHING));
   await store.superStreams.create(superStreamOf('o', 1, { partitions: 9 }));
-  const known = await store.costOf(() => store.catalog.list(EVERYTHING));
+  const cached = await store.costOf(() => store.catalog.list(EVERYTHING));
   const other = store.another();
   const first = await other.costOf(() => other.catalog.list(EVERYTHING));
   expect(first).toEqual(
     sumUnits([
-      [known, 1],
+      [cached, 1],
       [UNITS.findSuperStream, 1],
     ]),
   );
@@ -97,13 +97,13 @@ test.each([
   ['s-', 0],
   ['s-01', 0],
   ['s-7', 1],
-])('SS1: creating a stream called %j costs %j extra reads', async (name, looks) => {
+])('SS1: creating a stream called %j costs %j extra reads', async (name, lookups) => {
   const store = openCountedStore();
   const other = { name: streamName(name), streamId: idOf(3) };
   expect(await store.costOf(() => create(store, {}, other))).toEqual(
     sumUnits([
       [UNITS.createStream, 1],
-      [UNITS.findReserved, looks],
+      [UNITS.findReserved, lookups],
     ]),
   );
 });

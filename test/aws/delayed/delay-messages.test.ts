@@ -22,7 +22,7 @@ const LARGE = 'x'.repeat(5_000);
 const closed = (store: MemoryAws) => ({ ...store, close: async () => {} });
 const bodies = (store: MemoryAws) => bodiesIn(closed(store), STREAM);
 const release = (store: MemoryAws) => releaseAt(closed(store), 9_000);
-const heldObjects = (store: MemoryAws) =>
+const delayedObjects = (store: MemoryAws) =>
   store.objects.names().filter((name) => name.includes('/h/'));
 
 async function openStream(): Promise<MemoryAws> {
@@ -31,7 +31,7 @@ async function openStream(): Promise<MemoryAws> {
   return store;
 }
 
-async function hold(store: MemoryAws, wanted: readonly Wanted[], rest: object = {}) {
+async function delay(store: MemoryAws, wanted: readonly Wanted[], rest: object = {}) {
   const { batch, delays } = holding(...wanted);
   const [outcome] = await publish(store, append(batch, { delays, ...rest }));
   return { outcome, ids: delays.map(({ id }) => id) };
@@ -68,7 +68,7 @@ describe('a delayed publish whose response is lost', () => {
   ])('P7: is confirmed when it was applied: %s', async (_name, wanted, rest) => {
     const store = await openStream();
     const { sent, layer } = losing(true);
-    const { outcome } = await hold(store.another({ table: layer }), wanted, rest);
+    const { outcome } = await delay(store.another({ table: layer }), wanted, rest);
     expect(outcome?.kind).toMatch(/held|stored/);
     expect(sent.count).toBe(1);
     await release(store);
@@ -80,8 +80,8 @@ describe('a delayed publish whose response is lost', () => {
     async (count) => {
       const store = await openStream();
       const { sent, layer } = losing(false);
-      const held = hold(store.another({ table: layer }), several(count, 5_000));
-      await expect(held).rejects.toMatchObject({ sideEffects: 'possible' });
+      const pending = delay(store.another({ table: layer }), several(count, 5_000));
+      await expect(pending).rejects.toMatchObject({ sideEffects: 'possible' });
       expect(sent.count).toBe(1);
     },
   );
@@ -96,7 +96,7 @@ describe('a delayed publish whose response is lost', () => {
   ])('P7: is retried when it was not applied: %s', async (_name, wanted, rest) => {
     const store = await openStream();
     const { sent, layer } = losing(false);
-    await hold(store.another({ table: layer }), wanted, rest);
+    await delay(store.another({ table: layer }), wanted, rest);
     expect(sent.count).toBe(2);
     await release(store);
     expect(await bodies(store)).toEqual(wanted.map(({ body }) => body));
@@ -106,28 +106,28 @@ describe('a delayed publish whose response is lost', () => {
 describe('large messages', () => {
   test('L13: of one request share an object, which is deleted with the last of them', async () => {
     const store = await openStream();
-    const { ids } = await hold(store, [
+    const { ids } = await delay(store, [
       { body: `${LARGE}1`, dueMs: 5_000 },
       { body: 'small', dueMs: 5_001 },
       { body: `${LARGE}2`, dueMs: 5_002 },
       { body: `${LARGE}3`, dueMs: 20_000 },
     ]);
-    expect(heldObjects(store)).toHaveLength(1);
+    expect(delayedObjects(store)).toHaveLength(1);
     const [first = heldIdOf(0, 0), , , last = heldIdOf(0, 0)] = ids;
     expect(await store.timers.cancel(first)).toBe(true);
     await release(store);
     expect(await bodies(store)).toEqual(['small', `${LARGE}2`]);
-    expect(heldObjects(store)).toHaveLength(1);
+    expect(delayedObjects(store)).toHaveLength(1);
     expect(await store.timers.cancel(last)).toBe(true);
-    expect(heldObjects(store)).toEqual([]);
+    expect(delayedObjects(store)).toEqual([]);
   });
 
   test('L12: are deleted with their target, and do not block the release', async () => {
     const store = await openStream();
-    await hold(store, [{ body: LARGE, dueMs: 5_000 }]);
+    await delay(store, [{ body: LARGE, dueMs: 5_000 }]);
     await store.catalog.remove(STREAM, STREAM_ID);
     await store.maintenance.run(new AbortController().signal);
-    expect(heldObjects(store)).toEqual([]);
+    expect(delayedObjects(store)).toEqual([]);
     const { released, failed, told } = await release(store);
     expect({ released, failed }).toEqual({ released: 1, failed: 0 });
     expect(told.map(({ dropped }) => dropped.target_deleted)).toEqual([1]);
@@ -137,18 +137,18 @@ describe('large messages', () => {
 test('T13: a message is delayed for the current incarnation, despite a stale cache', async () => {
   const store = await openStream();
   const other = store.another();
-  await hold(other, several(1, 5_000));
+  await delay(other, several(1, 5_000));
   await store.catalog.remove(STREAM, STREAM_ID);
   const again = { name: STREAM, streamId: idOf(9), settings: {}, createdMs: 1 };
   await store.catalog.create(again);
-  expect((await hold(other, several(1, 5_000))).outcome).toMatchObject({ streamId: idOf(9) });
+  expect((await delay(other, several(1, 5_000))).outcome).toMatchObject({ streamId: idOf(9) });
   await release(store);
   expect(await bodies(store)).toEqual(['m0']);
 });
 
 test('D9: the releasing publisher is never listed or evicted', async () => {
   const store = await openStream();
-  await hold(store, several(1, 5_000));
+  await delay(store, several(1, 5_000));
   await release(store);
   for (let number = 0; number < 300; number++) {
     const publisher = { name: publisherName(`p${number}`), ids: [1] };
@@ -166,23 +166,23 @@ test('D9: the releasing publisher is never listed or evicted', async () => {
 test('a large batch keeps its bodies in one object, and is released whole', async () => {
   const store = await openStream();
   const texts = Array.from({ length: 99 }, (_, n) => `${n}`.padEnd([10, 3_000, 5_000][n % 3], 'x'));
-  await hold(
+  await delay(
     store,
     texts.map((body) => ({ body, dueMs: 5_000 })),
   );
   expect(store.table.costs.findLast(({ operation }) => operation === 'transact').writeUnits).toBe(
     200,
   );
-  expect(heldObjects(store)).toHaveLength(1);
+  expect(delayedObjects(store)).toHaveLength(1);
 
   await release(store);
   expect(await bodies(store)).toEqual(texts);
-  expect(heldObjects(store)).toEqual([]);
+  expect(delayedObjects(store)).toEqual([]);
 });
 
 test('a message stays pending while its new object is not readable', async () => {
   const store = await openStream();
-  await hold(store, [{ body: LARGE, dueMs: 5_000 }]);
+  await delay(store, [{ body: LARGE, dueMs: 5_000 }]);
   await release(
     store.another({ objects: (objects) => ({ ...objects, getRange: async () => {} }) }),
   );

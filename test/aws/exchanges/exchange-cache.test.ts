@@ -187,14 +187,14 @@ describe.each(SCENES)('$name', (scene) => {
   test('X7: a concurrent publish uses the bindings from between its start and its end', async () => {
     const reached: (readonly string[])[] = [];
     for (const count of moments) reached.push(await reachedAfter(scene, count));
-    let looked = 0;
+    let checked = 0;
     for (const interruption of interruptions(changes.length)) {
       const found = await routeDuring(scene, interruption);
       if (found === undefined) continue;
       expectBetween(found, reached.slice(interruption.begun, interruption.ended + 1));
-      looked++;
+      checked++;
     }
-    expect(looked).toBeGreaterThan(20);
+    expect(checked).toBeGreaterThan(20);
   });
 
   test('X7: the next publish uses all of the changes', async () => {

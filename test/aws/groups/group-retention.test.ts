@@ -11,7 +11,7 @@ import { maintain, publishSegments, SOON_MS } from '../segments/segment-steps.ts
 const MINUTE_MS = 60_000;
 
 /** Two segments of ten messages. The first is dropped unless a group blocks it. */
-async function openHeld() {
+async function openWithGroup() {
   const store = openMemoryAws();
   await publishSegments(store, 21, { inSegment: 10 });
   const settings = { max_length: 1, segment_max_bytes: 1_000 };
@@ -43,27 +43,27 @@ async function retainAfter(store: MemoryAws, work: () => Promise<unknown>) {
 
 describe('retention', () => {
   test('T8: respects a group created after it found none', async () => {
-    const { store, steps } = await openHeld();
+    const { store, steps } = await openWithGroup();
     await retainAfter(store, () => steps.create('g'));
     expect(await firstOf(store)).toBe(0);
   });
 
   test('T8: respects a group created after it read the others', async () => {
-    const { store, steps } = await openHeld();
+    const { store, steps } = await openWithGroup();
     await steps.create('f', { claimed: 21 });
     await retainAfter(store, () => steps.create('g', { claimed: 5 }));
     expect(await firstOf(store)).toBe(0);
   });
 
   test('T8: respects a concurrent backward seek, even an unfinished one', async () => {
-    const { store, steps } = await openHeld();
+    const { store, steps } = await openWithGroup();
     const key = await steps.create('g', { claimed: 21 });
     await retainAfter(store, () => steps.seek(key, 10));
     expect(await firstOf(store)).toBe(10);
   });
 
   test('T8: respects a settings change that reactivates a group', async () => {
-    const { store, steps } = await openHeld();
+    const { store, steps } = await openWithGroup();
     const key = await steps.create('g', { settings: groupSettings({ inactive_after: '1s' }) });
     await store.clock.advance(MINUTE_MS);
     const saved = { settings: groupSettings(), expected: 1 };
@@ -74,13 +74,13 @@ describe('retention', () => {
   });
 
   test('T8: drops messages when the stream has no group', async () => {
-    const { store } = await openHeld();
+    const { store } = await openWithGroup();
     await retainAfter(store, async () => {});
     expect(await firstOf(store)).toBe(20);
   });
 
   test('T5 T8: is retried each minute while a group blocks it', async () => {
-    const { store, steps } = await openHeld();
+    const { store, steps } = await openWithGroup();
     const key = await steps.create('g');
     await store.clock.advance(SOON_MS);
     await maintain(store);
@@ -101,7 +101,7 @@ describe('retention', () => {
   });
 
   test('T5 T8: is also blocked when a segment opens', async () => {
-    const { store, steps } = await openHeld();
+    const { store, steps } = await openWithGroup();
     await steps.create('g', { claimed: 12 });
     const publishing = Array.from({ length: 10 }, () => append(batchOfSize(1, 100)));
     await publish(store, ...publishing);
@@ -110,7 +110,7 @@ describe('retention', () => {
 });
 
 test('S1 T8: respects all 10 000 groups of a stream, which are listed in pages', async () => {
-  const { store, steps } = await openHeld();
+  const { store, steps } = await openWithGroup();
   const nameOf = (n: number) => `g${`${n}`.padStart(5, '0')}`;
   for (let n = 0; n < 10_000; n++) await steps.create(nameOf(n), { claimed: n === 7_777 ? 4 : 21 });
   const names: string[] = [];

@@ -29,11 +29,11 @@ test.each([false, true])(
     const done = [];
     const work = async (instance, member, rounds) => {
       for (let round = 0; round < rounds; round++) {
-        const given = await receiveAs(instance, member, { max: 3 });
-        if (given === undefined) return;
-        const fails = given.again.size === 0 && given.claim.first % 11 === 0;
-        await settleAll(instance, given, fails && { rejection: { kind: 'failed', reason: '' } });
-        if (!fails) done.push(...offsetsOf(given.claim.runs));
+        const received = await receiveAs(instance, member, { max: 3 });
+        if (received === undefined) return;
+        const fails = received.again.size === 0 && received.claim.first % 11 === 0;
+        await settleAll(instance, received, fails && { rejection: { kind: 'failed', reason: '' } });
+        if (!fails) done.push(...offsetsOf(received.claim.runs));
       }
     };
 

@@ -135,8 +135,8 @@ describe('a deleted stream', () => {
     const store = openMemoryAws();
     await publishSegments(store);
     const [before, objects] = [ofStream(store), store.objects.names()];
-    const grave = { k: { S: 'X' }, s: { S: STREAM_ID }, d: { N: '0' } };
-    await store.table.put({ item: grave }, 'once');
+    const tombstone = { k: { S: 'X' }, s: { S: STREAM_ID }, d: { N: '0' } };
+    await store.table.put({ item: tombstone }, 'once');
 
     expect(await run(store)).toMatchObject({ done: 0, failed: 1 });
     expect(store.told).toEqual(['maintenance_failed']);

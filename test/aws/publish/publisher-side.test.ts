@@ -36,7 +36,7 @@ function entries(store: MemoryAws, kind: 'T' | 'V'): Item {
   return item === undefined ? {} : mapOf(item, 'p');
 }
 
-const held = (store: MemoryAws, kind: 'T' | 'V') => Object.keys(entries(store, kind)).length;
+const entryCount = (store: MemoryAws, kind: 'T' | 'V') => Object.keys(entries(store, kind)).length;
 
 /** Returns another process that cannot write side items, so that it never evicts from the tail. */
 const withoutSide = (store: MemoryAws) => store.another({ table: withoutSideItems });
@@ -54,12 +54,12 @@ describe('a tail with many publishers', () => {
   test('D9: evicts the least recent ones together', async () => {
     const store = await openStream();
     await publishAll(store, numbered(31));
-    expect([held(store, 'T'), held(store, 'V')]).toEqual([31, 0]);
+    expect([entryCount(store, 'T'), entryCount(store, 'V')]).toEqual([31, 0]);
 
     await publishAll(store, numbered(1, 31));
-    expect([held(store, 'T'), held(store, 'V')]).toEqual([16, 16]);
+    expect([entryCount(store, 'T'), entryCount(store, 'V')]).toEqual([16, 16]);
     await publishAll(store, numbered(20, 32));
-    expect(held(store, 'T')).toBeLessThan(32);
+    expect(entryCount(store, 'T')).toBeLessThan(32);
   });
 
   test.each([
@@ -117,18 +117,18 @@ describe('a tail with many publishers', () => {
     expect(listed.map(({ name }) => String(name))).toEqual(
       numbered(PUBLISHERS_PER_STREAM_MAX, 400 - PUBLISHERS_PER_STREAM_MAX),
     );
-    expect(held(store, 'V')).toBeLessThanOrEqual(PUBLISHERS_PER_STREAM_MAX);
+    expect(entryCount(store, 'V')).toBeLessThanOrEqual(PUBLISHERS_PER_STREAM_MAX);
   });
 
   test('D9: evicts the least recent ones after a backlog larger than one eviction', async () => {
     const store = await openStream();
     await publishAll(withoutSide(store), numbered(160));
-    expect([held(store, 'T'), held(store, 'V')]).toEqual([160, 0]);
+    expect([entryCount(store, 'T'), entryCount(store, 'V')]).toEqual([160, 0]);
 
     await publishAll(store, numbered(1, 160));
     const left = numbered(64).map((name) => publisherHash(publisherName(name)));
     expect(Object.keys(entries(store, 'V')).sort()).toEqual(left.sort());
-    expect(held(store, 'T')).toBe(161 - 64);
+    expect(entryCount(store, 'T')).toBe(161 - 64);
   });
 
   test('D2: deduplicates every publisher in the tail, even beyond 255', async () => {
@@ -166,7 +166,7 @@ describe('a tail with many publishers', () => {
         appends.map(() => ({ kind: 'stored' })),
       );
     }
-    expect(held(store, 'T')).toBe(64);
+    expect(entryCount(store, 'T')).toBe(64);
   });
 
   test('D9: is not blocked by an interrupted eviction', async () => {
@@ -182,7 +182,7 @@ describe('a tail with many publishers', () => {
       }),
     });
     await publish(crashing, by('p031', 100));
-    expect([held(store, 'T'), held(store, 'V')]).toEqual([32, 16]);
+    expect([entryCount(store, 'T'), entryCount(store, 'V')]).toEqual([32, 16]);
 
     expect(await publish(store, by('p000', 100), by('p000', 101), by('new', 1))).toMatchObject([
       { kind: 'duplicate' },
@@ -191,6 +191,6 @@ describe('a tail with many publishers', () => {
     ]);
     // The next spill evicts.
     for (let id = 2; id <= 16; id++) await publish(store, by('new', id));
-    expect(held(store, 'T')).toBeLessThan(32);
+    expect(entryCount(store, 'T')).toBeLessThan(32);
   });
 });

@@ -11,14 +11,14 @@ import { createManualClock } from '../../support/manual-clock.ts';
 const S = idOf(1);
 
 /** A stream with a pollable version, and the number of polls. */
-function createWatched(known: string | undefined = 'v1') {
+function createWatched(version: string | undefined = 'v1') {
   const clock = createManualClock(0);
   const stream = { version: 'v1' as string | undefined, reads: 0, fails: false };
   const waker = createPollingWaker({
     local: createLocalWaker(),
     clock,
     versions: {
-      cached: () => known,
+      cached: () => version,
       current: async () => {
         stream.reads++;
         if (stream.fails) throw new Error('no answer');
@@ -29,12 +29,12 @@ function createWatched(known: string | undefined = 'v1') {
   const watch = () => {
     const watching = waker.watch(S);
     const seen = { changes: 0 };
-    const look = () =>
+    const watchNext = () =>
       void watching.changed(new AbortController().signal).then(() => {
         seen.changes++;
-        look();
+        watchNext();
       });
-    look();
+    watchNext();
     return { seen, close: () => watching.close() };
   };
   return { clock, stream, waker, watch };

@@ -59,8 +59,8 @@ describe('a missing object', () => {
       expect(lost).toMatchObject({ start: 2 * number + 1, end: 2 * number + 2, kind: 'corrupt' });
       expect(reader.told).toEqual(['object_lost']);
       expect(reader.metrics()).toContain('varve_lost_objects_total 1');
-      const behind = await read(reader, 2 * number + 2, 40);
-      expect(bodiesOf(behind)).toHaveLength(40 - (2 * number + 2));
+      const following = await read(reader, 2 * number + 2, 40);
+      expect(bodiesOf(following)).toHaveLength(40 - (2 * number + 2));
     },
   );
 
@@ -77,17 +77,17 @@ describe('a missing object', () => {
   test('O16: is retried twice with a fresh tail before it is reported', async () => {
     const store = await openStream();
     await deleteObject(store, 18);
-    let asked = 0;
+    let calls = 0;
     const counting = (objects: Objects): Objects => ({
       ...objects,
       get(name) {
-        asked++;
+        calls++;
         return objects.get(name);
       },
     });
     await failure(read(store.another({ objects: counting }), 36, 38));
 
-    expect(asked).toBe(3);
+    expect(calls).toBe(3);
   });
 
   test('O16: is not lost if it was dropped concurrently', async () => {

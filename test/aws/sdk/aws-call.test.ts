@@ -43,8 +43,8 @@ function failing(errors: readonly unknown[], effect: Effect) {
   return request;
 }
 
-async function outcomeOf(answer: Promise<unknown>): Promise<unknown> {
-  return await answer.catch(({ name, message, kind, sideEffects }) =>
+async function outcomeOf(result: Promise<unknown>): Promise<unknown> {
+  return await result.catch(({ name, message, kind, sideEffects }) =>
     name === 'StoreError' ? `${kind} ${sideEffects}: ${message}` : `${name}: ${message}`,
   );
 }
@@ -139,7 +139,7 @@ test.each<[Effect, string, number]>([
   async (effect, outcome, sent) => {
     const { send, clock } = createCalls(0);
     const signals: AbortSignal[] = [];
-    const answer = outcomeOf(
+    const result = outcomeOf(
       send({
         effect,
         send(signal) {
@@ -158,7 +158,7 @@ test.each<[Effect, string, number]>([
       await clock.advance(1);
     }
 
-    expect(await answer).toBe(outcome);
+    expect(await result).toBe(outcome);
     expect(signals.map(({ aborted }) => aborted)).toEqual(Array(sent).fill(true));
     expect(clock.waiting()).toBe(0);
   },
@@ -172,11 +172,11 @@ test('no retry starts later than twenty seconds after the first attempt', async 
     signals.push(signal);
     return NEVER;
   };
-  const answer = outcomeOf(calls.operation('s3', 'GetObject')({ ...request, send }));
+  const result = outcomeOf(calls.operation('s3', 'GetObject')({ ...request, send }));
   await clock.advance(15_000);
   await clock.advance(15_000);
 
-  expect(await answer).toBe('timeout none: GetObject failed: AttemptTimeout');
+  expect(await result).toBe('timeout none: GetObject failed: AttemptTimeout');
   expect(signals).toHaveLength(2);
 });
 
@@ -194,7 +194,7 @@ test.each([NO_EFFECT, CONFLICT])('$name is retried for five seconds', async (err
 test('the back-off doubles, with jitter', async () => {
   const { send, clock } = createCalls(0.5);
   const request = failing([UNKNOWN, UNKNOWN, UNKNOWN], 'none');
-  const answer = send(request);
+  const result = send(request);
   for (const [pauseMs, sent] of [
     [25, 2],
     [50, 3],
@@ -207,7 +207,7 @@ test('the back-off doubles, with jitter', async () => {
     expect(request.sent).toBe(sent);
   }
 
-  expect(await answer).toBe('answer');
+  expect(await result).toBe('answer');
 });
 
 test.each([
@@ -216,7 +216,7 @@ test.each([
 ])('the back-off after $error.name stops doubling at its cap', async ({ error, pausesMs }) => {
   const { send, clock } = createCalls(1);
   const request = failing(times(pausesMs.length, error), 'once');
-  const answer = send(request);
+  const result = send(request);
   await settle();
   for (const [index, pauseMs] of pausesMs.entries()) {
     await clock.advance(pauseMs - 1);
@@ -225,27 +225,27 @@ test.each([
     expect(request.sent).toBe(index + 2);
   }
 
-  expect(await answer).toBe('answer');
+  expect(await result).toBe('answer');
 });
 
 test('closing ends the back-off, and fails the pending retry', async () => {
   const { calls, send, clock } = createCalls(1);
   const request = failing([UNKNOWN], 'none');
-  const answer = outcomeOf(send(request));
+  const result = outcomeOf(send(request));
   await settle();
   expect(clock.waiting()).toBe(1);
   calls.close();
 
-  expect(await answer).toBe('unavailable none: UpdateItem failed: InternalServerError');
+  expect(await result).toBe('unavailable none: UpdateItem failed: InternalServerError');
   expect(request.sent).toBe(1);
 });
 
 test('a recovered error becomes a response, and is counted as refused', async () => {
   const { send, meter } = createCalls(0);
-  const refused = named('ConditionalCheckFailedException');
+  const conflict = named('ConditionalCheckFailedException');
   const request = {
-    ...failing([refused], 'once' as const),
-    recover: (error: unknown) => (error === refused ? { response: 'refused' } : undefined),
+    ...failing([conflict], 'once' as const),
+    recover: (error: unknown) => (error === conflict ? { response: 'refused' } : undefined),
   };
 
   expect(await send(request)).toBe('refused');

@@ -23,7 +23,7 @@ interface Service extends AsyncDisposable {
 
 const UPDATE = { key: { k: 'k', s: 's' }, update: 'SET #n = :n', values: { ':n': { N: '1' } } };
 
-async function startService(answer: RequestListener): Promise<Service> {
+async function startService(listener: RequestListener): Promise<Service> {
   let arrived = 0;
   let broken = 0;
   const server = createServer((request, response) => {
@@ -33,7 +33,7 @@ async function startService(answer: RequestListener): Promise<Service> {
       if (!response.writableFinished) broken++;
       server.emit('change');
     });
-    answer(request, response);
+    listener(request, response);
   });
   server.listen(0, '127.0.0.1');
   await once(server, 'listening');
@@ -72,8 +72,8 @@ async function startService(answer: RequestListener): Promise<Service> {
   };
 }
 
-async function outcomeOf(answer: Promise<unknown>): Promise<unknown> {
-  return await answer.catch(
+async function outcomeOf(result: Promise<unknown>): Promise<unknown> {
+  return await result.catch(
     ({ message, kind, sideEffects }) => `${kind} ${sideEffects}: ${message}`,
   );
 }

@@ -32,10 +32,10 @@ test('unprocessed keys are read again', async () => {
   );
 
   expect(await table.getMany(KEYS)).toEqual([item('a'), item('c')]);
-  const asked = faults
+  const requested = faults
     .requests('BatchGetItem')
     .map(({ body }) => JSON.parse(body).RequestItems.table);
-  expect(asked).toEqual([
+  expect(requested).toEqual([
     { Keys: KEYS.map(stored), ConsistentRead: true },
     ...Array(3).fill({ Keys: KEYS.slice(1).map(stored), ConsistentRead: true }),
   ]);

@@ -15,7 +15,7 @@ import {
 import { createOfflineAws, type OfflineAws, result } from '../../support/aws/offline-aws.ts';
 
 const KEY = { k: 'T=orders', s: 't' };
-const REFUSED: Fault = {
+const CONDITION_FAILED: Fault = {
   kind: 'error',
   status: 400,
   code: 'ConditionalCheckFailedException',
@@ -165,7 +165,7 @@ test.each<ResendPolicy>(['once', 'harmless'])(
   'a failed condition (%s) is a result with the current item',
   async (repeat) => {
     const aws = createOfflineAws();
-    aws.faults.next('UpdateItem', REFUSED);
+    aws.faults.next('UpdateItem', CONDITION_FAILED);
 
     expect(await update(aws, repeat)).toEqual({ kind: 'conflict', item: { n: { N: '7' } } });
     expect(aws.faults.requests('UpdateItem')).toHaveLength(1);

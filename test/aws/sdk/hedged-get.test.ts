@@ -32,11 +32,11 @@ function createGets() {
     });
   /** Runs a GET that takes this long and is sent once. */
   const took = async (ms: number, sizeClass?: SizeClass) => {
-    const answer = get(sizeClass);
+    const result = get(sizeClass);
     const request = sent.at(-1);
     await clock.advance(ms);
     request?.answer('');
-    await answer;
+    await result;
   };
   return { clock, sent, get, took, outer, hedges: () => hedges };
 }
@@ -44,21 +44,21 @@ function createGets() {
 /** Returns the delay between the first GET and the hedged one. */
 async function delayOf({ clock, sent, get }: ReturnType<typeof createGets>, sizeClass: SizeClass) {
   const before = sent.length;
-  const answer = get(sizeClass);
+  const result = get(sizeClass);
   let delayMs = 0;
   for (; sent.length === before + 1 && delayMs < 1_000; delayMs++) await clock.advance(1);
   sent.at(-1)?.answer('');
-  await answer;
+  await result;
   return delayMs;
 }
 
 test('a fast GET is sent once, and leaves no timer', async () => {
   const gets = createGets();
-  const answer = gets.get();
+  const result = gets.get();
   await gets.clock.advance(499);
   gets.sent[0]?.answer('first');
 
-  expect(await answer).toBe('first');
+  expect(await result).toBe('first');
   await gets.clock.advance(10_000);
   expect(gets.sent).toHaveLength(1);
   expect(gets.clock.waiting()).toBe(0);
@@ -70,12 +70,12 @@ test.each([
   [1, 'second'],
 ])('of two GETs, response %i wins and the other is aborted', async (index, value) => {
   const gets = createGets();
-  const answer = gets.get();
+  const result = gets.get();
   await gets.clock.advance(500);
   expect(gets.sent).toHaveLength(2);
   gets.sent[index]?.answer(value);
 
-  expect(await answer).toBe(value);
+  expect(await result).toBe(value);
   expect(gets.sent[1 - index]?.signal.aborted).toBe(true);
   expect(gets.hedges()).toBe(1);
 });
@@ -83,21 +83,21 @@ test.each([
 test('a failure waits for the other GET, and the last failure is thrown', async () => {
   const gets = createGets();
   const [one, two] = [new Error('one'), new Error('two')];
-  const answer = gets.get().catch((error) => error);
+  const result = gets.get().catch((error) => error);
   await gets.clock.advance(500);
   gets.sent[1]?.fail(two);
   await settle();
   gets.sent[0]?.fail(one);
 
-  expect(await answer).toBe(one);
+  expect(await result).toBe(one);
 });
 
 test('a GET that fails early is not sent again', async () => {
   const gets = createGets();
-  const answer = gets.get().catch(({ message }) => message);
+  const result = gets.get().catch(({ message }) => message);
   gets.sent[0]?.fail(new Error('early'));
 
-  expect(await answer).toBe('early');
+  expect(await result).toBe('early');
   await gets.clock.advance(10_000);
   expect(gets.sent).toHaveLength(1);
 });
@@ -134,11 +134,11 @@ test('the hedge delay is half a second until there are twenty samples', async ()
 test('at most one GET in twenty is hedged when all are slow', async () => {
   const gets = createGets();
   for (let n = 1; n <= 400; n++) {
-    const answer = gets.get();
+    const result = gets.get();
     const request = gets.sent.at(-1);
     await gets.clock.advance(600);
     request?.answer('');
-    await answer;
+    await result;
   }
 
   expect(gets.hedges()).toBe(1 + 400 / 20);

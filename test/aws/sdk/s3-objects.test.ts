@@ -29,8 +29,8 @@ function xml(body: string): Fault {
   return { kind: 'answer', status: 200, body: `<?xml version="1.0"?>${body}` };
 }
 
-async function outcomeOf(answer: Promise<unknown>): Promise<unknown> {
-  return await answer.catch(({ name, kind, sideEffects }) =>
+async function outcomeOf(result: Promise<unknown>): Promise<unknown> {
+  return await result.catch(({ name, kind, sideEffects }) =>
     name === 'StoreError' ? `${kind} ${sideEffects}` : name,
   );
 }

@@ -52,17 +52,17 @@ describe('a missing piece', () => {
   test('O16: is requested three times before it is reported', async () => {
     const store = await openPacked();
     await store.objects.deleteMany([objectsOf(store, 'pieces')[1] ?? '']);
-    let asked = 0;
+    let calls = 0;
     const counting = (objects: Objects): Objects => ({
       ...objects,
       getRange(name, range) {
-        asked++;
+        calls++;
         return objects.getRange(name, range);
       },
     });
     await failure(read(store.another({ objects: counting }), 12, 20));
 
-    expect(asked).toBe(3);
+    expect(calls).toBe(3);
   });
 
   test('O16: is not lost if it was dropped concurrently', async () => {

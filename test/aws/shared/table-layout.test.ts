@@ -15,7 +15,7 @@ vi.mock('../../../lib/aws/sdk/create-aws.ts');
 
 const RELEASED = readFixture(fixturePath('aws-layout-1-cb1d476'));
 const NEWER = LAYOUT_VERSION + 1;
-const REFUSAL = `the table has layout ${NEWER}, but this version of Varve supports layouts up to`;
+const LAYOUT_ERROR = `the table has layout ${NEWER}, but this version of Varve supports layouts up to`;
 const settings = { kind: 'aws', bucket: 'b', table: 't', region: 'r' };
 const clock = createManualClock(RELEASED.nowMs);
 const { signal } = new AbortController();
@@ -70,7 +70,7 @@ test.each([
 ])('%s rejects a newer layout', async (_name, run) => {
   await stamp(NEWER);
   const before = aws.table.items();
-  await expect(run()).rejects.toThrow(REFUSAL);
+  await expect(run()).rejects.toThrow(LAYOUT_ERROR);
   expect(aws.table.items()).toEqual(before);
 });
 
@@ -79,13 +79,13 @@ test('a warm instance notices a newer layout within five minutes', async () => {
   await log.tail('orders');
   await stamp(NEWER);
   await clock.advance(5 * 60_000);
-  await expect(log.tail('orders')).rejects.toThrow(REFUSAL);
-  await expect(log.tail('orders')).rejects.toThrow(REFUSAL);
+  await expect(log.tail('orders')).rejects.toThrow(LAYOUT_ERROR);
+  await expect(log.tail('orders')).rejects.toThrow(LAYOUT_ERROR);
 });
 
 test('a concurrent upgrade by a newer build is not overwritten', async () => {
   vi.spyOn(aws.table, 'get').mockImplementationOnce(async () => void (await stamp(NEWER)));
-  await expect(openStore(settings, parts())).rejects.toThrow(REFUSAL);
+  await expect(openStore(settings, parts())).rejects.toThrow(LAYOUT_ERROR);
   expect(await storedLayout()).toBe(`${NEWER}`);
 });
 

@@ -6,34 +6,34 @@ import { openMemoryAws } from '../../support/aws/memory-aws.ts';
 import { settle } from '../../support/manual-clock.ts';
 
 /** Delays the response to one tail read until it is released. */
-function createHeldAnswer() {
-  const held = Promise.withResolvers<void>();
+function createDelayedResponse() {
+  const gate = Promise.withResolvers<void>();
   let isArmed = false;
   const layer = (table: Table): Table => ({
     ...table,
     async get(key) {
-      const isHeld = isArmed && key.s === 't';
-      if (isHeld) isArmed = false;
+      const isDelayed = isArmed && key.s === 't';
+      if (isDelayed) isArmed = false;
       const item = await table.get(key);
-      if (isHeld) await held.promise;
+      if (isDelayed) await gate.promise;
       return item;
     },
   });
-  return { layer, arm: () => (isArmed = true), letGo: held.resolve };
+  return { layer, arm: () => (isArmed = true), letGo: gate.resolve };
 }
 
 test('LR1 LR2: a reader whose response was overtaken gets the newer tail', async () => {
   const writer = openMemoryAws();
   await createStream(writer);
-  const answer = createHeldAnswer();
-  const reader = writer.another({ table: answer.layer });
+  const delayed = createDelayedResponse();
+  const reader = writer.another({ table: delayed.layer });
   await reader.log.tail(STREAM);
 
-  answer.arm();
+  delayed.arm();
   const overtaken = reader.log.tail(STREAM);
   await settle();
   await publish(reader, append(['a']));
-  answer.letGo();
+  delayed.letGo();
 
   // Otherwise it would wait at the old end, and the poller, which has the new one, would see no change.
   expect(await overtaken).toMatchObject({ next: 1 });
@@ -42,16 +42,16 @@ test('LR1 LR2: a reader whose response was overtaken gets the newer tail', async
 test('P8: a read that starts during another sees commits made since the first began', async () => {
   const writer = openMemoryAws();
   await createStream(writer);
-  const answer = createHeldAnswer();
-  const reader = writer.another({ table: answer.layer });
-  answer.arm();
+  const delayed = createDelayedResponse();
+  const reader = writer.another({ table: delayed.layer });
+  delayed.arm();
   const first = reader.log.tail(STREAM);
   await settle();
   await publish(writer, append(['a']));
   const before = writer.table.costs.length;
   const others = Array.from({ length: 100 }, () => reader.log.tail(STREAM));
   await settle();
-  answer.letGo();
+  delayed.letGo();
 
   expect(await first).toMatchObject({ next: 0 });
   for (const other of others) expect(await other).toMatchObject({ next: 1 });

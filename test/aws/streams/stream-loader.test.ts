@@ -28,7 +28,7 @@ test('LR2: many concurrent callers are served by two reads', async () => {
   await createStream(store);
   const { table, waiting, letGo } = holding();
   const reader = store.another({ table });
-  const asked = Array.from({ length: 1_000 }, () => reader.log.tail(STREAM));
+  const pending = Array.from({ length: 1_000 }, () => reader.log.tail(STREAM));
   await settle();
   expect(waiting).toHaveLength(1);
   await letGo();
@@ -36,7 +36,7 @@ test('LR2: many concurrent callers are served by two reads', async () => {
   await letGo();
 
   expect(waiting).toEqual([]);
-  expect((await Promise.all(asked)).map((state) => state?.next)).toEqual(Array(1_000).fill(0));
+  expect((await Promise.all(pending)).map((state) => state?.next)).toEqual(Array(1_000).fill(0));
 });
 
 test('P8: a read that starts during another sees every previously acknowledged publish', async () => {

@@ -162,52 +162,52 @@ test('SS1: a creation whose last response is lost is complete', async () => {
 });
 
 describe('concurrent creations', () => {
-  const places = Array.from({ length: WRITES_OF_MANY }, (_, write) => write);
+  const writes = Array.from({ length: WRITES_OF_MANY }, (_, write) => write);
 
-  test.each(places)(
+  test.each(writes)(
     'SS1: of the same declaration create it once, with the second at write %j',
     async (write) => {
       const store = openMemoryAws();
       const outcomes: string[] = [];
-      const held = heldUpAt(write, async () => outcomes.push(await created(store, MANY(2))));
-      outcomes.push(await created(store.another({ table: held }), MANY(1)));
+      const paused = heldUpAt(write, async () => outcomes.push(await created(store, MANY(2))));
+      outcomes.push(await created(store.another({ table: paused }), MANY(1)));
       expect(outcomes).toEqual(['created', 'exists']);
       await expectWhole(store, MANY(2));
     },
   );
 
-  test.each(places)(
+  test.each(writes)(
     'SS1: of different declarations create one of them, with the second at write %j',
     async (write) => {
       const store = openMemoryAws();
       const outcomes: string[] = [];
-      const held = heldUpAt(write, async () => outcomes.push(await created(store, THREE(2))));
-      outcomes.push(await created(store.another({ table: held }), MANY(1)));
+      const paused = heldUpAt(write, async () => outcomes.push(await created(store, THREE(2))));
+      outcomes.push(await created(store.another({ table: paused }), MANY(1)));
       expect(outcomes).toEqual(write < 2 ? ['created', 'exists'] : ['in_progress', 'created']);
       await expectWhole(store, write < 2 ? THREE(2) : MANY(1));
     },
   );
 
-  test.each(places.slice(2))('SS1: create nothing when swept at write %j', async (write) => {
+  test.each(writes.slice(2))('SS1: create nothing when swept at write %j', async (write) => {
     const store = openMemoryAws();
-    const held = heldUpAt(write, () => sweep(store));
-    expect(await created(store.another({ table: held }), MANY(1))).toBe('swept');
+    const paused = heldUpAt(write, () => sweep(store));
+    expect(await created(store.another({ table: paused }), MANY(1))).toBe('swept');
     await expectAbsent(store);
     await expectReserved(store, false);
     await sweep(store);
     expect(await created(store, MANY(2))).toBe('created');
   });
 
-  test.each(places)(
+  test.each(writes)(
     "SS1: of a stream with a partition's name at write %j let only one succeed",
     async (write) => {
       const store = openMemoryAws();
       const name = streamName('orders-30');
       let isMade = false;
-      const held = heldUpAt(write, async () => {
+      const paused = heldUpAt(write, async () => {
         isMade = await createStream(store, name);
       });
-      const outcome = await created(store.another({ table: held }), MANY(1));
+      const outcome = await created(store.another({ table: paused }), MANY(1));
       // Once the record exists, the stream is rejected instead.
       expect([isMade, outcome]).toEqual(write < 2 ? [true, 'stream_exists'] : [false, 'created']);
       expect(await streams(store)).toHaveLength(write < 2 ? 1 : 50);
@@ -217,8 +217,8 @@ describe('concurrent creations', () => {
 
 describe('a deletion', () => {
   /** The cleanup task, the state, the partitions and the record. */
-  const places = Array.from({ length: 6 }, (_, write) => write);
-  const steps = places.flatMap((write) =>
+  const writes = Array.from({ length: 6 }, (_, write) => write);
+  const steps = writes.flatMap((write) =>
     (['before', 'after'] as const).map((when) => ({ write, when })),
   );
 

@@ -63,16 +63,16 @@ describe('a reader', () => {
     await retained(api, 0, 30);
     await store(api, 'audit', 4);
     const client = clientOf(api);
-    const asked = { stream: 's', consumer: 'audit', pageBytes: 10 };
+    const options = { stream: 's', consumer: 'audit', pageBytes: 10 };
 
-    expect(await read(client.read(asked))).toEqual(range(4, 30));
-    expect(await read(client.read({ ...asked, consumer: 'c', fromDefault: -3 }))).toEqual(
+    expect(await read(client.read(options))).toEqual(range(4, 30));
+    expect(await read(client.read({ ...options, consumer: 'c', fromDefault: -3 }))).toEqual(
       range(27, 30),
     );
-    expect(await read(client.read({ ...asked, from: 9, track: true }))).toEqual(range(4, 30));
-    expect(await read(client.read({ ...asked, from: 9 }))).toEqual(range(9, 30));
+    expect(await read(client.read({ ...options, from: 9, track: true }))).toEqual(range(4, 30));
+    expect(await read(client.read({ ...options, from: 9 }))).toEqual(range(9, 30));
     expect(await storedOf(api, 'audit')).toBe(4);
-    expect(await read(client.read({ ...asked, commit: 20 }))).toEqual(range(20, 30));
+    expect(await read(client.read({ ...options, commit: 20 }))).toEqual(range(20, 30));
     expect(await storedOf(api, 'audit')).toBe(20);
   });
 

@@ -100,14 +100,14 @@ describe('a follower', () => {
   test('T13: rejects with stream_not_found when the stream is deleted', async ({ api }) => {
     await createStream(api);
     const following = clientOf(api).follow({ stream: 's' });
-    const isTold = expect(following.next()).rejects.toMatchObject({
+    const rejection = expect(following.next()).rejects.toMatchObject({
       code: 'stream_not_found',
       status: 404,
     });
     await settle();
     await api.call(`DELETE ${STREAM}`);
 
-    await isTold;
+    await rejection;
     expect(await following.next()).toEqual({ done: true, value: undefined });
   });
 
@@ -142,13 +142,13 @@ describe('a follower', () => {
     const pass = fetchOf(api);
     const client = clientOf(api, {
       fetch: async (input, init) => {
-        const answer = await pass(input, init);
-        if (isBroken) return answer;
+        const response = await pass(input, init);
+        if (isBroken) return response;
         isBroken = true;
         // Make the second-to-last record's length run past the end of its frame.
-        const bytes = new Uint8Array(await answer.arrayBuffer());
+        const bytes = new Uint8Array(await response.arrayBuffer());
         bytes[bytes.length - 6] = 0x7f;
-        return new Response(bytes, { headers: answer.headers });
+        return new Response(bytes, { headers: response.headers });
       },
     });
     const following = client.follow({ stream: 's' });

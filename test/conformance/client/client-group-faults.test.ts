@@ -22,11 +22,11 @@ function losing(api: Api, isLost: (number: number) => boolean) {
   const pass = fetchOf(api);
   let number = 0;
   const losingFetch: typeof fetch = async (input, init) => {
-    const answer = await pass(input, init);
+    const response = await pass(input, init);
     // Background extensions follow a retry, and are neither counted nor dropped.
-    if (String(input).endsWith('/extend')) return answer;
+    if (String(input).endsWith('/extend')) return response;
     if (isLost(number++)) throw new TypeError('fetch failed');
-    return answer;
+    return response;
   };
   return { fetch: losingFetch, count: () => number };
 }
@@ -64,8 +64,8 @@ describe.each(STORES)('a member that loses responses, in %s', (store) => {
     const usual = await workOver(api, 'usual', () => false);
     expect(usual).toMatchObject({ seen: [0, 1, 2, 3, 4, 5, 4, 6], lost: [], committed: 7 });
 
-    for (const place of range(0, usual.requests)) {
-      const one = await workOver(api, `without-${place}`, (number) => number === place);
+    for (const index of range(0, usual.requests)) {
+      const one = await workOver(api, `without-${index}`, (number) => number === index);
       expect(one).toEqual({ ...usual, requests: usual.requests + 1 });
     }
     const each = await workOver(api, 'without-any-at-first', (number) => number % 2 === 0);

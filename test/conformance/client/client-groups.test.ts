@@ -238,11 +238,11 @@ describe('the claims iterator', () => {
     await publishEach(api, 5);
     const group = groupOf(clientOf(api));
     await group.declare(QUIET);
-    let turns = 0;
+    let iterations = 0;
     for await (const claim of group.claims({ max: 3 })) {
-      if (++turns === 2) break;
-      const refused = claim.nack(claim.messages.slice(0, 1), { delay: 'soon' });
-      await expect(refused).rejects.toMatchObject({ code: 'invalid_request' });
+      if (++iterations === 2) break;
+      const rejected = claim.nack(claim.messages.slice(0, 1), { delay: 'soon' });
+      await expect(rejected).rejects.toMatchObject({ code: 'invalid_request' });
     }
 
     expect(offsets((await group.receive())?.messages ?? [])).toEqual([0]);

@@ -185,9 +185,9 @@ describe('a publisher without a name', () => {
       retry: { ...RETRY, attempts: 3 },
       onRetry: ({ failures }) => retries.push(failures),
     });
-    const refused = client.publisher({ stream: 's' }).publish({ text: 'a' });
+    const rejected = client.publisher({ stream: 's' }).publish({ text: 'a' });
 
-    await expect(refused).rejects.toMatchObject({
+    await expect(rejected).rejects.toMatchObject({
       code: 'connection_failed',
       retryable: true,
       sideEffects: 'none',

@@ -71,19 +71,19 @@ describe('a paging reader', () => {
   test('O16: reports a gap at the position where a trim overtook it', async ({ api }) => {
     await createStream(api);
     await publishEach(api, 10, 10, 10);
-    const told: (number | string)[] = [];
+    const events: (number | string)[] = [];
     const reading = clientOf(api).read({
       stream: 's',
       pageBytes: 5,
-      onGap: ({ missing }) => told.push(`${missing} missing`),
+      onGap: ({ missing }) => events.push(`${missing} missing`),
     });
     // At the trim, one page is being consumed and the next has been prefetched.
     for await (const { offset } of reading) {
-      told.push(offset);
+      events.push(offset);
       if (offset === 0) await trim(api, 25);
     }
 
-    expect(told).toEqual([...range(0, 10), '15 missing', ...range(25, 30)]);
+    expect(events).toEqual([...range(0, 10), '15 missing', ...range(25, 30)]);
   });
 
   test('O15: rejects with stream_recreated when the stream is recreated', async ({ api }) => {
@@ -141,10 +141,10 @@ describe('a paging reader', () => {
     await take(following, 4);
     await following.return();
 
-    const asked = (name: string) => calls.map((call) => call.get(name));
-    expect(asked('from')).toEqual(['first', '2']);
-    expect(asked('on_future')).toEqual(['clamp', 'error']);
-    expect(asked('if_stream_id')).toEqual([null, expect.stringMatching(/^[0-9a-f]{32}$/)]);
+    const parameter = (name: string) => calls.map((call) => call.get(name));
+    expect(parameter('from')).toEqual(['first', '2']);
+    expect(parameter('on_future')).toEqual(['clamp', 'error']);
+    expect(parameter('if_stream_id')).toEqual([null, expect.stringMatching(/^[0-9a-f]{32}$/)]);
   });
 
   test.for<[from: number | string, expected: readonly number[]]>([

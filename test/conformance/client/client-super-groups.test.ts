@@ -7,7 +7,7 @@ import { groupTest, STORES } from '../../support/groups/group-test.ts';
 import { fill, publishKeys } from '../../support/groups/super-group-steps.ts';
 import { declareSuper } from '../../support/super-streams/super-stream-steps.ts';
 
-const placesOf = (messages: readonly DeliveredMessage[]) =>
+const positionsOf = (messages: readonly DeliveredMessage[]) =>
   messages.map(({ partition, offset }) => `${partition}/${offset}`).toSorted();
 
 describe.each(STORES)('a group of a super stream, in %s', (store) => {
@@ -28,7 +28,7 @@ describe.each(STORES)('a group of a super stream, in %s', (store) => {
     await Promise.all(['ada', 'bo'].map((member) => group.work(handler, { member, ...options })));
 
     const all = [0, 1, 2].flatMap((partition) => [0, 1, 2, 3].map((at) => `${partition}/${at}`));
-    expect(placesOf(seen)).toEqual(all);
+    expect(positionsOf(seen)).toEqual(all);
     expect(await group.describe()).toMatchObject({
       lag: { messages: 0 },
       inflight: 0,
@@ -48,7 +48,7 @@ describe.each(STORES)('a group of a super stream, in %s', (store) => {
     };
     const seen = await work(group, { count: 6, handler });
 
-    expect(placesOf(seen)).toEqual(['0/0', '0/1', '1/0', '1/1', '2/0', '2/1']);
+    expect(positionsOf(seen)).toEqual(['0/0', '0/1', '1/0', '1/1', '2/0', '2/1']);
     const dead = await Array.fromAsync(group.deliveries({ status: 'dead' }));
     expect(dead.map(({ partition, offset }) => [partition, offset])).toEqual([
       [0, 0],
@@ -57,6 +57,6 @@ describe.each(STORES)('a group of a super stream, in %s', (store) => {
       [2, 1],
     ]);
     expect(await group.redrive({ reason: 'no' })).toBe(4);
-    expect(placesOf(await work(group, { count: 4 }))).toEqual(['0/0', '0/1', '2/0', '2/1']);
+    expect(positionsOf(await work(group, { count: 4 }))).toEqual(['0/0', '0/1', '2/0', '2/1']);
   });
 });

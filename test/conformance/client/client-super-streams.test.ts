@@ -13,9 +13,9 @@ describe('a client', () => {
     await declareSuper(api, 'o', { partitions: 3 });
     const superStream = clientOf(api).superStream('o');
     const keys = Array.from({ length: 10 }, (_, index) => `hello${index + 1}`);
-    const places: number[] = [];
-    for (const key of keys) places.push((await superStream.partitionOf(key)).partition);
-    expect(places).toEqual([1, 0, 1, 2, 0, 2, 0, 1, 0, 2]);
+    const partitions: number[] = [];
+    for (const key of keys) partitions.push((await superStream.partitionOf(key)).partition);
+    expect(partitions).toEqual([1, 0, 1, 2, 0, 2, 0, 1, 0, 2]);
     expect(await superStream.publish(messages(...keys))).toEqual(
       [4, 3, 3].map((stored, partition) => {
         return { partition, stream: `o-${partition}`, outcome: 'stored', stored, duplicates: 0 };
@@ -82,8 +82,8 @@ describe('a failing partition', () => {
     const api = await openFailing(2);
     const client = clientOf(api, { retry: { attempts: 5, firstMs: 1 } });
     const options = { publisher: 'p', firstId: 1 };
-    const answer = await client.superStream('o').publish(messages('hello1', 'hello4'), options);
-    expect(answer.map(({ partition, outcome }) => [partition, outcome])).toEqual([
+    const result = await client.superStream('o').publish(messages('hello1', 'hello4'), options);
+    expect(result.map(({ partition, outcome }) => [partition, outcome])).toEqual([
       [1, 'duplicate'],
       [2, 'stored'],
     ]);

@@ -57,7 +57,7 @@ describe('a commit', () => {
     async (commit, { api }) => {
       await retained(api, 0, 20);
       await store(api, 'c', 8);
-      const refused = {
+      const rejected = {
         status: 400,
         code: 'invalid_request',
         field: 'commit',
@@ -65,9 +65,9 @@ describe('a commit', () => {
       };
 
       for (const query of [{ commit }, { commit, from: 2 }]) {
-        const answer = told(await read(api, { consumer: 'c', ...query }));
-        expect(answer).toMatchObject(refused);
-        expect(answer).not.toHaveProperty('messages');
+        const response = told(await read(api, { consumer: 'c', ...query }));
+        expect(response).toMatchObject(rejected);
+        expect(response).not.toHaveProperty('messages');
       }
       expect(await storedOf(api, 'c')).toBe(8);
     },
@@ -75,23 +75,25 @@ describe('a commit', () => {
 
   test.for(START_FORMS)(
     'C4 O15: %s for another incarnation stores nothing',
-    async ([, ask], { api }) => {
+    async ([, request], { api }) => {
       await retained(api, 0, 20);
       await store(api, 'c', 8);
 
-      expect(await ask(api, { consumer: 'c', commit: 9, if_stream_id: 'other' })).toMatchObject({
-        status: 409,
-      });
+      expect(await request(api, { consumer: 'c', commit: 9, if_stream_id: 'other' })).toMatchObject(
+        {
+          status: 409,
+        },
+      );
       expect(await storedOf(api, 'c')).toBe(8);
     },
   );
 
   test.for(START_FORMS.filter(([name]) => name !== 'a read by POST'))(
     'C4: %s stores it',
-    async ([, ask], { api }) => {
+    async ([, request], { api }) => {
       await retained(api, 0, 20);
 
-      expect(await ask(api, { consumer: 'c', commit: 7 })).toMatchObject({
+      expect(await request(api, { consumer: 'c', commit: 7 })).toMatchObject({
         resolved: { from: 'stored', offset: 7 },
       });
       expect(await storedOf(api, 'c')).toBe(7);

@@ -108,11 +108,11 @@ test('O10: a read starts at an offset that is stored concurrently with its tail 
   const api = createApi({
     wrapConsumers: (consumers) => ({
       ...consumers,
-      async load(...given) {
+      async load(...args) {
         const meanwhile = publishAndStore;
         publishAndStore = undefined;
         await meanwhile?.();
-        return await consumers.load(...given);
+        return await consumers.load(...args);
       },
     }),
   });
@@ -143,13 +143,13 @@ describe('a failing store', () => {
     const api = createApi({
       wrapConsumers: (consumers) => ({
         ...consumers,
-        async save(...given) {
+        async save(...args) {
           failOnce('save');
-          return await consumers.save(...given);
+          return await consumers.save(...args);
         },
-        async load(...given) {
+        async load(...args) {
           failOnce('load');
-          return await consumers.load(...given);
+          return await consumers.load(...args);
         },
       }),
     });
@@ -168,15 +168,15 @@ describe('a failing store', () => {
       const { api, failNext } = failingApi();
       await createStream(api);
       await publishEach(api, 10);
-      const refused = { status: 503, code: 'unavailable', side_effects: sideEffects };
+      const rejected = { status: 503, code: 'unavailable', side_effects: sideEffects };
 
       failNext('save', sideEffects);
-      expect(await store(api, 'c', 5)).toMatchObject(refused);
+      expect(await store(api, 'c', 5)).toMatchObject(rejected);
       failNext('save', sideEffects);
-      expect(await ack(api, 'c', 5)).toMatchObject(refused);
+      expect(await ack(api, 'c', 5)).toMatchObject(rejected);
       failNext('save', sideEffects);
       const page = told(await read(api, { consumer: 'c', commit: 5 }));
-      expect(page).toMatchObject(refused);
+      expect(page).toMatchObject(rejected);
       expect(page).not.toHaveProperty('messages');
       expect(await storedOf(api, 'c')).toBe('no_stored_offset');
       expect(await ack(api, 'c', 5)).toMatchObject({ status: 200, next: 6 });

@@ -21,31 +21,31 @@ const at = (from: string, offset: number, why: string) => ({
 });
 
 describe('without from', () => {
-  test.for(START_FORMS)('O10: %s starts at the stored offset', async ([, ask], { api }) => {
+  test.for(START_FORMS)('O10: %s starts at the stored offset', async ([, request], { api }) => {
     await retained(api, 0, 10);
     await store(api, 'audit', 3);
     const stored = at('stored', 3, 'stored offset of consumer audit');
 
-    expect(await ask(api, { consumer: 'audit' })).toMatchObject(stored);
-    expect(await ask(api, { consumer: 'audit', from: 'stored' })).toMatchObject(stored);
-    expect(await ask(api, { consumer: 'audit', from_default: 'next' })).toMatchObject(stored);
+    expect(await request(api, { consumer: 'audit' })).toMatchObject(stored);
+    expect(await request(api, { consumer: 'audit', from: 'stored' })).toMatchObject(stored);
+    expect(await request(api, { consumer: 'audit', from_default: 'next' })).toMatchObject(stored);
   });
 
   test.for(START_FORMS)(
     'O10 O11: %s reports that no offset is stored',
-    async ([, ask], { api }) => {
+    async ([, request], { api }) => {
       await retained(api, 0, 5);
 
-      expect(await ask(api, { consumer: 'c' })).toMatchObject(
+      expect(await request(api, { consumer: 'c' })).toMatchObject(
         at('first', 0, 'consumer c has none stored: the default'),
       );
-      expect(await ask(api, { consumer: 'c', from_default: 'next' })).toMatchObject(
+      expect(await request(api, { consumer: 'c', from_default: 'next' })).toMatchObject(
         at('next', 5, 'consumer c has none stored: from_default'),
       );
-      expect(await ask(api, { consumer: 'c', from_default: '-2', from: 'stored' })).toMatchObject(
-        at('-2', 3, 'consumer c has none stored: from_default'),
-      );
-      expect(await ask(api, {})).toMatchObject(at('first', 0, 'the default'));
+      expect(
+        await request(api, { consumer: 'c', from_default: '-2', from: 'stored' }),
+      ).toMatchObject(at('-2', 3, 'consumer c has none stored: from_default'));
+      expect(await request(api, {})).toMatchObject(at('first', 0, 'the default'));
     },
   );
 
@@ -54,11 +54,11 @@ describe('without from', () => {
   }) => {
     await retained(api, 0, 5);
     await store(api, 'ä語"', 2);
-    const answer = await read(api, { consumer: 'ä語"' });
+    const response = await read(api, { consumer: 'ä語"' });
     const resolved = { from: 'stored', offset: 2, why: 'stored offset of consumer ä語"' };
 
-    expect(answer.json()).toMatchObject({ resolved });
-    expect(JSON.parse(answer.headers.get('varve-resolved') ?? '')).toEqual(resolved);
+    expect(response.json()).toMatchObject({ resolved });
+    expect(JSON.parse(response.headers.get('varve-resolved') ?? '')).toEqual(resolved);
   });
 
   test('O3 O10: a reader resumes from next, and without it starts at the default', async ({
@@ -98,10 +98,10 @@ describe('without from', () => {
     ['from_default', 'next'],
   ] as const)('C4: %s=%s requires a consumer', async ([name, value], { api }) => {
     await retained(api, 0, 5);
-    const refused = { status: 400, code: 'invalid_request', field: name };
+    const rejected = { status: 400, code: 'invalid_request', field: name };
 
-    expect(told(await read(api, { [name]: value }))).toMatchObject(refused);
-    expect(await resolve(api, { [name]: value })).toMatchObject(refused);
+    expect(told(await read(api, { [name]: value }))).toMatchObject(rejected);
+    expect(await resolve(api, { [name]: value })).toMatchObject(rejected);
   });
 });
 
@@ -114,14 +114,14 @@ describe('a stored offset below first', () => {
 
   test.for(START_FORMS)(
     'O5 O10 T9: %s starts at first and reports the gap',
-    async ([, ask], { api }) => {
+    async ([, request], { api }) => {
       await retained(api, 0, 901);
       await store(api, 'c', 0);
       await trim(api, 501);
       const stored = at('stored', 501, 'stored offset of consumer c');
 
-      expect(await ask(api, { consumer: 'c' })).toMatchObject({ ...stored, gap: gap(0) });
-      expect(await ask(api, { consumer: 'c', on_gap: 'error' })).toMatchObject({
+      expect(await request(api, { consumer: 'c' })).toMatchObject({ ...stored, gap: gap(0) });
+      expect(await request(api, { consumer: 'c', on_gap: 'error' })).toMatchObject({
         status: 410,
         code: 'offset_trimmed',
         first_available: 501,
@@ -159,11 +159,11 @@ describe('a stored offset below first', () => {
     api,
   }) => {
     await retained(api, 501, 901);
-    const asked = { consumer: 'c', commit: 100, on_gap: 'error' };
+    const query = { consumer: 'c', commit: 100, on_gap: 'error' };
 
-    expect(told(await read(api, asked))).toMatchObject({ status: 410, side_effects: 'possible' });
+    expect(told(await read(api, query))).toMatchObject({ status: 410, side_effects: 'possible' });
     expect(await storedOf(api, 'c')).toBe(100);
-    expect(told(await read(api, { ...asked, from: 0, commit: 600 }))).toMatchObject({
+    expect(told(await read(api, { ...query, from: 0, commit: 600 }))).toMatchObject({
       status: 410,
       side_effects: 'none',
     });
@@ -174,38 +174,41 @@ describe('a stored offset below first', () => {
 describe('with from', () => {
   test('C5: with track, from applies only until an offset is stored', async ({ api }) => {
     await retained(api, 0, 10);
-    const ask = async () =>
+    const request = async () =>
       (await readPage(api, { consumer: 'c', from: -5, track: 'true', limit: 1 })).resolved;
 
-    expect(await ask()).toEqual({
+    expect(await request()).toEqual({
       from: '-5',
       offset: 5,
       why: 'consumer c has none stored: 5 before the end',
     });
     await ack(api, 'c', 5);
     await publishEach(api, 5);
-    expect(await ask()).toEqual({
+    expect(await request()).toEqual({
       from: 'stored',
       offset: 6,
       why: 'stored offset of consumer c',
     });
   });
 
-  test.for(START_FORMS)('C5: %s leaves the stored offset unchanged', async ([, ask], { api }) => {
-    await retained(api, 0, 5);
-    await store(api, 'c', 1);
+  test.for(START_FORMS)(
+    'C5: %s leaves the stored offset unchanged',
+    async ([, request], { api }) => {
+      await retained(api, 0, 5);
+      await store(api, 'c', 1);
 
-    expect(await ask(api, { consumer: 'c', from: '0' })).toMatchObject(
-      at('0', 0, 'the offset asked for'),
-    );
-    expect(await storedOf(api, 'c')).toBe(1);
-    expect(told(await read(api, { consumer: 'c', from: 0, track: 'true' }))).toMatchObject({
-      resolved: { offset: 1 },
-    });
-    expect(told(await read(api, { consumer: 'c', from: 0, track: 'false' }))).toMatchObject({
-      resolved: { offset: 0 },
-    });
-  });
+      expect(await request(api, { consumer: 'c', from: '0' })).toMatchObject(
+        at('0', 0, 'the offset asked for'),
+      );
+      expect(await storedOf(api, 'c')).toBe(1);
+      expect(told(await read(api, { consumer: 'c', from: 0, track: 'true' }))).toMatchObject({
+        resolved: { offset: 1 },
+      });
+      expect(told(await read(api, { consumer: 'c', from: 0, track: 'false' }))).toMatchObject({
+        resolved: { offset: 0 },
+      });
+    },
+  );
 
   test('C5: an amq.ctag- consumer can read but cannot commit', async ({ api }) => {
     await retained(api, 0, 10);
@@ -219,9 +222,9 @@ describe('with from', () => {
 
     expect(seen).toEqual(range(2, 10));
     expect([await storedOf(api, name), await listed(api)]).toEqual(['no_stored_offset', []]);
-    const refused = told(await read(api, { consumer: name, commit: 3 }));
-    expect(refused).toMatchObject({ status: 400, code: 'invalid_request', field: 'commit' });
-    expect(refused).not.toHaveProperty('messages');
+    const rejected = told(await read(api, { consumer: name, commit: 3 }));
+    expect(rejected).toMatchObject({ status: 400, code: 'invalid_request', field: 'commit' });
+    expect(rejected).not.toHaveProperty('messages');
     expect(told(await read(api, { consumer: 'amq.x' }))).toMatchObject({
       status: 400,
       code: 'invalid_name',
@@ -233,10 +236,10 @@ test("LR6: a consumer's read is never cacheable", async ({ api }) => {
   await createStream(api, { segment_max_bytes: 10 });
   await publishEach(api, 10, 10, 5);
   for (const consumer of [{ consumer: 'c' }, { consumer: 'c', commit: 0 }]) {
-    const answer = await read(api, { from: 0, limit: 5, ...consumer });
+    const response = await read(api, { from: 0, limit: 5, ...consumer });
 
-    expect(answer.headers.get('cache-control')).toBe('no-store');
-    expect(answer.headers.has('etag')).toBe(false);
-    expect(answer.json()).toMatchObject({ first: 0, tail: 25 });
+    expect(response.headers.get('cache-control')).toBe('no-store');
+    expect(response.headers.has('etag')).toBe(false);
+    expect(response.json()).toMatchObject({ first: 0, tail: 25 });
   }
 });

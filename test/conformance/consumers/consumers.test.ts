@@ -38,9 +38,9 @@ describe('a stored offset', () => {
   test('C1: is the highest of acknowledgements in any order', async ({ api }) => {
     await retained(api, 0, 101);
     const inDisorder = numbered(101).map((_, index) => (index * 37) % 101);
-    const answers = await Promise.all(inDisorder.map((through) => ack(api, 'c', through)));
+    const responses = await Promise.all(inDisorder.map((through) => ack(api, 'c', through)));
 
-    expect(answers.filter(({ status }) => status !== 200)).toEqual([]);
+    expect(responses.filter(({ status }) => status !== 200)).toEqual([]);
     expect(await ack(api, 'c', 0)).toMatchObject({ status: 200, next: 101 });
 
     expect(await storedOf(api, 'c')).toBe(101);
@@ -164,10 +164,10 @@ describe('no offset is stored', () => {
 
   test('C5: for an amq.ctag- name', async ({ api }) => {
     await retained(api, 0, 10);
-    const refused = { status: 400, code: 'invalid_name', field: 'consumer', side_effects: 'none' };
+    const rejected = { status: 400, code: 'invalid_name', field: 'consumer', side_effects: 'none' };
 
-    expect(await store(api, 'amq.ctag-x', 3)).toMatchObject(refused);
-    expect(await ack(api, 'amq.ctag-x', 3)).toMatchObject(refused);
+    expect(await store(api, 'amq.ctag-x', 3)).toMatchObject(rejected);
+    expect(await ack(api, 'amq.ctag-x', 3)).toMatchObject(rejected);
     expect(await storedOf(api, 'amq.ctag-x')).toBe('no_stored_offset');
     expect(told(await api.call(`DELETE ${consumerPath('amq.ctag-x')}`))).toMatchObject({
       status: 404,
@@ -196,13 +196,13 @@ describe('consumer names', () => {
     'C7 P9: %j is invalid',
     async (name, { api }) => {
       await retained(api, 0, 10);
-      const refused = { status: 400, code: 'invalid_name', field: 'consumer' };
+      const rejected = { status: 400, code: 'invalid_name', field: 'consumer' };
 
-      expect(await store(api, name, 3)).toMatchObject(refused);
-      expect(await show(api, name)).toMatchObject(refused);
-      expect(told(await api.call(`DELETE ${consumerPath(name)}`))).toMatchObject(refused);
+      expect(await store(api, name, 3)).toMatchObject(rejected);
+      expect(await show(api, name)).toMatchObject(rejected);
+      expect(told(await api.call(`DELETE ${consumerPath(name)}`))).toMatchObject(rejected);
       const query = `consumer=${encodeURIComponent(name)}`;
-      expect(told(await api.call(`GET ${STREAM}/messages?${query}`))).toMatchObject(refused);
+      expect(told(await api.call(`GET ${STREAM}/messages?${query}`))).toMatchObject(rejected);
       expect(await listed(api)).toEqual([]);
     },
   );
@@ -296,9 +296,9 @@ describe('a consumer', () => {
   test.for(['PUT', 'GET', 'DELETE'])(
     'P11: %s reports a missing stream before an invalid name',
     async (method, { api }) => {
-      const answer = await api.call(`${method} ${consumerPath('amq.x')}`);
+      const response = await api.call(`${method} ${consumerPath('amq.x')}`);
 
-      expect(told(answer)).toMatchObject({ status: 404, code: 'stream_not_found' });
+      expect(told(response)).toMatchObject({ status: 404, code: 'stream_not_found' });
     },
   );
 });

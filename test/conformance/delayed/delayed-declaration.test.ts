@@ -52,19 +52,19 @@ describe('declaring a delayed exchange', () => {
   test('L9: accepts the longest name, and does not expose its internal store', async ({ api }) => {
     const name = 'x'.repeat(255);
     expect(await declareExchange(api, name, HOLDING)).toMatchObject({ status: 201 });
-    const held = heldIn(await send(api, name, { headers: { 'x-delay': 5 } }));
-    expect(held).toHaveLength(1);
-    for (const place of ['amq.delayed-x', 'amq.delayed.x']) {
-      const refused = { status: 403, code: 'internal_exchange' };
-      expect(told(await send(api, place, {}))).toMatchObject(refused);
-      expect(told(await api.call(`GET /v1/exchanges/${place}`))).toMatchObject(refused);
-      expect(await bind(api, [place, 's'])).toMatchObject(refused);
-      const bound = await bind(api, [name, place], { type: 'exchange' });
+    const delayed = heldIn(await send(api, name, { headers: { 'x-delay': 5 } }));
+    expect(delayed).toHaveLength(1);
+    for (const internalName of ['amq.delayed-x', 'amq.delayed.x']) {
+      const rejected = { status: 403, code: 'internal_exchange' };
+      expect(told(await send(api, internalName, {}))).toMatchObject(rejected);
+      expect(told(await api.call(`GET /v1/exchanges/${internalName}`))).toMatchObject(rejected);
+      expect(await bind(api, [internalName, 's'])).toMatchObject(rejected);
+      const bound = await bind(api, [name, internalName], { type: 'exchange' });
       expect(bound).toMatchObject({ status: 400, code: 'invalid_name' });
       for (const line of ['GET', 'PUT', 'DELETE']) {
-        expect((await api.call(`${line} /v1/streams/${place}`)).status).toBe(400);
+        expect((await api.call(`${line} /v1/streams/${internalName}`)).status).toBe(400);
       }
-      expect((await api.call(`GET /v1/streams/${place}/messages`)).status).toBe(400);
+      expect((await api.call(`GET /v1/streams/${internalName}/messages`)).status).toBe(400);
     }
     expect((await api.call('GET /v1/streams')).json()).toMatchObject({ items: [] });
   });

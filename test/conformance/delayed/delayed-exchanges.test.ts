@@ -30,8 +30,8 @@ describe('publishing to a delayed exchange', () => {
     [315_360_000_000, 315_360_000_000],
   ])('L3: x-delay %j delays by %i ms', async ([value, ms], { api }) => {
     await declareExchange(api, 'e', HOLDING);
-    const answer = await send(api, 'e', { headers: { 'x-delay': value } });
-    expect(heldIn(answer)).toMatchObject([{ index: 0, due: START_MS + Number(ms) }]);
+    const response = await send(api, 'e', { headers: { 'x-delay': value } });
+    expect(heldIn(response)).toMatchObject([{ index: 0, due: START_MS + Number(ms) }]);
   });
 
   test.for([undefined, 0, -5, '0'])('L3: x-delay %j routes immediately', async (value, { api }) => {
@@ -39,9 +39,9 @@ describe('publishing to a delayed exchange', () => {
     await declareExchange(api, 'e', HOLDING);
     await bind(api, ['e', 'q']);
     const headers = value === undefined ? { a: 1 } : { 'x-delay': value };
-    const answer = await send(api, 'e', { headers });
-    expect(outcomesOf(answer)).toMatchObject({ outcomes: { q: 'stored' } });
-    expect(heldIn(answer)).toEqual([]);
+    const response = await send(api, 'e', { headers });
+    expect(outcomesOf(response)).toMatchObject({ outcomes: { q: 'stored' } });
+    expect(heldIn(response)).toEqual([]);
     expect(await messagesIn(api, 'q')).toMatchObject([{ headers }]);
   });
 
@@ -76,16 +76,16 @@ describe('publishing to a delayed exchange', () => {
 
   test('L3: the error for an excessive delay states the maximum', async ({ api }) => {
     await declareExchange(api, 'e', HOLDING);
-    const answer = await send(api, 'e', { headers: { 'x-delay': 315_360_000_001 } });
-    expect(answer.text).toContain('315360000000');
+    const response = await send(api, 'e', { headers: { 'x-delay': 315_360_000_001 } });
+    expect(response.text).toContain('315360000000');
   });
 
   test('L2: accepts a delay field, but not together with x-delay', async ({ api }) => {
     await declareExchange(api, 'e', HOLDING);
     expect(heldIn(await send(api, 'e', { delay_ms: 7 }))).toMatchObject([{ due: START_MS + 7 }]);
     const header = { headers: { 'x-delay': 1_000 } };
-    for (const member of [{ delay_ms: 1_000 }, { deliver_at: START_MS + 1_000 }]) {
-      const both = await send(api, 'e', { ...header, ...member });
+    for (const fields of [{ delay_ms: 1_000 }, { deliver_at: START_MS + 1_000 }]) {
+      const both = await send(api, 'e', { ...header, ...fields });
       expect(told(both)).toMatchObject({ status: 400, field: 'messages[0].headers.x-delay' });
     }
     expect(await listHeld(api)).toHaveLength(1);
@@ -102,8 +102,8 @@ describe('publishing to a delayed exchange', () => {
       { headers: { 'x-delay': 5_000 } },
       { headers: { 'x-delay': 'abc' } },
     ]);
-    const refused = await send(api, 'e', { delay_ms: 5 });
-    expect(told(refused)).toMatchObject({ status: 400, field: 'messages[0].delay_ms' });
+    const rejected = await send(api, 'e', { delay_ms: 5 });
+    expect(told(rejected)).toMatchObject({ status: 400, field: 'messages[0].delay_ms' });
     const unnamed = await send(api, 'amq.default', { routing_key: 'q', delay_ms: 5 });
     expect(told(unnamed)).toMatchObject({ status: 400, field: 'messages[0].delay_ms' });
     expect(await countsIn(api, 'q')).toEqual([2]);
@@ -113,10 +113,10 @@ describe('publishing to a delayed exchange', () => {
     api,
   }) => {
     await declareExchange(api, 'e', HOLDING);
-    const answer = await send(api, 'e', {
+    const response = await send(api, 'e', {
       messages: [{ text: 'now' }, { text: 'late', delay_ms: 1_000 }],
     });
-    expect(told(answer)).toEqual({
+    expect(told(response)).toEqual({
       status: 200,
       routed: true,
       destinations: [
@@ -139,8 +139,8 @@ describe('publishing to a delayed exchange', () => {
     await bind(api, ['e', 'q']);
     const late = Array.from({ length: 99 }, () => ({ text: 'm', delay_ms: 1_000 }));
     const now = Array.from({ length: 400 }, () => ({ text: 'm' }));
-    const answer = await send(api, 'e', { messages: [...now, ...late] });
-    expect(heldIn(answer).map(({ index }) => index)).toEqual(late.map((_, at) => 400 + at));
+    const response = await send(api, 'e', { messages: [...now, ...late] });
+    expect(heldIn(response).map(({ index }) => index)).toEqual(late.map((_, at) => 400 + at));
     expect(await countsIn(api, 'q')).toEqual([400]);
     expect(heldIn(await send(api, 'e', { messages: [...late, ...late, ...now] }))).toHaveLength(
       198,
@@ -203,8 +203,8 @@ describe('releasing from a delayed exchange', () => {
     await bind(api, ['first', 'second'], { type: 'exchange' });
     await bind(api, ['second', 'third'], { type: 'exchange' });
     await bind(api, ['third', 'q']);
-    const answer = await send(api, 'first', { headers: { 'x-delay': 1_000 } });
-    expect(told(answer)).toMatchObject({
+    const response = await send(api, 'first', { headers: { 'x-delay': 1_000 } });
+    expect(told(response)).toMatchObject({
       routed: true,
       destinations: [{ exchange: 'second', outcome: 'held' }],
       held: [{ index: 0 }],

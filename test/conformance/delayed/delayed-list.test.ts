@@ -18,13 +18,13 @@ describe('/v1/delayed', () => {
     await createStream(api);
     await api.call('PUT /v1/streams/t');
     const waiting = (...ms: readonly number[]) => ms.map((delay_ms) => ({ text: 'abc', delay_ms }));
-    const held = heldIn(await publish(api, waiting(3_000, 1_000)));
+    const delayed = heldIn(await publish(api, waiting(3_000, 1_000)));
     await api.call('POST /v1/streams/t/messages', { body: { messages: waiting(2_000) } });
 
     const all = await listHeld(api);
     expect(all.map(({ due }) => due - START_MS)).toEqual([1_000, 2_000, 3_000]);
     expect(all[0]).toEqual({
-      id: held[1]?.id,
+      id: delayed[1]?.id,
       due: START_MS + 1_000,
       held_at: START_MS,
       stream: 's',
@@ -42,10 +42,10 @@ describe('/v1/delayed', () => {
   test('L10: returns a single entry with its message', async ({ api }) => {
     await createStream(api);
     const late = { json: { magnitude: 5.1 }, key: 'ak', headers: { BCC: ['x'], a: 1 } };
-    const [held] = heldIn(await publish(api, [{ ...late, delay_ms: 1_000 }]));
-    const shown = await api.call(`GET /v1/delayed/${held?.id}`);
+    const [delayed] = heldIn(await publish(api, [{ ...late, delay_ms: 1_000 }]));
+    const shown = await api.call(`GET /v1/delayed/${delayed?.id}`);
     expect(shown.json()).toMatchObject({
-      id: held?.id,
+      id: delayed?.id,
       stream: 's',
       message: {
         json: { magnitude: 5.1 },

@@ -19,15 +19,15 @@ const test = inProcess('its hand on the clock');
 describe('publishing a delayed message', () => {
   test('L2: accepts delay_ms and deliver_at', async ({ api }) => {
     await createStream(api);
-    const answer = await publish(api, [
+    const response = await publish(api, [
       { text: 'now' },
       { text: 'after', delay_ms: 1_000 },
       { text: 'at ms', deliver_at: START_MS + 3_000 },
       { text: 'at', deliver_at: '2026-11-29T10:00:02Z' },
     ]);
 
-    expect(told(answer)).toMatchObject({ status: 200, start: 0, end: 1, stored: 1 });
-    expect(heldIn(answer).map(({ index, due }) => [index, due - START_MS])).toEqual([
+    expect(told(response)).toMatchObject({ status: 200, start: 0, end: 1, stored: 1 });
+    expect(heldIn(response).map(({ index, due }) => [index, due - START_MS])).toEqual([
       [1, 1_000],
       [2, 3_000],
       [3, 2_000],
@@ -43,8 +43,8 @@ describe('publishing a delayed message', () => {
 
   test('L2 L3: stores nothing yet when every message is delayed', async ({ api }) => {
     await createStream(api);
-    const answer = await publish(api, [{ text: 'a', delay_ms: 5_000 }]);
-    expect(told(answer)).toMatchObject({
+    const response = await publish(api, [{ text: 'a', delay_ms: 5_000 }]);
+    expect(told(response)).toMatchObject({
       start: null,
       end: null,
       tail: 0,
@@ -52,7 +52,7 @@ describe('publishing a delayed message', () => {
       duplicates: 0,
       timestamp: null,
     });
-    expect(heldIn(answer)).toHaveLength(1);
+    expect(heldIn(response)).toHaveLength(1);
     expect(await nextOffset(api)).toBe(0);
   });
 
@@ -62,10 +62,10 @@ describe('publishing a delayed message', () => {
     { deliver_at: START_MS },
     { deliver_at: START_MS - 1 },
     { deliver_at: '2025-01-01T00:00:00Z' },
-  ])('L3: stores immediately with %j', async (member, { api }) => {
+  ])('L3: stores immediately with %j', async (fields, { api }) => {
     await createStream(api);
-    const answer = await publish(api, [{ text: 'a', ...member }]);
-    expect(told(answer)).toMatchObject({ stored: 1, held: [] });
+    const response = await publish(api, [{ text: 'a', ...fields }]);
+    expect(told(response)).toMatchObject({ stored: 1, held: [] });
     expect(await readMessages(api)).toEqual([{ offset: 0, timestamp: START_MS, text: 'a' }]);
   });
 
@@ -126,8 +126,8 @@ describe('publishing a delayed message', () => {
 
   test('L3: rejects expected_offset, because the offset is not known yet', async ({ api }) => {
     await createStream(api);
-    const answer = await publish(api, [{ text: 'a', delay_ms: 5 }], { expected_offset: 0 });
-    expect(told(answer)).toMatchObject({ status: 400, field: 'expected_offset' });
+    const response = await publish(api, [{ text: 'a', delay_ms: 5 }], { expected_offset: 0 });
+    expect(told(response)).toMatchObject({ status: 400, field: 'expected_offset' });
     expect(await listHeld(api)).toEqual([]);
     const atOnce = await publish(api, [{ text: 'a', delay_ms: 0 }], { expected_offset: 0 });
     expect(told(atOnce)).toMatchObject({ status: 200, stored: 1 });
@@ -136,9 +136,9 @@ describe('publishing a delayed message', () => {
   test('L13: accepts 99 delayed messages together with immediate ones', async ({ api }) => {
     await createStream(api);
     const late = numbered(99, 1_000).map((message) => ({ ...message, delay_ms: 1_000 }));
-    const answer = await publish(api, [...late, ...numbered(400)]);
-    expect(told(answer)).toMatchObject({ status: 200, stored: 400 });
-    expect(heldIn(answer).map(({ index }) => index)).toEqual(late.keys().toArray());
+    const response = await publish(api, [...late, ...numbered(400)]);
+    expect(told(response)).toMatchObject({ status: 200, stored: 400 });
+    expect(heldIn(response).map(({ index }) => index)).toEqual(late.keys().toArray());
 
     expect(await nextOffset(api)).toBe(400);
     const enough = await publish(api, [...late, { text: 'x', delay_ms: 0 }]);
@@ -154,18 +154,18 @@ describe('publishing a delayed message', () => {
           text: `${at}`,
           delay_ms: 1_000 + (9_999 - at) * 31_000_007,
         }));
-        const held = heldIn(await publish(api, late)).toReversed();
+        const delayed = heldIn(await publish(api, late)).toReversed();
         const [single] = heldIn(await publish(api, [{ text: 'single', delay_ms: 2_000 }]));
 
-        expect((await api.call(`GET /v1/delayed/${held[5_000].id}`)).text).toContain('"4999"');
+        expect((await api.call(`GET /v1/delayed/${delayed[5_000].id}`)).text).toContain('"4999"');
         for (const status of [204, 404])
-          expect((await api.call(`DELETE /v1/delayed/${held[1].id}`)).status).toBe(status);
+          expect((await api.call(`DELETE /v1/delayed/${delayed[1].id}`)).status).toBe(status);
         expect(told(await api.call('GET /v1/delayed?count=true&limit=3'))).toMatchObject({
           count: 10_000,
-          items: [held[0], single, held[2]].map(({ id }) => ({ id })),
+          items: [delayed[0], single, delayed[2]].map(({ id }) => ({ id })),
         });
-        expect(await listHeld(api, `?limit=1&start_after=${held[7].id}`)).toMatchObject([
-          { id: held[8].id },
+        expect(await listHeld(api, `?limit=1&start_after=${delayed[7].id}`)).toMatchObject([
+          { id: delayed[8].id },
         ]);
         await passMs(api, 70_000_000);
         expect(
@@ -198,16 +198,17 @@ describe('publishing a delayed message', () => {
       });
     const after = '?delay_ms=1000';
     const event = { 'ce-specversion': '1.0', 'ce-id': '1', 'ce-source': '/a', 'ce-type': 't' };
-    const answers = [
+    const responses = [
       await post(after, 'raw', 'text/plain'),
       await post(`?deliver_at=${START_MS + 1_000}`, 'raw at', 'text/plain'),
       await post('', '{"text":"line","delay_ms":1000}\n', 'application/vnd.varve.messages+ndjson'),
       await api.call(`POST ${STREAM}/messages${after}`, { body: 'event', headers: event }),
     ];
-    for (const answer of answers) expect(heldIn(answer)).toMatchObject([{ due: START_MS + 1_000 }]);
+    for (const response of responses)
+      expect(heldIn(response)).toMatchObject([{ due: START_MS + 1_000 }]);
     const body = '{"a":1}\n';
-    const refused = await post(after, body, 'application/vnd.varve.messages+ndjson');
-    expect(told(refused)).toMatchObject({ status: 400, field: 'delay_ms' });
+    const rejected = await post(after, body, 'application/vnd.varve.messages+ndjson');
+    expect(told(rejected)).toMatchObject({ status: 400, field: 'delay_ms' });
     const both = await post(`${after}&deliver_at=2027-01-01T00:00:00Z`, 'x', 'text/plain');
     expect(told(both)).toMatchObject({ status: 400, field: 'delay_ms' });
     await passMs(api, 1_000);

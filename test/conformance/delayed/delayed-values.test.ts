@@ -55,8 +55,8 @@ test.for([
       delay_ms: 100,
       ...(at < values && { headers: { 'x-deduplication-header': `${at}` } }),
     }));
-    const answer = await send(api, 'e', { messages });
-    expect(answer).toMatchObject({ status });
+    const response = await send(api, 'e', { messages });
+    expect(response).toMatchObject({ status });
     await passMs(api, 100);
     expect(await countsIn(api, 'q')).toEqual([status === 200 ? count : 0]);
   },
@@ -80,8 +80,8 @@ describe('a deduplication value', () => {
 
   test('L3 M8: stays recorded when its message is cancelled', async ({ api }) => {
     await prepare(api);
-    const [held] = heldIn(await sendA(api, 3_600_000));
-    expect((await api.call(`DELETE /v1/delayed/${held?.id}`)).status).toBe(204);
+    const [delayed] = heldIn(await sendA(api, 3_600_000));
+    expect((await api.call(`DELETE /v1/delayed/${delayed?.id}`)).status).toBe(204);
     expect(told(await sendA(api, 3_600_000))).toMatchObject(duplicate);
     expect(await listHeld(api)).toEqual([]);
     await passMs(api, 3_600_000);

@@ -47,10 +47,10 @@ describe('binding identity', () => {
     const body =
       '{"destination_type":"stream","destination":"q","arguments":{"a":1.50,"b":12345678901234567890.5}}';
     const headers = { 'content-type': 'application/json' };
-    const answer = await api.call('POST /v1/exchanges/e/bindings', { body, headers });
-    expect(answer.status).toBe(201);
+    const response = await api.call('POST /v1/exchanges/e/bindings', { body, headers });
+    expect(response.status).toBe(201);
     const listed = await api.call('GET /v1/exchanges/e/bindings');
-    for (const { text } of [answer, listed]) {
+    for (const { text } of [response, listed]) {
       expect(text).toContain('"arguments":{"a":1.50,"b":12345678901234567890.5}');
     }
     const message = '{"messages":[{"text":"m","headers":{"b":12345678901234567890.5,"a":1.50}}]}';
@@ -157,8 +157,8 @@ describe('a binding is rejected for', () => {
   ] as const)('X6: the invalid body %j', async ([body, field], { api }) => {
     await declareStreams(api, 'q');
     await declareExchange(api, 'e', { type: 'direct' });
-    const answer = await api.call(`POST ${exchangePath('e')}/bindings`, { body });
-    expect(told(answer)).toMatchObject({ status: 400, code: 'invalid_request', field });
+    const response = await api.call(`POST ${exchangePath('e')}/bindings`, { body });
+    expect(told(response)).toMatchObject({ status: 400, code: 'invalid_request', field });
   });
 });
 

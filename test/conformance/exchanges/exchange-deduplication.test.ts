@@ -59,10 +59,12 @@ async function outcomesOf(api: LocalApi, message: object) {
 }
 
 async function publish(api: LocalApi, ...ids: readonly unknown[]) {
-  const answer = told(await send(api, 'e', valued(...ids)));
-  const destinations = answer['destinations'] as { stream: string; outcome: string }[] | undefined;
+  const response = told(await send(api, 'e', valued(...ids)));
+  const destinations = response['destinations'] as
+    | { stream: string; outcome: string }[]
+    | undefined;
   const outcomes = destinations?.map(({ stream, outcome }) => [stream, outcome]);
-  return { ...answer, outcomes: outcomes && Object.fromEntries(outcomes) };
+  return { ...response, outcomes: outcomes && Object.fromEntries(outcomes) };
 }
 
 /** The embedded store commits all destinations in one transaction, so none can fail separately. */
@@ -116,8 +118,8 @@ describe('a deduplicating exchange with a failing destination', () => {
       const wrap = (log: LogStore): LogStore => ({
         ...log,
         commit: async (appends) => {
-          const isHeld = appends.some(({ heldFor }) => heldFor !== undefined);
-          if (isBroken && isHeld === (what === 'the delayed exchange')) throw failure();
+          const isDelayed = appends.some(({ heldFor }) => heldFor !== undefined);
+          if (isBroken && isDelayed === (what === 'the delayed exchange')) throw failure();
           return await log.commit(appends);
         },
       });
@@ -204,8 +206,8 @@ describe.each(STORES)('a deduplicating exchange, in %s', (store) => {
   test('M5: stores one message per destination for concurrent requests with the same value', async () => {
     const api = openBroken(new Set(), store);
     await fanout(api, 'q', 's');
-    const answers = await Promise.all(Array.from({ length: 12 }, () => publish(api, 'A', 'B')));
-    expect(answers.every((answer) => 'routed' in answer && answer['routed'])).toBe(true);
+    const responses = await Promise.all(Array.from({ length: 12 }, () => publish(api, 'A', 'B')));
+    expect(responses.every((response) => 'routed' in response && response['routed'])).toBe(true);
     expect(await countsIn(api, 'q', 's')).toEqual([2, 2]);
   });
 

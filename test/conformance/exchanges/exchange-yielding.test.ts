@@ -8,15 +8,15 @@ const test = inProcess('its hand on the clock');
 
 test('X2: routing yields to other requests every 10 ms', async ({ api }) => {
   await fanout(api, 'q');
-  let [elapsedMs, turns] = [0, 0];
+  let [elapsedMs, yields] = [0, 0];
   // Each clock read advances by 4 ms, so every third message ends a time slice.
   Object.assign(api.components.clock, { elapsedMs: () => (elapsedMs += 4) });
   Object.assign(api.http.turns.pages, {
     take: async () => {
-      turns++;
+      yields++;
     },
   });
-  const answer = told(await send(api, 'e', { messages: numbered(30) }));
-  expect(answer).toMatchObject({ routed: true, destinations: [{ stored: 30 }] });
-  expect(turns).toBe(10);
+  const response = told(await send(api, 'e', { messages: numbered(30) }));
+  expect(response).toMatchObject({ routed: true, destinations: [{ stored: 30 }] });
+  expect(yields).toBe(10);
 });

@@ -18,7 +18,7 @@ import { told } from '../../support/publish/publish-steps.ts';
 describe('declaring an exchange', () => {
   test('X10: returns the exchange as it was declared, and is idempotent', async ({ api }) => {
     const body = { type: 'headers', alternate_exchange: 'ae', arguments: { 'x-match': 'any' } };
-    const members = {
+    const fields = {
       name: 'e/1',
       type: 'headers',
       delayed: false,
@@ -33,10 +33,10 @@ describe('declaring an exchange', () => {
     };
     const first = await declareExchange(api, 'e/1', body);
     expect(first).toEqual({
-      ...members,
+      ...fields,
       status: 201,
       effective_settings: {
-        alternate_exchange: { value: members.alternate_exchange, source: 'argument' },
+        alternate_exchange: { value: fields.alternate_exchange, source: 'argument' },
         delayed: { value: false, source: 'default' },
       },
     });
@@ -115,8 +115,8 @@ describe('the default exchange', () => {
   });
 
   test('X5: leaves a message for a missing stream unrouted', async ({ api }) => {
-    const answer = await send(api, 'amq.default', { routing_key: 'q' });
-    expect(told(answer)).toEqual({
+    const response = await send(api, 'amq.default', { routing_key: 'q' });
+    expect(told(response)).toEqual({
       status: 200,
       routed: false,
       destinations: [],
@@ -131,12 +131,12 @@ describe('the default exchange', () => {
     await declareExchange(api, 'e', { type: 'fanout' });
     const path = exchangePath('amq.default');
     expect(told(await api.call(`GET ${path}`))).toMatchObject({ status: 200, type: 'direct' });
-    const refused = { status: 403, code: 'forbidden' };
-    expect(await declareExchange(api, 'amq.default', { type: 'direct' })).toMatchObject(refused);
-    expect(await bind(api, ['amq.default', 'q'])).toMatchObject(refused);
-    expect(await bind(api, ['e', 'amq.default'], { type: 'exchange' })).toMatchObject(refused);
-    expect(told(await api.call(`DELETE ${path}/bindings/stream/q/q`))).toMatchObject(refused);
-    expect(told(await api.call(`DELETE ${path}`))).toMatchObject(refused);
+    const rejected = { status: 403, code: 'forbidden' };
+    expect(await declareExchange(api, 'amq.default', { type: 'direct' })).toMatchObject(rejected);
+    expect(await bind(api, ['amq.default', 'q'])).toMatchObject(rejected);
+    expect(await bind(api, ['e', 'amq.default'], { type: 'exchange' })).toMatchObject(rejected);
+    expect(told(await api.call(`DELETE ${path}/bindings/stream/q/q`))).toMatchObject(rejected);
+    expect(told(await api.call(`DELETE ${path}`))).toMatchObject(rejected);
   });
 });
 

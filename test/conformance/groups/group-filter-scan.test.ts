@@ -12,9 +12,9 @@ test('S2 F9: a slow filtered receive returns early, and the next one resumes the
   let clock: ManualClock | undefined;
   const api = createApiOn((log) => ({
     ...log,
-    async scanChunks(...given) {
+    async scanChunks(...args) {
       await clock?.advance(3_000);
-      return await log.scanChunks(...given);
+      return await log.scanChunks(...args);
     },
   }));
   ({ clock } = api);

@@ -20,7 +20,7 @@ import { publishEach, range } from '../../support/read/read-steps.ts';
 const LEASE_MS = 30_000;
 const ONE = { mode: 'single_active' };
 
-async function given(api: LocalApi, member: string, max = 1) {
+async function receiveOffsets(api: LocalApi, member: string, max = 1) {
   return offsetsIn(await receive(api, { member, max }));
 }
 
@@ -54,7 +54,7 @@ describe.each(STORES)('members, in %s', (store) => {
     const claim = await receive(api, { member: 'm1', max: 2 });
     expect(await leave(api, 'm1')).toBe(204);
     expect(await ack(api, claim)).toEqual(LOST);
-    expect(await given(api, 'm2', 4)).toEqual([0, 1]);
+    expect(await receiveOffsets(api, 'm2', 4)).toEqual([0, 1]);
     const gone = await api.call(`DELETE ${GROUP}/members/m1`);
     expect(told(gone)).toMatchObject({ status: 404, code: 'member_not_found', member: 'm1' });
     expect((await api.call(`DELETE ${GROUP}/members/m1?if_exists=true`)).status).toBe(204);
@@ -68,21 +68,21 @@ describe.each(STORES)('the single active member, in %s', (store) => {
     await createStream(api);
     await publishEach(api, 20);
     await declareGroup(api, ONE);
-    expect(await given(api, 'c0')).toEqual([0]);
-    expect([await given(api, 'c1'), await given(api, 'c2')]).toEqual([[], []]);
+    expect(await receiveOffsets(api, 'c0')).toEqual([0]);
+    expect([await receiveOffsets(api, 'c1'), await receiveOffsets(api, 'c2')]).toEqual([[], []]);
     expect(await members(api)).toMatchObject([
       { member: 'c0', active: true },
       { member: 'c1', active: false },
       { member: 'c2', active: false },
     ]);
     await leave(api, 'c0');
-    expect(await given(api, 'c2')).toEqual([]);
-    expect(await given(api, 'c1', 2)).toEqual([0]);
+    expect(await receiveOffsets(api, 'c2')).toEqual([]);
+    expect(await receiveOffsets(api, 'c1', 2)).toEqual([0]);
     expect(await statuses(api)).toEqual({ 0: 'inflight' });
-    expect(await given(api, 'c0')).toEqual([]);
+    expect(await receiveOffsets(api, 'c0')).toEqual([]);
     await leave(api, 'c1');
-    expect(await given(api, 'c0')).toEqual([]);
-    expect(await given(api, 'c2')).toEqual([0]);
+    expect(await receiveOffsets(api, 'c0')).toEqual([]);
+    expect(await receiveOffsets(api, 'c2')).toEqual([0]);
     expect(await statuses(api)).toEqual({ 0: 'inflight' });
   });
 
@@ -92,7 +92,7 @@ describe.each(STORES)('the single active member, in %s', (store) => {
     await declareGroup(api, ONE);
     const c0 = await receive(api, { member: 'c0', max: 5 });
     await api.clock.advance(LEASE_MS / 2);
-    expect(await given(api, 'c1', 5)).toEqual([]);
+    expect(await receiveOffsets(api, 'c1', 5)).toEqual([]);
     await api.clock.advance(LEASE_MS / 2);
     const c1 = await receive(api, { member: 'c1', max: 5 });
     expect(offsetsIn(c1)).toEqual(range(0, 5));
@@ -107,12 +107,12 @@ describe.each(STORES)('the single active member, in %s', (store) => {
     await publishEach(api, 10);
     await declareGroup(api, ONE);
     await receive(api, { member: 'c0', max: 2 });
-    for (const member of ['c1', 'c2', 'c3']) await given(api, member);
+    for (const member of ['c1', 'c2', 'c3']) await receiveOffsets(api, member);
     await leave(api, 'c0');
     const got: Record<string, readonly number[]> = {};
     for (let passed = 0; passed <= LEASE_MS; passed += 5_000) {
       for (const member of ['c3', 'c2']) {
-        const offsets = await given(api, member, 2);
+        const offsets = await receiveOffsets(api, member, 2);
         if (offsets.length > 0) got[member] = [...(got[member] ?? []), ...offsets];
       }
       await api.clock.advance(5_000);
@@ -128,10 +128,10 @@ describe.each(STORES)('the single active member, in %s', (store) => {
     await declareGroup(api, { ...ONE, start: 'first' });
     const c0 = await receive(api, { member: 'c0', max: 42 });
     expect(offsetsIn(c0)[0]).toBe(0);
-    expect(await given(api, 'c1')).toEqual([]);
+    expect(await receiveOffsets(api, 'c1')).toEqual([]);
     await ack(api, c0);
     await leave(api, 'c0');
-    expect(await given(api, 'c1')).toEqual([42]);
+    expect(await receiveOffsets(api, 'c1')).toEqual([42]);
   });
 });
 

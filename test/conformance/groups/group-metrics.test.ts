@@ -13,7 +13,7 @@ async function lines(api: LocalApi, pattern: RegExp): Promise<readonly string[]>
 }
 
 /** Every request to DynamoDB is charged. */
-const LOOKS_MS = { embedded: 10_000, aws: 60_000 };
+const SAMPLE_INTERVAL_MS = { embedded: 10_000, aws: 60_000 };
 
 describe.each(STORES)('group metrics, in %s', (store) => {
   const test = groupTest(store);
@@ -120,12 +120,12 @@ describe.each(STORES)('group metrics, in %s', (store) => {
       'varve_groups_not_shown 0',
     ]);
     await ack(api, claim, { path: quoted });
-    await api.clock.advance(LOOKS_MS[store] - 1);
+    await api.clock.advance(SAMPLE_INTERVAL_MS[store] - 1);
     expect(await lines(api, /^varve_group_inflight/)).toContain(`varve_group_inflight${labels} 2`);
     await api.clock.advance(1);
     expect(await lines(api, /^varve_group_inflight/)).toContain(`varve_group_inflight${labels} 0`);
     await api.call(`DELETE ${quoted}`);
-    await api.clock.advance(LOOKS_MS[store]);
+    await api.clock.advance(SAMPLE_INTERVAL_MS[store]);
     expect(await lines(api, /^varve_group_inflight/)).toEqual([`varve_group_inflight${other} 0`]);
   });
 });

@@ -125,13 +125,16 @@ describe.each(STORES)('a group filter, in %s', (store) => {
     [{ filter: [{ n: 3 }, 'c'] }, [3]],
     [{ filter: 'nothing' }, []],
     [{}, [0, 1, 2, 3, 4]],
-  ] as const)('F9 F1: delivers the matching messages: %j', async ([settings, given], { api }) => {
-    await createStream(api);
-    await publish(api, messages);
-    await declareGroup(api, settings);
-    expect(offsetsIn(await receive(api))).toEqual(given);
-    expect(await shown(api)).toMatchObject({ claimed: 5 });
-  });
+  ] as const)(
+    'F9 F1: delivers the matching messages: %j',
+    async ([settings, delivered], { api }) => {
+      await createStream(api);
+      await publish(api, messages);
+      await declareGroup(api, settings);
+      expect(offsetsIn(await receive(api))).toEqual(delivered);
+      expect(await shown(api)).toMatchObject({ claimed: 5 });
+    },
+  );
 
   test('F9: is stored verbatim, and can be changed', async ({ api }) => {
     await createStream(api);

@@ -27,15 +27,15 @@ import { publishEach, range } from '../../support/read/read-steps.ts';
 
 /** Starts a receive and tracks whether it has returned. */
 async function begin(api: LocalApi, request: object) {
-  let answered: Answer | undefined;
-  const answer = askFor(api, request).then((given) => {
-    answered = given;
-    return given;
+  let completed: Answer | undefined;
+  const response = askFor(api, request).then((result) => {
+    completed = result;
+    return result;
   });
   await settle();
   return {
-    received: async () => receivedIn(await answer),
-    isAnswered: () => answered !== undefined,
+    received: async () => receivedIn(await response),
+    isAnswered: () => completed !== undefined,
   };
 }
 
@@ -107,11 +107,11 @@ describe.each(STORES)('a receive, in %s', (store) => {
     await declareGroup(api, { backoff: { base: 0 } });
     const { text } = await api.call(`GET ${STREAM}/messages`);
     const messages = text.slice(text.indexOf('['), text.lastIndexOf(',"next"'));
-    const answer = await askFor(api);
-    expect(answer.text).toContain(`"messages":${messages},`);
-    expect(answer.text).not.toContain('BCC');
+    const response = await askFor(api);
+    expect(response.text).toContain(`"messages":${messages},`);
+    expect(response.text).not.toContain('BCC');
 
-    await nack(api, receivedIn(answer));
+    await nack(api, receivedIn(response));
     const again = await askFor(api);
     expect(again.text).toContain('"attempt":2,"json":{"n":12345678901234567890.10}');
     expect(again.text).not.toContain('BCC');
@@ -203,9 +203,9 @@ describe.each(STORES)('a settlement, in %s', (store) => {
     await createStream(api);
     await declareGroup(api);
     for (const claim of ['', 'x', `${'0'.repeat(32)}-0`, `${'0'.repeat(32)}-1e3`]) {
-      const refused = { status: 400, code: 'invalid_request', field: 'claim' };
-      expect(await ack(api, { claim })).toMatchObject(refused);
-      expect(await extend(api, { claim })).toMatchObject(refused);
+      const rejected = { status: 400, code: 'invalid_request', field: 'claim' };
+      expect(await ack(api, { claim })).toMatchObject(rejected);
+      expect(await extend(api, { claim })).toMatchObject(rejected);
     }
     const other = { claim: `${'0'.repeat(32)}-1` };
     expect(await ack(api, other)).toMatchObject({ status: 409, code: 'claim_lost' });

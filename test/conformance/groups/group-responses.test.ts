@@ -25,9 +25,9 @@ test('S2: the 429 at the claim limit matches the OpenAPI document', async ({ api
   await publishMany(api, CLAIMS_MAX + 1);
   await declareGroup(api, { ordering: 'key' });
   await occupy(api, { claims: CLAIMS_MAX });
-  const answer = await api.call(LINE, { body: { max: 1 } });
+  const response = await api.call(LINE, { body: { max: 1 } });
 
-  expect([answer.status, ...describeAnswer(LINE, answer).faults]).toEqual([429]);
+  expect([response.status, ...describeAnswer(LINE, response).faults]).toEqual([429]);
 });
 
 test('LR4: the 406 for a message that fits no response matches the OpenAPI document', async ({
@@ -36,9 +36,9 @@ test('LR4: the 406 for a message that fits no response matches the OpenAPI docum
   await createStream(api);
   await publishEach(api, 70);
   await declareGroup(api);
-  const answer = await callBehind(api, { responseBytesMax: 10 });
+  const response = await callThroughIngress(api, { responseBytesMax: 10 });
 
-  expect([answer.status, ...describeAnswer(LINE, answer).faults]).toEqual([406]);
+  expect([response.status, ...describeAnswer(LINE, response).faults]).toEqual([406]);
 });
 
 test("LR4: a receive fits a buffering proxy's response limit, using base64 if necessary", async ({
@@ -48,10 +48,10 @@ test("LR4: a receive fits a buffering proxy's response limit, using base64 if ne
   await publish(api, [{ text: '\u0001'.repeat(600) }, { text: 'plain' }]);
   await publish(api, [{ text: 'x'.repeat(1_000_000) }, { text: 'y' }]);
   await declareGroup(api);
-  const answer = await callBehind(api, { responseBytesMax: 2_500 });
+  const response = await callThroughIngress(api, { responseBytesMax: 2_500 });
 
-  expect(answer.bytes.length).toBeLessThan(2_500);
-  expect(receivedIn(answer).messages).toEqual([
+  expect(response.bytes.length).toBeLessThan(2_500);
+  expect(receivedIn(response).messages).toEqual([
     {
       offset: 0,
       timestamp: expect.any(Number),
@@ -60,20 +60,20 @@ test("LR4: a receive fits a buffering proxy's response limit, using base64 if ne
     },
     { offset: 1, timestamp: expect.any(Number), base64: btoa('plain'), content_type: TEXT },
   ]);
-  const second = await callBehind(api, { responseBytesMax: 2_000_000 });
+  const second = await callThroughIngress(api, { responseBytesMax: 2_000_000 });
   expect(receivedIn(second).messages.map(({ offset }) => offset)).toEqual([2]);
 });
 
 test("LR1: a receive's wait is capped behind a function", async ({ api }) => {
   await createStream(api);
   await declareGroup(api);
-  let isAnswered = false;
-  const waiting = callBehind(api, { waitMsMax: 5_000 }, { wait: 20 }).finally(() => {
-    isAnswered = true;
+  let hasResponded = false;
+  const waiting = callThroughIngress(api, { waitMsMax: 5_000 }, { wait: 20 }).finally(() => {
+    hasResponded = true;
   });
   await settle();
   await api.clock.advance(4_999);
-  expect(isAnswered).toBe(false);
+  expect(hasResponded).toBe(false);
   await api.clock.advance(1);
   expect(receivedIn(await waiting)).toMatchObject({ messages: [], poll_after_ms: 0 });
 });
@@ -92,9 +92,9 @@ test('LR5: a receive that is aborted before it runs claims nothing', async ({ ap
   await createStream(api);
   await publishEach(api, 3);
   await declareGroup(api);
-  const answer = await api.call(LINE, { body: {}, signal: AbortSignal.abort() });
+  const response = await api.call(LINE, { body: {}, signal: AbortSignal.abort() });
 
-  expect(answer.json()).toMatchObject({ code: 'unavailable', side_effects: 'none' });
+  expect(response.json()).toMatchObject({ code: 'unavailable', side_effects: 'none' });
   expect(receivedIn(await api.call(LINE, { body: {} })).messages).toHaveLength(3);
 });
 
@@ -113,7 +113,11 @@ test('LR5: a receive that is aborted while waiting claims nothing', async ({ api
 
 const TEXT = 'text/plain; charset=utf-8';
 
-async function callBehind(api: LocalApi, limits: Partial<Ingress>, body = {}): Promise<Answer> {
+async function callThroughIngress(
+  api: LocalApi,
+  limits: Partial<Ingress>,
+  body = {},
+): Promise<Answer> {
   const front = { authenticated: true, waitMsMax: 0, followMsMax: 0, ...limits };
   const request = new Request(`http://127.0.0.1${GROUP}/receive`, {
     method: 'POST',

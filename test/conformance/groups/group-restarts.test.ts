@@ -72,9 +72,9 @@ test('S3 S6: a claim can be settled after a restart, and failed deliveries are s
     await createStream(api);
     await publishEach(api, 300);
     await declareGroup(api, { backoff: { base: '1h' } });
-    const given = await receive(api, { max: 300, request_id: 'r' });
-    claim = given.claim ?? '';
-    await nack(api, given, { offsets: range(100, 200).filter((at) => at !== 151) });
+    const received = await receive(api, { max: 300, request_id: 'r' });
+    claim = received.claim ?? '';
+    await nack(api, received, { offsets: range(100, 200).filter((at) => at !== 151) });
   });
   await serving(folder.path, async (api) => {
     const again = await receive(api, { max: 300, request_id: 'r' });

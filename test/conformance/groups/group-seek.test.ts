@@ -30,7 +30,7 @@ import { publishEach, range, trim } from '../../support/read/read-steps.ts';
 
 const LEASE_MS = 30_000;
 /** The longest interval before retention rechecks a segment that a group holds. */
-const HELD_AGAIN_MS = 60_000;
+const RECHECK_MS = 60_000;
 const [A, B] = [`${STREAM}/groups/a`, `${STREAM}/groups/b`];
 
 describe.each(STORES)('a seek, in %s', (store) => {
@@ -243,14 +243,14 @@ describe.each(STORES)('retention, in %s', (store) => {
       retention: { kept: 'held' },
     });
     await ack(api, await receive(api, { max: 10 }, A), { path: A });
-    await api.clock.advance(HELD_AGAIN_MS);
+    await api.clock.advance(RECHECK_MS);
     await api.maintain();
     expect(await describeStream(api)).toMatchObject({
       first: 10,
       held_by: [{ group: 'a', committed: 10 }],
     });
     await api.call(`DELETE ${A}`);
-    await api.clock.advance(HELD_AGAIN_MS);
+    await api.clock.advance(RECHECK_MS);
     await api.maintain();
     expect(await describeStream(api)).toMatchObject({ first: 20, groups: ['b'], held_by: [] });
   });

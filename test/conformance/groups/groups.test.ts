@@ -63,8 +63,8 @@ describe.each(STORES)('a group starts, in %s', (store) => {
     'S1 O12: only at a valid position, and rejects %j',
     async (start, { api }) => {
       await createStream(api);
-      const answer = await api.call(`PUT ${GROUP}`, { body: { start } });
-      expect(told(answer)).toMatchObject({ status: 400, code: 'invalid_offset', field: 'start' });
+      const response = await api.call(`PUT ${GROUP}`, { body: { start } });
+      expect(told(response)).toMatchObject({ status: 400, code: 'invalid_offset', field: 'start' });
       expect((await api.call(`GET ${GROUP}`)).status).toBe(404);
     },
   );
@@ -183,19 +183,19 @@ describe.each(STORES)('a receive, in %s', (store) => {
     await createStream(api);
     await publishEach(api, 1_000);
     await declareGroup(api);
-    const given: number[] = [];
+    const delivered: number[] = [];
     const members = Promise.all(
       range(0, 20).map(async (index) => {
         for (;;) {
           const received = await receive(api, { member: `m${index}`, max: 7 });
           if (received.claim === null) return;
-          given.push(...offsetsIn(received));
+          delivered.push(...offsetsIn(received));
           await ack(api, received);
         }
       }),
     );
     await whileTimePasses(api, members);
-    expect(given.sort((a, b) => a - b)).toEqual(range(0, 1_000));
+    expect(delivered.sort((a, b) => a - b)).toEqual(range(0, 1_000));
     expect(await committed(api)).toBe(1_000);
   });
 
@@ -205,10 +205,10 @@ describe.each(STORES)('a receive, in %s', (store) => {
     await declareGroup(api);
     const request = { member: 'm1', max: 4 };
     const a = await receive(api, request);
-    const asking = { ...request, request_id: 'r2', settle: { claim: a.claim, all: true } };
-    const b = await receive(api, asking);
+    const settling = { ...request, request_id: 'r2', settle: { claim: a.claim, all: true } };
+    const b = await receive(api, settling);
     expect(b).toMatchObject({ messages: range(4, 8).map((offset) => ({ offset })), committed: 4 });
-    expect(await receive(api, asking)).toEqual(b);
+    expect(await receive(api, settling)).toEqual(b);
     expect(await shown(api)).toMatchObject({ committed: 4, claimed: 8 });
 
     const some = { ...request, settle: { claim: b.claim, offsets: [4, 6] } };
@@ -232,15 +232,15 @@ describe.each(STORES)('a receive, in %s', (store) => {
     await declareGroup(api, {}, 'other');
     const claims = [];
     for (let count = 0; count < 3; count++) claims.push(await receive(api, { max: 1 }));
-    const refused = await askFor(api, { max: 1 });
-    expect(told(refused)).toMatchObject({
+    const rejected = await askFor(api, { max: 1 });
+    expect(told(rejected)).toMatchObject({
       status: 429,
       code: 'too_many_claims',
       retryable: true,
       side_effects: 'none',
       retry_after: 30,
     });
-    expect(refused.headers.get('retry-after')).toBe('30');
+    expect(rejected.headers.get('retry-after')).toBe('30');
     expect(await shown(api)).toMatchObject({ claimed: CLAIMS_MAX });
     expect(offsetsIn(await receive(api, { max: 1 }, `${STREAM}/groups/other`))).toEqual([0]);
 

@@ -76,7 +76,7 @@ const step: fc.Arbitrary<Step> = fc.oneof(
   },
 );
 
-interface Held {
+interface OpenClaim {
   readonly member: string;
   readonly claim: FromPartition;
   deadline: number;
@@ -87,7 +87,7 @@ interface Held {
 class History {
   readonly #api: LocalApi;
   readonly #mode: string;
-  #held: Held[] = [];
+  #held: OpenClaim[] = [];
   readonly #published = new Map<number, number>();
   readonly #done = new Set<string>();
   /** The next fresh offset of each partition. */
@@ -112,7 +112,7 @@ class History {
     await this.#api.clock.advance(LEASE_MS);
     this.#held = [];
     const total = [...this.#published.values()].reduce((sum, count) => sum + count, 0);
-    for (let turn = 0; turn < 500 && this.#done.size < total; turn++) {
+    for (let round = 0; round < 500 && this.#done.size < total; round++) {
       await this.#askAll({ members: ['A'], max: 50, settles: false });
       await this.#settle('ack', { member: 'A', count: 50 });
     }
@@ -130,21 +130,21 @@ class History {
   }
 
   async #askAll({ members, max, settles }: Omit<Step & { kind: 'ask' }, 'kind'>): Promise<void> {
-    const asked = members.map(async (name) => {
+    const pending = members.map(async (name) => {
       const last = settles ? this.#lastOf(name) : undefined;
       const more = last && { settle: { claim: last.claim.claim } };
       const claim = await take(this.#api, name, { max, ...more });
       return { name, claim, last };
     });
-    const given = await whileTimePasses(this.#api, Promise.all(asked));
-    for (const { last } of given) if (last !== undefined) this.#finished(last, last.left);
+    const received = await whileTimePasses(this.#api, Promise.all(pending));
+    for (const { last } of received) if (last !== undefined) this.#finished(last, last.left);
     // Concurrent receives can return in any order.
-    const inOrder = given.toSorted((a, b) => firstOf(a.claim) - firstOf(b.claim));
+    const inOrder = received.toSorted((a, b) => firstOf(a.claim) - firstOf(b.claim));
     for (const { name, claim } of inOrder) if (claim.claim !== null) this.#given(name, claim);
   }
 
   /** Returns the member's latest claim that will not expire while other requests advance the clock. */
-  #lastOf(name: string): Held | undefined {
+  #lastOf(name: string): OpenClaim | undefined {
     const nowMs = this.#api.clock.nowMs();
     return this.#held.findLast((one) => {
       return one.member === name && one.left.size > 0 && nowMs + 1_000 < one.deadline;
@@ -183,16 +183,16 @@ class History {
     const last = this.#lastOf(name);
     if (last === undefined) return;
     const offsets = [...last.left].slice(0, count);
-    const told = await settle(this.#api, [kind, last.claim], { offsets });
-    expect(told).toMatchObject({ status: 200, settled: offsets.length });
+    const result = await settle(this.#api, [kind, last.claim], { offsets });
+    expect(result).toMatchObject({ status: 200, settled: offsets.length });
     if (kind === 'ack') this.#finished(last, new Set(offsets));
     else for (const offset of offsets) last.left.delete(offset);
   }
 
-  #finished(held: Held, offsets: ReadonlySet<number>): void {
+  #finished(open: OpenClaim, offsets: ReadonlySet<number>): void {
     for (const offset of [...offsets]) {
-      this.#done.add(`${held.claim.partition}/${offset}`);
-      held.left.delete(offset);
+      this.#done.add(`${open.claim.partition}/${offset}`);
+      open.left.delete(offset);
     }
   }
 

@@ -17,7 +17,7 @@ import {
 import { told } from '../../support/publish/publish-steps.ts';
 
 const LEASE_MS = 30_000;
-const ALONE = { mode: 'single_active' };
+const SINGLE_ACTIVE = { mode: 'single_active' };
 
 interface ListedMember {
   readonly member: string;
@@ -26,8 +26,8 @@ interface ListedMember {
 
 /** `{A: [0, 2], B: [1]}` */
 async function assigned(api: Api): Promise<Record<string, readonly number[] | undefined>> {
-  const answer = await api.call(`GET ${SUPER_GROUP}/members`);
-  const { items = [] }: { items?: readonly ListedMember[] } = answer.json();
+  const response = await api.call(`GET ${SUPER_GROUP}/members`);
+  const { items = [] }: { items?: readonly ListedMember[] } = response.json();
   return Object.fromEntries(items.map(({ member, partitions }) => [member, partitions]));
 }
 
@@ -50,7 +50,7 @@ describe.each(STORES)('single-active members of a super stream group, in %s', (s
   const test = groupTest(store);
 
   test('S16 SS6: are assigned partitions in registration order', async ({ api }) => {
-    await declareSuperGroup(api, ALONE);
+    await declareSuperGroup(api, SINGLE_ACTIVE);
     const fillAll = async () => {
       for (const partition of [0, 1, 2]) await fill(api, partition, 1);
     };
@@ -74,7 +74,7 @@ describe.each(STORES)('single-active members of a super stream group, in %s', (s
   });
 
   test('S16: hand over a partition so that only one has claims at a time', async ({ api }) => {
-    await declareSuperGroup(api, { ...ALONE, backoff: { base: 0 } });
+    await declareSuperGroup(api, { ...SINGLE_ACTIVE, backoff: { base: 0 } });
     await fill(api, 1, 9);
     const one = (member: string) => take(api, member, { max: 1 });
     const ofC0 = await one('c0');
@@ -107,7 +107,7 @@ describe.each(STORES)('single-active members of a super stream group, in %s', (s
   });
 
   test("S16 S3: wait for the previous owner's unsettled claim to expire", async ({ api }) => {
-    await declareSuperGroup(api, ALONE);
+    await declareSuperGroup(api, SINGLE_ACTIVE);
     await fill(api, 1, 4);
     const old = await take(api, 'c0', { max: 2 });
     await take(api, 'c1');
@@ -125,7 +125,7 @@ describe.each(STORES)('single-active members of a super stream group, in %s', (s
   });
 
   test('S16: take over immediately when the previous owner has no open claim', async ({ api }) => {
-    await declareSuperGroup(api, ALONE);
+    await declareSuperGroup(api, SINGLE_ACTIVE);
     await fill(api, 1, 2);
     await settled(api, await take(api, 'c0', { max: 1 }));
     expect(placesIn(await take(api, 'c1'))).toEqual(['1/1']);
@@ -134,7 +134,7 @@ describe.each(STORES)('single-active members of a super stream group, in %s', (s
   test('S16: can settle in a reassigned partition, but get no new messages from it', async ({
     api,
   }) => {
-    await declareSuperGroup(api, ALONE);
+    await declareSuperGroup(api, SINGLE_ACTIVE);
     await fill(api, 1, 6);
     const ofA = await take(api, 'A', { max: 2 });
     await take(api, 'B');
@@ -147,7 +147,7 @@ describe.each(STORES)('single-active members of a super stream group, in %s', (s
   });
 
   test('S16: stay present for one lease after a receive or an extension', async ({ api }) => {
-    await declareSuperGroup(api, ALONE);
+    await declareSuperGroup(api, SINGLE_ACTIVE);
     await take(api, 'A');
     await take(api, 'B');
     await fill(api, 1, 2);
@@ -164,7 +164,7 @@ describe.each(STORES)('single-active members of a super stream group, in %s', (s
   });
 
   test('S16: must specify a member name', async ({ api }) => {
-    await declareSuperGroup(api, ALONE);
+    await declareSuperGroup(api, SINGLE_ACTIVE);
     expect(told(await askFor(api, {}, SUPER_GROUP))).toMatchObject({
       status: 400,
       code: 'invalid_request',
@@ -173,7 +173,7 @@ describe.each(STORES)('single-active members of a super stream group, in %s', (s
   });
 
   test('S16 LR1: stop waiting as soon as a partition is handed over', async ({ api }) => {
-    await declareSuperGroup(api, { ...ALONE, backoff: { base: 0 } });
+    await declareSuperGroup(api, { ...SINGLE_ACTIVE, backoff: { base: 0 } });
     await fill(api, 1, 2);
     const ofA = await take(api, 'A', { max: 1 });
     const waiting = take(api, 'B', { wait: 20 });
@@ -190,7 +190,7 @@ describe.each(STORES)('single-active members of a super stream group, in %s', (s
   test('S16: get an empty response and stay removed when they leave during a wait', async ({
     api,
   }) => {
-    await declareSuperGroup(api, ALONE);
+    await declareSuperGroup(api, SINGLE_ACTIVE);
     const waiting = take(api, 'A', { wait: 20 });
     await api.clock.advance(1);
     await leaveSuper(api, 'A');
@@ -199,7 +199,7 @@ describe.each(STORES)('single-active members of a super stream group, in %s', (s
   });
 
   test('S2: are rejected beyond the member limit', async ({ api }) => {
-    await declareSuperGroup(api, ALONE, 1);
+    await declareSuperGroup(api, SINGLE_ACTIVE, 1);
     await occupy(api, { stream: 'o-0', members: MEMBERS_MAX - 1 });
     await take(api, 'last');
     expect(told(await askFor(api, { member: 'more' }, SUPER_GROUP))).toMatchObject({

@@ -26,8 +26,8 @@ describe.each(STORES)('a receive on a super stream, in %s', (store) => {
   }) => {
     await declareSuperGroup(api);
     await publishKeys(api, ['hello2']);
-    const given = await take(api, 'A', { max: 5 });
-    expect(given).toEqual({
+    const received = await take(api, 'A', { max: 5 });
+    expect(received).toEqual({
       status: 200,
       claim: expect.stringMatching(/^0\.[0-9a-f]{32}-[1-9]$/),
       deadline: api.clock.nowMs() + LEASE_MS,
@@ -79,29 +79,30 @@ describe.each(STORES)('a receive on a super stream, in %s', (store) => {
   test('S2: returns the same claim for a repeated request_id in any partition', async ({ api }) => {
     await declareSuperGroup(api);
     const requests = Array.from({ length: 12 }, (_, at) => `r${at}`);
-    const given = new Map<string, FromPartition>();
+    const received = new Map<string, FromPartition>();
     for (const [at, id] of requests.entries()) {
       await fill(api, at % 3, 1);
-      given.set(id, await take(api, 'A', { max: 1, request_id: id }));
+      received.set(id, await take(api, 'A', { max: 1, request_id: id }));
     }
     for (const partition of [0, 1, 2]) await fill(api, partition, 5);
-    const partitions = [...given.values()].map(({ partition }) => partition);
+    const partitions = [...received.values()].map(({ partition }) => partition);
     expect(partitions).toEqual(requests.map((_, at) => at % 3));
-    expect(new Set([...given.values()].map(({ claim }) => claim)).size).toBe(requests.length);
+    expect(new Set([...received.values()].map(({ claim }) => claim)).size).toBe(requests.length);
     for (const id of requests) {
-      expect(await take(api, 'A', { max: 1, request_id: id })).toEqual(given.get(id));
+      expect(await take(api, 'A', { max: 1, request_id: id })).toEqual(received.get(id));
     }
     const other = await take(api, 'B', { max: 1, request_id: 'r0' });
-    expect([...given.values()].map(({ claim }) => claim)).not.toContain(other.claim);
+    expect([...received.values()].map(({ claim }) => claim)).not.toContain(other.claim);
     expect(await shown(api, SUPER_GROUP)).toMatchObject({ inflight: 13 });
   });
 
   test('S2: finds the claim of a request_id without a member name', async ({ api }) => {
     await declareSuperGroup(api);
     await fill(api, 1, 2);
-    const ask = async () => (await askFor(api, { max: 1, request_id: 'r' }, SUPER_GROUP)).json();
-    const first = await ask();
-    expect(await ask()).toEqual(first);
+    const request = async () =>
+      (await askFor(api, { max: 1, request_id: 'r' }, SUPER_GROUP)).json();
+    const first = await request();
+    expect(await request()).toEqual(first);
     expect(first).toMatchObject({ partition: 1, messages: [{ offset: 0 }] });
   });
 
@@ -131,15 +132,19 @@ describe.each(STORES)('a receive on a super stream, in %s', (store) => {
     for (let at = 0; at < 6; at++) await take(api, 'B', { max: 2 });
     const before = await shown(api, SUPER_GROUP);
     for (let at = 0; at < 6; at++) {
-      const refused = await askFor(api, { member: 'A', settle: { claim: old.claim } }, SUPER_GROUP);
-      expect(told(refused)).toEqual(LOST);
-      expect(told(refused)['claim']).toBe(old.claim);
+      const rejected = await askFor(
+        api,
+        { member: 'A', settle: { claim: old.claim } },
+        SUPER_GROUP,
+      );
+      expect(told(rejected)).toEqual(LOST);
+      expect(told(rejected)['claim']).toBe(old.claim);
     }
     const { partitions } = await shown(api, SUPER_GROUP);
     expect(partitions).toEqual(before['partitions']);
     for (const claim of ['x', '7.x', '00.x', old.claim?.slice(2)]) {
-      const refused = told(await askFor(api, { settle: { claim } }, SUPER_GROUP));
-      expect(refused).toMatchObject({ status: 400, code: 'invalid_request', field: 'claim' });
+      const rejected = told(await askFor(api, { settle: { claim } }, SUPER_GROUP));
+      expect(rejected).toMatchObject({ status: 400, code: 'invalid_request', field: 'claim' });
     }
     const elsewhere = `${(old.partition ?? 0) === 0 ? 1 : 0}${old.claim?.slice(1)}`;
     expect(await settle(api, ['ack', { claim: elsewhere }])).toEqual(LOST);
@@ -169,8 +174,8 @@ describe.each(STORES)('a receive on a super stream, in %s', (store) => {
     const settled = last.messages.slice(0, 8).map(({ offset }) => offset);
     for (const offset of settled) {
       const settling = { settle: { claim: last.claim, offsets: [offset] } };
-      const given = await take(api, 'A', { max: 1, ...settling });
-      expect(given.claim).not.toBeNull();
+      const received = await take(api, 'A', { max: 1, ...settling });
+      expect(received.claim).not.toBeNull();
     }
     expect(await shown(api, '/v1/streams/o-0/groups/g')).toMatchObject({ inflight: CLAIMS_MAX });
   });

@@ -135,12 +135,12 @@ describe.each(STORES)('a super stream group, in %s', (store) => {
     }
     const all = ['0/0', '0/1', '1/0', '1/1', '2/0', '2/1'];
     const listed = async (query: string) => {
-      const answer = await api.call(`GET ${SUPER_GROUP}/deliveries${query}`);
-      const { items, has_more } = answer.json();
-      const places = (items as { partition: number; offset: number }[]).map(
+      const response = await api.call(`GET ${SUPER_GROUP}/deliveries${query}`);
+      const { items, has_more } = response.json();
+      const positions = (items as { partition: number; offset: number }[]).map(
         ({ partition, offset }) => `${partition}/${offset}`,
       );
-      return [places, has_more];
+      return [positions, has_more];
     };
     expect(await listed('')).toEqual([all, false]);
     expect(await listed('?status=dead&limit=2')).toEqual([all.slice(0, 2), true]);

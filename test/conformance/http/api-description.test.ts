@@ -14,20 +14,21 @@ describe.each(PATHS)('%s', (path) => {
   test('is sent again only when it has changed', async ({ api }) => {
     const first = await api.call(`GET ${path}`);
     const etag = first.headers.get('etag') ?? '';
-    const ask = (tags: string) => api.call(`GET ${path}`, { headers: { 'if-none-match': tags } });
+    const getIfNoneMatch = (tags: string) =>
+      api.call(`GET ${path}`, { headers: { 'if-none-match': tags } });
 
     expect(first.status).toBe(200);
     expect(etag).toMatch(/^"[!#-~]+"$/);
     expect(first.headers.get('cache-control')).toBe('no-cache');
     for (const tags of [etag, `W/${etag}`, `"a", ${etag}`, '*']) {
-      const again = await ask(tags);
+      const again = await getIfNoneMatch(tags);
 
       expect([tags, again.status, again.text]).toEqual([tags, 304, '']);
       expect(again.headers.get('etag')).toBe(etag);
       expect(again.headers.get('content-type')).toBeNull();
     }
     for (const tags of ['', '"a"', etag.slice(1, -1)]) {
-      expect([tags, (await ask(tags)).status]).toEqual([tags, 200]);
+      expect([tags, (await getIfNoneMatch(tags)).status]).toEqual([tags, 200]);
     }
   });
 
@@ -42,10 +43,10 @@ describe.each(PATHS)('%s', (path) => {
 });
 
 test('the served OpenAPI document matches the routes', async ({ api }) => {
-  const answer = await api.call('GET /v1/openapi.json');
+  const response = await api.call('GET /v1/openapi.json');
 
-  expect(answer.headers.get('content-type')).toBe('application/json');
-  expect(answer.json()).toEqual(document);
+  expect(response.headers.get('content-type')).toBe('application/json');
+  expect(response.json()).toEqual(document);
 });
 
 describe('the reference page', () => {

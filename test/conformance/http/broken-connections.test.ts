@@ -48,13 +48,13 @@ test.for([
   'a malformed request gets a problem response: %s',
   async ([, sent, status, code], { api }) => {
     await using server = await listen(api);
-    const answer = await exchange(server.port, sent);
+    const response = await exchange(server.port, sent);
 
-    expect(answer.status).toBe(status);
-    expect(answer.head).toMatch(/^content-type: application\/problem\+json\r$/im);
-    const { limit: _, actual: _actual, ...members } = JSON.parse(answer.body);
-    expect(members).toEqual(problem(status, code));
-    expect(answer.head).toContain(`x-request-id: ${members.request_id}\r\n`);
+    expect(response.status).toBe(status);
+    expect(response.head).toMatch(/^content-type: application\/problem\+json\r$/im);
+    const { limit: _, actual: _actual, ...fields } = JSON.parse(response.body);
+    expect(fields).toEqual(problem(status, code));
+    expect(response.head).toContain(`x-request-id: ${fields.request_id}\r\n`);
   },
 );
 
@@ -72,9 +72,9 @@ test.for([
     await createStream(api);
     await publish(api, numbered(3));
     await using server = await listen(api);
-    const answer = await exchange(server.port, requestText(line, [EMPTY]));
+    const response = await exchange(server.port, requestText(line, [EMPTY]));
 
-    expect(JSON.parse(answer.body)).toEqual({ ...problem(400, 'invalid_name'), field: 'path' });
+    expect(JSON.parse(response.body)).toEqual({ ...problem(400, 'invalid_name'), field: 'path' });
     expect((await api.call(`GET ${STREAM}`)).json()).toMatchObject({ first: 0, next: 3 });
     expect((await api.call('GET /v1/streams')).json()).toMatchObject({ items: [{ name: 's' }] });
   },
@@ -84,10 +84,10 @@ test.for(['...', '.a', 'a.', 'a%2F..', '..a%2F', 'a%2F..%2Fb'])(
   'P9: dots that are not a dot segment are part of the name: %s',
   async (path, { api }) => {
     await using server = await listen(api);
-    const answer = await exchange(server.port, requestText(`PUT /v1/streams/${path}`, [EMPTY]));
+    const response = await exchange(server.port, requestText(`PUT /v1/streams/${path}`, [EMPTY]));
 
-    expect(answer.status).toBe(201);
-    expect(JSON.parse(answer.body)).toMatchObject({ name: decodeURIComponent(path) });
+    expect(response.status).toBe(201);
+    expect(JSON.parse(response.body)).toMatchObject({ name: decodeURIComponent(path) });
   },
 );
 

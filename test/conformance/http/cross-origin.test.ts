@@ -58,12 +58,12 @@ describe('with listed origins', () => {
 
   test('A6: a listed origin may publish', async ({ api }) => {
     await createStream(api);
-    const answer = await api.call(`POST ${STREAM}/messages`, {
+    const response = await api.call(`POST ${STREAM}/messages`, {
       body: 'a',
       headers: { origin: APP },
     });
 
-    expect([answer.status, await nextOffset(api)]).toEqual([200, 1]);
+    expect([response.status, await nextOffset(api)]).toEqual([200, 1]);
   });
 
   test.for([
@@ -80,14 +80,14 @@ describe('with listed origins', () => {
   ])('A6: an unlisted origin is rejected: "%s"', async (origin, { api }) => {
     await createStream(api);
     const headers = { origin };
-    const answer = await api.call(`POST ${STREAM}/messages`, { body: 'a', headers });
+    const response = await api.call(`POST ${STREAM}/messages`, { body: 'a', headers });
     const preflight = await api.call(`OPTIONS ${STREAM}/messages`, {
       headers: { origin, 'access-control-request-method': 'POST' },
     });
 
-    expect(told(answer)).toMatchObject({ status: 403, code: 'foreign_origin' });
+    expect(told(response)).toMatchObject({ status: 403, code: 'foreign_origin' });
     expect(preflight.status).toBe(403);
-    expect(corsHeaders(answer.headers)).toEqual({ vary: 'Origin' });
+    expect(corsHeaders(response.headers)).toEqual({ vary: 'Origin' });
     expect(corsHeaders(preflight.headers)).toEqual({ vary: 'Origin' });
     expect(await nextOffset(api)).toBe(0);
   });
@@ -99,7 +99,7 @@ describe('with listed origins', () => {
   });
 
   test('A6: a preflight returns the allowed methods and headers', async ({ api }) => {
-    const answer = await api.call(`OPTIONS ${STREAM}/messages`, {
+    const response = await api.call(`OPTIONS ${STREAM}/messages`, {
       headers: {
         origin: APP,
         'access-control-request-method': 'POST',
@@ -107,9 +107,9 @@ describe('with listed origins', () => {
       },
     });
 
-    expect([answer.status, answer.text]).toEqual([204, '']);
-    expect(answer.headers.get('allow')).toBe('POST, GET, HEAD, OPTIONS');
-    expect(corsHeaders(answer.headers)).toEqual({
+    expect([response.status, response.text]).toEqual([204, '']);
+    expect(response.headers.get('allow')).toBe('POST, GET, HEAD, OPTIONS');
+    expect(corsHeaders(response.headers)).toEqual({
       'access-control-allow-origin': APP,
       'access-control-allow-methods': 'POST, GET, HEAD, OPTIONS',
       'access-control-allow-headers': 'content-type,varve-header-a',
@@ -122,7 +122,7 @@ describe('with listed origins', () => {
   test.for(['', 'a b', 'a\u00e4', 'a,,b', ',a'])(
     'A6: a preflight does not allow malformed header names: "%s"',
     async (names, { api }) => {
-      const answer = await api.call(`OPTIONS ${STREAM}/messages`, {
+      const response = await api.call(`OPTIONS ${STREAM}/messages`, {
         headers: {
           origin: APP,
           'access-control-request-method': 'POST',
@@ -130,27 +130,27 @@ describe('with listed origins', () => {
         },
       });
 
-      expect(answer.status).toBe(204);
-      expect(answer.headers.has('access-control-allow-headers')).toBe(false);
+      expect(response.status).toBe(204);
+      expect(response.headers.has('access-control-allow-headers')).toBe(false);
     },
   );
 
   test('A6: a preflight allows private network access only on request', async ({ api }) => {
-    const ask = async (asked: Record<string, string>) => {
-      const headers = { origin: APP, 'access-control-request-method': 'GET', ...asked };
-      const answer = await api.call('OPTIONS /v1/streams', { headers });
-      return answer.headers.get('access-control-allow-private-network');
+    const preflight = async (requested: Record<string, string>) => {
+      const headers = { origin: APP, 'access-control-request-method': 'GET', ...requested };
+      const response = await api.call('OPTIONS /v1/streams', { headers });
+      return response.headers.get('access-control-allow-private-network');
     };
 
-    expect(await ask({ 'access-control-request-private-network': 'true' })).toBe('true');
-    expect(await ask({})).toBeNull();
+    expect(await preflight({ 'access-control-request-private-network': 'true' })).toBe('true');
+    expect(await preflight({})).toBeNull();
   });
 
   test('A6: an OPTIONS request that is not a preflight gets no CORS methods', async ({ api }) => {
-    const answer = await api.call('OPTIONS /v1/streams', { headers: { origin: APP } });
+    const response = await api.call('OPTIONS /v1/streams', { headers: { origin: APP } });
 
-    expect(answer.headers.get('allow')).toBe('GET, HEAD, OPTIONS');
-    expect(answer.headers.has('access-control-allow-methods')).toBe(false);
+    expect(response.headers.get('allow')).toBe('GET, HEAD, OPTIONS');
+    expect(response.headers.has('access-control-allow-methods')).toBe(false);
   });
 
   test('A6: every documented response header is exposed', async ({ api }) => {
@@ -194,10 +194,10 @@ describe('without --cors-origin', () => {
   test.for(LINES)('A6: no CORS header is sent: %s', async (line, { api }) => {
     await createStream(api);
     const headers = { host: 'localhost', origin: 'http://localhost' };
-    const answer = await api.call(line, { headers });
+    const response = await api.call(line, { headers });
 
-    expect([...answer.headers.keys()].filter((name) => name.startsWith('access-'))).toEqual([]);
-    expect(varies(answer.headers)).not.toContain('Origin');
+    expect([...response.headers.keys()].filter((name) => name.startsWith('access-'))).toEqual([]);
+    expect(varies(response.headers)).not.toContain('Origin');
   });
 });
 
@@ -206,9 +206,9 @@ describe('with only --insecure', () => {
 
   test('A6: a foreign origin is served, but gets no CORS headers', async ({ api }) => {
     const headers = { origin: APP };
-    const answer = await api.call('GET /v1/streams', { headers });
+    const response = await api.call('GET /v1/streams', { headers });
 
-    expect(answer.status).toBe(200);
-    expect(corsHeaders(answer.headers)).toEqual({});
+    expect(response.status).toBe(200);
+    expect(corsHeaders(response.headers)).toEqual({});
   });
 });

@@ -47,8 +47,8 @@ const LINES = ROUTES.map(({ method, path }) => ({
 describe.each(LINES)('$line', ({ line, body }) => {
   const call = async (target = line, headers = {}) => {
     const api = createApiOn((log) => log);
-    const answer = await api.call(target, { headers, ...(body && { body }) });
-    return [answer.status, ...describeAnswer(target, answer).faults];
+    const response = await api.call(target, { headers, ...(body && { body }) });
+    return [response.status, ...describeAnswer(target, response).faults];
   };
 
   test('rejects a foreign origin as documented', async () => {
@@ -72,31 +72,31 @@ describe.each(LINES)('$line', ({ line, body }) => {
       await api.call(`PUT /v1/${parent}/groups/g`);
     }
     await using server = await listen(api);
-    const answer = await exchange(server.port, requestText(line.replace(' /', ' /./')));
-    const problem = JSON.parse(answer.body);
+    const response = await exchange(server.port, requestText(line.replace(' /', ' /./')));
+    const problem = JSON.parse(response.body);
 
-    expect([answer.status, problem.code]).toEqual([400, 'invalid_name']);
+    expect([response.status, problem.code]).toEqual([400, 'invalid_name']);
     expect(codesOf(line, '400')).toContain('invalid_name');
   });
 });
 
 async function callOn(kind: StoreErrorKind, { line, body }: (typeof LINES)[number]) {
-  const answer = await brokenApi(kind, line).call(line, body && { body });
-  return [answer.status, ...describeAnswer(line, answer).faults];
+  const response = await brokenApi(kind, line).call(line, body && { body });
+  return [response.status, ...describeAnswer(line, response).faults];
 }
 
-const asksStore = ({ line }: (typeof LINES)[number]) => codesOf(line, '503').length > 0;
+const usesStore = ({ line }: (typeof LINES)[number]) => codesOf(line, '503').length > 0;
 
-describe.each(LINES.filter(asksStore))('$line', (asked) => {
+describe.each(LINES.filter(usesStore))('$line', (request) => {
   test.each(FAULTS)('reports %s as documented', async (_, kind, status) => {
-    expect(await callOn(kind, asked)).toEqual([status]);
+    expect(await callOn(kind, request)).toEqual([status]);
   });
 });
 
-test.each(LINES.filter((asked) => !asksStore(asked)))(
+test.each(LINES.filter((request) => !usesStore(request)))(
   '$line does not depend on the store',
-  async (asked) => {
-    expect(await callOn('unavailable', asked)).toEqual([200]);
+  async (request) => {
+    expect(await callOn('unavailable', request)).toEqual([200]);
   },
 );
 

@@ -39,7 +39,7 @@ const test = inProcess('faults in the store');
 const MESSAGES = `${STREAM}/messages`;
 const TOO_LONG = new Uint8Array(4_194_305);
 const XML = { headers: { 'content-type': 'application/xml' }, body: '<a/>' };
-const ALL_MEMBERS = {
+const ALL_FIELDS = {
   json: { a: 1 },
   key: 'k',
   routing_key: 'r',
@@ -203,7 +203,7 @@ async function preparedApi(line = '') {
   const api = createApiOn((log) => log, storeFor(line));
   await createStream(api, { segment_max_bytes: 4 });
   await publish(api, numbered(4), { publisher: 'p', publishing_id: 1, epoch: 5 });
-  await publish(api, [ALL_MEMBERS, { base64: '/w==' }]);
+  await publish(api, [ALL_FIELDS, { base64: '/w==' }]);
   await api.call(`PUT ${STREAM}/consumers/c`, { body: { next: 1 } });
   await api.call(`POST ${STREAM}/trim`, { body: { before: 2 } });
   await api.call(`PUT ${EXCHANGE}`, { body: { type: 'topic' } });
@@ -247,21 +247,21 @@ const POLICY_REQUESTS: readonly Request[] = [
   ].map((call) => ({ line: 'POST /v1/definitions', call })),
 ];
 
-const ASKED: readonly Request[] = [...POLICY_REQUESTS, ...REQUESTS, ...OF_EVERY_GET];
+const ALL_REQUESTS: readonly Request[] = [...POLICY_REQUESTS, ...REQUESTS, ...OF_EVERY_GET];
 /** Each request needs its own store, so its result is cached for the whole file. */
-const answers = new Map<Request, Described>();
+const responses = new Map<Request, Described>();
 
-async function answerTo(request: Request): Promise<Described> {
+async function responseTo(request: Request): Promise<Described> {
   const { line, call } = request;
-  const known = answers.get(request);
-  if (known !== undefined) return known;
+  const cached = responses.get(request);
+  if (cached !== undefined) return cached;
   const described = describeAnswer(line, await (await preparedApi(line)).call(line, call));
-  answers.set(request, described);
+  responses.set(request, described);
   return described;
 }
 
-test.each(ASKED)('$line matches the OpenAPI document', async (request) => {
-  const { faults } = await answerTo(request);
+test.each(ALL_REQUESTS)('$line matches the OpenAPI document', async (request) => {
+  const { faults } = await responseTo(request);
 
   expect(faults).toEqual([]);
 });
@@ -270,16 +270,16 @@ test('replacing a fencing token matches the OpenAPI document', async () => {
   const api = await preparedApi();
   const line = `PUT ${STREAM}/fencing-token`;
   await api.call(line, { body: { fencing_token: 'a' } });
-  const answer = await api.call(line, { body: { fencing_token: 'b' } });
+  const response = await api.call(line, { body: { fencing_token: 'b' } });
 
-  expect([answer.status, ...describeAnswer(line, answer).faults]).toEqual([200]);
+  expect([response.status, ...describeAnswer(line, response).faults]).toEqual([200]);
 });
 
 test('PUT of a concurrently deleted stream matches the OpenAPI document', async () => {
   const api = createApiOn((log) => ({ ...log, tail: () => Promise.resolve(undefined) }));
-  const answer = await api.call(`PUT ${STREAM}`);
+  const response = await api.call(`PUT ${STREAM}`);
 
-  expect([answer.status, ...describeAnswer(`PUT ${STREAM}`, answer).faults]).toEqual([404]);
+  expect([response.status, ...describeAnswer(`PUT ${STREAM}`, response).faults]).toEqual([404]);
 });
 
 test('a publish with too many destinations matches the OpenAPI document', async () => {
@@ -287,11 +287,11 @@ test('a publish with too many destinations matches the OpenAPI document', async 
   const keys = Array.from({ length: 501 }, (_, at) => `s${at}`);
   for (const key of keys) await api.call(`PUT /v1/streams/${key}`);
   const line = 'POST /v1/exchanges/amq.default/messages';
-  const answer = await api.call(line, {
+  const response = await api.call(line, {
     body: { messages: [{ text: 'a', headers: { CC: keys } }] },
   });
 
-  expect([answer.status, ...describeAnswer(line, answer).faults]).toEqual([409]);
+  expect([response.status, ...describeAnswer(line, response).faults]).toEqual([409]);
 });
 
 /** Covered for every operation by documented-errors.test.ts, test/http/access or the server tests. */
@@ -322,7 +322,7 @@ test('every other documented status and content type is covered by a request her
   timeout: ALL_MS_MAX,
 }, async () => {
   const seen = new Set(SEEN);
-  for (const request of ASKED) seen.add((await answerTo(request)).name);
+  for (const request of ALL_REQUESTS) seen.add((await responseTo(request)).name);
   const described = Object.entries(document.paths).flatMap(([path, methods]) =>
     Object.entries(methods).flatMap(([method, operation]) =>
       Object.keys(operation.responses).flatMap((status) => {

@@ -28,7 +28,7 @@ async function prepare(api: Api) {
 }
 
 describe.each(ENTITIES)('%s', (path, change) => {
-  const ask = (api: Api, tags: string, method = 'GET') =>
+  const getIfNoneMatch = (api: Api, tags: string, method = 'GET') =>
     api.call(`${method} ${path}`, { headers: { 'if-none-match': tags } });
 
   test('is 304 without a body for a matching If-None-Match', async ({ api }) => {
@@ -40,7 +40,7 @@ describe.each(ENTITIES)('%s', (path, change) => {
     expect(first.headers.get('cache-control')).toBe('private, no-cache');
     for (const tags of [etag, `W/${etag}`, `"x", ${etag}`, '*']) {
       for (const method of ['GET', 'HEAD']) {
-        const again = await ask(api, tags, method);
+        const again = await getIfNoneMatch(api, tags, method);
 
         expect([tags, again.status, again.text]).toEqual([tags, 304, '']);
         expect(again.headers.get('etag')).toBe(etag);
@@ -54,7 +54,7 @@ describe.each(ENTITIES)('%s', (path, change) => {
     await prepare(api);
     const before = (await api.call(`GET ${path}`)).headers.get('etag') ?? '';
     await change(api);
-    const after = await ask(api, before);
+    const after = await getIfNoneMatch(api, before);
 
     expect(after.status).toBe(200);
     expect(after.json()).toEqual((await api.call(`GET ${path}`)).json());
@@ -80,9 +80,9 @@ test.for([
 ] as const)('%s has no ETag, and is no-store', async ([, line], { api }) => {
   await prepare(api);
   const headers = { 'if-none-match': '*' };
-  const answer = await api.call(line, { headers, ...(line.startsWith('PATCH') && { body: {} }) });
+  const response = await api.call(line, { headers, ...(line.startsWith('PATCH') && { body: {} }) });
 
-  expect(answer.status).not.toBe(304);
-  expect(answer.headers.get('etag')).toBeNull();
-  expect(answer.headers.get('cache-control')).toBe('no-store');
+  expect(response.status).not.toBe(304);
+  expect(response.headers.get('etag')).toBeNull();
+  expect(response.headers.get('cache-control')).toBe('no-store');
 });

@@ -210,10 +210,10 @@ test.each(OCCURRENCES)(
       body: { type: 'topic', delayed: true, deduplication: {} },
     });
     const headers = { ...call?.headers, 'x-request-id': 'request-7' };
-    const answer = await api.call(line, { ...call, headers });
+    const response = await api.call(line, { ...call, headers });
 
     const { status, retryable, title } = ERROR_CODES[code];
-    const problem = answer.json();
+    const problem = response.json();
     expect(problem).toEqual({
       type: `urn:varve:error:${code}`,
       title,
@@ -227,12 +227,12 @@ test.each(OCCURRENCES)(
       request_id: 'request-7',
       ...more,
     });
-    expect(answer.status).toBe(status);
-    expect(answer.headers.get('content-type')).toBe('application/problem+json');
-    expect(answer.headers.get('x-request-id')).toBe('request-7');
-    expect(answer.headers.get('cache-control')).toBe('no-store');
-    expect(answer.headers.get('retry-after')).toBe(status === 503 ? '1' : null);
-    expect(answer.text).not.toMatch(/\/var\/|SQLITE|\.ts\b|\bat \w+\.|Zod|node:|TypeError/);
+    expect(response.status).toBe(status);
+    expect(response.headers.get('content-type')).toBe('application/problem+json');
+    expect(response.headers.get('x-request-id')).toBe('request-7');
+    expect(response.headers.get('cache-control')).toBe('no-store');
+    expect(response.headers.get('retry-after')).toBe(status === 503 ? '1' : null);
+    expect(response.text).not.toMatch(/\/var\/|SQLITE|\.ts\b|\bat \w+\.|Zod|node:|TypeError/);
   },
 );
 

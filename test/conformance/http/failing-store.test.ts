@@ -33,16 +33,16 @@ describe('a publish', () => {
     await createStream(api);
     await publish(api, numbered(1));
     store.failNext('before', failure(expected.kind, expected.sideEffects));
-    const answer = await publish(api, numbered(1));
+    const response = await publish(api, numbered(1));
 
-    expect(told(answer)).toMatchObject({
+    expect(told(response)).toMatchObject({
       status: 503,
       code: expected.code,
       retryable: true,
       side_effects: expected.sideEffects,
     });
-    expect(answer.headers.get('retry-after')).toBe('1');
-    expect(answer.text).not.toMatch(/SQLITE|file:|statement/);
+    expect(response.headers.get('retry-after')).toBe('1');
+    expect(response.text).not.toMatch(/SQLITE|file:|statement/);
     expect(await readTexts(api)).toEqual(['0']);
     expect(told(await publish(api, numbered(1)))).toMatchObject({ start: 1 });
   });
@@ -71,15 +71,15 @@ describe('a publish', () => {
   test('P7: reports possible side effects after an internal error', async () => {
     const api = createBrokenApi(new TypeError(INSIDE), ['commit']);
     await createStream(api);
-    const answer = await publish(api, numbered(1));
+    const response = await publish(api, numbered(1));
 
-    expect(told(answer)).toMatchObject({
+    expect(told(response)).toMatchObject({
       status: 500,
       code: 'internal',
       retryable: false,
       side_effects: 'possible',
     });
-    expect(answer.text).not.toMatch(/SQLITE|TypeError|file:|\.ts/);
+    expect(response.text).not.toMatch(/SQLITE|TypeError|file:|\.ts/);
   });
 
   test('P7: logs a failure with its cause', async () => {
@@ -113,9 +113,11 @@ describe('a publish', () => {
   test('P1 P7: fails for every request of a failed shared commit', async () => {
     const api = createBrokenApi(failure('unavailable', 'none'), ['commit']);
     await createStream(api);
-    const answers = await Promise.all(Array.from({ length: 20 }, () => publish(api, numbered(1))));
+    const responses = await Promise.all(
+      Array.from({ length: 20 }, () => publish(api, numbered(1))),
+    );
 
-    expect(answers.map(({ status }) => status)).toEqual(Array.from({ length: 20 }, () => 503));
+    expect(responses.map(({ status }) => status)).toEqual(Array.from({ length: 20 }, () => 503));
     expect(await readTexts(api)).toEqual([]);
   });
 });
@@ -135,10 +137,10 @@ describe('a read', () => {
     const api = createBrokenApi(error, ['readChunks']);
     await createStream(api);
     await publish(api, numbered(1));
-    const answer = await api.call(`GET ${STREAM}/messages`);
+    const response = await api.call(`GET ${STREAM}/messages`);
 
-    expect(told(answer)).toMatchObject({ status, code, side_effects: 'none' });
-    expect(answer.text).not.toMatch(/SQLITE|file:|statement/);
+    expect(told(response)).toMatchObject({ status, code, side_effects: 'none' });
+    expect(response.text).not.toMatch(/SQLITE|file:|statement/);
   });
 
   test('names the chunk that fails its checksum', async () => {

@@ -68,11 +68,11 @@ describe('a foreign host or origin', () => {
 
   test('A6: is rejected before the stream is looked up', async ({ api }) => {
     const headers = { host: 'evil.example' };
-    const answers = [`GET ${STREAM}`, 'GET /v1/streams/other'].map((line) =>
+    const responses = [`GET ${STREAM}`, 'GET /v1/streams/other'].map((line) =>
       api.call(line, { headers }),
     );
 
-    expect((await Promise.all(answers)).map(({ status }) => status)).toEqual([403, 403]);
+    expect((await Promise.all(responses)).map(({ status }) => status)).toEqual([403, 403]);
   });
 });
 
@@ -80,9 +80,9 @@ test.for(OWN.map(shown))(
   "A6: the server's own host is served: $title",
   async ({ headers }, { api }) => {
     await createStream(api);
-    const answer = await api.call(`POST ${STREAM}/messages`, { body: 'a', headers });
+    const response = await api.call(`POST ${STREAM}/messages`, { body: 'a', headers });
 
-    expect(answer.status).toBe(200);
+    expect(response.status).toBe(200);
   },
 );
 

@@ -28,8 +28,8 @@ function send(api: Api, body: Body, headers: { readonly [name: string]: string }
 const publish = (api: Api, type: string, body: Body) => send(api, body, { 'content-type': type });
 
 /** Checks the rejection, that nothing was stored, and that the next publish succeeds. */
-async function expectRefused(api: Api, answer: unknown, refusal: object): Promise<void> {
-  expect(answer).toMatchObject({ ...refusal, side_effects: 'none' });
+async function expectRejected(api: Api, response: unknown, rejection: object): Promise<void> {
+  expect(response).toMatchObject({ ...rejection, side_effects: 'none' });
   expect(await nextOffset(api)).toBe(0);
   expect((await api.call(`POST ${STREAM}/messages`, { body: 'after' })).status).toBe(200);
   expect(await readTexts(api)).toEqual(['after']);
@@ -50,9 +50,9 @@ test.for([
   'P10: a body with invalid UTF-8 is rejected: %s',
   async ([type, text, field], { api }) => {
     await createStream(api);
-    const answer = told(await publish(api, type, broken(text)));
+    const response = told(await publish(api, type, broken(text)));
 
-    await expectRefused(api, answer, invalid(field));
+    await expectRejected(api, response, invalid(field));
   },
 );
 
@@ -62,8 +62,8 @@ describe('deep nesting', () => {
   test('P10: of half a million levels is stored and read in every format', async ({ api }) => {
     await createStream(api);
     const json = nested(500_000);
-    const answer = await publish(api, ENVELOPE, `{"messages":[{"json":${json}}]}`);
-    expect(answer.status).toBe(200);
+    const response = await publish(api, ENVELOPE, `{"messages":[{"json":${json}}]}`);
+    expect(response.status).toBe(200);
 
     for (const query of ['', '?as=ndjson', '?as=sse&limit=1', '?as=text', '?as=cloudevents']) {
       const read = await api.call(`GET ${STREAM}/messages${query}`);
@@ -127,21 +127,20 @@ describe('deep nesting', () => {
     ['of a line', LINES, deep, invalid('line 1')],
     ['of an event', EVENT, `{"specversion":${nested(1_000_000)}}`, invalid('event.specversion')],
     ['of events', EVENTS, nested(1_000_000), invalid('events[0]')],
-  ] as const)('P10: is rejected: %s', async ([, type, body, refusal], { api }) => {
+  ] as const)('P10: is rejected: %s', async ([, type, body, rejection], { api }) => {
     await createStream(api);
-    const answer = told(await publish(api, type, body));
+    const response = told(await publish(api, type, body));
 
-    await expectRefused(api, answer, refusal);
+    await expectRejected(api, response, rejection);
   });
 });
 
 const list = (item: string) => `[${`${item},`.repeat(299_999)}${item}]`;
 const EMPTY = list('[]');
-const object = (member: (index: number) => string) =>
-  Array.from({ length: 300_000 }, (_, index) => member(index)).join(',');
-const message = (member: string) => `{"messages":[{"text":"a",${member}}]}`;
-const event = (member: string) =>
-  `{"specversion":"1.0","id":"1","source":"s","type":"t",${member}}`;
+const object = (field: (index: number) => string) =>
+  Array.from({ length: 300_000 }, (_, index) => field(index)).join(',');
+const message = (field: string) => `{"messages":[{"text":"a",${field}}]}`;
+const event = (field: string) => `{"specversion":"1.0","id":"1","source":"s","type":"t",${field}}`;
 const tooMany = { status: 413, code: 'too_many_messages', limit: 10_000 };
 
 describe('300 000 values', () => {
@@ -186,11 +185,11 @@ describe('300 000 values', () => {
       { status: 413, code: 'message_too_large', limit: 65_536 },
     ],
     ['as an attribute', EVENT, event(`"a":${EMPTY}`), invalid('event.a')],
-  ] as const)('P6 P10: are rejected: %s', async ([, type, body, refusal], { api }) => {
+  ] as const)('P6 P10: are rejected: %s', async ([, type, body, rejection], { api }) => {
     await createStream(api);
-    const answer = told(await publish(api, type, body));
+    const response = told(await publish(api, type, body));
 
-    await expectRefused(api, answer, refusal);
+    await expectRejected(api, response, rejection);
   });
 
   test.for([

@@ -37,9 +37,12 @@ test.for(
 )('P10: a body in %s is stored completely: %s', async ([encoding, , parts, text], { api }) => {
   await createStream(api);
   const headers = { 'content-encoding': encoding, 'content-type': 'text/plain' };
-  const answer = await api.call(`POST ${STREAM}/messages`, { body: Buffer.concat(parts), headers });
+  const response = await api.call(`POST ${STREAM}/messages`, {
+    body: Buffer.concat(parts),
+    headers,
+  });
 
-  expect(answer.status).toBe(200);
+  expect(response.status).toBe(200);
   expect(await readTexts(api)).toEqual([text]);
 });
 
@@ -87,12 +90,14 @@ test.for([
   ['gzip', '5 MiB in parts', Array<Uint8Array>(5).fill(gzipSync(zeros(MIB))), tooLarge],
   ['zstd', '5 MiB in parts', Array<Uint8Array>(5).fill(zstdCompressSync(zeros(MIB))), tooLarge],
   ['zstd', 'a bomb after a message', [of('zstd', 'a'), zstdCompressSync(zeros(4 * MIB))], tooLarge],
-] as const)('P6 P10: %s is rejected with %s', async ([encoding, , parts, refusal], { api }) => {
+] as const)('P6 P10: %s is rejected with %s', async ([encoding, , parts, rejection], { api }) => {
   await createStream(api);
   const headers = { 'content-encoding': encoding, 'content-type': 'text/plain' };
   const body = Buffer.concat(parts);
 
-  expect(told(await api.call(`POST ${STREAM}/messages`, { body, headers }))).toMatchObject(refusal);
+  expect(told(await api.call(`POST ${STREAM}/messages`, { body, headers }))).toMatchObject(
+    rejection,
+  );
   expect(await nextOffset(api)).toBe(0);
   expect((await api.call(`POST ${STREAM}/messages`, { body: 'after' })).status).toBe(200);
 });

@@ -36,29 +36,29 @@ const INEXACT = [
 ];
 
 describe('a publish field', () => {
-  const members = ['expected_offset', 'publishing_id', 'epoch'];
-  const rows = members.flatMap((member) => INEXACT.map((text) => ({ member, text })));
+  const fields = ['expected_offset', 'publishing_id', 'epoch'];
+  const rows = fields.flatMap((member) => INEXACT.map((text) => ({ member, text })));
 
   test.for(rows)('D3: $member is rejected as $text', async ({ member, text }, { api }) => {
     await createStream(api);
     const id = member === 'publishing_id' ? '' : ',"publishing_id":1';
-    const answer = await post(
+    const response = await post(
       api,
       `{"messages":[{"text":"a"}],"publisher":"p"${id},"${member}":${text}}`,
     );
 
-    expect(told(answer)).toMatchObject({ status: 400, code: 'invalid_request', field: member });
+    expect(told(response)).toMatchObject({ status: 400, code: 'invalid_request', field: member });
     expect(await nextOffset(api)).toBe(0);
   });
 
   test.for(INEXACT)("D3: a message's publishing_id is rejected as %s", async (text, { api }) => {
     await createStream(api);
-    const answer = await post(
+    const response = await post(
       api,
       `{"messages":[{"text":"a","publishing_id":${text}}],"publisher":"p"}`,
     );
 
-    expect(told(answer)).toMatchObject({
+    expect(told(response)).toMatchObject({
       status: 400,
       code: 'invalid_request',
       field: 'messages[0].publishing_id',
@@ -68,9 +68,12 @@ describe('a publish field', () => {
 
   test.for(INEXACT)('P10: a property is rejected as %s', async (text, { api }) => {
     await createStream(api);
-    const answer = await post(api, `{"messages":[{"text":"a","properties":{"priority":${text}}}]}`);
+    const response = await post(
+      api,
+      `{"messages":[{"text":"a","properties":{"priority":${text}}}]}`,
+    );
 
-    expect(told(answer)).toMatchObject({
+    expect(told(response)).toMatchObject({
       status: 400,
       code: 'invalid_request',
       field: 'messages[0].properties.priority',

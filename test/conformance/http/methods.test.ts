@@ -39,19 +39,27 @@ describe('an existing path', () => {
     async ([path, allow], { api }) => {
       const methods = ['GET', 'HEAD', 'PUT', 'POST', 'PATCH', 'DELETE', 'PROPFIND'];
       for (const method of methods.filter((name) => !allow.split(', ').includes(name))) {
-        const answer = await api.call(`${method} ${path}`);
+        const response = await api.call(`${method} ${path}`);
 
-        expect([method, answer.status, answer.headers.get('allow')]).toEqual([method, 405, allow]);
-        if (method === 'HEAD') expect(answer.text).toBe('');
-        else expect(answer.json()).toMatchObject({ code: 'method_not_allowed', allow });
+        expect([method, response.status, response.headers.get('allow')]).toEqual([
+          method,
+          405,
+          allow,
+        ]);
+        if (method === 'HEAD') expect(response.text).toBe('');
+        else expect(response.json()).toMatchObject({ code: 'method_not_allowed', allow });
       }
     },
   );
 
   test.for(ALLOWED)('responds to OPTIONS: %s', async ([path, allow], { api }) => {
-    const answer = await api.call(`OPTIONS ${path}`);
+    const response = await api.call(`OPTIONS ${path}`);
 
-    expect([answer.status, answer.text, answer.headers.get('allow')]).toEqual([204, '', allow]);
+    expect([response.status, response.text, response.headers.get('allow')]).toEqual([
+      204,
+      '',
+      allow,
+    ]);
   });
 
   test.for(ALLOWED.filter(([, allow]) => allow.includes('HEAD')))(

@@ -25,10 +25,10 @@ async function post(port: number, body: string, extra: readonly string[] = []): 
 
 test('A8: /metrics is Prometheus text, and needs no authentication', async ({ api }) => {
   await createStream(api);
-  const answer = await api.call('GET /metrics?any=1');
+  const response = await api.call('GET /metrics?any=1');
 
-  expect(answer.headers.get('content-type')).toBe('text/plain; version=0.0.4; charset=utf-8');
-  const names = [...parseExposition(answer.text).keys()];
+  expect(response.headers.get('content-type')).toBe('text/plain; version=0.0.4; charset=utf-8');
+  const names = [...parseExposition(response.text).keys()];
   expect(names).toEqual([...names].sort());
   expect(names.length).toBeGreaterThan(15);
 });
@@ -123,8 +123,8 @@ test('messages and bytes are counted as stored, duplicate or rejected', async ({
 test('P7: a failed commit is not counted as stored', async () => {
   const { api, store } = createFaultyApi();
   await createStream(api);
-  const fault = new StoreError('away', { kind: 'unavailable', sideEffects: 'possible' });
-  store.failNext('after', fault);
+  const failure = new StoreError('away', { kind: 'unavailable', sideEffects: 'possible' });
+  store.failNext('after', failure);
   await publish(api, texts('a'));
   await publish(api, texts('b'));
   const values = await metricValues(api);
@@ -162,11 +162,11 @@ test('request duration runs until the response head, on the fast and general pat
   for (const extra of [[], ['x-unheard-of: 1']]) {
     const release = store.holdNext('commit');
     const before = store.calls('commit');
-    const answer = post(server.port, 'a', extra);
+    const response = post(server.port, 'a', extra);
     while (store.calls('commit') === before) await settle();
     await api.clock.advance(40);
     release();
-    await answer;
+    await response;
   }
   const values = await metricValues(api);
   const name = 'varve_http_request_duration_seconds';
@@ -261,16 +261,16 @@ describe('gauges', () => {
     await using server = await listen(api);
     const release = store.holdNext('commit');
     const body = 'x'.repeat(100_000);
-    const answers = [post(server.port, body)];
+    const responses = [post(server.port, body)];
     while (store.calls('commit') === 0) await settle();
-    answers.push(post(server.port, 'short'));
+    responses.push(post(server.port, 'short'));
     const inFlight = () => metricValue(api, 'varve_http_requests_in_flight');
     // Includes the metrics request itself.
     await expect.poll(inFlight).toBe(3);
     expect(await metricValue(api, 'varve_http_held_body_bytes')).toBe(100_000);
     expect(await metricValue(api, 'varve_http_connections')).toBe(2);
     release();
-    await Promise.all(answers);
+    await Promise.all(responses);
 
     expect(await inFlight()).toBe(1);
     expect(await metricValue(api, 'varve_http_held_body_bytes')).toBe(0);

@@ -10,9 +10,9 @@ import { createStream } from '../../support/publish/publish-steps.ts';
 const localTest = inProcess('a look behind the API');
 
 test('A8: without tokens the principal is "anyone", with every permission', async ({ api }) => {
-  const answer = await api.call('GET /v1/whoami');
+  const response = await api.call('GET /v1/whoami');
 
-  expect(answer.json()).toEqual({
+  expect(response.json()).toEqual({
     principal: 'anyone',
     permissions: ['configure', 'write', 'read', 'monitoring'],
   });

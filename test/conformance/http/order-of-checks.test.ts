@@ -18,7 +18,7 @@ test('P11: checks validity, token, epoch, publisher and expected offset in that 
   await api.call(`PUT ${STREAM}/fencing-token`, { body: { fencing_token: 'a' } });
   await publish(api, numbered(59));
   await publish(api, numbered(1), { publisher: 'p', publishing_id: 12, epoch: 3 });
-  const faults = {
+  const violations = {
     fencing_token: 'b',
     publisher: 'p',
     epoch: 2,
@@ -34,7 +34,7 @@ test('P11: checks validity, token, epoch, publisher and expected offset in that 
     [numbered(1), { expected_offset: 60 }, { status: 200, stored: 1, start: 60 }],
   ] as const;
 
-  let request: object = faults;
+  let request: object = violations;
   for (const [messages, mended, expected] of steps) {
     expect(await nextOffset(api)).toBe(60);
     request = { ...request, ...mended };
@@ -62,9 +62,9 @@ describe('a missing stream', () => {
     ['an invalid receive', 'POST', '/groups/g/receive', '{"max":0}'],
   ] as const)('P11: is reported before %s', async ([, method, path, body], { api }) => {
     const line = `${method} ${STREAM}${path}`;
-    const answer = await api.call(line, body === undefined ? {} : { body, headers: json });
+    const response = await api.call(line, body === undefined ? {} : { body, headers: json });
 
-    expect(told(answer)).toMatchObject({
+    expect(told(response)).toMatchObject({
       status: 404,
       code: 'stream_not_found',
       stream: 's',
@@ -88,11 +88,11 @@ describe('a missing group', () => {
     'P11: is reported before an invalid request: %s %s',
     async ([method, path, body], { api }) => {
       await createStream(api);
-      const answer = await api.call(`${method} ${STREAM}/groups/g${path}`, {
+      const response = await api.call(`${method} ${STREAM}/groups/g${path}`, {
         ...(body !== undefined && { body }),
       });
 
-      expect(told(answer)).toMatchObject({
+      expect(told(response)).toMatchObject({
         status: 404,
         code: 'group_not_found',
         stream: 's',

@@ -27,11 +27,11 @@ const LINES = [
 describe('a request id', () => {
   test.for(LINES)('is echoed: %s', async (line, { api }) => {
     await createStream(api);
-    const given = `a-${'!~'.repeat(63)}`;
-    const answer = await api.call(line, { headers: { 'x-request-id': given } });
+    const id = `a-${'!~'.repeat(63)}`;
+    const response = await api.call(line, { headers: { 'x-request-id': id } });
 
-    expect(answer.headers.get('x-request-id')).toBe(given);
-    if (answer.status >= 400) expect(answer.json()['request_id']).toBe(given);
+    expect(response.headers.get('x-request-id')).toBe(id);
+    if (response.status >= 400) expect(response.json()['request_id']).toBe(id);
   });
 
   test.for([
@@ -41,12 +41,12 @@ describe('a request id', () => {
     ['a tab', 'a\tb'],
     ['a non-ASCII letter', 'ä'],
     ['nothing', ''],
-  ] as const)('is replaced when it is unsafe to log: %s', async ([, given], { api }) => {
-    const headers = { 'x-request-id': given };
-    const answer = await api.call('GET /v1/streams/missing', { headers });
+  ] as const)('is replaced when it is unsafe to log: %s', async ([, id], { api }) => {
+    const headers = { 'x-request-id': id };
+    const response = await api.call('GET /v1/streams/missing', { headers });
 
-    expect(answer.headers.get('x-request-id')).toMatch(MADE);
-    expect(answer.json()['request_id']).toBe(answer.headers.get('x-request-id'));
+    expect(response.headers.get('x-request-id')).toMatch(MADE);
+    expect(response.json()['request_id']).toBe(response.headers.get('x-request-id'));
   });
 
   test('is generated when absent, and is unique', async ({ api }) => {
@@ -62,9 +62,9 @@ describe('a request id', () => {
     const error = new Error('broken');
     const api = createBrokenApi(error, ['tail']);
     const headers = { 'x-request-id': 'request-7' };
-    const answer = await api.call(`GET ${STREAM}/messages`, { headers });
+    const response = await api.call(`GET ${STREAM}/messages`, { headers });
 
-    expect(answer.json()).toMatchObject({ code: 'internal', request_id: 'request-7' });
+    expect(response.json()).toMatchObject({ code: 'internal', request_id: 'request-7' });
     expect(api.errors).toEqual([
       {
         event: 'request_failed',

@@ -13,7 +13,7 @@ import { createStream, publish, STREAM, texts } from '../../support/publish/publ
 
 const localTest = inProcess('its hand on the clock');
 
-const ASKING = [
+const USING_STORE = [
   `PUT ${STREAM}`,
   `POST ${STREAM}/messages`,
   `GET ${STREAM}/messages`,
@@ -36,7 +36,7 @@ const ASKING = [
   `GET ${STREAM}/messages?unknown=1`,
   `DELETE ${STREAM}`,
 ];
-const NOT_ASKING = [
+const NOT_USING_STORE = [
   'GET /health/live',
   'GET /metrics',
   'GET /v1/whoami',
@@ -55,16 +55,19 @@ const TIMES = /^store;dur=[0-9]+\.[0-9]{3}, total;dur=[0-9]+\.[0-9]{3}$/;
 const timing = ({ headers }: Answer) => headers.get('server-timing');
 const body = (line: string) => (line === `POST ${STREAM}/messages` ? { body: 'a' } : {});
 
-test.for([...ASKING, ...GETS])('is on the response to %s', async (line, { api }) => {
+test.for([...USING_STORE, ...GETS])('is on the response to %s', async (line, { api }) => {
   await createStream(api);
   await publish(api, texts('a'));
 
   expect(timing(await api.call(line, body(line)))).toMatch(TIMES);
 });
 
-test.for(NOT_ASKING)('is absent for %s, which does not use the store', async (line, { api }) => {
-  expect(timing(await api.call(line))).toBeNull();
-});
+test.for(NOT_USING_STORE)(
+  'is absent for %s, which does not use the store',
+  async (line, { api }) => {
+    expect(timing(await api.call(line))).toBeNull();
+  },
+);
 
 test('is on a 412 and on a 304', async ({ api }) => {
   await createStream(api);
@@ -122,12 +125,12 @@ localTest.for([[], ['x-unheard-of: 1']])(
     await using server = await listen(api);
     const release = store.holdNext('commit');
     const headers = ['content-length: 1', ...extra];
-    const answer = exchange(server.port, requestText(`POST ${STREAM}/messages`, headers, 'x'));
+    const response = exchange(server.port, requestText(`POST ${STREAM}/messages`, headers, 'x'));
     while (store.calls('commit') === 0) await settle();
     await api.clock.advance(7);
     release();
 
-    expect((await answer).head.toLowerCase()).toContain(
+    expect((await response).head.toLowerCase()).toContain(
       'server-timing: store;dur=7.000, total;dur=7.000\r\n',
     );
   },

@@ -105,10 +105,10 @@ describe('a body', () => {
     'P10: of a publish is rejected with its field named: %s',
     async ([, body, field], { api }) => {
       await createStream(api);
-      const answer = await api.call(`POST ${STREAM}/messages`, { body, headers: json });
+      const response = await api.call(`POST ${STREAM}/messages`, { body, headers: json });
 
-      expect(told(answer)).toMatchObject({ status: 400, code: 'invalid_request' });
-      expect(answer.json()['field']).toBe(field);
+      expect(told(response)).toMatchObject({ status: 400, code: 'invalid_request' });
+      expect(response.json()['field']).toBe(field);
       expect(await nextOffset(api)).toBe(0);
     },
   );
@@ -122,10 +122,10 @@ describe('a body', () => {
   ] as const)(
     'of a declaration is rejected with its field named: %s',
     async ([, body, status, field], { api }) => {
-      const answer = await api.call(`PUT ${STREAM}`, { body, headers: json });
+      const response = await api.call(`PUT ${STREAM}`, { body, headers: json });
 
-      expect(answer.status).toBe(status);
-      expect(answer.json()['field']).toBe(field);
+      expect(response.status).toBe(status);
+      expect(response.json()['field']).toBe(field);
       expect((await api.call(`GET ${STREAM}`)).status).toBe(404);
     },
   );
@@ -181,11 +181,11 @@ describe('a body', () => {
 
   test('P10: with an unknown field is rejected with a hint about raw=true', async ({ api }) => {
     await createStream(api);
-    const answer = await api.call(`POST ${STREAM}/messages`, {
+    const response = await api.call(`POST ${STREAM}/messages`, {
       body: { messages: [], magnitude: 5.1 },
     });
 
-    expect(told(answer)).toMatchObject({
+    expect(told(response)).toMatchObject({
       status: 400,
       field: 'magnitude',
       detail: expect.stringContaining('?raw=true'),
@@ -261,9 +261,9 @@ describe('a parameter', () => {
 
   test('raw accepts only true and false', async ({ api }) => {
     await createStream(api);
-    const answer = await api.call(`POST ${STREAM}/messages?raw=yes`, { body: 'a' });
+    const response = await api.call(`POST ${STREAM}/messages?raw=yes`, { body: 'a' });
 
-    expect(told(answer)).toMatchObject({ status: 400, field: 'raw' });
+    expect(told(response)).toMatchObject({ status: 400, field: 'raw' });
     expect(await nextOffset(api)).toBe(0);
   });
 });

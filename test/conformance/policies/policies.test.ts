@@ -177,12 +177,12 @@ describe.each(STORES)('policies, in %s', (store) => {
     const { saveSettings } = catalog;
     let maintained = Promise.resolve({});
     let saves = 0;
-    catalog.saveSettings = async (...given) => {
+    catalog.saveSettings = async (...args) => {
       if (++saves === 20) {
         maintained = rollOutPolicies(components, () => false);
         await setTimeout(20);
       }
-      return await saveSettings(...given);
+      return await saveSettings(...args);
     };
 
     await set(api, 'policies/p', length(1));
@@ -209,9 +209,9 @@ describe.each(STORES)('policies, in %s', (store) => {
     for (const at of range(1, 231)) await create(at);
     const { saveSettings } = components.catalog;
     let left = 210;
-    components.catalog.saveSettings = (...given) =>
+    components.catalog.saveSettings = (...args) =>
       left-- > 0
-        ? saveSettings(...given)
+        ? saveSettings(...args)
         : Promise.reject(new StoreError('crashed', { kind: 'unavailable', sideEffects: 'none' }));
     expect(await set(api, 'policies/p', length(1))).toMatchObject({
       status: 503,

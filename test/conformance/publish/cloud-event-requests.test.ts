@@ -165,9 +165,9 @@ describe('a publish', () => {
 describe('limits', () => {
   test('P6 CE1: an oversized event is rejected with its field path', async ({ api }) => {
     await createStream(api);
-    const answer = await sendBatch(api, BATCHES.encode(['a', 'x'.repeat(MIB), 'b']));
+    const response = await sendBatch(api, BATCHES.encode(['a', 'x'.repeat(MIB), 'b']));
 
-    expect(told(answer)).toMatchObject({
+    expect(told(response)).toMatchObject({
       status: 413,
       code: 'message_too_large',
       field: 'events[1]',
@@ -231,9 +231,9 @@ describe('a read', () => {
 
     expect(chosen.headers.get('content-type')).toBe(BATCH_TYPE);
     expect(JSON.parse(chosen.text)).toMatchObject([{ data: 'b' }]);
-    for (const answer of [accepted, posted]) {
-      expect(answer.text).toBe(chosen.text);
-      expect(answer.headers.get('content-type')).toBe(BATCH_TYPE);
+    for (const response of [accepted, posted]) {
+      expect(response.text).toBe(chosen.text);
+      expect(response.headers.get('content-type')).toBe(BATCH_TYPE);
     }
   });
 
@@ -280,7 +280,7 @@ describe('a read', () => {
 
 test('P10 CE4: returns data verbatim, in the representation that was sent', async ({ api }) => {
   await createStream(api);
-  const members = [
+  const fields = [
     '"data":{ "a" : 1.10 , "a":123456789012345678901234567890 }',
     '"datacontenttype":"application/x","data":"\u{1f701}\u2028\ufeff"',
     '"datacontenttype":"text/plain","data":""',
@@ -290,12 +290,12 @@ test('P10 CE4: returns data verbatim, in the representation that was sent', asyn
     '"datacontenttype":"image/png"',
   ];
   const required = JSON.stringify(EVENT).slice(0, -1);
-  await sendBatch(api, `[${members.map((member) => `${required},${member}}`).join(',')}]`);
-  const typed = members.map((member) =>
-    member.startsWith('"data"') ? `"datacontenttype":"application/json",${member}` : member,
+  await sendBatch(api, `[${fields.map((field) => `${required},${field}}`).join(',')}]`);
+  const typed = fields.map((field) =>
+    field.startsWith('"data"') ? `"datacontenttype":"application/json",${field}` : field,
   );
 
   expect((await api.call(`GET ${STREAM}/messages?as=cloudevents`)).text).toBe(
-    `[${typed.map((member) => `${required},${member}}`).join(',')}]`,
+    `[${typed.map((field) => `${required},${field}}`).join(',')}]`,
   );
 });

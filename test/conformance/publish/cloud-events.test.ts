@@ -21,7 +21,7 @@ const TIME = '2026-11-29T10:00:00.000Z';
 const own = { id: '1', source: '/s', type: 't', time: TIME };
 
 /** Converts an event to a plain object, because the SDK's class hides its fields from comparisons. */
-const membersOf = (event: CloudEvent<unknown>): EventMembers => ({ ...event });
+const fieldsOf = (event: CloudEvent<unknown>): EventMembers => ({ ...event });
 
 const EVENTS: readonly (readonly [string, CloudEvent<unknown>])[] = [
   ['JSON', new CloudEvent({ ...own, datacontenttype: 'application/json', data: { a: [1, 'ä'] } })],
@@ -49,14 +49,14 @@ test.for(EVENTS)(
   async ([, event], { api }) => {
     await createStream(api);
     for (const mode of MODES) {
-      const [answer] = await publishEvents(api, mode, [event]);
-      expect(answer?.status).toBe(200);
+      const [response] = await publishEvents(api, mode, [event]);
+      expect(response?.status).toBe(200);
     }
     const [first, ...others] = await readMessages(api);
 
     const timestamp = api.timeNow();
     expect(others).toEqual([1, 2].map((offset) => ({ ...first, offset, timestamp })));
-    const sent = membersOf(event);
+    const sent = fieldsOf(event);
     expect(await readEvents(api)).toEqual([sent, sent, sent]);
   },
 );
@@ -96,10 +96,10 @@ describe.for(MODES)('%s', (mode) => {
         async (events) => {
           const api = createApi();
           await createStream(api);
-          const answers = await publishEvents(api, mode, events);
+          const responses = await publishEvents(api, mode, events);
 
-          expect(answers.map(({ status }) => status)).toEqual(answers.map(() => 200));
-          expect(await readEvents(api)).toEqual(events.map(membersOf));
+          expect(responses.map(({ status }) => status)).toEqual(responses.map(() => 200));
+          expect(await readEvents(api)).toEqual(events.map(fieldsOf));
           await api.close();
         },
       ),
@@ -147,7 +147,7 @@ localTest('CE6: other messages read as events that the SDK accepts', async ({ ap
         data_base64: 'AP8=',
         varvemessage: '{"headers":{"ce-id":"1"}}',
       },
-    ].map((members) => membersOf(new CloudEvent<unknown>(members))),
+    ].map((fields) => fieldsOf(new CloudEvent<unknown>(fields))),
   );
 });
 

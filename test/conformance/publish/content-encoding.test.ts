@@ -21,9 +21,9 @@ test.for([
 ] as const)('P10: a publish may be encoded as %s', async ([encoding, body], { api }) => {
   await createStream(api);
   const headers = { ...json, 'content-encoding': encoding };
-  const answer = await api.call(`POST ${STREAM}/messages`, { body, headers });
+  const response = await api.call(`POST ${STREAM}/messages`, { body, headers });
 
-  expect(told(answer)).toMatchObject({ status: 200, stored: 2 });
+  expect(told(response)).toMatchObject({ status: 200, stored: 2 });
   expect(await readTexts(api)).toEqual(['a', 'b']);
 });
 

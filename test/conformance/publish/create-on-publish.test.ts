@@ -25,8 +25,8 @@ test('P12: without create=true a missing stream is 404', async ({ api }) => {
     retryable: false,
     side_effects: 'none',
   });
-  const refused = await api.call(`POST ${STREAM}/messages?create=false`, { body: 'a' });
-  expect(refused.status).toBe(404);
+  const rejected = await api.call(`POST ${STREAM}/messages?create=false`, { body: 'a' });
+  expect(rejected.status).toBe(404);
   expect(await streams(api)).toEqual([]);
 });
 
@@ -49,12 +49,12 @@ test('P12: keeps the settings of an existing stream', async ({ api }) => {
 });
 
 test('P12: 50 concurrent publishes create one stream', async ({ api }) => {
-  const answers = await Promise.all(
+  const responses = await Promise.all(
     Array.from({ length: 50 }, (_, index) => create(api, {}, [{ text: String(index) }])),
   );
-  const ids = new Set(answers.map((answer) => answer.json()['stream_id']));
+  const ids = new Set(responses.map((response) => response.json()['stream_id']));
 
-  expect(answers.map(({ status }) => status)).toEqual(answers.map(() => 200));
+  expect(responses.map(({ status }) => status)).toEqual(responses.map(() => 200));
   expect(ids.size).toBe(1);
   expect(await streams(api)).toMatchObject([{ name: 's' }]);
   expect(new Set(await readTexts(api)).size).toBe(50);
@@ -82,9 +82,9 @@ describe('a rejected publish', () => {
   });
 
   test.for(['yes', '1', ''])('P12: create=%s is rejected', async (value, { api }) => {
-    const answer = await api.call(`POST ${STREAM}/messages?create=${value}`, { body: 'a' });
+    const response = await api.call(`POST ${STREAM}/messages?create=${value}`, { body: 'a' });
 
-    expect(told(answer)).toMatchObject({ status: 400, code: 'invalid_request', field: 'create' });
+    expect(told(response)).toMatchObject({ status: 400, code: 'invalid_request', field: 'create' });
     expect(await streams(api)).toEqual([]);
   });
 });

@@ -13,7 +13,7 @@ import {
 
 const clocked = inProcess('its hand on the clock');
 
-function createRemembering(api: Api, deduplication: object = {}) {
+function createDeduplicating(api: Api, deduplication: object = {}) {
   return createStream(api, { deduplication });
 }
 
@@ -45,42 +45,48 @@ const DUPLICATE = {
 
 describe('a recorded value', () => {
   test('M1 M3: is evicted after 128 newer values', async ({ api }) => {
-    await createRemembering(api);
+    await createDeduplicating(api);
     for (let first = 0; first <= 128; first += 43) {
       const values = Array.from({ length: 43 }, (_, n) => first + n);
       expect(await send(api, values)).toMatchObject({ stored: 43, duplicates: 0 });
     }
-    const answers = [];
-    for (const value of [1, 128, 0, 1, 128]) answers.push(await send(api, [value]));
+    const responses = [];
+    for (const value of [1, 128, 0, 1, 128]) responses.push(await send(api, [value]));
 
-    expect(answers).toMatchObject([DUPLICATE, DUPLICATE, STORED, STORED, DUPLICATE]);
+    expect(responses).toMatchObject([DUPLICATE, DUPLICATE, STORED, STORED, DUPLICATE]);
     expect(await nextOffset(api)).toBe(131);
   });
 
   test('M3: is not refreshed by a duplicate', async ({ api }) => {
-    await createRemembering(api, { cache_size: 2 });
-    const answers = [];
-    for (const value of ['A', 'B', 'A', 'C', 'A']) answers.push(await send(api, [value]));
+    await createDeduplicating(api, { cache_size: 2 });
+    const responses = [];
+    for (const value of ['A', 'B', 'A', 'C', 'A']) responses.push(await send(api, [value]));
 
-    expect(answers).toMatchObject([STORED, STORED, DUPLICATE, STORED, STORED]);
+    expect(responses).toMatchObject([STORED, STORED, DUPLICATE, STORED, STORED]);
     expect(await readTexts(api)).toEqual(['A', 'B', 'C', 'A']);
   });
 
   test('M5 M7: makes every later occurrence a duplicate', async ({ api }) => {
-    await createRemembering(api);
-    const answers = [];
-    for (let time = 0; time < 6; time++) answers.push(await send(api, ['A']));
+    await createDeduplicating(api);
+    const responses = [];
+    for (let time = 0; time < 6; time++) responses.push(await send(api, ['A']));
 
     const again = { ...DUPLICATE, tail: 1 };
-    expect(answers).toMatchObject([STORED, again, again, again, again, again]);
+    expect(responses).toMatchObject([STORED, again, again, again, again, again]);
     expect(await readTexts(api)).toEqual(['A']);
   });
 
   test('M7 P1: is skipped at any position in a request', async ({ api }) => {
-    await createRemembering(api);
+    await createDeduplicating(api);
 
-    const answer = await send(api, ['A', 'B', 'A', 'C']);
-    expect(answer).toMatchObject({ stored: 3, duplicates: 1, deduplicated: [2], start: 0, end: 3 });
+    const response = await send(api, ['A', 'B', 'A', 'C']);
+    expect(response).toMatchObject({
+      stored: 3,
+      duplicates: 1,
+      deduplicated: [2],
+      start: 0,
+      end: 3,
+    });
     expect(await readTexts(api)).toEqual(['A', 'B', 'C']);
     expect(await send(api, ['D', 'C', 'E', 'A'])).toMatchObject({
       stored: 2,
@@ -94,7 +100,7 @@ describe('a recorded value', () => {
   });
 
   test('M5: survives a purge', async ({ api }) => {
-    await createRemembering(api);
+    await createDeduplicating(api);
     await send(api, ['A']);
     await api.call(`POST ${STREAM}/purge`);
 
@@ -104,23 +110,23 @@ describe('a recorded value', () => {
   test('T13: does not carry over to a recreated stream, and neither do publishing ids', async ({
     api,
   }) => {
-    await createRemembering(api);
+    await createDeduplicating(api);
     await send(api, ['A'], { publisher: 'p', publishing_id: 1 });
     await api.call(`DELETE ${STREAM}`);
-    await createRemembering(api);
+    await createDeduplicating(api);
 
     expect(await send(api, ['A'], { publisher: 'p', publishing_id: 1 })).toMatchObject(STORED);
   });
 
   test('M5 D10: is not left behind by a rejected publish', async ({ api }) => {
-    await createRemembering(api);
+    await createDeduplicating(api);
 
     expect(await send(api, ['A'], { expected_offset: 1 })).toMatchObject({ status: 412 });
     expect(await send(api, ['A'])).toMatchObject(STORED);
   });
 
   clocked('M3: expires after cache_ttl', async ({ api }) => {
-    await createRemembering(api, { cache_ttl: '2m' });
+    await createDeduplicating(api, { cache_ttl: '2m' });
     expect(await sendAt(api, 'A', [0, 119_000, 121_000])).toMatchObject([
       STORED,
       DUPLICATE,
@@ -129,7 +135,7 @@ describe('a recorded value', () => {
   });
 
   clocked("M4: expires after its message's x-cache-ttl", async ({ api }) => {
-    await createRemembering(api, { cache_ttl: '12s' });
+    await createDeduplicating(api, { cache_ttl: '12s' });
     const first = [valued('A', { 'x-cache-ttl': 10_000 }), valued('B')];
     expect(told(await publish(api, first))).toMatchObject({ stored: 2 });
 
@@ -140,18 +146,18 @@ describe('a recorded value', () => {
 
 /** Publishes once at each of these times, in ms from the start. */
 async function sendAt(api: LocalApi, value: string, timesMs: readonly number[]) {
-  const answers = [];
+  const responses = [];
   for (const timeMs of timesMs) {
     api.clock.set(START_MS + timeMs);
-    answers.push(await send(api, [value]));
+    responses.push(await send(api, [value]));
   }
-  return answers;
+  return responses;
 }
 
 test.for(['abc', -1, 1.5, true, null, 0])(
   'M4: an x-cache-ttl of %j is rejected with its field path',
   async (ttl, { api }) => {
-    await createRemembering(api);
+    await createDeduplicating(api);
     const messages = [valued('A'), valued('B', { 'x-cache-ttl': ttl })];
 
     expect(told(await publish(api, messages))).toMatchObject({
@@ -166,21 +172,21 @@ test.for(['abc', -1, 1.5, true, null, 0])(
 
 describe('the deduplication value', () => {
   test('M2: is absent without the header', async ({ api }) => {
-    await createRemembering(api);
+    await createDeduplicating(api);
     const messages = [{ text: 'a' }, { text: 'a' }, { text: 'b', headers: { other: 'A' } }];
 
     expect(told(await publish(api, [...messages, ...messages]))).toMatchObject({ stored: 6 });
   });
 
   test('M2: is not taken from a header whose name only ends the same', async ({ api }) => {
-    await createRemembering(api);
+    await createDeduplicating(api);
     const other = { text: 'b', headers: { 'orig-x-deduplication-header': 1 } };
 
     expect(told(await publish(api, [valued(1), other]))).toMatchObject({ stored: 2 });
   });
 
   test('M1 M2: comes only from the configured header, and 1 equals "1"', async ({ api }) => {
-    await createRemembering(api, { header: 'msg-id' });
+    await createDeduplicating(api, { header: 'msg-id' });
     const messages = [1, '1', '1.0', 1].map((id) => ({ text: `${id}`, headers: { 'msg-id': id } }));
 
     expect(await send(api, ['A', 'A'])).toMatchObject({ stored: 2 });
@@ -193,7 +199,7 @@ describe('the deduplication value', () => {
   });
 
   test('M2: of a number is its digits as sent', async ({ api }) => {
-    await createRemembering(api);
+    await createDeduplicating(api);
     const message = (n: string) => `{"text":"a","headers":{"x-deduplication-header":${n}}}`;
     const body = `{"messages":[${['9007199254740993', '9007199254740992', '1', '1.0'].map(message)}]}`;
     const headers = { 'content-type': 'application/json' };
@@ -204,7 +210,7 @@ describe('the deduplication value', () => {
   });
 
   test('M2: can be an HTTP header of a single-message request', async ({ api }) => {
-    await createRemembering(api);
+    await createDeduplicating(api);
     const headers = { 'varve-header-x-deduplication-header': 'A', 'content-type': 'text/plain' };
     const call = () => api.call(`POST ${STREAM}/messages`, { body: 'a', headers });
 
@@ -212,7 +218,7 @@ describe('the deduplication value', () => {
   });
 
   test('M1 CE3: can be the id of a CloudEvent', async ({ api }) => {
-    await createRemembering(api, { header: 'ce-id' });
+    await createDeduplicating(api, { header: 'ce-id' });
     const event = { specversion: '1.0', id: 'e1', source: '/s', type: 't' };
     const headers = { 'content-type': 'application/cloudevents+json' };
     const call = (id: string) =>
@@ -229,7 +235,7 @@ describe('the deduplication value', () => {
 test('P11: deduplication is checked after the token, publisher and expected offset', async ({
   api,
 }) => {
-  await createRemembering(api, { header: 'id' });
+  await createDeduplicating(api, { header: 'id' });
   await api.call(`PUT ${STREAM}/fencing-token`, { body: { fencing_token: 'a' } });
   const filled = Array.from({ length: 59 }, () => ({ text: 'x' }));
   await publish(api, filled);
@@ -237,7 +243,7 @@ test('P11: deduplication is checked after the token, publisher and expected offs
   const named = { publisher: 'p', epoch: 3 };
   await publish(api, message('A'), { ...named, publishing_id: 12 });
 
-  const faulty = { ...named, fencing_token: 'b', epoch: 2, publishing_id: 12, expected_offset: 5 };
+  const invalid = { ...named, fencing_token: 'b', epoch: 2, publishing_id: 12, expected_offset: 5 };
   const steps = [
     [{}, { status: 412, code: 'fenced' }],
     [{ fencing_token: 'a' }, { status: 409, code: 'publisher_fenced' }],
@@ -245,14 +251,14 @@ test('P11: deduplication is checked after the token, publisher and expected offs
     [{ publishing_id: 13 }, { status: 412, code: 'offset_mismatch', next: 60 }],
     [{ expected_offset: 60 }, DUPLICATE],
   ] as const;
-  let options: object = faulty;
+  let options: object = invalid;
   for (const [mended, expected] of steps) {
     options = { ...options, ...mended };
     expect(told(await publish(api, message('A'), options))).toMatchObject(expected);
     expect(await nextOffset(api)).toBe(60);
   }
   const broken = [{ text: 'A', headers: { id: 'A', 'x-cache-ttl': 'x' } }];
-  expect(told(await publish(api, broken, faulty))).toMatchObject({ status: 400 });
+  expect(told(await publish(api, broken, invalid))).toMatchObject({ status: 400 });
   expect((await api.call(`GET ${STREAM}/publishers/p`)).json()).toMatchObject({
     publishing_id: 13,
   });
@@ -270,7 +276,7 @@ describe('the deduplication setting', () => {
   test('M1 T17: is shown with defaults, compared by field, replaced whole and removable', async ({
     api,
   }) => {
-    await createRemembering(api, { cache_ttl: 120_000 });
+    await createDeduplicating(api, { cache_ttl: 120_000 });
     const shown = { header: 'x-deduplication-header', cache_size: 128, cache_ttl: '2m' };
     const settings = async () => (await api.call(`GET ${STREAM}`)).json();
     expect(await settings()).toMatchObject({
@@ -311,14 +317,14 @@ describe('the deduplication setting', () => {
     [{ header: '' }, 'deduplication.header'],
     [{ size: 1 }, 'deduplication.size'],
   ] as const)('M1: %j is rejected', async ([deduplication, field], { api }) => {
-    const answer = await api.call(`PUT ${STREAM}`, { body: { deduplication } });
+    const response = await api.call(`PUT ${STREAM}`, { body: { deduplication } });
 
-    expect(told(answer)).toMatchObject({ status: 400, code: 'invalid_setting', field });
+    expect(told(response)).toMatchObject({ status: 400, code: 'invalid_setting', field });
     expect((await api.call(`GET ${STREAM}`)).status).toBe(404);
   });
 
   test('M1: with a large cache rejects a request with 100 values', async ({ api }) => {
-    await createRemembering(api, { cache_size: 129 });
+    await createDeduplicating(api, { cache_size: 129 });
     const values = Array.from({ length: 100 }, (_, n) => n);
 
     expect(await send(api, values)).toMatchObject({

@@ -119,10 +119,10 @@ describe('lines of message objects', () => {
     api,
   }) => {
     await createStream(api);
-    const given = { offset: 'x', timestamp: -1, attempt: null, delays: [], redelivered: 1e300 };
+    const supplied = { offset: 'x', timestamp: -1, attempt: null, delays: [], redelivered: 1e300 };
 
-    expect((await publish(api, [{ text: 'a', ...given }])).status).toBe(200);
-    const line = JSON.stringify({ text: 'b', ...given });
+    expect((await publish(api, [{ text: 'a', ...supplied }])).status).toBe(200);
+    const line = JSON.stringify({ text: 'b', ...supplied });
     expect((await send(api, line, OBJECTS)).status).toBe(200);
     const timestamp = api.timeNow();
     expect(await readMessages(api)).toEqual([

@@ -130,14 +130,14 @@ describe('a text body', () => {
   ] as const)('P10: comes back unchanged: %s', async ([, text], { api }) => {
     await createStream(api);
     await publish(api, [{ text }]);
-    const member = /[\r\n]/.test(text)
+    const bodyFields = /[\r\n]/.test(text)
       ? { base64: Buffer.from(text).toString('base64'), content_type: 'text/plain; charset=utf-8' }
       : { text };
     const { json, ndjson, sse } = await objectTexts(api);
 
     expect(JSON.parse(json)).toEqual({ offset: 0, timestamp: api.timeNow(), text });
     for (const line of [ndjson, sse]) {
-      expect(JSON.parse(line)).toEqual({ offset: 0, timestamp: api.timeNow(), ...member });
+      expect(JSON.parse(line)).toEqual({ offset: 0, timestamp: api.timeNow(), ...bodyFields });
     }
     expect([...(await binaryBody(api))]).toEqual(bytesOf(text));
   });

@@ -22,12 +22,12 @@ describe('a retry of an in-flight request', () => {
     await createStream(api);
     const release = store.holdNext();
 
-    const answered: string[] = [];
-    const original = named(api, [7]).finally(() => answered.push('original'));
+    const completed: string[] = [];
+    const original = named(api, [7]).finally(() => completed.push('original'));
     await settle();
-    const repeat = named(api, [7]).finally(() => answered.push('repeat'));
+    const repeat = named(api, [7]).finally(() => completed.push('repeat'));
     await settle();
-    expect(answered).toEqual([]);
+    expect(completed).toEqual([]);
 
     release();
     expect(told(await original)).toMatchObject({ stored: 1, start: 0, end: 1 });
@@ -45,14 +45,14 @@ describe('a retry of an in-flight request', () => {
     }));
     await createStream(api);
 
-    const answers = Promise.all([
+    const responses = Promise.all([
       named(api, [7]),
       settle().then(() => named(api, [7])),
       settle()
         .then(settle)
         .then(() => failOriginal(full)),
     ]);
-    const [first, repeat] = await answers;
+    const [first, repeat] = await responses;
 
     expect(told(first)).toMatchObject({ status: 503, side_effects: 'none' });
     expect(told(repeat)).toMatchObject({ status: 200, stored: 1, start: 0, end: 1 });
@@ -84,12 +84,12 @@ describe('concurrent requests from one publisher', () => {
   test('D2 D12: never store an id twice, however they overlap', async ({ api }) => {
     await createStream(api);
     const firsts = Array.from({ length: 60 }, (_, index) => (index * 37) % 50);
-    const answers = await Promise.all(
+    const responses = await Promise.all(
       firsts.map((first) => named(api, [first, first + 1, first + 2])),
     );
     const stored = (await readTexts(api)).map(Number);
 
-    expect(answers.map(({ status }) => status)).toEqual(firsts.map(() => 200));
+    expect(responses.map(({ status }) => status)).toEqual(firsts.map(() => 200));
     expect(stored).toEqual([...new Set(stored)].sort((a, b) => a - b));
   });
 });

@@ -21,32 +21,36 @@ interface Named {
 /** Publishes one message for each of these consecutive ids, with the id as its text. */
 async function send(api: Api, ids: readonly number[], named: Named = {}) {
   const messages = ids.map((id) => ({ text: String(id) }));
-  const answer = await publish(api, messages, { publisher: 'p', publishing_id: ids[0], ...named });
-  return told(answer);
+  const response = await publish(api, messages, {
+    publisher: 'p',
+    publishing_id: ids[0],
+    ...named,
+  });
+  return told(response);
 }
 
 async function highest(api: Api, publisher = 'p'): Promise<unknown> {
-  const answer = await api.call(`GET ${STREAM}/publishers/${publisher}`);
-  return answer.status === 200 ? answer.json()['publishing_id'] : answer.json()['code'];
+  const response = await api.call(`GET ${STREAM}/publishers/${publisher}`);
+  return response.status === 200 ? response.json()['publishing_id'] : response.json()['code'];
 }
 
 const STORED = { status: 200, stored: 1, duplicates: 0 };
 const DUPLICATE = { status: 200, stored: 0, duplicates: 1 };
-const UNKNOWN_PLACE = { start: null, end: null, timestamp: null };
+const UNKNOWN_POSITION = { start: null, end: null, timestamp: null };
 
 describe('publishing ids', () => {
   test('D1 D2 D3: a higher id is stored, one at or below the highest is a duplicate', async ({
     api,
   }) => {
     await createStream(api);
-    const answers: unknown[] = [];
-    for (const id of [1, 2, 3, 2, 3, 5]) answers.push(await send(api, [id]));
+    const responses: unknown[] = [];
+    for (const id of [1, 2, 3, 2, 3, 5]) responses.push(await send(api, [id]));
 
-    expect(answers).toMatchObject([
+    expect(responses).toMatchObject([
       { ...STORED, start: 0 },
       { ...STORED, start: 1 },
       { ...STORED, start: 2 },
-      { ...DUPLICATE, ...UNKNOWN_PLACE, tail: 3 },
+      { ...DUPLICATE, ...UNKNOWN_POSITION, tail: 3 },
       { ...DUPLICATE, start: 2, end: 3, tail: 3 },
       { ...STORED, start: 3 },
     ]);
@@ -71,7 +75,7 @@ describe('publishing ids', () => {
     await createStream(api);
 
     expect(await send(api, [41])).toMatchObject({ ...STORED, start: 0, end: 1 });
-    expect(await send(api, [1])).toMatchObject({ ...DUPLICATE, ...UNKNOWN_PLACE });
+    expect(await send(api, [1])).toMatchObject({ ...DUPLICATE, ...UNKNOWN_POSITION });
     expect(await send(api, [41])).toMatchObject({ ...DUPLICATE, start: 0, end: 1 });
     expect(await highest(api)).toBe(41);
   });
@@ -122,8 +126,8 @@ describe('publishing ids', () => {
       duplicates: 5,
       tail: 65,
     });
-    expect(await send(api, [10, 11])).toMatchObject({ duplicates: 2, ...UNKNOWN_PLACE });
-    expect(await send(api, [11, 12, 13, 14])).toMatchObject({ duplicates: 4, ...UNKNOWN_PLACE });
+    expect(await send(api, [10, 11])).toMatchObject({ duplicates: 2, ...UNKNOWN_POSITION });
+    expect(await send(api, [11, 12, 13, 14])).toMatchObject({ duplicates: 4, ...UNKNOWN_POSITION });
     expect(await nextOffset(api)).toBe(65);
   });
 

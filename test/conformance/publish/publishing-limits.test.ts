@@ -69,9 +69,9 @@ describe('a message', () => {
     'P1 P6: that is too large is named, and the rest of its request is not stored: %s',
     async ([, format], { api }) => {
       await createStream(api);
-      const answer = await sendAs(api, format, ['a', 'x'.repeat(MIB - 1), 'b']);
+      const response = await sendAs(api, format, ['a', 'x'.repeat(MIB - 1), 'b']);
 
-      expect(told(answer)).toMatchObject({
+      expect(told(response)).toMatchObject({
         status: 413,
         code: 'message_too_large',
         field: format.place(1),
@@ -176,12 +176,12 @@ describe('a request', () => {
       await createStream(api);
       // Decompressing everything would reach the truncated end and return 400 instead.
       const bomb = joined(...Array.from({ length: 64 }, () => part), part.subarray(0, -9));
-      const answer = await send(api, bomb, {
+      const response = await send(api, bomb, {
         'content-type': 'application/x-ndjson',
         'content-encoding': encoding,
       });
 
-      expect(told(answer)).toMatchObject({
+      expect(told(response)).toMatchObject({
         status: 413,
         code: 'request_too_large',
         limit: REQUEST_MAX,

@@ -47,13 +47,13 @@ test('P1: concurrent publishers leave no gap, and each request stays contiguous'
 }) => {
   await createStream(api);
   const requests = Array.from({ length: 1_000 }, (_, index) => index);
-  const answers = await Promise.all(
+  const responses = await Promise.all(
     requests.map(async (index) => {
       const messages = [0, 1, 2, 3, 4, 5, 6].map((part) => ({ text: `${index}.${part}` }));
       return { index, ...(await publish(api, messages)).json() };
     }),
   );
-  const ranges: { index: number; start?: number; end?: number }[] = answers;
+  const ranges: { index: number; start?: number; end?: number }[] = responses;
   const expected = [...ranges]
     .sort((a, b) => (a.start ?? 0) - (b.start ?? 0))
     .flatMap(({ index }) => [0, 1, 2, 3, 4, 5, 6].map((part) => `${index}.${part}`));
@@ -109,12 +109,12 @@ describe('expected_offset', () => {
   test('P4: admits exactly one of two concurrent publishes', async ({ api }) => {
     await createStream(api);
     await publish(api, numbered(5));
-    const answers = await Promise.all(
+    const responses = await Promise.all(
       ['a', 'b'].map((text) => publish(api, [{ text }], { expected_offset: 5 })),
     );
 
-    expect(answers.map(({ status }) => status).sort()).toEqual([200, 412]);
-    expect(answers.map(told)).toContainEqual(expect.objectContaining({ status: 412, next: 6 }));
+    expect(responses.map(({ status }) => status).sort()).toEqual([200, 412]);
+    expect(responses.map(told)).toContainEqual(expect.objectContaining({ status: 412, next: 6 }));
     expect(await nextOffset(api)).toBe(6);
   });
 
@@ -191,11 +191,11 @@ describe('fencing token', () => {
     ['null', null],
   ])('P5: cannot be %s', async ([, token], { api }) => {
     await createStream(api);
-    const refused = { status: 400, code: 'invalid_request', field: 'fencing_token' };
+    const rejected = { status: 400, code: 'invalid_request', field: 'fencing_token' };
     const body = { fencing_token: token };
 
-    expect(told(await api.call(`PUT ${STREAM}/fencing-token`, { body }))).toMatchObject(refused);
-    expect(told(await publish(api, numbered(1), body))).toMatchObject(refused);
+    expect(told(await api.call(`PUT ${STREAM}/fencing-token`, { body }))).toMatchObject(rejected);
+    expect(told(await publish(api, numbered(1), body))).toMatchObject(rejected);
     expect(await nextOffset(api)).toBe(0);
   });
 });

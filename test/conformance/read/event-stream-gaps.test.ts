@@ -112,10 +112,10 @@ describe('a line ending in a body', () => {
   test('P10 LR3: with body=base64 every body is sent as base64', async ({ api }) => {
     await createStream(api);
     await publish(api, BODIES);
-    const answer = await api.call(
+    const response = await api.call(
       `GET ${STREAM}/messages?${queryText({ as: 'sse', limit: 4, body: 'base64' })}`,
     );
 
-    expect(answer.text.match(/"base64":/g)).toHaveLength(4);
+    expect(response.text.match(/"base64":/g)).toHaveLength(4);
   });
 });

@@ -15,7 +15,7 @@ function messages(api: Api, [start, end]: readonly [number, number], text?: stri
 }
 
 /** Returns the offsets of all batches, in delivery order. */
-function given(events: readonly StreamEvent[]): readonly unknown[] {
+function offsetsIn(events: readonly StreamEvent[]): readonly unknown[] {
   return events.flatMap(({ event, data }) => {
     if (event !== 'batch') return [];
     const batch: { messages: { offset: number }[] } = JSON.parse(JSON.stringify(data));
@@ -108,7 +108,7 @@ test('LR3 LR4: has no default limit, and delivers 3000 messages of 3 MB in total
   for (let event = await events.next(); event?.event === 'batch'; event = await events.next())
     all.push(event);
 
-  expect(given(all)).toEqual(range(0, 3_000));
+  expect(offsetsIn(all)).toEqual(range(0, 3_000));
   expect(all.at(-1)?.id).toBe('2999,3000,3000000');
 });
 
@@ -124,7 +124,7 @@ describe('ends with a final [DONE]', () => {
     await publishEach(api, 5);
     const events = await (await openEvents(api, query)).rest();
 
-    expect(given(events)).toEqual(range(0, count));
+    expect(offsetsIn(events)).toEqual(range(0, count));
     expect(events.at(-1)).toEqual({ id, data: '[DONE]' });
     expect(events.filter(({ data }) => data === '[DONE]')).toHaveLength(1);
   });
@@ -174,7 +174,7 @@ describe('Last-Event-ID', () => {
     await publish(api, texts(...range(0, 20).map(() => '0123456789')));
     const events = await (await openEvents(api, query, after)).rest();
 
-    expect(given(events)).toEqual(offsets);
+    expect(offsetsIn(events)).toEqual(offsets);
     expect(events).toHaveLength(offsets.length > 0 ? 2 : 1);
     expect(events.at(-1)).toEqual({ id, data: '[DONE]' });
   });
@@ -192,7 +192,7 @@ describe('Last-Event-ID', () => {
       after = event.id;
     }
 
-    expect(given(seen)).toEqual(range(0, 8));
+    expect(offsetsIn(seen)).toEqual(range(0, 8));
     expect(seen.length).toBeGreaterThan(2);
     expect(seen.at(-1)?.id).toBe('7,8,240000');
   });
@@ -202,7 +202,7 @@ describe('Last-Event-ID', () => {
     await publishEach(api, 3);
     const events = await openEvents(api, { from: 2 }, '-1,0,0');
 
-    expect(given(await events.take(1))).toEqual([0, 1, 2]);
+    expect(offsetsIn(await events.take(1))).toEqual([0, 1, 2]);
   });
 
   test('LR3 O6: past the tail is clamped, or rejected with on_future=error', async ({ api }) => {
@@ -212,10 +212,10 @@ describe('Last-Event-ID', () => {
 
     expect(await events.next()).toEqual({ id: '2,1,1', event: 'ping', data: { next: 3, tail: 3 } });
     expect(events.headers.get('varve-clamped')).toBe('true');
-    const refused = await api.call(`GET ${STREAM}/messages?as=sse&on_future=error`, {
+    const rejected = await api.call(`GET ${STREAM}/messages?as=sse&on_future=error`, {
       headers: { 'last-event-id': '99,1,1' },
     });
-    expect(refused.status).toBe(416);
+    expect(rejected.status).toBe(416);
   });
 
   test('LR3 O5: below first begins with a gap, or is rejected with on_gap=error', async ({
@@ -234,10 +234,10 @@ describe('Last-Event-ID', () => {
         data: { messages: messages(api, [8, 10]), next: 10, tail: 10 },
       },
     ]);
-    const refused = await api.call(`GET ${STREAM}/messages?as=sse&on_gap=error`, {
+    const rejected = await api.call(`GET ${STREAM}/messages?as=sse&on_gap=error`, {
       headers: { 'last-event-id': '4,5,5' },
     });
-    expect(told(refused)).toMatchObject({ status: 410, first_available: 8 });
+    expect(told(rejected)).toMatchObject({ status: 410, first_available: 8 });
   });
 
   test.for([
@@ -245,11 +245,11 @@ describe('Last-Event-ID', () => {
     ...['-2,0,0', '5,-1,0', '5,0,-1', '9007199254740991,0,0', '9007199254740992,0,0', '٥,0,0'],
   ])('LR3: %j is rejected', async (id, { api }) => {
     await createStream(api);
-    const answer = await api.call(`GET ${STREAM}/messages?as=sse`, {
+    const response = await api.call(`GET ${STREAM}/messages?as=sse`, {
       headers: { 'last-event-id': encodeURI(id) },
     });
 
-    expect(told(answer)).toMatchObject({
+    expect(told(response)).toMatchObject({
       status: 400,
       code: 'invalid_request',
       field: 'Last-Event-ID',
@@ -259,9 +259,11 @@ describe('Last-Event-ID', () => {
   test('LR3: is ignored by a page read', async ({ api }) => {
     await createStream(api);
     await publishEach(api, 3);
-    const answer = await api.call(`GET ${STREAM}/messages`, { headers: { 'last-event-id': 'x' } });
+    const response = await api.call(`GET ${STREAM}/messages`, {
+      headers: { 'last-event-id': 'x' },
+    });
 
-    expect(answer.json()).toMatchObject({ messages: [{}, {}, {}] });
+    expect(response.json()).toMatchObject({ messages: [{}, {}, {}] });
     expect((await read(api)).status).toBe(200);
   });
 });

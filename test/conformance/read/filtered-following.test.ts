@@ -29,7 +29,7 @@ function createWatched() {
   return { api, scans };
 }
 
-const values = (...given: readonly string[]) => given.map((value) => valued(value));
+const values = (...texts: readonly string[]) => texts.map((value) => valued(value));
 const bars = (count: number) => values(...range(0, count).map(() => 'bar'));
 
 /** Ten messages, of which 2 and 7 match `foo`. */
@@ -39,13 +39,13 @@ async function prepare(api: LocalApi): Promise<void> {
 }
 
 async function begin(api: LocalApi, query: Query) {
-  let answered: Answer | undefined;
-  const answer = read(api, query).then((given) => {
-    answered = given;
-    return given;
+  let completed: Answer | undefined;
+  const response = read(api, query).then((result) => {
+    completed = result;
+    return result;
   });
   await settle();
-  return { page: async () => pageOf(await answer), isAnswered: () => answered !== undefined };
+  return { page: async () => pageOf(await response), isAnswered: () => completed !== undefined };
 }
 
 describe('a filtered long poll', () => {

@@ -89,27 +89,27 @@ const bounds: fc.Arbitrary<Bounds> = fc.record({
   trim: fc.integer({ min: 0, max: 20 }),
 });
 
-async function check(api: Api, asked: Wanted, { limit, max_bytes, from, trim }: Bounds) {
+async function check(api: Api, selection: Wanted, { limit, max_bytes, from, trim }: Bounds) {
   const { next = 0 } = (await api.call('GET /v1/streams/s')).json();
   await api.call('POST /v1/streams/s/trim', { body: { before: Math.min(trim, Number(next)) } });
   const all = await readMessages(api);
   const query = {
-    filter: filterOf(asked),
-    match: asked.any ? 'any' : 'all',
-    match_unfiltered: String(asked.unfiltered),
+    filter: filterOf(selection),
+    match: selection.any ? 'any' : 'all',
+    match_unfiltered: String(selection.unfiltered),
   };
   const pages = await walk(api, { ...query, from: Math.min(from, Number(next)), limit, max_bytes });
 
   const expected = all.filter(
-    (one) => one.offset >= from && isWanted(asHeaders(one['headers']), asked),
+    (one) => one.offset >= from && isWanted(asHeaders(one['headers']), selection),
   );
   expect(pages.flatMap(({ messages }) => messages)).toEqual(expected);
   for (const page of pages) expect(offsetsOf(page).length).toBeLessThanOrEqual(limit);
   expect(pages.at(-1)?.next).toBe(next);
 }
 
-function asHeaders(given: unknown): Headers {
-  return given === undefined ? undefined : JSON.parse(JSON.stringify(given));
+function asHeaders(input: unknown): Headers {
+  return input === undefined ? undefined : JSON.parse(JSON.stringify(input));
 }
 
 manyTest(
@@ -129,9 +129,9 @@ manyTest(
               messages.map(({ bytes, ...rest }) => ({ text: 'x'.repeat(bytes), ...rest })),
             );
           }
-          for (const [asked, page] of reads) await check(api, asked, page);
+          for (const [query, page] of reads) await check(api, query, page);
           await api.maintain();
-          for (const [asked, page] of reads) await check(api, asked, page);
+          for (const [query, page] of reads) await check(api, query, page);
         } finally {
           await api.close();
         }

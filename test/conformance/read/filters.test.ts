@@ -73,15 +73,15 @@ function queryOf({ filter, match_unfiltered, from = 'first', ...rest }: Case): Q
 }
 
 describe('on six messages', () => {
-  test.for(TABLE)('F1 F2 F3 F4 F5 F6 O14: %j gives %j', async ([asked, offsets], { api }) => {
+  test.for(TABLE)('F1 F2 F3 F4 F5 F6 O14: %j gives %j', async ([query, offsets], { api }) => {
     await createFiltered(api);
-    const page = await readPage(api, queryOf(asked));
+    const page = await readPage(api, queryOf(query));
 
     expect(offsetsOf(page)).toEqual(offsets);
     expect(page).toMatchObject({ next: 6, first: 0, tail: 6, up_to_date: true });
-    const { filter, ...members } = asked;
+    const { filter, ...fields } = query;
     const text = filter === undefined ? undefined : JSON.stringify(filter);
-    expect(pageOf(await readByBody(api, members, text)).messages).toEqual(page.messages);
+    expect(pageOf(await readByBody(api, fields, text)).messages).toEqual(page.messages);
   });
 
   test('O15 F7: paging returns each match once, and terminates', async ({ api }) => {
@@ -191,8 +191,8 @@ test('F2 P10: a non-string filter value rejects the whole request', async ({ api
   await createStream(api);
   for (const value of [5, true, null, ['foo'], { a: 'foo' }]) {
     const wrong = { text: 'b', headers: { 'x-stream-filter-value': value } };
-    const answer = await publish(api, [{ text: 'a' }, wrong, { text: 'c' }]);
-    expect(told(answer)).toMatchObject({
+    const response = await publish(api, [{ text: 'a' }, wrong, { text: 'c' }]);
+    expect(told(response)).toMatchObject({
       status: 400,
       field: 'messages[1].headers.x-stream-filter-value',
     });
@@ -213,11 +213,11 @@ test.for([
     const headers = `{"x-stream-filter-value":${value}}`;
     const lines = `{"text":"a"}\n{"text":"b","headers":${headers}}\n{"text":"c"}\n`;
     const body = type === MESSAGES_TYPE ? frameOf(headers) : lines;
-    const answer = await api.call(`POST ${STREAM}/messages`, {
+    const response = await api.call(`POST ${STREAM}/messages`, {
       body,
       headers: { 'content-type': type },
     });
-    expect(told(answer)).toMatchObject({
+    expect(told(response)).toMatchObject({
       status: 400,
       field: expect.stringContaining('headers.x-stream-filter-value'),
     });

@@ -82,13 +82,13 @@ describe('the response ends', () => {
     ['at limit', { limit: 2 }, ['a', 'b']],
     ['at max_bytes', { max_bytes: 3 }, ['a', 'b', 'c']],
     ['at an until in the past', { until: 1_795_946_400_001 }, ['a', 'b', 'c', 'd']],
-  ])('LR3 LR4: %s', async ([, query, given], { api }) => {
+  ])('LR3 LR4: %s', async ([, query, expected], { api }) => {
     await createStream(api);
     await publish(api, texts('a', 'b', 'c', 'd'));
     await api.clock.advance(1);
     const lines = await follow(api, { as: 'text', ...query });
 
-    expect(await linesOf(lines, given.length + 1)).toEqual([...given, undefined]);
+    expect(await linesOf(lines, expected.length + 1)).toEqual([...expected, undefined]);
   });
 
   pulledTest('LR3 T11: before a gap, which the next request reports', async ({ api }) => {
@@ -121,9 +121,13 @@ describe('follow is rejected', () => {
     'for %j, which is not line-based',
     async (format, { api }) => {
       await createStream(api);
-      const answer = await api.call(`GET ${STREAM}/messages?follow=true&${format}`);
+      const response = await api.call(`GET ${STREAM}/messages?follow=true&${format}`);
 
-      expect(told(answer)).toMatchObject({ status: 400, code: 'invalid_request', field: 'follow' });
+      expect(told(response)).toMatchObject({
+        status: 400,
+        code: 'invalid_request',
+        field: 'follow',
+      });
     },
   );
 
@@ -131,9 +135,9 @@ describe('follow is rejected', () => {
     await createStream(api);
     await publish(api, texts('a', 'b'));
     await trim(api, 1);
-    const answer = await read(api, { follow: 'true', as: 'text', from: 0, on_gap: 'error' });
+    const response = await read(api, { follow: 'true', as: 'text', from: 0, on_gap: 'error' });
 
-    expect(told(answer)).toMatchObject({ status: 410, code: 'offset_trimmed' });
+    expect(told(response)).toMatchObject({ status: 410, code: 'offset_trimmed' });
   });
 });
 

@@ -94,8 +94,8 @@ test('G4: a polygon includes its southern and western edges', async ({ api }) =>
     [40, -73],
   ];
 
-  for (const given of [points, points.toReversed(), [...points, [40, -75]]]) {
-    expect(await matched(api, { 'geo-polygon': { points: given } })).toEqual([0, 1, 4]);
+  for (const vertices of [points, points.toReversed(), [...points, [40, -75]]]) {
+    expect(await matched(api, { 'geo-polygon': { points: vertices } })).toEqual([0, 1, 4]);
   }
 });
 

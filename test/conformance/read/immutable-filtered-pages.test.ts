@@ -35,8 +35,8 @@ test('LR6: a filtered page that limit ends within sealed segments is cacheable a
   expect([before, after].map(isKept)).toEqual([true, true]);
   expect(before.json()).toMatchObject({ messages: [{ offset: 0 }, { offset: 3 }, { offset: 6 }] });
   expect(before.json()).toMatchObject({ next: 7, poll_after_ms: 0 });
-  for (const member of ['first', 'tail', 'up_to_date']) {
-    expect(before.json()).not.toHaveProperty(member);
+  for (const field of ['first', 'tail', 'up_to_date']) {
+    expect(before.json()).not.toHaveProperty(field);
   }
   expect(after.text).toBe(before.text);
   expect(etagOf(after)).toBe(etagOf(before));
@@ -54,11 +54,11 @@ test('LR6: each filter has its own ETag, distinct from the unfiltered page', asy
     'filter=foo,bar',
     '',
   ].map((query) => `from=0&max_bytes=1&${query}`);
-  const answers = await Promise.all(queries.map((query) => get(api, query)));
+  const responses = await Promise.all(queries.map((query) => get(api, query)));
 
   // No message has both values, so that page scans to the tail.
-  expect(answers.map(isKept)).toEqual([true, true, true, true, false, true]);
-  expect(new Set(answers.map(etagOf)).size).toBe(queries.length);
+  expect(responses.map(isKept)).toEqual([true, true, true, true, false, true]);
+  expect(new Set(responses.map(etagOf)).size).toBe(queries.length);
 });
 
 describe('a filtered page is not cacheable', () => {
@@ -69,18 +69,18 @@ describe('a filtered page is not cacheable', () => {
     ['when it has wait', 'from=0&limit=1&filter=foo&wait=0'],
   ])('LR6: %s', async ([, query = ''], { api }) => {
     await prepare(api);
-    const answer = await get(api, query);
+    const response = await get(api, query);
 
-    expect(answer.status).toBe(200);
-    expect(answer.headers.get('cache-control')).toBe('no-store');
-    expect(answer.json()).toHaveProperty('up_to_date');
+    expect(response.status).toBe(200);
+    expect(response.headers.get('cache-control')).toBe('no-store');
+    expect(response.json()).toHaveProperty('up_to_date');
   });
 
   test('LR6: when it is requested by POST', async ({ api }) => {
     await prepare(api);
-    const answer = await readByBody(api, { from: 0, limit: 3 }, '"foo"');
+    const response = await readByBody(api, { from: 0, limit: 3 }, '"foo"');
 
-    expect(answer.headers.get('cache-control')).toBe('no-store');
-    expect(offsetsOf(pageOf(answer))).toEqual([0, 3, 6]);
+    expect(response.headers.get('cache-control')).toBe('no-store');
+    expect(offsetsOf(pageOf(response))).toEqual([0, 3, 6]);
   });
 });

@@ -22,15 +22,15 @@ const isKept = ({ headers }: Answer) => headers.get('cache-control') === FOR_EVE
 describe('a page within sealed segments', () => {
   test('LR6: is cacheable indefinitely, and omits the fields that change', async ({ api }) => {
     await prepare(api);
-    const answer = await read(api, 'from=0&limit=5');
+    const response = await read(api, 'from=0&limit=5');
 
-    expect(answer.headers.get('cache-control')).toBe(FOR_EVER);
-    expect(answer.headers.get('etag')).toContain(answer.headers.get('varve-stream-id'));
-    expect(answer.headers.get('vary')).toContain('Accept, Accept-Encoding, Authorization');
-    expect(answer.json()).toMatchObject({ next: 5, poll_after_ms: 0 });
-    for (const member of ['first', 'tail', 'up_to_date']) {
-      expect(answer.json()).not.toHaveProperty(member);
-      expect(answer.headers.has(`varve-${member.replaceAll('_', '-')}`)).toBe(false);
+    expect(response.headers.get('cache-control')).toBe(FOR_EVER);
+    expect(response.headers.get('etag')).toContain(response.headers.get('varve-stream-id'));
+    expect(response.headers.get('vary')).toContain('Accept, Accept-Encoding, Authorization');
+    expect(response.json()).toMatchObject({ next: 5, poll_after_ms: 0 });
+    for (const field of ['first', 'tail', 'up_to_date']) {
+      expect(response.json()).not.toHaveProperty(field);
+      expect(response.headers.has(`varve-${field.replaceAll('_', '-')}`)).toBe(false);
     }
   });
 
@@ -59,10 +59,10 @@ describe('a page within sealed segments', () => {
   test('LR6: has a different ETag in each format', async ({ api }) => {
     await prepare(api);
     const forms = ['', '&as=ndjson', '&as=text', '&as=binary', '&as=cloudevents', '&body=base64'];
-    const answers = await Promise.all(forms.map((form) => read(api, `from=0&limit=5${form}`)));
+    const responses = await Promise.all(forms.map((form) => read(api, `from=0&limit=5${form}`)));
 
-    expect(answers.map(isKept)).toEqual(forms.map(() => true));
-    expect(new Set(answers.map(({ headers }) => headers.get('etag'))).size).toBe(forms.length);
+    expect(responses.map(isKept)).toEqual(forms.map(() => true));
+    expect(new Set(responses.map(({ headers }) => headers.get('etag'))).size).toBe(forms.length);
   });
 
   test('LR6: has a different ETag in another incarnation', async ({ api }) => {
@@ -94,28 +94,28 @@ describe('any other page', () => {
     ['with until', `from=0&limit=5&until=${2 ** 52}`],
   ])('LR6: %s is not cacheable', async ([, query = ''], { api }) => {
     await prepare(api);
-    const answer = await read(api, query);
+    const response = await read(api, query);
 
-    expect(answer.status).toBe(200);
-    expect(answer.headers.get('cache-control')).toBe('no-store');
-    expect(answer.headers.get('etag')).toBeNull();
-    expect(answer.json()).toHaveProperty('up_to_date');
+    expect(response.status).toBe(200);
+    expect(response.headers.get('cache-control')).toBe('no-store');
+    expect(response.headers.get('etag')).toBeNull();
+    expect(response.json()).toHaveProperty('up_to_date');
   });
 
   test('LR6: with a gap is not cacheable', async ({ api }) => {
     await prepare(api);
     await api.call(`POST ${STREAM}/trim`, { body: { before: 5 } });
-    const answer = await read(api, 'from=2&limit=5');
+    const response = await read(api, 'from=2&limit=5');
 
-    expect(answer.headers.get('cache-control')).toBe('no-store');
-    expect(answer.json()).toMatchObject({ gap: { requested: 2 }, first: 5, tail: 25 });
+    expect(response.headers.get('cache-control')).toBe('no-store');
+    expect(response.json()).toMatchObject({ gap: { requested: 2 }, first: 5, tail: 25 });
   });
 
   test('LR6: requested by POST is not cacheable', async ({ api }) => {
     await prepare(api);
-    const answer = await api.call(`POST ${STREAM}/read`, { body: { from: 0, limit: 5 } });
+    const response = await api.call(`POST ${STREAM}/read`, { body: { from: 0, limit: 5 } });
 
-    expect(answer.headers.get('cache-control')).toBe('no-store');
-    expect(answer.json()).toMatchObject({ first: 0, tail: 25, up_to_date: false });
+    expect(response.headers.get('cache-control')).toBe('no-store');
+    expect(response.json()).toMatchObject({ first: 0, tail: 25, up_to_date: false });
   });
 });

@@ -28,9 +28,9 @@ describe('an invalid filter is 400 with its field path:', () => {
     const wrong = { status: 400, code: 'invalid_filter', field };
 
     for (const match of ['all', 'any']) {
-      const answer = await read(api, { filter, match });
-      expect(told(answer)).toMatchObject(wrong);
-      expect(answer.json()['detail']).toContain(field);
+      const response = await read(api, { filter, match });
+      expect(told(response)).toMatchObject(wrong);
+      expect(response.json()['detail']).toContain(field);
     }
     const written =
       filter.startsWith('{') || filter.startsWith('[') ? filter : JSON.stringify(filter);
@@ -60,21 +60,21 @@ describe('an invalid filter is 400 with its field path:', () => {
     for (const filter of ['foo', undefined]) {
       expect(told(await read(api, { filter, [field]: value }))).toMatchObject(wrong);
     }
-    const members = { [field]: value === '1' ? 1 : value };
-    expect(told(await readByBody(api, members, '"foo"'))).toMatchObject(wrong);
+    const fields = { [field]: value === '1' ? 1 : value };
+    expect(told(await readByBody(api, fields, '"foo"'))).toMatchObject(wrong);
   });
 
   test('F8: a duplicate filter parameter', async ({ api }) => {
     await createFiltered(api);
-    const answer = await api.call('GET /v1/streams/s/messages?filter=a&filter=b');
+    const response = await api.call('GET /v1/streams/s/messages?filter=a&filter=b');
 
-    expect(told(answer)).toMatchObject({ status: 400, field: 'filter' });
+    expect(told(response)).toMatchObject({ status: 400, field: 'filter' });
   });
 
   test('F8: malformed JSON', async ({ api }) => {
     await createFiltered(api);
-    const answer = await read(api, { filter: '{"a":' });
+    const response = await read(api, { filter: '{"a":' });
 
-    expect(told(answer)).toMatchObject({ status: 400, code: 'invalid_filter', field: 'filter' });
+    expect(told(response)).toMatchObject({ status: 400, code: 'invalid_filter', field: 'filter' });
   });
 });

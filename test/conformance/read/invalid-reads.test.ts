@@ -21,12 +21,12 @@ describe('an invalid position is rejected', () => {
   test.for(NO_POSITIONS)('O12: %j', async (from, { api }) => {
     await createStream(api);
     await publish(api, numbered(3));
-    const refused = { status: 400, code: 'invalid_offset', field: 'from', side_effects: 'none' };
+    const rejected = { status: 400, code: 'invalid_offset', field: 'from', side_effects: 'none' };
 
-    expect(await resolve(api, { from })).toMatchObject(refused);
-    expect(told(await read(api, { from }))).toMatchObject(refused);
-    expect(told(await read(api, { from, as: 'sse' }))).toMatchObject(refused);
-    expect(told(await api.call(`POST ${STREAM}/read`, { body: { from } }))).toMatchObject(refused);
+    expect(await resolve(api, { from })).toMatchObject(rejected);
+    expect(told(await read(api, { from }))).toMatchObject(rejected);
+    expect(told(await read(api, { from, as: 'sse' }))).toMatchObject(rejected);
+    expect(told(await api.call(`POST ${STREAM}/read`, { body: { from } }))).toMatchObject(rejected);
     expect(await nextOffset(api)).toBe(3);
   });
 
@@ -34,9 +34,9 @@ describe('an invalid position is rejected', () => {
     'O12: the JSON value %s',
     async (value, { api }) => {
       await createStream(api);
-      const answer = await api.call(`POST ${STREAM}/read`, { body: `{"from": ${value}}` });
+      const response = await api.call(`POST ${STREAM}/read`, { body: `{"from": ${value}}` });
 
-      expect(told(answer)).toMatchObject({ status: 400, code: 'invalid_offset', field: 'from' });
+      expect(told(response)).toMatchObject({ status: 400, code: 'invalid_offset', field: 'from' });
     },
   );
 });
@@ -51,8 +51,8 @@ test.for([
   await createStream(api);
   await publish(api, numbered(5));
 
-  const answer = await api.call(`POST ${STREAM}/read`, { body: { from } });
-  expect(answer.json()).toMatchObject({ resolved: { offset: start } });
+  const response = await api.call(`POST ${STREAM}/read`, { body: { from } });
+  expect(response.json()).toMatchObject({ resolved: { offset: start } });
 });
 
 describe('a parameter', () => {
@@ -80,13 +80,13 @@ describe('a parameter', () => {
     ['format', 'body=hex', 'body'],
   ])('%s: %s is rejected by name', async ([, query, field], { api }) => {
     await createStream(api);
-    const refused = { status: 400, code: 'invalid_request', field };
+    const rejected = { status: 400, code: 'invalid_request', field };
 
-    expect(told(await api.call(`GET ${STREAM}/messages?${query}`))).toMatchObject(refused);
+    expect(told(await api.call(`GET ${STREAM}/messages?${query}`))).toMatchObject(rejected);
     const events = await api.call(`GET ${STREAM}/messages?${query}`, {
       headers: { accept: 'text/event-stream' },
     });
-    expect(told(events)).toMatchObject(refused);
+    expect(told(events)).toMatchObject(rejected);
   });
 
   test.for([

@@ -30,7 +30,7 @@ describe('many disconnecting clients', () => {
     await publishEach(api, 3);
     const client = new AbortController();
     const { signal } = client;
-    const answers = range(0, 1_000).map(() =>
+    const responses = range(0, 1_000).map(() =>
       api.call(`GET ${STREAM}/messages?from=3&wait=20`, { signal }),
     );
     await settle();
@@ -38,7 +38,7 @@ describe('many disconnecting clients', () => {
 
     const before = reads();
     client.abort();
-    await Promise.allSettled(answers);
+    await Promise.allSettled(responses);
     expect(api.clock.waiting()).toBe(0);
     await publishEach(api, 1);
     await settle();

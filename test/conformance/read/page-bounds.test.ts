@@ -81,15 +81,15 @@ test.for([1, 7, 64, 999, 1_000])(
   async (limit, { api }) => {
     await createStream(api);
     await publishEach(api, 300, 1, 1, 400, 298);
-    const given: number[] = [];
+    const delivered: number[] = [];
     for (let next = 0; ; ) {
       const page = await readPage(api, { from: next, limit });
-      given.push(...offsetsOf(page));
+      delivered.push(...offsetsOf(page));
       next = page.next;
       if (page.up_to_date) break;
     }
 
-    expect(given).toEqual(range(0, 1_000));
+    expect(delivered).toEqual(range(0, 1_000));
   },
 );
 
@@ -158,10 +158,10 @@ test.for<Query>([
     await read(api, query),
     await api.call(`POST ${STREAM}/read`, { body: query }),
   ];
-  const comparable = (answer: typeof got) => ({
-    status: answer.status,
-    text: answer.text,
-    headers: steadyHeaders(answer),
+  const comparable = (response: typeof got) => ({
+    status: response.status,
+    text: response.text,
+    headers: steadyHeaders(response),
   });
 
   expect(comparable(posted)).toEqual(comparable(got));
@@ -171,13 +171,13 @@ test.for<Query>([
 test('LR4: an event stream by POST takes the same bounds', async ({ api }) => {
   await createStream(api);
   await publishEach(api, 9);
-  const answer = await api.call(`POST ${STREAM}/read`, {
+  const response = await api.call(`POST ${STREAM}/read`, {
     body: { from: 3, limit: 2 },
     headers: { accept: 'text/event-stream' },
   });
   const events = await openEvents(api, { from: 3, limit: 2 });
 
-  expect(answer.text).toMatch(/id: 4,2,2,\w{32}\nevent: batch\n/);
+  expect(response.text).toMatch(/id: 4,2,2,\w{32}\nevent: batch\n/);
   expect(await events.rest()).toMatchObject([{ id: '4,2,2' }, { id: '4,2,2', data: '[DONE]' }]);
   expect(pageOf(await read(api, { from: 3, limit: 2 })).next).toBe(5);
 });

@@ -54,10 +54,10 @@ describe('the format', () => {
   ] as const)('for Accept %j is %s', async ([accept, format], { api }) => {
     await createStream(api);
     await publishEach(api, 1);
-    const answer = await readAs(api, accept);
+    const response = await readAs(api, accept);
 
-    expect(answer.status).toBe(200);
-    expect(answer.headers.get('content-type')).toBe(TYPES[format]);
+    expect(response.status).toBe(200);
+    expect(response.headers.get('content-type')).toBe(TYPES[format]);
   });
 
   test('without Accept is JSON', async ({ api }) => {
@@ -70,8 +70,8 @@ describe('the format', () => {
     await createStream(api);
     await publishEach(api, 1);
     for (const accept of ['image/png', 'application/json', 'text/event-stream']) {
-      const answer = await readAs(api, accept, `limit=1&as=${format}`);
-      expect(answer.headers.get('content-type')).toBe(TYPES[format]);
+      const response = await readAs(api, accept, `limit=1&as=${format}`);
+      expect(response.headers.get('content-type')).toBe(TYPES[format]);
     }
   });
 
@@ -129,11 +129,11 @@ describe.for(FORMATS)('as %s', (format) => {
       await trim(api, 3);
       // A limit that is reached at the tail also ends an event stream.
       const page = await readPage(api, query);
-      const answer = await read(api, { ...query, as: format, limit: page.messages.length });
-      const { headers } = answer;
+      const response = await read(api, { ...query, as: format, limit: page.messages.length });
+      const { headers } = response;
       const header = (name: string) => headers.get(`varve-${name}`);
 
-      expect(BODIES[format](answer.text, answer.bytes)).toEqual(
+      expect(BODIES[format](response.text, response.bytes)).toEqual(
         page.messages.map(({ text }) => text),
       );
       expect({
@@ -161,12 +161,12 @@ describe.for(FORMATS)('as %s', (format) => {
   test('O6: clamping an offset above next is reported in a header', async ({ api }) => {
     await createStream(api);
     await publishEach(api, 2);
-    const answer = await api.open(`GET ${STREAM}/messages?from=7&as=${format}`);
-    await answer.body?.cancel();
+    const response = await api.open(`GET ${STREAM}/messages?from=7&as=${format}`);
+    await response.body?.cancel();
 
-    expect(answer.headers.get('varve-clamped')).toBe('true');
-    expect(answer.headers.get('varve-gap')).toBeNull();
-    expect(answer.headers.get('varve-next')).toBe('2');
+    expect(response.headers.get('varve-clamped')).toBe('true');
+    expect(response.headers.get('varve-gap')).toBeNull();
+    expect(response.headers.get('varve-next')).toBe('2');
   });
 
   test('O15: is not cacheable, and sets Vary', async ({ api }) => {
@@ -185,9 +185,9 @@ describe('Varve-Next', () => {
     await publishEach(api, 10);
     const open = async (query: string, after?: string) => {
       const headers = after === undefined ? {} : { 'last-event-id': after };
-      const answer = await api.open(`GET ${STREAM}/messages?as=sse${query}`, { headers });
-      await answer.body?.cancel();
-      return [answer.headers.get('varve-next'), answer.headers.get('varve-up-to-date')];
+      const response = await api.open(`GET ${STREAM}/messages?as=sse${query}`, { headers });
+      await response.body?.cancel();
+      return [response.headers.get('varve-next'), response.headers.get('varve-up-to-date')];
     };
 
     expect(await open('')).toEqual(['10', 'true']);

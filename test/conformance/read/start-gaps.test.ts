@@ -68,23 +68,26 @@ describe('an offset below first', () => {
     });
   });
 
-  test.for(FORMS)('O5: %s with on_gap=error is rejected every time', async ([, ask], { api }) => {
-    await retained(api, 501, 901);
-    const refused = {
-      status: 410,
-      code: 'offset_trimmed',
-      first_available: 501,
-      missing: 401,
-      retryable: false,
-    };
+  test.for(FORMS)(
+    'O5: %s with on_gap=error is rejected every time',
+    async ([, request], { api }) => {
+      await retained(api, 501, 901);
+      const rejected = {
+        status: 410,
+        code: 'offset_trimmed',
+        first_available: 501,
+        missing: 401,
+        retryable: false,
+      };
 
-    for (const _time of [1, 2, 3]) {
-      const answer = await ask(api, { from: '100', on_gap: 'error' });
-      expect(answer).toMatchObject(refused);
-      expect(answer).not.toHaveProperty('messages');
-    }
-    expect(await ask(api, { from: '0', on_gap: 'error' })).toMatchObject({ status: 410 });
-  });
+      for (const _time of [1, 2, 3]) {
+        const response = await request(api, { from: '100', on_gap: 'error' });
+        expect(response).toMatchObject(rejected);
+        expect(response).not.toHaveProperty('messages');
+      }
+      expect(await request(api, { from: '0', on_gap: 'error' })).toMatchObject({ status: 410 });
+    },
+  );
 });
 
 describe('no gap is reported', () => {
@@ -125,10 +128,10 @@ describe('an offset above next', () => {
     expect(await readPage(api, { from })).toMatchObject({ next: 901, clamped: true });
   });
 
-  test.for(FORMS)('O6: %s with on_future=error is rejected', async ([, ask], { api }) => {
+  test.for(FORMS)('O6: %s with on_future=error is rejected', async ([, request], { api }) => {
     await retained(api, 501, 901);
 
-    expect(await ask(api, { from: '902', on_future: 'error' })).toMatchObject({
+    expect(await request(api, { from: '902', on_future: 'error' })).toMatchObject({
       status: 416,
       code: 'offset_past_tail',
       next: 901,

@@ -27,9 +27,9 @@ describe('an empty stream', () => {
   ] as const)('%s resolves to 0, without a gap or clamping', async ([, from, why], { api }) => {
     await createStream(api);
     const resolved = { from, offset: 0, why };
-    const answer = { resolved, first: 0, next: 0, stream_id: ID, status: 200 };
+    const expected = { resolved, first: 0, next: 0, stream_id: ID, status: 200 };
 
-    expect(await resolve(api, { from })).toEqual(answer);
+    expect(await resolve(api, { from })).toEqual(expected);
     expect(await readPage(api, { from })).toEqual({
       messages: [],
       next: 0,
@@ -144,13 +144,13 @@ test('O4 O13: every offset resolves exactly, wherever its chunk begins', async (
   for (let first = 0; first < 1_000; first += 32) {
     await publish(api, numbered(Math.min(32, 1_000 - first), first));
   }
-  const given: unknown[] = [];
+  const delivered: unknown[] = [];
   for (const from of range(0, 1_000)) {
     const { messages, resolved } = await readPage(api, { from, limit: 1 });
-    given.push([resolved.offset, messages]);
+    delivered.push([resolved.offset, messages]);
   }
 
-  expect(given).toEqual(
+  expect(delivered).toEqual(
     range(0, 1_000).map((n) => [n, [{ offset: n, timestamp: api.timeNow(), text: `${n}` }]]),
   );
 });
@@ -238,10 +238,10 @@ test.for([
   'GET /v1/streams/x/messages',
   'POST /v1/streams/x/read',
 ])('O17: %s of a missing stream is 404, without a position', async (line, { api }) => {
-  const answer = await api.call(line);
+  const expected = await api.call(line);
 
-  expect(answer.status).toBe(404);
-  expect(answer.json()).toMatchObject({ code: 'stream_not_found', stream: 'x' });
-  expect(answer.headers.get('varve-next')).toBeNull();
+  expect(expected.status).toBe(404);
+  expect(expected.json()).toMatchObject({ code: 'stream_not_found', stream: 'x' });
+  expect(expected.headers.get('varve-next')).toBeNull();
   expect((await api.call(`GET ${STREAM}`)).status).toBe(404);
 });

@@ -28,13 +28,13 @@ function appendOf(count: number) {
 
 /** Starts a read and tracks whether it has returned. */
 async function begin(api: Api, query: Query) {
-  let answered: Answer | undefined;
-  const answer = read(api, query).then((given) => {
-    answered = given;
-    return given;
+  let completed: Answer | undefined;
+  const response = read(api, query).then((result) => {
+    completed = result;
+    return result;
   });
   await settle();
-  return { page: async () => pageOf(await answer), isAnswered: () => answered !== undefined };
+  return { page: async () => pageOf(await response), isAnswered: () => completed !== undefined };
 }
 
 localTest('LR1: a publish ends the wait immediately', async ({ api }) => {
@@ -94,12 +94,12 @@ localTest.for<[string, Query]>([
 
 localTest('LR1: a read by POST also waits', async ({ api }) => {
   await createStream(api);
-  const answer = api.call(`POST ${STREAM}/read`, { body: { from: 'next', wait: 20 } });
+  const response = api.call(`POST ${STREAM}/read`, { body: { from: 'next', wait: 20 } });
   await settle();
   expect(api.clock.waiting()).toBe(1);
   await publishEach(api, 2);
 
-  expect(pageOf(await answer)).toMatchObject({ messages: [{}, {}], next: 2 });
+  expect(pageOf(await response)).toMatchObject({ messages: [{}, {}], next: 2 });
 });
 
 localTest('LR2: a hundred readers are all woken by one publish', async ({ api }) => {
@@ -215,26 +215,26 @@ describe('dropping messages under a waiting reader', () => {
   localTest('LR1 O5: causes a 410 instead of a gap with on_gap=error', async ({ api }) => {
     await createStream(api);
     await publishEach(api, 10);
-    const answer = read(api, { from: 10, wait: 20, on_gap: 'error' });
+    const response = read(api, { from: 10, wait: 20, on_gap: 'error' });
     await settle();
     await api.components.log.commit([appendOf(5)]);
     await trim(api, 15);
 
-    expect(told(await answer)).toMatchObject({ status: 410, first_available: 15 });
+    expect(told(await response)).toMatchObject({ status: 410, first_available: 15 });
   });
 });
 
 localTest('LR5: a reader that disconnects stops waiting', async ({ api }) => {
   await createStream(api);
   const client = new AbortController();
-  const answer = api.call(`GET ${STREAM}/messages?wait=20`, { signal: client.signal });
+  const response = api.call(`GET ${STREAM}/messages?wait=20`, { signal: client.signal });
   await settle();
   expect(api.clock.waiting()).toBe(1);
   client.abort();
   await settle();
 
   expect(api.clock.waiting()).toBe(0);
-  expect((await answer).json()).toMatchObject({ messages: [] });
+  expect((await response).json()).toMatchObject({ messages: [] });
 });
 
 localTest('LR5: shutdown ends waiting reads with an empty page', async ({ api }) => {

@@ -202,16 +202,16 @@ describe("a stream's description reports", () => {
   localTest('T4: when the oldest segment expires, with a stable ETag', async ({ api }) => {
     await createStream(api, { ...filledBy(10), max_age: '7D' });
     await publishEach(api, 10, 10);
-    const asked = await api.call(`GET ${STREAM}`);
+    const response = await api.call(`GET ${STREAM}`);
 
-    expect(asked.json()['retention']).toMatchObject({
+    expect(response.json()['retention']).toMatchObject({
       kept: 'within-limits',
       why: 'its last message has not reached max_age 7D yet',
       expires_at: api.clock.nowMs() + 7 * DAY_MS,
     });
     await api.clock.advance(1_000);
     const again = await api.call(`GET ${STREAM}`);
-    expect(again.headers.get('etag')).toBe(asked.headers.get('etag'));
+    expect(again.headers.get('etag')).toBe(response.headers.get('etag'));
     await api.clock.advance(7 * DAY_MS);
     expect(await retention(api)).toMatchObject({ kept: 'due' });
   });

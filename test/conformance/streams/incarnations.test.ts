@@ -50,39 +50,43 @@ test('O15: every response has the same stream_id', async ({ api }) => {
 });
 
 describe('if_stream_id', () => {
-  const ASK: readonly [string, (api: Api, id: string) => Promise<Record<string, unknown>>][] = [
-    ['a read', async (api, id) => told(await read(api, { if_stream_id: id }))],
+  const REQUESTS: readonly [string, (api: Api, id: string) => Promise<Record<string, unknown>>][] =
     [
-      'a read by POST',
-      async (api, id) =>
-        told(await api.call(`POST ${STREAM}/read`, { body: { if_stream_id: id } })),
-    ],
-    [
-      'an event stream',
-      async (api, id) => told(await read(api, { if_stream_id: id, as: 'sse', limit: 1 })),
-    ],
-    ['an offset lookup', (api, id) => resolve(api, { if_stream_id: id, from: 'first' })],
-  ];
+      ['a read', async (api, id) => told(await read(api, { if_stream_id: id }))],
+      [
+        'a read by POST',
+        async (api, id) =>
+          told(await api.call(`POST ${STREAM}/read`, { body: { if_stream_id: id } })),
+      ],
+      [
+        'an event stream',
+        async (api, id) => told(await read(api, { if_stream_id: id, as: 'sse', limit: 1 })),
+      ],
+      ['an offset lookup', (api, id) => resolve(api, { if_stream_id: id, from: 'first' })],
+    ];
 
-  test.for(ASK)('O15 T13: of a deleted stream: %s is rejected', async ([, ask], { api }) => {
-    await createStream(api);
-    const { stream_id: old } = await readPage(api);
-    await recreate(api);
-    await publish(api, numbered(3));
-    const { stream_id: id } = await readPage(api);
+  test.for(REQUESTS)(
+    'O15 T13: of a deleted stream: %s is rejected',
+    async ([, request], { api }) => {
+      await createStream(api);
+      const { stream_id: old } = await readPage(api);
+      await recreate(api);
+      await publish(api, numbered(3));
+      const { stream_id: id } = await readPage(api);
 
-    const answer = await ask(api, old);
-    expect(answer).toMatchObject({
-      status: 409,
-      code: 'stream_recreated',
-      expected: old,
-      actual: id,
-      retryable: false,
-    });
-    expect(answer).not.toHaveProperty('messages');
-    await deleteStream(api);
-    expect(await ask(api, id)).toMatchObject({ status: 404, code: 'stream_not_found' });
-  });
+      const response = await request(api, old);
+      expect(response).toMatchObject({
+        status: 409,
+        code: 'stream_recreated',
+        expected: old,
+        actual: id,
+        retryable: false,
+      });
+      expect(response).not.toHaveProperty('messages');
+      await deleteStream(api);
+      expect(await request(api, id)).toMatchObject({ status: 404, code: 'stream_not_found' });
+    },
+  );
 
   test('O15: of the current stream imposes no condition', async ({ api }) => {
     await createStream(api);
@@ -222,12 +226,14 @@ describe('a reader waiting on a stream that is deleted', () => {
   test('T13 LR3: gets the end of the response with follow=true', async ({ api }) => {
     await createStream(api);
     await publishEach(api, 2);
-    const answer = api.call(`GET ${STREAM}/messages?${queryText({ as: 'text', follow: 'true' })}`);
+    const response = api.call(
+      `GET ${STREAM}/messages?${queryText({ as: 'text', follow: 'true' })}`,
+    );
     await settle();
     await recreate(api);
     await publishEach(api, 3);
 
-    expect((await answer).text).toBe('0\n1\n');
+    expect((await response).text).toBe('0\n1\n');
     expect(pageOf(await read(api)).messages).toHaveLength(3);
   });
 });

@@ -88,8 +88,8 @@ describe('a valid name', () => {
       .filter((text) => !(/\p{Cc}/u.test(text) || /^(?:\.\.?$|amq\.|varve\.)/.test(text)));
     await fc.assert(
       fc.asyncProperty(name, async (text) => {
-        const answer = await api.call(`PUT ${pathOf(text)}`);
-        expect(answer.json()['name']).toBe(text);
+        const response = await api.call(`PUT ${pathOf(text)}`);
+        expect(response.json()['name']).toBe(text);
       }),
     );
   });
@@ -108,7 +108,7 @@ const FORBIDDEN = [
 
 describe('an invalid name', () => {
   test.for(FORBIDDEN)('P9: creates no stream: %s', async ([, name], { api }) => {
-    const refused = {
+    const rejected = {
       status: 400,
       code: 'invalid_name',
       field: 'stream',
@@ -116,11 +116,11 @@ describe('an invalid name', () => {
     };
     const path = pathOf(name);
 
-    expect(told(await api.call(`PUT ${path}`))).toMatchObject(refused);
+    expect(told(await api.call(`PUT ${path}`))).toMatchObject(rejected);
     const publish = await api.call(`POST ${path}/messages?create=true`, { body: 'a' });
-    expect(told(publish)).toMatchObject(refused);
+    expect(told(publish)).toMatchObject(rejected);
     for (const line of [`GET ${path}`, `DELETE ${path}`, `GET ${path}/messages`]) {
-      expect(told(await api.call(line))).toMatchObject(refused);
+      expect(told(await api.call(line))).toMatchObject(rejected);
     }
     expect(await listedNames(api)).toEqual([]);
   });

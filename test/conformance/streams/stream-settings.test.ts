@@ -119,12 +119,12 @@ describe('redeclaring a stream', () => {
   });
 
   test('T17: concurrently creates it once', async ({ api }) => {
-    const answers = await Promise.all(
+    const responses = await Promise.all(
       Array.from({ length: 20 }, () => api.call(`PUT ${STREAM}`, { body: SETTINGS })),
     );
 
-    expect(answers.map(({ status }) => status).sort()).toEqual([...Array(19).fill(200), 201]);
-    expect(new Set(answers.map((answer) => answer.json()['stream_id'])).size).toBe(1);
+    expect(responses.map(({ status }) => status).sort()).toEqual([...Array(19).fill(200), 201]);
+    expect(new Set(responses.map((response) => response.json()['stream_id'])).size).toBe(1);
   });
 });
 
@@ -234,13 +234,13 @@ describe('an invalid setting is rejected by name, and nothing is created or chan
     ...ages,
   ])('T16 T17: %s: %s %j', async ([code, field, value], { api }) => {
     const body = { [field]: value };
-    const refused = { status: 400, code, field, side_effects: 'none' };
+    const rejected = { status: 400, code, field, side_effects: 'none' };
 
-    expect(told(await api.call(`PUT ${STREAM}`, { body }))).toMatchObject(refused);
+    expect(told(await api.call(`PUT ${STREAM}`, { body }))).toMatchObject(rejected);
     expect((await api.call(`GET ${STREAM}`)).status).toBe(404);
     await createStream(api, { segment_max_bytes: 77 });
     const change = { segment_max_age: '1h', ...body };
-    expect(told(await api.call(`PATCH ${STREAM}`, { body: change }))).toMatchObject(refused);
+    expect(told(await api.call(`PATCH ${STREAM}`, { body: change }))).toMatchObject(rejected);
     expect((await api.call(`GET ${STREAM}`)).json()['settings']).toEqual({ segment_max_bytes: 77 });
   });
 });
@@ -253,9 +253,9 @@ describe('the smallest and the largest values', () => {
     [{ segment_max_age: 1 }, { segment_max_age: '1ms' }],
     [{ segment_max_age: Number.MAX_SAFE_INTEGER }, { segment_max_age: '9007199254740991ms' }],
   ])('T17: %j is accepted', async ([settings, shown], { api }) => {
-    const answer = await api.call(`PUT ${STREAM}`, { body: settings });
+    const response = await api.call(`PUT ${STREAM}`, { body: settings });
 
-    expect(told(answer)).toMatchObject({ status: 201, settings: shown });
+    expect(told(response)).toMatchObject({ status: 201, settings: shown });
   });
 });
 

@@ -117,8 +117,8 @@ describe('a name reserved by an incomplete super stream', () => {
       ...log,
       commit: async (appends) => appends.map(() => taken),
     }));
-    const answer = await api.call('POST /v1/streams/o-1/messages?create=true', { body: 'a' });
-    expect(told(answer)).toMatchObject({ status: 409, code: 'name_taken', stream: 'o-1' });
+    const response = await api.call('POST /v1/streams/o-1/messages?create=true', { body: 'a' });
+    expect(told(response)).toMatchObject({ status: 409, code: 'name_taken', stream: 'o-1' });
   });
 
   test('SS1: cannot be declared as another super stream', async () => {
@@ -187,7 +187,7 @@ describe('deleting a super stream', () => {
 test('PUT of a concurrently deleted super stream matches the OpenAPI document', async () => {
   const api = createApiOn((log) => ({ ...log, tail: () => Promise.resolve(undefined) }));
   const line = 'PUT /v1/super-streams/o';
-  const answer = await api.call(line, { body: { partitions: 2 } });
+  const response = await api.call(line, { body: { partitions: 2 } });
 
-  expect([answer.status, ...describeAnswer(line, answer).faults]).toEqual([404]);
+  expect([response.status, ...describeAnswer(line, response).faults]).toEqual([404]);
 });

@@ -13,18 +13,19 @@ import {
 } from '../../support/super-streams/super-stream-steps.ts';
 
 const HELLOS = Array.from({ length: 20 }, (_, index) => `hello${index + 1}`);
-const PLACES = [1, 0, 1, 2, 0, 2, 0, 1, 0, 2, 0, 0, 0, 1, 1, 1, 0, 0, 1, 0];
-const hellosOf = (partition: number) => HELLOS.filter((_, index) => PLACES[index] === partition);
+const PARTITIONS = [1, 0, 1, 2, 0, 2, 0, 1, 0, 2, 0, 0, 0, 1, 1, 1, 0, 0, 1, 0];
+const hellosOf = (partition: number) =>
+  HELLOS.filter((_, index) => PARTITIONS[index] === partition);
 
 describe('partitioning by key', () => {
   test('SS2 P1: each message goes to its partition, in the order of the request', async ({
     api,
   }) => {
     await declareSuper(api, 'o', { partitions: 3 });
-    const answer = await sendSuper(api, 'o', keyed(...HELLOS));
-    expect(told(answer)).toMatchObject({ status: 200, stored: 20, duplicates: 0, held: [] });
-    expect(answer.json()).not.toHaveProperty('repeat');
-    expect(outcomesIn(answer)).toEqual(
+    const response = await sendSuper(api, 'o', keyed(...HELLOS));
+    expect(told(response)).toMatchObject({ status: 200, stored: 20, duplicates: 0, held: [] });
+    expect(response.json()).not.toHaveProperty('repeat');
+    expect(outcomesIn(response)).toEqual(
       [0, 1, 2].map((number) => [number, 'stored', hellosOf(number).length, 0]),
     );
     for (const number of [0, 1, 2]) {
@@ -104,17 +105,17 @@ describe('partitioning by key', () => {
 
   test('SS2 L2: a delayed message waits for release to its partition', async ({ api }) => {
     await declareSuper(api, 'o', { partitions: 3 });
-    const answer = await sendSuper(api, 'o', [
+    const response = await sendSuper(api, 'o', [
       ...keyed('hello1', 'hello2'),
       { text: 'later', key: 'hello3', delay_ms: 60_000 },
       { text: 'later', key: 'hello4', delay_ms: 60_000 },
     ]);
-    expect(outcomesIn(answer)).toEqual([
+    expect(outcomesIn(response)).toEqual([
       [0, 'stored', 1, 0],
       [1, 'stored', 1, 0],
       [2, 'held', 0, 0],
     ]);
-    const { held }: { held?: readonly { readonly index: number }[] } = answer.json();
+    const { held }: { held?: readonly { readonly index: number }[] } = response.json();
     expect(held?.map(({ index }) => index)).toEqual([2, 3]);
     const { items }: { items?: readonly { readonly stream: string }[] } = (
       await api.call('GET /v1/delayed?stream=o-2')
@@ -209,8 +210,8 @@ describe('a named publisher', () => {
     const body = { messages: [{ text: 'x' }], publisher: 'p', publishing_id: 0, epoch: 7 };
     await api.call('POST /v1/streams/o-1/messages', { body });
     const request = { ...named(1, 'hello1', 'hello2'), epoch: 6 };
-    const answer = await sendSuper(api, 'o', request);
-    expect(told(answer)).toMatchObject({
+    const response = await sendSuper(api, 'o', request);
+    expect(told(response)).toMatchObject({
       status: 200,
       stored: 1,
       partitions: [

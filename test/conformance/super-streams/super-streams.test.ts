@@ -129,10 +129,10 @@ describe('declaring a super stream', () => {
 describe('a partition', () => {
   test('SS1: can be deleted or changed only through its super stream', async ({ api }) => {
     await declareSuper(api, 'o', { partitions: 2 });
-    const refused = { status: 403, code: 'forbidden', super_stream: 'o', side_effects: 'none' };
-    expect(told(await api.call('DELETE /v1/streams/o-1'))).toMatchObject(refused);
+    const rejected = { status: 403, code: 'forbidden', super_stream: 'o', side_effects: 'none' };
+    expect(told(await api.call('DELETE /v1/streams/o-1'))).toMatchObject(rejected);
     const body = { max_length: 5 };
-    expect(told(await api.call('PATCH /v1/streams/o-1', { body }))).toMatchObject(refused);
+    expect(told(await api.call('PATCH /v1/streams/o-1', { body }))).toMatchObject(rejected);
     expect((await api.call('PUT /v1/streams/o-1')).status).toBe(200);
     expect(told(await api.call('PUT /v1/streams/o-1', { body }))).toMatchObject({
       status: 409,
@@ -216,8 +216,8 @@ describe('GET /route', () => {
     await declareSuper(api, 'o', { partitions: 3 });
     const routed = [];
     for (let number = 1; number <= 10; number++) {
-      const answer = await api.call(`GET ${superStreamPath('o')}/route?key=hello${number}`);
-      routed.push(answer.json()['partition']);
+      const response = await api.call(`GET ${superStreamPath('o')}/route?key=hello${number}`);
+      routed.push(response.json()['partition']);
     }
     expect(routed).toEqual([1, 0, 1, 2, 0, 2, 0, 1, 0, 2]);
     expect(told(await api.call(`GET ${superStreamPath('o')}/route?key=`))).toEqual({

@@ -43,9 +43,9 @@ describe('properties key', () => {
     );
     fc.assert(
       fc.property(part, part, ([a, x], [b, y]) => {
-        const told = (key: string, text: string) =>
+        const keyOf = (key: string, text: string) =>
           propertiesKey(key, args(text), (all) => Buffer.from(all).toString('base64url'));
-        expect(told(a, x) === told(b, y)).toBe(a === b && x === y);
+        expect(keyOf(a, x) === keyOf(b, y)).toBe(a === b && x === y);
       }),
     );
   });
@@ -108,6 +108,6 @@ test.each([
   ['a'.repeat(256), 'is longer than 255 bytes of UTF-8'],
   ['é'.repeat(128), 'is longer than 255 bytes of UTF-8'],
   ['\ud800', 'contains an unpaired surrogate; send valid Unicode'],
-])('X1: of the routing key %j: %s', (key, fault) => {
-  expect(routingKeyError(key)).toBe(fault);
+])('X1: of the routing key %j: %s', (key, error) => {
+  expect(routingKeyError(key)).toBe(error);
 });

@@ -6,8 +6,8 @@ import {
 } from '../../../lib/core/exchanges/parse-exchange.ts';
 import { exchangeName, settingsOf } from '../../support/exchanges/exchange-steps.ts';
 
-function fault(members: object): string {
-  const parsed = parseExchange({ ...members });
+function errorOf(fields: object): string {
+  const parsed = parseExchange({ ...fields });
   return parsed.kind === 'ok' ? 'ok' : `${parsed.code} ${parsed.field}`;
 }
 
@@ -42,8 +42,8 @@ describe('declarations', () => {
     ],
     [{ type: 'direct', arguments: { other: 1 } }, 'invalid_setting arguments.other'],
     [{ type: 'direct', alternate_exchange: null, internal: null, arguments: null }, 'ok'],
-  ])('X10: %j: %s', (members, expected) => {
-    expect(fault(members)).toBe(expected);
+  ])('X10: %j: %s', (fields, expected) => {
+    expect(errorOf(fields)).toBe(expected);
   });
 
   test.each([
@@ -51,7 +51,7 @@ describe('declarations', () => {
     ['headers', { 'x-match': 'any' }],
     ['x-consistent-hash', { hash_on: 'tenant' }],
   ])('X1 X10: %s with %j round-trips through exchangeFields', (type, args) => {
-    const members = {
+    const fields = {
       type,
       delayed: true,
       delayed_type: null,
@@ -61,16 +61,16 @@ describe('declarations', () => {
       arguments: args,
       deduplication: null,
     };
-    const parsed = parseExchange(members);
-    expect(parsed.kind === 'ok' && exchangeFields(parsed.settings)).toEqual(members);
+    const parsed = parseExchange(fields);
+    expect(parsed.kind === 'ok' && exchangeFields(parsed.settings)).toEqual(fields);
   });
 });
 
 test('L1: an x-delayed-message exchange is shown with that type', () => {
-  const members = { type: 'x-delayed-message', delayed_type: 'topic' };
-  const parsed = parseExchange(members);
+  const fields = { type: 'x-delayed-message', delayed_type: 'topic' };
+  const parsed = parseExchange(fields);
   expect(parsed).toMatchObject({ settings: { type: 'topic', delayed: 'type' } });
-  expect(parsed.kind === 'ok' && exchangeFields(parsed.settings)).toMatchObject(members);
+  expect(parsed.kind === 'ok' && exchangeFields(parsed.settings)).toMatchObject(fields);
 });
 
 test.each([

@@ -16,10 +16,10 @@ test.each<[string, Record<string, string>]>([
 });
 
 test('F3: finds exactly the numeric fields of any object', () => {
-  const members = fc.dictionary(fc.string(), fc.jsonValue());
+  const fields = fc.dictionary(fc.string(), fc.jsonValue());
   const spaces = fc.constantFrom(undefined, 1, '\t');
   fc.assert(
-    fc.property(members, spaces, (object, space) => {
+    fc.property(fields, spaces, (object, space) => {
       // Serialize and parse once, so that -0 is 0 on both sides.
       const text = JSON.stringify(object, undefined, space);
       const parsed: Record<string, unknown> = JSON.parse(text);

@@ -120,11 +120,11 @@ describe('rejected with the field path:', () => {
     ['{"a":', 'filter'],
     ['[1', 'filter'],
     ['{a:1}', 'filter'],
-  ])('F8: %s', (text, place) => {
+  ])('F8: %s', (text, fieldPath) => {
     expect(parse(text)).toMatchObject({
       kind: 'reject',
-      path: place,
-      reason: expect.stringContaining(place),
+      path: fieldPath,
+      reason: expect.stringContaining(fieldPath),
     });
   });
 
@@ -160,12 +160,12 @@ describe('rejected with the field path:', () => {
     ['geo-polygon', { points: [...points, [1, 181]] }, '.points[3][1]'],
     ['geo-polygon', { points: [...points, null] }, '.points[3]'],
   ])('G1 F8: %s of %j', (name, argument, below) => {
-    const place = `filter[0].${name}${below}`;
+    const fieldPath = `filter[0].${name}${below}`;
 
     expect(parse(geo(name, argument))).toMatchObject({
       kind: 'reject',
-      path: place,
-      reason: expect.stringContaining(`${place}: `),
+      path: fieldPath,
+      reason: expect.stringContaining(`${fieldPath}: `),
     });
   });
 

@@ -140,8 +140,8 @@ export class GroupHarness {
         const claiming = { view, receiver, member, ...(isOrdered && { keyOf: this.keyOf }) };
         if (source.kind === 'fresh') {
           const passedTo = offset(Math.min(source.from + max, view.next));
-          const looked = [...offsetsOf(runOf(source.from, passedTo))];
-          const matched = runsOf(looked.filter((at) => this.isWanted(at)));
+          const scanned = [...offsetsOf(runOf(source.from, passedTo))];
+          const matched = runsOf(scanned.filter((at) => this.isWanted(at)));
           const planned = planFreshClaim(claiming, { matched, passedTo }, max);
           return { change: planned.change, claim: planned.claim };
         }

@@ -100,14 +100,14 @@ export class GroupLedger {
     }
   }
 
-  #checkOrder(claim: Claim, given: number): void {
-    const key = this.#group.keyOf(offset(given));
+  #checkOrder(claim: Claim, delivered: number): void {
+    const key = this.#group.keyOf(offset(delivered));
     if (key === undefined) return;
-    for (let at: number = this.#group.first; at < given; at++) {
+    for (let at: number = this.#group.first; at < delivered; at++) {
       const { acknowledged, dead, redriven } = this.of(at);
       const isDone = acknowledged || dead || redriven;
       const isOpen = this.#group.keyOf(offset(at)) === key && this.#group.isWanted(at) && !isDone;
-      if (isOpen) expect(hasOffset(claim.runs, at), `${given} goes before ${at}`).toBe(true);
+      if (isOpen) expect(hasOffset(claim.runs, at), `${delivered} goes before ${at}`).toBe(true);
     }
   }
 

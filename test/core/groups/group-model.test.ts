@@ -153,10 +153,10 @@ const KINDS: readonly (readonly [string, HarnessOptions])[] = [
 ];
 
 function settings(
-  given: Partial<GroupSettings>,
+  overrides: Partial<GroupSettings>,
   keys?: readonly (string | undefined)[],
 ): HarnessOptions {
-  return { settings: given, ...(keys && { keys }) };
+  return { settings: overrides, ...(keys && { keys }) };
 }
 
 describe('a group keeps its invariants under random operations', () => {

@@ -51,7 +51,7 @@ describe('key ordering', () => {
   });
 
   test("S13: finds the later messages of a nacked message's key in its claim", () => {
-    const behind = successorsInKey(runsOf([1, 2, 3, 4]), runsOf([0]), keyOf);
-    expect([...offsetsOf(behind)]).toEqual([2, 4]);
+    const following = successorsInKey(runsOf([1, 2, 3, 4]), runsOf([0]), keyOf);
+    expect([...offsetsOf(following)]).toEqual([2, 4]);
   });
 });

@@ -8,8 +8,8 @@ import {
 } from '../../../lib/core/groups/parse-group.ts';
 import type { Fields } from '../../../lib/core/log/field-table.ts';
 
-function settingsOf(members: Fields, filter?: string) {
-  const parsed = parseGroup(filter === undefined ? members : { ...members, filter: 0 }, filter);
+function settingsOf(fields: Fields, filter?: string) {
+  const parsed = parseGroup(filter === undefined ? fields : { ...fields, filter: 0 }, filter);
   if (parsed.kind === 'reject') throw new Error(parsed.reason);
   return parsed.settings;
 }
@@ -83,8 +83,8 @@ describe('a group declaration', () => {
     [{ inactive_after: 0 }, 'inactive_after', 'invalid_setting'],
     [{ dead_letter_exchange: 1 }, 'dead_letter_exchange', 'invalid_setting'],
     [{ dead_letter_routing_key: 'k' }, 'dead_letter_routing_key', 'invalid_setting'],
-  ])('S2: %j is rejected for %s', (members, field, code) => {
-    expect(parseGroup(members, undefined)).toMatchObject({ kind: 'reject', field, code });
+  ])('S2: %j is rejected for %s', (fields, field, code) => {
+    expect(parseGroup(fields, undefined)).toMatchObject({ kind: 'reject', field, code });
   });
 
   test('F8: with an invalid filter is rejected as invalid_filter', () => {

@@ -222,9 +222,9 @@ describe('a missing stream', () => {
   });
 
   test('P12: stays missing when nothing is stored', () => {
-    const refused = append(1, { createAs: ID, fencingToken: 'a' });
+    const rejected = append(1, { createAs: ID, fencingToken: 'a' });
 
-    expect(planCommit({ state: undefined, record: none }, [append(1), refused])).toEqual({
+    expect(planCommit({ state: undefined, record: none }, [append(1), rejected])).toEqual({
       outcomes: [
         { kind: 'reject', code: 'stream_not_found' },
         { kind: 'reject', code: 'fenced' },

@@ -23,10 +23,10 @@ function naive(arrivals: readonly Arrival[], size: number, ttlMs: number | null)
   let nowMs = 0;
   return arrivals.map((arrival) => {
     nowMs += arrival.waitMs;
-    const isKnown = cache.some(
+    const isCached = cache.some(
       ({ value, expiresMs }) => value === arrival.value && nowMs < expiresMs,
     );
-    if (isKnown) return true;
+    if (isCached) return true;
     const lifeMs = arrival.ttlMs ?? ttlMs ?? Number.POSITIVE_INFINITY;
     cache = [...cache, { value: arrival.value, expiresMs: nowMs + lifeMs }].slice(-size);
     return false;
@@ -59,15 +59,15 @@ describe('deduplication values', () => {
           const settings = { header: 'h', cache_size, cache_ttl };
           const recorded: RecordedValue[] = [];
           let nowMs = 0;
-          const known = arrivals.map(({ value, waitMs, ttlMs }) => {
+          const duplicates = arrivals.map(({ value, waitMs, ttlMs }) => {
             nowMs += waitMs;
             const message = { index: 0, value, bytes: 1, ...(ttlMs !== undefined && { ttlMs }) };
-            const judged = deduplicateValues([message], memoryOf(recorded), { settings, nowMs });
-            recorded.push(...judged.recorded);
-            return judged.duplicates.length === 1;
+            const result = deduplicateValues([message], memoryOf(recorded), { settings, nowMs });
+            recorded.push(...result.recorded);
+            return result.duplicates.length === 1;
           });
 
-          expect(known).toEqual(naive(arrivals, cache_size, cache_ttl));
+          expect(duplicates).toEqual(naive(arrivals, cache_size, cache_ttl));
         },
       ),
       { numRuns: 1_000 },
@@ -91,8 +91,8 @@ describe('deduplication values', () => {
           });
 
           const atOnce = arrivals.map((one) => ({ ...one, waitMs: 0 }));
-          const known = new Set(duplicates.map(({ index }) => index));
-          expect([...arrivals.keys()].map((index) => known.has(index))).toEqual(
+          const detected = new Set(duplicates.map(({ index }) => index));
+          expect([...arrivals.keys()].map((index) => detected.has(index))).toEqual(
             naive(atOnce, cache_size, cache_ttl),
           );
           expect(recorded.map(({ number }) => number)).toEqual(

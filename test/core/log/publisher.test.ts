@@ -42,8 +42,8 @@ describe('the verdict on publishing ids', () => {
       [9, 10, 11, 12, 13],
       { kind: 'duplicate' },
     ],
-  ] as const)('D2 D3 D4 D5: %s', ([, known, ids, verdict]) => {
-    expect(evaluatePublisher(known, claim(ids))).toEqual(verdict);
+  ] as const)('D2 D3 D4 D5: %s', ([, stored, ids, verdict]) => {
+    expect(evaluatePublisher(stored, claim(ids))).toEqual(verdict);
   });
 
   test.each([
@@ -55,13 +55,13 @@ describe('the verdict on publishing ids', () => {
     [2, 3, 'new'],
     [0, undefined, 'fenced'],
     [0, 0, 'new'],
-  ] as const)('D11: stored epoch %s, sent epoch %s: %s', (known, claimed, kind) => {
+  ] as const)('D11: stored epoch %s, sent epoch %s: %s', (stored, claimed, kind) => {
     const verdict = evaluatePublisher(
-      { ...record, ...(known !== undefined && { epoch: known }) },
+      { ...record, ...(stored !== undefined && { epoch: stored }) },
       claim([15], claimed),
     );
 
-    expect(verdict).toEqual(kind === 'new' ? { kind, duplicates: 0 } : { kind, epoch: known });
+    expect(verdict).toEqual(kind === 'new' ? { kind, duplicates: 0 } : { kind, epoch: stored });
   });
 
   test('D11: a fenced publisher is rejected whether or not its ids are duplicates', () => {
@@ -82,10 +82,10 @@ describe('the record after messages were stored', () => {
   });
 
   test('D11: keeps the epoch unless another one is sent', () => {
-    const known = { ...record, epoch: 2 };
+    const previous = { ...record, epoch: 2 };
 
-    expect(applyStored(known, claim([15]), stored).epoch).toBe(2);
-    expect(applyStored(known, claim([15], 3), stored).epoch).toBe(3);
+    expect(applyStored(previous, claim([15]), stored).epoch).toBe(2);
+    expect(applyStored(previous, claim([15], 3), stored).epoch).toBe(3);
     expect(applyStored(undefined, claim([15], 0), stored).epoch).toBe(0);
     expect(applyStored(undefined, claim([15]), stored)).not.toHaveProperty('epoch');
   });
@@ -101,19 +101,19 @@ describe('the record after messages were stored', () => {
     });
     fc.assert(
       fc.property(requests, (sent) => {
-        let known: PublisherRecord | undefined;
+        let previous: PublisherRecord | undefined;
         const log: number[] = [];
         for (const [first, count] of sent) {
           const ids = Array.from({ length: count }, (_, index) => first + index);
-          const verdict = evaluatePublisher(known, claim(ids));
+          const verdict = evaluatePublisher(previous, claim(ids));
           if (verdict.kind !== 'new') continue;
 
           const start = log.length;
           log.push(...ids.slice(verdict.duplicates));
-          known = applyStored(known, claim(ids), { start, end: log.length });
+          previous = applyStored(previous, claim(ids), { start, end: log.length });
         }
         expect(log).toEqual([...new Set(log)].sort((a, b) => a - b));
-        expect(known?.highestId).toBe(log.at(-1));
+        expect(previous?.highestId).toBe(log.at(-1));
       }),
     );
   });

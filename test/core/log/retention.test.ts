@@ -23,7 +23,7 @@ function sealed(
 }
 
 /** Builds the retention input for a stream that ends at `next`, with 10 bytes per message. */
-function ask(
+function evaluate(
   settings: StreamSettings,
   { next, nowMs = 0, holders = [] }: { next: number } & Partial<RetentionInput>,
 ): RetentionInput {
@@ -53,7 +53,7 @@ describe('lengths', () => {
     ['all bytes', [100, 100, 100, 100], 440, { max_length_bytes: 4_400 }, undefined],
     ['no limit', [100, 100, 100, 100], 440, {}, undefined],
   ])('T3: %s', (...[, lengths, next, settings, dropBelow]) => {
-    expect(planRetention(sealed(lengths), ask(settings, { next })).dropBelow).toBe(dropBelow);
+    expect(planRetention(sealed(lengths), evaluate(settings, { next })).dropBelow).toBe(dropBelow);
   });
 });
 
@@ -66,14 +66,14 @@ describe('age', () => {
     'T4: is that of the last message, to the millisecond: at %d ms drops below %s',
     (nowMs, dropBelow) => {
       const [old] = sealed([10], [0]);
-      const question = ask({ max_age: 60_000 }, { next: 11, nowMs });
+      const question = evaluate({ max_age: 60_000 }, { next: 11, nowMs });
 
       expect(planRetention(old ? [old] : [], question).dropBelow).toBe(dropBelow);
     },
   );
 
   test('T4: reports when the oldest retained segment expires', () => {
-    const question = ask({ max_age: 60_000 }, { next: 30, nowMs: 61_000 });
+    const question = evaluate({ max_age: 60_000 }, { next: 30, nowMs: 61_000 });
 
     expect(planRetention(sealed([10, 10], [1_000, 2_000]), question)).toEqual({
       dropBelow: 10,
@@ -88,7 +88,9 @@ describe('age', () => {
     const segments = sealed([100, 100], [1_000, 2_000]);
     const limits = { max_length: 1_000, max_age: 10_000 };
 
-    expect(planRetention(segments, ask(limits, { next: 300, nowMs: 12_000 })).dropBelow).toBe(200);
+    expect(planRetention(segments, evaluate(limits, { next: 300, nowMs: 12_000 })).dropBelow).toBe(
+      200,
+    );
   });
 });
 
@@ -97,7 +99,7 @@ describe('groups that block retention', () => {
   const expired = (holders: RetentionInput['holders'], settings: StreamSettings = {}) =>
     planRetention(
       segments,
-      ask({ max_age: 1, ...settings }, { next: 301, nowMs: 10_000, holders }),
+      evaluate({ max_age: 1, ...settings }, { next: 301, nowMs: 10_000, holders }),
     );
 
   test('T8: nothing is dropped that the slowest group has not finished', () => {
@@ -152,7 +154,7 @@ describe('unknown segment metadata', () => {
   ])('T7: keeps a segment without %s, and all later ones', (_name, unknown) => {
     const [first, second] = sealed([10, 10]);
     if (first === undefined || second === undefined) throw new Error('no segments');
-    const question = ask({ max_age: 1, max_length: 0 }, { next: 21, nowMs: 1_000 });
+    const question = evaluate({ max_age: 1, max_length: 0 }, { next: 21, nowMs: 1_000 });
 
     expect(planRetention([{ ...first, ...unknown }, second], question)).toMatchObject({
       dropBelow: undefined,
@@ -172,7 +174,7 @@ test('T2 T3: drops the longest prefix of whole segments that leaves max_length',
     fc.property(history, ({ lengths, active, wanted }) => {
       const segments = sealed(lengths);
       const next = (segments.at(-1)?.end ?? 0) + active;
-      const question = ask({ max_length: wanted }, { next });
+      const question = evaluate({ max_length: wanted }, { next });
       const { dropBelow = 0, kept } = planRetention(segments, question);
 
       expect([0, ...segments.map(({ end }) => end)]).toContain(dropBelow);
@@ -194,7 +196,7 @@ test('T2: reads no more segments than it needs', () => {
       yield segment;
     }
   }
-  planRetention(lazily(), ask({ max_length: 25 }, { next: 45 }));
+  planRetention(lazily(), evaluate({ max_length: 25 }, { next: 45 }));
 
   // Dropping [0, 10) and [10, 20) leaves 25 messages, so the third segment stays.
   expect(taken).toEqual([0, 10, 20]);

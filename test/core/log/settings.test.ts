@@ -36,8 +36,8 @@ describe('declared settings', () => {
     [{ max_length_bytes: 0 }, { max_length_bytes: 0 }],
     [{ allow_drop_past_committed: true }, { allow_drop_past_committed: true }],
     [{ consumer_limit: 1 }, { consumer_limit: 1 }],
-  ])('T1 T6 T8 C6: are stored in bytes and milliseconds: %j', (members, settings) => {
-    expect(parseSettings(members)).toEqual({ kind: 'ok', settings, reset: [] });
+  ])('T1 T6 T8 C6: are stored in bytes and milliseconds: %j', (fields, settings) => {
+    expect(parseSettings(fields)).toEqual({ kind: 'ok', settings, reset: [] });
   });
 
   test('T17: null means the default', () => {
@@ -105,9 +105,9 @@ describe('declared settings', () => {
     ['', 'invalid_request'],
   ])('%j is rejected with %s', (field, code) => {
     // JSON.parse creates an own property for any name, including __proto__.
-    const members = JSON.parse(`{${JSON.stringify(field)}:1}`);
+    const fields = JSON.parse(`{${JSON.stringify(field)}:1}`);
 
-    expect(parseSettings(members)).toMatchObject({ kind: 'reject', code, field });
+    expect(parseSettings(fields)).toMatchObject({ kind: 'reject', code, field });
   });
 
   test('a long name is truncated in the error', () => {
@@ -194,8 +194,8 @@ describe('the deduplication setting', () => {
     [{ cache_size: 100_000 }, { ...all, cache_size: 100_000 }],
     [{ cache_ttl: '2m' }, { ...all, cache_ttl: 120_000 }],
     [{ cache_ttl: 1 }, { ...all, cache_ttl: 1 }],
-  ])('M1: has defaults for the fields that %j omits', (given, deduplication) => {
-    expect(parseSettings({ deduplication: given })).toEqual({
+  ])('M1: has defaults for the fields that %j omits', (input, deduplication) => {
+    expect(parseSettings({ deduplication: input })).toEqual({
       kind: 'ok',
       settings: { deduplication },
       reset: [],
@@ -219,10 +219,10 @@ describe('the deduplication setting', () => {
     ['.cache_ttl', { cache_ttl: 0 }],
     ['.cache_ttl', { cache_ttl: '5' }],
     ['.cache_ttl', { cache_ttl: false }],
-  ])('M1: names the invalid field: deduplication%s of %j', (member, given) => {
+  ])('M1: names the invalid field: deduplication%s of %j', (member, input) => {
     const field = `deduplication${member}`;
 
-    expect(parseSettings({ deduplication: given })).toEqual({
+    expect(parseSettings({ deduplication: input })).toEqual({
       kind: 'reject',
       code: 'invalid_setting',
       field,

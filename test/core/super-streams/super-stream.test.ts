@@ -22,8 +22,8 @@ describe('a declaration', () => {
     [{ partitions: 1_000, binding_keys: null }, { partitions: 1_000 }],
     [{ binding_keys: ['b', 'a', ''] }, { partitions: 3, bindingKeys: ['b', 'a', ''] }],
     [{ binding_keys: keys(1_000) }, { partitions: 1_000, bindingKeys: keys(1_000) }],
-  ])('SS1: %j is accepted', (members, layout) => {
-    const parsed = parseSuperStream({ ...members, max_age: '1D' });
+  ])('SS1: %j is accepted', (fields, layout) => {
+    const parsed = parseSuperStream({ ...fields, max_age: '1D' });
     const declaration = { layout, settings: { max_age: 86_400_000 } };
     expect(parsed).toEqual({ kind: 'ok', declaration });
     expect(parseSuperStream(superStreamFields(declaration))).toEqual(parsed);
@@ -45,8 +45,8 @@ describe('a declaration', () => {
     [{ binding_keys: ['\ud800'] }, 'binding_keys[0]'],
     [{ partitions: 2, max_age: 0 }, 'max_age'],
     [{ partitions: 2, foo: 0 }, 'foo'],
-  ] as const)('SS1: %j is rejected', (members, field) => {
-    expect(parseSuperStream(members)).toMatchObject({ kind: 'reject', field });
+  ] as const)('SS1: %j is rejected', (fields, field) => {
+    expect(parseSuperStream(fields)).toMatchObject({ kind: 'reject', field });
   });
 });
 
@@ -68,8 +68,8 @@ test.each([
   ['-1', undefined],
   ['o', undefined],
   ['o-', undefined],
-])('SS1: partitionRef parses %j', (stream, place) => {
-  expect(partitionRef(stream)).toEqual(place);
+])('SS1: partitionRef parses %j', (stream, expected) => {
+  expect(partitionRef(stream)).toEqual(expected);
 });
 
 test('SS1: the name must leave space for the partition suffix', () => {

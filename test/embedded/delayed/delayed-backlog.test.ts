@@ -15,7 +15,7 @@ function dueMsOf(index: number): number {
   return DUE_MS + ((index * 7_919) % 1_000);
 }
 
-async function holdAll({ log }: StoreUnderTest): Promise<void> {
+async function delayAll({ log }: StoreUnderTest): Promise<void> {
   let appends: Append[] = [];
   for (let first = 0; first < COUNT; first += TOGETHER) {
     const count = Math.min(TOGETHER, COUNT - first);
@@ -32,7 +32,7 @@ async function holdAll({ log }: StoreUnderTest): Promise<void> {
 test('L4 L5: releases a hundred thousand messages that are due in one second', async () => {
   const store = await openMemoryUnderTest();
   await createStream(store);
-  await holdAll(store);
+  await delayAll(store);
   expect(await store.timers.count()).toBe(COUNT);
 
   const { released, told } = await releaseAt(store, DUE_MS + 499);

@@ -17,13 +17,13 @@ test.each([
   writer.changeExchange({ kind: 'create', entry: { ...entry, settings: settingsOf('fanout') } });
   const destinations = [{ name: streamName('s'), id: idOf(1) }];
   for (let round = 0; round < 20; round++) {
-    const tries = Array.from({ length: 99 }, (_, at) => {
+    const attempts = Array.from({ length: 99 }, (_, at) => {
       const value = `${round * 99 + at}`;
       return { value, rid: value.padStart(32, '0'), destinations };
     });
     writer.recordValues({
       exchange: { exchangeId, deduplication: settings },
-      attempts: tries,
+      attempts: attempts,
       nowMs: 0,
     });
   }

@@ -64,11 +64,14 @@ async function audit(folder: string) {
   onTestFinished(() => opened.close());
   const findings: AuditFinding[] = [];
   const counts = { streams: 0, messages: 0, objects: 0, bytes: 0 };
-  const looked = (some: Partial<AuditCounts>) => {
+  const addCounts = (some: Partial<AuditCounts>) => {
     counts.streams += some.streams ?? 0;
     counts.messages += some.messages ?? 0;
   };
-  await opened.audit.run({ found: (finding) => findings.push(finding), progress: looked }, NEVER);
+  await opened.audit.run(
+    { found: (finding) => findings.push(finding), progress: addCounts },
+    NEVER,
+  );
   return { findings, streams: counts.streams, messages: counts.messages };
 }
 

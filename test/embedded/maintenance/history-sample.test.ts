@@ -41,12 +41,12 @@ async function prepare(segments: number) {
 }
 
 /** Each check samples a random segment. */
-function faultsOf(sample: HistorySample, looks: number): readonly (Error | undefined)[] {
-  return Array.from({ length: looks }, () => sample.error());
+function errorsOf(sample: HistorySample, samples: number): readonly (Error | undefined)[] {
+  return Array.from({ length: samples }, () => sample.error());
 }
 
 test('T14: sampling an intact history finds no error', async () => {
-  expect(faultsOf((await prepare(3)).sample, 20)).toEqual(Array(20).fill(undefined));
+  expect(errorsOf((await prepare(3)).sample, 20)).toEqual(Array(20).fill(undefined));
   expect((await prepare(0)).sample.error()).toBeUndefined();
 });
 
@@ -57,10 +57,10 @@ test('T14: sampling eventually finds damage, and names the file', async () => {
   bytes[30] = (bytes[30] ?? 0) ^ 0xff;
   writeFileSync(damaged, bytes);
   rmSync(gone);
-  const told = faultsOf(sample, 200).flatMap((fault) => fault?.message ?? []);
+  const messages = errorsOf(sample, 200).flatMap((error) => error?.message ?? []);
 
-  expect(told.length).toBeGreaterThan(20);
-  expect(told.length).toBeLessThan(200);
-  expect(told.some((message) => message.includes('segments/1/'))).toBe(true);
-  expect(told.some((message) => message.includes('no file for messages'))).toBe(true);
+  expect(messages.length).toBeGreaterThan(20);
+  expect(messages.length).toBeLessThan(200);
+  expect(messages.some((message) => message.includes('segments/1/'))).toBe(true);
+  expect(messages.some((message) => message.includes('no file for messages'))).toBe(true);
 });

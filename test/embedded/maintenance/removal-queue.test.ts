@@ -154,13 +154,13 @@ const step = fc.oneof(
 );
 type Step = typeof step extends fc.Arbitrary<infer Value> ? Value : never;
 
-function perform({ writer }: ReturnType<typeof openStore>, given: Step): void {
-  switch (given.kind) {
+function perform({ writer }: ReturnType<typeof openStore>, nextStep: Step): void {
+  switch (nextStep.kind) {
     case 'publish':
-      writer.commit([{ stream: S, batch: batchOfSize(given.count, 2), timeMs: 0 }]);
+      writer.commit([{ stream: S, batch: batchOfSize(nextStep.count, 2), timeMs: 0 }]);
       break;
     case 'trim':
-      writer.trim(idOf(1), at(given.before));
+      writer.trim(idOf(1), at(nextStep.before));
       break;
     case 'purge':
       writer.trim(idOf(1), 'next');
@@ -177,8 +177,8 @@ test('T11: a reader sees every retained message at each step of a sweep', () => 
       const store = openStore();
       const settings = { segment_max_bytes: 8 };
       store.writer.create({ name: S, streamId: idOf(1), settings, createdMs: 0 });
-      for (const given of steps) {
-        perform(store, given);
+      for (const nextStep of steps) {
+        perform(store, nextStep);
         store.reader.clearCaches();
 
         const { first, next } = store.reader.tail(S) ?? { first: at(0), next: at(0) };

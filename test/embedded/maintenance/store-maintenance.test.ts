@@ -70,14 +70,14 @@ describe('a sealed segment', () => {
     const parts = openPackedStore(folder.path);
     parts.create({ segment_max_bytes: 10 });
     parts.publish([NOW, NOW]);
-    const told: unknown[] = [];
+    const logged: unknown[] = [];
     const { database, files, due } = parts;
     const maintenance = createMaintenance(
       {
         due,
         writer: createInlineWriter(database, {}, () => {}),
         clock: createManualClock(NOW),
-        telemetry: { error: (event) => told.push(event) },
+        telemetry: { error: (event) => logged.push(event) },
         packing: {
           packer: createInlinePacker(new SegmentPacker(database, { files, pieceBytes: 1 })),
           files,
@@ -94,7 +94,7 @@ describe('a sealed segment', () => {
 
     const report = await maintenance.run(new AbortController().signal);
     expect(report).toEqual({ ...IDLE, failed: 1 });
-    expect(told).toEqual(['maintenance_failed']);
+    expect(logged).toEqual(['maintenance_failed']);
     expect(existsSync(join(folder.path, 'segments'))).toBe(false);
     parts.close();
   });

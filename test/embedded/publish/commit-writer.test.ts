@@ -75,7 +75,7 @@ describe('a commit on a full disk', () => {
   const fill = (database: DatabaseSync) => {
     database.exec(`PRAGMA max_page_count = 1`);
   };
-  const makeRoom = (database: DatabaseSync) => {
+  const liftPageLimit = (database: DatabaseSync) => {
     database.exec(`PRAGMA max_page_count = 1000000`);
   };
 
@@ -97,7 +97,7 @@ describe('a commit on a full disk', () => {
     fill(database);
     const large = append({ batch: noisy(500 * KIB) });
     failureOf(() => writer.commit([large]));
-    makeRoom(database);
+    liftPageLimit(database);
 
     expect(writer.commit([large])).toMatchObject([{ kind: 'stored', start: 1, end: 2 }]);
     expect(reader.tail(S)).toMatchObject({ next: 2 });

@@ -255,23 +255,23 @@ const step = fc.oneof(
 type Step = typeof step extends fc.Arbitrary<infer Value> ? Value : never;
 
 /** Applies a step. Both stores get the same steps. */
-function perform({ writer, reader }: Store, given: Step): void {
-  switch (given.kind) {
+function perform({ writer, reader }: Store, nextStep: Step): void {
+  switch (nextStep.kind) {
     case 'publish':
       writer.commit(
-        given.counts.map((count) => ({
+        nextStep.counts.map((count) => ({
           stream: S,
           batch: batchOf(...Array.from({ length: count }, (_, n) => `${n}`)),
-          timeMs: given.timeMs,
+          timeMs: nextStep.timeMs,
         })),
       );
       break;
     case 'trim':
-      writer.trim(S_ID, at(Math.max(0, (reader.tail(S)?.next ?? 0) - given.back)));
+      writer.trim(S_ID, at(Math.max(0, (reader.tail(S)?.next ?? 0) - nextStep.back)));
       break;
     case 'retain': {
       const expected = reader.tail(S)?.revision ?? 0;
-      const settings = { segment_max_bytes: 12, max_length: given.length };
+      const settings = { segment_max_bytes: 12, max_length: nextStep.length };
       writer.saveSettings(S_ID, { settings, expected, nowMs: 0 });
       writer.retain(S_ID, 0);
       break;
@@ -319,11 +319,11 @@ test('T2 T11: packing and removal never change the results of reads', () => {
       const [packed, plain] = [openStore(), openStore()];
       packed.create({ segment_max_bytes: 12 });
       plain.create({ segment_max_bytes: 12 });
-      for (const given of steps) {
-        perform(packed, given);
-        perform(plain, given);
-        if (given.kind === 'pack') packed.packAll();
-        if (given.kind === 'sweep') packed.writer.sweep();
+      for (const nextStep of steps) {
+        perform(packed, nextStep);
+        perform(plain, nextStep);
+        if (nextStep.kind === 'pack') packed.packAll();
+        if (nextStep.kind === 'sweep') packed.writer.sweep();
         const seen = observe(packed);
         if (seen.usage.oldest?.state === 'packed') pagesOfPacked++;
         expect(asSealed(seen)).toEqual(observe(plain));

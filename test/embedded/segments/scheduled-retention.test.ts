@@ -74,11 +74,11 @@ describe('scheduled retention', () => {
     const stop = new AbortController();
     const { clock } = store;
     // The clock is read before each query and before each step.
-    let asked = 0;
+    let calls = 0;
     const nowMs = clock.nowMs;
     clock.nowMs = () => {
-      asked++;
-      if (asked === 2) stop.abort();
+      calls++;
+      if (calls === 2) stop.abort();
       return nowMs();
     };
 

@@ -13,7 +13,7 @@ const clock = createSystemClock();
 const open = (folder: string) => openFolder({ folder, writer: 'inline', clock });
 
 /** Returns the error message, without the folder's path. */
-async function refusal(folder: string): Promise<string> {
+async function openError(folder: string): Promise<string> {
   const error = await open(folder).then(
     async (store) => {
       await store.close();
@@ -59,7 +59,7 @@ describe('a folder', () => {
     symlinkSync(folder, link);
     const store = await open(link);
 
-    expect(await refusal(folder)).toContain('is in use');
+    expect(await openError(folder)).toContain('is in use');
     await store.close();
   });
 
@@ -69,7 +69,7 @@ describe('a folder', () => {
       using temporary = temporaryFolder();
       const store = await openFolder({ folder: temporary.path, writer, clock });
 
-      expect(await refusal(temporary.path)).toBe(
+      expect(await openError(temporary.path)).toBe(
         '<folder> is in use by another Varve: stop that one or choose another folder',
       );
       await store.close();
@@ -84,7 +84,7 @@ describe('a folder', () => {
       temporary.path,
     ]);
     await new Promise((resolve) => holder.stdout.once('data', resolve));
-    expect(await refusal(temporary.path)).toContain('is in use');
+    expect(await openError(temporary.path)).toContain('is in use');
 
     holder.kill('SIGKILL');
     await new Promise((resolve) => holder.once('exit', resolve));
@@ -97,13 +97,13 @@ describe('a folder', () => {
     writeFileSync(file, 'text');
     const message = '<folder> or one of its parents is a file; choose another folder';
 
-    expect(await refusal(file)).toBe(message);
-    expect(await refusal(join(file, 'data'))).toBe(message);
+    expect(await openError(file)).toBe(message);
+    expect(await openError(join(file, 'data'))).toBe(message);
   });
 
   test('that cannot be created is rejected with the reason', async () => {
     // Not even root can create a folder here.
-    expect(await refusal('/proc/varve')).toBe(
+    expect(await openError('/proc/varve')).toBe(
       '<folder> cannot be written (ENOENT); fix its permissions or choose another folder',
     );
   });
@@ -120,7 +120,7 @@ describe('a database', () => {
     using temporary = temporaryFolder();
     writeFileSync(join(temporary.path, 'varve.db'), bytes);
 
-    expect(await refusal(temporary.path)).toBe(
+    expect(await openError(temporary.path)).toBe(
       '<folder>/varve.db is damaged or is not a database; restore it from a backup',
     );
   });
@@ -143,8 +143,8 @@ describe('a database', () => {
     database.exec(sql);
     database.close();
 
-    expect(await refusal(temporary.path)).toBe(message);
-    expect(await refusal(temporary.path)).toBe(message);
+    expect(await openError(temporary.path)).toBe(message);
+    expect(await openError(temporary.path)).toBe(message);
   });
 
   test('has the application id and the format version', async () => {

@@ -100,11 +100,15 @@ describe('a writer thread', () => {
       const store = await openFolder({ folder: folder.path, writer, clock });
       await store.close();
       await store.close();
-      const refusal = { kind: 'unavailable', sideEffects: 'none', message: 'the store is closed' };
+      const rejection = {
+        kind: 'unavailable',
+        sideEffects: 'none',
+        message: 'the store is closed',
+      };
 
-      await expect(store.log.commit([append])).rejects.toMatchObject(refusal);
-      await expect(store.log.tail(S)).rejects.toMatchObject(refusal);
-      await expect(store.catalog.remove(S, idOf(1))).rejects.toMatchObject(refusal);
+      await expect(store.log.commit([append])).rejects.toMatchObject(rejection);
+      await expect(store.log.tail(S)).rejects.toMatchObject(rejection);
+      await expect(store.catalog.remove(S, idOf(1))).rejects.toMatchObject(rejection);
     },
   );
 });

@@ -7,8 +7,8 @@ const REQUIRED = '"specversion":"1.0","id":"1","source":"/s","type":"t"';
 const HEADERS = '{"ce-id":"1","ce-source":"/s","ce-specversion":"1.0","ce-type":"t"}';
 
 /** Returns the stored record for an event with these fields and the required ones. */
-function stored(members: string) {
-  return storedRecords(parseJsonEvent(utf8(`{${REQUIRED}${members && `,${members}`}}`)))[0];
+function stored(fields: string) {
+  return storedRecords(parseJsonEvent(utf8(`{${REQUIRED}${fields && `,${fields}`}}`)))[0];
 }
 
 const withHeader = (header: string) => `${HEADERS.slice(0, -1)},${header}}`;
@@ -34,8 +34,8 @@ describe('data', () => {
     ['', '', 'application/json'],
     ['"data_base64":null', '', 'application/json'],
     ['"datacontenttype":"image/png"', '', 'image/png'],
-  ])('CE3: of %s is stored as %j, %s', (members, body, contentType) => {
-    expect(stored(members)).toEqual({ body, contentType, headers: HEADERS });
+  ])('CE3: of %s is stored as %j, %s', (fields, body, contentType) => {
+    expect(stored(fields)).toEqual({ body, contentType, headers: HEADERS });
   });
 
   test.each([
@@ -44,16 +44,16 @@ describe('data', () => {
     ['"datacontenttype":"text/plain","data_base64":"YQ=="', 'a', 'base64'],
     ['"datacontenttype":"application/json","data_base64":"MQ=="', '1', 'base64'],
     ['"datacontenttype":"image/png","data_base64":""', '', 'base64'],
-  ])('CE3: of %s is %j, and its representation is recorded', (members, body, form) => {
-    expect(stored(members)).toMatchObject({
+  ])('CE3: of %s is %j, and its representation is recorded', (fields, body, form) => {
+    expect(stored(fields)).toMatchObject({
       body,
       headers: `{"ce-data":"${form}",${HEADERS.slice(1)}`,
     });
   });
 
   test('CE3: is marked as checked JSON only when it is present and JSON', () => {
-    const checked = (members: string) =>
-      parseJsonEvent(utf8(`{${REQUIRED}${members}}`)).built.batch.jsonChecked;
+    const checked = (fields: string) =>
+      parseJsonEvent(utf8(`{${REQUIRED}${fields}}`)).built.batch.jsonChecked;
 
     expect([checked(',"data":1'), checked(''), checked(',"data_base64":"YQ=="')]).toEqual([
       true,
@@ -71,8 +71,8 @@ describe('attributes', () => {
     ['"x":""', '"ce-x":""'],
     ['"x":" \\u00e9\\ud83d\\ude00\\/\\"\\\\ "', '"ce-x":" é\u{1f600}/\\"\\\\ "'],
     ['"z":"1","x":"2"', '"ce-x":"2","ce-z":"1"'],
-  ])('CE3: of %s are the headers %s', (members, header) => {
-    expect(stored(members)?.headers).toBe(withHeader(header));
+  ])('CE3: of %s are the headers %s', (fields, header) => {
+    expect(stored(fields)?.headers).toBe(withHeader(header));
   });
 
   test('CE3: partitionkey becomes the key, and a null attribute is absent', () => {
@@ -127,8 +127,8 @@ describe('an event is rejected', () => {
     ['"partitionkey":5', 'partitionkey'],
     ['"":""', ''],
     [`"${'x'.repeat(100)}-":1`, 'x'.repeat(64)],
-  ])('CE2: %s', (members, name) => {
-    expect(() => stored(members)).toThrow(
+  ])('CE2: %s', (fields, name) => {
+    expect(() => stored(fields)).toThrow(
       expect.objectContaining({ code: 'invalid_request', details: { field: `event.${name}` } }),
     );
   });

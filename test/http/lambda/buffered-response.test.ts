@@ -6,7 +6,7 @@ import {
   bufferResponse,
 } from '../../../lib/http/lambda/buffered-response.ts';
 
-const answerOf = (body: string | Uint8Array<ArrayBuffer> | null, init?: ResponseInit) =>
+const responseOf = (body: string | Uint8Array<ArrayBuffer> | null, init?: ResponseInit) =>
   bufferResponse(new Response(body, init));
 
 test.each([
@@ -15,19 +15,19 @@ test.each([
   ['quotes, two bytes each', '"'.repeat(6), { body: 'IiIiIiIi', isBase64Encoded: true }],
   ['nothing', null, { body: '', isBase64Encoded: false }],
 ] as const)('%s', async (_kind, body, encoded) => {
-  expect(await answerOf(body)).toMatchObject(encoded);
+  expect(await responseOf(body)).toMatchObject(encoded);
 });
 
 test('the status and headers are preserved', async () => {
   const init = { status: 404, headers: { 'content-type': 'application/problem+json' } };
 
-  expect(await answerOf('{}', init)).toMatchObject({ statusCode: 404, headers: init.headers });
+  expect(await responseOf('{}', init)).toMatchObject({ statusCode: 404, headers: init.headers });
 });
 
 test('LR4: a body round-trips, and is never longer in JSON than its base64', async () => {
   await fc.assert(
     fc.asyncProperty(fc.uint8Array({ maxLength: 64 }), async (bytes) => {
-      const { body, isBase64Encoded } = await answerOf(new Uint8Array(bytes));
+      const { body, isBase64Encoded } = await responseOf(new Uint8Array(bytes));
 
       expect(Buffer.from(body, isBase64Encoded ? 'base64' : 'utf8')).toEqual(Buffer.from(bytes));
       expect(Buffer.byteLength(JSON.stringify(body)) - 2).toBeLessThanOrEqual(
@@ -38,7 +38,7 @@ test('LR4: a body round-trips, and is never longer in JSON than its base64', asy
 });
 
 test('LR4: the largest body takes 5.5 MiB with worst-case escaping', async () => {
-  const { body } = await answerOf('\u0001'.repeat(BUFFERED_BODY_BYTES_MAX));
+  const { body } = await responseOf('\u0001'.repeat(BUFFERED_BODY_BYTES_MAX));
 
   expect(Buffer.byteLength(JSON.stringify(body)) - 2).toBe(5.5 * 1024 * 1024);
 });

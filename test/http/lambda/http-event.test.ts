@@ -104,9 +104,9 @@ test.each([
   ['ü', 'Ã¼'],
   ['Ã¼', 'Ã¼'],
   ['日', 'æ\u0097¥'],
-])('a header has a character for each byte that was sent: %s', (given, kept) => {
+])('a header has a character for each byte that was sent: %s', (input, kept) => {
   expect(
-    requestFrom({ headers: { 'varve-header-a': given } }).request.headers.get('varve-header-a'),
+    requestFrom({ headers: { 'varve-header-a': input } }).request.headers.get('varve-header-a'),
   ).toBe(kept);
 });
 

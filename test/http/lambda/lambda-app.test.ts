@@ -203,8 +203,8 @@ test('an invalid event gets a 400 response', async ({ api }) => {
 test('a store failure becomes a problem document', async () => {
   const api = createBrokenApi(new Error('broken'), ['tail']);
   const app = createLambdaApp(api.http, LIMITS);
-  const answer = await app.buffer(eventOf(`GET ${STREAM}/messages`), contextOf(api));
+  const response = await app.buffer(eventOf(`GET ${STREAM}/messages`), contextOf(api));
 
-  expect(answer.statusCode).toBe(500);
-  expect(JSON.parse(answer.body)).toMatchObject({ code: 'internal', request_id: 'r' });
+  expect(response.statusCode).toBe(500);
+  expect(JSON.parse(response.body)).toMatchObject({ code: 'internal', request_id: 'r' });
 });

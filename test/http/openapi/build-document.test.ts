@@ -14,10 +14,10 @@ const operations = Object.entries(document.paths).flatMap(([path, methods]) =>
 );
 
 test('matches the golden file', async () => {
-  const told =
+  const hint =
     'the description of the API has changed: if that is meant, update it with `npx vitest run test/http/openapi -u` and look at the difference';
 
-  await expect(`${text}\n`, told).toMatchFileSnapshot('../../golden/openapi.json');
+  await expect(`${text}\n`, hint).toMatchFileSnapshot('../../golden/openapi.json');
 });
 
 test('has every route, and nothing else', () => {
@@ -64,10 +64,10 @@ test('has no dangling reference and no unused component', () => {
 });
 
 test('lists every error code under its own status', () => {
-  const told = [
+  const matches = [
     ...text.matchAll(/"status": \{\s+"const": (\d+)\s+\},\s+"code": \{\s+"enum": (\[[^\]]*\])/g),
   ];
-  const pairs = told.flatMap(([, status, codes = '[]']) => {
+  const pairs = matches.flatMap(([, status, codes = '[]']) => {
     const parsed: readonly ErrorCode[] = JSON.parse(codes);
     return parsed.map((code) => [Number(status), code] as const);
   });
@@ -85,11 +85,11 @@ test.each(ROUTES)('has an example that succeeds: $operation.id', async (route) =
   const { query, contentType, body } = route.operation.example;
   const line = `${route.method} ${examplePath(route.path)}${query === undefined ? '' : `?${query}`}`;
   const headers = contentType === undefined ? {} : { 'content-type': contentType };
-  const answer = await api.call(line, { headers, ...(body !== undefined && { body }) });
+  const response = await api.call(line, { headers, ...(body !== undefined && { body }) });
 
-  expect([answer.status, answer.text]).toEqual([
+  expect([response.status, response.text]).toEqual([
     expect.toSatisfy((status) => status < 300),
-    answer.text,
+    response.text,
   ]);
-  expect(describeAnswer(line, answer).faults).toEqual([]);
+  expect(describeAnswer(line, response).faults).toEqual([]);
 });

@@ -83,8 +83,8 @@ describe('an event', () => {
       { headers: utf8(`{${EVENT.replace('ce-id', '\\u0063e-id')}}`) },
       `${READ},${TEXT}`,
     ],
-  ])('CE4: %s', (_name, record, members) => {
-    const ordered = `[{${members}}]`;
+  ])('CE4: %s', (_name, record, fields) => {
+    const ordered = `[{${fields}}]`;
 
     expect(written([record])).toBe(ordered);
   });
@@ -107,10 +107,10 @@ describe('headers that do not form an event', () => {
     ['an invalid ce-data', `${EVENT},"ce-data":"json"`],
     ['control characters', `${EVENT},"ce-x":"\\n"`],
     ['upper case', EVENT.replace('ce-id', 'CE-ID')],
-  ])('CE4 CE6: %s', (_name, members) => {
-    const rest = JSON.stringify(`{"headers":{${members}}}`);
+  ])('CE4 CE6: %s', (_name, fields) => {
+    const rest = JSON.stringify(`{"headers":{${fields}}}`);
 
-    expect(written([{ headers: utf8(`{${members}}`) }])).toBe(
+    expect(written([{ headers: utf8(`{${fields}}`) }])).toBe(
       `[{${PLAIN},"varvemessage":${rest},${TEXT}}]`,
     );
   });
@@ -136,8 +136,8 @@ describe('a message that is not an event', () => {
       { headers: utf8('{"a":\t"\u007f\u{10ffff}\ufffe" , "n":1.10}') },
       `${PLAIN},"varvemessage":"{\\"headers\\":{\\"a\\":\\"\\\\u007f\\\\udbff\\\\udfff\\\\ufffe\\",\\"n\\":1.10}}",${TEXT}`,
     ],
-  ])('CE6: %s', (_name, record, members) => {
-    expect(written([record])).toBe(`[{${members}}]`);
+  ])('CE6: %s', (_name, record, fields) => {
+    expect(written([record])).toBe(`[{${fields}}]`);
   });
 
   test('CE6: gets an id from its stream and offset', () => {

@@ -82,10 +82,10 @@ test('LR3: a batch is one event with one data line', () => {
 test('LR3: ping, gap, error and [DONE] events are encoded', () => {
   const ping = encodeEvent({ kind: 'ping', next: at(3), tail: at(3), progress: START }, ID, {});
   const gap = { requested: 2, firstAvailable: at(5), missing: 3 };
-  const told = encodeEvent({ kind: 'gap', gap, progress: { ...START, covered: 4 } }, ID, {});
+  const encoded = encodeEvent({ kind: 'gap', gap, progress: { ...START, covered: 4 } }, ID, {});
 
   expect(text(ping)).toBe(`id: -1,0,0,${ID}\nevent: ping\ndata: {"next":3,"tail":3}\n\n`);
-  expect(text(told)).toBe(
+  expect(text(encoded)).toBe(
     `id: 4,0,0,${ID}\nevent: gap\ndata: {"requested":2,"first_available":5,"missing":3}\n\n`,
   );
   expect(text(encodeErrorEvent({ ...START, streamId: ID }, { detail: 'a\nb' }))).toBe(

@@ -15,7 +15,7 @@ const anything = fc.oneof(
 );
 
 /** Only a few fields vary at a time, so that many events are valid. */
-const members: { readonly [name: string]: fc.Arbitrary<unknown> } = {
+const fields: { readonly [name: string]: fc.Arbitrary<unknown> } = {
   specversion: some<unknown>('1.0', '0.3', 1, null),
   id: text,
   source: some<unknown>('/a', 'urn:a:b', 'https://a/b?c#d', 'a b', '', 1),
@@ -34,9 +34,9 @@ const members: { readonly [name: string]: fc.Arbitrary<unknown> } = {
 const REQUIRED = { specversion: '1.0', id: '1', source: '/a', type: 't' };
 
 const event = fc
-  .subarray(Object.keys(members), { maxLength: 3 })
+  .subarray(Object.keys(fields), { maxLength: 3 })
   .chain((names) =>
-    fc.record(Object.fromEntries(names.map((name) => [name, members[name] ?? anything]))),
+    fc.record(Object.fromEntries(names.map((name) => [name, fields[name] ?? anything]))),
   )
   .chain((some) =>
     fc.constantFrom<unknown>(some, { ...REQUIRED, ...some }, { ...REQUIRED, ...some }),

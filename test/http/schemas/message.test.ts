@@ -21,7 +21,7 @@ const headers = fc.dictionary(
 );
 
 /** Only a few fields vary at a time, so that many messages are valid. */
-const members: { readonly [name: string]: fc.Arbitrary<unknown> } = {
+const fields: { readonly [name: string]: fc.Arbitrary<unknown> } = {
   json: anything,
   text: fc.oneof(text, anything),
   base64: some<unknown>('', '/w==', '/+8=', 'AAAA', '/w=', '!!', 'A===', 1),
@@ -50,9 +50,9 @@ const members: { readonly [name: string]: fc.Arbitrary<unknown> } = {
 };
 
 const message = fc
-  .subarray(Object.keys(members), { maxLength: 3 })
+  .subarray(Object.keys(fields), { maxLength: 3 })
   .chain((names) =>
-    fc.record(Object.fromEntries(names.map((name) => [name, members[name] ?? anything]))),
+    fc.record(Object.fromEntries(names.map((name) => [name, fields[name] ?? anything]))),
   )
   .chain((some) => fc.constantFrom<unknown>(some, { ...some, text: 'a' }));
 

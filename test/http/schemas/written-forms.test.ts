@@ -131,10 +131,8 @@ test('T17: the settings schema agrees with the settings parser on arbitrary inpu
     ...['segment_max_bytes', 'segment_max_age', 'max_age', 'consumer_limit', 'durable', 'x'],
   );
   fc.assert(
-    fc.property(fc.dictionary(name, value, { maxKeys: 2 }), (members) => {
-      expect(streamSettings().safeParse(members).success).toBe(
-        parseSettings(members).kind === 'ok',
-      );
+    fc.property(fc.dictionary(name, value, { maxKeys: 2 }), (fields) => {
+      expect(streamSettings().safeParse(fields).success).toBe(parseSettings(fields).kind === 'ok');
     }),
     { numRuns: 4_000 },
   );

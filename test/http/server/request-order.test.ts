@@ -15,13 +15,13 @@ test('P3: pipelined requests take effect in order', async () => {
   const requests = Array.from({ length: 60 }, (_, index) =>
     publish(String(index), index % 3 === 0 ? 'varve-header-a: 1\r\n' : ''),
   );
-  const answer = await exchange(
+  const response = await exchange(
     server.port,
     requests.join('') + requestText('GET /v1/streams/s/messages?as=text'),
   );
 
-  expect(answer.body.match(/HTTP\/1.1 200/g)).toHaveLength(60);
-  expect(answer.body.split('\r\n\r\n').at(-1)).toBe(
+  expect(response.body.match(/HTTP\/1.1 200/g)).toHaveLength(60);
+  expect(response.body.split('\r\n\r\n').at(-1)).toBe(
     Array.from({ length: 60 }, (_, index) => `${index}\n`).join(''),
   );
 });

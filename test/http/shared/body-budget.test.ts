@@ -62,9 +62,9 @@ test('a body of unknown length takes budget only once it is large, and releases 
   const large = readBody(chunkedRequest(LARGE), budget);
   expect(await isSettled(large)).toBe(false);
   release();
-  const held = await large;
+  const reserved = await large;
   const next = budget.acquire(LARGE);
   expect(await isSettled(next)).toBe(false);
-  held.release();
+  reserved.release();
   expect(await isSettled(next)).toBe(true);
 });

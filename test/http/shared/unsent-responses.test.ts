@@ -7,18 +7,18 @@ import { createUnsentResponses } from '../../../lib/http/shared/unsent-responses
 const SMALL = 64 * 1024;
 
 /** A stub with only the response fields that are inspected. */
-function answerHolding(bytes: number): ServerResponse & { writableLength: number } {
+function responseBuffering(bytes: number): ServerResponse & { writableLength: number } {
   return Object.assign(new EventEmitter(), { writableLength: bytes }) as never;
 }
 
 test('LR4: pages shrink while many bytes are unsent, and grow again once they drain', () => {
   let nowMs = 0;
   const unsent = createUnsentResponses({ heldBytesMax: 1_000, nowMs: () => nowMs });
-  const [stuck, gone] = [answerHolding(900), answerHolding(900)];
+  const [stuck, gone] = [responseBuffering(900), responseBuffering(900)];
   expect(unsent.pageBytesMax()).toBe(READ_BYTES_MAX);
-  for (const answer of [stuck, gone]) {
-    unsent.watch(answer);
-    unsent.add(answer.writableLength);
+  for (const response of [stuck, gone]) {
+    unsent.watch(response);
+    unsent.add(response.writableLength);
   }
   expect(unsent.pageBytesMax()).toBe(SMALL);
 

@@ -50,8 +50,8 @@ test.each<[Flags, object]>([
     { 'read-every': '200ms', retention: '30D' },
     { readEveryMs: 200, retentionMs: 2_592_000_000 },
   ],
-])('%o is accepted', (flags, members) => {
-  expect(parseWorkload(flags)).toMatchObject({ kind: 'ok', workload: members });
+])('%o is accepted', (flags, fields) => {
+  expect(parseWorkload(flags)).toMatchObject({ kind: 'ok', workload: fields });
 });
 
 test.each<[Flags, string]>([

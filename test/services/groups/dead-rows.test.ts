@@ -47,8 +47,8 @@ describe.each(STORES)('dead rows, in %s', (store) => {
     await killAll(api);
     let read = 0;
     const counting = componentsWith(api, {
-      async rows(...asked) {
-        const rows = await api.components.groups.rows(...asked);
+      async rows(...args) {
+        const rows = await api.components.groups.rows(...args);
         read += rows.length;
         return rows;
       },
@@ -60,9 +60,9 @@ describe.each(STORES)('dead rows, in %s', (store) => {
   test('S12: are all redriven even if a concurrent redrive takes part of one', async ({ api }) => {
     await killAll(api);
     const overtaken = componentsWith(api, {
-      async change(...asked) {
+      async change(...args) {
         await redrive(api, { offsets: [0] });
-        return await api.components.groups.change(...asked);
+        return await api.components.groups.change(...args);
       },
     });
     const all = whileTimePasses(api, redriveGroup(overtaken, REFERENCE, {}));

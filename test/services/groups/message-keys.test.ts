@@ -31,9 +31,9 @@ async function open(api: LocalApi) {
   const reads: number[] = [];
   const keys = new MessageKeys({
     tail: (stream) => log.tail(stream),
-    readChunks: (asked) => {
-      reads.push(asked.from);
-      return log.readChunks(asked);
+    readChunks: (query) => {
+      reads.push(query.from);
+      return log.readChunks(query);
     },
   });
   const keysOf = async (first: number, end: number) =>

@@ -21,9 +21,9 @@ async function open(faults: Partial<Table> = {}) {
   let reads = 0;
   const openRows = new OpenRows({
     ...groups,
-    rows: (...asked) => {
+    rows: (...args) => {
       reads++;
-      return groups.rows(...asked);
+      return groups.rows(...args);
     },
   });
   const look = async () => {
@@ -78,8 +78,8 @@ test('S6: a change is not applied to cached rows that were read while it was in 
   const rest = rowOf([8, 9]);
   const openRows: OpenRows = new OpenRows({
     ...store.groups,
-    async change(...asked) {
-      const outcome = await store.groups.change(...asked);
+    async change(...args) {
+      const outcome = await store.groups.change(...args);
       await other.change(key, { rows: [{ before: HIGH }, { after: rest }] });
       await openRows.of(stale);
       return outcome;

@@ -10,23 +10,23 @@ const EVERY_MS = 10_000;
 /** The pause before a run that the store requests early. */
 const PAUSE_MS = 250;
 
-async function turn({ clock }: ReturnType<typeof partsOf>): Promise<void> {
+async function nextPass({ clock }: ReturnType<typeof partsOf>): Promise<void> {
   await clock.advance(PAUSE_MS);
   await clock.advance(EVERY_MS - PAUSE_MS);
 }
 
-function partsOf(told: string[] = []) {
+function partsOf(logged: string[] = []) {
   return {
     clock: createManualClock(0),
-    telemetry: { error: (event: string) => void told.push(event) },
+    telemetry: { error: (event: string) => void logged.push(event) },
     waker: createLocalWaker(),
     everyMs: EVERY_MS,
   };
 }
 
 test('maintenance runs at its interval until aborted, even after a failed run', async () => {
-  const told: string[] = [];
-  const parts = partsOf(told);
+  const logged: string[] = [];
+  const parts = partsOf(logged);
   const end = new AbortController();
   let runs = 0;
   const maintenance = {
@@ -38,14 +38,14 @@ test('maintenance runs at its interval until aborted, even after a failed run', 
   };
   const ended = runMaintenanceLoop(maintenance, parts, end.signal);
 
-  for (let turns = 1; turns <= 3; turns++) {
-    await turn(parts);
-    expect(runs).toBe(turns);
+  for (let passes = 1; passes <= 3; passes++) {
+    await nextPass(parts);
+    expect(runs).toBe(passes);
   }
-  expect(told).toEqual(['maintenance_failed']);
+  expect(logged).toEqual(['maintenance_failed']);
   end.abort();
   await ended;
-  await turn(parts);
+  await nextPass(parts);
   expect(runs).toBe(3);
 });
 
@@ -61,8 +61,8 @@ test('a slow run does not overlap the next', async () => {
     },
   };
   const ended = runMaintenanceLoop(maintenance, parts, end.signal);
-  await turn(parts);
-  for (let turns = 0; turns < 5; turns++) await turn(parts);
+  await nextPass(parts);
+  for (let passes = 0; passes < 5; passes++) await nextPass(parts);
   expect(runs).toBe(1);
 
   resolve(REPORT);
@@ -88,7 +88,7 @@ test('O16: only readers waiting on a trimmed stream are woken', async () => {
     return watch;
   });
 
-  await turn(parts);
+  await nextPass(parts);
   expect(woken).toEqual([idOf(1)]);
   for (const watch of watches) watch.close();
   end.abort();
@@ -124,7 +124,7 @@ test('requested work runs after a short batching pause, before the next interval
   wake();
   await parts.clock.advance(0);
   expect(runs).toBe(2);
-  await turn(parts);
+  await nextPass(parts);
   expect(runs).toBe(3);
   end.abort();
   await ended;

@@ -123,15 +123,15 @@ test('LR4: consecutive pages return every message once', () => {
       ({ chunks }, limit, bytesMax) => {
         const all = messagesIn(chunks);
         const end = at((all.at(-1)?.offset ?? 0) + 1);
-        const given: Message[] = [];
+        const delivered: Message[] = [];
         for (let from = chunks[0]?.base ?? at(0); from < end; ) {
           const left = chunks.filter(({ base, count }) => base + count > from);
           const page = takeSlices(left, { ...WIDE, from, end, limit, bytesMax });
-          given.push(...messagesIn(page.chunks));
+          delivered.push(...messagesIn(page.chunks));
           from = page.next;
         }
 
-        expect(given).toEqual(all);
+        expect(delivered).toEqual(all);
       },
     ),
   );

@@ -68,13 +68,13 @@ function scanning(
   request: Partial<PageRequest> = {},
   { clock = createManualClock(0), life = new AbortController() }: Around = {},
 ) {
-  let turns = 0;
+  let yields = 0;
   const takeTurn = async () => {
-    turns++;
+    yields++;
   };
   const scan = createScan({ filter: FILTER, takeTurn }, clock, life.signal);
   const page = readWanted(log, { ...REQUEST, ...request }, scan);
-  return { page, turns: () => turns };
+  return { page, turns: () => yields };
 }
 
 const scan = (log: LogStore, request: Partial<PageRequest> = {}) => scanning(log, request).page;
@@ -108,9 +108,9 @@ describe('a filtered page', () => {
     const { log } = await openStream();
     const { batch } = chunkOf('B', 'C', 'D', 'E', 'F', 'G', 'H', 'I');
     const whole = { ...batch, records: batch.records.slice(), base: at(0), timeMs: 0 };
-    const { log: given } = watched(log, async () => ({ chunks: [whole], end: at(8) }));
+    const { log: watchedLog } = watched(log, async () => ({ chunks: [whole], end: at(8) }));
 
-    expect((await scan(given)).chunks[0]).toBe(whole);
+    expect((await scan(watchedLog)).chunks[0]).toBe(whole);
   });
 
   test.each([

@@ -18,19 +18,19 @@ const REFERENCE = { stream: STREAM, group: GROUP };
 const never = new AbortController().signal;
 
 /** Starts several processes on one store, and counts their calls to its groups port. */
-async function open(messages: number, members: object = {}) {
+async function open(messages: number, fields: object = {}) {
   const api = createApi();
   const calls = { load: 0, change: 0, refused: 0 };
   const { groups, log } = api.components;
   const counted: Groups = {
     ...groups,
-    load: (...given) => {
+    load: (...args) => {
       calls.load++;
-      return groups.load(...given);
+      return groups.load(...args);
     },
-    change: async (...given) => {
+    change: async (...args) => {
       calls.change++;
-      const outcome = await groups.change(...given);
+      const outcome = await groups.change(...args);
       if (outcome.kind === 'conflict') calls.refused++;
       return outcome;
     },
@@ -38,7 +38,7 @@ async function open(messages: number, members: object = {}) {
   const bodies = Array.from({ length: messages }, (_, index) => `${index}`);
   const append = { stream: STREAM, batch: batchOf(...bodies), timeMs: 1, createAs: idOf(1) };
   await log.commit([append]);
-  const parsed = parseGroup({ ...members }, undefined);
+  const parsed = parseGroup({ ...fields }, undefined);
   if (parsed.kind === 'reject') throw new Error(parsed.reason);
   const declare = async (incarnation: number) => {
     const id = groupId(`${incarnation}`.repeat(32));
@@ -76,12 +76,12 @@ describe('receives in one process', () => {
     const { start, calls } = await open(20);
     const process = start();
     const members = Array.from({ length: 10 }, (_, index) => `m${index}`);
-    const given = await Promise.all(members.map((member) => receive(process, member)));
+    const received = await Promise.all(members.map((member) => receive(process, member)));
 
-    expect(given.flatMap(({ offsets }) => offsets).sort((a, b) => a - b)).toEqual([
+    expect(received.flatMap(({ offsets }) => offsets).sort((a, b) => a - b)).toEqual([
       0, 1, 2, 3, 4, 5, 6, 7, 8, 9,
     ]);
-    expect(new Set(given.map(({ token }) => token)).size).toBe(10);
+    expect(new Set(received.map(({ token }) => token)).size).toBe(10);
     expect(calls).toEqual({ load: expect.any(Number), change: 2, refused: 0 });
   });
 
@@ -90,19 +90,19 @@ describe('receives in one process', () => {
     const process = start();
     await receive(process, 'm');
     calls.load = 0;
-    for (let turn = 1; turn < 5; turn++)
-      expect((await receive(process, 'm')).offsets).toEqual([turn]);
+    for (let round = 1; round < 5; round++)
+      expect((await receive(process, 'm')).offsets).toEqual([round]);
     expect(calls).toEqual({ load: 0, change: 5, refused: 0 });
   });
 
   test('S2: reload after a conflict with another process', async () => {
     const { start, calls } = await open(6);
     const [one, two] = [start(), start()];
-    const given: number[] = [];
-    for (let turn = 0; turn < 3; turn++) {
-      given.push(...(await receive(one, 'm')).offsets, ...(await receive(two, 'n')).offsets);
+    const received: number[] = [];
+    for (let round = 0; round < 3; round++) {
+      received.push(...(await receive(one, 'm')).offsets, ...(await receive(two, 'n')).offsets);
     }
-    expect(given).toEqual([0, 1, 2, 3, 4, 5]);
+    expect(received).toEqual([0, 1, 2, 3, 4, 5]);
     expect(calls.refused).toBeGreaterThan(0);
     expect((await receive(one, 'm')).offsets).toEqual([]);
   });

@@ -29,18 +29,18 @@ function memberName(text: string) {
   return parsed.name;
 }
 
-async function open(members: Readonly<Record<string, unknown>> = {}) {
+async function open(fields: Readonly<Record<string, unknown>> = {}) {
   const api = createApi();
   const publish = async (...messages: readonly object[]) => {
     const body = JSON.stringify({ messages });
-    const answer = await api.open('POST /v1/streams/orders/messages?create=true', {
+    const response = await api.open('POST /v1/streams/orders/messages?create=true', {
       body,
       headers: { 'content-type': 'application/json' },
     });
-    expect(answer.status).toBe(200);
+    expect(response.status).toBe(200);
   };
   await publish({ json: 0, key: 'a' });
-  const parsed = parseGroup(members, undefined);
+  const parsed = parseGroup(fields, undefined);
   if (parsed.kind === 'reject') throw new Error(parsed.reason);
   const { settings } = parsed;
   const start = { position: { kind: 'first' } } as const;
@@ -49,7 +49,7 @@ async function open(members: Readonly<Record<string, unknown>> = {}) {
   return { ...api, publish };
 }
 
-function receive(components: Components, member: string, given: Partial<ReceiveRequest> = {}) {
+function receive(components: Components, member: string, overrides: Partial<ReceiveRequest> = {}) {
   const request = {
     ...reference,
     member: memberName(member),
@@ -57,7 +57,7 @@ function receive(components: Components, member: string, given: Partial<ReceiveR
     bytesMax: 4 * 1024 * 1024,
     waitMs: 0,
     takeTurn: async () => {},
-    ...given,
+    ...overrides,
   };
   return receiveClaim(components, request, never);
 }
