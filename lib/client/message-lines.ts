@@ -10,11 +10,11 @@ import type { WrittenDelay } from './outgoing-delay.ts';
 export interface LineEntry {
   readonly record: Uint8Array;
   /** Absent for a publisher without a name. */
-  readonly id?: number;
-  readonly delay?: WrittenDelay;
+  readonly id?: number | undefined;
+  readonly delay?: WrittenDelay | undefined;
 }
 
-/** Mirrors the server's limit on delayed messages per request (SPEC L13). */
+/** The most delayed messages in one request that every server version accepts (SPEC L13). */
 export const HELD_PER_REQUEST_MAX = 99;
 
 const encoder = new TextEncoder();

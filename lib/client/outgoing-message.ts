@@ -43,13 +43,12 @@ export type OutgoingMessage = OutgoingBody &
 /** Validates locally so that one bad message does not fail its whole batch. */
 export function encodeMessage(message: OutgoingMessage): Uint8Array {
   const { key, routingKey, headers, properties } = message;
-  const record: WireRecord = {
-    ...encodeBody(message),
-    ...(key !== undefined && { key: encodeText(key, 'key') }),
-    ...(routingKey !== undefined && { routingKey: encodeText(routingKey, 'routingKey') }),
-    ...(headers && { headers: encodeJson(headers, 'headers') }),
-    ...(properties && { properties: encodeJson(properties, 'properties') }),
-  };
+  const { body, contentType } = encodeBody(message);
+  const record: { -readonly [Part in keyof WireRecord]: WireRecord[Part] } = { body, contentType };
+  if (key !== undefined) record.key = encodeText(key, 'key');
+  if (routingKey !== undefined) record.routingKey = encodeText(routingKey, 'routingKey');
+  if (headers) record.headers = encodeJson(headers, 'headers');
+  if (properties) record.properties = encodeJson(properties, 'properties');
   checkSize('headers', record.headers?.length ?? 0, HEADERS_BYTES_MAX);
   checkSize('message', recordBytes(record), MESSAGE_BYTES_MAX);
   return encodeRecords([record]);

@@ -90,25 +90,22 @@ export function outcomes(entries: readonly BatchEntry[], response: PublishAnswer
   const front = knownByIds(response);
   const isDuplicate = (index: number) => index < front || byValue.has(index);
   const { held } = response;
-  const placed = [...entries.keys()].filter(
-    (index) => !held.has(index) && (response.stored === 0 || !isDuplicate(index)),
-  );
-  const offsets = offsetsByIndex(placed, response);
+  const isPlaced = (index: number) =>
+    !held.has(index) && (response.stored === 0 || !isDuplicate(index));
+  const placedCount = entries.reduce((sum, _, index) => sum + (isPlaced(index) ? 1 : 0), 0);
+  let next = firstOffset(response, placedCount);
   return entries.map(({ id }, index) => ({
     outcome: held.has(index) ? 'held' : isDuplicate(index) ? 'duplicate' : 'stored',
     held: held.get(index),
-    offset: offsets.get(index),
+    offset: next !== undefined && isPlaced(index) ? next++ : undefined,
     publishingId: id,
     streamId: response.streamId,
   }));
 }
 
 /** Offsets are ambiguous when a retry's reported range is shorter than the batch (SPEC D5, M7). */
-function offsetsByIndex(indexes: readonly number[], { start, end }: PublishAnswer) {
-  if (start === null || end === null || end - start !== indexes.length) {
-    return new Map<number, number>();
-  }
-  return new Map(indexes.map((index, at) => [index, start + at]));
+function firstOffset({ start, end }: PublishAnswer, count: number): number | undefined {
+  return start !== null && end !== null && end - start === count ? start : undefined;
 }
 
 /** The index of the message that caused the batch to be rejected, if the error names one. */

@@ -47,8 +47,11 @@ export class Publisher implements AsyncDisposable {
   readonly #options: PublisherOptions;
   readonly #sequence: PublishingSequence | undefined;
   readonly #buffer: PublishBuffer;
-  readonly #unsettled = new Set<Promise<unknown>>();
-  #inFlight = 0;
+  /** Each request in flight, with the number of messages that left the buffer before it. */
+  readonly #inFlight = new Map<Promise<void>, number>();
+  /** The number of messages that have entered and left the buffer. */
+  #added = 0;
+  #taken = 0;
   /** The linger is over: send as soon as a request slot is free. */
   #isDue = false;
   #stopLinger: (() => void) | undefined;
@@ -70,18 +73,13 @@ export class Publisher implements AsyncDisposable {
   }
 
   /** Resolves when the message is durable, even if it is delayed. Rejects with {@link ClientError}. */
-  async publish(message: OutgoingMessage): Promise<Published> {
-    const entry = this.#admit(normalize.message(message, this.#tools.warn));
-    const settled = new Promise<Published>((resolve, reject) => {
-      this.#buffer.add({ ...entry, resolve, reject });
+  publish(message: OutgoingMessage): Promise<Published> {
+    return new Promise((resolve, reject) => {
+      const { record, id, delay } = this.#admit(normalize.message(message, this.#tools.warn));
+      this.#buffer.add({ record, id, delay, resolve, reject });
+      this.#added++;
+      this.#schedule();
     });
-    this.#unsettled.add(settled);
-    this.#schedule();
-    try {
-      return await settled;
-    } finally {
-      this.#unsettled.delete(settled);
-    }
   }
 
   /** Backpressure: await this before each `publish` call that is not itself awaited. */
@@ -91,9 +89,11 @@ export class Publisher implements AsyncDisposable {
 
   /** Sends queued messages and waits until every earlier publish has succeeded or failed. */
   async flush(): Promise<void> {
+    const added = this.#added;
     this.#isDue = true;
     this.#pump();
-    await Promise.allSettled([...this.#unsettled]);
+    while (this.#taken < added) await Promise.race(this.#inFlight.keys());
+    await Promise.all([...this.#inFlight].map(([request, before]) => before < added && request));
   }
 
   /** Rejects new messages and flushes the pending ones. */
@@ -124,7 +124,7 @@ export class Publisher implements AsyncDisposable {
       throw invalid('publishingId', 'publishingId requires a named publisher; set the name option');
     }
     this.#sequence?.admit(id);
-    return { record, ...(id !== undefined && { id }), ...(delay && { delay }) };
+    return { record, id, delay };
   }
 
   #schedule(): void {
@@ -145,15 +145,16 @@ export class Publisher implements AsyncDisposable {
 
   #pump(): void {
     const inFlightMax = this.#options.requestsInFlight ?? 1;
-    while (this.#inFlight < inFlightMax && (this.#isDue || this.#buffer.fillsBatch)) {
+    while (this.#inFlight.size < inFlightMax && (this.#isDue || this.#buffer.fillsBatch)) {
       const batch = this.#buffer.takeBatch();
       if (this.#buffer.isEmpty) this.#resetLinger();
       if (batch.length === 0) return;
-      this.#inFlight++;
-      void this.#settle(batch).then(() => {
-        this.#inFlight--;
+      const request: Promise<void> = this.#settle(batch).then(() => {
+        this.#inFlight.delete(request);
         this.#pump();
       });
+      this.#inFlight.set(request, this.#taken);
+      this.#taken += batch.length;
     }
   }
 
@@ -214,6 +215,7 @@ export class Publisher implements AsyncDisposable {
     this.#state = { kind: 'failed', error };
     this.#resetLinger();
     const unsent = this.#buffer.takeAll();
+    this.#taken += unsent.length;
     for (const { reject } of unsent) reject(notSent(error));
     this.#buffer.release(unsent);
   }

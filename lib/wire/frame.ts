@@ -31,8 +31,10 @@ export interface Frame {
   readonly isBlock?: true;
 }
 
+type FrameHeader = Omit<Frame, 'records'> & { readonly records: { readonly length: number } };
+
 /** Encodes only the header, so stored records can follow it without a copy. */
-export function encodeFrameHeader(frame: Frame): Uint8Array {
+export function encodeFrameHeader(frame: FrameHeader): Uint8Array {
   const numbers = [frame.count, ...positionNumbers(frame), ...idSteps(frame), frame.records.length];
   const size = numbers.reduce((sum, value) => sum + varintBytes(value), PREFIX_BYTES);
 
@@ -52,17 +54,19 @@ export function encodeFrame(
   records: readonly Uint8Array[],
   publishingIds?: readonly number[],
 ): Uint8Array<ArrayBuffer> {
-  const count = records.length;
-  const joined = joinBytes(records);
-  const ids = publishingIds && { publishingIds };
-  return joinBytes([encodeFrameHeader({ count, records: joined, ...ids }), joined]);
+  const size = records.reduce((sum, { length }) => sum + length, 0);
+  const header = { count: records.length, records: { length: size } };
+  return joinBytes([
+    encodeFrameHeader({ ...header, ...(publishingIds && { publishingIds }) }),
+    ...records,
+  ]);
 }
 
-function positionNumbers({ position }: Frame): number[] {
+function positionNumbers({ position }: FrameHeader): number[] {
   return position === undefined ? [] : [position.base, position.timestampMs];
 }
 
-function idSteps({ publishingIds }: Frame): number[] {
+function idSteps({ publishingIds }: FrameHeader): number[] {
   return publishingIds?.map((id, index) => id - (publishingIds[index - 1] ?? 0)) ?? [];
 }
 

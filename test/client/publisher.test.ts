@@ -1,7 +1,7 @@
 import { describe, expect } from 'vitest';
 import type { OutgoingMessage } from '../../lib/client/outgoing-message.ts';
 import { test } from '../support/api-test.ts';
-import { clientOf, interceptedFetch } from '../support/client/client-api.ts';
+import { clientOf, fetchOf, interceptedFetch } from '../support/client/client-api.ts';
 import { createManualTimer } from '../support/client/client-timers.ts';
 import { createFaultyApi } from '../support/faulty-api.ts';
 import { settle } from '../support/manual-clock.ts';
@@ -163,6 +163,30 @@ describe('flushing and closing a publisher', () => {
     expect(await nextOffset(api)).toBe(1);
     expect(await published).toMatchObject({ offset: 0 });
     expect(timer.waiting()).toEqual([]);
+  });
+
+  test('P2: flush waits for every earlier batch, but not for later messages', async ({ api }) => {
+    await createStream(api);
+    const gates = [0, 1, 2].map(() => Promise.withResolvers<void>());
+    const pass = fetchOf(api);
+    let sent = 0;
+    const fetch = async (...request) => {
+      await gates[sent++].promise;
+      return await pass(...request);
+    };
+    const publisher = clientOf(api, { fetch }).publisher({ stream: 's', maxBatch: 1 });
+    const stored = [];
+    const publish = (text) => publisher.publish({ text }).then(() => stored.push(text));
+    const earlier = [publish('a'), publish('b')];
+    const flushed = publisher.flush().then(() => [...stored]);
+    const later = publish('c');
+    gates[0].resolve();
+    await earlier[0];
+    gates[1].resolve();
+
+    expect(await flushed).toEqual(['a', 'b']);
+    gates[2].resolve();
+    await later;
   });
 
   test('P2: close flushes, and rejects later publishes', async ({ api }) => {
