@@ -1,20 +1,45 @@
-/** The baseline: a minimal node:http server that reads a body and responds. */
+/**
+ * The baseline: a minimal node:http server that reads a body and responds. With `--sync` it first appends the bodies
+ * to one file by group commit, which is the least that a durable server must do.
+ */
+import { open } from 'node:fs/promises';
 import { createServer } from 'node:http';
+import { join } from 'node:path';
 
-const ANSWER = '{"start":1}';
+const RESULT = '{"start":1}';
+const folder = process.argv[process.argv.indexOf('--data') + 1];
+const file = process.argv.includes('--sync') && (await open(join(folder, 'bare.log'), 'as'));
+
+let [bodies, responses] = [[], []];
+let isCommitting = false;
+
+function respond(response) {
+  response.writeHead(200, { 'content-type': 'application/json', 'content-length': RESULT.length });
+  response.end(RESULT);
+}
+
+async function commit() {
+  while (responses.length > 0) {
+    const [bytes, group] = [Buffer.concat(bodies), responses];
+    [bodies, responses] = [[], []];
+    await file.write(bytes);
+    group.forEach(respond);
+  }
+  isCommitting = false;
+}
 
 const server = createServer((request, response) => {
-  request.resume();
+  if (!file) {
+    request.resume().on('end', () => respond(response));
+    return;
+  }
+  request.on('data', (body) => bodies.push(body));
   request.on('end', () => {
-    response.writeHead(200, {
-      'content-type': 'application/json',
-      'content-length': ANSWER.length,
-    });
-    response.end(ANSWER);
+    responses.push(response);
+    if (!isCommitting) setImmediate(commit);
+    isCommitting = true;
   });
 });
 server.listen(0, '127.0.0.1', () => {
-  const address = server.address();
-  const port = typeof address === 'object' ? address?.port : 0;
-  process.stdout.write(`listens on http://127.0.0.1:${port}\n`);
+  process.stdout.write(`listens on http://127.0.0.1:${server.address().port}\n`);
 });

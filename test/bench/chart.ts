@@ -36,7 +36,7 @@ function drawPanel({ title, rows, figure = RATE }, results) {
     )
     .map(({ row, contender, figures }) => {
       const isOurs = contender === 'varve';
-      const form = rows.exec(row)[1]?.replace('binary by the client library', 'client library');
+      const form = rows.exec(row)[1]?.replace(/binary (?:by the|in) /, '');
       const label = isOurs ? ['Varve', form].filter(Boolean).join(', ') : contender;
       return { label, isOurs, value: figures[figure] };
     });

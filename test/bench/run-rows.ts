@@ -5,7 +5,7 @@ import type { Field } from './contenders/start-all.ts';
 import { memoryOf } from './memory.ts';
 import type { Result } from './results.ts';
 import { fillUp, measureBatches } from './rows/batches.ts';
-import { measureCatchUp } from './rows/catch-up.ts';
+import { measureCatchUp, measureJsonParse } from './rows/catch-up.ts';
 import { measureDelayed } from './rows/delayed.ts';
 import { measureFilteredHistory } from './rows/filtered-history.ts';
 import { measureFilteredReads } from './rows/filtered-reads.ts';
@@ -71,10 +71,10 @@ async function outcome(
 }
 
 function* steps(field: Field, options: RunOptions): Generator<Step> {
-  const { varve, bare, peers } = field;
+  const { varve, baselines, peers } = field;
   const all = [varve, ...peers];
   yield* all.map((contender) => memoryStep('memory idle', contender));
-  for (const lanes of [1, 64, 256]) yield* singleSteps(lanes, [bare, ...all], options);
+  for (const lanes of [1, 64, 256]) yield* singleSteps(lanes, [...baselines, ...all], options);
   for (const { name, clientSingles: singles } of all) {
     if (singles === undefined) continue;
     yield {
@@ -103,6 +103,11 @@ function* steps(field: Field, options: RunOptions): Generator<Step> {
     }
   }
   for (const contender of all) yield* catchUpSteps(contender, options);
+  yield {
+    row: 'catch-up bound: JSON.parse of the same bodies, without a server',
+    contender: 'bare JSON.parse',
+    run: async () => measureJsonParse(field.place.bodies, options),
+  };
   for (const followers of [1, 100]) {
     for (const contender of all) {
       yield {

@@ -1,7 +1,4 @@
-/**
- * A server that only responds, which shows the HTTP ceiling of this machine. It stores nothing, so it has one kind
- * of row.
- */
+/** Minimal servers that show the HTTP ceiling of this machine, with and without a sync. They have one kind of row. */
 import { fileURLToPath } from 'node:url';
 import { encodeRequest, RawConnection } from '../../support/http/raw-connection.ts';
 import { startServerProcess } from '../../support/server-process.ts';
@@ -12,12 +9,17 @@ const ENTRY = fileURLToPath(new URL('../bare-server.ts', import.meta.url));
 
 export async function startBare(
   folder: string,
-  { under }: { readonly under: readonly string[] },
+  { under, syncs = false }: { readonly under: readonly string[]; readonly syncs?: boolean },
 ): Promise<Pick<Contender, 'name' | 'durability' | 'pid' | 'singles' | 'end'>> {
-  const server = await startServerProcess({ data: folder, entry: ENTRY, under });
+  const server = await startServerProcess({
+    data: folder,
+    entry: ENTRY,
+    under,
+    flags: syncs ? ['--sync'] : [],
+  });
   return {
-    name: 'bare node:http',
-    durability: 'stores nothing',
+    name: syncs ? 'bare node:http, synced file' : 'bare node:http',
+    durability: syncs ? 'synced before the response' : 'stores nothing',
     pid: server.pid,
     singles: async (lanes): Promise<Lanes> => {
       const request = encodeRequest({

@@ -1,4 +1,4 @@
-/** Starts all contenders. The bare server is the baseline, and missing peers are reported. */
+/** Starts all contenders. The bare servers are baselines, and missing peers are reported. */
 import { type Contender, Missing } from '../contender.ts';
 import { startBare } from './bare.ts';
 import { startDurableStreams } from './durable-streams.ts';
@@ -15,7 +15,7 @@ export interface StartOptions {
 
 export interface Field {
   readonly varve: Contender;
-  readonly bare: Awaited<ReturnType<typeof startBare>>;
+  readonly baselines: readonly Awaited<ReturnType<typeof startBare>>[];
   readonly peers: readonly Contender[];
   readonly missing: readonly { readonly name: string; readonly why: string }[];
   /** The data folder and start options for further servers. */
@@ -32,6 +32,8 @@ export async function startAll({ folder, withPeers, ...options }: StartOptions):
     started.defer(() => varve.end());
     const bare = await startBare(folder, options);
     started.defer(() => bare.end());
+    const synced = await startBare(folder, { ...options, syncs: true });
+    started.defer(() => synced.end());
     const peers: Contender[] = [];
     const missing: { name: string; why: string }[] = [];
     for (const [name, start] of withPeers ? Object.entries(PEERS) : []) {
@@ -45,7 +47,14 @@ export async function startAll({ folder, withPeers, ...options }: StartOptions):
       }
     }
     const place = { folder, ...options };
-    return { varve, bare, peers, missing, place, end: () => started.disposeAsync() };
+    return {
+      varve,
+      baselines: [bare, synced],
+      peers,
+      missing,
+      place,
+      end: () => started.disposeAsync(),
+    };
   } catch (error) {
     await started.disposeAsync();
     throw error;

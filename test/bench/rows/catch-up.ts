@@ -15,3 +15,15 @@ export async function measureCatchUp(
   }
   return { 'messages/s': median(rates), messages: count };
 }
+
+/** The fastest that one client thread can decode JSON pages of these bodies. */
+export function measureJsonParse(bodies: readonly string[], { runs }: { readonly runs: number }) {
+  const page = Buffer.from(`[${bodies.join(',')}]`);
+  const rates = Array.from({ length: runs }, () => {
+    const startMs = performance.now();
+    let count = 0;
+    for (let pages = 0; pages < 200; pages++) count += JSON.parse(page.toString()).length;
+    return count / ((performance.now() - startMs) / 1000);
+  });
+  return { 'messages/s': median(rates) };
+}
