@@ -1,9 +1,11 @@
 /** The byte examples and tables in docs/internals/FORMAT.md match the code. */
 import { readFileSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
+import { LAYOUT_VERSION } from '../../lib/aws/shared/table-layout.ts';
 import { runsOf } from '../../lib/core/groups/offset-runs.ts';
 import { offset } from '../../lib/core/log/ids.ts';
 import { openDatabase } from '../../lib/embedded/sqlite/database.ts';
+import { FORMAT_VERSION } from '../../lib/embedded/sqlite/schema.ts';
 import { decodeChunk, encodeChunk } from '../../lib/format/chunk.ts';
 import { decodeChunkObject, encodeChunkObject } from '../../lib/format/chunk-object.ts';
 import { encodeRunRefs } from '../../lib/format/run-refs.ts';
@@ -114,6 +116,13 @@ describe('FORMAT.md has a correct example of', () => {
     expect(encodeTailRef(ref)).toEqual(example('ref'));
     expect(decodeTailRef(example('ref'), 'the example')).toEqual(ref);
   });
+});
+
+test('the current folder format and table layout are described', () => {
+  const layouts = [...document.matchAll(/^\| (\d+) \|/gm)].map(([, layout]) => Number(layout));
+
+  expect(/`user_version` (\d+)/.exec(document)?.[1]).toBe(`${FORMAT_VERSION}`);
+  expect(layouts.at(-1)).toBe(LAYOUT_VERSION);
 });
 
 test('every table and column is described', () => {
