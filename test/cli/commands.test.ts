@@ -187,7 +187,7 @@ test.for([
   expect(await varve(command)).toEqual({ code, out: '', err: expect.stringContaining(text) });
 });
 
-test('sends a token or a signature, and tells denial from an outage', async () => {
+test('sends a token or a signature, and distinguishes denial from an outage', async () => {
   const seen = [];
   const server = createServer(({ headers }, response) => {
     seen.push(headers.authorization);

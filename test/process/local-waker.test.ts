@@ -17,7 +17,7 @@ async function isDone(promise: Promise<void>): Promise<boolean> {
 }
 
 describe('LR2: a watch', () => {
-  test('ends its wait with every wake of its stream, and of no other', async () => {
+  test('resolves on each wake of its own stream only', async () => {
     const waker = createLocalWaker();
     const watch = waker.watch(ONE);
     const waiting = watch.changed(never());
@@ -29,7 +29,7 @@ describe('LR2: a watch', () => {
     expect(await isDone(watch.changed(never()))).toBe(false);
   });
 
-  test('remembers one wake from before the wait, however many there were', async () => {
+  test('coalesces wakes from before the wait into one', async () => {
     const waker = createLocalWaker();
     waker.wake(ONE);
     const watch = waker.watch(ONE);
@@ -51,7 +51,7 @@ describe('LR2: a watch', () => {
     expect(await woken).toHaveLength(10_000);
   });
 
-  test('of a crowd leaves turns to everyone else', async () => {
+  test('among many is woken in order, in batches that yield to the event loop', async () => {
     const waker = createLocalWaker();
     const woken: number[] = [];
     const watches = Array.from({ length: 1_000 }, () => waker.watch(ONE));
@@ -67,7 +67,7 @@ describe('LR2: a watch', () => {
     expect(woken).toEqual(watches.map((_, index) => index));
   });
 
-  test('is woken no more once it is closed, and lets go of who waits', async () => {
+  test('is not woken after it is closed, and releases its waiter', async () => {
     const waker = createLocalWaker();
     const [watch, other] = [waker.watch(ONE), waker.watch(ONE)];
     const waiting = watch.changed(never());
@@ -81,7 +81,7 @@ describe('LR2: a watch', () => {
 });
 
 describe('LR5: a signal', () => {
-  test('ends a wait at once, also when it was aborted before', async () => {
+  test('ends a wait immediately, even if it was already aborted', async () => {
     const watch = createLocalWaker().watch(ONE);
     const client = new AbortController();
     const waiting = watch.changed(client.signal);
@@ -92,7 +92,7 @@ describe('LR5: a signal', () => {
     expect(await isDone(watch.changed(client.signal))).toBe(true);
   });
 
-  test('has no listener left of a wait that is over', async () => {
+  test('keeps no listener after the wait ends', async () => {
     const waker = createLocalWaker();
     const watch = waker.watch(ONE);
     const { signal } = new AbortController();

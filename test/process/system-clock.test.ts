@@ -13,7 +13,7 @@ test('a wait ends after its time and leaves no listener', async () => {
   expect(getEventListeners(signal, 'abort')).toEqual([]);
 });
 
-test('LR5: a wait ends as soon as its signal aborts, also when it did before', async () => {
+test('LR5: a wait ends as soon as its signal aborts, even if it was already aborted', async () => {
   const client = new AbortController();
   const waiting = clock.wait(1_000_000, client.signal);
   client.abort();
@@ -23,7 +23,7 @@ test('LR5: a wait ends as soon as its signal aborts, also when it did before', a
   expect(getEventListeners(client.signal, 'abort')).toEqual([]);
 });
 
-test('the clock says milliseconds since 1970', () => {
+test('the clock returns milliseconds since 1970', () => {
   const before = Date.now();
   const nowMs = clock.nowMs();
 
@@ -31,7 +31,7 @@ test('the clock says milliseconds since 1970', () => {
   expect(nowMs).toBeLessThanOrEqual(Date.now());
 });
 
-test('random ids are 32 hex digits and never the same', () => {
+test('random ids are 32 hex digits and unique', () => {
   const random = createSystemRandom();
   const ids = Array.from({ length: 1_000 }, () => random.hex128());
 

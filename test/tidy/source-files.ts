@@ -1,4 +1,4 @@
-/** Reads the repository as text for the tests of its own tidiness, with findings told as `file:line`. */
+/** Reads the repository as text for the convention checks, and reports findings as `file:line`. */
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { extname, join, posix } from 'node:path';
 import { fileURLToPath } from 'node:url';

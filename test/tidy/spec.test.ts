@@ -1,4 +1,4 @@
-/** Holds docs/internals/SPEC.md and the tests together: no rule without a test, no test of a rule unheard of. */
+/** Every rule of docs/internals/SPEC.md has a test, and every rule that a test names exists. */
 import { expect, test } from 'vitest';
 import { exists, filesBelow, finding, readSource, type SourceFile } from './source-files.ts';
 
@@ -13,7 +13,7 @@ const RULE = /^[-*] \*\*([A-Z]+[0-9]+)\*\*/gm;
 /** A string that begins with one or more ids: `'O7: …'`, `"O6 O7: …"`. */
 const TITLE = /(?<=['"`])([A-Z]+[0-9]+(?: [A-Z]+[0-9]+)*): /g;
 
-test('each rule is written down once', () => {
+test('each rule is defined once', () => {
   const rules = specRules();
   const seen = new Set<string>();
   const repeated = rules.filter(({ rule }) => seen.has(rule) || !seen.add(rule));

@@ -1,4 +1,4 @@
-/** The rules of the house that no linter states. Each failure lists its places as `file:line`. */
+/** Conventions that the linter cannot enforce. Each failure lists its locations as `file:line`. */
 import { basename } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import {
@@ -34,11 +34,11 @@ describe('each source file', () => {
     expect(long.map((file) => `${file.path}:${FILE_LINES_MAX + 1}: the file goes on`)).toEqual([]);
   });
 
-  test('is named by what it does', () => {
+  test('has a specific name', () => {
     expect(sources.filter(isVague).map((file) => `${file.path}:1: says nothing`)).toEqual([]);
   });
 
-  test('imports at its top alone, where the layer rules look', () => {
+  test('uses only static imports, which the layer check can see', () => {
     // These defer modules that are slow to load, such as the AWS SDK.
     const others = code.filter(
       ({ path }) => !/^lib\/(?:cli\/|(?:access-config|open-store|server)\.ts$)/.test(path),
@@ -53,11 +53,11 @@ describe('each source file', () => {
 });
 
 describe('nothing in the repository', () => {
-  test('is left to do', () => {
+  test('is marked as unfinished', () => {
     expect(findings(texts, /\b(?:TODO|FIXME|XXX|HACK)\b.*/g)).toEqual([]);
   });
 
-  test('names a folder of one machine', () => {
+  test('names a machine-specific path', () => {
     expect(findings(texts, /(?<![\w./-])\/(?:tmp|work|root|home|Users)\/.*/g)).toEqual([]);
   });
 
@@ -96,7 +96,7 @@ describe('determinism', () => {
     expect(findings(others, pattern), 'instead: the timers port, the random port').toEqual([]);
   });
 
-  test('core, wire and format never wait', () => {
+  test('core, wire and format are synchronous', () => {
     const pure = code.filter((file) => /^lib\/(?:core|wire|format)\//.test(file.path));
 
     expect(findings(pure, /\b(?:async|await|Promise)\b.*/g)).toEqual([]);

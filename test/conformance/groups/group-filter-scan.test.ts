@@ -32,5 +32,5 @@ test('S2 F9: a slow filtered receive returns early, and the next one resumes the
     expect(messages).toMatchObject([{ offset: 5, text: 'wanted' }]);
     return;
   }
-  throw new Error('it never came to what it wants');
+  throw new Error('no receive reached the matching message');
 });

@@ -105,7 +105,7 @@ export class GroupHarness {
       const planned = this.plan(this.receiver(member, options));
       if (planned === undefined) return undefined;
       if ('again' in planned) return planned.again;
-      expect(this.save(planned), 'a plan for the present is refused').toBe(true);
+      expect(this.save(planned), 'a plan from the current state must apply').toBe(true);
       if (planned.claim !== undefined) return planned.claim;
     }
     throw new Error('a receive that never ends');
@@ -208,7 +208,10 @@ export class GroupHarness {
   settle(settlement: Settlement): 'settled' | 'already' | 'lost' | 'outside' {
     const planned = this.planSettle(settlement);
     if (planned.kind !== 'settle') return planned.kind;
-    expect(this.saveSettlement(planned, settlement), 'a plan for the present').toBe(true);
+    expect(
+      this.saveSettlement(planned, settlement),
+      'a plan from the current state must apply',
+    ).toBe(true);
     return 'settled';
   }
 
