@@ -4,7 +4,12 @@
  */
 import type { DatabaseSync, StatementSync } from 'node:sqlite';
 import type { DeliveryRow } from '../../core/groups/delivery-row.ts';
-import { type GroupName, groupId, type MemberName } from '../../core/groups/group.ts';
+import {
+  type GroupName,
+  type GroupSettings,
+  groupId,
+  type MemberName,
+} from '../../core/groups/group.ts';
 import type { GroupState } from '../../core/groups/group-state.ts';
 import { newLaneState, retentionFloorOf } from '../../core/groups/group-state.ts';
 import type { Lane } from '../../core/groups/group-view.ts';
@@ -13,6 +18,7 @@ import { type Offset, type StreamId, streamId } from '../../core/log/ids.ts';
 import type { RetentionHolder } from '../../core/log/retention.ts';
 import type { DueLease, GroupEntry, RowQuery, StoredGroup } from '../../ports/groups.ts';
 import type { ListQuery } from '../../ports/log-store.ts';
+import { createCache } from '../shared/cache.ts';
 import { keepPrefix, PAGE } from '../shared/name-page.ts';
 import { storedGroupName, storedStreamName } from '../shared/stored-name.ts';
 import { CorruptRow, integerOf, isNull, type Row, textOf } from '../sqlite/row-values.ts';
@@ -26,7 +32,9 @@ export interface GroupRow {
   readonly state: GroupState;
 }
 
-const WHOLE = `SELECT consumer_group.*, stream.id AS stream_id
+const CACHED_SETTINGS_MAX = 256;
+
+const SELECT_GROUP = `SELECT consumer_group.*, stream.id AS stream_id
   FROM consumer_group JOIN stream ON stream.no = consumer_group.stream`;
 
 export class GroupTable {
@@ -42,8 +50,10 @@ export class GroupTable {
   readonly #dueRows: StatementSync;
 
   constructor(database: DatabaseSync) {
-    this.#byName = database.prepare(`${WHOLE} WHERE stream.id = ? AND consumer_group.name = ?`);
-    this.#byId = database.prepare(`${WHOLE} WHERE consumer_group.id = ?`);
+    this.#byName = database.prepare(
+      `${SELECT_GROUP} WHERE stream.id = ? AND consumer_group.name = ?`,
+    );
+    this.#byId = database.prepare(`${SELECT_GROUP} WHERE consumer_group.id = ?`);
     this.#page = database.prepare(
       `SELECT found.*, :id AS stream_id FROM (SELECT * FROM consumer_group
        WHERE stream = (SELECT no FROM stream WHERE id = :id) AND ${PAGE}) AS found ORDER BY name`,
@@ -172,9 +182,19 @@ export class GroupHolders {
   }
 }
 
-function decodeRowOf(row: Row): GroupRow {
-  const parsed = decodeGroup(textOf(row, 'settings'));
+/** Keyed by the stored text, so entries never go stale. Every receive and settlement loads its group. */
+const decodedSettings = createCache<string, GroupSettings>(CACHED_SETTINGS_MAX);
+
+function decodeSettings(text: string): GroupSettings {
+  const cached = decodedSettings.get(text);
+  if (cached !== undefined) return cached;
+  const parsed = decodeGroup(text);
   if (parsed.kind === 'reject') throw new CorruptRow(`group: ${parsed.reason}`);
+  decodedSettings.set(text, parsed.settings);
+  return parsed.settings;
+}
+
+function decodeRowOf(row: Row): GroupRow {
   return {
     no: integerOf(row, 'no'),
     stream: integerOf(row, 'stream'),
@@ -182,7 +202,7 @@ function decodeRowOf(row: Row): GroupRow {
       name: storedGroupName(textOf(row, 'name')),
       groupId: groupId(textOf(row, 'id')),
       streamId: streamId(textOf(row, 'stream_id')),
-      settings: parsed.settings,
+      settings: decodeSettings(textOf(row, 'settings')),
       revision: integerOf(row, 'revision'),
       createdMs: integerOf(row, 'created_ms'),
     },
