@@ -13,11 +13,9 @@ import type { OffsetSave, SaveOutcome } from './consumers/consumer-writer.ts';
 import type { DelayedTable } from './delayed/delayed-table.ts';
 import { type ReleaseDependencies, releaseDelayed } from './delayed/release-delayed.ts';
 import type { ExchangeReader } from './exchanges/exchange-reader.ts';
-import type { ExchangeChange } from './exchanges/exchange-writer.ts';
 import type { GroupHolders, GroupTable } from './groups/group-table.ts';
 import { createGroups } from './groups/groups.ts';
 import { Guard } from './shared/guard.ts';
-import { outcomeOf } from './shared/outcome-of.ts';
 import { SaveQueue } from './shared/save-queue.ts';
 import type { LogReader } from './streams/log-reader.ts';
 import type { SuperStreamTable } from './super-streams/super-stream-table.ts';
@@ -130,25 +128,18 @@ function consumersOf({ reader, writer }: StorePortsDependencies, guard: Guard): 
 
 /** Cached routes are checked by revision, so writes need no invalidation. */
 function exchangesOf({ exchanges, writer }: StorePortsDependencies, guard: Guard): Exchanges {
-  const change = (requested: ExchangeChange) =>
-    guard.write(() => writer.call('changeExchange', requested));
   return {
     load: (name) => guard.read(() => exchanges.entry(name)),
-    create: async (entry) => (await change({ kind: 'create', entry })) === 'created',
-    remove: async (_name, exchangeId) =>
-      (await change({ kind: 'remove', exchangeId })) === 'removed',
+    create: (entry) => guard.write(() => writer.call('createExchange', entry)),
+    remove: (_name, exchangeId) => guard.write(() => writer.call('removeExchange', exchangeId)),
     list: (query) => guard.read(() => exchanges.list(query)),
     savePolicy: (entry, policy) =>
       guard.write(() => writer.call('saveExchangePolicy', entry, policy)),
     bind: ({ exchangeId: source }, binding) =>
-      exchanges.whileBinding(source, binding, async () => {
-        const outcome = await change({ kind: 'bind', source, binding });
-        return outcomeOf(outcome, 'bound', 'already_bound', 'source_gone', 'destination_gone');
-      }),
-    async unbind({ exchangeId: source }, name) {
-      const outcome = await change({ kind: 'unbind', source, name });
-      return outcomeOf(outcome, 'unbound', 'source_gone');
-    },
+      exchanges.whileBinding(source, binding, () =>
+        guard.write(() => writer.call('bind', source, binding)),
+      ),
+    unbind: ({ exchangeId }, name) => guard.write(() => writer.call('unbind', exchangeId, name)),
     bindings: ({ exchangeId }, query) => guard.read(() => exchanges.bindings(exchangeId, query)),
     async routes(name) {
       const graph = await guard.read(() => exchanges.routes(name));

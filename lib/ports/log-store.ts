@@ -136,7 +136,19 @@ export interface Retained {
   readonly dropped: number;
 }
 
-export interface LogStore {
+/** Changes to a stream's state that add no messages. */
+export interface TailWrites {
+  /**
+   * Advances `first` to `before` (SPEC T11, T12). Returns `beyond`, changing nothing, if `before` is past the end,
+   * and undefined if the stream is gone.
+   */
+  trim(streamId: StreamId, before: Offset | 'next'): Promise<TrimOutcome | undefined>;
+
+  /** The token applies from the next commit (SPEC P5). Returns false if the stream is gone. */
+  setFencingToken(streamId: StreamId, token: string | undefined): Promise<boolean>;
+}
+
+export interface LogStore extends TailWrites {
   /** Outcomes in the order of the appends; appends to one stream take effect in that order. */
   commit(appends: readonly Append[]): Promise<readonly CommitOutcome[]>;
 
@@ -186,19 +198,10 @@ export interface LogStore {
   listPublishers(streamId: StreamId, query: ListQuery): Promise<readonly PublisherEntry[]>;
 
   /**
-   * Advances `first` to `before` (SPEC T11, T12). Returns `beyond`, changing nothing, if `before` is past the end,
-   * and undefined if the stream is gone.
-   */
-  trim(streamId: StreamId, before: Offset | 'next'): Promise<TrimOutcome | undefined>;
-
-  /**
    * Applies retention at `nowMs` (SPEC T1-T8, core's `planRetention`). A commit that opens a segment also does so
    * before it resolves. Returns undefined if the stream is gone.
    */
   retain(streamId: StreamId, nowMs: number): Promise<Retained | undefined>;
-
-  /** The token applies from the next commit (SPEC P5). Returns false if the stream is gone. */
-  setFencingToken(streamId: StreamId, token: string | undefined): Promise<boolean>;
 }
 
 export type TrimOutcome =

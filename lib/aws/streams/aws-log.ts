@@ -11,7 +11,7 @@ import { measureRange } from '../read/measure-range.ts';
 import { readBlocks, readChunks, scanChunks } from '../read/read-chunks.ts';
 import { retainStream } from '../segments/retain-stream.ts';
 import { streamStateOf } from './cached-stream.ts';
-import { setFencingToken, trimStream } from './change-tail.ts';
+import { createTailWrites } from './change-tail.ts';
 import { listSegments, streamUsage } from './stream-usage.ts';
 
 export function createAwsLog(context: AwsContext): LogStore {
@@ -35,8 +35,7 @@ export function createAwsLog(context: AwsContext): LogStore {
       const retained = stream && (await retainStream(context, stream, { nowMs }));
       return retained && { first: retained.first, dropped: retained.dropped };
     },
-    trim: (streamId, before) => trimStream(context, streamId, before),
-    setFencingToken: (streamId, token) => setFencingToken(context, streamId, token),
+    ...createTailWrites(context),
   };
 }
 

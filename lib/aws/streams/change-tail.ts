@@ -1,6 +1,6 @@
 /** Trims (PROTOCOL R6) and fencing token updates. */
 import type { Offset, StreamId } from '../../core/log/ids.ts';
-import type { TrimOutcome } from '../../ports/log-store.ts';
+import type { TailWrites, TrimOutcome } from '../../ports/log-store.ts';
 import { StoreError } from '../../ports/store-error.ts';
 import type { AwsContext } from '../aws-context.ts';
 import { scheduleRemoval } from '../maintenance/due-work.ts';
@@ -12,8 +12,35 @@ import { decodeTail, streamIdValue, type Tail } from './tail-item.ts';
 /** A retry follows a concurrent trim or a completed maintenance task. */
 const ATTEMPTS_MAX = 16;
 
+export function createTailWrites(context: AwsContext): TailWrites {
+  const { table, streams } = context;
+  return {
+    trim: (streamId, before) => trimStream(context, streamId, before),
+
+    async setFencingToken(streamId, token) {
+      const stream = await streams.cachedById(streamId);
+      if (stream === undefined) return false;
+      const result = await table.update(
+        {
+          key: tailKey(stream.name),
+          update: token === undefined ? 'REMOVE #f' : 'SET #f = :token',
+          condition: '#i = :id',
+          values: {
+            ':id': streamIdValue(streamId),
+            ...(token !== undefined && { ':token': textValue(token) }),
+          },
+        },
+        // A resend could overwrite another client's newer token and readmit a fenced writer.
+        'once',
+      );
+      await streams.adopt(stream.name, result.item);
+      return result.kind === 'done';
+    },
+  };
+}
+
 /** Conditional on the `first` that was read, so the number of dropped messages is exact. */
-export async function trimStream(
+async function trimStream(
   context: AwsContext,
   streamId: StreamId,
   before: Offset | 'next',
@@ -22,8 +49,9 @@ export async function trimStream(
     const stream = await context.streams.loadById(streamId);
     if (stream === undefined) return undefined;
     const { first, next } = stream.tail;
-    if (before !== 'next' && before > next) return { kind: 'beyond', next };
-    if ((before === 'next' ? next : before) <= first) return { kind: 'trimmed', first, dropped: 0 };
+    const target = before === 'next' ? next : before;
+    if (target > next) return { kind: 'beyond', next };
+    if (target <= first) return { kind: 'trimmed', first, dropped: 0 };
 
     const advanced = await advanceFirst(context, stream, { before, respectGroups: false });
     if (advanced !== undefined) {
@@ -70,29 +98,4 @@ export async function advanceFirst(
   if (result.kind === 'conflict' || result.item === undefined) return undefined;
   await streams.adopt(name, result.item);
   return decodeTail(result.item);
-}
-
-/** Returns false if the stream is gone. */
-export async function setFencingToken(
-  { table, streams }: AwsContext,
-  streamId: StreamId,
-  token: string | undefined,
-): Promise<boolean> {
-  const stream = await streams.cachedById(streamId);
-  if (stream === undefined) return false;
-  const result = await table.update(
-    {
-      key: tailKey(stream.name),
-      update: token === undefined ? 'REMOVE #f' : 'SET #f = :token',
-      condition: '#i = :id',
-      values: {
-        ':id': streamIdValue(streamId),
-        ...(token !== undefined && { ':token': textValue(token) }),
-      },
-    },
-    // A resend could overwrite another client's newer token and readmit a fenced writer.
-    'once',
-  );
-  await streams.adopt(stream.name, result.item);
-  return result.kind === 'done';
 }

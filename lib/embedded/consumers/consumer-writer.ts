@@ -34,7 +34,7 @@ export class ConsumerWriter {
   }
 
   /** Outcomes in the order of the saves. */
-  save(saves: readonly OffsetSave[]): readonly SaveOutcome[] {
+  saveOffsets(saves: readonly OffsetSave[]): readonly SaveOutcome[] {
     return transact(this.#database, () => saves.map((save) => this.#saveOne(save)));
   }
 
@@ -56,7 +56,7 @@ export class ConsumerWriter {
   }
 
   /** Returns false if no offset was stored. */
-  remove(streamId: StreamId, name: ConsumerName): boolean {
+  removeOffset(streamId: StreamId, name: ConsumerName): boolean {
     return transact(this.#database, () => {
       const stored = this.#streams.byId(streamId);
       return stored !== undefined && this.#rows.delete(stored.no, name);

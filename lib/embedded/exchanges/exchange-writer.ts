@@ -17,24 +17,10 @@ import { transact } from '../sqlite/transaction.ts';
 import { StreamTable } from '../streams/stream-table.ts';
 import { ExchangeTable, type StoredExchange } from './exchange-table.ts';
 
-export type ExchangeChange =
-  | { readonly kind: 'create'; readonly entry: ExchangeEntry }
-  | { readonly kind: 'remove'; readonly exchangeId: ExchangeId }
-  | { readonly kind: 'bind'; readonly source: ExchangeId; readonly binding: Binding }
-  | { readonly kind: 'unbind'; readonly source: ExchangeId; readonly name: BindingName };
-
-export type ExchangeOutcome =
-  | BindOutcome
-  | UnbindOutcome
-  | 'created'
-  | 'taken'
-  | 'removed'
-  | 'unknown';
-
 export interface ExchangeWriterDependencies {
   readonly removals: RemovalQueue;
   /** Removes an exchange's delay scope within the current transaction. */
-  removeStream(place: DelayScope): void;
+  removeStream(scope: DelayScope): void;
 }
 
 export class ExchangeWriter {
@@ -45,8 +31,8 @@ export class ExchangeWriter {
   readonly #bindings: BindingRows;
   readonly #insert: StatementSync;
   readonly #delete: StatementSync;
-  readonly #raise: StatementSync;
-  readonly #removeStream: (place: DelayScope) => void;
+  readonly #advanceRevision: StatementSync;
+  readonly #removeStream: (scope: DelayScope) => void;
 
   constructor(database: DatabaseSync, { removals, removeStream }: ExchangeWriterDependencies) {
     this.#database = database;
@@ -59,25 +45,54 @@ export class ExchangeWriter {
       'INSERT INTO exchange (name, id, created_ms, settings, revision) VALUES (?, ?, ?, ?, 0)',
     );
     this.#delete = database.prepare('DELETE FROM exchange WHERE no = ?');
-    this.#raise = database.prepare('UPDATE exchange SET revision = revision + 1 WHERE no = ?');
+    this.#advanceRevision = database.prepare(
+      'UPDATE exchange SET revision = revision + 1 WHERE no = ?',
+    );
   }
 
-  apply(change: ExchangeChange): ExchangeOutcome {
+  /** Returns false if the name is taken. */
+  createExchange(entry: ExchangeEntry): boolean {
     return transact(this.#database, () => {
-      switch (change.kind) {
-        case 'create':
-          return this.#create(change.entry);
-        case 'remove':
-          return this.#remove(change.exchangeId);
-        case 'bind':
-          return this.#bind(change.source, change.binding);
-        case 'unbind':
-          return this.#unbind(change.source, change.name);
-      }
+      if (this.#exchanges.byName(entry.name) !== undefined) return false;
+      const { name, exchangeId, createdMs } = entry;
+      this.#insert.run(name, exchangeId, createdMs, encodeExchangeSettings(entry.settings));
+      if (hasDelayScope(entry.settings)) this.#createDelayScope(entry);
+      return true;
     });
   }
 
-  savePolicy(entry: ExchangeEntry, policy: AppliedPolicy): boolean {
+  /** Returns false if the exchange is gone. */
+  removeExchange(id: ExchangeId): boolean {
+    return transact(this.#database, () => {
+      const stored = this.#exchanges.byId(id);
+      if (stored === undefined) return false;
+      this.#changed(this.#removeOne(stored));
+      return true;
+    });
+  }
+
+  bind(source: ExchangeId, binding: Binding): BindOutcome {
+    return transact(this.#database, () => {
+      const from = this.#exchanges.byId(source);
+      if (from === undefined) return 'source_gone';
+      const to = this.#destinationNo(binding.destination);
+      if (to === undefined) return 'destination_gone';
+      if (!this.#bindings.insert(from.no, to, binding)) return 'already_bound';
+      this.#advanceRevision.run(from.no);
+      return 'bound';
+    });
+  }
+
+  unbind(source: ExchangeId, name: BindingName): UnbindOutcome {
+    return transact(this.#database, () => {
+      const from = this.#exchanges.byId(source);
+      if (from === undefined) return 'source_gone';
+      if (this.#bindings.delete(from.no, name)) this.#changed([from.no]);
+      return 'unbound';
+    });
+  }
+
+  saveExchangePolicy(entry: ExchangeEntry, policy: AppliedPolicy): boolean {
     return transact(this.#database, () => {
       const stored = this.#exchanges.byId(entry.exchangeId);
       if (
@@ -100,42 +115,10 @@ export class ExchangeWriter {
     this.#changed(sources);
   }
 
-  #create(entry: ExchangeEntry): ExchangeOutcome {
-    if (this.#exchanges.byName(entry.name) !== undefined) return 'taken';
-    const { name, exchangeId, createdMs } = entry;
-    this.#insert.run(name, exchangeId, createdMs, encodeExchangeSettings(entry.settings));
-    if (hasDelayScope(entry.settings)) this.#createDelayScope(entry);
-    return 'created';
-  }
-
   /** Creates the hidden stream that accepts the exchange's delayed messages (SPEC L9). */
   #createDelayScope({ exchangeId, createdMs }: ExchangeEntry): void {
     const { name, id } = delayScope(exchangeId);
     this.#streams.insert({ name, createdMs, state: newStreamState(id, {}) });
-  }
-
-  #remove(id: ExchangeId): ExchangeOutcome {
-    const stored = this.#exchanges.byId(id);
-    if (stored === undefined) return 'unknown';
-    this.#changed(this.#removeOne(stored));
-    return 'removed';
-  }
-
-  #bind(source: ExchangeId, binding: Binding): ExchangeOutcome {
-    const from = this.#exchanges.byId(source);
-    if (from === undefined) return 'source_gone';
-    const to = this.#destinationNo(binding.destination);
-    if (to === undefined) return 'destination_gone';
-    if (!this.#bindings.insert(from.no, to, binding)) return 'already_bound';
-    this.#raise.run(from.no);
-    return 'bound';
-  }
-
-  #unbind(source: ExchangeId, name: BindingName): ExchangeOutcome {
-    const from = this.#exchanges.byId(source);
-    if (from === undefined) return 'source_gone';
-    if (this.#bindings.delete(from.no, name)) this.#changed([from.no]);
-    return 'unbound';
   }
 
   #destinationNo({ kind, id }: Destination): number | undefined {
@@ -148,7 +131,7 @@ export class ExchangeWriter {
     for (let no = waiting.pop(); no !== undefined; no = waiting.pop()) {
       const stored = this.#exchanges.byNo(no);
       if (stored === undefined) continue;
-      this.#raise.run(no);
+      this.#advanceRevision.run(no);
       const isLast = stored.entry.settings.autoDelete && !this.#bindings.hasFrom(no);
       if (isLast) waiting.push(...this.#removeOne(stored));
     }

@@ -5,7 +5,7 @@
 import type { DatabaseSync, StatementSync } from 'node:sqlite';
 import { assert } from '../../core/assert.ts';
 import { classOf, type DeliveryRow, rowOffset } from '../../core/groups/delivery-row.ts';
-import type { GroupId, MemberName } from '../../core/groups/group.ts';
+import type { GroupId, GroupSettings, MemberName } from '../../core/groups/group.ts';
 import {
   changedLanes,
   changedState,
@@ -28,7 +28,6 @@ import { offset } from '../../core/log/ids.ts';
 import type {
   ChangeOutcome,
   CreateGroupOutcome,
-  GroupEntry,
   GroupKey,
   NewGroup,
   SeekOutcome,
@@ -45,25 +44,6 @@ export interface GroupSave {
   readonly group: GroupKey;
   readonly change: GroupChange;
 }
-
-export type GroupCommand =
-  | { readonly kind: 'create'; readonly group: NewGroup }
-  | {
-      readonly kind: 'settings';
-      readonly group: GroupKey;
-      readonly settings: GroupEntry['settings'];
-      readonly expected: number;
-    }
-  | { readonly kind: 'remove'; readonly group: GroupKey }
-  | { readonly kind: 'seek'; readonly group: GroupKey; readonly request: SeekRequest }
-  | {
-      readonly kind: 'name';
-      readonly group: GroupKey;
-      readonly key: string;
-      readonly name: MemberName;
-    };
-
-export type GroupCommandOutcome = CreateGroupOutcome | SeekOutcome;
 
 export class GroupWriter {
   readonly #database: DatabaseSync;
@@ -101,32 +81,42 @@ export class GroupWriter {
     this.#name = database.prepare('INSERT OR REPLACE INTO member_name VALUES (?, ?, ?)');
   }
 
-  apply(command: GroupCommand): GroupCommandOutcome {
-    return transact(this.#database, () =>
-      command.kind === 'create' ? this.#create(command.group) : this.#applyTo(command),
-    );
+  createGroup(group: NewGroup): CreateGroupOutcome {
+    return transact(this.#database, () => this.#create(group));
   }
 
-  #applyTo(command: Exclude<GroupCommand, { readonly kind: 'create' }>): GroupCommandOutcome {
-    const found = this.#found(command.group);
-    if (found === undefined) return 'gone';
-    switch (command.kind) {
-      case 'settings':
-        return this.#saveSettings(found, command);
-      case 'remove':
-        this.#delete.run(found.no);
-        this.#removals.addGroup(found.no);
-        return 'done';
-      case 'seek':
-        return this.#seek(found, command.request);
-      case 'name':
-        this.#name.run(found.no, command.key, command.name);
-        return 'done';
-    }
+  /** Returns false if the group is gone or has another revision. */
+  saveGroupSettings(group: GroupKey, settings: GroupSettings, expected: number): boolean {
+    const isSaved = this.#update(group, ({ no, state }) => {
+      const { inactiveAfterMs = null } = settings;
+      const { changes } = this.#settings.run(encodeGroup(settings), inactiveAfterMs, no, expected);
+      if (changes === 0) return false;
+      this.#saveState(no, { ...state, version: state.version + 1 });
+      return true;
+    });
+    return isSaved ?? false;
+  }
+
+  /** Returns false if the group is gone. */
+  removeGroup(group: GroupKey): boolean {
+    const isRemoved = this.#update(group, ({ no }) => {
+      this.#delete.run(no);
+      this.#removals.addGroup(no);
+      return true;
+    });
+    return isRemoved ?? false;
+  }
+
+  seekGroup(group: GroupKey, request: SeekRequest): SeekOutcome {
+    return this.#update(group, (found) => this.#seek(found, request)) ?? 'gone';
+  }
+
+  saveMemberName(group: GroupKey, key: string, name: MemberName): void {
+    this.#update(group, ({ no }) => this.#name.run(no, key, name));
   }
 
   /** A conflict rejects only the affected change, not the whole transaction. */
-  change(saves: readonly GroupSave[]): readonly ChangeOutcome[] {
+  changeGroups(saves: readonly GroupSave[]): readonly ChangeOutcome[] {
     return transact(this.#database, () => {
       // Each group is decoded, encoded and copied to the calling thread once, however many changes it has.
       const changed = new Map<GroupId, GroupRow>();
@@ -146,15 +136,13 @@ export class GroupWriter {
     if (stream.state.first !== first) return 'moved';
     const state = newGroupState(claimed, createdMs);
     const { inactiveAfterMs = null } = settings;
-    const texts = [encodeGroup(settings), encodeState(state)] as const;
-    const [settingsText, stateText] = texts;
     const { changes } = this.#insert.run(
       stream.no,
       name,
       groupId,
       createdMs,
-      settingsText,
-      stateText,
+      encodeGroup(settings),
+      encodeState(state),
       claimed,
       createdMs,
       inactiveAfterMs,
@@ -163,19 +151,8 @@ export class GroupWriter {
     return 'created';
   }
 
-  #saveSettings(
-    { no, state }: GroupRow,
-    { settings, expected }: Extract<GroupCommand, { readonly kind: 'settings' }>,
-  ) {
-    const { inactiveAfterMs = null } = settings;
-    const { changes } = this.#settings.run(encodeGroup(settings), inactiveAfterMs, no, expected);
-    if (changes === 0) return 'conflict';
-    this.#saveState(no, { ...state, version: state.version + 1 });
-    return 'done';
-  }
-
   #change({ group, change }: GroupSave, changed: Map<GroupId, GroupRow>): ChangeOutcome['kind'] {
-    const found = changed.get(group.groupId) ?? this.#found(group);
+    const found = changed.get(group.groupId) ?? this.#groups.byId(group.groupId);
     if (found === undefined) return 'gone';
     const { no, state } = found;
     const rows = change.rows ?? [];
@@ -214,8 +191,12 @@ export class GroupWriter {
     this.#save.run(encodeState(state), committed, state.usedMs, state.leaseDueMs ?? null, no);
   }
 
-  #found({ groupId }: GroupKey): GroupRow | undefined {
-    return this.#groups.byId(groupId);
+  /** Runs `write` in a transaction. Returns undefined if the group is gone. */
+  #update<Result>({ groupId }: GroupKey, write: (found: GroupRow) => Result): Result | undefined {
+    return transact(this.#database, () => {
+      const found = this.#groups.byId(groupId);
+      return found && write(found);
+    });
   }
 }
 

@@ -2,12 +2,11 @@
 import type { StreamId } from '../../core/log/ids.ts';
 import type { ChangeOutcome, GroupKey, Groups } from '../../ports/groups.ts';
 import type { Guard } from '../shared/guard.ts';
-import { outcomeOf } from '../shared/outcome-of.ts';
 import { SaveQueue } from '../shared/save-queue.ts';
 import type { LogReader } from '../streams/log-reader.ts';
 import type { StoreWriter } from '../writer/store-writer.ts';
 import type { GroupHolders, GroupTable } from './group-table.ts';
-import type { GroupCommand, GroupSave } from './group-writer.ts';
+import type { GroupSave } from './group-writer.ts';
 
 export interface GroupDependencies {
   readonly groups: GroupTable;
@@ -20,25 +19,21 @@ export function createGroups(
   { groups, holders, reader, writer }: GroupDependencies,
   guard: Guard,
 ): Groups {
-  const apply = (command: GroupCommand) => guard.write(() => writer.call('applyGroup', command));
   const saves = new SaveQueue<GroupSave, ChangeOutcome>((some) =>
     guard.write(() => writer.call('changeGroups', some)),
   );
   const noOf = ({ groupId }: GroupKey) => groups.numberOf(groupId);
   return {
-    async create(group) {
-      const outcome = await apply({ kind: 'create', group });
-      return outcomeOf(outcome, 'created', 'taken', 'moved', 'stream_gone');
-    },
+    create: (group) => guard.write(() => writer.call('createGroup', group)),
     load: (streamId, name) =>
       guard.read(() => {
         const found = groups.byName(streamId, name);
         return found && { entry: found.entry, state: found.state };
       }),
     list: (streamId, query) => guard.read(() => groups.list(streamId, query)),
-    saveSettings: async (group, { settings, expected }) =>
-      (await apply({ kind: 'settings', group, settings, expected })) === 'done',
-    remove: async (group) => (await apply({ kind: 'remove', group })) === 'done',
+    saveSettings: (group, { settings, expected }) =>
+      guard.write(() => writer.call('saveGroupSettings', group, settings, expected)),
+    remove: (group) => guard.write(() => writer.call('removeGroup', group)),
     rows: (group, query) =>
       guard.read(() => {
         const no = noOf(group);
@@ -55,13 +50,9 @@ export function createGroups(
         return new Map(indexes.map((index) => [index, groups.lane(no, index)]));
       }),
     change: (group, change) => saves.submit({ group, change }),
-    async seek(group, request) {
-      const outcome = await apply({ kind: 'seek', group, request });
-      return outcomeOf(outcome, 'done', 'moved', 'conflict', 'gone');
-    },
-    async saveMemberName(group, key, name) {
-      await apply({ kind: 'name', group, key, name });
-    },
+    seek: (group, request) => guard.write(() => writer.call('seekGroup', group, request)),
+    saveMemberName: (group, key, name) =>
+      guard.write(() => writer.call('saveMemberName', group, key, name)),
     memberNames: (group, keys) =>
       guard.read(() => {
         const no = noOf(group);

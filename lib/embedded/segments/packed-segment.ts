@@ -27,7 +27,7 @@ export class PackedSegments {
   }
 
   /** Returns false if the segment was dropped or is already packed. The caller then deletes the files. */
-  save({ stream, first, end, pieces }: PackedSegment): boolean {
+  savePacked({ stream, first, end, pieces }: PackedSegment): boolean {
     return transact(this.#database, () => {
       if (!this.#segments.isToPack(stream, first, end)) return false;
       for (const piece of pieces) this.#pieces.add(piece);

@@ -28,7 +28,7 @@ export class SuperStreamWriter {
     this.#dependencies = dependencies;
   }
 
-  create(entry: SuperStreamEntry): SuperStreamCreation {
+  createSuperStream(entry: SuperStreamEntry): SuperStreamCreation {
     return transact(this.#database, () => {
       const { name, superStreamId, layout, settings, createdMs } = entry;
       if (this.#table.byName(name) !== undefined) return { kind: 'exists' };
@@ -45,7 +45,7 @@ export class SuperStreamWriter {
   }
 
   /** Returns false if the super stream does not exist. */
-  remove(name: SuperStreamName): boolean {
+  removeSuperStream(name: SuperStreamName): boolean {
     return transact(this.#database, () => {
       const entry = this.#table.byName(name);
       if (entry === undefined) return false;

@@ -1,5 +1,6 @@
 /**
  * The table of all writes to a store. Each is one synchronous transaction on one connection, durable when it returns.
+ * Every public method of the writers below is an entry, so their names must be distinct.
  * Arguments and results must be structured-cloneable, because the writer may run in a worker.
  */
 import type { DatabaseSync } from 'node:sqlite';
@@ -34,43 +35,41 @@ export function createLogWriter(database: DatabaseSync, options: LogWriterOption
   const { checkSpace = () => {}, packBytesMin = Number.MAX_SAFE_INTEGER } = options;
   const removals = new RemovalQueue(database, options);
   const retention = new SegmentRetention(database, removals, options.maintainEveryMs);
-  const commits = new CommitWriter(database, { retention, checkSpace, packBytesMin });
-  const streams: StreamWriter = new StreamWriter(database, {
-    removals,
-    retention,
-    changed: (stream) => commits.invalidate(stream),
-    removed: (no) => exchanges.streamRemoved(no),
-  });
-  const removeStream = streams.removeIn.bind(streams);
-  const exchanges = new ExchangeWriter(database, { removals, removeStream });
-  const superStreams = new SuperStreamWriter(database, { removeStream });
-  const consumers = new ConsumerWriter(database);
-  const records = new RecordWriter(database);
-  const groups = new GroupWriter(database, removals);
-  const packed = new PackedSegments(database, removals);
+  // The destructured methods run inside another write's transaction, so they stay out of the table.
+  const { invalidate, ...commits } = methodsOf(
+    new CommitWriter(database, { retention, checkSpace, packBytesMin }),
+  );
+  const { removeIn: removeStream, ...streams } = methodsOf(
+    new StreamWriter(database, {
+      removals,
+      retention,
+      changed: invalidate,
+      removed: (no): void => streamRemoved(no),
+    }),
+  );
+  const { streamRemoved, ...exchanges } = methodsOf(
+    new ExchangeWriter(database, { removals, removeStream }),
+  );
   const delayed = new DelayedRows(database);
   return {
-    commit: commits.commit.bind(commits),
-    release: commits.release.bind(commits),
-    create: streams.create.bind(streams),
-    saveSettings: streams.saveSettings.bind(streams),
-    setFencingToken: streams.setFencingToken.bind(streams),
-    trim: streams.trim.bind(streams),
-    retain: streams.retain.bind(streams),
-    remove: streams.remove.bind(streams),
-    savePacked: packed.save.bind(packed),
-    saveOffsets: consumers.save.bind(consumers),
-    removeOffset: consumers.remove.bind(consumers),
-    changeExchange: exchanges.apply.bind(exchanges),
-    recordValues: records.recordValues.bind(records),
-    applyGroup: groups.apply.bind(groups),
-    changeGroups: groups.change.bind(groups),
-    createSuperStream: superStreams.create.bind(superStreams),
-    removeSuperStream: superStreams.remove.bind(superStreams),
+    ...commits,
+    ...streams,
+    ...exchanges,
+    ...methodsOf(new PackedSegments(database, removals)),
+    ...methodsOf(new ConsumerWriter(database)),
+    ...methodsOf(new RecordWriter(database)),
+    ...methodsOf(new GroupWriter(database, removals)),
+    ...methodsOf(new SuperStreamWriter(database, { removeStream })),
     savePolicies: savePolicies.bind(undefined, database),
-    saveExchangePolicy: exchanges.savePolicy.bind(exchanges),
     cancelDelayed: (id: DelayedId) => transact(database, () => delayed.cancel(id)),
     /** Runs one bounded step of reclaiming storage. Returns false if no work remains. */
     sweep: () => removals.step() || releaseFreePages(database),
   };
+}
+
+/** The public methods of a class instance, bound to it. */
+function methodsOf<Writer extends object>(writer: Writer): Pick<Writer, keyof Writer> {
+  const prototype = Object.getPrototypeOf(writer);
+  const names = Object.getOwnPropertyNames(prototype).filter((name) => name !== 'constructor');
+  return Object.fromEntries(names.map((name) => [name, prototype[name].bind(writer)])) as Writer;
 }

@@ -14,7 +14,7 @@ test.each([
   const settings = { header: 'h', cache_size: size, cache_ttl: null };
   const exchangeId = exchangeIdOf(1);
   const entry = { name: exchangeName('e'), exchangeId, createdMs: 0 };
-  writer.changeExchange({ kind: 'create', entry: { ...entry, settings: settingsOf('fanout') } });
+  writer.createExchange({ ...entry, settings: settingsOf('fanout') });
   const destinations = [{ name: streamName('s'), id: idOf(1) }];
   for (let round = 0; round < 20; round++) {
     const attempts = Array.from({ length: 99 }, (_, at) => {
