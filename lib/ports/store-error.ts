@@ -32,6 +32,21 @@ export class StoreError extends Error {
   }
 }
 
+/** A temporary failure of a call that had no effect. */
+export function unavailableError(message: string, cause?: unknown): StoreError {
+  return new StoreError(message, { kind: 'unavailable', sideEffects: 'none', cause });
+}
+
+export function corruptError(message: string, cause?: unknown): StoreError {
+  return new StoreError(message, { kind: 'corrupt', sideEffects: 'none', cause });
+}
+
+/** Marks the failure of a step whose earlier steps may have taken effect. Other errors are returned unchanged. */
+export function withPossibleEffects(cause: unknown): unknown {
+  if (!(cause instanceof StoreError)) return cause;
+  return new StoreError(cause.message, { kind: cause.kind, sideEffects: 'possible', cause });
+}
+
 /**
  * The retained messages in [start, end) are permanently missing. Other offsets remain readable. Thrown when a read
  * starts inside the range (SPEC O16).
@@ -48,4 +63,10 @@ export class LostMessages extends StoreError {
     this.start = start;
     this.end = end;
   }
+}
+
+/** A `catch` handler for reads that can do without lost messages. */
+export function noneIfLost(error: unknown): readonly [] {
+  if (error instanceof LostMessages) return [];
+  throw error;
 }

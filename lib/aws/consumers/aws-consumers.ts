@@ -2,7 +2,7 @@
 import type { ConsumerName, StreamId } from '../../core/log/ids.ts';
 import type { Consumers, StoredConsumer } from '../../ports/consumers.ts';
 import type { ListQuery } from '../../ports/log-store.ts';
-import { StoreError } from '../../ports/store-error.ts';
+import { corruptError } from '../../ports/store-error.ts';
 import type { AwsContext } from '../aws-context.ts';
 import { mintUlid } from '../publish/mint-ulid.ts';
 import { listByName } from '../shared/list-by-name.ts';
@@ -40,10 +40,7 @@ async function remove(context: AwsContext, id: StreamId, name: ConsumerName): Pr
   );
   if (result.kind === 'done') return true;
   if (result.steps[0]?.conditionFailed) return false;
-  throw new StoreError(`stream ${id} has a consumer, but its consumer count is zero`, {
-    kind: 'corrupt',
-    sideEffects: 'none',
-  });
+  throw corruptError(`stream ${id} has a consumer, but its consumer count is zero`);
 }
 
 async function listConsumers(

@@ -9,7 +9,7 @@ import type {
 } from '../../core/consumers/stored-offset.ts';
 import type { ConsumerName, StreamId } from '../../core/log/ids.ts';
 import { effectiveSettings } from '../../core/log/settings.ts';
-import { StoreError } from '../../ports/store-error.ts';
+import { unavailableError } from '../../ports/store-error.ts';
 import type { AwsContext } from '../aws-context.ts';
 import { dueStep } from '../maintenance/due-work.ts';
 import { mintUlid } from '../publish/mint-ulid.ts';
@@ -48,12 +48,8 @@ export async function saveOffset(
     const stored = await saveOnce(context, { stream, name, change });
     if (stored !== undefined) return { kind: 'stored', stored };
   }
-  throw new StoreError(
+  throw unavailableError(
     `saving the offset conflicted with other updates ${ATTEMPTS_MAX} times; retry the request`,
-    {
-      kind: 'unavailable',
-      sideEffects: 'none',
-    },
   );
 }
 

@@ -13,7 +13,7 @@ import { decodeBulkIndex, encodeBulkIndex } from '../../format/delayed-object.ts
 import { delayedObjectName } from '../../format/object-key.ts';
 import { encodeOffsetSet, readOffsetSet } from '../../format/offset-set.ts';
 import { ULID_BYTES, type Ulid, ulidOf } from '../../format/ulid.ts';
-import { StoreError } from '../../ports/store-error.ts';
+import { unavailableError } from '../../ports/store-error.ts';
 import { joinBytes } from '../../wire/bytes.ts';
 import { VarintReader } from '../../wire/varint.ts';
 import type { AwsContext } from '../aws-context.ts';
@@ -175,10 +175,9 @@ export async function removeFromBulk(
     }
     if (result.steps[0]?.conditionFailed) return false;
   }
-  throw new StoreError('too many concurrent changes to these delayed messages; retry the request', {
-    kind: 'unavailable',
-    sideEffects: 'none',
-  });
+  throw unavailableError(
+    'too many concurrent changes to these delayed messages; retry the request',
+  );
 }
 
 function advanceSteps(bulk: Bulk, left: readonly BulkTimer[]): readonly TransactionStep[] {

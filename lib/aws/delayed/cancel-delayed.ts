@@ -4,7 +4,7 @@
  */
 import type { DelayedId } from '../../core/delayed/delayed-id.ts';
 import { encodeDelayedId } from '../../format/delayed-object.ts';
-import { StoreError } from '../../ports/store-error.ts';
+import { unavailableError } from '../../ports/store-error.ts';
 import type { AwsContext } from '../aws-context.ts';
 import { bytesValue, numberValue } from '../shared/attribute.ts';
 import type { UpdateRequest } from '../shared/table.ts';
@@ -41,10 +41,9 @@ export async function cancelDelayed(context: AwsContext, id: DelayedId): Promise
     if (ofTimer?.conditionFailed || ofShard?.item !== undefined) return false;
     await context.table.put(newShard(shard, false), 'harmless');
   }
-  throw new StoreError('could not initialize the shard of the delayed message; retry the request', {
-    kind: 'unavailable',
-    sideEffects: 'none',
-  });
+  throw unavailableError(
+    'could not initialize the shard of the delayed message; retry the request',
+  );
 }
 
 function nextVersion(shard: number, id: DelayedId): UpdateRequest {

@@ -19,7 +19,7 @@ import {
 import type { StreamName } from '../../core/log/ids.ts';
 import { streamId } from '../../core/log/ids.ts';
 import type { ExchangeEntry } from '../../ports/exchanges.ts';
-import { StoreError } from '../../ports/store-error.ts';
+import { corruptError } from '../../ports/store-error.ts';
 import {
   bytesOf,
   bytesValue,
@@ -73,7 +73,7 @@ export function decodeExchange(item: Item): StoredExchange {
   const parsed = decodeExchangeSettings(textOf(item, 'd'));
   if (parsed.kind === 'reject') {
     const message = `exchange ${name} has invalid stored settings: ${parsed.reason}`;
-    throw new StoreError(message, { kind: 'corrupt', sideEffects: 'none' });
+    throw corruptError(message);
   }
   const { settings } = parsed;
   const entry = {

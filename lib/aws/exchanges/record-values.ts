@@ -9,7 +9,7 @@ import {
   type ValueAttempt,
 } from '../../core/exchanges/routing-record.ts';
 import type { DeduplicatingExchange } from '../../ports/exchanges.ts';
-import { StoreError } from '../../ports/store-error.ts';
+import { type StoreError, unavailableError } from '../../ports/store-error.ts';
 import type { AwsContext } from '../aws-context.ts';
 import { numberOf, numberValue } from '../shared/attribute.ts';
 import type { Item, ItemKey, Table } from '../shared/table.ts';
@@ -125,11 +125,7 @@ async function allocateNumbers(
 }
 
 function changedTooOften(): StoreError {
-  return new StoreError(
+  return unavailableError(
     `deduplication conflicted with other publishes ${ATTEMPTS_MAX} times; retry the request`,
-    {
-      kind: 'unavailable',
-      sideEffects: 'none',
-    },
   );
 }

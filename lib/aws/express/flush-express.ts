@@ -4,7 +4,7 @@
  */
 import type { StreamId } from '../../core/log/ids.ts';
 import { formatUlid } from '../../format/ulid.ts';
-import { StoreError } from '../../ports/store-error.ts';
+import { corruptError } from '../../ports/store-error.ts';
 import type { AwsContext } from '../aws-context.ts';
 import { advanceHorizon } from '../publish/fence-ulid.ts';
 import { spillWhile } from '../publish/spill-refs.ts';
@@ -134,9 +134,8 @@ async function requireUnneeded(
         ? ((await streams.loadById(streamId))?.tail.first ?? end)
         : segment.end;
     if (next <= at)
-      throw new StoreError(
+      throw corruptError(
         `stream ${streamId}: an item of messages [${at}, ${end}) is missing; restore it or trim the stream`,
-        { kind: 'corrupt', sideEffects: 'none' },
       );
     at = next;
   }

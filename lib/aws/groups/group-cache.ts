@@ -5,7 +5,7 @@
 import type { GroupName } from '../../core/groups/group.ts';
 import type { StreamId } from '../../core/log/ids.ts';
 import type { GroupEntry, GroupKey, StoredGroup } from '../../ports/groups.ts';
-import { StoreError } from '../../ports/store-error.ts';
+import { unavailableError } from '../../ports/store-error.ts';
 import { recentEntries } from '../shared/recent-entries.ts';
 import type { Table } from '../shared/table.ts';
 import { groupKey, hotKey } from '../shared/table-key.ts';
@@ -42,12 +42,8 @@ export class GroupCache {
       }
     }
     if (entry === undefined) return undefined;
-    throw new StoreError(
+    throw unavailableError(
       `group ${name} changed ${LOAD_ATTEMPTS_MAX} times while loading; retry the request`,
-      {
-        kind: 'unavailable',
-        sideEffects: 'none',
-      },
     );
   }
 

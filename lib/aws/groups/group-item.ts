@@ -6,7 +6,7 @@ import { type GroupName, groupId } from '../../core/groups/group.ts';
 import { decodeGroup, encodeGroup } from '../../core/groups/parse-group.ts';
 import type { StreamId } from '../../core/log/ids.ts';
 import type { GroupEntry } from '../../ports/groups.ts';
-import { StoreError } from '../../ports/store-error.ts';
+import { corruptError } from '../../ports/store-error.ts';
 import { idOf, idValue } from '../exchanges/exchange-item.ts';
 import { numberOf, numberValue, textOf, textValue } from '../shared/attribute.ts';
 import type { Item } from '../shared/table.ts';
@@ -29,7 +29,7 @@ export function decodeGroupItem(item: Item, streamId: StreamId): GroupEntry {
   const parsed = decodeGroup(textOf(item, 'd'));
   if (parsed.kind === 'reject') {
     const label = `group ${name} has invalid stored settings: ${parsed.reason}`;
-    throw new StoreError(label, { kind: 'corrupt', sideEffects: 'none' });
+    throw corruptError(label);
   }
   return {
     name,

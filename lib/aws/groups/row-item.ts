@@ -10,7 +10,7 @@ import type { GroupId } from '../../core/groups/group.ts';
 import { type RowChange, rowKey } from '../../core/groups/group-change.ts';
 import { decodeRow, encodeRow } from '../../format/stored-row.ts';
 import type { RowQuery } from '../../ports/groups.ts';
-import { StoreError } from '../../ports/store-error.ts';
+import { unavailableError } from '../../ports/store-error.ts';
 import { timeText } from '../maintenance/due-work.ts';
 import { bytesOf, bytesValue, textOf, textValue } from '../shared/attribute.ts';
 import type { Item, ItemKey, TransactionStep } from '../shared/table.ts';
@@ -123,8 +123,5 @@ async function queryRows(
     await awaitTracked(context, after);
     before = after;
   }
-  throw new StoreError('too many concurrent updates to the group; retry the request', {
-    kind: 'unavailable',
-    sideEffects: 'none',
-  });
+  throw unavailableError('too many concurrent updates to the group; retry the request');
 }

@@ -8,7 +8,7 @@ import type { RecordClaim } from '../../core/exchanges/routing-record.ts';
 import type { CommitOutcome } from '../../core/log/commit-batch.ts';
 import type { PublisherName, StreamName } from '../../core/log/ids.ts';
 import type { Append } from '../../ports/log-store.ts';
-import { StoreError } from '../../ports/store-error.ts';
+import { StoreError, withPossibleEffects } from '../../ports/store-error.ts';
 import type { AwsContext } from '../aws-context.ts';
 import { delayMessages, isSinglePut } from '../delayed/delay-messages.ts';
 import { wakeForDelayed } from '../delayed/wake-deliverer.ts';
@@ -145,11 +145,6 @@ async function attemptWithBackoff(
   } catch (error) {
     throw run.mayApply ? withPossibleEffects(error) : error;
   }
-}
-
-function withPossibleEffects(cause: unknown): unknown {
-  if (!(cause instanceof StoreError)) return cause;
-  return new StoreError(cause.message, { kind: cause.kind, sideEffects: 'possible', cause });
 }
 
 async function tryRun(context: AwsContext, run: Run): Promise<AttemptResult> {

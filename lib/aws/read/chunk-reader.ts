@@ -11,7 +11,7 @@ import { chunkObjectName } from '../../format/object-key.ts';
 import type { TailRef } from '../../format/tail-ref.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { StoredChunk } from '../../ports/log-store.ts';
-import { StoreError } from '../../ports/store-error.ts';
+import { corruptError } from '../../ports/store-error.ts';
 import { bundleName, flushDueMs, type Stores } from '../express/bundle.ts';
 import { bytesOf } from '../shared/attribute.ts';
 import { expressKey } from '../shared/table-key.ts';
@@ -129,7 +129,7 @@ function decodeParts(bytes: Uint8Array, label: string): readonly ObjectPart[] {
     return decodeChunkObject(bytes, label);
   } catch (cause) {
     if (!(cause instanceof CorruptChunk)) throw cause;
-    throw new StoreError(cause.message, { kind: 'corrupt', sideEffects: 'none', cause });
+    throw corruptError(cause.message, cause);
   }
 }
 

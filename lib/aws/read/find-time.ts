@@ -4,7 +4,7 @@
  */
 import { type Offset, offset, type StreamId } from '../../core/log/ids.ts';
 import type { StoredChunk } from '../../ports/log-store.ts';
-import { StoreError } from '../../ports/store-error.ts';
+import { corruptError, type StoreError } from '../../ports/store-error.ts';
 import type { AwsContext } from '../aws-context.ts';
 import type { PlacedPiece } from '../segments/segment-item.ts';
 import { lastTimeMs, type PlacedRef, placeRefs } from '../streams/placed-refs.ts';
@@ -154,8 +154,5 @@ function foundRef(ref: PlacedRef): Found {
 }
 
 function notIndexed(streamId: StreamId, at: number): StoreError {
-  return new StoreError(`the index of stream ${streamId} does not hold offset ${at}`, {
-    kind: 'corrupt',
-    sideEffects: 'none',
-  });
+  return corruptError(`the index of stream ${streamId} does not hold offset ${at}`);
 }

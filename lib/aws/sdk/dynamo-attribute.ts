@@ -1,7 +1,7 @@
 /** Converts between the SDK's attribute types and the subset that Varve stores. */
 import type { AttributeValue } from '@aws-sdk/client-dynamodb';
 import { assert } from '../../core/assert.ts';
-import { StoreError } from '../../ports/store-error.ts';
+import { corruptError } from '../../ports/store-error.ts';
 import type { Attribute, Item, ItemKey } from '../shared/table.ts';
 
 type SdkItem = Record<string, AttributeValue>;
@@ -39,8 +39,5 @@ function decodeAttribute(value: AttributeValue, name: string): Attribute {
   if (value.BS !== undefined) return { BS: value.BS };
   if (value.L !== undefined) return { L: value.L.map((element) => decodeAttribute(element, name)) };
   if (value.M !== undefined) return { M: decodeItem(value.M) };
-  throw new StoreError(`attribute ${name} has an unsupported type`, {
-    kind: 'corrupt',
-    sideEffects: 'none',
-  });
+  throw corruptError(`attribute ${name} has an unsupported type`);
 }

@@ -13,7 +13,7 @@ import {
 import { getSignedUrl } from '@aws-sdk/s3-request-presigner';
 import { assert } from '../../core/assert.ts';
 import type { Clock } from '../../ports/clock.ts';
-import { StoreError } from '../../ports/store-error.ts';
+import { corruptError, StoreError } from '../../ports/store-error.ts';
 import type { ObjectPage, Objects } from '../shared/objects.ts';
 import type { AwsCalls } from './aws-call.ts';
 import { errorOf, failureOf } from './aws-error.ts';
@@ -92,10 +92,7 @@ function createReads({ client, bucket, calls, metrics, clock }: S3Options) {
       assert(start >= 0 && start < end, () => `bytes [${start}, ${end}) of an object`);
       const bytes = await read(name, rangeSizeClass(end - start), `bytes=${start}-${end - 1}`);
       if (bytes === undefined || bytes.byteLength === end - start) return bytes;
-      throw new StoreError(`object ${name} ends before byte ${end}`, {
-        kind: 'corrupt',
-        sideEffects: 'none',
-      });
+      throw corruptError(`object ${name} ends before byte ${end}`);
     },
   };
   return reads;

@@ -10,7 +10,7 @@ import {
   type S3Client,
 } from '@aws-sdk/client-s3';
 import type { Clock } from '../../ports/clock.ts';
-import { StoreError } from '../../ports/store-error.ts';
+import { unavailableError } from '../../ports/store-error.ts';
 import type { AwsLocation, OpenedAws } from '../open-aws.ts';
 import { createAwsClients } from './aws-clients.ts';
 
@@ -48,7 +48,7 @@ export async function requireResources(
   const problems = (await Promise.all([problemsOf('bucket'), problemsOf('table')])).flat();
   clients.close();
   if (problems.length === 0) return;
-  throw new StoreError(problems.join('; '), { kind: 'unavailable', sideEffects: 'none' });
+  throw unavailableError(problems.join('; '));
 }
 
 async function createBucket(client: S3Client, { bucket, region }: AwsLocation): Promise<void> {

@@ -12,7 +12,7 @@ import {
   segmentPrefix,
 } from '../../format/object-key.ts';
 import { compareBytes, formatUlid, type Ulid, ulidTimeMs } from '../../format/ulid.ts';
-import { StoreError } from '../../ports/store-error.ts';
+import { corruptError } from '../../ports/store-error.ts';
 import type { AwsContext } from '../aws-context.ts';
 import { advanceHorizon } from '../publish/fence-ulid.ts';
 import { bytesValue, numberOf, numberValue } from '../shared/attribute.ts';
@@ -97,10 +97,7 @@ async function coversRetained(
   // A concurrent trim explains the gap, and has scheduled another collection.
   const current = await streams.loadById(streamId);
   if (current !== undefined && current.tail.first <= covered) {
-    const error = new StoreError(`no index or segment item covers retained offset ${covered}`, {
-      kind: 'corrupt',
-      sideEffects: 'none',
-    });
+    const error = corruptError(`no index or segment item covers retained offset ${covered}`);
     telemetry.error('collection_skipped', { stream_id: streamId, error });
   }
   return false;

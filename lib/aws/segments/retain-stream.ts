@@ -12,7 +12,7 @@ import {
 } from '../../core/log/retention.ts';
 import { effectiveSettings } from '../../core/log/settings.ts';
 import type { Retained } from '../../ports/log-store.ts';
-import { StoreError } from '../../ports/store-error.ts';
+import { unavailableError } from '../../ports/store-error.ts';
 import type { AwsContext } from '../aws-context.ts';
 import { loadHolders } from '../groups/list-groups.ts';
 import type { CachedStream } from '../streams/cached-stream.ts';
@@ -61,10 +61,7 @@ export async function retainStream(
     stream = await context.streams.loadById(streamId);
   }
   if (stream === undefined) return undefined;
-  throw new StoreError(`retention conflicted with other updates ${ATTEMPTS_MAX} times`, {
-    kind: 'unavailable',
-    sideEffects: 'none',
-  });
+  throw unavailableError(`retention conflicted with other updates ${ATTEMPTS_MAX} times`);
 }
 
 interface Drop {

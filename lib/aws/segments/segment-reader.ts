@@ -14,7 +14,7 @@ import {
   type SegmentIndex,
 } from '../../format/segments/segment-index.ts';
 import type { BlockRange, StoredBlock, StoredChunk } from '../../ports/log-store.ts';
-import { StoreError } from '../../ports/store-error.ts';
+import { corruptError } from '../../ports/store-error.ts';
 import type { Objects } from '../shared/objects.ts';
 import type { PlacedPiece } from './segment-item.ts';
 import { SharedReads } from './shared-reads.ts';
@@ -102,7 +102,9 @@ export class SegmentReader {
     if (encoded === undefined) return undefined;
     const index = checked(() => decodeSegmentIndex(encoded, `object ${name}`));
     if (index.first === base && index.end === last) return index;
-    throw corrupt(`object ${name} holds [${index.first}, ${index.end}), not [${base}, ${last})`);
+    throw corruptError(
+      `object ${name} holds [${index.first}, ${index.end}), not [${base}, ${last})`,
+    );
   }
 
   async #load(of: NamedPiece, blocks: readonly SegmentBlock[]): Promise<Blocks | undefined> {
@@ -201,10 +203,6 @@ function checked<Value>(decode: () => Value): Value {
     return decode();
   } catch (cause) {
     if (!(cause instanceof CorruptChunk)) throw cause;
-    throw corrupt(cause.message, cause);
+    throw corruptError(cause.message, cause);
   }
-}
-
-function corrupt(message: string, cause?: unknown): StoreError {
-  return new StoreError(message, { kind: 'corrupt', sideEffects: 'none', cause });
 }

@@ -2,7 +2,7 @@
  * Builds and reads DynamoDB attributes. A missing or mistyped attribute means corruption or a
  * foreign writer, so readers throw an error that names the item and never substitute a default.
  */
-import { StoreError } from '../../ports/store-error.ts';
+import { corruptError, type StoreError } from '../../ports/store-error.ts';
 import type { Attribute, Item } from './table.ts';
 
 export function textValue(text: string): Attribute {
@@ -83,8 +83,5 @@ function where(item: Item, name: string): string {
 }
 
 function damaged(label: string): StoreError {
-  return new StoreError(`${label} is missing or has the wrong type`, {
-    kind: 'corrupt',
-    sideEffects: 'none',
-  });
+  return corruptError(`${label} is missing or has the wrong type`);
 }

@@ -3,7 +3,7 @@
  * (PROTOCOL, invariant 3). Failures throw StoreError.
  */
 import { type Ulid, ulidTimeMs } from '../../format/ulid.ts';
-import { StoreError } from '../../ports/store-error.ts';
+import { type StoreError, unavailableError } from '../../ports/store-error.ts';
 
 /** For this long after versioning is enabled on a bucket, S3 may report new objects as missing. */
 const NEW_OBJECT_MS = 15 * 60_000;
@@ -15,7 +15,7 @@ export function isNewObject(ulid: Ulid, nowMs: number): boolean {
 
 export function notYetReadable(name: string): StoreError {
   const message = `object ${name} was stored recently and is not readable yet`;
-  return new StoreError(message, { kind: 'unavailable', sideEffects: 'none' });
+  return unavailableError(message);
 }
 
 export interface ObjectPage {

@@ -3,7 +3,7 @@
  * A table without the version item has layout 1. FORMAT.md lists the layouts.
  */
 import type { Clock } from '../../ports/clock.ts';
-import { StoreError } from '../../ports/store-error.ts';
+import { StoreError, unavailableError } from '../../ports/store-error.ts';
 import { numberOf, numberValue } from './attribute.ts';
 import type { Item, ItemKey, Table } from './table.ts';
 
@@ -33,7 +33,7 @@ export function guardLayout(
       checkedMs = Number.NEGATIVE_INFINITY;
       if (!(error instanceof StoreError)) throw error;
       // The caller's own request has not been sent.
-      throw unavailable(error.message, error.cause);
+      throw unavailableError(error.message, error.cause);
     });
     return checked;
   }
@@ -73,11 +73,7 @@ async function upgradeLayout(table: Table): Promise<void> {
 function supportedLayout(item: Item | undefined): number {
   const layout = item === undefined ? 1 : numberOf(item, 'v');
   if (layout <= LAYOUT_VERSION) return layout;
-  throw unavailable(
+  throw unavailableError(
     `the table has layout ${layout}, but this version of Varve supports layouts up to ${LAYOUT_VERSION}: upgrade Varve`,
   );
-}
-
-function unavailable(message: string, cause?: unknown): StoreError {
-  return new StoreError(message, { kind: 'unavailable', sideEffects: 'none', cause });
 }

@@ -1,7 +1,7 @@
 /** Trims (PROTOCOL R6) and fencing token updates. */
 import type { Offset, StreamId } from '../../core/log/ids.ts';
 import type { TailWrites, TrimOutcome } from '../../ports/log-store.ts';
-import { StoreError } from '../../ports/store-error.ts';
+import { unavailableError } from '../../ports/store-error.ts';
 import type { AwsContext } from '../aws-context.ts';
 import { scheduleRemoval } from '../maintenance/due-work.ts';
 import { numberValue, textValue } from '../shared/attribute.ts';
@@ -58,12 +58,8 @@ async function trimStream(
       return { kind: 'trimmed', first: advanced.first, dropped: advanced.first - first };
     }
   }
-  throw new StoreError(
+  throw unavailableError(
     `the trim conflicted with other updates ${ATTEMPTS_MAX} times; retry the request`,
-    {
-      kind: 'unavailable',
-      sideEffects: 'none',
-    },
   );
 }
 

@@ -7,7 +7,7 @@ import { assert } from '../../core/assert.ts';
 import type { StreamName } from '../../core/log/ids.ts';
 import { type StreamId, streamId } from '../../core/log/ids.ts';
 import type { SuperStreamId } from '../../core/super-streams/super-stream.ts';
-import { StoreError } from '../../ports/store-error.ts';
+import { type StoreError, unavailableError } from '../../ports/store-error.ts';
 import { bytesOf, numberValue, textOf } from '../shared/attribute.ts';
 import { recentEntries } from '../shared/recent-entries.ts';
 import type { Item, Table, WriteResult } from '../shared/table.ts';
@@ -197,12 +197,8 @@ export class StreamLoader {
 }
 
 function conflictError(): StoreError {
-  return new StoreError(
+  return unavailableError(
     `stream settings changed ${LOAD_ATTEMPTS_MAX} times while loading; retry the request`,
-    {
-      kind: 'unavailable',
-      sideEffects: 'none',
-    },
   );
 }
 

@@ -8,7 +8,7 @@ import {
   partitionsOf,
   superStreamDifference,
 } from '../../core/super-streams/super-stream.ts';
-import { StoreError } from '../../ports/store-error.ts';
+import { StoreError, unavailableError } from '../../ports/store-error.ts';
 import type { SuperStreamCreation, SuperStreamEntry } from '../../ports/super-streams.ts';
 import type { AwsContext } from '../aws-context.ts';
 import { mintUlid } from '../publish/mint-ulid.ts';
@@ -73,12 +73,8 @@ async function beginCreation(
     const removal = await finishRemoval(context, found.entry);
     if (removal.kind === 'remaining') throw removal.cause;
   }
-  throw new StoreError(
+  throw unavailableError(
     'the super stream is being created and deleted concurrently; retry the request',
-    {
-      kind: 'unavailable',
-      sideEffects: 'none',
-    },
   );
 }
 

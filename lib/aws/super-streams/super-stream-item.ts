@@ -7,7 +7,7 @@ import {
   superStreamFields,
 } from '../../core/super-streams/parse-super-stream.ts';
 import { type SuperStreamName, superStreamId } from '../../core/super-streams/super-stream.ts';
-import { StoreError } from '../../ports/store-error.ts';
+import { corruptError } from '../../ports/store-error.ts';
 import type { SuperStreamEntry } from '../../ports/super-streams.ts';
 import {
   bytesOf,
@@ -80,7 +80,7 @@ export function decodeSuperStream(item: Item): SuperStreamRecord {
   const state = STATE_NAMES.find((one) => STATES[one] === number);
   if (parsed.kind === 'reject' || state === undefined) {
     const message = `the record of super stream ${name} cannot be read`;
-    throw new StoreError(message, { kind: 'corrupt', sideEffects: 'none' });
+    throw corruptError(message);
   }
   const id = superStreamId(Buffer.from(bytesOf(item, 'i')).toString('hex'));
   const createdMs = numberOf(item, 'c');

@@ -12,7 +12,7 @@ import {
   type SegmentIndex,
 } from '../../format/segments/segment-index.ts';
 import type { BlockRange, StoredBlock, StoredChunk } from '../../ports/log-store.ts';
-import { StoreError } from '../../ports/store-error.ts';
+import { unavailableError } from '../../ports/store-error.ts';
 import type { StoredPiece } from './piece-table.ts';
 import { isMissing, type SegmentFiles } from './segment-files.ts';
 
@@ -103,11 +103,7 @@ export class PieceReader {
         throw new CorruptChunk(`${this.#files.nameOf(piece)}: ${error.message}`, { cause: error });
       }
       if (!(error instanceof Error && 'code' in error)) throw error;
-      throw new StoreError('the disk failed to read', {
-        kind: 'unavailable',
-        sideEffects: 'none',
-        cause: error,
-      });
+      throw unavailableError('the disk failed to read', error);
     }
   }
 }

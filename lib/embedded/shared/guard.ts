@@ -1,5 +1,5 @@
 /** Wraps each port call: rejects it if the store is closed, converts read errors and invalidates caches. */
-import { StoreError } from '../../ports/store-error.ts';
+import { unavailableError } from '../../ports/store-error.ts';
 import { toStoreError } from '../sqlite/sqlite-error.ts';
 import type { LogReader } from '../streams/log-reader.ts';
 
@@ -40,6 +40,6 @@ export class Guard {
 
   #checkOpen(): void {
     if (!this.#dependencies.closing.aborted) return;
-    throw new StoreError('the store is closed', { kind: 'unavailable', sideEffects: 'none' });
+    throw unavailableError('the store is closed');
   }
 }

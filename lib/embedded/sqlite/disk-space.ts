@@ -4,7 +4,7 @@
  */
 import { statfsSync } from 'node:fs';
 import type { DatabaseSync } from 'node:sqlite';
-import { StoreError } from '../../ports/store-error.ts';
+import { unavailableError } from '../../ports/store-error.ts';
 import { pragma } from './database.ts';
 
 const MIB = 1024 * 1024;
@@ -25,12 +25,8 @@ export function createSpaceCheck(database: DatabaseSync, folder: string): () => 
     if (free >= target / 2 && reusable >= target) return;
 
     const left = Math.floor(free / MIB);
-    throw new StoreError(
+    throw unavailableError(
       `the disk is nearly full (${left} MiB left); trim or delete streams, or free disk space`,
-      {
-        kind: 'unavailable',
-        sideEffects: 'none',
-      },
     );
   };
 }

@@ -1,6 +1,6 @@
 /** Converts SQLite and corruption errors to {@link StoreError}s. */
 import { CorruptChunk } from '../../format/corrupt-chunk.ts';
-import { StoreError, type StoreErrorKind } from '../../ports/store-error.ts';
+import { corruptError, StoreError, type StoreErrorKind } from '../../ports/store-error.ts';
 import { CorruptRow } from './row-values.ts';
 
 const BUSY = 5;
@@ -37,7 +37,7 @@ export function toStoreError(
   during: 'reading' | 'writing' | 'committing',
 ): unknown {
   if (error instanceof CorruptChunk || error instanceof CorruptRow) {
-    return new StoreError(error.message, { kind: 'corrupt', sideEffects: 'none', cause: error });
+    return corruptError(error.message, error);
   }
   const code = sqliteCode(error);
   const failure = code === undefined ? undefined : FAILURES.get(code);

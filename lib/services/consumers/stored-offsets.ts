@@ -4,7 +4,7 @@ import { type ConsumerName, isNeverStored, offset, type StreamName } from '../..
 import type { StreamState } from '../../core/log/stream-state.ts';
 import type { StoredConsumer } from '../../ports/consumers.ts';
 import type { ListQuery } from '../../ports/log-store.ts';
-import { LostMessages } from '../../ports/store-error.ts';
+import { noneIfLost } from '../../ports/store-error.ts';
 import type { Components } from '../components.ts';
 import { type ListPage, listPage } from '../shared/list-page.ts';
 import { LogError, streamNotFound } from '../shared/log-error.ts';
@@ -122,11 +122,6 @@ async function timedLag(
   // The message was lost or dropped concurrently, so its age is unknown.
   if (chunk === undefined) return lag;
   return { ...lag, ms: Math.max(clock.nowMs() - chunk.timeMs, 0) };
-}
-
-function noneIfLost(error: unknown): readonly [] {
-  if (error instanceof LostMessages) return [];
-  throw error;
 }
 
 function neverStored(name: ConsumerName): LogError {

@@ -7,7 +7,7 @@ import type { Principal } from '../../core/access/permission.ts';
 import { DEFAULT_EXCHANGE } from '../../core/exchanges/exchange.ts';
 import type { PublisherClaim } from '../../core/log/publisher.ts';
 import type { Batch } from '../../ports/log-store.ts';
-import { StoreError } from '../../ports/store-error.ts';
+import { unavailableError } from '../../ports/store-error.ts';
 import { authorize, authorizeRedirects } from '../access/authorize.ts';
 import type { Components } from '../components.ts';
 import { checkDelayedCount, type DelayRequest } from '../delayed/delay-messages.ts';
@@ -141,12 +141,8 @@ function checkTransactionSize({ sendings }: RoutedRequest): void {
 
 const CHANGED = {
   kind: 'failed',
-  error: new StoreError(
+  error: unavailableError(
     'concurrent publishes use the same deduplication values; retry the request',
-    {
-      kind: 'unavailable',
-      sideEffects: 'none',
-    },
   ),
 } as const;
 

@@ -9,7 +9,7 @@ import { allViews } from '../../core/groups/group-view.ts';
 import { type Offset, offset, type StreamName } from '../../core/log/ids.ts';
 import type { GroupEntry } from '../../ports/groups.ts';
 import type { ListQuery } from '../../ports/log-store.ts';
-import { LostMessages } from '../../ports/store-error.ts';
+import { noneIfLost } from '../../ports/store-error.ts';
 import type { Components } from '../components.ts';
 import { type ListPage, listPage } from '../shared/list-page.ts';
 import { loadStream } from '../streams/load-stream.ts';
@@ -143,9 +143,4 @@ export async function timeOf(
   const range = { streamId: stream.streamId, from: at, end: offset(at + 1), bytesMax: 1 };
   const chunks = await log.readChunks(range).catch(noneIfLost);
   return chunks[0]?.timeMs;
-}
-
-function noneIfLost(error: unknown): readonly [] {
-  if (error instanceof LostMessages) return [];
-  throw error;
 }

@@ -5,7 +5,7 @@ import { createMatcher } from '../../core/filter/match-headers.ts';
 import { parseFilter } from '../../core/filter/parse-filter.ts';
 import type { GroupFilter, GroupSettings } from '../../core/groups/group.ts';
 import { globMatcher } from '../../core/groups/routing-key-globs.ts';
-import { StoreError } from '../../ports/store-error.ts';
+import { corruptError } from '../../ports/store-error.ts';
 import { recordHeaders, recordRoutingKey } from '../../wire/record.ts';
 import type { Components } from '../components.ts';
 import type { Scan } from '../read/scan-page.ts';
@@ -41,8 +41,5 @@ function parsedFilter({ text, match, matchUnfiltered }: GroupFilter): MessageFil
   if (text === undefined) return { match: 'all', parts: [], matchUnfiltered: false };
   const parsed = parseFilter({ kind: 'json', text, match, matchUnfiltered });
   if (parsed.kind === 'ok') return parsed.filter;
-  throw new StoreError(`the stored group filter is invalid: ${parsed.reason}`, {
-    kind: 'corrupt',
-    sideEffects: 'none',
-  });
+  throw corruptError(`the stored group filter is invalid: ${parsed.reason}`);
 }

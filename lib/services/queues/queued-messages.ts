@@ -15,7 +15,7 @@ import type { StreamState } from '../../core/log/stream-state.ts';
 import type { MessageAttributes } from '../../core/queues/plan-index.ts';
 import { queueView, withQueueState } from '../../core/queues/plan-sweep.ts';
 import type { LogStore, StoredChunk } from '../../ports/log-store.ts';
-import { LostMessages, StoreError } from '../../ports/store-error.ts';
+import { LostMessages, unavailableError } from '../../ports/store-error.ts';
 import { decodeRecord, recordBytes, skipRecord, type WireRecord } from '../../wire/record.ts';
 import { VarintReader } from '../../wire/varint.ts';
 import { groupNotFound, type LoadedGroup } from '../groups/load-group.ts';
@@ -67,10 +67,7 @@ export async function* readStored(
   function resumeAt(now: StreamState | undefined, from: number): number {
     if (now?.streamId !== streamId) throw groupNotFound(reference);
     if (now.first > from) return now.first;
-    throw new StoreError(`offset ${from} is retained but could not be read`, {
-      kind: 'unavailable',
-      sideEffects: 'none',
-    });
+    throw unavailableError(`offset ${from} is retained but could not be read`);
   }
 }
 

@@ -3,7 +3,7 @@
  * fields of the error response.
  */
 
-import { StoreError } from '../../ports/store-error.ts';
+import { withPossibleEffects } from '../../ports/store-error.ts';
 import type { ErrorCode, SideEffects } from '../../wire/error-codes.ts';
 
 export interface ErrorDetails {
@@ -90,6 +90,5 @@ export function wrongKind(name: string, actual: 'queue' | 'stream', code: ErrorC
 
 /** Rethrows a failure that follows a successful write, so that it reports side effects (SPEC P7). */
 export function afterWrite(cause: unknown): never {
-  if (!(cause instanceof StoreError)) throw cause;
-  throw new StoreError(cause.message, { kind: cause.kind, sideEffects: 'possible', cause });
+  throw withPossibleEffects(cause);
 }

@@ -10,7 +10,7 @@ import { planUnclaim } from '../../../core/groups/plan-claim.ts';
 import type { Offset } from '../../../core/log/ids.ts';
 import type { Gap } from '../../../core/log/position.ts';
 import type { StoredChunk } from '../../../ports/log-store.ts';
-import { StoreError } from '../../../ports/store-error.ts';
+import { StoreError, withPossibleEffects } from '../../../ports/store-error.ts';
 import type { Components } from '../../components.ts';
 import type { LoadedGroup } from '../load-group.ts';
 import { saveChange } from '../save-change.ts';
@@ -41,7 +41,7 @@ export async function readClaimed(
     return { ...(chunks.length > 0 && { delivered }), ...(gap && { gap }) };
   } catch (error) {
     const isBack = await releaseClaim(components, written, claim);
-    throw isBack || !(error instanceof StoreError) ? error : withEffects(error);
+    throw isBack || !(error instanceof StoreError) ? error : withPossibleEffects(error);
   }
 }
 
@@ -72,9 +72,4 @@ async function releaseClaim(
     // The caller reports the original read error.
     return false;
   }
-}
-
-/** The claim could not be released, so its messages stay in flight until the lease expires. */
-function withEffects(cause: StoreError): StoreError {
-  return new StoreError(cause.message, { kind: cause.kind, sideEffects: 'possible', cause });
 }
