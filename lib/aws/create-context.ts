@@ -1,6 +1,5 @@
 /** Builds the store's context. Create one per process, because it owns the caches. */
 
-import { LRUCache } from 'lru-cache';
 import type { Clock } from '../ports/clock.ts';
 import type { Meter } from '../ports/meter.ts';
 import type { Random } from '../ports/random.ts';
@@ -13,6 +12,7 @@ import { PACKING_LIMITS } from './segments/pack-segment.ts';
 import { SegmentCache } from './segments/segment-cache.ts';
 import { SegmentReader } from './segments/segment-reader.ts';
 import type { Objects } from './shared/objects.ts';
+import { recentEntries } from './shared/recent-entries.ts';
 import type { Table } from './shared/table.ts';
 import { createStoreMetrics } from './store-metrics.ts';
 import { StreamLoader } from './streams/stream-loader.ts';
@@ -49,7 +49,7 @@ export function createAwsContext({
     superStreams,
     streams: new StreamLoader({ table: options.table, superStreams, scheduleWork }),
     chunks: new ChunkReader(options, cacheBytes),
-    scheduledFlushes: new LRUCache({ maxSize: 10_000, sizeCalculation: () => 1 }),
+    scheduledFlushes: recentEntries(10_000),
     segments: new SegmentReader(options.objects),
     packed: new SegmentCache(),
     refCache: new RefCache(options.clock),

@@ -4,7 +4,7 @@ import type { Consumers, StoredConsumer } from '../../ports/consumers.ts';
 import type { ListQuery } from '../../ports/log-store.ts';
 import { corruptError } from '../../ports/store-error.ts';
 import type { AwsContext } from '../aws-context.ts';
-import { mintUlid } from '../publish/mint-ulid.ts';
+import { transactionToken } from '../publish/mint-ulid.ts';
 import { listByName } from '../shared/list-by-name.ts';
 import type { Table } from '../shared/table.ts';
 import { CONSUMER_PREFIX, consumerKey, consumerPartition } from '../shared/table-key.ts';
@@ -36,7 +36,7 @@ async function remove(context: AwsContext, id: StreamId, name: ConsumerName): Pr
   const condition = 'attribute_exists(#k)';
   const result = await context.table.transact(
     [{ kind: 'delete', key: consumerKey(id, name), condition }, countDown(id)],
-    Buffer.from(mintUlid(context)).toString('hex'),
+    transactionToken(context),
   );
   if (result.kind === 'done') return true;
   if (result.steps[0]?.conditionFailed) return false;

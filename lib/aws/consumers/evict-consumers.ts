@@ -6,7 +6,7 @@ import { planRemoval } from '../../core/consumers/stored-offset.ts';
 import type { ConsumerName, StreamId } from '../../core/log/ids.ts';
 import { effectiveSettings } from '../../core/log/settings.ts';
 import type { AwsContext } from '../aws-context.ts';
-import { mintUlid } from '../publish/mint-ulid.ts';
+import { transactionToken } from '../publish/mint-ulid.ts';
 import { numberValue } from '../shared/attribute.ts';
 import type { Table, TransactionResult, TransactionStep } from '../shared/table.ts';
 import { CONSUMER_PREFIX, consumerKey, consumerPartition } from '../shared/table-key.ts';
@@ -106,7 +106,7 @@ async function removeBatch(
     countDownTo(streamId, limit, batch.length),
     ...batch.map((victim) => removeIfUnchanged(streamId, victim)),
   ];
-  return await context.table.transact(steps, Buffer.from(mintUlid(context)).toString('hex'));
+  return await context.table.transact(steps, transactionToken(context));
 }
 
 function removeIfUnchanged(id: StreamId, { name, writtenMs }: Victim): TransactionStep {

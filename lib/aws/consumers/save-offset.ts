@@ -12,7 +12,7 @@ import { effectiveSettings } from '../../core/log/settings.ts';
 import { unavailableError } from '../../ports/store-error.ts';
 import type { AwsContext } from '../aws-context.ts';
 import { dueStep } from '../maintenance/due-work.ts';
-import { mintUlid } from '../publish/mint-ulid.ts';
+import { transactionToken } from '../publish/mint-ulid.ts';
 import { numberValue } from '../shared/attribute.ts';
 import type { Item, TransactionStep, WriteResult } from '../shared/table.ts';
 import { consumerKey } from '../shared/table-key.ts';
@@ -104,7 +104,7 @@ function putFirst(item: Item): TransactionStep {
 }
 
 async function transact(context: AwsContext, steps: readonly TransactionStep[]) {
-  return await context.table.transact(steps, Buffer.from(mintUlid(context)).toString('hex'));
+  return await context.table.transact(steps, transactionToken(context));
 }
 
 /** Due immediately, rounded so that ten seconds of writes share one task. */

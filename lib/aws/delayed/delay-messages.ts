@@ -13,7 +13,7 @@ import type { CommitPlan } from '../publish/commit-plan.ts';
 import { removeEvictedValues } from '../publish/evicted-values.ts';
 import { fenceUlid } from '../publish/fence-ulid.ts';
 import { maintainAfterCommit } from '../publish/maintain-tail.ts';
-import { mintUlid } from '../publish/mint-ulid.ts';
+import { transactionToken } from '../publish/mint-ulid.ts';
 import { storeNewNames } from '../publish/publisher-list.ts';
 import { outcomeUnknown } from '../publish/recover-commit.ts';
 import type { PlannedCommit } from '../publish/send-commit.ts';
@@ -86,7 +86,7 @@ async function delayByTransaction(
         ...markDeliveredSteps(stream.name, plan.taken),
         ...timerPuts(plan.timers, ulid),
       ],
-      Buffer.from(mintUlid(context)).toString('hex'),
+      transactionToken(context),
     );
     if (result.kind === 'conflict') {
       const [tail] = result.steps;

@@ -7,8 +7,7 @@ import type { DelayedMessage, DelayTarget } from '../../core/delayed/delayed-mes
 import { countOf } from '../../core/groups/offset-runs.ts';
 import type { DelayedQuery } from '../../ports/timers.ts';
 import { destinationKey } from '../exchanges/bind-exchange.ts';
-import { idOf } from '../exchanges/exchange-item.ts';
-import { textOf } from '../shared/attribute.ts';
+import { hexOf, textOf } from '../shared/attribute.ts';
 import type { Item, ItemKey, QueryPage, Table } from '../shared/table.ts';
 import { TIMER_SHARDS, timerKey, timerPartition, timerShard } from '../shared/table-key.ts';
 import { getAllConfirmed } from '../shared/transaction-visibility.ts';
@@ -159,5 +158,5 @@ async function liveTargets(
     keys.set(`${key.k} ${key.s}`, key);
   }
   const items = await getAllConfirmed(table, [...keys.values()]);
-  return new Set(items.map(idOf));
+  return new Set(items.map((item) => hexOf(item, 'i')));
 }

@@ -12,10 +12,12 @@ import { decodeDelayedId, encodeDelayedId } from '../../format/delayed-object.ts
 import { VarintReader, varintBytes, writeVarint } from '../../wire/varint.ts';
 import {
   asBytes,
+  asHex,
   asList,
   asNumber,
   asText,
   bytesValue,
+  hexValue,
   listOf,
   listValue,
   numberOf,
@@ -105,7 +107,7 @@ export function doneUpdate(shard: number, seq: number): UpdateRequest {
 function encodeSending({ destination, indexes, recordedBefore }: Sending): Attribute {
   return listValue(
     textValue(destination.name),
-    bytesValue(Buffer.from(destination.id, 'hex')),
+    hexValue(destination.id),
     bytesValue(encodeIndexes(indexes)),
     bytesValue(encodeIndexes(recordedBefore)),
   );
@@ -117,7 +119,7 @@ function decodeSending(value: Attribute): Sending {
   return {
     destination: {
       name: asText(name, label) as StreamName,
-      id: streamId(Buffer.from(asBytes(id, label)).toString('hex')),
+      id: streamId(asHex(id, label)),
     },
     indexes: decodeIndexes(asBytes(indexes, label)),
     recordedBefore: decodeIndexes(asBytes(before, label)),

@@ -18,6 +18,8 @@ import { VarintReader, varintBytes, writeVarint } from '../../wire/varint.ts';
 import {
   bytesOf,
   bytesValue,
+  hexOf,
+  hexValue,
   numberOf,
   numberValue,
   textOf,
@@ -106,13 +108,13 @@ export function decodeTimer(item: Item): StoredTimer {
 
 export function encodeTarget({ kind, id, name }: DelayTarget): Item {
   return {
-    i: bytesValue(Buffer.from(id, 'hex')),
+    i: hexValue(id),
     [kind === 'stream' ? 'n' : 'e']: textValue(name),
   };
 }
 
 export function decodeTarget(item: Item): DelayTarget {
-  const id = Buffer.from(bytesOf(item, 'i')).toString('hex');
+  const id = hexOf(item, 'i');
   return item['n'] === undefined
     ? { kind: 'exchange', name: textOf(item, 'e') as ExchangeName, id: exchangeId(id) }
     : { kind: 'stream', name: textOf(item, 'n') as StreamName, id: streamId(id) };

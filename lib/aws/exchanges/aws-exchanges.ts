@@ -12,8 +12,8 @@ import type { AppliedPolicy } from '../../core/policies/applied-policy.ts';
 import type { ExchangeEntry, Exchanges, UnbindOutcome } from '../../ports/exchanges.ts';
 import type { ListQuery } from '../../ports/log-store.ts';
 import type { AwsContext } from '../aws-context.ts';
-import { mintUlid } from '../publish/mint-ulid.ts';
-import { numberValue, textValue } from '../shared/attribute.ts';
+import { transactionToken } from '../publish/mint-ulid.ts';
+import { hexOf, hexValue, numberValue, textValue } from '../shared/attribute.ts';
 import { listByName } from '../shared/list-by-name.ts';
 import type { Item, TransactionStep } from '../shared/table.ts';
 import {
@@ -33,8 +33,6 @@ import {
   decodeExchange,
   encodeExchange,
   encodeListed,
-  idOf,
-  idValue,
   listedName,
   type StoredExchange,
 } from './exchange-item.ts';
@@ -101,7 +99,7 @@ async function create(context: AwsContext, entry: ExchangeEntry): Promise<boolea
     return { kind: 'put', item, condition: 'attribute_not_exists(#k)' };
   });
   const all = hasDelayScope(entry.settings) ? [...steps, ...delayScopeSteps(entry)] : steps;
-  return (await context.table.transact(all, tokenOf(context))).kind === 'done';
+  return (await context.table.transact(all, transactionToken(context))).kind === 'done';
 }
 
 async function savePolicy(
@@ -121,7 +119,7 @@ async function savePolicy(
     update: 'SET #d = :settings, #y = :one',
     condition: '#i = :id AND #d = :read',
     values: {
-      ':id': idValue(exchangeId),
+      ':id': hexValue(exchangeId),
       ':one': numberValue(1),
       ':read': textValue(stored.settingsText),
       ':settings': textValue(encodeExchangeSettings(withExchangePolicy(settings, policy))),
@@ -147,7 +145,7 @@ function delayScopeRemoval({ exchangeId, settings }: ExchangeEntry): readonly Tr
       kind: 'delete',
       key: tailKey(name),
       condition: '#i = :id',
-      values: { ':id': idValue(id) },
+      values: { ':id': hexValue(id) },
     },
   ];
 }
@@ -159,7 +157,7 @@ async function remove(
   revision?: number,
 ): Promise<boolean> {
   const { name, exchangeId: id } = entry;
-  const values = { ':id': idValue(id) };
+  const values = { ':id': hexValue(id) };
   // A first policy sets y and creates a delay scope, which this deletion would leave behind.
   const scopeCheck = hasDelayScope(entry.settings) ? '' : ' AND attribute_not_exists(#y)';
   const result = await deleteWithTombstone(context, exchangeTombstoneKey(id), [
@@ -177,7 +175,7 @@ async function remove(
   ]);
   const current =
     result.kind === 'conflict' && scopeCheck && result.steps.find(({ item }) => item?.['y'])?.item;
-  if (current && idOf(current) === id)
+  if (current && hexOf(current, 'i') === id)
     return await remove(context, decodeExchange(current).entry, revision);
   return result.kind === 'done';
 }
@@ -206,8 +204,4 @@ async function listExchanges(
   const items = await getAll(context.table, names.map(exchangeKey));
   const entries = new Map(items.map(decodeExchange).map(({ entry }) => [entry.name, entry]));
   return names.flatMap((name) => entries.get(name) ?? []);
-}
-
-function tokenOf(context: AwsContext): string {
-  return Buffer.from(mintUlid(context)).toString('hex');
 }

@@ -6,11 +6,11 @@ import type { Binding, Destination } from '../../core/exchanges/binding.ts';
 import type { ExchangeId, ExchangeName } from '../../core/exchanges/exchange.ts';
 import type { BindOutcome, ExchangeEntry } from '../../ports/exchanges.ts';
 import type { AwsContext } from '../aws-context.ts';
-import { numberValue, textOf, textValue } from '../shared/attribute.ts';
+import { hexValue, numberValue, textOf, textValue } from '../shared/attribute.ts';
 import type { Item, ItemKey, TransactionStep, UpdateRequest } from '../shared/table.ts';
 import { exchangeKey, registryKey } from '../shared/table-key.ts';
 import { transactTracked } from '../shared/transaction-visibility.ts';
-import { decodeExchange, encodeBinding, idValue } from './exchange-item.ts';
+import { decodeExchange, encodeBinding } from './exchange-item.ts';
 
 export async function bindTo(
   context: AwsContext,
@@ -24,7 +24,7 @@ export async function bindTo(
       kind: 'put',
       item,
       condition: 'attribute_not_exists(#k) OR #i <> :to',
-      values: { ':to': idValue(destination.id) },
+      values: { ':to': hexValue(destination.id) },
     },
   ];
   // A transaction may touch an item once, and the anchor already checks the source.
@@ -60,7 +60,7 @@ export function nextRevision(name: ExchangeName, id: ExchangeId, addedKey = ''):
     condition: '#i = :id',
     values: {
       ':one': numberValue(1),
-      ':id': idValue(id),
+      ':id': hexValue(id),
       ':none': textValue(''),
       ':added': textValue(addedKey.length > RECENT_KEY_MAX ? '' : addedKey),
     },
@@ -91,7 +91,7 @@ function checkDestination(destination: Destination): TransactionStep {
     kind: 'check',
     key: destinationKey(destination),
     condition: '#i = :id',
-    values: { ':id': idValue(destination.id) },
+    values: { ':id': hexValue(destination.id) },
   };
 }
 

@@ -20,15 +20,8 @@ import type { StreamName } from '../../core/log/ids.ts';
 import { streamId } from '../../core/log/ids.ts';
 import type { ExchangeEntry } from '../../ports/exchanges.ts';
 import { corruptError } from '../../ports/store-error.ts';
-import {
-  bytesOf,
-  bytesValue,
-  numberOf,
-  numberValue,
-  textOf,
-  textValue,
-} from '../shared/attribute.ts';
-import type { Attribute, Item } from '../shared/table.ts';
+import { hexOf, hexValue, numberOf, numberValue, textOf, textValue } from '../shared/attribute.ts';
+import type { Item } from '../shared/table.ts';
 import { bindingKey, exchangeKey, exchangeListKey } from '../shared/table-key.ts';
 
 export interface StoredExchange {
@@ -38,20 +31,12 @@ export interface StoredExchange {
   readonly settingsText: string;
 }
 
-export function idValue(id: string): Attribute {
-  return bytesValue(Buffer.from(id, 'hex'));
-}
-
-export function idOf(item: Item): string {
-  return Buffer.from(bytesOf(item, 'i')).toString('hex');
-}
-
 export function encodeExchange({ name, exchangeId: id, settings, createdMs }: ExchangeEntry): Item {
   const { k, s } = exchangeKey(name);
   return {
     k: textValue(k),
     s: textValue(s),
-    i: idValue(id),
+    i: hexValue(id),
     r: numberValue(0),
     m: textValue(name),
     d: textValue(encodeExchangeSettings(settings)),
@@ -61,7 +46,7 @@ export function encodeExchange({ name, exchangeId: id, settings, createdMs }: Ex
 
 export function encodeListed({ name, exchangeId: id }: ExchangeEntry): Item {
   const { k, s } = exchangeListKey(name);
-  return { k: textValue(k), s: textValue(s), i: idValue(id) };
+  return { k: textValue(k), s: textValue(s), i: hexValue(id) };
 }
 
 export function listedName(item: Item): ExchangeName {
@@ -78,7 +63,7 @@ export function decodeExchange(item: Item): StoredExchange {
   const { settings } = parsed;
   const entry = {
     name,
-    exchangeId: exchangeId(idOf(item)),
+    exchangeId: exchangeId(hexOf(item, 'i')),
     settings,
     createdMs: numberOf(item, 'c'),
   };
@@ -94,7 +79,7 @@ export function encodeBinding(source: ExchangeId, binding: Binding): Item {
     n: textValue(name),
     t: textValue(destination.kind),
     m: textValue(destination.name),
-    i: idValue(destination.id),
+    i: hexValue(destination.id),
     p: textValue(propertiesKey),
     q: textValue(routingKey),
     a: textValue(args),
@@ -112,7 +97,7 @@ export function decodeBinding(item: Item): Binding {
 }
 
 function decodeDestination(item: Item): Destination {
-  const [name, id] = [textOf(item, 'm'), idOf(item)];
+  const [name, id] = [textOf(item, 'm'), hexOf(item, 'i')];
   return textOf(item, 't') === 'stream'
     ? { kind: 'stream', name: name as StreamName, id: streamId(id) }
     : { kind: 'exchange', name: name as ExchangeName, id: exchangeId(id) };

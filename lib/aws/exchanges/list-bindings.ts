@@ -3,7 +3,7 @@ import type { Binding } from '../../core/exchanges/binding.ts';
 import type { ExchangeId } from '../../core/exchanges/exchange.ts';
 import { compareBytes } from '../../format/ulid.ts';
 import type { ListQuery } from '../../ports/log-store.ts';
-import { bytesOf } from '../shared/attribute.ts';
+import { hexOf } from '../shared/attribute.ts';
 import type { ItemKey, Table } from '../shared/table.ts';
 import { bindingPartition, bindingSortKey } from '../shared/table-key.ts';
 import { queryPages } from '../shared/table-reads.ts';
@@ -44,9 +44,7 @@ async function withoutDead(
   }
   if (keys.size === 0) return [];
   const items = await table.getMany([...keys.values()]);
-  const ids = new Map(
-    items.map((item) => [keyText(item), Buffer.from(bytesOf(item, 'i')).toString('hex')]),
-  );
+  const ids = new Map(items.map((item) => [keyText(item), hexOf(item, 'i')]));
   return bindings.filter(
     ({ destination }) => ids.get(textOfKey(destinationKey(destination))) === destination.id,
   );

@@ -7,10 +7,11 @@ import type { CompiledExchange } from '../../core/exchanges/compiled-exchange.ts
 import type { ExchangeId } from '../../core/exchanges/exchange.ts';
 import type { RoutingGraph, StreamDestination } from '../../core/exchanges/route.ts';
 import type { AwsContext } from '../aws-context.ts';
+import { hexValue } from '../shared/attribute.ts';
 import { bindingKey, bindingPartition } from '../shared/table-key.ts';
 import { transactTracked } from '../shared/transaction-visibility.ts';
 import { nextRevision } from './bind-exchange.ts';
-import { decodeBinding, idValue } from './exchange-item.ts';
+import { decodeBinding } from './exchange-item.ts';
 
 /** The next publish removes the rest. */
 const BINDINGS_PER_RUN_MAX = 100;
@@ -59,7 +60,7 @@ async function pruneExchange(
         kind: 'delete',
         key: bindingKey(id, binding.name),
         condition: '#i = :gone',
-        values: { ':gone': idValue(stream.id) },
+        values: { ':gone': hexValue(stream.id) },
       },
     ]);
   }

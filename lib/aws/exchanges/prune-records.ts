@@ -3,12 +3,15 @@
  * occasionally scan from their own record's hash, which bounds the table to about two items per
  * live record.
  */
+
 import { isKept } from '../../core/exchanges/routing-record.ts';
 import type { DeduplicatingExchange } from '../../ports/exchanges.ts';
 import type { AwsContext } from '../aws-context.ts';
+import { hexValue } from '../shared/attribute.ts';
 import type { Item, ItemKey, Table } from '../shared/table.ts';
 import { RECORDS_FROM } from '../shared/table-key.ts';
-import { decodeRecord, ridValue } from './record-item.ts';
+import { scanFrom } from '../shared/table-reads.ts';
+import { decodeRecord } from './record-item.ts';
 
 /** A scan costs a request and several read units. */
 const RECORDS_PER_SCAN = 32;
@@ -30,7 +33,8 @@ export async function pruneRecords(
     Math.floor(last / RECORDS_PER_SCAN) > Math.floor((last - created.length) / RECORDS_PER_SCAN);
   if (first === undefined || !isDue) return;
   try {
-    const items = await scanFrom(table, first.key, 2 * Math.max(RECORDS_PER_SCAN, created.length));
+    const limit = 2 * Math.max(RECORDS_PER_SCAN, created.length);
+    const items = await scanFrom(table, first.key, { limit, first: RECORDS_FROM });
     const evicted = items.filter(
       (item) => !isKept(decodeRecord(item), { settings, count: last, nowMs }),
     );
@@ -48,16 +52,8 @@ async function remove(table: Table, k: string, item: Item): Promise<void> {
     {
       key: { k, s },
       condition: '#r = :rid',
-      values: { ':rid': ridValue(decodeRecord(item).rid) },
+      values: { ':rid': hexValue(decodeRecord(item).rid) },
     },
     'harmless',
   );
-}
-
-/** Wraps around at the end of the partition, so all items are equally likely to be scanned. */
-async function scanFrom(table: Table, { k, s }: ItemKey, limit: number) {
-  const { items } = await table.query({ k, from: s, limit });
-  if (items.length >= limit) return items;
-  const first = await table.query({ k, from: RECORDS_FROM, to: s, limit: limit - items.length });
-  return [...items, ...first.items];
 }

@@ -10,8 +10,8 @@ import type { RecordClaim, RoutingRecord } from '../../core/exchanges/routing-re
 import { streamId } from '../../core/log/ids.ts';
 import { valueHash } from '../publish/value-ring.ts';
 import {
-  asBytes,
-  bytesValue,
+  asHex,
+  hexValue,
   mapOf,
   mapValue,
   numberOf,
@@ -40,11 +40,11 @@ export function decodeRecord(item: Item): RoutingRecord {
   const taken = mapOf(item, 'o');
   const destinations = Object.entries(names).map(([name, id]) => ({
     name: name as StreamDestination['name'],
-    id: streamId(Buffer.from(asBytes(id, () => `destination ${name}`)).toString('hex')),
+    id: streamId(asHex(id, () => `destination ${name}`)),
   }));
   const { r } = item;
   return {
-    rid: Buffer.from(asBytes(r, () => 'the id of a record')).toString('hex'),
+    rid: asHex(r, () => 'the id of a record'),
     number: numberOf(item, 'n'),
     startedMs: numberOf(item, 'c'),
     expiresMs: numberOf(item, 'x'),
@@ -59,13 +59,11 @@ export function putRecord(
   record: RoutingRecord,
   before: RoutingRecord | undefined,
 ): PutRequest {
-  const destinations = record.destinations.map(
-    ({ name, id }) => [name, bytesValue(Buffer.from(id, 'hex'))] as const,
-  );
+  const destinations = record.destinations.map(({ name, id }) => [name, hexValue(id)] as const);
   const item = {
     k: textValue(key.k),
     s: textValue(key.s),
-    r: ridValue(record.rid),
+    r: hexValue(record.rid),
     n: numberValue(record.number),
     c: numberValue(record.startedMs),
     x: numberValue(record.expiresMs),
@@ -76,7 +74,7 @@ export function putRecord(
   return {
     item,
     condition: '#r = :before AND size(#o) = :taken',
-    values: { ':before': ridValue(before.rid), ':taken': numberValue(before.taken.size) },
+    values: { ':before': hexValue(before.rid), ':taken': numberValue(before.taken.size) },
   };
 }
 
@@ -90,7 +88,7 @@ function markDelivered(
     update: 'SET #o.#to = :hasIt',
     condition: '#r = :rid AND attribute_not_exists(#o.#to)',
     names: { '#to': stream },
-    values: { ':hasIt': DELIVERED, ':rid': ridValue(rid) },
+    values: { ':hasIt': DELIVERED, ':rid': hexValue(rid) },
   };
 }
 
@@ -108,8 +106,4 @@ export async function markDuplicatesDelivered(
   claims: readonly RecordClaim[],
 ): Promise<void> {
   await Promise.all(claims.map((claim) => table.update(markDelivered(claim, stream), 'harmless')));
-}
-
-export function ridValue(rid: string) {
-  return bytesValue(Buffer.from(rid, 'hex'));
 }

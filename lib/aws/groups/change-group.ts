@@ -7,7 +7,7 @@ import { assert } from '../../core/assert.ts';
 import { type GroupChange, ROW_CHANGES_MAX } from '../../core/groups/group-change.ts';
 import type { StreamName } from '../../core/log/ids.ts';
 import type { ChangeOutcome, GroupKey } from '../../ports/groups.ts';
-import { StoreError } from '../../ports/store-error.ts';
+import { StoreError, withPossibleEffects } from '../../ports/store-error.ts';
 import { textOf } from '../shared/attribute.ts';
 import type { TransactionStep, UpdateRequest, WriteResult } from '../shared/table.ts';
 import { hotKey } from '../shared/table-key.ts';
@@ -91,9 +91,8 @@ async function write(
   try {
     return await current(context, group);
   } catch (cause) {
-    if (!(cause instanceof StoreError)) throw cause;
     // The read had no effect, but the transaction before it did.
-    throw new StoreError(cause.message, { kind: cause.kind, sideEffects: 'possible', cause });
+    throw withPossibleEffects(cause);
   }
 }
 

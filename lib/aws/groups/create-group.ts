@@ -8,8 +8,7 @@ import { newGroupState } from '../../core/groups/group-state.ts';
 import { encodeGroup } from '../../core/groups/parse-group.ts';
 import type { CreateGroupOutcome, GroupKey, NewGroup } from '../../ports/groups.ts';
 import type { AwsContext } from '../aws-context.ts';
-import { idValue } from '../exchanges/exchange-item.ts';
-import { numberValue, textValue } from '../shared/attribute.ts';
+import { hexValue, numberValue, textValue } from '../shared/attribute.ts';
 import type { Item, TransactionStep } from '../shared/table.ts';
 import { groupKey, groupTombstoneKey, hotKey } from '../shared/table-key.ts';
 import { transactTracked } from '../shared/transaction-visibility.ts';
@@ -71,7 +70,7 @@ export async function saveGroupSettings(
       values: {
         ':settings': textValue(encodeGroup(settings)),
         ':next': next,
-        ':id': idValue(group.groupId),
+        ':id': hexValue(group.groupId),
         ':expected': numberValue(expected),
       },
     },
@@ -88,7 +87,7 @@ export async function saveGroupSettings(
 }
 
 function sameIncarnation({ groupId }: GroupKey) {
-  return { condition: '#i = :id', values: { ':id': idValue(groupId) } };
+  return { condition: '#i = :id', values: { ':id': hexValue(groupId) } };
 }
 
 function putNew(item: Item): TransactionStep {

@@ -7,10 +7,9 @@
 import { type GroupName, groupId } from '../../core/groups/group.ts';
 import type { StreamName } from '../../core/log/ids.ts';
 import type { DueLease } from '../../ports/groups.ts';
-import { idValue } from '../exchanges/exchange-item.ts';
 import { type DueContext, TIME_DIGITS, timeText } from '../maintenance/due-work.ts';
 import { mintUlid } from '../publish/mint-ulid.ts';
-import { bytesOf, bytesValue, textOf, textValue } from '../shared/attribute.ts';
+import { bytesValue, hexOf, hexValue, textOf, textValue } from '../shared/attribute.ts';
 import type { Item, ItemKey, Table } from '../shared/table.ts';
 import { LEASE_SHARDS, leasePartition, leaseShard } from '../shared/table-key.ts';
 import { streamIdOf } from '../streams/stream-loader.ts';
@@ -22,7 +21,7 @@ export async function putLease(context: DueContext, lease: ScheduledLease): Prom
   const item = {
     k: textValue(k),
     s: textValue(s),
-    i: idValue(lease.streamId),
+    i: hexValue(lease.streamId),
     t: textValue(lease.stream),
     n: textValue(lease.name),
     v: bytesValue(mintUlid(context)),
@@ -46,7 +45,7 @@ export async function findDueLeases(
 
 /** Keeps an entry that was rewritten since it was read. */
 export async function deleteLease(table: Table, lease: DueLease): Promise<void> {
-  const version = bytesValue(Buffer.from(lease.version ?? '', 'hex'));
+  const version = hexValue(lease.version ?? '');
   await table.delete(
     { key: leaseKey(lease), condition: '#v = :version', values: { ':version': version } },
     'harmless',
@@ -65,6 +64,6 @@ function decodeLease(item: Item): DueLease {
     groupId: groupId(s.slice(TIME_DIGITS)),
     name: textOf(item, 'n') as GroupName,
     dueMs: Number.parseInt(s.slice(0, TIME_DIGITS), 16),
-    version: Buffer.from(bytesOf(item, 'v')).toString('hex'),
+    version: hexOf(item, 'v'),
   };
 }

@@ -7,8 +7,7 @@ import { decodeGroup, encodeGroup } from '../../core/groups/parse-group.ts';
 import type { StreamId } from '../../core/log/ids.ts';
 import type { GroupEntry } from '../../ports/groups.ts';
 import { corruptError } from '../../ports/store-error.ts';
-import { idOf, idValue } from '../exchanges/exchange-item.ts';
-import { numberOf, numberValue, textOf, textValue } from '../shared/attribute.ts';
+import { hexOf, hexValue, numberOf, numberValue, textOf, textValue } from '../shared/attribute.ts';
 import type { Item } from '../shared/table.ts';
 import { groupKey } from '../shared/table-key.ts';
 
@@ -17,7 +16,7 @@ export function encodeGroupItem(entry: GroupEntry): Item {
   return {
     k: textValue(k),
     s: textValue(s),
-    i: idValue(entry.groupId),
+    i: hexValue(entry.groupId),
     d: textValue(encodeGroup(entry.settings)),
     r: numberValue(entry.revision),
     c: numberValue(entry.createdMs),
@@ -33,7 +32,7 @@ export function decodeGroupItem(item: Item, streamId: StreamId): GroupEntry {
   }
   return {
     name,
-    groupId: groupId(idOf(item)),
+    groupId: groupId(hexOf(item, 'i')),
     streamId,
     settings: parsed.settings,
     revision: numberOf(item, 'r'),

@@ -3,12 +3,11 @@
  * a version on which retention conditions its trim.
  */
 import type { Offset } from '../../core/log/ids.ts';
-import { numberValue } from '../shared/attribute.ts';
+import { hexValue, numberValue } from '../shared/attribute.ts';
 import type { TransactionResult, UpdateRequest } from '../shared/table.ts';
 import { tailKey } from '../shared/table-key.ts';
 import type { CachedStream } from '../streams/cached-stream.ts';
 import { streamIdOf } from '../streams/stream-loader.ts';
-import { streamIdValue } from '../streams/tail-item.ts';
 
 /** The condition fails if the stream is gone or no longer starts at `first`. */
 export function bumpGroupsVersion({ name, tail }: CachedStream, first?: Offset): UpdateRequest {
@@ -18,7 +17,7 @@ export function bumpGroupsVersion({ name, tail }: CachedStream, first?: Offset):
     condition: first === undefined ? '#i = :id' : '#i = :id AND #t = :first',
     values: {
       ':one': numberValue(1),
-      ':id': streamIdValue(tail.streamId),
+      ':id': hexValue(tail.streamId),
       ...(first !== undefined && { ':first': numberValue(first) }),
     },
   };

@@ -14,12 +14,11 @@ import { collectObjects } from '../segments/collect-objects.ts';
 import { maintainSegments } from '../segments/maintain-segments.ts';
 import { removeDropped } from '../segments/remove-dropped.ts';
 import { removePacked } from '../segments/remove-packed.ts';
-import { numberValue } from '../shared/attribute.ts';
+import { hexValue, numberValue } from '../shared/attribute.ts';
 import { tailKey } from '../shared/table-key.ts';
 import type { CachedStream } from '../streams/cached-stream.ts';
 import { GRACE_MS, horizonAt } from '../streams/horizon.ts';
 import { firstRefs } from '../streams/stream-index.ts';
-import { streamIdValue } from '../streams/tail-item.ts';
 import { sweepSuperStream } from '../super-streams/remove-super-stream.ts';
 import { auditSample } from './audit-sample.ts';
 import { type DueItem, type DueKind, deleteDue, findDue, laterMs, putDue } from './due-work.ts';
@@ -223,7 +222,7 @@ export async function endWork(
       update: 'SET #w = :ended',
       condition: '#i = :id AND #w = :work',
       values: {
-        ':id': streamIdValue(tail.streamId),
+        ':id': hexValue(tail.streamId),
         ':work': numberValue(workVersion),
         ':ended': numberValue(workVersion + 1),
       },

@@ -5,8 +5,7 @@
 import { groupId } from '../../core/groups/group.ts';
 import type { StreamId } from '../../core/log/ids.ts';
 import type { AwsContext } from '../aws-context.ts';
-import { idOf } from '../exchanges/exchange-item.ts';
-import { numberValue, textOf, textValue } from '../shared/attribute.ts';
+import { hexOf, numberValue, textOf, textValue } from '../shared/attribute.ts';
 import type { Item } from '../shared/table.ts';
 import { groupListPartition, groupTombstoneKey } from '../shared/table-key.ts';
 
@@ -20,7 +19,7 @@ export async function sweepGroups(
 ): Promise<number> {
   const k = groupListPartition(id);
   const putTombstone = async (item: Item) => {
-    const tombstone = groupTombstoneKey(groupId(idOf(item)));
+    const tombstone = groupTombstoneKey(groupId(hexOf(item, 'i')));
     const deletedMs = numberValue(clock.nowMs());
     const put = { k: textValue(tombstone.k), s: textValue(tombstone.s), d: deletedMs };
     await table.put({ item: put }, 'harmless');

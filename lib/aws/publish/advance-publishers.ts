@@ -4,10 +4,9 @@
  */
 
 import type { AwsContext } from '../aws-context.ts';
-import { bytesValue, numberValue } from '../shared/attribute.ts';
+import { bytesValue, hexValue, numberValue } from '../shared/attribute.ts';
 import type { TransactionStep, UpdateRequest } from '../shared/table.ts';
 import type { CachedStream } from '../streams/cached-stream.ts';
-import { streamIdValue } from '../streams/tail-item.ts';
 import {
   type CommitWrite,
   type Draft,
@@ -57,7 +56,7 @@ function advanceDraft(write: Omit<CommitWrite, 'ulid'>): Draft {
   const { stream, plan } = write;
   const { streamId, epoch, next } = stream.tail;
   const draft: Draft = { set: [], conditions: [], names: {}, values: {} };
-  require(draft, '#i = :id', { ':id': streamIdValue(streamId) });
+  require(draft, '#i = :id', { ':id': hexValue(streamId) });
   require(draft, '#e = :epoch', { ':epoch': numberValue(epoch) });
   if (plan.needsNext) require(draft, '#n[0] = :next', { ':next': numberValue(next) });
   requireToken(draft, plan);

@@ -8,11 +8,10 @@ import { effectiveSettings } from '../../core/log/settings.ts';
 import type { TailRef } from '../../format/tail-ref.ts';
 import { encodeTailRef } from '../../format/tail-ref.ts';
 import type { Ulid } from '../../format/ulid.ts';
-import { bytesValue, listValue, numberValue, textValue } from '../shared/attribute.ts';
+import { bytesValue, hexValue, listValue, numberValue, textValue } from '../shared/attribute.ts';
 import type { Attribute, UpdateRequest } from '../shared/table.ts';
 import { publisherHash, tailKey } from '../shared/table-key.ts';
 import type { CachedStream } from '../streams/cached-stream.ts';
-import { streamIdValue } from '../streams/tail-item.ts';
 import type { CommitPlan } from './commit-plan.ts';
 import { encodePublisherClaim, epochValue } from './publisher-entry.ts';
 import { valueUpdate } from './value-update.ts';
@@ -96,7 +95,7 @@ function appendRef(ref: TailRef, { stream: { tail }, plan, ulid }: CommitWrite):
     ],
     names: {},
     values: {
-      ':id': streamIdValue(tail.streamId),
+      ':id': hexValue(tail.streamId),
       ':epoch': numberValue(tail.epoch),
       ':ulid': bytesValue(ulid),
       ':refsMax': numberValue(REFS_MAX),

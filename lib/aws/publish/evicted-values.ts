@@ -3,12 +3,13 @@
  * from their own value's hash, a random position, over twice as many items as were added. That
  * bounds the table to about two items per cached value without an eviction list.
  */
+
 import { evictedThrough, type RecordedValue } from '../../core/log/deduplication.ts';
 import { effectiveSettings } from '../../core/log/settings.ts';
 import type { AwsContext } from '../aws-context.ts';
 import { numberValue } from '../shared/attribute.ts';
-import type { ItemKey, Table } from '../shared/table.ts';
 import { valueKey } from '../shared/table-key.ts';
+import { scanFrom } from '../shared/table-reads.ts';
 import type { CachedStream } from '../streams/cached-stream.ts';
 import { isLarge } from './load-values.ts';
 import { decodeValue } from './value-item.ts';
@@ -29,7 +30,7 @@ export async function removeEvictedValues(
   if (through === 0 || !isDue(last.number, recorded.length)) return;
   try {
     const limit = 2 * Math.max(VALUES_PER_SCAN, recorded.length);
-    const items = await scanFrom(table, valueKey(streamId, valueHash(last.value).key), limit);
+    const items = await scanFrom(table, valueKey(streamId, valueHash(last.value).key), { limit });
     const evicted = items.map(decodeValue).filter(({ number }) => number <= through);
     await Promise.all(
       evicted.map(({ key, number }) =>
@@ -48,14 +49,6 @@ export async function removeEvictedValues(
     // The commit is durable, and a later scan finds the leftovers.
     telemetry.error('removing_values_failed', { stream_id: streamId, error });
   }
-}
-
-/** Wraps around at the end of the partition, so all items are equally likely to be scanned. */
-async function scanFrom(table: Table, { k, s }: ItemKey, limit: number) {
-  const { items } = await table.query({ k, from: s, limit });
-  if (items.length >= limit) return items;
-  const first = await table.query({ k, to: s, limit: limit - items.length });
-  return [...items, ...first.items];
 }
 
 function isDue(last: number, recorded: number): boolean {

@@ -6,12 +6,12 @@ import { compareBytes, type Ulid } from '../../format/ulid.ts';
 import { StoreError } from '../../ports/store-error.ts';
 import type { AwsContext } from '../aws-context.ts';
 import { laterMs, putDue } from '../maintenance/due-work.ts';
-import { bytesValue, numberValue } from '../shared/attribute.ts';
+import { bytesValue, hexValue, numberValue } from '../shared/attribute.ts';
 import type { Item, Table, UpdateRequest, WriteResult } from '../shared/table.ts';
 import { tailKey } from '../shared/table-key.ts';
 import type { CachedStream } from '../streams/cached-stream.ts';
 import { GRACE_MS } from '../streams/horizon.ts';
-import { decodeTail, streamIdValue, type Tail } from '../streams/tail-item.ts';
+import { decodeTail, type Tail } from '../streams/tail-item.ts';
 
 const CANCELLED_MAX = 8;
 const ATTEMPTS_MAX = 8;
@@ -51,7 +51,7 @@ function cancel({ name, tail }: CachedStream, ulid: Ulid): UpdateRequest {
     condition:
       '#i = :id AND #h < :ulid AND (attribute_not_exists(#c) OR size(#c) < :max OR contains(#c, :ulid))',
     values: {
-      ':id': streamIdValue(tail.streamId),
+      ':id': hexValue(tail.streamId),
       ':ulid': bytesValue(ulid),
       ':only': { BS: [ulid] },
       ':max': numberValue(CANCELLED_MAX),
@@ -72,7 +72,7 @@ export async function advanceHorizon(
       update: `SET #h = :horizon${passed.length > 0 ? ' DELETE #c :passed' : ''}`,
       condition: '#i = :id AND #h < :horizon',
       values: {
-        ':id': streamIdValue(tail.streamId),
+        ':id': hexValue(tail.streamId),
         ':horizon': bytesValue(horizon),
         ...(passed.length > 0 && { ':passed': { BS: passed } }),
       },

@@ -23,3 +23,8 @@ export function mintUlid({ clock, random }: MintSource, horizon?: Uint8Array): U
   const beyondMs = horizon.length === ULID_BYTES ? ulidTimeMs(ulidOf(horizon)) + 1 : 0;
   return encodeUlid(Math.max(clock.nowMs(), beyondMs), random.hex128());
 }
+
+/** A new idempotency token for a transaction. */
+export function transactionToken(source: MintSource): string {
+  return Buffer.from(mintUlid(source)).toString('hex');
+}

@@ -5,11 +5,18 @@
  */
 import type { StreamId } from '../../core/log/ids.ts';
 import type { AwsContext } from '../aws-context.ts';
-import { mapOf, mapValue, numberOf, numberValue, textValue } from '../shared/attribute.ts';
+import {
+  hexValue,
+  mapOf,
+  mapValue,
+  numberOf,
+  numberValue,
+  textValue,
+} from '../shared/attribute.ts';
 import type { Item, Table, UpdateRequest } from '../shared/table.ts';
 import { sideKey, tailKey } from '../shared/table-key.ts';
 import type { CachedStream } from '../streams/cached-stream.ts';
-import { decodePublishers, streamIdValue, type Tail } from '../streams/tail-item.ts';
+import { decodePublishers, type Tail } from '../streams/tail-item.ts';
 import { mergePublishers, publishersToEvict } from './merge-publishers.ts';
 import type { PublisherEntry } from './publisher-entry.ts';
 
@@ -94,7 +101,7 @@ function leave(
     ].join(' AND '),
     names: Object.fromEntries(entries.map(([key], index) => [`#q${index}`, key])),
     values: {
-      ':id': streamIdValue(tail.streamId),
+      ':id': hexValue(tail.streamId),
       ':version': numberValue(version),
       ...Object.fromEntries(entries.map(([, { stored }], index) => [`:entry${index}`, stored])),
     },

@@ -14,7 +14,7 @@ import { type PlacedRef, placeRefs } from '../streams/placed-refs.ts';
 import type { CommitPlan } from './commit-plan.ts';
 import { commitUpdate } from './commit-update.ts';
 import type { ValueItems } from './load-values.ts';
-import { mintUlid } from './mint-ulid.ts';
+import { transactionToken } from './mint-ulid.ts';
 import type { Side } from './publisher-side.ts';
 import { findCommit } from './recover-commit.ts';
 import { hasOwnItems, valuePuts } from './value-update.ts';
@@ -68,7 +68,7 @@ async function sendTransaction(context: AwsContext, commit: PlannedCommit): Prom
       ...timerPuts(plan.timers, ulid),
     ],
     // Not the object's id: a replanned commit may reuse its object but needs a new token.
-    Buffer.from(mintUlid(context)).toString('hex'),
+    transactionToken(context),
   );
   if (result.kind === 'done') {
     const found = await findCommit(context, { stream, ulid });

@@ -5,12 +5,12 @@
  */
 import type { TailRef } from '../../format/tail-ref.ts';
 import type { AwsContext } from '../aws-context.ts';
-import { numberValue } from '../shared/attribute.ts';
+import { hexValue, numberValue } from '../shared/attribute.ts';
 import type { UpdateRequest } from '../shared/table.ts';
 import { tailKey } from '../shared/table-key.ts';
 import type { CachedStream } from '../streams/cached-stream.ts';
 import { decodeIndexItem, encodeIndexItem } from '../streams/stream-index.ts';
-import { streamIdValue, type Tail } from '../streams/tail-item.ts';
+import type { Tail } from '../streams/tail-item.ts';
 
 /** At about 22 bytes each, this many refs and eight publishers fit in one write unit. */
 export const REFS_PER_INDEX_ITEM = 16;
@@ -70,7 +70,7 @@ function removal({ name, tail }: CachedStream, spilled: readonly TailRef[]): Upd
     update: `SET #b = :end, #a = :time REMOVE ${paths.join(', ')}`,
     condition: '#i = :id AND #b = :base',
     values: {
-      ':id': streamIdValue(tail.streamId),
+      ':id': hexValue(tail.streamId),
       ':base': numberValue(tail.base),
       ':end': numberValue(end),
       ':time': numberValue(timeMs),

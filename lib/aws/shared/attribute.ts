@@ -17,6 +17,11 @@ export function bytesValue(bytes: Uint8Array): Attribute {
   return { B: bytes };
 }
 
+/** Ids are hex strings in memory and bytes in the table. */
+export function hexValue(hex: string): Attribute {
+  return { B: Buffer.from(hex, 'hex') };
+}
+
 export function listValue(...values: readonly Attribute[]): Attribute {
   return { L: values };
 }
@@ -35,6 +40,10 @@ export function numberOf(item: Item, name: string): number {
 
 export function bytesOf(item: Item, name: string): Uint8Array {
   return asBytes(item[name], () => where(item, name));
+}
+
+export function hexOf(item: Item, name: string): string {
+  return asHex(item[name], () => where(item, name));
 }
 
 export function listOf(item: Item, name: string): readonly Attribute[] {
@@ -69,6 +78,10 @@ export function asNumber(value: Attribute | undefined, label: () => string): num
 export function asBytes(value: Attribute | undefined, label: () => string): Uint8Array {
   if (value !== undefined && 'B' in value) return value.B;
   throw damaged(label());
+}
+
+export function asHex(value: Attribute | undefined, label: () => string): string {
+  return Buffer.from(asBytes(value, label)).toString('hex');
 }
 
 export function asList(value: Attribute | undefined, label: () => string): readonly Attribute[] {

@@ -46,3 +46,20 @@ export async function* queryAll(
 ): AsyncGenerator<Item> {
   for await (const items of queryPages(table, request, remaining)) yield* items;
 }
+
+/** Reads `limit` items from a key on. Wraps around to `first`, so that all items are equally likely to be scanned. */
+export async function scanFrom(
+  table: Table,
+  { k, s }: ItemKey,
+  { limit, first }: { readonly limit: number; readonly first?: string },
+): Promise<readonly Item[]> {
+  const { items } = await table.query({ k, from: s, limit });
+  if (items.length >= limit) return items;
+  const wrapped = await table.query({
+    k,
+    ...(first !== undefined && { from: first }),
+    to: s,
+    limit: limit - items.length,
+  });
+  return [...items, ...wrapped.items];
+}

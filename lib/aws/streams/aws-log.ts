@@ -2,7 +2,7 @@
 import type { CommitOutcome } from '../../core/log/commit-batch.ts';
 import type { StreamName } from '../../core/log/ids.ts';
 import type { Append, LogStore } from '../../ports/log-store.ts';
-import { StoreError } from '../../ports/store-error.ts';
+import { StoreError, withPossibleEffects } from '../../ports/store-error.ts';
 import type { AwsContext } from '../aws-context.ts';
 import { commitToStream } from '../publish/commit-stream.ts';
 import { findPublisher, listPublishers } from '../publish/publisher-list.ts';
@@ -61,8 +61,7 @@ function failureOf(failed: readonly unknown[], outcomes: readonly CommitOutcome[
   const worst = failed.find(
     (one) => !(one instanceof StoreError) || one.sideEffects === 'possible',
   );
-  if (worst !== undefined || !isStored || !(first instanceof StoreError)) return worst ?? first;
-  return new StoreError(first.message, { kind: first.kind, sideEffects: 'possible', cause: first });
+  return worst ?? (isStored ? withPossibleEffects(first) : first);
 }
 
 async function commitGroup(

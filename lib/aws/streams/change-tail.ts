@@ -4,10 +4,10 @@ import type { TailWrites, TrimOutcome } from '../../ports/log-store.ts';
 import { unavailableError } from '../../ports/store-error.ts';
 import type { AwsContext } from '../aws-context.ts';
 import { scheduleRemoval } from '../maintenance/due-work.ts';
-import { numberValue, textValue } from '../shared/attribute.ts';
+import { hexValue, numberValue, textValue } from '../shared/attribute.ts';
 import { tailKey } from '../shared/table-key.ts';
 import type { CachedStream } from './cached-stream.ts';
-import { decodeTail, streamIdValue, type Tail } from './tail-item.ts';
+import { decodeTail, type Tail } from './tail-item.ts';
 
 /** A retry follows a concurrent trim or a completed maintenance task. */
 const ATTEMPTS_MAX = 16;
@@ -26,7 +26,7 @@ export function createTailWrites(context: AwsContext): TailWrites {
           update: token === undefined ? 'REMOVE #f' : 'SET #f = :token',
           condition: '#i = :id',
           values: {
-            ':id': streamIdValue(streamId),
+            ':id': hexValue(streamId),
             ...(token !== undefined && { ':token': textValue(token) }),
           },
         },
@@ -81,7 +81,7 @@ export async function advanceFirst(
       update: `SET #t = ${isPurge ? '#n[0]' : ':before'}, #w = #w + :one`,
       condition: `#i = :id AND #t = :first AND #w = :work${respectGroups ? GROUPS_UNCHANGED : ''}`,
       values: {
-        ':id': streamIdValue(tail.streamId),
+        ':id': hexValue(tail.streamId),
         ':first': numberValue(tail.first),
         ':work': numberValue(tail.workVersion),
         ':one': numberValue(1),

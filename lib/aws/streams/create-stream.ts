@@ -8,14 +8,14 @@ import type { SuperStreamId } from '../../core/super-streams/super-stream.ts';
 import type { Ulid } from '../../format/ulid.ts';
 import type { NewStreamEntry } from '../../ports/catalog.ts';
 import type { AwsContext } from '../aws-context.ts';
-import { bytesValue, numberOf, numberValue, textValue } from '../shared/attribute.ts';
+import { bytesValue, hexValue, numberOf, numberValue, textValue } from '../shared/attribute.ts';
 import type { Item, ItemKey, TransactionResult, TransactionStep } from '../shared/table.ts';
 import { controlKey, registryKey, tailKey, tombstoneKey } from '../shared/table-key.ts';
 import { type TableContext, transactWithNewAnchor } from '../shared/transaction-visibility.ts';
 import { ownerAttribute, ownerOf } from '../super-streams/partition-owner.ts';
 import { encodeSettings } from './settings-item.ts';
 import { streamIdOf } from './stream-loader.ts';
-import { encodeNewTail, type FirstRef, streamIdValue } from './tail-item.ts';
+import { encodeNewTail, type FirstRef } from './tail-item.ts';
 
 /** A partition records its super stream and is visible only together with it (PROTOCOL R19). */
 export type NewStream = NewStreamEntry & { readonly superStreamId?: SuperStreamId };
@@ -73,7 +73,7 @@ export async function deleteStream(
   name: StreamName,
   streamId: StreamId,
 ): Promise<boolean> {
-  const sameIncarnation = { condition: '#i = :id', values: { ':id': streamIdValue(streamId) } };
+  const sameIncarnation = { condition: '#i = :id', values: { ':id': hexValue(streamId) } };
   const result = await deleteWithTombstone(context, tombstoneKey(streamId), [
     { kind: 'delete', key: tailKey(name), ...sameIncarnation },
     { kind: 'delete', key: registryKey(name), ...sameIncarnation },
@@ -97,7 +97,7 @@ function encodeRegistryEntry({ name, streamId, createdMs, superStreamId }: NewSt
   return {
     k: textValue(k),
     s: textValue(s),
-    i: streamIdValue(streamId),
+    i: hexValue(streamId),
     d: numberValue(createdMs),
     ...ownerAttribute(superStreamId),
   };

@@ -8,7 +8,7 @@ import type { StreamName } from '../../core/log/ids.ts';
 import { type StreamId, streamId } from '../../core/log/ids.ts';
 import type { SuperStreamId } from '../../core/super-streams/super-stream.ts';
 import { type StoreError, unavailableError } from '../../ports/store-error.ts';
-import { bytesOf, numberValue, textOf } from '../shared/attribute.ts';
+import { hexOf, hexValue, numberValue, textOf } from '../shared/attribute.ts';
 import { recentEntries } from '../shared/recent-entries.ts';
 import type { Item, Table, WriteResult } from '../shared/table.ts';
 import { controlKey, settingsKey, tailKey } from '../shared/table-key.ts';
@@ -17,7 +17,7 @@ import { ownerOf } from '../super-streams/partition-owner.ts';
 import type { SuperStreamCache } from '../super-streams/super-stream-cache.ts';
 import type { CachedStream } from './cached-stream.ts';
 import { decodeSettings, type StoredSettings } from './settings-item.ts';
-import { decodeTail, streamIdValue, type Tail } from './tail-item.ts';
+import { decodeTail, type Tail } from './tail-item.ts';
 
 /** About 4 KiB each, 40 MiB in total. */
 const CACHED_STREAMS_MAX = 10_000;
@@ -215,7 +215,7 @@ function isNewer(a: Tail, b: Tail): boolean {
 }
 
 export function streamIdOf(item: Item): StreamId {
-  return streamId(Buffer.from(bytesOf(item, 'i')).toString('hex'));
+  return streamId(hexOf(item, 'i'));
 }
 
 interface EpochUpdate {
@@ -239,7 +239,7 @@ export async function advanceEpoch(
       update: 'SET #e = :revision, #w = #w + :one',
       condition: '#i = :id AND #e < :revision AND #w = :work',
       values: {
-        ':id': streamIdValue(tail.streamId),
+        ':id': hexValue(tail.streamId),
         ':revision': numberValue(revision),
         ':work': numberValue(tail.workVersion),
         ':one': numberValue(1),

@@ -14,6 +14,8 @@ import {
   asNumber,
   bytesOf,
   bytesValue,
+  hexOf,
+  hexValue,
   listOf,
   listValue,
   mapOf,
@@ -57,9 +59,9 @@ export interface Tail {
 }
 
 export function decodeTail(item: Item): Tail {
-  const label = () => `the tail of stream ${streamIdText(item)}`;
+  const label = () => `the tail of stream ${hexOf(item, 'i')}`;
   return {
-    streamId: streamId(streamIdText(item)),
+    streamId: streamId(hexOf(item, 'i')),
     epoch: numberOf(item, 'e'),
     next: offset(asNumber(listOf(item, 'n')[0], label)),
     base: offset(numberOf(item, 'b')),
@@ -84,10 +86,6 @@ export function decodeTail(item: Item): Tail {
   };
 }
 
-function streamIdText(item: Item): string {
-  return Buffer.from(bytesOf(item, 'i')).toString('hex');
-}
-
 export function decodePublishers(entries: Item): ReadonlyMap<string, PublisherEntry> {
   return new Map(Object.entries(entries).map(([key, entry]) => [key, decodePublisherEntry(entry)]));
 }
@@ -97,10 +95,6 @@ function decodeSegment(segment: readonly Attribute[]): ActiveSegment | undefined
   const label = () => 'the segment of a tail';
   const [start = 0, bytesBefore = 0, firstTimeMs = 0] = segment.map((n) => asNumber(n, label));
   return start === 0 ? undefined : { first: offset(start - 1), bytesBefore, firstTimeMs };
-}
-
-export function streamIdValue(id: StreamId): Attribute {
-  return bytesValue(Buffer.from(id, 'hex'));
 }
 
 /** The commit that is stored together with a new stream. */
@@ -128,7 +122,7 @@ export function encodeNewTail(key: ItemKey, id: StreamId, first?: FirstRef): Ite
   return {
     k: textValue(key.k),
     s: textValue(key.s),
-    i: streamIdValue(id),
+    i: hexValue(id),
     e: numberValue(1),
     n: listValue(numberValue(count)),
     b: zero,

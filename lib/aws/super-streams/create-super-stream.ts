@@ -8,10 +8,10 @@ import {
   partitionsOf,
   superStreamDifference,
 } from '../../core/super-streams/super-stream.ts';
-import { StoreError, unavailableError } from '../../ports/store-error.ts';
+import { StoreError, unavailableError, withPossibleEffects } from '../../ports/store-error.ts';
 import type { SuperStreamCreation, SuperStreamEntry } from '../../ports/super-streams.ts';
 import type { AwsContext } from '../aws-context.ts';
-import { mintUlid } from '../publish/mint-ulid.ts';
+import { transactionToken } from '../publish/mint-ulid.ts';
 import type { TransactionResult } from '../shared/table.ts';
 import { listedSteps } from '../streams/create-stream.ts';
 import { ownerOf } from './partition-owner.ts';
@@ -41,8 +41,7 @@ export async function createSuperStream(
     );
   } catch (cause) {
     // The names stay reserved, and a retry resumes the creation (SPEC P7).
-    if (!(cause instanceof StoreError)) throw cause;
-    throw new StoreError(cause.message, { kind: cause.kind, sideEffects: 'possible', cause });
+    throw withPossibleEffects(cause);
   }
 }
 
@@ -59,7 +58,7 @@ async function beginCreation(
     condition: 'attribute_not_exists(#k)',
   } as const;
   for (let attempts = 0; attempts < ATTEMPTS_MAX; attempts++) {
-    const result = await table.transact([put], tokenOf(context));
+    const result = await table.transact([put], transactionToken(context));
     if (result.kind === 'done') return { entry, state: 'creating' };
     const item = result.steps[0]?.item;
     if (item === undefined) continue;
@@ -128,7 +127,7 @@ function putPartitions(
     listedSteps({ name, streamId, settings, createdMs, superStreamId }),
   );
   const held = { kind: 'check', ...inState(entry, 'creating') } as const;
-  return context.table.transact([held, ...steps], tokenOf(context));
+  return context.table.transact([held, ...steps], transactionToken(context));
 }
 
 async function makeVisible(
@@ -155,8 +154,4 @@ async function overtaken(
 function conflictError(): StoreError {
   const message = 'could not create the partitions of the super stream; retry the request';
   return new StoreError(message, { kind: 'unavailable', sideEffects: 'possible' });
-}
-
-function tokenOf(context: AwsContext): string {
-  return Buffer.from(mintUlid(context)).toString('hex');
 }

@@ -2,6 +2,7 @@
  * Deletes super streams and failed creations (PROTOCOL R19). The state changes first, to stop any
  * creation. The record goes last, to reserve the names until every partition is gone.
  */
+
 import { type StreamName, streamId } from '../../core/log/ids.ts';
 import {
   type Partition,
@@ -12,6 +13,7 @@ import {
 import type { SuperStreamEntry, SuperStreamRemoval } from '../../ports/super-streams.ts';
 import type { AwsContext } from '../aws-context.ts';
 import { type DueItem, putDue } from '../maintenance/due-work.ts';
+import { hexValue } from '../shared/attribute.ts';
 import { superStreamKey, tailKey } from '../shared/table-key.ts';
 import { getAllConfirmed } from '../shared/transaction-visibility.ts';
 import { deleteStream } from '../streams/create-stream.ts';
@@ -82,7 +84,7 @@ export async function finishRemoval(
     {
       key: superStreamKey(name),
       condition: '#i = :id',
-      values: { ':id': { B: Buffer.from(id, 'hex') } },
+      values: { ':id': hexValue(id) },
     },
     'harmless',
   );

@@ -9,15 +9,8 @@ import {
 import { type SuperStreamName, superStreamId } from '../../core/super-streams/super-stream.ts';
 import { corruptError } from '../../ports/store-error.ts';
 import type { SuperStreamEntry } from '../../ports/super-streams.ts';
-import {
-  bytesOf,
-  bytesValue,
-  numberOf,
-  numberValue,
-  textOf,
-  textValue,
-} from '../shared/attribute.ts';
-import type { Attribute, Item, UpdateRequest } from '../shared/table.ts';
+import { hexOf, hexValue, numberOf, numberValue, textOf, textValue } from '../shared/attribute.ts';
+import type { Item, UpdateRequest } from '../shared/table.ts';
 import { superStreamKey } from '../shared/table-key.ts';
 
 /** Items are limited to 400 KB. Binding keys take up to 255 KB, which JSON escapes can double. */
@@ -50,7 +43,7 @@ export function encodeSuperStream(entry: SuperStreamEntry): Item {
   return {
     k: textValue(k),
     s: textValue(s),
-    i: idValue(entry),
+    i: hexValue(entry.superStreamId),
     g: numberValue(STATES.creating),
     n: numberValue(entry.layout.partitions),
     ...encodeDeclaration(entry),
@@ -82,7 +75,7 @@ export function decodeSuperStream(item: Item): SuperStreamRecord {
     const message = `the record of super stream ${name} cannot be read`;
     throw corruptError(message);
   }
-  const id = superStreamId(Buffer.from(bytesOf(item, 'i')).toString('hex'));
+  const id = superStreamId(hexOf(item, 'i'));
   const createdMs = numberOf(item, 'c');
   return { entry: { name, superStreamId: id, ...parsed.declaration, createdMs }, state };
 }
@@ -93,7 +86,7 @@ export function inState(entry: SuperStreamEntry, state: SuperStreamState) {
   return {
     key: superStreamKey(entry.name),
     condition: '#i = :id AND #g = :state',
-    values: { ':id': idValue(entry), ':state': numberValue(STATES[state]) },
+    values: { ':id': hexValue(entry.superStreamId), ':state': numberValue(STATES[state]) },
   };
 }
 
@@ -107,8 +100,4 @@ export function stateChange(
     update: 'SET #g = :to',
     values: { ...held.values, ':to': numberValue(STATES[to]) },
   };
-}
-
-function idValue({ superStreamId: id }: SuperStreamEntry): Attribute {
-  return bytesValue(Buffer.from(id, 'hex'));
 }

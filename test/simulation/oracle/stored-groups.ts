@@ -1,8 +1,9 @@
 /** All groups that lie in the table, and what holds of each of them at every moment (SPEC S1-S16, T8, T13). */
-import { idOf } from '../../../lib/aws/exchanges/exchange-item.ts';
+
 import { decodeGroupItem } from '../../../lib/aws/groups/group-item.ts';
 import { decodeHot } from '../../../lib/aws/groups/hot-item.ts';
 import { decodeRowItem } from '../../../lib/aws/groups/row-item.ts';
+import { hexOf } from '../../../lib/aws/shared/attribute.ts';
 import type { Item } from '../../../lib/aws/shared/table.ts';
 import type { GroupName } from '../../../lib/core/groups/group.ts';
 import { groupId } from '../../../lib/core/groups/group.ts';
@@ -83,7 +84,7 @@ export class StoredGroups {
 
   #applyListed(k: string, s: string, item: Item | undefined): void {
     if (item === undefined) return;
-    const id = groupId(idOf(item));
+    const id = groupId(hexOf(item, 'i'));
     const entry = decodeGroupItem(item, streamId(k.slice(1)));
     const group = this.#groups.get(id) ?? new StoredGroup({ ...entry, name: s as GroupName });
     group.settings = entry.settings;

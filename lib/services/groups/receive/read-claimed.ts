@@ -10,7 +10,7 @@ import { planUnclaim } from '../../../core/groups/plan-claim.ts';
 import type { Offset } from '../../../core/log/ids.ts';
 import type { Gap } from '../../../core/log/position.ts';
 import type { StoredChunk } from '../../../ports/log-store.ts';
-import { StoreError, withPossibleEffects } from '../../../ports/store-error.ts';
+import { withPossibleEffects } from '../../../ports/store-error.ts';
 import type { Components } from '../../components.ts';
 import type { LoadedGroup } from '../load-group.ts';
 import { saveChange } from '../save-change.ts';
@@ -41,7 +41,8 @@ export async function readClaimed(
     return { ...(chunks.length > 0 && { delivered }), ...(gap && { gap }) };
   } catch (error) {
     const isBack = await releaseClaim(components, written, claim);
-    throw isBack || !(error instanceof StoreError) ? error : withPossibleEffects(error);
+    // If the claim could not be released, its messages stay in flight until the lease expires.
+    throw isBack ? error : withPossibleEffects(error);
   }
 }
 
