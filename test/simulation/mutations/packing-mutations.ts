@@ -175,7 +175,7 @@ export const PACKING_MUTATIONS: readonly Mutation[] = [
     patches: [
       {
         file: SOURCE,
-        find: 'isSealed && !isListed ? await packedPiece(context, tail, range.from) : undefined',
+        find: 'isListed ? undefined : await packedPiece(context, tail, from)',
         replace: 'undefined as Source | undefined',
       },
       {
