@@ -8,7 +8,7 @@ import type { StorePorts } from '../ports/store-ports.ts';
 import { createAwsConsumers } from './consumers/aws-consumers.ts';
 import { type AwsStoreOptions, createAwsContext } from './create-context.ts';
 import { createAwsTimers } from './delayed/aws-timers.ts';
-import { WakeFlags } from './delayed/wake-flags.ts';
+import { WakeFlags } from './delayed/wake-deliverer.ts';
 import { createAwsExchanges } from './exchanges/aws-exchanges.ts';
 import { createAwsGroups } from './groups/aws-groups.ts';
 import { createAwsMaintenance } from './maintenance/aws-maintenance.ts';

@@ -7,7 +7,7 @@ import type { Waker } from '../ports/waker.ts';
 import { createLocalWaker } from '../process/local-waker.ts';
 import { createAwsStore } from './aws-store.ts';
 import { createAwsContext } from './create-context.ts';
-import type { WakeFlags } from './delayed/wake-flags.ts';
+import type { WakeFlags } from './delayed/wake-deliverer.ts';
 import { createAwsAudit } from './maintenance/audit-store.ts';
 import { createPollingWaker } from './read/polling-waker.ts';
 import type { AwsSettings } from './sdk/aws-clients.ts';

@@ -1,9 +1,52 @@
-/** Removes duplicate and delayed messages from a batch before it is stored (SPEC D4, M5, L13). */
+/**
+ * Prepares an encoded batch for a commit: describes it to the core's append logic, then removes its duplicate and
+ * delayed messages (SPEC D4, M5, L13).
+ */
 
+import type { AppendCommand } from '../core/log/append.ts';
+import type { MessageValues, ValuedMessage } from '../core/log/deduplication.ts';
+import { messageValue } from '../core/log/message-value.ts';
 import { joinBytes } from '../wire/bytes.ts';
-import { logicalBytes, recordStart, skipRecord } from '../wire/record.ts';
+import { headerTexts } from '../wire/header-texts.ts';
+import {
+  decodeRecord,
+  logicalBytes,
+  recordBytes,
+  recordStart,
+  skipRecord,
+} from '../wire/record.ts';
 import { VarintReader } from '../wire/varint.ts';
 import type { ChunkContent } from './chunk.ts';
+
+export function appendCommand<
+  Append extends Omit<AppendCommand, 'count' | 'bytesFrom' | 'valuesOf'> & {
+    readonly batch: ChunkContent;
+  },
+>(append: Append) {
+  const { batch } = append;
+  return {
+    ...append,
+    count: batch.count,
+    bytesFrom: (index: number) => bytesFrom(batch, index),
+    valuesOf: (header: string) => messageValues(batch, header),
+  };
+}
+
+/** Extracts deduplication values from the headers of encoded records (SPEC M2, M4). */
+export function messageValues(
+  { count, records }: Pick<ChunkContent, 'count' | 'records'>,
+  header: string,
+): MessageValues {
+  const reader = new VarintReader(records);
+  const messages: ValuedMessage[] = [];
+  for (let index = 0; index < count; index++) {
+    const record = decodeRecord(reader);
+    const read = messageValue({ record, index, count }, header, headerTexts);
+    if (read.kind === 'reject') return { ...read, index };
+    if (read.kind === 'ok') messages.push({ ...read.own, index, bytes: recordBytes(record) });
+  }
+  return { kind: 'ok', messages };
+}
 
 /** Logical bytes of the messages from the one with this index on. */
 export function bytesFrom({ records, bytes }: ChunkContent, index: number): number {

@@ -19,12 +19,17 @@ import { readRoutes } from './read/read.routes.ts';
 import { readPlanRoute } from './read/read-plan.routes.ts';
 import { retentionRoutes } from './segments/segments.routes.ts';
 import { problemResponse } from './shared/problem.ts';
-import type { HttpOptions, Ingress, RouteRequest } from './shared/request.ts';
-import { checkRequest, requestIdFrom } from './shared/request.ts';
+import {
+  checkRequest,
+  type HttpOptions,
+  type Ingress,
+  parseTraceparent,
+  type RouteRequest,
+  requestIdFrom,
+} from './shared/request.ts';
 import { RequestTiming, timedComponents } from './shared/request-timing.ts';
 import { emptyResponse } from './shared/response.ts';
 import type { Route } from './shared/route.ts';
-import { parseTraceparent } from './shared/trace-context.ts';
 import { fencingTokenRoutes, streamRoutes } from './streams/streams.routes.ts';
 import {
   superStreamPublishRoute,

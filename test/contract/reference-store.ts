@@ -31,8 +31,7 @@ import {
   newStreamState,
   type StreamState,
 } from '../../lib/core/log/stream-state.ts';
-import { withoutSkipped } from '../../lib/format/chunk-content.ts';
-import { messageValues } from '../../lib/format/message-values.ts';
+import { messageValues, withoutSkipped } from '../../lib/format/chunk-content.ts';
 import type { Catalog, StreamEntry } from '../../lib/ports/catalog.ts';
 import type { Append, StoredChunk } from '../../lib/ports/log-store.ts';
 import { cut, takeChunks } from './reference-chunks.ts';

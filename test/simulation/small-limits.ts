@@ -36,7 +36,7 @@ export const SMALL_LIMITS: readonly Patch[] = [
     find: 'SMALL_CACHE_MAX = 128',
     replace: 'SMALL_CACHE_MAX = 3',
   },
-  limit('aws/publish/evicted-values.ts', 'VALUES_PER_SCAN', ['32', '2']),
+  limit('aws/publish/value-update.ts', 'VALUES_PER_SCAN', ['32', '2']),
   // So that of held messages those that carry a value lie in objects, and a plan leaves some to the next.
   limit('aws/delayed/delayed-bodies.ts', 'INLINE_BYTES_MAX', ['4_096', '20']),
   limit('aws/delayed/release-delayed.ts', 'BYTES_MAX', ['8 * 1024 * 1024', '80']),
@@ -61,7 +61,7 @@ export const SMALL_LIMITS: readonly Patch[] = [
   // Safety must not hang on any of these times, and runs are over in less.
   limit('aws/shared/objects.ts', 'NEW_OBJECT_MS', ['15 * 60_000', '0']),
   limit('aws/streams/horizon.ts', 'GRACE_MS', ['3_600_000', '300']),
-  limit('aws/maintenance/stream-lease.ts', 'LEASE_MS', ['60_000', '500']),
+  limit('aws/segments/pack-segments.ts', 'LEASE_MS', ['60_000', '500']),
   limit('aws/maintenance/due-work.ts', 'SOON_MS', ['5_000', '300']),
   // Caches that are never filled cost most of the time in which a service is started.
   limit('aws/streams/stream-loader.ts', 'CACHED_STREAMS_MAX', ['10_000', '100']),

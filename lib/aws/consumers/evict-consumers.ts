@@ -11,7 +11,7 @@ import { numberValue } from '../shared/attribute.ts';
 import type { Table, TransactionResult, TransactionStep } from '../shared/table.ts';
 import { CONSUMER_PREFIX, consumerKey, consumerPartition } from '../shared/table-key.ts';
 import { queryAll } from '../shared/table-reads.ts';
-import type { CachedStream } from '../streams/cached-stream.ts';
+import type { CachedStream } from '../streams/stream-loader.ts';
 import {
   type ConsumerLimit,
   countDownTo,

@@ -16,7 +16,7 @@ import { transactionToken } from '../publish/mint-ulid.ts';
 import { numberValue } from '../shared/attribute.ts';
 import type { Item, TransactionStep, WriteResult } from '../shared/table.ts';
 import { consumerKey } from '../shared/table-key.ts';
-import type { CachedStream } from '../streams/cached-stream.ts';
+import type { CachedStream } from '../streams/stream-loader.ts';
 import { countUp, countUpWithin } from './consumer-counter.ts';
 import { decodeStored, encodeConsumer } from './consumer-item.ts';
 

@@ -5,7 +5,7 @@ import { cancelDelayed } from './cancel-delayed.ts';
 import { withRecord } from './delayed-bodies.ts';
 import { countDelayed, findTimer, hasTarget, listDelayed } from './list-delayed.ts';
 import { releaseDelayed } from './release-delayed.ts';
-import type { WakeFlags } from './wake-flags.ts';
+import type { WakeFlags } from './wake-deliverer.ts';
 
 export function createAwsTimers(context: AwsContext, flags: WakeFlags): Timers {
   const { table } = context;

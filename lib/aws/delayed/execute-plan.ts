@@ -14,7 +14,7 @@ import type { DueMessage, Released } from '../../ports/timers.ts';
 import { joinBytes } from '../../wire/bytes.ts';
 import type { AwsContext } from '../aws-context.ts';
 import { commitToStream } from '../publish/commit-stream.ts';
-import { releasePublisher } from '../publish/release-publisher.ts';
+import { releasePublisher } from '../publish/publisher-entry.ts';
 import { shardKey, timerKey } from '../shared/table-key.ts';
 import { getAll } from '../shared/table-reads.ts';
 import { loadBulk, pendingTimers, pointedBulk, removeFromBulk } from './bulk-item.ts';

@@ -18,7 +18,7 @@ import { executePlan } from './execute-plan.ts';
 import { BEYOND_IDS, FIRST_ID } from './list-delayed.ts';
 import { decodeShard, newShard, type OpenPlan, planUpdate } from './shard-item.ts';
 import { byId, decodeTimer, type StoredTimer } from './timer-item.ts';
-import type { WakeFlags } from './wake-flags.ts';
+import type { WakeFlags } from './wake-deliverer.ts';
 
 /** Bounds the memory of one plan, which always takes at least one message. */
 const BYTES_MAX = 8 * 1024 * 1024;

@@ -44,7 +44,7 @@ export async function wakeForDeadlines(
 }
 
 /** Returns false if the flag was already set. */
-export async function setWakeFlag(table: Table, shard: number): Promise<boolean> {
+async function setWakeFlag(table: Table, shard: number): Promise<boolean> {
   const flagged = await table.update(
     {
       key: shardKey(shard),
@@ -59,7 +59,7 @@ export async function setWakeFlag(table: Table, shard: number): Promise<boolean>
   return (await table.put(newShard(shard, true), 'harmless')).kind === 'done';
 }
 
-export async function clearWakeFlag(table: Table, shard: number): Promise<void> {
+async function clearWakeFlag(table: Table, shard: number): Promise<void> {
   await table.update(
     {
       key: shardKey(shard),
@@ -69,4 +69,27 @@ export async function clearWakeFlag(table: Table, shard: number): Promise<void> 
     },
     'harmless',
   );
+}
+
+/** Tracks the shards whose wake flag was set at the last poll, so that the deliverer can clear them. */
+export class WakeFlags {
+  readonly #table: Table;
+  readonly #flagged = new Set<number>();
+
+  constructor(table: Table) {
+    this.#table = table;
+  }
+
+  seen(shard: number, isSet: boolean): void {
+    if (isSet) this.#flagged.add(shard);
+    else this.#flagged.delete(shard);
+  }
+
+  /** Returns true if any flag was set, in which case the caller must poll again. */
+  async clear(): Promise<boolean> {
+    const shards = [...this.#flagged];
+    for (const shard of shards) await clearWakeFlag(this.#table, shard);
+    this.#flagged.clear();
+    return shards.length > 0;
+  }
 }

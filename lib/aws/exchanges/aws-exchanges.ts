@@ -14,7 +14,6 @@ import type { ListQuery } from '../../ports/log-store.ts';
 import type { AwsContext } from '../aws-context.ts';
 import { transactionToken } from '../publish/mint-ulid.ts';
 import { hexOf, hexValue, numberValue, textValue } from '../shared/attribute.ts';
-import { listByName } from '../shared/list-by-name.ts';
 import type { Item, TransactionStep } from '../shared/table.ts';
 import {
   bindingKey,
@@ -24,7 +23,7 @@ import {
   exchangeTombstoneKey,
   tailKey,
 } from '../shared/table-key.ts';
-import { getAll } from '../shared/table-reads.ts';
+import { getAll, listByName } from '../shared/table-reads.ts';
 import { loadAnchor, transactTracked } from '../shared/transaction-visibility.ts';
 import { deleteWithTombstone, unlistedSteps } from '../streams/create-stream.ts';
 import { bindTo, nextRevision } from './bind-exchange.ts';

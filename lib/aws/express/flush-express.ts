@@ -13,10 +13,10 @@ import { numberOf, numberValue } from '../shared/attribute.ts';
 import { removeItems } from '../shared/remove-items.ts';
 import type { Table } from '../shared/table.ts';
 import { expressCursorKey, expressKey, expressPartitions } from '../shared/table-key.ts';
-import type { CachedStream } from '../streams/cached-stream.ts';
 import { horizonAt } from '../streams/horizon.ts';
 import { type Bundle, placeRefs } from '../streams/placed-refs.ts';
 import { indexRefs, refsBefore } from '../streams/stream-index.ts';
+import type { CachedStream } from '../streams/stream-loader.ts';
 import { BUNDLES_PER_BATCH, FLUSH_LAG_MS, putBundle } from './bundle.ts';
 
 /** Takes a few seconds, and other streams are waiting. */

@@ -6,8 +6,7 @@ import type { Offset } from '../../core/log/ids.ts';
 import { hexValue, numberValue } from '../shared/attribute.ts';
 import type { TransactionResult, UpdateRequest } from '../shared/table.ts';
 import { tailKey } from '../shared/table-key.ts';
-import type { CachedStream } from '../streams/cached-stream.ts';
-import { streamIdOf } from '../streams/stream-loader.ts';
+import { type CachedStream, streamIdOf } from '../streams/stream-loader.ts';
 
 /** The condition fails if the stream is gone or no longer starts at `first`. */
 export function bumpGroupsVersion({ name, tail }: CachedStream, first?: Offset): UpdateRequest {

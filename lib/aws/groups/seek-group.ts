@@ -10,7 +10,7 @@ import { mapValue, numberValue } from '../shared/attribute.ts';
 import type { TransactionStep } from '../shared/table.ts';
 import { hotKey } from '../shared/table-key.ts';
 import { transactTracked } from '../shared/transaction-visibility.ts';
-import type { CachedStream } from '../streams/cached-stream.ts';
+import type { CachedStream } from '../streams/stream-loader.ts';
 import { loadHot } from './group-cache.ts';
 import { bumpGroupsVersion, isAbsent, isStreamGone } from './group-step.ts';
 import { endSeek } from './seek-rows.ts';

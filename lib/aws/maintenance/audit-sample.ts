@@ -7,7 +7,7 @@ import { StoreError } from '../../ports/store-error.ts';
 import type { AwsContext } from '../aws-context.ts';
 import type { PlacedPiece } from '../segments/segment-item.ts';
 import { segmentHolding } from '../segments/stream-segments.ts';
-import type { CachedStream } from '../streams/cached-stream.ts';
+import type { CachedStream } from '../streams/stream-loader.ts';
 
 /** The fraction of passes that take a sample. */
 const SHARE = 1 / 4;

@@ -13,9 +13,9 @@ import { bundleName } from '../express/bundle.ts';
 import { findSource } from '../read/find-source.ts';
 import type { PlacedPiece } from '../segments/segment-item.ts';
 import { sealedFrom } from '../segments/stream-segments.ts';
-import type { CachedStream } from '../streams/cached-stream.ts';
 import type { PlacedRef } from '../streams/placed-refs.ts';
 import { firstRefs } from '../streams/stream-index.ts';
+import type { CachedStream } from '../streams/stream-loader.ts';
 import type { Tail } from '../streams/tail-item.ts';
 
 const ATTEMPTS_MAX = 3;

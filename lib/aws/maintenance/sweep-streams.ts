@@ -3,12 +3,13 @@
  * and until a sweep finds nothing, because nothing else would find a write that arrives late.
  */
 import { assert } from '../../core/assert.ts';
+import { groupId } from '../../core/groups/group.ts';
 import { LANES } from '../../core/groups/group-state.ts';
 import { type StreamId, streamId } from '../../core/log/ids.ts';
 import { streamPrefix } from '../../format/object-key.ts';
 import type { AwsContext } from '../aws-context.ts';
 import { removeExpressItems } from '../express/flush-express.ts';
-import { numberOf, numberValue, textOf, textValue } from '../shared/attribute.ts';
+import { hexOf, numberOf, numberValue, textOf, textValue } from '../shared/attribute.ts';
 import { removeItems } from '../shared/remove-items.ts';
 import type { Item, ItemKey, Table } from '../shared/table.ts';
 import {
@@ -16,7 +17,9 @@ import {
   consumerPartition,
   controlKey,
   expressCursorKey,
+  groupListPartition,
   groupPartition,
+  groupTombstoneKey,
   indexPartition,
   laneKey,
   laneMarkerKey,
@@ -31,7 +34,6 @@ import {
 } from '../shared/table-key.ts';
 import { queryAll } from '../shared/table-reads.ts';
 import { awaitTracked } from '../shared/transaction-visibility.ts';
-import { sweepGroups } from './sweep-groups.ts';
 
 /** Far longer than any request can stay in flight. */
 const TOMBSTONE_TTL_MS = 7 * 86_400_000;
@@ -196,5 +198,33 @@ async function sweepObjects(
       },
       'harmless',
     );
+  }
+}
+
+/** Bounded by the connections a process can spare. */
+const WRITE_CONCURRENCY = 16;
+
+/**
+ * Writes a tombstone for each group of a deleted stream before removing the group list (PROTOCOL R10), so that late
+ * writes to a group are swept too. Returns the number of groups.
+ */
+async function sweepGroups(
+  { table, clock }: Pick<AwsContext, 'table' | 'clock'>,
+  id: StreamId,
+): Promise<number> {
+  const k = groupListPartition(id);
+  const putTombstone = async (item: Item) => {
+    const tombstone = groupTombstoneKey(groupId(hexOf(item, 'i')));
+    const deletedMs = numberValue(clock.nowMs());
+    const put = { k: textValue(tombstone.k), s: textValue(tombstone.s), d: deletedMs };
+    await table.put({ item: put }, 'harmless');
+  };
+  let removed = 0;
+  for (;;) {
+    const { items } = await table.query({ k, limit: WRITE_CONCURRENCY });
+    if (items.length === 0) return removed;
+    await Promise.all(items.map(putTombstone));
+    await table.deleteMany(items.map((item) => ({ k, s: textOf(item, 's') })));
+    removed += items.length;
   }
 }

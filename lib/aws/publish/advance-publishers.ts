@@ -6,17 +6,17 @@
 import type { AwsContext } from '../aws-context.ts';
 import { bytesValue, hexValue, numberValue } from '../shared/attribute.ts';
 import type { TransactionStep, UpdateRequest } from '../shared/table.ts';
-import type { CachedStream } from '../streams/cached-stream.ts';
+import type { CachedStream } from '../streams/stream-loader.ts';
 import {
   type CommitWrite,
   type Draft,
   finish,
+  type PlannedCommit,
   require,
   requireToken,
   storePublishers,
 } from './commit-update.ts';
 import { maintainAfterCommit } from './maintain-tail.ts';
-import type { PlannedCommit } from './send-commit.ts';
 
 export type AdvanceResult =
   | { readonly kind: 'done' }

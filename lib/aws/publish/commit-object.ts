@@ -8,7 +8,7 @@ import { compareBytes, isSameUlid, type Ulid } from '../../format/ulid.ts';
 import type { AwsContext } from '../aws-context.ts';
 import { putDelayedObject } from '../delayed/delayed-bodies.ts';
 import { fitsExpress, putExpress } from '../express/put-express.ts';
-import type { CachedStream } from '../streams/cached-stream.ts';
+import type { CachedStream } from '../streams/stream-loader.ts';
 import type { CommitPlan } from './commit-plan.ts';
 import { mintUlid } from './mint-ulid.ts';
 

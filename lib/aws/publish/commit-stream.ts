@@ -17,23 +17,20 @@ import { scheduleSegments } from '../maintenance/due-work.ts';
 import type { RetentionPoint } from '../segments/retain-stream.ts';
 import { jittered } from '../shared/jitter.ts';
 import { publisherHash } from '../shared/table-key.ts';
-import type { CachedStream } from '../streams/cached-stream.ts';
-import { streamStateOf } from '../streams/cached-stream.ts';
+import { type CachedStream, streamStateOf } from '../streams/stream-loader.ts';
 import { advancePublishers } from './advance-publishers.ts';
 import { type PutObject, putCommitObject } from './commit-object.ts';
 import type { CommitPlan, Placement } from './commit-plan.ts';
 import { placeOutcomes, planStreamCommit } from './commit-plan.ts';
-import { REFS_MAX } from './commit-update.ts';
+import { type PlannedCommit, REFS_MAX, type Sent, sendCommit } from './commit-update.ts';
 import { createByCommit } from './create-by-commit.ts';
-import { removeEvictedValues } from './evicted-values.ts';
 import { loadValues, type ValueItems, valueCache } from './load-values.ts';
 import { maintainAfterCommit } from './maintain-tail.ts';
-import { mergePublishers } from './merge-publishers.ts';
 import { storeNewNames } from './publisher-list.ts';
-import { loadSide, NO_SIDE, type Side } from './publisher-side.ts';
+import { loadSide, mergePublishers, NO_SIDE, type Side } from './publisher-side.ts';
 import { outcomeUnknown, recoverCommit } from './recover-commit.ts';
-import { type PlannedCommit, type Sent, sendCommit } from './send-commit.ts';
 import { REFS_PER_INDEX_ITEM, spillWhile } from './spill-refs.ts';
+import { removeEvictedValues } from './value-update.ts';
 
 const ATTEMPTS_MAX = 32;
 /** Spreads the attempts over several seconds. */

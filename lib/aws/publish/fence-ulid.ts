@@ -9,8 +9,8 @@ import { laterMs, putDue } from '../maintenance/due-work.ts';
 import { bytesValue, hexValue, numberValue } from '../shared/attribute.ts';
 import type { Item, Table, UpdateRequest, WriteResult } from '../shared/table.ts';
 import { tailKey } from '../shared/table-key.ts';
-import type { CachedStream } from '../streams/cached-stream.ts';
 import { GRACE_MS } from '../streams/horizon.ts';
+import type { CachedStream } from '../streams/stream-loader.ts';
 import { decodeTail, type Tail } from '../streams/tail-item.ts';
 
 const CANCELLED_MAX = 8;

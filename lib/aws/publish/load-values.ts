@@ -9,12 +9,12 @@ import {
   type ValueCache,
 } from '../../core/log/deduplication.ts';
 import { effectiveSettings } from '../../core/log/settings.ts';
-import { messageValues } from '../../format/message-values.ts';
+import { messageValues } from '../../format/chunk-content.ts';
 import type { Append } from '../../ports/log-store.ts';
 import type { AwsContext } from '../aws-context.ts';
 import { valueKey } from '../shared/table-key.ts';
 import { getAll } from '../shared/table-reads.ts';
-import type { CachedStream } from '../streams/cached-stream.ts';
+import type { CachedStream } from '../streams/stream-loader.ts';
 import { decodeValue, type StoredValue } from './value-item.ts';
 import { findInRing, hasBlanks, valueHash } from './value-ring.ts';
 

@@ -7,7 +7,7 @@ import type { AwsContext } from '../aws-context.ts';
 import { scheduleSegments } from '../maintenance/due-work.ts';
 import { type RetentionPoint, retainStream } from '../segments/retain-stream.ts';
 import { sealSegments } from '../segments/seal-segments.ts';
-import type { CachedStream } from '../streams/cached-stream.ts';
+import type { CachedStream } from '../streams/stream-loader.ts';
 import type { Tail } from '../streams/tail-item.ts';
 import { evictPublishers, hasManyPublishers } from './publisher-side.ts';
 import { REFS_PER_INDEX_ITEM, spillWhile } from './spill-refs.ts';

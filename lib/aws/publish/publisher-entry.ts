@@ -2,7 +2,7 @@
  * A publisher's entry in the tail or side item: [offset, highest id, epoch, metadata of its latest
  * request]. See format/publisher-meta.ts.
  */
-import { offset } from '../../core/log/ids.ts';
+import { offset, type PublisherName } from '../../core/log/ids.ts';
 import type { PublisherRecord } from '../../core/log/publisher.ts';
 import { decodePublisherMeta, encodePublisherMeta } from '../../format/publisher-meta.ts';
 import {
@@ -14,6 +14,7 @@ import {
   numberValue,
 } from '../shared/attribute.ts';
 import type { Attribute } from '../shared/table.ts';
+import { publisherHash, TIMER_SHARDS } from '../shared/table-key.ts';
 
 export interface PublisherEntry {
   readonly record: PublisherRecord;
@@ -77,4 +78,21 @@ export function encodePublisherEntry(
   place: { readonly base: number },
 ): Attribute {
   return listValue(numberValue(place.base), ...encodePublisherClaim(record, place));
+}
+
+/**
+ * The internal publishers of delayed messages, one per shard. Their ids are plan numbers, so a retried plan is stored
+ * once in each stream (PROTOCOL R12). Clients cannot use these names.
+ */
+export function releasePublisher(shard: number): PublisherName {
+  return `varve.timer/${shard}` as PublisherName;
+}
+
+const RELEASE_KEYS: ReadonlySet<string> = new Set(
+  Array.from({ length: TIMER_SHARDS }, (_, shard) => publisherHash(releasePublisher(shard))),
+);
+
+/** `key` is a publisher hash. */
+export function isReleasePublisher(key: string): boolean {
+  return RELEASE_KEYS.has(key);
 }

@@ -9,11 +9,9 @@ import { textOf, textValue } from '../shared/attribute.ts';
 import type { Table } from '../shared/table.ts';
 import { publisherHash, publisherNameKey } from '../shared/table-key.ts';
 import type { Tail } from '../streams/tail-item.ts';
-import { mergePublishers } from './merge-publishers.ts';
-import type { PublisherEntry } from './publisher-entry.ts';
-import { loadSide, NO_SIDE } from './publisher-side.ts';
-import { isReleasePublisher } from './release-publisher.ts';
-import type { PlannedCommit } from './send-commit.ts';
+import type { PlannedCommit } from './commit-update.ts';
+import { isReleasePublisher, type PublisherEntry } from './publisher-entry.ts';
+import { loadSide, mergePublishers, NO_SIDE } from './publisher-side.ts';
 
 const NAMES_PER_READ_MAX = 100;
 

@@ -6,9 +6,9 @@ import { isSameUlid, type Ulid } from '../../format/ulid.ts';
 import { StoreError } from '../../ports/store-error.ts';
 import type { AwsContext } from '../aws-context.ts';
 import type { Table } from '../shared/table.ts';
-import type { CachedStream } from '../streams/cached-stream.ts';
 import { type PlacedRef, placeRefs } from '../streams/placed-refs.ts';
 import { contiguousRefs, refsBefore } from '../streams/stream-index.ts';
+import type { CachedStream } from '../streams/stream-loader.ts';
 import type { Tail } from '../streams/tail-item.ts';
 import { fenceUlid } from './fence-ulid.ts';
 

@@ -8,8 +8,8 @@ import type { AwsContext } from '../aws-context.ts';
 import { hexValue, numberValue } from '../shared/attribute.ts';
 import type { UpdateRequest } from '../shared/table.ts';
 import { tailKey } from '../shared/table-key.ts';
-import type { CachedStream } from '../streams/cached-stream.ts';
 import { decodeIndexItem, encodeIndexItem } from '../streams/stream-index.ts';
+import type { CachedStream } from '../streams/stream-loader.ts';
 import type { Tail } from '../streams/tail-item.ts';
 
 /** At about 22 bytes each, this many refs and eight publishers fit in one write unit. */

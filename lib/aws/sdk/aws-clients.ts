@@ -1,8 +1,10 @@
-/** Creates the SDK clients lazily, with retries disabled (see aws-call.ts). */
+/** Creates the SDK clients and their connection pools lazily, with retries disabled (see aws-call.ts). */
+
+import { Agent as HttpAgent } from 'node:http';
+import { Agent as HttpsAgent } from 'node:https';
 import { DynamoDBClient, type DynamoDBClientConfig } from '@aws-sdk/client-dynamodb';
 import { S3Client } from '@aws-sdk/client-s3';
 import type { Clock } from '../../ports/clock.ts';
-import { type ConnectionPool, createConnectionPool } from './connection-pool.ts';
 
 type RequestHandler = DynamoDBClient['config']['requestHandler'];
 
@@ -91,4 +93,48 @@ function wrapped<Client extends { readonly config: { requestHandler: RequestHand
     client.config.requestHandler = wrapHandler(client.config.requestHandler);
   }
   return client;
+}
+
+/** More than the concurrent requests of one process: with the SDK's default of 50, 64 would queue. */
+const SOCKETS_MAX = 256;
+/** A handshake after such a pause costs less than recovering a write with an unknown outcome. */
+const IDLE_MS_MAX = 10_000;
+const DEAD_CONNECTION = new Set<unknown>(['ECONNRESET', 'EPIPE', 'ETIMEDOUT']);
+
+export interface ConnectionPool {
+  readonly agents: { readonly httpAgent: HttpAgent; readonly httpsAgent: HttpsAgent };
+  middleware<Args, Result>(next: (args: Args) => Promise<Result>): (args: Args) => Promise<Result>;
+}
+
+/**
+ * Keep-alive connections of one SDK client. A frozen function instance runs no timers and does not see its
+ * connections close, so idle ones are discarded by wall-clock age before each request, and all of them after a reset.
+ * Otherwise every retry would pick the next dead connection.
+ */
+function createConnectionPool(clock: Pick<Clock, 'nowMs'>): ConnectionPool {
+  const options = { keepAlive: true, maxSockets: SOCKETS_MAX };
+  const agents = { httpAgent: new HttpAgent(options), httpsAgent: new HttpsAgent(options) };
+  const freedMs = new WeakMap<object, number>();
+  for (const agent of Object.values(agents)) {
+    agent.on('free', (socket: object) => freedMs.set(socket, clock.nowMs()));
+  }
+  function discardFreedBefore(timeMs: number): void {
+    for (const { freeSockets } of Object.values(agents)) {
+      for (const socket of Object.values(freeSockets).flat()) {
+        if (socket && (freedMs.get(socket) ?? 0) < timeMs) socket.destroy();
+      }
+    }
+  }
+  return {
+    agents,
+    middleware: (next) => async (args) => {
+      discardFreedBefore(clock.nowMs() - IDLE_MS_MAX);
+      try {
+        return await next(args);
+      } catch (error) {
+        if (DEAD_CONNECTION.has(Object(error).code)) discardFreedBefore(Number.POSITIVE_INFINITY);
+        throw error;
+      }
+    },
+  };
 }

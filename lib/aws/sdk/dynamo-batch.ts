@@ -11,8 +11,7 @@ import {
 import type { Counter } from '../../ports/meter.ts';
 import { StoreError } from '../../ports/store-error.ts';
 import type { Item, Table } from '../shared/table.ts';
-import { decodeItem, encodeKey } from './dynamo-attribute.ts';
-import { assertDistinct, type DynamoOptions } from './dynamo-request.ts';
+import { assertDistinct, type DynamoOptions, decodeItem, encodeKey } from './dynamo-request.ts';
 
 const GET_KEYS_MAX = 100;
 const WRITES_MAX = 25;

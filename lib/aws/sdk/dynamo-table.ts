@@ -12,9 +12,14 @@ import {
   UpdateItemCommand,
 } from '@aws-sdk/client-dynamodb';
 import type { Item, QueryRequest, ResendPolicy, Table, WriteResult } from '../shared/table.ts';
-import { decodeItem, encodeItem, encodeKey } from './dynamo-attribute.ts';
 import { createBatches } from './dynamo-batch.ts';
-import { type DynamoOptions, expressionInput } from './dynamo-request.ts';
+import {
+  type DynamoOptions,
+  decodeItem,
+  encodeItem,
+  encodeKey,
+  expressionInput,
+} from './dynamo-request.ts';
 import { createTransact, createTransactGet } from './dynamo-transaction.ts';
 
 interface Charged {

@@ -11,8 +11,15 @@ import {
 } from '@aws-sdk/client-dynamodb';
 import { assert } from '../../core/assert.ts';
 import type { Table, TransactionResult, TransactionStep } from '../shared/table.ts';
-import { decodeItem, encodeItem, encodeKey } from './dynamo-attribute.ts';
-import { assertDistinct, type DynamoOptions, expressionInput, keyOf } from './dynamo-request.ts';
+import {
+  assertDistinct,
+  type DynamoOptions,
+  decodeItem,
+  encodeItem,
+  encodeKey,
+  expressionInput,
+  keyOf,
+} from './dynamo-request.ts';
 
 /** AWS limits. */
 const STEPS_MAX = 100;

@@ -20,10 +20,10 @@ import type { Objects } from '../shared/objects.ts';
 import type { Item, Table } from '../shared/table.ts';
 import { controlKey } from '../shared/table-key.ts';
 import { loadAnchor } from '../shared/transaction-visibility.ts';
-import type { CachedStream } from '../streams/cached-stream.ts';
 import { horizonAt } from '../streams/horizon.ts';
 import { type PlacedRef, placeRefs } from '../streams/placed-refs.ts';
 import { indexRefs } from '../streams/stream-index.ts';
+import type { CachedStream } from '../streams/stream-loader.ts';
 import type { Tail } from '../streams/tail-item.ts';
 import { sealedFrom } from './stream-segments.ts';
 

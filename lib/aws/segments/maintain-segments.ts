@@ -5,8 +5,8 @@
 import type { AwsContext } from '../aws-context.ts';
 import { scheduleRemoval } from '../maintenance/due-work.ts';
 import { maintainTail } from '../publish/maintain-tail.ts';
-import type { CachedStream } from '../streams/cached-stream.ts';
 import { firstRefs } from '../streams/stream-index.ts';
+import type { CachedStream } from '../streams/stream-loader.ts';
 import { type Packing, packSegments } from './pack-segments.ts';
 import { type RetainedStream, retainStream } from './retain-stream.ts';
 import { sealedFrom } from './stream-segments.ts';

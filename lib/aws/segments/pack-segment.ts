@@ -13,9 +13,9 @@ import { mintUlid } from '../publish/mint-ulid.ts';
 import { bytesValue, listValue, numberValue } from '../shared/attribute.ts';
 import { controlKey } from '../shared/table-key.ts';
 import { transactTracked } from '../shared/transaction-visibility.ts';
-import type { CachedStream } from '../streams/cached-stream.ts';
 import type { PlacedRef } from '../streams/placed-refs.ts';
 import { refsOfRange } from '../streams/stream-index.ts';
+import type { CachedStream } from '../streams/stream-loader.ts';
 import { GrowingBytes } from './growing-bytes.ts';
 import { packedEnd, pieceValue, type SealedSegment, segmentKey } from './segment-item.ts';
 

@@ -15,7 +15,7 @@ import {
 } from '../shared/table-key.ts';
 import { queryAll } from '../shared/table-reads.ts';
 import { loadAnchor } from '../shared/transaction-visibility.ts';
-import type { CachedStream } from '../streams/cached-stream.ts';
+import type { CachedStream } from '../streams/stream-loader.ts';
 import { decodeSegment, type SealedSegment, segmentKey } from './segment-item.ts';
 
 export async function removeDropped(

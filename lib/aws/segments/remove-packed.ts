@@ -6,8 +6,8 @@
 import type { AwsContext } from '../aws-context.ts';
 import { removeItems } from '../shared/remove-items.ts';
 import { indexPartition, offsetSortKey } from '../shared/table-key.ts';
-import type { CachedStream } from '../streams/cached-stream.ts';
 import { GRACE_MS } from '../streams/horizon.ts';
+import type { CachedStream } from '../streams/stream-loader.ts';
 import { sealedSegments } from './stream-segments.ts';
 
 /** Returns the end of the last removed range, or zero. Younger segments have their own task. */

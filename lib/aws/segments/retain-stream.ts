@@ -15,8 +15,8 @@ import type { Retained } from '../../ports/log-store.ts';
 import { unavailableError } from '../../ports/store-error.ts';
 import type { AwsContext } from '../aws-context.ts';
 import { loadHolders } from '../groups/list-groups.ts';
-import type { CachedStream } from '../streams/cached-stream.ts';
 import { advanceFirst } from '../streams/change-tail.ts';
+import type { CachedStream } from '../streams/stream-loader.ts';
 import type { SealedSegment } from './segment-item.ts';
 import { sealedSegments } from './stream-segments.ts';
 

@@ -8,9 +8,9 @@ import { numberOf, numberValue } from '../shared/attribute.ts';
 import type { Table } from '../shared/table.ts';
 import { controlKey } from '../shared/table-key.ts';
 import { loadAnchor, transactTracked } from '../shared/transaction-visibility.ts';
-import type { CachedStream } from '../streams/cached-stream.ts';
 import { lastTimeMs, type PlacedRef } from '../streams/placed-refs.ts';
 import { contiguousRefs } from '../streams/stream-index.ts';
+import type { CachedStream } from '../streams/stream-loader.ts';
 import { encodeSegment, type SegmentSpan } from './segment-item.ts';
 
 /** A backlog forms only when writers crash after opening segments. */

@@ -2,6 +2,8 @@
  * Reads packed pieces: first the index, then the required blocks, with one ranged GET per run of
  * adjacent uncached blocks. Indexes and blocks are immutable and cached.
  */
+
+import { LRUCache } from 'lru-cache';
 import { offset, type StreamId } from '../../core/log/ids.ts';
 import { CorruptChunk } from '../../format/corrupt-chunk.ts';
 import { segmentObjectName } from '../../format/object-key.ts';
@@ -17,7 +19,6 @@ import type { BlockRange, StoredBlock, StoredChunk } from '../../ports/log-store
 import { corruptError } from '../../ports/store-error.ts';
 import type { Objects } from '../shared/objects.ts';
 import type { PlacedPiece } from './segment-item.ts';
-import { SharedReads } from './shared-reads.ts';
 
 /** Indexes about 10 GiB of data typically, or 600 MiB at the maximum of 24 KiB per block. */
 const INDEX_BYTES_MAX = 16 * 1024 * 1024;
@@ -204,5 +205,30 @@ function checked<Value>(decode: () => Value): Value {
   } catch (cause) {
     if (!(cause instanceof CorruptChunk)) throw cause;
     throw corruptError(cause.message, cause);
+  }
+}
+
+/** An LRU cache for immutable data. Concurrent reads share one load; failures and misses are not cached. */
+class SharedReads<Value> {
+  readonly #recent: LRUCache<string, { readonly loading: Loading<Value> }>;
+
+  constructor(maxSize: number) {
+    this.#recent = new LRUCache({ maxSize, maxEntrySize: maxSize });
+  }
+
+  cached(key: string): Loading<Value> | undefined {
+    return this.#recent.get(key)?.loading;
+  }
+
+  read(key: string, size: number, load: () => Loading<Value>): Loading<Value> {
+    const cached = this.cached(key);
+    if (cached !== undefined) return cached;
+    const entry = { loading: load() };
+    const evictIfMissing = (value?: Value) => {
+      if (value === undefined && this.#recent.peek(key) === entry) this.#recent.delete(key);
+    };
+    entry.loading.then(evictIfMissing, () => evictIfMissing());
+    this.#recent.set(key, entry, { size });
+    return entry.loading;
   }
 }

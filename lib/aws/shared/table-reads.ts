@@ -1,4 +1,7 @@
 /** Reads that take more than one DynamoDB request. */
+
+import { compareBytes } from '../../format/ulid.ts';
+import type { ListQuery } from '../../ports/log-store.ts';
 import type { Item, ItemKey, QueryRequest, Table } from './table.ts';
 
 /** The limit of BatchGetItem and TransactGetItems. */
@@ -62,4 +65,33 @@ export async function scanFrom(
     limit: limit - items.length,
   });
   return [...items, ...wrapped.items];
+}
+
+export interface NamedList<Entry> {
+  readonly k: string;
+  /** Precedes the name in each sort key. */
+  readonly keyPrefix?: string;
+  /** Decodes the items in order, and may omit hidden ones. */
+  entriesOf(items: readonly Item[]): readonly Entry[] | Promise<readonly Entry[]>;
+}
+
+/** Reads one page of a partition whose sort keys are names, in byte order and strongly consistent. */
+export async function listByName<Entry extends { readonly name: string }>(
+  table: Table,
+  { k, keyPrefix = '', entriesOf }: NamedList<Entry>,
+  { prefix, startAfter, limit }: ListQuery,
+): Promise<readonly Entry[]> {
+  const entries: Entry[] = [];
+  const isResumed = compareBytes(Buffer.from(startAfter), Buffer.from(prefix)) > 0;
+  const from = keyPrefix + (isResumed ? startAfter : prefix);
+  const range = { k, ...(from !== '' && { from }) };
+  // One extra, because the range includes `startAfter`.
+  for await (const items of queryPages(table, range, () => limit - entries.length + 1)) {
+    for (const entry of await entriesOf(items)) {
+      if (entry.name === startAfter) continue;
+      if (!entry.name.startsWith(prefix) || entries.length === limit) return entries;
+      entries.push(entry);
+    }
+  }
+  return entries;
 }

@@ -10,11 +10,10 @@ import type { AwsContext } from '../aws-context.ts';
 import { setConsumerLimit } from '../consumers/consumer-counter.ts';
 import { mintUlid } from '../publish/mint-ulid.ts';
 import { numberValue } from '../shared/attribute.ts';
-import { listByName } from '../shared/list-by-name.ts';
 import type { Item, Table } from '../shared/table.ts';
 import { REGISTRY, registryKey, settingsKey } from '../shared/table-key.ts';
+import { listByName } from '../shared/table-reads.ts';
 import { getAllConfirmed, getConfirmed } from '../shared/transaction-visibility.ts';
-import type { CachedStream } from './cached-stream.ts';
 import {
   createStream,
   decodeRegistryEntry,
@@ -22,6 +21,7 @@ import {
   type RegistryEntry,
 } from './create-stream.ts';
 import { decodeSettings, settingsValue } from './settings-item.ts';
+import type { CachedStream } from './stream-loader.ts';
 
 export function createAwsCatalog(context: AwsContext): Catalog {
   const { table } = context;

@@ -10,8 +10,8 @@ import { findTime } from '../read/find-time.ts';
 import { measureRange } from '../read/measure-range.ts';
 import { readBlocks, readChunks, scanChunks } from '../read/read-chunks.ts';
 import { retainStream } from '../segments/retain-stream.ts';
-import { streamStateOf } from './cached-stream.ts';
 import { createTailWrites } from './change-tail.ts';
+import { streamStateOf } from './stream-loader.ts';
 import { listSegments, streamUsage } from './stream-usage.ts';
 
 export function createAwsLog(context: AwsContext): LogStore {

@@ -6,7 +6,7 @@ import type { AwsContext } from '../aws-context.ts';
 import { scheduleRemoval } from '../maintenance/due-work.ts';
 import { hexValue, numberValue, textValue } from '../shared/attribute.ts';
 import { tailKey } from '../shared/table-key.ts';
-import type { CachedStream } from './cached-stream.ts';
+import type { CachedStream } from './stream-loader.ts';
 import { decodeTail, type Tail } from './tail-item.ts';
 
 /** A retry follows a concurrent trim or a completed maintenance task. */

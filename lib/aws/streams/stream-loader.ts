@@ -2,10 +2,10 @@
  * Loads streams and caches the latest tail seen in any read or write response. The cache may be
  * stale: callers must make their writes conditional or reload.
  */
-
 import { assert } from '../../core/assert.ts';
-import type { StreamName } from '../../core/log/ids.ts';
-import { type StreamId, streamId } from '../../core/log/ids.ts';
+import { type StreamId, type StreamName, streamId } from '../../core/log/ids.ts';
+import type { StreamSettings } from '../../core/log/settings.ts';
+import type { StreamState } from '../../core/log/stream-state.ts';
 import type { SuperStreamId } from '../../core/super-streams/super-stream.ts';
 import { type StoreError, unavailableError } from '../../ports/store-error.ts';
 import { hexOf, hexValue, numberValue, textOf } from '../shared/attribute.ts';
@@ -15,9 +15,31 @@ import { controlKey, settingsKey, tailKey } from '../shared/table-key.ts';
 import { getConfirmed } from '../shared/transaction-visibility.ts';
 import { ownerOf } from '../super-streams/partition-owner.ts';
 import type { SuperStreamCache } from '../super-streams/super-stream-cache.ts';
-import type { CachedStream } from './cached-stream.ts';
+import { newestTimeMs } from './placed-refs.ts';
 import { decodeSettings, type StoredSettings } from './settings-item.ts';
 import { decodeTail, type Tail } from './tail-item.ts';
+
+/** A snapshot of a stream: its tail and the settings of the tail's epoch. */
+export interface CachedStream {
+  readonly name: StreamName;
+  readonly tail: Tail;
+  readonly settings: StreamSettings;
+}
+
+export function streamStateOf({ tail, settings }: CachedStream): StreamState {
+  return {
+    streamId: tail.streamId,
+    settings,
+    revision: tail.epoch,
+    first: tail.first,
+    next: tail.next,
+    lastChunk: tail.lastChunk,
+    timeMs: newestTimeMs(tail),
+    bytes: tail.bytes,
+    ...(tail.segment && { segment: tail.segment }),
+    ...(tail.fencingToken !== undefined && { fencingToken: tail.fencingToken }),
+  };
+}
 
 /** About 4 KiB each, 40 MiB in total. */
 const CACHED_STREAMS_MAX = 10_000;

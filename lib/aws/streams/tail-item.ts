@@ -5,7 +5,7 @@
  */
 import { assert } from '../../core/assert.ts';
 import { type Offset, offset, type StreamId, streamId } from '../../core/log/ids.ts';
-import type { ActiveSegment } from '../../core/log/segment.ts';
+import type { ActiveSegment } from '../../core/log/stream-state.ts';
 import { decodeTailRef, type TailRef } from '../../format/tail-ref.ts';
 import { decodePublisherEntry, type PublisherEntry } from '../publish/publisher-entry.ts';
 import { NO_BYTES, type ValueRing } from '../publish/value-ring.ts';

@@ -1,9 +1,9 @@
 /** The SuperStreams port on DynamoDB (PROTOCOL R19). */
 import type { SuperStreams } from '../../ports/super-streams.ts';
 import type { AwsContext } from '../aws-context.ts';
-import { listByName } from '../shared/list-by-name.ts';
 import type { Item } from '../shared/table.ts';
 import { SUPER_STREAMS } from '../shared/table-key.ts';
+import { listByName } from '../shared/table-reads.ts';
 import { createSuperStream } from './create-super-stream.ts';
 import { removeSuperStream } from './remove-super-stream.ts';
 import { decodeSuperStream } from './super-stream-item.ts';

@@ -2,9 +2,9 @@
 
 import type { RoutedHeaders } from '../exchanges/headers-matcher.ts';
 import type { RawNumber } from '../filter/raw-json.ts';
-import type { RetryPolicy } from '../groups/back-off.ts';
 import { type DeliveryRow, REASONS } from '../groups/delivery-row.ts';
 import { isOverLimit } from '../groups/fail-delivery.ts';
+import type { RetryPolicy } from '../groups/group.ts';
 import type { Fields } from '../log/field-table.ts';
 import { DEATH_REASONS, type DeathReason } from './outbox.ts';
 

@@ -1,8 +1,8 @@
 /** State transitions for failed, delayed and returned deliveries (SPEC S5, S7-S9). */
 
 import { LAST_RANK } from '../queues/queue-state.ts';
-import { backOffMs, type RetryPolicy } from './back-off.ts';
 import { type DeliveryHistory, type Failure, FRESH, HISTORY_MAX, REASONS } from './delivery-row.ts';
+import { backOffMs, type RetryPolicy } from './group.ts';
 import type { Moved } from './row-moves.ts';
 
 export interface FailureContext {

@@ -2,7 +2,6 @@
  * The mutable state of a group: cursor, members and claims (SPEC S1, S4, S16). It stays small because every claim and
  * settlement writes it. See group-change.ts for transitions.
  */
-
 import { type Outbox, plannedRuns } from '../dead-letters/outbox.ts';
 import { type Offset, offset } from '../log/ids.ts';
 import type { QueueState } from '../queues/queue-state.ts';
@@ -238,4 +237,12 @@ export function nextOrder({ members, claims, active = 0 }: GroupState): number {
 
 export function isExpired({ deadlineMs }: Claim, nowMs: number): boolean {
   return nowMs >= deadlineMs;
+}
+
+/**
+ * Assigns partitions round-robin to the present members in registration order. A standalone stream is partition 0
+ * (SPEC S16). Returns the member's `order`, or undefined if no member is present.
+ */
+export function assignedMember(present: readonly Member[], partition: number): number | undefined {
+  return present.length === 0 ? undefined : present[partition % present.length]?.order;
 }

@@ -27,9 +27,14 @@ import {
   tryParse,
   withDefaults,
 } from '../log/field-table.ts';
-import { BACK_OFF_DEFAULT, MAX_ATTEMPTS_DEFAULT } from './back-off.ts';
-import type { GroupFilter, GroupSettings } from './group.ts';
-import { GROUP_MODES, ORDERINGS } from './group.ts';
+import {
+  BACK_OFF_DEFAULT,
+  GROUP_MODES,
+  type GroupFilter,
+  type GroupSettings,
+  MAX_ATTEMPTS_DEFAULT,
+  ORDERINGS,
+} from './group.ts';
 import { parseGlobs } from './routing-key-globs.ts';
 export interface ParsedGroup {
   readonly kind: 'ok';

@@ -9,6 +9,7 @@ import { countOfRows, isIsolated, runsOfRows } from './delivery-row.ts';
 import type { GroupChange, Structure } from './group-change.ts';
 import { CLAIM_CHANGES_MAX, planWhatFits } from './group-change.ts';
 import {
+  assignedMember,
   CLAIMS_MAX,
   type Claim,
   IN_FLIGHT_RUNS_MAX,
@@ -49,7 +50,6 @@ import {
   planGroupMaintenance,
 } from './plan-maintenance.ts';
 import { planRowPreparation } from './plan-parking.ts';
-import { assignedMember } from './single-active.ts';
 
 export interface Receiver extends LaneRequest {
   readonly request: string;

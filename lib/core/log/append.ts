@@ -24,9 +24,8 @@ import {
   type PublisherRecord,
   type PublisherVerdict,
 } from './publisher.ts';
-import { opensSegment } from './segment.ts';
 import { effectiveSettings } from './settings.ts';
-import type { StreamState } from './stream-state.ts';
+import { opensSegment, type StreamState } from './stream-state.ts';
 
 export interface AppendCommand {
   /** The number of messages, at least 1. */

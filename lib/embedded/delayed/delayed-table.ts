@@ -8,8 +8,15 @@ import type { DelayedMessage, DelayTarget } from '../../core/delayed/delayed-mes
 import { exchangeId } from '../../core/exchanges/exchange.ts';
 import { type StreamId, streamId } from '../../core/log/ids.ts';
 import type { DelayedQuery, DueMessage } from '../../ports/timers.ts';
-import { storedExchangeName, storedStreamName } from '../shared/stored-name.ts';
-import { blobOf, integerOf, isNull, type Row, textOf } from '../sqlite/row-values.ts';
+import {
+  blobOf,
+  integerOf,
+  isNull,
+  type Row,
+  storedExchangeName,
+  storedStreamName,
+  textOf,
+} from '../sqlite/row-values.ts';
 
 /** `target` is undefined if it was deleted. */
 export type DueRow = Omit<DueMessage, 'target'> & { readonly target: DelayTarget | undefined };

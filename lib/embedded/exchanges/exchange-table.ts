@@ -13,8 +13,15 @@ import { streamId } from '../../core/log/ids.ts';
 import type { ExchangeEntry } from '../../ports/exchanges.ts';
 import type { ListQuery } from '../../ports/log-store.ts';
 import { keepPrefix, PAGE } from '../shared/name-page.ts';
-import { storedExchangeName, storedStreamName } from '../shared/stored-name.ts';
-import { CorruptRow, integerOf, isNull, type Row, textOf } from '../sqlite/row-values.ts';
+import {
+  CorruptRow,
+  integerOf,
+  isNull,
+  type Row,
+  storedExchangeName,
+  storedStreamName,
+  textOf,
+} from '../sqlite/row-values.ts';
 
 /** `no` is the row number that other tables use as a foreign key. */
 export interface StoredExchange {

@@ -7,8 +7,7 @@ import type { DatabaseSync, StatementSync } from 'node:sqlite';
 import type { RecordClaim, RoutingRecord } from '../../core/exchanges/routing-record.ts';
 import { evictedThrough } from '../../core/log/deduplication.ts';
 import { type StreamId, streamId } from '../../core/log/ids.ts';
-import { storedStreamName } from '../shared/stored-name.ts';
-import { integerOf, type Row, textOf } from '../sqlite/row-values.ts';
+import { integerOf, type Row, storedStreamName, textOf } from '../sqlite/row-values.ts';
 
 /** Values can have any length. 128 bits make accidental collisions negligible. */
 const HASH_BYTES = 16;

@@ -20,8 +20,15 @@ import type { DueLease, GroupEntry, RowQuery, StoredGroup } from '../../ports/gr
 import type { ListQuery } from '../../ports/log-store.ts';
 import { createCache } from '../shared/cache.ts';
 import { keepPrefix, PAGE } from '../shared/name-page.ts';
-import { storedGroupName, storedStreamName } from '../shared/stored-name.ts';
-import { CorruptRow, integerOf, isNull, type Row, textOf } from '../sqlite/row-values.ts';
+import {
+  CorruptRow,
+  integerOf,
+  isNull,
+  type Row,
+  storedGroupName,
+  storedStreamName,
+  textOf,
+} from '../sqlite/row-values.ts';
 import { decodeRow, decodeState } from './group-codec.ts';
 
 /** `no` and `stream` are the row numbers that other tables use as foreign keys. */

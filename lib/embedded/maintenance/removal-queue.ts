@@ -6,7 +6,6 @@
 import type { DatabaseSync, StatementSync } from 'node:sqlite';
 import { ConsumerRows } from '../consumers/consumer-table.ts';
 import { RoutingRecordTable } from '../exchanges/routing-record-table.ts';
-import { GroupRemovals } from '../groups/group-removals.ts';
 import { RecordedValueTable } from '../publish/recorded-value-table.ts';
 import { PieceTable } from '../segments/piece-table.ts';
 import type { SegmentFiles } from '../segments/segment-files.ts';
@@ -177,5 +176,45 @@ export class RemovalQueue {
     this.#options.files?.remove(piece);
     this.#pieces.delete(piece);
     return true;
+  }
+}
+
+/** A step blocks commits, so it is limited to a few milliseconds. */
+const STEP_ROWS_MAX = 1_024;
+
+/** Deletes the groups of deleted streams and the rows of deleted groups in bounded steps. */
+class GroupRemovals {
+  readonly #one: StatementSync;
+  readonly #delete: StatementSync;
+  readonly #deleteRows: StatementSync;
+  readonly #deleteNames: StatementSync;
+  readonly #deleteLanes: StatementSync;
+
+  constructor(database: DatabaseSync) {
+    this.#one = database.prepare('SELECT no FROM consumer_group WHERE stream = ? LIMIT 1');
+    this.#delete = database.prepare('DELETE FROM consumer_group WHERE no = ?');
+    this.#deleteRows = database.prepare(
+      `DELETE FROM delivery WHERE consumer_group = :no AND (kind, first) IN
+       (SELECT kind, first FROM delivery WHERE consumer_group = :no LIMIT ${STEP_ROWS_MAX})`,
+    );
+    this.#deleteLanes = database.prepare('DELETE FROM group_lane WHERE consumer_group = ?');
+    this.#deleteNames = database.prepare('DELETE FROM member_name WHERE consumer_group = ?');
+  }
+
+  /** Deletes part of a deleted stream's groups. Returns true if more may remain. */
+  deleteSome(stream: number): boolean {
+    const row = this.#one.get(stream);
+    if (row === undefined) return false;
+    const no = integerOf(row, 'no');
+    if (!this.deleteRows(no)) this.#delete.run(no);
+    return true;
+  }
+
+  /** Returns true if more rows may remain. */
+  deleteRows(no: number): boolean {
+    if (this.#deleteRows.run({ no }).changes === STEP_ROWS_MAX) return true;
+    this.#deleteNames.run(no);
+    this.#deleteLanes.run(no);
+    return false;
   }
 }

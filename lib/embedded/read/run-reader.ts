@@ -3,7 +3,7 @@ import type { DatabaseSync, StatementSync } from 'node:sqlite';
 import type { StreamId } from '../../core/log/ids.ts';
 import type { ChunkPage } from '../../ports/chunk-page.ts';
 import { blobOf, integerOf, type Row } from '../sqlite/row-values.ts';
-import { type PlacedRef, placedRefs, readChunk } from '../streams/stored-run.ts';
+import { type PlacedRef, placedRefs, readChunk } from '../streams/run-table.ts';
 import { ChunkCache } from './chunk-cache.ts';
 
 /** A run's metadata, without its chunks. */

@@ -4,8 +4,7 @@
  */
 import type { DatabaseSync, StatementSync } from 'node:sqlite';
 import { type StreamId, type StreamName, streamId } from '../../core/log/ids.ts';
-import { storedStreamName } from '../shared/stored-name.ts';
-import { integerOf, type Row, textOf } from '../sqlite/row-values.ts';
+import { integerOf, type Row, storedStreamName, textOf } from '../sqlite/row-values.ts';
 
 /** An exclusive cursor into the due work. */
 export interface DueCursor {

@@ -8,7 +8,7 @@ import { CorruptChunk } from '../../format/corrupt-chunk.ts';
 import type { SegmentChunk } from '../../format/segments/segment-block.ts';
 import { SegmentBuilder } from '../../format/segments/segment-builder.ts';
 import { blobOf, integerOf, isNull } from '../sqlite/row-values.ts';
-import { type PlacedRef, placedRefs, readChunk } from '../streams/stored-run.ts';
+import { type PlacedRef, placedRefs, readChunk } from '../streams/run-table.ts';
 import type { PieceRange, StoredPiece } from './piece-table.ts';
 import type { SegmentFiles } from './segment-files.ts';
 

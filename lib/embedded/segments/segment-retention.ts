@@ -2,14 +2,13 @@
  * Applies core's retention plan in the caller's transaction, enqueues the removals and schedules the next check (SPEC
  * T1-T7).
  */
-import type { DatabaseSync } from 'node:sqlite';
+import type { DatabaseSync, StatementSync } from 'node:sqlite';
 import { offset } from '../../core/log/ids.ts';
 import { groupRecheckMs, planRetention, type RetentionPlan } from '../../core/log/retention.ts';
 import { effectiveSettings } from '../../core/log/settings.ts';
 import { applyTrim, type StreamState } from '../../core/log/stream-state.ts';
 import { GroupHolders } from '../groups/group-table.ts';
 import type { RemovalQueue } from '../maintenance/removal-queue.ts';
-import { RetentionTable } from './retention-table.ts';
 import { SegmentTable } from './segment-table.ts';
 
 /** The stream's next offset, its logical bytes and the time at which retention is evaluated. */
@@ -57,4 +56,31 @@ function expiryOf({ kept }: RetentionPlan, recheckAtMs: number): number | undefi
   return verdict?.kind === 'keep' && verdict.why === 'within-limits'
     ? verdict.expiresMs
     : undefined;
+}
+
+/**
+ * Schedules each stream's next retention check, so that maintenance never scans all streams. A check may be scheduled
+ * too early, but never too late.
+ */
+export class RetentionTable {
+  readonly #put: StatementSync;
+  readonly #add: StatementSync;
+  readonly #delete: StatementSync;
+
+  constructor(database: DatabaseSync) {
+    this.#put = database.prepare('INSERT OR REPLACE INTO retention VALUES (?, ?)');
+    this.#add = database.prepare('INSERT OR IGNORE INTO retention VALUES (?, ?)');
+    this.#delete = database.prepare('DELETE FROM retention WHERE stream = ?');
+  }
+
+  /** Pass undefined to cancel the check. */
+  set(no: number, dueMs: number | undefined): void {
+    if (dueMs === undefined) this.#delete.run(no);
+    else this.#put.run(no, dueMs);
+  }
+
+  /** Keeps an existing row, which is never later. */
+  add(no: number, dueMs: number): void {
+    this.#add.run(no, dueMs);
+  }
 }

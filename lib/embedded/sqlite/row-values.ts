@@ -1,5 +1,13 @@
-/** Reads typed column values. The tables are STRICT, so a wrong type indicates corruption. */
+/**
+ * Reads typed column values and names. The tables are STRICT, so a wrong type or an invalid name indicates
+ * corruption.
+ */
 import type { SQLOutputValue } from 'node:sqlite';
+import { isDelayScope } from '../../core/delayed/delayed-message.ts';
+import { type ExchangeName, parseExchangeName } from '../../core/exchanges/exchange.ts';
+import { type GroupName, parseGroupName } from '../../core/groups/group.ts';
+import { PRESENCE_STREAM, parseQueueName, type StreamName } from '../../core/log/ids.ts';
+import { QUEUE_GROUP } from '../../core/queues/queue.ts';
 
 export type Row = Readonly<Record<string, SQLOutputValue>>;
 
@@ -27,4 +35,25 @@ export function blobOf(row: Row, column: string): Uint8Array {
 
 export function isNull(row: Row, column: string): boolean {
   return row[column] === null;
+}
+
+export function storedStreamName(text: string): StreamName {
+  if (isDelayScope(text)) return text;
+  if (text === PRESENCE_STREAM) return PRESENCE_STREAM;
+  const parsed = parseQueueName(text);
+  if (parsed.kind === 'reject') throw new CorruptRow(`stream name: ${parsed.reason}`);
+  return parsed.name;
+}
+
+export function storedGroupName(text: string): GroupName {
+  if (text === QUEUE_GROUP) return QUEUE_GROUP;
+  const parsed = parseGroupName(text);
+  if (parsed.kind === 'reject') throw new CorruptRow(`group name: ${parsed.reason}`);
+  return parsed.name;
+}
+
+export function storedExchangeName(text: string): ExchangeName {
+  const parsed = parseExchangeName(text);
+  if (parsed.kind === 'reject') throw new CorruptRow(`exchange name: ${parsed.reason}`);
+  return parsed.name;
 }

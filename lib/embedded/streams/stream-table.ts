@@ -8,8 +8,14 @@ import type { StreamState } from '../../core/log/stream-state.ts';
 import type { StreamEntry } from '../../ports/catalog.ts';
 import type { ListQuery } from '../../ports/log-store.ts';
 import { keepPrefix, PAGE } from '../shared/name-page.ts';
-import { storedStreamName } from '../shared/stored-name.ts';
-import { CorruptRow, integerOf, isNull, type Row, textOf } from '../sqlite/row-values.ts';
+import {
+  CorruptRow,
+  integerOf,
+  isNull,
+  type Row,
+  storedStreamName,
+  textOf,
+} from '../sqlite/row-values.ts';
 
 /** `no` is the row number that other tables use as a foreign key. */
 export interface StoredStream {

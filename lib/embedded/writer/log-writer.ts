@@ -15,7 +15,7 @@ import { savePolicies } from '../policies/policy-table.ts';
 import { CommitWriter } from '../publish/commit-writer.ts';
 import { PackedSegments } from '../segments/packed-segment.ts';
 import { SegmentRetention } from '../segments/segment-retention.ts';
-import { releaseFreePages } from '../sqlite/free-pages.ts';
+import { releaseFreePages } from '../sqlite/disk-space.ts';
 import { transact } from '../sqlite/transaction.ts';
 import { StreamWriter } from '../streams/stream-writer.ts';
 import { SuperStreamWriter } from '../super-streams/super-stream-writer.ts';

@@ -15,8 +15,8 @@ import type { QueueEntry } from '../../services/queues/queue-catalog.ts';
 import { touchQueue } from '../../services/queues/sweep-queue.ts';
 import { purgeQueue } from '../../services/queues/take-waiting.ts';
 import { queueNotFound } from '../../services/shared/log-error.ts';
+import { deleteStream } from '../../services/streams/change-stream.ts';
 import { declareStream } from '../../services/streams/declare-stream.ts';
-import { deleteStream } from '../../services/streams/delete-stream.ts';
 import { loadStream } from '../../services/streams/load-stream.ts';
 import {
   argumentsOf,

@@ -1,10 +1,12 @@
-/** Strict JSON input: valid UTF-8 and no rounded integers (SPEC Words, P10). */
+/** Strict JSON input: converted to valid UTF-8, with no rounded integers (SPEC Words, P10). */
 import { isUtf8 } from 'node:buffer';
 import { exactNumber } from '../../core/exact-number.ts';
 import { quote } from '../../core/quote.ts';
 import { invalid, LogError } from '../../services/shared/log-error.ts';
+import { jsonToUtf8, startsWith } from '../../wire/charset.ts';
 import { jsonValueEnd, skipSpace } from '../../wire/json-grammar.ts';
 import type { JsonPiece } from '../../wire/json-text.ts';
+import { tooLarge } from './read-body.ts';
 
 const SPACE = 0x20;
 const QUOTE = 0x22;
@@ -159,4 +161,27 @@ export function attributeValue(source: Buffer, { start, end }: JsonPiece): unkno
 /** A view, not a copy. */
 export function bufferOf(bytes: Uint8Array): Buffer {
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
+}
+
+const COMPRESSION_MAGIC = [
+  ['gzip', [0x1f, 0x8b]],
+  ['zstd', [0x28, 0xb5, 0x2f, 0xfd]],
+  ['deflate', [0x78, 0x01]],
+  ['deflate', [0x78, 0x9c]],
+  ['deflate', [0x78, 0xda]],
+] as const;
+
+/** Converts a JSON request body to UTF-8 (SPEC IN12). `limit` applies to the converted size. */
+export function decodeJsonBody(body: Uint8Array, contentType: string, limit: number): Uint8Array {
+  const [compression] = COMPRESSION_MAGIC.find(([, magic]) => startsWith(body, magic)) ?? [];
+  if (compression !== undefined) {
+    throw invalid(
+      'Content-Encoding',
+      `the body is compressed; send Content-Encoding: ${compression}`,
+    );
+  }
+  // Invalid text is returned unchanged, so that the parser can name its line.
+  const decoded = jsonToUtf8(body, contentType, isUtf8) ?? body;
+  if (decoded.length > limit) throw tooLarge(limit, decoded.length);
+  return decoded;
 }

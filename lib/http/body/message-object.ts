@@ -20,7 +20,7 @@ import {
   pieceOf,
   shallowValue,
 } from './json-body.ts';
-import { messageDelay } from './message-delay.ts';
+import { messageDelay } from './publish-builder.ts';
 
 const BODY_FIELDS = ['json', 'text', 'base64'] as const;
 const OTHER_FIELDS = new Set([

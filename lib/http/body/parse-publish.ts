@@ -6,13 +6,13 @@ import { REQUEST_BYTES_MAX } from '../../wire/request-limits.ts';
 import type { Warnings } from '../shared/warnings.ts';
 import { parseBinaryBatch } from './binary-batch.ts';
 import { hasEventHeaders, parseBinaryEvent } from './binary-event.ts';
+import { decodeJsonBody } from './json-body.ts';
 import { isEnvelope, parseJsonPublish } from './json-envelope.ts';
 import { parseJsonEvent, parseJsonEvents } from './json-event.ts';
 import { parseMessageLines, parseNdjson } from './line-messages.ts';
 import { PublishBuilder, type PublishContext } from './publish-builder.ts';
 import type { ParsedPublish } from './publish-options.ts';
 import { essence } from './read-body.ts';
-import { decodeJsonBody } from './text-encoding.ts';
 
 const JSON_PARSERS = new Map<string, (body: Uint8Array, builder: PublishBuilder) => ParsedPublish>([
   ['application/json', parseJsonPublish],

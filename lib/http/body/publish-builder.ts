@@ -3,7 +3,7 @@
  * about headers that cannot work (SPEC IN1-IN5, IN11). A message's own value always wins.
  */
 import { isUtf8 } from 'node:buffer';
-import { DELAY_HEADER } from '../../core/delayed/delay.ts';
+import { DELAY_HEADER, parseDelayMs, parseDeliverAt } from '../../core/delayed/delay.ts';
 import { unusableCoordinates } from '../../core/filter/filter-headers.ts';
 import { TTL_HEADER } from '../../core/log/deduplication.ts';
 import { markedField, markedText } from '../../core/log/http-headers.ts';
@@ -19,7 +19,6 @@ import { compactJson } from '../../wire/json-text.ts';
 import { REQUEST_BYTES_MAX } from '../../wire/request-limits.ts';
 import { Warnings } from '../shared/warnings.ts';
 import { bufferOf, type JsonObject } from './json-body.ts';
-import { messageDelay } from './message-delay.ts';
 import type { PublishQuery } from './publish-options.ts';
 
 const PREFIX = 'varve-header-';
@@ -207,4 +206,27 @@ function checkHeaders(headers: JsonObject, fieldPath: string, warnings: Warnings
       DEDUPLICATION,
       'is empty, so the message is not deduplicated; send a unique value',
     );
+}
+
+export interface DelayFields {
+  readonly delay_ms?: unknown;
+  readonly deliver_at?: unknown;
+}
+
+/** Parses a message's `delay_ms` or `deliver_at` (SPEC L2). */
+export function messageDelay(
+  { delay_ms: delayMs, deliver_at: deliverAt }: DelayFields,
+  field: (name: string) => string,
+): Pick<MessageInput, 'delay'> {
+  if (delayMs === undefined && deliverAt === undefined) return {};
+  const name = delayMs === undefined ? 'deliver_at' : 'delay_ms';
+  if (delayMs !== undefined && deliverAt !== undefined) {
+    throw invalid(
+      field(name),
+      `${field('delay_ms')} and ${field('deliver_at')} are mutually exclusive`,
+    );
+  }
+  const parsed = delayMs === undefined ? parseDeliverAt(deliverAt) : parseDelayMs(delayMs);
+  if (parsed.kind === 'ok') return { delay: { requested: parsed.delay, field: field(name) } };
+  throw invalid(field(name), `${field(name)}: ${parsed.reason}`);
 }

@@ -6,9 +6,14 @@ import { CONTROL_BODY_BYTES_MAX } from '../../core/log/limits.ts';
 import { isJsonType } from '../../core/log/message.ts';
 import { invalid, LogError } from '../../services/shared/log-error.ts';
 import { scanFields } from '../../wire/json-text.ts';
-import { asObject, type JsonObject, parseExactJson, utf8Text } from '../body/json-body.ts';
+import {
+  asObject,
+  decodeJsonBody,
+  type JsonObject,
+  parseExactJson,
+  utf8Text,
+} from '../body/json-body.ts';
 import { essence, readBody } from '../body/read-body.ts';
-import { decodeJsonBody } from '../body/text-encoding.ts';
 import type { RequestBody, Schema } from '../openapi/operation.ts';
 import { lazy } from '../schemas/lazy.ts';
 import { validate } from './query.ts';

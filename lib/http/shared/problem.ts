@@ -4,10 +4,9 @@ import { StoreError, type StoreErrorKind } from '../../ports/store-error.ts';
 import { LogError } from '../../services/shared/log-error.ts';
 import { ERROR_CODES, type ErrorCode, type SideEffects } from '../../wire/error-codes.ts';
 import { NO_ROUTE } from '../system/http-metrics.ts';
-import type { HttpOptions, RouteRequest } from './request.ts';
+import type { HttpOptions, RouteRequest, TraceContext } from './request.ts';
 import type { ResponseContext, ResponseHeaders } from './response.ts';
 import { responseHeaders } from './response.ts';
-import type { TraceContext } from './trace-context.ts';
 
 export interface Problem {
   readonly status: number;

@@ -1,5 +1,4 @@
 /** The request context that handlers receive, and the checks that apply to every path. */
-
 import type { Principal } from '../../core/access/permission.ts';
 import type { AuditLog, Telemetry } from '../../ports/telemetry.ts';
 import type { RateLimiter } from '../../services/access/rate-limiter.ts';
@@ -11,9 +10,9 @@ import type { BodyBudget } from './body-budget.ts';
 import type { CrossOrigin } from './cross-origin.ts';
 import type { RequestTiming } from './request-timing.ts';
 import type { ResponseContext } from './response.ts';
-import type { TraceContext } from './trace-context.ts';
 import type { AllTurns } from './turns.ts';
 import type { UnsentResponses } from './unsent-responses.ts';
+
 /** The limits of a gateway in front of the service, such as a Function URL. */
 export interface Ingress {
   /** The gateway authenticated the caller, so any host and origin is allowed (SPEC A6). */
@@ -140,4 +139,23 @@ function foreign(header: string, value: string, remedy: string): LogError {
     `${header} ${JSON.stringify(value.slice(0, 255))} is not allowed: without authentication only local requests are served; ${remedy}`,
     { code: 'foreign_origin' },
   );
+}
+
+export interface TraceContext {
+  readonly traceId: string;
+  readonly traceparent: string;
+}
+
+/** Later versions may append fields. */
+const TRACEPARENT = /^([0-9a-f]{2})-([0-9a-f]{32})-([0-9a-f]{16})-[0-9a-f]{2}(-[!-~]*)?$/;
+const TRACEPARENT_CHARS_MAX = 255;
+
+/** Parses `traceparent` (W3C Trace Context). The service never starts a trace. An invalid header is ignored. */
+export function parseTraceparent(header: string | null): TraceContext | undefined {
+  if (header === null || header.length > TRACEPARENT_CHARS_MAX) return undefined;
+  const [traceparent, version, traceId, spanId, rest] = TRACEPARENT.exec(header) ?? [];
+  if (traceparent === undefined || traceId === undefined || spanId === undefined) return undefined;
+  if (version === 'ff' || (version === '00' && rest !== undefined)) return undefined;
+  const isNamed = /[^0]/.test(traceId) && /[^0]/.test(spanId);
+  return isNamed ? { traceId, traceparent } : undefined;
 }

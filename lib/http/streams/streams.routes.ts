@@ -5,12 +5,15 @@ import { FENCING_TOKEN_BYTES_MAX } from '../../core/log/limits.ts';
 import { parseSettings } from '../../core/log/settings.ts';
 import { listReadable } from '../../services/access/readable-lists.ts';
 import { streamNotFound } from '../../services/shared/log-error.ts';
-import { changeStream } from '../../services/streams/change-stream.ts';
+import {
+  changeStream,
+  deleteStream,
+  setFencingToken,
+  showFencingToken,
+} from '../../services/streams/change-stream.ts';
 import { declareStream } from '../../services/streams/declare-stream.ts';
-import { deleteStream } from '../../services/streams/delete-stream.ts';
 import type { StreamDescription } from '../../services/streams/describe-stream.ts';
 import { describeStream, listStreams } from '../../services/streams/describe-stream.ts';
-import { setFencingToken, showFencingToken } from '../../services/streams/set-fencing-token.ts';
 import { SETTING_ERRORS, STORE_ERRORS, STREAM_ERRORS } from '../openapi/operation.ts';
 import type { Json } from '../schemas/lazy.ts';
 import { boundedText } from '../schemas/log-values.ts';

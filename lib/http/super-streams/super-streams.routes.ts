@@ -6,6 +6,7 @@ import { parseSuperStream } from '../../core/super-streams/parse-super-stream.ts
 import type { SuperStreamEntry } from '../../ports/super-streams.ts';
 import { authorizePartitions } from '../../services/access/authorize.ts';
 import { listReadable } from '../../services/access/readable-lists.ts';
+import { showSuperStreamPublisher } from '../../services/publish/show-publishers.ts';
 import { superStreamNotFound } from '../../services/shared/log-error.ts';
 import { describeSettings } from '../../services/streams/describe-stream.ts';
 import type {
@@ -14,7 +15,6 @@ import type {
 } from '../../services/super-streams/publish-to-super-stream.ts';
 import { publishToSuperStream } from '../../services/super-streams/publish-to-super-stream.ts';
 import { routeToPartition } from '../../services/super-streams/route-to-partition.ts';
-import { showSuperStreamPublisher } from '../../services/super-streams/show-super-stream-publisher.ts';
 import type { SuperStreamDescription } from '../../services/super-streams/super-streams.ts';
 import {
   declareSuperStream,

@@ -2,8 +2,7 @@
 
 import * as z from 'zod';
 import { GRANTS, grantsOf } from '../../core/access/permission.ts';
-import { showOverview } from '../../services/shared/show-overview.ts';
-import { listStreams } from '../../services/streams/describe-stream.ts';
+import { listStreams, showOverview } from '../../services/streams/describe-stream.ts';
 import { authenticate } from '../access/guard.ts';
 import { STORE_ERRORS } from '../openapi/operation.ts';
 import { lazy } from '../schemas/lazy.ts';

@@ -1,17 +1,19 @@
-/** Updates the specified stream settings and applies retention before returning (SPEC T5). */
+/** Changes an existing stream: its settings, its fencing token, or deletion. */
 import type { StreamName } from '../../core/log/ids.ts';
 import { applyChange, type SettingName, type StreamSettings } from '../../core/log/settings.ts';
+import type { StreamEntry } from '../../ports/catalog.ts';
 import type { Components } from '../components.ts';
-import { afterWrite, streamNotFound, wrongKind } from '../shared/log-error.ts';
+import { afterWrite, LogError, streamNotFound, wrongKind } from '../shared/log-error.ts';
 import { retryOnConflict } from '../shared/retry-on-conflict.ts';
-import { rejectPartition } from '../super-streams/reject-partition.ts';
 import { describeStream, type StreamDescription } from './describe-stream.ts';
+import { loadStream } from './load-stream.ts';
 
 export interface SettingsChange {
   readonly settings: StreamSettings;
   readonly reset: readonly SettingName[];
 }
 
+/** Updates the specified settings and applies retention before returning (SPEC T5). */
 export async function changeStream(
   components: Components,
   name: StreamName,
@@ -35,4 +37,47 @@ export async function changeStream(
     if (retained !== undefined && retained.dropped > 0) waker.wake(entry.streamId);
     return await describeStream(components, name).catch(afterWrite);
   });
+}
+
+/** Deletes a stream and wakes its waiting readers (SPEC T13). Returns false if the stream does not exist. */
+export async function deleteStream(
+  { catalog, waker }: Components,
+  name: StreamName,
+): Promise<boolean> {
+  const entry = await catalog.load(name);
+  if (entry === undefined || entry.settings.queue) return false;
+  rejectPartition(entry, 'deleted');
+
+  const removed = await catalog.remove(name, entry.streamId);
+  waker.wake(entry.streamId);
+  return removed;
+}
+
+/** Partitions cannot be changed or deleted individually, because that would break routing (SPEC SS1). */
+function rejectPartition({ name, superStream }: StreamEntry, done: 'changed' | 'deleted'): void {
+  if (superStream === undefined) return;
+  throw new LogError(
+    `stream ${JSON.stringify(name)} is a partition of super stream ${JSON.stringify(superStream)} and cannot be ${done} individually`,
+    { code: 'forbidden', details: { super_stream: superStream } },
+  );
+}
+
+/** The token that fences off earlier writers (SPEC P5). */
+export async function showFencingToken(
+  components: Components,
+  stream: StreamName,
+): Promise<string | undefined> {
+  return (await loadStream(components, stream)).fencingToken;
+}
+
+/** Pass undefined to clear the token. Returns whether a token was set before. */
+export async function setFencingToken(
+  components: Components,
+  stream: StreamName,
+  token: string | undefined,
+): Promise<boolean> {
+  const { streamId, fencingToken } = await loadStream(components, stream);
+  const isSet = await components.log.setFencingToken(streamId, token);
+  if (!isSet) throw streamNotFound(stream);
+  return fencingToken !== undefined;
 }

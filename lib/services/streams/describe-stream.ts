@@ -1,7 +1,7 @@
 /** Describes a stream's declared settings, effective settings and retained data. */
-
 import type { FormattedSetting } from '../../core/log/field-table.ts';
 import type { Offset, StreamId, StreamName } from '../../core/log/ids.ts';
+import { LIST_LIMIT_MAX } from '../../core/log/limits.ts';
 import {
   effectiveSettings,
   formatSetting,
@@ -81,7 +81,7 @@ export async function describeStream(
 }
 
 /** The part of the description that needs only the catalog. */
-export function describeEntry({ name, streamId, createdMs, settings }: StreamEntry) {
+function describeEntry({ name, streamId, createdMs, settings }: StreamEntry) {
   return {
     name,
     streamId,
@@ -121,4 +121,16 @@ function shown<Value>(show: (name: SettingName) => Value | undefined): { [name: 
 export async function listStreams({ catalog }: Components, query: ListQuery) {
   const { items, hasMore } = await listCatalog(catalog, 'stream', query);
   return { items: items.map(describeEntry), hasMore };
+}
+
+export interface Overview {
+  /** `hasMore` when there are more streams than were counted. */
+  readonly streams: { readonly count: number; readonly hasMore: boolean };
+}
+
+/** Counts streams up to one page, so that the cost stays bounded. */
+export async function showOverview({ catalog }: Components): Promise<Overview> {
+  const query = { prefix: '', startAfter: '', limit: LIST_LIMIT_MAX };
+  const { items, hasMore } = await listCatalog(catalog, 'stream', query);
+  return { streams: { count: items.length, hasMore } };
 }

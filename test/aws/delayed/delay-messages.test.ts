@@ -1,6 +1,6 @@
 /** Delayed messages on S3 and DynamoDB: lost responses, large bodies and the releasing publisher (PROTOCOL R12). */
 import { describe, expect, test } from 'vitest';
-import { releasePublisher } from '../../../lib/aws/publish/release-publisher.ts';
+import { releasePublisher } from '../../../lib/aws/publish/publisher-entry.ts';
 import type { Table } from '../../../lib/aws/shared/table.ts';
 import { TIMER_SHARDS } from '../../../lib/aws/shared/table-key.ts';
 import { StoreError } from '../../../lib/ports/store-error.ts';

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { BACK_OFF_DEFAULT, backOffMs } from '../../../lib/core/groups/back-off.ts';
+import { BACK_OFF_DEFAULT, backOffMs } from '../../../lib/core/groups/group.ts';
 
 test.each([
   [BACK_OFF_DEFAULT, [5, 10, 20, 40, 80, 160, 300, 300, 300]],

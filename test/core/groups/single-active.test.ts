@@ -1,6 +1,5 @@
 import { expect, test } from 'vitest';
-import type { Member } from '../../../lib/core/groups/group-state.ts';
-import { assignedMember } from '../../../lib/core/groups/single-active.ts';
+import { assignedMember, type Member } from '../../../lib/core/groups/group-state.ts';
 
 function members(orders: readonly number[]): readonly Member[] {
   return orders.map((order) => ({ key: `${order}`, order, untilMs: 1 }));

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { offset } from '../../../lib/core/log/ids.ts';
-import { opensSegment } from '../../../lib/core/log/segment.ts';
+import { opensSegment } from '../../../lib/core/log/stream-state.ts';
 
 const settings = { segment_max_bytes: 100, segment_max_age: 1_000 };
 const active = { first: offset(40), bytesBefore: 500, firstTimeMs: 10_000 };

@@ -11,7 +11,7 @@ import { negotiateFormat } from '../../../lib/http/read/read-format.ts';
 import { readSchema, startRequest } from '../../../lib/http/read/read-parameters.schemas.ts';
 import { listOptions, listQuery } from '../../../lib/http/shared/lists.ts';
 import { parseQuery } from '../../../lib/http/shared/query.ts';
-import { parseTraceparent } from '../../../lib/http/shared/trace-context.ts';
+import { parseTraceparent } from '../../../lib/http/shared/request.ts';
 import { LogError } from '../../../lib/services/shared/log-error.ts';
 import { attempt } from '../attempt.ts';
 import type { Chance } from '../chance.ts';

@@ -5,7 +5,7 @@ const HELD = 'lib/aws/delayed/delay-messages.ts';
 const RELEASE = 'lib/aws/delayed/release-delayed.ts';
 const EXECUTE = 'lib/aws/delayed/execute-plan.ts';
 const CANCEL = 'lib/aws/delayed/cancel-delayed.ts';
-const SEND = 'lib/aws/publish/send-commit.ts';
+const SEND = 'lib/aws/publish/commit-update.ts';
 const BODIES = 'lib/aws/delayed/delayed-bodies.ts';
 
 const DELETE = '  await removeMessages(context, execution);\n';
@@ -87,7 +87,7 @@ export const DELAY_MUTATIONS: readonly Mutation[] = [
     seedsMax: 1_000,
     patches: [
       {
-        file: 'lib/aws/publish/merge-publishers.ts',
+        file: 'lib/aws/publish/publisher-side.ts',
         find: '.filter(([key]) => !isReleasePublisher(key))',
         replace: '',
       },
@@ -96,12 +96,6 @@ export const DELAY_MUTATIONS: readonly Mutation[] = [
         find: 'const kept = mergePublishers(leaving, side.entries);',
         replace:
           'const kept = new Map([...mergePublishers(leaving, side.entries)].filter(([key]) => !isReleasePublisher(key)));',
-      },
-      {
-        file: 'lib/aws/publish/publisher-side.ts',
-        find: "import type { Item, Table, UpdateRequest } from '../shared/table.ts';",
-        replace:
-          "import type { Item, Table, UpdateRequest } from '../shared/table.ts';\nimport { isReleasePublisher } from './release-publisher.ts';",
       },
     ],
   },

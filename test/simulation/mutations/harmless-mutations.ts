@@ -184,7 +184,7 @@ export const HARMLESS_MUTATIONS: readonly HarmlessMutation[] = [
     what: 'packs although another one does',
     since: 'the pieces that were read are held: a lease fences nothing',
     scenario: 'maintaining',
-    patches: [always('lib/aws/maintenance/stream-lease.ts', '#lu < :now')],
+    patches: [always('lib/aws/segments/pack-segments.ts', '#lu < :now')],
   },
   {
     name: 'remove-packed-at-once',

@@ -195,7 +195,7 @@ export const RECOVERY_MUTATIONS: readonly Mutation[] = [
     seedsMax: 1_000,
     patches: [
       {
-        file: 'lib/aws/publish/send-commit.ts',
+        file: 'lib/aws/publish/commit-update.ts',
         find: `table.update(update, 'once')`,
         replace: `table.update(update, 'harmless')`,
       },

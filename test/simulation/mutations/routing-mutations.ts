@@ -4,7 +4,7 @@ import { always, type Mutation } from './mutation.ts';
 const KNOWN = 'lib/aws/exchanges/exchange-cache.ts';
 const BIND = 'lib/aws/exchanges/bind-exchange.ts';
 const RECORD = 'lib/aws/exchanges/record-item.ts';
-const SEND = 'lib/aws/publish/send-commit.ts';
+const SEND = 'lib/aws/publish/commit-update.ts';
 const EXCHANGES = 'lib/aws/exchanges/aws-exchanges.ts';
 
 export const ROUTING_MUTATIONS: readonly Mutation[] = [

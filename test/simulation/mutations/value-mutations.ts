@@ -77,6 +77,6 @@ export const VALUE_MUTATIONS: readonly Mutation[] = [
     what: 'removes an item that was recorded anew since it was seen',
     scenario: 'deduplicating',
     seedsMax: 1_000,
-    patches: [always('lib/aws/publish/evicted-values.ts', '#n = :number', "'")],
+    patches: [always('lib/aws/publish/value-update.ts', '#n = :number', "'")],
   },
 ];

@@ -1,6 +1,6 @@
 /** What must hold of what is stored of one incarnation, at every moment. */
 import { REFS_MAX } from '../../../lib/aws/publish/commit-update.ts';
-import { mergePublishers } from '../../../lib/aws/publish/merge-publishers.ts';
+import { mergePublishers } from '../../../lib/aws/publish/publisher-side.ts';
 import { publisherHash } from '../../../lib/aws/shared/table-key.ts';
 import { type PlacedRef, placeRefs } from '../../../lib/aws/streams/placed-refs.ts';
 import type { Tail } from '../../../lib/aws/streams/tail-item.ts';

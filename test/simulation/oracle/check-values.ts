@@ -4,7 +4,7 @@
  */
 import type { Tail } from '../../../lib/aws/streams/tail-item.ts';
 import type { CommitOutcome } from '../../../lib/core/log/commit-batch.ts';
-import { messageValues } from '../../../lib/format/message-values.ts';
+import { messageValues } from '../../../lib/format/chunk-content.ts';
 import type { Append } from '../../../lib/ports/log-store.ts';
 import type { Incarnation } from './incarnation.ts';
 import { type MessageId, VALUE_HEADER } from './message-body.ts';

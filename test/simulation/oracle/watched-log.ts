@@ -1,5 +1,5 @@
 /** A log whose answers are checked, whoever asks: each must be what the stream was at some moment meanwhile. */
-import { streamStateOf } from '../../../lib/aws/streams/cached-stream.ts';
+import { streamStateOf } from '../../../lib/aws/streams/stream-loader.ts';
 import type { StreamId, StreamName } from '../../../lib/core/log/ids.ts';
 import type { StreamState } from '../../../lib/core/log/stream-state.ts';
 import type { ChunkRange, LogStore, StoredChunk } from '../../../lib/ports/log-store.ts';

@@ -9,7 +9,7 @@ import { removePacked } from '../../../lib/aws/segments/remove-packed.ts';
 import { sealSegments } from '../../../lib/aws/segments/seal-segments.ts';
 import { decodeSegment, segmentKey } from '../../../lib/aws/segments/segment-item.ts';
 import { sealedSegments } from '../../../lib/aws/segments/stream-segments.ts';
-import type { CachedStream } from '../../../lib/aws/streams/cached-stream.ts';
+import type { CachedStream } from '../../../lib/aws/streams/stream-loader.ts';
 import type { CommitOutcome } from '../../../lib/core/log/commit-batch.ts';
 import type { StreamName } from '../../../lib/core/log/ids.ts';
 import { readPage } from '../../../lib/services/read/read-page.ts';

@@ -15,7 +15,7 @@ import { sealSegments } from '../../../lib/aws/segments/seal-segments.ts';
 import { decodeSegment, segmentKey } from '../../../lib/aws/segments/segment-item.ts';
 import { sealedSegments } from '../../../lib/aws/segments/stream-segments.ts';
 import { TOMBSTONES } from '../../../lib/aws/shared/table-key.ts';
-import type { CachedStream } from '../../../lib/aws/streams/cached-stream.ts';
+import type { CachedStream } from '../../../lib/aws/streams/stream-loader.ts';
 import type { Service } from './service.ts';
 import type { Stage } from './stage.ts';
 

@@ -5,6 +5,7 @@
 import { type GroupSettings, UNNAMED_MEMBER } from '../../../core/groups/group.ts';
 import type { GroupChange } from '../../../core/groups/group-change.ts';
 import {
+  assignedMember,
   type GroupState,
   laneOfClaim,
   memberBy,
@@ -14,7 +15,6 @@ import { type GroupView, inLane, laneView } from '../../../core/groups/group-vie
 import { lanesOfMember } from '../../../core/groups/plan-lanes.ts';
 import { isRegistered, planPresence, presenceLane } from '../../../core/groups/plan-receive.ts';
 import { shortHash } from '../../../core/groups/short-hash.ts';
-import { assignedMember } from '../../../core/groups/single-active.ts';
 import type { Components } from '../../components.ts';
 import { inWaves } from '../../shared/in-waves.ts';
 import { parseToken } from '../claim-token.ts';

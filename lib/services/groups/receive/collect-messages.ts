@@ -1,4 +1,9 @@
 /** Reads the messages for a claim, up to the limits of one response (SPEC S2, P6). */
+
+import type { MessageFilter } from '../../../core/filter/filter.ts';
+import { createMatcher } from '../../../core/filter/match-headers.ts';
+import { parseFilter } from '../../../core/filter/parse-filter.ts';
+import type { GroupFilter, GroupSettings } from '../../../core/groups/group.ts';
 import {
   endOf,
   type OffsetRuns,
@@ -6,11 +11,17 @@ import {
   runOf,
   unionOf,
 } from '../../../core/groups/offset-runs.ts';
+import { globMatcher } from '../../../core/groups/routing-key-globs.ts';
 import { type Offset, offset, type StreamId } from '../../../core/log/ids.ts';
 import type { Gap } from '../../../core/log/position.ts';
 import type { ChunkRange, LogStore, StoredChunk } from '../../../ports/log-store.ts';
-import { LostMessages } from '../../../ports/store-error.ts';
-import { logicalBytes, recordStart } from '../../../wire/record.ts';
+import { corruptError, LostMessages } from '../../../ports/store-error.ts';
+import {
+  logicalBytes,
+  recordHeaders,
+  recordRoutingKey,
+  recordStart,
+} from '../../../wire/record.ts';
 import type { Components } from '../../components.ts';
 import { withoutBlindCopies } from '../../exchanges/blind-copies.ts';
 import { takeSlices } from '../../read/page-slices.ts';
@@ -191,4 +202,41 @@ export async function readUnlessLost(
 
 function runsOfChunks(chunks: readonly StoredChunk[]): OffsetRuns {
   return unionOf(...chunks.map(({ base, count }) => runOf(base, base + count)));
+}
+
+const decoder = new TextDecoder();
+
+/**
+ * Selects a group's messages by its filter and routing key patterns (SPEC F9, S14). Returns undefined if the group
+ * receives every message.
+ */
+export function groupScan(
+  { clock }: Pick<Components, 'clock'>,
+  { filter: declared, routingKeyGlobs: globs }: GroupSettings,
+  { takeTurn, signal }: Pick<Scan, 'takeTurn' | 'signal'>,
+): Scan | undefined {
+  if (declared.text === undefined && globs.length === 0) return undefined;
+  const filter = parsedFilter(declared);
+  const [isWanted, isBound] = [createMatcher(filter), globMatcher(globs)];
+  return {
+    filter,
+    matches: (reader) => {
+      if (globs.length > 0) {
+        const key = recordRoutingKey(reader);
+        if (!isBound(key && decoder.decode(key))) return false;
+      }
+      return isWanted(recordHeaders(reader));
+    },
+    takeTurn,
+    clock,
+    signal,
+  };
+}
+
+function parsedFilter({ text, match, matchUnfiltered }: GroupFilter): MessageFilter {
+  // Routing key patterns cannot exclude blocks.
+  if (text === undefined) return { match: 'all', parts: [], matchUnfiltered: false };
+  const parsed = parseFilter({ kind: 'json', text, match, matchUnfiltered });
+  if (parsed.kind === 'ok') return parsed.filter;
+  throw corruptError(`the stored group filter is invalid: ${parsed.reason}`);
 }

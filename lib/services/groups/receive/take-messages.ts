@@ -36,9 +36,8 @@ import type { StoredChunk } from '../../../ports/log-store.ts';
 import type { Components } from '../../components.ts';
 import { takeSlices } from '../../read/page-slices.ts';
 import type { Scan } from '../../read/scan-page.ts';
-import { groupScan } from '../group-matches.ts';
 import type { LoadedGroup } from '../load-group.ts';
-import { collectFresh, collectRuns, prefetchRuns } from './collect-messages.ts';
+import { collectFresh, collectRuns, groupScan, prefetchRuns } from './collect-messages.ts';
 
 export interface Redelivery {
   readonly attempt: number;
