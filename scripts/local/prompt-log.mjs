@@ -6,7 +6,7 @@ import { stderr, stdout } from 'node:process';
 
 const write = stdout.write.bind(stdout);
 
-stdout.write = (...answer) => {
+stdout.write = (...args) => {
   stderr.write('\n');
-  return write(...answer);
+  return write(...args);
 };

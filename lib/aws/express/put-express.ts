@@ -44,7 +44,7 @@ export async function putExpress(
   scheduledFlushes.set(streamId, dueMs);
 }
 
-/** Precedes every express commit, so none lies below it. It also tells the sweeper to look for items. */
+/** Precedes every express commit, so no express item is below the cursor. The sweeper also relies on it. */
 async function createCursor({ table }: AwsContext, { streamId, base }: Tail): Promise<void> {
   await table.update(
     {

@@ -22,7 +22,7 @@ export type OffsetOutcome =
   /** The offset is past the stream's `next`; nothing is stored (SPEC C4). */
   | { readonly kind: 'beyond'; readonly next: Offset };
 
-/** A raise that does not advance the offset is a no-op, so polling at the tail costs no writes. */
+/** An `advance` that does not move the offset is a no-op, so polling at the tail costs no writes. */
 export function applyOffsetChange(
   before: StoredOffset | undefined,
   change: OffsetChange,

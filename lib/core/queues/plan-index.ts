@@ -87,7 +87,7 @@ function rowsByPriority(
   return [...byRank].map(([rank, some]) => waitingRow(view, offsetsIn(some), rank));
 }
 
-/** Replaces what is known about the range. Merges the neighbours that are smallest and furthest from expiring. */
+/** Replaces the range's entries. Merges the neighbours that are smallest and furthest from expiring. */
 function withRange(
   ranges: readonly ExpiryRange[],
   range: ExpiryRange,

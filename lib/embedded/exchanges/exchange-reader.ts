@@ -88,12 +88,12 @@ export class ExchangeReader {
       if (byId.has(one.id)) continue;
       byId.set(one.id, one);
       byName.set(one.name, one);
-      waiting.push(...this.#behind(one, byId));
+      waiting.push(...this.#boundExchanges(one, byId));
     }
     return { start, byId: (id) => byId.get(id), byName: (name) => byName.get(name) };
   }
 
-  #behind(
+  #boundExchanges(
     { next, settings: { alternateExchange } }: CompiledExchange,
     cached: ReadonlyMap<ExchangeId, CompiledExchange>,
   ): readonly CompiledExchange[] {

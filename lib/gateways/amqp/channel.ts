@@ -174,7 +174,7 @@ export class Channel {
 
   async #call(method: PlainMethod): Promise<void> {
     await this.#flush();
-    // The embedded store answers reads without yielding, so pipelined calls would starve other connections.
+    // The embedded store serves reads without yielding, so pipelined calls would starve other connections.
     await this.#context.takeTurn();
     if (this.#failure !== undefined) return;
     const fields = await this.#dispatch(method);

@@ -36,7 +36,7 @@ export interface ConnectionContext extends Gateway {
 
 export interface ChannelContext extends ConnectionContext {
   send(method: OutgoingMethod, content?: Content): void;
-  /** Resolves when the received commands have been answered. */
+  /** Resolves when the responses to all received commands are sent. */
   responsesSent(): Promise<void>;
   /** Closes the channel or the connection, depending on the error. */
   fail(error: unknown, cause?: MethodName): void;

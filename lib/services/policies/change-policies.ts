@@ -92,7 +92,7 @@ export async function changePolicies(
 /** No queue has this name. */
 const ROLLOUT_KEY = '\n';
 
-/** Any number of instances may run this at once. */
+/** Any number of instances may run this concurrently. */
 export async function rollOutPolicies(
   components: Components,
   shouldStop: () => boolean,
