@@ -77,11 +77,11 @@ test.each<[string, Error, string]>([
     serviceError('RequestTimeTooSkewed', 403, { clockSkewCorrected: true }),
     'failed unavailable none later',
   ],
-  ['ValidationException', serviceError('ValidationException', 400), 'failed fault none no'],
+  ['ValidationException', serviceError('ValidationException', 400), 'failed internal none no'],
   [
     'IdempotentParameterMismatchException',
     serviceError('IdempotentParameterMismatchException', 400),
-    'failed fault none no',
+    'failed internal none no',
   ],
   ['no credentials', networkError('CredentialsProviderError', ''), 'failed unavailable none no'],
   [
@@ -131,8 +131,8 @@ test.each([
   [['None', 'TransactionConflict'], 'conflict unavailable soon'],
   [['ThrottlingError', 'TransactionConflict'], 'throttled unavailable later'],
   [['ProvisionedThroughputExceeded', 'None'], 'throttled unavailable later'],
-  [['TransactionConflict', 'ValidationError'], 'failed fault no'],
-  [['ItemCollectionSizeLimitExceeded'], 'failed fault no'],
+  [['TransactionConflict', 'ValidationError'], 'failed internal no'],
+  [['ItemCollectionSizeLimitExceeded'], 'failed internal no'],
   [['SomethingNew', 'ThrottlingError'], 'failed unavailable no'],
   [[], 'conflict unavailable soon'],
 ])('a transaction canceled by %j wrote nothing: %s', (codes, meaning) => {
