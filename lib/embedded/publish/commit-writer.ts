@@ -84,8 +84,8 @@ export class CommitWriter {
       this.#delayed.deleteAll(ids);
       return this.#commitAll(appends).map((outcome, index) => {
         const append = appends[index];
-        const isJudged = outcome.kind === 'reject' && outcome.code !== 'stream_not_found';
-        return append && isJudged ? this.#commitReleased(append) : outcome;
+        const isRejected = outcome.kind === 'reject' && outcome.code !== 'stream_not_found';
+        return append && isRejected ? this.#commitReleased(append) : outcome;
       });
     });
   }
@@ -144,11 +144,11 @@ export class CommitWriter {
     const stream = appends[0]?.stream;
     assert(stream !== undefined, 'a commit to a stream without appends');
     const before = this.#cachedStreams.get(stream) ?? this.#streams.byName(stream);
-    let hasNewcomers = before === undefined;
+    let hasNewPublishers = before === undefined;
     const record = (name: PublisherName) => {
-      const known = before && this.#publisher(before.no, name);
-      hasNewcomers ||= known === undefined;
-      return known;
+      const existing = before && this.#publisher(before.no, name);
+      hasNewPublishers ||= existing === undefined;
+      return existing;
     };
     const values = before && this.#values.memory(before.no);
     const streamId = before?.state.streamId;
@@ -166,7 +166,7 @@ export class CommitWriter {
       const createdMs = appends[first]?.timeMs ?? 0;
       const no = this.#store({ stream, before, plan, chunks, createdMs });
       for (const one of held) this.#delayed.insert(no, one);
-      if (hasNewcomers && plan.changed.size > 0) this.#evictPublishers(no);
+      if (hasNewPublishers && plan.changed.size > 0) this.#evictPublishers(no);
     }
     return plan.outcomes;
   }

@@ -39,7 +39,7 @@ export interface ChunkReaderDependencies {
 }
 
 /** The run or block that contains an offset, or the last one before it. */
-interface Place {
+interface Extent {
   readonly base: number;
   readonly end: number;
   readonly lastMs: number;
@@ -70,8 +70,8 @@ export class ChunkReader {
   read(range: ChunkRange): readonly StoredChunk[] {
     const { streamId, from, end, bytesMax } = range;
     const key = `${streamId} ${from} ${end} ${bytesMax}`;
-    const known = this.#ranges.get(key);
-    if (known !== undefined) return known;
+    const cached = this.#ranges.get(key);
+    if (cached !== undefined) return cached;
 
     const { chunks } = this.retryMissing(from, () => this.#load(new ChunkPage(range, SKIPS_MAX)));
     const size = chunks.reduce((sum, { records }) => sum + records.buffer.byteLength, 0);
@@ -81,9 +81,9 @@ export class ChunkReader {
 
   /** Skips blocks that cannot match. `end` equals `from` if nothing is stored there. */
   scan(range: ChunkRange, filter: MessageFilter): ScannedChunks {
-    const wanted = createBlockFilter(filter);
+    const blockFilter = createBlockFilter(filter);
     const page = this.retryMissing(range.from, () =>
-      this.#load(new ChunkPage(range, SKIPS_MAX, wanted)),
+      this.#load(new ChunkPage(range, SKIPS_MAX, blockFilter)),
     );
     return { chunks: page.chunks, end: offset(Math.min(page.next, range.end)) };
   }
@@ -107,16 +107,16 @@ export class ChunkReader {
   /** Binary search, which works because timestamps never decrease (SPEC O18). */
   findTime({ streamId, first, next, timeMs }: TimeQuery): Offset {
     const base = this.retryMissing(first, () => {
-      let found: Place | undefined;
+      let found: Extent | undefined;
       let [low, high]: [number, number] = [first, next];
       while (low < high) {
         const middle = Math.floor((low + high) / 2);
-        const place = this.#placeOf(streamId, middle);
-        if (place !== undefined && place.lastMs >= timeMs) {
-          found = place;
-          high = Math.min(middle, place.base);
+        const extent = this.#extentAt(streamId, middle);
+        if (extent !== undefined && extent.lastMs >= timeMs) {
+          found = extent;
+          high = Math.min(middle, extent.base);
         } else {
-          low = Math.max(middle + 1, place?.end ?? 0);
+          low = Math.max(middle + 1, extent?.end ?? 0);
         }
       }
       return found?.times().find((chunk) => chunk.timeMs >= timeMs)?.base ?? next;
@@ -126,7 +126,7 @@ export class ChunkReader {
 
   /** Returns a message's timestamp. Call inside {@link retryMissing}. */
   timeAt(streamId: StreamId, at: Offset): number | undefined {
-    const chunks = this.#placeOf(streamId, at)?.times();
+    const chunks = this.#extentAt(streamId, at)?.times();
     return chunks?.find(({ end }) => end > at)?.timeMs;
   }
 
@@ -191,7 +191,7 @@ export class ChunkReader {
     }
   }
 
-  #placeOf(streamId: StreamId, at: number): Place | undefined {
+  #extentAt(streamId: StreamId, at: number): Extent | undefined {
     const run = this.#runs.before(streamId, at);
     if (run !== undefined && run.end > at) return { ...run, times: run.refs };
     const piece = this.#pieces.holding(streamId, at);

@@ -63,8 +63,8 @@ export class PieceReader {
 
   chunks(piece: StoredPiece, block: SegmentBlock): readonly StoredChunk[] {
     const key = `${piece.stream} ${block.base}`;
-    const known = this.#blocks.get(key);
-    if (known !== undefined) return known;
+    const cached = this.#blocks.get(key);
+    if (cached !== undefined) return cached;
     const bytes = this.#read(piece, block.start, block.size);
     const decoded = decodeSegmentBlock(bytes, block, this.#files.nameOf(piece));
     const chunks = decoded.map((chunk) => ({ ...chunk, base: offset(chunk.base) }));
@@ -82,8 +82,8 @@ export class PieceReader {
 
   #index(piece: StoredPiece): SegmentIndex {
     const key = `${piece.stream} ${piece.first}`;
-    const known = this.#indexes.get(key);
-    if (known !== undefined) return known;
+    const cached = this.#indexes.get(key);
+    if (cached !== undefined) return cached;
     const { first, end, indexStart, bytes } = piece;
     const name = this.#files.nameOf(piece);
     const index = decodeSegmentIndex(this.#read(piece, indexStart, bytes - indexStart), name);

@@ -58,7 +58,7 @@ export async function followResponse(
   });
   const encoding = bodyEncoding(parameters.body);
   return liveResponse({
-    headers: metadataHeaders(request, following.facts, { format }),
+    headers: metadataHeaders(request, following.metadata, { format }),
     closing: request.closing,
     turns: request.turns,
     start: (signal) =>
@@ -83,7 +83,7 @@ async function* eventPieces(
   { following, encoding }: { readonly following: Following; readonly encoding: BodyEncoding },
   signal: AbortSignal,
 ): Pieces {
-  const { streamId } = following.facts;
+  const { streamId } = following.metadata;
   let progress = following.start;
   let isComplete = false;
   const lifetime = followLifetime(request, signal);

@@ -53,8 +53,8 @@ export function pageResponse(
   if (isStreamed && page.chunks.length === 0) {
     if (format === 'binary') return piecesResponse([emptyFrame(page.next)], headers());
     if (format === 'ndjson' || format === 'text') {
-      const { 'content-type': _, ...facts } = headers();
-      return new Response(null, { status: 204, headers: facts });
+      const { 'content-type': _, ...metadata } = headers();
+      return new Response(null, { status: 204, headers: metadata });
     }
   }
   if (format === 'binary') return piecesResponse(framePieces(page.chunks), headers());
@@ -142,20 +142,20 @@ export function serializeGap(gap: NonNullable<PageMetadata['gap']>) {
 
 export function metadataHeaders(
   request: RouteRequest,
-  facts: PageMetadata,
+  metadata: PageMetadata,
   { format, etag }: { readonly format: ReadFormat; readonly etag?: string },
 ): ResponseHeaders {
   return responseHeaders(request, {
     'content-type': FORMAT_TYPES[format],
     vary: 'Accept, Accept-Encoding, Authorization',
-    'varve-next': String(facts.next),
-    'varve-stream-id': facts.streamId,
-    'varve-resolved': asciiJson(facts.resolved),
+    'varve-next': String(metadata.next),
+    'varve-stream-id': metadata.streamId,
+    'varve-resolved': asciiJson(metadata.resolved),
     ...(etag === undefined
-      ? mutableHeaders(facts)
+      ? mutableHeaders(metadata)
       : { etag, 'cache-control': immutableCacheControl(request) }),
-    ...(facts.gap && { 'varve-gap': JSON.stringify(serializeGap(facts.gap)) }),
-    ...(facts.clamped && { 'varve-clamped': 'true' }),
+    ...(metadata.gap && { 'varve-gap': JSON.stringify(serializeGap(metadata.gap)) }),
+    ...(metadata.clamped && { 'varve-clamped': 'true' }),
   });
 }
 

@@ -53,8 +53,8 @@ function parseRange(text: string): Acceptable {
 function qualityOf(format: ReadFormat, ranges: readonly Acceptable[]): number {
   const type = FORMAT_TYPES[format].split(';', 1)[0] ?? '';
   const family = `${type.split('/', 1)[0]}/*`;
-  for (const wanted of [type, family, '*/*']) {
-    const match = ranges.find(({ range }) => range === wanted);
+  for (const candidate of [type, family, '*/*']) {
+    const match = ranges.find(({ range }) => range === candidate);
     if (match !== undefined) return match.quality;
   }
   return 0;

@@ -52,9 +52,9 @@ export async function startServing(options: ServeOptions): Promise<RunningServer
     turns: createAllTurns(),
   };
   const server = createNodeServer(http, options);
-  const turns = watchResponseOrder(server);
+  const order = watchResponseOrder(server);
   server.on('clientError', (error, socket: Socket) =>
-    turns.afterPending(socket, () => sendParserError(error, socket, options)),
+    order.afterPending(socket, () => sendParserError(error, socket, options)),
   );
   server.on('connection', (socket: Socket) => countConnection(socket, options));
   await new Promise<void>((resolve, reject) => {

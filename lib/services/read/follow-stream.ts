@@ -14,7 +14,7 @@ import { HeartbeatTimer } from './heartbeat-timer.ts';
 import { offsetTrimmed } from './locate-start.ts';
 import type { PageMetadata, ReadRequest } from './read-messages.ts';
 import type { PageRequest, ReadPage } from './read-page.ts';
-import { createScan, readWanted, type Scan } from './scan-page.ts';
+import { createScan, readMatchingPage, type Scan } from './scan-page.ts';
 import { startReader } from './start-reader.ts';
 
 /** About one socket buffer, so that a hundred slow followers use only a few MiB. */
@@ -51,7 +51,7 @@ export type FollowEvent = { readonly progress: Progress } & (
 
 export interface Following {
   /** The stream's state at the start. */
-  readonly facts: PageMetadata;
+  readonly metadata: PageMetadata;
   /** Progress before the first event. */
   readonly start: Progress;
   /** Ends at a limit or when `signal` aborts. Throws the same errors as `readPage`. */
@@ -67,7 +67,7 @@ export async function followStream(
   const { state, start } = await startReader(components, loaded, startRequest(request));
   const progress = { count: 0, bytes: 0, ...request.resume, covered: start.offset - 1 };
   const from = start.gap === undefined ? start.offset : offset(start.gap.requested);
-  const facts: PageMetadata = {
+  const metadata: PageMetadata = {
     streamId: state.streamId,
     resolved: start.resolved,
     ...(start.gap && { gap: start.gap }),
@@ -78,7 +78,7 @@ export async function followStream(
   };
   const { filtering } = request;
   return {
-    facts,
+    metadata,
     start: progress,
     events(signal) {
       const scan = filtering && createScan(filtering, components.clock, signal);
@@ -230,7 +230,7 @@ function isSameRead(one: PageRequest, other: PageRequest): boolean {
 }
 
 async function readDetached({ components, scan }: Follower, request: PageRequest) {
-  const page = await readWanted(components.log, request, scan);
+  const page = await readMatchingPage(components.log, request, scan);
   return { ...page, chunks: page.chunks.map(detached) };
 }
 

@@ -75,9 +75,12 @@ export function offsetTrimmed(gap: Gap): LogError {
 }
 
 function pastTail(position: Position, { next }: StreamState): LogError {
-  const asked = position.kind === 'offset' ? offset(position.offset) : next;
-  return new LogError(`offset ${asked} has not been published yet; the next offset is ${next}`, {
-    code: 'offset_past_tail',
-    details: { next },
-  });
+  const requested = position.kind === 'offset' ? offset(position.offset) : next;
+  return new LogError(
+    `offset ${requested} has not been published yet; the next offset is ${next}`,
+    {
+      code: 'offset_past_tail',
+      details: { next },
+    },
+  );
 }

@@ -9,7 +9,7 @@ import type { Components } from '../components.ts';
 import { loadStream } from '../streams/load-stream.ts';
 import { type LocatedStart, offsetTrimmed } from './locate-start.ts';
 import type { ReadPage } from './read-page.ts';
-import { createScan, type Filtering, readWanted, type Scan } from './scan-page.ts';
+import { createScan, type Filtering, readMatchingPage, type Scan } from './scan-page.ts';
 import {
   afterOffsetCommit,
   type ReaderRequest,
@@ -109,7 +109,7 @@ async function readOrWait(
     const reader = { request, streamId: state.streamId, ...(scan && { scan }) };
     // Start at the requested offset, so that a gap that has grown is reported as a single gap (SPEC O16).
     const from = start.gap === undefined ? start.offset : offset(start.gap.requested);
-    let page = await readFrom(components, reader, { from, known: state });
+    let page = await readFrom(components, reader, { from, loadedState: state });
     const waitMs = usefulWaitMs(request, components.clock.nowMs());
     isWaiting = mustWait(page, waitMs);
     if (isWaiting) {
@@ -135,29 +135,29 @@ interface Reader {
   readonly scan?: Scan;
 }
 
-interface Place {
+interface ReadStart {
   readonly from: Offset;
   /** Stream state that this request has just loaded. */
-  readonly known?: StreamState;
+  readonly loadedState?: StreamState;
 }
 
 async function readFrom(
   { log }: Components,
   { request, streamId, scan }: Reader,
-  { from, known }: Place,
+  { from, loadedState }: ReadStart,
 ): Promise<ReadPage> {
   const { stream, limit, bytesMax, untilMs } = request;
-  const asked = {
+  const pageRequest = {
     stream,
     streamId,
     from,
     limit,
     bytesMax,
     ...(untilMs !== undefined && { untilMs }),
-    known,
+    loadedState,
     firstBytesMax: Number.POSITIVE_INFINITY,
   };
-  const page = await readWanted(log, asked, scan);
+  const page = await readMatchingPage(log, pageRequest, scan);
   if (page.gap !== undefined && request.onGap === 'error') throw offsetTrimmed(page.gap);
   return page;
 }

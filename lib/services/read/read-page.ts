@@ -22,7 +22,7 @@ export interface PageRequest {
   readonly bytesMax: number;
   readonly untilMs?: number;
   /** Stream state that this request has just loaded. Used for the first attempt only. */
-  readonly known?: StreamState | undefined;
+  readonly loadedState?: StreamState | undefined;
   /** The first message may exceed `bytesMax`, up to this size. */
   readonly firstBytesMax: number;
 }
@@ -55,10 +55,10 @@ export async function readPageBy(
   request: PageRequest,
   take: TakeSlices,
 ): Promise<ReadPage> {
-  let { known } = request;
+  let { loadedState } = request;
   for (let missed: Offset | undefined; ; ) {
-    const state = known ?? (await log.tail(request.stream));
-    known = undefined;
+    const state = loadedState ?? (await log.tail(request.stream));
+    loadedState = undefined;
     if (state?.streamId !== request.streamId) throw deleted(request.stream);
 
     const { gap, from } = skipGap(request.from, state);

@@ -51,7 +51,7 @@ export function createScan(filtering: Filtering, clock: Clock, signal: AbortSign
   return { filter, matches, takeTurn: () => filtering.takeTurn(), clock, signal };
 }
 
-export async function readWanted(
+export async function readMatchingPage(
   log: LogStore,
   request: PageRequest,
   scan: Scan | undefined,

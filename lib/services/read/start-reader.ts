@@ -95,10 +95,10 @@ async function locateStored(
     const why = `stored offset of consumer ${name}`;
     return { ...start, resolved: { from: 'stored', offset: start.offset, why } };
   }
-  const asked = position.kind === 'stored' ? otherwise : request;
-  const start = await locateStart(components, state, { ...asked, onGap, onFuture });
+  const requested = position.kind === 'stored' ? otherwise : request;
+  const start = await locateStart(components, state, { ...requested, onGap, onFuture });
   const instead =
-    asked === request || asked.from === undefined ? start.resolved.why : 'from_default';
+    requested === request || requested.from === undefined ? start.resolved.why : 'from_default';
   const why = `consumer ${name} has none stored: ${instead}`;
   return { ...start, resolved: { ...start.resolved, why } };
 }

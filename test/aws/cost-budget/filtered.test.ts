@@ -1,6 +1,6 @@
 /** Filtered readers cost no more than unfiltered ones, and each page's cost is bounded. */
 import { beforeEach, expect, test } from 'vitest';
-import { createScan, readWanted } from '../../../lib/services/read/scan-page.ts';
+import { createScan, readMatchingPage } from '../../../lib/services/read/scan-page.ts';
 import { OPERATION_UNITS, sumUnits } from '../../../scripts/cost/operation-units.ts';
 import { at } from '../../support/batches.ts';
 import { createManualClock } from '../../support/manual-clock.ts';
@@ -32,7 +32,7 @@ function scanCost(reader: CountedStore, from: number) {
     createManualClock(0),
     new AbortController().signal,
   );
-  return reader.costOf(() => readWanted(reader.log, { ...PAGE, from: at(from) }, scan));
+  return reader.costOf(() => readMatchingPage(reader.log, { ...PAGE, from: at(from) }, scan));
 }
 
 async function readerOf(): Promise<CountedStore> {

@@ -2,7 +2,7 @@
 import { expect, onTestFinished, test } from 'vitest';
 import type { MessageFilter } from '../../../lib/core/filter/filter.ts';
 import { openFolder } from '../../../lib/embedded/embedded-store.ts';
-import { createScan, readWanted } from '../../../lib/services/read/scan-page.ts';
+import { createScan, readMatchingPage } from '../../../lib/services/read/scan-page.ts';
 import { encodeRecords, recordBytes } from '../../../lib/wire/record.ts';
 import { at, idOf, streamName } from '../../support/batches.ts';
 import { createManualClock } from '../../support/manual-clock.ts';
@@ -61,7 +61,7 @@ async function found({ log }: Store, filter: MessageFilter): Promise<readonly nu
   );
   const request = { stream: STREAM, streamId: STREAM_ID, limit: 10_000, bytesMax: 1_000_000 };
   const firstBytesMax = Number.POSITIVE_INFINITY;
-  const page = await readWanted(log, { ...request, from: at(0), firstBytesMax }, scan);
+  const page = await readMatchingPage(log, { ...request, from: at(0), firstBytesMax }, scan);
   return page.chunks.flatMap(({ base, count }) => range(base, base + count));
 }
 

@@ -4,7 +4,7 @@ import type { ChunkRange, LogStore } from '../../../lib/ports/log-store.ts';
 import { LostMessages, StoreError } from '../../../lib/ports/store-error.ts';
 import { createSystemClock } from '../../../lib/process/system-clock.ts';
 import type { PageRequest } from '../../../lib/services/read/read-page.ts';
-import { createScan, readWanted } from '../../../lib/services/read/scan-page.ts';
+import { createScan, readMatchingPage } from '../../../lib/services/read/scan-page.ts';
 import { encodeRecords } from '../../../lib/wire/record.ts';
 import {
   append,
@@ -73,7 +73,7 @@ function scanning(
     yields++;
   };
   const scan = createScan({ filter: FILTER, takeTurn }, clock, life.signal);
-  const page = readWanted(log, { ...REQUEST, ...request }, scan);
+  const page = readMatchingPage(log, { ...REQUEST, ...request }, scan);
   return { page, turns: () => yields };
 }
 

@@ -25,7 +25,7 @@ import {
 import type { Components } from '../../components.ts';
 import { withoutBlindCopies } from '../../exchanges/blind-copies.ts';
 import { takeSlices } from '../../read/page-slices.ts';
-import { readWanted, type Scan } from '../../read/scan-page.ts';
+import { readMatchingPage, type Scan } from '../../read/scan-page.ts';
 import type { LoadedGroup } from '../load-group.ts';
 
 export interface Bounds {
@@ -60,10 +60,10 @@ export async function collectFresh(
     from,
     limit: max,
     bytesMax,
-    known: stream,
+    loadedState: stream,
     firstBytesMax: Number.POSITIVE_INFINITY,
   };
-  const { chunks, next, gap, ended } = await readWanted(log, request, scan);
+  const { chunks, next, gap, ended } = await readMatchingPage(log, request, scan);
   const isCut = ended !== 'chunks';
   return { chunks, runs: runsOfChunks(chunks), passedTo: next, isCut, ...(gap && { gap }) };
 }
