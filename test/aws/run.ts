@@ -1,6 +1,5 @@
 /**
- * Runs the tests of the AWS store: `npm run test:aws`, with names of test files after `--` if not all.
- * Against the emulator that AWS_ENDPOINT_URL names, else against one of its own, which ends with the run.
+ * `npm run test:aws [-- FILE…]`: tests the AWS store against AWS_ENDPOINT_URL, or else against a temporary emulator.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -10,7 +9,7 @@ import { startEmulator } from '../../scripts/local/emulator.ts';
 
 const here = (name: string) => fileURLToPath(new URL(name, import.meta.url));
 
-/** Set by the first signal: whoever breaks a run off wants its emulator gone too. */
+/** Signals are forwarded instead of ending this process, so that it can stop the emulator. */
 let broken: NodeJS.Signals | undefined;
 let tests: ChildProcess | undefined;
 

@@ -1,4 +1,4 @@
-/** `npm run audit` as an operator runs it: what it says, and how it ends. */
+/** The output and exit codes of `npm run audit`. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { readdirSync, truncateSync } from 'node:fs';
@@ -25,7 +25,7 @@ function newFolder(): string {
   return folder.path;
 }
 
-/** Two segments of a MiB, of which the first one is packed. */
+/** Publishes two segments of 1 MiB. The first gets packed. */
 async function publishSegments(url: string): Promise<void> {
   const stream = `${url}/v1/streams/s`;
   const headers = { 'content-type': 'application/json' };
@@ -43,7 +43,7 @@ async function publishSegments(url: string): Promise<void> {
   );
 }
 
-test('T14: an audit of a folder tells by its exit code whether anything is wrong', async () => {
+test('T14: the exit code reports whether the audit found a problem', async () => {
   const data = newFolder();
   const server = await startServerProcess({ data, flags: ['--maintain-every', '100ms'] });
   await publishSegments(server.url);
@@ -70,7 +70,7 @@ test.each([
   [['--store', 'aws'], /varve audit: --store aws needs --bucket/],
   [['--store', 'cloud'], /varve audit: --store must be embedded or aws/],
   [['--deep'], /varve audit: .*--deep/],
-])('%j cannot be audited, which is exit code 2 and one line', async (flags, errors) => {
+])('%j cannot be audited: exit code 2 and a one-line error', async (flags, errors) => {
   expect(await audit(...flags)).toEqual({
     code: 2,
     out: '',

@@ -1,4 +1,4 @@
-/** Requests that break behind others on one connection: each answer is that of its own request. */
+/** A malformed pipelined request must not affect the responses to earlier requests. */
 import { once } from 'node:events';
 import { expect } from 'vitest';
 import { inProcess } from '../support/api-test.ts';
@@ -30,7 +30,7 @@ test.for([
   },
 );
 
-test('P7: a publish before a broken body is not told that nothing was stored', async ({ api }) => {
+test('P7: a publish before a malformed body is not reported as failed', async ({ api }) => {
   await createStream(api);
   await using server = await listen(api);
   const broken = `${HEAD}transfer-encoding: chunked\r\n\r\nx\r\nabc`;
@@ -40,7 +40,7 @@ test('P7: a publish before a broken body is not told that nothing was stored', a
   expect(await readTexts(api)).toEqual(['a']);
 });
 
-test('an answer that has begun goes on in front of a broken request', async ({ api }) => {
+test('a response in progress continues despite a later malformed request', async ({ api }) => {
   await createStream(api);
   await using server = await listen(api);
   const socket = await openSocket(server.port);

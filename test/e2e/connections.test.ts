@@ -1,4 +1,4 @@
-/** What only a real socket can do to a server: bodies without a length, cut off, or too long. */
+/** Cases that need a real socket: chunked, truncated and oversized bodies. */
 import { once } from 'node:events';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { exchange, openSocket, requestText } from '../support/http/raw-exchange.ts';
@@ -35,7 +35,7 @@ function publish(stream: string, headers: readonly string[], body = ''): string 
 
 const chunked = (size: number) => `${size.toString(16)}\r\n${'x'.repeat(size)}\r\n`;
 
-test('P1: a body without a length is taken like any other', async () => {
+test('P1: accepts a body without a content length', async () => {
   await declare('chunked');
   const body = `${chunked(1_000)}${chunked(2_000)}0\r\n\r\n`;
   const answer = await exchange(
@@ -48,7 +48,7 @@ test('P1: a body without a length is taken like any other', async () => {
   expect(await read.text()).toBe(`${'x'.repeat(3_000)}\n`);
 });
 
-test('P6: a body over the limit is told so, whether it gave its length or not', async () => {
+test('P6: rejects an oversized body, with or without a content length', async () => {
   await declare('long');
   for (let attempt = 0; attempt < 10; attempt++) {
     const body = chunked(MIB).repeat(5);
@@ -63,7 +63,7 @@ test('P6: a body over the limit is told so, whether it gave its length or not', 
   expect(await next('long')).toBe(0);
 });
 
-test('P1: a client that breaks off in the middle of its body leaves nothing', async () => {
+test('P1: a disconnect in the middle of the body stores nothing', async () => {
   await declare('cut');
   for (const framing of ['content-length: 1000', 'transfer-encoding: chunked']) {
     const socket = await openSocket(server.port);
@@ -79,7 +79,7 @@ test('P1: a client that breaks off in the middle of its body leaves nothing', as
   expect(await next('cut')).toBe(1);
 });
 
-test('HEAD is GET without the body, also where GET goes on', async () => {
+test('HEAD is GET without the body, also for streaming responses', async () => {
   await declare('head');
   for (const path of [
     '/v1/streams/head',
@@ -95,7 +95,7 @@ test('HEAD is GET without the body, also where GET goes on', async () => {
   }
 });
 
-test('LR5: a thousand readers that go away leave the server as it was', async () => {
+test('LR5: a thousand disconnected readers leak nothing', async () => {
   await declare('left');
   const sockets = await Promise.all(Array.from({ length: 1_000 }, () => openSocket(server.port)));
   for (const [index, socket] of sockets.entries()) {

@@ -1,6 +1,6 @@
 /**
- * Requests that mean harm, as bytes on a socket: paths that climb, bodies with two ends, other protocols,
- * texts that want to be headers. Each has its answer, changes nothing, and the next client is served.
+ * Malicious raw requests: path traversal, ambiguous body framing, other protocols and header injection. Each gets a
+ * response, changes nothing and leaves the server usable.
  */
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { createApi, type LocalApi } from '../support/api.ts';
@@ -28,7 +28,7 @@ async function responsesTo(sent: string): Promise<readonly HttpResponse[]> {
   return parseResponses(await exchangeBytes(server.port, Buffer.from(sent, 'latin1')), false);
 }
 
-/** The status and the code of each answer; an answer without a body has no code. */
+/** The status and error code of each response. A response without a body has no code. */
 async function answersTo(sent: string) {
   return (await responsesTo(sent)).map(({ status, body }) => {
     const code: unknown = body === '' ? undefined : JSON.parse(body).code;
@@ -91,7 +91,7 @@ test.each([
   ['GET', 'http://user@127.0.0.1:1/v1/streams', malformed],
   ['GET', 'ftp://127.0.0.1/v1/streams', malformed],
   ['GET', `/v1/streams?${'x'.repeat(17_000)}`, { status: 414, code: 'uri_too_long' }],
-])('P9: a path that is none is refused: %s %s', async (method, target, answer) => {
+])('P9: rejects an invalid path: %s %s', async (method, target, answer) => {
   expect(await answersTo(ask(`${method} ${target}`, ['content-length: 0']))).toEqual([answer]);
   await expectUnchanged();
 });
@@ -117,7 +117,7 @@ test.each([
   ['a bare LF', ['x: a\ncontent-length: 3']],
   ['NUL', ['x: a\0b', 'content-length: 3']],
   ['no name', [': x', 'content-length: 3']],
-])('P1: a body whose end is in doubt is refused: %s', async (_what, headers) => {
+])('P1: rejects ambiguous body framing: %s', async (_what, headers) => {
   expect(await answersTo(publish(headers, '3\r\nabc\r\n0\r\n\r\n'))).toEqual([malformed]);
   await expectUnchanged();
 });
@@ -133,19 +133,19 @@ test.each([
     'line feeds alone in the head',
     `POST ${STREAM}/messages HTTP/1.1\n${HOST}\ncontent-length: 3\n\nabc`,
   ],
-])('P1: chunks that are broken are refused: %s', async (_what, sent) => {
+])('P1: rejects malformed chunks: %s', async (_what, sent) => {
   expect(await answersTo(sent)).toEqual([malformed]);
   await expectUnchanged();
 });
 
-test('P6: a length that no number holds is not told rounded', async () => {
+test('P6: does not report a rounded value for an unrepresentable length', async () => {
   const [response] = await responsesTo(publish(['content-length: 1152921504606846977']));
 
   expect(JSON.parse(response?.body ?? '')).not.toHaveProperty('actual');
   expect(JSON.parse(response?.body ?? '')).toMatchObject({ status: 413, limit: 4_194_304 });
 });
 
-test('P10: a body in a transfer coding of its own is refused, not stored as it came', async () => {
+test('P10: rejects an unsupported transfer coding', async () => {
   const coded = publish(['transfer-encoding: gzip, chunked'], '3\r\nabc\r\n0\r\n\r\n');
 
   expect(await answersTo(coded)).toEqual([{ status: 415, code: 'unsupported_media_type' }]);
@@ -165,7 +165,7 @@ test.each([
   ['an empty host', `GET /v1/streams HTTP/1.0\r\nhost:\r\n\r\n`],
   ['a host that is none', `GET /v1/streams HTTP/1.0\r\nhost: 127.0.0.x.1\r\n\r\n`],
   ['a port that is none', `GET /v1/streams HTTP/1.0\r\nhost: 127.0.0.1:99999\r\n\r\n`],
-])('another protocol is answered with a problem: %s', async (_what, sent) => {
+])('responds to another protocol with a problem document: %s', async (_what, sent) => {
   expect(await answersTo(sent)).toEqual([malformed]);
   await expectUnchanged();
 });
@@ -196,7 +196,7 @@ test.each([
     ask('GET /v1/streams', Array(2_500).fill('x: 1')),
     [{ status: 431, code: 'headers_too_large' }],
   ],
-])('what is asked beside a request is answered: %s', async (_what, sent, answers) => {
+])('handles unusual request headers: %s', async (_what, sent, answers) => {
   expect(await answersTo(sent)).toEqual(answers);
   await expectUnchanged();
 });
@@ -216,7 +216,7 @@ test.each([
   ['a publisher', `GET ${STREAM}/publishers/a%0d%0aset-cookie:%20a=b`, badName],
   ['a parameter', 'GET /v1/streams?%0d%0aset-cookie:%20a=b', malformed],
   ['a path', 'GET /%0d%0aset-cookie:%20a=b', noRoute],
-])('nothing of %s becomes a header', async (_what, line, answer) => {
+])('%s cannot inject a header', async (_what, line, answer) => {
   const [response] = await responsesTo(
     ask(line, ['x-request-id: a\tb', 'origin: http://127.0.0.1']),
   );
@@ -226,7 +226,7 @@ test.each([
   expect({ status: response?.status, code: JSON.parse(response?.body ?? '').code }).toEqual(answer);
 });
 
-test('O15: where a read began stands in one header, however it was written', async () => {
+test('O15: the resolved start position is always a single header', async () => {
   const line = `GET ${STREAM}/messages?as=text&from=ts:2020-02-29T00:00:00.123456%2B01:00`;
   const [response] = await responsesTo(ask(line));
 

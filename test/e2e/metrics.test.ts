@@ -1,4 +1,4 @@
-/** The metrics of a server as it runs, and the list of them that is for people: one and the same. */
+/** Compares a running server's metrics with the documented list. */
 import { expect, test } from 'vitest';
 import { createAwsMetrics } from '../../lib/aws/sdk/aws-metrics.ts';
 import { createStoreMetrics } from '../../lib/aws/store-metrics.ts';
@@ -9,10 +9,10 @@ import { temporaryFolder } from '../support/temporary-folder.ts';
 import { readSource } from '../tidy/source-files.ts';
 
 const OF_AWS = /^varve_(?:aws|lost|audit)_/;
-/** Rows of the table: the name, and the labels in braces. */
+/** Matches a table row: the name, and the labels in braces. */
 const ROW = /^\| `(varve_[a-z0-9_]+)(?:\{([a-z, ]+)\})?` \|/gm;
 
-test('every metric is listed, and every one that is listed is there', async () => {
+test('the documented metrics match the exposed ones', async () => {
   using folder = temporaryFolder();
   const server = await startServerProcess({ data: folder.path });
   const stream = `${server.url}/v1/streams/s/messages`;
@@ -27,7 +27,7 @@ test('every metric is listed, and every one that is listed is there', async () =
   expect(listed().filter(([name]) => !OF_AWS.test(name))).toEqual(shownIn(text));
 });
 
-test('so is every one of a store on S3 and DynamoDB', () => {
+test('every metric of the AWS store is documented', () => {
   const meter = createPrometheusMeter();
   createAwsMetrics(meter).operation('s3', 'GetObject').ended('done', 1);
   createStoreMetrics(meter);

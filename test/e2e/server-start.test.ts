@@ -1,4 +1,4 @@
-/** The server process as whoever starts it sees it: what it says, and what keeps it from starting. */
+/** Start-up, shutdown and configuration errors of the server process. */
 import { spawnSync } from 'node:child_process';
 import { mkdirSync, readdirSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -11,7 +11,7 @@ import { temporaryFolder } from '../support/temporary-folder.ts';
 
 const ENTRY = fileURLToPath(new URL('../../lib/server.ts', import.meta.url));
 
-/** Runs a server that is not to start; gives its exit code and what it said. */
+/** Runs a server that must fail to start, and returns its exit code and output. */
 function failToStart(flags: readonly string[], environment: NodeJS.ProcessEnv = {}) {
   const { status, stderr, stdout } = spawnSync(process.execPath, [ENTRY, ...flags], {
     encoding: 'utf8',
@@ -34,7 +34,7 @@ test('A6: the folder is 0700 and every file in it 0600', async () => {
   expect(new Set(modes)).toEqual(new Set([0o600]));
 });
 
-test('a signal ends it cleanly, with a reader that waits and one that follows', async () => {
+test('a signal shuts it down cleanly while readers wait and follow', async () => {
   using folder = temporaryFolder();
   const server = await startServerProcess({ data: folder.path });
   const stream = `${server.url}/v1/streams/s/messages`;
@@ -51,7 +51,7 @@ test('a signal ends it cleanly, with a reader that waits and one that follows', 
   expect(server.errors()).toBe('');
 });
 
-test('what it acknowledged is there after a restart', async () => {
+test('acknowledged messages survive a restart', async () => {
   using folder = temporaryFolder();
   const first = await startServerProcess({ data: folder.path });
   await fetch(`${first.url}/v1/streams/s/messages?create=true`, { method: 'POST', body: 'kept' });
@@ -64,7 +64,7 @@ test('what it acknowledged is there after a restart', async () => {
   expect(text).toBe('kept\n');
 });
 
-test('a second server on the same folder, and a busy port, are told in one line', async () => {
+test('a locked folder and a busy port each cause a one-line error', async () => {
   using folder = temporaryFolder();
   using other = temporaryFolder();
   const server = await startServerProcess({ data: folder.path });
@@ -90,7 +90,7 @@ test.each<[fault: string, flags: string[], said: string]>([
     ['--host', '192.0.2.1', '--insecure'],
     'cannot listen on 192.0.2.1',
   ],
-])('%s ends it with one line', (_fault, flags, said) => {
+])('%s causes a one-line error', (_fault, flags, said) => {
   using folder = temporaryFolder();
   const { status, stdout, lines } = failToStart(['--data', folder.path, ...flags]);
 
@@ -98,7 +98,7 @@ test.each<[fault: string, flags: string[], said: string]>([
   expect(lines).toEqual([expect.stringContaining(said)]);
 });
 
-test('the environment sets what no flag sets', () => {
+test('environment variables apply when flags are absent', () => {
   using folder = temporaryFolder();
   const environment = { VARVE_HOST: '0.0.0.0', VARVE_DATA: folder.path, VARVE_PORT: '0' };
 
@@ -111,7 +111,7 @@ test.each<[fault: string, prepare: (folder: string) => string, said: RegExp]>([
   ['a folder where none can be made', () => '/proc/varve', /cannot/],
   ['a folder of a newer version', (folder) => aDatabase(folder, { version: 99 }), /newer Varve/],
   ['a database of something else', (folder) => aDatabase(folder, { id: 1 }), /not a Varve/],
-])('%s ends it with one line', (_fault, prepare, said) => {
+])('%s causes a one-line error', (_fault, prepare, said) => {
   using folder = temporaryFolder();
   const data = prepare(folder.path);
   const { status, lines } = failToStart(['--port', '0', '--data', data]);
@@ -146,7 +146,7 @@ test('A6: --insecure serves any host and origin', async () => {
   expect(answer.status).toBe(200);
 });
 
-test('A6: --cors-origin lets the pages of these origins in, and no others', async () => {
+test('A6: --cors-origin admits only the listed origins', async () => {
   using folder = temporaryFolder();
   const flags = ['--cors-origin', 'https://a.example,https://b.example'];
   const more = ['--cors-origin', 'https://c.example'];

@@ -1,7 +1,6 @@
 /**
- * Fuzzes the API as it describes itself: `npm run test:api`. A real server in a temporary folder, the
- * fuzzer in a Python environment of its own, the same requests in every run. An operation passes when
- * every answer to it was one that the description has. Options of the fuzzer go behind `--`.
+ * `npm run test:api [-- SCHEMATHESIS_OPTION…]`: sends a temporary server deterministic requests generated from its
+ * OpenAPI document. An operation passes if all its responses match the document.
  */
 import { spawn, spawnSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
@@ -23,7 +22,7 @@ interface Report {
   readonly errors: readonly { readonly count: number }[];
 }
 
-/** Made anew for each set of versions; node_modules is where things lie that can be made again. */
+/** Creates one cached environment per version of requirements.txt. */
 function pythonEnvironment(): string {
   const versions = createHash('sha256').update(readFileSync(REQUIREMENTS)).digest('hex');
   const folder = here(`../../node_modules/.cache/schemathesis-${versions.slice(0, 16)}`);
@@ -56,7 +55,7 @@ async function fuzz(command: string): Promise<Report> {
       ...(process.env['VARVE_TEST_FULL'] ? [] : ['--max-examples', '15']),
       ...process.argv.slice(2),
     ];
-    // Not waited for as a whole: what the server writes meanwhile has to be read.
+    // Asynchronous, because the server's output must be drained meanwhile.
     const fuzzer = spawn(command, [...args, '--no-color', '--report-json-path', report], {
       stdio: 'inherit',
       cwd: folder.path,
@@ -75,7 +74,7 @@ async function fuzz(command: string): Promise<Report> {
   }
 }
 
-/** An operation that was not tried has not passed. */
+/** An untested operation counts as failed. */
 function summary({ operations, test_cases, failures, errors }: Report) {
   const { selected = 0, tested = 0 } = operations ?? {};
   const faulty = new Set(failures.flatMap((failure) => failure.operations)).size;

@@ -1,6 +1,6 @@
 /**
- * `test` with an API of its own for each test: `test('…', async ({ api }) => …)`. In this process, or at the
- * address that VARVE_TEST_URL names: then what needs this process is left out, and says why (`inProcess`).
+ * A `test` that gives each test its own API: `test('…', async ({ api }) => …)`. The API runs in process unless
+ * VARVE_TEST_URL names a deployment, in which case `inProcess` tests are skipped with their reason.
  */
 import process from 'node:process';
 import { test as base, expect } from 'vitest';
@@ -11,7 +11,7 @@ import { createUrlApi } from './url-api.ts';
 
 const NO_OPTIONS: ApiOptions = {};
 
-/** One for each worker of the run, apart by spaces: a test has its deployment for itself. */
+/** VARVE_TEST_URL has one space-separated URL per worker, so that no two tests share a deployment. */
 function urlOfWorker(): string | undefined {
   const urls = (process.env['VARVE_TEST_URL'] ?? '').split(' ').filter((url) => url !== '');
   if (urls.length === 0) return undefined;
@@ -24,7 +24,7 @@ function urlOfWorker(): string | undefined {
 
 const url = urlOfWorker();
 
-/** Of what the API does wherever it is. In this process nothing of it may be logged as a fault. */
+/** For tests that can run against any deployment. In process, a logged error fails the test. */
 export const test = base.extend('api', ({ skip, task }, { onCleanup }) => {
   if (url === undefined) {
     const local = createApi();
@@ -42,7 +42,7 @@ export const test = base.extend('api', ({ skip, task }, { onCleanup }) => {
   return api;
 });
 
-/** What a test needs of this process. */
+/** The reason why a test cannot run against a deployment. */
 type Need =
   | 'its hand on the clock'
   | 'faults in the store'
@@ -53,7 +53,7 @@ type Need =
   | 'a front that authenticated for nobody'
   | 'thousands of requests';
 
-/** Of what there is in this process alone: with the clock, the components, and options of its own. */
+/** For tests that need the manual clock, the components or custom options. */
 export function inProcess(need: Need) {
   return base
     .extend('apiOptions', NO_OPTIONS)

@@ -1,7 +1,6 @@
 /**
- * The HTTP API as tests use it: in this process, on a store in memory. Nothing of the service is
- * replaced but the clock, and the store only where a test puts faults in front of it. `Api` is what
- * there is of it at an address too (url-api.ts); `LocalApi` is in this process alone.
+ * The HTTP API in process, on an in-memory store with a manual clock. `Api` is also implemented over a socket
+ * (url-api.ts); `LocalApi` adds what is only possible in process.
  */
 import process from 'node:process';
 import { createApp } from '../../lib/http/app.ts';
@@ -31,7 +30,7 @@ export const START_MS = 1_795_946_400_000;
 
 export interface CallOptions {
   readonly headers?: { readonly [name: string]: string };
-  /** An object is sent as JSON; text and bytes as they are, with the headers given. */
+  /** An object is sent as JSON. Text and bytes are sent unchanged. */
   readonly body?: object | string | Uint8Array;
   readonly signal?: AbortSignal;
 }
@@ -41,16 +40,15 @@ export interface Answer {
   readonly headers: Headers;
   readonly text: string;
   readonly bytes: Uint8Array;
-  /** The text parsed as JSON. Throws when it is none. */
   json(): Record<string, unknown>;
 }
 
 export interface Api {
   /** `call('PUT /v1/streams/s')` */
   call(line: string, options?: CallOptions): Promise<Answer>;
-  /** The response as it comes, for bodies that go on. */
+  /** Returns the unread response, for streaming bodies. */
   open(line: string, options?: CallOptions): Promise<Response>;
-  /** What a time of the service equals when it is of now: exact where the clock is the test's. */
+  /** Matches the current service time: exactly with a manual clock, approximately otherwise. */
   timeNow(): unknown;
   close(): Promise<void>;
 }
@@ -58,31 +56,30 @@ export interface Api {
 export interface LocalApi extends Api {
   readonly clock: ManualClock;
   readonly components: Components;
-  /** What the application runs on; a server for it too (listen). */
+  /** Pass these to `listen` to serve the API on a socket. */
   readonly http: HttpOptions;
   readonly errors: readonly Record<string, unknown>[];
-  /** What the timer of the server does. */
+  /** Runs one maintenance pass. */
   maintain(): Promise<void>;
-  /** What the server does at the time when held messages are due. */
+  /** Releases the delayed messages that are due. */
   release(): Promise<ReleaseReport>;
-  /** What the server does at the time when a lease ends. */
+  /** Expires the leases that have ended. */
   expire(): Promise<LeaseReport>;
 }
 
 export interface ApiOptions {
-  /** Puts a layer of faults in front of the store. */
+  /** Wraps the store, for example to inject faults. */
   readonly wrapLog?: (log: LogStore) => LogStore;
   readonly wrapConsumers?: (consumers: Consumers) => Consumers;
   readonly wrapExchanges?: (exchanges: Exchanges) => Exchanges;
   readonly insecure?: boolean;
   readonly maintainEveryMs?: number;
-  /** Embedded, unless the whole run is on the other one. */
+  /** Defaults to VARVE_TEST_STORE, or else to the embedded store. */
   readonly store?: StoreKind;
-  /** As `--cors-origin` gives them. */
+  /** The values of `--cors-origin`. */
   readonly corsOrigins?: readonly string[];
 }
 
-/** `VARVE_TEST_STORE=aws` runs what does not say which store it is about on the other one. */
 function storeOfRun(): StoreKind {
   return process.env['VARVE_TEST_STORE'] === 'aws' ? 'aws' : 'embedded';
 }
@@ -160,17 +157,17 @@ function request(line: string, call: CallOptions): Request {
   });
 }
 
-/** All but those that are other ones with each answer. */
+/** Omits the headers that differ in every response. */
 export function steadyHeaders({ headers }: Answer): readonly (readonly [string, string])[] {
   return [...headers].filter(([name]) => name !== 'server-timing' && name !== 'x-request-id');
 }
 
 export interface Sent {
   readonly method: string;
-  /** As it is written, with its query. */
+  /** Includes the query, and is not normalised. */
   readonly path: string;
   readonly headers: { readonly [name: string]: string };
-  /** Bytes: text would get a content type of its own from `Request`. */
+  /** Always bytes, because `Request` adds a content type to a string body. */
   readonly body?: Uint8Array<ArrayBuffer>;
 }
 

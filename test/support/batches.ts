@@ -1,4 +1,4 @@
-/** Batches as a publish hands them to the store. */
+/** Builds batches in the form that the store receives. */
 import {
   offset,
   parseConsumerName,
@@ -9,7 +9,7 @@ import {
 import type { Batch } from '../../lib/ports/log-store.ts';
 import { encodeRecords, recordBytes } from '../../lib/wire/record.ts';
 
-/** One message of plain text for each body. */
+/** One plain-text message per body. */
 export function batchOf(...bodies: readonly (string | Uint8Array)[]): Batch {
   const records = bodies.map((body) => ({
     body: new Uint8Array(Buffer.from(body)),
@@ -23,7 +23,7 @@ export function batchOf(...bodies: readonly (string | Uint8Array)[]): Batch {
   };
 }
 
-/** One message for each pair of a body and its headers. */
+/** One message per pair of body and headers. */
 export function batchWith(...messages: readonly (readonly [string, object | undefined])[]): Batch {
   const records = messages.map(([body, headers]) => ({
     body: new Uint8Array(Buffer.from(body)),
@@ -34,14 +34,13 @@ export function batchWith(...messages: readonly (readonly [string, object | unde
   return { count: records.length, records: encodeRecords(records), bytes, jsonChecked: false };
 }
 
-/** As many messages as wanted, each of exactly so many bytes. */
+/** `count` messages of exactly `bytes` bytes each. */
 export function batchOfSize(count: number, bytes: number): Batch {
   return batchOf(...Array.from({ length: count }, (_, index) => `${index}`.padStart(bytes, '.')));
 }
 
 export const at = offset;
 
-/** The stream id with this number. */
 export function idOf(number: number) {
   return streamId(number.toString(16).padStart(32, '0'));
 }

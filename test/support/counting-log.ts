@@ -1,9 +1,9 @@
-/** Counts how often readers go to the store behind an API: `createApi({ wrapLog })`. */
+/** Counts the store reads of an API: `createApi({ wrapLog })`. */
 import type { LogStore } from '../../lib/ports/log-store.ts';
 
 export interface ReadCounter {
   wrapLog(log: LogStore): LogStore;
-  /** For the state of a stream and for its messages: a page takes one of each. */
+  /** Counts tail reads and chunk reads. A page needs one of each. */
   reads(): number;
 }
 

@@ -1,12 +1,12 @@
-/** Held messages as tests over HTTP make and see them. */
+/** Helpers for HTTP tests of delayed messages. */
 import { storedDelayedId } from '../../lib/core/delayed/delayed-id.ts';
 import type { Answer, LocalApi } from './api.ts';
 import { batchOf, streamName } from './batches.ts';
 
-/** The id that the description of the API has for an example. */
+/** The id in the OpenAPI examples. */
 export const EXAMPLE_ID = storedDelayedId('019ad0c4e3a0019ad0c4e3a00123456789abcdef0123');
 
-/** Holds a message under the id of the example, for a stream that is there. */
+/** Stores a delayed message with the example id. The stream must exist. */
 export async function holdExample({ components }: LocalApi, stream: string): Promise<void> {
   const delays = [{ index: 0, id: EXAMPLE_ID, bytes: 1 }];
   const append = { stream: streamName(stream), batch: batchOf('a'), timeMs: 1_000, delays };
@@ -39,7 +39,7 @@ export async function listHeld(api: LocalApi, query = ''): Promise<readonly Held
   return items;
 }
 
-/** The clock goes on, and what is due by then is released, as the server does by itself. */
+/** Advances the clock and releases the messages that are due. */
 export async function passMs(api: LocalApi, ms: number): Promise<void> {
   await api.clock.advance(ms);
   const { failed } = await api.release();

@@ -1,4 +1,4 @@
-/** An API whose store fails when a test says so, ended with the test that made it. */
+/** APIs with an injected store fault. Each closes when its test ends. */
 import { onTestFinished } from 'vitest';
 import type { LogStore } from '../../lib/ports/log-store.ts';
 import { type ApiOptions, createApi, type LocalApi } from './api.ts';
@@ -16,7 +16,7 @@ export function createFaultyApi(): { readonly api: LocalApi; readonly store: Fau
   return { api, store };
 }
 
-/** An API on a store of which these methods always fail with this error. */
+/** The given store methods always fail with the error. */
 export function createBrokenApi(
   error: Error,
   methods: readonly (keyof LogStore)[],
@@ -27,7 +27,7 @@ export function createBrokenApi(
   return createApiOn((log) => ({ ...log, ...broken }), options);
 }
 
-/** An API on a store that a test has put something in front of. */
+/** An API on a wrapped store. */
 export function createApiOn(
   wrapLog: (log: LogStore) => LogStore,
   options: Pick<ApiOptions, 'store'> = {},
@@ -37,7 +37,7 @@ export function createApiOn(
   return api;
 }
 
-/** What only the store on objects can do is asked of that one. */
+/** Selects the AWS store for requests that only it supports. */
 export function storeFor(line: string): Pick<ApiOptions, 'store'> {
   return line.includes('/read-plan') ? { store: 'aws' } : {};
 }

@@ -1,7 +1,4 @@
-/**
- * A store that fails when it is told to: before a call takes effect, or after it did while the answer is
- * lost. Also holds calls back, and counts them.
- */
+/** A store wrapper that counts calls, blocks them, or fails them before or after they take effect. */
 import type { LogStore } from '../../lib/ports/log-store.ts';
 import type { StoreError } from '../../lib/ports/store-error.ts';
 
@@ -9,11 +6,11 @@ export type StoreMethod = keyof LogStore;
 
 export interface FaultyStore {
   readonly log: LogStore;
-  /** The next call of the method fails; unless told otherwise, the next commit. Several add up, in order. */
+  /** Queues a failure for the next call of the method, by default `commit`. */
   failNext(when: 'before' | 'after', error: StoreError, method?: StoreMethod): void;
-  /** The next call of the method takes no effect until the function that is returned is called. */
+  /** Blocks the next call of the method until the returned function is called. */
   holdNext(method?: StoreMethod): () => void;
-  /** How many calls of the method there were, those that failed or are held among them. */
+  /** Includes failed and blocked calls. */
   calls(method: StoreMethod): number;
 }
 

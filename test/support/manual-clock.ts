@@ -1,11 +1,11 @@
-/** A clock that tests move by hand; waits end when it has been moved far enough. */
+/** A clock that only tests advance. */
 import type { Clock } from '../../lib/ports/clock.ts';
 
 export interface ManualClock extends Clock {
   set(ms: number): void;
-  /** Moves on and lets everything run that waited for it. */
+  /** Advances the clock and runs the timers that become due. */
   advance(ms: number): Promise<void>;
-  /** How many waits and alarms are under way. */
+  /** The number of pending sleeps and alarms. */
   waiting(): number;
 }
 
@@ -16,7 +16,7 @@ interface Wait {
 
 export function createManualClock(startMs: number): ManualClock {
   let nowMs = startMs;
-  // Elapsed time goes on although the wall clock may be set back.
+  // Monotonic, even if the wall clock is set back.
   let elapsedMs = 0;
   const waits = new Set<Wait>();
 
@@ -57,7 +57,7 @@ export function createManualClock(startMs: number): ManualClock {
   };
 }
 
-/** Lets promises and immediates run that are due now; waits for nothing else. */
+/** Lets pending promises and immediates run. */
 export async function settle(): Promise<void> {
   for (let round = 0; round < 8; round++)
     await new Promise<void>((resolve) => setImmediate(resolve));

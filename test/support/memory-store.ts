@@ -1,4 +1,4 @@
-/** A store of either kind that lives in memory and ends with the process: nothing of it is replaced. */
+/** Opens either real store implementation on in-memory storage. */
 import { createAwsStore } from '../../lib/aws/aws-store.ts';
 import { openMemory } from '../../lib/embedded/embedded-store.ts';
 import type { OpenedStore } from '../../lib/open-store.ts';

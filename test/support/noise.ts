@@ -1,4 +1,4 @@
-/** Bytes that do not shrink, the same on every run: a multiplicative sequence without any order to see. */
+/** Deterministic, incompressible bytes. */
 
 export function noise(length: number): Uint8Array {
   let state = 1;

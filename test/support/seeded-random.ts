@@ -1,6 +1,6 @@
-/** Chance that is the same on every run: a multiplicative sequence with the seed as its start. */
+/** A seeded multiplicative random number generator. */
 
-/** Each call gives a number in [0, 1). */
+/** Each call returns a number in [0, 1). */
 export function seededRandom(seed: number): () => number {
   let state = (seed % 2_147_483_646) + 1;
   return () => {

@@ -1,4 +1,4 @@
-/** Segment objects, packed and read again as stores do it. */
+/** Packs and reads segment objects as the stores do. */
 import type { ChunkContent } from '../../lib/format/chunk.ts';
 import {
   decodeSegmentBlock,
@@ -26,7 +26,7 @@ export function packSegment(first: number, chunks: readonly SegmentChunk[]): Pac
   return { object: new Uint8Array(Buffer.concat([...parts, rest])), indexStart };
 }
 
-/** With three reads, as of an object of which nothing is known. */
+/** Takes three reads, as for an object that is not cached. */
 export function readSegmentIndex(object: Uint8Array): SegmentIndex {
   const { indexStart } = decodeSegmentFooter(object.slice(-SEGMENT_FOOTER_BYTES), 'segment 9');
   return decodeSegmentIndex(object.slice(indexStart), 'segment 9');
@@ -39,7 +39,7 @@ export function readSegment(object: Uint8Array): readonly SegmentBlockChunk[] {
   });
 }
 
-/** What a reader must find: the same chunks, each at its offset. */
+/** The expected read result: the same chunks with their offsets. */
 export function atOffsets(first: number, chunks: readonly SegmentChunk[]): SegmentBlockChunk[] {
   let base = first;
   return chunks.map((chunk) => {

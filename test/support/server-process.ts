@@ -1,4 +1,4 @@
-/** A Varve server in a process of its own, as `npm start` runs it: for what needs a real one. */
+/** Starts a Varve server in a child process, as `npm start` does. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 
@@ -12,22 +12,22 @@ export interface ServerProcess {
   /** Set with `--amqp-port`. */
   readonly amqpUrl: string | undefined;
   readonly pid: number;
-  /** What it wrote to standard error so far. */
+  /** Its standard error so far. */
   errors(): string;
-  /** Resolves when it is gone, whoever ended it. */
+  /** Resolves when the process exits, for any reason. */
   ended(): Promise<void>;
-  /** Ends it and resolves when it is gone. SIGKILL by default: nothing is flushed or told. */
+  /** Sends the signal, by default SIGKILL, and waits for the exit. */
   end(signal?: NodeJS.Signals): Promise<void>;
 }
 
 export interface ServerProcessOptions {
   readonly data: string;
-  /** A free one by default; give it again to restart at the same address. */
+  /** Defaults to a free port. Pass the previous port to restart at the same address. */
   readonly port?: number;
   readonly flags?: readonly string[];
-  /** Another program than the server, which announces itself in the same way. */
+  /** Another program that prints its URL as the server does. */
   readonly entry?: string | readonly string[];
-  /** Beside what this process has. */
+  /** Added to this process's environment. */
   readonly environment?: { readonly [name: string]: string };
   /** Runs the server under another command, such as strace. */
   readonly under?: readonly string[];

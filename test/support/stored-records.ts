@@ -1,10 +1,10 @@
-/** What a publish stores, as plain values that tests compare whole. */
+/** Converts stored records to comparable values. */
 import type { ParsedPublish } from '../../lib/http/body/publish-options.ts';
 import { decodeRecord, type WireRecord } from '../../lib/wire/record.ts';
 import { VarintReader } from '../../lib/wire/varint.ts';
 
 export interface StoredRecord {
-  /** As Latin-1, in which every byte is a character. */
+  /** Latin-1, so that each byte is one character. */
   readonly body: string;
   readonly contentType: string;
   readonly key?: string;

@@ -1,4 +1,4 @@
-/** A folder of its own for a test, removed with `using` or `await using`. */
+/** A temporary folder that `using` or `await using` deletes. */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

@@ -1,7 +1,6 @@
 /**
- * The HTTP API at an address, as tests use it: requests go out as they are written, dots and escapes too,
- * signed for IAM where there are credentials. Behind each test its exchanges, super streams and streams are
- * removed, so one test at a time may use an address.
+ * The HTTP API over a socket. Paths are sent without normalisation, and requests are signed if credentials are given.
+ * Closing deletes all exchanges, super streams and streams, so only one test at a time may use a URL.
  */
 import * as http from 'node:http';
 import * as https from 'node:https';
@@ -10,14 +9,14 @@ import { expect } from 'vitest';
 import { type Api, type CallOptions, readAnswer, sentOf } from './api.ts';
 import { type Signing, signedHeaders } from './lambda/signed-headers.ts';
 
-/** Half of 10^5 ms, to either side: two clocks and a busy machine, but no clock that stands. */
+/** A tolerance of 50 s: enough for clock skew and a busy machine, but not for a stopped clock. */
 const TIME_DIGITS = -5;
 const WITHOUT_BODY: readonly number[] = [204, 304];
-/** What a connection or a front adds is not of the API. */
+/** Headers added by the connection or the ingress. */
 const ADDED = /^(?:connection|content-length|date|keep-alive|transfer-encoding|x-amzn-.*)$/;
 
 export interface UrlApiOptions {
-  /** With what the paths of the API begin there. */
+  /** Includes the deployment's path prefix. */
   readonly url: string;
   readonly signing?: Signing;
 }
@@ -79,7 +78,7 @@ function toResponse(incoming: http.IncomingMessage, method: string): Response {
   return new Response(null, { status, headers });
 }
 
-/** All that there are: whatever a test has made was made by one that could have been here alone. */
+/** Deletes everything, because the test had exclusive use of the deployment. */
 export async function removeAll(call: Api['call']): Promise<void> {
   for (const kind of ['exchanges', 'queues', 'super-streams', 'streams'])
     await removeEach(call, `/v1/${kind}`);

@@ -1,4 +1,4 @@
-/** Records and frames of every form, for properties. */
+/** Arbitrary records and frames for property tests. */
 import fc from 'fast-check';
 import type { WireRecord } from '../../lib/wire/record.ts';
 
@@ -14,7 +14,7 @@ const contentType = fc.oneof(
   fc.string({ unit: 'grapheme', maxLength: 200 }),
 );
 
-/** Parts around 128 bytes, where their lengths take a byte more. */
+/** Field sizes cluster around 128 bytes, where the length prefix grows by a byte. */
 export const wireRecord: fc.Arbitrary<WireRecord> = fc.record(
   {
     body: bytes(300),

@@ -1,4 +1,4 @@
-/** The function that releases held messages as the runtime calls it, again and again, in a process that a test may kill. */
+/** Calls the `deliver` function in a loop, in a process that a test can kill. */
 import { handler } from '../../../functions/deliver.ts';
 
 const CONTEXT = {
@@ -9,6 +9,6 @@ const CONTEXT = {
 
 for (;;) {
   await handler({}, CONTEXT);
-  // So that what is due at any time is seen, as if many were called.
+  // Polls often, so that no message has to wait for a scheduled invocation.
   await new Promise((resolve) => setTimeout(resolve, 200));
 }

@@ -1,4 +1,4 @@
-/** Faults before and after an effect, on real services: what was said of the effect is what happened. */
+/** Injects faults before and after requests take effect, and checks that the reported side effects are accurate. */
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import type { Aws } from '../../../lib/aws/sdk/create-aws.ts';
 import type { ResendPolicy } from '../../../lib/aws/shared/table.ts';
@@ -30,7 +30,7 @@ beforeAll(async () => {
 });
 afterAll(() => store.drop());
 
-/** A counter of its own: how often its update took effect. */
+/** A fresh item that counts how often its update took effect. */
 async function counter() {
   const key = { k: `counter-${made++}`, s: 't' };
   const values = { ':one': { N: '1' } };
@@ -65,7 +65,7 @@ test.each<[string, Fault, ResendPolicy, string, string]>([
   expect(await count()).toEqual({ N: effects });
 });
 
-test('a transaction whose answer was lost takes effect once', async () => {
+test('a transaction whose response was lost takes effect once', async () => {
   const { step, count } = await counter();
   const other = await counter();
   const steps = [step, other.step].map((each) => ({ kind: 'update' as const, ...each }));
@@ -75,7 +75,7 @@ test('a transaction whose answer was lost takes effect once', async () => {
   expect([await count(), await other.count()]).toEqual([{ N: '1' }, { N: '1' }]);
 });
 
-test('an object whose put lost its answer is there, once', async () => {
+test('a put whose response was lost stores the object once', async () => {
   const content = new Uint8Array([1, 2, 3]);
   faults.next('PutObject', SLOW_DOWN, LOST_ANSWER);
   await aws.objects.put('lost', content);
@@ -84,7 +84,7 @@ test('an object whose put lost its answer is there, once', async () => {
   expect(faults.requests('PutObject')).toHaveLength(3);
 });
 
-test('an update that took effect but never answered is given up at its limit', async () => {
+test('an update that took effect but got no response times out', async () => {
   const { step, count } = await counter();
   const clock = createManualClock(0);
   const slow = store.connect({ wrapHandler: faults.wrapHandler, clock });
@@ -96,7 +96,7 @@ test('an update that took effect but never answered is given up at its limit', a
   expect(await outcome).toBe('timeout possible');
 });
 
-test('under faults by chance every update does what it says it did', async () => {
+test('under random faults, every update reports its side effects accurately', async () => {
   const { add, count } = await counter();
   faults.sometimes({
     random: seededRandom(7),

@@ -1,6 +1,6 @@
 /**
- * A million messages of which two short runs are wanted: what a reader of them takes from S3, beside one that
- * reads everything (SPEC F7). Counted in requests and bytes, as an emulator's times say nothing of S3.
+ * Compares the S3 traffic of a filtered read with that of a full read (SPEC F7). It counts requests and bytes, because
+ * the emulator's timing says nothing about S3.
  */
 import { expect, test } from 'vitest';
 import type { Objects } from '../../../lib/aws/shared/objects.ts';
@@ -16,10 +16,10 @@ import { openStore } from './open-store.ts';
 
 const COMMITS = 200;
 const IN_COMMIT = 5_000;
-/** The commits whose first messages are rare. */
+/** The commits whose first messages match the filter. */
 const RARE_IN = [40, 143];
 const PAGE_BYTES = 1024 * 1024;
-/** A request of S3 takes some 20 ms, and a connection carries some 50 MB in a second. */
+/** Models S3 as about 20 ms per request and 50 MB/s per connection. */
 const REQUEST_MS = 20;
 const BYTES_PER_MS = 50_000;
 
@@ -31,7 +31,7 @@ const RARE: MessageFilter = {
 
 type Store = ReturnType<typeof openStore>;
 
-/** Some 200 bytes each, no two alike. */
+/** Distinct messages of about 200 bytes. */
 function batch(commit: number): Batch {
   const records = Array.from({ length: IN_COMMIT }, (_, index) => {
     const id = commit * IN_COMMIT + index;
@@ -65,7 +65,7 @@ function counting(objects: Objects, taken: Taken): Objects {
   };
 }
 
-/** Reads [from, end) by the pages that a step gives, until there is nothing left. */
+/** Pages through all messages up to `end`. */
 async function walk(end: number, step: (from: Offset) => Promise<number>): Promise<void> {
   for (let from = at(0); from < end; ) {
     const next = await step(from);
@@ -77,7 +77,7 @@ async function walk(end: number, step: (from: Offset) => Promise<number>): Promi
 async function fill(store: Store): Promise<number> {
   await createStream(store);
   for (let commit = 0; commit < COMMITS; commit++) await publish(store, append(batch(commit)));
-  // What is active is not packed: another segment ends this one.
+  // The active segment is never packed, so open another one.
   const settings = { segment_max_bytes: 1 };
   await store.catalog.saveSettings(STREAM_ID, { settings, expected: 1 });
   await publish(store, append(['the active one']));

@@ -1,7 +1,4 @@
-/**
- * Functions that release held messages are killed again and again while they do: each of ten thousand messages comes
- * once, in the order in which they are due, never before its time.
- */
+/** Kills the `deliver` function repeatedly. Each delayed message must arrive once, in due order and never early. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { fileURLToPath } from 'node:url';
@@ -67,7 +64,7 @@ afterAll(async () => {
   await resources.drop();
 });
 
-/** Their bodies are their ids. */
+/** Each message's body is its id. */
 async function holdSome(request: number, baseMs: number, random: () => number): Promise<string[]> {
   const ids = Array.from({ length: PER_REQUEST }, (_, index) => {
     const dueMs = baseMs + Math.floor(random() * SPREAD_MS);
@@ -101,7 +98,7 @@ async function read(number: number): Promise<{ body: string; timeMs: number }[]>
   return found;
 }
 
-test('L5 L11: what killed functions were releasing comes once, in order and in time', async () => {
+test('L5 L11: killed deliverers release each message once, in order and never early', async () => {
   const random = seededRandom(9);
   const baseMs = Date.now();
   const held: string[][] = Array.from({ length: STREAMS }, () => []);

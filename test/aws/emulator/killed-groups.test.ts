@@ -1,9 +1,9 @@
-/** Two servers on one table share a group, each with what it knows of it, and are killed in turn. */
+/** Two servers, each with its own cache, share a group and are killed in turn. */
 import { onTestFinished, test } from 'vitest';
 import { createAwsStore, EMULATOR_ENVIRONMENT } from '../../support/aws/aws-store.ts';
 import { expectWorkUnderKills } from '../../support/groups/work-under-kills.ts';
 
-test('S2 S3 S9 S13: each attempt is made once, in the order of its key', {
+test('S2 S3 S9 S13: each attempt is delivered once, in key order', {
   timeout: 240_000,
 }, async () => {
   const { bucket, table, drop } = await createAwsStore();

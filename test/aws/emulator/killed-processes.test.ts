@@ -1,6 +1,6 @@
 /**
- * Server processes that are killed again and again while others publish through them, and scheduled functions
- * while they seal, pack and drop segments: no message of a named publisher is lost or stored twice.
+ * Kills servers during publishing, and scheduled functions while they seal, pack and drop segments. No message from a
+ * named publisher may be lost or duplicated.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -25,7 +25,7 @@ const SERVERS = 2;
 const PUBLISHERS = 8;
 const MAINTAINERS = 2;
 const KILLS = 8;
-/** Enough for a good number of segments, however slow the machine is: the killing goes on for as long. */
+/** Kills continue until this many messages are stored, so that a slow machine also fills several segments. */
 const MESSAGES_MIN = 500;
 const MAINTAIN = fileURLToPath(new URL('./maintain-process.ts', import.meta.url));
 
@@ -65,7 +65,7 @@ afterAll(async () => {
   await store.drop();
 });
 
-/** One at a time, each at a random moment, and started again where it was. */
+/** Kills one server at a random moment and restarts it on the same port. */
 async function killAndRestart(random: () => number): Promise<void> {
   const index = Math.floor(random() * SERVERS);
   const victim = servers[index];
@@ -75,7 +75,7 @@ async function killAndRestart(random: () => number): Promise<void> {
   servers[index] = await start(victim.port);
 }
 
-/** Wherever it is: a function that is out of time ends no other way. */
+/** Kills at arbitrary points, as a Lambda timeout does. */
 async function killMaintainers(random: () => number, publishing: Publishing): Promise<void> {
   while (!publishing.isOver) {
     await new Promise((resolve) => setTimeout(resolve, 800 + random() * 800));
@@ -89,11 +89,11 @@ async function killMaintainers(random: () => number, publishing: Publishing): Pr
 
 interface Publishing {
   isOver: boolean;
-  /** Of all publishers. */
+  /** The total over all publishers. */
   acknowledged: number;
 }
 
-/** Sends each message until some server says that it is stored. Gives how many it sent. */
+/** Retries each message until a server acknowledges it. Returns the number of acknowledged messages. */
 async function publishNamed(number: number, publishing: Publishing): Promise<number> {
   let id = 0;
   for (let tries = 0; !publishing.isOver; tries++) {
@@ -108,13 +108,13 @@ async function publishNamed(number: number, publishing: Publishing): Promise<num
       id++;
       publishing.acknowledged++;
     } catch {
-      // Nobody listens, or the connection broke: whether it was stored is not known.
+      // The connection failed, so the message may or may not be stored.
     }
   }
   return id;
 }
 
-test('P2 D1: what a killed process acknowledged is there, and nothing twice', async () => {
+test('P2 D1: acknowledged messages survive kills, without duplicates', async () => {
   const create = await fetch(`${servers[0]?.url}/v1/streams/s`, {
     method: 'PUT',
     headers: { 'content-type': 'application/json' },
@@ -142,13 +142,13 @@ test('P2 D1: what a killed process acknowledged is there, and nothing twice', as
     const own = bodies.filter((body) => body.startsWith(`${number} `));
     const acknowledged = Array.from({ length: count }, (_, id) => `${number} ${id}`);
     expect(own.slice(0, count)).toEqual(acknowledged);
-    // The last one may have been stored without an answer.
+    // The last message may be stored but unacknowledged.
     expect(own.length - count).toBeLessThanOrEqual(1);
   }
   expect(Math.min(...sent)).toBeGreaterThan(5);
 }, 150_000);
 
-test('T14: what killed functions left half done is done by others, and all of it is sound', async () => {
+test('T14: other maintainers finish interrupted work, and the audit passes', async () => {
   const segments = async () => {
     const answer = await fetch(`${servers[0]?.url}/v1/streams/s/segments?limit=1000`);
     const page: { segments: { state: string }[] } = JSON.parse(await answer.text());

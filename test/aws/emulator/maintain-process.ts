@@ -1,4 +1,4 @@
-/** The scheduled function as the runtime calls it, again and again, in a process that a test may kill. */
+/** Calls the `maintain` function in a loop, in a process that a test can kill. */
 import { handler } from '../../../functions/maintain.ts';
 
 const CONTEXT = {

@@ -1,6 +1,6 @@
 /**
- * Many writers of one stream in several processes, on real services that fail now and then: what was
- * acknowledged is there once, at its place, and what was said to have had no effect is not.
+ * Many writers share one stream under random faults. Acknowledged messages are stored once at their offsets, and
+ * failures without side effects store nothing.
  */
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { createAwsStore as createStore } from '../../../lib/aws/aws-store.ts';
@@ -36,7 +36,7 @@ beforeAll(async () => {
 });
 afterAll(() => resources.drop());
 
-/** A process of the service, of which one request in twenty meets a fault. */
+/** A store instance that injects a fault into one request in twenty. */
 function openProcess(seed: number) {
   const faults = createAwsFaults();
   faults.sometimes({
@@ -60,7 +60,7 @@ function openProcess(seed: number) {
   return { ...store, told };
 }
 
-/** What became of each message, as its publisher was told. */
+/** Each message's outcome, as reported to its publisher. */
 interface Told {
   readonly stored: Map<string, number>;
   readonly unknown: Set<string>;
@@ -78,7 +78,7 @@ async function publish(log: LogStore, body: string, told: Told): Promise<void> {
   }
 }
 
-/** Until it is told that the message is stored, by whichever try. */
+/** Retries until the message is acknowledged. */
 async function publishNamed(log: LogStore, writer: number, id: number): Promise<void> {
   const publisher = { name: publisherName(`p${writer}`), ids: [id] };
   for (let tries = 0; tries < 50; tries++) {
@@ -93,7 +93,7 @@ async function publishNamed(log: LogStore, writer: number, id: number): Promise<
   throw new Error(`publisher ${writer} never got through`);
 }
 
-test(`P1 P2 P7 D1: ${WRITERS} writers in ${PROCESSES} processes lose nothing and double nothing`, async () => {
+test(`P1 P2 P7 D1: ${WRITERS} writers in ${PROCESSES} processes lose and duplicate nothing`, async () => {
   const processes = Array.from({ length: PROCESSES }, (_, n) => openProcess(n + 1));
   const [first] = processes;
   const settings = { segment_max_bytes: 2_000 };

@@ -1,4 +1,4 @@
-/** Objects on an S3. */
+/** The object gateway against S3. */
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import type { Objects } from '../../../lib/aws/shared/objects.ts';
 import { type AwsStore, createAwsStore } from '../../support/aws/aws-store.ts';
@@ -15,7 +15,7 @@ afterAll(() => store.drop());
 const bytes = (text: string) => new Uint8Array(Buffer.from(text));
 const LARGE = new Uint8Array(3_000_000).map((_, index) => index % 251);
 
-test('an object comes back as it was put', async () => {
+test('get returns what put stored', async () => {
   await objects.put('ab/i/c/small', bytes('content'));
   await objects.put('ab/i/c/large', LARGE);
 
@@ -44,7 +44,7 @@ test('ranges are half-open', async () => {
 test.each([
   [5, 11],
   [10, 12],
-])('a range [%i, %i) beyond the end is damage', async (start, end) => {
+])('a range [%i, %i) beyond the end is reported as damage', async (start, end) => {
   await objects.put('short', bytes('0123456789'));
 
   await expect(objects.getRange('short', { start, end })).rejects.toMatchObject({
@@ -53,7 +53,7 @@ test.each([
   });
 });
 
-test('a list goes over a thousand names in order; all of them are deleted', async () => {
+test('lists over a thousand names in order, and deletes them all', async () => {
   const names = Array.from({ length: 1_005 }, (_, n) => `many/${String(n).padStart(4, '0')}`);
   await objects.put('many', bytes('no name of the list'));
   for (let start = 0; start < names.length; start += 100) {
@@ -72,7 +72,7 @@ test('a list goes over a thousand names in order; all of them are deleted', asyn
   expect(await objects.get('many')).toEqual(bytes('no name of the list'));
 });
 
-test('whoever has the URL reads the object', async () => {
+test('a presigned URL reads the object', async () => {
   await objects.put('shared/x y', bytes('0123456789'));
   const url = await objects.presignedUrl('shared/x y', 60);
   const answer = await fetch(url, { headers: { range: 'bytes=2-4' } });

@@ -1,4 +1,4 @@
-/** A store on a table and a bucket of the emulator, as a process of its own: an operator who is told of an error fails. */
+/** Opens an independent store instance on the emulator. A logged error fails the test. */
 
 import type { PackingLimits } from '../../../lib/aws/aws-context.ts';
 import { createAwsStore } from '../../../lib/aws/aws-store.ts';
@@ -12,7 +12,7 @@ import { createManualClock, type ManualClock } from '../../support/manual-clock.
 export interface StoreParts {
   readonly table: Table;
   readonly objects: Objects;
-  /** One of its own unless given. */
+  /** Defaults to a new clock. */
   readonly clock?: ManualClock;
   readonly packing?: PackingLimits;
 }

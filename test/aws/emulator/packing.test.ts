@@ -1,4 +1,4 @@
-/** Segments from their publishes to the end of their last object, as S3 and DynamoDB take it. */
+/** The life cycle of segments on S3 and DynamoDB, from publish to deletion. */
 import { expect, test } from 'vitest';
 import { STREAM_ID } from '../../contract/contract-steps.ts';
 import { createAwsStore } from '../../support/aws/aws-store.ts';
@@ -11,7 +11,7 @@ const packing = { pieceBytes: 1e9, pieceObjectsMax: 12 };
 const offsets = (from: number, end: number) =>
   Array.from({ length: end - from }, (_, index) => from + index);
 
-test('bucket and table hold what is referred to, and nothing else', async () => {
+test('the bucket and the table keep only referenced data', async () => {
   await using resources = await createAwsStore();
   const { table, objects } = resources.connect();
   const store = openStore({ table, objects, packing });

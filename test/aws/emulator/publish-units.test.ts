@@ -1,4 +1,4 @@
-/** What DynamoDB says that publishes are charged: the emulator counts by itself, from the items it stores. */
+/** Checks the capacity units of publishes against the emulator, which computes them independently. */
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { createAwsStore as openStore, type AwsStore as Store } from '../../../lib/aws/aws-store.ts';
 import { createPrometheusMeter } from '../../../lib/http/system/prometheus-meter.ts';
@@ -31,7 +31,7 @@ beforeAll(async () => {
 });
 afterAll(() => resources.drop());
 
-/** A process of its own, so that what it counts is what its store was charged. */
+/** Opens a separate client, so that its meter counts only this store's requests. */
 function openCharged() {
   const meter = createPrometheusMeter();
   const { table, objects } = resources.connect({ meter });
@@ -42,7 +42,7 @@ function openCharged() {
       throw new Error(event, { cause });
     },
   };
-  // Metrics of the store itself are of no interest here.
+  // Keeps the store's own metrics out of that meter.
   const own = { meter: createPrometheusMeter(), telemetry, clock, random };
   const store: Store = openStore({ table, objects, ...own });
   const charged = () =>
@@ -68,7 +68,7 @@ function by(number: number, id: number): Partial<Append> {
   return { publisher: { name: publisherName(`publisher-${number}`), ids: [id] } };
 }
 
-test('the life of a stream is charged as bills are made', async () => {
+test("the capacity units over a stream's life match the cost model", async () => {
   const store = openCharged();
   const publishes = (times: number) => () => publishTimes(store, times);
 
@@ -111,7 +111,7 @@ test.each([8, 12, 31])(
       units.push(await unitsOf(store, () => publishEach(store, [append])));
     }
 
-    // One of them spills: an index item, and once more the tail.
+    // One publish spills, which writes an index item and rewrites the tail.
     const dearest = publishWriteUnits(count);
     const [spilling = 0, ...others] = units.toSorted((a, b) => b - a);
     expect(Math.max(...others)).toBeLessThanOrEqual(dearest);

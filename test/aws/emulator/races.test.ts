@@ -1,4 +1,4 @@
-/** Many writers of one item at once: a condition lets one of them through. */
+/** Concurrent conditional writes to one item. */
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import type { Item, Table, WriteResult } from '../../../lib/aws/shared/table.ts';
 import { type AwsStore, createAwsStore } from '../../support/aws/aws-store.ts';
@@ -9,7 +9,7 @@ const KEY = { k: 'T=race', s: 't' };
 const ITEM: Item = { k: { S: KEY.k }, s: { S: KEY.s }, n: { L: [{ N: '0' }] }, r: { L: [] } };
 
 let store: AwsStore;
-/** Half of them in another process, so to speak. */
+/** Two clients, representing two processes. */
 let tables: readonly Table[];
 
 beforeAll(async () => {
@@ -31,7 +31,7 @@ const append = (racer: number) => ({
   values: { ':one': { N: '1' }, ':ref': { L: [{ N: String(racer) }] } },
 });
 
-test('of 64 writers at one position one wins, in each round', async () => {
+test('one of 64 writers at the same position wins each round', async () => {
   await tables[0]!.put({ item: ITEM }, 'harmless');
   const winners: number[] = [];
   for (let round = 0; round < ROUNDS; round++) {
@@ -51,7 +51,7 @@ test('of 64 writers at one position one wins, in each round', async () => {
   });
 });
 
-test('of 64 writers without a position none is lost and none counted twice', async () => {
+test('64 unconditional writers are each counted once', async () => {
   await tables[0]!.put({ item: ITEM }, 'harmless');
   const results = await race((racer, table) => table.update(append(racer), 'once'));
   const positions = results.map(({ item }) => JSON.stringify(item?.['n'])).sort();
@@ -60,7 +60,7 @@ test('of 64 writers without a position none is lost and none counted twice', asy
   expect(positions).toEqual(expected.sort());
 });
 
-test('of 64 puts of one new item one wins', async () => {
+test('one of 64 puts of a new item wins', async () => {
   const item = (racer: number): Item => ({
     k: { S: 'new' },
     s: { S: 't' },

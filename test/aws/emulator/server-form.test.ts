@@ -1,4 +1,4 @@
-/** The server in front of S3 and DynamoDB: real processes that share a bucket and a table. */
+/** Server processes that share a bucket and a table. */
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { connect } from '../../../lib/client/connect.ts';
 import {
@@ -26,7 +26,7 @@ afterAll(async () => {
 
 const urlOf = (index: number) => servers[index]?.url ?? '';
 
-/** How many requests of this kind a server has sent. */
+/** The number of requests that a server has sent for this operation. */
 async function sent(index: number, operation: string): Promise<number> {
   const metrics = await (await fetch(`${urlOf(index)}/metrics`)).text();
   const lines = metrics.split('\n').filter((line) => {
@@ -35,7 +35,7 @@ async function sent(index: number, operation: string): Promise<number> {
   return lines.reduce((sum, line) => sum + Number(line.split(' ').at(-1)), 0);
 }
 
-test('P1: small publishes that come together share their puts', async () => {
+test('P1: concurrent small publishes share puts', async () => {
   const url = `${urlOf(0)}/v1/streams/shared/messages`;
   await fetch(`${url}?create=true`, { method: 'POST', body: 'first' });
   const before = await sent(0, 'PutObject');
@@ -59,7 +59,7 @@ test('P1: small publishes that come together share their puts', async () => {
   expect(puts).toBeLessThan((writers * each) / 8);
 });
 
-test('P8 LR2: what one process acknowledged the other reads, and tells its followers', async () => {
+test('P8 LR2: a write acknowledged by one server reaches readers and followers on the other', async () => {
   await fetch(`${urlOf(0)}/v1/streams/both/messages?create=true`, { method: 'POST', body: '0' });
   const followed: string[] = [];
   const following = (async () => {

@@ -1,4 +1,4 @@
-/** The one contract of stores, on S3 and DynamoDB as the emulator has them. */
+/** The store contract on the emulator's S3 and DynamoDB. */
 import { awsStoreUnderTest } from '../../contract/aws-under-test.ts';
 import { describeStoreContract } from '../../contract/store-contract.ts';
 import { createAwsStore } from '../../support/aws/aws-store.ts';

@@ -1,4 +1,4 @@
-/** Single reads and writes of items, and batches of them, on a DynamoDB. */
+/** Single and batched item operations against DynamoDB. */
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { Item, ItemKey, Table } from '../../../lib/aws/shared/table.ts';
 import { type AwsStore, createAwsStore } from '../../support/aws/aws-store.ts';
@@ -29,7 +29,7 @@ async function stored(k: string, attributes: Item = {}): Promise<ItemKey> {
 }
 
 describe('an item', () => {
-  test('comes back as it was put', async () => {
+  test('is returned unchanged', async () => {
     const attributes: Item = {
       text: { S: 'ü' },
       number: { N: '9007199254740991' },
@@ -43,11 +43,11 @@ describe('an item', () => {
     expect(await table.get(key)).toEqual(itemOf(key, attributes));
   });
 
-  test('that is not there is undefined', async () => {
+  test('is undefined if missing', async () => {
     expect(await table.get({ k: 'nobody', s: 't' })).toBeUndefined();
   });
 
-  test('is put under a condition once', async () => {
+  test('is put only once under a condition', async () => {
     const key = { k: 'once', s: 't' };
     const put = (n: string) =>
       table.put(
@@ -98,7 +98,7 @@ describe('an update', () => {
     h: { B: bytes(0) },
   };
 
-  test('answers with the item after it; a refused one with the item as it is', async () => {
+  test('returns the updated item, or the current item on conflict', async () => {
     const key = await stored('appended', before);
     const after = itemOf(key, {
       ...before,
@@ -115,14 +115,14 @@ describe('an update', () => {
     });
   });
 
-  test('of an item that is not there is refused without one', async () => {
+  test('of a missing item conflicts without returning an item', async () => {
     const key = { k: 'gone', s: 't' };
 
     expect(await table.update({ key, ...append }, 'once')).toEqual({ kind: 'conflict' });
     expect(await table.get(key)).toBeUndefined();
   });
 
-  test('removes elements of a list by falling indexes', async () => {
+  test('removes list elements by descending index', async () => {
     const refs = [1, 2, 3, 4].map((n) => ({ B: bytes(n) }));
     const key = await stored('spilled', { r: { L: refs } });
     const update = 'REMOVE #r[2], #r[1], #r[0]';
@@ -210,7 +210,7 @@ describe('a query', () => {
 describe('a batch', () => {
   const keys = Array.from({ length: 60 }, (_, n) => ({ k: 'batch', s: String(n) }));
 
-  test('reads what is there, deletes what is there, and minds nothing else', async () => {
+  test('reads and deletes existing items, and ignores missing ones', async () => {
     for (const key of keys.slice(0, 40)) await table.put({ item: itemOf(key) }, 'harmless');
     const items = await table.getMany(keys);
     expect(new Map(items.map((item) => [sortKeyOf(item), item]))).toEqual(

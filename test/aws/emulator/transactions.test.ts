@@ -1,4 +1,4 @@
-/** Transactions on a DynamoDB: all steps or none, each kind of step refusing, tokens. */
+/** DynamoDB transactions: atomicity, failed conditions and idempotency tokens. */
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import type { ItemKey, Table, TransactionStep } from '../../../lib/aws/shared/table.ts';
 import { type AwsStore, createAwsStore } from '../../support/aws/aws-store.ts';
@@ -15,7 +15,7 @@ afterAll(() => store.drop());
 
 const ONE = { ':one': { N: '1' } };
 
-/** A partition of its own with the items a, b and c, each with n = 1. */
+/** A fresh partition with the items a, b and c, each with n = 1. */
 async function partition() {
   const k = `tx-${made++}`;
   const key = (s: string): ItemKey => ({ k, s });
@@ -49,21 +49,24 @@ test.each([
   ['a put', 'd', 1],
   ['a deletion', 'b', 2],
   ['a check', 'c', 3],
-])('%s that refuses names itself and its item, and nothing is written', async (_name, s, index) => {
-  const { steps, item, content, token } = await partition();
-  await table.put({ item: item(s, 7) }, 'harmless');
-  const before = await content();
+])(
+  '%s that fails its condition is reported with its item, and nothing is written',
+  async (_name, s, index) => {
+    const { steps, item, content, token } = await partition();
+    await table.put({ item: item(s, 7) }, 'harmless');
+    const before = await content();
 
-  expect(await table.transact(steps, token)).toEqual({
-    kind: 'conflict',
-    steps: [0, 1, 2, 3].map((step) =>
-      step === index ? { conditionFailed: true, item: item(s, 7) } : { conditionFailed: false },
-    ),
-  });
-  expect(await content()).toEqual(before);
-});
+    expect(await table.transact(steps, token)).toEqual({
+      kind: 'conflict',
+      steps: [0, 1, 2, 3].map((step) =>
+        step === index ? { conditionFailed: true, item: item(s, 7) } : { conditionFailed: false },
+      ),
+    });
+    expect(await content()).toEqual(before);
+  },
+);
 
-test('a step that refuses for want of its item has none', async () => {
+test('a step that fails on a missing item returns no item', async () => {
   const { steps, key, token } = await partition();
   await table.delete({ key: key('a') }, 'harmless');
   await table.delete({ key: key('c') }, 'harmless');
@@ -79,7 +82,7 @@ test('a step that refuses for want of its item has none', async () => {
   });
 });
 
-test('the same token again takes effect once', async () => {
+test('a retry with the same token takes effect once', async () => {
   const { steps, item, content, token } = await partition();
   await table.transact(steps, token);
 
@@ -87,7 +90,7 @@ test('the same token again takes effect once', async () => {
   expect(await content()).toEqual([item('a', 2), item('c', 1), item('d', 9)]);
 });
 
-test('the token of other steps is a fault', async () => {
+test('reusing a token for other steps is an error', async () => {
   const { steps, token } = await partition();
   await table.transact(steps, token);
 
@@ -96,7 +99,7 @@ test('the token of other steps is a fault', async () => {
   );
 });
 
-test('a hundred steps are possible', async () => {
+test('accepts a hundred steps', async () => {
   const { item, content, token } = await partition();
   const steps = Array.from({ length: 97 }, (_, n) => ({
     kind: 'put' as const,

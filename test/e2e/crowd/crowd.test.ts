@@ -76,7 +76,7 @@ test('2 000 idle connections', async () => {
   await connectionsAreClosed();
 });
 
-test('500 requests whose heads come a byte at a time', async () => {
+test('500 requests that send their headers byte by byte', async () => {
   {
     using crowd = await Crowd.open(server.port, 500);
     const text = get('pages/messages');
@@ -90,13 +90,13 @@ test('500 requests whose heads come a byte at a time', async () => {
   await connectionsAreClosed();
 });
 
-test('P1: 500 bodies that never come to their end store nothing', async () => {
+test('P1: 500 unfinished bodies store nothing', async () => {
   {
     using crowd = await Crowd.open(server.port, 500);
     crowd.write(post('half', 4 * MIB));
     for (let part = 0; part < 4; part++) crowd.write('x'.repeat(16 * 1024));
     await othersAreServed();
-    // Small ones of a shorter length, too.
+    // Also small bodies that lack only their last byte.
     using other = await Crowd.open(server.port, 500);
     other.write(`${post('half', 1_000)}${'x'.repeat(999)}`);
     await othersAreServed();
@@ -105,7 +105,7 @@ test('P1: 500 bodies that never come to their end store nothing', async () => {
   expect(await messagesOf('half')).toBe(0);
 });
 
-test('LR4: 400 readers that ask for 4 MiB pages and take nothing', async () => {
+test('LR4: 400 readers that request 4 MiB pages and never read them', async () => {
   {
     using crowd = await Crowd.open(server.port, 400);
     for (const format of ['json', 'binary', 'text']) {
@@ -116,7 +116,7 @@ test('LR4: 400 readers that ask for 4 MiB pages and take nothing', async () => {
   await connectionsAreClosed();
 });
 
-test('LR3: 1 000 followers that take nothing', async () => {
+test('LR3: 1 000 followers that never read', async () => {
   {
     using crowd = await Crowd.open(server.port, 1_000);
     crowd.write(get('pages/messages?as=sse'));
@@ -127,7 +127,7 @@ test('LR3: 1 000 followers that take nothing', async () => {
   await connectionsAreClosed();
 });
 
-test('LR2: 10 000 readers that wait, and are all woken by one message', async () => {
+test('LR2: one message wakes 10 000 waiting readers', async () => {
   await publish('awaited', 'before');
   {
     using crowd = await Crowd.open(server.port, 10_000);
@@ -144,7 +144,7 @@ test('LR2: 10 000 readers that wait, and are all woken by one message', async ()
   await connectionsAreClosed();
 });
 
-test('LR5: 2 000 requests that are given up at any byte store nothing or all of it', async () => {
+test('LR5: 2 000 requests aborted at any byte store all or nothing', async () => {
   const request = `${post('aborted', 5_000)}${'z'.repeat(5_000)}`;
   const served = othersAreServed();
   for (let round = 0; round < 20; round++) {
@@ -164,7 +164,7 @@ test('LR5: 2 000 requests that are given up at any byte store nothing or all of 
   expect(new Set(bodies)).toEqual(new Set(bodies.length === 0 ? [] : ['z'.repeat(5_000)]));
 });
 
-test('answers that are never read, one request after the other on each connection', async () => {
+test('pipelined requests whose responses are never read', async () => {
   {
     using crowd = await Crowd.open(server.port, 200);
     for (let round = 0; round < 50; round++) crowd.write(get('pages/messages?limit=1'));

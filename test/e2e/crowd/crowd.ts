@@ -1,8 +1,8 @@
-/** Connections by the thousand, opened as fast as the other end takes them. */
+/** Opens thousands of connections as fast as the server accepts them. */
 import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
 
-/** At a time: above the backlog of a listening socket, connections are refused. */
+/** Stays below the listen backlog, beyond which connections are refused. */
 const OPENED_AT_A_TIME = 100;
 
 export class Crowd implements Disposable {
@@ -26,7 +26,7 @@ export class Crowd implements Disposable {
   }
 }
 
-/** Reads nothing until somebody listens. A server that cuts it is within its rights. */
+/** Reads nothing until a listener is attached. Errors are ignored, because the server may close the connection. */
 async function openSocket(port: number): Promise<Socket> {
   const socket = connect({ port, host: '127.0.0.1' });
   await once(socket, 'connect');

@@ -1,4 +1,4 @@
-/** The account that an emulator has, and who asks it. */
+/** IAM users in the emulated account. */
 import {
   AttachUserPolicyCommand,
   CreateAccessKeyCommand,
@@ -12,7 +12,7 @@ export interface Credentials {
   readonly secretAccessKey: string;
 }
 
-/** Somebody with these policies and no other right. */
+/** Creates a user with only these policies. */
 export async function createUser(
   endpoint: string,
   name: string,

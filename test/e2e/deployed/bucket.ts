@@ -1,4 +1,4 @@
-/** What lies in the bucket of the stage, as its owner sees it. */
+/** Reads the stage's bucket as the root user. */
 import { GetObjectCommand, ListObjectsV2Command, S3Client } from '@aws-sdk/client-s3';
 import { ownerOf } from '../../../scripts/local/deploy.ts';
 import { stageOfRun } from './stage.ts';

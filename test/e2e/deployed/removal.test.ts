@@ -1,4 +1,4 @@
-/** Removing the stage leaves nothing behind. The last of all: there is no stage after it. */
+/** Runs after all other tests of the stage, because it removes the stage. */
 import { CloudFormationClient, DescribeStacksCommand } from '@aws-sdk/client-cloudformation';
 import { DynamoDBClient, ListTablesCommand } from '@aws-sdk/client-dynamodb';
 import { IAMClient, ListPoliciesCommand, ListRolesCommand } from '@aws-sdk/client-iam';
@@ -11,7 +11,7 @@ import { FUNCTIONS, stageOfRun } from './stage.ts';
 const { endpoint, bucket, table } = stageOfRun();
 const owner = ownerOf(endpoint);
 
-/** The names of what is there and belongs to the stage. */
+/** Lists the stage's existing resources. */
 async function standing() {
   const functions = await new LambdaClient(owner).send(new ListFunctionsCommand({}));
   const buckets = await new S3Client({ ...owner, forcePathStyle: true }).send(
@@ -31,7 +31,7 @@ async function standing() {
   };
 }
 
-test('removing the stage leaves nothing of it', async () => {
+test('removing the stage deletes all its resources', async () => {
   const before = await standing();
   expect(before).toMatchObject({
     functions: expect.arrayContaining(FUNCTIONS.map((name) => `${STACK}-${name}`)),

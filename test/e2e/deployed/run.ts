@@ -1,6 +1,6 @@
 /**
- * Deploys the packed functions to an emulator that asks IAM, and tries them there: `npm run test:deployed`,
- * with options of vitest behind `--`. Needs no account and no network but this machine.
+ * `npm run test:deployed [-- VITEST_OPTION…]`: deploys the bundles to a local emulator that enforces IAM, and tests
+ * them.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -12,7 +12,7 @@ import { describeStage, type Stage, stageVariable } from './stage.ts';
 import { type StandIn, startStandIn } from './stand-in.ts';
 
 const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
-/** As many as there are cores to be had: the emulator takes one by itself. */
+/** One per Vitest worker. */
 const STAND_INS = 2;
 
 const began = performance.now();
@@ -21,7 +21,7 @@ const say = (what: string) => {
   process.stdout.write(`--- ${seconds} s: ${what}\n`);
 };
 
-/** Set by the first signal: whoever breaks a run off wants its emulator gone too. */
+/** Signals are forwarded instead of ending this process, so that it can stop the emulator. */
 let broken: NodeJS.Signals | undefined;
 let running: ChildProcess | undefined;
 
@@ -49,7 +49,7 @@ async function runTests(stage: Stage, standIns: readonly StandIn[]): Promise<num
   ];
   return await node([...args, ...process.argv.slice(2)], {
     ...stageVariable(stage),
-    // Whoever asks has the policy for clients alone.
+    // The tests have only the client policy.
     AWS_REGION: REGION,
     AWS_ACCESS_KEY_ID: stage.client.accessKeyId,
     AWS_SECRET_ACCESS_KEY: stage.client.secretAccessKey,
@@ -60,7 +60,7 @@ async function runTests(stage: Stage, standIns: readonly StandIn[]): Promise<num
 }
 
 async function deployAndTest({ url }: Emulator): Promise<number> {
-  // Nothing here may find another one, or an account.
+  // Keeps every SDK client away from other emulators and real accounts.
   process.env['AWS_ENDPOINT_URL'] = url;
   say('builds the functions');
   if ((await node(['scripts/build-functions.ts'])) !== 0) return 1;

@@ -1,4 +1,4 @@
-/** The API of the stage, as whoever has the policy for clients reaches it by one of its two fronts. */
+/** The stage's API through either ingress, signed with the client policy. */
 import { onTestFinished } from 'vitest';
 import { REGION } from '../../../scripts/local/deploy.ts';
 import type { Api } from '../../support/api.ts';
@@ -6,7 +6,7 @@ import { createUrlApi } from '../../support/url-api.ts';
 import type { Credentials } from './account.ts';
 import { stageOfRun } from './stage.ts';
 
-/** What is written by it goes with the test. */
+/** Deletes its data when the test ends. */
 export function functionUrlApi(credentials: Credentials = stageOfRun().client): Api {
   const signing = { service: 'lambda', region: REGION, credentials } as const;
   const api = createUrlApi({ url: stageOfRun().functionUrl, signing });

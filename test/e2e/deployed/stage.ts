@@ -1,4 +1,4 @@
-/** The stage that is deployed: where it is, and what it is made of. Told to the tests by their environment. */
+/** The deployed stage's endpoints and resources, passed to the tests in the environment. */
 import process from 'node:process';
 import { GetFunctionUrlConfigCommand, LambdaClient } from '@aws-sdk/client-lambda';
 import { findStack, ownerOf, STACK, stackOutput } from '../../../scripts/local/deploy.ts';
@@ -7,14 +7,14 @@ import { type Credentials, createUser } from './account.ts';
 export const FUNCTIONS = ['api', 'deliver', 'gateway', 'maintain'] as const;
 
 export interface Stage {
-  /** Of the emulator, with all its services. */
+  /** The emulator's URL, for all services. */
   readonly endpoint: string;
-  /** Each with what its paths begin with there. */
+  /** Both URLs include the emulator's path prefix. */
   readonly functionUrl: string;
   readonly httpApiUrl: string;
   readonly bucket: string;
   readonly table: string;
-  /** Has the policy for clients and nothing else. */
+  /** Has only the client policy. */
   readonly client: Credentials;
 }
 
@@ -49,7 +49,7 @@ export async function describeStage(endpoint: string): Promise<Stage> {
   };
 }
 
-/** Names of hosts do not lead to an emulator: it takes the part that is its own as a step of the path. */
+/** AWS host names do not resolve to the emulator, which takes their first label as a path segment instead. */
 function firstLabel(url: string): string {
   return new URL(url).hostname.split('.')[0] ?? '';
 }

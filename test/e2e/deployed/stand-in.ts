@@ -1,4 +1,4 @@
-/** The built function on a runtime that streams, in a process of its own, on the emulator's S3 and DynamoDB. */
+/** Runs the API bundle on a simulated streaming runtime in a child process, against the emulator's S3 and DynamoDB. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { createInterface } from 'node:readline';
@@ -36,7 +36,7 @@ export async function startStandIn(endpoint: string): Promise<StandIn> {
   };
   for await (const line of createInterface(child.stdout)) {
     const [, url] = /^listens on (.*)$/.exec(line) ?? [];
-    // What it logs from now on is of tests that ask for faults.
+    // Discards later output: errors that the tests provoke.
     child.stdout.resume();
     if (url !== undefined) return { url, stop };
     process.stderr.write(`${line}\n`);

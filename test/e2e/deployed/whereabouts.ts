@@ -1,6 +1,6 @@
 /**
- * Tells what ran where: how many tests at each address, and what was left out there and why. A limit of a
- * front that leaves nothing out is one no more: the run fails by it.
+ * Reports how many tests ran through each ingress, and why others were skipped. Fails the run if an entry in
+ * front-limits.ts no longer matches a test.
  */
 import type { Reporter, TestCase, TestModule } from 'vitest/node';
 import { frontLimits } from '../../support/lambda/front-limits.ts';

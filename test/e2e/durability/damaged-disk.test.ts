@@ -1,6 +1,6 @@
 /**
- * A server whose disk fills up, whose bytes change, whose database is cut: clear errors, no wrong data,
- * and everything else goes on. Needs root, to mount a small disk.
+ * A full disk, corrupted bytes and a truncated database cause clear errors and never wrong data. Needs root, to mount
+ * a small disk.
  */
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, rmSync, statfsSync, truncateSync, writeFileSync } from 'node:fs';
@@ -25,7 +25,7 @@ const publish = (url: string, stream: string, body: string) =>
 const read = (url: string, stream: string, query = '') =>
   told(`${url}/v1/streams/${stream}/messages?as=text${query}`);
 
-test('P7: a full disk refuses publishes, serves reads, and takes publishes again with room', async () => {
+test('P7: a full disk rejects publishes but serves reads, and recovers when space is freed', async () => {
   using folder = temporaryFolder();
   execFileSync('mount', ['-t', 'tmpfs', '-o', 'size=24m', 'tmpfs', folder.path]);
   try {
@@ -53,7 +53,7 @@ test('P7: a full disk refuses publishes, serves reads, and takes publishes again
   }
 });
 
-test('O16: a byte that changed on disk is an error, and never a wrong message', async () => {
+test('O16: a corrupted byte causes an error, never a wrong message', async () => {
   using folder = temporaryFolder();
   const first = await startServerProcess({ data: folder.path });
   for (const body of ['one', 'two', 'three']) await publish(first.url, 's', body);
@@ -78,7 +78,7 @@ test('O16: a byte that changed on disk is an error, and never a wrong message', 
   await server.end('SIGTERM');
 });
 
-test('a database that was cut while the server was away ends it with one line', async () => {
+test('a truncated database stops the server with a one-line error', async () => {
   using folder = temporaryFolder();
   const data = join(folder.path, 'data');
   mkdirSync(data);

@@ -1,4 +1,4 @@
-/** What happens when the disk is full, on a small disk of its own. Needs root, to mount one. */
+/** The embedded store on a full disk. Needs root, to mount a small one. */
 import { execFileSync } from 'node:child_process';
 import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -11,7 +11,7 @@ import { type TemporaryFolder, temporaryFolder } from '../../support/temporary-f
 
 const KIB = 1024;
 const S = streamName('s');
-/** One message as the store sees it, which takes all its room. */
+/** One incompressible message. */
 const large = { ...batchOf('x'), records: noise(256 * KIB) };
 const append = { stream: S, batch: large, timeMs: 1, createAs: idOf(1) };
 
@@ -29,7 +29,7 @@ describe.each(['inline', 'worker'] as const)('a full disk, written %s', (writer)
   const open = () =>
     openFolder({ folder: join(disk.path, 'data'), writer, clock: createSystemClock() });
 
-  test('P7: refuses appends with nothing stored, while trims make room for new ones', async () => {
+  test('P7: rejects appends without side effects, and a trim frees space', async () => {
     const store = await open();
     const stored = await fill(store);
     expect(stored).toBeGreaterThan(10);
@@ -41,7 +41,7 @@ describe.each(['inline', 'worker'] as const)('a full disk, written %s', (writer)
     await store.close();
   });
 
-  test('P7: lets nothing in that is large or small, and goes on when there is room again', async () => {
+  test('P7: rejects large and small writes, and recovers when space is freed', async () => {
     const store = await open();
     await store.log.commit([append]);
     const ballast = join(disk.path, 'ballast');
@@ -72,7 +72,7 @@ describe.each(['inline', 'worker'] as const)('a full disk, written %s', (writer)
   });
 });
 
-/** Publishes until it is refused, and returns how often it was not. */
+/** Publishes until the disk is full, and returns the number of successful publishes. */
 async function fill(store: EmbeddedStore): Promise<number> {
   for (let stored = 0; stored < 1_000; stored++) {
     const failure = await store.log.commit([append]).then(
@@ -93,7 +93,6 @@ async function publishes(store: EmbeddedStore): Promise<boolean> {
   );
 }
 
-/** Takes what room there is. */
 function fillWithBallast(file: string): void {
   for (const bytes of [KIB * KIB, 4 * KIB]) {
     try {

@@ -1,4 +1,4 @@
-/** Commits eight times, one after the other, and prints what became of each; then opens the folder anew. */
+/** Commits eight times, prints each outcome, and reopens the folder. */
 import { openFolder } from '../../../lib/embedded/embedded-store.ts';
 import { StoreError } from '../../../lib/ports/store-error.ts';
 import { createSystemClock } from '../../../lib/process/system-clock.ts';

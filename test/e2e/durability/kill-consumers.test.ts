@@ -1,7 +1,6 @@
 /**
- * A real server is killed without warning, many times, under publishers that know nothing but to send the same
- * request again, and under consumers with a filter. Values make each message one (SPEC M5, M6), and what a consumer
- * was told is stored stays stored (SPEC C1).
+ * Kills a server repeatedly under unnamed publishers that retry and consumers with a filter. Deduplication values
+ * store each message once (SPEC M5, M6), and acknowledged consumer offsets survive (SPEC C1).
  */
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -21,18 +20,18 @@ let folder = '';
 let server: ServerProcess;
 let isEnding = false;
 let isPublished = false;
-/** Bodies of requests that were answered at last. */
+/** The bodies of acknowledged requests. */
 const published: string[] = [];
-/** Requests of which a try was not answered. */
+/** The number of requests that needed a retry. */
 let repeated = 0;
 let duplicates = 0;
 
 interface Recorded {
-  /** In the order they were given, with repeats. */
+  /** In delivery order, including redeliveries. */
   readonly handled: number[];
-  /** The highest offset that a commit was answered for. */
+  /** The highest acknowledged commit. */
   committed: number;
-  /** Answers that began below it. */
+  /** The start offsets of pages that began below it. */
   readonly fallen: number[];
 }
 
@@ -71,7 +70,7 @@ function call(method: string, path: string, body?: object): Promise<Response> {
   });
 }
 
-/** The answer, or undefined when there was none. */
+/** Returns undefined after a connection error or a 5xx response. */
 async function answerOf(
   method: string,
   path: string,
@@ -93,7 +92,7 @@ class Refused extends Error {
   override readonly name = 'Refused';
 }
 
-/** Until each request is answered it is sent again as it is: no name, no ids. */
+/** Retries each request unchanged until it succeeds, without a publisher name or ids. */
 async function publishOn(lane: number): Promise<void> {
   for (let request = 0; !isEnding; request++) {
     const bodies = Array.from({ length: IN_REQUEST }, (_, index) => `${lane}-${request}-${index}`);
@@ -117,7 +116,7 @@ async function publishOn(lane: number): Promise<void> {
   }
 }
 
-/** Commits what it handled when it asks for more, until nothing comes any more. */
+/** Commits with each following read, until the stream is drained. */
 async function consumeOn(name: string): Promise<void> {
   const recorded = consumers.get(name);
   if (recorded === undefined) throw new Error(`no consumer ${name}`);
@@ -127,7 +126,7 @@ async function consumeOn(name: string): Promise<void> {
     const wasPublished = isPublished;
     const page = await answerOf('GET', path);
     if (page === undefined) {
-      // Another process of this name would know nothing of `next` either.
+      // Forget `next`, as a restarted consumer would.
       next = undefined;
       await pause(5);
       continue;
@@ -164,7 +163,7 @@ async function readAll(): Promise<readonly StoredMessage[]> {
   }
 }
 
-test('M5 M6: whoever repeats until there is an answer stores each message once', async () => {
+test('M5 M6: retried publishes store each message once', async () => {
   const log = await readAll();
 
   expect(repeated).toBeGreaterThan(KILLS / 2);
@@ -172,7 +171,7 @@ test('M5 M6: whoever repeats until there is an answer stores each message once',
   expect(log.map(({ text }) => text).sort()).toEqual([...published].sort());
 });
 
-test('C1 C4 F7: a consumer goes on at what was committed, and misses nothing that it wants', async () => {
+test('C1 C4 F7: a consumer resumes at its committed offset and misses no matching message', async () => {
   const log = await readAll();
   for (const [name, { handled, fallen }] of consumers) {
     const wanted = log.filter(({ headers }) => headers['x-stream-filter-value'] === name);

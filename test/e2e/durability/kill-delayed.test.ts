@@ -1,6 +1,6 @@
 /**
- * A real server is killed without warning, many times, under publishers that hold messages which are due in seconds,
- * and cancel some. Each that was accepted is delivered once, and not before its time (SPEC L4, L5, L10).
+ * Kills a server repeatedly while publishers send and cancel delayed messages. Each accepted message is delivered once
+ * and never early (SPEC L4, L5, L10).
  */
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -16,13 +16,13 @@ const LIFE_MS_MAX = 900;
 const PUBLISHERS = 4;
 const IN_REQUEST = 5;
 const DELAY_MS_MAX = 2_500;
-/** Of those that are accepted, one in so many is cancelled. */
+/** Every seventh accepted message is cancelled. */
 const CANCELLED = 7;
 const MINUTES_2 = 120_000;
 
 interface Held {
   readonly body: string;
-  /** By the clock of this process, before it was sent first. */
+  /** This process's time before the first attempt. */
   readonly sentMs: number;
   readonly delayMs: number;
 }
@@ -39,11 +39,11 @@ let isEnding = false;
 let isOver = false;
 let repeated = 0;
 const accepted: Held[] = [];
-/** Answered 204: never to be seen. */
+/** Cancelled with a 204, so they must never be delivered. */
 const cancelled = new Set<string>();
-/** Not answered: seen or not. */
+/** The cancellation got no response, so they may be delivered. */
 const perhaps = new Set<string>();
-/** When a reader got each of `stored`, by the clock of this process. */
+/** This process's time when it read each entry of `stored`. */
 const readMs: number[] = [];
 const stored: Stored[] = [];
 
@@ -77,7 +77,7 @@ function call(method: string, path: string, body?: object): Promise<Response> {
   });
 }
 
-/** Undefined when there was no answer. */
+/** Returns undefined after a connection error. */
 async function tryCall(method: string, path: string, body?: object) {
   try {
     const response = await call(method, path, body);
@@ -87,7 +87,7 @@ async function tryCall(method: string, path: string, body?: object) {
   }
 }
 
-/** Until each request is answered it is sent again: its publisher's ids make it one. */
+/** Retries each request until it succeeds. Publishing ids deduplicate the retries. */
 async function publishOn(lane: number): Promise<void> {
   for (let request = 0; !isEnding; request++) {
     const sentMs = Date.now();
@@ -135,7 +135,7 @@ async function untilNothingIsHeld(): Promise<void> {
   }
 }
 
-/** What is stored, as it is, through all kills, until nothing is held and all of it is read. */
+/** Follows the stream across kills, until every delayed message has been read. */
 async function readAll(): Promise<void> {
   for (;;) {
     const isLast = isOver;
@@ -151,7 +151,7 @@ async function readAll(): Promise<void> {
   }
 }
 
-test('L5: each that was accepted is there once, but for those that were cancelled', () => {
+test('L5: each accepted message is delivered once, unless cancelled', () => {
   const bodies = stored.map(({ text }) => text);
   const expected = accepted.map(({ body }) => body).filter((body) => !cancelled.has(body));
   const missing = expected.filter((body) => !bodies.includes(body) && !perhaps.has(body));
@@ -161,7 +161,7 @@ test('L5: each that was accepted is there once, but for those that were cancelle
   expect(bodies.filter((body) => !known.has(body))).toEqual([]);
 });
 
-test('L4 L5: none before its time, all in the order in which they were due', () => {
+test('L4 L5: messages are delivered in due order and never early', () => {
   const delays = new Map(accepted.map(({ body, delayMs }) => [body, delayMs]));
   const dues = stored.map(({ text, timestamp, properties }) => {
     return { dueMs: properties.ingested_at + (delays.get(text) ?? 0), timestamp };
@@ -176,7 +176,7 @@ test('L4 L5: none before its time, all in the order in which they were due', () 
   expect(chunks.every(isSorted)).toBe(true);
 });
 
-test('the kills came in the middle of it', () => {
+test('the kills interrupted requests', () => {
   expect(repeated).toBeGreaterThan(PUBLISHERS);
   expect(cancelled.size).toBeGreaterThan(0);
   expect(accepted.length).toBeGreaterThan(ACCEPTED_MIN);

@@ -1,7 +1,4 @@
-/**
- * A real server is killed without warning, many times, while segments end, are packed into files and dropped
- * under its publishers and readers (SPEC T3, T14).
- */
+/** Kills a server repeatedly while it seals, packs and drops segments under publishers and readers (SPEC T3, T14). */
 import { readdirSync } from 'node:fs';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -14,9 +11,9 @@ import { type Publishers, pause, startPublishers } from './recorded-publishers.t
 import { type RetainedReader, startRetainedReader } from './retained-readers.ts';
 
 const KILLS = 25;
-/** One life in so many lasts until a segment was packed and one was dropped, however slow the machine is. */
+/** Every fourth server lives until it has packed and dropped a segment, however slow the machine is. */
 const FULL_LIVES = 4;
-/** Long enough for segments to end, be packed and dropped; how long differs, so that kills fall anywhere. */
+/** Lifetimes vary, so that kills hit sealing, packing and dropping. */
 const LIFE_MS_MAX = 1_000;
 const MINUTES_5 = 300_000;
 const BODY_BYTES = 8_192;
@@ -28,13 +25,13 @@ let folder = '';
 let server: ServerProcess;
 let publishers: Publishers;
 let readers: RetainedReader[];
-/** First after each restart. */
+/** The first retained offset after each restart. */
 const firsts: number[] = [];
 let next = 0;
-/** What is retained in the end, by offset. */
+/** The bodies retained at the end, by offset. */
 let log: ReadonlyMap<number, string>;
 let described: { readonly bytes: number; readonly segments: number };
-/** Files of packed segments that there were at any moment. */
+/** Every segment file seen during the run. */
 const files = new Set<string>();
 
 const stream = () => `${server.url}/v1/streams/s`;
@@ -118,19 +115,19 @@ async function readRetained(first: number): Promise<ReadonlyMap<number, string>>
   }
 }
 
-test('T3: segments were packed and dropped, and no more of them than was asked for', () => {
+test('T3: segments are packed and dropped, down to the retention limit', () => {
   expect(files.size).toBeGreaterThan(5);
   expect(firsts.at(-1)).toBeGreaterThan(0);
   expect(described.bytes).toBeGreaterThanOrEqual(RETAINED_BYTES);
-  // The oldest one that stays is needed to reach what is to be retained; a request may overfill one.
+  // Retention keeps the segment that crosses the limit, and one request can overfill a segment.
   expect(described.bytes).toBeLessThan(RETAINED_BYTES + 2 * (SEGMENT_BYTES + 7 * BODY_BYTES));
 });
 
-test('T5: what was dropped before a kill did not come back', () => {
+test('T5: dropped messages do not return after a kill', () => {
   expect(firsts).toEqual([...firsts].sort((a, b) => a - b));
 });
 
-test('T14 P2: every acknowledged message that is retained is there, once, where it was answered', () => {
+test('T14 P2: every retained message is stored once, at its acknowledged offset', () => {
   const first = firsts.at(-1) ?? 0;
   const answered = publishers.logs.flatMap(({ sent }) =>
     sent.flatMap(({ bodies, start: base }) =>
@@ -146,7 +143,7 @@ test('T14 P2: every acknowledged message that is retained is there, once, where 
   );
 });
 
-test('O16: readers saw each message once and in order, and were told of what was dropped before', () => {
+test('O16: readers see each message once and in order, and gaps are reported', () => {
   const answered = new Map(
     publishers.logs.flatMap(({ sent }) =>
       sent.flatMap(({ bodies, start: base }) =>
@@ -165,8 +162,8 @@ test('O16: readers saw each message once and in order, and were told of what was
   }
 });
 
-test('T14: the folder holds what is referred to, all of it sound', async () => {
-  // What the last kill left goes with the first pass of the maintenance of the next server.
+test('T14: the folder passes the audit', async () => {
+  // The next server's first maintenance pass removes what the last kill left.
   server = await start();
   await pause(500);
   await server.end('SIGTERM');

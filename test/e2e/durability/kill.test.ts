@@ -1,4 +1,4 @@
-/** A real server is killed without warning, many times, under publishers and readers (SPEC P1, P2). */
+/** Kills a server repeatedly under publishers and readers (SPEC P1, P2). */
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -8,7 +8,7 @@ import { type Publishers, pause, type Sent, startPublishers } from './recorded-p
 import { type RecordedReader, startReader } from './recorded-readers.ts';
 
 const KILLS = 50;
-/** A life is long enough for some commits; how long differs, so that kills fall anywhere in one. */
+/** Lifetimes vary, so that kills hit every phase of a commit. */
 const LIFE_MS_MAX = 60;
 const MINUTES_5 = 300_000;
 
@@ -16,9 +16,9 @@ let folder = '';
 let server: ServerProcess;
 let publishers: Publishers;
 let readers: RecordedReader[];
-/** Of each kill: how many requests had no answer. */
+/** The number of in-flight requests at each kill. */
 const unanswered: number[] = [];
-/** The whole log after the last restart, read at once. */
+/** The whole log after the last restart. */
 let log: string[];
 
 beforeAll(async () => {
@@ -77,13 +77,13 @@ async function readAll(stream: string): Promise<string[]> {
   }
 }
 
-/** Requests whose answer never came, of publishers that did not repeat them. */
+/** Requests from unnamed publishers that got no response and were not retried. */
 function unknown(): Sent[] {
   const plain = publishers.logs.filter(({ isNamed }) => !isNamed);
   return plain.flatMap(({ sent }) => sent.filter(({ start }) => start === undefined));
 }
 
-test('P2: every acknowledged message is there, once, at the offset that was answered', () => {
+test('P2: every acknowledged message is stored once, at its acknowledged offset', () => {
   const answered = publishers.logs
     .flatMap(({ sent }) => sent)
     .filter((sent) => sent.start !== undefined);
@@ -96,7 +96,7 @@ test('P2: every acknowledged message is there, once, at the offset that was answ
   expect(new Set(log).size).toBe(log.length);
 });
 
-test('P1 P7: a request without an answer is there as a whole or not at all, and both happened', () => {
+test('P1 P7: an unacknowledged request is stored completely or not at all, and both cases occur', () => {
   const stored = new Set(log);
   const shares = unknown().map(
     ({ bodies }) => bodies.filter((body) => stored.has(body)).length / bodies.length,
@@ -108,7 +108,7 @@ test('P1 P7: a request without an answer is there as a whole or not at all, and 
   expect(shares.filter((share) => share === 0).length).toBeGreaterThan(0);
 });
 
-test('P1: the messages of a request stand next to each other, in order', () => {
+test('P1: the messages of a request are contiguous and in order', () => {
   const places = new Map(log.map((body, offset) => [body, offset]));
   const torn = publishers.logs
     .flatMap(({ sent }) => sent)
@@ -122,7 +122,7 @@ test('P1: the messages of a request stand next to each other, in order', () => {
   expect(torn).toEqual([]);
 });
 
-test('D1 D6: a named publisher that repeats what was not answered has every id stored once, in order', () => {
+test("D1 D6: a named publisher's retries store every id once, in order", () => {
   for (const { name, isNamed, sent } of publishers.logs) {
     if (!isNamed) continue;
     const stored = log.filter((body) => body.startsWith(`${name}/`));
@@ -130,7 +130,7 @@ test('D1 D6: a named publisher that repeats what was not answered has every id s
   }
 });
 
-test('P8 O13: every reader saw a prefix of the final log, and went on after the kills', () => {
+test('P8 O13: every reader sees a prefix of the final log and resumes after kills', () => {
   for (const { bodies, resumed } of readers) {
     expect(bodies).toEqual(log.slice(0, bodies.length));
     expect(bodies.length).toBeGreaterThan(0);

@@ -1,4 +1,4 @@
-/** The server holds at most 512 MiB, whatever single load it is under (VmHWM, the peak of its life). */
+/** The server's peak memory (VmHWM) stays within 512 MiB under each of these loads. */
 import { once } from 'node:events';
 import { readFile } from 'node:fs/promises';
 import { connect, type Socket } from 'node:net';
@@ -55,7 +55,7 @@ async function waitingReaders({ url }: ServerProcess): Promise<void> {
   expect(new Set(await Promise.all(reads))).toEqual(new Set([1]));
 }
 
-/** A reader that came late finds the message there; so one publish is enough for all. */
+/** Readers that connect late find the message already stored, so one publish is enough. */
 async function publishUntilAllRead(url: string, reads: Promise<number>[]): Promise<void> {
   await Promise.race([...reads, new Promise((resolve) => setTimeout(resolve, 2_000))]);
   await publish(`${url}/v1/streams/s/messages`, 'second');
@@ -82,7 +82,7 @@ async function slowFollowers({ url, port }: ServerProcess): Promise<void> {
   for (const socket of sockets) socket.destroy();
 }
 
-/** Reads the first piece of its answer, and then nothing. */
+/** Reads the start of the response and then stalls. */
 async function slowFollower(port: number): Promise<Socket> {
   const socket = connect({ port, host: '127.0.0.1' });
   socket.write('GET /v1/streams/s/messages?as=sse HTTP/1.1\r\nhost: 127.0.0.1\r\n\r\n');

@@ -1,11 +1,8 @@
-/**
- * Publishers that write down what they sent and what they were told, over a server that is killed
- * again and again: what an oracle needs to judge the log by.
- */
+/** Publishers that record their requests and responses across server kills, for comparison with the final log. */
 
 export interface Sent {
   readonly bodies: readonly string[];
-  /** Where the answer said it stands; absent while nobody knows whether it was stored. */
+  /** The acknowledged offset. Absent while the outcome is unknown. */
   start?: number;
 }
 
@@ -17,11 +14,9 @@ export interface PublisherLog {
 
 export interface Publishers {
   readonly logs: readonly PublisherLog[];
-  /** Requests that wait for their answer. */
   inFlight(): number;
-  /** Requests answered so far. */
   answered(): number;
-  /** Ends them once what is under way is answered or broken. */
+  /** Resolves when the in-flight requests have finished or failed. */
   stop(): Promise<void>;
 }
 
@@ -31,7 +26,7 @@ const RETRY_MS = 20;
 const MESSAGES_MAX = 7;
 
 export interface PublisherOptions {
-  /** Bodies are filled up to so many bytes. */
+  /** Pads each body to this size. */
   readonly bodyBytes?: number;
 }
 
@@ -59,7 +54,7 @@ export function startPublishers(
       counts.answered++;
       return answer.start;
     } catch (error) {
-      // A broken connection leaves it open whether the request was stored; a refusal is a fault.
+      // A connection error leaves the outcome unknown. An error response fails the test.
       if (error instanceof TypeError || error instanceof SyntaxError) return undefined;
       throw error;
     } finally {
@@ -78,7 +73,7 @@ export function startPublishers(
       log.sent.push(sent);
       const query = log.isNamed ? `?publisher=${log.name}&publishing_id=${nextId}` : '';
       nextId += count;
-      // A named one repeats until it knows; the log must hold each id once all the same.
+      // Named publishers retry until they get a response.
       do {
         const start = await post(query, bodies);
         if (start !== undefined) sent.start = start;

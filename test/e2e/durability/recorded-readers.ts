@@ -1,8 +1,8 @@
-/** Readers that write down every message they were given, and go on where they were after a kill. */
+/** Readers that record every message and resume after a kill. */
 import { pause } from './recorded-publishers.ts';
 
 export interface RecordedReader {
-  /** Bodies by offset, from 0 on. */
+  /** Indexed by offset. */
   readonly bodies: string[];
   resumed(): number;
   stop(): Promise<void>;
@@ -10,7 +10,7 @@ export interface RecordedReader {
 
 const RETRY_MS = 20;
 
-/** `query` decides how it reads: pages that wait, or lines that go on. */
+/** `query` selects long polling or following. */
 export function startReader(url: () => string, query: string): RecordedReader {
   const bodies: string[] = [];
   const life = new AbortController();

@@ -1,4 +1,4 @@
-/** Readers of a stream that drops its oldest messages: they write down what they saw, and what they were told was gone. */
+/** Readers of a stream with retention, which record messages and reported gaps. */
 import { pause } from './recorded-publishers.ts';
 
 export interface Missed {
@@ -10,7 +10,7 @@ export interface RetainedReader {
   /** Bodies by offset. */
   readonly seen: ReadonlyMap<number, string>;
   readonly gaps: readonly Missed[];
-  /** Everything below it was seen, or told of as missing. */
+  /** Every lower offset was either read or reported as a gap. */
   position(): number;
   stop(): Promise<void>;
 }
@@ -37,7 +37,7 @@ export function startRetainedReader(url: () => string, limit: number): RetainedR
       if (response.status !== 200) throw new Error(`answered ${text}`);
       return JSON.parse(text);
     } catch (error) {
-      // The server was killed under it.
+      // The server was killed during the request.
       if (error instanceof TypeError || error instanceof SyntaxError) return undefined;
       throw error;
     }

@@ -1,4 +1,4 @@
-/** What happens when the disk fails to write or sync, made so by strace. */
+/** Uses strace to inject write and sync failures. */
 import { spawnSync } from 'node:child_process';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
@@ -13,7 +13,7 @@ test.each(['fsync', 'pwrite64'])(
   'P7: a commit whose %s fails may be there, and later ones are stored',
   async (call) => {
     using folder = temporaryFolder();
-    // The tables are there before, so that no call is theirs, however many there are.
+    // Creates the tables first, so that their writes do not count.
     await openFolder({ folder: folder.path, writer: 'inline', clock: createSystemClock() }).then(
       (store) => store.close(),
     );
@@ -21,7 +21,7 @@ test.each(['fsync', 'pwrite64'])(
     const wal = join(folder.path, 'varve.db-wal');
     const run = spawnSync(
       'strace',
-      // Only calls on the write-ahead log count; with these numbers there are some commits.
+      // Only calls on the write-ahead log count. These numbers let some commits succeed first.
       [
         '-f',
         '-qq',

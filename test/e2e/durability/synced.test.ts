@@ -1,6 +1,5 @@
 /**
- * Acknowledged means synced, proven from outside: of every publish the operating system saw its data
- * written to the log file, then a sync of that file return, then its answer sent (SPEC P2).
+ * Verifies with strace that each publish is written to the log file and synced before its response is sent (SPEC P2).
  */
 import { execFileSync } from 'node:child_process';
 import { mkdtemp, readFile, rm } from 'node:fs/promises';
@@ -30,7 +29,7 @@ beforeAll(async () => {
       await Promise.all(Array.from({ length: TOGETHER }, () => publish(server)));
     }
   } finally {
-    // strace ends with the server it runs, and the trace is whole then.
+    // strace exits with the server, which completes the trace.
     process.kill(tracedPid(server), 'SIGTERM');
     await server.ended();
   }
@@ -59,7 +58,7 @@ function tracedPid({ pid }: ServerProcess): number {
   );
 }
 
-test('P2: a sync of the written data returns before the answer to each publish begins', () => {
+test('P2: each publish is synced before its response is sent', () => {
   const verdicts = markers.map(verdict);
 
   expect(verdicts.filter((text) => text !== 'synced before its answer')).toEqual([]);

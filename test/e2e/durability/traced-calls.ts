@@ -1,15 +1,15 @@
 /**
- * What strace saw of a server: the system calls that write and sync, in the order in which they began
- * and ended. A call that another thread interrupted is two lines, "unfinished" and "resumed".
+ * Parses the write and sync calls in strace's output. A call that overlaps another thread's call spans two lines,
+ * "unfinished" and "resumed".
  */
 
 export interface TracedCall {
   readonly name: string;
   /** The file or socket, as `-y` shows it. */
   readonly target: string;
-  /** The line as it began, data included. */
+  /** The call's first line, including its data. */
   readonly text: string;
-  /** Places in the trace: where the call began, and where it returned. */
+  /** The line numbers at which the call began and returned. */
   readonly began: number;
   readonly returned: number;
   readonly result: number;
@@ -21,7 +21,7 @@ const RESUMED = /^([0-9]+) +<\.\.\. ([a-z0-9_]+) resumed>.*\) += (-?[0-9]+)/;
 
 export function parseTrace(trace: string): TracedCall[] {
   const calls: TracedCall[] = [];
-  /** One call at a time is under way in each thread. */
+  /** Each thread has at most one call in flight. */
   const open = new Map<string, Omit<TracedCall, 'returned' | 'result'>>();
   trace.split('\n').forEach((line, place) => {
     const whole = WHOLE.exec(line);

@@ -1,7 +1,6 @@
 /**
- * Faults between the AWS SDK and the network, as `wrapHandler` of the clients: what the services document
- * and emulators never do. A fault strikes before a request is sent on or after it took effect, so that the
- * two cannot be told apart by whoever waits for the answer. By script, or by chance from a seed.
+ * Injects faults that AWS documents but emulators never produce, between the SDK and the network. A fault occurs
+ * before the request is sent or after it took effect; the caller cannot tell which. Faults are scripted or seeded.
  */
 import { Readable } from 'node:stream';
 import type { AwsSettings } from '../../../lib/aws/sdk/aws-clients.ts';
@@ -22,7 +21,7 @@ export type OperationName =
   | 'DeleteObjects';
 
 export type Fault =
-  /** The service answers with an error and does nothing. */
+  /** The service returns an error and has no effect. */
   | {
       readonly kind: 'error';
       readonly status: number;
@@ -31,15 +30,14 @@ export type Fault =
       /** How far the manual clock moves before the response. */
       readonly afterMs?: number;
     }
-  /** Any answer at all, given without asking the service. */
+  /** A canned response; the service is not called. */
   | { readonly kind: 'answer'; readonly status: number; readonly body: string }
-  /** No connection can be made. */
   | { readonly kind: 'no-connection' }
-  /** The connection ends: before the request had an effect, or after it had. */
+  /** The connection is reset before or after the request takes effect. */
   | { readonly kind: 'reset'; readonly when: 'before' | 'after' }
-  /** No answer ever comes: only a time limit ends the wait. */
+  /** No response arrives, so only a timeout ends the wait. */
   | { readonly kind: 'silence'; readonly when: 'before' | 'after' }
-  /** Nothing happens to this one: to reach a later request with a script. */
+  /** No fault. Lets a script reach a later request. */
   | { readonly kind: 'pass' };
 
 export interface SentRequest {
@@ -50,11 +48,11 @@ export interface SentRequest {
 
 export interface AwsFaults {
   readonly wrapHandler: NonNullable<AwsSettings['wrapHandler']>;
-  /** What the next requests of the operation meet, in this order; several calls add up. */
+  /** Queues faults for the next requests of the operation. */
   next(operation: OperationName, ...faults: readonly Fault[]): void;
-  /** From now on each request without a script meets one of the faults in `rate` of the cases. */
+  /** Injects a random fault into the fraction `rate` of unscripted requests. */
   sometimes(chance: FaultChance | undefined): void;
-  /** Everything that was to be sent, whatever it met. */
+  /** All attempted requests, including those that hit a fault. */
   requests(operation: OperationName): readonly SentRequest[];
 }
 
@@ -67,7 +65,7 @@ export interface FaultChance {
 type Handler = Parameters<AwsFaults['wrapHandler']>[0];
 type HandlerOptions = { readonly abortSignal?: unknown } | undefined;
 
-/** As the SDK hands it over. */
+/** The SDK's request shape. */
 interface HttpRequest {
   readonly method: string;
   readonly headers: { readonly [name: string]: string };
@@ -89,20 +87,20 @@ export const OVER_CAPACITY: Fault = {
   status: 400,
   code: 'ProvisionedThroughputExceededException',
 };
-/** A plain write met an open transaction: it was not stored. */
+/** A plain write conflicted with an open transaction and was not applied. */
 export const MET_TRANSACTION: Fault = {
   kind: 'error',
   status: 400,
   code: 'TransactionConflictException',
 };
-/** Two conditional puts of one object at a time. */
+/** Two concurrent conditional puts of the same object. */
 export const PUT_CONFLICT: Fault = {
   kind: 'error',
   status: 409,
   code: 'ConditionalRequestConflict',
 };
 
-/** A code for each step, `None` for those that are not the reason. */
+/** Takes one reason code per step; `None` marks a step that did not fail. */
 export function canceled(...codes: readonly string[]): Fault {
   const CancellationReasons = codes.map((Code) => ({ Code }));
   return {
@@ -133,7 +131,7 @@ export function createAwsFaults(clock?: ManualClock): AwsFaults {
 
   return {
     wrapHandler: (handler) =>
-      // What else the client wants of its handler stays as it is.
+      // Keeps the handler's other methods.
       Object.assign(Object.create(handler), {
         async handle(request: HttpRequest, options: HandlerOptions) {
           const operation = operationOf(request);
@@ -174,7 +172,7 @@ function sentRequest({ headers, query = {}, body = '' }: HttpRequest): SentReque
   return { headers: { ...headers }, query: { ...query }, body: text };
 }
 
-/** By its buffer: the SDK's bytes warn when they are treated as anything else. */
+/** Reads the buffer directly, because the SDK's byte arrays log a warning when used as strings. */
 function latin1({ buffer, byteOffset, byteLength }: Uint8Array): string {
   return Buffer.from(buffer, byteOffset, byteLength).toString('latin1');
 }
@@ -220,14 +218,14 @@ function errorXml(code: string): string {
   return `<?xml version="1.0"?><Error><Code>${code}</Code><Message>made up</Message></Error>`;
 }
 
-/** As the SDK's handler gives it: a reset is called a timeout there. */
+/** Mimics the SDK's handler, which reports a reset as a timeout. */
 function networkError(code: 'ECONNREFUSED' | 'ECONNRESET', syscall: string): Error {
   const error = Object.assign(new Error(`${syscall} ${code}`), { code, syscall });
   if (code === 'ECONNRESET') error.name = 'TimeoutError';
   return error;
 }
 
-/** The request has had its effect once its answer is there to the end. */
+/** The request has taken effect once its response is fully read. */
 async function drained({ response }: Sent): Promise<void> {
   for await (const part of response.body) void part;
 }

@@ -1,6 +1,6 @@
 /**
- * A bucket and a table of their own for a test file, in the emulator at AWS_ENDPOINT_URL; the table in
- * another one if AWS_ENDPOINT_URL_DYNAMODB names it.
+ * Creates a private bucket and table in the emulator at AWS_ENDPOINT_URL. AWS_ENDPOINT_URL_DYNAMODB overrides the
+ * table's endpoint.
  */
 import { randomUUID } from 'node:crypto';
 import process from 'node:process';
@@ -15,16 +15,16 @@ import { createSystemRandom } from '../../../lib/process/system-random.ts';
 export interface AwsStore extends AsyncDisposable {
   readonly bucket: string;
   readonly table: string;
-  /** Another process on the same bucket and table, closed with them. */
+  /** Opens another client, as a second process would. `drop` closes it. */
   connect(options?: Partial<AwsOptions>): Aws;
-  /** Removes both with all that is in them. */
+  /** Deletes the bucket and the table with their contents. */
   drop(): Promise<void>;
 }
 
 const TEST_REGION = 'us-east-1';
-/** An emulator takes any; no test may ever find those of a real account. */
+/** Dummy credentials, so that no test picks up those of a real account. */
 const TEST_CREDENTIALS = { accessKeyId: 'test', secretAccessKey: 'test' };
-/** The same for processes that a test starts. */
+/** For child processes. */
 export const EMULATOR_ENVIRONMENT = {
   AWS_REGION: TEST_REGION,
   AWS_ACCESS_KEY_ID: TEST_CREDENTIALS.accessKeyId,

@@ -1,10 +1,10 @@
-/** A table as a process sees it that ends in the middle of its work, or is held up there. */
+/** Table wrappers that crash or stall a process in the middle of its work. */
 import type { Table } from '../../../lib/aws/shared/table.ts';
 import { StoreError } from '../../../lib/ports/store-error.ts';
 
 const WRITES = ['update', 'put', 'delete', 'transact', 'deleteMany'] as const;
 
-/** Before its write with this number, counted from 0, or right after it: then no call does anything any more. */
+/** Crashes before or after the write with this zero-based index. Later calls have no effect. */
 export function endingAt(write: number, when: 'before' | 'after'): (table: Table) => Table {
   let writes = 0;
   let hasEnded = false;
@@ -24,7 +24,7 @@ export function endingAt(write: number, when: 'before' | 'after'): (table: Table
     });
 }
 
-/** Does `work` once, before its write with this number. */
+/** Runs `work` once, before the write with this index. */
 export function heldUpAt(write: number, work: () => Promise<unknown>): (table: Table) => Table {
   let writes = 0;
   return (table) =>

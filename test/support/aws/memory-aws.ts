@@ -1,4 +1,4 @@
-/** The store on a table and objects in memory, with all that a test may want to look at or to break. */
+/** The AWS store on an in-memory table and bucket, with its internals exposed to tests. */
 
 import type { PackingLimits } from '../../../lib/aws/aws-context.ts';
 import { type AwsStore, createAwsStore } from '../../../lib/aws/aws-store.ts';
@@ -15,14 +15,14 @@ export interface MemoryAws extends AwsStore {
   readonly table: MemoryTable;
   readonly objects: MemoryObjects;
   readonly clock: ManualClock;
-  /** What operators were told. */
+  /** Logged error events. */
   readonly told: readonly string[];
   metrics(): string;
   /** Another process on the same table and objects. */
   another(layers?: AwsLayers): MemoryAws;
 }
 
-/** What is put in front of the table or the objects, and how large pieces may be. */
+/** Wrappers for the table and the bucket, and piece size limits. */
 export interface AwsLayers {
   readonly table?: (table: Table) => Table;
   readonly objects?: (objects: Objects) => Objects;

@@ -1,4 +1,4 @@
-/** The AWS gateway without a service behind it: what no script answers gets an empty success. */
+/** The AWS gateway without a service. Unscripted requests get an empty success response. */
 import type { AwsSettings } from '../../../lib/aws/sdk/aws-clients.ts';
 import { type Aws, createAws } from '../../../lib/aws/sdk/create-aws.ts';
 import { createPrometheusMeter } from '../../../lib/http/system/prometheus-meter.ts';
@@ -8,7 +8,7 @@ import { type AwsFaults, createAwsFaults, type Fault } from './aws-faults.ts';
 export interface OfflineAws extends Aws {
   readonly faults: AwsFaults;
   readonly clock: ManualClock;
-  /** Lines of the exposition that begin with the text. */
+  /** The metric lines that start with the prefix. */
   metrics(prefix: string): readonly string[];
 }
 
@@ -26,7 +26,7 @@ export function createOfflineAws(settings: Partial<AwsSettings> = {}): OfflineAw
     table: 'table',
     meter,
     clock,
-    // Pauses of no length: nothing waits for the clock but time limits.
+    // Makes every back-off zero, so that only timeouts wait for the clock.
     random: { hex128: () => '0'.repeat(32) },
     ...settings,
     wrapHandler: (handler) => {
@@ -46,7 +46,7 @@ export function createOfflineAws(settings: Partial<AwsSettings> = {}): OfflineAw
   };
 }
 
-/** What DynamoDB answers; its members as JSON. */
+/** A successful DynamoDB response with these fields. */
 export function result(members: object = {}): Fault {
   return { kind: 'answer', status: 200, body: JSON.stringify(members) };
 }

@@ -1,10 +1,10 @@
-/** The client library on an API in this process: real answers, without a socket in between. */
+/** Connects the client library to an in-process API, without a socket. */
 import { type Client, type ConnectOptions, connect } from '../../../lib/client/connect.ts';
 import type { Message } from '../../../lib/client/message.ts';
 import type { Api } from '../api.ts';
 import { createPromptTimer } from './client-timers.ts';
 
-/** No wait is slept through; a second try comes as soon as the first one failed. */
+/** The client retries immediately instead of sleeping. */
 export function clientOf(api: Api, options: Partial<ConnectOptions> = {}): Client {
   return connect({
     url: 'http://127.0.0.1:4600',
@@ -18,7 +18,7 @@ export function clientOf(api: Api, options: Partial<ConnectOptions> = {}): Clien
   });
 }
 
-/** `fetch` as the client calls it: an address as text, bytes as the body. */
+/** Supports only the client's way of calling `fetch`: a string URL and a byte body. */
 export function fetchOf(api: Api): typeof fetch {
   return async (input, init = {}) => {
     const { pathname, search } = new URL(String(input));
@@ -31,7 +31,7 @@ export function fetchOf(api: Api): typeof fetch {
   };
 }
 
-/** A fetch that a test may answer first: what it returns is the answer, undefined lets the API answer. */
+/** A `fetch` that calls the interceptor first, and falls through to the API if it returns undefined. */
 export function interceptedFetch(
   api: Api,
   intercept: (call: string, number: number) => Response | Promise<Response> | undefined,
@@ -44,7 +44,7 @@ export function interceptedFetch(
   };
 }
 
-/** The next so many, leaving the iterator where it is. */
+/** Takes the next items without closing the iterator. */
 export async function take<Item>(
   items: AsyncIterator<Item, void, void>,
   count: number,

@@ -1,4 +1,4 @@
-/** What tests of groups by the client library do over and over. */
+/** Helpers for group tests that use the client library. */
 import { onTestFinished } from 'vitest';
 import type { Client } from '../../../lib/client/connect.ts';
 import type { Group } from '../../../lib/client/group.ts';
@@ -8,10 +8,10 @@ import type { Handler, HandlerOptions } from '../../../lib/client/work.ts';
 
 export const groupOf = (client: Client) => client.group({ stream: 's', name: 'g' });
 
-/** So long that its client's timer of tests, under which waits end at once, never extends it. */
+/** The lease is long enough that the test timer, which skips short waits, never extends it. */
 export const QUIET = { lease: '1m', backoff: { base: 0 } } as const;
 
-/** Ends work with its test at the latest: it would outlast the server. */
+/** Aborts when the test ends, so that workers do not outlive the server. */
 export function endWithTest(): AbortController {
   const ending = new AbortController();
   onTestFinished(() => ending.abort());
@@ -19,12 +19,12 @@ export function endWithTest(): AbortController {
 }
 
 interface Work extends MemberOptions, HandlerOptions {
-  /** Ends when the handler is asked for so many. */
+  /** Stops after the handler has received this many messages. */
   readonly count: number;
   readonly handler?: Handler;
 }
 
-/** What a member was given, in order. */
+/** Returns the messages that a member received, in order. */
 export async function work(
   group: Group,
   { count, handler, ...options }: Work,

@@ -1,15 +1,15 @@
-/** Timers for the client library under which no test waits for time to pass. */
+/** Client timers that never wait for real time. */
 import type { Timer } from '../../../lib/client/timer.ts';
 
-/** Back-off, `Retry-After` and linger are below it, the time that an answer may take above. */
+/** Separates back-off, `Retry-After` and linger (shorter) from response timeouts (longer). */
 const PATIENCE_MS_MIN = 20_000;
 
 export interface PromptTimer extends Timer {
-  /** How long was waited, in order; patience with answers left out. */
+  /** The requested waits in order, excluding response timeouts. */
   readonly waits: readonly number[];
 }
 
-/** Waits end at once, and patience never does. */
+/** Waits end immediately, and response timeouts never fire. */
 export function createPromptTimer(): PromptTimer {
   const waits: number[] = [];
   return {
@@ -24,9 +24,9 @@ export function createPromptTimer(): PromptTimer {
 }
 
 export interface ManualTimer extends Timer {
-  /** Of those that wait, how long each was to wait. */
+  /** The durations of the pending timers. */
   waiting(): readonly number[];
-  /** Runs what was to wait so long. Throws when nothing is. */
+  /** Fires a pending timer with this duration. Throws if there is none. */
   fire(ms: number): void;
 }
 

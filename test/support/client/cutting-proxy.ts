@@ -1,19 +1,18 @@
-/** Stands between client and server, and cuts connections in the middle of answers. */
+/** A TCP proxy that cuts connections in the middle of responses. */
 import { once } from 'node:events';
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 
 export interface CuttingProxy extends AsyncDisposable {
   readonly url: string;
-  /** Connections that were cut so far. */
   cuts(): number;
 }
 
 export interface CuttingProxyOptions {
-  /** Of the server. */
+  /** The server's port. */
   readonly port: number;
   /**
-   * Asked for each connection: how many bytes of answers go through before both ends are reset. 0 loses
-   * an answer whose request had its effect. Undefined never cuts.
+   * Called per connection. Returns how many response bytes pass before both ends are reset, or undefined to never cut.
+   * 0 loses the response to a request that took effect.
    */
   readonly cutAfter: () => number | undefined;
 }

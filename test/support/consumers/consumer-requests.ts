@@ -1,4 +1,4 @@
-/** A request for each status that the routes of publishers and consumers can answer, on `s` with a publisher `p`. */
+/** One request for each status of the publisher and consumer routes. Assumes stream `s` and publisher `p`. */
 import type { CallOptions } from '../api.ts';
 import { STREAM } from '../publish/publish-steps.ts';
 

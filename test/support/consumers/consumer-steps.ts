@@ -1,4 +1,4 @@
-/** What tests of consumers do over and over, on the stream `s`. */
+/** Helpers for consumer tests on stream `s`. */
 import type { Api } from '../api.ts';
 import { STREAM, told } from '../publish/publish-steps.ts';
 
@@ -8,7 +8,7 @@ export function consumerPath(name: string): string {
   return `${STREAM}/consumers/${encodeURIComponent(name)}`;
 }
 
-/** `PUT` of `{next}`, or of the body. */
+/** Stores an offset. A number is sent as `{next}`, an object as the whole body. */
 export async function store(api: Api, name: string, wanted: number | object): Told {
   const body = typeof wanted === 'number' ? { next: wanted } : wanted;
   return told(await api.call(`PUT ${consumerPath(name)}`, { body }));
@@ -22,7 +22,7 @@ export async function show(api: Api, name: string): Told {
   return told(await api.call(`GET ${consumerPath(name)}`));
 }
 
-/** What is stored, or the code of the answer that says that nothing is. */
+/** Returns the stored offset, or the error code if there is none. */
 export async function storedOf(api: Api, name: string): Promise<unknown> {
   const { status, next, code } = await show(api, name);
   return status === 200 ? next : code;

@@ -1,4 +1,4 @@
-/** A request for each status that the routes of exchanges can answer, on `e`, to which the stream `s` is bound. */
+/** One request for each status of the exchange routes. Assumes exchange `e`, bound to stream `s`. */
 import type { CallOptions } from '../api.ts';
 
 const TOO_LONG = new Uint8Array(4_194_305);
@@ -6,10 +6,10 @@ const XML = { headers: { 'content-type': 'application/xml' }, body: '<a/>' };
 export const EXCHANGE = '/v1/exchanges/e';
 export const BINDING = { destination_type: 'stream', destination: 's', routing_key: 'k' };
 const BOUND = `${EXCHANGE}/bindings`;
-/** One more than may be routed to. */
+/** One routing key over the limit. */
 const COPIES = { CC: Array.from({ length: 1_001 }, (_, at) => `k${at}`) };
 
-/** One more than a request may have. */
+/** `HUNDRED_LATE` is one delayed message over the limit of a request. */
 export const LATE = { text: 'a', delay_ms: 5 };
 export const HUNDRED_LATE = Array.from({ length: 100 }, () => LATE);
 

@@ -1,4 +1,4 @@
-/** Exchanges, bindings and graphs as tests write them down. */
+/** Builders for exchanges, bindings and routing graphs. */
 
 import {
   type Binding,
@@ -36,7 +36,6 @@ export function settingsOf(
   return { type, internal: false, autoDelete: false, ...rest };
 }
 
-/** The exchange id with this number. */
 export function exchangeIdOf(number: number) {
   return exchangeId(number.toString(16).padStart(32, '0'));
 }
@@ -49,7 +48,7 @@ export function toExchange(name: string, id = exchangeIdOf(numberOf(name))): Des
   return { kind: 'exchange', name: exchangeName(name), id };
 }
 
-/** The same number for the same name. */
+/** Derives a stable number from a name. */
 function numberOf(name: string): number {
   return [...name].reduce((sum, character) => sum * 131 + character.charCodeAt(0), 7) % 2 ** 40;
 }
@@ -73,7 +72,7 @@ export interface DrawnExchange {
   readonly bindings: readonly Binding[];
 }
 
-/** A graph of these; the first one is where it starts. */
+/** The first exchange is the root. */
 export function graphOf(...drawn: readonly DrawnExchange[]): RoutingGraph {
   const compiled = drawn.map(({ name, settings, bindings }) => {
     const exchange = { id: exchangeIdOf(numberOf(name)), name: exchangeName(name), settings };
@@ -95,7 +94,7 @@ export interface SentMessage {
   readonly headers?: object | undefined;
 }
 
-/** Names of streams in their order, or what was wrong. */
+/** Returns the destination stream names in order, or the rejection. */
 export function routed(
   graph: RoutingGraph,
   { key = '', copies = [], headers }: SentMessage = {},

@@ -1,4 +1,4 @@
-/** What tests of exchanges do over and over. */
+/** Helpers for exchange tests. */
 import type { Answer, Api } from '../api.ts';
 import { type ReadMessage, readMessages, told } from '../publish/publish-steps.ts';
 
@@ -43,7 +43,7 @@ export async function unbind(api: Api, source: string, name: unknown): Promise<n
   return (await api.call(`DELETE ${exchangePath(source)}/bindings/${name}`)).status;
 }
 
-/** Names of what is bound, in their order. */
+/** The names of the bound destinations, in order. */
 export async function boundTo(api: Api, source: string): Promise<readonly string[]> {
   const answer = await api.call(`GET ${exchangePath(source)}/bindings?limit=1000`);
   const { items }: { items?: readonly { readonly name: string }[] } = answer.json();
@@ -51,7 +51,7 @@ export async function boundTo(api: Api, source: string): Promise<readonly string
   return items.map(({ name }) => name);
 }
 
-/** A message, or all of an envelope: `{messages, …options}`. */
+/** Publishes one message or an envelope, `{messages, …options}`. */
 export function send(api: Api, exchange: string, sent: object): Promise<Answer> {
   const body = 'messages' in sent ? sent : { messages: [{ text: 'm', ...sent }] };
   return api.call(`POST ${exchangePath(exchange)}/messages`, { body });
@@ -62,7 +62,7 @@ export function withOptions(options: object): object {
   return { messages: [{ text: 'm' }], ...options };
 }
 
-/** A fanout exchange `e` with these streams bound to it. */
+/** Declares the fanout exchange `e` and binds these streams to it. */
 export async function fanout(api: Api, ...streams: readonly string[]): Promise<void> {
   await declareStreams(api, ...streams);
   await declareExchange(api, 'e', { type: 'fanout' });
@@ -72,11 +72,11 @@ export async function fanout(api: Api, ...streams: readonly string[]): Promise<v
 export interface SentTo {
   readonly status: number;
   readonly routed: unknown;
-  /** By stream. */
+  /** Keyed by stream name. */
   readonly outcomes: { readonly [stream: string]: unknown };
 }
 
-/** What became of it, destination by destination. */
+/** The outcome for each destination. */
 export function outcomesOf(answer: Answer): SentTo {
   const { routed, destinations }: Outcomes = answer.json();
   const entries = (destinations ?? []).map(({ stream, outcome }) => [stream, outcome] as const);
@@ -88,7 +88,7 @@ interface Outcomes {
   readonly destinations?: readonly { readonly stream: string; readonly outcome: unknown }[];
 }
 
-/** The streams that took it, in the order of their names. */
+/** Publishes the message and returns the sorted names of the streams that stored it. */
 export async function takers(api: Api, exchange: string, message: object): Promise<string[]> {
   const { status, outcomes } = outcomesOf(await send(api, exchange, message));
   if (status !== 200) throw new Error(`not published: ${status}`);

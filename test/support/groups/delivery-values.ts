@@ -1,4 +1,4 @@
-/** Any claims and rows, for tests of what is kept of them. */
+/** Arbitrary claims and delivery rows, for codec tests. */
 import fc from 'fast-check';
 import type { DeliveryRow } from '../../../lib/core/groups/delivery-row.ts';
 import { type Claim, NO_REQUEST } from '../../../lib/core/groups/group-state.ts';
@@ -16,7 +16,7 @@ export const hash = fc
   .uint8Array({ minLength: 8, maxLength: 8 })
   .map((bytes) => Buffer.from(bytes).toString('hex'));
 
-/** Not empty; close together, or far apart. */
+/** Non-empty runs, with small or large gaps. */
 export const someRuns: fc.Arbitrary<OffsetRuns> = fc
   .record({
     base: fc.oneof(fc.nat(20), fc.nat(2 ** 45)),

@@ -1,6 +1,6 @@
 /**
- * A request for each status that the routes of groups can answer, on a group `g` whose member `m` has the claim. Those of a
- * super stream are alike.
+ * One request for each status of the group routes of a stream or super stream. Assumes group `g`, whose member `m`
+ * holds the claim.
  */
 import type { CallOptions } from '../api.ts';
 
@@ -12,7 +12,7 @@ export function groupRequests({
   missing,
   claim,
 }: {
-  /** The path of what the group is of. */
+  /** The path of the stream or super stream. */
   readonly parent: string;
   readonly missing: string;
   readonly claim: string;

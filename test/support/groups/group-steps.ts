@@ -1,4 +1,4 @@
-/** What tests of groups do over and over, with the group `g` of the stream `s`. */
+/** Helpers for tests of group `g` on stream `s`. */
 import { expect } from 'vitest';
 import { groupId, parseGroupName } from '../../../lib/core/groups/group.ts';
 import { GROUP_DEFAULTS } from '../../../lib/core/groups/parse-group.ts';
@@ -52,14 +52,14 @@ export function offsetsIn({ messages }: Pick<Received, 'messages'>): readonly nu
   return messages.map(({ offset }) => offset);
 }
 
-/** Which delivery of each message it is, by its offset. */
+/** Maps each offset to its delivery attempt. */
 export function attemptsIn({ messages }: Received): Record<number, number> {
   return Object.fromEntries(messages.map(({ offset, attempt = 1 }) => [offset, attempt]));
 }
 
 type Claimed = Pick<Received, 'claim'>;
 
-/** Members of the request, and the group if it is another one. */
+/** Request fields, and optionally another group. */
 interface Settling {
   readonly path?: string;
   readonly [member: string]: unknown;
@@ -124,7 +124,7 @@ export async function statuses(api: Api, path = GROUP): Promise<Record<number, s
   return Object.fromEntries(items.map(({ offset, status }) => [offset, status]));
 }
 
-/** What is refused, and that nothing came of it. */
+/** Matches a `claim_lost` error without side effects. */
 export const LOST = expect.objectContaining({
   status: 409,
   code: 'claim_lost',
@@ -132,10 +132,10 @@ export const LOST = expect.objectContaining({
 });
 
 const EXAMPLE_GROUP = groupId('019ad0c4e3a00123456789abcdef0123');
-/** The claim that the description of the API has for an example. */
+/** The claim in the OpenAPI examples. */
 export const EXAMPLE_CLAIM = `${EXAMPLE_GROUP}-1`;
 
-/** A group of a stream that is there, of which a member has the claim of the example. */
+/** Declares a group and gives a member the example claim. The stream must exist. */
 export async function claimExample(
   api: LocalApi,
   { stream, group, member }: { readonly [part in 'stream' | 'group' | 'member']: string },
@@ -159,7 +159,7 @@ export async function claimExample(
   if (claim !== EXAMPLE_CLAIM) throw new Error(`not the claim of the example: ${claim}`);
 }
 
-/** What the store keeps of the group `g`. */
+/** The stored state of group `g`. */
 export async function storedGroup({ components: { log, groups } }: LocalApi): Promise<GroupKey> {
   const state = await log.tail(streamName('s'));
   const parsed = parseGroupName('g');
@@ -169,7 +169,7 @@ export async function storedGroup({ components: { log, groups } }: LocalApi): Pr
   return found.entry;
 }
 
-/** Those who meet others wait a little, and try again. */
+/** Advances the clock while the work runs, so that back-off after a conflict ends. */
 export async function whileTimePasses<Result>(
   { clock }: Pick<LocalApi, 'clock'>,
   work: Promise<Result>,
@@ -210,7 +210,7 @@ export async function occupy(
   }
 }
 
-/** One request of this many messages. */
+/** Publishes all messages in one request. */
 export async function publishMany(
   api: Api,
   count: number,

@@ -1,4 +1,4 @@
-/** Tests of groups, on each store. */
+/** Runs group tests on each store. */
 import { inProcess } from '../api-test.ts';
 import type { StoreKind } from '../memory-store.ts';
 

@@ -1,4 +1,4 @@
-/** Groups, claims and rows as tests write them down. */
+/** Builders for stored groups, claims and rows. */
 import type { DeliveryRow } from '../../../lib/core/groups/delivery-row.ts';
 import { FRESH } from '../../../lib/core/groups/delivery-row.ts';
 import {
@@ -33,12 +33,12 @@ export function memberName(text: string): MemberName {
   return parsed.name;
 }
 
-/** The group id with this number; that of no stream, as ids are drawn. */
+/** Never equals a stream id. */
 export function groupIdOf(number: number) {
   return groupId(`9${number.toString(16).padStart(31, '0')}`);
 }
 
-/** 16 hex digits, as of a hash. */
+/** 16 hex digits, like a real hash. */
 export function hashOf(number: number): string {
   return number.toString(16).padStart(16, '0');
 }
@@ -53,7 +53,7 @@ export function memberOf(order: number, untilMs = 10_000): Member {
   return { key: hashOf(order), order, untilMs };
 }
 
-/** Of the messages [from, end), by the member of order 1. */
+/** A claim of [from, end), owned by the member with order 1. */
 export function claimOf(
   n: number,
   [from, end]: readonly [number, number],
@@ -86,7 +86,7 @@ export function rowOf(
   return { runs: runOf(from, end), state: 'ready', dueMs: 1_000, epoch: 1, ...FRESH, ...rest };
 }
 
-/** Under the state as read, for the next version. */
+/** A change from the given state to its next version. */
 export function structureOf(
   { epoch, version }: Pick<GroupState, 'epoch' | 'version'>,
   rest: Partial<Structure> = {},

@@ -1,4 +1,4 @@
-/** What tests of groups over partitions do over and over, with the group `g` of the super stream `o`. */
+/** Helpers for tests of group `g` on super stream `o`. */
 import type { Answer, Api, LocalApi } from '../api.ts';
 import { told } from '../publish/publish-steps.ts';
 import { declareSuper, sendSuper, superStreamPath } from '../super-streams/super-stream-steps.ts';
@@ -18,7 +18,7 @@ export interface FromPartition extends Received {
   readonly messages: readonly (Delivered & { readonly partition: number })[];
 }
 
-/** A super stream with the group. */
+/** Declares the super stream and its group. */
 export async function declareSuperGroup(
   api: Api,
   settings: object = {},
@@ -33,7 +33,7 @@ export async function putSuperGroup(api: Api, settings?: object) {
   return told(await api.call(`PUT ${SUPER_GROUP}`, { ...(settings && { body: settings }) }));
 }
 
-/** As many messages to one partition: `0`, `1`, … */
+/** Publishes `count` messages (`0`, `1`, …) to one partition. */
 export async function fill(api: Api, partition: number, count: number): Promise<void> {
   const messages = Array.from({ length: count }, (_, index) => ({ text: `${partition}/${index}` }));
   const answer = await api.call(`POST /v1/streams/o-${partition}/messages`, { body: { messages } });
@@ -76,10 +76,10 @@ export async function leaveSuper(api: Api, member: string): Promise<number> {
   return (await api.call(`DELETE ${SUPER_GROUP}/members/${member}`)).status;
 }
 
-/** Of partition 0. */
+/** A claim on partition 0. */
 export const EXAMPLE_SUPER_CLAIM = `0.${EXAMPLE_CLAIM}`;
 
-/** A group of a super stream that is there, of which a member has the claim of the example. */
+/** Declares a group and gives a member the example claim. The super stream must exist. */
 export async function claimSuperExample(
   api: LocalApi,
   { superStream, ...who }: { readonly [part in 'superStream' | 'group' | 'member']: string },

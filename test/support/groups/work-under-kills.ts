@@ -1,6 +1,6 @@
 /**
- * Members work off an ordered group by the client library while its servers are killed without warning. No member dies
- * and no lease ends, so whatever is handled twice, out of turn or never is a fault of the service (SPEC S2, S3, S9, S13).
+ * Members drain an ordered group while its servers are killed. No member dies and no lease expires, so any duplicate,
+ * reordered or missing delivery is a server bug (SPEC S2, S3, S9, S13).
  */
 import { setTimeout as pause } from 'node:timers/promises';
 import { expect, onTestFinished } from 'vitest';
@@ -15,7 +15,7 @@ import {
 
 export interface KilledWork {
   readonly server: ServerProcessOptions;
-  /** On the same store. */
+  /** The number of servers that share the store. */
   readonly servers: number;
   readonly messages: number;
   readonly kills: number;
@@ -56,7 +56,7 @@ export async function expectWorkUnderKills(work: KilledWork): Promise<void> {
   const members = range(0, MEMBERS).map((n) =>
     groupAt(serverAt(n)).work(handle, { max: 8, signal, onFailure: () => {} }),
   );
-  // By what is done, not by the clock: on any machine they come in the middle of it.
+  // Kills follow progress rather than time, so they interrupt the work on any machine.
   for (const kill of range(1, work.kills + 1)) {
     while (handled.length < (kill * work.messages) / work.kills)
       await pause(1, undefined, { signal });

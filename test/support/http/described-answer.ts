@@ -1,4 +1,4 @@
-/** Whether an answer is one that the description of the API has: status, headers, type, members. */
+/** Checks a response's status, headers, content type and fields against the OpenAPI document. */
 import { ROUTES } from '../../../lib/http/app.ts';
 import type {
   DescribedOperation,
@@ -17,7 +17,7 @@ export interface Described {
   readonly faults: readonly string[];
 }
 
-/** `line` is the request as it was called; HEAD is described as GET. */
+/** `line` is the request line. HEAD is checked as GET. */
 export function describeAnswer(line: string, answer: Answer): Described {
   const { method, path, operation } = operationAt(line);
   const type = contentType(answer.headers);
@@ -34,14 +34,14 @@ export function operationAt(line: string) {
   const [method = '', target = ''] = line.split(' ', 2);
   const path = pathOf(target.split('?', 1)[0] ?? '');
   const methods = document.paths[path] ?? {};
-  // What is told of a method that a path does not take stands with each that it takes.
+  // Every operation of a path describes its 405 response.
   const operation =
     methods[method === 'HEAD' ? 'get' : method.toLowerCase()] ?? Object.values(methods)[0];
   if (operation === undefined) throw new Error(`${path} is not described`);
   return { method, path, operation };
 }
 
-/** The described path that matches, with as few parameters as possible. */
+/** The matching path template with the fewest parameters. */
 function pathOf(path: string): string {
   const matching = Object.keys(document.paths).filter((template) =>
     new RegExp(`^${template.replaceAll(/\{\w+\}/g, '[^/]+')}$`).test(path),
@@ -95,7 +95,7 @@ function bodyFaults(
   return schemaFaults(described.schema, value, { document, path: 'the body' });
 }
 
-/** A path of the table of routes with a name in each place. */
+/** Fills each parameter of a route's path with a name. */
 export function namedPath(path: string): string {
   return path
     .replace(':stream', 's')

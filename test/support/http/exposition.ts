@@ -1,12 +1,9 @@
-/**
- * Reads the text format of Prometheus, strictly: whatever a scraper could trip over, or a careless meter
- * could get wrong, is an error that names its line.
- */
+/** A strict parser for the Prometheus text format. Errors name the offending line. */
 
 export interface ExposedFamily {
   readonly type: string;
   readonly help: string;
-  /** By `name{labels}` as they stand. */
+  /** Keyed by `name{labels}`. */
   readonly samples: ReadonlyMap<string, number>;
 }
 
@@ -72,7 +69,7 @@ interface Bucket {
   readonly count: number;
 }
 
-/** Of each series the buckets rise, and the last one without end holds as many as the count. */
+/** Buckets must be cumulative, and the `+Inf` bucket must equal the count. */
 function checkHistogram(name: string, samples: ReadonlyMap<string, number>): void {
   for (const [labels, buckets] of bucketsOf(samples)) {
     const braces = labels === '' ? '' : `{${labels}}`;
@@ -89,7 +86,7 @@ function checkHistogram(name: string, samples: ReadonlyMap<string, number>): voi
   }
 }
 
-/** By the labels beside `le`. */
+/** Keyed by the labels other than `le`. */
 function bucketsOf(samples: ReadonlyMap<string, number>): ReadonlyMap<string, readonly Bucket[]> {
   const buckets = new Map<string, Bucket[]>();
   for (const [sample, count] of samples) {

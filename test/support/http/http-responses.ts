@@ -1,4 +1,4 @@
-/** Takes the bytes that a server sent apart, and throws where they are no HTTP/1.1. */
+/** Parses a server's raw output, and throws if it is not valid HTTP/1.1. */
 import assert from 'node:assert/strict';
 
 export interface HttpResponse {
@@ -10,10 +10,7 @@ export interface HttpResponse {
 const STATUS_LINE = /^HTTP\/1\.1 ([1-5][0-9]{2}) [\x20-\x7e]+$/;
 const HEADER_LINE = /^([!#$%&'*+.^_`|~0-9A-Za-z-]+):[ ]?([\x20-\x7e\x80-\xff]*)$/;
 
-/**
- * The final responses, in their order; interim ones are left out. The last one may be cut off when
- * `isCut`: then it is left out too.
- */
+/** Returns the final responses in order, without interim ones. With `isCut`, a truncated last response is dropped. */
 export function parseResponses(bytes: Buffer, isCut: boolean): HttpResponse[] {
   const responses: HttpResponse[] = [];
   let rest = bytes.toString('latin1');
@@ -52,7 +49,7 @@ interface TakenBody {
   readonly rest: string;
 }
 
-/** Undefined when its end is not there. */
+/** Returns undefined if the body is incomplete. */
 function takeBody(rest: string, { status, headers }: Head): TakenBody | undefined {
   if (status < 200 || status === 204 || status === 304) return { text: '', rest };
   const length = headers.get('content-length');

@@ -1,7 +1,6 @@
 /**
- * Checks a value against a JSON Schema of the API's description, as far as that uses it; an unknown
- * keyword is an error and never passed over. Stricter than JSON Schema in one way: an object with
- * described members must have no others, since an answer is to be described whole.
+ * Validates a value against the subset of JSON Schema that the OpenAPI document uses. Unknown keywords are errors.
+ * Unlike standard JSON Schema, it rejects undeclared fields, because responses must be fully described.
  */
 import type { ApiDocument, JsonSchema } from '../../../lib/http/openapi/api-document.ts';
 
@@ -12,7 +11,7 @@ interface Place {
 
 type Check = (schema: JsonSchema, value: unknown, place: Place) => readonly string[];
 
-/** What is wrong, each with its place; empty when nothing is. */
+/** Returns the violations with their field paths. */
 export function schemaFaults(schema: unknown, value: unknown, place: Place): readonly string[] {
   if (!isSchema(schema)) throw new Error(`${place.path}: no schema: ${JSON.stringify(schema)}`);
   const keywords = Object.keys(schema).filter((keyword) => !ANNOTATIONS.has(keyword));

@@ -1,8 +1,8 @@
-/** The metrics of an API as numbers: what is not there is told as missing, never as 0. */
+/** Reads an API's metrics as numbers. A missing sample is never reported as 0. */
 import type { Api } from '../api.ts';
 import { parseExposition } from './exposition.ts';
 
-/** `name{labels}` to its value. */
+/** Keyed by `name{labels}`. */
 export type MetricValues = ReadonlyMap<string, number>;
 
 export async function metricValues(api: Api): Promise<MetricValues> {
@@ -15,7 +15,7 @@ export async function metricValue(api: Api, sample: string): Promise<number | un
   return (await metricValues(api)).get(sample);
 }
 
-/** The samples of one family that are not 0, by their labels. */
+/** The non-zero samples of one family, keyed by their labels. */
 export function ofFamily(values: MetricValues, name: string): Record<string, number> {
   const own = [...values].filter(([sample, value]) => sample.split('{', 1)[0] === name && value);
   return Object.fromEntries(

@@ -1,7 +1,4 @@
-/**
- * A load generator on bare sockets: it sends prepared bytes and counts answers, so that what is
- * measured is the server and not an HTTP client.
- */
+/** A load generator that sends prepared bytes on raw sockets, so that no HTTP client distorts the measurement. */
 import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
 
@@ -27,12 +24,12 @@ export interface RawAnswer {
   readonly body: Buffer;
 }
 
-/** One connection, one request at a time. Answers must have a content length. */
+/** Sends one request at a time. Responses must have a content length. */
 export class RawConnection {
   readonly #socket: Socket;
   #received: Buffer[] = [];
   #size = 0;
-  /** Bytes the answer needs in all, once its head is there. */
+  /** The total size of the response, known once its head has arrived. */
   #needed = Number.POSITIVE_INFINITY;
   #done: ((answer: Buffer) => void) | undefined;
   #failed: ((error: Error) => void) | undefined;
@@ -88,7 +85,7 @@ export class RawConnection {
     const end = bytes?.indexOf('\r\n\r\n') ?? -1;
     if (bytes === undefined || end < 0) return;
     const length = /content-length: *([0-9]+)/i.exec(bytes.toString('latin1', 0, end))?.[1];
-    // Not thrown: nobody would catch it in a listener, and servers that were started would be left behind.
+    // Throwing in a listener would crash the process and leave its servers running.
     if (length === undefined) {
       this.#failed?.(new Error('an answer without a content length'));
       this.#socket.destroy();

@@ -1,4 +1,4 @@
-/** HTTP as bytes on a socket: for requests that no client library would send. */
+/** Raw HTTP on a socket, for requests that no client library would send. */
 import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
 
@@ -14,12 +14,12 @@ export async function openSocket(port: number): Promise<Socket> {
   return socket;
 }
 
-/** Sends the text, and reads until the server closes. Ask for that by `connection: close`. */
+/** Sends the text and reads until the server closes, so the request needs `connection: close`. */
 export async function exchange(port: number, text: string | Uint8Array): Promise<RawResponse> {
   return parseResponse(await exchangeBytes(port, text));
 }
 
-/** The same, with all that came. */
+/** Like `exchange`, but returns the raw bytes. */
 export async function exchangeBytes(port: number, text: string | Uint8Array): Promise<Buffer> {
   const socket = await openSocket(port);
   const received: Buffer[] = [];
@@ -35,7 +35,7 @@ function parseResponse(bytes: Buffer): RawResponse {
   return { status: Number(head.slice(9, 12)), head, body: bytes.toString('utf8', end + 4) };
 }
 
-/** A request that asks the server to close behind its answer. */
+/** Builds a request with `connection: close`. */
 export function requestText(line: string, headers: readonly string[] = [], body = ''): string {
   const all = ['host: 127.0.0.1', 'connection: close', ...headers];
   return `${line} HTTP/1.1\r\n${all.map((header) => `${header}\r\n`).join('')}\r\n${body}`;

@@ -1,4 +1,4 @@
-/** The functions as they are deployed, built once a process, on a store in memory. */
+/** The function bundles with an in-memory store, built once per process. */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { tmpdir } from 'node:os';
@@ -9,7 +9,7 @@ import { buildFunctions } from '../../../scripts/build-functions.ts';
 const MEMORY_STORE = fileURLToPath(new URL('memory-function-store.ts', import.meta.url));
 
 export interface BuiltFunctions {
-  /** The module of one function, as the runtime loads it. The same one each time. */
+  /** Loads a bundle as the runtime does. The module is cached. */
   load(name: 'api' | 'deliver' | 'maintain'): Record<string, unknown>;
 }
 

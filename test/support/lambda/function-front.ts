@@ -1,4 +1,4 @@
-/** A built function behind one of its fronts, as tests call it. */
+/** Serves a function bundle behind a simulated ingress. */
 import { request } from 'node:http';
 import { buffer } from 'node:stream/consumers';
 import type { StreamHandler } from '../../../functions/runtime.ts';
@@ -24,7 +24,7 @@ export interface CallOptions {
   readonly body?: string | Uint8Array;
 }
 
-/** Short waits, so that what ends by itself does so soon. */
+/** Short limits, so that long polls and follows end quickly. */
 const ENVIRONMENT = {
   VARVE_BUCKET: 'bucket',
   VARVE_TABLE: 'table',
@@ -45,7 +45,7 @@ export async function serveFunction(
     : await startHttpApi(api['buffered'] as BufferedHandler, options);
 }
 
-/** The path goes out as it is: `fetch` would resolve dots in it. `call(front, 'GET /v1/streams')` */
+/** Sends the path unchanged, whereas `fetch` would resolve dot segments: `call(front, 'GET /v1/streams')`. */
 export async function call(
   { port }: RunningFront,
   line: string,
@@ -55,7 +55,7 @@ export async function call(
   const length = body === undefined ? {} : { 'content-length': Buffer.byteLength(body) };
   const all = { ...headers, ...length };
   const outgoing = request({ host: '127.0.0.1', port, method, path, headers: all, agent: false });
-  // As bytes: Node would write text and the head in one encoding.
+  // With a string body, Node would write the head in the body's encoding.
   outgoing.end(body === undefined ? undefined : Buffer.from(body));
   return await new Promise((resolve, reject) => {
     outgoing.once('error', reject);

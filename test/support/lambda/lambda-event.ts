@@ -1,15 +1,15 @@
-/** Requests as the fronts before Lambda hand them over: payload 2.0. */
+/** Converts requests to Lambda events in payload format 2.0. */
 import type { IncomingMessage } from 'node:http';
 import type { HttpEvent } from '../../../lib/http/lambda/http-event.ts';
 
 export interface EventOptions {
   readonly body: Buffer;
-  /** What the front makes of the path. */
+  /** How the ingress rewrites the path. */
   rawPath(path: string): string;
   readonly iam: object | undefined;
 }
 
-/** Handed over as text; of any other type as base64. */
+/** Bodies of these types are passed as text, all others as base64. */
 const TEXT_TYPE = /^(?:text\/|application\/(?:json|javascript|xml)\b)/i;
 
 export function createEvent(incoming: IncomingMessage, options: EventOptions): HttpEvent {
@@ -38,13 +38,13 @@ function text(value: string | readonly string[] | undefined): string {
   return value === undefined ? '' : [value].flat().join(',');
 }
 
-/** As HTTP APIs give it: all but `%25` is decoded, and what looks like a query is gone. */
+/** HTTP APIs decode everything except `%25`, and drop anything that then looks like a query. */
 export function decodedPath(path: string): string {
   const decoded = path.split('%25').map(decodedPart).join('%25');
   return decoded.split('?', 1)[0] ?? '';
 }
 
-/** It is not known what becomes of what cannot be decoded: here it stays as it is. */
+/** AWS's handling of invalid escapes is unknown; this keeps them unchanged. */
 function decodedPart(part: string): string {
   try {
     return decodeURIComponent(part);

@@ -1,6 +1,6 @@
 /**
- * Stands in for Lambda and the two fronts before it, on 127.0.0.1: calls a built handler as the runtime for
- * Node does. It keeps to what was read of that runtime and reported of the fronts, and has met neither.
+ * Simulates Lambda's Node runtime behind a Function URL or an HTTP API, on 127.0.0.1. It is based on reading the
+ * runtime and on published reports of the ingresses, and has not been compared with AWS.
  *
  * `node test/support/lambda/lambda-runtime.ts dist/api.js url|http-api [port]` serves a built function.
  */
@@ -22,11 +22,11 @@ export type BufferedHandler = (
 
 export interface FrontOptions {
   readonly port?: number;
-  /** After which the runtime ends the invocation. */
+  /** The invocation timeout. */
   readonly timeoutMs?: number;
-  /** Whether the runtime hears that a client has gone; that of AWS does not. */
+  /** Whether the handler learns of a client disconnect. On AWS it does not. */
   readonly tellsDisconnect?: boolean;
-  /** Who signed the requests, where somebody did. */
+  /** The IAM identity of the caller, for signed requests. */
   readonly iam?: object;
 }
 
@@ -36,12 +36,12 @@ export interface RunningFront {
   close(): Promise<void>;
 }
 
-/** Of an event or a result, as JSON. */
+/** The limit for an event or a result, as JSON. */
 const PAYLOAD_BYTES_MAX = 6_291_556;
 const TIMEOUT_MS_DEFAULT = 60_000;
 const STREAMING = Symbol.for('aws.lambda.runtime.handler.streaming');
 
-/** To be called before a function is loaded: it asks for the global when it is. */
+/** Call before loading a function, which reads the global at load time. */
 export function installRuntime(): void {
   globalThis.awslambda = {
     streamifyResponse: (handler) => Object.assign(handler, { [STREAMING]: 'response' }),
@@ -49,7 +49,7 @@ export function installRuntime(): void {
   };
 }
 
-/** A Function URL that streams. */
+/** A Function URL with response streaming. */
 export function startFunctionUrl(
   handler: StreamHandler,
   options: FrontOptions = {},
@@ -65,7 +65,7 @@ export function startFunctionUrl(
   });
 }
 
-/** An HTTP API with payload 2.0, which hands everything over as a whole. */
+/** An HTTP API with payload format 2.0, which buffers responses. */
 export function startHttpApi(
   handler: BufferedHandler,
   options: FrontOptions = {},

@@ -1,7 +1,6 @@
 /**
- * The stream that the runtime gives a function, with its peculiarities: it is no `Writable`; the head goes
- * out with the first write, and an end without one sends none of it; other pieces than text, `Buffer` and
- * plain `Uint8Array` are taken for values and written as JSON.
+ * Mimics the runtime's response stream. It is not a `Writable`. The head is sent with the first write, so ending
+ * without a write loses it. Chunks other than strings, `Buffer` and plain `Uint8Array` are serialised as JSON.
  */
 import type { ServerResponse } from 'node:http';
 import type { ResponseHead, ResponseStream } from '../../../lib/http/lambda/streamed-response.ts';

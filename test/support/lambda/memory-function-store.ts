@@ -1,4 +1,4 @@
-/** The store of functions that are tried without AWS: in memory, so one process stands for all instances. */
+/** An in-memory store for the function bundles, so one process represents all instances. */
 import type { FunctionStore, StoreOptions } from '../../../functions/store.ts';
 import { openMemory } from '../../../lib/embedded/embedded-store.ts';
 import { createLocalWaker } from '../../../lib/process/local-waker.ts';

@@ -1,7 +1,6 @@
 /**
- * The headers by which a request is known to be of somebody (AWS Signature Version 4). What is signed is the
- * line, the host and the body: no other header, so that any may be sent. By hand, since the SDK signs no
- * line that is written in another way than its own.
+ * Signs the request line, host and body with AWS Signature Version 4. Other headers are unsigned, so tests can send
+ * any. The SDK's signer is unsuitable because it normalises the request line.
  */
 import { createHash, createHmac } from 'node:crypto';
 import process from 'node:process';
@@ -21,12 +20,12 @@ interface Credentials {
 export interface SignedRequest {
   readonly method: string;
   readonly host: string;
-  /** With its query. */
+  /** Includes the query. */
   readonly path: string;
   readonly body: Uint8Array | undefined;
 }
 
-/** Undefined where nobody is named. */
+/** Returns undefined if the environment has no credentials. */
 export function signingOf(environment: NodeJS.ProcessEnv = process.env): Signing | undefined {
   const accessKeyId = environment['AWS_ACCESS_KEY_ID'];
   const secretAccessKey = environment['AWS_SECRET_ACCESS_KEY'];
@@ -76,7 +75,7 @@ export function signedHeaders(
   };
 }
 
-/** A path is encoded when it is sent; all services but S3 sign it encoded once more. */
+/** All services except S3 sign the already encoded path, encoded again. */
 function encodeTwice(pathname: string): string {
   return pathname.split('/').map(encodeBytes).join('/');
 }
@@ -99,7 +98,7 @@ function encodeOnce(text: string): string {
   return encodeBytes(bytes);
 }
 
-/** Of text in which each character is a byte. */
+/** Each character of the text represents one byte. */
 function encodeBytes(text: string): string {
   return text.replace(/[^A-Za-z0-9._~-]/g, (character) => {
     return `%${character.charCodeAt(0).toString(16).toUpperCase().padStart(2, '0')}`;

@@ -1,4 +1,4 @@
-/** Events as the CloudEvents library makes and reads them, and as any sender may make them. */
+/** Publishes, reads and generates events with the CloudEvents library. */
 import { CloudEvent, HTTP } from 'cloudevents';
 import fc from 'fast-check';
 import type { Answer, Api } from '../api.ts';
@@ -10,10 +10,10 @@ export const BATCH_TYPE = 'application/cloudevents-batch+json';
 export type Mode = 'structured' | 'batch' | 'binary';
 export const MODES: readonly Mode[] = ['structured', 'batch', 'binary'];
 
-/** An event as its JSON has it. */
+/** An event in JSON format. */
 export type EventMembers = Readonly<Record<string, unknown>>;
 
-/** Publishes events as the library writes them: all at once as a batch, else one after the other. */
+/** Sends one request in batch mode, and one request per event otherwise. */
 export async function publishEvents(api: Api, mode: Mode, events: readonly CloudEvent<unknown>[]) {
   const requests = mode === 'batch' ? [batch(events)] : events.map((event) => message(mode, event));
   const answers: Answer[] = [];
@@ -37,7 +37,7 @@ function message(mode: Mode, event: CloudEvent<unknown>) {
   };
 }
 
-/** As the HTTP binding wants it (3.1.3.2); the library leaves it to its users. */
+/** Percent-encodes as the HTTP binding requires (3.1.3.2). The library leaves this to the caller. */
 export function encodeHeader(value: string): string {
   return value.replace(/[^!-~]|["%]/gu, (character) =>
     [...Buffer.from(character)]
@@ -46,7 +46,7 @@ export function encodeHeader(value: string): string {
   );
 }
 
-/** The events of a page as the library reads them. */
+/** Reads a page and parses it with the library. */
 export async function readEvents(api: Api): Promise<readonly EventMembers[]> {
   const answer = await api.call(`GET ${STREAM}/messages?limit=10000&max_bytes=4194304`, {
     headers: { accept: BATCH_TYPE },
@@ -57,7 +57,7 @@ export async function readEvents(api: Api): Promise<readonly EventMembers[]> {
   return events.map((event) => ({ ...event }));
 }
 
-/** Text that attributes may hold; spaces, quotes and percent signs more often than they come. */
+/** Valid attribute text, biased towards spaces, quotes and percent signs. */
 const text = fc
   .array(
     fc.oneof(
@@ -69,7 +69,7 @@ const text = fc
   .map((parts) => parts.join(''))
   .filter((value) => !/[\p{Cc}\p{Cs}\p{Noncharacter_Code_Point}]/u.test(value));
 
-/** What the library makes something else of, and what is no extension. */
+/** Names that the library treats specially or that are not extensions. */
 const TAKEN = new Set([
   ...['id', 'time', 'type', 'source', 'specversion', 'datacontenttype', 'subject', 'dataschema'],
   ...['data', 'partitionkey', 'schemaurl', 'datacontentencoding'],
@@ -81,7 +81,7 @@ const extensionName = fc
 const data = fc.oneof(
   fc.record({
     datacontenttype: fc.constantFrom('application/json', 'application/vnd.x+json', 'text/json'),
-    // Text as JSON the library sends without its quotes in binary mode; -0 it always sends as 0.
+    // The library drops the quotes of a JSON string in binary mode, and always sends -0 as 0.
     data: fc
       .oneof(fc.array(fc.jsonValue()), fc.dictionary(fc.string(), fc.jsonValue()))
       .map((value): unknown => JSON.parse(JSON.stringify(value))),
@@ -117,7 +117,7 @@ const value = (withTypes: boolean) =>
     ? fc.oneof(text, fc.constant(''), fc.boolean(), fc.integer())
     : fc.oneof(text, fc.constant(''));
 
-/** Valid events; with extensions of text alone where a mode has no types. */
+/** Valid events. Without `withTypes`, all extensions are strings. */
 export function anyEvent(withTypes: boolean): fc.Arbitrary<CloudEvent<unknown>> {
   return fc
     .tuple(attributes, data, fc.dictionary(extensionName, value(withTypes), { maxKeys: 4 }))

@@ -1,13 +1,13 @@
-/** The same messages as a publish's body in each format that holds several. */
+/** Encodes the same messages in each multi-message publish format. */
 import { encodeFrameHeader, MESSAGES_TYPE } from '../../../lib/wire/frame.ts';
 import { encodeRecords, type WireRecord } from '../../../lib/wire/record.ts';
 
 export interface PublishFormat {
   readonly name: string;
   readonly type: string;
-  /** How an error names the message with this index. */
+  /** The field path by which errors refer to the message at this index. */
   place(index: number): string;
-  /** One message for each text, which becomes its body as a JSON string. */
+  /** One message per text, with the text as a JSON string body. */
   encode(texts: readonly string[]): Uint8Array;
 }
 
@@ -57,12 +57,12 @@ export function encodeBatch(
   return joined(encodeFrameHeader(frame), records);
 }
 
-/** A body of exactly so many bytes: eight messages, the last one as long as it takes. */
+/** A body of exactly `bytes` bytes: eight messages, with the last one padded. */
 export function bodyOfSize(format: PublishFormat, bytes: number): Uint8Array {
   const filler = Array.from({ length: 7 }, () => 'x'.repeat(Math.floor(bytes / 8)));
   const sizeWith = (length: number) => format.encode([...filler, 'x'.repeat(length)]).length;
   let length = bytes - sizeWith(0);
-  // A longer message has a longer length before it, so the first guess may be some bytes off.
+  // The length prefix grows with the message, so the first estimate may be a few bytes off.
   for (let tries = 0; tries < 4; tries++) length += bytes - sizeWith(length);
   return format.encode([...filler, 'x'.repeat(length)]);
 }

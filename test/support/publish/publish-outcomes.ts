@@ -1,13 +1,13 @@
-/** What a publisher of the client library told, as values that tests compare. */
+/** Converts a client publisher's results to comparable values. */
 import { ClientError } from '../../../lib/client/client-error.ts';
 import { StoreError } from '../../../lib/ports/store-error.ts';
 
-/** Nothing was stored. */
+/** A failure without side effects. */
 export const UNAVAILABLE = new StoreError('full', { kind: 'unavailable', sideEffects: 'none' });
-/** It may have been. */
+/** A failure with possible side effects. */
 export const TIMED_OUT = new StoreError('late', { kind: 'timeout', sideEffects: 'possible' });
 
-/** What was published, or the code, effects and message of the refusal. */
+/** Returns the result, or the error's code, side effects and message. */
 export async function outcome(published: Promise<object>): Promise<unknown> {
   try {
     return await published;

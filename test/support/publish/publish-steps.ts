@@ -1,4 +1,4 @@
-/** What tests of publishing do over and over, on the stream `s`. */
+/** Helpers for publish tests on stream `s`. */
 import type { Answer, Api } from '../api.ts';
 
 export const STREAM = '/v1/streams/s';
@@ -8,12 +8,12 @@ export async function createStream(api: Api, settings: object = {}): Promise<voi
   if (answer.status !== 201) throw new Error(`no stream: ${answer.text}`);
 }
 
-/** Messages of plain text, one for each body. */
+/** One plain-text message per body. */
 export function texts(...bodies: readonly string[]): { readonly text: string }[] {
   return bodies.map((text) => ({ text }));
 }
 
-/** As many messages as wanted: `0`, `1`, … */
+/** `count` messages: `0`, `1`, … */
 export function numbered(count: number, first = 0): { readonly text: string }[] {
   return texts(...Array.from({ length: count }, (_, index) => String(first + index)));
 }
@@ -39,7 +39,7 @@ export async function readMessages(api: Api, stream = STREAM): Promise<readonly 
   return page.messages;
 }
 
-/** The bodies of all messages that were published as text, in order. */
+/** The bodies of all text messages, in order. */
 export async function readTexts(api: Api): Promise<readonly unknown[]> {
   return (await readMessages(api)).map(({ text }) => text);
 }
@@ -48,7 +48,7 @@ export async function nextOffset(api: Api): Promise<unknown> {
   return (await api.call(`GET ${STREAM}`)).json()['next'];
 }
 
-/** The status beside the members: what a refusal is recognised by. */
+/** The response's fields together with its status. */
 export function told(answer: Answer): Record<string, unknown> {
   return { ...answer.json(), status: answer.status };
 }

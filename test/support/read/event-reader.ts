@@ -1,4 +1,4 @@
-/** Reads server-sent events as a client does, no faster than it is asked to. */
+/** Reads server-sent events on demand. */
 import type { Api } from '../api.ts';
 import { STREAM } from '../publish/publish-steps.ts';
 import { createLineReader } from './line-reader.ts';

@@ -1,4 +1,4 @@
-/** What tests of filtered reads do over and over, on the stream `s`. */
+/** Helpers for filter tests on stream `s`. */
 import type { Answer, Api } from '../api.ts';
 import { createStream, publish, STREAM } from '../publish/publish-steps.ts';
 import { offsetsOf, type Page, pageOf, type Query, read } from './read-steps.ts';
@@ -13,7 +13,7 @@ export function placed(lat: unknown, lon: unknown, rest: Headers = {}) {
   return { headers: { 'x-geo-lat': lat, 'x-geo-lon': lon, ...rest } };
 }
 
-/** Messages of which only the headers matter. */
+/** Publishes messages for which only the headers matter. */
 export async function publishAll(api: Api, messages: readonly object[]): Promise<void> {
   const answer = await publish(
     api,
@@ -36,7 +36,7 @@ export async function createFiltered(api: Api, settings: object = {}): Promise<v
   for (const message of messages) await publishAll(api, [message]);
 }
 
-/** A filter as a query has it. */
+/** Encodes a filter as a query parameter. */
 export function filterText(filter: unknown): string {
   return typeof filter === 'string' ? filter : JSON.stringify(filter);
 }
@@ -45,7 +45,7 @@ export async function filteredOffsets(api: Api, query: Query): Promise<readonly 
   return offsetsOf(pageOf(await read(api, query)));
 }
 
-/** The same by `POST …/read`: members as JSON, the filter as its text. */
+/** Reads with `POST …/read`. `filter` is raw JSON text. */
 export function readByBody(api: Api, members: object, filter?: string): Promise<Answer> {
   const text = JSON.stringify(members);
   const body =
@@ -56,7 +56,7 @@ export function readByBody(api: Api, members: object, filter?: string): Promise<
   return api.call(`POST ${STREAM}/read`, { body, headers });
 }
 
-/** All pages from a position on, by `next`. */
+/** Follows `next` and returns all pages. */
 export async function walk(api: Api, query: Query, pagesMax = 1_000): Promise<readonly Page[]> {
   const pages: Page[] = [];
   for (let from = query['from'] ?? 0; pages.length < pagesMax; from = pages.at(-1)?.next ?? 0) {

@@ -1,9 +1,9 @@
-/** Reads a body that goes on, line by line, no faster than it is asked to. */
+/** Reads a streaming body line by line, on demand. */
 
 export interface LineReader {
-  /** The next line without its end, or undefined at the end of the body. */
+  /** Returns the next line without its terminator, or undefined at the end of the body. */
   line(): Promise<string | undefined>;
-  /** Goes away, also while a line is waited for. */
+  /** Disconnects, even while a read is pending. */
   cancel(): Promise<void>;
 }
 

@@ -1,4 +1,4 @@
-/** What tests of reading do over and over, on the stream `s`. */
+/** Helpers for read tests on stream `s`. */
 import type { Answer, Api } from '../api.ts';
 import {
   createStream,
@@ -22,7 +22,7 @@ export interface Page {
   readonly poll_after_ms: number;
 }
 
-/** Query parameters by name; what is undefined is left out. */
+/** Undefined parameters are omitted. */
 export type Query = { readonly [name: string]: string | number | undefined };
 
 export function queryText(query: Query): string {
@@ -52,12 +52,12 @@ export function range(start: number, end: number): readonly number[] {
   return Array.from({ length: end - start }, (_, index) => start + index);
 }
 
-/** What `/offsets` answers, with its status. */
+/** The response of `/offsets`, with its status. */
 export async function resolve(api: Api, query: Query): Promise<Record<string, unknown>> {
   return told(await api.call(`GET ${STREAM}/offsets?${queryText(query)}`));
 }
 
-/** One request for each number, of so many messages, one after the other. */
+/** Sends one request per count, in order, each with that many messages. */
 export async function publishEach(api: Api, ...counts: readonly number[]): Promise<void> {
   for (const count of counts) await publish(api, numbered(count));
 }
@@ -66,7 +66,7 @@ export async function trim(api: Api, before: number): Promise<Answer> {
   return await api.call(`POST ${STREAM}/trim`, { body: { before } });
 }
 
-/** A stream of which [first, next) is retained, in two chunks. */
+/** Creates a stream that retains [first, next) in two chunks. */
 export async function retained(api: Api, first: number, next: number): Promise<void> {
   await createStream(api);
   await publishEach(api, next - 1, 1);

@@ -1,11 +1,11 @@
-/** The forms in which a reader can ask where it starts, each told as a JSON answer of the same members. */
+/** The ways to resolve a start position, each normalised to the same JSON fields. */
 import type { Api } from '../api.ts';
 import { STREAM, told } from '../publish/publish-steps.ts';
 import { type Query, queryText, read, resolve } from './read-steps.ts';
 
 export type Ask = (api: Api, query: Query) => Promise<Record<string, unknown>>;
 
-/** Each has its start in `resolved`. */
+/** Each returns the start position in `resolved`. */
 export const START_FORMS: readonly [string, Ask][] = [
   ['a read', async (api, query) => told(await read(api, query))],
   [
@@ -21,7 +21,7 @@ export const START_FORMS: readonly [string, Ask][] = [
   ],
 ];
 
-/** What the headers say. */
+/** Builds the result from the response headers. */
 async function head(api: Api, query: Query): Promise<Record<string, unknown>> {
   const response = await api.open(`GET ${STREAM}/messages?${queryText(query)}`);
   const { status, headers } = response;

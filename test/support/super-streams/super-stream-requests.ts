@@ -1,4 +1,4 @@
-/** A request for each status that the routes of super streams can answer, on `o`, which has a publisher at epoch 5. */
+/** One request for each status of the super stream routes. Assumes super stream `o`, with a publisher at epoch 5. */
 import type { Api, CallOptions } from '../api.ts';
 import { numbered } from '../publish/publish-steps.ts';
 

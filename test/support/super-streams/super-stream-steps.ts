@@ -1,4 +1,4 @@
-/** What tests of super streams do over and over. */
+/** Helpers for super stream tests. */
 import type { Answer, Api } from '../api.ts';
 import { told } from '../publish/publish-steps.ts';
 
@@ -12,7 +12,7 @@ export async function declareSuper(api: Api, name: string, body?: object): Told 
   return told(await api.call(`PUT ${superStreamPath(name)}`, { ...(body && { body }) }));
 }
 
-/** Messages, or all of an envelope: `{messages, …options}`. */
+/** Publishes messages or an envelope, `{messages, …options}`. */
 export function sendSuper(api: Api, name: string, sent: object): Promise<Answer> {
   const body = Array.isArray(sent) ? { messages: sent } : sent;
   return api.call(`POST ${superStreamPath(name)}/messages`, { body });
@@ -39,7 +39,7 @@ export function outcomesIn(answer: Answer) {
   });
 }
 
-/** Names of all streams that begin so. */
+/** The names of the streams with this prefix. */
 export async function streamsFrom(api: Api, prefix: string): Promise<readonly string[]> {
   const answer = await api.call(`GET /v1/streams?limit=1000&prefix=${encodeURIComponent(prefix)}`);
   const { items }: { items?: readonly { readonly name: string }[] } = answer.json();
@@ -47,7 +47,7 @@ export async function streamsFrom(api: Api, prefix: string): Promise<readonly st
   return items.map(({ name }) => name);
 }
 
-/** The texts in a stream, in their order. */
+/** The text bodies in a stream, in order. */
 export async function textsIn(api: Api, stream: string): Promise<readonly unknown[]> {
   const path = `/v1/streams/${encodeURIComponent(stream)}/messages?limit=10000`;
   const answer = await api.call(`GET ${path}`);

@@ -1,4 +1,4 @@
-/** Who may ask the stage, and what its functions may do: IAM decides both, by the statements of infra/. */
+/** The IAM policies in infra/: who may call the stage, and what its functions may access. */
 
 import { DeleteTableCommand, DynamoDBClient } from '@aws-sdk/client-dynamodb';
 import { GetRolePolicyCommand, IAMClient, PutRolePolicyCommand } from '@aws-sdk/client-iam';
@@ -18,7 +18,7 @@ const owner = ownerOf(endpoint);
 test.each([
   ['Function URL', functionUrl],
   ['HTTP API', httpApiUrl],
-])('a request that nobody signed is refused by the %s', async (_front, url) => {
+])('the %s rejects an unsigned request', async (_front, url) => {
   const api = createUrlApi({ url });
 
   expect((await api.call('GET /v1/streams')).status).toBe(403);
@@ -26,13 +26,13 @@ test.each([
   await api.close();
 });
 
-test('a request signed with another secret is refused', async () => {
+test('rejects a request signed with the wrong secret', async () => {
   const api = functionUrlApi({ ...client, secretAccessKey: 'x'.repeat(40) });
 
   expect((await api.call('GET /v1/streams')).status).toBe(403);
 });
 
-test('a request of somebody without the policy for clients is refused', async () => {
+test('rejects a user without the client policy', async () => {
   const api = functionUrlApi(await createUser(endpoint, 'stranger', []));
 
   expect((await api.call('GET /v1/streams')).status).toBe(403);
@@ -45,7 +45,7 @@ test('the HTTP API admits holders of the client policy only', async () => {
   expect((await outsider.call('GET /v1/streams')).status).toBe(403);
 });
 
-test('the policy for clients is enough for the API, and for nothing else', async () => {
+test('the client policy allows the API and nothing else', async () => {
   const api = functionUrlApi();
   await createStream(api);
   expect((await publish(api, numbered(3))).status).toBe(200);
@@ -80,7 +80,7 @@ interface Statement {
   readonly Action: string | readonly string[];
 }
 
-/** Takes one action out of all statements of the role of a function while something is tried. */
+/** Temporarily removes one action from all statements of a function's role. */
 async function withoutAction(
   name: string,
   action: string,

@@ -1,4 +1,4 @@
-/** Groups and held messages on the functions, with their roles and the real clock: their chapters move one by hand. */
+/** Groups and delayed messages on the deployed functions, with their real roles and the real clock. */
 import { expect, test } from 'vitest';
 import { streamId } from '../../../../lib/core/log/ids.ts';
 import { streamPrefix } from '../../../../lib/format/object-key.ts';
@@ -32,10 +32,10 @@ import { publishEach } from '../../../support/read/read-steps.ts';
 import { openBucket } from '../bucket.ts';
 import { functionUrlApi, httpApi } from '../stage-api.ts';
 
-/** Too large for an item: it is held in an object. */
+/** Too large for an item, so it is stored in an object. */
 const LARGE = 'x'.repeat(10_000);
 
-test('S2 S3 S8 S12: what one function gave out the other settles', async () => {
+test('S2 S3 S8 S12: one function settles what the other delivered', async () => {
   const [one, other] = [functionUrlApi(), httpApi()];
   await createStream(one);
   await publishEach(one, 4);
@@ -56,7 +56,7 @@ test('S2 S3 S8 S12: what one function gave out the other settles', async () => {
   expect(await shown(one)).toMatchObject({ committed: 0, ready: 0, inflight: 0, dead: 0 });
 });
 
-test('S16 SS6: a partition goes to the next member when its own leaves', async () => {
+test('S16 SS6: a partition moves to the next member when its owner leaves', async () => {
   const api = functionUrlApi();
   await declareSuperGroup(api, { lease: '1h', mode: 'single_active' }, 2);
   await fill(api, 0, 2);
@@ -66,14 +66,14 @@ test('S16 SS6: a partition goes to the next member when its own leaves', async (
   expect(placesIn(await take(api, 'bob'))).toEqual(['0/0', '0/1']);
 });
 
-test('L5 L11: the function that releases is woken for what is due soon', async () => {
+test('L5 L11: a message that is due soon wakes the deliver function', async () => {
   const api = functionUrlApi();
   await createStream(api);
   expect(heldIn(await publish(api, [{ text: LARGE, delay_ms: 1_000 }]))).toHaveLength(1);
   await expect.poll(() => readTexts(api), { timeout: 45_000, interval: 250 }).toEqual([LARGE]);
 });
 
-test('L10: the object of a held message goes when that is cancelled', async () => {
+test('L10: cancelling a delayed message deletes its object', async () => {
   const api = functionUrlApi();
   await createStream(api);
   const id = streamId(String((await api.call(`GET ${STREAM}`)).json()['stream_id']));

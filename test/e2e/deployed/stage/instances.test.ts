@@ -1,4 +1,4 @@
-/** What one instance acknowledged, every other one reads: two functions, each in a process of its own. */
+/** Read-after-write consistency across two functions in separate processes. */
 import { expect, test } from 'vitest';
 import type { Api } from '../../../support/api.ts';
 import {
@@ -11,10 +11,10 @@ import {
 import { range } from '../../../support/read/read-steps.ts';
 import { functionUrlApi, httpApi } from '../stage-api.ts';
 
-/** At the same time too, which is less than the emulator has instances for. */
+/** Also the concurrency, which must stay below the emulator's instance limit. */
 const PUBLISHES = 8;
 
-test('P8: reading after an acknowledgement sees the messages, on the other front too', async () => {
+test('P8: acknowledged messages are readable through the other ingress', async () => {
   const fronts = [functionUrlApi(), httpApi()] as const;
   await createStream(fronts[0]);
   for (const n of range(0, PUBLISHES)) {
@@ -25,7 +25,7 @@ test('P8: reading after an acknowledgement sees the messages, on the other front
   }
 });
 
-test('P8: many instances at once leave no hole, and each reads its own', async () => {
+test('P8: concurrent instances leave no gaps, and each reads its own writes', async () => {
   const api = functionUrlApi();
   await createStream(api);
   const publishes = range(0, PUBLISHES).map(async (n) => {

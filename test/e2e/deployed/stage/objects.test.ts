@@ -1,4 +1,4 @@
-/** What lies in the bucket is what was published: read past the functions, by two decoders of the format. */
+/** Reads the bucket directly, with two independent decoders, and compares it with what was published. */
 import { execFileSync } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -21,7 +21,7 @@ const OBJECTS_AT_ONCE = 16;
 
 const texts = (n: number) => range(0, n + 1).map((m) => `message ${m} of publish ${n}: ä`);
 
-/** Ten publishes, of one message, of two, and so on. */
+/** Sends ten publishes of 1 to 10 messages. */
 async function publishTen(api: Api): Promise<readonly string[]> {
   await createStream(api);
   for (const n of range(0, 10)) {
@@ -41,7 +41,7 @@ function bodiesOf(object: Uint8Array, name: string): readonly string[] {
   });
 }
 
-test('P2: what was acknowledged lies in the bucket, one object for each publish', async () => {
+test('P2: each acknowledged publish is one object in the bucket', async () => {
   const api = functionUrlApi();
   const published = await publishTen(api);
   const id = streamId(String((await api.call(`GET ${STREAM}`)).json()['stream_id']));
@@ -76,7 +76,7 @@ interface Plan {
   }[];
 }
 
-test('LR7: a plan leads to the objects, by URLs that need no other right', async () => {
+test("LR7: a read plan's URLs need no further permission", async () => {
   const api = functionUrlApi();
   const published = await publishTen(api);
   const plan: Plan = JSON.parse((await api.call(`POST ${STREAM}/read-plan`, { body: {} })).text);

@@ -1,4 +1,4 @@
-/** What runs by the clock, invoked as the schedule does, on work that fell due hours ago. */
+/** Invokes the scheduled functions on work that became due hours ago. */
 import { InvokeCommand, LambdaClient } from '@aws-sdk/client-lambda';
 import { expect, onTestFinished, test } from 'vitest';
 import { openAws } from '../../../../lib/aws/open-aws.ts';
@@ -27,13 +27,13 @@ async function invoke(name: 'deliver' | 'maintain') {
   return { error: FunctionError, lines: lines.flatMap(fieldsOf) };
 }
 
-/** Beside those of the function stand those of its runtime. */
+/** Skips the runtime's own log lines. */
 function fieldsOf(line: string): readonly Record<string, unknown>[] {
   const start = line.indexOf('{"level"');
   return start < 0 ? [] : [JSON.parse(line.slice(start))];
 }
 
-/** The store of the stage, for whom it is three hours ago: what it leaves for later is due by now. */
+/** Opens the stage's store with a clock three hours behind, so that the work it schedules is already due. */
 function openLate() {
   const clock = createSystemClock();
   const store = openAws(
@@ -49,9 +49,9 @@ function openLate() {
   return store;
 }
 
-test('T11: upkeep removes what was dropped, and the objects that held nothing else', async () => {
+test('T11: maintenance deletes trimmed segments and their objects', async () => {
   const api = functionUrlApi();
-  // A segment is removed when all of it was dropped.
+  // A segment is deleted only when all its messages are trimmed.
   await createStream(api, { segment_max_bytes: 1 });
   const id = streamId(String((await api.call(`GET ${STREAM}`)).json()['stream_id']));
   const { log } = openLate();
@@ -79,14 +79,13 @@ test('T11: upkeep removes what was dropped, and the objects that held nothing el
   });
   expect(lines[0]?.['done']).toBeGreaterThan(0);
   expect(before).toHaveLength(10);
-  // The seventh object holds offsets 12 and 13, of which one is left.
-  // What is retained was packed as well.
+  // The seventh object has offsets 12 and 13, and 13 is retained. The retained messages were also packed.
   const left = await names(streamPrefix(id));
   expect(left.filter((name) => name.includes('/c/'))).toEqual(before.slice(6));
   expect(await readTexts(api)).toEqual(range(13, 20).map(String));
 });
 
-test('what is to happen at its time is looked for, and nothing is due', async () => {
+test('the deliver function succeeds when nothing is due', async () => {
   expect(await invoke('deliver')).toEqual({
     error: undefined,
     lines: [
