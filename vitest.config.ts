@@ -1,47 +1,44 @@
 import { configDefaults, defineConfig } from 'vitest/config';
+import { SHARED_OPTIONS } from './test/support/vitest-options.ts';
 
-/** Many small files that hold nothing beyond a test: a worker loads the modules once for all of them. */
-const TOGETHER =
-  'test/{amqp,cli,client,conformance,console,core,format,http,services,wire}/**/*.test.ts';
+/** Suites with their own config and npm script. */
+const OTHER_SUITES = [
+  'test/aws/emulator/**',
+  'test/e2e/*/*.test.ts',
+  'test/e2e/deployed/**',
+  'test/simulation/long/**',
+];
+
+/**
+ * A file belongs to the first project that matches it. Files of one project share workers, which saves loading the
+ * modules again. Separate projects bound each worker's heap, because a large one slows down every later test.
+ */
+const PROJECTS = [
+  {
+    // `vi.mock` needs Vite's module runner and a fresh module cache.
+    name: 'mocking',
+    include: ['test/aws/shared/table-layout.test.ts', 'test/upgrade/fixtures.test.ts'],
+    isolate: true,
+    experimental: {},
+  },
+  {
+    // These change globals or start many threads.
+    name: 'isolated',
+    include: ['test/functions/**/*.test.ts', 'test/contract/{thread,model}-*.test.ts'],
+    isolate: true,
+  },
+  { name: 'conformance', include: ['test/conformance/**/*.test.ts'] },
+  { name: 'stores', include: ['test/{aws,embedded,format}/**/*.test.ts'] },
+  { name: 'unit', include: ['test/**/*.test.ts'] },
+];
 
 export default defineConfig({
   test: {
-    root: '.',
-    pool: 'forks',
-    setupFiles: ['test/support/property-runs.ts'],
-    // One core would be left free by default: of two that is half of them.
     maxWorkers: '100%',
-    // Each thread of a store under test loads the WebAssembly that strips its types. Now and then V8 aborted while it
-    // freed a wrapper for such code that it had made faster (Node 24: "Check failed: jit_page.has_value()").
-    execArgv: ['--wasm-wrapper-tiering-budget=2000000000'],
-    // Strips once what many threads load: they start several times faster.
-    env: { NODE_COMPILE_CACHE: 'node_modules/.cache/stripped' },
-    // Far above what any test needs: reached only by one that hangs, also on a busy CI machine.
-    testTimeout: 60_000,
-    hookTimeout: 60_000,
-    projects: [
-      { extends: true, test: { name: 'together', include: [TOGETHER], isolate: false } },
-      {
-        extends: true,
-        test: {
-          name: 'apart',
-          include: ['test/**/*.test.ts'],
-          exclude: [
-            ...configDefaults.exclude,
-            TOGETHER,
-            'test/aws/emulator/**',
-            'test/e2e/amqp/**',
-            'test/e2e/console/**',
-            'test/e2e/crowd/**',
-            'test/e2e/deployed/**',
-            'test/e2e/durability/**',
-            'test/e2e/functions/**',
-            'test/e2e/package/**',
-            'test/e2e/producers/**',
-            'test/simulation/long/**',
-          ],
-        },
-      },
-    ],
+    projects: PROJECTS.map((project, index) => {
+      const earlier = PROJECTS.slice(0, index).flatMap(({ include }) => include);
+      const exclude = [...configDefaults.exclude, ...OTHER_SUITES, ...earlier];
+      return { test: { ...SHARED_OPTIONS, isolate: false, exclude, ...project } };
+    }),
   },
 });

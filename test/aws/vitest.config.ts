@@ -1,14 +1,12 @@
 import { defineConfig } from 'vitest/config';
+import { SHARED_OPTIONS } from '../support/vitest-options.ts';
 
-/** What needs S3 and DynamoDB at AWS_ENDPOINT_URL: `npm run test:aws` provides them. */
+/** Needs S3 and DynamoDB at AWS_ENDPOINT_URL, which `npm run test:aws` provides. */
 export default defineConfig({
   test: {
-    root: '.',
+    ...SHARED_OPTIONS,
     include: ['test/aws/emulator/**/*.test.ts'],
-    pool: 'forks',
-    // Each test has a bucket and a table of its own, and one core would be left free by default.
-    maxWorkers: '100%',
-    testTimeout: 60_000,
-    hookTimeout: 60_000,
+    isolate: false,
+    testTimeout: 120_000,
   },
 });

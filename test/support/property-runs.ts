@@ -1,8 +1,6 @@
-/** Vitest loads this first. Property tests use a fixed seed, except in `npm run test:full`, which explores new cases. */
-import process from 'node:process';
+/** Vitest setup file. Property tests use a fixed seed, except in `npm run test:full`, which explores new cases. */
 import fc from 'fast-check';
-
-const IS_FULL = Boolean(process.env['VARVE_TEST_FULL']);
+import { IS_FULL } from './full-run.ts';
 
 if (!IS_FULL) fc.configureGlobal({ seed: 1 });
 

@@ -1,6 +1,6 @@
 import { defineConfig } from 'vitest/config';
 
-/** Thousands of connections against one server, whose open files are read from /proc: needs Linux. */
+/** Thousands of connections to one server. Needs Linux, to count the server's open files in /proc. */
 export default defineConfig({
   test: {
     root: '.',

@@ -1,5 +1,7 @@
 import process from 'node:process';
 import { defineConfig, type TestProjectInlineConfiguration } from 'vitest/config';
+import { IS_FULL } from '../../support/full-run.ts';
+import { SHARED_OPTIONS } from '../../support/vitest-options.ts';
 import { createWhereabouts } from './whereabouts.ts';
 
 const functionUrl = process.env['VARVE_TEST_FUNCTION_URL'] ?? '';
@@ -8,7 +10,7 @@ const standIns = process.env['VARVE_TEST_STAND_INS'] ?? '';
 interface Part {
   readonly name: string;
   readonly files: string;
-  /** Parts come one after the other. */
+  /** Parts run in this order. */
   readonly order: number;
   readonly workers?: number;
   readonly env?: { readonly [name: string]: string };
@@ -17,11 +19,9 @@ interface Part {
 function part({ name, files, order, workers = 1, env = {} }: Part): TestProjectInlineConfiguration {
   return {
     test: {
+      ...SHARED_OPTIONS,
       name,
-      root: '.',
       include: [files],
-      pool: 'forks',
-      // The same modules for all files of a worker: there are many small ones.
       isolate: false,
       maxWorkers: workers,
       sequence: { groupOrder: order },
@@ -32,7 +32,7 @@ function part({ name, files, order, workers = 1, env = {} }: Part): TestProjectI
   };
 }
 
-/** Beside those that the command line names, which take the place of any that are named here. */
+/** Added by a plugin, because `--reporter` would replace a reporter in the config. */
 const whereabouts = createWhereabouts(
   new Map([
     ['function-url', 'emulator'],
@@ -42,11 +42,11 @@ const whereabouts = createWhereabouts(
 
 /** `npm test` covers the API in process. By default, only what an ingress can alter is repeated through the functions. */
 const conformance = (names: string) =>
-  `test/conformance/**/${process.env['VARVE_TEST_FULL'] ? '*' : `{${names}}`}.test.ts`;
+  `test/conformance/**/${IS_FULL ? '*' : `{${names}}`}.test.ts`;
 const BUFFERED = 'content-encoding,entity-tags,methods,request-ids,read-formats,read-plan';
 const STREAMED = `${BUFFERED},message-bodies,event-stream,following-lines,waiting,list-streams,bindings,cloud-events,client-reading`;
 
-/** What is deployed, and how it answers: `npm run test:deployed`. */
+/** Needs the stage that `npm run test:deployed` deploys. */
 export default defineConfig({
   plugins: [
     {

@@ -1,14 +1,13 @@
 import { defineConfig } from 'vitest/config';
+import { SHARED_OPTIONS } from '../../support/vitest-options.ts';
 
-/** Kills processes, traces system calls and fills disks: needs Linux, root and strace. */
+/** Kills processes, traces system calls and fills disks. Needs Linux, root and strace. */
 export default defineConfig({
   test: {
-    root: '.',
-    include: ['test/e2e/durability/**/*.test.ts'],
-    pool: 'forks',
-    // One file at a time: they measure what reaches the disk, and disturb each other.
-    fileParallelism: false,
+    ...SHARED_OPTIONS,
+    include: ['test/e2e/durability/*.test.ts'],
+    // The tests compete for the disk.
+    maxWorkers: 1,
     testTimeout: 120_000,
-    hookTimeout: 60_000,
   },
 });

@@ -1,12 +1,12 @@
 import { availableParallelism } from 'node:os';
 import { defineConfig } from 'vitest/config';
+import { SHARED_OPTIONS } from '../../support/vitest-options.ts';
 
-/** Thousands of runs, and each mutation of the program in a process of its own. */
+/** The seed sweep and the mutations. Each test runs the simulation in a child process. */
 export default defineConfig({
   test: {
-    root: '.',
+    ...SHARED_OPTIONS,
     include: ['test/simulation/long/**/*.test.ts'],
-    pool: 'forks',
     maxConcurrency: availableParallelism(),
     testTimeout: 1_800_000,
   },
