@@ -44,10 +44,9 @@ export function createMemoryObjects(): MemoryObjects {
     if (bytes === undefined) objects.delete(name);
     else objects.set(name, bytes);
   };
-  const copyOf = (name: string) => {
+  const read = (name: string) => {
     calls.get++;
-    const bytes = objects.get(name);
-    return bytes && new Uint8Array(bytes);
+    return objects.get(name);
   };
 
   return {
@@ -62,10 +61,10 @@ export function createMemoryObjects(): MemoryObjects {
       else if (Buffer.compare(present, bytes) !== 0) throw new NameTakenTwice(name);
     },
 
-    get: async (name) => copyOf(name),
+    get: async (name) => read(name)?.slice(),
 
     async getRange(name, { start, end }) {
-      const bytes = copyOf(name);
+      const bytes = read(name);
       if (bytes === undefined) return undefined;
       if (start >= 0 && start < end && end <= bytes.length) return bytes.slice(start, end);
       throw new RangeError(`range [${start}, ${end}) of ${name}, which has ${bytes.length} bytes`);

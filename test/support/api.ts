@@ -181,7 +181,7 @@ export function sentOf(line: string, { headers = {}, body }: CallOptions): Sent 
     method,
     path,
     headers: { ...(isJson && { 'content-type': 'application/json' }), ...headers },
-    body: new Uint8Array(typeof text === 'string' ? Buffer.from(text) : text),
+    body: typeof text === 'string' ? new TextEncoder().encode(text) : new Uint8Array(text),
   };
 }
 

@@ -1,4 +1,5 @@
 /** Opens either real store implementation on in-memory storage. */
+import { DatabaseSync } from 'node:sqlite';
 import { createAwsStore } from '../../lib/aws/aws-store.ts';
 import { openMemory } from '../../lib/embedded/embedded-store.ts';
 import type { OpenedStore } from '../../lib/open-store.ts';
@@ -11,9 +12,36 @@ export type StoreKind = 'embedded' | 'aws';
 
 export function openStoreInMemory(kind: StoreKind, parts: StoreDependencies): OpenedStore {
   const waker = createLocalWaker();
-  if (kind === 'embedded') return { ...openMemory(parts), waker, lanes: 'one' };
+  if (kind === 'embedded')
+    return { ...withLazyStatements(() => openMemory(parts)), waker, lanes: 'one' };
 
   const [table, objects] = [createMemoryTable(), createMemoryObjects()];
   const { versions: _, ...store } = createAwsStore({ table, objects, ...parts });
   return { ...store, waker, lanes: 'stream', close: async () => {} };
+}
+
+/**
+ * Defers compiling the statements that `open` prepares until their first use. Thousands of tests open a store, and
+ * each uses only a few of its statements.
+ */
+function withLazyStatements<Store>(open: () => Store): Store {
+  const { prepare } = DatabaseSync.prototype;
+  DatabaseSync.prototype.prepare = function (...args) {
+    let statement = null;
+    const compiled = () => {
+      statement ??= prepare.apply(this, args);
+      return statement;
+    };
+    return {
+      run: (...values) => compiled().run(...values),
+      get: (...values) => compiled().get(...values),
+      all: (...values) => compiled().all(...values),
+      iterate: (...values) => compiled().iterate(...values),
+    };
+  };
+  try {
+    return open();
+  } finally {
+    DatabaseSync.prototype.prepare = prepare;
+  }
 }

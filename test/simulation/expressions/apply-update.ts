@@ -35,10 +35,10 @@ export function applyUpdate(update: Update, before: Item): Item {
   const removals = ordered.filter(
     ({ kind, path }) => kind === 'remove' && valueAt(before, path) !== undefined,
   );
-  let item: Attribute = { M: before };
-  for (const { path, value } of writes) item = withValue(item, path, value);
-  for (const { path } of removals.reverse()) item = without(item, path);
-  return 'M' in item ? item.M : before;
+  const draft = new Draft(before);
+  for (const { path, value } of writes) draft.write(path, value);
+  for (const { path } of removals.reverse()) draft.remove(path);
+  return draft.item;
 }
 
 function write(path: DocumentPath, value: Attribute): Change {
@@ -85,38 +85,51 @@ function checkParent(path: DocumentPath, before: Item): void {
   );
 }
 
-function withValue(
-  container: Attribute | undefined,
-  path: DocumentPath,
-  value: Attribute,
-): Attribute {
-  const [element, ...rest] = path;
-  if (element === undefined || container === undefined) return value;
-  const inner = rest.length === 0 ? value : withValue(elementOf(container, element), rest, value);
-  return withElement(container, element, inner);
+/** Edits a copy of an item. Each container is copied once, however many of its elements change. */
+class Draft {
+  readonly #copies = new Set<Attribute>();
+  readonly #root: Attribute;
+
+  constructor(item: Item) {
+    this.#root = this.#copy({ M: item });
+  }
+
+  get item(): Item {
+    return this.#root.M;
+  }
+
+  write(path: DocumentPath, value: Attribute): void {
+    setElement(this.#parentOf(path), path.at(-1), value);
+  }
+
+  remove(path: DocumentPath): void {
+    const [parent, element] = [this.#parentOf(path), path.at(-1)];
+    if (element.kind === 'index') parent.L.splice(element.index, 1);
+    else delete parent.M[element.name];
+  }
+
+  #parentOf(path: DocumentPath): Attribute {
+    return path.slice(0, -1).reduce((parent, element) => {
+      const child = this.#copy(elementOf(parent, element));
+      setElement(parent, element, child);
+      return child;
+    }, this.#root);
+  }
+
+  #copy(container: Attribute): Attribute {
+    if (this.#copies.has(container)) return container;
+    const copy = 'L' in container ? { L: [...container.L] } : { M: { ...container.M } };
+    this.#copies.add(copy);
+    return copy;
+  }
 }
 
-function without(container: Attribute, path: DocumentPath): Attribute {
-  const [element, ...rest] = path;
-  if (element === undefined) return container;
-  const child = elementOf(container, element);
-  if (child !== undefined && rest.length > 0) {
-    return withElement(container, element, without(child, rest));
+function setElement(container: Attribute, element: PathElement, value: Attribute): void {
+  if (element.kind === 'index') {
+    container.L[Math.min(element.index, container.L.length)] = value;
+    return;
   }
-  if (element.kind === 'index' && 'L' in container) {
-    return { L: container.L.filter((_, index) => index !== element.index) };
-  }
-  if (element.kind !== 'name' || !('M' in container)) return container;
-  const entries = Object.entries(container.M).filter(([name]) => name !== element.name);
-  return { M: Object.fromEntries(entries) };
-}
-
-function withElement(container: Attribute, element: PathElement, value: Attribute): Attribute {
-  if (element.kind === 'name' && 'M' in container) {
-    return { M: { ...container.M, [element.name]: value } };
-  }
-  if (element.kind !== 'index' || !('L' in container)) return container;
-  const list = [...container.L];
-  list[Math.min(element.index, list.length)] = value;
-  return { L: list };
+  // An assignment would not create a field named `__proto__`.
+  const field = { value, enumerable: true, writable: true, configurable: true };
+  Object.defineProperty(container.M, element.name, field);
 }

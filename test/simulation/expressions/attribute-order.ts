@@ -31,9 +31,12 @@ export function compareValues(a: Attribute, b: Attribute): number | undefined {
   return undefined;
 }
 
-/** By UTF-8 bytes, which differs from the order of JavaScript beyond the basic plane. */
+const SURROGATE = /[\ud800-\udfff]/;
+
+/** Compares by UTF-8 bytes. That matches JavaScript's order unless a string contains surrogates. */
 export function compareText(a: string, b: string): number {
-  return Buffer.compare(Buffer.from(a), Buffer.from(b));
+  if (SURROGATE.test(a) || SURROGATE.test(b)) return Buffer.compare(Buffer.from(a), Buffer.from(b));
+  return Number(a > b) - Number(a < b);
 }
 
 export function hasMember(members: readonly Uint8Array[], wanted: Uint8Array): boolean {

@@ -7,6 +7,7 @@ import { ValidationException } from './validation-exception.ts';
 
 const DIGITS_MAX = 38;
 const WHOLE_NUMBER = /^-?[0-9]+$/;
+const SHORT_CANONICAL_NUMBER = /^(?:0|[1-9][0-9]{0,37})$/;
 
 export function storedItem(item: Item): Item {
   return Object.fromEntries(Object.entries(item).map(([name, value]) => [name, storedForm(value)]));
@@ -23,6 +24,7 @@ export function storedForm(value: Attribute): Attribute {
 
 /** The real table also keeps fractions; here they would only be a mistake of the caller. */
 export function storedNumber(text: string): string {
+  if (SHORT_CANONICAL_NUMBER.test(text)) return text;
   if (!WHOLE_NUMBER.test(text)) {
     throw new ValidationException(`The parameter cannot be converted to a whole number: ${text}`);
   }
