@@ -1,5 +1,6 @@
 /** What every store must do, whatever it is made of. A new adapter passes this before anything else. */
-import { afterEach, beforeEach, describe } from 'vitest';
+import { beforeEach, describe } from 'vitest';
+import { IS_FULL } from '../support/full-run.ts';
 import { describeConsumers } from './consumers/consumer-contract.ts';
 import type { Subject } from './contract-steps.ts';
 import { describeDelayedExchanges } from './delayed/delayed-exchange-contract.ts';
@@ -53,17 +54,28 @@ export const ROUTING: readonly Part[] = [
 /** Who works on messages together. */
 export const DELIVERY: readonly Part[] = [describeGroups];
 
+export interface ContractOptions {
+  readonly parts?: readonly Part[];
+  /** Runs only every nth test, except under `npm run test:full`. */
+  readonly sampleEvery?: number;
+}
+
 export function describeStoreContract(
   name: string,
   open: OpenStore,
-  parts: readonly Part[] = [...WRITING, ...READING, ...ROUTING, ...DELIVERY],
+  {
+    parts = [...WRITING, ...READING, ...ROUTING, ...DELIVERY],
+    sampleEvery = 1,
+  }: ContractOptions = {},
 ): void {
   describe(name, () => {
     let store: StoreUnderTest;
-    beforeEach(async () => {
+    let index = 0;
+    beforeEach(async ({ skip }) => {
+      if (!IS_FULL && index++ % sampleEvery !== 0) skip('runs under test:full');
       store = await open();
+      return () => store.close();
     });
-    afterEach(() => store.close());
 
     /** Over the same storage as it was left, where a store has one that outlives it. */
     const restart = async () => {

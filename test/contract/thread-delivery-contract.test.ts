@@ -1,9 +1,4 @@
-/** What the store as `npm start` runs it keeps of groups. */
-import { DELIVERY, describeStoreContract } from './store-contract.ts';
-import { openFolderUnderTest } from './store-under-test.ts';
+import { DELIVERY } from './store-contract.ts';
+import { describeThreadContract } from './thread-store.ts';
 
-describeStoreContract(
-  'a folder, written by a thread',
-  () => openFolderUnderTest('worker'),
-  DELIVERY,
-);
+describeThreadContract(DELIVERY);

@@ -1,5 +1,6 @@
 /** A fixed number of rounds of each fuzz target; `npm run fuzz` runs as many as wanted. */
 import { describe, expect, test } from 'vitest';
+import { runs } from '../support/property-runs.ts';
 import { Chance } from './chance.ts';
 import { FUZZ_TARGETS } from './fuzz-targets.ts';
 import { plainTarget, runRounds } from './run-rounds.ts';
@@ -7,7 +8,7 @@ import { plainTarget, runRounds } from './run-rounds.ts';
 test.each(FUZZ_TARGETS.map((target) => [target.name, target] as const))(
   'what chance makes of good input is taken or refused: %s',
   async (_name, target) => {
-    await runRounds(target, { from: 0, count: target.ciRounds });
+    await runRounds(target, { from: 0, count: runs(target.ciRounds) });
   },
 );
 

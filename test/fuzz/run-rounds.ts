@@ -9,7 +9,7 @@ export type Round = (chance: Chance) => void | Promise<void>;
 
 export interface FuzzTarget {
   readonly name: string;
-  /** What CI runs, in a second or two. */
+  /** The rounds for `npm run test:full`. `npm test` runs a third of them. */
   readonly ciRounds: number;
   /** Called before the first round and disposed of behind the last one. */
   start(): Promise<{ readonly round: Round } & AsyncDisposable>;

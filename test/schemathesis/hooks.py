@@ -8,6 +8,7 @@ import json
 import os
 import re
 import zlib
+from collections import Counter
 from urllib.error import HTTPError
 from urllib.parse import quote, unquote
 from urllib.request import Request, urlopen
@@ -16,8 +17,11 @@ import schemathesis
 from hypothesis import strategies as st
 from schemathesis.core import NotSet
 from schemathesis.core.parameters import ParameterLocation
+from schemathesis.generation.meta import CoveragePhaseData
 
 ORIGIN = os.environ["VARVE_ORIGIN"]
+COVERAGE_SAMPLE_EVERY = 1 if os.environ.get("VARVE_TEST_FULL") else 10
+COVERAGE_COUNTS = Counter()
 STREAMS = ["orders", "press/1", "ä 🜁"]
 PUBLISHER = "press-1"
 CONSUMER = "audit"
@@ -95,6 +99,19 @@ def before_load_schema(_context, raw_schema):
         content = raw_schema["paths"][path]["post"]["requestBody"]["content"]
         for media_type in BY_STRATEGY:
             content.get(media_type, {}).pop("example", None)
+
+
+@schemathesis.hook
+def filter_case(_context, case):
+    """Samples the coverage phase. Every operation still gets every kind of case, such as a missing
+    parameter or a value above the maximum, in each part of the request."""
+    data = case.meta.phase.data
+    if not isinstance(data, CoveragePhaseData):
+        return True
+    kind = (case.operation.label, data.scenario, data.parameter_location)
+    index = COVERAGE_COUNTS[kind]
+    COVERAGE_COUNTS[kind] += 1
+    return index % COVERAGE_SAMPLE_EVERY == 0
 
 
 @schemathesis.hook

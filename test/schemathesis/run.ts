@@ -9,6 +9,7 @@ import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import process from 'node:process';
 import { fileURLToPath } from 'node:url';
+import { IS_FULL } from '../support/full-run.ts';
 import { startServerProcess } from '../support/server-process.ts';
 import { temporaryFolder } from '../support/temporary-folder.ts';
 
@@ -52,7 +53,7 @@ async function fuzz(command: string): Promise<Report> {
       here('schemathesis.toml'),
       'run',
       `${server.url}/v1/openapi.json`,
-      ...(process.env['VARVE_TEST_FULL'] ? [] : ['--max-examples', '15']),
+      ...(IS_FULL ? [] : ['--max-examples', '10']),
       ...process.argv.slice(2),
     ];
     // Asynchronous, because the server's output must be drained meanwhile.

@@ -1,40 +1,29 @@
-/** A few seeds of each scenario; `npm run sim` runs as many as wanted, `npm run test:simulation` thousands. */
+/** A short run of the simulation and checks of its tooling. `npm run test:simulation` covers every scenario. */
 import { readFileSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
 import { HARMLESS_MUTATIONS } from './mutations/harmless-mutations.ts';
 import { MUTATIONS } from './mutations/mutations.ts';
 import { applyPatch, registerPatches } from './patches.ts';
 import { simulate } from './run-program.ts';
-import { SCENARIO_NAMES } from './scenarios/scenario-names.ts';
 import { SMALL_LIMITS } from './small-limits.ts';
 
 /** One with atomic commits and one with split commits. */
 const SEEDS = 2;
-const LIMIT_MS = 120_000;
 
 const sourceOf = (file: string) => readFileSync(new URL(`../../${file}`, import.meta.url), 'utf8');
 
-test(
-  'P1 P2 P7 P8: what is stored and what is answered agree',
-  async () => {
-    const { code, output } = await simulate('--seeds', `${SEEDS}`);
+test('P1 P2 P7 P8: stored data matches the responses, and a seed replays exactly', async () => {
+  const { code, output } = await simulate(
+    '--scenario',
+    'everything',
+    '--seeds',
+    `${SEEDS}`,
+    '--twice',
+  );
 
-    expect(output).toContain(`${SEEDS * SCENARIO_NAMES.length} runs`);
-    expect(code).toBe(0);
-  },
-  LIMIT_MS,
-);
-
-test(
-  'a seed decides everything',
-  async () => {
-    const { code, output } = await simulate('--seeds', '1', '--from', '77', '--twice');
-
-    expect(output).toContain(`${2 * SCENARIO_NAMES.length} runs`);
-    expect(code).toBe(0);
-  },
-  LIMIT_MS,
-);
+  expect(output).toContain(`${2 * SEEDS} runs`);
+  expect(code).toBe(0);
+});
 
 test('a run that fails is told with its seed, what is wrong, and how to run it again', async () => {
   const { code, output } = await simulate(

@@ -1,5 +1,9 @@
 /** Calls the `deliver` function in a loop, in a process that a test can kill. */
+import { flushCompileCache } from 'node:module';
 import { handler } from '../../../functions/deliver.ts';
+
+// Node writes the cache on exit, which SIGKILL skips.
+flushCompileCache();
 
 const CONTEXT = {
   awsRequestId: 'test',

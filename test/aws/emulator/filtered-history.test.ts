@@ -11,6 +11,7 @@ import { encodeRecords, recordBytes } from '../../../lib/wire/record.ts';
 import { append, createStream, publish, STREAM, STREAM_ID } from '../../contract/contract-steps.ts';
 import { createAwsStore } from '../../support/aws/aws-store.ts';
 import { at } from '../../support/batches.ts';
+import { IS_FULL } from '../../support/full-run.ts';
 import { packAll } from '../segments/segment-steps.ts';
 import { openStore } from './open-store.ts';
 
@@ -88,38 +89,43 @@ async function fill(store: Store): Promise<number> {
 const seconds = ({ requests, bytes }: Taken) =>
   (requests * REQUEST_MS + bytes / BYTES_PER_MS) / 1_000;
 
-test('F7: two runs among a million messages take a fiftieth of the bytes, in a twentieth of the time', async () => {
-  await using resources = await createAwsStore();
-  const store = openStore(resources.connect());
-  await fill(store);
-  const end = COMMITS * IN_COMMIT;
-  const reader = async (taken: Taken) => {
-    const { table, objects } = resources.connect();
-    const { clock } = store;
-    const opened = openStore({ table, objects: counting(objects, taken), clock });
-    await opened.log.tail(STREAM);
-    return opened.log;
-  };
-  const range = { streamId: STREAM_ID, end: at(end), bytesMax: PAGE_BYTES };
+// Only a history this large shows the ratios. test/aws/read/scan-chunks.test.ts checks which blocks are fetched.
+test.runIf(IS_FULL)(
+  'F7: two runs among a million messages take a fiftieth of the bytes, in a twentieth of the time',
+  async () => {
+    await using resources = await createAwsStore();
+    const store = openStore(resources.connect());
+    await fill(store);
+    const end = COMMITS * IN_COMMIT;
+    const reader = async (taken: Taken) => {
+      const { table, objects } = resources.connect();
+      const { clock } = store;
+      const opened = openStore({ table, objects: counting(objects, taken), clock });
+      await opened.log.tail(STREAM);
+      return opened.log;
+    };
+    const range = { streamId: STREAM_ID, end: at(end), bytesMax: PAGE_BYTES };
 
-  const all: Taken = { requests: 0, bytes: 0 };
-  const allLog = await reader(all);
-  await walk(end, async (from) => {
-    const last = (await allLog.readChunks({ ...range, from })).at(-1);
-    return last === undefined ? 0 : last.base + last.count;
-  });
+    const all: Taken = { requests: 0, bytes: 0 };
+    const allLog = await reader(all);
+    await walk(end, async (from) => {
+      const last = (await allLog.readChunks({ ...range, from })).at(-1);
+      return last === undefined ? 0 : last.base + last.count;
+    });
 
-  const rare: Taken = { requests: 0, bytes: 0 };
-  const rareLog = await reader(rare);
-  let given = 0;
-  await walk(end, async (from) => {
-    const scanned = await rareLog.scanChunks({ ...range, from }, RARE);
-    given += scanned.chunks.length;
-    return scanned.end;
-  });
+    const rare: Taken = { requests: 0, bytes: 0 };
+    const rareLog = await reader(rare);
+    let given = 0;
+    await walk(end, async (from) => {
+      const scanned = await rareLog.scanChunks({ ...range, from }, RARE);
+      given += scanned.chunks.length;
+      return scanned.end;
+    });
 
-  expect(given).toBeGreaterThanOrEqual(RARE_IN.length);
-  expect(all.bytes).toBeGreaterThan(10_000_000);
-  expect(rare.bytes / all.bytes).toBeLessThan(0.02);
-  expect(seconds(all) / seconds(rare)).toBeGreaterThan(20);
-}, 240_000);
+    expect(given).toBeGreaterThanOrEqual(RARE_IN.length);
+    expect(all.bytes).toBeGreaterThan(10_000_000);
+    expect(rare.bytes / all.bytes).toBeLessThan(0.02);
+    expect(seconds(all) / seconds(rare)).toBeGreaterThan(20);
+  },
+  240_000,
+);

@@ -15,15 +15,17 @@ import {
   type AwsStore as Resources,
 } from '../../support/aws/aws-store.ts';
 import { at, batchOf, idOf, streamName } from '../../support/batches.ts';
+import { IS_FULL } from '../../support/full-run.ts';
 import { seededRandom } from '../../support/seeded-random.ts';
 
 const DELIVER = fileURLToPath(new URL('./deliver-process.ts', import.meta.url));
 const DELIVERERS = 3;
 const STREAMS = 4;
 const PER_REQUEST = 99;
-const REQUESTS = 102;
+const REQUESTS = IS_FULL ? 102 : 24;
+const KILLS = IS_FULL ? 20 : 7;
 /** Long enough that some messages are overdue when the deliverers start, and others not yet due. */
-const SPREAD_MS = 25_000;
+const SPREAD_MS = IS_FULL ? 25_000 : 7_000;
 
 let resources: Resources;
 let store: AwsStore;
@@ -109,7 +111,7 @@ test('L5 L11: killed deliverers release each message once, in order and never ea
   expect(await store.timers.count()).toBe(PER_REQUEST * REQUESTS);
   for (let n = 0; n < DELIVERERS; n++) deliverers.push(startDeliverer());
 
-  for (let kill = 0; kill < 20; kill++) {
+  for (let kill = 0; kill < KILLS; kill++) {
     await new Promise((resolve) => setTimeout(resolve, 300 + random() * 900));
     const index = Math.floor(random() * DELIVERERS);
     const victim = deliverers[index];

@@ -18,15 +18,16 @@ import {
   createAwsStore,
   EMULATOR_ENVIRONMENT,
 } from '../../support/aws/aws-store.ts';
+import { IS_FULL } from '../../support/full-run.ts';
 import { seededRandom } from '../../support/seeded-random.ts';
 import { type ServerProcess, startServerProcess } from '../../support/server-process.ts';
 
 const SERVERS = 2;
 const PUBLISHERS = 8;
 const MAINTAINERS = 2;
-const KILLS = 8;
+const KILLS = IS_FULL ? 8 : 4;
 /** Kills continue until this many messages are stored, so that a slow machine also fills several segments. */
-const MESSAGES_MIN = 500;
+const MESSAGES_MIN = IS_FULL ? 500 : 300;
 const MAINTAIN = fileURLToPath(new URL('./maintain-process.ts', import.meta.url));
 
 let store: AwsStore;
@@ -109,6 +110,7 @@ async function publishNamed(number: number, publishing: Publishing): Promise<num
       publishing.acknowledged++;
     } catch {
       // The connection failed, so the message may or may not be stored.
+      await new Promise((resolve) => setTimeout(resolve, 20));
     }
   }
   return id;

@@ -1,5 +1,9 @@
 /** Calls the `maintain` function in a loop, in a process that a test can kill. */
+import { flushCompileCache } from 'node:module';
 import { handler } from '../../../functions/maintain.ts';
+
+// Node writes the cache on exit, which SIGKILL skips.
+flushCompileCache();
 
 const CONTEXT = {
   awsRequestId: 'test',
@@ -7,4 +11,8 @@ const CONTEXT = {
   getRemainingTimeInMillis: () => 20_000,
 };
 
-for (;;) await handler({}, CONTEXT);
+for (;;) {
+  await handler({}, CONTEXT);
+  // Without a pause, idle invocations would saturate the emulator.
+  await new Promise((resolve) => setTimeout(resolve, 200));
+}

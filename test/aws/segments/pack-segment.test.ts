@@ -6,6 +6,7 @@ import { append, createStream, readAll, STREAM, STREAM_ID } from '../../contract
 import { type MemoryAws, openMemoryAws } from '../../support/aws/memory-aws.ts';
 import { at, batchOf } from '../../support/batches.ts';
 import { noise } from '../../support/noise.ts';
+import { runs } from '../../support/property-runs.ts';
 import {
   collectAll,
   HOUR_MS,
@@ -62,7 +63,7 @@ test('P1 O18: every chunk keeps its messages, its bounds and its time', async ()
       expect(await seen(store.another())).toEqual(before);
       expect(keysOf(store, 'I')).toHaveLength(0);
     }),
-    { numRuns: 30 },
+    { numRuns: runs(30) },
   );
 });
 

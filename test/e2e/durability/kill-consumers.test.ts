@@ -6,10 +6,11 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import { IS_FULL } from '../../support/full-run.ts';
 import { type ServerProcess, startServerProcess } from '../../support/server-process.ts';
-import { pause } from './recorded-publishers.ts';
+import { pause, RETRY_MS } from './recorded-publishers.ts';
 
-const KILLS = 20;
+const KILLS = IS_FULL ? 20 : 8;
 const LIFE_MS_MAX = 400;
 const MINUTES_3 = 180_000;
 const PUBLISHERS = 6;
@@ -47,7 +48,8 @@ beforeAll(async () => {
   expect(declared.status).toBe(201);
   const publishing = Array.from({ length: PUBLISHERS }, (_, lane) => publishOn(lane));
   const consuming = CONSUMERS.map(consumeOn);
-  for (let kill = 0; kill < KILLS; kill++) {
+  // At least one kill must fall between a commit and its response.
+  for (let kill = 0; kill < KILLS || duplicates === 0; kill++) {
     await pause(50 + ((kill * 137) % LIFE_MS_MAX));
     await server.end('SIGKILL');
     server = await startServerProcess({ data: folder, port: server.port });
@@ -110,7 +112,7 @@ async function publishOn(lane: number): Promise<void> {
         break;
       }
       if (tries === 1) repeated++;
-      await pause(5);
+      await pause(RETRY_MS);
     }
     published.push(...bodies);
   }
@@ -128,7 +130,7 @@ async function consumeOn(name: string): Promise<void> {
     if (page === undefined) {
       // Forget `next`, as a restarted consumer would.
       next = undefined;
-      await pause(5);
+      await pause(RETRY_MS);
       continue;
     }
     note(recorded, page, next);

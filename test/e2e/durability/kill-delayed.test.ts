@@ -6,10 +6,11 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import { IS_FULL } from '../../support/full-run.ts';
 import { type ServerProcess, startServerProcess } from '../../support/server-process.ts';
-import { pause } from './recorded-publishers.ts';
+import { pause, RETRY_MS } from './recorded-publishers.ts';
 
-const KILLS = 12;
+const KILLS = IS_FULL ? 12 : 6;
 /** A slow machine gets more kills instead of fewer messages. */
 const ACCEPTED_MIN = 1_000;
 const LIFE_MS_MAX = 900;
@@ -111,7 +112,7 @@ async function untilAnswered(body: object) {
     if (answer?.status === 200) return JSON.parse(answer.text);
     if (answer !== undefined && answer.status < 500) throw new Error(answer.text);
     if (tries === 1) repeated++;
-    await pause(5);
+    await pause(RETRY_MS);
   }
 }
 
@@ -147,7 +148,7 @@ async function readAll(): Promise<void> {
     readMs.push(...messages.map(() => nowMs));
     stored.push(...messages);
     if (isLast && answer?.status === 200 && messages.length === 0) return;
-    if (messages.length === 0) await pause(2);
+    if (messages.length === 0) await pause(answer === undefined ? RETRY_MS : 10);
   }
 }
 

@@ -6,11 +6,12 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { openFolderAudit } from '../../../lib/embedded/maintenance/audit-folder.ts';
 import type { AuditFinding } from '../../../lib/ports/audit.ts';
+import { IS_FULL } from '../../support/full-run.ts';
 import { type ServerProcess, startServerProcess } from '../../support/server-process.ts';
 import { type Publishers, pause, startPublishers } from './recorded-publishers.ts';
 import { type RetainedReader, startRetainedReader } from './retained-readers.ts';
 
-const KILLS = 25;
+const KILLS = IS_FULL ? 25 : 9;
 /** Every fourth server lives until it has packed and dropped a segment, however slow the machine is. */
 const FULL_LIVES = 4;
 /** Lifetimes vary, so that kills hit sealing, packing and dropping. */
@@ -116,7 +117,7 @@ async function readRetained(first: number): Promise<ReadonlyMap<number, string>>
 }
 
 test('T3: segments are packed and dropped, down to the retention limit', () => {
-  expect(files.size).toBeGreaterThan(5);
+  expect(files.size).toBeGreaterThanOrEqual(Math.floor(KILLS / FULL_LIVES));
   expect(firsts.at(-1)).toBeGreaterThan(0);
   expect(described.bytes).toBeGreaterThanOrEqual(RETAINED_BYTES);
   // Retention keeps the segment that crosses the limit, and one request can overfill a segment.

@@ -3,11 +3,12 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import { IS_FULL } from '../../support/full-run.ts';
 import { type ServerProcess, startServerProcess } from '../../support/server-process.ts';
 import { type Publishers, pause, type Sent, startPublishers } from './recorded-publishers.ts';
 import { type RecordedReader, startReader } from './recorded-readers.ts';
 
-const KILLS = 50;
+const KILLS = IS_FULL ? 50 : 12;
 /** Lifetimes vary, so that kills hit every phase of a commit. */
 const LIFE_MS_MAX = 60;
 const MINUTES_5 = 300_000;
@@ -35,7 +36,10 @@ beforeAll(async () => {
     startReader(stream, 'follow=true'),
     startReader(stream, 'limit=3&wait=1'),
   ];
-  for (let kill = 0; kill < KILLS; kill++) await liveAndKill(kill);
+  // At least one kill must fall between a commit and its response.
+  for (let kill = 0; kill < KILLS || !(await storesInterrupted(stream())); kill++) {
+    await liveAndKill(kill);
+  }
 
   await publishers.stop();
   log = await readAll(stream());
@@ -80,7 +84,12 @@ async function readAll(stream: string): Promise<string[]> {
 /** Requests from unnamed publishers that got no response and were not retried. */
 function unknown(): Sent[] {
   const plain = publishers.logs.filter(({ isNamed }) => !isNamed);
-  return plain.flatMap(({ sent }) => sent.filter(({ start }) => start === undefined));
+  return plain.flatMap(({ sent }) => sent.filter(({ wasInterrupted }) => wasInterrupted));
+}
+
+async function storesInterrupted(stream: string): Promise<boolean> {
+  const stored = new Set(await readAll(stream));
+  return unknown().some(({ bodies }) => bodies.some((body) => stored.has(body)));
 }
 
 test('P2: every acknowledged message is stored once, at its acknowledged offset', () => {

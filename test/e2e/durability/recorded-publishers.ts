@@ -4,6 +4,8 @@ export interface Sent {
   readonly bodies: readonly string[];
   /** The acknowledged offset. Absent while the outcome is unknown. */
   start?: number;
+  /** Set once an attempt has ended without a response. */
+  wasInterrupted?: true;
 }
 
 export interface PublisherLog {
@@ -22,7 +24,8 @@ export interface Publishers {
 
 const NAMED = 3;
 const UNNAMED = 5;
-const RETRY_MS = 20;
+/** Faster retries would take CPU time from the restarting server. */
+export const RETRY_MS = 50;
 const MESSAGES_MAX = 7;
 
 export interface PublisherOptions {
@@ -77,7 +80,10 @@ export function startPublishers(
       do {
         const start = await post(query, bodies);
         if (start !== undefined) sent.start = start;
-        else await pause(RETRY_MS);
+        else {
+          sent.wasInterrupted = true;
+          await pause(RETRY_MS);
+        }
       } while (log.isNamed && sent.start === undefined);
     }
   }

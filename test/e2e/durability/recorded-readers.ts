@@ -1,5 +1,5 @@
 /** Readers that record every message and resume after a kill. */
-import { pause } from './recorded-publishers.ts';
+import { pause, RETRY_MS } from './recorded-publishers.ts';
 
 export interface RecordedReader {
   /** Indexed by offset. */
@@ -7,8 +7,6 @@ export interface RecordedReader {
   resumed(): number;
   stop(): Promise<void>;
 }
-
-const RETRY_MS = 20;
 
 /** `query` selects long polling or following. */
 export function startReader(url: () => string, query: string): RecordedReader {

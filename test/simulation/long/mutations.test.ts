@@ -6,9 +6,9 @@ import { expect, test } from 'vitest';
 import { HARMLESS_MUTATIONS } from '../mutations/harmless-mutations.ts';
 import { MUTATIONS } from '../mutations/mutations.ts';
 import { simulate } from '../run-program.ts';
+import { SEEDS } from './seed-count.ts';
 
-/** `VARVE_SIM_SEEDS` runs fewer of them. */
-const HARMLESS_SEEDS = Math.ceil(Math.min(Number(process.env['VARVE_SIM_SEEDS'] ?? 900), 900) / 3);
+const HARMLESS_SEEDS = Math.ceil(Math.min(SEEDS, 900) / 3);
 
 /** A seed that detects each mutation. Outside CI, a stale one is replaced in the file. */
 const SEEDS_FILE = new URL('../mutations/seeds.json', import.meta.url);

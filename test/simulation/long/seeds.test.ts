@@ -1,33 +1,39 @@
-/** Many seeds of every scenario, with small limits and with the real ones. */
-import process from 'node:process';
+/** Sweeps the seeds of every scenario, with small limits and with the real ones. */
 import { expect, test } from 'vitest';
+import { IS_FULL } from '../../support/full-run.ts';
 import { MUTATIONS } from '../mutations/mutations.ts';
 import { simulate } from '../run-program.ts';
 import { SCENARIO_NAMES } from '../scenarios/scenario-names.ts';
+import { SEEDS, SEEDS_DEFAULT } from './seed-count.ts';
 
-/** What a change is held to; `VARVE_SIM_SEEDS` runs fewer of them, or more. */
-const SEEDS_DEFAULT = 2_000;
-const SEEDS = Number(process.env['VARVE_SIM_SEEDS'] ?? SEEDS_DEFAULT);
 const SEEDS_OF_REAL_LIMITS = Math.ceil(SEEDS / 5);
 
-test('seeds that notice a mutation are among those that the program itself passes', () => {
+/** A short sweep runs in one process, because it would otherwise spend most of its time in start-up and warm-up. */
+const SELECTIONS =
+  SEEDS <= 20
+    ? [{ name: 'all scenarios', flags: [], scenarios: SCENARIO_NAMES.length }]
+    : SCENARIO_NAMES.map((name) => ({ name, flags: ['--scenario', name], scenarios: 1 }));
+
+async function expectRuns(count: number, flags: readonly string[]): Promise<void> {
+  const { code, output } = await simulate(...flags);
+
+  expect(output).toMatch(new RegExp(`^${count} runs`, 'm'));
+  expect(code).toBe(0);
+}
+
+test('the full sweep covers every seed that may detect a mutation', () => {
   expect(MUTATIONS.filter(({ seedsMax }) => seedsMax > SEEDS_DEFAULT)).toEqual([]);
 });
 
-test.concurrent.each(SCENARIO_NAMES)(
-  'P1 P2 P7 P8: every seed of %s is as it must be',
-  async (name) => {
-    const { code, output } = await simulate('--scenario', name, '--seeds', `${SEEDS}`);
-
-    expect(output).toContain(`${SEEDS} runs`);
-    expect(code).toBe(0);
-  },
+test.concurrent.each(SELECTIONS)('P1 P2 P7 P8: every seed passes: $name', ({ flags, scenarios }) =>
+  expectRuns(SEEDS * scenarios, [...flags, '--seeds', `${SEEDS}`]),
 );
 
-test.concurrent.each(SCENARIO_NAMES)('with the real limits: %s', async (name) => {
+test.concurrent.each(SELECTIONS)('with the real limits: $name', ({ flags, scenarios }) => {
   const seeds = ['--seeds', `${SEEDS_OF_REAL_LIMITS}`, '--from', `${SEEDS}`];
-  const { code, output } = await simulate('--scenario', name, '--limits', 'real', ...seeds);
-
-  expect(output).toContain(`${SEEDS_OF_REAL_LIMITS} runs`);
-  expect(code).toBe(0);
+  return expectRuns(SEEDS_OF_REAL_LIMITS * scenarios, [...flags, '--limits', 'real', ...seeds]);
 });
+
+test.concurrent.each(IS_FULL ? [7, 77] : [7])('seed %i of every scenario replays exactly', (seed) =>
+  expectRuns(2 * SCENARIO_NAMES.length, ['--seeds', '1', '--from', `${seed}`, '--twice']),
+);
