@@ -1,4 +1,4 @@
-/** The store on S3 and DynamoDB over any table and objects, opened again as another process would. */
+/** The AWS store over any table and bucket. A restart opens a new instance, as another process would. */
 import { createAwsStore } from '../../lib/aws/aws-store.ts';
 import type { Objects } from '../../lib/aws/shared/objects.ts';
 import type { Table } from '../../lib/aws/shared/table.ts';
@@ -15,14 +15,14 @@ export interface AwsParts {
   close?(): Promise<void>;
 }
 
-/** A failed upkeep would be told to the operators only: here it fails the test. */
+/** Turns logged background errors into test failures. */
 const telemetry = {
   error(event: string, details: object) {
     throw new Error(event, { cause: details });
   },
 };
 
-/** By this clock no message is of any age, until a test moves it. */
+/** The clock starts at 0, so no message ages until a test advances it. */
 export function awsStoreUnderTest(
   { table, objects, close }: AwsParts,
   clock = createManualClock(0),
@@ -73,8 +73,8 @@ const READS = new Set([
 ]);
 
 /**
- * Two processes that share a table and objects. Every change is made by the one that did not make the last,
- * and looked at by the other: each knows only what it saw itself.
+ * Two store instances with separate caches on one table and bucket. They alternate writes, and each read goes to the
+ * instance that did not write last.
  */
 export async function openAwsPairUnderTest(): Promise<StoreUnderTest> {
   const parts = { table: createMemoryTable(), objects: createMemoryObjects() };

@@ -1,4 +1,4 @@
-/** Steps that the parts of the contract share. */
+/** Helpers shared by the parts of the contract. */
 import type { StreamId } from '../../lib/core/log/ids.ts';
 import type { StreamSettings } from '../../lib/core/log/settings.ts';
 import type { Append, Batch, StoredChunk } from '../../lib/ports/log-store.ts';
@@ -7,11 +7,11 @@ import { VarintReader } from '../../lib/wire/varint.ts';
 import { at, batchOf, idOf, streamName } from '../support/batches.ts';
 import type { Ports, StoreUnderTest } from './store-under-test.ts';
 
-/** The store of the test that runs, and its end and beginning. */
+/** Access to the current test's store. */
 export interface Subject {
   ports(): StoreUnderTest;
   restart(): Promise<void>;
-  /** Does all that is due, where a store leaves work for later. */
+  /** Runs any maintenance that is due. */
   maintain(): Promise<void>;
 }
 
@@ -32,20 +32,20 @@ export function append(
   return { stream: STREAM, timeMs: 1_000, batch, ...rest };
 }
 
-/** One commit for each, so that each is a chunk of its own that is acknowledged. */
+/** Commits each append separately, so that each becomes its own chunk. */
 export async function publish({ log }: Ports, ...appends: readonly Append[]) {
   const outcomes = [];
   for (const one of appends) outcomes.push(...(await log.commit([one])));
   return outcomes;
 }
 
-/** Up to the largest offset, of which no store remembers anything. */
+/** Reads up to the largest possible offset, which no store has cached. */
 export async function readAll({ log }: Ports, streamId: StreamId = STREAM_ID, from = 0) {
   const end = at(Number.MAX_SAFE_INTEGER);
   return await log.readChunks({ streamId, from: at(from), end, bytesMax: end });
 }
 
-/** A range of {@link STREAM}, as readers ask for it: the stream's state first. */
+/** Reads a range of {@link STREAM} after reading its tail, as readers do. */
 export async function readRange(
   { log }: Ports,
   range: { readonly from: number; readonly end: number; readonly bytesMax: number },
@@ -62,7 +62,7 @@ export function bodiesOf(chunks: readonly StoredChunk[]): string[] {
   });
 }
 
-/** What of a chunk can be said in one line. */
+/** A chunk's position and time, without its records. */
 export function placeOf({ base, count, timeMs }: StoredChunk) {
   return { base, count, timeMs };
 }

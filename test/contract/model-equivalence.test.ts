@@ -1,4 +1,4 @@
-/** Whatever is done to a store, it answers and afterwards shows what the reference does. */
+/** After any command sequence, each store's results and observable state equal those of the reference store. */
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { runs } from '../support/property-runs.ts';
@@ -37,7 +37,7 @@ test.each(STORES)('P1: %s is equal to the reference', async (_name, open, numRun
   await fc.assert(equivalence(open, command), { numRuns: runs(numRuns) });
 });
 
-test('P1 P8: a pair of processes on objects and a table is equal to the reference', async () => {
+test('P1 P8: two processes on one table and bucket match the reference', async () => {
   await fc.assert(equivalence(openAwsPairUnderTest, commandOfMany), { numRuns: runs(100) });
 });
 

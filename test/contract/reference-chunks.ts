@@ -1,10 +1,10 @@
-/** What of the chunks of a stream a reader gets. */
+/** Chunk reads of the reference store. */
 import type { Offset } from '../../lib/core/log/ids.ts';
 import type { Batch, StoredChunk } from '../../lib/ports/log-store.ts';
 import { recordStart, skipRecord } from '../../lib/wire/record.ts';
 import { VarintReader } from '../../lib/wire/varint.ts';
 
-/** Without so many of its first messages. */
+/** Drops the first `duplicates` messages. */
 export function cut(batch: Batch, duplicates: number): Batch {
   const reader = new VarintReader(batch.records);
   let dropped = 0;

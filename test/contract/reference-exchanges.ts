@@ -1,4 +1,4 @@
-/** Exchanges as core means them: plain maps, routed by what is in them at that moment. */
+/** Exchanges of the reference store: plain maps, without caching. */
 
 import type { Binding } from '../../lib/core/exchanges/binding.ts';
 import { compileExchange } from '../../lib/core/exchanges/compiled-exchange.ts';
@@ -21,7 +21,7 @@ interface Exchange {
   made: number;
 }
 
-/** What commits ask of what exchanges remember. */
+/** The deduplication records that commits use. */
 export interface ReferenceRecords {
   isOpen(claim: RecordClaim, stream: StreamId | undefined): boolean;
   take(claim: RecordClaim, stream: StreamId): void;
@@ -31,7 +31,7 @@ export interface ReferenceExchanges extends Exchanges {
   isThere(id: ExchangeId): boolean;
 }
 
-/** `page` sorts and cuts as every list is. */
+/** `page` sorts and limits a list. */
 export function createReferenceExchanges(
   isThere: (id: StreamId) => boolean,
   page: <Item extends { readonly name: string }>(items: Item[], query: ListQuery) => Item[],
@@ -41,7 +41,7 @@ export function createReferenceExchanges(
   const isAlive = ({ destination: { kind, id } }: Binding) =>
     kind === 'stream' ? isThere(id) : byId(id) !== undefined;
 
-  /** What is gone is gone with its bindings, and whatever has lost its last by that. */
+  /** Removes the bindings of deleted resources, and then any auto-delete exchange that lost its last binding. */
   function settle(): void {
     for (let changed = true; changed; ) {
       changed = false;

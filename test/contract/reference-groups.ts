@@ -1,4 +1,4 @@
-/** Groups as core means them: plain maps, changed by core's own functions. */
+/** Groups of the reference store: plain maps, updated by the core functions. */
 import { classOf, rowOffset } from '../../lib/core/groups/delivery-row.ts';
 import type { MemberName } from '../../lib/core/groups/group.ts';
 import { applyGroupChange, type GroupContent } from '../../lib/core/groups/group-change.ts';
@@ -26,7 +26,7 @@ export interface ReferenceGroup {
   readonly names: Map<string, MemberName>;
 }
 
-/** Of a stream that is there: its groups by their names. */
+/** An existing stream's groups, by name. */
 interface StreamWithGroups {
   readonly entry: { readonly name: StreamName; readonly streamId: StreamId };
   readonly state: { readonly first: Offset };

@@ -1,4 +1,4 @@
-/** A page of a list, as every list is sorted and cut. */
+/** Sorting and paging for the reference store's lists. */
 import type { ListQuery } from '../../lib/ports/log-store.ts';
 
 export function page<Entry extends { readonly name: string }>(

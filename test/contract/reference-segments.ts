@@ -1,4 +1,4 @@
-/** The segments of a stream as core means them: told from its chunks, each of which knows whether it opens one. */
+/** Derives the reference store's segments from the chunks that open them. */
 import { offset } from '../../lib/core/log/ids.ts';
 import type { StreamState } from '../../lib/core/log/stream-state.ts';
 import type { SegmentEntry, StoredChunk } from '../../lib/ports/log-store.ts';

@@ -1,6 +1,6 @@
 /**
- * The store as core means it: plain maps, changed by core's own functions, nothing stored as bytes.
- * What every adapter must be equal to.
+ * The reference store, which every adapter must match: plain maps updated by the core functions, without
+ * serialisation.
  */
 import {
   applyOffsetChange,
@@ -50,7 +50,7 @@ interface Stream {
   readonly publishers: Map<PublisherName, PublisherRecord>;
   readonly consumers: Map<ConsumerName, StoredOffset>;
   readonly groups: Map<string, ReferenceGroup>;
-  /** All that were ever recorded: the one numbered 1 first. */
+  /** Every value ever recorded, oldest first. */
   readonly values: RecordedValue[];
 }
 
@@ -58,7 +58,7 @@ export function createReferenceStore(): StoreUnderTest {
   const streams = new Map<string, Stream>();
   const byId = (id: StreamId) => [...streams.values()].find(({ entry }) => entry.streamId === id);
   const { exchanges, records } = createReferenceExchanges((id) => byId(id) !== undefined, page);
-  /** What exchanges hold is accepted by streams that are in no list. */
+  /** Unlisted streams that accept the messages of delayed exchanges. */
   const places = new Map<string, Stream>();
   const append = (one: Append): CommitOutcome => {
     const outcome = commitOne({ streams: one.heldFor ? placesOf(one) : streams, records }, one);
@@ -275,7 +275,7 @@ function commitOne({ streams, records }: Log, append: Append): CommitOutcome {
   return outcome;
 }
 
-/** Also of an append that stores nothing, since all of it was known by its values. */
+/** Also applies to an append whose messages were all duplicates by value. */
 function remember(stream: Stream, { changed, recorded }: CommitPlan): void {
   for (const [name, record] of changed) stream.publishers.set(name, record);
   const unknown = recorded.filter(({ number }) => number > stream.values.length);

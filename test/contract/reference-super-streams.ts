@@ -1,4 +1,4 @@
-/** Super streams as core means them: a map of them, and streams in the map of those. */
+/** Super streams of the reference store. Their partitions are ordinary entries of its stream map. */
 import type { StreamId, StreamName } from '../../lib/core/log/ids.ts';
 import {
   partitionRef,

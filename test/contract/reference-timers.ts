@@ -1,4 +1,4 @@
-/** Held messages as core means them: a map by id, which sorts by when they are due. */
+/** Delayed messages of the reference store, in a map keyed by id. Ids sort by due time. */
 
 import { type DelayedId, dueMsOf } from '../../lib/core/delayed/delayed-id.ts';
 import type { DelayTarget } from '../../lib/core/delayed/delayed-message.ts';
@@ -54,7 +54,7 @@ export function createReferenceTimers({ isThere, append }: ReferenceTimersParts)
       for (let due = sorted().filter(isDue); due.length > 0; due = sorted().filter(isDue)) {
         const plan = await options.plan(due);
         const going = due.slice(0, plan.count);
-        // Another one has released or cancelled some meanwhile: what there is now is planned.
+        // A concurrent call released or cancelled some of them, so plan again.
         if (!going.every(({ id }) => all.has(id))) continue;
         options.released(releaseOnce(append, { plan, going, timeMs: nowMs() }));
         for (const { id } of going) all.delete(id);

@@ -1,4 +1,4 @@
-/** Random histories of a store: commands that any store can be given. */
+/** Random command sequences that any store can run. */
 import fc from 'fast-check';
 import { dueMsOf } from '../../lib/core/delayed/delayed-id.ts';
 import type { Delay } from '../../lib/core/log/append.ts';
@@ -16,7 +16,7 @@ import {
 import { heldIdOf, holdingSome, releaseAt } from './delayed/timer-steps.ts';
 import type { StoreUnderTest } from './store-under-test.ts';
 
-/** The second sorts behind the first in UTF-8; all three share no state. */
+/** The names include a non-ASCII one, to test UTF-8 ordering. */
 const STREAMS = ['a', 'ä', 'b'].map(streamName);
 export const PUBLISHERS = ['p', 'q'].map(publisherName);
 export const CONSUMERS = ['c', 'd', 'cä'].map(consumerName);
@@ -26,7 +26,7 @@ export const EVERYTHING = { prefix: '', startAfter: '', limit: 100 };
 
 const stream = fc.constantFrom(...STREAMS);
 const token = fc.constantFrom('t', 'u');
-/** Conditions and limits are rare, or nearly every append would be refused, every segment dropped. */
+/** Conditions and limits must be rare, or nearly every append would be rejected and every segment dropped. */
 const rarely = <Value>(arbitrary: fc.Arbitrary<Value>, oneIn: number) =>
   fc.oneof({ weight: oneIn - 1, arbitrary: fc.constant(undefined) }, { weight: 1, arbitrary });
 const segmenting = fc.record(
@@ -57,7 +57,7 @@ const settings = fc
     ...(values && { deduplication: values }),
   }));
 
-/** A body above 1 KiB among them, so that some chunks are compressed. */
+/** Includes bodies above 1 KiB, so that some chunks are compressed. */
 const body = fc.oneof(
   { weight: 9, arbitrary: fc.string({ maxLength: 30 }) },
   { weight: 1, arbitrary: fc.nat(2_000).map((length) => 'x'.repeat(length)) },
@@ -67,7 +67,7 @@ const claim = fc.record({
   firstId: fc.nat(20),
   epoch: rarely(fc.nat(2), 3),
 });
-/** A few values, so that they are met again; some with a time to live, one in many that cannot be read. */
+/** Few distinct values, so that they repeat. Some have a TTL, which is occasionally invalid. */
 const headers = fc.record(
   {
     id: fc.constantFrom('A', 'B', 'C', 'D', 1, '1'),
@@ -170,7 +170,7 @@ export const command = fc.oneof(
   { weight: 1, arbitrary: fc.record({ kind: fc.constant('restart' as const) }) },
 );
 
-/** A process learns of a message's time only when it looks: no other changes a segment's age before. */
+/** Omits age limits, because a process sees another's message times only when it next reads the tail. */
 export const commandOfMany = command.map(withoutAges);
 
 function withoutAges(given: Command): Command {
@@ -181,12 +181,12 @@ function withoutAges(given: Command): Command {
 
 export type Command = typeof command extends fc.Arbitrary<infer Value> ? Value : never;
 
-/** A store in the middle of a history; ids are given in the order of creation, so they are equal. */
+/** A store during a command sequence. Ids are sequential, so that they match across stores. */
 export interface Run {
   store: StoreUnderTest;
   created: number;
   held: number;
-  /** Far from the times of messages, which are of any age. */
+  /** Independent of the messages' times, which are arbitrary. */
   nowMs: number;
 }
 
@@ -235,7 +235,7 @@ export async function perform(run: Run, given: Command): Promise<unknown> {
   }
 }
 
-/** What a larger cache finds again is up to the store, and so is what comes after none at all (SPEC M5). */
+/** Avoids enlarging or re-enabling a cache, after which its contents depend on the store (SPEC M5). */
 function withKnownCache(
   { deduplication: before }: StreamSettings,
   { deduplication: after, ...settings }: StreamSettings,
@@ -245,7 +245,7 @@ function withKnownCache(
   return { ...settings, deduplication: { ...(after ?? before), cache_size } };
 }
 
-/** An id is never used twice, not even for a stream that the append then does not create. */
+/** Ids are never reused, even if the append does not create its stream. */
 function withFreshIds(run: Run, appends: readonly Append[]): Append[] {
   return appends.map((one) => ({
     ...one,
@@ -258,7 +258,7 @@ function withFreshId(run: Run, { id, ...delay }: Delay): Delay {
   return { ...delay, id: heldIdOf(dueMsOf(id), ++run.held) };
 }
 
-/** What is told of a release is told shard by shard, where there are any: here its sums. */
+/** Sums the release reports, which some stores return per shard. */
 async function releaseAll(run: Run, nowMs: number) {
   const { told, released } = await releaseAt(run.store, nowMs);
   const sum = (of: (one: Released) => number) => told.reduce((all, one) => all + of(one), 0);
@@ -276,7 +276,7 @@ async function cancelOne({ store: { timers } }: Run, which: number) {
   return id !== undefined && [await timers.cancel(id), await timers.load(id)];
 }
 
-/** What the settings keep no longer is dropped: that apart, nothing changes that can be seen. */
+/** Maintenance must have no observable effect other than retention. */
 async function maintain(run: Run, afterHours: number): Promise<void> {
   run.nowMs += afterHours * HOUR_MS;
   const { log, catalog, clock, maintenance } = run.store;

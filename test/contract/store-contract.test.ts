@@ -1,4 +1,4 @@
-/** Every store that this repository has, held to the one contract. */
+/** Runs the contract on every store. */
 import { openAwsInMemoryUnderTest, openAwsPairUnderTest } from './aws-under-test.ts';
 import { describeStoreContract } from './store-contract.ts';
 import {

@@ -1,4 +1,4 @@
-/** What every store must do, whatever it is made of. A new adapter passes this before anything else. */
+/** The behaviour that every store adapter must have. */
 import { beforeEach, describe } from 'vitest';
 import { IS_FULL } from '../support/full-run.ts';
 import { describeConsumers } from './consumers/consumer-contract.ts';
@@ -23,7 +23,6 @@ import { describeSuperStreams } from './super-streams/super-stream-contract.ts';
 
 type Part = (subject: Subject) => void;
 
-/** What is stored, and under which conditions. */
 export const WRITING: readonly Part[] = [
   describeCommits,
   describePublishers,
@@ -32,7 +31,6 @@ export const WRITING: readonly Part[] = [
   describeCacheSizes,
 ];
 
-/** What is read of it, and what becomes of it. */
 export const READING: readonly Part[] = [
   describeReads,
   describeScans,
@@ -41,7 +39,6 @@ export const READING: readonly Part[] = [
   describeCatalog,
 ];
 
-/** Where messages go, and when. */
 export const ROUTING: readonly Part[] = [
   describeExchanges,
   describeRecords,
@@ -51,7 +48,6 @@ export const ROUTING: readonly Part[] = [
   describeSuperStreams,
 ];
 
-/** Who works on messages together. */
 export const DELIVERY: readonly Part[] = [describeGroups];
 
 export interface ContractOptions {
@@ -77,7 +73,7 @@ export function describeStoreContract(
       return () => store.close();
     });
 
-    /** Over the same storage as it was left, where a store has one that outlives it. */
+    /** Reopens the same storage. Does nothing for a store without persistence. */
     const restart = async () => {
       if (store.restart !== undefined) store = await store.restart();
     };

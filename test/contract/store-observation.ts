@@ -1,4 +1,4 @@
-/** All that can be seen of a store in the middle of a history, whatever it is made of. */
+/** Captures a store's observable state for comparison. */
 import type { SegmentEntry, StreamUsage } from '../../lib/ports/log-store.ts';
 import { at } from '../support/batches.ts';
 import { CONSUMERS, EVERYTHING, PUBLISHERS } from './store-commands.ts';
@@ -40,7 +40,7 @@ export async function observe({
   return { entries, streams: await Promise.all(streams), held, count };
 }
 
-/** Whether a sealed segment is packed already is the store's own affair. */
+/** Hides whether a sealed segment is already packed, which depends on the store. */
 function asOfSealed(segment: SegmentEntry): SegmentEntry {
   const state = segment.state === 'packed' ? 'sealed' : segment.state;
   return { ...segment, state, objects: [] };

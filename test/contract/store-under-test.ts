@@ -1,4 +1,4 @@
-/** What the contract needs to know of a store: how to open it, and how to open it again. */
+/** Opens and reopens each store for the contract. */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -16,16 +16,16 @@ export interface Ports {
 }
 
 export interface StoreUnderTest extends StorePorts {
-  /** Where a store leaves work for later. */
+  /** Present if the store defers work. */
   readonly maintenance?: Maintenance;
-  /** What its maintenance goes by, if a test may move it; by any other no message is of any age. */
+  /** The maintenance clock, if tests can advance it. Otherwise no message ages. */
   readonly clock?: ManualClock;
-  /** Ends it and opens it over the same storage. Absent when nothing outlives it. */
+  /** Closes the store and reopens the same storage. Absent without persistence. */
   readonly restart?: () => Promise<StoreUnderTest>;
   close(): Promise<void>;
 }
 
-/** What failed in the background would be told to the operators only: here it fails the test. */
+/** Turns logged background errors into test failures. */
 const telemetry = {
   error(event: string, details: object) {
     throw new Error(event, { cause: details });

@@ -1,11 +1,11 @@
-/** Readers that check every byte: they know what each offset must hold, and throw at the first difference. */
+/** Readers that compare every message with its expected bytes, and throw at the first difference. */
 import type { Message } from '../../lib/client/message.ts';
 
 export interface CheckedReader {
   readonly name: string;
-  /** Where it must begin; undefined when that is up to what there was at that time. */
+  /** The expected first offset. Undefined if it depends on timing. */
   readonly first?: number;
-  /** The offset behind the last message to read. */
+  /** The exclusive end offset. */
   readonly total: number;
   expected(offset: number): string;
 }
@@ -16,7 +16,7 @@ export interface ReaderResult {
   readonly checked: number;
 }
 
-/** Reads to `total`: every offset once, in order, with the bytes that were published. */
+/** Reads up to `total`, and checks that every offset arrives once, in order and unchanged. */
 export async function readChecking(
   messages: AsyncIterable<Message>,
   { name, first, total, expected }: CheckedReader,

@@ -40,7 +40,7 @@ interface Demo {
 interface Publishing {
   readonly seconds: number;
   readonly bytes: number;
-  /** Messages that the server had stored before it was killed, without having said so. */
+  /** Messages that were stored but not acknowledged before the kill. */
   readonly unanswered: number;
   readonly downMs: number;
 }
@@ -116,7 +116,7 @@ function startReaders({ client, stream, total, quakes }: Demo): Promise<ReaderRe
   ]);
 }
 
-/** Those that come when everything is there. */
+/** Readers that start after publishing has finished. */
 function lateReaders({ client, stream, total, quakes }: Demo): Promise<ReaderResult>[] {
   const common = { total, expected: quakes.body };
   const read = (from: number | string) => client.read({ stream, from });
@@ -143,7 +143,7 @@ async function publishAll({
   const progress = createProgress(total);
   const startMs = performance.now();
   let [bytes, answered, unanswered, downMs] = [0, 0, 0, 0];
-  // Named, so that a request whose answer was lost is sent again and recognised.
+  // A name lets the server deduplicate retries.
   const publisher = client.publisher({ stream, name: 'seismograph', maxBatch: BATCH });
   const outcomes: Promise<void>[] = [];
   const publish = async (index: number, text: string) => {
@@ -165,7 +165,7 @@ async function publishAll({
     if (killAndRestart === undefined || index !== Math.floor(total / 2)) continue;
     progress.update(answered, 'killing the server …');
     const killMs = performance.now();
-    // Messages wait by now, so a request is under way: stored or not, nobody knows.
+    // Messages are queued by now, so the kill interrupts a request.
     await killAndRestart();
     downMs = performance.now() - killMs;
   }

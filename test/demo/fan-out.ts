@@ -1,7 +1,7 @@
 /**
- * Two groups share the work of the same stream, each in its own way: one adds up all earthquakes with three members and
- * is killed with the server in the middle; one rates those of the last week, and its handler cannot rate a magnitude
- * below zero, so such a record ends dead, and is brought back once the handler is mended.
+ * Two groups consume the same stream. The first sums all earthquakes with three members, across a server kill. The
+ * second rates the last week's. Its handler fails on negative magnitudes, so those messages become dead and are
+ * redriven once the handler is fixed.
  */
 import type { Client } from '../../lib/client/connect.ts';
 import type { Group } from '../../lib/client/group.ts';
@@ -15,7 +15,7 @@ const KILL_AT_SHARE = 0.3;
 export interface FanOutOptions {
   readonly client: Client;
   readonly stream: string;
-  /** How many messages it has. */
+  /** The number of messages in the stream. */
   readonly total: number;
   readonly quakes: Quakes;
   killAndRestart?(): Promise<void>;
@@ -39,7 +39,7 @@ export async function fanOut(options: FanOutOptions): Promise<void> {
   await Promise.all([addUp(catalogue, options), rate(ratings, rated, options)]);
 }
 
-/** Every one is handled, and what was given when the server went is settled when it is back. */
+/** Handles every message. Claims that are open during the kill are settled after the restart. */
 async function addUp(group: Group, options: FanOutOptions): Promise<void> {
   const { total, killAndRestart, say } = options;
   const seen = new Set<number>();
@@ -88,7 +88,7 @@ async function rate(group: Group, count: number, { say }: FanOutOptions): Promis
   say(`          ratings: handler fixed, ${redriven} redriven and rated, none dead`);
 }
 
-/** Until so many are rated, or refused for the last time: it gives how many of them were refused. */
+/** Works until the given number of messages are rated or dead, and returns the number of dead ones. */
 async function rateAll(
   group: Group,
   count: number,

@@ -1,4 +1,4 @@
-/** Progress of long work: one line that is written over in a terminal, a line a tenth elsewhere. */
+/** A progress display: one updating line in a terminal, otherwise a line every 10%. */
 
 export interface Progress {
   update(done: number, note: string): void;

@@ -1,6 +1,6 @@
 /**
- * The earthquakes that the demo publishes: the USGS records of one week (public domain, shipped by
- * the package vega-datasets), repeated week after week with ids and times of their own.
+ * The demo's data: one week of USGS earthquake records (public domain, from vega-datasets), repeated with new ids and
+ * times.
  */
 import { readFile } from 'node:fs/promises';
 import { findPackageJSON } from 'node:module';
@@ -17,7 +17,6 @@ export interface Quake {
   readonly at: { readonly lat: number; readonly lon: number };
 }
 
-/** Of the body of a message. */
 export function parseQuake(body: string): Quake {
   const { properties, geometry } = JSON.parse(body);
   const [lon = Number.NaN, lat = Number.NaN]: number[] = geometry.coordinates;
@@ -26,7 +25,7 @@ export function parseQuake(body: string): Quake {
 
 const EARTH_KM = 6371;
 
-/** By the angle between two directions from the centre of the earth. */
+/** The great-circle distance. */
 export function distanceKm(a: Quake['at'], b: Quake['at']): number {
   const [from, to] = [direction(a), direction(b)];
   const cosine = from.reduce((sum, part, axis) => sum + part * (to[axis] ?? 0), 0);
@@ -41,14 +40,14 @@ function direction({ lat, lon }: Quake['at']): readonly number[] {
 const WEEK_MS = 7 * 24 * 60 * 60 * 1000;
 
 export interface Quakes {
-  /** Records of the original week. */
+  /** The number of records in the original week. */
   readonly count: number;
-  /** The body of the message with this offset: always the same bytes. */
+  /** The deterministic body of the message at this offset. */
   body(offset: number): string;
 }
 
 export async function loadQuakes(): Promise<Quakes> {
-  // The package exports its code only; the data lies beside it.
+  // The package does not export its data files.
   const packageFile = findPackageJSON('vega-datasets', import.meta.url) ?? '';
   const file = join(dirname(packageFile), 'data', 'earthquakes.json');
   const { features }: { features: Feature[] } = JSON.parse(await readFile(file, 'utf8'));

@@ -1,6 +1,6 @@
 /**
- * Aftershocks to look for: each strong earthquake of the week leaves a reminder that is due some seconds later. The
- * server is killed while most of them wait; each comes once all the same, in the order in which they are due.
+ * Schedules a reminder for each strong earthquake, and kills the server while most are pending. Each must still arrive
+ * once, in due order.
  */
 import { setTimeout as wait } from 'node:timers/promises';
 import type { Client } from '../../lib/client/connect.ts';
@@ -67,7 +67,7 @@ interface Reminder {
   readonly due: number;
 }
 
-/** The strongest last, so that they are not due in the order in which they are published. */
+/** Sorted by ascending magnitude. */
 function strongQuakes({ count, body }: Quakes): readonly string[] {
   const quakes = Array.from({ length: count }, (_, offset) => parseQuake(body(offset)));
   const strong = quakes.filter(({ magnitude }) => magnitude >= STRONG);
@@ -75,7 +75,7 @@ function strongQuakes({ count, body }: Quakes): readonly string[] {
   return strong.map(({ magnitude, place }) => `M ${magnitude}, ${place}: any aftershocks?`);
 }
 
-/** In the order in which they are due, which is not the one in which they are sent. */
+/** Publishes in reverse due order, and returns the reminders in due order. */
 async function publish(
   target: Target,
   exchange: string,

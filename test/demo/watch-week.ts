@@ -1,6 +1,6 @@
 /**
- * The part of the demo to look at: a week of earthquakes passes in some seconds, and a consumer sees live those near
- * a place. It is killed while it handles them; the next one of its name goes on where it was.
+ * Replays a week of earthquakes in a few seconds while a consumer follows those near one place. The consumer is
+ * killed, and its replacement resumes at the stored offset.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -56,7 +56,7 @@ export async function watchWeek({ client, target, quakes, say }: WeekOptions): P
   say(`          consumer ${WATCH.consumer} has stored offset ${stored}`);
 }
 
-/** Told by other means than the service uses. */
+/** Computes the expected matches independently of the server's filter. */
 function nearby({ count, body }: Quakes): readonly number[] {
   const offsets = Array.from({ length: count }, (_, offset) => offset);
   return offsets.filter((offset) => {
@@ -88,12 +88,12 @@ async function publishWeek(client: Client, stream: string, { count, body }: Quak
 }
 
 interface Watching {
-  /** Resolves when that is so; rejects when it takes too long. */
+  /** Resolves when the condition holds, and rejects on timeout. */
   until(isDone: () => boolean): Promise<void>;
   end(): Promise<void>;
 }
 
-/** `handled` gives how many were, and after some of them the process is killed without warning. */
+/** Starts the watcher process, and kills it after it has handled some messages. */
 function startWatching(
   args: readonly string[],
   handled: (offset: number, text: string) => number,

@@ -1,6 +1,6 @@
 /**
- * A consumer in a process of its own: earthquakes near a place, one line each, its offset first. Handling one takes
- * a while, so that whoever kills the process does so in the middle of a page.
+ * A consumer process that prints nearby earthquakes with their offsets. It handles them slowly, so that a kill
+ * interrupts a page.
  */
 import process from 'node:process';
 import { setTimeout as handle } from 'node:timers/promises';

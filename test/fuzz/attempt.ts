@@ -1,4 +1,4 @@
-/** What a call that may refuse its input came to. An error of any other kind is no refusal: it is thrown on. */
+/** Captures a call's result or its expected rejection. Any other error is rethrown. */
 
 type Refusal = abstract new (...given: never[]) => Error;
 

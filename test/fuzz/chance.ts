@@ -1,4 +1,4 @@
-/** Chance that is the same for the same seed (mulberry32): what one round of a fuzz test draws from. */
+/** A seeded random generator (mulberry32) for one fuzz round. */
 
 export class Chance {
   #state: number;
@@ -28,7 +28,7 @@ export class Chance {
     return items[this.below(items.length)] as Item;
   }
 
-  /** At most `max` of what `make` makes. */
+  /** Up to `max` generated items. */
   some<Item>(max: number, make: () => Item): Item[] {
     return Array.from({ length: this.below(max + 1) }, make);
   }
@@ -37,13 +37,13 @@ export class Chance {
     return Uint8Array.from(this.some(max, () => this.below(256)));
   }
 
-  /** Small ones, and those around the places where encodings change. */
+  /** Biased towards small values and encoding boundaries. */
   integer(): number {
     const near = this.pick([0, 0x80, 0x4000, 2 ** 31, 2 ** 32, 2 ** 52]);
     return this.oneIn(3) ? near + this.below(3) : this.below(300);
   }
 
-  /** Of pieces and of characters from all over Unicode, half surrogate pairs among them. */
+  /** Mixes the given pieces with arbitrary Unicode, including lone surrogates. */
   text(max: number, pieces: readonly string[] = []): string {
     return this.some(max, () => {
       if (pieces.length > 0 && !this.oneIn(4)) return this.pick(pieces);

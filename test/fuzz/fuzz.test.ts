@@ -1,4 +1,4 @@
-/** A fixed number of rounds of each fuzz target; `npm run fuzz` runs as many as wanted. */
+/** A short run of each fuzz target. `npm run fuzz` runs any number of rounds. */
 import { describe, expect, test } from 'vitest';
 import { runs } from '../support/property-runs.ts';
 import { Chance } from './chance.ts';
@@ -20,7 +20,7 @@ describe('a target that fails', () => {
     });
   };
 
-  test('is told with its seed, and with the command that runs it again', async () => {
+  test('is reported with its seed and the command that replays it', async () => {
     const message = `target unlucky failed at seed 23: bad luck
 run it again: npm run fuzz -- --target unlucky --from 23 --rounds 1`;
 
@@ -28,7 +28,7 @@ run it again: npm run fuzz -- --target unlucky --from 23 --rounds 1`;
     await expect(runRounds(failsAt(23), { from: 23, count: 1 })).rejects.toThrow(message);
   });
 
-  test('does so at its seed alone', async () => {
+  test('fails only at that seed', async () => {
     await runRounds(failsAt(23), { from: 0, count: 23 });
     await runRounds(failsAt(23), { from: 24, count: 100 });
   });

@@ -1,6 +1,6 @@
 /**
- * `npm run fuzz`: rounds of the fuzz targets, as many as asked for. Tells how far it is, and ends at the
- * first round that fails with its target, its seed and the command that runs it again.
+ * `npm run fuzz`: runs the fuzz targets and prints progress. Stops at the first failure with its target, its seed and
+ * the command that replays it.
  */
 import process from 'node:process';
 import { parseArgs } from 'node:util';

@@ -1,7 +1,7 @@
-/** Damages bytes as networks, disks and attackers do: a few changes at places of chance. */
+/** Applies a few random mutations to bytes. */
 import type { Chance } from './chance.ts';
 
-/** Where lengths, flags and texts change their meaning; the last one is the varint of 2^53 - 1. */
+/** Boundary values for lengths, flags and text. The last is the varint of 2^53 - 1. */
 const PIECES: readonly Uint8Array[] = [
   Uint8Array.of(0),
   Uint8Array.of(1),
@@ -41,7 +41,7 @@ const CHANGES: readonly Change[] = [
   (chance, source) => source.subarray(0, chance.below(source.length)),
 ];
 
-/** `pieces` are bytes that mean something where these go. */
+/** `pieces` are byte sequences that are significant in the target's format. */
 export function mutateBytes(
   chance: Chance,
   source: Uint8Array,

@@ -1,4 +1,4 @@
-/** Bodies of publishes that are right, in each format, for rounds that then damage them. */
+/** Valid publish bodies in each format, as input for mutation. */
 
 import { encodeFrame, MESSAGES_TYPE } from '../../lib/wire/frame.ts';
 import { encodeRecords } from '../../lib/wire/record.ts';

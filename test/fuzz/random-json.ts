@@ -1,4 +1,4 @@
-/** JSON texts with all that writers do to them: spaces anywhere, escapes, repeated names, odd numbers. */
+/** JSON texts with arbitrary whitespace, escapes, duplicate keys and unusual numbers. */
 import type { Chance } from './chance.ts';
 import { utf8Pieces } from './mutate-bytes.ts';
 

@@ -1,4 +1,4 @@
-/** Records of every form: parts that mean something, and parts that are just bytes. */
+/** Records of every form, with valid or random field contents. */
 import type { WireRecord } from '../../lib/wire/record.ts';
 import type { Chance } from './chance.ts';
 

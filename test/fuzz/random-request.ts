@@ -1,10 +1,10 @@
-/** Requests as bytes: right ones, and ones that are damaged in any part of them. */
+/** Raw HTTP requests, valid or corrupted anywhere. */
 import { gzipSync, zstdCompressSync } from 'node:zlib';
 import type { Chance } from './chance.ts';
 import { joinBytes, mutateBytes, utf8Pieces } from './mutate-bytes.ts';
 import { BODY_TYPES, randomBody } from './random-body.ts';
 
-/** Stands for the stream of the round. No damage makes the other out of it. */
+/** A placeholder for the round's stream. No mutation can turn it into the real name. */
 const FUZZED = '/v1/streams/{fuzzed}';
 const OTHER = '/v1/streams/another';
 
@@ -167,7 +167,7 @@ const PIECES = utf8Pieces(
   ],
 );
 
-/** A publish of text that nothing is wrong with, by the short way or the long one. */
+/** A valid text publish, through the fast path or the general path. */
 export function plainPublish(chance: Chance, stream: string, text: string): Uint8Array {
   const header = chance.oneIn(2) ? [] : ['x-anything: 1'];
   const body = new TextEncoder().encode(text);

@@ -1,6 +1,6 @@
 /**
- * JSON text to values the plain way, by recursion. `JSON.parse` is no judge of names: V8 13.6 takes an
- * escaped name for one that an earlier object had, so what it finds hangs on what it was given before.
+ * A simple recursive JSON parser. `JSON.parse` is not a reliable reference for keys: V8 13.6 can mistake an escaped
+ * key for one from an earlier object.
  */
 
 /** The text must be JSON. */
@@ -53,7 +53,7 @@ class Reader {
     this.#position++;
   }
 
-  /** The next character that is no space. */
+  /** The next non-whitespace character. */
   #peek(): string {
     while (/[ \t\r\n]/.test(this.#text[this.#position] ?? '')) this.#position++;
     return this.#text[this.#position] ?? '';

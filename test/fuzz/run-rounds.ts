@@ -1,32 +1,29 @@
-/**
- * Runs rounds of a fuzz target, each from a seed of its own, so that one that failed can be run alone
- * and is the same again.
- */
+/** Runs the rounds of a fuzz target. Each round has its own seed, so a failure can be replayed by itself. */
 import { Chance } from './chance.ts';
 
-/** One round: makes an input by chance, and throws when something comes of it that must not. */
+/** Generates one input, and throws if it breaks an invariant. */
 export type Round = (chance: Chance) => void | Promise<void>;
 
 export interface FuzzTarget {
   readonly name: string;
   /** The rounds for `npm run test:full`. `npm test` runs a third of them. */
   readonly ciRounds: number;
-  /** Called before the first round and disposed of behind the last one. */
+  /** Called before the first round, and disposed of after the last. */
   start(): Promise<{ readonly round: Round } & AsyncDisposable>;
 }
 
 export interface Rounds {
-  /** Seed of the first one; each later one has the next. */
+  /** The first round's seed. Later rounds count up from it. */
   readonly from: number;
   readonly count: number;
   /** Called before each round. */
   readonly onRound?: (seed: number) => void;
 }
 
-/** Far above the longest round on a busy machine: an input of a few KiB that takes this long is a way to stop a server. */
+/** Far above the slowest round on a busy machine. A small input that takes this long is a denial-of-service bug. */
 const ROUND_MS_MAX = 5_000;
 
-/** A target that needs nothing to be started. */
+/** A target without set-up. */
 export function plainTarget(name: string, ciRounds: number, round: Round): FuzzTarget {
   const started = { round, [Symbol.asyncDispose]: async () => undefined };
   return { name, ciRounds, start: async () => started };

@@ -1,4 +1,4 @@
-/** The contract of stored offsets: what is kept of each consumer, and which go when there are too many. */
+/** The contract for stored consumer offsets and their eviction. */
 import { describe, expect, test } from 'vitest';
 import type { OffsetChange } from '../../../lib/core/consumers/stored-offset.ts';
 import type { StreamId } from '../../../lib/core/log/ids.ts';
@@ -20,7 +20,7 @@ export function describeConsumers({ ports, restart }: Subject): void {
   const change = (kind: OffsetChange['kind'], next: number) => {
     return { kind, next: at(next), nowMs: ++nowMs };
   };
-  /** Whoever asks a store of a stream has looked at it. */
+  /** Callers always read the stream's tail first. */
   const save = async (kind: OffsetChange['kind'], next: number, name = 'c') => {
     const { streamId = STREAM_ID } = (await ports().log.tail(STREAM)) ?? {};
     return await ports().consumers.save(streamId, consumerName(name), change(kind, next));
@@ -39,7 +39,7 @@ export function describeConsumers({ ports, restart }: Subject): void {
   };
   const maintain = async () => {
     const { maintenance, clock } = ports();
-    // Behind what a change of settings gives itself.
+    // Moves past the grace period that follows a settings change.
     clock?.set(clock.nowMs() + 60_000);
     await maintenance?.run(new AbortController().signal);
   };
@@ -59,7 +59,7 @@ export function describeConsumers({ ports, restart }: Subject): void {
       expect(await ports().consumers.load(STREAM_ID, C)).toEqual({ next: 4, writtenMs: nowMs });
     });
 
-    test('C1: a raise never lowers, and says what is stored', async () => {
+    test('C1: advancing never lowers the offset, and returns the stored one', async () => {
       await withMessages(9);
       await save('advance', 5);
       const writtenMs = nowMs;
@@ -71,7 +71,7 @@ export function describeConsumers({ ports, restart }: Subject): void {
       expect(await nextOf()).toBe(6);
     });
 
-    test('C1: raises at the same time come to the highest', async () => {
+    test('C1: concurrent advances leave the highest offset', async () => {
       await withMessages(99);
       const offsets = Array.from({ length: 99 }, (_, index) => ((index * 37) % 99) + 1);
       await Promise.all(offsets.map((next) => save('advance', next)));
@@ -79,7 +79,7 @@ export function describeConsumers({ ports, restart }: Subject): void {
       expect(await nextOf()).toBe(99);
     });
 
-    test('C3: 0 is stored, nothing stored is nothing', async () => {
+    test('C3: offset 0 differs from no offset', async () => {
       await withMessages(1);
 
       expect(await nextOf()).toBeUndefined();
@@ -87,7 +87,7 @@ export function describeConsumers({ ports, restart }: Subject): void {
       expect(await nextOf()).toBe(0);
     });
 
-    test('C4: nothing is stored behind the end as it is then', async () => {
+    test('C4: an offset beyond the end is not stored', async () => {
       await withMessages(2);
       await save('set', 1);
 
@@ -101,7 +101,7 @@ export function describeConsumers({ ports, restart }: Subject): void {
       });
     });
 
-    test('T9: a trim leaves what is stored', async () => {
+    test('T9: a trim keeps stored offsets', async () => {
       await withMessages(9);
       await save('set', 2);
       await ports().log.trim(STREAM_ID, at(5));
@@ -110,7 +110,7 @@ export function describeConsumers({ ports, restart }: Subject): void {
       expect(await save('set', 1)).toMatchObject({ stored: { next: 1 } });
     });
 
-    test('C1: what is removed is gone, and can be stored anew', async () => {
+    test('C1: a removed offset is gone and can be stored again', async () => {
       await withMessages(9);
       await save('set', 2);
       await save('set', 3, 'd');
@@ -123,7 +123,7 @@ export function describeConsumers({ ports, restart }: Subject): void {
       expect(await nextOf()).toBe(1);
     });
 
-    test('C7: consumers are listed in pages, by the bytes of their names', async () => {
+    test('C7: consumers are listed in pages, in byte order of their names', async () => {
       await withMessages(9);
       const all = ['\u{10000}', '\u{ffff}', 'b', 'ab', 'a/b', 'aa', 'a', 'amq', '!', '='];
       for (const name of all) await save('set', 1, name);
@@ -137,7 +137,7 @@ export function describeConsumers({ ports, restart }: Subject): void {
       expect(await names({ ...EVERYTHING, prefix: 'c' })).toEqual([]);
     });
 
-    test('T13: a stream created again has none, the old one answers nobody', async () => {
+    test('T13: a recreated stream has no consumers, and the old incarnation is not found', async () => {
       await withMessages(9);
       await save('set', 2);
       await ports().catalog.remove(STREAM, STREAM_ID);
@@ -154,7 +154,7 @@ export function describeConsumers({ ports, restart }: Subject): void {
       expect(await nextOf('c', idOf(2))).toBe(3);
     });
 
-    test('C6: beyond the limit the least recently written goes', async () => {
+    test('C6: the least recently written consumer is evicted at the limit', async () => {
       await withMessages(9, { consumer_limit: 3 });
       for (const name of ['a', 'b', 'c', 'a']) await save('set', 1, name);
       await maintain();
@@ -166,14 +166,14 @@ export function describeConsumers({ ports, restart }: Subject): void {
       await save('set', 1, 'b');
       await maintain();
       expect(await names()).toEqual(['a', 'b', 'd']);
-      // It was written before them all; a raise that raises nothing does not count.
+      // It is the oldest, because an advance that changes nothing does not count as a write.
       await save('advance', 1, 'a');
       await save('advance', 2, 'e');
       await maintain();
       expect(await names()).toEqual(['b', 'd', 'e']);
     });
 
-    test('C6: a removal makes room for one', async () => {
+    test('C6: a removal frees one slot', async () => {
       await withMessages(9, { consumer_limit: 2 });
       for (const name of ['a', 'b']) await save('set', 1, name);
       await ports().consumers.remove(STREAM_ID, consumerName('b'));
@@ -184,7 +184,7 @@ export function describeConsumers({ ports, restart }: Subject): void {
       expect(await names()).toEqual(['a', 'c']);
     });
 
-    test('C6: a lower limit is kept to, a higher one gives room', async () => {
+    test('C6: lowering and raising the limit take effect', async () => {
       await withMessages(9);
       for (const name of ['a', 'b', 'c', 'd', 'e']) await save('set', 1, name);
       const limit = async (consumer_limit: number, expected: number) => {
@@ -205,7 +205,7 @@ export function describeConsumers({ ports, restart }: Subject): void {
       expect(await names()).toEqual(['e', 'f', 'g', 'h']);
     });
 
-    test('C6: hundreds beyond the limit go', async () => {
+    test('C6: hundreds of consumers over the limit are evicted', async () => {
       await withMessages(9);
       const all = Array.from({ length: 350 }, (_, index) => `c${`${index}`.padStart(3, '0')}`);
       for (const name of all)

@@ -1,4 +1,4 @@
-/** The contract of exchanges that hold: their messages are routed when they are due, and go with them. */
+/** The contract for delayed exchanges, which route messages when they are due. */
 import { describe, expect, test } from 'vitest';
 import type { DelayTarget } from '../../../lib/core/delayed/delayed-message.ts';
 import { delayScope } from '../../../lib/core/delayed/delayed-message.ts';
@@ -47,8 +47,8 @@ export function describeDelayedExchanges({ ports, restart }: Subject): void {
     return { kind: 'exchange', name, id };
   };
 
-  describe('exchanges that hold', () => {
-    test('L6 L7: take a message without a binding, and route it by those of its time', async () => {
+  describe('delayed exchanges', () => {
+    test('L6 L7: accept a message without a binding, and route it by the bindings at release', async () => {
       const e = await declare('e');
       const [q, r] = [await createStream('q'), await createStream('r')];
       await ports().exchanges.bind(e, binding(q.to));
@@ -63,7 +63,7 @@ export function describeDelayedExchanges({ ports, restart }: Subject): void {
       expect([await bodies(q.name), await bodies(r.name)]).toEqual([[], ['a']]);
     });
 
-    test('L7: what nothing is bound for is dropped and counted', async () => {
+    test('L7: an unroutable message is dropped and counted', async () => {
       const e = await declare('e');
       await hold(e, [
         { body: 'a', dueMs: 5_000 },
@@ -74,7 +74,7 @@ export function describeDelayedExchanges({ ports, restart }: Subject): void {
       expect(await ports().timers.count()).toBe(0);
     });
 
-    test('L4: several streams get what is theirs, in its order', async () => {
+    test('L4: each stream receives its messages in order', async () => {
       const [e, f] = [await declare('e'), await declare('f')];
       const [q, r] = [await createStream('q'), await createStream('r')];
       await ports().exchanges.bind(e, binding(q.to));
@@ -94,7 +94,7 @@ export function describeDelayedExchanges({ ports, restart }: Subject): void {
       expect(await bodies(r.name)).toEqual(['f0', 'f3']);
     });
 
-    test('L9: what it holds goes with it, and no other of its name has it', async () => {
+    test('L9: deleting the exchange deletes its messages, even if the name is reused', async () => {
       const e = await declare('e');
       const q = await createStream('q');
       await ports().exchanges.bind(e, binding(q.to));
@@ -119,7 +119,7 @@ export function describeDelayedExchanges({ ports, restart }: Subject): void {
       expect(await bodies(q.name)).toEqual([]);
     });
 
-    test('L9: where it holds is in no list of streams', async () => {
+    test('L9: the internal stream is not listed', async () => {
       const e = await declare('e');
       await createStream('q');
       await hold(e, [{ body: 'a', dueMs: 5_000 }]);
@@ -129,7 +129,7 @@ export function describeDelayedExchanges({ ports, restart }: Subject): void {
       expect((await ports().catalog.list(EVERYTHING)).map(({ name }) => name)).toEqual(['q']);
     });
 
-    test('D13 L3: publishing ids count where the message is held', async () => {
+    test('D13 L3: publishing ids are checked at the exchange', async () => {
       const e = await declare('e');
       const q = await createStream('q');
       await ports().exchanges.bind(e, binding(q.to));
@@ -140,11 +140,11 @@ export function describeDelayedExchanges({ ports, restart }: Subject): void {
       await releaseAt(ports(), 6_000);
       expect(await hold(e, wanted, { publisher })).toMatchObject({ kind: 'duplicate' });
       expect(await bodies(q.name)).toEqual(['a']);
-      // The name is free at the stream, which has not heard of the publisher.
+      // The destination stream has no record of the publisher.
       expect(await ports().log.publisher(q.id, publisherName('p'))).toBeUndefined();
     });
 
-    test('L7 M5: a stream knows values when they come, and takes what it cannot read', async () => {
+    test('L7 M5: a stream deduplicates at release, and accepts unreadable values', async () => {
       const e = await declare('e');
       const q = await createStream('q', remembering());
       await ports().exchanges.bind(e, binding(q.to));
@@ -160,7 +160,7 @@ export function describeDelayedExchanges({ ports, restart }: Subject): void {
       expect(await bodies(q.name)).toEqual(['a', 'c']);
     });
 
-    test('L12: a stream that goes while others stay costs them nothing', async () => {
+    test('L12: deleting one destination does not affect the others', async () => {
       const e = await declare('e');
       const [q, r] = [await createStream('q'), await createStream('r')];
       for (const one of [q, r]) await ports().exchanges.bind(e, binding(one.to));

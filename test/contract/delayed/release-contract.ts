@@ -1,4 +1,4 @@
-/** The contract of messages that are due: each released once, never early, in order, where its target is. */
+/** The contract for releasing delayed messages: once, in order and never early. */
 import { describe, expect, test } from 'vitest';
 import { at, idOf, streamName } from '../../support/batches.ts';
 import {
@@ -18,7 +18,7 @@ export function describeReleases({ ports, restart, maintain }: Subject): void {
   const { hold, bodies, listed } = timersOf(ports);
 
   describe('messages that are due', () => {
-    test('L4: are released when they are due, in the order in which they are', async () => {
+    test('L4: are released when due, in due order', async () => {
       await createStream(ports());
       await hold([
         { body: 'e500', dueMs: 1_500 },
@@ -42,7 +42,7 @@ export function describeReleases({ ports, restart, maintain }: Subject): void {
       expect(await bodies()).toEqual(['b100', 'b100 too', 'c200', 'd300', 'e500']);
     });
 
-    test('L4: one that comes later and is due sooner is released sooner', async () => {
+    test('L4: a later message with an earlier due time is released first', async () => {
       await createStream(ports());
       await hold([
         { body: '9', dueMs: 9_000 },
@@ -55,7 +55,7 @@ export function describeReleases({ ports, restart, maintain }: Subject): void {
       expect(await bodies()).toEqual(['3', '6', '6.5', '9']);
     });
 
-    test('L5: each is released once, by whoever comes, also after a restart', async () => {
+    test('L5: each is released once by any caller, also after a restart', async () => {
       await createStream(ports());
       await hold(several(6, 1_000));
       await releaseAt(ports(), 1_001);
@@ -67,7 +67,7 @@ export function describeReleases({ ports, restart, maintain }: Subject): void {
       expect(await listed()).toEqual([]);
     });
 
-    test('L5: what was missed is made up for, and told', async () => {
+    test('L5: overdue messages are released and reported', async () => {
       await createStream(ports());
       await hold(several(5, 1_000));
       const { released, told } = await releaseAt(ports(), 90_000);
@@ -79,7 +79,7 @@ export function describeReleases({ ports, restart, maintain }: Subject): void {
       expect(chunk?.timeMs).toBe(90_000);
     });
 
-    test('L5: of more than one release can take, all are released in their order', async () => {
+    test('L5: a backlog larger than one release stays in order', async () => {
       await createStream(ports());
       const all = several(1_089, 1_000);
       for (let from = 0; from < all.length; from += 99) await hold(all.slice(from, from + 99));
@@ -89,7 +89,7 @@ export function describeReleases({ ports, restart, maintain }: Subject): void {
       expect(await bodies()).toEqual(all.map(({ body }) => body));
     });
 
-    test('L12: with its target it is gone, and dropped when it is due', async () => {
+    test('L12: a message whose target was deleted is hidden, and dropped when due', async () => {
       await createStream(ports());
       const { ids } = await hold(several(3, 5_000));
       const other = { name: streamName('t'), streamId: idOf(2), settings: {}, createdMs: 1_000 };
@@ -127,13 +127,13 @@ export function describeReleases({ ports, restart, maintain }: Subject): void {
       expect(await bodies()).toEqual([large, middle, large]);
     });
 
-    test('L5: messages that wait for each other are stored as others are', async () => {
+    test('L5: messages released together are stored like any others', async () => {
       await createStream(ports());
       await hold(several(2, 2_000));
       await publish(ports(), append(['now'], { timeMs: 5_000 }));
       await releaseAt(ports(), 3_000);
       const chunks = await readAll(ports());
-      // The timestamps of a stream never go back, whatever the clock of the releaser says.
+      // A stream's timestamps never decrease, even if the releaser's clock is behind.
       expect(chunks.map(({ timeMs }) => timeMs)).toEqual([5_000, 5_000]);
       expect((await ports().log.tail(STREAM))?.next).toBe(at(3));
     });

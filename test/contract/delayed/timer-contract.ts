@@ -1,4 +1,4 @@
-/** The contract of messages that are held: accepted whole, shown, counted and cancelled. */
+/** The contract for accepting, listing, counting and cancelling delayed messages. */
 import { describe, expect, test } from 'vitest';
 import type { DelayTarget } from '../../../lib/core/delayed/delayed-message.ts';
 import { batchOf, idOf, publisherName, streamName } from '../../support/batches.ts';
@@ -16,8 +16,8 @@ import { FIRST_PAGE, heldIdOf, releaseAt, several, TARGET, timersOf } from './ti
 export function describeHolding({ ports, restart }: Subject): void {
   const { hold, bodies, listed } = timersOf(ports);
 
-  describe('messages that are held', () => {
-    test('L13: are accepted together with those that are stored at once', async () => {
+  describe('delayed messages', () => {
+    test('L13: are accepted together with immediate messages', async () => {
       await createStream(ports());
       const { outcome, ids } = await hold([
         { body: 'a' },
@@ -41,7 +41,7 @@ export function describeHolding({ ports, restart }: Subject): void {
       expect((await ports().log.tail(STREAM))?.bytes).toBe(2);
     });
 
-    test('L13: alone they leave the stream as it is', async () => {
+    test('L13: do not change the stream when accepted', async () => {
       await createStream(ports());
       await publish(ports(), append(['a']));
       const before = await ports().log.tail(STREAM);
@@ -56,7 +56,7 @@ export function describeHolding({ ports, restart }: Subject): void {
       expect(await ports().timers.count()).toBe(4);
     });
 
-    test('L10: are shown with all that is known of them', async () => {
+    test('L10: are returned with all their fields', async () => {
       await createStream(ports());
       const { ids } = await hold([
         { body: 'later', dueMs: 6_000 },
@@ -94,7 +94,7 @@ export function describeHolding({ ports, restart }: Subject): void {
       expect(await listed(unknown)).toEqual([]);
     });
 
-    test('L10: one that is cancelled is never released', async () => {
+    test('L10: a cancelled message is never released', async () => {
       await createStream(ports());
       const { ids } = await hold(several(3, 1_000));
       const [first = heldIdOf(0, 0), second = heldIdOf(0, 0)] = ids;
@@ -131,7 +131,7 @@ export function describeHolding({ ports, restart }: Subject): void {
       expect(await ports().timers.count()).toBe(1);
     });
 
-    test('L3: ids of a request that is stored and held count for both', async () => {
+    test('L3: publishing ids cover both the immediate and the delayed messages of a request', async () => {
       await createStream(ports());
       const publisher = { name: publisherName('p'), ids: [1, 2, 3] };
       const wanted = [{ body: 'a' }, { body: 'b', dueMs: 4_000 }, { body: 'c' }];
@@ -166,7 +166,7 @@ export function describeHolding({ ports, restart }: Subject): void {
       },
     );
 
-    test('L13: a request that is refused holds nothing', async () => {
+    test('L13: a rejected request delays nothing', async () => {
       await createStream(ports());
       await ports().log.setFencingToken(STREAM_ID, 'mine');
       const refused = { kind: 'reject', code: 'fenced' };
@@ -187,7 +187,7 @@ export function describeHolding({ ports, restart }: Subject): void {
       expect(await ports().timers.count()).toBe(4);
     });
 
-    test('P12: a stream comes to be with what is held for it', async () => {
+    test('P12: a delayed message can create its stream', async () => {
       const { outcome } = await hold(several(1, 5_000), { createAs: STREAM_ID });
       expect(outcome).toMatchObject({ kind: 'held', streamId: STREAM_ID });
       expect(await ports().catalog.load(STREAM)).toMatchObject({ streamId: STREAM_ID });

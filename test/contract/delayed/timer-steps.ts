@@ -1,4 +1,4 @@
-/** Held messages as the contract makes and releases them. */
+/** Helpers for the delayed message contracts. */
 
 import { type DelayedId, delayedId } from '../../../lib/core/delayed/delayed-id.ts';
 import type { DelayTarget } from '../../../lib/core/delayed/delayed-message.ts';
@@ -13,27 +13,27 @@ import { at, batchOf } from '../../support/batches.ts';
 import { append, bodiesOf, publish, STREAM, STREAM_ID, type Subject } from '../contract-steps.ts';
 import type { StoreUnderTest } from '../store-under-test.ts';
 
-/** The id of the held message that arrived so manieth. */
+/** The id of the nth delayed message. */
 export function heldIdOf(dueMs: number, number: number): DelayedId {
   return delayedId(dueMs, number.toString(16).padStart(32, '0'));
 }
 
 export interface Wanted {
   readonly body: string;
-  /** Stored at once when it is left out. */
+  /** Omit for an immediate message. */
   readonly dueMs?: number;
 }
 
 let arrived = 0;
 
-/** A batch, and which of its messages are held until when. */
+/** Builds a batch with its delays. */
 export function holding(...wanted: readonly Wanted[]) {
   const batch = batchOf(...wanted.map(({ body }) => body));
   const dueMs = wanted.map((one) => one.dueMs);
   return { delays: [], ...holdingSome(batch, dueMs) };
 }
 
-/** `dueMs` of each message, undefined for those that are stored at once. */
+/** `dueMs` has one entry per message, undefined for immediate ones. */
 export function holdingSome(batch: Batch, dueMs: readonly (number | undefined)[]) {
   const delays = dueMs.flatMap((due, index): Delay[] => {
     if (due === undefined) return [];
@@ -46,7 +46,7 @@ export function holdingSome(batch: Batch, dueMs: readonly (number | undefined)[]
 export const TARGET: DelayTarget = { kind: 'stream', name: STREAM, id: STREAM_ID };
 export const FIRST_PAGE = { startAfter: '', limit: 1_000 };
 
-/** What both contracts of held messages do with the store that `ports` gives. */
+/** Binds the timer operations to the current test's store. */
 export function timersOf(ports: Subject['ports']) {
   const hold = async (wanted: readonly Wanted[], rest: Omit<Partial<Append>, 'batch'> = {}) => {
     const { batch, delays } = holding(...wanted);
@@ -80,7 +80,7 @@ export function several(count: number, firstDueMs: number): Wanted[] {
   });
 }
 
-/** Bodies of all messages of a stream, as readers get them: those up to its end of this moment. */
+/** The bodies of all messages up to the stream's current end. */
 export async function bodiesIn({ log }: StoreUnderTest, stream: StreamName): Promise<string[]> {
   const state = await log.tail(stream);
   if (state === undefined || state.next === 0) return [];

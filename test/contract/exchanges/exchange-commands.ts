@@ -1,4 +1,4 @@
-/** Random histories of exchanges: what any store can be told, of what is there or was, and all that can be seen. */
+/** Random command sequences for exchanges, and the state that can be observed after each command. */
 import fc from 'fast-check';
 import type { Destination } from '../../../lib/core/exchanges/binding.ts';
 import type { StreamId } from '../../../lib/core/log/ids.ts';
@@ -18,7 +18,7 @@ import type { StoreUnderTest } from '../store-under-test.ts';
 const EXCHANGES = ['e', 'f', 's'].map(exchangeName);
 const STREAMS = ['s', 'ä'].map(streamName);
 const EVERYTHING = { prefix: '', startAfter: '', limit: 100 };
-/** Weights and keys alike. */
+/** Valid as both weights and routing keys. */
 const KEYS = ['1', '2', '30'];
 const HEADERS = [undefined, { h: '1' }, { h: '2', x: 1 }];
 const DAY_MS = 86_400_000;
@@ -26,7 +26,7 @@ const FIRST_ID = 1_000;
 
 const exchange = fc.constantFrom(...EXCHANGES);
 const stream = fc.constantFrom(...STREAMS);
-/** Of all that were ever made, the latest rather than the first. */
+/** An index into everything created so far, biased towards the newest. */
 const latest = fc.oneof({ weight: 3, arbitrary: fc.nat(3) }, { weight: 1, arbitrary: fc.nat(12) });
 const settings = fc
   .record({
@@ -62,7 +62,7 @@ export const exchangeCommand = fc.oneof(
 type Command = typeof exchangeCommand extends fc.Arbitrary<infer Value> ? Value : never;
 type ToStream = Extract<Destination, { kind: 'stream' }>;
 
-/** What was made so far, with ids in the order of it, the latest first. */
+/** The resources created so far, newest first, with sequential ids. */
 export interface ExchangeRun {
   store: StoreUnderTest;
   exchanges: readonly ExchangeEntry[];
@@ -111,7 +111,7 @@ export async function performExchange(run: ExchangeRun, given: Command): Promise
   }
 }
 
-/** Also of what was deleted long ago: both ends are meant by their ids. */
+/** Refers to both ends by id, so it can also target deleted resources. */
 async function change(
   { store: { exchanges }, ...run }: ExchangeRun,
   { kind, bound: wanted }: Extract<Command, { kind: 'bind' | 'unbind' }>,
@@ -137,12 +137,12 @@ async function maintain(run: ExchangeRun): Promise<void> {
   await run.store.maintenance?.run(new AbortController().signal);
 }
 
-/** One that is to go with its last binding may go when somebody looks; each may be the last of another. */
+/** Auto-delete can be lazy and can cascade, so this reads the exchanges to trigger it. */
 async function settle({ exchanges }: StoreUnderTest): Promise<void> {
   for (const _ of EXCHANGES) for (const name of EXCHANGES) await exchanges.load(name);
 }
 
-/** All that can be seen of exchanges, with what messages reach through them. */
+/** The observable state of the exchanges, including where messages are routed. */
 export async function observeExchanges({ store, streams }: ExchangeRun): Promise<unknown> {
   await settle(store);
   const { exchanges, catalog } = store;

@@ -1,4 +1,4 @@
-/** The contract of exchanges: what is bound, what goes with what, and that nothing is routed by what was before. */
+/** The contract for exchanges: bindings, cascading deletes and fresh routing. */
 import { describe, expect, test } from 'vitest';
 import type { ExchangeSettings } from '../../../lib/core/exchanges/exchange.ts';
 import type { ExchangeEntry } from '../../../lib/ports/exchanges.ts';
@@ -34,7 +34,7 @@ export function describeExchanges({ ports, restart }: Subject): void {
   const to = ({ name, exchangeId }: ExchangeEntry) => toExchange(name, exchangeId);
   const bound = async (source: ExchangeEntry, query = EVERYTHING) =>
     (await ports().exchanges.bindings(source, query)).map(({ name }) => name);
-  /** What a publish would reach, gone streams left out, as those who publish find out. */
+  /** The destinations of a publish, excluding deleted streams. */
   const reached = async (name: string, message: SentMessage = {}) => {
     const graph = await ports().exchanges.routes(exchangeName(name));
     if (graph === undefined) return undefined;
@@ -45,7 +45,7 @@ export function describeExchanges({ ports, restart }: Subject): void {
   };
 
   describe('exchanges', () => {
-    test('X10: are kept as they were declared, once for each name', async () => {
+    test('X10: are stored as declared, with unique names', async () => {
       const settings = settingsOf('headers', {
         alternateExchange: exchangeName('ae'),
         internal: true,
@@ -60,7 +60,7 @@ export function describeExchanges({ ports, restart }: Subject): void {
       expect(await ports().exchanges.load(exchangeName('f'))).toBeUndefined();
     });
 
-    test('X10: are listed by name, a page at a time', async () => {
+    test('X10: are listed by name, in pages', async () => {
       const long = 'x'.repeat(255);
       for (const name of ['b', 'a', 'ab', long, 'é']) await declare(name, settingsOf('direct'));
       const names = async (query: object) =>
@@ -71,7 +71,7 @@ export function describeExchanges({ ports, restart }: Subject): void {
       expect(await names({ prefix: 'a', startAfter: 'a' })).toEqual(['ab']);
     });
 
-    test('X6: a binding is one, and kept', async () => {
+    test('X6: a binding is stored once', async () => {
       const e = await declare('e', settingsOf('headers'));
       const wanted = binding(await createStream('q'), 'k', { a: [1, { b: 'é' }] });
       expect(await ports().exchanges.bind(e, wanted)).toBe('bound');
@@ -83,7 +83,7 @@ export function describeExchanges({ ports, restart }: Subject): void {
       expect(await bound(e)).toEqual([]);
     });
 
-    test('X6 T13: what binds to what is gone may be removed, and bound anew', async () => {
+    test('X6 T13: a binding to a deleted destination can be removed and recreated', async () => {
       const e = await declare('e', settingsOf('fanout'));
       const q = await createStream('q');
       const wanted = binding(q);
@@ -96,7 +96,7 @@ export function describeExchanges({ ports, restart }: Subject): void {
       expect(await bound(e)).toEqual([]);
     });
 
-    test('X6: bindings are listed by name, a page at a time, however long those are', async () => {
+    test('X6: bindings are listed by name in pages, even with long names', async () => {
       const e = await declare('e', settingsOf('topic'));
       const q = await createStream(`q${'é'.repeat(120)}`);
       const keys = ['a', 'b', '~'.repeat(255), '/'.repeat(254), `${'/'.repeat(254)}b`];
@@ -118,7 +118,7 @@ export function describeExchanges({ ports, restart }: Subject): void {
       expect(await bound(e)).toHaveLength(4);
     });
 
-    test('X7: every change is honoured by the next publish, at any distance', async () => {
+    test('X7: the next publish sees every change, at any depth', async () => {
       const [q, r] = [await createStream('q'), await createStream('r')];
       const [e, f, g] = [
         await declare('e', settingsOf('fanout')),
@@ -140,7 +140,7 @@ export function describeExchanges({ ports, restart }: Subject): void {
       expect(await reached('x')).toBeUndefined();
     });
 
-    test('X2: a loop, and one onto itself', async () => {
+    test('X2: cycles and self-bindings', async () => {
       const q = await createStream('q');
       const [e, f] = [
         await declare('e', settingsOf('fanout')),
@@ -153,7 +153,7 @@ export function describeExchanges({ ports, restart }: Subject): void {
       expect(await reached('e')).toEqual(['q']);
     });
 
-    test('X3: an alternate exchange is meant by its name', async () => {
+    test('X3: an alternate exchange is resolved by name', async () => {
       const q = await createStream('q');
       await declare('e', settingsOf('direct', { alternateExchange: exchangeName('ae') }));
       expect(await reached('e')).toEqual([]);
@@ -167,7 +167,7 @@ export function describeExchanges({ ports, restart }: Subject): void {
       expect(await reached('e')).toEqual(['q']);
     });
 
-    test('X2 T13: a deleted stream leaves no binding to the next of its name', async () => {
+    test('X2 T13: a recreated stream inherits no bindings', async () => {
       const e = await declare('e', settingsOf('fanout'));
       const q = await createStream('q');
       await ports().exchanges.bind(e, binding(q));
@@ -180,7 +180,7 @@ export function describeExchanges({ ports, restart }: Subject): void {
       expect(await reached('e')).toEqual(['q']);
     });
 
-    test('X2 T13: nor a deleted exchange, at either end', async () => {
+    test('X2 T13: a recreated exchange inherits no bindings, as source or destination', async () => {
       const q = await createStream('q');
       const [e, f] = [
         await declare('e', settingsOf('fanout')),
@@ -201,7 +201,7 @@ export function describeExchanges({ ports, restart }: Subject): void {
       expect(await ports().exchanges.bind(e, binding(to(f)))).toBe('destination_gone');
     });
 
-    test('X1 T13: keys that were of a deleted destination belong to those that are left', async () => {
+    test("X1 T13: a deleted destination's keys move to the remaining destinations", async () => {
       const e = await declare('e', settingsOf('x-consistent-hash'));
       const [q, r] = [await createStream('q'), await createStream('r')];
       const f = await declare('f', settingsOf('fanout'));
@@ -218,7 +218,7 @@ export function describeExchanges({ ports, restart }: Subject): void {
       expect(new Set(later.flat())).toEqual(new Set(['q', 'r']));
     });
 
-    test('X2 T13: bound to a deleted exchange and to the next of its name', async () => {
+    test('X2 T13: bindings to a deleted exchange and to its replacement are distinct', async () => {
       const q = await createStream('q');
       const e = await declare('e', settingsOf('fanout'));
       const first = await declare('f', settingsOf('fanout'));
@@ -230,7 +230,7 @@ export function describeExchanges({ ports, restart }: Subject): void {
       expect(await reached('e')).toEqual(['q']);
     });
 
-    test('X2 T13: what leads to streams that are found to be gone may go', async () => {
+    test('X2 T13: bindings to deleted streams may be pruned', async () => {
       const [q, r] = [await createStream('q'), await createStream('r')];
       const settings = settingsOf('fanout', { alternateExchange: exchangeName('ae') });
       const [e, ae] = [await declare('e', settings), await declare('ae', settingsOf('fanout'))];
@@ -249,7 +249,7 @@ export function describeExchanges({ ports, restart }: Subject): void {
       expect([await bound(e), await bound(ae)]).toEqual([['stream/q/c', 'stream/r/~'], []]);
     });
 
-    test('T13: an exchange is not bound to what has its name later, nor that to it', async () => {
+    test('T13: a stale exchange id cannot be bound as source or destination', async () => {
       const first = await declare('e', settingsOf('fanout'));
       expect(await ports().exchanges.remove(first.name, first.exchangeId)).toBe(true);
       const second = await declare('e', settingsOf('fanout'));
@@ -258,7 +258,7 @@ export function describeExchanges({ ports, restart }: Subject): void {
       expect(await bound(second)).toEqual([]);
     });
 
-    test('X9: one that goes with its last binding goes with it, and with what that led to', async () => {
+    test('X9: auto-delete follows the last binding and cascades', async () => {
       const q = await createStream('q');
       const settings = settingsOf('fanout', { autoDelete: true });
       const [e, f] = [await declare('e', settings), await declare('f', settings)];
@@ -274,7 +274,7 @@ export function describeExchanges({ ports, restart }: Subject): void {
       expect([await isThere(f), await isThere(e)]).toEqual([false, false]);
     });
 
-    test('T13: an append that means an incarnation is stored in no other', async () => {
+    test('T13: an append for one incarnation is never stored in another', async () => {
       const q = await createStream('q');
       if (q.kind !== 'stream') throw new Error('no stream');
       const own = { ...append(['a']), stream: q.name, ifStreamId: q.id };

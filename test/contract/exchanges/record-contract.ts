@@ -1,4 +1,4 @@
-/** The contract of what exchanges remember of values: to whom a message was to go, who has it, and for how long. */
+/** The contract for exchange deduplication records: a message's destinations, which of them stored it, and expiry. */
 import { describe, expect, test } from 'vitest';
 import type { StreamDestination } from '../../../lib/core/exchanges/route.ts';
 import type { RoutingRecord, ValueAttempt } from '../../../lib/core/exchanges/routing-record.ts';
@@ -67,8 +67,8 @@ export function describeRecords({ ports, restart, maintain }: Subject): void {
   const countIn = async (destination: StreamDestination | undefined) =>
     bodiesOf(await readAll(ports(), destination?.id)).length;
 
-  describe('records of an exchange', () => {
-    test('M5: a record tells who has the message, and a repeat goes to the others', async () => {
+  describe('deduplication records of an exchange', () => {
+    test('M5: a record lists the streams that have the message, and a retry goes to the others', async () => {
       await open();
       const first = await one('A', [Q, R]);
       expect(first).toMatchObject({ number: 1, destinations: [Q, R], taken: new Set() });
@@ -85,7 +85,7 @@ export function describeRecords({ ports, restart, maintain }: Subject): void {
       expect((await one('A', []))?.taken).toEqual(new Set([Q?.id, R?.id]));
     });
 
-    test('M5: while nobody has it nothing is remembered', async () => {
+    test('M5: nothing is recorded until a stream stores the message', async () => {
       await open();
       const first = await one('A', [Q]);
       expect(await one('A', [Q])).toEqual(first);
@@ -96,7 +96,7 @@ export function describeRecords({ ports, restart, maintain }: Subject): void {
       expect(await one('B', [])).toBeUndefined();
     });
 
-    test('M5: of several appends with one claim the first is stored, in one commit too', async () => {
+    test('M5: only the first append with a claim is stored, even within one commit', async () => {
       await open();
       const record = await one('A', [Q]);
       const claims = [claim('A', record)];
@@ -108,7 +108,7 @@ export function describeRecords({ ports, restart, maintain }: Subject): void {
       expect(await countIn(Q)).toBe(2);
     });
 
-    test('M5: a claim that does not hold keeps all of its append away', async () => {
+    test('M5: a failed claim rejects its whole append', async () => {
       await open();
       const [a, b] = [await one('A', [Q]), await one('B', [Q])];
       expect(await kinds(to(Q, [claim('A', a)]))).toEqual(['stored']);
@@ -120,7 +120,7 @@ export function describeRecords({ ports, restart, maintain }: Subject): void {
       expect(await countIn(Q)).toBe(2);
     });
 
-    test('M5 D10: what a stream refuses is not noted, nor what it leaves out by its id', async () => {
+    test('M5 D10: rejected messages and duplicate publishing ids are not recorded', async () => {
       await open();
       const record = await one('A', [Q, R]);
       const claims = [claim('A', record)];
@@ -139,7 +139,7 @@ export function describeRecords({ ports, restart, maintain }: Subject): void {
       expect(await countIn(Q)).toBe(2);
     });
 
-    test('M5 M7: what a stream knows by its own values is noted', async () => {
+    test('M5 M7: a message that the stream deduplicates by value is recorded', async () => {
       await open();
       const own = { name: streamName('own'), id: idOf(8) };
       await createStream(own, remembering());
@@ -151,7 +151,7 @@ export function describeRecords({ ports, restart, maintain }: Subject): void {
       expect((await one('B', [own]))?.taken).toEqual(new Set([own.id]));
     });
 
-    test('M3 M4: what expires is remembered anew, what others push out too', async () => {
+    test('M3 M4: expired and evicted values can be recorded again', async () => {
       await open();
       const taken = async (value: string, rest: Parameters<typeof remember>[1] = {}) => {
         const record = await one(value, [Q], rest);
@@ -174,7 +174,7 @@ export function describeRecords({ ports, restart, maintain }: Subject): void {
       ]);
     });
 
-    test('M5 T13: what was remembered goes with the exchange, and a stream counts by its id', async () => {
+    test('M5 T13: records are deleted with the exchange, and identify streams by id', async () => {
       await open();
       const record = await one('A', [Q, R]);
       if (Q) await ports().catalog.remove(Q.name, Q.id);
@@ -193,7 +193,7 @@ export function describeRecords({ ports, restart, maintain }: Subject): void {
       ]);
     });
 
-    test('M1: as many values as one transaction holds, those of a large cache among them', async () => {
+    test('M1: a full transaction of values, including those of a large cache', async () => {
       await open({ cache_size: 1_000 });
       const large = { name: streamName('l'), id: idOf(7) };
       await createStream(large, remembering({ cache_size: 129 }));

@@ -1,4 +1,4 @@
-/** The contract of groups: claims change as a whole, or not at all, under what they take for granted. */
+/** The contract for claims: changes are atomic and conditional. */
 import { expect, test } from 'vitest';
 import { NO_TOTALS } from '../../../lib/core/groups/group-state.ts';
 import { runOf } from '../../../lib/core/groups/offset-runs.ts';
@@ -18,7 +18,7 @@ const REFUSED = { kind: 'conflict' };
 export function describeClaims({ ports, restart }: Subject): void {
   const { create, state, change, claim, rows } = createGroupSteps({ ports });
 
-  test('S4: a claim is made under the version as read, once', async () => {
+  test('S4: only one claim succeeds per version', async () => {
     await createStream(ports());
     const key = await create('g');
     const request = hashOf(5);
@@ -46,14 +46,14 @@ export function describeClaims({ ports, restart }: Subject): void {
     });
   });
 
-  test('S4: under another epoch neither', async () => {
+  test('S4: a claim with a stale epoch conflicts', async () => {
     await createStream(ports());
     const key = await create('g');
     const structure = structureOf({ epoch: 2, version: 0 });
     expect(await change(key, { structure })).toEqual(REFUSED);
   });
 
-  test('S3: claims are settled whatever becomes of others, each once', async () => {
+  test('S3: claims are settled independently, each once', async () => {
     await createStream(ports());
     const key = await create('g');
     const [one, two] = [await claim(key, claimOf(1, [0, 4])), await claim(key, claimOf(2, [4, 9]))];
@@ -74,7 +74,7 @@ export function describeClaims({ ports, restart }: Subject): void {
     });
   });
 
-  test('S3: of what was settled the latest is remembered, at its place', async () => {
+  test('S3: each slot records its latest settlement', async () => {
     await createStream(ports());
     const key = await create('g');
     for (const n of [1, 33]) {
@@ -86,7 +86,7 @@ export function describeClaims({ ports, restart }: Subject): void {
     expect((await state(key)).settled).toEqual(new Map([[1, hashOf(33)]]));
   });
 
-  test('S3: what changed a claim refuses whoever read it before', async () => {
+  test('S3: a change based on a stale claim conflicts', async () => {
     await createStream(ports());
     const key = await create('g');
     const before = await claim(key, claimOf(1, [0, 10]));
@@ -107,7 +107,7 @@ export function describeClaims({ ports, restart }: Subject): void {
     expect([...(await state(key)).claims.keys()]).toEqual([2]);
   });
 
-  test('S3 S4: settled and claimed anew in one', async () => {
+  test('S3 S4: settles and claims in one change', async () => {
     await createStream(ports());
     const key = await create('g');
     const before = await claim(key, claimOf(1, [0, 10]));
@@ -120,7 +120,7 @@ export function describeClaims({ ports, restart }: Subject): void {
     expect(await change(key, wanted)).toEqual(REFUSED);
   });
 
-  test('S16: all open claims may be taken over at once', async () => {
+  test('S16: all open claims can be taken over in one change', async () => {
     await createStream(ports());
     const key = await create('g');
     const claims = Array.from({ length: 63 }, (_, index) =>
@@ -140,7 +140,7 @@ export function describeClaims({ ports, restart }: Subject): void {
     expect(await state(key)).toMatchObject({ active: 2, claims: new Map([[64, merged]]) });
   });
 
-  test('S16: members register with a claim, and renew by themselves while they are there', async () => {
+  test('S16: members register with a claim, and can renew while registered', async () => {
     await createStream(ports());
     const key = await create('g');
     expect(await change(key, { members: [memberOf(1)] })).toEqual(REFUSED);
@@ -154,7 +154,7 @@ export function describeClaims({ ports, restart }: Subject): void {
     expect(await change(key, { members: [first] })).toEqual(REFUSED);
   });
 
-  test('S3: a claim whose messages get rows ends with them, or not at all', async () => {
+  test('S3: a claim ends atomically with the creation of its rows', async () => {
     await createStream(ports());
     const key = await create('g');
     const before = await claim(key, claimOf(1, [0, 10]));

@@ -1,6 +1,6 @@
 /**
- * Random histories of groups: changes that were planned from the state as it is or as it was, seeks, settings, removals
- * and retention, and all that can be seen of them. What a change means is for others to plan: here any will do.
+ * Random command sequences for groups: changes planned from current or stale snapshots, seeks, settings, removals and
+ * retention. The changes need not be meaningful, because stores only check their conditions.
  */
 import fc from 'fast-check';
 import type { GroupKey } from '../../../lib/ports/groups.ts';
@@ -27,7 +27,7 @@ const SETTINGS = [
 
 const name = fc.constantFrom(...NAMES);
 const settings = fc.constantFrom(...SETTINGS);
-/** Of all that were ever made, the latest rather than the first. */
+/** An index into everything created so far, biased towards the newest. */
 const latest = fc.oneof({ weight: 5, arbitrary: fc.nat(2) }, { weight: 1, arbitrary: fc.nat(9) });
 
 export const groupCommand = fc.oneof(
@@ -80,7 +80,7 @@ type Of<Kind extends Command['kind']> = Extract<Command, { kind: Kind }>;
 
 export interface GroupRun {
   store: StoreUnderTest;
-  /** The latest first; of each what was seen of it, the latest first. */
+  /** Groups and their snapshots, both newest first. */
   groups: readonly { readonly key: GroupKey; readonly seen: readonly SeenGroup[] }[];
   made: number;
   stream: number;
@@ -146,7 +146,7 @@ export async function performGroup(run: GroupRun, given: Command): Promise<unkno
   }
 }
 
-/** Ten messages or so make a segment, and two of those are kept. */
+/** A segment has about ten messages, and two segments are retained. */
 async function createStream({ store: { catalog }, stream }: Pick<GroupRun, 'store' | 'stream'>) {
   const settings = { segment_max_bytes: 60, max_length: 12 };
   return await catalog.create({ name: STREAM, streamId: idOf(stream), settings, createdMs: 7 });
@@ -170,11 +170,11 @@ async function maintain(run: GroupRun): Promise<void> {
   run.nowMs += MINUTE_MS;
   run.store.clock?.set(run.nowMs);
   await run.store.maintenance?.run(new AbortController().signal);
-  // Only some stores drop by themselves, when a minute is over.
+  // Not every store applies retention by itself, so trigger it explicitly.
   await run.store.log.retain(idOf(run.stream), run.nowMs);
 }
 
-/** All that can be seen of groups; what was seen is what the next changes are planned by. */
+/** The observable state of the groups. Later changes are planned from these snapshots. */
 export async function observeGroups(run: GroupRun): Promise<unknown> {
   const { log } = run.store;
   const state = await log.tail(STREAM);

@@ -1,4 +1,4 @@
-/** The contract of groups: how they come and go, and what becomes of their settings and members. */
+/** The contract for the life cycle, settings and members of groups. */
 import { beforeEach, describe, expect, test } from 'vitest';
 import { NO_TOTALS } from '../../../lib/core/groups/group-state.ts';
 import { at, idOf, streamName } from '../../support/batches.ts';
@@ -45,7 +45,7 @@ function describeIncarnations({ ports, restart }: Subject): void {
       ({ entry }) => entry.name,
     );
 
-  test('S1: one is kept as it was declared, once for each name of a stream', async () => {
+  test('S1: are stored as declared, with unique names per stream', async () => {
     await createStream(ports());
     const settings = groupSettings({ mode: 'single_active', lease: '10s', max_attempts: 7 });
     const wanted = newGroup('g', { settings, claimed: 3 });
@@ -70,7 +70,7 @@ function describeIncarnations({ ports, restart }: Subject): void {
     expect(await load({ streamId: idOf(9), name: groupName('g') })).toBeUndefined();
   });
 
-  test('S1: two streams may have groups of one name', async () => {
+  test('S1: two streams can have groups with the same name', async () => {
     await createStream(ports());
     const other = { name: streamName('o'), streamId: idOf(2), settings: {}, createdMs: 1_000 };
     await ports().catalog.create(other);
@@ -80,12 +80,12 @@ function describeIncarnations({ ports, restart }: Subject): void {
     expect(await names({}, other.streamId)).toEqual(['g']);
   });
 
-  test('S1 T13: of a stream that is not there none is made, none listed', async () => {
+  test('S1 T13: cannot be created or listed for a missing stream', async () => {
     expect(await (await groups()).create(newGroup('g'))).toBe('stream_gone');
     expect(await names()).toEqual([]);
   });
 
-  test('T8: none is made for messages that were dropped meanwhile', async () => {
+  test('T8: cannot start at messages that were dropped concurrently', async () => {
     await createStream(ports());
     await publish(ports(), append(['a', 'b']));
     await ports().log.trim(STREAM_ID, at(1));
@@ -94,7 +94,7 @@ function describeIncarnations({ ports, restart }: Subject): void {
     expect(await (await groups()).create(newGroup('g'))).toBe('taken');
   });
 
-  test('S1: they are listed by name, a page at a time', async () => {
+  test('S1: are listed by name, in pages', async () => {
     await createStream(ports());
     const long = 'x'.repeat(255);
     for (const name of ['b', 'a', 'ab', long, 'é']) await create(name);
@@ -104,7 +104,7 @@ function describeIncarnations({ ports, restart }: Subject): void {
     expect(await names({ prefix: 'a', startAfter: 'a' })).toEqual(['ab']);
   });
 
-  test('S1 T13: one that is deleted is gone at once, with its claims and rows', async () => {
+  test('S1 T13: deletion immediately removes a group with its claims and rows', async () => {
     await createStream(ports());
     const key = await create('g');
     await putRows(key, [{ ...row(5), state: 'dead' }, row(7)]);
@@ -130,7 +130,7 @@ function describeIncarnations({ ports, restart }: Subject): void {
     expect(await change(key, { rows: [{ after: row(9) }] })).toEqual({ kind: 'gone' });
   });
 
-  test('T13: with a stream its groups are gone, and the next of its name has none', async () => {
+  test('T13: are deleted with their stream, and a recreated stream has none', async () => {
     await createStream(ports());
     const key = await create('g');
     await ports().catalog.remove(STREAM, STREAM_ID);
@@ -166,7 +166,7 @@ function describeIncarnations({ ports, restart }: Subject): void {
 function describeSettings({ ports, restart }: Subject): void {
   const { groups, create, load } = createGroupSteps({ ports });
 
-  test('S2 T17: settings are saved under the revision that was read', async () => {
+  test('S2 T17: saving settings requires the current revision', async () => {
     await createStream(ports());
     const key = await create('g');
     const settings = groupSettings({ lease: '2s', routing_key_globs: ['a.*'] });
@@ -181,7 +181,7 @@ function describeSettings({ ports, restart }: Subject): void {
     expect(await (await groups()).saveSettings(other, { settings, expected: 2 })).toBe(false);
   });
 
-  test('S16: members are known by their keys, and have names', async () => {
+  test('S16: members are identified by key and have names', async () => {
     await createStream(ports());
     const key = await create('g');
     const [a, b] = [memberName('a'), memberName(`b${'é'.repeat(100)}`)];

@@ -1,4 +1,4 @@
-/** The contract of groups: what they have not seen is not dropped (SPEC T8). */
+/** The contract for retention holds: messages that a group has not consumed are not dropped (SPEC T8). */
 import { expect, test } from 'vitest';
 import type { StreamSettings } from '../../../lib/core/log/settings.ts';
 import { at, batchOfSize } from '../../support/batches.ts';
@@ -14,7 +14,7 @@ export function describeHolding({ ports, restart }: Subject): void {
     expect((await change(key, { structure })).kind).toBe('done');
   };
 
-  /** Five segments of ten messages each, of which only the last may stay. */
+  /** Five segments of ten messages, with a limit that retains only the last. */
   const publishSegments = async (settings: StreamSettings = {}) => {
     await createStream(ports(), { segment_max_bytes: 1 });
     const appends = Array.from({ length: 5 }, () => append(batchOfSize(10, 10)));
@@ -23,7 +23,7 @@ export function describeHolding({ ports, restart }: Subject): void {
     expect(await ports().catalog.saveSettings(STREAM_ID, change)).toBe(true);
   };
 
-  test('T8: what a group has not seen stays, and goes when it has', async () => {
+  test('T8: unconsumed messages are retained until the group consumes them', async () => {
     await publishSegments();
     const [slow, fast] = [await create('slow'), await create('fast', { claimed: 50 })];
     expect(await retain()).toBe(0);
@@ -41,7 +41,7 @@ export function describeHolding({ ports, restart }: Subject): void {
     expect(await state(fast)).toMatchObject({ claimed: 50 });
   });
 
-  test('T8 S4: messages that are out hold, those of rows do not', async () => {
+  test('T8 S4: in-flight messages hold retention, but rows do not', async () => {
     await publishSegments();
     const key = await create('g');
     const one = await claim(key, claimOf(1, [0, 20]));
@@ -55,7 +55,7 @@ export function describeHolding({ ports, restart }: Subject): void {
     expect(holder).toEqual({ group: 'g', committed: 20 });
   });
 
-  test('T8: a seek back holds what it went back to', async () => {
+  test('T8: a backward seek holds retention from its target', async () => {
     await publishSegments();
     const key = await create('g', { claimed: 50 });
     expect(await seek(key, 12)).toBe('done');
@@ -64,7 +64,7 @@ export function describeHolding({ ports, restart }: Subject): void {
     expect(await retain()).toBe(30);
   });
 
-  test('T8: one that nobody used for its time holds nothing, until it is used', async () => {
+  test('T8: an inactive group holds nothing until it is used again', async () => {
     await publishSegments();
     const settings = groupSettings({ inactive_after: '1m' });
     const key = await create('g', { settings });
@@ -78,7 +78,7 @@ export function describeHolding({ ports, restart }: Subject): void {
     expect(await retain(110_000)).toBe(40);
   });
 
-  test('T8: a group that is told not to be inactive any more holds', async () => {
+  test('T8: a group holds retention again once its inactivity limit is removed', async () => {
     await publishSegments();
     const settings = groupSettings({ inactive_after: '1m' });
     const key = await create('g', { settings });
@@ -87,13 +87,13 @@ export function describeHolding({ ports, restart }: Subject): void {
     expect(await retain(99_000)).toBe(0);
   });
 
-  test('T8: a stream may be told to drop regardless', async () => {
+  test('T8: a stream can be configured to ignore holds', async () => {
     await publishSegments({ allow_drop_past_committed: true });
     await create('g');
     expect(await retain()).toBe(40);
   });
 
-  test('T8: a trim is not held', async () => {
+  test('T8: a trim ignores holds', async () => {
     await publishSegments();
     const key = await create('g');
     expect(await ports().log.trim(STREAM_ID, at(25))).toMatchObject({ first: 25 });

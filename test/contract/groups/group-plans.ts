@@ -1,4 +1,4 @@
-/** Changes of groups as random as they can be: of what was seen, they take for granted what was so then. */
+/** Random group changes, conditional on the snapshot from which they were planned. */
 import fc from 'fast-check';
 import type { DeliveryRow } from '../../../lib/core/groups/delivery-row.ts';
 import type { ClaimChange, GroupChange, RowChange } from '../../../lib/core/groups/group-change.ts';
@@ -17,20 +17,20 @@ import {
 
 const STATES = ['ready', 'deferred', 'dead'] as const;
 
-/** What one saw of a group. */
+/** A snapshot of a group. */
 export interface SeenGroup extends StoredGroup {
   readonly rows: readonly DeliveryRow[];
 }
 
 const offsets = fc.array(fc.nat(40), { minLength: 1, maxLength: 6 });
 const few = <Value>(value: fc.Arbitrary<Value>) => fc.array(value, { maxLength: 3 });
-/** Each more that a change takes for granted is one more for which it is refused. */
+/** Each extra condition makes a conflict more likely, so most are rare. */
 const rarely = <Value>(value: fc.Arbitrary<Value>) =>
   fc.oneof({ weight: 3, arbitrary: fc.constant(undefined) }, { weight: 1, arbitrary: value });
 const maybe = <Value>(value: fc.Arbitrary<Value>) => fc.option(value, { nil: undefined, freq: 2 });
-/** Of what there is, by its place in the order of that: what there is not is left out. */
+/** An index into the existing items. An index beyond the end is skipped. */
 const place = fc.nat(2);
-/** As it is, or as it was some changes ago. */
+/** How many changes old the snapshot is. */
 export const age = fc.oneof(
   { weight: 4, arbitrary: fc.constant(0) },
   fc.integer({ min: 1, max: 3 }),
@@ -98,7 +98,7 @@ function structureRest({ structure: given }: PlannedChange) {
   };
 }
 
-/** Without a structure none is made: only what is there changes, and keeps its number. */
+/** Without a structure change, no claim is created: existing ones change and keep their numbers. */
 function claimChanges(
   { structure: given, claims: plan }: PlannedChange,
   open: readonly Claim[],

@@ -1,4 +1,4 @@
-/** The contract of groups: rows change as they were read, a seek cuts them, and work is noted. */
+/** The contract for delivery rows, seeks and scheduled group work. */
 import { expect, test } from 'vitest';
 import type { DeliveryRow } from '../../../lib/core/groups/delivery-row.ts';
 import {
@@ -24,7 +24,7 @@ export function describeRows({ ports, restart }: Subject): void {
   const { create, change, putRows, rows, groups, state, seek } = createGroupSteps({ ports });
   const firsts = (found: readonly DeliveryRow[]) => found.map(({ runs }) => runs[0]?.first);
 
-  test('S6: rows are listed by their lowest offsets, the dead apart', async () => {
+  test('S6: rows are listed by lowest offset, and dead rows separately', async () => {
     await createStream(ports());
     const key = await create('g');
     const open = [9, 1, 100, 20].map((from) => rowOf([from, from + 1]));
@@ -109,7 +109,7 @@ export function describeRows({ ports, restart }: Subject): void {
     ]);
   });
 
-  test('S6: a row is kept as it is', async () => {
+  test('S6: a row is returned unchanged', async () => {
     await createStream(ports());
     const key = await create('g');
     const history = Array.from({ length: 8 }, (_, atMs) => ({ atMs, reason: `é${atMs}` }));
@@ -120,7 +120,7 @@ export function describeRows({ ports, restart }: Subject): void {
     expect(await rows(key)).toEqual([row]);
   });
 
-  test('S6: rows change only as they were read, all of them or none', async () => {
+  test('S6: row changes are conditional and atomic', async () => {
     await createStream(ports());
     const key = await create('g');
     const [one, two] = [rowOf([1, 3], { state: 'dead' }), rowOf([4, 6], { state: 'dead' })];
@@ -139,7 +139,7 @@ export function describeRows({ ports, restart }: Subject): void {
     expect([await rows(key), await rows(key, 'dead')]).toEqual([[redriven], []]);
   });
 
-  test('S6: as many rows as a change may have', async () => {
+  test('S6: accepts the maximum number of rows in one change', async () => {
     await createStream(ports());
     const key = await create('g');
     const many = Array.from({ length: ROW_CHANGES_MAX }, (_, at) => rowOf([2 * at, 2 * at + 1]));
@@ -154,7 +154,7 @@ export function describeRows({ ports, restart }: Subject): void {
 export function describeSeeks({ ports, restart }: Subject): void {
   const { create, state, change, claim, putRows, rows, seek } = createGroupSteps({ ports });
 
-  test('S12: a seek ends claims and cuts rows, and members stay', async () => {
+  test('S12: a seek ends claims and cuts rows, but keeps members', async () => {
     await createStream(ports());
     const key = await create('g');
     const before = await claim(key, claimOf(1, [0, 20]));
@@ -187,7 +187,7 @@ export function describeSeeks({ ports, restart }: Subject): void {
     expect(await change(key, { structure: late })).toEqual(REFUSED);
   });
 
-  test('S12: of two seeks as of one epoch one takes effect', async () => {
+  test('S12: only one of two seeks from the same epoch takes effect', async () => {
     await createStream(ports());
     const key = await create('g');
     expect(await seek(key, 10, { epoch: 1 })).toBe('done');
@@ -197,7 +197,7 @@ export function describeSeeks({ ports, restart }: Subject): void {
     expect(await state(key)).toMatchObject({ epoch: 3, claimed: 5 });
   });
 
-  test('T8: none goes to messages that were dropped since it was asked for', async () => {
+  test('T8: a seek to concurrently dropped messages fails', async () => {
     await createStream(ports());
     const key = await create('g');
     expect(await seek(key, 0, { first: 3 })).toBe('moved');
@@ -210,7 +210,7 @@ export function describeLeases({ ports, restart }: Subject): void {
   const due = async (beforeMs: number, limit = 100) =>
     (await (await groups()).dueLeases(beforeMs, limit)).map(({ name, dueMs }) => [name, dueMs]);
 
-  test('S5: groups with noted work are found by when it is due', async () => {
+  test('S5: groups with scheduled work are found by due time', async () => {
     await createStream(ports());
     for (const [name, leaseDueMs] of [
       ['a', 3_000],
@@ -231,7 +231,7 @@ export function describeLeases({ ports, restart }: Subject): void {
     expect(await due(10_000, 1)).toEqual([['b', 1_000]]);
   });
 
-  test('S5: the note goes behind the change by which nothing is left', async () => {
+  test('S5: the schedule entry is removed after the change that leaves no work', async () => {
     await createStream(ports());
     const key = await create('g');
     await change(key, { structure: structureOf(await state(key), { leaseDueMs: 1_000 }) });
@@ -243,7 +243,7 @@ export function describeLeases({ ports, restart }: Subject): void {
     expect(await due(5_000)).toEqual([]);
   });
 
-  test('S5: a note that was made again since it was seen stays', async () => {
+  test('S5: a schedule entry that was rewritten after being read is kept', async () => {
     await createStream(ports());
     const key = await create('g');
     const note = async () =>

@@ -1,4 +1,4 @@
-/** Steps that the parts of the contract of groups share. */
+/** Helpers shared by the group contracts. */
 import { expect } from 'vitest';
 import type { DeliveryRow, RowClass } from '../../../lib/core/groups/delivery-row.ts';
 import type { GroupSettings } from '../../../lib/core/groups/group.ts';
@@ -31,7 +31,7 @@ export interface WantedGroup {
   readonly streamId?: StreamId;
 }
 
-/** Steps on the store of the test that runs; each looks at the stream first, as whoever serves a request does. */
+/** Each step reads the stream's tail first, as a request handler does. */
 export function createGroupSteps({ ports }: Pick<Subject, 'ports'>) {
   let ids = 0;
   const groups = async () => {
@@ -66,7 +66,7 @@ export function createGroupSteps({ ports }: Pick<Subject, 'ports'>) {
       await (await groups()).rows(key, { kind, from: 0, limit: 1_000, ...rest }),
     change: async (key: GroupKey, change: GroupChange) =>
       await (await groups()).change(key, change),
-    /** As the state is now. */
+    /** Claims against the current state. */
     claim: async (key: GroupKey, claim: Claim, change: GroupChange = {}) => {
       const structure = structureOf(await steps.state(key), {
         claimed: claim.end,

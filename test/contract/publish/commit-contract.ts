@@ -1,4 +1,4 @@
-/** The contract of commits: what is stored, what is refused, and what one commit does for many. */
+/** The contract for commits: stored and rejected appends, and batching. */
 import { describe, expect, test } from 'vitest';
 import { at, batchOf, batchOfSize, idOf, streamName } from '../../support/batches.ts';
 import {
@@ -41,7 +41,7 @@ export function describeCommits({ ports, restart }: Subject): void {
       expect(bodiesOf(await readAll(ports()))).toEqual(['a', 'b', 'c', 'd', 'e']);
     });
 
-    test('P1: appends of one commit are decided one after the other, each for itself', async () => {
+    test('P1: the appends of one commit are decided independently and in order', async () => {
       await createStream(ports());
       const outcomes = await ports().log.commit([
         append(['a']),
@@ -75,7 +75,7 @@ export function describeCommits({ ports, restart }: Subject): void {
       expect(await ports().log.commit([twice, twice])).toEqual([stored(0, 1), stored(1, 2)]);
     });
 
-    test('P2: what was acknowledged is there after a restart', async () => {
+    test('P2: acknowledged messages survive a restart', async () => {
       await createStream(ports(), { segment_max_bytes: 10 });
       await publish(ports(), append(batchOfSize(3, 10)), append(['tail']));
       const [chunks, tail] = [await readAll(ports()), await ports().log.tail(STREAM)];
@@ -104,7 +104,7 @@ export function describeCommits({ ports, restart }: Subject): void {
       expect(await publish(ports(), append(['a'], { expectedOffset: 0 }))).toEqual([stored(0, 1)]);
     });
 
-    test('P5: a token other than the stream has is refused, also when it has none', async () => {
+    test('P5: a wrong fencing token is rejected, also if the stream has none', async () => {
       await createStream(ports());
       const fenced = { kind: 'reject', code: 'fenced' };
       expect(await publish(ports(), append(['a'], { fencingToken: 't' }))).toEqual([fenced]);
@@ -122,11 +122,11 @@ export function describeCommits({ ports, restart }: Subject): void {
       expect(bodiesOf(await readAll(ports()))).toEqual(['a', 'b']);
     });
 
-    test('P5: an unknown stream has no token to set', async () => {
+    test('P5: a token cannot be set on an unknown stream', async () => {
       expect(await ports().log.setFencingToken(STREAM_ID, 't')).toBe(false);
     });
 
-    test('P10: bytes come back unchanged', async () => {
+    test('P10: bytes are returned unchanged', async () => {
       await createStream(ports());
       const all = Uint8Array.from({ length: 256 }, (_, byte) => byte);
       const batch = { ...batchOf(all, '', '\0', 'x'.repeat(1_048_576)), jsonChecked: true };
@@ -160,7 +160,7 @@ export function describeCommits({ ports, restart }: Subject): void {
       });
     });
 
-    test('P12: a refused append creates nothing', async () => {
+    test('P12: a rejected append creates nothing', async () => {
       await publish(ports(), append(['a'], { createAs: STREAM_ID, expectedOffset: 7 }));
 
       expect(await ports().log.tail(STREAM)).toBeUndefined();
@@ -168,7 +168,7 @@ export function describeCommits({ ports, restart }: Subject): void {
       expect(await createStream(ports())).toBe(true);
     });
 
-    test('O18: timestamps never decrease, whatever the clock says', async () => {
+    test('O18: timestamps never decrease, even if the clock does', async () => {
       await createStream(ports());
       const times = [2_000, 1_500, 0, 2_001];
       await publish(ports(), ...times.map((timeMs) => append(['a'], { timeMs })));
@@ -177,7 +177,7 @@ export function describeCommits({ ports, restart }: Subject): void {
       expect(chunks.map(({ timeMs }) => timeMs)).toEqual([2_000, 2_000, 2_000, 2_001]);
     });
 
-    test('T6: a segment that is full or old is followed by the next', async () => {
+    test('T6: a full or old segment is followed by a new one', async () => {
       await createStream(ports(), { segment_max_bytes: 1_000, segment_max_age: 60_000 });
       const opens = async (bytes: number, timeMs: number) => {
         const [outcome] = await publish(ports(), append(batchOfSize(1, bytes), { timeMs }));

@@ -1,4 +1,4 @@
-/** The contract of message deduplication: what a stream remembers of values, for how long, and of which it answers. */
+/** The contract for message deduplication by value. */
 import { describe, expect, test } from 'vitest';
 import type { Deduplication } from '../../../lib/core/log/deduplication.ts';
 import type { Append } from '../../../lib/ports/log-store.ts';
@@ -31,7 +31,7 @@ export function describeDeduplication({ ports, restart }: Subject): void {
     const create = (rest: Partial<Deduplication> = {}) =>
       createStream(ports(), remembering({ cache_size: size, ...rest }));
 
-    test('M1 M3: first in, first out: a hit refreshes nothing, also after a restart', async () => {
+    test('M1 M3: eviction is first in, first out, and a hit refreshes nothing, also after a restart', async () => {
       await create();
       const all = Array.from({ length: size + 1 }, (_, n) => `${n}`);
       await ports().log.commit(all.slice(0, 90).map((one) => carrying([one])));
@@ -48,7 +48,7 @@ export function describeDeduplication({ ports, restart }: Subject): void {
       ]);
     });
 
-    test('M3: what expires is stored again, and remembered anew', async () => {
+    test('M3: an expired value is stored and recorded again', async () => {
       await create({ cache_ttl: 1_000 });
       const a = (timeMs: number) => carrying(['A'], { timeMs });
 
@@ -61,7 +61,7 @@ export function describeDeduplication({ ports, restart }: Subject): void {
       ]);
     });
 
-    test('M2: numbers and booleans are compared as they are written, objects and null never', async () => {
+    test('M2: numbers and booleans are compared as written, objects and null never', async () => {
       await create();
       const [outcome] = await publish(
         ports(),
@@ -95,7 +95,7 @@ export function describeDeduplication({ ports, restart }: Subject): void {
       });
     });
 
-    test('M3 M7 P1: a request may be cut anywhere, its messages stay in a row', async () => {
+    test('M3 M7 P1: duplicates can be anywhere in a request, and the rest stays contiguous', async () => {
       await create();
       const outcomes = await ports().log.commit([
         carrying(['A', 'B', 'A', 'C', 'B', 'D']),
@@ -114,7 +114,7 @@ export function describeDeduplication({ ports, restart }: Subject): void {
       expect(bytes).toBe(chunks.reduce((sum, chunk) => sum + chunk.bytes, 0));
     });
 
-    test('M5 D10 P4: what is refused records nothing', async () => {
+    test('M5 D10 P4: a rejected append records nothing', async () => {
       await create();
 
       expect(
@@ -127,7 +127,7 @@ export function describeDeduplication({ ports, restart }: Subject): void {
       ).toEqual(['reject', 'reject', 'stored', 'duplicate']);
     });
 
-    test('P11 D2: an id that is known by its value has been heard, also when nothing is stored', async () => {
+    test('P11 D2: a publishing id is recorded even if its message is a duplicate by value', async () => {
       await create();
       await publish(ports(), carrying(['A'], named([1])));
       const known = { kind: 'duplicate', duplicates: 2, next: 1, streamId: STREAM_ID };
@@ -151,7 +151,7 @@ export function describeDeduplication({ ports, restart }: Subject): void {
       expect(await bodies()).toEqual(['A', 'C', 'D']);
     });
 
-    test('P11 P4: a value is looked at behind the publisher and the expected offset', async () => {
+    test('P11 P4: values are checked after the publisher and the expected offset', async () => {
       await create();
       await publish(ports(), carrying(['A'], named([12])));
 
@@ -171,7 +171,7 @@ export function describeDeduplication({ ports, restart }: Subject): void {
       ]);
     });
 
-    test('D5: the repeat of a request that was cut is told where its rest stands', async () => {
+    test('D5: the retry of a partly duplicate request returns the offsets of its stored messages', async () => {
       await create();
       await publish(ports(), carrying(['A']), carrying(['B', 'A', 'C'], named([1, 2, 3])));
       await restart();
@@ -187,7 +187,7 @@ export function describeDeduplication({ ports, restart }: Subject): void {
       ]);
     });
 
-    test('D5: a commit knows a publisher that its other request heard by value', async () => {
+    test('D5: a commit sees a publishing id from its own earlier duplicate by value', async () => {
       await create();
       await publish(ports(), carrying(['A']));
 
@@ -208,7 +208,7 @@ export function describeDeduplication({ ports, restart }: Subject): void {
       });
     });
 
-    test('M5: purge keeps what is remembered', async () => {
+    test('M5: a purge keeps the recorded values', async () => {
       await create();
       await publish(ports(), carrying(['A']));
       await ports().log.trim(STREAM_ID, 'next');
@@ -217,7 +217,7 @@ export function describeDeduplication({ ports, restart }: Subject): void {
       expect(await kinds(carrying(['A']), carrying(['B']))).toEqual(['duplicate', 'stored']);
     });
 
-    test('T13: a stream created again remembers nothing', async () => {
+    test('T13: a recreated stream has no recorded values', async () => {
       await create();
       await publish(ports(), carrying(['A']));
       await ports().catalog.remove(STREAM, STREAM_ID);
@@ -227,7 +227,7 @@ export function describeDeduplication({ ports, restart }: Subject): void {
       expect(await kinds(carrying(['A']))).toEqual(['stored']);
     });
 
-    test('M4: a message may say for how long; nonsense is refused with all of the request', async () => {
+    test('M4: a message can set its own TTL, and an invalid TTL rejects the whole request', async () => {
       await create({ cache_ttl: 12_000 });
       const saying = (ttl: unknown, timeMs: number) =>
         append(
@@ -257,7 +257,7 @@ export function describeDeduplication({ ports, restart }: Subject): void {
       expect(await kinds(carrying(['A'], { timeMs: 10_005 }))).toEqual(['stored']);
     });
 
-    test('M2: without the setting, headers are headers', async () => {
+    test('M2: without the setting, the headers have no effect', async () => {
       await createStream(ports());
 
       expect(
@@ -268,7 +268,7 @@ export function describeDeduplication({ ports, restart }: Subject): void {
       ).toEqual(['stored', 'stored']);
     });
 
-    test('M2: another header is another value, and an old one is not forgotten', async () => {
+    test('M2: changing the header name changes the values but keeps the recorded ones', async () => {
       await create();
       await publish(ports(), carrying(['A']));
       const change = (header: string, expected: number) =>

@@ -1,4 +1,4 @@
-/** The contract of message deduplication: sizes of the cache, what each allows, and what becomes of one that changes. */
+/** The contract for the size limits and resizing of the deduplication cache. */
 import { describe, expect, test } from 'vitest';
 import type { Append } from '../../../lib/ports/log-store.ts';
 import { at } from '../../support/batches.ts';
@@ -11,8 +11,8 @@ export function describeCacheSizes({ ports, restart }: Subject): void {
   const kinds = async (...appends: readonly Append[]) =>
     (await publish(ports(), ...appends)).map(({ kind }) => kind);
 
-  describe('caches of values', () => {
-    test('M1: a large cache takes 99 messages with a value a request, and any number without', async () => {
+  describe('deduplication caches', () => {
+    test('M1: a large cache accepts 99 messages with values per request, and any number without', async () => {
       await createStream(ports(), remembering({ cache_size: 129 }));
       const values = Array.from({ length: 100 }, (_, n) => `${n}`);
 
@@ -32,7 +32,7 @@ export function describeCacheSizes({ ports, restart }: Subject): void {
       ]);
     });
 
-    test('M1: a commit of many requests records more than one of them could', async () => {
+    test('M1: a commit of several requests can exceed the per-request limit', async () => {
       await createStream(ports(), remembering({ cache_size: 1_000 }));
       const some = (from: number) => carrying(Array.from({ length: 60 }, (_, n) => `${from + n}`));
       const commit = [some(0), some(60), some(120), some(60)];
@@ -50,7 +50,7 @@ export function describeCacheSizes({ ports, restart }: Subject): void {
       [200, 2],
       [3, 2],
       [200, 130],
-    ])('M1: a cache of %i that becomes one of %i keeps the latest', async (before, after) => {
+    ])('M1: resizing a cache from %i to %i keeps the newest values', async (before, after) => {
       await createStream(ports(), remembering({ cache_size: before }));
       const values = ['A', 'B', 'C'];
       await publish(ports(), ...values.map((value) => carrying([value])));

@@ -1,4 +1,4 @@
-/** The contract of named publishers: which ids are new, what a repeat is told, who is forgotten. */
+/** The contract for named publishers: duplicate ids, retries and eviction. */
 import { describe, expect, test } from 'vitest';
 import { PUBLISHERS_PER_STREAM_MAX } from '../../../lib/core/log/limits.ts';
 import { publisherName } from '../../support/batches.ts';
@@ -24,7 +24,7 @@ export function describePublishers({ ports, restart }: Subject): void {
   const record = () => ports().log.publisher(STREAM_ID, P);
 
   describe('publishers', () => {
-    test('D1 D2 D3: ids that are new are stored, known ones are not, also after a restart', async () => {
+    test('D1 D2 D3: new ids are stored and known ids are not, also after a restart', async () => {
       await createStream(ports());
       await publish(ports(), ...[1, 2, 3].map((id) => named([id])));
       await restart();
@@ -42,7 +42,7 @@ export function describePublishers({ ports, restart }: Subject): void {
       });
     });
 
-    test('D3: any first id, 0 and the largest one too', async () => {
+    test('D3: accepts any first id, including 0 and the largest', async () => {
       await createStream(ports());
       expect(await publish(ports(), named([0]))).toMatchObject([{ kind: 'stored' }]);
       expect((await record())?.highestId).toBe(0);
@@ -53,7 +53,7 @@ export function describePublishers({ ports, restart }: Subject): void {
       expect((await record())?.highestId).toBe(largest);
     });
 
-    test('D4: of a batch that is partly known the rest is stored', async () => {
+    test('D4: stores the new part of a partly duplicate batch', async () => {
       await createStream(ports());
       await publish(ports(), named([10, 11, 12]));
       const [outcome] = await publish(ports(), named([11, 12, 14, 16]));
@@ -63,7 +63,7 @@ export function describePublishers({ ports, restart }: Subject): void {
       expect((await readAll(ports())).map(({ bytes }) => bytes)).toEqual([9, 6]);
     });
 
-    test('D5: a repeat of the latest request is told where its messages stand', async () => {
+    test('D5: a retry of the latest request returns its offsets', async () => {
       await createStream(ports());
       await publish(ports(), named([10, 11, 12]), append(['other']));
       await restart();
@@ -75,7 +75,7 @@ export function describePublishers({ ports, restart }: Subject): void {
       ]);
     });
 
-    test('D5: a repeat in the commit of the original is judged after it', async () => {
+    test('D5: a retry in the same commit is evaluated after the original', async () => {
       await createStream(ports());
       const outcomes = await ports().log.commit([named([1, 2]), named([1, 2]), named([2, 3])]);
 
@@ -86,14 +86,14 @@ export function describePublishers({ ports, restart }: Subject): void {
       ]);
     });
 
-    test('D8: what was never published has no record, nor has an unknown stream', async () => {
+    test('D8: an unknown publisher or stream has no record', async () => {
       expect(await record()).toBeUndefined();
       await createStream(ports());
 
       expect(await record()).toBeUndefined();
     });
 
-    test('D9: as many publishers as the limit are remembered, the one silent for longest goes', async () => {
+    test('D9: the longest-silent publisher is evicted at the limit', async () => {
       await createStream(ports());
       const names = Array.from({ length: PUBLISHERS_PER_STREAM_MAX + 1 }, (_, n) =>
         publisherName(`p${`${n}`.padStart(3, '0')}`),
@@ -116,7 +116,7 @@ export function describePublishers({ ports, restart }: Subject): void {
       expect(repeats.map(({ kind }) => kind)).toEqual(['stored', 'duplicate']);
     });
 
-    test('D10: what is refused or known leaves the record as it was', async () => {
+    test('D10: rejected and duplicate requests leave the record unchanged', async () => {
       await createStream(ports());
       await publish(ports(), named([7]));
       const before = await record();
@@ -126,7 +126,7 @@ export function describePublishers({ ports, restart }: Subject): void {
       expect(await publish(ports(), named([8]))).toMatchObject([{ kind: 'stored', start: 1 }]);
     });
 
-    test('D11: a lower epoch, or none after one, is refused', async () => {
+    test('D11: a lower or omitted epoch is rejected', async () => {
       await createStream(ports());
       const fenced = { kind: 'reject', code: 'publisher_fenced', epoch: 2 };
       await publish(ports(), named([1], { epoch: 2 }));

@@ -1,4 +1,4 @@
-/** Appends of messages that carry values, and the setting that looks at them. */
+/** Builds appends with deduplication values, and the matching stream setting. */
 import type { Deduplication } from '../../../lib/core/log/deduplication.ts';
 import type { Append } from '../../../lib/ports/log-store.ts';
 import { batchWith } from '../../support/batches.ts';
@@ -6,7 +6,7 @@ import { append } from '../contract-steps.ts';
 
 type Carried = string | number | boolean | null | undefined | object;
 
-/** One message for each value, with the value as its body; undefined carries none. */
+/** One message per value, with the value as its body. Undefined gives a message without a value. */
 export function carrying(
   values: readonly Carried[],
   rest: Omit<Partial<Append>, 'batch'> = {},

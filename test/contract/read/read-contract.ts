@@ -1,4 +1,4 @@
-/** The contract of reads: which chunks a range gives, and which message a time means. */
+/** The contract for range reads and time lookups. */
 import { describe, expect, test } from 'vitest';
 import type { StoredChunk } from '../../../lib/ports/log-store.ts';
 import { at, batchOfSize, idOf, streamName } from '../../support/batches.ts';
@@ -56,7 +56,7 @@ export function describeReads({ ports, restart }: Subject): void {
       expect(bases(await read(range.from, 30, range.bytesMax))).toEqual(expected);
     });
 
-    test('P8: see what was committed when they begin, and the chunks of one commit apart', async () => {
+    test('P8: see everything committed before they start, with one chunk per append', async () => {
       await createStream(ports());
       await ports().log.commit([append(['a']), append(['b', 'c']), append(['d'])]);
 
@@ -71,7 +71,7 @@ export function describeReads({ ports, restart }: Subject): void {
       expect(bases(await read(0, 4, 1))).toEqual([0]);
     });
 
-    test('give the largest requests, several of them from one commit', async () => {
+    test('return several maximum-size requests from one commit', async () => {
       await createStream(ports());
       const batches = [batchOfSize(4, MIB), batchOfSize(1, 1), batchOfSize(4_000, 1_000)];
       await ports().log.commit(batches.map((batch) => append(batch)));
@@ -90,7 +90,7 @@ export function describeReads({ ports, restart }: Subject): void {
       expect(bases(await read(4, 4_005, 2))).toEqual([4, 5]);
     });
 
-    test('are measured before, as far as the store can tell: never as less than they are', async () => {
+    test('are never underestimated by `measure`', async () => {
       await createStream(ports());
       const sizes = [...Array(40).keys()].map((index) => 1 + ((index * 37) % 100));
       await publish(ports(), ...sizes.map((size) => append(batchOfSize(10, size))));
@@ -116,7 +116,7 @@ export function describeReads({ ports, restart }: Subject): void {
       }
     });
 
-    test('give nothing of what was trimmed or of a stream that is gone', async () => {
+    test('return nothing for trimmed messages or a deleted stream', async () => {
       await publishThree();
       await ports().log.trim(STREAM_ID, at(15));
 
@@ -150,7 +150,7 @@ export function describeReads({ ports, restart }: Subject): void {
       ['just behind several', 2_001, 6],
       ['equal to the newest', 3_000, 6],
       ['after the newest: next', 3_001, 8],
-    ])('O8: find the first message of a time %s', async (_what, timeMs, expected) => {
+    ])('O8: find the first message at a time %s', async (_what, timeMs, expected) => {
       await createStream(ports());
       const times = [1_000, 2_000, 2_000, 3_000];
       await ports().log.commit(times.map((taken) => append(['a', 'b'], { timeMs: taken })));
@@ -160,7 +160,7 @@ export function describeReads({ ports, restart }: Subject): void {
       expect(await ports().log.findTime(query)).toBe(expected);
     });
 
-    test('O8: find times among many commits, after a restart too', async () => {
+    test('O8: find times among many commits, also after a restart', async () => {
       await createStream(ports());
       const appends = Array.from({ length: 50 }, (_, n) => append(['x'], { timeMs: 10 * n }));
       await publish(ports(), ...appends);
@@ -173,7 +173,7 @@ export function describeReads({ ports, restart }: Subject): void {
       }
     });
 
-    test('O8: a stream that is empty or gone has no message of any time', async () => {
+    test('O8: find nothing in an empty or deleted stream', async () => {
       const query = { streamId: STREAM_ID, first: at(3), next: at(3), timeMs: 1 };
       expect(await ports().log.findTime(query)).toBe(3);
       expect(await ports().log.findTime({ ...query, next: at(9) })).toBe(9);

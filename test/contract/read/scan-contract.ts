@@ -1,6 +1,6 @@
 /**
- * The contract of scans: whatever a store leaves out, no message that a filter matches is among it (SPEC F7),
- * and a scan that goes on from where it ended sees everything once.
+ * The contract for scans: a store never skips a matching message (SPEC F7), and successive scans return each message
+ * once.
  */
 import { describe, expect, test } from 'vitest';
 import type { FilterPart, MessageFilter } from '../../../lib/core/filter/filter.ts';
@@ -24,7 +24,7 @@ interface Range {
   readonly bytesMax: number;
 }
 
-/** What of a message a filter may look at. */
+/** The message fields that a filter can test. */
 interface Message {
   readonly value?: string;
   readonly region?: string;
@@ -120,7 +120,7 @@ function somePlace(below: Below): readonly [number, number] {
   return PLACES[below(PLACES.length)] ?? [0, 0];
 }
 
-/** Runs of messages of a kind, as most streams have them, so that there is something to leave out. */
+/** Runs of similar messages, as in real streams, so that there are blocks to skip. */
 function someMessages(seed: number): readonly (readonly Message[])[] {
   const random = seededRandom(seed);
   const below = (end: number) => Math.floor(random() * end);
@@ -145,7 +145,7 @@ function recordOf({ value: text, region, place }: Message, offset: number): Wire
 }
 
 export function describeScans({ ports, restart, maintain }: Subject): void {
-  /** Publishes them in small segments; gives them in the order of their offsets. */
+  /** Publishes the messages in small segments, and returns them in offset order. */
   const prepare = async (seed: number): Promise<readonly Message[]> => {
     await createStream(ports(), { segment_max_bytes: 400 });
     const messages: Message[] = [];
@@ -171,7 +171,7 @@ export function describeScans({ ports, restart, maintain }: Subject): void {
     return await ports().log.scanChunks(asked, filter);
   };
 
-  /** The offsets of all matches, going on from each end. */
+  /** Scans to the end, and returns the offsets of all matches. */
   const walk = async (messages: readonly Message[], range: Range, wanted: Wanted) => {
     const found: number[] = [];
     for (let place = range.from; place < messages.length; ) {
@@ -206,7 +206,7 @@ export function describeScans({ ports, restart, maintain }: Subject): void {
       await check();
     });
 
-    test('F7: give nothing of what was trimmed or of a stream that is gone', async () => {
+    test('F7: return nothing for trimmed messages or a deleted stream', async () => {
       const messages = await prepare(2);
       await ports().log.trim(STREAM_ID, at(20));
       const [, wanted] = WANTED.at(-1) ?? ['', all([], () => true)];
@@ -229,7 +229,7 @@ interface Looked {
   readonly wanted: Wanted;
 }
 
-/** Also holds the chunks to be what was published, in order and apart. */
+/** Also checks that the chunks match what was published, in order and without overlap. */
 function matchesIn(chunks: readonly StoredChunk[], { place, end, messages, wanted }: Looked) {
   const given = new Set<number>();
   let behind = 0;

@@ -1,4 +1,4 @@
-/** The contract of retention: which segments go, when, and that nothing else does. */
+/** The contract for retention and segments. */
 import { describe, expect, test } from 'vitest';
 import type { StreamSettings } from '../../../lib/core/log/settings.ts';
 import type { SegmentEntry } from '../../../lib/ports/log-store.ts';
@@ -21,7 +21,7 @@ export function describeRetention({ ports, restart }: Subject): void {
   const first = async () => (await ports().log.tail(STREAM))?.first;
   const retain = async (nowMs: number) => (await ports().log.retain(STREAM_ID, nowMs))?.first;
 
-  /** Settings of a stream whose segments were opened by those that it had before. */
+  /** Changes the settings after segments were opened under the previous ones. */
   const change = async (settings: StreamSettings) => {
     const { revision } = (await ports().catalog.load(STREAM)) ?? { revision: 0 };
     expect(await ports().catalog.saveSettings(STREAM_ID, { settings, expected: revision })).toBe(
@@ -29,7 +29,7 @@ export function describeRetention({ ports, restart }: Subject): void {
     );
   };
 
-  /** Each a segment of its own, of as many messages of this many bytes, all of one time. */
+  /** Publishes each batch as its own segment, all with the same time. */
   const publishSegments = async (
     counts: readonly number[],
     { bytes = 10, timeMs = 1_000 }: { readonly bytes?: number; readonly timeMs?: number } = {},
@@ -41,12 +41,12 @@ export function describeRetention({ ports, restart }: Subject): void {
     );
   };
 
-  /** One message each, all in one commit or each in its own. */
+  /** Builds appends of one message each. */
   const messages = (count: number, bytes: number) =>
     Array.from({ length: count }, () => append(batchOfSize(1, bytes)));
 
   describe('retention', () => {
-    test('T3 T5: what remains must still reach the length', async () => {
+    test('T3 T5: the retained messages still reach the length limit', async () => {
       await publishSegments([1_000, 99]);
 
       await change({ max_length: 100 });
@@ -58,7 +58,7 @@ export function describeRetention({ ports, restart }: Subject): void {
       expect(await first()).toBe(1_000);
     });
 
-    test('T2 T3: the active segment stays whatever the limits', async () => {
+    test('T2 T3: the active segment is never dropped', async () => {
       await publishSegments([1_000]);
       await change({ max_length: 0, max_length_bytes: 0, max_age: 1 });
 
@@ -112,7 +112,7 @@ export function describeRetention({ ports, restart }: Subject): void {
       },
     );
 
-    test('T4: a segment goes when its last message has reached the age, to the millisecond', async () => {
+    test('T4: a segment is dropped exactly when its last message reaches the age limit', async () => {
       await createStream(ports(), {
         segment_max_bytes: 20,
         max_age: 60_000,
@@ -137,7 +137,7 @@ export function describeRetention({ ports, restart }: Subject): void {
       });
     });
 
-    test('T4 T6: a small stream with an age shrinks once someone publishes', async () => {
+    test('T4 T6: a publish lets a small stream with an age limit shrink', async () => {
       await createStream(ports(), { max_age: 10_000 });
       await publish(ports(), append(batchOfSize(10, 10), { timeMs: NOON }));
 
@@ -150,7 +150,7 @@ export function describeRetention({ ports, restart }: Subject): void {
     test.each([
       ['a commit', () => publish(ports(), append(['x']))],
       ['a change of settings', () => retain(2_000)],
-    ])('P8 T5: what %s dropped is given to nobody any more', async (what, drop) => {
+    ])('P8 T5: messages dropped by %s are no longer readable', async (what, drop) => {
       await publishSegments([1, 1, 1]);
       const chunks = () => readRange(ports(), { from: 0, end: 3, bytesMax: 1e9 });
       expect(await chunks()).toHaveLength(3);
@@ -161,7 +161,7 @@ export function describeRetention({ ports, restart }: Subject): void {
       expect(await chunks()).toEqual([]);
     });
 
-    test('T6: segments follow on one another, whatever the requests', async () => {
+    test('T6: segments are contiguous for any requests', async () => {
       await createStream(ports(), { segment_max_bytes: 1_000 });
       const sizes = [400, 400, 400, 5_000, 400];
       await publish(ports(), ...sizes.map((bytes) => append(batchOfSize(1, bytes))));
@@ -173,7 +173,7 @@ export function describeRetention({ ports, restart }: Subject): void {
       ]);
     });
 
-    test('T7: nothing goes before its time, after a restart neither', async () => {
+    test('T7: nothing is dropped early, even after a restart', async () => {
       await publishSegments([1, 1, 1], { timeMs: NOON });
       await change({ max_age: 3_600_000 });
       await restart();
@@ -182,21 +182,21 @@ export function describeRetention({ ports, restart }: Subject): void {
       expect(await segments()).toHaveLength(3);
     });
 
-    test('T1: several limits combine: any of them drops', async () => {
+    test('T1: any of several limits can drop a segment', async () => {
       await publishSegments([100, 100, 100]);
       await change({ max_length: 1_000, max_length_bytes: 1_000_000, max_age: 1_000 });
       expect(await retain(1_999)).toBe(0);
       expect(await retain(2_000)).toBe(200);
     });
 
-    test('T1: limits drop in turn, each as far as it goes', async () => {
+    test('T1: each limit applies in turn, as far as it reaches', async () => {
       await publishSegments([100, 100, 100, 100]);
       await change({ max_length: 300, max_length_bytes: 2_000 });
 
       expect(await retain(1_000)).toBe(200);
     });
 
-    test('T5 T6: a changed segment_max_bytes governs the next opening, not what is there', async () => {
+    test('T5 T6: a changed segment_max_bytes applies only when the next segment opens', async () => {
       await publishSegments([1, 1]);
       await change({ segment_max_bytes: 50 });
       const [stays, opens] = await publish(
@@ -209,7 +209,7 @@ export function describeRetention({ ports, restart }: Subject): void {
       expect((await segments()).map(({ first: from }) => from)).toEqual([0, 1, 6]);
     });
 
-    test('T5: what was dropped stays dropped when the limit is taken back', async () => {
+    test('T5: removing a limit does not restore dropped messages', async () => {
       await publishSegments([100, 100, 100, 100, 100]);
       await change({ max_length: 100 });
       expect(await retain(2_000)).toBe(400);
@@ -235,16 +235,16 @@ export function describeRetention({ ports, restart }: Subject): void {
       expect(await readAll(ports(), STREAM_ID, 390)).toHaveLength(110);
     });
 
-    test('T5 P1: a group of appends drops what they would have dropped one by one', async () => {
+    test('T5 P1: batched appends drop the same messages as separate ones', async () => {
       await createStream(ports(), { segment_max_bytes: 10, max_age: 100, segment_max_age: NOON });
       const times = [1_000, 1_000, 1_050, 1_150, 1_150, 9_000];
       await ports().log.commit(times.map((timeMs) => append(batchOfSize(1, 5), { timeMs })));
 
-      // The last one opens no segment, so nobody looks at its time.
+      // The last append opens no segment, so its time triggers no retention.
       expect(await ports().log.tail(STREAM)).toMatchObject({ first: 2, next: 6 });
     });
 
-    test('T11: a trim inside a segment holds retention up no more than it drops', async () => {
+    test('T11: a trim inside a segment does not block retention', async () => {
       await publishSegments([100, 100, 100]);
       await ports().log.trim(STREAM_ID, at(150));
       await change({ max_length: 150 });
@@ -254,7 +254,7 @@ export function describeRetention({ ports, restart }: Subject): void {
       expect(await ports().log.retain(STREAM_ID, 2_000)).toEqual({ first: 200, dropped: 50 });
     });
 
-    test('T13: a stream that is gone has nothing to retain, and no segments', async () => {
+    test('T13: a deleted stream has nothing to retain and no segments', async () => {
       expect(await ports().log.retain(STREAM_ID, NOON)).toBeUndefined();
       expect(await segments()).toEqual([]);
       await publishSegments([1, 1]);
@@ -267,7 +267,7 @@ export function describeRetention({ ports, restart }: Subject): void {
   });
 
   describe('segments', () => {
-    test('T2: are those that hold a retained message, in pages', async () => {
+    test('T2: are listed in pages if they contain a retained message', async () => {
       await publishSegments([10, 10, 10, 10]);
       await ports().log.trim(STREAM_ID, at(15));
       const bounds = async (from: number, limit: number) =>
@@ -291,7 +291,7 @@ export function describeRetention({ ports, restart }: Subject): void {
       expect(await bounds(40, 100)).toEqual([]);
     });
 
-    test('T12: of a purged stream there are none, and then again the active one', async () => {
+    test('T12: a purged stream has none until the next publish', async () => {
       await publishSegments([10, 10]);
       await ports().log.trim(STREAM_ID, 'next');
       expect(await segments()).toEqual([]);

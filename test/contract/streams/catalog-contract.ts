@@ -1,4 +1,4 @@
-/** The contract of the catalog: which streams there are and how they are set. */
+/** The contract for creating, configuring, listing and removing streams. */
 import { describe, expect, test } from 'vitest';
 import { idOf, streamName } from '../../support/batches.ts';
 import {
@@ -14,7 +14,7 @@ export function describeCatalog({ ports, restart }: Subject): void {
   const load = () => ports().catalog.load(STREAM);
 
   describe('the catalog', () => {
-    test('creates a stream once and keeps what it was created with', async () => {
+    test('creates a stream once and keeps its initial settings', async () => {
       const settings = { segment_max_bytes: 5, segment_max_age: 86_400_000 };
       expect(await load()).toBeUndefined();
       expect(await createStream(ports(), settings)).toBe(true);
@@ -27,7 +27,7 @@ export function describeCatalog({ ports, restart }: Subject): void {
       expect(await ports().log.tail(STREAM)).toMatchObject({ settings, revision: 1, next: 0 });
     });
 
-    test('saves settings under the revision that was read, and only that', async () => {
+    test('saves settings only under the current revision', async () => {
       await createStream(ports(), { segment_max_bytes: 5 });
       const save = (expected: number, bytes: number) =>
         ports().catalog.saveSettings(STREAM_ID, {
@@ -44,7 +44,7 @@ export function describeCatalog({ ports, restart }: Subject): void {
       expect(await ports().log.tail(STREAM)).toMatchObject({ revision: 3 });
     });
 
-    test('T6: settings govern the very next commit', async () => {
+    test('T6: settings apply to the next commit', async () => {
       await createStream(ports(), { segment_max_bytes: 1_000 });
       const change = { settings: { segment_max_bytes: 1 }, expected: 1 };
       const [first] = await publish(ports(), append(['a']));
@@ -57,7 +57,7 @@ export function describeCatalog({ ports, restart }: Subject): void {
       ]);
     });
 
-    test('T13: removes the incarnation that is named, no other', async () => {
+    test('T13: removes only the named incarnation', async () => {
       await createStream(ports());
 
       expect(await ports().catalog.remove(STREAM, idOf(2))).toBe(false);
@@ -69,7 +69,7 @@ export function describeCatalog({ ports, restart }: Subject): void {
     });
 
     test('lists names by their UTF-8 bytes, in pages, by prefix', async () => {
-      // In UTF-16 the last one would come before the one at U+FFFD.
+      // In UTF-16 order, the last name would sort before U+FFFD.
       const names = ['A', 'a', 'a/1', 'a/2', 'ab', 'b%', 'z', 'ä', '\u{fffd}', '\u{1f701}'];
       for (const [n, name] of [...names.entries()].reverse()) {
         const entry = { name: streamName(name), streamId: idOf(n), settings: {}, createdMs: n };

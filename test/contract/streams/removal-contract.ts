@@ -1,4 +1,4 @@
-/** The contract of trims and deletions: gone at once, exactly so much, and for good. */
+/** The contract for trims and deletions: immediate, exact and permanent. */
 import { describe, expect, test } from 'vitest';
 import { at, batchOfSize, idOf, publisherName } from '../../support/batches.ts';
 import {
@@ -26,7 +26,7 @@ export function describeRemoval({ ports, restart }: Subject): void {
   };
 
   describe('removal', () => {
-    test('T11: a trim moves first at once and exactly, never down and never beyond next', async () => {
+    test('T11: a trim moves first immediately and exactly, never backwards or beyond next', async () => {
       await publishSegments();
 
       expect(await trim(37)).toEqual({ kind: 'trimmed', first: 37, dropped: 37 });
@@ -37,7 +37,7 @@ export function describeRemoval({ ports, restart }: Subject): void {
       expect(await trim(38)).toEqual({ kind: 'trimmed', first: 38, dropped: 1 });
     });
 
-    test('T11: the part that is kept stays readable while the rest goes', async () => {
+    test('T11: retained messages stay readable while trimmed ones are deleted', async () => {
       await publishSegments();
       for (const first of [5, 20, 21, 39, 40, 49]) {
         await trim(first);
@@ -67,7 +67,7 @@ export function describeRemoval({ ports, restart }: Subject): void {
       expect(await usage()).toEqual({ segments: 0, bytes: 0 });
     });
 
-    test('T12: a purge is a trim to next; offsets go on', async () => {
+    test('T12: a purge is a trim to next, and offsets continue', async () => {
       await publishSegments();
 
       expect(await trim('next')).toEqual({ kind: 'trimmed', first: 50, dropped: 50 });
@@ -78,7 +78,7 @@ export function describeRemoval({ ports, restart }: Subject): void {
       expect(bodiesOf(await readAll(ports(), STREAM_ID, 50))).toEqual(['x']);
     });
 
-    test('T12: an empty stream has nothing to purge, an unknown one no answer', async () => {
+    test('T12: purging an empty stream drops nothing, and an unknown stream is not found', async () => {
       expect(await trim('next')).toBeUndefined();
       await createStream(ports());
 
@@ -87,7 +87,7 @@ export function describeRemoval({ ports, restart }: Subject): void {
       expect(await trim(1)).toEqual({ kind: 'beyond', next: 0 });
     });
 
-    test('T13: a stream created again has none of the old state', async () => {
+    test('T13: a recreated stream has none of the old state', async () => {
       await publishSegments();
       const publisher = { name: publisherName('p'), ids: [7], epoch: 4 };
       await publish(ports(), append(['x'], { publisher }));
@@ -115,7 +115,7 @@ export function describeRemoval({ ports, restart }: Subject): void {
       expect(bodiesOf(await readAll(ports(), idOf(2)))).toEqual(['y']);
     });
 
-    test('T13: the old incarnation answers nobody any more', async () => {
+    test('T13: the old incarnation is no longer found', async () => {
       await publishSegments();
       const publisher = { name: publisherName('p'), ids: [7] };
       await publish(ports(), append(['x'], { publisher }));

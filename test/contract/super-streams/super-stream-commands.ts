@@ -1,4 +1,4 @@
-/** Random histories of super streams among streams that may be called as their partitions, and all that can be seen. */
+/** Random command sequences for super streams, and for streams whose names may collide with partitions. */
 import fc from 'fast-check';
 import type { StreamId } from '../../../lib/core/log/ids.ts';
 import { partitionId } from '../../../lib/core/super-streams/super-stream.ts';
@@ -7,14 +7,14 @@ import { append } from '../contract-steps.ts';
 import type { StoreUnderTest } from '../store-under-test.ts';
 import { superStreamName, superStreamOf } from './super-stream-contract.ts';
 
-/** The second is called as a partition of the first. */
+/** The second name collides with a partition of the first. */
 const SUPERS = ['a', 'a-0'].map(superStreamName);
 const STREAMS = ['a-0', 'a-1', 'a-2', 'a-0-0', 'a-01', 'b'].map(streamName);
 const LAYOUTS = [
   { partitions: 1 },
   { partitions: 3 },
   { partitions: 2, bindingKeys: ['x', 'y'] },
-  // Of several transactions, in a store that needs them.
+  // Needs several transactions in the AWS store.
   { partitions: 30 },
 ];
 const EVERYTHING = { prefix: '', startAfter: '', limit: 100 };
@@ -38,7 +38,7 @@ export const superStreamCommand = fc.oneof(
       kind: fc.constant('publish' as const),
       stream,
       creates: fc.boolean(),
-      /** Of all partitions that were ever made, or whichever is there. */
+      /** An index into all partitions ever created, or null for the current one. */
       to: fc.option(fc.nat(6)),
     }),
   },
@@ -51,7 +51,7 @@ type Command = typeof superStreamCommand extends fc.Arbitrary<infer Value> ? Val
 export interface SuperStreamRun {
   store: StoreUnderTest;
   made: number;
-  /** Of partitions, the latest first. */
+  /** Partition ids, newest first. */
   ids: readonly StreamId[];
   nowMs: number;
 }
@@ -76,7 +76,7 @@ export async function performSuperStream(run: SuperStreamRun, given: Command): P
     }
     case 'remove': {
       const entry = await catalog.load(given.stream);
-      // As services do not: that one goes with its super stream.
+      // Like the services, never deletes a partition by itself.
       const isOwn = entry !== undefined && entry.superStream === undefined;
       return isOwn && (await catalog.remove(entry.name, entry.streamId));
     }

@@ -1,4 +1,4 @@
-/** The contract of super streams: they and their partitions come and go together, and keep the names meanwhile. */
+/** The contract for super streams: their partitions are created and deleted with them, and their names are reserved. */
 import { describe, expect, test } from 'vitest';
 import {
   type PartitionLayout,
@@ -46,7 +46,7 @@ export function describeSuperStreams({ ports, restart }: Subject): void {
     });
 
   describe('super streams', () => {
-    test('SS1: are kept as they were declared, with partitions that are streams', async () => {
+    test('SS1: are stored as declared, with partitions that are streams', async () => {
       const entry = superStreamOf('o', 1, { partitions: 2, bindingKeys: ['é"', ''] });
       expect(await ports().superStreams.create(entry)).toEqual({ kind: 'created' });
       expect(await ports().superStreams.create({ ...entry, ...superStreamOf('o', 2) })).toEqual({
@@ -75,7 +75,7 @@ export function describeSuperStreams({ ports, restart }: Subject): void {
       ]);
     });
 
-    test('SS1: partitions are written and read as any stream', async () => {
+    test('SS1: partitions are written and read like any stream', async () => {
       const entry = superStreamOf('o', 1);
       await ports().superStreams.create(entry);
       const stream = streamName('o-2');
@@ -89,7 +89,7 @@ export function describeSuperStreams({ ports, restart }: Subject): void {
       expect(bodiesOf(await readAll(ports(), id))).toEqual(['a', 'b']);
     });
 
-    test('SS1: nothing of one comes to be when a partition is called as a stream is', async () => {
+    test('SS1: nothing is created if a partition name is already a stream', async () => {
       await createStream('o-1', 5);
       const entry = superStreamOf('o', 1);
       expect(await ports().superStreams.create(entry)).toEqual({
@@ -104,7 +104,7 @@ export function describeSuperStreams({ ports, restart }: Subject): void {
       expect((await ports().catalog.load(streamName('o-1')))?.streamId).toBe(idOf(5));
     });
 
-    test('SS1: one keeps the names of its partitions, and no other', async () => {
+    test('SS1: reserve exactly the names of their partitions', async () => {
       await ports().superStreams.create(superStreamOf('o', 1));
       const reserving = (name: string) => ports().superStreams.reserving(streamName(name));
       expect(await createStream('o-2', 5)).toBe(false);
@@ -116,7 +116,7 @@ export function describeSuperStreams({ ports, restart }: Subject): void {
       }
     });
 
-    test('SS1 T13: goes with all of its partitions, and comes again as another one', async () => {
+    test('SS1 T13: are deleted with all partitions, and recreated as a new incarnation', async () => {
       const entry = superStreamOf('o', 1);
       await ports().superStreams.create(entry);
       const stream = streamName('o-0');
@@ -138,7 +138,7 @@ export function describeSuperStreams({ ports, restart }: Subject): void {
       expect(await createStream('o-1', 5)).toBe(true);
     });
 
-    test('SS1: are listed by name, a page at a time, and their partitions among streams', async () => {
+    test('SS1: are listed by name in pages, and their partitions among the streams', async () => {
       const names = ['b', 'a', 'a-b', 'é'];
       for (const [at, name] of names.entries()) {
         await ports().superStreams.create(superStreamOf(name, at, { partitions: 2 }));
@@ -156,7 +156,7 @@ export function describeSuperStreams({ ports, restart }: Subject): void {
       ]);
     });
 
-    test('SS1: of a thousand partitions all are there', async () => {
+    test('SS1: all of a thousand partitions are created', async () => {
       const entry = superStreamOf('o', 1, { partitions: 1_000 });
       expect(await ports().superStreams.create(entry)).toEqual({ kind: 'created' });
       expect(await streams()).toHaveLength(1_000);

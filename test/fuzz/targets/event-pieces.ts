@@ -1,4 +1,4 @@
-/** A stream of events in whatever pieces it comes, damaged or not: the client reads the same events. */
+/** The client parses the same events however an event stream, valid or corrupted, is split. */
 import assert from 'node:assert/strict';
 import { EventParser } from '../../../lib/client/event-parser.ts';
 import type { Chance } from '../chance.ts';
@@ -26,7 +26,7 @@ export const eventPieces = plainTarget('event-pieces', 20_000, (chance) => {
   const source = chance.oneIn(3) ? whole : mutateBytes(chance, whole, PIECES);
   const parser = new EventParser();
   const events = cut(chance, source).flatMap((piece) => {
-    // Whoever reads a socket may use its buffer again.
+    // A socket reader may reuse its buffer.
     const reused = piece.slice();
     const found = parser.push(reused).map(({ name, data }) => ({ name, data: data.slice() }));
     return found;

@@ -1,4 +1,6 @@
-/** Filters of any text against headers of any text: refused by place, or one question that parts alone answer too. */
+/**
+ * Arbitrary filters and headers: a filter is rejected with a field path, or its result agrees with those of its parts.
+ */
 import assert from 'node:assert/strict';
 import type { MessageFilter } from '../../../lib/core/filter/filter.ts';
 import { createMatcher } from '../../../lib/core/filter/match-headers.ts';

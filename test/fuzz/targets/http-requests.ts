@@ -1,7 +1,6 @@
 /**
- * Requests over a real socket, damaged in any part, cut, and behind others on one connection. Every answer
- * is HTTP and no fault of the server; what it acknowledges is stored, what it refuses is not, and the next
- * client finds it well.
+ * Corrupted, truncated and pipelined requests over a real socket. Every response is valid HTTP and not a server error,
+ * acknowledged messages are stored, rejected ones are not, and the server stays usable.
  */
 import assert from 'node:assert/strict';
 import type { Socket } from 'node:net';
@@ -14,7 +13,7 @@ import { joinBytes } from '../mutate-bytes.ts';
 import { damagedRequest, plainPublish } from '../random-request.ts';
 import type { FuzzTarget } from '../run-rounds.ts';
 
-/** A server of this process answers within a few turns of the loop: after so long it waits for more. */
+/** An in-process server responds within a few event loop turns. After this long, it is waiting for more input. */
 const QUIET_MS = 15;
 
 export const httpRequests: FuzzTarget = {
@@ -40,7 +39,7 @@ interface Service {
 }
 
 async function round(chance: Chance, { api, server }: Service): Promise<void> {
-  // Of its own, since what the last round left unanswered may still come to be stored.
+  // A fresh stream, because the previous round's unacknowledged publishes may still be stored.
   const stream = `fuzzed-${chance.below(2 ** 32)}-stream`;
   await api.call('PUT /v1/streams/another');
   const declared = (await api.call(`PUT /v1/streams/${stream}`)).json();
@@ -76,7 +75,7 @@ async function round(chance: Chance, { api, server }: Service): Promise<void> {
   }
 }
 
-/** At once or in pieces, and then whatever comes until the server closes or has nothing more to say. */
+/** Sends the bytes whole or in pieces, and reads until the server closes or goes quiet. */
 async function send(socket: Socket, chance: Chance, sent: Uint8Array) {
   const received: Buffer[] = [];
   const { promise, resolve } = Promise.withResolvers<boolean>();
@@ -85,7 +84,7 @@ async function send(socket: Socket, chance: Chance, sent: Uint8Array) {
     received.push(data);
     quiet.refresh();
   });
-  // A server that has answered may reset what was sent behind that.
+  // After responding, the server may reset the connection on further input.
   socket.on('error', () => undefined);
   socket.once('close', () => resolve(false));
   const cut = chance.oneIn(3) ? chance.below(sent.length) : sent.length;
@@ -111,7 +110,7 @@ function checkResponses(responses: readonly HttpResponse[]): void {
   }
 }
 
-/** Those that are whole are stored and acknowledged, if they are answered at all. */
+/** Any response to an intact request must acknowledge a stored message. */
 function checkBefore(
   responses: readonly HttpResponse[],
   before: readonly string[],

@@ -1,4 +1,4 @@
-/** JSON texts, damaged: the grammar takes what `JSON.parse` takes, and the scanners find what it finds. */
+/** Mutated JSON: the grammar accepts what `JSON.parse` accepts, and the scanners find the same values. */
 import assert from 'node:assert/strict';
 import { isUtf8 } from 'node:buffer';
 import { isJsonText } from '../../../lib/wire/json-grammar.ts';

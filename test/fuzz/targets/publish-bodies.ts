@@ -1,6 +1,6 @@
 /**
- * Bodies of publishes in every format of text, damaged: refused by a `LogError`, or stored so that what
- * is kept verbatim stands in the request, and that every format of reads gives it whole.
+ * Mutated publish bodies in every text format are rejected with a `LogError`, or stored verbatim and readable in every
+ * format.
  */
 import assert from 'node:assert/strict';
 import { isUtf8 } from 'node:buffer';
@@ -56,11 +56,11 @@ function checkRecord(
   }
   if (!(isJsonType(contentType) && chunk.jsonChecked)) return;
   JSON.parse(textOf(body));
-  // What is known to be JSON was never decoded: it stands in the request as it is.
+  // A JSON body is never re-encoded, so it occurs unchanged in the request.
   assert(Buffer.from(source).includes(Buffer.from(body)));
 }
 
-/** What is read is JSON, with every message in it; an event of a stream is its lines and no more. */
+/** Reads return valid JSON with every message, and no message can break out of its server-sent event. */
 function checkReads(chunk: StoredChunk, chance: Chance): void {
   const base64 = chance.oneIn(4);
   const array = written((writer) => writeMessageArray(writer, [chunk], { base64, oneLine: false }));

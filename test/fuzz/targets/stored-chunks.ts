@@ -1,6 +1,6 @@
 /**
- * Chunks and run refs as they lie on a disk, damaged: `CorruptChunk`, or exactly what was stored. With
- * their checksum mended, as no accident does, they still never take more memory than chunks can hold.
+ * Mutated chunks and run refs throw `CorruptChunk` or decode to the original. Even with a forged checksum, their
+ * memory use is bounded.
  */
 import assert from 'node:assert/strict';
 import { crc32 } from 'node:zlib';
@@ -13,7 +13,7 @@ import type { Chance } from '../chance.ts';
 import { mutateBytes } from '../mutate-bytes.ts';
 import { plainTarget } from '../run-rounds.ts';
 
-/** A request of 4 MiB, encoded, and its decoder. */
+/** Allows for an encoded 4 MiB request and its decoder. */
 const HELD_BYTES_MAX = 32 * 1024 * 1024;
 
 export const storedChunks = plainTarget('stored-chunks', 5_000, (chance) => {
@@ -61,7 +61,7 @@ function damagedRefs(chance: Chance, run: RunRefs): Uint8Array {
   return chance.oneIn(8) ? encoded : mutateBytes(chance, encoded);
 }
 
-/** Behind all that it covers. */
+/** Appends the checksum. */
 function sealed(covered: Uint8Array): Uint8Array {
   const target = new Uint8Array(covered.length + 4);
   target.set(covered);
@@ -78,7 +78,7 @@ function checkForged(damaged: Uint8Array): void {
   if (decoded.kind === 'ok') assert(Number.isSafeInteger(decoded.value.count));
 }
 
-/** Where the header can be read at all: behind it come four bytes, and then what is covered with it. */
+/** Recomputes the four-byte checksum after the header, if the header is readable. */
 function withChecksum(chunk: Uint8Array): Uint8Array {
   const reader = new VarintReader(chunk, 4);
   const header = attempt(Malformed, () => {

@@ -1,6 +1,6 @@
 /**
- * Segment objects as they lie in a bucket, damaged: `CorruptChunk`, or exactly what was packed. With all
- * their checksums mended, as no accident does, they still never take more memory than blocks can hold.
+ * Mutated segment objects throw `CorruptChunk` or decode to the original. Even with forged checksums, their memory use
+ * is bounded.
  */
 import assert from 'node:assert/strict';
 import { crc32 } from 'node:zlib';
@@ -23,7 +23,7 @@ import { joinBytes, mutateBytes } from '../mutate-bytes.ts';
 import { randomRecord } from '../random-record.ts';
 import { plainTarget } from '../run-rounds.ts';
 
-/** The largest buffer that is taken before its bytes come, and its decoder. */
+/** Allows for the largest preallocated buffer and its decoder. */
 const HELD_BYTES_MAX = 32 * 1024 * 1024;
 const CRC_BYTES = 4;
 const MAGIC_BYTES = 3;
@@ -72,7 +72,7 @@ function randomChunk(chance: Chance): Omit<SegmentChunk, 'timeMs'> {
   };
 }
 
-/** Its one block and its index with other bytes, under checksums and a footer that fit them. */
+/** Mutates the object's only block and its index, and recomputes the checksums and the footer. */
 function forgedObject(chance: Chance, object: Uint8Array): Uint8Array {
   const { indexStart } = decodeSegmentFooter(object, 'a footer');
   const indexEnd = object.length - SEGMENT_FOOTER_BYTES - CRC_BYTES;
@@ -87,7 +87,7 @@ function forgedObject(chance: Chance, object: Uint8Array): Uint8Array {
   return joinBytes(magic, forgedBlock, sealed(forgedIndex), footer, magic);
 }
 
-/** Where the header of the block can be read at all: behind it come four bytes, then what they cover too. */
+/** Recomputes the four-byte checksum after the block's header, if the header is readable. */
 function withChecksum(block: Uint8Array): Uint8Array {
   const reader = new VarintReader(block, 1);
   const header = attempt(Malformed, () => {

@@ -1,7 +1,4 @@
-/**
- * Frames and records as clients publish them, damaged: they decode or are `Malformed`, and every way of
- * looking at the same bytes sees the same messages.
- */
+/** Mutated frames and records decode or throw `Malformed`, and all decoders agree on the messages. */
 import assert from 'node:assert/strict';
 import { isUtf8 } from 'node:buffer';
 import { parseBinaryBatch } from '../../../lib/http/body/binary-batch.ts';
@@ -74,7 +71,7 @@ function checkFrames(frames: readonly Frame[], source: Uint8Array): void {
   }
 }
 
-/** `count` is what somebody else says that there are: it may be any number. */
+/** `count` is untrusted and can be any number. */
 function checkRecords(records: Uint8Array, count: number): void {
   const decoded = decodeAll(records, count);
   const isWhole = decoded.records.length === count && decoded.end === records.length;
@@ -88,7 +85,7 @@ function checkRecords(records: Uint8Array, count: number): void {
   assert.equal(logicalBytes(records, count), bytes);
 }
 
-/** The records up to the first that is refused, each also skipped, found and encoded again. */
+/** Decodes up to the first malformed record, and also skips, locates and re-encodes each one. */
 function decodeAll(records: Uint8Array, count: number) {
   const reader = new VarintReader(records);
   const decoded: WireRecord[] = [];
@@ -100,7 +97,7 @@ function decodeAll(records: Uint8Array, count: number) {
     const skipped = attempt(Malformed, () => skipRecord(skipper));
     const form = formAt(records, start);
     if (result.kind === 'refused') {
-      // Unknown forms are the only thing that skipping does not look at.
+      // Skipping validates everything except unknown forms.
       assert(skipped.kind === 'refused' || (form & 0b1100_0000) !== 0, 'skipped what is malformed');
       return { records: decoded, forms, end: start };
     }
@@ -124,7 +121,7 @@ function formAt(records: Uint8Array, start: number): number {
   return form.kind === 'ok' ? form.value : 0;
 }
 
-/** A body of a numbered type, perhaps keys. */
+/** A body with a numbered content type, and optionally keys. */
 function isPlainForm(form: number): boolean {
   return (form & 0b11) !== 0b11 && (form & ~0b1111) === 0;
 }
@@ -142,7 +139,7 @@ function summary(records: readonly WireRecord[]) {
   };
 }
 
-/** A batch that is taken has the messages of its frames, and no others. */
+/** An accepted batch contains exactly the messages of its frames. */
 function checkParsed(source: Uint8Array, frames: readonly Frame[] | undefined): void {
   const parsed = attempt(LogError, () => parseBinaryBatch(source));
   if (parsed.kind === 'refused') return;
@@ -155,7 +152,7 @@ function checkParsed(source: Uint8Array, frames: readonly Frame[] | undefined): 
   assert(messageIds.length === 0 || messageIds.length === batch.count);
 }
 
-/** Headers may lose members and properties spaces; the rest is stored as it came. */
+/** The fields that are stored unchanged. Headers may lose fields, and properties may lose whitespace. */
 function kept({ body, contentType, key, routingKey }: WireRecord) {
   return { body, contentType, key, routingKey };
 }

@@ -1,4 +1,4 @@
-/** Positions, durations, times, names and queries as people write them: each is a value or a refusal. */
+/** Each user-written position, duration, time, name and query is either parsed or rejected. */
 import assert from 'node:assert/strict';
 import { formatDuration, parseDuration } from '../../../lib/core/log/duration.ts';
 import { parseAttribute } from '../../../lib/core/log/event-attribute.ts';
@@ -121,7 +121,7 @@ function checkTimes(text: string): void {
   else assert(Number.isSafeInteger(instant.ms));
 }
 
-/** One line that grows no log, whatever is quoted in it. */
+/** A reason is a single line of bounded length, whatever input it quotes. */
 function isReason(reason: string): boolean {
   return reason.length > 0 && reason.length < 800 && !/[\p{Cc}\u2028\u2029]/u.test(reason);
 }
