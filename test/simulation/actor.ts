@@ -5,16 +5,16 @@ export interface Actor {
   readonly name: string;
   readonly faults: Faults;
   isCrashed: boolean;
-  /** In simulated time; its own steps are not taken before. */
+  /** The simulated time before which the process takes no step. */
   stalledUntilMs: number;
 }
 
 export interface Step {
   readonly actor: Actor;
   readonly label: string;
-  /** What is on the network outlives its sender, and goes on while that stands still. */
+  /** A network step still runs if its sender has crashed or is stalled. */
   readonly place: 'process' | 'network';
-  /** In simulated time; not taken before. */
+  /** The earliest simulated time for the step. */
   readonly dueMs: number;
   readonly run: () => void;
 }

@@ -1,4 +1,4 @@
-/** One text for equal values, whatever the order of their members: to compare, and to tell in a trace. */
+/** Serialises equal values to the same text regardless of field order, for comparisons and traces. */
 import { crc32 } from 'node:zlib';
 
 export function canonicalText(value: unknown): string {
@@ -12,7 +12,7 @@ export function canonicalText(value: unknown): string {
     .join(',')}}`;
 }
 
-/** Eight hex digits that differ when the values do. */
+/** An eight-digit hex checksum of the value. */
 export function digest(value: unknown): string {
   return crc32(canonicalText(value)).toString(16).padStart(8, '0');
 }

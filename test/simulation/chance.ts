@@ -1,12 +1,12 @@
-/** Chance from a seed: the same seed and purpose give the same draws, other purposes do not disturb them. */
+/** Seeded randomness. Each purpose has its own sequence, so draws for one never affect another. */
 import { hash } from 'node:crypto';
 
 export interface Chance {
-  /** A whole number in [0, end). */
+  /** An integer in [0, end). */
   below(end: number): number;
-  /** True in so many of a hundred cases; two decimals count. */
+  /** True with this probability in percent, to two decimals. */
   percent(share: number): boolean;
-  /** A time in ms: mostly short, now and then so long that everything else goes on without it. */
+  /** A delay that is usually short, and occasionally long enough for everything else to finish first. */
   delayMs(): number;
   hex128(): string;
 }
@@ -14,7 +14,7 @@ export interface Chance {
 const WORD = 2 ** 32;
 const SHORT_MS = 50;
 const SECONDS_MS = 5_000;
-/** Longer than any grace time that a protocol could lean on. */
+/** Longer than any grace period that the protocol could rely on. */
 const LONG_MS = 2 * 3_600_000;
 
 export function createChance(seed: number, purpose: string): Chance {
@@ -33,7 +33,7 @@ export function createChance(seed: number, purpose: string): Chance {
   };
 }
 
-/** Words of 32 bits: a hash in counter mode, so that no two purposes ever run in step. */
+/** Generates 32-bit words with a hash in counter mode, so that sequences are independent. */
 function createWords(key: string): () => number {
   let [block, used, count] = [Buffer.alloc(0), 0, 0];
   return () => {

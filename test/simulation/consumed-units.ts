@@ -1,4 +1,4 @@
-/** What is charged: 1 KB of the larger item, before or after, a write unit; 4 KB a strongly read one. */
+/** DynamoDB capacity: a write unit per KB of the larger of the old and new item, and a read unit per 4 KB. */
 import type { Item, Table } from '../../lib/aws/shared/table.ts';
 import { itemBytes } from './expressions/item-size.ts';
 
@@ -11,17 +11,17 @@ export interface OperationCost {
   readonly readUnits: number;
 }
 
-/** Of one write; one that is refused is charged for the item as it is. */
+/** A write that fails its condition is charged for the existing item. */
 export function writeUnits(...versions: readonly (Item | undefined)[]): number {
   return units(Math.max(...versions.map(sizeOf)), WRITE_UNIT_BYTES);
 }
 
-/** Of one item that is read by its key, present or not. */
+/** A read by key is charged even if the item is missing. */
 export function readUnits(item: Item | undefined): number {
   return units(sizeOf(item), READ_UNIT_BYTES);
 }
 
-/** Of a page, whose items are charged by their sum. */
+/** A page is charged for the total size of its items. */
 export function pageUnits(items: readonly Item[]): number {
   return units(total(items.map(sizeOf)), READ_UNIT_BYTES);
 }

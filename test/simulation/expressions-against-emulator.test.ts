@@ -1,4 +1,4 @@
-/** The cases of the evaluator put to a table over the network. Runs only where AWS_ENDPOINT_URL names one. */
+/** Runs the expression cases against the table at AWS_ENDPOINT_URL. Skipped if it is not set. */
 import {
   ConditionalCheckFailedException,
   CreateTableCommand,
@@ -110,7 +110,7 @@ describe.runIf(endpoint !== undefined)('a table over the network agrees on', () 
   }
 });
 
-/** What the case says something about: words of errors differ. */
+/** Keeps only what the case specifies, because error messages differ. */
 function shown(wanted: Outcome, outcome: Outcome): object {
   const says = wanted.kind === 'done' && wanted.item !== undefined;
   return says ? outcome : { kind: outcome.kind };

@@ -1,27 +1,27 @@
-/** How often things go wrong, in percent: of the calls of a process, or of its steps. */
+/** Fault probabilities, in percent. */
 
 export interface Faults {
-  /** Of calls: certainly not done, and the caller is told so. */
+  /** Per call: it has no effect, and the caller gets an error. */
   readonly unavailable: number;
-  /** Of calls: never arrived; the caller sees a timeout. */
+  /** Per call: it never arrives, and the caller times out. */
   readonly lostRequest: number;
-  /** Of calls: done; the caller sees a timeout. */
+  /** Per call: it takes effect, but the caller times out. */
   readonly lostAnswer: number;
-  /** Of writes: the caller sees a timeout, and they are done at any time later. */
+  /** Per write: the caller times out, and it takes effect at any later time. */
   readonly late: number;
-  /** Of harmless writes: done twice, one right after the other. */
+  /** Per idempotent write: it takes effect twice in a row. */
   readonly repeated: number;
-  /** Of harmless writes: answered, and done once more at any time later. */
+  /** Per idempotent write: it succeeds, and takes effect again at any later time. */
   readonly lateTwin: number;
-  /** Of queries and lists: a page ends early although more would fit. */
+  /** Per query or list: the page ends early. */
   readonly shortPage: number;
   /** Percent of transactions whose items become visible one at a time, and of queries that are not snapshots. */
   readonly split: number;
-  /** Of steps: the process is no more. */
+  /** Per step: the process crashes. */
   readonly crash: number;
-  /** Of steps: the process stands still, for up to hours. */
+  /** Per step: the process stalls for up to hours. */
   readonly stall: number;
-  /** Of readings of the wall clock: it has been set, forwards or backwards. */
+  /** Per wall clock reading: the clock jumps forwards or backwards. */
   readonly clockStep: number;
 }
 
@@ -39,7 +39,7 @@ export const CALM: Faults = {
   clockStep: 0,
 };
 
-/** All that a process must live through; crashes are for those that may be lost. */
+/** The faults that a process must survive. Scenarios add crashes for processes that may be lost. */
 export const STORM: Faults = {
   unavailable: 3,
   lostRequest: 3,

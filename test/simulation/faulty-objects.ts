@@ -1,4 +1,4 @@
-/** The bucket as one process sees it: what it sends is taken down when it is sent, and may come to grief. */
+/** One process's view of the bucket. Requests are copied when sent, and are subject to faults. */
 import type { Objects } from '../../lib/aws/shared/objects.ts';
 import type { ListQuery, MemoryObjects } from './memory-objects.ts';
 import { createNetwork, type NetworkParts } from './network.ts';
@@ -46,7 +46,7 @@ export function createFaultyObjects(objects: MemoryObjects, parts: NetworkParts)
       );
     },
 
-    // Signed by the process itself: nothing is sent.
+    // Signing is local and sends no request.
     presignedUrl: (name, expiresSeconds) => objects.presignedUrl(name, expiresSeconds),
   };
 }

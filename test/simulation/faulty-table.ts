@@ -1,4 +1,4 @@
-/** The table as one process sees it: what it sends is taken down when it is sent, and may come to grief. */
+/** One process's view of the table. Requests are copied when sent, and are subject to faults. */
 import type { ItemKey, QueryRequest, ResendPolicy, Table } from '../../lib/aws/shared/table.ts';
 import { keyOf } from './expressions/plan-write.ts';
 import { checkManyKeys } from './many-keys.ts';

@@ -1,4 +1,4 @@
-/** What is refused of a read of many items at once. */
+/** Validates the keys of a batch read. */
 import type { ItemKey } from '../../lib/aws/shared/table.ts';
 import { canonicalText } from './canonical-text.ts';
 import { ValidationException } from './expressions/validation-exception.ts';

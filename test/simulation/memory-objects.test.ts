@@ -1,4 +1,4 @@
-/** The bucket in memory: what its calls answer, and how many there were. */
+/** Results and call counts of the in-memory bucket. */
 import { expect, test } from 'vitest';
 import { createMemoryObjects } from './memory-objects.ts';
 
@@ -19,7 +19,7 @@ test('an object is written once and read whole or in part', async () => {
   expect(objects.calls).toEqual({ put: 2, get: 5, list: 0, delete: 0 });
 });
 
-test('other bytes under a taken name are an error', async () => {
+test('putting different bytes under an existing name is an error', async () => {
   const objects = createMemoryObjects();
   await objects.put('a', bytes(1));
 
@@ -52,7 +52,7 @@ test('a page has a thousand names', async () => {
   expect(await objects.list({ prefix: '', page: first.next ?? '' })).toEqual({ names: ['1000'] });
 });
 
-test('objects are deleted, those that are absent too', async () => {
+test('deletes objects and ignores missing ones', async () => {
   const objects = createMemoryObjects();
   await objects.put('a', bytes(1));
   await objects.put('b', bytes(1));

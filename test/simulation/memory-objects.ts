@@ -1,4 +1,4 @@
-/** The bucket in memory, as the real one behaves. Counts calls. Knows nothing of failures. */
+/** An in-memory bucket that behaves like S3 and counts calls. It injects no faults. */
 import type { ObjectPage, Objects } from '../../lib/aws/shared/objects.ts';
 import { createTextOrderedMap } from './text-order.ts';
 
@@ -9,18 +9,18 @@ export interface ObjectCalls {
   /** Whole objects and ranges. */
   readonly get: number;
   readonly list: number;
-  /** One for up to a thousand names. */
+  /** One call deletes up to a thousand names. */
   readonly delete: number;
 }
 
 export interface ListQuery {
   readonly prefix: string;
   readonly page?: string;
-  /** Fewer names a page than the thousand that the real one gives. */
+  /** The page size. S3's is a thousand. */
   readonly namesMax?: number;
 }
 
-/** Undefined: there is no such object. */
+/** `bytes` is undefined after a deletion. */
 export interface ObjectChange {
   readonly name: string;
   readonly bytes: Uint8Array | undefined;
@@ -29,9 +29,9 @@ export interface ObjectChange {
 export interface MemoryObjects extends Objects {
   list(query: ListQuery): Promise<ObjectPage>;
   readonly calls: ObjectCalls;
-  /** All that are stored, in the order of their names. */
+  /** All object names, sorted. */
   names(): readonly string[];
-  /** Tells of every change from now on, when it takes effect. */
+  /** Reports each later change when it takes effect. */
   watch(tell: (change: ObjectChange) => void): void;
 }
 
@@ -73,7 +73,7 @@ export function createMemoryObjects(): MemoryObjects {
     async list({ prefix, page, namesMax = NAMES_MAX }) {
       calls.list++;
       const names = objects.entries().map(([name]) => name);
-      // A page is named by the last name before it, and names are in order.
+      // A page token is the last name of the previous page.
       const start = page === undefined ? 0 : names.findIndex((name) => isBehind(name, page));
       const rest = start < 0 ? [] : names.slice(start).filter((name) => name.startsWith(prefix));
       const shown = rest.slice(0, namesMax);
@@ -98,7 +98,7 @@ function isBehind(name: string, page: string): boolean {
   return Buffer.compare(Buffer.from(name), Buffer.from(page)) > 0;
 }
 
-/** Names are unique by design: other bytes under one that is taken are an error of the program. */
+/** Object names are unique by design, so different bytes under the same name indicate a bug. */
 class NameTakenTwice extends Error {
   override readonly name = 'NameTakenTwice';
 

@@ -1,4 +1,4 @@
-/** The table in memory: what its calls answer, what they leave, and what they cost. */
+/** Results, effects and costs of the in-memory table. */
 import { describe, expect, test } from 'vitest';
 import type { Item, Table, TransactionStep } from '../../lib/aws/shared/table.ts';
 import { B, BS, L, N, S } from './expressions/expression-case.ts';
@@ -34,7 +34,7 @@ describe('single items', () => {
     expect(table.items()).toEqual([]);
   });
 
-  test('are replaced by a put, which shows what refused it', async () => {
+  test('are replaced by a put, which returns the existing item on conflict', async () => {
     const table = createMemoryTable();
     await table.put({ item: item('a', { n: N(1), c: BS([1]) }) }, 'once');
     await table.put({ item: item('a', { m: N(2) }) }, 'once');
@@ -83,7 +83,7 @@ describe('single items', () => {
 });
 
 describe('many items', () => {
-  test('are read at once, without those that are absent, and deleted at once', async () => {
+  test('are read and deleted in batches, ignoring missing ones', async () => {
     const table = await tableOf(['a', 'b', 'c']);
 
     expect(await table.getMany(['c', 'x', 'a'].map((s) => key(s)))).toEqual([item('c'), item('a')]);
@@ -95,7 +95,7 @@ describe('many items', () => {
     ['none', 0, 0],
     ['101', 101, 101],
     ['one twice', 2, 1],
-  ])('are not read when asked for %s', async (_what, count, different) => {
+  ])('are not read if the request has %s', async (_what, count, different) => {
     const keys = Array.from({ length: count }, (_, index) => key(`${index % different}`));
 
     await expect(createMemoryTable().getMany(keys)).rejects.toThrow('different keys');
@@ -103,7 +103,7 @@ describe('many items', () => {
 });
 
 describe('a query', () => {
-  test('gives one partition in the order of UTF-8 bytes', async () => {
+  test('returns one partition in UTF-8 byte order', async () => {
     const table = await tableOf(['\u{1f600}', 'b', '\uff5e', 'B', 'é']);
     await table.put({ item: item('a', {}, 'Q') }, 'once');
 
@@ -130,7 +130,7 @@ describe('a query', () => {
     expect(await sortKeys(await tableOf(['a', 'b', 'c', 'd']), range)).toEqual(wanted);
   });
 
-  test('goes on from page to page, in both directions', async () => {
+  test('pages in both directions', async () => {
     const names = Array.from({ length: 7 }, (_, index) => `s${index}`);
     const table = await tableOf(names);
 
@@ -155,21 +155,21 @@ describe('a query', () => {
     expect(await allPages(table, {})).toEqual([['a', 'b', 'c'], ['d']]);
   });
 
-  test('does not go on from the page of another', async () => {
+  test("rejects another query's page token", async () => {
     const table = await tableOf(['a', 'b']);
     const { next = '' } = await table.query({ k: 'P', limit: 1 });
 
     await expect(table.query({ k: 'Q', page: next })).rejects.toThrow('of another query');
   });
 
-  test('refuses a range that ends before it begins', async () => {
+  test('rejects a range that ends before it starts', async () => {
     await expect(createMemoryTable().query({ k: 'P', from: 'b', to: 'a' })).rejects.toThrow(
       'BETWEEN',
     );
   });
 });
 
-test('costs are those of the larger item before or after, and of what is read', async () => {
+test('writes cost the larger of the old and new item, and reads the items read', async () => {
   const table = createMemoryTable();
   const kilobytes = (count: number) => S('x'.repeat(count * 1024));
   const shrink = { key: key('a'), update: 'SET #t = :v', values: { ':v': S('') } };

@@ -1,6 +1,6 @@
 /**
- * The table in memory, as the real one behaves: every call takes effect at once, in one piece, when it is
- * made. Counts what each call would be charged. Knows nothing of failures.
+ * An in-memory table that behaves like DynamoDB and records the cost of each call. Calls take effect immediately and
+ * atomically. It injects no faults.
  */
 import type {
   Item,
@@ -19,11 +19,11 @@ import { createStoredItems, type ItemChange, type StoredItems } from './stored-i
 import { applyTransaction, checkTransaction } from './transaction.ts';
 
 export interface MemoryTable extends Table {
-  /** Of every call so far, in order. */
+  /** One entry per call, in order. */
   readonly costs: readonly OperationCost[];
-  /** Everything that is stored, by partition and sort key. */
+  /** All items, ordered by partition and sort key. */
   items(): readonly Item[];
-  /** Tells of every change from now on, when it takes effect. */
+  /** Reports each later change when it takes effect. */
   watch(tell: (change: ItemChange) => void): void;
 }
 

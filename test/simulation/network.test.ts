@@ -1,4 +1,4 @@
-/** Each thing that can go wrong with a call, made certain: what the caller sees, and what is stored when. */
+/** Forces each network fault, and checks what the caller sees and when the write takes effect. */
 import { describe, expect, test } from 'vitest';
 import type { Table, TransactionStep } from '../../lib/aws/shared/table.ts';
 import { StoreError } from '../../lib/ports/store-error.ts';
@@ -58,7 +58,7 @@ test.each<[fault: keyof Faults, kind: string]>([
   expect(seen.answer).toMatchObject({ kind, sideEffects: 'none' });
 });
 
-test('an object that is put late is there in the end', async () => {
+test('a late put eventually stores its object', async () => {
   const world = createWorld({ seed: 1, faults: { ...CALM, late: 100 } });
   const task = world.process('writer').run(async ({ objects }) => {
     const answer = await outcome(objects.put('a', Uint8Array.of(1)));
@@ -70,7 +70,7 @@ test('an object that is put late is there in the end', async () => {
   expect(world.objects.names()).toEqual(['a']);
 });
 
-test('what is sent is what it was when it was sent', async () => {
+test('a request is copied when it is sent', async () => {
   const world = createWorld({ seed: 1, faults: CALM });
   world.process('writer').run(async ({ table, objects }) => {
     const bytes = Uint8Array.of(1);
@@ -93,7 +93,7 @@ test('what is sent is what it was when it was sent', async () => {
   expect(await world.objects.get('o')).toEqual(Uint8Array.of(1));
 });
 
-test('a deletion of many may end halfway, and says that it may have begun', async () => {
+test('a batch deletion may stop halfway, and reports possible side effects', async () => {
   const keys = ['a', 'b', 'c', 'd', 'e', 'f'].map((s) => ({ k: 'P', s }));
   const ends = new Set<string>();
   for (let seed = 0; seed < 60; seed++) {
@@ -112,7 +112,7 @@ test('a deletion of many may end halfway, and says that it may have begun', asyn
   expect([...ends].sort()).toEqual(['done: all', 'none: none', 'possible: some']);
 });
 
-test('pages end early, and lead on to the rest', async () => {
+test('short pages continue with the remaining items', async () => {
   const names = ['a', 'b', 'c', 'd', 'e', 'f', 'g'];
   const world = createWorld({ seed: 1, faults: { ...CALM, shortPage: 100 } });
   for (const s of names) await world.table.put({ item: { k: S('P'), s: S(s) } }, 'once');
@@ -130,7 +130,7 @@ test('pages end early, and lead on to the rest', async () => {
   for (const page of [...pages.items, ...pages.names]) expect(page.length).toBeLessThan(4);
 });
 
-/** Lets one process make the call, and looks at what is stored when it hears, and in the end. */
+/** Makes one call, and records the stored state when the caller gets its result and at the end. */
 async function counted(
   faults: Partial<Faults>,
   call: (table: Table) => Promise<unknown>,

@@ -1,6 +1,6 @@
 /**
- * What lies between a process and its stores. Each call is a step at which it takes effect and a step at
- * which its answer arrives; by chance the one or the other does not come, comes late, or comes twice.
+ * The network between a process and its stores. A call takes two steps, the effect and the response. Either can be
+ * lost, delayed or duplicated.
  */
 import { StoreError } from '../../lib/ports/store-error.ts';
 import type { Actor } from './actor.ts';
@@ -11,7 +11,7 @@ import type { Scheduler } from './scheduler.ts';
 
 export interface Call<Result> {
   readonly label: string;
-  /** Takes effect when it is called. */
+  /** Applies the call's effect. */
   readonly land: () => Promise<Result>;
   /** True while a transaction locks one of its items. */
   readonly conflicts?: () => boolean;
@@ -23,13 +23,13 @@ export interface Network {
   read<Result>(call: Call<Result>): Promise<Result>;
   /** A write that is sent once. */
   once<Result>(call: Call<Result>): Promise<Result>;
-  /** A write that is sent again when its answer was lost. */
+  /** An idempotent write, which is resent if its response is lost. */
   harmless<Result>(call: Call<Result>): Promise<Result>;
 }
 
 type Fate = Exclude<keyof Faults, 'shortPage' | 'split' | 'crash' | 'stall' | 'clockStep'>;
 
-/** How long a caller waits for an answer. */
+/** The upper bound of a caller's timeout. */
 const TIMEOUT_MS_END = 5_000;
 /** Pauses between the attempts of a request that conflicts, as the SDK layer retries it. */
 const CONFLICT_PAUSES_MS = [10, 100, 1_000, 3_000];

@@ -1,13 +1,10 @@
-/**
- * Changes of the program's source, made while it is loaded: limits so small that short runs reach them,
- * and single conditions left out, which the simulation must notice. Never seen by the program itself.
- */
+/** Patches the program's source at load time, to shrink its limits or to remove a safeguard for a mutation. */
 
 import { readFileSync } from 'node:fs';
 import { registerHooks } from 'node:module';
 
 export interface Patch {
-  /** Below the root of the repository. */
+  /** Relative to the repository root. */
   readonly file: string;
   /** Must occur exactly once. Line breaks, trailing commas and comments between its tokens may differ. */
   readonly find: string;

@@ -1,6 +1,6 @@
 /**
- * Calls about many things at once, which the real stores do in pieces: each piece takes effect at its own
- * time, and when one fails those before it are done.
+ * Splits batch calls as the real stores do. Each piece takes effect separately, and a failure leaves earlier pieces
+ * applied.
  */
 import { StoreError } from '../../lib/ports/store-error.ts';
 import type { Chance } from './chance.ts';
@@ -21,7 +21,7 @@ export async function inPieces<Part, Result>(
   return results;
 }
 
-/** One to three pieces, in any order; none for nothing. */
+/** One to three pieces in random order, or none for an empty batch. */
 function cut<Part>(parts: readonly Part[], chance: Chance): readonly (readonly Part[])[] {
   if (parts.length === 0) return [];
   const [a, b] = [chance.below(parts.length + 1), chance.below(parts.length + 1)];

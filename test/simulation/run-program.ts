@@ -1,4 +1,4 @@
-/** Runs the simulation as a process of its own, as `npm run sim` does. */
+/** Runs the simulation in a child process, as `npm run sim` does. */
 import { execFile } from 'node:child_process';
 import process from 'node:process';
 import { fileURLToPath } from 'node:url';

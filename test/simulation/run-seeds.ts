@@ -1,4 +1,4 @@
-/** Runs of scenarios seed after seed, with what they came to, told as text. */
+/** Runs scenarios over a range of seeds and prints the results. */
 import process from 'node:process';
 import { violationIn } from './oracle/violation.ts';
 import { runScenario } from './scenarios/run-scenario.ts';
@@ -8,7 +8,7 @@ import { SCENARIOS } from './scenarios/scenarios.ts';
 export interface SeedRange {
   readonly from: number;
   readonly count: number;
-  /** Each seed twice, to see that both traces are the same. */
+  /** Runs each seed twice and compares the traces. */
   readonly twice: boolean;
   readonly limits: string;
   readonly scenario?: string;
@@ -26,7 +26,7 @@ interface Totals {
   readonly faults: Map<string, number>;
 }
 
-/** False when one failed. */
+/** Returns false if a run failed. */
 export async function runSeeds(range: SeedRange): Promise<boolean> {
   const scenarios = SCENARIOS.filter(({ name }) => (range.scenario ?? name) === name);
   if (scenarios.length === 0) {

@@ -1,18 +1,17 @@
 /**
- * Decides what happens next: picks one of the steps that are ready, lets it run, waits until all promises
- * that it settled have had their turn, and picks again. Time passes as it decides. Each step is one line
- * of the trace, and the same seed gives the same trace.
+ * Picks a ready step, runs it, waits for its promises to settle, and repeats. It also advances simulated time. Each
+ * step adds one line to the trace, and the same seed gives the same trace.
  */
 import { type Actor, readyAtMs, type Step } from './actor.ts';
 import type { Chance } from './chance.ts';
 
 const STEP_MS_END = 4;
-/** Percent of steps before which time goes on to where the next step waits, although others are ready. */
+/** The percentage of steps before which time jumps to the next waiting step, even though others are ready. */
 const LEAP = 3;
 
 export interface RunOptions {
   readonly stepsMax: number;
-  /** Looked at after each step; throws when the world is not as it must be. */
+  /** Called after each step. Throws if an invariant is broken. */
   readonly check?: () => void;
   /** Ends the run once it is true. */
   readonly until?: () => boolean;
@@ -25,14 +24,14 @@ export type RunEnd =
 export interface Scheduler {
   readonly trace: readonly string[];
   nowMs(): number;
-  /** Returns how to take it back. */
+  /** Returns a function that cancels the step. */
   post(step: Step): () => void;
-  /** What the process would still have done is dropped, what it has sent is not. */
+  /** Drops the process's pending steps, but not the requests that it has sent. */
   crash(actor: Actor): void;
   stall(actor: Actor, ms: number): void;
-  /** Adds to the line of the step that is running. */
+  /** Appends to the current step's trace line. */
   note(text: string): void;
-  /** Ends the run with this error: the program, not the world, has gone wrong. */
+  /** Ends the run with an error from the program. */
   fail(error: unknown): void;
   run(options: RunOptions): Promise<RunEnd>;
 }
@@ -62,7 +61,7 @@ export function createScheduler(chance: Chance): Scheduler {
     state.failure ??= { error };
   };
 
-  /** Misfortune comes instead of the step that was picked, which may come later. */
+  /** A crash or stall replaces the picked step, which may still run later. */
   function misfortune({ actor }: Step): string | undefined {
     if (actor.isCrashed) return undefined;
     if (chance.percent(actor.faults.crash)) {
@@ -145,7 +144,7 @@ function throwFailure({ failure, steps }: State): void {
   });
 }
 
-/** Promises take their turns before the event loop goes on, however many hang on each other. */
+/** All chained promises settle before the next event loop iteration. */
 function settled(): Promise<void> {
   return new Promise((resolve) => setImmediate(resolve));
 }

@@ -1,4 +1,4 @@
-/** Values and names in the form of the AWS SDK. */
+/** Converts values and names to and from the AWS SDK's form. */
 import type { AttributeValue } from '@aws-sdk/client-dynamodb';
 import type { Attribute, Item } from '../../lib/aws/shared/table.ts';
 
@@ -12,7 +12,7 @@ export function toItem(values: SdkItem): Item {
   return mapEntries(values, toAttribute);
 }
 
-/** What each alias in the text stands for: what the names say, else itself. Undefined for none. */
+/** Maps each alias in the text to its entry in `names`, or else to its own name. Undefined if there are none. */
 export function usedNames(
   text: string,
   names: { readonly [alias: string]: string } = {},

@@ -25,7 +25,7 @@ test('P1 P2 P7 P8: stored data matches the responses, and a seed replays exactly
   expect(code).toBe(0);
 });
 
-test('a run that fails is told with its seed, what is wrong, and how to run it again', async () => {
+test('a failed run prints its seed, the violation and the replay command', async () => {
   const { code, output } = await simulate(
     '--mutation',
     'delete-registry-first',
@@ -75,7 +75,7 @@ describe('patches', () => {
     expect(applyPatch('f(\n  a, // first\n  b,\n);', patch)).toBe('g();');
   });
 
-  test('that find none or several are refused', () => {
+  test('with no match or several are rejected', () => {
     const patch = { file: 'a.ts', find: 'x', replace: 'y' };
 
     expect(() => applyPatch('z', patch)).toThrow('a.ts has 0 times: x');

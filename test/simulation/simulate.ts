@@ -1,6 +1,6 @@
 /**
- * `npm run sim`: runs of the scenarios, one for each seed. Tells how far it is, and ends at the first run that
- * fails with the invariant, what happened last, and the command that runs it again.
+ * `npm run sim`: runs each scenario once per seed and prints progress. Stops at the first failure with the broken
+ * invariant, the end of the trace and the command that replays it.
  */
 import process from 'node:process';
 import { parseArgs } from 'node:util';
@@ -36,7 +36,7 @@ async function main(): Promise<void> {
     ...(limits === 'small' ? SMALL_LIMITS : []),
     ...mutations.flatMap(({ patches }) => patches),
   ]);
-  // Only now is the program loaded.
+  // Must be imported after the patches are registered.
   const { runSeeds } = await import('./run-seeds.ts');
   const isPassed = await runSeeds({
     from,

@@ -1,4 +1,4 @@
-/** Clocks of processes: off by their own amount, moved by the world, never backwards in elapsed time. */
+/** Simulated clocks have their own skew, and their elapsed time never decreases. */
 import { expect, test } from 'vitest';
 import { CALM } from './faults.ts';
 import { START_MS } from './simulated-clock.ts';
@@ -6,7 +6,7 @@ import { createWorld } from './world.ts';
 
 const never = new AbortController().signal;
 
-test('what waits is woken in its time, whoever it is', async () => {
+test('waits end on time in every process', async () => {
   const world = createWorld({ seed: 1, faults: CALM });
   const woken: [string, number][] = [];
   for (const [name, ms] of [
@@ -26,7 +26,7 @@ test('what waits is woken in its time, whoever it is', async () => {
   expect(woken.map(([name]) => name)).toEqual(['c', 'a', 'b']);
 });
 
-test('a wait that is aborted ends at once, an alarm that is called off never rings', async () => {
+test('an aborted wait ends immediately, and a cancelled alarm never fires', async () => {
   const world = createWorld({ seed: 1, faults: CALM });
   const rung: string[] = [];
   const task = world.process('a').run(async ({ clock }) => {
@@ -47,7 +47,7 @@ test('a wait that is aborted ends at once, an alarm that is called off never rin
   expect(state.kind === 'done' && state.result).toBeLessThan(1000);
 });
 
-test('a wall clock is off by what its process is told, and stays so', async () => {
+test('a wall clock keeps its configured skew', async () => {
   const world = createWorld({ seed: 1, faults: CALM });
   const read = world.process('late', { skewMs: -60_000 }).run(async ({ clock }) => {
     const before = clock.nowMs();
@@ -63,7 +63,7 @@ test('a wall clock is off by what its process is told, and stays so', async () =
   expect(after - before).toBeLessThan(1010);
 });
 
-test('a wall clock that is set may go backwards, elapsed time does not', async () => {
+test('a wall clock can jump backwards, but elapsed time cannot', async () => {
   const world = createWorld({ seed: 1, faults: { ...CALM, clockStep: 30 } });
   const task = world.process('a').run(async ({ clock }) => {
     const readings: { readonly now: number; readonly elapsed: number }[] = [];

@@ -1,4 +1,4 @@
-/** The clock of one process: its wall clock is off and may be set, its alarms are steps like any other. */
+/** One process's clock. Its wall clock is skewed and can jump, and its alarms are scheduler steps. */
 import type { Clock } from '../../lib/ports/clock.ts';
 import type { NetworkParts } from './network.ts';
 

@@ -1,4 +1,4 @@
-/** Limits of the program made so small that a run of a few operations reaches them. */
+/** Shrinks the program's limits so that a few operations reach them. */
 import type { Patch } from './patches.ts';
 
 function limit(file: string, name: string, [from, to]: readonly [string, string]): Patch {
@@ -17,7 +17,7 @@ export const SMALL_LIMITS: readonly Patch[] = [
   limit('aws/publish/publisher-side.ts', 'KEPT_IN_TAIL', ['16', '2']),
   limit('aws/publish/publisher-side.ts', 'EVICTED_MAX', ['64', '2']),
   limit('aws/publish/fence-ulid.ts', 'CANCELLED_MAX', ['8', '2']),
-  // So that a segment is several pieces, of which some end within an index item, of several blocks each.
+  // A segment then has several pieces of several blocks each, and some end inside an index item.
   member('aws/segments/pack-segment.ts', 'pieceObjectsMax', ['4096', '4']),
   member('aws/segments/pack-segment.ts', 'pieceBytes', ['24 * 1024 * 1024', '150']),
   limit('aws/segments/pack-segment.ts', 'AHEAD_OBJECTS_MAX', ['32', '2']),
@@ -30,14 +30,14 @@ export const SMALL_LIMITS: readonly Patch[] = [
   limit('aws/read/find-source.ts', 'SEGMENTS_AHEAD', ['50', '2']),
   limit('aws/segments/segment-cache.ts', 'SEGMENTS_MAX', ['1_000', '3']),
   limit('aws/read/chunk-reader.ts', 'CACHE_BYTES_DEFAULT', ['64 * 1024 * 1024', '2_048']),
-  // So that a few values are pushed out of a ring, and more of them have items.
+  // A few values then overflow the ring, and larger caches use items.
   {
     file: 'lib/core/log/deduplication.ts',
     find: 'SMALL_CACHE_MAX = 128',
     replace: 'SMALL_CACHE_MAX = 3',
   },
   limit('aws/publish/value-update.ts', 'VALUES_PER_SCAN', ['32', '2']),
-  // So that of held messages those that carry a value lie in objects, and a plan leaves some to the next.
+  // Delayed messages with a value are then stored in objects, and a release needs several plans.
   limit('aws/delayed/delayed-bodies.ts', 'INLINE_BYTES_MAX', ['4_096', '20']),
   limit('aws/delayed/release-delayed.ts', 'BYTES_MAX', ['8 * 1024 * 1024', '80']),
   // Three members with a few messages then use lanes, reservations, parking and merging.
@@ -58,11 +58,11 @@ export const SMALL_LIMITS: readonly Patch[] = [
   limit('aws/shared/table-key.ts', 'EXPRESS_SHARDS', ['16', '2']),
   limit('aws/express/bundle.ts', 'WINDOW_MS', ['60_000', '1_000']),
   limit('aws/express/bundle.ts', 'FLUSH_LAG_MS', ['30_000', '0']),
-  // Safety must not hang on any of these times, and runs are over in less.
+  // Safety must not depend on these durations, which exceed the length of a run.
   limit('aws/shared/objects.ts', 'NEW_OBJECT_MS', ['15 * 60_000', '0']),
   limit('aws/streams/horizon.ts', 'GRACE_MS', ['3_600_000', '300']),
   limit('aws/segments/pack-segments.ts', 'LEASE_MS', ['60_000', '500']),
   limit('aws/maintenance/due-work.ts', 'SOON_MS', ['5_000', '300']),
-  // Caches that are never filled cost most of the time in which a service is started.
+  // Allocating full-size caches would dominate the cost of starting a service.
   limit('aws/streams/stream-loader.ts', 'CACHED_STREAMS_MAX', ['10_000', '100']),
 ];

@@ -1,4 +1,4 @@
-/** Items by their keys, and pages of those that share a partition. */
+/** Stores items by key, and queries a partition in pages. */
 import type { Item, ItemKey, QueryPage, QueryRequest } from '../../lib/aws/shared/table.ts';
 import { compareText } from './expressions/attribute-order.ts';
 import { itemBytes } from './expressions/item-size.ts';
@@ -6,10 +6,9 @@ import { checkedKey } from './expressions/plan-write.ts';
 import { ValidationException } from './expressions/validation-exception.ts';
 import { createTextOrderedMap, type TextOrderedMap } from './text-order.ts';
 
-/** A page ends before it passes 1 MB. */
 const PAGE_BYTES_MAX = 1024 * 1024;
 
-/** Undefined: there is no such item. */
+/** Undefined means that the item does not exist. */
 export interface ItemChange {
   readonly key: ItemKey;
   readonly before: Item | undefined;
@@ -18,12 +17,12 @@ export interface ItemChange {
 
 export interface StoredItems {
   get(key: ItemKey): Item | undefined;
-  /** Undefined: no such item from now on. */
+  /** Undefined deletes the item. */
   set(key: ItemKey, item: Item | undefined): void;
   query(request: QueryRequest): QueryPage;
-  /** Everything, by partition and sort key. */
+  /** All items, ordered by partition and sort key. */
   all(): readonly Item[];
-  /** Tells of every change from now on, those of one transaction one after the other. */
+  /** Reports each later change. A transaction's changes are reported one by one. */
   watch(tell: (change: ItemChange) => void): void;
 }
 
@@ -79,7 +78,7 @@ function checkQuery({ k, from, to, limit }: QueryRequest): void {
   throw new ValidationException(`Limit must be a whole number of at least 1: ${limit}`);
 }
 
-/** Behind where the page before ended, in the direction of the query. */
+/** Whether the key comes after the previous page, in the query's direction. */
 function isBehind(s: string, { descending }: QueryRequest, last: string | undefined): boolean {
   if (last === undefined) return true;
   const order = compareText(s, last);
@@ -90,7 +89,7 @@ function encodePage(k: string, s: string): string {
   return JSON.stringify([k, s]);
 }
 
-/** A page goes on where one of the same partition ended. */
+/** A page token is valid only for its own partition. */
 function decodePage(k: string, page: string): string {
   const prefix = `[${JSON.stringify(k)},`;
   if (!page.startsWith(prefix)) {

@@ -1,11 +1,10 @@
-/** A map whose keys are walked in the order of their UTF-8 bytes, as table and bucket do. */
+/** A map that iterates in the UTF-8 byte order of its keys, like DynamoDB and S3. */
 import { compareText } from './expressions/attribute-order.ts';
 
 export interface TextOrderedMap<Value> {
   get(key: string): Value | undefined;
   set(key: string, value: Value): void;
   delete(key: string): void;
-  /** In order, first to last. */
   entries(): readonly (readonly [key: string, value: Value])[];
   /** The entries between two keys, both included. Its cost does not depend on the size of the map. */
   range(

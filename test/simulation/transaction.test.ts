@@ -1,4 +1,4 @@
-/** Transactions of the table in memory: all or nothing, once under a token. */
+/** Transactions on the in-memory table are atomic, and idempotent per token. */
 import { expect, test } from 'vitest';
 import type { Item, TransactionStep } from '../../lib/aws/shared/table.ts';
 import { M, N, S } from './expressions/expression-case.ts';
@@ -21,7 +21,7 @@ const check: TransactionStep = {
   values: { ':5': N(5) },
 };
 
-test('a transaction does all of its steps', async () => {
+test('a transaction applies all its steps', async () => {
   const table = await counters(['a', 'b', 'c']);
   const steps: TransactionStep[] = [
     raise('a', 0),
@@ -38,7 +38,7 @@ test('a transaction does all of its steps', async () => {
   ]);
 });
 
-test('a transaction does none of them when one is refused, and shows those that were', async () => {
+test('a transaction applies nothing if a condition fails, and reports the failed steps', async () => {
   const table = await counters(['a', 'b']);
   const before = table.items();
   const steps = [raise('a', 0), raise('b', 7), raise('x', 0)];
@@ -54,7 +54,7 @@ test('a transaction does none of them when one is refused, and shows those that 
   expect(table.items()).toEqual(before);
 });
 
-test('a transaction takes effect once under its token, and refuses other steps under it', async () => {
+test('a transaction takes effect once per token, and rejects other steps with that token', async () => {
   const table = await counters(['a', 'b']);
   const steps = [raise('a', 0)];
 
@@ -67,7 +67,7 @@ test('a transaction takes effect once under its token, and refuses other steps u
   expect(await table.transact(steps, 'other')).toMatchObject({ kind: 'conflict' });
 });
 
-test('a transaction may be tried again under the token of one that was refused', async () => {
+test('the token of a failed transaction can be reused', async () => {
   const table = await counters(['a']);
 
   expect(await table.transact([raise('a', 1)], 'mine')).toMatchObject({ kind: 'conflict' });
@@ -99,14 +99,14 @@ test.each<Refused>([
   { name: 'no token', steps: puts(1), token: '', says: 'characters' },
   { name: 'a token that is too long', steps: puts(1), token: 'x'.repeat(37), says: 'characters' },
   { name: 'a step that cannot be', steps: [...puts(1), unbound], says: ':x' },
-])('a transaction is not looked at with $name', async ({ steps, token = 't', says }) => {
+])('a transaction is invalid with $name', async ({ steps, token = 't', says }) => {
   const table = createMemoryTable();
 
   await expect(table.transact(steps, token)).rejects.toThrow(says);
   expect(table.items()).toEqual([]);
 });
 
-test('a transaction has room for a hundred steps', async () => {
+test('a transaction accepts a hundred steps', async () => {
   const table = createMemoryTable();
   await table.transact(puts(100), 't');
 

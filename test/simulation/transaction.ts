@@ -1,4 +1,4 @@
-/** All steps of a transaction or none, and what is refused of one whatever the items are. */
+/** Validates transactions and applies them atomically. */
 import type { Item, TransactionResult, TransactionStep } from '../../lib/aws/shared/table.ts';
 import { canonicalText } from './canonical-text.ts';
 import { total, writeUnits } from './consumed-units.ts';
@@ -63,7 +63,7 @@ function isRefused({ plan }: StepPlan): boolean {
   return plan.kind === 'conflict';
 }
 
-/** Items are told of the steps that refused, and of no others. */
+/** Only steps that failed their condition return their item. */
 function answer(step: StepPlan): { readonly conditionFailed: boolean; readonly item?: Item } {
   const { before } = step;
   if (!isRefused(step)) return { conditionFailed: false };

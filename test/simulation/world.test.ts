@@ -1,4 +1,4 @@
-/** The world as a whole: the seed decides everything, processes die and stand still, errors end the run. */
+/** Determinism, crashes, stalls and errors in the simulated world. */
 import { describe, expect, test } from 'vitest';
 import { StoreError } from '../../lib/ports/store-error.ts';
 import { N, S } from './expressions/expression-case.ts';
@@ -10,7 +10,7 @@ const ITEM = { k: S('P'), s: S('a') };
 const never = new AbortController().signal;
 
 describe('the seed', () => {
-  test('decides everything: run twice, the trace is the same to the byte', async () => {
+  test('determines the trace byte for byte', async () => {
     for (const seed of [1, 2, 3]) {
       const [first, second] = [await crowd(seed, STORM), await crowd(seed, STORM)];
 
@@ -20,13 +20,13 @@ describe('the seed', () => {
     }
   });
 
-  test('makes worlds that differ', async () => {
+  test('gives different worlds for different values', async () => {
     const traces = await Promise.all([1, 2].map((seed) => crowd(seed, STORM)));
 
     expect(new Set(traces.map(({ world }) => world.trace.join('\n'))).size).toBe(2);
   });
 
-  test('leaves a process its randomness, whatever else goes on', async () => {
+  test('gives each process randomness that is independent of the others', async () => {
     const [calm, storm] = [CALM, STORM].map((faults) => createWorld({ seed: 5, faults }));
     const draw = (process: Process | undefined) => process?.random.hex128();
     const drawn = draw(calm?.process('a'));
@@ -37,7 +37,7 @@ describe('the seed', () => {
   });
 });
 
-test('one line a step', async () => {
+test('the trace has one line per step', async () => {
   const world = createWorld({ seed: 7, faults: CALM });
   world.process('writer').run(({ table }) => table.put({ item: ITEM }, 'once'));
   await world.run({ stepsMax: 10 });
@@ -49,7 +49,7 @@ test('one line a step', async () => {
   ]);
 });
 
-test('counts are right whatever happens: what was done is between what was heard and what was tried', async () => {
+test('the applied writes lie between the acknowledged and the attempted ones', async () => {
   for (let seed = 0; seed < 20; seed++) {
     const { world, known, unknown } = await crowd(seed, { ...STORM, late: 10, lostAnswer: 10 });
     const count = world.table.items()[0]?.['n'];
@@ -60,7 +60,7 @@ test('counts are right whatever happens: what was done is between what was heard
   }
 });
 
-test('every kind of misfortune happens in a storm, and none in the calm', async () => {
+test('a storm produces every kind of fault, and calm produces none', async () => {
   const faults = { ...STORM, crash: 0.5 };
   const storms = await Promise.all([...Array(12).keys()].map((seed) => crowd(seed, faults)));
   const text = storms.flatMap(({ world }) => world.trace).join('\n');
@@ -74,7 +74,7 @@ test('every kind of misfortune happens in a storm, and none in the calm', async 
   }
 });
 
-test('a process that crashes is never heard of again, but what it sent arrives', async () => {
+test('a crashed process takes no more steps, but its requests arrive', async () => {
   const world = createWorld({ seed: 1, faults: CALM });
   const process = world.process('writer');
   const rung: string[] = [];
@@ -93,7 +93,7 @@ test('a process that crashes is never heard of again, but what it sent arrives',
   expect(world.table.items()).toEqual([ITEM]);
 });
 
-test('a process that stands still goes on in its time, and what it sent does not wait for it', async () => {
+test('a stalled process resumes on time, and its requests do not wait for it', async () => {
   const world = createWorld({ seed: 1, faults: CALM });
   const process = world.process('slow');
   const heard: string[] = [];
@@ -112,7 +112,7 @@ test('a process that stands still goes on in its time, and what it sent does not
   expect(heard).toEqual(['quick, with 1 item', 'slow']);
 });
 
-test('a run ends when its steps are spent, when it is told to, and when a check fails', async () => {
+test('a run ends at its step limit, on request, or when a check fails', async () => {
   const world = createWorld({ seed: 1, faults: CALM });
   world.process('ticker').run(async ({ clock }) => {
     for (;;) await clock.wait(10, never);
@@ -162,7 +162,7 @@ test.each<[name: string, work: (process: Process) => Promise<unknown>, says: str
   expect(failure).toContain(world.trace.at(-1));
 });
 
-test('names of processes are not used again', () => {
+test('process names cannot be reused', () => {
   const world = createWorld({ seed: 1 });
   world.process('a');
 
@@ -171,12 +171,12 @@ test('names of processes are not used again', () => {
 
 interface Counted {
   readonly world: World;
-  /** Raises of the counter that were heard of, and those of which nothing is known. */
+  /** The increments that were acknowledged, and those with an unknown outcome. */
   readonly known: number;
   readonly unknown: number;
 }
 
-/** Processes that raise one counter, each time under the value that they read. */
+/** Processes that increment one counter with conditional writes. */
 async function crowd(seed: number, faults: Faults): Promise<Counted> {
   const world = createWorld({ seed, faults });
   await world.table.put({ item: { ...ITEM, n: N(0) } }, 'once');

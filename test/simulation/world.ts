@@ -1,6 +1,6 @@
 /**
- * A world from a seed: one table, one bucket, and processes that share them, each with its own clock,
- * randomness and bad luck. Whatever happens in it is a step that the seed decides.
+ * A seeded world: one table, one bucket, and processes with their own clocks, randomness and faults. Everything
+ * happens in steps that the seed determines.
  */
 import type { Objects } from '../../lib/aws/shared/objects.ts';
 import type { Table } from '../../lib/aws/shared/table.ts';
@@ -20,7 +20,7 @@ import { SplitCommits } from './split-commits.ts';
 const TRACE_LINES_TOLD = 20;
 
 export type TaskState<Result> =
-  /** For ever, when its process has crashed. */
+  /** Stays running forever if its process crashes. */
   | { readonly kind: 'running' }
   | { readonly kind: 'done'; readonly result: Result }
   | { readonly kind: 'failed'; readonly error: unknown };
@@ -36,28 +36,30 @@ export interface Process {
   readonly clock: Clock;
   readonly random: Random;
   hasCrashed(): boolean;
-  /** Nothing of it goes on, but what it has sent may still arrive. */
+  /** Stops the process. Its in-flight requests may still arrive. */
   crash(): void;
-  /** Stands still for so much simulated time. */
+  /** Stalls for this much simulated time. */
   stall(ms: number): void;
-  /** Begins work, several pieces at once if wanted. Work that fails ends the run: it must expect what may happen. */
+  /**
+   * Starts a task, concurrently with any others. A task that throws ends the run, so it must handle expected faults.
+   */
   run<Result>(work: (process: Process) => Promise<Result>): Task<Result>;
 }
 
 export interface ProcessOptions {
-  /** Instead of those of the world. */
+  /** Overrides the world's faults. */
   readonly faults?: Faults;
-  /** How far its wall clock is off; by chance, up to seconds, when absent. */
+  /** The wall clock's skew. Defaults to a random one of up to a few seconds. */
   readonly skewMs?: number;
 }
 
 export interface World {
-  /** What is really stored, to be looked at between steps. */
+  /** The true stored state, for inspection between steps. */
   readonly table: MemoryTable;
   readonly commits: SplitCommits;
   readonly objects: MemoryObjects;
   readonly trace: readonly string[];
-  /** A new process; names are not used again. */
+  /** Creates a process. Names cannot be reused. */
   process(name: string, options?: ProcessOptions): Process;
   run(options: RunOptions): Promise<RunEnd>;
 }
@@ -112,7 +114,7 @@ export function createWorld({ seed, faults = STORM }: WorldOptions): World {
   };
 }
 
-/** A failure is told with what repeats it and with what came last. */
+/** Adds the seed and the end of the trace to an error. */
 function withStory(error: unknown, seed: number, trace: readonly string[]): Error {
   const last = trace.slice(-TRACE_LINES_TOLD).join('\n');
   return new Error(`with seed ${seed}: ${error}\n${last}`, { cause: error });

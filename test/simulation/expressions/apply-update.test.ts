@@ -1,4 +1,4 @@
-/** What holds of updates whatever lists, sets and orders they are about. */
+/** Properties of update expressions. */
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import type { Attribute, Item } from '../../../lib/aws/shared/table.ts';
@@ -13,7 +13,7 @@ const members = fc.uniqueArray(fc.uint8Array({ minLength: 1, maxLength: 2 }), {
   selector: hex,
 });
 
-test('removed positions are those before the update, in whatever order they are named', () => {
+test('removed indexes refer to the list before the update, in any order', () => {
   fc.assert(
     fc.property(numbers, positions, (list, removed) => {
       const update = `REMOVE ${removed.map((index) => `r[${index}]`).join(', ')}`;
@@ -24,7 +24,7 @@ test('removed positions are those before the update, in whatever order they are 
   );
 });
 
-test('what is set at a position stays with what stood there, or comes last in the order of positions', () => {
+test('a set index replaces its element, or appends in index order', () => {
   fc.assert(
     fc.property(numbers, positions, positions, (list, written, others) => {
       const removed = others.filter((index) => !written.includes(index));
@@ -43,7 +43,7 @@ test('what is set at a position stays with what stood there, or comes last in th
   );
 });
 
-test('a set gains and loses members as a set does, and is no attribute when it is empty', () => {
+test('ADD and DELETE follow set semantics, and an empty set removes the attribute', () => {
   fc.assert(
     fc.property(members, members, members, (start, added, deleted) => {
       const item = after({ c: { BS: start } }, 'ADD c :s', { ':s': { BS: added } });
@@ -57,7 +57,7 @@ test('a set gains and loses members as a set does, and is no attribute when it i
   );
 });
 
-test('right sides see the item before, in whatever order the assignments stand', () => {
+test('right-hand sides read the old item, in any order of assignments', () => {
   const assignments = ['a = b', 'b = a + :n', 'r[0] = r[1]', 'r[1] = r[0]', 'z = r'];
   const item = { a: N(1), b: N(2), r: listOf([7, 8]) };
   const order = fc.shuffledSubarray(assignments, { minLength: assignments.length });
@@ -86,7 +86,7 @@ test('sums and differences of safe integers are exact', () => {
   );
 });
 
-test('the item that was there is not changed', () => {
+test('the original item is not mutated', () => {
   const before = { ...KEY_ATTRIBUTES, r: listOf([1, 2]), c: { BS: [Uint8Array.of(1)] } };
   const copy = structuredClone(before);
 

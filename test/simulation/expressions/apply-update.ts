@@ -1,6 +1,6 @@
 /**
- * The item after an update. Every right side and every position in a list means the item before it;
- * the order in which the update names things does not matter.
+ * Applies an update expression. Right-hand sides and list indexes refer to the old item, so the order of the actions
+ * does not matter.
  */
 import type { Attribute, Item } from '../../../lib/aws/shared/table.ts';
 import { hasMember } from './attribute-order.ts';
@@ -28,8 +28,8 @@ export function applyUpdate(update: Update, before: Item): Item {
   ];
   for (const { path } of changes) checkParent(path, before);
 
-  // Written from the first position on, so that what lies beyond the end is appended in order; then
-  // removed from the last on, so that no position moves before its turn.
+  // Write in ascending order, so that indexes beyond the end append in order. Then remove in descending order, so that
+  // no pending index shifts.
   const ordered = changes.sort((a, b) => comparePaths(a.path, b.path));
   const writes = ordered.filter((change) => change.kind === 'write');
   const removals = ordered.filter(
@@ -63,7 +63,7 @@ function addMembers({ path, value }: MemberChange, before: Item): Change {
   return write(path, { BS: [...present.BS, ...added].sort(Buffer.compare) });
 }
 
-/** An empty set is no attribute; deleting from none changes nothing. */
+/** Emptying a set removes the attribute. Deleting from a missing set does nothing. */
 function deleteMembers({ path, value }: MemberChange, before: Item): Change[] {
   const present = valueAt(before, path);
   if (present === undefined) return [];

@@ -1,4 +1,4 @@
-/** Types of values, and when two are equal or one is less. Values of different types are neither. */
+/** Types, equality and ordering of attribute values. Values of different types are neither equal nor ordered. */
 import type { Attribute, Item } from '../../../lib/aws/shared/table.ts';
 
 export type AttributeType = 'S' | 'N' | 'B' | 'BS' | 'L' | 'M';
@@ -23,7 +23,7 @@ export function isEqual(a: Attribute, b: Attribute): boolean {
   return compareValues(a, b) === 0;
 }
 
-/** Below, at or above 0 as a is less, equal or greater; undefined when they have no order. */
+/** Returns a negative, zero or positive number, or undefined if the values are not comparable. */
 export function compareValues(a: Attribute, b: Attribute): number | undefined {
   if ('S' in a) return 'S' in b ? compareText(a.S, b.S) : undefined;
   if ('N' in a) return 'N' in b ? compareNumbers(BigInt(a.N), BigInt(b.N)) : undefined;

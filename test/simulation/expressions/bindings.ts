@@ -1,11 +1,11 @@
-/** What the aliases and placeholders of a request stand for; each one that was given must be used. */
+/** Resolves a request's aliases and placeholders, and rejects unused ones. */
 import type { Attribute, Expression } from '../../../lib/aws/shared/table.ts';
 import { isReserved } from './reserved-words.ts';
 import { storedForm } from './stored-form.ts';
 import { ValidationException } from './validation-exception.ts';
 
 export interface Bindings {
-  /** The attribute that a word or an alias stands for. */
+  /** Resolves a word or an alias to an attribute name. */
   name(text: string): string;
   value(placeholder: string): Attribute;
   checkAllUsed(): void;

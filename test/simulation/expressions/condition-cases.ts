@@ -1,4 +1,4 @@
-/** What conditions say of one item. */
+/** Test cases for condition expressions. */
 import type { Item } from '../../../lib/aws/shared/table.ts';
 import { B, BS, DONE, type ExpressionCase, L, M, N, REFUSED, S } from './expression-case.ts';
 
@@ -44,18 +44,18 @@ const HOLD = [
   'n5 <> :10',
   'n5 < n10',
   'n10 < :big',
-  // The same words in any case.
+  // Keywords are case-insensitive.
   'n5 = :5 and not n10 = :5 Or n5 = :7',
-  // Bytes are unsigned and compared from the first on.
+  // Bytes compare as unsigned, from left to right.
   'h < :80',
   'h < :7fff00',
   'h = :7fff',
   'h > :7f',
-  // Other types are neither less nor equal.
+  // Values of different types are neither less nor equal.
   'h <> :5',
   'NOT h < :5',
   'NOT txt = :5',
-  // So is what is absent.
+  // The same holds for a missing attribute.
   'zz <> :one',
   'NOT zz < :one',
   'NOT zz = :one',
@@ -142,9 +142,9 @@ const fail = DO_NOT_HOLD.map((condition): ExpressionCase => conditionCase(condit
 export const CONDITION_CASES: readonly ExpressionCase[] = [
   ...hold,
   ...fail,
-  // The real table looks for a run of bytes in bytes, whatever its manual and its emulators say.
+  // DynamoDB finds a byte sequence in a binary value, unlike its manual and its emulators.
   { ...conditionCase('contains(h, :7f)', DONE), emulators: 'differ' },
-  // Neither is one absent attribute equal to another, nor has a number a size.
+  // Two missing attributes are not equal, and a number has no size.
   { ...conditionCase('zz <> yy', DONE), emulators: 'differ' },
   { ...conditionCase('NOT zz = yy', DONE), emulators: 'differ' },
   { ...conditionCase('zz = yy', REFUSED), emulators: 'differ' },

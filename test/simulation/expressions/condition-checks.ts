@@ -1,4 +1,4 @@
-/** What is refused of a condition whatever the item is: literals of a wrong type, operands that are the same. */
+/** Rejects conditions that are invalid for any item: literals of the wrong type and identical operands. */
 import { compareValues, isOrdered, typeOf } from './attribute-order.ts';
 import type { Operand } from './condition.ts';
 import { isSamePath } from './document-path.ts';

@@ -1,4 +1,4 @@
-/** What a condition says, as a tree. Literal values are in place; paths are looked up in the item. */
+/** The syntax tree of a condition, with placeholders resolved. */
 import type { Attribute } from '../../../lib/aws/shared/table.ts';
 import type { DocumentPath } from './document-path.ts';
 
@@ -11,7 +11,7 @@ export type Operand =
 
 export type Condition =
   | { readonly kind: 'and' | 'or'; readonly left: Condition; readonly right: Condition }
-  /** A group is what stands in parentheses. */
+  /** A group is a parenthesised condition. */
   | { readonly kind: 'not' | 'group'; readonly condition: Condition }
   | {
       readonly kind: 'compare';

@@ -1,4 +1,4 @@
-/** The same for what is delivered: timers, exchanges, stored offsets. */
+/** Expression cases for timers, exchanges and stored offsets. */
 import { B, BS, L, M, N, S } from './expression-case.ts';
 import type { ProtocolCase } from './protocol-case.ts';
 

@@ -1,4 +1,4 @@
-/** Paths into an item, `#p.#q[1]`: read from tokens, looked up, ordered, and compared with each other. */
+/** Parses, resolves and compares document paths such as `#p.#q[1]`. */
 import type { Attribute, Item } from '../../../lib/aws/shared/table.ts';
 import type { Bindings } from './bindings.ts';
 import type { Tokens } from './tokens.ts';
@@ -47,7 +47,7 @@ export function elementOf(
   return isThere ? container.M[element.name] : undefined;
 }
 
-/** Elements of one list by their index, so that they can be appended, and removed from the last on. */
+/** Orders the elements of a list by index. */
 export function comparePaths(a: DocumentPath, b: DocumentPath): number {
   for (const [depth, element] of a.entries()) {
     const order = compareElements(element, b[depth]);
@@ -68,7 +68,7 @@ export function isSamePath(a: DocumentPath, b: DocumentPath): boolean {
   return comparePaths(a, b) === 0;
 }
 
-/** No two paths that an update writes may be the same, lie in each other, or disagree about a type. */
+/** The paths that an update writes must not be equal, nested or of conflicting types. */
 export function checkDisjoint(paths: readonly DocumentPath[]): void {
   for (const [index, path] of paths.entries()) {
     for (const other of paths.slice(0, index)) checkPair(other, path);

@@ -1,4 +1,4 @@
-/** What holds of conditions whatever is compared, and where the limits of an expression are. */
+/** Properties and limits of condition expressions. */
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import type { Attribute } from '../../../lib/aws/shared/table.ts';
@@ -13,7 +13,7 @@ const scalar: fc.Arbitrary<Attribute> = fc.oneof(
   fc.uint8Array({ maxLength: 3 }).map((B) => ({ B })),
 );
 
-test('of two values of one type exactly one of less, equal and greater holds; of two types none', () => {
+test('exactly one of less, equal and greater holds within a type, and none across types', () => {
   fc.assert(
     fc.property(scalar, scalar, (a, b) => {
       const found = Object.keys(OPPOSITES).filter((comparator) =>
@@ -29,7 +29,7 @@ test('of two values of one type exactly one of less, equal and greater holds; of
   );
 });
 
-test('NOT turns every answer around', () => {
+test('NOT inverts every result', () => {
   fc.assert(
     fc.property(scalar, scalar, fc.constantFrom('=', '<>', '<', '<=', '>', '>='), (a, b, sign) => {
       expect(holds(`NOT a ${sign} :b`, a, b)).toBe(!holds(`a ${sign} :b`, a, b));
@@ -37,8 +37,8 @@ test('NOT turns every answer around', () => {
   );
 });
 
-test('text is in the order of its UTF-8 bytes', () => {
-  // In JavaScript the second one is less: it begins with a surrogate.
+test('text is ordered by its UTF-8 bytes', () => {
+  // JavaScript orders these the other way, because the second starts with a surrogate.
   expect(compareText('\uff5e', '\u{1f600}')).toBeLessThan(0);
   expect(holds('a < :b', S('\uff5e'), S('\u{1f600}'))).toBe(true);
 });

@@ -1,6 +1,6 @@
 /**
- * Whether a condition holds for an item. What compares an absent attribute, or values of different types,
- * is false; `<>` and NOT of it are true.
+ * Evaluates a condition. A comparison with a missing attribute or across types is false, so `<>` and its negation are
+ * true.
  */
 import type { Attribute, Item } from '../../../lib/aws/shared/table.ts';
 import { compareValues, hasMember, isEqual } from './attribute-order.ts';

@@ -1,4 +1,4 @@
-/** A case of what an expression does to an item: for the evaluator here, and for a real table or its emulator. */
+/** An expression test case, for both this evaluator and a real or emulated table. */
 import type {
   Attribute,
   Expression,
@@ -8,17 +8,17 @@ import type {
 
 export interface ExpressionCase extends Expression {
   readonly name: string;
-  /** Without its key; no item at all when absent. */
+  /** The item without its key. Omit for a missing item. */
   readonly item?: Item;
   /** Absent when only the condition matters. */
   readonly update?: string;
   readonly outcome: Outcome;
-  /** Set where an emulator is known to answer otherwise than the real table. */
+  /** Set if an emulator is known to differ from DynamoDB. */
   readonly emulators?: 'differ';
 }
 
 export type Outcome =
-  /** The item afterwards, without its key, where that matters. */
+  /** `item` is the expected result without its key, if it matters. */
   | { readonly kind: 'done'; readonly item?: Item }
   | { readonly kind: 'conflict' }
   | { readonly kind: 'invalid'; readonly says: RegExp };
@@ -37,7 +37,7 @@ export function invalid(says: RegExp): Outcome {
 export const KEY = { k: 'T=a', s: 't' };
 export const KEY_ATTRIBUTES: Item = { k: { S: KEY.k }, s: { S: KEY.s } };
 
-/** The update that a case stands for; one that only has a condition leaves a mark. */
+/** Builds the case's update. A case with only a condition writes a marker. */
 export function stepOf(expressionCase: ExpressionCase): TransactionStep & { kind: 'update' } {
   const { update, condition, names, values } = expressionCase;
   const isMarked = update === undefined;

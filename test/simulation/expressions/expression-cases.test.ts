@@ -1,4 +1,4 @@
-/** Expressions and what they do, case by case; the same cases are put to a table over the network. */
+/** Runs the expression cases against the evaluator. */
 import { describe, expect, test } from 'vitest';
 import type { Item } from '../../../lib/aws/shared/table.ts';
 import { CONDITION_CASES } from './condition-cases.ts';
@@ -23,7 +23,7 @@ describe.each([
   });
 });
 
-describe('is refused unseen', () => {
+describe('is rejected by validation', () => {
   test.each(INVALID_CASES.map((one) => [one.name, one] as const))('%s', (_name, one) => {
     const says = one.outcome.kind === 'invalid' ? one.outcome.says : /never/;
 
@@ -40,7 +40,7 @@ function evaluate(one: ExpressionCase): WritePlan {
   return planWrite(stepOf(one), one.item && { ...KEY_ATTRIBUTES, ...one.item });
 }
 
-/** In the words of a case. */
+/** Converts a plan to the form of a case's outcome. */
 function shown({ outcome }: ExpressionCase, plan: WritePlan): object {
   if (plan.kind === 'conflict') return plan;
   const says = outcome.kind === 'done' && outcome.item !== undefined;

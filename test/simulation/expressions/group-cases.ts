@@ -1,4 +1,4 @@
-/** What the store writes of groups, as it writes it: claims, settlements, members, seeks, rows. */
+/** Expression cases for the store's group writes: claims, settlements, members, seeks and rows. */
 import { groupUpdate } from '../../../lib/aws/groups/group-update.ts';
 import {
   claimPath,
@@ -39,7 +39,7 @@ const STATE: GroupState = {
 };
 const NEXT = structureOf(STATE);
 
-/** As it lies in the table. */
+/** Encodes the state as a table item. */
 function hotOf(state: GroupState): Item {
   const { k: _k, s: _s, ...rest } = encodeNewHot(ID, state, 1);
   const entries = <Value>(
@@ -60,11 +60,11 @@ function hotOf(state: GroupState): Item {
 interface GroupCase {
   readonly name: string;
   readonly change: GroupChange;
-  /** Where it is refused. */
+  /** A state in which the condition fails. */
   readonly refused: GroupState;
 }
 
-/** It makes what core makes of it. */
+/** The expression must produce the same state as the core function. */
 function caseOf({ name, change, refused }: GroupCase): ProtocolCase {
   const { update = '', condition = '', names = {}, values = {} } = groupUpdate(ID, change) ?? {};
   const to = hotOf(changedState(STATE, change));

@@ -1,4 +1,4 @@
-/** What the real table does not even look at; several of these an emulator takes. */
+/** Expressions that DynamoDB rejects as invalid. Emulators accept several of them. */
 import type { Item } from '../../../lib/aws/shared/table.ts';
 import { BS, type ExpressionCase, invalid, L, M, N, S } from './expression-case.ts';
 

@@ -1,4 +1,4 @@
-/** Sizes that were found by padding items on a table until they cost one unit more. */
+/** The expected sizes were measured by padding items until they cost one more capacity unit. */
 import { expect, test } from 'vitest';
 import type { Attribute, Item } from '../../../lib/aws/shared/table.ts';
 import { L, M, N, S } from './expression-case.ts';

@@ -1,7 +1,7 @@
-/** Bytes of an item by the published rules: what is charged, and what the limit of 400 KB means. */
+/** Computes item sizes by DynamoDB's published rules, for billing and the 400 KB limit. */
 import type { Attribute, Item } from '../../../lib/aws/shared/table.ts';
 
-/** Of a list or a map, and of each element in one. */
+/** The overhead of a list or map, and of each of its elements. */
 const CONTAINER_BYTES = 3;
 const ELEMENT_BYTES = 1;
 
@@ -21,7 +21,7 @@ function valueBytes(value: Attribute): number {
   return CONTAINER_BYTES + entries * ELEMENT_BYTES + itemBytes(value.M);
 }
 
-/** One byte for two significant digits and one more, and one for a sign. */
+/** One byte per two significant digits, plus one, plus one for a minus sign. */
 function numberBytes(text: string): number {
   const digits = text.replace('-', '').replace(/^0+/, '').replace(/0+$/, '');
   if (digits === '') return 1;

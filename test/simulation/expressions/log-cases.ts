@@ -1,4 +1,4 @@
-/** Every expression that the log needs, once where it holds and once where it does not. */
+/** Each of the log's expressions, once with a true and once with a false condition. */
 import type { Attribute, Item } from '../../../lib/aws/shared/table.ts';
 import { B, BS, L, M, N, S } from './expression-case.ts';
 import type { ProtocolCase } from './protocol-case.ts';

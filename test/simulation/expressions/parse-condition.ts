@@ -1,4 +1,4 @@
-/** Reads a condition. NOT binds tighter than AND, and AND than OR. */
+/** Parses a condition. NOT binds tighter than AND, and AND tighter than OR. */
 import type { Bindings } from './bindings.ts';
 import type { Comparator, Condition, Operand } from './condition.ts';
 import { checkBounds, checkDistinct, checkOrdered } from './condition-checks.ts';

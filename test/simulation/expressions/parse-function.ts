@@ -1,4 +1,4 @@
-/** Reads the functions that are conditions by themselves. */
+/** Parses the functions that are conditions. */
 import type { Condition, Operand } from './condition.ts';
 import { checkDistinct, checkPrefix } from './condition-checks.ts';
 import type { DocumentPath } from './document-path.ts';

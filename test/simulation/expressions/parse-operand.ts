@@ -1,4 +1,4 @@
-/** Reads what a condition compares: a path, a placeholder, or the size of one. */
+/** Parses a condition's operand: a path, a placeholder or a size. */
 import type { Bindings } from './bindings.ts';
 import type { Operand } from './condition.ts';
 import { parsePath } from './document-path.ts';
@@ -33,7 +33,7 @@ function parseSize(source: Source): Operand {
   return { kind: 'size', of };
 }
 
-/** Behind the name of a function, which is counted here. */
+/** Call after a function's name. Counts the function as an operator. */
 export function parseArguments(source: Source): readonly Operand[] {
   const { tokens } = source;
   tokens.countOperator();

@@ -1,4 +1,4 @@
-/** Reads the right side of an assignment: an operand, or two with one sign between them. */
+/** Parses the right-hand side of an assignment: an operand, a sum or a difference. */
 import type { Attribute } from '../../../lib/aws/shared/table.ts';
 import { typeOf } from './attribute-order.ts';
 import { parsePath } from './document-path.ts';

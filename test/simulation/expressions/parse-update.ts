@@ -1,4 +1,4 @@
-/** Reads an update: each of its four clauses at most once, in any order. */
+/** Parses an update expression. Each of its four clauses may occur once, in any order. */
 import { typeOf } from './attribute-order.ts';
 import type { Bindings } from './bindings.ts';
 import { checkDisjoint, type DocumentPath, parsePath } from './document-path.ts';
@@ -34,7 +34,6 @@ export function parseUpdate(expression: string, bindings: Bindings): Update {
   return update;
 }
 
-/** Every path that the update writes. */
 export function writtenPaths({ sets, removes, adds, deletes }: Update): readonly DocumentPath[] {
   return [...[...sets, ...adds, ...deletes].map(({ path }) => path), ...removes];
 }
@@ -65,7 +64,7 @@ function parseMembers(
 ): MemberChange {
   if (tokens.peek().kind !== 'placeholder') throw tokens.unexpected();
   const value = bindings.value(tokens.next().text);
-  // The table's manual allows them for whole attributes alone, whatever others take.
+  // DynamoDB's manual allows these only on top-level attributes, although emulators accept more.
   if (path.length > 1) {
     throw new ValidationException(
       'Invalid UpdateExpression: ADD and DELETE are for top-level attributes',

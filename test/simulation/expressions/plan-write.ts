@@ -1,7 +1,4 @@
-/**
- * What one write makes of the item under its key, or that its condition refuses. Pure; throws
- * ValidationException for what the table would not even look at.
- */
+/** Computes the result of one write without applying it. Throws ValidationException for an invalid request. */
 import type { Expression, Item, ItemKey, TransactionStep } from '../../../lib/aws/shared/table.ts';
 import { applyUpdate } from './apply-update.ts';
 import { createBindings } from './bindings.ts';
@@ -19,7 +16,7 @@ const SORT_KEY_BYTES_MAX = 1024;
 
 export type WritePlan =
   | { readonly kind: 'conflict' }
-  /** No item afterwards: deleted, or none to check. */
+  /** `after` is undefined if the item is deleted, or if a checked item is missing. */
   | { readonly kind: 'write'; readonly after: Item | undefined };
 
 export function planWrite(step: TransactionStep, before: Item | undefined): WritePlan {
@@ -41,7 +38,7 @@ export function planWrite(step: TransactionStep, before: Item | undefined): Writ
   }
 }
 
-/** The key that a step is about, checked. */
+/** Returns the step's validated key. */
 export function keyOf(step: TransactionStep): ItemKey {
   return checkedKey(step.kind === 'put' ? keyIn(step.item) : step.key);
 }

@@ -1,4 +1,4 @@
-/** An expression of the protocol, once where its condition holds and once where it does not. */
+/** A protocol expression, with one item for which its condition holds and one for which it fails. */
 import type { Item } from '../../../lib/aws/shared/table.ts';
 import { type ExpressionCase, leaves, REFUSED } from './expression-case.ts';
 
@@ -6,9 +6,9 @@ export interface ProtocolCase
   extends Pick<ExpressionCase, 'update' | 'condition' | 'names' | 'values'> {
   readonly name: string;
   readonly on: Item;
-  /** Afterwards, when the condition holds. */
+  /** The resulting item if the condition holds. */
   readonly to: Item;
-  /** Another item, or none, under which the condition refuses. */
+  /** An item for which the condition fails. */
   readonly refusedOn: Item | 'absent';
 }
 

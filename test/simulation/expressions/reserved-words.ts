@@ -1,7 +1,4 @@
-/**
- * Words that must not stand for an attribute without an alias: those of DynamoDB's list that metadata is
- * tempted to use, and the keywords of the expressions themselves.
- */
+/** Attribute names that need an alias: the expression keywords, and the likely ones of DynamoDB's reserved words. */
 const RESERVED = new Set(
   [
     'add and between delete in not or remove set',

@@ -1,4 +1,4 @@
-/** Works out the right side of an assignment from the item before the update. */
+/** Evaluates the right-hand side of an assignment against the old item. */
 import type { Attribute, Item } from '../../../lib/aws/shared/table.ts';
 import { type DocumentPath, valueAt } from './document-path.ts';
 import { storedNumber } from './stored-form.ts';

@@ -1,7 +1,4 @@
-/**
- * Values as the table keeps them: copied, so that nobody can change them from outside, numbers and sets
- * in one form, so that equal values look equal. Refuses what the table cannot keep.
- */
+/** Copies and validates values for storage, and normalises numbers and sets so that equal values look equal. */
 import type { Attribute, Item } from '../../../lib/aws/shared/table.ts';
 import { ValidationException } from './validation-exception.ts';
 
@@ -22,7 +19,7 @@ export function storedForm(value: Attribute): Attribute {
   return { M: storedItem(value.M) };
 }
 
-/** The real table also keeps fractions; here they would only be a mistake of the caller. */
+/** DynamoDB also stores fractions, but Varve never writes one on purpose. */
 export function storedNumber(text: string): string {
   if (SHORT_CANONICAL_NUMBER.test(text)) return text;
   if (!WHOLE_NUMBER.test(text)) {

@@ -1,4 +1,4 @@
-/** Cuts an expression into tokens and hands them out one by one, counting operators and functions. */
+/** Tokenises an expression, and counts its operators and functions. */
 import { ValidationException } from './validation-exception.ts';
 
 const EXPRESSION_BYTES_MAX = 4096;
@@ -16,10 +16,10 @@ export interface Tokens {
   /** Whether a word and an opening parenthesis are next. */
   startsCall(): boolean;
   next(): Token;
-  /** Steps over the symbol if it is next, and says whether it was. */
+  /** Consumes the symbol if it is next, and returns whether it was. */
   skip(symbol: string): boolean;
   expect(symbol: string): void;
-  /** The same for a keyword, in upper case here and in any case there. */
+  /** Like `skip`, but case-insensitive. Pass the keyword in upper case. */
   skipKeyword(keyword: string): boolean;
   countOperator(): void;
   unexpected(): ValidationException;
@@ -30,7 +30,7 @@ const TOKEN =
 
 const END: Token = { kind: 'end', text: '' };
 
-/** `what` names the expression in errors, as the table does: `ConditionExpression`. */
+/** `what` names the expression in errors, for example `ConditionExpression`. */
 export function readTokens(expression: string, what: string): Tokens {
   checkLength(expression, what);
   const tokens = tokenize(expression, what);

@@ -1,4 +1,4 @@
-/** What updates make of one item. */
+/** Test cases for update expressions. */
 import type { Item } from '../../../lib/aws/shared/table.ts';
 import { B, BS, type ExpressionCase, L, leaves, M, N, REFUSED, S } from './expression-case.ts';
 
@@ -11,7 +11,7 @@ const ITEM: Item = {
 };
 
 interface UpdateCase extends Pick<ExpressionCase, 'update' | 'values' | 'emulators'> {
-  /** What differs afterwards; undefined: gone. */
+  /** The changed attributes. Undefined marks a removed one. */
   readonly changes: { readonly [name: string]: Item[string] | undefined };
 }
 

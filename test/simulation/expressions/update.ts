@@ -1,4 +1,4 @@
-/** What an update says: values to set, paths to remove, numbers and members to add, members to delete. */
+/** The syntax tree of an update expression. */
 import type { Attribute } from '../../../lib/aws/shared/table.ts';
 import type { DocumentPath } from './document-path.ts';
 

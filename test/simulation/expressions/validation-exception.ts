@@ -1,4 +1,4 @@
-/** What the table answers to a request that it does not understand: an error of the program, never of the data. */
+/** DynamoDB's response to an invalid request. It always indicates a bug in the caller. */
 export class ValidationException extends Error {
   override readonly name = 'ValidationException';
 }

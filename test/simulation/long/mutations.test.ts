@@ -1,4 +1,4 @@
-/** Each mutation of the program is noticed, by an invariant or by an assertion of the program itself. */
+/** An oracle invariant or one of the program's own assertions must detect each mutation. */
 
 import { readFileSync, writeFileSync } from 'node:fs';
 import process from 'node:process';
@@ -14,19 +14,19 @@ const HARMLESS_SEEDS = Math.ceil(Math.min(SEEDS, 900) / 3);
 const SEEDS_FILE = new URL('../mutations/seeds.json', import.meta.url);
 const seeds = JSON.parse(readFileSync(SEEDS_FILE, 'utf8'));
 
-test.concurrent.each(MUTATIONS)('a program that $what is noticed: $name', async (mutation) => {
+test.concurrent.each(MUTATIONS)('detects a program that $what: $name', async (mutation) => {
   const { name, scenario, seedsMax, limits = 'small' } = mutation;
   const seed = seeds[name];
   const run = (...range: readonly string[]) =>
     simulate('--mutation', name, '--scenario', scenario, '--limits', limits, ...range);
   const known = seed === undefined ? undefined : await run('--from', `${seed}`, '--seeds', '1');
-  // Since the program has changed, the same seed may lead elsewhere.
+  // After a change to the program, the pinned seed may no longer detect the mutation.
   const { code, output } = known?.code === 1 ? known : await run('--seeds', `${seedsMax}`);
 
   expect(output).toMatch(
     new RegExp(`npm run sim -- .* --scenario ${scenario} --mutation ${name}( --limits real)?\n$`),
   );
-  // A patch that names what the program has no more fails too, and proves nothing.
+  // A patch that refers to a removed symbol also fails, but proves nothing.
   expect(output).not.toMatch(/is not defined|is not a function|ValidationException/);
   expect(code).toBe(1);
   if (known?.code === 1) return;
@@ -48,7 +48,7 @@ test.concurrent.each(MUTATIONS)('a program that $what is noticed: $name', async 
 });
 
 test.concurrent.each(HARMLESS_MUTATIONS)(
-  'a program that $what is right, since $since',
+  'a program that $what passes, since $since',
   async (mutation) => {
     const { name, scenario } = mutation;
     const { code, output } = await simulate(

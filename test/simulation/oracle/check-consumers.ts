@@ -1,4 +1,4 @@
-/** What must hold of the stored offsets of a stream that is there, at every moment. */
+/** Invariants of a live stream's stored offsets. */
 import { effectiveSettings } from '../../../lib/core/log/settings.ts';
 import type { Incarnation } from './incarnation.ts';
 import { demand } from './violation.ts';
@@ -15,7 +15,7 @@ export function checkConsumers({ consumers, log, streamId, ...rest }: Incarnatio
   demand(stored.size >= least, 'SWEPT_TOO_MANY', () => `${stored.size} left, of ${least}`);
 }
 
-/** Of settings that are in force, or may come to be. */
+/** The lowest limit among the settings that are or may come into force. */
 function leastLimit({
   settings,
   acknowledgedRevision,

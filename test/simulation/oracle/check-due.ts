@@ -1,7 +1,6 @@
 /**
- * Whether somebody will come for the work that there is (PROTOCOL R14): at every moment, as if all processes
- * died then, an item is there that is due in time. Clocks are off by some seconds, and a maintainer that finds
- * others at work comes again.
+ * Checks that all pending work is scheduled (PROTOCOL R14): if every process died now, a due item would lead a
+ * maintainer to it in time. Allows for clock skew, and for a maintainer that defers to another's lease.
  */
 
 import type { SealedSegment } from '../../../lib/aws/segments/segment-item.ts';
@@ -13,7 +12,7 @@ import { retainedSegments } from './check-segments.ts';
 import type { Incarnation } from './incarnation.ts';
 import { demand } from './violation.ts';
 
-/** Of two clocks that are off, one ahead and one behind, and of what two minutes of a lease may hold up. */
+/** Allows for a two-minute lease and for the skew between two clocks. */
 const SLACK_MS = 2 * 60_000 + 20_000;
 
 export function checkDue(incarnation: Incarnation, tail: Tail, nowMs: number): void {
@@ -27,7 +26,7 @@ export function checkDue(incarnation: Incarnation, tail: Tail, nowMs: number): v
 }
 
 interface NeededWork {
-  /** Work of any of these kinds leads to it. */
+  /** A task of any of these kinds covers the work. */
   readonly letters: string;
   readonly why: string;
   readonly atMs: number;
@@ -49,7 +48,7 @@ export function neededWork(
   }
   if (activeBase > sealedEnd) need('s', `segment at ${sealedEnd} is not sealed`);
   const dropped = [...segments.values()].find(({ end }) => end <= tail.first);
-  // Who looks after segments leaves the removal of what it finds unneeded.
+  // The segment task schedules the removal of what it finds unneeded.
   if (dropped !== undefined) need('ds', `dropped segment ${dropped.first}`);
   const left = unneededItem(incarnation, tail);
   if (left !== undefined) need('ds', `index item ${left}`);

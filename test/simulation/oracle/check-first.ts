@@ -1,4 +1,4 @@
-/** Why the first retained offset rose: somebody trimmed to there, or retention says so (SPEC T1 to T5, R6). */
+/** Checks that the first retained offset advances only through a trim or retention (SPEC T1 to T5, R6). */
 import type { Tail } from '../../../lib/aws/streams/tail-item.ts';
 import type { StreamId } from '../../../lib/core/log/ids.ts';
 import { planRetention } from '../../../lib/core/log/retention.ts';
@@ -7,13 +7,13 @@ import { retainedSegments } from './check-segments.ts';
 import type { Incarnation } from './incarnation.ts';
 import { demand } from './violation.ts';
 
-/** A call that trims, whatever became of it: it may take effect late. */
+/** A trim call with any outcome, because it may take effect late. */
 export interface TrimCall {
   readonly streamId: StreamId;
   readonly before: number | 'next';
 }
 
-/** Clocks of processes are ahead by less. */
+/** The upper bound of clock skew. */
 const AHEAD_MS = 10_000;
 
 interface FirstRules {
@@ -33,7 +33,7 @@ export function checkFirst(
       (trim.before === 'next' ? after.next : trim.before) === after.first,
   );
   if (isTrimmed) return;
-  // What was judged earlier was judged of less: fewer messages, and a time that was not later.
+  // An earlier evaluation saw no more messages and no later time.
   const question = {
     settings: settingsInForce(incarnation, before),
     next: before.next,

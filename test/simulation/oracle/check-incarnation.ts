@@ -1,4 +1,4 @@
-/** What must hold of what is stored of one incarnation, at every moment. */
+/** Invariants of one incarnation's stored state. */
 import { REFS_MAX } from '../../../lib/aws/publish/commit-update.ts';
 import { mergePublishers } from '../../../lib/aws/publish/publisher-side.ts';
 import { publisherHash } from '../../../lib/aws/shared/table-key.ts';
@@ -29,7 +29,7 @@ export function checkIncarnation(incarnation: Incarnation, nowMs: number): void 
   checkDue(incarnation, tail, nowMs);
 }
 
-/** What is left of a deleted stream is found by its grave. */
+/** A tombstone must lead to whatever remains of a deleted stream. */
 function checkGone(incarnation: Incarnation): void {
   const { name, streamId, isRegistered, hasGrave } = incarnation;
   if (name === undefined) return;
@@ -120,7 +120,7 @@ function checkReadable(incarnation: Incarnation, tail: Tail): void {
   }
 }
 
-/** Whoever is remembered is remembered with the highest id that was stored. */
+/** Each remembered publisher has its highest stored id. */
 function checkPublishers({ log, side }: Incarnation, tail: Tail): void {
   demand(tail.sideVersion <= (side?.version ?? 0), 'SIDE_AHEAD', () => `${tail.sideVersion}`);
   const remembered = mergePublishers(tail.publishers, side?.entries ?? new Map());

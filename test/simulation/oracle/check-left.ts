@@ -1,4 +1,4 @@
-/** What is left when all work that was due is done: all that is needed, and nothing else. */
+/** Checks that exactly the needed data remains after all due work is done. */
 import { GRACE_MS } from '../../../lib/aws/streams/horizon.ts';
 import type { Tail } from '../../../lib/aws/streams/tail-item.ts';
 import { planRetention } from '../../../lib/core/log/retention.ts';
@@ -9,7 +9,7 @@ import type { Incarnation } from './incarnation.ts';
 import type { LoggedCommit } from './true-log.ts';
 import { demand } from './violation.ts';
 
-/** When nothing is due any more: nothing is forgotten, and what is not needed is gone. */
+/** With nothing due, no work is forgotten and unneeded data is gone. */
 export function checkMaintained(incarnation: Incarnation, nowMs: number): void {
   const { tail, due, streamId } = incarnation;
   demand(due.size === 0, 'DUE_FOREVER', () => `${streamId}: ${[...due.keys()]}`);

@@ -1,4 +1,4 @@
-/** What publishers are told: it must be what was stored, and what is refused must never be. */
+/** Checks that the outcomes reported to publishers match what is stored. */
 import type { CommitOutcome } from '../../../lib/core/log/commit-batch.ts';
 import type { LogStore } from '../../../lib/ports/log-store.ts';
 import { StoreError } from '../../../lib/ports/store-error.ts';

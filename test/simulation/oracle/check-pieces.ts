@@ -1,4 +1,4 @@
-/** Whether the pieces of a segment are there, and hold exactly what was published, as it was published. */
+/** Checks that a segment's pieces exist and contain exactly the published messages. */
 import type { PlacedPiece, SealedSegment } from '../../../lib/aws/segments/segment-item.ts';
 import {
   decodeSegmentBlock,

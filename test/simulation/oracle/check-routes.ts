@@ -1,7 +1,6 @@
 /**
- * What a publish may be routed by: everything that was bound from its beginning to its end leads on, nothing that
- * was not bound at any moment of it does (SPEC X7). Bindings count by the ids of both ends (SPEC T13). Told by a
- * second implementation of routing, over what there was all the time and what there was at some time.
+ * Checks routing against a second implementation. A publish must follow every binding that existed throughout it, and
+ * none that never existed during it (SPEC X7). Bindings are identified by the ids of both ends (SPEC T13).
  */
 import { NOT_DELAYED } from '../../../lib/core/exchanges/compiled-exchange.ts';
 import type { ExchangeId, ExchangeName } from '../../../lib/core/exchanges/exchange.ts';
@@ -17,7 +16,7 @@ import {
 } from './stored-exchanges.ts';
 import { demand, Violation } from './violation.ts';
 
-/** By which messages are routed, and bindings made. */
+/** Used for both messages and bindings. */
 export const ROUTING_KEYS = ['', 'a', 'b'];
 
 export interface Look {
@@ -60,11 +59,11 @@ function routeTo(graph: RoutingGraph, key: string): ReadonlySet<string> {
   return new Set(routed.destinations.map(({ id }) => id));
 }
 
-/** Edges of a graph: bindings that lead on, and alternates for when none of the others does. */
+/** The matching bindings, and the alternates that apply when no binding matches. */
 interface Edges {
   readonly start: ExchangeId | undefined;
   bindings(id: ExchangeId): readonly SeenBinding[];
-  /** None of these leads on: then the alternate is taken. */
+  /** The alternate applies only if none of these matches. */
   rivals(id: ExchangeId): readonly SeenBinding[];
   alternates(id: ExchangeId): readonly ExchangeId[];
   typeOf(id: ExchangeId): string | undefined;
@@ -87,7 +86,7 @@ function reach(edges: Edges, key: string): ReadonlySet<string> {
   return streams;
 }
 
-/** What led on all the time. */
+/** The edges that existed throughout the call. */
 function mustGraph(look: Look, start: ExchangeId): Edges {
   const { versions } = look;
   const always = (id: ExchangeId) => versions.every(({ exchanges }) => exchanges.has(id));
@@ -105,7 +104,7 @@ function mustGraph(look: Look, start: ExchangeId): Edges {
   };
 }
 
-/** What led on at some time. */
+/** The edges that existed at some time during the call. */
 function mayGraph(look: Look, start: ExchangeId): Edges {
   const { versions } = look;
   return {
@@ -124,7 +123,7 @@ function exchangeOf({ versions }: Look, id: ExchangeId): SeenExchange | undefine
   return versions.map(({ exchanges }) => exchanges.get(id)).find((one) => one !== undefined);
 }
 
-/** A stream that is gone is found out by the commit: until then a binding leads to it. */
+/** A binding to a deleted stream still matches, because only the commit detects the deletion. */
 function leading(version: RoutingVersion, id: ExchangeId): readonly SeenBinding[] {
   return [...version.bindings.values()].filter(
     ({ source, binding: { destination } }) =>

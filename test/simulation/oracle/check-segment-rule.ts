@@ -1,4 +1,4 @@
-/** Whether a commit opens the segment that it must, by the settings in force when it took effect. */
+/** Checks that a commit opens a segment when the settings in force require it. */
 import { effectiveSettings } from '../../../lib/core/log/settings.ts';
 import type { ObjectPart } from '../../../lib/format/chunk-object.ts';
 import type { Commit } from './record-commit.ts';
@@ -37,7 +37,7 @@ function settingsInForce({ incarnation, before }: Commit) {
   return effectiveSettings(inForce);
 }
 
-/** Of the active segment, when the commit took effect. */
+/** The active segment's age when the commit took effect. */
 function ageOf({ before, incarnation }: Commit, parts: readonly ObjectPart[]): number {
   const timeMs = Math.max(incarnation.log.timeMs, parts[0]?.timeMs ?? 0);
   return timeMs - (before?.segment?.firstTimeMs ?? timeMs);

@@ -1,4 +1,4 @@
-/** What must hold of sealed segments, at every moment. */
+/** Invariants of sealed segments. */
 import { withRef } from '../../../lib/aws/segments/seal-segments.ts';
 import {
   packedEnd,
@@ -16,7 +16,7 @@ export function checkSegments(incarnation: Incarnation, tail: Tail): void {
   demand(sealedEnd <= tail.base, 'SEALED_BEYOND_BASE', () => `${sealedEnd} > ${tail.base}`);
   const sealedBytes = bytesBelow(incarnation, sealedEnd);
   demand(incarnation.sealedBytes === sealedBytes, 'BYTES_WRONG', () => `${sealedBytes} sealed`);
-  // Dropped ones are removed in any order.
+  // Dropped segments are removed in any order.
   const rising = retainedSegments(incarnation, tail.first);
   for (const [at, segment] of rising.entries()) {
     const end = rising[at + 1]?.first ?? sealedEnd;
@@ -38,7 +38,7 @@ export function checkSegments(incarnation: Incarnation, tail: Tail): void {
   demand(isTold, 'PACKED_END_WRONG', () => `${incarnation.packedEnd}, not ${unpacked?.first}`);
 }
 
-/** Those that hold a message at or above `first`, in their order. */
+/** The segments with a message at or above `first`, in order. */
 export function retainedSegments(
   { segments }: Incarnation,
   first: number,

@@ -1,4 +1,4 @@
-/** What one step may do to a tail, and what is to be written down of it. */
+/** Checks and records one step's change to a tail. */
 import type { Tail } from '../../../lib/aws/streams/tail-item.ts';
 import type { StreamId } from '../../../lib/core/log/ids.ts';
 import { compareBytes } from '../../../lib/format/ulid.ts';
@@ -13,7 +13,7 @@ import { demand } from './violation.ts';
 export interface TailRules {
   readonly stored: StoredStreams;
   readonly calls: readonly PublishCall[];
-  /** Incarnations that were created, and those that somebody asked to delete. */
+  /** The created incarnations, and those whose deletion was requested. */
   readonly created: Set<StreamId>;
   readonly removals: ReadonlySet<StreamId>;
   readonly trims: readonly TrimCall[];
@@ -74,7 +74,7 @@ function checkRising(before: Tail, after: Tail): void {
   demand(!isBack, 'WENT_BACK', () => 'horizon');
 }
 
-/** A cancelled id leaves only when the horizon has passed it. */
+/** A cancelled id is removed only after the horizon has passed it. */
 function checkCancelled({ name }: Incarnation, before: Tail, after: Tail): void {
   for (const ulid of before.cancelled) {
     const isKept = after.cancelled.some((other) => compareBytes(other, ulid) === 0);

@@ -1,4 +1,4 @@
-/** Whether a search by time found the first retained message of that time (SPEC O8). */
+/** Checks that a time lookup returns the first retained message at that time (SPEC O8). */
 import type { TimeQuery } from '../../../lib/aws/read/find-time.ts';
 import type { Oracle } from './oracle.ts';
 import { demand } from './violation.ts';
@@ -19,7 +19,7 @@ export function checkTime(
     'TIME_SKIPPED_LIVE',
     what,
   );
-  // What was dropped meanwhile need not be right: the reader learns of it by a gap.
+  // An offset that was dropped meanwhile is acceptable, because the reader gets a gap.
   const isRight = found === next || found < tail.first || isAtOrAfter(log.messages[found], timeMs);
   demand(isRight, 'TIME_TOO_EARLY', what);
 }

@@ -1,6 +1,6 @@
 /**
- * Values by which messages are deduplicated, as a list tells: within the cache's reach each is stored once, and what
- * is left out, or told to be a duplicate, has a twin that is stored (SPEC M3, M5).
+ * Checks deduplication against a plain list: each value within the cache's reach is stored once, and every reported
+ * duplicate has a stored original (SPEC M3, M5).
  */
 import type { Tail } from '../../../lib/aws/streams/tail-item.ts';
 import type { CommitOutcome } from '../../../lib/core/log/commit-batch.ts';
@@ -55,7 +55,7 @@ function valuesOf({ batch }: Append): ReadonlyMap<number, string> {
   return new Map(values.messages.map(({ index, value }) => [index, value]));
 }
 
-/** Whoever is told of a duplicate may rely on its twin. */
+/** A reported duplicate must have a stored original. */
 export function checkDuplicateValues(
   { log }: Incarnation,
   append: Append,

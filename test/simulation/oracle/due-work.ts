@@ -1,4 +1,4 @@
-/** Work that a stream left for later, as its item says; read here without the program. */
+/** Decodes a stream's scheduled work independently of the program. */
 import { type StreamId, streamId } from '../../../lib/core/log/ids.ts';
 
 export interface DueWork {

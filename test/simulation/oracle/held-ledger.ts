@@ -1,6 +1,6 @@
 /**
- * What became of each held message: accepted with its request or not at all, released once to each stream that the
- * plan names, or cancelled; never both, never neither (SPEC L5, L10, L13).
+ * Tracks each delayed message. It is accepted atomically with its request, and then either released once to each
+ * planned stream or cancelled, but not both (SPEC L5, L10, L13).
  */
 import { decodeShard } from '../../../lib/aws/delayed/shard-item.ts';
 import type { ItemKey } from '../../../lib/aws/shared/table.ts';
@@ -17,17 +17,16 @@ export function isOfHeld({ k }: ItemKey): boolean {
   return /^M[0-9]$/.test(k);
 }
 
-/** One message. */
 export class HeldFate {
   readonly delay: Delay;
   isAccepted = false;
   isThere = false;
   /** The stream that it was accepted for. */
   target: StreamId | undefined;
-  /** Somebody has asked for it; and was told that it is so. */
+  /** Whether a cancellation was requested, and whether it was acknowledged. */
   mayBeCancelled = false;
   isCancelled = false;
-  /** Undefined before it is in a plan. */
+  /** Undefined until a release plan includes it. */
   planned: ReadonlySet<StreamId> | undefined;
   readonly released = new Set<StreamId>();
 
@@ -53,7 +52,7 @@ export class HeldFate {
   }
 }
 
-/** Those of one request. */
+/** The delayed messages of one request. */
 export class HeldRequest {
   readonly all: readonly HeldFate[];
 
@@ -88,7 +87,7 @@ export class HeldLedger {
     }
   }
 
-  /** All that are held now. */
+  /** The messages that are currently delayed. */
   there(): readonly HeldFate[] {
     return [...this.#byId.values()].filter(({ isThere }) => isThere);
   }

@@ -1,4 +1,4 @@
-/** One incarnation as it is stored at this moment, decoded, beside the log of what was stored in it. */
+/** One incarnation's current stored state, decoded, together with its true log. */
 
 import type { Side } from '../../../lib/aws/publish/publisher-side.ts';
 import type { SealedSegment } from '../../../lib/aws/segments/segment-item.ts';
@@ -35,7 +35,7 @@ export class Incarnation {
   readonly segments = new Map<number, SealedSegment>();
   side: Side | undefined;
   revision: number | undefined;
-  /** Of every revision that was ever written. */
+  /** Every revision ever written. */
   readonly settings = new Map<number, StreamSettings>();
   /** The highest revision whose change was acknowledged. */
   acknowledgedRevision = 1;
@@ -55,13 +55,13 @@ export class Incarnation {
   /** Of messages that are held for it. */
   readonly heldObjects = new Set<string>();
   readonly consumers = new StoredConsumers();
-  /** What is left to be done for it, by the keys of the items. */
+  /** Its scheduled work, by item key. */
   readonly due = new Map<string, DueWork>();
   /** Sort keys of items that no rule looks at: names of publishers. */
   readonly names = new Set<string>();
   /** And of values of a large cache. */
   readonly values = new Set<string>();
-  /** Behind the last message, and the first retained one, that somebody was told of. */
+  /** The highest next offset and first retained offset reported to any caller. */
   acknowledgedNext = 0;
   acknowledgedFirst = 0;
 

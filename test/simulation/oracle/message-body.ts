@@ -1,4 +1,4 @@
-/** Bodies that tell what they belong to: which call, which of its appends, which message of that. */
+/** Message bodies that encode their call, append and index. */
 import type { Batch } from '../../../lib/ports/log-store.ts';
 import { decodeRecord } from '../../../lib/wire/record.ts';
 import { VarintReader } from '../../../lib/wire/varint.ts';
@@ -11,7 +11,7 @@ export interface MessageId {
   readonly index: number;
 }
 
-/** Where messages carry the value by which they may be deduplicated. */
+/** The header that carries the deduplication value. */
 export const VALUE_HEADER = 'v';
 
 /** Each message with its value, if it has one. */

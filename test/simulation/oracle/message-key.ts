@@ -1,4 +1,4 @@
-/** What key the message at an offset has: three keys in turn, so that most claims hold several of one. */
+/** Rotates through three keys, so that most claims contain several messages with one key. */
 export function keyOfMessage(at: number): string {
   return `k${at % 3}`;
 }

@@ -1,6 +1,6 @@
 /**
- * Watches everything that is stored, step by step, and remembers what it was at each moment: what an
- * answer says must have been true at some moment between the call and the answer.
+ * Records the stored state after every step. Each response must have been true at some moment between its call and its
+ * return.
  */
 import type { Tail } from '../../../lib/aws/streams/tail-item.ts';
 import type { StreamId, StreamName } from '../../../lib/core/log/ids.ts';
@@ -21,16 +21,19 @@ import { StoredStreams } from './stored-streams.ts';
 import { StoredSuperStreams } from './stored-super-streams.ts';
 import { TokenHistory } from './token-history.ts';
 
-/** What a request says beside its messages, whose bodies the oracle makes. */
+/** An append without its batch. The oracle generates the bodies. */
 export type Request = Omit<Append, 'batch'> & {
   readonly count: number;
-  /** Of each message, the value that it carries. */
+  /** Each message's deduplication value. */
   readonly values?: readonly (string | undefined)[];
-  /** Others use its publisher's name: it may be told that an id is known which is only too low (SPEC D12). */
+  /**
+   * Another client uses the same publisher name, so an id that is merely too low may be reported as a duplicate (SPEC
+   * D12).
+   */
   readonly hasRival?: boolean;
 };
 
-/** A tail as it was from a moment on, until the next version's. */
+/** A tail, valid from moment `from` until the next version. */
 interface Version {
   readonly from: number;
   readonly tail: Tail | undefined;
@@ -49,12 +52,12 @@ export class Oracle {
   readonly trims: TrimCall[] = [];
   readonly tokens = new TokenHistory();
   readonly held = new HeldLedger(this.stored);
-  /** What a clock says that is right. */
+  /** The true time. */
   readonly #nowMs: () => number;
   readonly #created = new Set<StreamId>();
   readonly #history = new Map<StreamName, Version[]>();
   #changes: (() => void)[] = [];
-  /** Steps that were looked at. */
+  /** The number of steps checked. */
   moment = 0;
   /** The last moment without a partly visible transaction: a call that starts now sees nothing older. */
   visibleMoment = 0;
@@ -128,7 +131,7 @@ export class Oracle {
     return call;
   }
 
-  /** All that this stream was at some moment since `begunAt`. */
+  /** Every version of the stream's tail since `begunAt`. */
   tailsSince(name: StreamName, begunAt: number): readonly (Tail | undefined)[] {
     const versions = this.#versions(name);
     const seen = versions.filter((_, at) => (versions[at + 1]?.from ?? Infinity) > begunAt);
@@ -139,7 +142,7 @@ export class Oracle {
     return this.#created.has(id);
   }
 
-  /** What clients find of it: nothing of what hides it yet. */
+  /** Records the tail as clients see it. A partition is hidden until its super stream is visible. */
   #note(name: StreamName, tail: Tail | undefined): void {
     const shown = this.superStreams.isShown(name) ? tail : undefined;
     this.#versions(name).push({ from: this.moment, tail: shown });

@@ -1,16 +1,16 @@
-/** A call that publishes, and what whoever made it was told of each of its appends. */
+/** A publish call, and the outcome reported for each of its appends. */
 import type { Append } from '../../../lib/ports/log-store.ts';
 import type { HeldRequest } from './held-ledger.ts';
 import type { Incarnation } from './incarnation.ts';
 
-/** What the caller was told so far: nothing, or one of these. */
+/** The outcome reported so far. `open` means none yet. */
 export type Fate = 'open' | 'stored' | 'duplicate' | 'refused' | 'none' | 'possible';
 
 export interface CheckedAppend {
   readonly append: Append;
   readonly hasRival: boolean;
   fate: Fate;
-  /** What is to be held of it. */
+  /** Its delayed messages. */
   readonly held: HeldRequest | undefined;
   /** Set when it took effect. */
   placed: Placed | undefined;
@@ -31,7 +31,7 @@ export interface PublishCall {
   readonly appends: readonly CheckedAppend[];
 }
 
-/** Fates of an append that certainly is not stored and never will be. */
+/** Whether the append is certain never to be stored. */
 export function isRefused(fate: Fate): boolean {
   return fate === 'refused' || fate === 'none';
 }

@@ -1,6 +1,6 @@
 /**
- * Writes a commit down at the moment it took effect, and checks that it could: bytes that were published,
- * nothing twice, nothing that somebody was told is not stored, and every condition of its appends.
+ * Records a commit when it takes effect, and checks it: only published bytes, no duplicates, nothing that was reported
+ * as rejected, and all append conditions hold.
  */
 import type { Tail } from '../../../lib/aws/streams/tail-item.ts';
 import { decodeChunkObject, type ObjectPart } from '../../../lib/format/chunk-object.ts';
@@ -17,7 +17,7 @@ import { demand, Violation } from './violation.ts';
 
 export interface Commit {
   readonly incarnation: Incarnation;
-  /** As it was before; undefined when the commit created the stream. */
+  /** The previous tail. Undefined if the commit created the stream. */
   readonly before: Tail | undefined;
   readonly ref: TailRef;
 }
@@ -85,7 +85,7 @@ function recordPart(
   checked.placed = { incarnation, base, end: log.next, skipped, timeMs };
 }
 
-/** Once each, to where the plan says, and never before its time. */
+/** Each message is released once, to its planned targets, and never early. */
 function recordRelease(
   calls: readonly PublishCall[],
   incarnation: Incarnation,

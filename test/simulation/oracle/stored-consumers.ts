@@ -1,4 +1,4 @@
-/** Stored offsets of one incarnation as they are at this moment, and what was ever removed of them. */
+/** One incarnation's current stored offsets, and the history of their removals. */
 
 import { decodeCounter, decodeStored } from '../../../lib/aws/consumers/consumer-item.ts';
 import { numberOf } from '../../../lib/aws/shared/attribute.ts';
@@ -6,19 +6,19 @@ import type { Item } from '../../../lib/aws/shared/table.ts';
 import type { StoredOffset } from '../../../lib/core/consumers/stored-offset.ts';
 import { demand } from './violation.ts';
 
-/** Consumers of this beginning only ever raise what is stored for them. */
+/** Consumers with this name prefix only ever advance their offsets. */
 export const RAISING = 'r';
 
 export class StoredConsumers {
   readonly stored = new Map<string, StoredOffset>();
   /** How often an item of the name was removed. */
   readonly removals = new Map<string, number>();
-  /** Names that somebody asked to remove: the others go by the limit alone. */
+  /** Names whose removal was requested. Any other removal must be an eviction. */
   readonly asked = new Set<string>();
   hasCounter = false;
   count = 0;
   revision = 0;
-  /** Set when the limit removed one in the last step. */
+  /** Set if the last step evicted a consumer. */
   wasSwept = false;
 
   apply(sortKey: string, item: Item | undefined): void {

@@ -1,6 +1,6 @@
 /**
- * Exchanges, their bindings, and which streams there are, as they were at each moment. Checks what each change may
- * do: whatever is bound or unbound raises the revision of its exchange, and nothing is bound to what is gone.
+ * The history of exchanges, bindings and streams. Checks that every binding change increments its exchange's revision,
+ * and that nothing is bound to a deleted destination.
  */
 import { decodeBinding, decodeExchange } from '../../../lib/aws/exchanges/exchange-item.ts';
 import type { Item } from '../../../lib/aws/shared/table.ts';
@@ -25,7 +25,7 @@ export interface SeenExchange {
   readonly revision: number;
 }
 
-/** What there was from one moment on. */
+/** The routing state from one moment on. */
 export interface RoutingVersion {
   readonly from: number;
   readonly exchanges: ReadonlyMap<ExchangeId, SeenExchange>;
@@ -44,9 +44,9 @@ const BINDING = /^E[0-9a-f]{32}$/;
 const PARTITION_LETTERS = 1;
 
 export class StoredExchanges {
-  /** Those that somebody asked to remove: the others go with their last binding alone. */
+  /** Exchanges whose removal was requested. Any other removal must be an auto-delete. */
   readonly asked = new Set<ExchangeId>();
-  /** Bindings that somebody asked to remove, by the ids of their exchanges and their names. */
+  /** Bindings whose removal was requested, by exchange id and name. */
   readonly unbound = new Set<string>();
   readonly #versions: RoutingVersion[] = [
     { from: 0, exchanges: new Map(), streams: new Map(), bindings: new Map() },
@@ -62,7 +62,7 @@ export class StoredExchanges {
     return version;
   }
 
-  /** Every version that there was at some moment since `begunAt`. */
+  /** Every version since `begunAt`. */
   since(begunAt: number): readonly RoutingVersion[] {
     const versions = this.#versions;
     return versions.filter((_, at) => (versions[at + 1]?.from ?? Infinity) > begunAt);
@@ -96,7 +96,7 @@ export class StoredExchanges {
     }
   }
 
-  /** Bindings of what is gone, when all work is done. */
+  /** After all work is done, checks for bindings of deleted resources. */
   checkLeft(): void {
     const { bindings, exchanges } = this.now;
     const left = [...bindings.values()].filter(({ source }) => !exchanges.has(source));

@@ -1,6 +1,6 @@
 /**
- * One group as it lies in the table, and what became of each message since its last seek. A message that was claimed is
- * in one claim or one row at a time, until somebody said that it was done (SPEC S3, S6); from then on it is in none.
+ * One stored group, and the fate of each message since its last seek. A claimed message is in exactly one claim or row
+ * until it is acknowledged, and in none afterwards (SPEC S3, S6).
  */
 
 import { isDeepStrictEqual } from 'node:util';
@@ -34,11 +34,11 @@ export class StoredGroup {
   readonly lanes = new Map<number, GroupState>();
   readonly dueIndex = new Map<string, DeliveryRow>();
   readonly rows = new Map<string, DeliveryRow>();
-  /** By claim and offset, what somebody says is done. */
+  /** The claims and offsets for which an acknowledgement was sent. */
   readonly #said = new Set<string>();
   #done = new Set<number>();
   #places: ReadonlyMap<number, Place> = new Map();
-  /** As it was when it was looked at last, and no seek was under way. */
+  /** The last checked state without a seek in progress. */
   #before: GroupState | undefined;
   /** Since then. */
   #hasNewRows = false;
@@ -54,12 +54,12 @@ export class StoredGroup {
     else rows.set(key, row);
   }
 
-  /** Before it is asked for: from then on it may be so. */
+  /** Call before sending the acknowledgement, which may take effect from then on. */
   saysDone(n: number, at: number): void {
     this.#said.add(`${n} ${at}`);
   }
 
-  /** Of an answer: in the epoch in which it was claimed nobody is given it again. */
+  /** An acknowledged message is never redelivered in the epoch of its claim. */
   checkDone(epoch: number, offsets: readonly number[], first: number): void {
     if (this.state?.epoch !== epoch || this.state.seeking !== undefined) return;
     const left = offsets.find((at) => at >= first && !this.#done.has(at));
@@ -119,7 +119,7 @@ export class StoredGroup {
     this.#hasNewRows = false;
   }
 
-  /** Whoever knows the rows as of a count may go by them for as long as it is the same. */
+  /** Cached rows stay valid as long as the rows version is unchanged. */
   #checkCounted({ epoch, rowsVersion }: GroupState): void {
     const isSame = this.#before?.epoch === epoch && this.#before.rowsVersion === rowsVersion;
     demand(!(isSame && this.#hasNewRows), 'ROWS_WRITTEN_UNCOUNTED', () => this.#name);
@@ -231,7 +231,7 @@ export class StoredGroup {
     );
   }
 
-  /** What is out of a key is in one claim, and none is given before one that waits, unless that was redriven. */
+  /** A key's in-flight messages are in one claim, and none overtakes a waiting one unless that was redriven. */
   #checkKeys({ claims }: GroupState, places: ReadonlyMap<number, Place>): void {
     if (this.settings?.ordering !== 'key') return;
     const out = new Map<string, Claim>();

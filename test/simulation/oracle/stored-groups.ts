@@ -1,5 +1,4 @@
-/** All groups that lie in the table, and what holds of each of them at every moment (SPEC S1-S16, T8, T13). */
-
+/** All stored groups and their invariants (SPEC S1-S16, T8, T13). */
 import { decodeGroupItem } from '../../../lib/aws/groups/group-item.ts';
 import { decodeHot } from '../../../lib/aws/groups/hot-item.ts';
 import { decodeRowItem } from '../../../lib/aws/groups/row-item.ts';
@@ -18,7 +17,7 @@ const LISTED = /^U[0-9a-f]{32}$/;
 const LANE = /^H[0-9a-f]{32}\.\d+$/;
 const PARTITION = /^H[0-9a-f]{32}$/;
 
-/** Messages that somebody was given. */
+/** Messages delivered to a member. */
 export interface GivenToken {
   readonly group: StoredGroup;
   readonly n: number;
@@ -30,7 +29,7 @@ export class StoredGroups {
   readonly tokens: GivenToken[] = [];
   readonly #stored: StoredStreams;
   readonly #groups = new Map<string, StoredGroup>();
-  /** Rows of groups that nobody knows (any more), by the keys of their items. */
+  /** Rows of unknown or deleted groups, by item key. */
   readonly #strays = new Map<string, Item>();
   readonly #touched = new Set<StoredGroup>();
 
@@ -38,7 +37,7 @@ export class StoredGroups {
     this.#stored = stored;
   }
 
-  /** Those that are there. */
+  /** The live groups. */
   all(): readonly StoredGroup[] {
     return [...this.#groups.values()].filter(({ state }) => state !== undefined);
   }
@@ -54,7 +53,7 @@ export class StoredGroups {
     this.#touched.clear();
   }
 
-  /** No retention takes what a group has not seen; in these scenarios nothing else drops messages. */
+  /** Retention must not drop unconsumed messages. Nothing else drops messages in these scenarios. */
   checkFirst({ before, after }: TailChange): void {
     if (before === undefined || after === undefined || after.first === before.first) return;
     for (const group of this.all()) {
@@ -68,7 +67,7 @@ export class StoredGroups {
     }
   }
 
-  /** When all that is due was done: nothing is left of those that are gone. */
+  /** After all due work is done, nothing of a deleted group may remain. */
   checkLeft(): void {
     const left = [...this.#groups.values()].find(
       ({ state, rows, lanes, dueIndex }) =>

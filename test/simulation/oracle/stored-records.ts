@@ -1,6 +1,6 @@
 /**
- * What exchanges remember of values, at this moment, and what each step does to it: a stream is noted in the very step
- * in which its commit takes effect, once for each record, and what somebody has is forgotten only when it expires.
+ * Checks the deduplication records of exchanges. A stream is added to a record once, in the step in which its commit
+ * takes effect, and such a record is removed only when it expires.
  */
 import { decodeRecord } from '../../../lib/aws/exchanges/record-item.ts';
 import type { RecordClaim, RoutingRecord } from '../../../lib/core/exchanges/routing-record.ts';

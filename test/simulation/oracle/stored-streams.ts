@@ -1,7 +1,4 @@
-/**
- * All that is stored, kept up to date from the changes of table and bucket, by incarnation. Tells what a
- * step changed: which tails, and which incarnations are to be looked at.
- */
+/** Mirrors the table and the bucket by incarnation, and reports the tails and incarnations that each step changed. */
 
 import { decodeSegment } from '../../../lib/aws/segments/segment-item.ts';
 import { bytesOf, mapOf, numberOf } from '../../../lib/aws/shared/attribute.ts';
@@ -31,7 +28,7 @@ const TAIL = 'T=';
 
 type Apply = (incarnation: Incarnation, sortKey: string, item: Item | undefined) => void;
 
-/** By the first letter of the partition; behind it stands the id. */
+/** Keyed by the first letter of the partition key, which is followed by the stream id. */
 const KINDS: { readonly [letter: string]: Apply } = {
   Z({ expressItems, flushedItems }, sortKey, item) {
     if (item === undefined) flushedItems.add(sortKey);
@@ -92,7 +89,7 @@ export class StoredStreams {
   #tails: TailChange[] = [];
   #touched = new Set<Incarnation>();
 
-  /** The one that has this name now. */
+  /** The current incarnation with this name. */
   live(name: StreamName): Incarnation | undefined {
     return this.#live.get(name);
   }

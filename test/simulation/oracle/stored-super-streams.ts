@@ -1,6 +1,6 @@
 /**
- * Super streams as they were at each moment, and what holds for their partitions whoever dies where (PROTOCOL R19): one
- * that is there has all of them, and none of them outlives the record that keeps its name.
+ * The history of super streams. Despite crashes, a visible super stream has all its partitions, and no partition
+ * outlives the record that reserves its name (PROTOCOL R19).
  */
 
 import type { Item } from '../../../lib/aws/shared/table.ts';
@@ -25,7 +25,7 @@ import { demand } from './violation.ts';
 
 type Records = ReadonlyMap<SuperStreamName, SuperStreamRecord>;
 
-/** What there was from one moment on. */
+/** The state from one moment on. */
 interface Version {
   readonly from: number;
   readonly records: Records;
@@ -36,7 +36,7 @@ const TAIL = 'T=';
 export class StoredSuperStreams {
   readonly #stored: StoredStreams;
   readonly #versions: Version[] = [{ from: 0, records: new Map() }];
-  /** Streams that are a partition, by their names. */
+  /** The super stream of each partition, by partition name. */
   readonly #owners = new Map<StreamName, SuperStreamId>();
   readonly #records = new Map<SuperStreamName, SuperStreamRecord>();
   #hasChanged = false;
@@ -52,14 +52,14 @@ export class StoredSuperStreams {
     this.#hasChanged = true;
   }
 
-  /** Partitions that may go now: those of what is deleted, or never came to be. */
+  /** The partitions of deleted or abandoned super streams. */
   removable(): readonly StreamId[] {
     return [...this.#records.values()]
       .filter(({ state }) => state === 'deleting' || state === 'failed')
       .flatMap((record) => partitions(record).map(({ streamId }) => streamId));
   }
 
-  /** After all changes of a step. Gives the partitions that clients find from now on, and not before. */
+  /** Call after all changes of a step. Returns the partitions that have just become visible. */
   check(moment: number): readonly StreamName[] {
     if (!this.#hasChanged) return [];
     this.#hasChanged = false;
@@ -75,13 +75,13 @@ export class StoredSuperStreams {
       .flatMap((record) => partitions(record).map(({ name }) => name));
   }
 
-  /** Whether clients find a stream of this name, if there is one. */
+  /** Whether a stream with this name is visible to clients. */
   isShown(name: StreamName): boolean {
     const owner = this.#owners.get(name);
     return owner === undefined || isShownIn(this.#records, owner);
   }
 
-  /** Whether something kept the name from streams at some moment since. */
+  /** Whether the name was reserved at some moment since `begunAt`. */
   wasReserved(name: StreamName, begunAt: number): boolean {
     const place = partitionRef(name);
     return this.#since(begunAt).some(({ records }) => {

@@ -1,4 +1,4 @@
-/** Who set which fencing token: each call takes effect at most once, and never after its answer. */
+/** Tracks the calls that set fencing tokens. Each takes effect at most once, and never after its response. */
 import type { Tail } from '../../../lib/aws/streams/tail-item.ts';
 import type { StreamId } from '../../../lib/core/log/ids.ts';
 import { demand } from './violation.ts';

@@ -1,6 +1,6 @@
 /**
- * What was really stored in one incarnation, in its order: written down at the moment each commit took
- * effect, and never changed. Everything else that is stored or answered must agree with it.
+ * An append-only record of an incarnation's commits, written when each takes effect. All stored data and responses
+ * must agree with it.
  */
 import type { PublisherName } from '../../../lib/core/log/ids.ts';
 import type { TailRef } from '../../../lib/format/tail-ref.ts';
@@ -8,7 +8,7 @@ import type { MessageId } from './message-body.ts';
 
 export interface LoggedMessage extends MessageId {
   readonly offset: number;
-  /** Where the chunk begins that it is in. */
+  /** The first offset of its chunk. */
   readonly chunk: number;
   readonly timeMs: number;
 }
@@ -27,13 +27,13 @@ export interface LoggedCommit extends TailRef {
 export interface LoggedPublisher {
   highestId: number;
   epoch: number | undefined;
-  /** Where each of its ids is. */
+  /** The offset of each publishing id. */
   readonly offsets: Map<number, number>;
 }
 
 export interface LoggedValue {
   readonly value: string;
-  /** The cache was once too small for it: whether it is remembered is up to the store (SPEC M5). */
+  /** The value once exceeded the cache's size, so the store may or may not remember it (SPEC M5). */
   wasPushedOut: boolean;
 }
 
@@ -42,7 +42,7 @@ export class TrueLog {
   /** By their offsets. */
   readonly messages: LoggedMessage[] = [];
   readonly publishers = new Map<PublisherName, LoggedPublisher>();
-  /** By which messages were deduplicated: the one numbered 1 first. */
+  /** The deduplication values, oldest first. */
   readonly values: LoggedValue[] = [];
 
   get next(): number {

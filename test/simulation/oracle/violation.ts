@@ -1,4 +1,4 @@
-/** What a check found to be wrong: the invariant that does not hold, and what shows it. */
+/** A broken invariant, with its evidence. */
 export class Violation extends Error {
   override readonly name = 'Violation';
   readonly invariant: string;
@@ -17,7 +17,7 @@ export function demand(
   if (!holds) throw new Violation(invariant, what());
 }
 
-/** Where the run failed: the program may have failed in many ways, the simulation adds only its story. */
+/** Finds the violation among an error's causes, if there is one. */
 export function violationIn(error: unknown): Violation | undefined {
   for (let cause = error; cause instanceof Error; cause = cause.cause) {
     if (cause instanceof Violation) return cause;

@@ -1,4 +1,4 @@
-/** A catalog whose answers are checked, whoever asks. */
+/** Wraps the catalog and checks its responses. */
 import type { Catalog } from '../../../lib/ports/catalog.ts';
 import { canonicalText } from '../canonical-text.ts';
 import type { Oracle } from './oracle.ts';

@@ -1,4 +1,4 @@
-/** Stored offsets whose answers are checked, whoever asks. */
+/** Wraps the consumer store and checks its responses. */
 
 import { consumerKey } from '../../../lib/aws/shared/table-key.ts';
 import type { OffsetOutcome, StoredOffset } from '../../../lib/core/consumers/stored-offset.ts';
@@ -46,7 +46,7 @@ function isStored(
   return outcome?.kind === 'stored';
 }
 
-/** How it is stored when a call begins: unless it is removed meanwhile it only rises. */
+/** Captures the offset at the start of a call. Unless it is removed, it can only increase. */
 function lookAt(oracle: Oracle, id: StreamId, name: ConsumerName) {
   const incarnation = oracle.stored.incarnation(id);
   const { consumers } = incarnation;

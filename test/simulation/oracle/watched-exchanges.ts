@@ -1,4 +1,4 @@
-/** Exchanges whose answers are checked, whoever asks: each must be what there was at some moment meanwhile. */
+/** Wraps the exchange store. Each response must match its state at some moment during the call. */
 import type { ExchangeEntry, Exchanges } from '../../../lib/ports/exchanges.ts';
 import { checkRoutes } from './check-routes.ts';
 import type { Oracle } from './oracle.ts';

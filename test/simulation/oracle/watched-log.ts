@@ -1,4 +1,4 @@
-/** A log whose answers are checked, whoever asks: each must be what the stream was at some moment meanwhile. */
+/** Wraps the log. Each response must match the stream's state at some moment during the call. */
 import { streamStateOf } from '../../../lib/aws/streams/stream-loader.ts';
 import type { StreamId, StreamName } from '../../../lib/core/log/ids.ts';
 import type { StreamState } from '../../../lib/core/log/stream-state.ts';
@@ -78,7 +78,7 @@ function checkState(
   demand(wasSo, 'TAIL_NEVER_SO', () => `${name}: ${shown}`);
 }
 
-/** What is retained is never lost, and never damaged. */
+/** Retained messages are never lost or corrupted. */
 function notLost(error: unknown): never {
   const isCorrupt = error instanceof StoreError && error.kind === 'corrupt';
   throw isCorrupt ? new Violation('LOST', error.message) : error;

@@ -1,4 +1,4 @@
-/** Super streams whose answers are checked, whoever asks: each must be what there was at some moment meanwhile. */
+/** Wraps the super stream store. Each response must match its state at some moment during the call. */
 import type { SuperStreams } from '../../../lib/ports/super-streams.ts';
 import type { Oracle } from './oracle.ts';
 import { demand } from './violation.ts';

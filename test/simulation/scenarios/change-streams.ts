@@ -1,4 +1,4 @@
-/** Owners of streams: they trim, set tokens and settings, delete and create. */
+/** Clients that trim, configure, fence, delete and create streams. */
 import { offset, type StreamName } from '../../../lib/core/log/ids.ts';
 import type { StreamSettings } from '../../../lib/core/log/settings.ts';
 import type { StreamState } from '../../../lib/core/log/stream-state.ts';
@@ -16,7 +16,7 @@ const TOKENS = [undefined, 'a', 'b'];
 const SEGMENT_MESSAGES_END = 6;
 const LONG_MESSAGES_END = 10;
 const LENGTH_END = 12;
-/** Some of it passes while a scenario plays, the rest behind it. */
+/** Some ages elapse during the scenario, and others only afterwards. */
 const AGE_MS_END = 60_000;
 const LONG_AGE_MS_END = 5 * 3_600_000;
 
@@ -54,7 +54,7 @@ export async function deleteStream(stage: Stage): Promise<void> {
   const name = stage.stream();
   await stage.call(async ({ catalog }) => {
     const entry = await catalog.load(name);
-    // Partitions go with their super stream.
+    // Partitions are deleted with their super stream.
     if (entry?.superStream !== undefined) return;
     if (entry !== undefined) await catalog.remove(name, entry.streamId);
   });
@@ -95,7 +95,7 @@ export function longSegments({ chance }: Pick<Stage, 'chance'>): StreamSettings 
   return { segment_max_bytes: 1 + (4 + chance.below(LONG_MESSAGES_END)) * BODY_BYTES };
 }
 
-/** A segment of each publish, kept for ever. */
+/** One segment per publish, without retention. */
 export function shortSegments(): StreamSettings {
   return { segment_max_bytes: 1 };
 }
@@ -117,7 +117,7 @@ export function changeLimits(stage: Stage): Promise<void> {
   return saveSettings(stage, someLimits(stage));
 }
 
-/** By a service that stands still between any two steps. */
+/** Uses a service that stalls between steps. */
 export function changeLimitsSlowly(stage: Stage): Promise<void> {
   return saveSettings(stage, someLimits(stage), (work) => stage.callSlow(work));
 }

@@ -1,4 +1,4 @@
-/** Consumers: some only acknowledge, some set what they like, some are forgotten; and the limit on them changes. */
+/** Clients that advance, set and delete consumer offsets, and change the consumer limit. */
 import type { OffsetChange } from '../../../lib/core/consumers/stored-offset.ts';
 import { offset } from '../../../lib/core/log/ids.ts';
 import type { StreamSettings } from '../../../lib/core/log/settings.ts';
@@ -7,7 +7,7 @@ import { RAISING } from '../oracle/stored-consumers.ts';
 import { saveSettings } from './change-streams.ts';
 import type { Stage } from './stage.ts';
 
-/** So few that several clients are the same consumer, more than most limits. */
+/** Few enough that clients share consumers, but more than most limits. */
 const NAMES_END = 5;
 const LIMIT_END = 5;
 /** A few that are not there yet. */
@@ -55,7 +55,7 @@ function someSetter({ chance }: Stage): string {
   return `s${chance.below(NAMES_END)}`;
 }
 
-/** As the service does: it looks at the stream, and at its own clock. */
+/** Like the service, reads the stream's tail and its own clock first. */
 async function change(stage: Stage, kind: OffsetChange['kind'], name: string): Promise<void> {
   const { chance } = stage;
   const stream = stage.stream();

@@ -1,4 +1,4 @@
-/** Stored offsets: raised, set, forgotten and swept, on streams that are trimmed, deleted and created again. */
+/** Stored offsets are advanced, set, deleted and evicted while their streams are trimmed, deleted and recreated. */
 import { STORM } from '../faults.ts';
 import { createStream, deleteStream, trim } from './change-streams.ts';
 import {
@@ -40,7 +40,7 @@ export const CONSUMER_SCENARIOS: readonly Scenario[] = [
     name: 'limiting',
     streams: 1,
     services: 5,
-    // Whoever changes the limit stands still in the middle of it, and whoever counts knows an older one.
+    // A limit change stalls halfway, while another service evicts by the old limit.
     faults: STORM,
     settings: someConsumerLimit,
     endsEarly: 30,

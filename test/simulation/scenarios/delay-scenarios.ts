@@ -1,4 +1,4 @@
-/** Messages that are held, while streams come and go, and several release what is due at the same time. */
+/** Delayed messages are released concurrently while streams are created and deleted. */
 
 import { STORM } from '../faults.ts';
 import { createStream, deleteStream } from './change-streams.ts';

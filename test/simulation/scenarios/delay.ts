@@ -1,4 +1,4 @@
-/** Delayed messages: accepted alone, together and with others, cancelled, and released by several at a time. */
+/** Clients that publish, cancel and concurrently release delayed messages. */
 
 import { delayedId, dueMsOf } from '../../../lib/core/delayed/delayed-id.ts';
 import {
@@ -21,7 +21,7 @@ import type { Stage } from './stage.ts';
 const COUNT_END = 4;
 const DELAY_MS_END = 4_000;
 const REPEATS_MAX = 40;
-/** `{"v":"A"}`: with it a message is too large for an item. */
+/** The size of `{"v":"A"}`, which makes a message too large for an item. */
 const VALUE_BYTES = 9;
 const ROUTES = ['own', 'own', 'all', 'all', 'none'] as const;
 
@@ -40,7 +40,7 @@ export async function holdBriefly(stage: Stage): Promise<void> {
   await stage.call(({ log }) => publish(stage.oracle, log, [{ ...request, delays }]));
 }
 
-/** By itself, which is one put, and nothing else is assumed. */
+/** A single delayed message, which needs only one put. */
 export async function holdOne(stage: Stage): Promise<void> {
   const { oracle } = stage;
   const request = { ...requestOf(stage, stage.stream(), { count: 1 }), values: [undefined] };
@@ -48,7 +48,7 @@ export async function holdOne(stage: Stage): Promise<void> {
   await stage.call(({ log }) => publish(oracle, log, [{ ...request, delays }]));
 }
 
-/** One request, sent again until it is known to be accepted; the ids of its messages are new each time. */
+/** Retries one request until it is accepted, with new message ids for each attempt. */
 export async function holdNamed(stage: Stage): Promise<void> {
   const { chance, oracle } = stage;
   const stream = stage.stream();
@@ -104,7 +104,7 @@ export async function release(stage: Stage): Promise<void> {
   await stage.call((service) => releaseBy(stage, service));
 }
 
-/** By a service that stands still between any two steps. */
+/** Uses a service that stalls between steps. */
 export async function releaseSlowly(stage: Stage): Promise<void> {
   await stage.callSlow((service) => releaseBy(stage, service));
 }

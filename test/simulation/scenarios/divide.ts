@@ -1,4 +1,7 @@
-/** Owners of a super stream `s`, whose partitions would be called as the streams of the stage are (PROTOCOL R19). */
+/**
+ * Clients that create and delete super stream `s`, whose partition names collide with the stage's streams (PROTOCOL
+ * R19).
+ */
 
 import { abandonCreation } from '../../../lib/aws/super-streams/remove-super-stream.ts';
 import {
@@ -15,7 +18,7 @@ type Call = Stage['call'];
 export const createSuperStream = (stage: Stage) => createBy(stage, (work) => stage.call(work));
 export const createSlowly = (stage: Stage) => createBy(stage, (work) => stage.callSlow(work));
 
-/** Whoever hears nothing asks again, under another id, as services do. */
+/** Retries with a new id after a timeout, as the services do. */
 async function createBy(stage: Stage, call: Call): Promise<void> {
   const { chance } = stage;
   const layout = { partitions: 1 + chance.below(PARTITIONS_END) };

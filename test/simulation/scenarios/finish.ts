@@ -1,4 +1,4 @@
-/** The end of a run: nothing fails any more, and whatever is left to do is done once by somebody new. */
+/** Ends a run: faults stop, and a new service completes all remaining work. */
 import type { AwsContext } from '../../../lib/aws/aws-context.ts';
 import { mintUlid } from '../../../lib/aws/publish/mint-ulid.ts';
 import { spillWhile } from '../../../lib/aws/publish/spill-refs.ts';
@@ -25,10 +25,10 @@ import { runOut } from './run-out.ts';
 import { createService, type Service } from './service.ts';
 import type { Stage } from './stage.ts';
 
-/** Longer than graves are kept, and than anything is still under way. */
+/** Longer than the lifetime of tombstones and of any in-flight request. */
 const LATER_MS = 8 * 86_400_000;
 const HOUR_MS = 3_600_000;
-/** Of maintenance: graves take a few weeks, and what settings keep for a time is gone within hours. */
+/** Enough maintenance runs for tombstones, which take a few weeks, and for age limits, which take hours. */
 const RUNS_MAX = 300;
 const PASSES = 4;
 const PAGE_BYTES = 1_000;
@@ -71,7 +71,7 @@ async function releaseRest(stage: Stage, service: Service): Promise<void> {
   demand(left === undefined, 'HELD_FOREVER', () => `${left?.delay.id}`);
 }
 
-/** As it is done in operation: now and then, until nothing is due any more, and no grave is left. */
+/** Runs maintenance periodically until nothing is due and no tombstone is left. */
 async function doWhatIsDue(
   { oracle }: Stage,
   { process: { clock }, maintenance }: Service,
@@ -102,7 +102,7 @@ async function tidy({ context, process }: Service, name: StreamName): Promise<vo
   }
 }
 
-/** Also what its settings would drop soon: then no index is left but that of the active segment. */
+/** Also packs segments that retention would soon drop, so that only the active segment has an index. */
 async function packAll(context: AwsContext, stream: CachedStream): Promise<void> {
   const { streamId, first } = stream.tail;
   for await (const found of sealedSegments(context.table, streamId, first)) {
@@ -115,7 +115,7 @@ async function packAll(context: AwsContext, stream: CachedStream): Promise<void>
   }
 }
 
-/** Nobody is blocked by what happened: neither a new publisher nor those that were there. */
+/** Checks that both new and existing publishers can still publish. */
 async function goOn(stage: Stage, { log }: Service, stream: StreamName): Promise<void> {
   const { oracle } = stage;
   const common = { stream, count: 1, timeMs: stage.nowMs(), createAs: newStreamId(stage) };

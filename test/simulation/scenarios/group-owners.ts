@@ -1,4 +1,4 @@
-/** Owners of groups: they create and delete them, change what they declared, and seek. */
+/** Clients that create, configure, seek and delete groups. */
 import { groupId } from '../../../lib/core/groups/group.ts';
 import { offset } from '../../../lib/core/log/ids.ts';
 import { groupName, groupSettings } from '../../support/groups/stored-groups.ts';
@@ -77,7 +77,7 @@ export async function deleteGroup(stage: Stage): Promise<void> {
   });
 }
 
-/** At the end: else what they hold is looked at for ever. */
+/** Call at the end, or maintenance would revisit their retention holds forever. */
 export async function deleteGroups({ oracle }: Stage, { groups }: Service): Promise<void> {
   for (const { key } of oracle.groups.all()) await groups.remove(key);
 }

@@ -1,4 +1,4 @@
-/** Groups at work, while they come and go, are sought, and messages are dropped behind them. */
+/** Groups work while they are created, deleted and repositioned, and while retention drops messages. */
 import {
   closeLanes,
   extend,

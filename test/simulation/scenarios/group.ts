@@ -1,4 +1,4 @@
-/** Members of groups at work: they receive, settle, extend and give back, each by what it saw of the group last. */
+/** Group members that receive, settle, extend and release messages, each from its last snapshot. */
 
 import type { GroupChange } from '../../../lib/core/groups/group-change.ts';
 import type { Claim } from '../../../lib/core/groups/group-state.ts';
@@ -53,7 +53,7 @@ interface Loaded {
   readonly view: GroupView;
 }
 
-/** As services do it: the stream, then the group, then its rows. */
+/** Reads the stream, the group and its rows, in the same order as the services. */
 export async function look(service: Service, group: StoredGroup): Promise<Loaded | undefined> {
   const { log, groups, process } = service;
   const { streamId, name, groupId } = group.key;
@@ -65,7 +65,7 @@ export async function look(service: Service, group: StoredGroup): Promise<Loaded
   if (stored?.entry.groupId !== groupId) return undefined;
   const rows = await service.openRows.of(stored);
   const { settings } = stored.entry;
-  // Others may have published and claimed in between: what the group has is never above the end.
+  // Others may have published and claimed between the two reads.
   const isBehind = stored.state.claimed > stream.next;
   const { first, next } = (isBehind && (await log.tail(entry.name))) || stream;
   const nowMs = process.clock.nowMs();
@@ -92,7 +92,7 @@ export function someGroup({ oracle, chance }: Stage): StoredGroup | undefined {
 export const receive = (stage: Stage) => receiveBy(stage, (work) => stage.call(work));
 export const receiveSlowly = (stage: Stage) => receiveBy(stage, (work) => stage.callSlow(work));
 
-/** A request that nothing is heard of is sent again, to anybody. */
+/** Retries on any service after a timeout. */
 async function receiveBy(stage: Stage, call: Call, group = someGroup(stage)): Promise<void> {
   if (group === undefined) return;
   const receiver = receiverOf(stage);
@@ -143,7 +143,7 @@ async function receiveOnce(stage: Stage, service: Service, receiving: Receiving)
   }
 }
 
-/** Whoever asks again for a lost answer is given what it has, and nothing else beside it (SPEC S2). */
+/** A retried receive returns its original claim and nothing more (SPEC S2). */
 function checkRequest({ state, nowMs }: GroupView, { key, request }: Receiver): void {
   const order = state.members.find((member) => member.key === key)?.order;
   const own = [...state.claims.values()].find(
@@ -198,14 +198,14 @@ function planNext(view: GroupView, receiver: Receiver, blocked = false): Planned
 export const settle = (stage: Stage) => settleBy(stage, (work) => stage.call(work));
 export const settleSlowly = (stage: Stage) => settleBy(stage, (work) => stage.callSlow(work));
 
-/** Mostly of what was given last; sent again until somebody answers. */
+/** Usually settles the latest claim. Retries until it gets a response. */
 async function settleBy(stage: Stage, call: Call): Promise<void> {
   const { chance, oracle } = stage;
   const { tokens } = oracle.groups;
   const token = tokens.at(-1 - chance.below(Math.min(tokens.length, 4) || 1));
   if (token === undefined) return;
   const settling = { token, settlement: settlementOf(stage, token), done: new Set<number>() };
-  // Half of them ask for more by the same request.
+  // Some also receive in the same request.
   const receiver = chance.percent(30) ? receiverOf(stage) : undefined;
   for (let tries = 0; tries < 3; tries++) {
     const heard = await call((service) => settleOnce(stage, service, { ...settling, receiver }));
@@ -264,7 +264,7 @@ interface Attempt {
   readonly planned: Extract<PlannedSettlement, { kind: 'settle' }>;
 }
 
-/** False when it was refused. */
+/** Returns false on a conflict. */
 async function settleAsPlanned(
   stage: Stage,
   service: Service,

@@ -1,4 +1,4 @@
-/** Work beside requests, as services and maintainers do it, here at any moment and all at once. */
+/** Maintenance operations, run concurrently and at arbitrary moments. */
 import type { AwsContext } from '../../../lib/aws/aws-context.ts';
 import { scheduleRemoval } from '../../../lib/aws/maintenance/due-work.ts';
 import { decodeTombstone, sweepTombstone } from '../../../lib/aws/maintenance/sweep-streams.ts';
@@ -22,7 +22,7 @@ import type { Stage } from './stage.ts';
 const SEGMENTS_SKIPPED_END = 3;
 const PIECES_END = 3;
 const LATE_MS_END = 3_000;
-/** More than a segment takes. */
+/** More pieces than any segment needs. */
 const PIECES_MAX = 20;
 const AHEAD_MS = 24 * 3_600_000;
 const OVERLAPPING_RUNS_MAX = 2;
@@ -34,7 +34,7 @@ export async function spill(stage: Stage): Promise<void> {
   });
 }
 
-/** By a tail that others may have spilled, sealed, packed and collected by then. */
+/** Uses a stale tail, which others may already have spilled, sealed, packed and collected. */
 export async function spillLate(stage: Stage): Promise<void> {
   const waitMs = stage.chance.below(LATE_MS_END);
   await onStream(stage, async ({ context }, stream) => {
@@ -57,7 +57,7 @@ export async function remove(stage: Stage): Promise<void> {
   await onStream(stage, ({ context }, stream) => removeDropped(context, stream));
 }
 
-/** Without any grace: that is for readers outside, not for safety. */
+/** Skips the grace period, which serves external readers and is not needed for safety. */
 export async function collect(stage: Stage): Promise<void> {
   await onStream(stage, async ({ context }, stream) => {
     const horizon = mintUlid(context);
@@ -72,7 +72,7 @@ export async function sweep(stage: Stage): Promise<void> {
   });
 }
 
-/** Whatever is due. Nothing may go wrong with it but the stores. */
+/** Runs all due work. Only store errors are acceptable. */
 export async function maintain(stage: Stage): Promise<void> {
   const { signal } = new AbortController();
   await stage.call(({ maintenance }) => maintenance.run(signal));
@@ -100,7 +100,7 @@ export async function pack(stage: Stage): Promise<void> {
   });
 }
 
-/** As a maintainer does that has outstayed its lease: any segment, however far it is. */
+/** Packs any segment in any state, like a maintainer whose lease has expired. */
 export async function packAnyway(stage: Stage): Promise<void> {
   const { chance } = stage;
   const skipped = chance.below(SEGMENTS_SKIPPED_END);
@@ -119,14 +119,14 @@ export async function packAnyway(stage: Stage): Promise<void> {
   });
 }
 
-/** Without any grace, as above. */
+/** Skips the grace period. */
 export async function removeIndex(stage: Stage): Promise<void> {
   await onStream(stage, async ({ context }, stream) => {
     await removePacked(ahead(context), stream);
   });
 }
 
-/** One segment wholly, so that its chunks are gone as soon as they can be. */
+/** Packs one whole segment and deletes its chunks as early as possible. */
 export async function packAndCollect(stage: Stage): Promise<void> {
   await onStream(stage, async ({ context }, stream) => {
     const { streamId, first } = stream.tail;
@@ -150,7 +150,7 @@ function ahead(context: AwsContext): AwsContext {
   return { ...context, clock: { ...clock, nowMs: () => clock.nowMs() + AHEAD_MS } };
 }
 
-/** By the clock of whoever is asked. */
+/** Uses the clock of whichever service is called. */
 export async function retain(stage: Stage): Promise<void> {
   await onStream(stage, async ({ context }, stream) => {
     await retainStream(context, stream, { nowMs: context.clock.nowMs() });

@@ -1,4 +1,4 @@
-/** Super streams that come and go, while streams come and go under the names of their partitions. */
+/** Super streams are created and deleted, concurrently with streams that have their partitions' names. */
 import { createStream, deleteStream } from './change-streams.ts';
 import {
   createSlowly,

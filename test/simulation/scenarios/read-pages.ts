@@ -1,4 +1,4 @@
-/** Readers: page after page of one incarnation, from its beginning, a time, or anywhere, as services read. */
+/** Readers that page through one incarnation from its start, a time or any offset. */
 import { type Offset, offset, type StreamName } from '../../../lib/core/log/ids.ts';
 import type { StreamState } from '../../../lib/core/log/stream-state.ts';
 import { type ReadPage, readPage } from '../../../lib/services/read/read-page.ts';
@@ -59,7 +59,7 @@ async function nextPage(
   return next >= state.next && chance.percent(50) ? undefined : next;
 }
 
-/** From where it was asked for on, without a break; only what was dropped is left out, and told. */
+/** A page is contiguous from the requested offset, except for dropped messages, which are reported as a gap. */
 function checkPage({ oracle }: Stage, { streamId, from }: Place, page: ReadPage): void {
   const { tail } = oracle.stored.incarnation(streamId);
   const { gap, chunks, next, state } = page;

@@ -1,4 +1,4 @@
-/** Exchanges: declared, bound, unbound and deleted by anybody, while others publish through them. */
+/** Clients that declare, bind, unbind and delete exchanges while others publish through them. */
 
 import type { Destination, DestinationName } from '../../../lib/core/exchanges/binding.ts';
 import { NOT_DELAYED } from '../../../lib/core/exchanges/compiled-exchange.ts';
@@ -11,7 +11,7 @@ import { ROUTING_KEYS } from '../oracle/check-routes.ts';
 import type { Service } from './service.ts';
 import type { Stage } from './stage.ts';
 
-/** So few that they are bound to each other, and made anew under the same names. */
+/** Few enough that exchanges are bound to each other and names are reused. */
 const NAMES = ['e', 'f', 'g'].map(exchangeName);
 const EVERYTHING = { prefix: '', startAfter: '', limit: 1_000 };
 const COUNT_END = 3;
@@ -60,12 +60,12 @@ export async function unbind(stage: Stage): Promise<void> {
   });
 }
 
-/** As the service does it: where nobody is any more, the message is not stored, and the exchanges are told. */
+/** Like the service, skips deleted destinations and reports them to the exchange store. */
 export async function publishThrough(stage: Stage): Promise<void> {
   const { chance } = stage;
   const [name, key] = [someName(stage), someKey(stage)];
   const count = 1 + chance.below(COUNT_END);
-  // Now and then by a service that stands still, while the others bind anew.
+  // Sometimes uses a service that stalls while others rebind.
   const call: Stage['call'] = (work) =>
     chance.percent(25) ? stage.callSlow(work) : stage.call(work);
   await call((service) => routeAndPublish(stage, service, { name, key, count }));

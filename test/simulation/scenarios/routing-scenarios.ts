@@ -1,4 +1,4 @@
-/** Exchanges that many processes know, each in its own way, while what they lead to changes (PROTOCOL R13). */
+/** Processes with separate caches route through exchanges whose destinations change (PROTOCOL R13). */
 import { createStream, deleteStream } from './change-streams.ts';
 import { spill, sweep } from './maintain.ts';
 import { bind, declareExchange, deleteExchange, publishThrough, unbind } from './route.ts';

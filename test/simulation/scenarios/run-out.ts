@@ -1,13 +1,12 @@
-/** Lets a stage play until nothing is under way any more, with every step watched. */
+/** Runs a stage until nothing is in flight, and checks every step. */
 import { Violation } from '../oracle/violation.ts';
 import type { Stage } from './stage.ts';
 
 type Parts = Pick<Stage, 'world' | 'oracle'>;
 
-/** Runs take a few thousand; only one that never comes to an end takes so many. */
+/** Runs take a few thousand steps, so only a livelock reaches this. */
 const STEPS_MAX = 200_000;
 
-/** So many steps at the most. */
 export async function runFor({ world, oracle }: Parts, stepsMax: number): Promise<void> {
   await world.run({ stepsMax, check: () => oracle.check() });
 }

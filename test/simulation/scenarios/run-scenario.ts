@@ -1,6 +1,6 @@
 /**
- * One run: a world from a seed, clients at work in it until all is said, every step watched; then calm, one
- * pass of all work that is due, and a look at what is left.
+ * Runs one seed of a scenario and checks every step. Then stops the faults, completes the due work and checks what
+ * remains.
  */
 import type { StreamSettings } from '../../../lib/core/log/settings.ts';
 import { streamName } from '../../support/batches.ts';
@@ -19,7 +19,7 @@ const PAUSE_MS_END = 2_000;
 const STEPS_END = 2_500;
 const SPLIT_PERCENT = 60;
 
-/** Percent of the seeds, and what happens in them. */
+/** The percentage of seeds that get each set of faults. */
 const WEATHERS: readonly (readonly [share: number, faults: Faults])[] = [
   [25, CALM],
   [45, { ...STORM, crash: 0.2 }],
@@ -30,7 +30,7 @@ export interface Run {
   readonly trace: readonly string[];
 }
 
-/** Fails with a Violation as its cause, or with what the program threw; `world` has the trace then. */
+/** Throws an error caused by a Violation or by the program. `onWorld` gives access to the trace. */
 export async function runScenario(
   scenario: Scenario,
   seed: number,
@@ -81,7 +81,7 @@ function weather(percent: number): Faults {
   return STORM;
 }
 
-/** Streams are there as a rule; the others come into being by a publish, or by whoever creates them. */
+/** Creates most streams up front. The others are created by a publish or a client. */
 async function prepare(stage: Stage, settings: (stage: Stage) => StreamSettings): Promise<void> {
   const { world, oracle, chance, streams } = stage;
   const service = createService(world.process('before', { faults: CALM, skewMs: 0 }), oracle);

@@ -1,4 +1,4 @@
-/** The scenarios by their names, for whoever must not load the program to know them. */
+/** The scenario names, importable without loading the program. */
 export const SCENARIO_NAMES = [
   'publishing',
   'recovery',

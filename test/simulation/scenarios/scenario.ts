@@ -1,4 +1,4 @@
-/** What a scenario is: who takes part, with how often each kind of work is done, and under what faults. */
+/** A scenario: its clients, the amount of each kind of work, and its faults. */
 import type { StreamSettings } from '../../../lib/core/log/settings.ts';
 import type { Faults } from '../faults.ts';
 import type { ScenarioName } from './scenario-names.ts';
@@ -9,24 +9,24 @@ export type Work = (stage: Stage) => Promise<void>;
 
 export interface Cast {
   readonly work: Work;
-  /** How many clients do it, and how often each at the most. */
+  /** The number of clients, and the maximum number of rounds for each. */
   readonly clients: number;
   readonly rounds: number;
 }
 
 export interface Scenario {
   readonly name: ScenarioName;
-  /** How many there are, or what they are called. */
+  /** A count or a list of names. */
   readonly streams: number | readonly string[];
   readonly cast: readonly Cast[];
-  /** Instead of what the seed decides. */
+  /** Overrides the faults that the seed selects. */
   readonly faults?: Faults;
   readonly services?: number;
   /** Clients pause for less than this before each round; 2 s when absent. */
   readonly pauseMsEnd?: number;
-  /** Of the streams that are there from the beginning; segments of a few messages when absent. */
+  /** The settings of the initial streams. Defaults to segments of a few messages. */
   readonly settings?: (stage: Stage) => StreamSettings;
-  /** Percent of the seeds in which all processes end at once, in the middle of everything. */
+  /** The percentage of seeds in which all processes crash together in the middle of the run. */
   readonly endsEarly?: number;
   /** Clients never time out, so their calls run in order. Services must not crash. */
   readonly waitsForResponses?: boolean;

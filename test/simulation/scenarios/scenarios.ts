@@ -1,4 +1,4 @@
-/** Who takes part in a scenario: each kind of work with how often it is done, in all. */
+/** The list of all scenarios. */
 import { STORM } from '../faults.ts';
 import {
   changeLimits,
@@ -55,7 +55,7 @@ export const SCENARIOS: readonly Scenario[] = [
   {
     name: 'recovery',
     streams: 1,
-    // While one service finds out the outcome of a commit, the others change where it may be.
+    // While one service recovers a commit's outcome, the others move its ref.
     services: 5,
     faults: { ...STORM, unavailable: 1, lostRequest: 1, lostAnswer: 8, late: 8, stall: 4 },
     pauseMsEnd: 300,
@@ -108,7 +108,7 @@ export const SCENARIOS: readonly Scenario[] = [
   {
     name: 'reading',
     streams: 1,
-    // While one service reads, the others drop and collect what it is at.
+    // While one service reads, the others drop and collect its segment.
     services: 5,
     faults: { ...STORM, unavailable: 1, lostRequest: 1, lostAnswer: 1, late: 1, stall: 5 },
     pauseMsEnd: 300,

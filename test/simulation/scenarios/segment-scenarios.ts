@@ -1,4 +1,4 @@
-/** Sealed segments: packed, dropped by settings, and kept by whoever maintains the store. */
+/** Sealed segments are packed, dropped by retention and maintained. */
 import { STORM } from '../faults.ts';
 import {
   changeLimits,
@@ -103,7 +103,7 @@ export const SEGMENT_SCENARIOS: readonly Scenario[] = [
     name: 'opening',
     streams: 1,
     services: 5,
-    // Whoever opens a segment stands still between leaving the work and making it necessary.
+    // A writer stalls between scheduling a segment's task and the commit that needs it.
     faults: STORM,
     settings: shortSegments,
     endsEarly: 30,

@@ -1,4 +1,4 @@
-/** One instance of the service: a process with the real store in it, with caches of its own. */
+/** One service instance: a process with the real store and its own caches. */
 
 import type { AwsContext } from '../../../lib/aws/aws-context.ts';
 import { type AwsStore, createAwsStore } from '../../../lib/aws/aws-store.ts';
@@ -19,7 +19,7 @@ import type { Process } from '../world.ts';
 export interface Service extends AwsStore {
   readonly process: Process;
   readonly openRows: OpenRows;
-  /** For work that is done beside requests. */
+  /** For maintenance operations. */
   readonly context: AwsContext;
 }
 
@@ -42,7 +42,7 @@ export function createService(process: Process, oracle: Oracle): Service {
   };
 }
 
-/** What went wrong with a store may be told, but nothing that is wrong with the program. */
+/** Store errors may be logged, but any other error is a bug. */
 const telemetry: Telemetry = {
   error(event, { error }) {
     if (error instanceof StoreError && error.kind !== 'corrupt') return;

@@ -1,6 +1,6 @@
 /**
- * Where a scenario plays: services that share one table and one bucket, and clients that call them. A call
- * goes to any service; who hears nothing for some time asks another one, while the first may still go on.
+ * Services that share a table and a bucket, and the clients that call them. A call goes to any service. After a
+ * timeout the client tries another, while the first may still be working.
  */
 import type { StreamName } from '../../../lib/core/log/ids.ts';
 import { StoreError } from '../../../lib/ports/store-error.ts';
@@ -33,7 +33,7 @@ export class Stage {
   readonly oracle: Oracle;
   readonly chance: Chance;
   readonly streams: readonly StreamName[];
-  /** Clients are outside: nothing happens to them. */
+  /** Clients run here, free of faults. */
   readonly #outside: Process;
   readonly #services: Service[] = [];
   readonly #waitsForResponses: boolean;
@@ -63,7 +63,7 @@ export class Stage {
     return this.#outside.clock.wait(ms, new AbortController().signal);
   }
 
-  /** One that nobody else has. */
+  /** Returns a unique number. */
   newNumber(): number {
     return this.#numbers++;
   }
@@ -74,19 +74,19 @@ export class Stage {
     return name;
   }
 
-  /** All clients and services end here; what they sent may still arrive. */
+  /** Crashes all clients and services. Their in-flight requests may still arrive. */
   end(): void {
     this.#outside.crash();
     for (const { process } of this.#services) process.crash();
     this.#slow?.process.crash();
   }
 
-  /** Any service does it. What its caller does not hear of is still checked. */
+  /** Calls any service. The oracle checks the result even if the caller times out. */
   async call<Result>(work: (service: Service) => Promise<Result>): Promise<Heard<Result>> {
     return await this.#callOf(this.#anyService(), work);
   }
 
-  /** One that stands still all the time, while the others go on. */
+  /** Calls a service that stalls constantly. */
   async callSlow<Result>(work: (service: Service) => Promise<Result>): Promise<Heard<Result>> {
     if (this.#slow === undefined || this.#slow.process.hasCrashed()) this.#slow = this.#start(SLOW);
     return await this.#callOf(this.#slow, work);

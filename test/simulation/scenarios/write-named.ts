@@ -1,6 +1,6 @@
 /**
- * Named publishers: each sends one request at a time, and sends it again until it hears that it is stored
- * or known. Now and then it repeats what it heard of long ago, or a request that is new only in part.
+ * Named publishers that send one request at a time and retry until it is acknowledged. They sometimes resend an old
+ * request, or one that is partly new.
  */
 import type { CommitOutcome } from '../../../lib/core/log/commit-batch.ts';
 import type { PublisherName } from '../../../lib/core/log/ids.ts';
@@ -12,17 +12,17 @@ import type { Stage } from './stage.ts';
 
 const COUNT_END = 3;
 const GAP_END = 3;
-/** Who hears so often of nothing gives up for good: it must not go on with higher ids. */
+/** After this many timeouts a publisher stops, because it must not continue with higher ids. */
 const REPEATS_MAX = 40;
 
 interface Publisher {
   readonly name: PublisherName;
   readonly epoch: number | undefined;
-  /** Ids that it knows to be stored, rising. */
+  /** The acknowledged ids, in ascending order. */
   readonly stored: number[];
 }
 
-/** Publishers that send together: one commit for all of them. */
+/** The named publishers share one commit. */
 export async function writeNamed(stage: Stage, names: readonly string[]): Promise<void> {
   const { chance } = stage;
   const epoch = chance.percent(20) ? chance.below(2) : undefined;
@@ -95,7 +95,7 @@ async function requestOf(
     timeMs: stage.nowMs(),
     publisher: { name, ids, ...(epoch !== undefined && { epoch }) },
     ...(chance.percent(50) && { createAs: newStreamId(stage) }),
-    // Of several together, only the first could lie where it is expected.
+    // In a shared commit, only the first append could meet an expected offset.
     ...(tail && isAlone && chance.percent(40) && { expectedOffset: tail.next }),
     ...(tail?.fencingToken !== undefined && { fencingToken: tail.fencingToken }),
   };
@@ -105,7 +105,7 @@ function isKept({ kind }: CommitOutcome): boolean {
   return kind !== 'reject';
 }
 
-/** Whoever has a newer epoch goes on; a stream that is missing stays so, for all that is known. */
+/** Retrying cannot help after a newer epoch or a missing stream. */
 function isFinal(outcome: CommitOutcome): boolean {
   return outcome.kind === 'reject' && outcome.code === 'publisher_fenced';
 }

@@ -1,4 +1,4 @@
-/** Publishers through an exchange that remembers values: each goes to all streams, and again to those that lack it. */
+/** Publishers to a deduplicating exchange. Each message goes to all streams, and a retry to those that lack it. */
 
 import type { RoutingRecord } from '../../../lib/core/exchanges/routing-record.ts';
 import type { DeduplicatingExchange } from '../../../lib/ports/exchanges.ts';
@@ -38,7 +38,7 @@ interface Wanted {
   readonly rid: string;
 }
 
-/** As the service does it, to one destination after the other. */
+/** Like the service, writes to one destination at a time. */
 async function send(stage: Stage, service: Service, wanted: Wanted): Promise<void> {
   const { exchanges, log, process } = service;
   const { exchange: remembering, value, rid } = wanted;
@@ -55,7 +55,7 @@ async function send(stage: Stage, service: Service, wanted: Wanted): Promise<voi
   }
 }
 
-/** False when the record is another one by now. */
+/** Returns false if the record has been replaced. */
 async function complete(
   stage: Stage,
   { log }: Service,

@@ -1,4 +1,4 @@
-/** Two instances under one publisher's name: the one with the newer epoch shuts the other out (SPEC D11). */
+/** Two instances share a publisher name, and the newer epoch fences the older (SPEC D11). */
 import type { PublisherName, StreamName } from '../../../lib/core/log/ids.ts';
 import { publisherName } from '../../support/batches.ts';
 import { publish } from '../oracle/check-outcomes.ts';
@@ -20,7 +20,7 @@ export async function writeRivals(stage: Stage): Promise<void> {
   await Promise.all([1, 2].map((epoch) => writeAs(stage, { name, stream, epoch })));
 }
 
-/** Above the highest id that it knows of: what lies below may be answered as known though it is not. */
+/** Uses ids above the highest known one, because a lower id may be reported as a duplicate without being stored. */
 async function writeAs(stage: Stage, { name, stream, epoch }: Rival): Promise<void> {
   const { chance, oracle } = stage;
   for (let count = 0; count < REQUESTS; count++) {

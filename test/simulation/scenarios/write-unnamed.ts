@@ -1,4 +1,4 @@
-/** Publishers without a name: each request is sent once, some under conditions, some several together. */
+/** Unnamed publishers that send each request once, sometimes with conditions or in a shared commit. */
 
 import { publish } from '../oracle/check-outcomes.ts';
 import type { Request } from '../oracle/oracle.ts';
@@ -16,7 +16,7 @@ export async function writeUnnamed(stage: Stage): Promise<void> {
   await stage.call(({ log }) => publish(oracle, log, requests));
 }
 
-/** By a service that stands still between any two steps. */
+/** Uses a service that stalls between steps. */
 export async function writeSlowly(stage: Stage): Promise<void> {
   const { oracle } = stage;
   const wanted = { stream: stage.stream(), count: 1, timeMs: stage.nowMs() };

@@ -1,4 +1,4 @@
-/** Publishers of messages that carry one of a few values, so that each is sent by several at a time, and again. */
+/** Publishers that draw from a few deduplication values, so that each value is sent concurrently and repeatedly. */
 import type { StreamSettings } from '../../../lib/core/log/settings.ts';
 import { publish } from '../oracle/check-outcomes.ts';
 import { VALUE_HEADER } from '../oracle/message-body.ts';
