@@ -1,7 +1,7 @@
 /** After any command sequence, each store's results and observable state equal those of the reference store. */
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { runs } from '../support/property-runs.ts';
+import { IS_FULL } from '../support/full-run.ts';
 import { openAwsInMemoryUnderTest, openAwsPairUnderTest } from './aws-under-test.ts';
 import {
   beginExchangeRun,
@@ -25,6 +25,9 @@ import {
   performSuperStream,
   superStreamCommand,
 } from './super-streams/super-stream-commands.ts';
+
+/** Each run compares the whole observable state after every command, which is slow. */
+const runs = (full: number) => (IS_FULL ? full : Math.ceil(full / 6));
 
 const STORES: readonly (readonly [name: string, open: OpenStore, numRuns: number])[] = [
   ['a database in memory', openMemoryUnderTest, 100],
