@@ -48,7 +48,7 @@ test.concurrent.each(MUTATIONS)('detects a program that $what: $name', async (mu
 });
 
 test.concurrent.each(HARMLESS_MUTATIONS)(
-  'a program that $what passes, since $since',
+  '$name is harmless: a program that $what passes because $since',
   async (mutation) => {
     const { name, scenario } = mutation;
     const { code, output } = await simulate(

@@ -1,4 +1,4 @@
-/** The condition of a commit, clause by clause (PROTOCOL R0, R1, R9, R11). */
+/** Breaks each clause of the commit condition (PROTOCOL R0, R1, R9, R11). */
 import { always, type Mutation } from './mutation.ts';
 
 const UPDATE = 'lib/aws/publish/commit-update.ts';
@@ -6,70 +6,70 @@ const UPDATE = 'lib/aws/publish/commit-update.ts';
 export const COMMIT_MUTATIONS: readonly Mutation[] = [
   {
     name: 'commit-any-incarnation',
-    what: 'commits to whatever stream has the name now',
+    what: 'commits without checking the stream incarnation',
     scenario: 'incarnations',
     seedsMax: 1_000,
     patches: [always(UPDATE, '#i = :id', "'")],
   },
   {
     name: 'commit-any-epoch',
-    what: 'commits under settings that were replaced',
+    what: 'commits under superseded settings',
     scenario: 'incarnations',
     seedsMax: 1_000,
     patches: [always(UPDATE, '#e = :epoch', "'")],
   },
   {
     name: 'commit-below-horizon',
-    what: 'commits an object that may have been collected',
+    what: 'commits an object that may have been garbage collected',
     scenario: 'retention',
     seedsMax: 1_000,
     patches: [always(UPDATE, '#h < :ulid', "'")],
   },
   {
     name: 'commit-cancelled',
-    what: 'commits under an id that was cancelled',
+    what: 'commits under a cancelled id',
     scenario: 'publishing',
     seedsMax: 1_000,
     patches: [always(UPDATE, 'NOT contains(#c, :ulid)', "'")],
   },
   {
     name: 'commit-without-room',
-    what: 'lets a tail grow that nobody spills',
+    what: 'commits to a tail that has reached its ref limit',
     scenario: 'publishing',
     seedsMax: 1_000,
     patches: [always(UPDATE, 'size(#r) < :refsMax', "'")],
   },
   {
     name: 'commit-opens-twice',
-    what: 'opens a segment that another commit has opened',
+    what: 'opens a segment that another commit already opened',
     scenario: 'sealing',
     seedsMax: 1_000,
     patches: [always(UPDATE, '#g[0] = :segment', "'")],
   },
   {
     name: 'commit-into-full-segment',
-    what: 'commits to a segment that others have filled',
+    what: 'commits to a segment that concurrent commits have filled',
     scenario: 'sealing',
     seedsMax: 1_000,
     patches: [always(UPDATE, '#y < :fullAt', "'")],
   },
   {
     name: 'commit-any-offset',
-    what: 'does not hold the expected offset',
+    what: 'commits without checking the expected offset',
     scenario: 'publishing',
     seedsMax: 1_000,
     patches: [always(UPDATE, '#n[0] = :next', "'")],
   },
   {
     name: 'commit-any-token',
-    what: 'does not hold the fencing token',
+    what: 'commits without checking the fencing token',
     scenario: 'fencing',
     seedsMax: 1_000,
     patches: [always(UPDATE, '#f = :token', "'")],
   },
   {
     name: 'commit-new-publisher-twice',
-    what: 'takes a publisher for new that is in the tail by now',
+    what: 'treats a publisher as new after a concurrent commit added it to the tail',
     scenario: 'publishers',
     seedsMax: 1_000,
     patches: [
@@ -82,7 +82,7 @@ export const COMMIT_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'commit-without-side-version',
-    what: 'takes a publisher for new that has left the tail since',
+    what: 'treats a publisher as new after its concurrent eviction from the tail',
     scenario: 'publishers',
     seedsMax: 1_000,
     patches: [
@@ -95,14 +95,14 @@ export const COMMIT_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'commit-same-side-version-only',
-    what: 'blocks new publishers when an eviction ended half way',
+    what: 'blocks new publishers after an interrupted eviction',
     scenario: 'publishers',
     seedsMax: 1_000,
     patches: [{ file: UPDATE, find: `'#v <= :side'`, replace: `'#v = :side'` }],
   },
   {
     name: 'commit-known-ids',
-    what: 'stores ids that the publisher has stored since',
+    what: 'stores publishing ids that a concurrent commit already stored',
     scenario: 'publishers',
     seedsMax: 1_000,
     patches: [
@@ -115,7 +115,7 @@ export const COMMIT_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'commit-older-epoch',
-    what: 'stores messages of a publisher whose epoch was replaced',
+    what: 'stores messages from a superseded publisher epoch',
     scenario: 'fencing',
     seedsMax: 1_000,
     patches: [
@@ -128,7 +128,7 @@ export const COMMIT_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'commit-before-object',
-    what: 'commits before the object is there',
+    what: 'commits before the object upload completes',
     scenario: 'publishing',
     seedsMax: 1_000,
     patches: [
@@ -141,7 +141,7 @@ export const COMMIT_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'object-used-again',
-    what: 'uses an object again whose commit may still land',
+    what: 'reuses an uploaded object for a commit with different content',
     scenario: 'publishers',
     seedsMax: 1_000,
     patches: [

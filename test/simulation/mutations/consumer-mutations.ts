@@ -1,4 +1,4 @@
-/** How offsets of consumers are stored, counted and swept (PROTOCOL R16). */
+/** Breaks the storage, counting and eviction of consumer offsets (PROTOCOL R16). */
 import { always, type Mutation } from './mutation.ts';
 
 const SAVE = 'lib/aws/consumers/save-offset.ts';
@@ -8,14 +8,14 @@ const KEEP = 'lib/aws/consumers/evict-consumers.ts';
 export const CONSUMER_MUTATIONS: readonly Mutation[] = [
   {
     name: 'raise-lowers',
-    what: 'lowers a stored offset by an acknowledgement that comes late',
+    what: 'lets a late acknowledgement lower a stored offset',
     scenario: 'consuming',
     seedsMax: 1_000,
     patches: [always(SAVE, '#o < :next', "'")],
   },
   {
     name: 'store-beyond-next',
-    what: 'stores offsets that nobody has published',
+    what: 'stores an offset beyond the end of the stream',
     scenario: 'consuming',
     seedsMax: 1_000,
     patches: [
@@ -24,14 +24,14 @@ export const CONSUMER_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'first-over-first',
-    what: 'writes the first offset of a name over one that is there',
+    what: 'overwrites an existing offset when it stores the first offset of a consumer',
     scenario: 'consuming',
     seedsMax: 1_000,
     patches: [always(SAVE, 'attribute_not_exists(#k)', "'")],
   },
   {
     name: 'count-past-limit',
-    what: 'counts consumers past their limit without leaving work',
+    what: 'counts consumers past the limit without scheduling an eviction',
     scenario: 'consuming',
     seedsMax: 1_000,
     patches: [
@@ -44,7 +44,7 @@ export const CONSUMER_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'over-limit-without-work',
-    what: 'stores offsets beyond the limit, for which nobody comes',
+    what: 'stores an offset over the consumer limit without scheduling an eviction',
     scenario: 'consuming',
     seedsMax: 1_000,
     patches: [
@@ -57,14 +57,14 @@ export const CONSUMER_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'sweep-below-limit',
-    what: 'removes stored offsets when no more are left than may be',
+    what: 'evicts stored offsets when their count is already within the limit',
     scenario: 'race-eviction',
     seedsMax: 50,
     patches: [always(COUNTER, '#c >= :enough')],
   },
   {
     name: 'changed-limit-forgotten',
-    what: 'leaves stored offsets beyond a limit that was lowered',
+    what: 'keeps excess stored offsets after the consumer limit is lowered',
     scenario: 'limiting',
     seedsMax: 1_000,
     patches: [
@@ -77,7 +77,7 @@ export const CONSUMER_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'consumers-of-deleted-stream',
-    what: 'leaves the stored offsets of deleted streams',
+    what: 'never deletes the stored offsets of a deleted stream',
     scenario: 'consuming',
     seedsMax: 1_000,
     patches: [

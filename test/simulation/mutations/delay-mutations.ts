@@ -1,4 +1,4 @@
-/** How messages are held and released (PROTOCOL R12, R12a). */
+/** Breaks the storage and release of delayed messages (PROTOCOL R12, R12a). */
 import { always, type Mutation } from './mutation.ts';
 
 const HELD = 'lib/aws/delayed/delay-messages.ts';
@@ -16,7 +16,7 @@ const PUT_ONCE = "await context.table.put({ item: encodeTimer(timer) }, 'once');
 export const DELAY_MUTATIONS: readonly Mutation[] = [
   {
     name: 'due-listed-first',
-    what: 'lists what is due before it reads what the shard is doing',
+    what: 'lists due messages before it reads the shard state',
     scenario: 'delaying',
     seedsMax: 1_000,
     patches: [
@@ -34,14 +34,14 @@ export const DELAY_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'plan-any-version',
-    what: 'writes a plan although the shard has changed',
+    what: 'writes a release plan without checking the shard version',
     scenario: 'delaying',
     seedsMax: 1_000,
     patches: [always('lib/aws/delayed/shard-item.ts', '#v = :read')],
   },
   {
     name: 'plan-ended-first',
-    what: 'ends a plan before its messages are gone',
+    what: 'closes a release plan before deleting its messages',
     scenario: 'delaying',
     seedsMax: 1_000,
     patches: [
@@ -55,7 +55,7 @@ export const DELAY_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'held-deleted-first',
-    what: 'deletes held messages before they are stored',
+    what: 'deletes delayed messages before appending them to their streams',
     scenario: 'delaying',
     seedsMax: 1_000,
     patches: [
@@ -68,21 +68,21 @@ export const DELAY_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'cancel-in-plan',
-    what: 'cancels what an open plan names',
+    what: 'cancels a message that is part of an open release plan',
     scenario: 'delaying',
     seedsMax: 1_000,
     patches: [always(CANCEL, 'NOT contains(#d, :id)')],
   },
   {
     name: 'cancel-unseen',
-    what: 'cancels without raising the version of the shard',
+    what: 'cancels a message without incrementing the shard version',
     scenario: 'delaying',
     seedsMax: 1_000,
     patches: [{ file: CANCEL, find: ONE, replace: "':one': numberValue(0), ':id'" }],
   },
   {
     name: 'releaser-forgotten',
-    what: 'forgets who releases, when many publishers come',
+    what: 'evicts the release publisher and loses its deduplication state',
     scenario: 'delaying',
     seedsMax: 1_000,
     patches: [
@@ -101,7 +101,7 @@ export const DELAY_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'released-to-first',
-    what: 'stores what is due in the first of its streams only',
+    what: 'releases due messages to their first destination stream only',
     scenario: 'delaying',
     seedsMax: 1_000,
     patches: [
@@ -114,14 +114,14 @@ export const DELAY_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'plan-without-number',
-    what: 'stores what is due under one id for all plans',
+    what: 'uses the same publishing id for every release plan',
     scenario: 'delaying',
     seedsMax: 1_000,
     patches: [{ file: EXECUTE, find: 'left.map(() => plan.seq)', replace: 'left.map(() => 1)' }],
   },
   {
     name: 'released-early',
-    what: 'releases messages a second before they are due',
+    what: 'releases messages one second before they are due',
     scenario: 'delaying',
     seedsMax: 1_000,
     patches: [
@@ -134,7 +134,7 @@ export const DELAY_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'held-after-append',
-    what: 'holds messages after the others of their request are stored',
+    what: 'writes delayed messages after the commit of their request instead of atomically with it',
     scenario: 'delaying',
     seedsMax: 1_000,
     patches: [
@@ -149,7 +149,7 @@ export const DELAY_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'held-again-unlooked',
-    what: 'holds messages again when the answer was lost, without looking for them',
+    what: 'rewrites delayed messages after a lost response without checking whether they were stored',
     scenario: 'holding',
     seedsMax: 1_000,
     patches: [
@@ -167,14 +167,14 @@ export const DELAY_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'held-put-twice',
-    what: 'puts a message again that may have been released since',
+    what: 'retries the write of a delayed message that may already have been released',
     scenario: 'holding',
     seedsMax: 1_000,
     patches: [{ file: HELD, find: PUT_ONCE, replace: PUT_ONCE.replace('once', 'harmless') }],
   },
   {
     name: 'held-put-twice-if-absent',
-    what: 'puts a message again that may have been released since, if it is absent',
+    what: 'retries a put-if-absent of a delayed message that may already have been released',
     scenario: 'holding',
     seedsMax: 1_000,
     patches: [
@@ -190,7 +190,7 @@ export const DELAY_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'held-not-fenced',
-    what: 'does not record the id that it fences',
+    what: 'does not record a fenced id as cancelled',
     scenario: 'recovery',
     seedsMax: 1_000,
     patches: [
@@ -203,7 +203,7 @@ export const DELAY_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'object-of-others',
-    what: 'removes an object that other held messages lie in',
+    what: 'deletes an object that still contains other delayed messages',
     scenario: 'delaying',
     seedsMax: 1_000,
     patches: [{ file: BODIES, find: 'if (left.length === 0) await', replace: 'await' }],

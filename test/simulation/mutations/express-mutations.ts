@@ -4,7 +4,7 @@ import type { Mutation } from './mutation.ts';
 export const EXPRESS_MUTATIONS: readonly Mutation[] = [
   {
     name: 'express-no-fence',
-    what: 'a flush does not fence its window',
+    what: 'flushes a window without fencing it',
     scenario: 'express',
     seedsMax: 300,
     patches: [
@@ -17,7 +17,7 @@ export const EXPRESS_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'express-stale-tail',
-    what: 'a flush uses the tail that it read before the fence',
+    what: 'flushes using the tail that it read before the fence',
     scenario: 'express',
     seedsMax: 300,
     patches: [
@@ -30,7 +30,7 @@ export const EXPRESS_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'express-no-spill',
-    what: 'a flush ignores the refs in the tail',
+    what: 'ignores the refs in the tail during a flush',
     scenario: 'express',
     seedsMax: 300,
     patches: [
@@ -43,7 +43,7 @@ export const EXPRESS_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'express-delete-early',
-    what: 'items are deleted while their bundle is still uploading',
+    what: 'deletes express items before their bundle is uploaded',
     scenario: 'express',
     seedsMax: 300,
     patches: [
@@ -56,7 +56,7 @@ export const EXPRESS_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'express-past-horizon',
-    what: 'items above the horizon are deleted as orphans',
+    what: 'deletes express items above the horizon as orphans',
     scenario: 'express',
     seedsMax: 300,
     patches: [
@@ -69,7 +69,7 @@ export const EXPRESS_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'express-partial-flush',
-    what: 'an unfinished flush deletes orphans',
+    what: 'deletes orphans after an incomplete flush',
     scenario: 'express',
     seedsMax: 300,
     patches: [
@@ -82,7 +82,7 @@ export const EXPRESS_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'express-one-task',
-    what: 'a process schedules only its first flush',
+    what: 'schedules only the first flush of each process',
     scenario: 'express',
     seedsMax: 300,
     patches: [
@@ -95,7 +95,7 @@ export const EXPRESS_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'express-cursor-reset',
-    what: 'a new process overwrites the cursor',
+    what: 'lets a new process overwrite the flush cursor',
     scenario: 'express',
     seedsMax: 300,
     patches: [
@@ -108,7 +108,7 @@ export const EXPRESS_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'express-by-settings',
-    what: 'a ref follows the current settings instead of its object',
+    what: 'derives the storage class of a ref from the current settings instead of its object',
     scenario: 'express-lifecycle',
     seedsMax: 300,
     patches: [
@@ -121,7 +121,7 @@ export const EXPRESS_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'express-not-swept',
-    what: 'the tombstone does not record express storage',
+    what: 'does not record express storage in the tombstone',
     scenario: 'express-lifecycle',
     seedsMax: 300,
     patches: [

@@ -1,4 +1,4 @@
-/** How groups are changed, sought, and held to what they have not seen (PROTOCOL R15, T8). */
+/** Breaks group updates, seeks and the retention of unconsumed messages (PROTOCOL R15, T8). */
 import type { Mutation } from './mutation.ts';
 
 const UPDATE = 'lib/aws/groups/group-update.ts';
@@ -12,7 +12,7 @@ const CLAIM = 'lib/core/groups/plan-claim.ts';
 const RECEIVE = 'lib/core/groups/plan-receive.ts';
 const SETTLE = 'lib/core/groups/plan-settlement.ts';
 
-/** As it stands in the source, where it is a template. */
+/** Converts `$<` and `>$` to the placeholder syntax of a template literal in the patched source. */
 const template = (text: string) => text.replaceAll('$<', ['$', '{'].join('')).replaceAll('>$', '}');
 const VERSION = template('  builder.condition(`#x = $<builder.value(numberValue(version))>$`);\n');
 const AS_READ = template(
@@ -24,14 +24,14 @@ const ALREADY = 'state.settled.get(n % SETTLED_MAX) === hash';
 export const GROUP_MUTATIONS: readonly Mutation[] = [
   {
     name: 'claim-any-version',
-    what: 'claims although others have claimed since',
+    what: 'claims messages without checking the group version',
     scenario: 'grouping',
     seedsMax: 300,
     patches: [{ file: UPDATE, find: VERSION, replace: '' }],
   },
   {
     name: 'claim-any-state',
-    what: 'settles and takes over claims that were changed since',
+    what: 'settles or takes over a claim that changed after it was read',
     scenario: 'grouping',
     seedsMax: 1_000,
     patches: [
@@ -44,14 +44,14 @@ export const GROUP_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'settle-what-is-gone',
-    what: 'settles claims that others have taken over',
+    what: 'settles a claim that another member has taken over',
     scenario: 'grouping',
     seedsMax: 300,
     patches: [{ file: UPDATE, find: AS_READ, replace: 'pathOf(before.n);' }],
   },
   {
     name: 'rows-apart',
-    what: 'writes rows behind the claim, not with it',
+    what: 'writes delivery rows after the claim instead of atomically with it',
     scenario: 'grouping',
     seedsMax: 300,
     patches: [
@@ -65,7 +65,7 @@ export const GROUP_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'row-stays',
-    what: 'leaves the row of a message that succeeded',
+    what: 'keeps the delivery row of a successfully processed message',
     scenario: 'grouping',
     seedsMax: 300,
     patches: [
@@ -74,7 +74,7 @@ export const GROUP_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'settled-by-number',
-    what: 'takes a settlement for repeated whatever it said',
+    what: 'treats a settlement as a retry without comparing its content',
     scenario: 'grouping',
     seedsMax: 1_000,
     patches: [
@@ -84,14 +84,14 @@ export const GROUP_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'gone-is-settled',
-    what: 'takes a claim that is gone for settled',
+    what: 'treats a missing claim as settled',
     scenario: 'grouping',
     seedsMax: 1_000,
     patches: [{ file: SETTLE, find: ALREADY, replace: 'hash !== undefined' }],
   },
   {
     name: 'sought-at-once',
-    what: 'moves the cursor before the rows are gone',
+    what: 'moves the cursor of a seek before deleting the delivery rows',
     scenario: 'grouping',
     seedsMax: 300,
     patches: [
@@ -101,21 +101,21 @@ export const GROUP_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'late-helper',
-    what: 'lets who ends a seek late take rows of later ones',
+    what: 'lets a process that finishes a seek late delete rows of later epochs',
     scenario: 'grouping',
     seedsMax: 2_000,
     patches: [{ file: SEEK_ROWS, find: 'row.epoch < cut.epoch && ', replace: '' }],
   },
   {
     name: 'seek-keeps-claims',
-    what: 'seeks with claims that are open',
+    what: 'keeps open claims across a seek',
     scenario: 'grouping',
     seedsMax: 300,
     patches: [{ file: SEEK, find: '#c = :none, #d = :none', replace: '#d = :none' }],
   },
   {
     name: 'claim-while-seeking',
-    what: 'claims while a seek is under way',
+    what: 'claims messages while a seek is in progress',
     scenario: 'grouping',
     seedsMax: 1_000,
     patches: [
@@ -129,7 +129,7 @@ export const GROUP_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'row-any-state',
-    what: 'writes rows that are not as they were read',
+    what: 'writes delivery rows that changed after they were read',
     scenario: 'grouping',
     seedsMax: 1_000,
     patches: [
@@ -147,7 +147,7 @@ export const GROUP_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'hand-over-leaves-claims',
-    what: 'makes another member active and leaves the claims',
+    what: 'changes the active member without transferring the open claims',
     scenario: 'grouping',
     seedsMax: 300,
     patches: [
@@ -160,7 +160,7 @@ export const GROUP_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'keys-not-looked-at',
-    what: 'gives messages whose key is out or waits',
+    what: 'delivers a message while an earlier one with its key is in flight or waiting',
     scenario: 'grouping',
     seedsMax: 300,
     patches: [
@@ -173,7 +173,7 @@ export const GROUP_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'request-not-looked-for',
-    what: 'gives more to a request that was answered already',
+    what: 'creates a second claim for a retried receive request',
     scenario: 'grouping',
     seedsMax: 300,
     patches: [
@@ -186,7 +186,7 @@ export const GROUP_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'nacked-key-stays-out',
-    what: 'leaves the later ones of a key out that is given back',
+    what: 'leaves later messages of a key in flight when an earlier one is nacked',
     scenario: 'grouping',
     seedsMax: 2_000,
     patches: [
@@ -199,7 +199,7 @@ export const GROUP_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'group-not-counted',
-    what: 'makes groups without telling who drops messages',
+    what: 'creates a group without incrementing the counter that retention checks',
     scenario: 'withholding',
     seedsMax: 300,
     patches: [
@@ -208,14 +208,14 @@ export const GROUP_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'drop-any-groups',
-    what: 'drops messages though groups came to hold them',
+    what: 'drops messages that a concurrently created group retains',
     scenario: 'withholding',
     seedsMax: 1_000,
     patches: [{ file: RETAIN, find: 'respectGroups: true', replace: 'respectGroups: false' }],
   },
   {
     name: 'group-any-first',
-    what: 'begins groups at messages that were dropped meanwhile',
+    what: 'starts a group at messages that were dropped concurrently',
     scenario: 'withholding',
     seedsMax: 1_000,
     patches: [
@@ -228,7 +228,7 @@ export const GROUP_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'lane-without-floor',
-    what: 'lets retention pass the claims of a lane',
+    what: 'lets retention advance past the claims of a lane',
     scenario: 'lanes',
     seedsMax: 500,
     patches: [
@@ -304,7 +304,7 @@ export const GROUP_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'lost-is-done',
-    what: 'takes a change whose answer was lost for done',
+    what: 'assumes that a change succeeded when its response was lost',
     scenario: 'grouping',
     seedsMax: 300,
     patches: [

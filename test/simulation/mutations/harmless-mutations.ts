@@ -1,11 +1,11 @@
 /**
- * Conditions that can be left out one at a time without a fault that the simulation could find, since another
- * one holds what they hold. They stay in the program, as it must not hang on a single one.
+ * Redundant safeguards: the simulation passes without any one of them, because another guarantee covers it.
+ * They stay in the code as defense in depth.
  */
 import { always, type Mutation } from './mutation.ts';
 
 export interface HarmlessMutation extends Omit<Mutation, 'seedsMax'> {
-  /** What holds instead. */
+  /** Why the program remains correct. */
   readonly since: string;
 }
 
@@ -17,8 +17,8 @@ const REMOVE_PACKED = 'lib/aws/segments/remove-packed.ts';
 export const HARMLESS_MUTATIONS: readonly HarmlessMutation[] = [
   {
     name: 'fence-of-another-incarnation',
-    what: 'cancels an id in whatever stream has the name now',
-    since: 'ids are never used twice, and an answer of another incarnation is not taken for one',
+    what: 'cancels an id without checking the stream incarnation',
+    since: 'ids are never reused, and recovery rejects a response from another incarnation',
     scenario: 'incarnations',
     patches: [
       {
@@ -30,8 +30,8 @@ export const HARMLESS_MUTATIONS: readonly HarmlessMutation[] = [
   },
   {
     name: 'seal-before-chain-ends',
-    what: 'seals although refs between the index and the tail are missing',
-    since: 'index items above the end of what is sealed are never removed, so none is missing',
+    what: 'seals without checking for a gap between the index and the tail',
+    since: 'index items above the sealed end are never deleted, so no gap occurs',
     scenario: 'recovery',
     patches: [
       {
@@ -43,15 +43,15 @@ export const HARMLESS_MUTATIONS: readonly HarmlessMutation[] = [
   },
   {
     name: 'seal-over-segment',
-    what: 'writes a sealed segment over one that is there',
-    since: 'the end of what is sealed is held by the same transaction',
+    what: 'overwrites an existing sealed segment',
+    since: 'the same transaction checks the sealed end',
     scenario: 'recovery',
     patches: [{ file: SEAL, find: `condition: 'attribute_not_exists(#k)',`, replace: '' }],
   },
   {
     name: 'spill-more-than-known',
-    what: 'removes refs that came after the tail was read',
-    since: 'the item that was there holds just these, and the base is held',
+    what: 'removes refs that were appended after it read the tail',
+    since: 'the existing index item contains exactly those refs, and the update checks the base',
     scenario: 'sealing',
     patches: [
       {
@@ -63,8 +63,8 @@ export const HARMLESS_MUTATIONS: readonly HarmlessMutation[] = [
   },
   {
     name: 'value-over-another',
-    what: 'writes the item of a value whatever it is by then',
-    since: 'every commit that writes one raises the count of the tail, which is held',
+    what: 'writes a deduplication item unconditionally',
+    since: 'every such commit checks and increments the value count in the tail',
     scenario: 'deduplicating',
     patches: [
       {
@@ -77,23 +77,23 @@ export const HARMLESS_MUTATIONS: readonly HarmlessMutation[] = [
   },
   {
     name: 'cancel-below-horizon',
-    what: 'cancels an id that the horizon has passed',
-    since: 'the horizon refuses it already, and the next one takes it out again',
+    what: 'cancels an id below the horizon',
+    since: 'the horizon already rejects the id, and its next advance removes the entry',
     scenario: 'recovery',
     patches: [always('lib/aws/publish/fence-ulid.ts', '#h < :ulid')],
   },
   {
     name: 'evict-version-goes-back',
-    what: 'sets an older version of the side item',
+    what: 'lowers the recorded version of the side item',
     since:
-      'all evictions take the oldest entries, so a later one has taken those of the earlier one too',
+      'evictions take the oldest entries, so a later eviction includes those of an earlier one',
     scenario: 'evicting',
     patches: [always('lib/aws/publish/publisher-side.ts', '#v < :version', "'")],
   },
   {
     name: 'evict-tail-before-side',
     what: 'reads the tail before the side item',
-    since: 'an entry that another eviction has moved meanwhile is no longer as it was copied',
+    since: 'an entry moved by a concurrent eviction no longer matches its copy',
     scenario: 'evicting',
     patches: [
       {
@@ -106,15 +106,15 @@ export const HARMLESS_MUTATIONS: readonly HarmlessMutation[] = [
   },
   {
     name: 'evict-any-incarnation',
-    what: 'removes entries from whatever stream has the name now',
-    since: 'an entry holds an offset and an id, and is not the same in another incarnation',
+    what: 'evicts publishers without checking the stream incarnation',
+    since: 'an entry contains an offset and an id, so it differs between incarnations',
     scenario: 'incarnations',
     patches: [always('lib/aws/publish/publisher-side.ts', '#i = :id', "'")],
   },
   {
     name: 'created-without-grave',
-    what: 'creates a stream whose grave was filled in',
-    since: 'nothing is under way for as long as graves are kept',
+    what: 'creates a stream after its tombstone was deleted',
+    since: 'no request stays in flight for as long as tombstones are kept',
     scenario: 'incarnations',
     patches: [
       {
@@ -126,30 +126,30 @@ export const HARMLESS_MUTATIONS: readonly HarmlessMutation[] = [
   },
   {
     name: 'trim-any-first',
-    what: 'sets the first retained offset whatever it was',
-    since: 'whatever raised it meanwhile raised the version of the work, which is held too',
+    what: 'sets the first retained offset without checking its previous value',
+    since: 'a concurrent trim also increments the work version, which the update checks',
     scenario: 'retention',
     patches: [always('lib/aws/streams/change-tail.ts', '#t = :first')],
   },
   {
     name: 'epoch-set-not-raised',
-    what: 'sets an older epoch',
-    since: 'whatever raised it meanwhile raised the version of the work, which is held too',
+    what: 'sets the epoch without checking that it increases',
+    since: 'a concurrent epoch change also increments the work version, which the update checks',
     scenario: 'patching',
     patches: [always('lib/aws/streams/stream-loader.ts', '#e < :revision')],
   },
   {
     name: 'pack-nothing',
-    what: 'appends a piece to a segment that is gone',
-    since: 'what is not there has no size, and the pieces that were read are held',
+    what: 'appends a piece without checking that the segment exists',
+    since: 'the check of the piece count also fails on a missing item',
     scenario: 'packing',
     patches: [{ file: PACK, find: 'attribute_exists(#k) AND size(#o)', replace: 'size(#o)' }],
   },
   {
     name: 'pack-over-missing',
-    what: 'packs what is there of a segment although a chunk is not',
+    what: 'packs part of a segment when a chunk is missing',
     since:
-      'it is gone only when others packed it, or when the segment was dropped and its item with it',
+      'a chunk is missing only if another process packed it or the segment and its item were dropped',
     scenario: 'packing',
     patches: [
       {
@@ -161,8 +161,8 @@ export const HARMLESS_MUTATIONS: readonly HarmlessMutation[] = [
   },
   {
     name: 'pack-end-of-incomplete',
-    what: 'does not look again at a segment that could not be packed wholly',
-    since: 'it was dropped meanwhile',
+    what: 'advances the packed end past an incompletely packed segment',
+    since: 'such a segment was dropped concurrently',
     scenario: 'packing',
     patches: [
       {
@@ -174,36 +174,36 @@ export const HARMLESS_MUTATIONS: readonly HarmlessMutation[] = [
   },
   {
     name: 'pack-end-goes-back',
-    what: 'sets the end of what is packed also when it is higher already',
-    since: 'it only saves a look at segments that are packed',
+    what: 'lets the packed end move backwards',
+    since: 'the packed end only avoids rereading packed segments',
     scenario: 'maintaining',
     patches: [always(TURNS, '#pe < :end')],
   },
   {
     name: 'pack-without-lease',
-    what: 'packs although another one does',
-    since: 'the pieces that were read are held: a lease fences nothing',
+    what: 'packs while another process holds the lease',
+    since: 'safety depends on the check of the piece count, not on the lease',
     scenario: 'maintaining',
     patches: [always('lib/aws/segments/pack-segments.ts', '#lu < :now')],
   },
   {
     name: 'remove-packed-at-once',
-    what: 'removes the index of a segment as soon as it is packed',
-    since: 'it only holds up readers outside, who were given URLs of the chunks',
+    what: 'deletes the index of a segment immediately after packing it',
+    since: 'the grace period only protects external readers that hold chunk URLs',
     scenario: 'history',
     patches: [{ file: REMOVE_PACKED, find: ' && packedMs <= agedMs', replace: '' }],
   },
   {
     name: 'remove-packed-above-base',
-    what: 'removes the index of a packed segment whose refs are in the tail still',
-    since: 'nothing is sealed that is not below the base',
+    what: 'deletes the index of a packed segment without checking the tail base',
+    since: 'only refs below the base are ever sealed',
     scenario: 'packing',
     patches: [{ file: REMOVE_PACKED, find: ' && end <= tail.base', replace: '' }],
   },
   {
     name: 'read-gone-again',
-    what: 'goes on to read a piece that is not there by what it knows of it',
-    since: 'only those of dropped segments are gone, and the next look shows that',
+    what: 'keeps a missing piece in its cache',
+    since: 'only pieces of dropped segments are deleted, and the next read detects the drop',
     scenario: 'history',
     patches: [
       { file: 'lib/aws/read/read-chunks.ts', find: '    packed.evict(streamId);\n', replace: '' },
@@ -211,8 +211,8 @@ export const HARMLESS_MUTATIONS: readonly HarmlessMutation[] = [
   },
   {
     name: 'upkeep-failure-not-left',
-    what: 'leaves nothing to a maintainer when a commit could not seal',
-    since: 'whoever opens a segment has left that before',
+    what: 'schedules no retry when sealing fails after a commit',
+    since: 'the commit that opens a segment has already scheduled that work',
     scenario: 'opening',
     patches: [
       {

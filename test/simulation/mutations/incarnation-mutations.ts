@@ -1,4 +1,4 @@
-/** Deletion, creation and settings (PROTOCOL R10, R11). */
+/** Breaks stream deletion, creation and settings updates (PROTOCOL R10, R11). */
 import { always, type Mutation } from './mutation.ts';
 
 const CREATE = 'lib/aws/streams/create-stream.ts';
@@ -9,7 +9,7 @@ const TRANSACTION = '  const result = await deleteWithTombstone(';
 export const INCARNATION_MUTATIONS: readonly Mutation[] = [
   {
     name: 'delete-any-incarnation',
-    what: 'deletes whatever stream has the name now',
+    what: 'deletes a stream without checking its incarnation',
     scenario: 'incarnations',
     seedsMax: 1_000,
     patches: [always(CREATE, '#i = :id', "'")],
@@ -30,7 +30,7 @@ ${TRANSACTION}`,
   },
   {
     name: 'delete-tail-first',
-    what: 'deletes the tail before the registry item and the grave',
+    what: 'deletes the tail before the transaction that deletes the registry item and writes the tombstone',
     scenario: 'incarnations',
     seedsMax: 1_000,
     patches: [
@@ -44,7 +44,7 @@ ${TRANSACTION}`,
   },
   {
     name: 'same-id-again',
-    what: 'gives a stream that is created again the id it had',
+    what: 'reuses the id of a deleted stream when recreating it',
     scenario: 'incarnations',
     seedsMax: 1_000,
     patches: [
@@ -57,7 +57,7 @@ ${TRANSACTION}`,
   },
   {
     name: 'grave-without-grace',
-    what: 'fills a grave in as soon as nothing is found',
+    what: 'deletes a tombstone as soon as a sweep finds no data',
     scenario: 'incarnations',
     seedsMax: 1_000,
     patches: [
@@ -70,7 +70,7 @@ ${TRANSACTION}`,
   },
   {
     name: 'epoch-before-settings',
-    what: 'raises the epoch before the settings are written',
+    what: 'advances the epoch before writing the settings',
     scenario: 'incarnations',
     seedsMax: 1_000,
     patches: [
@@ -84,7 +84,7 @@ ${TRANSACTION}`,
   },
   {
     name: 'epoch-behind-settings',
-    what: 'goes by newer settings under the older epoch',
+    what: 'applies newer settings under the previous epoch',
     scenario: 'incarnations',
     seedsMax: 1_000,
     patches: [
@@ -97,7 +97,7 @@ ${TRANSACTION}`,
   },
   {
     name: 'epoch-raised-by-nobody',
-    what: 'waits for whoever changed the settings to raise the epoch',
+    what: 'waits for the writer of the settings to advance the epoch',
     scenario: 'incarnations',
     seedsMax: 1_000,
     patches: [
@@ -110,7 +110,7 @@ ${TRANSACTION}`,
   },
   {
     name: 'settings-without-epoch',
-    what: 'acknowledges a change before the epoch is raised',
+    what: 'acknowledges a settings update without advancing the epoch',
     scenario: 'incarnations',
     seedsMax: 1_000,
     patches: [
@@ -123,14 +123,14 @@ ${TRANSACTION}`,
   },
   {
     name: 'settings-over-other',
-    what: 'saves settings over a change that came meanwhile',
+    what: 'overwrites a concurrent settings update',
     scenario: 'incarnations',
     seedsMax: 1_000,
     patches: [always(CATALOG, '#r = :expected', "'")],
   },
   {
     name: 'token-set-again',
-    what: 'sends a new fencing token again when the answer was lost',
+    what: 'resends a fencing token update after a lost response',
     scenario: 'fencing',
     seedsMax: 1_000,
     patches: [

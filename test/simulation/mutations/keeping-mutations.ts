@@ -1,4 +1,4 @@
-/** What a maintainer does for the segments of a stream, and for what it comes again (PROTOCOL R14). */
+/** Breaks segment maintenance and its rescheduling (PROTOCOL R14). */
 import type { Mutation } from './mutation.ts';
 
 const KEEP = 'lib/aws/segments/maintain-segments.ts';
@@ -7,14 +7,14 @@ const PACK = 'lib/aws/segments/pack-segments.ts';
 export const KEEPING_MUTATIONS: readonly Mutation[] = [
   {
     name: 'keep-without-sealing',
-    what: 'leaves segments open that nobody has sealed',
+    what: 'does not seal pending segments during maintenance',
     scenario: 'maintaining',
     seedsMax: 1_000,
     patches: [{ file: KEEP, find: '{ mustSeal: true }', replace: '{ mustSeal: false }' }],
   },
   {
     name: 'keep-without-retention',
-    what: 'leaves retention to whoever opens a segment',
+    what: 'applies retention only when a segment opens',
     scenario: 'maintaining',
     seedsMax: 1_000,
     patches: [
@@ -27,14 +27,14 @@ export const KEEPING_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'keep-without-expiry',
-    what: 'does not come again when a segment reaches its age',
+    what: 'does not schedule maintenance for the expiry of a segment',
     scenario: 'limits',
     seedsMax: 1_000,
     patches: [{ file: KEEP, find: 'retained?.expiresMs, packing', replace: 'packing' }],
   },
   {
     name: 'pack-without-work',
-    what: 'packs segments whose index nobody removes',
+    what: 'packs segments without scheduling the deletion of their index',
     scenario: 'maintaining',
     seedsMax: 1_000,
     patches: [
@@ -47,7 +47,7 @@ export const KEEPING_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'pack-turn-forgotten',
-    what: 'does not come again when a turn of packing is over',
+    what: 'does not reschedule packing when its budget is spent',
     scenario: 'packing',
     seedsMax: 1_000,
     patches: [

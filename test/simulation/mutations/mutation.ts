@@ -1,20 +1,20 @@
-/** A change of the program that makes it wrong, and where the simulation notices that. */
+/** A source patch that introduces a bug, and the scenario that detects it. */
 import type { Patch } from '../patches.ts';
 
 export interface Mutation {
   readonly name: string;
-  /** What the program then does, or leaves out. */
+  /** The behavior of the patched program. Completes the test title "a program that ...". */
   readonly what: string;
   readonly scenario: string;
-  /** With the real limits of the program: small ones are in the way. */
+  /** Uses the production limits, for bugs that the small limits hide. */
   readonly limits?: 'real';
-  /** Within so many seeds, from 0 on, it is noticed. */
+  /** The simulation must detect the mutation within this many seeds, starting at 0. */
   readonly seedsMax: number;
 
   readonly patches: readonly Patch[];
 }
 
-/** A part of a condition that holds from now on, whatever the item is, as long as there is one. */
+/** Weakens one clause of a condition expression so that it is true for any existing item. */
 export function always(file: string, clause: string, quote = ''): Patch {
   const find = `${quote}${clause}${quote}`;
   const loose = `(${clause} OR attribute_exists(#k))`;

@@ -1,4 +1,4 @@
-/** Conditions and orders of the storage protocol, each broken once: the simulation must notice every one. */
+/** Each mutation breaks a condition or an ordering of the storage protocol. The simulation must detect all of them. */
 import { COMMIT_MUTATIONS } from './commit-mutations.ts';
 import { CONSUMER_MUTATIONS } from './consumer-mutations.ts';
 import { DELAY_MUTATIONS } from './delay-mutations.ts';

@@ -1,4 +1,4 @@
-/** Packing, what it makes needless, and readers of what was packed (PROTOCOL R4, R5, R7, R8). */
+/** Breaks packing, the cleanup after it, and reads of packed segments (PROTOCOL R4, R5, R7, R8). */
 import { always, type Mutation } from './mutation.ts';
 
 const PACK = 'lib/aws/segments/pack-segment.ts';
@@ -12,14 +12,14 @@ const MAY_GO = 'const mayGo = packedMs !== undefined && packedMs <= agedMs && en
 export const PACKING_MUTATIONS: readonly Mutation[] = [
   {
     name: 'pack-below-fence',
-    what: 'makes a piece known that may have been collected',
+    what: 'records a piece that may have been garbage collected',
     scenario: 'packing',
     seedsMax: 1_000,
     patches: [always(PACK, '#fn < :ulid', "'")],
   },
   {
     name: 'pack-before-object',
-    what: 'makes a piece known before its object is there',
+    what: 'records a piece before its upload completes',
     scenario: 'packing',
     seedsMax: 1_000,
     patches: [
@@ -33,28 +33,28 @@ export const PACKING_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'pack-behind-others',
-    what: 'appends a piece behind one that another packer has appended by now',
+    what: 'appends a piece after another packer has concurrently appended one',
     scenario: 'packing',
     seedsMax: 1_000,
     patches: [always(PACK, 'size(#o) = :known')],
   },
   {
     name: 'packed-too-early',
-    what: 'takes a segment for packed with its first piece',
+    what: 'marks a segment as packed after its first piece',
     scenario: 'packing',
     seedsMax: 1_000,
     patches: [{ file: PACK, find: 'isLast: end === segment.end', replace: 'isLast: end > 0' }],
   },
   {
     name: 'remove-unpacked',
-    what: 'removes the index of what is not packed',
+    what: 'deletes the index of an unpacked segment',
     scenario: 'packing',
     seedsMax: 1_000,
     patches: [{ file: REMOVE, find: MAY_GO, replace: 'const mayGo = end <= tail.base;' }],
   },
   {
     name: 'remove-partly-packed',
-    what: 'removes the index of a segment of which one piece is packed',
+    what: 'deletes the index of a partly packed segment',
     scenario: 'packing',
     seedsMax: 1_000,
     patches: [
@@ -72,7 +72,7 @@ export const PACKING_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'remove-over-kept',
-    what: 'removes the index between two packed segments, packed or not',
+    what: 'deletes the index of unpacked segments between two packed ones',
     scenario: 'race-packing',
     seedsMax: 50,
     patches: [
@@ -82,7 +82,7 @@ export const PACKING_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'collect-without-fence',
-    what: 'collects pieces that a packer may still make known',
+    what: 'collects pieces that a packer may still record',
     scenario: 'packing',
     seedsMax: 1_000,
     patches: [
@@ -91,7 +91,7 @@ export const PACKING_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'collect-pieces-before-horizon',
-    what: 'reads the segments before horizon and fence are raised',
+    what: 'reads the referenced pieces before advancing the horizon and the fence',
     scenario: 'packing',
     seedsMax: 1_000,
     patches: [
@@ -110,7 +110,7 @@ export const PACKING_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'collect-pieces-before-fence',
-    what: 'reads the segments between raising the horizon and the fence',
+    what: 'reads the referenced pieces after advancing the horizon but before the fence',
     scenario: 'packing',
     seedsMax: 1_000,
     patches: [
@@ -129,7 +129,7 @@ export const PACKING_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'collect-all-pieces',
-    what: 'collects pieces without a look at the segments',
+    what: 'collects pieces without checking whether a segment references them',
     scenario: 'packing',
     seedsMax: 1_000,
     patches: [
@@ -142,7 +142,7 @@ export const PACKING_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'collect-first-pieces',
-    what: 'collects the pieces of a segment that is not packed wholly',
+    what: 'collects the pieces of a partly packed segment',
     scenario: 'packing',
     seedsMax: 1_000,
     patches: [
@@ -156,7 +156,7 @@ export const PACKING_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'read-segment-before-index',
-    what: 'takes what is in no piece and in no index any more for nothing (3r2)',
+    what: 'does not recheck the pieces when the index no longer covers an offset (3r2)',
     scenario: 'history',
     seedsMax: 1_000,
     patches: [
@@ -169,7 +169,7 @@ export const PACKING_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'read-index-only',
-    what: 'does not look at segments when an object is not there (3r1)',
+    what: 'does not fall back to packed pieces when an object is missing (3r1)',
     scenario: 'history',
     seedsMax: 1_000,
     patches: [
@@ -187,7 +187,7 @@ export const PACKING_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'read-packed-once',
-    what: 'takes the first chunk that was packed meanwhile for lost (3r3)',
+    what: 'reports a concurrently packed chunk as lost without retrying (3r3)',
     scenario: 'history',
     seedsMax: 1_000,
     patches: [{ file: READ, find: 'const ATTEMPTS_MAX = 3;', replace: 'const ATTEMPTS_MAX = 1;' }],

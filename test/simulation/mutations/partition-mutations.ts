@@ -1,4 +1,4 @@
-/** How super streams come and go with all their partitions (PROTOCOL R19). */
+/** Breaks the atomic creation and deletion of super streams and their partitions (PROTOCOL R19). */
 import type { Mutation } from './mutation.ts';
 
 const CREATE = 'lib/aws/super-streams/create-super-stream.ts';
@@ -9,7 +9,7 @@ const ANY_STATE = '(#i = :id AND #g = :state) OR attribute_exists(#k)';
 export const PARTITION_MUTATIONS: readonly Mutation[] = [
   {
     name: 'partitions-of-what-failed',
-    what: 'makes partitions of a super stream that was given up',
+    what: 'creates partitions of an abandoned super stream',
     scenario: 'dividing',
     seedsMax: 1_000,
     patches: [
@@ -22,7 +22,7 @@ export const PARTITION_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'shown-whatever-became',
-    what: 'shows a super stream that was given up or deleted meanwhile',
+    what: 'exposes a super stream that was concurrently abandoned or deleted',
     scenario: 'dividing',
     seedsMax: 1_000,
     patches: [
@@ -35,7 +35,7 @@ export const PARTITION_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'record-goes-early',
-    what: 'frees the names while partitions are left',
+    what: 'frees the names of a super stream while partitions remain',
     scenario: 'dividing',
     seedsMax: 1_000,
     patches: [
@@ -44,14 +44,14 @@ export const PARTITION_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'creation-not-swept',
-    what: 'leaves nobody who comes for a creation that ended early',
+    what: 'schedules no cleanup for an interrupted creation',
     scenario: 'dividing',
     seedsMax: 300,
     patches: [{ file: CREATE, find: '  await scheduleSweep(context, entry);\n', replace: '' }],
   },
   {
     name: 'partitions-not-hidden',
-    what: 'shows partitions before all of them are there',
+    what: 'exposes partitions before all of them exist',
     scenario: 'dividing',
     seedsMax: 300,
     patches: [

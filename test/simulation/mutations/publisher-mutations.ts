@@ -1,4 +1,4 @@
-/** Publishers that leave the tail (PROTOCOL R9). */
+/** Breaks the eviction of publishers from the tail (PROTOCOL R9). */
 import { always, type Mutation } from './mutation.ts';
 
 const SIDE = 'lib/aws/publish/publisher-side.ts';
@@ -6,7 +6,7 @@ const SIDE = 'lib/aws/publish/publisher-side.ts';
 export const PUBLISHER_MUTATIONS: readonly Mutation[] = [
   {
     name: 'evict-changed-entry',
-    what: 'removes entries that changed since they were copied',
+    what: 'evicts publisher entries that changed after they were copied',
     scenario: 'publishers',
     seedsMax: 1_000,
     patches: [
@@ -19,7 +19,7 @@ export const PUBLISHER_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'evict-tail-first',
-    what: 'removes entries from the tail before they are copied',
+    what: 'removes publisher entries from the tail before copying them',
     scenario: 'publishers',
     seedsMax: 1_000,
     patches: [
@@ -33,14 +33,14 @@ export const PUBLISHER_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'evict-over-other',
-    what: 'writes the side item over one that came meanwhile',
+    what: 'overwrites a concurrent update of the side item',
     scenario: 'publishers',
     seedsMax: 1_000,
     patches: [always(SIDE, '#v = :read', "'")],
   },
   {
     name: 'evict-first-over-other',
-    what: 'writes the first side item over one that came meanwhile',
+    what: 'overwrites a concurrently created side item',
     scenario: 'publishers',
     seedsMax: 1_000,
     patches: [
@@ -53,7 +53,7 @@ export const PUBLISHER_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'evict-after-refusal',
-    what: 'removes entries although they could not be copied',
+    what: 'removes publisher entries after their copy failed with a conflict',
     scenario: 'publishers',
     seedsMax: 1_000,
     patches: [{ file: SIDE, find: `if (isWritten.kind === 'conflict') return;`, replace: '' }],

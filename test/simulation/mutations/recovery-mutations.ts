@@ -1,4 +1,4 @@
-/** How the outcome of a commit is found out whose answer was lost (PROTOCOL R1). */
+/** Breaks the recovery of a commit whose response was lost (PROTOCOL R1). */
 import type { Mutation } from './mutation.ts';
 
 const COMMIT = 'lib/aws/publish/commit-stream.ts';
@@ -13,7 +13,7 @@ const FENCING = `  const item = await fenceUlid(context, now, lost.ulid);
 export const RECOVERY_MUTATIONS: readonly Mutation[] = [
   {
     name: 'look-before-fence',
-    what: 'looks in tail and index, then fences, and does not look again',
+    what: 'searches the tail and the index before fencing, but not afterwards',
     scenario: 'recovery',
     seedsMax: 1_000,
     patches: [
@@ -42,14 +42,14 @@ export const RECOVERY_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'fence-takes-everyone-as-named',
-    what: 'repeats an unnamed publish without a fence',
+    what: 'retries an unnamed publish without fencing it',
     scenario: 'recovery',
     seedsMax: 1_000,
     patches: [{ file: RECOVER, find: 'if (lost.isNamed) return', replace: 'if (now) return' }],
   },
   {
     name: 'fence-takes-tokens-as-named',
-    what: 'repeats a named publish with a token without a fence',
+    what: 'retries a named publish that has a fencing token without fencing it',
     scenario: 'fencing',
     seedsMax: 1_000,
     patches: [
@@ -68,7 +68,7 @@ export const RECOVERY_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'rejected-after-lost-commit',
-    what: 'reports a rejection although the lost commit may be stored',
+    what: 'reports a rejection although a commit whose response was lost may be stored',
     scenario: 'fencing',
     seedsMax: 1_000,
     patches: [
@@ -81,14 +81,14 @@ export const RECOVERY_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'unfenced-said-none',
-    what: 'says none of a named publish that may still land',
+    what: 'reports no effects for a named publish that may still commit',
     scenario: 'fencing',
     seedsMax: 1_000,
     patches: [{ file: COMMIT, find: 'mayApply: isNamed }', replace: 'mayApply: false }' }],
   },
   {
     name: 'earlier-run-said-none',
-    what: 'says none of appends of which an earlier run is stored',
+    what: 'reports no effects for a batch of appends that is partly stored',
     scenario: 'publishing',
     seedsMax: 1_000,
     patches: [
@@ -118,7 +118,7 @@ export const RECOVERY_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'refs-of-fence-not-looked-at',
-    what: 'does not look in the refs of the answer to the fence',
+    what: 'ignores the refs in the response to the fence',
     scenario: 'recovery',
     seedsMax: 1_000,
     patches: [
@@ -131,7 +131,7 @@ export const RECOVERY_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'no-coverage-check',
-    what: 'takes a commit for absent although the index has a break',
+    what: 'treats a commit as absent although the index has a gap',
     scenario: 'race-recovery',
     seedsMax: 50,
     patches: [
@@ -144,7 +144,7 @@ export const RECOVERY_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'index-from-next-only',
-    what: 'does not look at the index item that began before the commit',
+    what: 'skips the index item that starts before the commit',
     scenario: 'recovery',
     seedsMax: 1_000,
     patches: [
@@ -163,7 +163,7 @@ export const RECOVERY_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'recovery-in-another-incarnation',
-    what: 'takes a commit for absent because the stream was created again',
+    what: 'treats a commit as absent because the stream was recreated',
     scenario: 'incarnations',
     seedsMax: 1_000,
     patches: [
@@ -177,7 +177,7 @@ export const RECOVERY_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'horizon-set-not-raised',
-    what: 'sets the horizon also when it is higher already',
+    what: 'lets the horizon move backwards',
     scenario: 'publishing',
     seedsMax: 1_000,
     patches: [
@@ -190,7 +190,7 @@ export const RECOVERY_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'commit-sent-again',
-    what: 'sends the update of a commit again when its answer was lost',
+    what: 'resends a commit after a lost response',
     scenario: 'publishing',
     seedsMax: 1_000,
     patches: [
@@ -203,7 +203,7 @@ export const RECOVERY_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'cancelled-ids-leave-early',
-    what: 'lets cancelled ids leave that the horizon has not passed',
+    what: 'removes cancelled ids that are still above the horizon',
     scenario: 'recovery',
     seedsMax: 1_000,
     patches: [

@@ -1,4 +1,4 @@
-/** What messages are routed by, and what exchanges remember of them (PROTOCOL R13, R18). */
+/** Breaks bindings, the exchange cache and routing records (PROTOCOL R13, R18). */
 import { always, type Mutation } from './mutation.ts';
 
 const KNOWN = 'lib/aws/exchanges/exchange-cache.ts';
@@ -10,7 +10,7 @@ const EXCHANGES = 'lib/aws/exchanges/aws-exchanges.ts';
 export const ROUTING_MUTATIONS: readonly Mutation[] = [
   {
     name: 'revision-of-any-incarnation',
-    what: 'takes a revision for that of what it knows, whoever has the name now',
+    what: 'validates a cached exchange by revision without checking its incarnation',
     scenario: 'routing',
     seedsMax: 300,
     patches: [
@@ -23,7 +23,7 @@ export const ROUTING_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'bindings-before-revision',
-    what: 'keeps bindings under a revision that was read after them',
+    what: 'caches bindings under a revision that it read after them',
     scenario: 'routing',
     seedsMax: 300,
     patches: [
@@ -38,7 +38,7 @@ export const ROUTING_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'revision-not-read',
-    what: 'routes by what it knows without a look at revisions',
+    what: 'routes by cached bindings without checking the revision',
     scenario: 'routing',
     seedsMax: 300,
     patches: [
@@ -47,7 +47,7 @@ export const ROUTING_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'known-beyond-graph',
-    what: 'reads revisions of the graph that it knew only, not of what that turns out to lead to',
+    what: 'uses cached exchanges that became reachable without checking their revisions',
     scenario: 'routing',
     seedsMax: 300,
     patches: [
@@ -63,14 +63,14 @@ export const ROUTING_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'bound-without-revision',
-    what: 'binds without raising the revision of the exchange',
+    what: 'binds without incrementing the revision of the exchange',
     scenario: 'routing',
     seedsMax: 100,
     patches: [{ file: BIND, find: 'SET #r = #r + :one', replace: 'SET #o = :one' }],
   },
   {
     name: 'unbound-without-revision',
-    what: 'unbinds without raising the revision of the exchange',
+    what: 'unbinds without incrementing the revision of the exchange',
     scenario: 'routing',
     seedsMax: 100,
     patches: [
@@ -84,7 +84,7 @@ export const ROUTING_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'bound-to-what-is-gone',
-    what: 'binds to a destination that is no more, or that is another one of its name',
+    what: 'binds to a destination that was deleted or recreated',
     scenario: 'routing',
     seedsMax: 300,
     patches: [
@@ -97,7 +97,7 @@ export const ROUTING_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'bound-to-another-source',
-    what: 'binds whatever has the name of the source now',
+    what: 'binds without checking the incarnation of the source exchange',
     scenario: 'routing',
     seedsMax: 1_000,
     patches: [
@@ -110,14 +110,14 @@ export const ROUTING_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'last-binding-of-before',
-    what: 'removes an exchange whose last binding was gone, although it has another one since',
+    what: 'auto-deletes an exchange that concurrently gained a binding',
     scenario: 'routing',
     seedsMax: 1_000,
     patches: [always(EXCHANGES, '#i = :id AND #r = :revision', "'")],
   },
   {
     name: 'alternate-not-read',
-    what: 'does not look at the alternate exchange of an exchange',
+    what: 'does not load the alternate exchange',
     scenario: 'routing',
     seedsMax: 100,
     patches: [
@@ -130,7 +130,7 @@ export const ROUTING_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'bindings-of-deleted-exchange',
-    what: 'leaves the bindings of deleted exchanges',
+    what: 'never deletes the bindings of a deleted exchange',
     scenario: 'routing',
     seedsMax: 100,
     patches: [
@@ -143,7 +143,7 @@ export const ROUTING_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'forgets-bound-anew',
-    what: 'removes a binding to a deleted stream that leads to the next of its name by then',
+    what: 'prunes a binding that was concurrently rebound to a recreated stream',
     scenario: 'race-pruning',
     seedsMax: 50,
     patches: [
@@ -156,7 +156,7 @@ export const ROUTING_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'noted-behind-commit',
-    what: 'notes who has a message after it is stored there',
+    what: 'records a delivery after the commit instead of atomically with it',
     scenario: 'remembering',
     seedsMax: 300,
     patches: [
@@ -177,14 +177,14 @@ export const ROUTING_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'noted-twice',
-    what: 'stores a message where it is noted already',
+    what: 'stores a message in a stream that is already recorded as having received it',
     scenario: 'remembering',
     seedsMax: 300,
     patches: [always(RECORD, 'attribute_not_exists(#o.#to)')],
   },
   {
     name: 'noted-in-another-record',
-    what: 'notes who has a message in whatever record is there by then',
+    what: 'records a delivery in a routing record that was concurrently replaced',
     scenario: 'remembering',
     seedsMax: 1_000,
     patches: [
@@ -197,14 +197,14 @@ export const ROUTING_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'record-over-taken',
-    what: 'makes a record anew although somebody has the message by now',
+    what: 'replaces a routing record after a concurrent delivery',
     scenario: 'remembering',
     seedsMax: 1_000,
     patches: [always(RECORD, 'size(#o) = :taken')],
   },
   {
     name: 'record-over-another',
-    what: 'makes a record over one that it has not read',
+    what: 'overwrites a concurrently created routing record',
     scenario: 'remembering',
     seedsMax: 1_000,
     patches: [

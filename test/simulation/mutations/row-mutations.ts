@@ -1,4 +1,4 @@
-/** How the rows of a group are read, and known without being read (PROTOCOL R15). */
+/** Breaks the reading and caching of delivery rows (PROTOCOL R15). */
 import type { Mutation } from './mutation.ts';
 
 const LOOK = 'test/simulation/scenarios/group.ts';
@@ -9,14 +9,14 @@ const ROWS = "{ kind: 'open', from: 0, limit: 1_000 }";
 export const ROW_MUTATIONS: readonly Mutation[] = [
   {
     name: 'rows-noted-by-none',
-    what: 'takes rows for known behind a change that touched none, although another one did',
+    what: 'revalidates cached rows after a change that wrote none, missing a concurrent row change',
     scenario: 'grouping',
     seedsMax: 1_500,
     patches: [{ file: OPEN_ROWS, find: ' || rows.length === 0', replace: '' }],
   },
   {
     name: 'rows-read-first',
-    what: 'reads rows before the group',
+    what: 'reads the delivery rows before the group state',
     scenario: 'grouping',
     seedsMax: 1_000,
     patches: [
@@ -30,7 +30,7 @@ export const ROW_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'rows-uncounted',
-    what: 'counts changes of rows only where it changes the structure',
+    what: 'increments the rows version only when the group structure also changes',
     scenario: 'grouping',
     seedsMax: 300,
     patches: [
@@ -43,14 +43,14 @@ export const ROW_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'rows-as-known',
-    what: 'goes by the rows that it knows although others have changed some',
+    what: 'uses cached rows without checking the rows version',
     scenario: 'grouping',
     seedsMax: 300,
     patches: [{ file: OPEN_ROWS, find: ' && cached.rowsVersion === rowsVersion', replace: '' }],
   },
   {
     name: 'rows-noted-anyway',
-    what: 'takes rows for known behind its own change although others came between',
+    what: 'revalidates cached rows after its own change despite intervening changes',
     scenario: 'grouping',
     seedsMax: 300,
     patches: [

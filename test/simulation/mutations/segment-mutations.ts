@@ -1,4 +1,4 @@
-/** Spilling, sealing, removal, collection and reading (PROTOCOL R2, R3, R5 to R8). */
+/** Breaks spilling, sealing, deletion, garbage collection and reading (PROTOCOL R2, R3, R5 to R8). */
 import { always, type Mutation } from './mutation.ts';
 
 const SPILL = 'lib/aws/publish/spill-refs.ts';
@@ -10,7 +10,7 @@ const READ = 'lib/aws/read/read-chunks.ts';
 export const SEGMENT_MUTATIONS: readonly Mutation[] = [
   {
     name: 'seal-beyond-base',
-    what: 'seals refs that are in the tail still',
+    what: 'seals refs that are still in the tail',
     scenario: 'sealing',
     seedsMax: 1_000,
     patches: [
@@ -29,7 +29,7 @@ export const SEGMENT_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'seal-inside-item',
-    what: 'seals up to any ref, in the middle of an index item',
+    what: 'ends a sealed segment in the middle of an index item',
     scenario: 'sealing',
     seedsMax: 1_000,
     patches: [
@@ -42,21 +42,21 @@ export const SEGMENT_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'seal-without-control',
-    what: 'seals from where another one has sealed by now',
+    what: 'seals from an offset that another process has already sealed',
     scenario: 'race-sealing',
     seedsMax: 50,
     patches: [always(SEAL, '#se = :first', "'")],
   },
   {
     name: 'spill-over-item',
-    what: 'writes an index item over one that is there',
+    what: 'overwrites an existing index item',
     scenario: 'sealing',
     seedsMax: 1_000,
     patches: [{ file: SPILL, find: `condition: 'attribute_not_exists(#k)',`, replace: '' }],
   },
   {
     name: 'spill-own-count',
-    what: 'removes its own refs, not those of the item that was there',
+    what: 'removes the refs it planned to spill instead of those in the existing index item',
     scenario: 'sealing',
     seedsMax: 1_000,
     patches: [
@@ -69,7 +69,7 @@ export const SEGMENT_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'spill-any-base',
-    what: 'removes refs from a tail that another one has spilled',
+    what: 'removes refs from a tail that another process has already spilled',
     scenario: 'sealing',
     seedsMax: 1_000,
     patches: [always(SPILL, '#b = :base')],
@@ -90,14 +90,14 @@ export const SEGMENT_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'spill-any-incarnation',
-    what: 'removes refs from whatever stream has the name now',
+    what: 'removes refs without checking the stream incarnation',
     scenario: 'incarnations',
     seedsMax: 1_000,
     patches: [always(SPILL, '#i = :id')],
   },
   {
     name: 'spill-across-segments',
-    what: 'spills the end of a segment and the next one as one item',
+    what: 'spills refs of two segments into one index item',
     scenario: 'sealing',
     seedsMax: 1_000,
     patches: [
@@ -110,7 +110,7 @@ export const SEGMENT_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'spill-forgets-time',
-    what: 'does not keep the maximum time of the refs that leave',
+    what: 'does not record the maximum timestamp of spilled refs',
     scenario: 'sealing',
     seedsMax: 1_000,
     patches: [
@@ -123,7 +123,7 @@ export const SEGMENT_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'remove-not-dropped',
-    what: 'removes what is not dropped yet',
+    what: 'deletes data that retention has not dropped',
     scenario: 'retention',
     seedsMax: 1_000,
     patches: [
@@ -136,7 +136,7 @@ export const SEGMENT_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'remove-through-segments',
-    what: 'finds index items through their segment only',
+    what: 'deletes index items only when it finds their dropped segment',
     scenario: 'retention',
     seedsMax: 1_000,
     patches: [
@@ -149,7 +149,7 @@ export const SEGMENT_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'remove-below-first',
-    what: 'removes index items below the first offset, sealed or not',
+    what: 'deletes index items below the first offset even if they are unsealed',
     scenario: 'retention',
     seedsMax: 1_000,
     patches: [
@@ -162,7 +162,7 @@ export const SEGMENT_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'remove-with-late-control',
-    what: 'reads the end of what is sealed after the segments',
+    what: 'reads the sealed end after the segments',
     scenario: 'retention',
     seedsMax: 1_000,
     patches: [
@@ -176,14 +176,14 @@ export const SEGMENT_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'read-once',
-    what: 'takes the first object that is not there for lost',
+    what: 'reports a missing object as lost without retrying',
     scenario: 'reading',
     seedsMax: 1_000,
     patches: [{ file: READ, find: 'const ATTEMPTS_MAX = 3;', replace: 'const ATTEMPTS_MAX = 1;' }],
   },
   {
     name: 'collect-without-horizon',
-    what: 'collects objects that a commit may still refer to',
+    what: 'collects objects that a commit may still reference',
     scenario: 'retention',
     seedsMax: 1_000,
     patches: [
@@ -213,7 +213,7 @@ export const SEGMENT_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'collect-reads-before-horizon',
-    what: 'reads what is referred to before the horizon is raised',
+    what: 'reads the referenced chunks before advancing the horizon',
     scenario: 'retention',
     seedsMax: 1_000,
     patches: [

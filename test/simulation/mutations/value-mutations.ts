@@ -1,4 +1,4 @@
-/** Values by which messages are deduplicated (PROTOCOL R17). */
+/** Breaks deduplication by value (PROTOCOL R17). */
 import { always, type Mutation } from './mutation.ts';
 
 const UPDATE = 'lib/aws/publish/value-update.ts';
@@ -10,14 +10,14 @@ const ANY_COUNT = always(UPDATE, '#x = :recorded', "'");
 export const VALUE_MUTATIONS: readonly Mutation[] = [
   {
     name: 'values-any-count',
-    what: 'commits although other values were recorded since',
+    what: 'commits although other deduplication values were recorded concurrently',
     scenario: 'deduplicating',
     seedsMax: 1_000,
     patches: [ANY_COUNT],
   },
   {
     name: 'values-not-counted',
-    what: 'records values without raising their count',
+    what: 'records deduplication values without incrementing their count',
     scenario: 'deduplicating',
     seedsMax: 1_000,
     patches: [
@@ -30,14 +30,14 @@ export const VALUE_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'values-not-recorded',
-    what: 'commits messages without the values that they carry',
+    what: 'commits messages without recording their deduplication values',
     scenario: 'deduplicating',
     seedsMax: 1_000,
     patches: [{ file: UPDATE, find: 'bytesValue(ring)', replace: 'bytesValue(tail.ring.bytes)' }],
   },
   {
     name: 'values-over-others',
-    what: 'writes items of values that changed since they were read, under any count',
+    what: 'checks neither the value count nor the deduplication items that it overwrites',
     scenario: 'deduplicating',
     seedsMax: 1_000,
     patches: [
@@ -52,7 +52,7 @@ export const VALUE_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'values-before-tail',
-    what: 'does not look for items when the ring leaves blanks for them',
+    what: 'does not read deduplication items when the ring has blanks for them',
     scenario: 'deduplicating',
     seedsMax: 1_000,
     patches: [
@@ -61,7 +61,7 @@ export const VALUE_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'values-ring-forgotten',
-    what: 'drops the ring as soon as values have items',
+    what: 'discards the ring as soon as values are stored as items',
     scenario: 'deduplicating',
     seedsMax: 1_000,
     patches: [
@@ -74,7 +74,7 @@ export const VALUE_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'values-removed-anyway',
-    what: 'removes an item that was recorded anew since it was seen',
+    what: 'deletes a deduplication item that was rewritten after it was read',
     scenario: 'deduplicating',
     seedsMax: 1_000,
     patches: [always('lib/aws/publish/value-update.ts', '#n = :number', "'")],

@@ -1,4 +1,4 @@
-/** Work that is left for later, and retention by settings (PROTOCOL R6, R11, R14). */
+/** Breaks task scheduling and settings-driven retention (PROTOCOL R6, R11, R14). */
 import type { Patch } from '../patches.ts';
 import { always, type Mutation } from './mutation.ts';
 
@@ -17,7 +17,7 @@ const AGAIN =
 const ENDED =
   'if (!(await endWork(context, stream, workVersion ?? stream.tail.workVersion))) return;';
 
-/** So that it is due while whoever left it still stands still. */
+/** Makes a task come due while the process that scheduled it is still paused. */
 const DUE_SOON: Patch = {
   file: DUE,
   find: 'const SOON_MS = 5_000;',
@@ -27,7 +27,7 @@ const DUE_SOON: Patch = {
 export const WORK_MUTATIONS: readonly Mutation[] = [
   {
     name: 'open-any-version',
-    what: 'opens a segment although the work left for it was ended',
+    what: 'opens a segment although the task scheduled for it has already completed',
     scenario: 'opening',
     limits: 'real',
     seedsMax: 1_000,
@@ -35,14 +35,14 @@ export const WORK_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'open-same-version',
-    what: 'opens a segment without telling maintainers of more work',
+    what: 'opens a segment without incrementing the work version',
     scenario: 'race-tasks',
     seedsMax: 50,
     patches: [{ file: UPDATE, find: "draft.set.push('#w = #w + :one');", replace: '' }],
   },
   {
     name: 'open-without-work',
-    what: 'opens a segment without leaving work for the one that ends',
+    what: 'opens a segment without scheduling maintenance for the previous one',
     scenario: 'maintaining',
     seedsMax: 1_000,
     patches: [
@@ -51,7 +51,7 @@ export const WORK_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'open-before-work',
-    what: 'leaves work for the segment that ends behind the commit',
+    what: 'schedules maintenance for the closing segment after the commit instead of before it',
     scenario: 'maintaining',
     seedsMax: 1_000,
     patches: [
@@ -66,14 +66,14 @@ export const WORK_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'trim-set-not-raised',
-    what: 'sets the first retained offset also when it is higher already',
+    what: 'lets the first retained offset move backwards',
     scenario: 'retention',
     seedsMax: 1_000,
     patches: [always(CHANGE, '#t = :first'), always(CHANGE, '#w = :work')],
   },
   {
     name: 'epoch-without-work',
-    what: 'puts settings in force without leaving work for them',
+    what: 'activates settings without scheduling maintenance for them',
     scenario: 'patching',
     limits: 'real',
     seedsMax: 1_000,
@@ -81,14 +81,14 @@ export const WORK_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'end-any-version',
-    what: 'ends work although more came to be necessary',
+    what: 'completes a task although more work was added concurrently',
     scenario: 'maintaining',
     seedsMax: 1_000,
     patches: [always(END, '#w = :work')],
   },
   {
     name: 'end-same-version',
-    what: 'ends work without telling those who are about to make more',
+    what: 'completes a task without incrementing the work version',
     scenario: 'opening',
     seedsMax: 1_000,
     patches: [
@@ -97,7 +97,7 @@ export const WORK_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'end-unheard',
-    what: 'removes an item although its work could not be ended',
+    what: 'deletes a task although recording its completion failed',
     scenario: 'race-tasks',
     seedsMax: 50,
     patches: [
@@ -110,7 +110,7 @@ export const WORK_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'due-removed-first',
-    what: 'removes an item before its work is done',
+    what: 'deletes a task before running it',
     scenario: 'maintaining',
     seedsMax: 1_000,
     patches: [
@@ -124,7 +124,7 @@ export const WORK_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'due-again-behind',
-    what: 'leaves further work when the item for the first is gone',
+    what: 'schedules the follow-up task after deleting the current one',
     scenario: 'maintaining',
     seedsMax: 1_000,
     patches: [
@@ -138,14 +138,14 @@ export const WORK_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'due-never-again',
-    what: 'leaves no further work',
+    what: 'never schedules a follow-up task',
     scenario: 'maintaining',
     seedsMax: 1_000,
     patches: [{ file: RUN, find: AGAIN, replace: '' }],
   },
   {
     name: 'cancel-without-work',
-    what: 'cancels ids that nobody takes out again',
+    what: 'cancels an id without scheduling its cleanup',
     scenario: 'recovery',
     seedsMax: 1_000,
     patches: [
