@@ -70,7 +70,7 @@ export function settingsInForce({ settings }: Incarnation, { epoch }: Tail) {
   return effectiveSettings(settings.get(epoch) ?? {});
 }
 
-/** Not what is dropped before its chunks could be removed, whatever the clock of whoever judges it says. */
+/** Excludes segments that may expire before their chunks could be deleted, allowing for clock skew. */
 function isToBePacked(
   { packedMs, lastTimeMs }: SealedSegment,
   ageMs: number | null,
@@ -80,7 +80,7 @@ function isToBePacked(
   return ageMs === null || (lastTimeMs ?? 0) + ageMs - nowMs > GRACE_MS + SLACK_MS;
 }
 
-/** An index item of what is dropped, or packed, unless a late spiller brought it back. */
+/** Finds an index item of a dropped or packed segment, ignoring items that a late spill recreated. */
 function unneededItem(
   { index, sealedEnd = 0, removedItems, segments }: Incarnation,
   { first }: Tail,

@@ -93,8 +93,8 @@ function isPartOf(commits: readonly LoggedCommit[], refs: readonly PlacedRef[]):
 }
 
 /**
- * As a reader would find it now: in the pieces of its segment, in the tail, or by the last index item that
- * begins before it. Pieces are looked at with their segment.
+ * Checks that a reader can find each retained commit: in the pieces of its segment, in the tail, or through the last
+ * index item that starts before it. Pieces are checked with their segment.
  */
 function checkReadable(incarnation: Incarnation, tail: Tail): void {
   const { index, log, objects } = incarnation;

@@ -23,7 +23,7 @@ export function checkMaintained(incarnation: Incarnation, nowMs: number): void {
   checkUnneeded(incarnation, tail);
 }
 
-/** By what there was for sure when the active segment was opened: then it was looked at. */
+/** Evaluates retention against the data known to exist when the active segment opened, which triggered retention. */
 function checkRetention(incarnation: Incarnation, tail: Tail, nowMs: number): void {
   const [opening] = incarnation.log.activeSegment();
   if (opening === undefined) return;
@@ -38,14 +38,14 @@ function checkRetention(incarnation: Incarnation, tail: Tail, nowMs: number): vo
   demand(dropBelow === undefined, 'KEPT_FOREVER', () => `up to ${dropBelow} of ${tail.first}`);
 }
 
-/** Of what was sealed: uploads that came to nothing may wait until something else is removed. */
+/** Checks only objects of sealed commits: an uncommitted upload may remain until the next deletion. */
 function checkUnneeded(incarnation: Incarnation, { refs, base, horizon }: Tail): void {
   const { index, log, objects, sealedEnd = 0 } = incarnation;
   const first = [...index.keys()].sort((a, b) => a - b)[0];
   const left = first === undefined ? refs : (index.get(first)?.refs ?? []);
-  // Objects are looked for up to here, as ids rise with offsets but for commits that took long.
+  // Collection scans up to this time, because ids increase with offsets except for slow commits.
   const upToMs = Math.max(...left.map(({ ulid }) => ulidTimeMs(ulid))) + GRACE_MS;
-  // And but for clocks that are apart by more than the grace, which only runs of this kind know.
+  // Clock skew beyond the grace period also reorders ids, which happens only in simulated runs.
   const isInOrder = ({ end, ulid }: LoggedCommit) =>
     log.commits.every(
       (later) => later.base < end || ulidTimeMs(ulid) < ulidTimeMs(later.ulid) + GRACE_MS,
@@ -57,7 +57,7 @@ function checkUnneeded(incarnation: Incarnation, { refs, base, horizon }: Tail):
       objects.has(ulidText(commit)) &&
       !named.has(ulidText(commit)) &&
       isInOrder(commit) &&
-      // Of a clock that was ahead: the next removal passes over it.
+      // An id from a fast clock may be above the horizon; a later collection handles it.
       compareBytes(commit.ulid, horizon) <= 0 &&
       (left.length === 0 || ulidTimeMs(commit.ulid) < upToMs),
   );
@@ -76,7 +76,7 @@ function checkGone(incarnation: Incarnation): void {
   demand(!hasGrave, 'GRAVE_FOREVER', () => streamId);
 }
 
-/** After a few passes over every stream, whether anything was due there or not. */
+/** Call after several maintenance passes over every stream, whether or not it had due work. */
 export function checkLeft(incarnation: Incarnation): void {
   const { tail } = incarnation;
   if (tail === undefined) checkGone(incarnation);

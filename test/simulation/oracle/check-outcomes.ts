@@ -111,7 +111,7 @@ function checkDuplicate(oracle: Oracle, answered: Answered, outcome: Outcome<'du
   demand(wanted.join() === found.join(), 'DUPLICATE_ELSEWHERE', what);
 }
 
-/** In an earlier incarnation: a request that nobody waits for any more meets higher ids in the next one. */
+/** Also searches earlier incarnations, because an abandoned request may encounter higher ids in the next one. */
 function isStoredBefore({ stored }: Oracle, { append: { stream, publisher } }: CheckedAppend) {
   const all = [...stored.incarnations.values()].filter(({ name }) => name === stream);
   return publisher?.ids.every((id) =>

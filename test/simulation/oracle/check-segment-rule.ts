@@ -12,7 +12,7 @@ export function checkSegmentRule(commit: Commit, parts: readonly ObjectPart[]): 
   const ageMs = ageOf(commit, parts);
   const what = () => `${ref.opensSegment}, with ${held} of ${bytesMax} bytes and ${ageMs} ms`;
 
-  // What was stored before the last request: with so much in a segment, that one had to open the next.
+  // Bytes stored before the last request. If they filled the segment, that request had to open the next one.
   const beforeLast = parts.slice(0, -1).reduce((sum, { bytes }) => sum + bytes, 0);
   if (ref.opensSegment) {
     const isDue = active.length === 0 || held >= bytesMax || ageMs > ageMax;

@@ -31,7 +31,7 @@ export function checkSegments(incarnation: Incarnation, tail: Tail): void {
     );
   }
   for (const segment of segments.values()) checkSegment(incarnation, segment);
-  // What was dropped is passed over too.
+  // The packed end also skips dropped segments.
   const dropped = incarnation.tail?.first ?? 0;
   const unpacked = rising.find(({ packedMs, end }) => packedMs === undefined && end > dropped);
   const isTold = unpacked === undefined || unpacked.end > incarnation.packedEnd;

@@ -11,7 +11,7 @@ import { type MessageId, VALUE_HEADER } from './message-body.ts';
 import type { LoggedValue } from './true-log.ts';
 import { demand, Violation } from './violation.ts';
 
-/** At the moment a part of a commit takes effect. True when its append may have been cut by values. */
+/** Call when a part of a commit takes effect. Returns true if deduplication may have removed some of its messages. */
 export function recordValues(
   { incarnation, before }: { readonly incarnation: Incarnation; readonly before: Tail | undefined },
   append: Append,

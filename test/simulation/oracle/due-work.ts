@@ -2,7 +2,10 @@
 import { type StreamId, streamId } from '../../../lib/core/log/ids.ts';
 
 export interface DueWork {
-  /** c cancelled ids, d removal, o consumers, s segments, u a super stream, whose id it is then. */
+  /**
+   * c: cancelled ids, d: removal, o: consumers, s: segments, u: a super stream (the id is then that of the super
+   * stream).
+   */
   readonly letter: string;
   readonly dueMs: number;
 }

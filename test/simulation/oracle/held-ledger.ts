@@ -92,7 +92,7 @@ export class HeldLedger {
     return [...this.#byId.values()].filter(({ isThere }) => isThere);
   }
 
-  /** Of a request of the same publisher with the same ids. */
+  /** Whether a request with the same publisher and ids was accepted. */
   isAcceptedOf({ publisher, stream }: Append): boolean {
     return this.#appends.some(({ append, held }) => {
       const { publisher: other } = append;
@@ -140,7 +140,7 @@ export class HeldLedger {
     demand(!isRefused(said), 'SAID_NONE_BUT_HELD', () => fate.delay.id);
   }
 
-  /** Of what was accepted by the step, once its commits are written down. */
+  /** Advances the publishers' highest ids for messages accepted in this step. Call after recording its commits. */
   raisePublishers(): void {
     for (const fate of this.#touched) {
       const { publisher, stream } = this.#requests.get(fate)?.append ?? {};
@@ -170,7 +170,7 @@ export class HeldLedger {
     demand(isWhole && isStored, 'HALF_ACCEPTED', () => fate.delay.id);
   }
 
-  /** With its target it may be lost, since its body is. */
+  /** A message may be lost when its target stream is deleted, because its body is deleted too. */
   #checkGone({ delay: { id }, target, mayBeCancelled, planned, released }: HeldFate): void {
     if (target !== undefined && this.#stored.incarnation(target).tail === undefined) return;
     if (planned === undefined) {

@@ -28,7 +28,7 @@ export class Incarnation {
   isRegistered = false;
   hasGrave = false;
   sealedEnd: number | undefined;
-  /** Logical bytes up to there, and the offset up to which nobody looks for what is to be packed. */
+  /** Logical bytes up to the sealed end, and the offset below which packing skips segments. */
   sealedBytes = 0;
   packedEnd = 0;
   readonly index = new Map<number, IndexItem>();
@@ -48,18 +48,18 @@ export class Incarnation {
   hasExpressCursor = false;
   /** Express items that were deleted. If a late request writes one again, it waits for the next flush. */
   readonly flushedItems = new Set<string>();
-  /** Pieces that hold what they must: they never change. */
+  /** Pieces whose content is already verified. Pieces are immutable. */
   readonly rightPieces = new Set<string>();
-  /** Bases of index items that were removed: one that is there again was brought by a late spiller. */
+  /** Bases of deleted index items. If one reappears, a late spill recreated it. */
   readonly removedItems = new Set<number>();
-  /** Of messages that are held for it. */
+  /** Objects that contain its delayed messages. */
   readonly heldObjects = new Set<string>();
   readonly consumers = new StoredConsumers();
   /** Its scheduled work, by item key. */
   readonly due = new Map<string, DueWork>();
-  /** Sort keys of items that no rule looks at: names of publishers. */
+  /** Sort keys of publisher name items, which no invariant inspects. */
   readonly names = new Set<string>();
-  /** And of values of a large cache. */
+  /** Sort keys of the value items of a large deduplication cache. */
   readonly values = new Set<string>();
   /** The highest next offset and first retained offset reported to any caller. */
   acknowledgedNext = 0;
@@ -69,7 +69,7 @@ export class Incarnation {
     this.streamId = streamId;
   }
 
-  /** What is stored of it, told by kind; the tail and the registry are not counted. */
+  /** Describes its stored items and objects, excluding the tail and the registry item. */
   remains(): readonly string[] {
     return [
       ...[...this.index.keys()].map((base) => `index item ${base}`),

@@ -18,7 +18,7 @@ export interface CheckedAppend {
 
 export interface Placed {
   readonly incarnation: Incarnation;
-  /** Of its messages from the one with index `skipped` on: [base, end). */
+  /** The offsets [base, end) of its messages, starting at index `skipped`. */
   readonly base: number;
   readonly end: number;
   readonly skipped: number;

@@ -122,7 +122,7 @@ export class StoredExchanges {
     else this.#bindings.set(`${k}/${s}`, { source, binding: decodeBinding(after) });
   }
 
-  /** Bindings to what is there, of exchanges that are. */
+  /** A binding between an existing exchange and an existing destination is removed only on request. */
   #checkUnbound(before: RoutingVersion, after: RoutingVersion): void {
     for (const [key, one] of before.bindings) {
       const { source, binding } = one;

@@ -40,7 +40,7 @@ export class StoredGroup {
   #places: ReadonlyMap<number, Place> = new Map();
   /** The last checked state without a seek in progress. */
   #before: GroupState | undefined;
-  /** Since then. */
+  /** Whether rows were added since that state. */
   #hasNewRows = false;
 
   constructor(key: GroupKey) {
@@ -66,7 +66,7 @@ export class StoredGroup {
     demand(left === undefined, 'SAID_SETTLED_BUT_WAS_NOT', () => `${left} of ${this.#name}`);
   }
 
-  /** The first message that it still has to see, after a seek that is under way. */
+  /** The first offset that the group has yet to consume, or the target of a seek in progress. */
   committed(): number | undefined {
     const { state } = this;
     if (state === undefined) return undefined;
@@ -190,7 +190,7 @@ export class StoredGroup {
     return places;
   }
 
-  /** All that it passed over before is nobody's affair. */
+  /** Treats offsets below the cursor that are in no claim or row as done. */
   #begin(state: GroupState, places: ReadonlyMap<number, Place>): void {
     this.#done = new Set();
     for (let at = 0; at < state.claimed; at++) if (!places.has(at)) this.#done.add(at);

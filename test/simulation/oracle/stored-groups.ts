@@ -94,7 +94,7 @@ export class StoredGroups {
   #applyPart(id: string, s: string, item: Item | undefined): void {
     const group = this.#groups.get(id);
     if (group === undefined) {
-      // The hot item came first of those that were put together.
+      // The hot item is applied first among the items of its transaction.
       if (s === 'h' && item !== undefined) this.#applyNew(id, item);
       else if (item === undefined) this.#strays.delete(`${id} ${s}`);
       else this.#strays.set(`${id} ${s}`, item);

@@ -17,7 +17,7 @@ interface Change {
   readonly after: RoutingRecord | undefined;
 }
 
-/** What a commit of this step was under. */
+/** A commit of this step and the record claim that it used. */
 export interface ClaimedCommit {
   readonly streamId: StreamId;
   readonly claim: RecordClaim;
@@ -53,7 +53,7 @@ export class StoredRecords {
   }
 }
 
-/** Streams that a step has noted, each with the id of the record. */
+/** The streams that a step added to a record, each with the id of the record. */
 function notedIn({ before, after }: Change): readonly string[] {
   if (after === undefined) return [];
   const known = before?.rid === after.rid ? before.taken : new Set<StreamId>();

@@ -39,7 +39,7 @@ export interface LoggedValue {
 
 export class TrueLog {
   readonly commits: LoggedCommit[] = [];
-  /** By their offsets. */
+  /** Indexed by offset. */
   readonly messages: LoggedMessage[] = [];
   readonly publishers = new Map<PublisherName, LoggedPublisher>();
   /** The deduplication values, oldest first. */
@@ -57,7 +57,7 @@ export class TrueLog {
     return this.commits.reduce((sum, { bytes }) => sum + bytes, 0);
   }
 
-  /** Index in `commits` of the one that begins at this offset, or -1. */
+  /** The index in `commits` of the commit that starts at this offset, or -1. */
   commitAt(base: number): number {
     return this.commits.findIndex((commit) => commit.base === base);
   }

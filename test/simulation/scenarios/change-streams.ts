@@ -84,13 +84,13 @@ export async function declare(
   );
 }
 
-/** A segment of one message, of a few, or one that is never full. */
+/** Segments that fill after one message, after a few, or never. */
 export function someSettings({ chance }: Pick<Stage, 'chance'>): StreamSettings {
   if (chance.percent(20)) return {};
   return { segment_max_bytes: 1 + chance.below(SEGMENT_MESSAGES_END) * BODY_BYTES };
 }
 
-/** Segments of some pieces each. */
+/** Segments that pack into several pieces. */
 export function longSegments({ chance }: Pick<Stage, 'chance'>): StreamSettings {
   return { segment_max_bytes: 1 + (4 + chance.below(LONG_MESSAGES_END)) * BODY_BYTES };
 }
@@ -112,7 +112,7 @@ export function someLimits({ chance }: Pick<Stage, 'chance'>): StreamSettings {
   };
 }
 
-/** By the settings of the scenario: those of a stream that is there, whoever else changes them. */
+/** Applies random limits to an existing stream, regardless of concurrent updates. */
 export function changeLimits(stage: Stage): Promise<void> {
   return saveSettings(stage, someLimits(stage));
 }

@@ -1,4 +1,7 @@
-/** Busy readers beside transactions that commit item by item (PROTOCOL R20). Few other faults, so that they overlap. */
+/**
+ * Frequent reads race with transactions that commit item by item (PROTOCOL R20). Other faults are rare, so they
+ * overlap.
+ */
 import { CALM } from '../faults.ts';
 import { createStream, deleteStream, trim } from './change-streams.ts';
 import { cancelHeld, holdBriefly, release } from './delay.ts';
