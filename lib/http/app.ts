@@ -76,6 +76,7 @@ export interface App {
 
 interface AppEnv {
   Bindings: {
+    readonly options: HttpOptions;
     readonly connection?: Connection | undefined;
     readonly ingress?: Ingress | undefined;
   };
@@ -84,44 +85,54 @@ interface AppEnv {
 type AppContext = Context<AppEnv>;
 type Handler = (request: RouteRequest) => Promise<Response> | Response;
 
+/** Compiled once per process. Each request brings the options of its application. */
+let router: Hono<AppEnv> | undefined;
+
 export function createApp(options: HttpOptions): App {
+  router ??= createRouter();
+  const { fetch } = router;
+  return {
+    fetch: (request, connection, ingress) => fetch(request, { options, connection, ingress }),
+  };
+}
+
+function createRouter(): Hono<AppEnv> {
   const hono = new Hono<AppEnv>();
   for (const route of ROUTES) {
-    hono.on(route.method, route.path, counted(options, pathTemplate(route.path), route.run));
+    hono.on(route.method, route.path, counted(pathTemplate(route.path), route.run));
   }
   for (const path of new Set(ROUTES.map((route) => route.path))) {
     const allow = allowed(path);
     hono.all(
       path,
-      counted(options, pathTemplate(path), (request) => otherMethod(request, allow)),
+      counted(pathTemplate(path), (request) => otherMethod(request, allow)),
     );
   }
   // The console is not part of the API: to programs, `/` is an unknown route.
   hono.get(
     '/',
-    counted(options, NO_ROUTE, (request) =>
+    counted(NO_ROUTE, (request) =>
       accepts(request.raw.headers.get('accept'), 'text/html')
         ? consoleResponse(request)
         : noRoute(request),
     ),
   );
-  hono.notFound(counted(options, NO_ROUTE, noRoute));
+  hono.notFound(counted(NO_ROUTE, noRoute));
   hono.onError((error, context) =>
-    counted(options, NO_ROUTE, (request) => problemResponse(error, request))(context),
+    counted(NO_ROUTE, (request) => problemResponse(error, request))(context),
   );
-  return { fetch: (request, connection, ingress) => hono.fetch(request, { connection, ingress }) };
+  return hono;
 }
 
 /** Wraps a handler with request metrics. */
-function counted(options: HttpOptions, template: string, handle: Handler) {
-  const { inFlight, route } = options.metrics;
-  const routeMetrics = route(template);
+function counted(template: string, handle: Handler) {
   return async (context: AppContext): Promise<Response> => {
-    const request = routeRequest(context, options);
+    const request = routeRequest(context);
+    const { inFlight, route } = request.metrics;
     inFlight.add(1);
     try {
       const response = await handle(request);
-      routeMetrics.record(request.raw.method, response.status, request.timing.headMs());
+      route(template).record(request.raw.method, response.status, request.timing.headMs());
       return response;
     } finally {
       inFlight.add(-1);
@@ -129,9 +140,9 @@ function counted(options: HttpOptions, template: string, handle: Handler) {
   };
 }
 
-function routeRequest(context: AppContext, options: HttpOptions): RouteRequest {
+function routeRequest(context: AppContext): RouteRequest {
   const { raw } = context.req;
-  const { connection, ingress } = context.env;
+  const { options, connection, ingress } = context.env;
   const { components, crossOrigin } = options;
   const timing = new RequestTiming(components.clock);
   const trace = parseTraceparent(raw.headers.get('traceparent'));

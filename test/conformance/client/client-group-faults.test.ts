@@ -1,5 +1,5 @@
-/** Client library group members under lost responses, broken connections and server kills. */
-import { describe, expect, onTestFinished } from 'vitest';
+/** Client library group members under lost responses and broken connections. */
+import { describe, expect } from 'vitest';
 import { connect } from '../../../lib/client/connect.ts';
 import type { DeliveredMessage } from '../../../lib/client/received.ts';
 import type { Api } from '../../support/api.ts';
@@ -14,8 +14,6 @@ import { listen } from '../../support/http/listen.ts';
 import { createStream, STREAM } from '../../support/publish/publish-steps.ts';
 import { publishEach, range } from '../../support/read/read-steps.ts';
 import { seededRandom } from '../../support/seeded-random.ts';
-import { startServerProcess } from '../../support/server-process.ts';
-import { temporaryFolder } from '../../support/temporary-folder.ts';
 
 /** Drops the selected responses after the server has applied their requests. */
 function losing(api: Api, isLost: (number: number) => boolean) {
@@ -119,32 +117,4 @@ test('S2 S3: two members handle each message once despite connection resets', as
   expect(proxy.cuts()).toBeGreaterThan(20);
   expect(offsets(seen).toSorted((a, b) => a - b)).toEqual(range(0, 300));
   expect(await shown(api)).toMatchObject({ committed: 300, ready: 0, inflight: 0 });
-});
-
-test('S2 S4: skips no message across server kills', async () => {
-  using folder = temporaryFolder();
-  let server = await startServerProcess({ data: folder.path });
-  onTestFinished(() => server.end());
-  const client = connect({ url: server.url, retry: { ...RETRY, attempts: 500 }, onRetry() {} });
-  const publisher = client.publisher({ stream: 's', create: true });
-  await Promise.all(range(0, 600).map((json) => publisher.publish({ json })));
-  const group = groupOf(client);
-  await group.declare({ lease: '1s' });
-  const restart = async () => {
-    await server.end('SIGKILL');
-    server = await startServerProcess({ data: folder.path, port: server.port });
-  };
-  const ending = endWithTest();
-  const seen = new Set<number>();
-  let restarting = Promise.resolve();
-  const handler = ({ offset }: DeliveredMessage) => {
-    seen.add(offset);
-    if (seen.size % 150 === 0) restarting = restarting.then(restart);
-    if (seen.size === 600) ending.abort();
-  };
-  await group.work(handler, { max: 20, signal: ending.signal });
-  await restarting;
-
-  expect([...seen].toSorted((a, b) => a - b)).toEqual(range(0, 600));
-  expect(await group.describe()).toMatchObject({ lag: { messages: 0 }, inflight: 0, dead: 0 });
 });

@@ -1,7 +1,6 @@
 /** A group's failures, claims and members survive a server kill. */
-import { expect } from 'vitest';
+import { expect, test } from 'vitest';
 import type { Api } from '../../support/api.ts';
-import { inProcess } from '../../support/api-test.ts';
 import {
   ack,
   attemptsIn,
@@ -18,8 +17,6 @@ import { publishEach, range } from '../../support/read/read-steps.ts';
 import { startServerProcess } from '../../support/server-process.ts';
 import { temporaryFolder } from '../../support/temporary-folder.ts';
 import { createUrlApi } from '../../support/url-api.ts';
-
-const test = inProcess('a server of its own');
 
 /** Runs `work` against a server on the folder, then kills the server. */
 async function serving(path: string, work: (api: Api) => Promise<void>): Promise<void> {

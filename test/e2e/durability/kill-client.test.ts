@@ -1,14 +1,12 @@
-/** The client library's publisher and follower survive kills and restarts of a real server. */
-import { expect, onTestFinished } from 'vitest';
+/** The client library's publisher, follower and worker survive kills and restarts of a real server. */
+import { expect, onTestFinished, test } from 'vitest';
 import { connect } from '../../../lib/client/connect.ts';
 import type { Message } from '../../../lib/client/message.ts';
-import { inProcess } from '../../support/api-test.ts';
 import { bodies, offsets } from '../../support/client/client-api.ts';
+import { endWithTest, groupOf } from '../../support/client/client-group-steps.ts';
 import { range } from '../../support/read/read-steps.ts';
 import { startServerProcess } from '../../support/server-process.ts';
 import { temporaryFolder } from '../../support/temporary-folder.ts';
-
-const test = inProcess('a server of its own');
 
 const TOTAL = 3_000;
 const KILLS = 3;
@@ -54,4 +52,36 @@ test('D8 D12: a new publisher with the same name continues after the stored id',
   await second.end();
 
   expect(outcome).toMatchObject({ outcome: 'stored', offset: 1, publishingId: 1 });
+});
+
+test('S2 S4: a worker skips no message across server kills', async () => {
+  using folder = temporaryFolder();
+  let server = await startServerProcess({ data: folder.path });
+  onTestFinished(() => server.end());
+  const client = connect({
+    url: server.url,
+    retry: { attempts: 500, firstMs: 1, maxMs: 20 },
+    onRetry() {},
+  });
+  const publisher = client.publisher({ stream: 's', create: true });
+  await Promise.all(range(0, 600).map((json) => publisher.publish({ json })));
+  const group = groupOf(client);
+  await group.declare({ lease: '1s' });
+  const restart = async () => {
+    await server.end('SIGKILL');
+    server = await startServerProcess({ data: folder.path, port: server.port });
+  };
+  const ending = endWithTest();
+  const seen = new Set<number>();
+  let restarting = Promise.resolve();
+  const handler = ({ offset }) => {
+    seen.add(offset);
+    if (seen.size % 150 === 0) restarting = restarting.then(restart);
+    if (seen.size === 600) ending.abort();
+  };
+  await group.work(handler, { max: 20, signal: ending.signal });
+  await restarting;
+
+  expect([...seen].toSorted((a, b) => a - b)).toEqual(range(0, 600));
+  expect(await group.describe()).toMatchObject({ lag: { messages: 0 }, inflight: 0, dead: 0 });
 });
