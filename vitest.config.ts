@@ -22,9 +22,9 @@ const PROJECTS = [
     experimental: {},
   },
   {
-    // These change globals or start many threads.
+    // These change globals or start many threads. The contracts are also the longest files, so they should start early.
     name: 'isolated',
-    include: ['test/functions/**/*.test.ts', 'test/contract/{thread,model}-*.test.ts'],
+    include: ['test/functions/**/*.test.ts', 'test/contract/*.test.ts'],
     isolate: true,
   },
   { name: 'conformance', include: ['test/conformance/**/*.test.ts'] },

@@ -35,6 +35,8 @@ async function startService(listener: RequestListener): Promise<Service> {
     });
     listener(request, response);
   });
+  // Many concurrent requests wait for a change.
+  server.setMaxListeners(0);
   server.listen(0, '127.0.0.1');
   await once(server, 'listening');
   const address = server.address();

@@ -6,7 +6,13 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import process from 'node:process';
 import { fileURLToPath } from 'node:url';
-import { osls, REGION } from '../../../scripts/local/deploy.ts';
+import {
+  DisableRuleCommand,
+  EventBridgeClient,
+  ListRulesCommand,
+  ListTargetsByRuleCommand,
+} from '@aws-sdk/client-eventbridge';
+import { osls, ownerOf, REGION, STACK } from '../../../scripts/local/deploy.ts';
 import { type Emulator, startEmulator } from '../../../scripts/local/emulator.ts';
 import { describeStage, type Stage, stageVariable } from './stage.ts';
 import { type StandIn, startStandIn } from './stand-in.ts';
@@ -59,6 +65,19 @@ async function runTests(stage: Stage, standIns: readonly StandIn[]): Promise<num
   });
 }
 
+/** The tests invoke `maintain` themselves, and a scheduled run would race with them. The demo covers its schedule. */
+async function disableMaintainSchedule(url: string): Promise<void> {
+  const events = new EventBridgeClient(ownerOf(url));
+  const { Rules = [] } = await events.send(new ListRulesCommand({}));
+  for (const { Name } of Rules) {
+    const { Targets = [] } = await events.send(new ListTargetsByRuleCommand({ Rule: Name }));
+    if (!Targets.some(({ Arn }) => Arn?.endsWith(`${STACK}-maintain`))) continue;
+    await events.send(new DisableRuleCommand({ Name }));
+    return;
+  }
+  throw new Error('the stage has no schedule for maintain');
+}
+
 async function deployAndTest({ url }: Emulator): Promise<number> {
   // Keeps every SDK client away from other emulators and real accounts.
   process.env['AWS_ENDPOINT_URL'] = url;
@@ -67,6 +86,7 @@ async function deployAndTest({ url }: Emulator): Promise<number> {
 
   say('deploys the stage');
   await osls(['deploy', '--param', 'dashboard=true'], url);
+  await disableMaintainSchedule(url);
   const stage = await describeStage(url);
   const standIns = await Promise.all(Array.from({ length: STAND_INS }, () => startStandIn(url)));
   try {
