@@ -1,5 +1,5 @@
 /** Client library group members under lost responses and broken connections. */
-import { describe, expect } from 'vitest';
+import { describe, expect, vi } from 'vitest';
 import { connect } from '../../../lib/client/connect.ts';
 import type { DeliveredMessage } from '../../../lib/client/received.ts';
 import type { Api } from '../../support/api.ts';
@@ -104,14 +104,20 @@ test('S2 S3: two members handle each message once despite connection resets', as
   });
   const ending = endWithTest();
   const seen: DeliveredMessage[] = [];
+  const handled = Promise.withResolvers<void>();
   const handle = (message: DeliveredMessage) => {
     seen.push(message);
-    if (seen.length === 300) ending.abort();
+    if (seen.length === 300) handled.resolve();
   };
   const members = ['ada', 'bo'].map((member) => {
     const group = groupOf(connect({ url: proxy.url, retry: RETRY, onRetry() {} }));
     return group.work(handle, { member, max: 7, signal: ending.signal });
   });
+  await Promise.race([handled.promise, ...members]);
+  // A stopped member retries its last acknowledgement only a few times.
+  proxy.stopCutting();
+  await vi.waitFor(async () => expect(await shown(api)).toMatchObject({ committed: 300 }), 30_000);
+  ending.abort();
   await Promise.all(members);
 
   expect(proxy.cuts()).toBeGreaterThan(20);

@@ -5,6 +5,8 @@ import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 export interface CuttingProxy extends AsyncDisposable {
   readonly url: string;
   cuts(): number;
+  /** Also applies to open connections. */
+  stopCutting(): void;
 }
 
 export interface CuttingProxyOptions {
@@ -20,6 +22,7 @@ export interface CuttingProxyOptions {
 export async function startCuttingProxy(options: CuttingProxyOptions): Promise<CuttingProxy> {
   const open = new Set<Socket>();
   let cuts = 0;
+  let isCutting = true;
   const server = createServer((client) => {
     const upstream = connect(options.port, '127.0.0.1');
     for (const socket of [client, upstream]) {
@@ -32,7 +35,7 @@ export async function startCuttingProxy(options: CuttingProxyOptions): Promise<C
     client.once('close', () => upstream.destroy());
     let left = options.cutAfter() ?? Number.POSITIVE_INFINITY;
     upstream.on('data', (data) => {
-      if (data.length < left) {
+      if (!isCutting || data.length < left) {
         left -= data.length;
         client.write(data);
         return;
@@ -50,6 +53,9 @@ export async function startCuttingProxy(options: CuttingProxyOptions): Promise<C
   return {
     url: `http://127.0.0.1:${port}`,
     cuts: () => cuts,
+    stopCutting() {
+      isCutting = false;
+    },
     async [Symbol.asyncDispose]() {
       for (const socket of open) socket.destroy();
       server.close();
