@@ -92,7 +92,7 @@ class StreamSubscription implements Subscription {
   async #follow(): Promise<void> {
     const { signal } = this.#cancelled;
     while (this.#isBlocked) await this.#woken();
-    for await (const event of this.#source.following.events(signal)) {
+    await this.#source.following.run(signal, async (event) => {
       for (const [at, record] of recordsOf(event.kind === 'batch' ? event.chunks : [])) {
         while (this.#isBlocked) await this.#woken();
         if (signal.aborted) return;
@@ -100,7 +100,7 @@ class StreamSubscription implements Subscription {
         this.#deliver(at, record);
       }
       await this.#gateway.takeTurn();
-    }
+    });
   }
 
   /** Reads requeued messages again, so that unacknowledged bodies need not stay in memory. */

@@ -8,6 +8,7 @@ import {
   type LiveBody,
   liveBodyOf,
   type PieceSink,
+  writeAll,
   writeLivePieces,
 } from '../read/live-body.ts';
 import type { ResponseHeaders } from '../shared/response.ts';
@@ -42,7 +43,6 @@ const STALL_MS = 10_000;
 /** A Function URL may hold back a small write until the next one. The delay keeps the two apart. */
 const FLUSH_AFTER_MS = 20;
 const SSE_COMMENT = ':\n';
-const LINE_FEED = 0x0a;
 
 /** Resolves when the whole response is written; rejects when producing the body fails. */
 export async function streamResponse(
@@ -62,7 +62,7 @@ export async function streamResponse(
     return;
   }
   const pieces = piecesOf(response)?.pieces ?? [new Uint8Array(await response.arrayBuffer())];
-  for (const piece of pieces) stream.write(piece);
+  writeAll(stream, pieces);
   stream.end();
 }
 
@@ -79,9 +79,9 @@ async function streamLiveText(
   invocation: Invocation,
 ): Promise<void> {
   let stream: ResponseStream | undefined;
-  await writeLivePieces(output.stream, body, async (piece) => {
+  await writeLivePieces(output.stream, body, async (pieces) => {
     stream ??= sendHead(output, { statusCode: 200, headers: body.headers });
-    if (!stream.write(piece)) await drainOrStall(stream, invocation);
+    if (!writeAll(stream, pieces)) await drainOrStall(stream, invocation);
   });
   const { 'content-type': _, ...headers } = body.headers;
   stream ??= sendHead(output, { statusCode: 204, headers });
@@ -94,15 +94,14 @@ async function streamLiveBody(
   invocation: Invocation,
 ): Promise<void> {
   const isEventStream = body.headers['content-type']?.startsWith('text/event-stream');
-  let bytes = 0;
+  let isEmpty = true;
   let cancelFlush = () => {};
   try {
-    await writeLivePieces(stream, body, async (piece) => {
+    await writeLivePieces(stream, body, async (pieces) => {
       cancelFlush();
-      bytes += piece.length;
-      if (!stream.write(piece)) await drainOrStall(stream, invocation);
-      // A large event has several pieces, and only the last ends with a line feed.
-      if (isEventStream && piece.at(-1) === LINE_FEED) {
+      isEmpty = false;
+      if (!writeAll(stream, pieces)) await drainOrStall(stream, invocation);
+      if (isEventStream) {
         cancelFlush = invocation.clock.alarm(FLUSH_AFTER_MS, () => stream.write(SSE_COMMENT));
       }
     });
@@ -110,11 +109,11 @@ async function streamLiveBody(
     cancelFlush();
   }
   // A Function URL may never finish a 200 that has no body, and a blank NDJSON line is not a message (SPEC LR9).
-  if (bytes === 0) stream.write('\n');
+  if (isEmpty) stream.write('\n');
   stream.end();
 }
 
-/** After a stall, the rest of the current event and the end marker are buffered without waiting. */
+/** After a stall, the end marker is buffered without waiting. */
 async function drainOrStall(
   stream: ResponseStream,
   { clock, leftMs, stall }: Invocation,

@@ -6,52 +6,52 @@ import { ByteWriter } from './byte-writer.ts';
 import { type BodyEncoding, writeChunkMessages } from './message-json.ts';
 import { serializeGap } from './page-response.ts';
 
-/** Smaller events are joined into one piece to save system calls. */
+/** Smaller events are joined into one piece. Larger ones would cost too much to copy. */
 const SHARED_FROM_BYTES = 32 * 1024;
+
+const BATCH_START = ascii('event: batch\ndata: {"messages":[');
+const COMMA = ascii(',');
 
 export type SentEvent = Exclude<FollowEvent, { kind: 'advance' }>;
 
-/** Returns pieces, so that followers can share the bytes of a large event. */
+/** Returns pieces, so that followers can share everything after the id. */
 export function encodeEvent(event: SentEvent, streamId: string, encoding: BodyEncoding): Piece[] {
-  const head = `id: ${eventId({ ...event.progress, streamId })}\nevent: ${event.kind}\ndata: `;
+  const id = idLine(event.progress, streamId);
   switch (event.kind) {
     case 'batch':
-      return encodeBatch(event, { head, encoding });
+      return [ascii(id), ...sharedPieces(event, encoding)];
     case 'ping':
-      return [ascii(`${head}{"next":${event.next},"tail":${event.tail}}\n\n`)];
+      return [ascii(`${id}event: ping\ndata: {"next":${event.next},"tail":${event.tail}}\n\n`)];
     case 'gap':
-      return [ascii(`${head}${JSON.stringify(serializeGap(event.gap))}\n\n`)];
+      return [ascii(`${id}event: gap\ndata: ${JSON.stringify(serializeGap(event.gap))}\n\n`)];
   }
 }
 
 export type Piece = Uint8Array<ArrayBuffer>;
+type Batch = Extract<FollowEvent, { kind: 'batch' }>;
 
-function encodeBatch(
-  { chunks, next, tail }: Extract<FollowEvent, { kind: 'batch' }>,
-  { head, encoding }: { readonly head: string; readonly encoding: BodyEncoding },
-): Piece[] {
-  const start = `${head}{"messages":[`;
-  const end = `],"next":${next},"tail":${tail}}\n\n`;
-  const rendered = chunks.map((chunk) => renderedMessages(chunk, encoding));
-  const size = rendered.reduce((sum, { length }) => sum + length + 1, start.length + end.length);
-  if (size >= SHARED_FROM_BYTES) {
-    const pieces = rendered.flatMap((messages, index) => [
-      ascii(index === 0 ? start : ','),
-      messages,
-    ]);
-    return [...pieces, ascii(end)];
-  }
-  const writer = new ByteWriter(size);
-  rendered.forEach((messages, index) => {
-    writer.ascii(index === 0 ? start : ',');
-    writer.bytes(messages);
-  });
-  writer.ascii(end);
-  return [writer.finish()];
+/** Followers that share a read get the same array of chunks, and with it the same `next` and `tail`. */
+const BATCHES = new WeakMap<Batch['chunks'], ByEncoding<readonly Piece[]>>();
+
+function sharedPieces(batch: Batch, encoding: BodyEncoding): readonly Piece[] {
+  const cached = cacheEntry(BATCHES, batch.chunks);
+  const name = encodingName(encoding);
+  cached[name] ??= encodeBatch(batch, encoding);
+  return cached[name];
+}
+
+function encodeBatch({ chunks, next, tail }: Batch, encoding: BodyEncoding): Piece[] {
+  const pieces = chunks.flatMap((chunk, index) => [
+    index === 0 ? BATCH_START : COMMA,
+    renderedMessages(chunk, encoding),
+  ]);
+  pieces.push(ascii(`],"next":${next},"tail":${tail}}\n\n`));
+  const size = pieces.reduce((sum, { length }) => sum + length, 0);
+  return size >= SHARED_FROM_BYTES ? pieces : [Buffer.concat(pieces, size)];
 }
 
 function ascii(text: string): Piece {
-  return new Uint8Array(Buffer.from(text, 'latin1'));
+  return Buffer.from(text, 'latin1');
 }
 
 export function encodeErrorEvent(
@@ -59,7 +59,7 @@ export function encodeErrorEvent(
   problem: object,
 ): Uint8Array<ArrayBuffer> {
   const writer = new ByteWriter();
-  writer.ascii(`id: ${eventId(progress)}\nevent: error\ndata: `);
+  writer.ascii(`${idLine(progress, progress.streamId)}event: error\ndata: `);
   writer.utf8(JSON.stringify(problem));
   writer.ascii('\n\n');
   return writer.finish();
@@ -67,9 +67,8 @@ export function encodeErrorEvent(
 
 /** EventSource reconnects after any end, so a completed read postpones that by a day (SPEC IN9). */
 export function encodeDone(position: Required<EventPosition>, isComplete: boolean): Piece {
-  return ascii(
-    `id: ${eventId(position)}\n${isComplete ? 'retry: 86400000\n' : ''}data: [DONE]\n\n`,
-  );
+  const retry = isComplete ? 'retry: 86400000\n' : '';
+  return ascii(`${idLine(position, position.streamId)}${retry}data: [DONE]\n\n`);
 }
 
 export interface EventPosition extends Progress {
@@ -77,8 +76,8 @@ export interface EventPosition extends Progress {
   readonly streamId?: string;
 }
 
-function eventId({ covered, count, bytes, streamId }: Required<EventPosition>): string {
-  return `${covered},${count},${bytes},${streamId}`;
+function idLine({ covered, count, bytes }: Progress, streamId: string): string {
+  return `id: ${covered},${count},${bytes},${streamId}\n`;
 }
 
 /** Undefined for a malformed id. */
@@ -94,24 +93,29 @@ export function parseEventId(text: string): EventPosition | undefined {
     : undefined;
 }
 
-interface Rendered {
-  plain?: Uint8Array<ArrayBuffer>;
-  parsed?: Uint8Array<ArrayBuffer>;
-  base64?: Uint8Array<ArrayBuffer>;
+type ByEncoding<Value> = { [Name in ReturnType<typeof encodingName>]?: Value };
+
+function encodingName({ base64, parsed }: BodyEncoding) {
+  return (base64 && 'base64') || (parsed && 'parsed') || 'plain';
 }
 
-const RENDERED = new WeakMap<StoredChunk, Rendered>();
+function cacheEntry<Key extends object, Value>(
+  cache: WeakMap<Key, ByEncoding<Value>>,
+  key: Key,
+): ByEncoding<Value> {
+  const entry = cache.get(key) ?? {};
+  cache.set(key, entry);
+  return entry;
+}
 
-/** `{…},{…}` on one line. Cached per chunk, because all followers of a stream share chunks. */
-export function renderedMessages(
-  chunk: StoredChunk,
-  encoding: BodyEncoding,
-): Uint8Array<ArrayBuffer> {
-  const rendered = RENDERED.get(chunk) ?? {};
-  RENDERED.set(chunk, rendered);
-  const name = (encoding.base64 && 'base64') || (encoding.parsed && 'parsed') || 'plain';
-  rendered[name] ??= render(chunk, encoding);
-  return rendered[name];
+const RENDERED = new WeakMap<StoredChunk, ByEncoding<Piece>>();
+
+/** `{…},{…}` on one line. Cached per chunk, because followers that read separately still share chunks. */
+function renderedMessages(chunk: StoredChunk, encoding: BodyEncoding): Piece {
+  const cached = cacheEntry(RENDERED, chunk);
+  const name = encodingName(encoding);
+  cached[name] ??= render(chunk, encoding);
+  return cached[name];
 }
 
 function render(chunk: StoredChunk, encoding: BodyEncoding): Uint8Array<ArrayBuffer> {

@@ -4,6 +4,7 @@ import { remainingMs } from '../../core/access/permission.ts';
 import { TOKEN_EXPIRED } from '../../core/access/token-claims.ts';
 import { onExpiry, unauthenticated } from '../../services/access/authorize.ts';
 import {
+  type FollowEvent,
   type Following,
   type FollowRequest,
   followStream,
@@ -22,7 +23,7 @@ import {
   encodeEvent,
   parseEventId,
 } from './event-stream.ts';
-import { liveResponse } from './live-body.ts';
+import { liveResponse, type WritePieces } from './live-body.ts';
 import {
   type BodyEncoding,
   bodyEncoding,
@@ -60,11 +61,11 @@ export async function followResponse(
   return liveResponse({
     headers: metadataHeaders(request, following.metadata, { format }),
     closing: request.closing,
-    turns: request.turns,
-    start: (signal) =>
-      format === 'sse'
-        ? eventPieces(request, { following, encoding }, signal)
-        : linePieces(request, { following, encoding, bodiesOnly: format === 'text' }, signal),
+    async run(signal, write) {
+      await request.turns.live.take();
+      const output = { following, encoding, signal, write };
+      await (format === 'sse' ? writeEvents(request, output) : writeLines(request, output, format));
+    },
   });
 }
 
@@ -76,35 +77,48 @@ function resumption({ raw }: RouteRequest): EventPosition | undefined {
   throw invalid('Last-Event-ID', 'Last-Event-ID must be the id of an event, unchanged');
 }
 
-type Pieces = AsyncGenerator<Uint8Array<ArrayBuffer>, void, void>;
+interface LiveOutput {
+  readonly following: Following;
+  readonly encoding: BodyEncoding;
+  readonly signal: AbortSignal;
+  readonly write: WritePieces;
+}
 
-async function* eventPieces(
+async function writeEvents(
   request: RouteRequest,
-  { following, encoding }: { readonly following: Following; readonly encoding: BodyEncoding },
-  signal: AbortSignal,
-): Pieces {
+  { following, encoding, signal, write }: LiveOutput,
+): Promise<void> {
   const { streamId } = following.metadata;
   let progress = following.start;
   let isComplete = false;
   const lifetime = followLifetime(request, signal);
   try {
-    for await (const event of following.events(lifetime.signal)) {
+    await following.run(lifetime.signal, (event) => {
       progress = event.progress;
-      if (event.kind === 'advance') continue;
+      if (event.kind === 'advance') return undefined;
       if (event.kind === 'batch') request.metrics.read('sse', event.chunks);
-      // `yield*` would wrap the array in a slower asynchronous iterator.
-      for (const piece of encodeEvent(event, streamId, encoding)) yield piece;
-    }
+      return paced(request, event, write(encodeEvent(event, streamId, encoding)));
+    });
     if (hasExpired(request)) throw unauthenticated(TOKEN_EXPIRED);
     isComplete = !lifetime.signal.aborted;
   } catch (error) {
-    yield encodeErrorEvent({ ...progress, streamId }, reportedProblem(error, request));
+    await write([encodeErrorEvent({ ...progress, streamId }, reportedProblem(error, request))]);
   } finally {
     lifetime.end();
   }
   // No end marker on shutdown or token expiry, so that clients reconnect.
   if (!signal.aborted && !hasExpired(request))
-    yield encodeDone({ ...progress, streamId }, isComplete);
+    await write([encodeDone({ ...progress, streamId }, isComplete)]);
+}
+
+/** A follower with a backlog takes turns with other requests. At the tail, the waker paces it. */
+function paced(
+  { turns }: RouteRequest,
+  event: FollowEvent,
+  writing: Promise<void> | undefined,
+): Promise<void> | undefined {
+  if (event.kind !== 'batch' || event.next >= event.tail) return writing;
+  return writing === undefined ? turns.live.take() : writing.then(() => turns.live.take());
 }
 
 /** The status is already sent, so the error is logged here and reported in the body. */
@@ -121,32 +135,28 @@ function reportedProblem(error: unknown, request: RouteRequest): object {
   return fields;
 }
 
-interface LineOptions {
-  readonly following: Following;
-  readonly encoding: BodyEncoding;
-  readonly bodiesOnly: boolean;
-}
-
 /** Lines cannot express a gap, so the response ends before one and the next request reports it (SPEC O16). */
-async function* linePieces(
+async function writeLines(
   request: RouteRequest,
-  { following, encoding, bodiesOnly }: LineOptions,
-  signal: AbortSignal,
-): Pieces {
+  { following, encoding, signal, write }: LiveOutput,
+  format: ReadFormat,
+): Promise<void> {
   let isFirst = true;
+  let isAtGap = false;
   const lifetime = followLifetime(request, signal);
   try {
-    for await (const event of following.events(lifetime.signal)) {
-      if (event.kind === 'gap' && !isFirst) return;
+    await following.run(lifetime.signal, (event) => {
+      isAtGap ||= event.kind === 'gap' && !isFirst;
       isFirst = false;
-      if (event.kind !== 'batch') continue;
+      if (isAtGap) lifetime.end();
+      if (isAtGap || event.kind !== 'batch') return undefined;
 
-      request.metrics.read(bodiesOnly ? 'text' : 'ndjson', event.chunks);
+      request.metrics.read(format, event.chunks);
       const writer = new ByteWriter();
-      if (bodiesOnly) writeBodyLines(writer, event.chunks);
+      if (format === 'text') writeBodyLines(writer, event.chunks);
       else writeMessageLines(writer, event.chunks, encoding);
-      yield writer.finish();
-    }
+      return paced(request, event, write([writer.finish()]));
+    });
   } catch (error) {
     reportedProblem(error, request);
   } finally {
@@ -163,7 +173,6 @@ function followLifetime(
   { ingress, principal, components: { clock } }: RouteRequest,
   signal: AbortSignal,
 ): LinkedAbort {
-  if (ingress === undefined && principal.kind !== 'token') return { signal, end: () => undefined };
   const lifetime = linkAbort(signal, ...(ingress?.stalled ? [ingress.stalled] : []));
   const cancelLimit = ingress && clock.alarm(ingress.followMsMax, lifetime.end);
   const cancelExpiry = onExpiry(clock, principal, lifetime.end);

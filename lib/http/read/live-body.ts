@@ -3,19 +3,17 @@
  * (SPEC LR5). Servers write the pieces directly, bypassing web streams.
  */
 import type { ServerResponse } from 'node:http';
-import type { LinkedAbort } from '../../wire/linked-abort.ts';
 import { linkAbort } from '../../wire/linked-abort.ts';
 import type { ResponseHeaders } from '../shared/response.ts';
-import type { AllTurns } from '../shared/turns.ts';
 
-type Pieces = AsyncGenerator<Uint8Array<ArrayBuffer>, void, void>;
+/** Writes the pieces of one event. The next write must wait for a returned promise. */
+export type WritePieces = (pieces: readonly Uint8Array[]) => Promise<void> | undefined;
 
 export interface LiveBody {
   readonly headers: ResponseHeaders;
   readonly closing: AbortSignal;
-  readonly turns: AllTurns;
-  /** Called for the first piece. The signal aborts on disconnect or shutdown. */
-  start(signal: AbortSignal): Pieces;
+  /** Resolves when the body is complete. The signal aborts on disconnect or shutdown. */
+  run(signal: AbortSignal, write: WritePieces): Promise<void>;
 }
 
 const LIVE_OF = new WeakMap<Response, LiveBody>();
@@ -35,13 +33,40 @@ export async function writeLive(outgoing: ServerResponse, body: LiveBody): Promi
   outgoing.writeHead(200, body.headers);
   outgoing.flushHeaders();
   try {
-    await writeLivePieces(outgoing, body, (piece) =>
-      outgoing.write(piece) ? undefined : drained(outgoing),
-    );
+    await writeLivePieces(outgoing, body, (pieces) => writeEvent(outgoing, pieces));
     outgoing.end();
   } catch {
     outgoing.destroy();
   }
+}
+
+/** Larger events are cheaper to send in pieces than to copy. */
+const COPIED_BYTES_MAX = 16 * 1024;
+const CRLF = Buffer.from('\r\n');
+
+/**
+ * Frames a small event as one HTTP chunk and writes it to the socket at once. `outgoing.write` would queue four
+ * writes per piece for the next tick, which costs as much as the system call.
+ */
+function writeEvent(
+  outgoing: ServerResponse,
+  pieces: readonly Uint8Array[],
+): Promise<void> | undefined {
+  const { socket, chunkedEncoding } = outgoing;
+  let size = 0;
+  for (const { length } of pieces) size += length;
+  if (socket === null || !chunkedEncoding || size === 0 || size > COPIED_BYTES_MAX)
+    return writeAll(outgoing, pieces) ? undefined : drained(outgoing);
+
+  const head = `${size.toString(16)}\r\n`;
+  const chunk = Buffer.allocUnsafe(head.length + size + CRLF.length);
+  let position = chunk.write(head, 'latin1');
+  for (const piece of pieces) {
+    chunk.set(piece, position);
+    position += piece.length;
+  }
+  chunk.set(CRLF, position);
+  return socket.write(chunk) ? undefined : drained(socket);
 }
 
 /** A Node response or a Lambda response stream. */
@@ -54,26 +79,26 @@ export interface PieceSink {
   off(event: 'drain' | 'close', listener: () => void): unknown;
 }
 
-/** Passes each piece to `write`, which returns a promise to apply backpressure. Rejects as the pieces do. */
+/** False means wait for `drain`. */
+export function writeAll(outgoing: PieceSink, pieces: readonly Uint8Array[]): boolean {
+  let hasRoom = true;
+  for (const piece of pieces) hasRoom = outgoing.write(piece);
+  return hasRoom;
+}
+
+/** Runs the body until it ends or `outgoing` closes. Rejects as the body does. */
 export async function writeLivePieces(
   outgoing: PieceSink,
   body: LiveBody,
-  write: (piece: Uint8Array) => Promise<void> | undefined,
+  write: WritePieces,
 ): Promise<void> {
+  if (outgoing.destroyed) return;
   const lifetime = linkAbort(body.closing);
   outgoing.once('close', lifetime.end);
-  const pieces = body.start(lifetime.signal);
   try {
-    for (;;) {
-      await body.turns.live.take();
-      if (outgoing.destroyed) break;
-      const { value, done } = await pieces.next();
-      if (done) break;
-      await write(value);
-    }
+    await body.run(lifetime.signal, (pieces) => (outgoing.destroyed ? undefined : write(pieces)));
   } finally {
     lifetime.end();
-    await pieces.return();
   }
 }
 
@@ -94,30 +119,39 @@ export function drained(outgoing: PieceSink): Promise<void> {
 }
 
 /** Fallback for callers that read the `Response`. Allocates nothing before the first pull. */
-function streamOf({ closing, turns, start }: LiveBody): ReadableStream<Uint8Array> {
-  let live: { readonly lifetime: LinkedAbort; readonly pieces: Pieces } | undefined;
-  let isGone = false;
-  const begin = () => {
-    const lifetime = linkAbort(closing);
-    return { lifetime, pieces: start(lifetime.signal) };
-  };
+function streamOf(body: LiveBody): ReadableStream<Uint8Array> {
+  let live: { readonly end: () => void; readonly done: Promise<void> } | undefined;
+  let isCancelled = false;
+  let resume = () => {};
+
+  function begin(controller: ReadableStreamDefaultController<Uint8Array>) {
+    const { signal, end } = linkAbort(body.closing);
+    const write: WritePieces = (pieces) =>
+      isCancelled
+        ? undefined
+        : new Promise((resolve) => {
+            resume = resolve;
+            for (const piece of pieces) controller.enqueue(piece);
+          });
+    const close = () => (isCancelled ? undefined : controller.close());
+    const done = body
+      .run(signal, write)
+      .finally(end)
+      .then(close, (error) => controller.error(error));
+    return { end, done };
+  }
+
   return new ReadableStream<Uint8Array>(
     {
-      async pull(controller) {
-        await turns.live.take();
-        // Do not start after a cancellation, because nothing would stop the work.
-        if (isGone) return;
-        live ??= begin();
-        const { value, done } = await live.pieces.next();
-        if (value !== undefined) controller.enqueue(value);
-        if (!done) return;
-        live.lifetime.end();
-        controller.close();
+      pull(controller) {
+        resume();
+        live ??= begin(controller);
       },
       async cancel() {
-        isGone = true;
-        live?.lifetime.end();
-        await live?.pieces.return();
+        isCancelled = true;
+        live?.end();
+        resume();
+        await live?.done;
       },
     },
     { highWaterMark: 0 },

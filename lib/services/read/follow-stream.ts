@@ -1,6 +1,6 @@
 /**
- * Follows a stream as a sequence of resumable events (SPEC LR3). The consumer pulls one page at a time, which
- * provides backpressure (SPEC LR5).
+ * Follows a stream as a sequence of resumable events (SPEC LR3). Events are pushed to a callback, because layers of
+ * asynchronous generators cost a follower more than its socket write.
  */
 
 import { type Offset, offset, type StreamId } from '../../core/log/ids.ts';
@@ -49,13 +49,16 @@ export type FollowEvent = { readonly progress: Progress } & (
   | { readonly kind: 'advance' }
 );
 
+/** A returned promise holds back the next event and the next read (SPEC LR5). */
+export type SendEvent = (event: FollowEvent) => Promise<void> | undefined;
+
 export interface Following {
   /** The stream's state at the start. */
   readonly metadata: PageMetadata;
   /** Progress before the first event. */
   readonly start: Progress;
-  /** Ends at a limit or when `signal` aborts. Throws the same errors as `readPage`. */
-  events(signal: AbortSignal): AsyncGenerator<FollowEvent, void, void>;
+  /** Ends at a limit or when `signal` aborts. Throws the errors of `readPage` and `send`. */
+  run(signal: AbortSignal, send: SendEvent): Promise<void>;
 }
 
 /** Validates the request before the first event is produced. */
@@ -80,10 +83,10 @@ export async function followStream(
   return {
     metadata,
     start: progress,
-    events(signal) {
+    async run(signal, send) {
       const scan = filtering && createScan(filtering, components.clock, signal);
-      const following = { components, request, streamId: state.streamId, signal };
-      return followEvents({ ...following, ...(scan && { scan }) }, { from, progress });
+      const options = { components, request, streamId: state.streamId, signal, send, scan };
+      await new Follower(options, { from, progress }).run();
     },
   };
 }
@@ -103,84 +106,13 @@ function startRequest(request: FollowRequest): FollowRequest {
   return { ...rest, position: { kind: 'offset', offset: from } as const, from: String(from) };
 }
 
-interface Follower {
+interface FollowerOptions {
   readonly components: Components;
   readonly request: FollowRequest;
   readonly streamId: StreamId;
   readonly signal: AbortSignal;
-  readonly scan?: Scan;
-}
-
-interface Cursor {
-  readonly from: Offset;
-  readonly progress: Progress;
-}
-
-async function* followEvents(
-  follower: Follower,
-  start: Cursor,
-): AsyncGenerator<FollowEvent, void, void> {
-  const { waker, metrics, clock } = follower.components;
-  const watch = waker.watch(follower.streamId);
-  metrics.followers.add(1);
-  const heartbeat = new HeartbeatTimer(clock);
-  let cursor = start;
-  let wake: object | undefined;
-  let wasAtTail = false;
-  try {
-    while (shouldContinue(follower, cursor)) {
-      // Checked before the read, because messages can arrive while a slow reader takes the page.
-      const isFinalRead = isPastUntil(follower);
-      const page = await readNext(follower, cursor, wake);
-      for (const event of pageEvents(page, cursor)) {
-        cursor = { from: page.next, progress: event.progress };
-        heartbeat.note(event.kind);
-        yield event;
-      }
-      const isAtTail = page.next >= page.state.next;
-      if (isAtLimit(page, follower, cursor) || (isAtTail && isFinalRead)) return;
-
-      if (heartbeat.isDue() || (isAtTail && !wasAtTail)) yield ping(page, cursor, heartbeat);
-      if (!isAtTail) continue;
-      wasAtTail = true;
-      const waiting = { page, cursor, watch, heartbeat };
-      wake = (await nextWake(follower, waiting)) ?? (yield* pingsUntilWake(follower, waiting));
-    }
-  } finally {
-    metrics.followers.add(-1);
-    heartbeat.close();
-    watch.close();
-  }
-}
-
-/** A follower at the tail. */
-interface Waiting {
-  readonly page: ReadPage;
-  readonly cursor: Cursor;
-  readonly watch: StreamWatch;
-  readonly heartbeat: HeartbeatTimer;
-}
-
-/** Undefined when a ping is due or `until` has passed. A disconnect counts as a wake-up. */
-async function nextWake(follower: Follower, { watch, heartbeat }: Waiting) {
-  const { components, request, signal } = follower;
-  const leftMs = (request.untilMs ?? Number.POSITIVE_INFINITY) - components.clock.nowMs();
-  if (leftMs <= 0) return undefined;
-  const cause = await heartbeat.wait(watch.changed(signal), leftMs);
-  return cause === 'change' ? (watch.lastWake() ?? {}) : undefined;
-}
-
-/** Pings let the client distinguish an idle stream from a broken connection (SPEC LR3). */
-async function* pingsUntilWake(
-  follower: Follower,
-  waiting: Waiting,
-): AsyncGenerator<FollowEvent, object | undefined, void> {
-  while (!isPastUntil(follower)) {
-    yield ping(waiting.page, waiting.cursor, waiting.heartbeat);
-    const wake = await nextWake(follower, waiting);
-    if (wake !== undefined) return wake;
-  }
-  return undefined;
+  readonly send: SendEvent;
+  readonly scan: Scan | undefined;
 }
 
 /** The latest read after each wake-up. It began after the change, so it serves every follower that was woken. */
@@ -189,34 +121,165 @@ const SHARED_READS = new WeakMap<
   { readonly request: PageRequest; readonly page: Promise<ReadPage> }
 >();
 
-async function readNext(follower: Follower, cursor: Cursor, wake?: object): Promise<ReadPage> {
-  const request = pageRequest(follower, cursor);
-  // A reader with `until` needs a fresh tail to tell that it is done.
-  const isShareable =
-    wake !== undefined && follower.scan === undefined && request.untilMs === undefined;
-  const shared = isShareable ? SHARED_READS.get(wake) : undefined;
-  const reading =
-    shared && isSameRead(shared.request, request) ? shared.page : readDetached(follower, request);
-  if (isShareable && reading !== shared?.page) SHARED_READS.set(wake, { request, page: reading });
-  const page = await reading;
-  if (page.gap !== undefined && follower.request.onGap === 'error') throw offsetTrimmed(page.gap);
-  return page;
-}
+class Follower {
+  readonly #options: FollowerOptions;
+  readonly #watch: StreamWatch;
+  readonly #heartbeat: HeartbeatTimer;
+  #from: Offset;
+  #progress: Progress;
+  #wasAtTail = false;
 
-function pageRequest({ request, streamId }: Follower, { from, progress }: Cursor): PageRequest {
-  const left = (request.bytesMax ?? Number.POSITIVE_INFINITY) - progress.bytes;
-  return {
-    stream: request.stream,
-    streamId,
-    from,
-    limit: Math.min(
-      EVENT_MESSAGES_MAX,
-      (request.limit ?? Number.POSITIVE_INFINITY) - progress.count,
-    ),
-    bytesMax: Math.min(EVENT_BYTES_MAX, Math.max(left, 0)),
-    ...(request.untilMs !== undefined && { untilMs: request.untilMs }),
-    firstBytesMax: progress.count === 0 ? Number.POSITIVE_INFINITY : left,
-  };
+  constructor(
+    options: FollowerOptions,
+    start: { readonly from: Offset; readonly progress: Progress },
+  ) {
+    this.#options = options;
+    this.#watch = options.components.waker.watch(options.streamId);
+    this.#heartbeat = new HeartbeatTimer(options.components.clock);
+    this.#from = start.from;
+    this.#progress = start.progress;
+  }
+
+  async run(): Promise<void> {
+    const { followers } = this.#options.components.metrics;
+    followers.add(1);
+    try {
+      await this.#follow();
+    } finally {
+      followers.add(-1);
+      this.#heartbeat.close();
+      this.#watch.close();
+    }
+  }
+
+  async #follow(): Promise<void> {
+    let wake: object | undefined;
+    while (this.#shouldContinue()) {
+      // Checked before the read, because messages can arrive while a slow reader takes the page.
+      const isFinalRead = this.#untilLeftMs() <= 0;
+      const page = await this.#read(wake);
+      const sending = this.#sendPage(page);
+      if (sending !== undefined) await sending;
+
+      const isAtTail = page.next >= page.state.next;
+      if (this.#isAtLimit(page) || (isAtTail && isFinalRead)) return;
+      if (this.#needsPing(isAtTail)) await this.#ping(page);
+      if (!isAtTail) continue;
+      this.#wasAtTail = true;
+      const change = this.#watch.changed(this.#options.signal);
+      if ((await this.#wait(change)) === 'silence') await this.#pingUntil(change, page);
+      wake = this.#watch.lastWake();
+    }
+  }
+
+  #needsPing(isAtTail: boolean): boolean {
+    return this.#heartbeat.isDue() || (isAtTail && !this.#wasAtTail);
+  }
+
+  /** Ends in silence when a ping is due or `until` has passed. A disconnect counts as a change. */
+  #wait(change: Promise<void>): Promise<'change' | 'silence'> | 'silence' {
+    const leftMs = this.#untilLeftMs();
+    return leftMs <= 0 ? 'silence' : this.#heartbeat.wait(change, leftMs);
+  }
+
+  /**
+   * Pings let the client distinguish an idle stream from a broken connection. Every wait is for the same `change`, so
+   * a wake-up during a ping is not lost.
+   */
+  async #pingUntil(change: Promise<void>, page: ReadPage): Promise<void> {
+    while (this.#untilLeftMs() > 0) {
+      await this.#ping(page);
+      if ((await this.#wait(change)) === 'change') return;
+    }
+  }
+
+  #read(wake: object | undefined): Promise<ReadPage> {
+    const request = this.#pageRequest();
+    // A reader with `until` needs a fresh tail to tell that it is done.
+    if (wake === undefined || this.#options.scan !== undefined || request.untilMs !== undefined)
+      return readDetached(this.#options, request);
+    const shared = SHARED_READS.get(wake);
+    if (shared !== undefined && isSameRead(shared.request, request)) return shared.page;
+    const page = readDetached(this.#options, request);
+    SHARED_READS.set(wake, { request, page });
+    return page;
+  }
+
+  #pageRequest(): PageRequest {
+    const { request, streamId } = this.#options;
+    const { count, bytes } = this.#progress;
+    const left = (request.bytesMax ?? Number.POSITIVE_INFINITY) - bytes;
+    const page = {
+      stream: request.stream,
+      streamId,
+      from: this.#from,
+      limit: Math.min(EVENT_MESSAGES_MAX, (request.limit ?? Number.POSITIVE_INFINITY) - count),
+      bytesMax: Math.min(EVENT_BYTES_MAX, Math.max(left, 0)),
+      firstBytesMax: count === 0 ? Number.POSITIVE_INFINITY : left,
+    };
+    return request.untilMs === undefined ? page : { ...page, untilMs: request.untilMs };
+  }
+
+  #sendPage(page: ReadPage): Promise<void> | undefined {
+    return page.gap === undefined ? this.#sendMessages(page) : this.#sendAfterGap(page, page.gap);
+  }
+
+  async #sendAfterGap(page: ReadPage, gap: Gap): Promise<void> {
+    if (this.#options.request.onGap === 'error') throw offsetTrimmed(gap);
+    const progress = { ...this.#progress, covered: gap.firstAvailable - 1 };
+    await this.#send({ kind: 'gap', gap, progress });
+    await this.#sendMessages(page);
+  }
+
+  #sendMessages({ chunks, count, bytes, next, state }: ReadPage): Promise<void> | undefined {
+    const before = this.#progress;
+    const progress = {
+      covered: next - 1,
+      count: before.count + count,
+      bytes: before.bytes + bytes,
+    };
+    this.#from = next;
+    if (count > 0) return this.#send({ kind: 'batch', chunks, next, tail: state.next, progress });
+    return progress.covered > before.covered
+      ? this.#send({ kind: 'advance', progress })
+      : undefined;
+  }
+
+  #ping({ state }: ReadPage): Promise<void> | undefined {
+    return this.#send({
+      kind: 'ping',
+      next: this.#from,
+      tail: state.next,
+      progress: this.#progress,
+    });
+  }
+
+  #send(event: FollowEvent): Promise<void> | undefined {
+    this.#progress = event.progress;
+    this.#heartbeat.note(event.kind);
+    return this.#options.send(event);
+  }
+
+  /** Whether a count or byte limit was reached, or a message after `until`. */
+  #isAtLimit(page: ReadPage): boolean {
+    const { limit, bytesMax } = this.#options.request;
+    const { count, bytes } = this.#progress;
+    if (page.ended === 'until' || (page.ended === 'bytes' && page.count === 0)) return true;
+    if (limit !== undefined && count >= limit) return true;
+    return bytesMax !== undefined && count > 0 && bytes >= bytesMax;
+  }
+
+  #untilLeftMs(): number {
+    const { request, components } = this.#options;
+    if (request.untilMs === undefined) return Number.POSITIVE_INFINITY;
+    return request.untilMs - components.clock.nowMs();
+  }
+
+  /** A resumed reader may already have reached its limit. */
+  #shouldContinue(): boolean {
+    const { request, signal } = this.#options;
+    return !signal.aborted && (request.limit === undefined || this.#progress.count < request.limit);
+  }
 }
 
 /** Both requests are for the same stream. */
@@ -229,52 +292,7 @@ function isSameRead(one: PageRequest, other: PageRequest): boolean {
   );
 }
 
-async function readDetached({ components, scan }: Follower, request: PageRequest) {
+async function readDetached({ components, scan }: FollowerOptions, request: PageRequest) {
   const page = await readMatchingPage(components.log, request, scan);
   return { ...page, chunks: page.chunks.map(detached) };
-}
-
-function* pageEvents(page: ReadPage, { progress }: Cursor): Generator<FollowEvent, void, void> {
-  let { covered } = progress;
-  if (page.gap !== undefined) {
-    covered = page.gap.firstAvailable - 1;
-    yield { kind: 'gap', gap: page.gap, progress: { ...progress, covered } };
-  }
-  const reached = {
-    covered: page.next - 1,
-    count: progress.count + page.count,
-    bytes: progress.bytes + page.bytes,
-  };
-  if (page.count > 0) {
-    const { chunks, next, state } = page;
-    yield { kind: 'batch', chunks, next, tail: state.next, progress: reached };
-  } else if (reached.covered > covered) {
-    yield { kind: 'advance', progress: reached };
-  }
-}
-
-/** Whether a count or byte limit was reached, or a message after `until`. */
-function isAtLimit(page: ReadPage, { request }: Follower, { progress }: Cursor): boolean {
-  if (page.ended === 'until') return true;
-  if (page.ended === 'bytes' && page.count === 0) return true;
-  if (request.limit !== undefined && progress.count >= request.limit) return true;
-  return request.bytesMax !== undefined && progress.count > 0 && progress.bytes >= request.bytesMax;
-}
-
-function isPastUntil({ components, request: { untilMs } }: Follower): boolean {
-  return untilMs !== undefined && components.clock.nowMs() >= untilMs;
-}
-
-/** A resumed reader may already have reached its limit. */
-function shouldContinue({ request, signal }: Follower, { progress }: Cursor): boolean {
-  return !signal.aborted && (request.limit === undefined || progress.count < request.limit);
-}
-
-function ping(
-  { state }: ReadPage,
-  { from, progress }: Cursor,
-  heartbeat: HeartbeatTimer,
-): FollowEvent {
-  heartbeat.note('ping');
-  return { kind: 'ping', next: from, tail: state.next, progress };
 }

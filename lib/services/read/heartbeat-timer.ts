@@ -9,8 +9,9 @@ export class HeartbeatTimer {
   readonly #clock: Clock;
   #sentMs: number;
   #isBehind = false;
-  /** The current wait. */
-  #waiting: { readonly endMs: number; expire(): void } | undefined;
+  /** Ends the current wait, which lasts until `#endMs` at most. */
+  #resolve: ((cause: 'change' | 'silence') => void) | undefined;
+  #endMs = 0;
   /** Outlives a wait that ends early, so that a busy stream does not set one per event and follower. */
   #alarm: { readonly atMs: number; cancel(): void } | undefined;
 
@@ -31,16 +32,20 @@ export class HeartbeatTimer {
 
   /** Waits for `change` until the next ping is due, and for at most `msMax`. */
   wait(change: Promise<void>, msMax: number): Promise<'change' | 'silence'> {
-    return new Promise((resolve) => {
-      const endMs = this.#clock.elapsedMs() + Math.min(this.#silenceMs(), msMax);
-      this.#waiting = { endMs, expire: () => resolve('silence') };
-      if (this.#alarm === undefined || this.#alarm.atMs > endMs) this.#arm(endMs);
-      void change.then(() => {
-        this.#waiting = undefined;
-        resolve('change');
-      });
-    });
+    this.#endMs = this.#clock.elapsedMs() + Math.min(this.#silenceMs(), msMax);
+    if (this.#alarm === undefined || this.#alarm.atMs > this.#endMs) this.#arm(this.#endMs);
+    void change.then(this.#onChange);
+    return new Promise(this.#begin);
   }
+
+  readonly #begin = (resolve: (cause: 'change' | 'silence') => void): void => {
+    this.#resolve = resolve;
+  };
+
+  readonly #onChange = (): void => {
+    this.#resolve?.('change');
+    this.#resolve = undefined;
+  };
 
   close(): void {
     this.#alarm?.cancel();
@@ -55,12 +60,9 @@ export class HeartbeatTimer {
     this.#alarm?.cancel();
     const cancel = this.#clock.alarm(atMs - this.#clock.elapsedMs(), () => {
       this.#alarm = undefined;
-      const waiting = this.#waiting;
-      if (waiting !== undefined && waiting.endMs > Math.max(atMs, this.#clock.elapsedMs())) {
-        this.#arm(waiting.endMs);
-      } else {
-        waiting?.expire();
-      }
+      if (this.#resolve === undefined) return;
+      if (this.#endMs > Math.max(atMs, this.#clock.elapsedMs())) this.#arm(this.#endMs);
+      else this.#resolve('silence');
     });
     this.#alarm = { atMs, cancel };
   }

@@ -108,7 +108,7 @@ test('LR3: a large batch is encoded in pieces that all readers share', () => {
   expect(text(first)).toBe(
     `id: 0,1,40000,${ID}\nevent: batch\ndata: {"messages":[{"offset":0,"timestamp":5,"text":"${'x'.repeat(40_000)}"}],"next":1,"tail":1}\n\n`,
   );
-  expect(first).toHaveLength(3);
-  expect(second[1]).toBe(first[1]);
+  expect(second.slice(1).every((piece, index) => piece === first[index + 1])).toBe(true);
+  expect(first[0].length).toBeLessThan(100);
   expect(text(encodeEvent(event, ID, { base64: true }))).toContain('"base64":"eHh4');
 });

@@ -1,19 +1,63 @@
-import { getEventListeners } from 'node:events';
+import { getEventListeners, once } from 'node:events';
+import { createServer } from 'node:http';
+import { connect } from 'node:net';
+import { text } from 'node:stream/consumers';
 import { expect, test } from 'vitest';
-import { liveResponse } from '../../../lib/http/read/live-body.ts';
-import { createAllTurns } from '../../../lib/http/shared/turns.ts';
-
-async function* nothing(): AsyncGenerator<Uint8Array<ArrayBuffer>, void, void> {
-  yield new Uint8Array();
-}
+import { liveResponse, writeLive } from '../../../lib/http/read/live-body.ts';
 
 test('LR5: a live body holds no listener before it is read or after it ends', async () => {
   const { signal: closing } = new AbortController();
-  const body = { headers: {}, closing, turns: createAllTurns(), start: nothing };
+  const body = { headers: {}, closing, run: async (_, write) => write([new Uint8Array()]) };
   liveResponse(body);
   expect(getEventListeners(closing, 'abort')).toEqual([]);
 
   await liveResponse(body).arrayBuffer();
   await liveResponse(body).body?.cancel();
   expect(getEventListeners(closing, 'abort')).toEqual([]);
+});
+
+/** Serves one live body, and returns everything that a raw client receives after the headers. */
+async function served(run, { version = '1.1', whilePaused = async () => {} } = {}) {
+  const closing = new AbortController().signal;
+  await using server = createServer((_, outgoing) =>
+    writeLive(outgoing, { headers: {}, closing, run }),
+  );
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  const socket = connect(server.address().port, '127.0.0.1').pause();
+  socket.write(`GET / HTTP/${version}\r\nhost: localhost\r\nconnection: close\r\n\r\n`);
+  await whilePaused();
+  const response = await text(socket);
+  return response.slice(response.indexOf('\r\n\r\n') + 4);
+}
+
+const LARGE = 'x'.repeat(20_000);
+
+async function writeMixed(_signal, write) {
+  for (const pieces of [['a', 'bc'], [LARGE], [''], ['d'.repeat(26)]])
+    await write(pieces.map((piece) => Buffer.from(piece)));
+}
+
+test('LR3: small and large events are sent as chunks, in order', async () => {
+  expect(await served(writeMixed)).toBe(
+    `3\r\nabc\r\n4e20\r\n${LARGE}\r\n1a\r\n${'d'.repeat(26)}\r\n0\r\n\r\n`,
+  );
+});
+
+test('LR3: an HTTP/1.0 client gets the events without chunk framing', async () => {
+  expect(await served(writeMixed, { version: '1.0' })).toBe(`abc${LARGE}${'d'.repeat(26)}`);
+});
+
+test('LR5: small events wait for a client that does not read, and continue when it does', async () => {
+  const blocked = Promise.withResolvers();
+  const run = async (_signal, write) => {
+    let waiting = null;
+    for (let count = 0; count < 20_000 && !waiting; count++) waiting = write([Buffer.alloc(4_000)]);
+    blocked.resolve(Boolean(waiting));
+    await waiting;
+    await write([Buffer.from('last')]);
+  };
+  const body = await served(run, { whilePaused: () => blocked.promise });
+
+  expect(await blocked.promise).toBe(true);
+  expect(body.slice(-14)).toBe('4\r\nlast\r\n0\r\n\r\n');
 });

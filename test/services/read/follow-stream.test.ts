@@ -1,4 +1,5 @@
 import { expect, onTestFinished, test } from 'vitest';
+import { PING_EVERY_MS } from '../../../lib/core/log/limits.ts';
 import { createApi, START_MS } from '../../support/api.ts';
 import { settle } from '../../support/manual-clock.ts';
 import { createStream, STREAM } from '../../support/publish/publish-steps.ts';
@@ -98,4 +99,20 @@ test('LR4: a slow follower receives every message published before until', async
 
   const batches = [first, ...(await follower.rest())].filter(({ event }) => event === 'batch');
   expect(batches.flatMap(textsOf)).toEqual(['a', 'b']);
+});
+
+test('LR2: a message that is published while a slow reader takes a ping is delivered', async () => {
+  const { api, publish, follow } = await start();
+  const events = await follow();
+  const ping = events.next();
+  await settle();
+  await api.clock.advance(PING_EVERY_MS);
+  await ping;
+  await publish('a');
+  await settle();
+  const next = events.next();
+  await settle();
+  await api.clock.advance(PING_EVERY_MS);
+
+  expect(await next).toMatchObject({ event: 'batch', data: { messages: [{ text: 'a' }] } });
 });
