@@ -40,18 +40,13 @@ export class RecordedValueTable {
 
   /** Reads rows on demand. */
   memory(no: number): ValueCache {
-    const countOf = () => this.#countOf(no);
-    let count: number | undefined;
-    return {
-      get count() {
-        count ??= countOf();
-        return count;
-      },
-      find: (value) => {
+    return new StoredValues(
+      () => this.#countOf(no),
+      (value) => {
         const row = this.#find.get(no, hash(value));
         return row && { number: integerOf(row, 'number'), expiresMs: integerOf(row, 'expires_ms') };
       },
-    };
+    );
   }
 
   #countOf(no: number): number {
@@ -77,6 +72,23 @@ export class RecordedValueTable {
     const max = EVICTION_BATCH_MAX;
     const { changes } = this.#evict.run({ no, through: Number.MAX_SAFE_INTEGER, max });
     return changes === EVICTION_BATCH_MAX;
+  }
+}
+
+/** A class, because an object literal with a getter is slow to create, and every commit creates one. */
+class StoredValues implements ValueCache {
+  readonly find: ValueCache['find'];
+  readonly #countOf: () => number;
+  #count: number | undefined;
+
+  constructor(countOf: () => number, find: ValueCache['find']) {
+    this.#countOf = countOf;
+    this.find = find;
+  }
+
+  get count(): number {
+    this.#count ??= this.#countOf();
+    return this.#count;
   }
 }
 

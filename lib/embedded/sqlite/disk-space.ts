@@ -11,15 +11,23 @@ const MIB = 1024 * 1024;
 const FREE_BYTES_MIN = 64 * MIB;
 const FREE_SHARE_MIN = 1 / 20;
 
+/** No disk fills this much in this time, so the commits in between need no system call. */
+const AMPLE_BYTES = 4_096 * MIB;
+const AMPLE_MS = 100;
+
 /**
  * Rejects appends shortly before the disk is full, because trims and deletions must write before they free space.
- * Free database pages count as available space. The returned check takes about 1 µs and throws `unavailable`.
+ * Free database pages count as available space. The returned check throws `unavailable`.
  */
 export function createSpaceCheck(database: DatabaseSync, folder: string): () => void {
+  let ampleUntilMs = 0;
   return () => {
+    const nowMs = performance.now();
+    if (nowMs < ampleUntilMs) return;
     const { bavail, blocks, bsize } = statfsSync(folder);
     const free = bavail * bsize;
     const target = Math.min(FREE_BYTES_MIN, blocks * bsize * FREE_SHARE_MIN);
+    if (free >= AMPLE_BYTES) ampleUntilMs = nowMs + AMPLE_MS;
     if (free >= target) return;
 
     const reusable = pragma(database, 'freelist_count') * pragma(database, 'page_size');

@@ -1,16 +1,29 @@
 /** Runs a durable transaction. Errors state whether it may have committed. */
-import type { DatabaseSync } from 'node:sqlite';
+import type { DatabaseSync, StatementSync } from 'node:sqlite';
 import { toStoreError } from './sqlite-error.ts';
+
+/** Prepared once per connection, because parsing them would cost as much as a small commit's own statements. */
+const STATEMENTS = new WeakMap<DatabaseSync, Record<'begin' | 'commit', StatementSync>>();
+
+function statementsOf(database: DatabaseSync) {
+  const statements = STATEMENTS.get(database) ?? {
+    begin: database.prepare('BEGIN IMMEDIATE'),
+    commit: database.prepare('COMMIT'),
+  };
+  STATEMENTS.set(database, statements);
+  return statements;
+}
 
 /** Returns the result of `work` after the commit is synced. Rolls back if `work` throws. */
 export function transact<Result>(database: DatabaseSync, work: () => Result): Result {
   let during: 'writing' | 'committing' = 'writing';
   try {
     undo(database);
-    database.exec('BEGIN IMMEDIATE');
+    const { begin, commit } = statementsOf(database);
+    begin.run();
     const result = work();
     during = 'committing';
-    database.exec('COMMIT');
+    commit.run();
     return result;
   } catch (error) {
     undoQuietly(database);

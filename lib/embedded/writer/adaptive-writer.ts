@@ -11,6 +11,8 @@ const SMALL_BYTES_MAX = 128 * 1024;
 const SMALL_MS_MAX = 2;
 /** The weight of the latest small commit in that average. */
 const SMOOTHING = 1 / 16;
+/** Caps each sample, so that one checkpoint or stall is not mistaken for a slow disk. */
+const SAMPLE_MS_MAX = 4 * SMALL_MS_MAX;
 
 /** The worker starts once other writes have blocked the event loop for this long, beyond the tolerated share. */
 const BLOCKED_MS_MAX = 20;
@@ -33,6 +35,7 @@ export class AdaptiveWriter implements StoreWriter {
   #idleTimer: NodeJS.Timeout | undefined;
   /** The last start or stop. Never rejects. */
   #transition: Promise<void> = Promise.resolve();
+  #turn: NodeJS.Immediate | undefined;
   #isClosed = false;
   #threadCalls = 0;
   #smallMs = 0;
@@ -55,11 +58,12 @@ export class AdaptiveWriter implements StoreWriter {
       return await (thread ?? inline).call(method, ...args);
     } finally {
       const endMs = elapsedMs();
-      if (isSmall) this.#smallMs += (endMs - startMs - this.#smallMs) * SMOOTHING;
+      const sampleMs = Math.min(endMs - startMs, SAMPLE_MS_MAX);
+      if (isSmall) this.#smallMs += (sampleMs - this.#smallMs) * SMOOTHING;
       if (thread === undefined) {
         if (!isQuick) this.#noteBlocked(startMs, endMs);
         // Otherwise a caller that writes in a loop would never yield to other requests.
-        await new Promise((resolve) => setImmediate(resolve));
+        if (this.#hasWrittenInTurn()) await new Promise((resolve) => setImmediate(resolve));
       } else {
         this.#threadCalls--;
         this.#idleTimer?.refresh();
@@ -72,6 +76,15 @@ export class AdaptiveWriter implements StoreWriter {
     this.#stopThread();
     await this.#transition;
     await this.#dependencies.inline.close();
+  }
+
+  /** Whether an earlier inline write ran since the event loop last turned. */
+  #hasWrittenInTurn(): boolean {
+    if (this.#turn !== undefined) return true;
+    this.#turn = setImmediate(() => {
+      this.#turn = undefined;
+    });
+    return false;
   }
 
   #noteBlocked(startMs: number, endMs: number): void {

@@ -120,7 +120,7 @@ export function serializePublish(result: PublishResult) {
     tail,
     stored,
     duplicates,
-    ...(byValue.length > 0 && { deduplicated: byValue }),
+    deduplicated: byValue.length > 0 ? byValue : undefined,
     timestamp: timestampMs,
     held: serializeReceipts(held),
     stream_id: streamId,

@@ -20,7 +20,7 @@ import type { HttpOptions } from '../shared/request.ts';
 import { isLoopbackHost, requestIdFrom } from '../shared/request.ts';
 import { RequestTiming } from '../shared/request-timing.ts';
 import type { ResponseContext } from '../shared/response.ts';
-import { JSON_HEADERS, responseHeaders } from '../shared/response.ts';
+import { responseHeaders } from '../shared/response.ts';
 import { Warnings } from '../shared/warnings.ts';
 
 /** Names without escapes; `true` is the only value of the only parameter. */
@@ -46,13 +46,6 @@ const IGNORED_HEADERS: ReadonlySet<string> = new Set([
   'connection',
   'keep-alive',
   'user-agent',
-]);
-const READ_HEADERS: ReadonlySet<string> = new Set([
-  'host',
-  'authorization',
-  'content-length',
-  'content-type',
-  'x-request-id',
 ]);
 
 interface FastTarget {
@@ -80,7 +73,7 @@ export function createFastPublish(options: HttpOptions): FastPath {
       // Counted only now, because an aborted upload gets no response.
       inFlight.add(1);
       void respond(publish, body, options).then(({ status, headers, text }) => {
-        outgoing.writeHead(status, { ...headers, 'content-length': Buffer.byteLength(text) });
+        outgoing.writeHead(status, headers);
         outgoing.end(text);
         inFlight.add(-1);
         routeMetrics.record('POST', status, publish.timing.headMs());
@@ -100,8 +93,8 @@ function recognize(
   const headers = target && readHeaders(incoming.rawHeaders);
   if (!headers) return undefined;
 
-  const contentType = CONTENT_TYPES.get(headers.contentType);
-  const bodyBytes = headers.length === undefined ? 0 : Number(headers.length);
+  const contentType = CONTENT_TYPES.get(headers['content-type'] ?? '');
+  const bodyBytes = Number(headers['content-length'] ?? 0);
   const isServed =
     options.insecure ||
     options.access !== undefined ||
@@ -109,10 +102,11 @@ function recognize(
   if (contentType === undefined || !isServed || !(bodyBytes <= FREE_BYTES_MAX)) return undefined;
   if (!isAdmitted(target, options, { incoming, headers })) return undefined;
   return {
-    ...target,
+    stream: target.stream,
+    create: target.create,
     contentType,
     bodyBytes,
-    requestId: requestIdFrom(headers.requestId ?? null, options),
+    requestId: requestIdFrom(headers['x-request-id'] ?? null, options),
     timing: new RequestTiming(options.components.clock),
     // Requests with an Origin take the general path.
     extraHeaders: options.crossOrigin.responseHeaders(null),
@@ -147,30 +141,30 @@ function fastTarget(url: string, cache: Map<string, FastTarget>): FastTarget | u
   return target;
 }
 
-interface FastHeaders {
-  host: string | undefined;
-  authorization: string | undefined;
-  contentType: string;
-  length: string | undefined;
-  requestId: string | undefined;
-}
+const NO_HEADERS = {
+  host: undefined,
+  authorization: undefined,
+  'content-length': undefined,
+  'content-type': undefined,
+  'x-request-id': undefined,
+};
+
+type FastHeaders = Record<keyof typeof NO_HEADERS, string | undefined>;
 
 /** Undefined if a header is unlisted or repeated. */
 function readHeaders(raw: readonly string[]): FastHeaders | undefined {
-  const seen = new Map<string, string>();
+  const headers: FastHeaders = { ...NO_HEADERS };
   for (let index = 0; index < raw.length; index += 2) {
     const name = raw[index]?.toLowerCase() ?? '';
     if (IGNORED_HEADERS.has(name)) continue;
-    if (!READ_HEADERS.has(name) || seen.has(name)) return undefined;
-    seen.set(name, raw[index + 1] ?? '');
+    if (!isRead(name) || headers[name] !== undefined) return undefined;
+    headers[name] = raw[index + 1] ?? '';
   }
-  return {
-    host: seen.get('host'),
-    authorization: seen.get('authorization'),
-    contentType: seen.get('content-type') ?? '',
-    length: seen.get('content-length'),
-    requestId: seen.get('x-request-id'),
-  };
+  return headers;
+}
+
+function isRead(name: string): name is keyof FastHeaders {
+  return Object.hasOwn(NO_HEADERS, name);
 }
 
 /** Never calls back for an aborted upload. */
@@ -197,11 +191,17 @@ async function respond(publish: FastPublish, body: Uint8Array, options: HttpOpti
     const warnings = new Warnings();
     checkUntypedBody(body, contentType, warnings);
     const text = JSON.stringify(Object.assign(serializePublish(published), warnings.fields));
-    return { status: 200, headers: responseHeaders(publish, JSON_HEADERS), text };
+    const own = { 'content-type': 'application/json', 'content-length': sizeOf(text) };
+    return { status: 200, headers: responseHeaders(publish, own), text };
   } catch (error) {
     const path = `/v1/streams/${stream}/messages`;
     const { telemetry, metrics } = options;
     const request = { requestId, timing, extraHeaders, telemetry, metrics };
-    return renderProblem(error, request, { method: 'POST', path });
+    const { status, headers, text } = renderProblem(error, request, { method: 'POST', path });
+    return { status, headers: { ...headers, 'content-length': sizeOf(text) }, text };
   }
+}
+
+function sizeOf(text: string): string {
+  return String(Buffer.byteLength(text));
 }

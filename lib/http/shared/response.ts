@@ -22,18 +22,18 @@ export function responseHeaders(
   { requestId, timing, extraHeaders }: ResponseContext,
   own: ResponseHeaders = {},
 ): ResponseHeaders {
-  const serverTiming = timing?.serverTiming();
-  const vary = own['vary'] !== undefined && extraHeaders['vary'];
-  return {
+  const headers: Record<string, string> = {
     'x-request-id': requestId,
     'x-content-type-options': 'nosniff',
     'cross-origin-resource-policy': 'same-origin',
     'cache-control': 'no-store',
-    ...(serverTiming !== undefined && { 'server-timing': serverTiming }),
-    ...extraHeaders,
-    ...own,
-    ...(vary && { vary: `${vary}, ${own['vary']}` }),
   };
+  const serverTiming = timing?.serverTiming();
+  if (serverTiming !== undefined) headers['server-timing'] = serverTiming;
+  Object.assign(headers, extraHeaders, own);
+  const vary = own['vary'] !== undefined && extraHeaders['vary'];
+  if (vary) headers['vary'] = `${vary}, ${own['vary']}`;
+  return headers;
 }
 
 export function emptyResponse(request: ResponseContext, own?: ResponseHeaders): Response {

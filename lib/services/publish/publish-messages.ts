@@ -6,7 +6,7 @@ import type { CommitOutcome } from '../../core/log/commit-batch.ts';
 import { SMALL_CACHE_MAX } from '../../core/log/deduplication.ts';
 import { type Offset, type StreamId, type StreamName, streamId } from '../../core/log/ids.ts';
 import type { PublisherClaim } from '../../core/log/publisher.ts';
-import type { Batch } from '../../ports/log-store.ts';
+import type { Append, Batch } from '../../ports/log-store.ts';
 import type { Components } from '../components.ts';
 import { type DelayRequest, delayMessages, planDelays } from '../delayed/delay-messages.ts';
 import { applyToNewStreams } from '../policies/match-policies.ts';
@@ -58,29 +58,40 @@ export async function publishMessages(
   request: PublishRequest,
 ): Promise<PublishResult> {
   if (request.batch.count === 0) return await publishNothing(components, request);
-  const { appends, clock, random, delayedIds: ids } = components;
-  const { create, delayed = [], batch: submitted, ...append } = request;
-  const nowMs = clock.nowMs();
-  const held = planDelays(delayed, nowMs);
-  if (held.length > 0 && append.expectedOffset !== undefined) throw delayedWithExpectedOffset();
-  const { batch, delays } = delayMessages(submitted, held, { nowMs, ids, removesHeader: false });
-  const outcome = await appends.submit({
-    ...append,
-    batch,
-    timeMs: nowMs,
-    ...(delays.length > 0 && { delays }),
-    ...(create && { createAs: streamId(random.hex128()) }),
-  });
+  const { create } = request;
+  const append = appendOf(components, request);
+  const outcome = await components.appends.submit(append);
   // Only a queue of that name keeps a missing stream from being created.
   if (create && outcome.kind === 'reject' && outcome.code === 'stream_not_found')
     throw wrongKind(request.stream, 'queue', 'name_taken');
   if (outcome.kind === 'reject') throw rejectionError(outcome, request);
-  const result = publishResultOf(outcome, delays);
+  const result = publishResultOf(outcome, append.delays ?? []);
   notifyDelayed(components, result);
   // Also true for a named retry, which completes an interrupted creation.
   if (create && (result.start ?? result.tail) === 0)
     await applyToNewStreams(components, [request.stream]).catch(afterWrite);
   return result;
+}
+
+/** Assigns the optional fields one by one, because spreads would cost a tenth of a small publish. */
+function appendOf({ clock, random, delayedIds: ids }: Components, request: PublishRequest): Append {
+  const { stream, batch, publisher, expectedOffset, fencingToken, delayed = [] } = request;
+  const nowMs = clock.nowMs();
+  const append: { -readonly [Field in keyof Append]: Append[Field] } = {
+    stream,
+    batch,
+    timeMs: nowMs,
+  };
+  if (publisher !== undefined) append.publisher = publisher;
+  if (expectedOffset !== undefined) append.expectedOffset = expectedOffset;
+  if (fencingToken !== undefined) append.fencingToken = fencingToken;
+  const held = delayed.length === 0 ? [] : planDelays(delayed, nowMs);
+  if (held.length > 0) {
+    if (expectedOffset !== undefined) throw delayedWithExpectedOffset();
+    Object.assign(append, delayMessages(batch, held, { nowMs, ids, removesHeader: false }));
+  }
+  if (request.create) append.createAs = streamId(random.hex128());
+  return append;
 }
 
 /** Wakes this process's release loop if a message is due before its next run. */
@@ -103,16 +114,22 @@ export function publishResultOf(
   delays: readonly Delay[],
 ): PublishResult {
   const { duplicates, byValue = [], streamId: id } = outcome;
-  const isHeld = new Set(outcome.kind === 'duplicate' ? [] : outcome.held);
-  const held = delays.filter(({ index }) => isHeld.has(index));
-  const shared = { duplicates, byValue, held, streamId: id };
-  if (outcome.kind === 'stored') {
-    const { start, end, timeMs: timestampMs } = outcome;
-    return { start, end, tail: end, timestampMs, stored: end - start, ...shared };
-  }
-  const range = outcome.kind === 'duplicate' ? outcome.range : undefined;
-  const { start, end } = range ?? { start: null, end: null };
-  return { start, end, tail: outcome.next, timestampMs: null, stored: 0, ...shared };
+  const indexes = outcome.kind === 'duplicate' ? undefined : outcome.held;
+  const isHeld = indexes && new Set(indexes);
+  const held = isHeld ? delays.filter(({ index }) => isHeld.has(index)) : [];
+  const isStored = outcome.kind === 'stored';
+  const range = outcome.kind === 'duplicate' ? outcome.range : isStored ? outcome : undefined;
+  return {
+    start: range?.start ?? null,
+    end: range?.end ?? null,
+    tail: isStored ? outcome.end : outcome.next,
+    timestampMs: isStored ? outcome.timeMs : null,
+    stored: isStored ? outcome.end - outcome.start : 0,
+    duplicates,
+    byValue,
+    held,
+    streamId: id,
+  };
 }
 
 export function rejectionError(

@@ -57,6 +57,7 @@ function leftOutBytes(
   { records }: Batch,
   { duplicates, byValue = [], held = [] }: Extract<CommitOutcome, { kind: 'stored' }>,
 ): number {
+  if (duplicates === 0 && held.length === 0) return 0;
   const duplicatesById = duplicates - byValue.length;
   const others = new Set([...byValue, ...held]);
   const last = Math.max(byValue.at(-1) ?? -1, held.at(-1) ?? -1, duplicatesById - 1);

@@ -67,6 +67,15 @@ test('lone commits use the thread while the disk is slow', async () => {
   expect(await commit(LONE, 50)).toBe('inline');
 });
 
+test('one stalled commit does not move lone commits to the thread', async () => {
+  const { state, commit } = setUp();
+  await commit(SHARED, 200);
+  state.ms = 100;
+  await commit(LONE);
+  state.ms = 0.2;
+  expect(await commit(LONE)).toBe('inline');
+});
+
 test('the thread stops after an idle minute, but not during a call', async () => {
   const { writer, state, commit } = setUp();
   await commit(SHARED, 200);
@@ -94,10 +103,12 @@ test('writes continue inline if the thread cannot start', async () => {
   expect(state.events).toEqual(['no memory']);
 });
 
-test('an inline write yields to the event loop', async () => {
+test('the second inline write in a turn of the event loop yields', async () => {
   const { commit } = setUp();
   const other = vi.fn();
   setImmediate(other);
+  await commit(LONE);
+  expect(other).not.toHaveBeenCalled();
   await commit(LONE);
   expect(other).toHaveBeenCalled();
 });
