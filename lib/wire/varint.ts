@@ -66,11 +66,11 @@ export class VarintReader {
   #long(what: string): number {
     const start = this.position;
     let value = 0;
-    for (let index = 0; index < VARINT_BYTES_MAX; index++) {
+    for (let index = 0, weight = 1; index < VARINT_BYTES_MAX; index++, weight *= 0x80) {
       const byte = this.source[this.position++];
       if (byte === undefined) throw new Malformed(`${what} at ${start} is truncated`);
 
-      value += (byte & 0x7f) * 2 ** (7 * index);
+      value += (byte & 0x7f) * weight;
       if (byte >= 0x80) continue;
       if (value > Number.MAX_SAFE_INTEGER) break;
       return value;

@@ -16,8 +16,6 @@ interface Runtime {
 const CHUNK_SIZE_MIN = 64;
 /** Exceeds any request, and limits the up-front allocation for a forged header. */
 export const CHUNK_SIZE_MAX = 8 * 1024 * 1024;
-/** Smaller outputs may share Node's buffer pool. */
-const POOL_BYTES_MAX = 64 * 1024;
 
 function zlib(): Zlib | undefined {
   return (globalThis as Runtime).process?.getBuiltinModule?.('node:zlib');
@@ -29,7 +27,7 @@ export function canDecompress(): boolean {
 }
 
 /** Throws {@link Malformed} if the payload is damaged or expands beyond `bytesMax`. */
-export function decompress(payload: Uint8Array, bytesMax: number): Uint8Array {
+export function decompress(payload: Uint8Array, bytesMax: number): Uint8Array<ArrayBuffer> {
   // One oversized output buffer avoids concatenating 16 KiB pieces: 0.16 ms instead of 0.40 ms per MiB.
   const chunkSize = Math.min(Math.max(bytesMax + 1, CHUNK_SIZE_MIN), CHUNK_SIZE_MAX);
   const options = { maxOutputLength: Math.max(bytesMax, 1), chunkSize };
@@ -41,17 +39,5 @@ export function decompress(payload: Uint8Array, bytesMax: number): Uint8Array {
     throw new Malformed(`invalid zstd data: ${reason}`, { cause });
   }
   if (output === undefined) throw new Malformed('decompressing zstd needs Node 22.15 or later');
-  return takeOutput(output, chunkSize);
-}
-
-/**
- * Node's codec object references its output buffer and survives until a full garbage collection. Moving the memory to a
- * new buffer, which copies nothing, lets a minor collection free it.
- */
-export function takeOutput(
-  { buffer, byteOffset, length }: Uint8Array<ArrayBuffer>,
-  chunkSize: number,
-): Uint8Array {
-  const isOwn = chunkSize > POOL_BYTES_MAX && buffer.byteLength === chunkSize;
-  return new Uint8Array(isOwn ? buffer.transfer() : buffer, byteOffset, length);
+  return output;
 }

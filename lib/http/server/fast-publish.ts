@@ -35,6 +35,8 @@ const CONTENT_TYPES: ReadonlyMap<string, string> = new Map([
   ['application/x-www-form-urlencoded', TEXT_TYPE],
   [TEXT_TYPE, TEXT_TYPE],
   ['text/plain', 'text/plain'],
+  // The default of `fetch` for a string.
+  ['text/plain;charset=UTF-8', 'text/plain;charset=UTF-8'],
   ['application/octet-stream', 'application/octet-stream'],
 ]);
 
@@ -45,6 +47,7 @@ const IGNORED_HEADERS: ReadonlySet<string> = new Set([
   'accept-language',
   'connection',
   'keep-alive',
+  'sec-fetch-mode',
   'user-agent',
 ]);
 

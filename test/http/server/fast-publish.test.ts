@@ -14,6 +14,7 @@ const TYPES = [
   ['content-type: text/plain'],
   ['content-type: text/plain; charset=utf-8'],
   ['content-type: application/octet-stream'],
+  ['content-type: text/plain;charset=UTF-8'],
   ['content-type: application/x-www-form-urlencoded'],
 ];
 
