@@ -1,6 +1,7 @@
 /**
  * The baseline: a minimal node:http server that reads a body and responds. With `--sync` it first appends the bodies
- * to one file by group commit, which is the least that a durable server must do.
+ * to one file by group commit, which is the least that a durable server must do, and then sends them to every
+ * connection that has sent a GET.
  */
 import { open } from 'node:fs/promises';
 import { createServer } from 'node:http';
@@ -12,6 +13,7 @@ const file = process.argv.includes('--sync') && (await open(join(folder, 'bare.l
 
 let [bodies, responses] = [[], []];
 let isCommitting = false;
+const followers = new Set();
 
 function respond(response) {
   response.writeHead(200, { 'content-type': 'application/json', 'content-length': RESULT.length });
@@ -24,11 +26,26 @@ async function commit() {
     [bodies, responses] = [[], []];
     await file.write(bytes);
     group.forEach(respond);
+    if (followers.size > 0) broadcast(bytes);
   }
   isCommitting = false;
 }
 
+function follow({ socket }) {
+  followers.add(socket.once('close', () => followers.delete(socket)));
+  socket.write('HTTP/1.1 200 OK\r\n\r\n');
+}
+
+function broadcast(bytes) {
+  const event = Buffer.from(`data: {"text":"${bytes}"}\n\n`);
+  for (const socket of followers) socket.write(event);
+}
+
 const server = createServer((request, response) => {
+  if (request.method === 'GET') {
+    follow(request);
+    return;
+  }
   if (!file) {
     request.resume().on('end', () => respond(response));
     return;
@@ -40,6 +57,7 @@ const server = createServer((request, response) => {
     isCommitting = true;
   });
 });
+server.keepAliveTimeout = 0;
 server.listen(0, '127.0.0.1', () => {
   process.stdout.write(`listens on http://127.0.0.1:${server.address().port}\n`);
 });

@@ -30,6 +30,7 @@ npm run --silent bench -- --chart A.json > chart.svg
 
 const FULL = {
   runs: 3,
+  rounds: 11,
   seconds: 3,
   catchUp: 1_000_000,
   retention: 10_240,
@@ -39,6 +40,7 @@ const FULL = {
 };
 const QUICK = {
   runs: 1,
+  rounds: 1,
   seconds: 1,
   catchUp: 100_000,
   retention: 640,

@@ -33,6 +33,8 @@ export interface Contender {
   follow(followers: number, heard: (body: string) => void): Promise<Following>;
   /** Publishes to the stream that the followers read. */
   publisher(): Promise<{ send(body: Buffer): Promise<unknown>; close(): Promise<void> | void }>;
+  /** The same with a connection for each follower, if `follow` shares one. */
+  readonly separately?: Pick<Contender, 'follow' | 'publisher'>;
   end(): Promise<void>;
 }
 

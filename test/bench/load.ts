@@ -2,6 +2,11 @@
 import type { Lanes } from './contender.ts';
 import { Missing } from './contender.ts';
 
+export interface RowOptions {
+  readonly runs: number;
+  readonly seconds: number;
+}
+
 export interface LoadResult {
   readonly perSecond: number;
   readonly p50Ms: number;
@@ -9,7 +14,13 @@ export interface LoadResult {
 }
 
 /** Each lane sends again after its response. A warm-up of a fifth of the time comes first. */
-export async function runLoad({ senders, messages }: Lanes, seconds: number): Promise<LoadResult> {
+export async function runLoad(lanes: Lanes, seconds: number): Promise<LoadResult> {
+  const { perSecond, latencies } = await sampleLoad(lanes, seconds);
+  return { perSecond, ...percentiles(latencies) };
+}
+
+/** Like {@link runLoad}, with every latency. */
+export async function sampleLoad({ senders, messages }: Lanes, seconds: number) {
   const latencies: number[] = [];
   const countFromMs = performance.now() + seconds * 200;
   const endMs = countFromMs + seconds * 1000;
@@ -27,7 +38,7 @@ export async function runLoad({ senders, messages }: Lanes, seconds: number): Pr
   if (latencies.length === 0)
     throw new Missing(`the warm-up requests outlasted the ${seconds} s of measurement`);
   const elapsed = (performance.now() - countFromMs) / 1000;
-  return { perSecond: (latencies.length * messages) / elapsed, ...percentiles(latencies) };
+  return { perSecond: (latencies.length * messages) / elapsed, latencies };
 }
 
 export function percentiles(latencies: readonly number[]) {

@@ -1,23 +1,26 @@
 /** Runs every row with every contender in sequence, so that nothing else runs during a measurement. */
 import type { Contender } from './contender.ts';
-import { Missing } from './contender.ts';
 import type { Field } from './contenders/start-all.ts';
+import type { RowOptions } from './load.ts';
 import { memoryOf } from './memory.ts';
 import type { Result } from './results.ts';
+import { describeFailure, type Entry, type RoundOptions, runRounds } from './rounds.ts';
 import { fillUp, measureBatches } from './rows/batches.ts';
-import { measureCatchUp, measureJsonParse } from './rows/catch-up.ts';
+import { catchUpTrial, jsonParseTrial } from './rows/catch-up.ts';
 import { measureDelayed } from './rows/delayed.ts';
 import { measureFilteredHistory } from './rows/filtered-history.ts';
 import { measureFilteredReads } from './rows/filtered-reads.ts';
 import { measureGroupGrowth } from './rows/group-growth.ts';
 import { measureGroups } from './rows/groups.ts';
-import { measureLatency } from './rows/latency.ts';
+import { latencyTrial } from './rows/latency.ts';
 import { measureReadsBeside } from './rows/reads-beside-publishes.ts';
 import { measureRetention } from './rows/retention.ts';
-import { measureSingles, type RowOptions } from './rows/singles.ts';
+import { singlesTrial } from './rows/singles.ts';
 import { measureTokens } from './rows/tokens.ts';
 
 export interface RunOptions extends RowOptions {
+  /** The rounds of a comparison of publishes. Catch-up has `runs` rounds. */
+  readonly rounds: number;
   /** The messages that Varve's catch-up reads. Peers read as many as they wrote in the same time. */
   readonly catchUp: number;
   /** The MiB published to a stream that retains a tenth of it. */
@@ -36,6 +39,7 @@ export interface RunOptions extends RowOptions {
 
 type Figures = Result['figures'];
 type Step = { readonly row: string; readonly contender: string; run(): Promise<Figures> };
+type Comparison = RoundOptions & { readonly entries: readonly Entry[] };
 
 const FILL_SECONDS_MAX = 30;
 
@@ -45,10 +49,10 @@ export async function runRows(field: Field, options: RunOptions): Promise<readon
     results.push(result);
     options.tell(result);
   };
-  for (const { row, contender, run } of steps(field, options)) {
-    if (!row.includes(options.only)) continue;
-    options.progress(`${row}, ${contender}`);
-    add({ row, contender, ...(await outcome(run, contender === field.varve.name)) });
+  for (const step of steps(field, options)) {
+    const measured =
+      'entries' in step ? await compare(step, options) : await runStep(step, field, options);
+    measured.forEach(add);
   }
   for (const { name, why } of field.missing) {
     add({ row: 'all rows', contender: name, figures: {}, missing: `missing: ${why}` });
@@ -56,33 +60,28 @@ export async function runRows(field: Field, options: RunOptions): Promise<readon
   return results;
 }
 
-/** A peer's failure is reported and the run continues. A failure of Varve ends the run. */
-async function outcome(
-  run: Step['run'],
-  isOurs: boolean,
-): Promise<Pick<Result, 'figures' | 'missing'>> {
+async function compare({ entries, ...rounds }: Comparison, options: RunOptions) {
+  const selected = entries.filter(({ row }) => row.includes(options.only));
+  if (selected.length > 0) options.progress(selected[0].row);
+  return await runRounds(selected, rounds);
+}
+
+async function runStep({ row, contender, run }: Step, { varve }: Field, options: RunOptions) {
+  if (!row.includes(options.only)) return [];
+  options.progress(`${row}, ${contender}`);
   try {
-    return { figures: await run() };
+    return [{ row, contender, figures: await run() }];
   } catch (error) {
-    if (error instanceof Missing) return { figures: {}, missing: `missing: ${error.message}` };
-    if (isOurs) throw error;
-    return { figures: {}, missing: `failed: ${error instanceof Error ? error.message : error}` };
+    const missing = describeFailure(error, contender !== varve.name);
+    return [{ row, contender, figures: {}, missing }];
   }
 }
 
-function* steps(field: Field, options: RunOptions): Generator<Step> {
-  const { varve, baselines, peers } = field;
+function* steps(field: Field, options: RunOptions): Generator<Step | Comparison> {
+  const { varve, peers } = field;
   const all = [varve, ...peers];
   yield* all.map((contender) => memoryStep('memory idle', contender));
-  for (const lanes of [1, 64, 256]) yield* singleSteps(lanes, [...baselines, ...all], options);
-  for (const { name, clientSingles: singles } of all) {
-    if (singles === undefined) continue;
-    yield {
-      row: 'client publish() of 256 B, 256 in flight',
-      contender: name,
-      run: () => measureSingles({ singles }, 256, options),
-    };
-  }
+  yield* publishComparisons(field, options);
   yield {
     row: 'single publishes with a token, 64 connections',
     contender: varve.name,
@@ -102,21 +101,8 @@ function* steps(field: Field, options: RunOptions): Generator<Step> {
       };
     }
   }
-  for (const contender of all) yield* catchUpSteps(contender, options);
-  yield {
-    row: 'catch-up bound: JSON.parse of the same bodies, without a server',
-    contender: 'bare JSON.parse',
-    run: async () => measureJsonParse(field.place.bodies, options),
-  };
-  for (const followers of [1, 100]) {
-    for (const contender of all) {
-      yield {
-        row: `publish to reader, ${followers} followers, 200/s`,
-        contender: contender.name,
-        run: () => measureLatency(contender, followers, { seconds: 2 * options.seconds }),
-      };
-    }
-  }
+  yield catchUpComparison(field, options);
+  for (const followers of [1, 100]) yield followerComparison(field, followers, options);
   yield* all.map((contender) => memoryStep('memory loaded', contender));
   yield {
     row: 'filtered reads, one message of 1 000 matches',
@@ -177,42 +163,63 @@ function* steps(field: Field, options: RunOptions): Generator<Step> {
   }
 }
 
-function* singleSteps(
-  lanes: number,
-  contenders: readonly Pick<Contender, 'name' | 'singles'>[],
-  options: RunOptions,
-): Generator<Step> {
-  let bareRate: number | undefined;
-  for (const contender of contenders) {
-    yield {
-      row: `single publishes of 256 B, ${lanes} in flight`,
-      contender: contender.name,
-      run: async () => {
-        const figures = await measureSingles(contender, lanes, options);
-        const rate = figures['messages/s'];
-        // The bare server is the first one.
-        bareRate ??= rate;
-        return { ...figures, 'of bare': rate / bareRate };
-      },
-    };
-  }
+function entryOf({ name, pid }: Pick<Contender, 'name' | 'pid'>, row: string, open: Entry['open']) {
+  return { row, contender: name, pid, isPeer: name !== 'varve', open };
 }
 
-function* catchUpSteps(contender: Contender, options: RunOptions): Generator<Step> {
-  let count = 0;
-  for (const form of contender.readForms) {
-    yield {
-      row: `catch-up of 1 KiB messages, ${form}`,
-      contender: contender.name,
-      run: async () => {
-        if (count === 0) {
-          options.progress(`writing what ${contender.name} is to read`);
-          count = await fillUp(contender, { messages: options.catchUp, seconds: FILL_SECONDS_MAX });
-        }
-        return await measureCatchUp(contender, form, { runs: options.runs, count });
-      },
-    };
+/** A JIT compiler needs a few seconds of load. */
+function publishRounds({ rounds }: RunOptions): RoundOptions {
+  return { rounds, warmUps: Math.ceil(rounds / 5) };
+}
+
+function* publishComparisons({ varve, baselines, peers }: Field, options: RunOptions) {
+  for (const lanes of [1, 64, 256]) {
+    const row = `single publishes of 256 B, ${lanes} in flight`;
+    const entries = [...baselines, varve, ...peers].map((one) =>
+      entryOf(one, row, async () => singlesTrial(await one.singles(lanes))),
+    );
+    yield { entries, ...publishRounds(options) };
   }
+  const row = 'client publish() of 256 B, 256 in flight';
+  const entries = [varve, ...peers]
+    .filter(({ clientSingles }) => clientSingles !== undefined)
+    .map((one) => entryOf(one, row, async () => singlesTrial(await one.clientSingles(256))));
+  yield { entries, ...publishRounds(options) };
+}
+
+function catchUpComparison({ varve, peers, place }: Field, options: RunOptions): Comparison {
+  const entries = [varve, ...peers].flatMap((one) => {
+    let filling: Promise<number> | undefined;
+    return one.readForms.map((form) =>
+      entryOf(one, `catch-up of 1 KiB messages, ${form}`, async () => {
+        filling ??= fillUp(one, { messages: options.catchUp, seconds: FILL_SECONDS_MAX });
+        return catchUpTrial(one, form, await filling);
+      }),
+    );
+  });
+  const bound = {
+    row: 'catch-up bound: JSON.parse of the same bodies, without a server',
+    contender: 'bare JSON.parse',
+    isPeer: false,
+    open: () => jsonParseTrial(place.bodies),
+  };
+  return { entries: [...entries, bound], rounds: options.runs, warmUps: 0 };
+}
+
+function followerComparison(field: Field, followers: number, options: RunOptions): Comparison {
+  const { varve, baselines, peers } = field;
+  const separate = peers
+    .filter(({ separately }) => separately !== undefined && followers > 1)
+    .map(({ name, pid, separately }) => ({
+      name: `${name}, ${followers} connections`,
+      pid,
+      ...separately,
+    }));
+  const row = `publish to reader, ${followers} followers, 200/s`;
+  const entries = [baselines.at(-1), varve, ...peers, ...separate].map((one) =>
+    entryOf(one, row, () => latencyTrial(one, followers)),
+  );
+  return { entries, ...publishRounds(options) };
 }
 
 function memoryStep(row: string, contender: Contender): Step {

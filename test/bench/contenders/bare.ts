@@ -1,8 +1,9 @@
-/** Minimal servers that show the HTTP ceiling of this machine, with and without a sync. They have one kind of row. */
+/** Minimal servers that show the HTTP ceiling of this machine, with and without a sync. */
 import { fileURLToPath } from 'node:url';
 import { encodeRequest, RawConnection } from '../../support/http/raw-connection.ts';
 import { startServerProcess } from '../../support/server-process.ts';
 import type { Contender, Lanes } from '../contender.ts';
+import { openFollowers } from '../event-followers.ts';
 import { SMALL } from '../messages.ts';
 
 const ENTRY = fileURLToPath(new URL('../bare-server.ts', import.meta.url));
@@ -10,7 +11,7 @@ const ENTRY = fileURLToPath(new URL('../bare-server.ts', import.meta.url));
 export async function startBare(
   folder: string,
   { under, syncs = false }: { readonly under: readonly string[]; readonly syncs?: boolean },
-): Promise<Pick<Contender, 'name' | 'durability' | 'pid' | 'singles' | 'end'>> {
+): Promise<Omit<Contender, 'batchForms' | 'batches' | 'readForms' | 'read'>> {
   const server = await startServerProcess({
     data: folder,
     entry: ENTRY,
@@ -22,12 +23,7 @@ export async function startBare(
     durability: syncs ? 'synced before the response' : 'stores nothing',
     pid: server.pid,
     singles: async (lanes): Promise<Lanes> => {
-      const request = encodeRequest({
-        method: 'POST',
-        path: '/',
-        contentType: 'text/plain',
-        body: SMALL,
-      });
+      const request = publish(SMALL);
       const open = Array.from({ length: lanes }, () => RawConnection.open(server.port));
       const connections = await Promise.all(open);
       return {
@@ -38,6 +34,15 @@ export async function startBare(
         },
       };
     },
+    follow: (followers, heard) => openFollowers({ port: server.port, followers, heard }),
+    publisher: async () => {
+      const connection = await RawConnection.open(server.port);
+      return { send: (body) => connection.send(publish(body)), close: () => connection.close() };
+    },
     end: () => server.end(),
   };
+}
+
+function publish(body: Uint8Array): Buffer {
+  return encodeRequest({ method: 'POST', path: '/', contentType: 'text/plain', body });
 }

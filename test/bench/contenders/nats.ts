@@ -24,7 +24,7 @@ export async function startNats(
   });
   const connection = await connect({ servers: `127.0.0.1:${port}` });
   const manager = await connection.jetstreamManager();
-  for (const name of ['single', 'batches', 'live']) {
+  for (const name of ['single', 'batches', 'live', 'separate']) {
     await manager.streams.add({ name, subjects: [name], storage: StorageType.File });
   }
   const jetstream = connection.jetstream();
@@ -34,6 +34,10 @@ export async function startNats(
   const lanesOf = (lanes: number, messages: number, send: () => Promise<unknown>): Lanes => ({
     messages,
     senders: Array.from({ length: lanes }, () => send),
+    close: () => undefined,
+  });
+  const publisherOf = (subject: string) => async () => ({
+    send: (body: Buffer) => publish(subject, body),
     close: () => undefined,
   });
   return {
@@ -48,8 +52,12 @@ export async function startNats(
       ),
     readForms: ['consumer'],
     read: (_form, count) => readAll(connection, count),
-    follow: (followers, heard) => followAll(connection, { followers, heard }),
-    publisher: async () => ({ send: (body) => publish('live', body), close: () => undefined }),
+    follow: (followers, heard) => followAll(Array(followers).fill(connection), 'live', heard),
+    publisher: publisherOf('live'),
+    separately: {
+      follow: (followers, heard) => followSeparately(port, followers, heard),
+      publisher: publisherOf('separate'),
+    },
     end: async () => {
       await connection.close();
       await server.end();
@@ -68,15 +76,30 @@ async function readAll(connection: NatsConnection, count: number): Promise<void>
   }
 }
 
+async function followSeparately(port: number, followers: number, heard: (body: string) => void) {
+  const connections = await Promise.all(
+    Array.from({ length: followers }, () => connect({ servers: `127.0.0.1:${port}` })),
+  );
+  const following = await followAll(connections, 'separate', heard);
+  return {
+    stop: async () => {
+      await following.stop();
+      await Promise.all(connections.map((connection) => connection.close()));
+    },
+  };
+}
+
+/** Starts one consumer for each entry. */
 async function followAll(
-  connection: NatsConnection,
-  { followers, heard }: { readonly followers: number; readonly heard: (body: string) => void },
+  connections: readonly NatsConnection[],
+  stream: string,
+  heard: (body: string) => void,
 ) {
   const all = await Promise.all(
-    Array.from({ length: followers }, async () => {
+    connections.map(async (connection) => {
       const consumer = await connection
         .jetstream()
-        .consumers.get('live', { deliver_policy: DeliverPolicy.New });
+        .consumers.get(stream, { deliver_policy: DeliverPolicy.New });
       return await consumer.consume({
         max_messages: 500,
         callback: (message) => heard(message.string()),

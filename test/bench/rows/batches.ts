@@ -1,7 +1,6 @@
 /** Batches of 1 000 messages of 1 KiB, with four in flight. */
 import type { Contender } from '../contender.ts';
-import { type LoadResult, runLoad } from '../load.ts';
-import { medians, type RowOptions } from './singles.ts';
+import { type LoadResult, median, type RowOptions, runLoad } from '../load.ts';
 
 const LANES = 4;
 
@@ -14,7 +13,11 @@ export async function measureBatches(
   try {
     const results: LoadResult[] = [];
     for (let run = 0; run < runs; run++) results.push(await runLoad(lanes, seconds));
-    return medians(results);
+    return {
+      'messages/s': median(results.map(({ perSecond }) => perSecond)),
+      'p50 ms': median(results.map(({ p50Ms }) => p50Ms)),
+      'p99 ms': median(results.map(({ p99Ms }) => p99Ms)),
+    };
   } finally {
     await lanes.close();
   }

@@ -2,8 +2,7 @@
 
 import { encodeRequest, RawConnection } from '../../support/http/raw-connection.ts';
 import type { Contender } from '../contender.ts';
-import { type LoadResult, median, runLoad } from '../load.ts';
-import type { RowOptions } from './singles.ts';
+import { type LoadResult, median, type RowOptions, runLoad } from '../load.ts';
 
 const PUBLISHERS = 64;
 

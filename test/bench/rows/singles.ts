@@ -1,31 +1,19 @@
 /** Publishes of one small message, each acknowledged before the next: the latency that a calling service sees. */
-import type { Contender } from '../contender.ts';
-import { type LoadResult, median, runLoad } from '../load.ts';
+import type { Lanes } from '../contender.ts';
+import { sampleLoad } from '../load.ts';
+import type { Trial } from '../rounds.ts';
 
-export interface RowOptions {
-  readonly runs: number;
-  readonly seconds: number;
-}
+const ROUND_SECONDS = 1;
+/** Keeps the pooled latencies of a fast contender from growing the client's heap. */
+const LATENCIES_MAX = 10_000;
 
-export async function measureSingles(
-  contender: Pick<Contender, 'singles'>,
-  lanes: number,
-  { runs, seconds }: RowOptions,
-) {
-  const open = await contender.singles(lanes);
-  try {
-    const results: LoadResult[] = [];
-    for (let run = 0; run < runs; run++) results.push(await runLoad(open, seconds));
-    return medians(results);
-  } finally {
-    await open.close();
-  }
-}
-
-export function medians(results: readonly LoadResult[]) {
+export function singlesTrial(lanes: Lanes): Trial {
   return {
-    'messages/s': median(results.map(({ perSecond }) => perSecond)),
-    'p50 ms': median(results.map(({ p50Ms }) => p50Ms)),
-    'p99 ms': median(results.map(({ p99Ms }) => p99Ms)),
+    async round() {
+      const { perSecond, latencies } = await sampleLoad(lanes, ROUND_SECONDS);
+      const step = Math.ceil(latencies.length / LATENCIES_MAX);
+      return { perSecond, latencies: latencies.filter((_, index) => index % step === 0) };
+    },
+    close: () => lanes.close(),
   };
 }
