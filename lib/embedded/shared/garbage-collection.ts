@@ -1,5 +1,5 @@
 /** Triggers garbage collection where V8's own schedule wastes memory or time. */
-import { type EventLoopUtilization, performance } from 'node:perf_hooks';
+import { performance } from 'node:perf_hooks';
 import { getHeapStatistics, setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 
@@ -11,6 +11,10 @@ const BUSY_SHARE_MAX = 0.1;
 const IDLE_SHARE_MAX = 0.005;
 /** Less is not worth a pause. */
 const GAIN_BYTES_MIN = 8 * MIB;
+/** The same under light load, where a pause delays requests. */
+const LOADED_GAIN_BYTES_MIN = 64 * MIB;
+/** 30 s. Collecting between bursts would also discard the compiled code that the next one needs. */
+const QUIET_INTERVALS_MIN = 15;
 /** Buffers are freed after a collection, and the allocator releases pages later still. */
 const FRUITLESS_MAX = 4;
 
@@ -23,7 +27,11 @@ const SMALL_HEAP_GROWTH_PERCENT = 300;
 /** Returns a function to call before work that may allocate large buffers. Does not keep the process alive. */
 export function startGarbageCollection(residentBytes: () => number): () => void {
   const collect = exposeCollector();
-  const collectIfIdle = createIdleCollector(collect, residentBytes);
+  const collectIfIdle = createIdleCollector({
+    collect,
+    residentBytes,
+    busyShare: createLoadMeter(),
+  });
   const adjustGrowth = createGrowthControl();
   adjustGrowth();
   setInterval(() => {
@@ -44,28 +52,50 @@ export function createThreadCollector(): () => void {
   return createBufferCollector(exposeCollector(), THREAD_BUFFER_BYTES_MAX);
 }
 
+/** Returns the event loop's utilization since the previous call. */
+function createLoadMeter(): () => number {
+  let last = performance.eventLoopUtilization();
+  return () => {
+    const before = last;
+    last = performance.eventLoopUtilization();
+    return performance.eventLoopUtilization(last, before).utilization;
+  };
+}
+
+interface IdleCollectorOptions {
+  readonly collect: NodeJS.GCFunction;
+  residentBytes(): number;
+  busyShare(): number;
+}
+
 /**
  * V8 collects on allocation, so an idle process would keep the garbage of its start, or hundreds of MiB after a burst.
- * A collection takes tens of milliseconds.
+ * A collection blocks for up to 150 ms. Call the result once per interval.
  */
-function createIdleCollector(collect: NodeJS.GCFunction, residentBytes: () => number): () => void {
-  let loop: EventLoopUtilization = performance.eventLoopUtilization();
+export function createIdleCollector(options: IdleCollectorOptions): () => void {
+  const { collect, residentBytes, busyShare } = options;
   /** The baseline: resident size after collections stopped freeing memory. */
   let neededBytes = 0;
   let lastBytes = residentBytes();
   let fruitless = 0;
+  /** Undefined during the first interval, whose load is the start itself. */
+  let quietIntervals: number | undefined;
   return () => {
-    const { utilization } = performance.eventLoopUtilization(loop);
+    const share = busyShare();
     const held = residentBytes();
+    if (quietIntervals === undefined) quietIntervals = QUIET_INTERVALS_MIN;
+    else quietIntervals = share <= BUSY_SHARE_MAX ? quietIntervals + 1 : 0;
     fruitless = lastBytes - held < GAIN_BYTES_MIN ? fruitless + 1 : 0;
     lastBytes = held;
-    if (held < neededBytes + GAIN_BYTES_MIN) fruitless = 0;
+    const isIdle = share <= IDLE_SHARE_MAX;
+    const gainMin = isIdle ? GAIN_BYTES_MIN : LOADED_GAIN_BYTES_MIN;
+    const isQuiet = share <= BUSY_SHARE_MAX && quietIntervals >= QUIET_INTERVALS_MIN;
+    if (!isQuiet || held < neededBytes + gainMin) fruitless = 0;
     else if (fruitless > FRUITLESS_MAX) neededBytes = held;
-    else if (utilization <= IDLE_SHARE_MAX) collect({ type: 'major', flavor: 'last-resort' });
-    else if (utilization <= BUSY_SHARE_MAX) collect();
-    else fruitless = 0;
-    // Taken last, so that a collection does not count as load.
-    loop = performance.eventLoopUtilization();
+    else if (isIdle) collect({ type: 'major', flavor: 'last-resort' });
+    else collect();
+    // Discarded, so that a collection does not count as load.
+    busyShare();
   };
 }
 
