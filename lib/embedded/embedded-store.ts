@@ -15,6 +15,7 @@ import { LeftoverFiles } from './maintenance/leftover-files.ts';
 import { createMaintenance, type PackingDependencies } from './maintenance/store-maintenance.ts';
 import { Sweeper } from './maintenance/sweeper.ts';
 import { loadPolicies } from './policies/policy-table.ts';
+import { LatestCommit } from './read/latest-commit.ts';
 import { DueSegments } from './segments/due-segments.ts';
 import { createInlinePacker, createThreadPacker, type Packer } from './segments/packer.ts';
 import { SegmentFiles } from './segments/segment-files.ts';
@@ -68,12 +69,13 @@ export async function openFolder(options: FolderOptions): Promise<EmbeddedStore>
   resources.defer(() => lock.release());
   try {
     const sweeper = new Sweeper();
-    const writer = await openWriter(lock.location, options, sweeper.wake);
+    const latest = new LatestCommit();
+    const writer = await openWriter(lock.location, options, { sweeper, latest });
     resources.defer(() => writer.close());
     const reading = openReadOnly(lock.location);
     resources.defer(() => reading.close());
     const packing = openPacking(lock.location, reading, options);
-    return assemble({ writer, sweeper, reading, packing, resources }, options);
+    return assemble({ writer, sweeper, latest, reading, packing, resources }, options);
   } catch (error) {
     await resources.disposeAsync();
     throw error;
@@ -85,21 +87,26 @@ export function openMemory(options: MemoryOptions): EmbeddedStore {
   const database = openDatabase(':memory:');
   const resources = new AsyncDisposableStack();
   const sweeper = new Sweeper();
-  const { maintainEveryMs } = options;
-  const writer = createInlineWriter(database, { maintainEveryMs, enqueued: sweeper.wake });
+  const latest = new LatestCommit();
+  const writer = createInlineWriter(database, {
+    maintainEveryMs: options.maintainEveryMs,
+    enqueued: sweeper.wake,
+    committed: latest.set,
+  });
   resources.defer(() => writer.close());
-  return assemble({ writer, sweeper, reading: database, packing: undefined, resources }, options);
+  const parts = { writer, sweeper, latest, resources };
+  return assemble({ ...parts, reading: database, packing: undefined }, options);
 }
 
 async function openWriter(
   location: string,
   { folder, writer, packing, maintainEveryMs, telemetry }: FolderOptions,
-  enqueued: () => void,
+  { sweeper, latest }: { readonly sweeper: Sweeper; readonly latest: LatestCommit },
 ): Promise<StoreWriter> {
   // Also rejects an unusable folder before a thread is started.
   const database = openDatabase(location);
   const packBytesMin = packing?.segmentBytesMin ?? PACK_BYTES_MIN;
-  const options = { packBytesMin, maintainEveryMs, enqueued };
+  const options = { packBytesMin, maintainEveryMs, enqueued: sweeper.wake };
   const startThread = () => startThreadWriter({ location, ...options });
   if (writer === 'worker') {
     database.close();
@@ -107,7 +114,12 @@ async function openWriter(
   }
   const checkSpace = createSpaceCheck(database, folder);
   const files = new SegmentFiles(folder);
-  const inline = createInlineWriter(database, { checkSpace, files, ...options });
+  const inline = createInlineWriter(database, {
+    checkSpace,
+    files,
+    committed: latest.set,
+    ...options,
+  });
   if (writer === 'inline') return inline;
   const failed = (error: unknown) => telemetry?.error('writer_thread_failed', { error });
   return new AdaptiveWriter({ inline, startThread, failed, elapsedMs: () => performance.now() });
@@ -133,15 +145,16 @@ function assemble(
   dependencies: {
     readonly writer: StoreWriter;
     readonly sweeper: Sweeper;
+    readonly latest: LatestCommit;
     readonly reading: DatabaseSync;
     readonly packing: PackingDependencies | undefined;
     readonly resources: AsyncDisposableStack;
   },
   { clock, telemetry }: MemoryOptions,
 ): EmbeddedStore {
-  const { writer, sweeper, reading, packing, resources } = dependencies;
+  const { writer, sweeper, latest, reading, packing, resources } = dependencies;
   const lost = (error: Error) => telemetry?.error('messages_lost', { error });
-  const reader = new LogReader(reading, packing && { files: packing.files, lost });
+  const reader = new LogReader(reading, packing && { files: packing.files, lost }, latest);
   const closing = new AbortController();
   const maintenance = createMaintenance(
     {
@@ -151,6 +164,7 @@ function assemble(
       telemetry,
       packing,
       changed: (stream) => {
+        latest.invalidate();
         reader.invalidateTail(stream);
         reader.chunks.clearCaches();
       },

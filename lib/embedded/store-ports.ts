@@ -63,12 +63,14 @@ async function committing<Outcomes extends readonly CommitOutcome[] | undefined>
 ): Promise<Outcomes> {
   // A failed commit may still have dropped segments.
   let mayHaveDropped = true;
+  let outcomes: Outcomes | undefined;
   try {
-    const outcomes = await commit();
+    outcomes = await commit();
     mayHaveDropped = outcomes?.some((one) => one.kind === 'stored' && one.opensSegment) ?? false;
     if (mayHaveDropped) segmentOpened();
     return outcomes;
   } finally {
+    reader.latest.invalidate(outcomes);
     for (const { stream } of appends) reader.invalidateTail(stream);
     if (mayHaveDropped) reader.chunks.clearCaches();
   }

@@ -10,36 +10,33 @@ const WAKE_BATCH_SIZE = 32;
 
 export function createLocalWaker(): Waker {
   const watches = new Map<StreamId, Set<LocalWatch>>();
-  /** The wake queue, in order and without duplicates. */
-  const due = new Set<LocalWatch>();
-  let isDraining = false;
+  /** The wake queue. It is drained from `position`, and empty while no drain is scheduled. */
+  let due: LocalWatch[] = [];
+  let position = 0;
 
   function wakeBatch(): void {
-    let left = WAKE_BATCH_SIZE;
-    for (const watch of due) {
-      if (left-- === 0) break;
-      due.delete(watch);
-      watch.wake();
-    }
-    isDraining = due.size > 0;
-    if (isDraining) setImmediate(wakeBatch);
+    const end = Math.min(position + WAKE_BATCH_SIZE, due.length);
+    while (position < end) due[position++]?.wake();
+    if (2 * position >= due.length) [due, position] = [due.slice(position), 0];
+    if (due.length > 0) setImmediate(wakeBatch);
   }
 
   return {
     wake(streamId) {
+      const isDraining = due.length > 0;
       const wake = {};
       for (const watch of watches.get(streamId) ?? []) {
         watch.latest = wake;
-        due.add(watch);
+        if (!watch.isQueued) due.push(watch);
+        watch.isQueued = true;
       }
-      if (!isDraining) wakeBatch();
+      if (!isDraining && due.length > 0) wakeBatch();
     },
     watch(streamId) {
       const ofStream = watches.get(streamId) ?? new Set();
       watches.set(streamId, ofStream);
       const watch = new LocalWatch(() => {
         ofStream.delete(watch);
-        due.delete(watch);
         if (ofStream.size === 0 && watches.get(streamId) === ofStream) watches.delete(streamId);
       });
       ofStream.add(watch);
@@ -50,6 +47,8 @@ export function createLocalWaker(): Waker {
 
 class LocalWatch implements StreamWatch {
   latest: object | undefined;
+  isQueued = false;
+  #isClosed = false;
   readonly #unregister: () => void;
   /** Set by `wake` and cleared when `changed` resolves. */
   #isChanged = false;
@@ -62,6 +61,8 @@ class LocalWatch implements StreamWatch {
   }
 
   wake(): void {
+    this.isQueued = false;
+    if (this.#isClosed) return;
     this.#isChanged = true;
     this.#resume();
   }
@@ -81,6 +82,7 @@ class LocalWatch implements StreamWatch {
 
   /** Releases a pending waiter, which would otherwise hang. */
   close(): void {
+    this.#isClosed = true;
     this.#resume();
     this.#listenTo(undefined);
     this.#unregister();

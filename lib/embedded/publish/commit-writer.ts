@@ -17,6 +17,7 @@ import type { DueMessage } from '../../ports/timers.ts';
 import { recordsAt } from '../../wire/record-list.ts';
 import { DelayedRows } from '../delayed/delayed-table.ts';
 import { RoutingRecordTable } from '../exchanges/routing-record-table.ts';
+import type { LatestCommit, StreamCommit } from '../read/latest-commit.ts';
 import type { RetentionMoment, SegmentRetention } from '../segments/segment-retention.ts';
 import { SegmentTable } from '../segments/segment-table.ts';
 import { createCache } from '../shared/cache.ts';
@@ -37,6 +38,8 @@ export interface CommitWriterDependencies {
   checkSpace(): void;
   /** Minimum logical size of a segment to pack. */
   readonly packBytesMin: number;
+  /** Called when a commit is durable, with the last stream that it changed. */
+  readonly committed?: LatestCommit['set'] | undefined;
 }
 
 export class CommitWriter {
@@ -55,6 +58,8 @@ export class CommitWriter {
   #cachedVersion: unknown;
   readonly #cachedStreams = createCache<StreamName, StoredStream>(STREAMS_CACHED_MAX);
   readonly #cachedPublishers = createCache<string, PublisherRecord>(PUBLISHERS_CACHED_MAX);
+  /** Set during a transaction. */
+  #lastStored: StreamCommit | undefined;
 
   constructor(database: DatabaseSync, dependencies: CommitWriterDependencies) {
     this.#database = database;
@@ -98,16 +103,21 @@ export class CommitWriter {
     return outcome;
   }
 
-  #change<Result>(work: () => Result): Result {
-    this.#dependencies.checkSpace();
+  #change<Outcomes extends readonly CommitOutcome[] | undefined>(work: () => Outcomes): Outcomes {
+    const { checkSpace, committed } = this.#dependencies;
+    checkSpace();
     try {
-      return transact(this.#database, () => {
+      const outcomes = transact(this.#database, () => {
         this.#validateCaches();
         return work();
       });
+      if (this.#lastStored && outcomes) committed?.(this.#lastStored, outcomes);
+      return outcomes;
     } catch (error) {
       this.#cachedVersion = undefined;
       throw error;
+    } finally {
+      this.#lastStored = undefined;
     }
   }
 
@@ -195,6 +205,7 @@ export class CommitWriter {
       opened === undefined ? state : this.#dependencies.retention.apply(no, state, opened);
     this.#streams.save(no, kept);
     this.#cachedStreams.set(stream, { no, name: stream, state: kept });
+    this.#lastStored = { stream, state: kept, chunks };
     this.#values.record(no, plan.recorded, kept.settings);
     for (const [name, record] of changed) {
       this.#publishers.put(no, name, record);

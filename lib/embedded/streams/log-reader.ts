@@ -21,6 +21,7 @@ import { LostMessages } from '../../ports/store-error.ts';
 import { ConsumerTable } from '../consumers/consumer-table.ts';
 import { PublisherTable } from '../publish/publisher-table.ts';
 import { ChunkReader, type ChunkReaderDependencies } from '../read/chunk-reader.ts';
+import { LatestCommit } from '../read/latest-commit.ts';
 import { SegmentFiles } from '../segments/segment-files.ts';
 import { SegmentReader } from '../segments/segment-reader.ts';
 import { createCache } from '../shared/cache.ts';
@@ -34,6 +35,7 @@ const NOTHING_PACKED: ChunkReaderDependencies = { files: new SegmentFiles(''), l
 
 export class LogReader {
   readonly chunks: ChunkReader;
+  readonly latest: LatestCommit;
   readonly #tails = createCache<StreamName, StreamState>(TAILS_CACHED_MAX);
   readonly #database: DatabaseSync;
   readonly #streams: StreamTable;
@@ -41,7 +43,12 @@ export class LogReader {
   readonly #publishers: PublisherTable;
   readonly #consumers: ConsumerTable;
 
-  constructor(database: DatabaseSync, dependencies: ChunkReaderDependencies = NOTHING_PACKED) {
+  constructor(
+    database: DatabaseSync,
+    dependencies: ChunkReaderDependencies = NOTHING_PACKED,
+    latest = new LatestCommit(),
+  ) {
+    this.latest = latest;
     this.#database = database;
     this.chunks = new ChunkReader(database, dependencies);
     this.#streams = new StreamTable(database);
@@ -51,7 +58,7 @@ export class LogReader {
   }
 
   tail(stream: StreamName): StreamState | undefined {
-    const cached = this.#tails.get(stream);
+    const cached = this.latest.tail(stream) ?? this.#tails.get(stream);
     if (cached !== undefined) return cached;
     const state = this.#streams.byName(stream)?.state;
     if (state !== undefined) this.#tails.set(stream, state);
@@ -70,6 +77,7 @@ export class LogReader {
 
   /** Call after any other change to any stream. */
   clearCaches(): void {
+    this.latest.invalidate();
     this.#tails.clear();
     this.chunks.clearCaches();
   }
@@ -79,7 +87,7 @@ export class LogReader {
    * so that the caller's retry sees the new state.
    */
   read(range: ChunkRange): readonly StoredChunk[] {
-    const chunks = this.chunks.read(range);
+    const chunks = this.latest.read(range) ?? this.chunks.read(range);
     if (chunks.length === 0) this.clearCaches();
     return chunks;
   }

@@ -12,7 +12,7 @@ import { RecordWriter } from '../exchanges/record-writer.ts';
 import { GroupWriter } from '../groups/group-writer.ts';
 import { type RemovalOptions, RemovalQueue } from '../maintenance/removal-queue.ts';
 import { savePolicies } from '../policies/policy-table.ts';
-import { CommitWriter } from '../publish/commit-writer.ts';
+import { CommitWriter, type CommitWriterDependencies } from '../publish/commit-writer.ts';
 import { PackedSegments } from '../segments/packed-segment.ts';
 import { SegmentRetention } from '../segments/segment-retention.ts';
 import { releaseFreePages } from '../sqlite/disk-space.ts';
@@ -20,7 +20,9 @@ import { transact } from '../sqlite/transaction.ts';
 import { StreamWriter } from '../streams/stream-writer.ts';
 import { SuperStreamWriter } from '../super-streams/super-stream-writer.ts';
 
-export interface LogWriterOptions extends RemovalOptions {
+export interface LogWriterOptions
+  extends RemovalOptions,
+    Pick<CommitWriterDependencies, 'committed'> {
   /** Throws if there is too little disk space for appends. Deletions are not affected. */
   checkSpace?(): void;
   /** Minimum logical size of a segment to pack. If absent, nothing is packed. */
@@ -37,7 +39,12 @@ export function createLogWriter(database: DatabaseSync, options: LogWriterOption
   const retention = new SegmentRetention(database, removals, options.maintainEveryMs);
   // The destructured methods run inside another write's transaction, so they stay out of the table.
   const { invalidate, ...commits } = methodsOf(
-    new CommitWriter(database, { retention, checkSpace, packBytesMin }),
+    new CommitWriter(database, {
+      retention,
+      checkSpace,
+      packBytesMin,
+      committed: options.committed,
+    }),
   );
   const { removeIn: removeStream, ...streams } = methodsOf(
     new StreamWriter(database, {

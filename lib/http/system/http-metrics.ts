@@ -159,14 +159,17 @@ function readCounter(meter: PrometheusMeter): HttpMetrics['read'] {
   });
   const series = new Map(
     READ_FORMATS.map((format) => {
-      return [format, [messages.with({ format }), bytes.with({ format })]] as const;
+      return [
+        format,
+        { messages: messages.with({ format }), bytes: bytes.with({ format }) },
+      ] as const;
     }),
   );
   return (format, chunks) => {
-    const [messageCounter, byteCounter] = series.get(format) ?? [];
+    const counters = series.get(format);
     for (const chunk of chunks) {
-      messageCounter?.add(chunk.count);
-      byteCounter?.add(chunk.bytes);
+      counters?.messages.add(chunk.count);
+      counters?.bytes.add(chunk.bytes);
     }
   };
 }

@@ -1,7 +1,9 @@
 /** Reads on a separate connection, which is notified of the writer's commits slightly later. */
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
+import { LatestCommit } from '../../../lib/embedded/read/latest-commit.ts';
 import { openDatabase, openReadOnly } from '../../../lib/embedded/sqlite/database.ts';
+import { createStorePorts } from '../../../lib/embedded/store-ports.ts';
 import { LogReader } from '../../../lib/embedded/streams/log-reader.ts';
 import { createLogWriter } from '../../../lib/embedded/writer/log-writer.ts';
 import { append, STREAM, STREAM_ID } from '../../contract/contract-steps.ts';
@@ -29,4 +31,51 @@ test('O16: a read that finds its messages dropped refreshes the cached tail', ()
   const range = { streamId: STREAM_ID, from: at(0), end: at(10), bytesMax: 1_000 };
   expect(reader.read(range)).toEqual([]);
   expect(reader.tail(STREAM)).toMatchObject({ first: 5 });
+});
+
+test('P8: the latest commit is read from memory as it was stored, until another write is acknowledged', () => {
+  using database = openDatabase(':memory:');
+  using empty = openDatabase(':memory:');
+  const latest = new LatestCommit();
+  const writer = createLogWriter(database, { committed: latest.set });
+  // Its database has no streams, so all that it returns comes from memory.
+  const cached = new LogReader(empty, undefined, latest);
+  const stored = new LogReader(database);
+  writer.commit([append(batchOfSize(2, 10), { createAs: STREAM_ID })]);
+  const outcomes = writer.commit([append(batchOfSize(3, 10)), append(batchOfSize(1, 10))]);
+  latest.invalidate(outcomes);
+
+  expect(cached.tail(STREAM)).toEqual(stored.tail(STREAM));
+  for (const [from, end, bytesMax] of [
+    [2, 6, 1_000],
+    [3, 5, 1_000],
+    [5, 6, 1_000],
+    [2, 6, 1],
+  ]) {
+    const range = { streamId: STREAM_ID, from: at(from), end: at(end), bytesMax };
+    expect(cached.read(range)).toEqual(stored.read(range));
+  }
+  expect(latest.read({ streamId: STREAM_ID, from: 1, end: 6, bytesMax: 1_000 })).toBeUndefined();
+  latest.invalidate([]);
+  expect(cached.tail(STREAM)).toBeUndefined();
+});
+
+test('P8: a commit on the writer thread is visible after an inline one', async () => {
+  using folder = temporaryFolder();
+  using database = openDatabase(join(folder.path, 'varve.db'));
+  using other = openDatabase(join(folder.path, 'varve.db'));
+  const latest = new LatestCommit();
+  const sides = [createLogWriter(database, { committed: latest.set }), createLogWriter(other)];
+  const { log } = createStorePorts({
+    reader: new LogReader(database, undefined, latest),
+    writer: { call: async (_method, appends) => sides.shift().commit(appends) },
+    closing: new AbortController().signal,
+    segmentOpened() {},
+  });
+  createLogWriter(other).commit([append(batchOfSize(1, 10), { createAs: STREAM_ID })]);
+
+  for (const next of [2, 3]) {
+    await log.commit([append(batchOfSize(1, 10))]);
+    expect(await log.tail(STREAM)).toMatchObject({ next });
+  }
 });
