@@ -13,14 +13,22 @@ const NINE = 0x39;
 const COLON = 0x3a;
 const OPEN_ARRAY = 0x5b;
 const BACKSLASH = 0x5c;
-const CLOSE_ARRAY = 0x5d;
+const LETTER_E = 0x65;
 const LETTER_U = 0x75;
 const OPEN_OBJECT = 0x7b;
 const CLOSE_OBJECT = 0x7d;
+/** From an opening bracket or brace to the closing one. */
+const CLOSER_DISTANCE = 2;
+
+/** What may come next. A separator is a comma or the end of a container. */
+const NAME = 0;
+const VALUE = 1;
+const SEPARATOR = 2;
 
 const encoder = new TextEncoder();
-const WORDS = new Map(
-  ['true', 'false', 'null'].map((word) => [word.charCodeAt(0), encoder.encode(word)]),
+/** The first four bytes of each literal. */
+const [NULL, TRUE, FALS] = ['null', 'true', 'fals'].map((text) =>
+  new DataView(encoder.encode(text).buffer).getInt32(0, true),
 );
 /** Valid escape characters other than `u`. */
 const ESCAPED = new Set(encoder.encode('"\\/bfnrt'));
@@ -38,16 +46,42 @@ export function isJsonText(source: Uint8Array): boolean {
  * Returns the position after the value at `start` and any whitespace around it. Like every scanner in this file, it
  * reports a syntax error at position p as the negative number `~p`.
  */
+// biome-ignore lint/complexity/noExcessiveCognitiveComplexity: a function for each state is a third slower.
 export function jsonValueEnd(source: Uint8Array, start: number): number {
+  const words = new DataView(source.buffer, source.byteOffset, source.length);
   const nesting = new Nesting(source);
-  let position = skipSpace(source, start);
-  for (;;) {
-    position = beginValue(source, position, nesting);
-    if (position < 0) return position;
-    if (nesting.awaitsValue) continue;
-    position = endValues(source, position, nesting);
-    if (position < 0 || nesting.depth === 0) return position;
+  /** The byte that closes the innermost container; 0 outside any. */
+  let closer = 0;
+  let expects: typeof NAME | typeof VALUE | typeof SEPARATOR = VALUE;
+  let position = start;
+  while (position >= 0 && position < source.length) {
+    const byte = source[position] as number;
+    if (byte <= SPACE && isSpace(byte)) {
+      position++;
+    } else if (expects === SEPARATOR) {
+      if (closer === 0) return position;
+      if (byte === COMMA) expects = closer === CLOSE_OBJECT ? NAME : VALUE;
+      else if (byte === closer) closer = nesting.close(position + 1);
+      else return ~position;
+      position++;
+    } else if (byte === QUOTE) {
+      position = stringEnd(source, words, position);
+      if (expects === NAME && position >= 0) position = colonEnd(source, position);
+      expects = expects === NAME ? VALUE : SEPARATOR;
+    } else if (expects === NAME) {
+      return ~position;
+    } else if (byte === OPEN_OBJECT || byte === OPEN_ARRAY) {
+      closer = nesting.open(byte + CLOSER_DISTANCE, position);
+      position = skipSpace(source, position + 1);
+      if (source[position] === closer) expects = SEPARATOR;
+      else expects = byte === OPEN_OBJECT ? NAME : VALUE;
+    } else {
+      const isNumber = byte === MINUS || isDigit(byte);
+      position = isNumber ? numberEnd(source, position) : literalEnd(source, words, position);
+      expects = SEPARATOR;
+    }
   }
+  return position < 0 || (expects === SEPARATOR && closer === 0) ? position : ~position;
 }
 
 /** Whether valid UTF-8 can be placed in a JSON string without escaping. */
@@ -75,90 +109,67 @@ export function indexedEnd(source: Uint8Array, start: number): number | undefine
 
 const INITIAL_DEPTH = 64;
 
-/** The stack of open containers: 1 for an object, 0 for an array. */
+/** The stack of open containers. Both methods return the byte that closes the innermost one, or 0. */
 class Nesting {
-  depth = 0;
-  /** A non-empty container was just opened. */
-  awaitsValue = false;
-  #kinds = new Uint8Array(INITIAL_DEPTH);
-  readonly #starts: number[] = [];
-  readonly #ends: Map<number, number> | undefined;
+  #depth = 0;
+  #closers = new Uint8Array(INITIAL_DEPTH);
+  readonly #index: { readonly starts: number[]; readonly ends: Map<number, number> } | undefined;
 
   constructor(source: Uint8Array) {
     if (source.length < INDEXED_TEXT_BYTES_MIN) return;
-    this.#ends = new Map();
-    CONTAINER_ENDS.set(source, this.#ends);
+    this.#index = { starts: [], ends: new Map() };
+    CONTAINER_ENDS.set(source, this.#index.ends);
   }
 
-  get isInObject(): boolean {
-    return this.#kinds[this.depth - 1] === 1;
-  }
-
-  open(kind: 0 | 1, start: number): void {
-    if (this.depth < INDEXED_DEPTH_MAX) this.#starts[this.depth] = start;
-    if (this.depth === this.#kinds.length) {
-      const grown = new Uint8Array(2 * this.#kinds.length);
-      grown.set(this.#kinds);
-      this.#kinds = grown;
+  open(closer: number, start: number): number {
+    if (this.#index && this.#depth < INDEXED_DEPTH_MAX) this.#index.starts[this.#depth] = start;
+    if (++this.#depth === this.#closers.length) {
+      const grown = new Uint8Array(2 * this.#closers.length);
+      grown.set(this.#closers);
+      this.#closers = grown;
     }
-    this.#kinds[this.depth++] = kind;
+    this.#closers[this.#depth] = closer;
+    return closer;
   }
 
-  close(end: number): void {
-    if (--this.depth >= INDEXED_DEPTH_MAX) return;
-    const start = this.#starts[this.depth] as number;
-    if (end - start >= INDEXED_CONTAINER_BYTES_MIN) this.#ends?.set(start, end);
+  close(end: number): number {
+    if (--this.#depth < INDEXED_DEPTH_MAX && this.#index) {
+      const start = this.#index.starts[this.#depth] as number;
+      if (end - start >= INDEXED_CONTAINER_BYTES_MIN) this.#index.ends.set(start, end);
+    }
+    return this.#closers[this.#depth] as number;
   }
 }
 
-/** Skips a scalar or empty container, or enters a non-empty container. */
-function beginValue(source: Uint8Array, start: number, nesting: Nesting): number {
-  const byte = source[start];
-  nesting.awaitsValue = false;
-  if (byte === QUOTE) return stringEnd(source, start);
-  if (byte !== OPEN_ARRAY && byte !== OPEN_OBJECT) return scalarEnd(source, start);
-
-  const isObject = byte === OPEN_OBJECT;
-  const inside = skipSpace(source, start + 1);
-  if (source[inside] === (isObject ? CLOSE_OBJECT : CLOSE_ARRAY)) return inside + 1;
-  nesting.open(isObject ? 1 : 0, start);
-  nesting.awaitsValue = true;
-  return isObject ? nameEnd(source, inside) : inside;
+function colonEnd(source: Uint8Array, start: number): number {
+  const colon = source[start] === COLON ? start : skipSpace(source, start);
+  return source[colon] === COLON ? colon + 1 : ~colon;
 }
 
-/** After a value, closes finished containers and advances to the next value or the end. */
-function endValues(source: Uint8Array, start: number, nesting: Nesting): number {
-  let position = skipSpace(source, start);
-  while (nesting.depth > 0) {
-    const byte = source[position];
-    const next = skipSpace(source, position + 1);
-    if (byte === COMMA) return nesting.isInObject ? nameEnd(source, next) : next;
-    if (byte !== (nesting.isInObject ? CLOSE_OBJECT : CLOSE_ARRAY)) return ~position;
-    nesting.close(position + 1);
-    position = next;
+function stringEnd(source: Uint8Array, words: DataView, start: number): number {
+  let position = start + 1;
+  while (position >= 0) {
+    position = plainEnd(source, words, position);
+    if (source[position] === QUOTE) return position + 1;
+    if (source[position] !== BACKSLASH) return ~position;
+    position = escapeEnd(source, position + 1);
   }
   return position;
 }
 
-/** Skips a field name and its colon. */
-function nameEnd(source: Uint8Array, start: number): number {
-  if (source[start] !== QUOTE) return ~start;
-  const end = stringEnd(source, start);
-  if (end < 0) return end;
-  const colon = skipSpace(source, end);
-  return source[colon] === COLON ? skipSpace(source, colon + 1) : ~colon;
-}
-
-function stringEnd(source: Uint8Array, start: number): number {
-  const { length } = source;
-  for (let position = start + 1; position < length; ) {
-    while (position < length && PLAIN[source[position] as number] === 1) position++;
-    if (source[position] === QUOTE) return position + 1;
-    if (source[position] !== BACKSLASH) return ~position;
-    position = escapeEnd(source, position + 1);
-    if (position < 0) return position;
+/** The position of the first quote, backslash or control character. Tests four bytes at a time. */
+function plainEnd(source: Uint8Array, words: DataView, start: number): number {
+  let position = start;
+  for (; position + 4 <= source.length; position += 4) {
+    const word = words.getInt32(position, true);
+    // A subtraction sets a byte's top bit if that byte was too small. Borrows only affect later bytes.
+    const quotes = (word ^ 0x22222222) - 0x01010101;
+    const backslashes = (word ^ 0x5c5c5c5c) - 0x01010101;
+    const found = (quotes | backslashes | (word - 0x20202020)) & ~word & 0x80808080;
+    if (found !== 0) return position + ((31 - Math.clz32(found & -found)) >> 3);
   }
-  return ~length;
+  while (position < source.length && PLAIN[source[position] as number] === 1) position++;
+  return position;
 }
 
 function escapeEnd(source: Uint8Array, start: number): number {
@@ -177,16 +188,10 @@ function isHex(source: Uint8Array, start: number): boolean {
   return true;
 }
 
-function scalarEnd(source: Uint8Array, start: number): number {
-  const byte = source[start] ?? 0;
-  if (byte === MINUS || isDigit(byte)) return numberEnd(source, start);
-
-  const word = WORDS.get(byte);
-  if (word === undefined) return ~start;
-  for (let index = 1; index < word.length; index++) {
-    if (source[start + index] !== word[index]) return ~start;
-  }
-  return start + word.length;
+function literalEnd(source: Uint8Array, words: DataView, start: number): number {
+  const word = start + 4 <= source.length ? words.getInt32(start, true) : 0;
+  if (word === NULL || word === TRUE) return start + 4;
+  return word === FALS && source[start + 4] === LETTER_E ? start + 5 : ~start;
 }
 
 function numberEnd(source: Uint8Array, start: number): number {
@@ -194,7 +199,7 @@ function numberEnd(source: Uint8Array, start: number): number {
   // A leading zero cannot be followed by digits.
   position = source[position] === ZERO ? position + 1 : digitsEnd(source, position);
   if (position >= 0 && source[position] === DOT) position = digitsEnd(source, position + 1);
-  if (position < 0 || ((source[position] ?? 0) | 0x20) !== 0x65) return position;
+  if (position < 0 || ((source[position] ?? 0) | 0x20) !== LETTER_E) return position;
 
   const sign = source[position + 1];
   return digitsEnd(source, position + (sign === MINUS || sign === 0x2b ? 2 : 1));
@@ -213,9 +218,10 @@ function isDigit(byte: number): boolean {
 
 export function skipSpace(source: Uint8Array, start: number): number {
   let position = start;
-  for (; position < source.length; position++) {
-    const byte = source[position];
-    if (byte !== SPACE && byte !== 0x0a && byte !== 0x0d && byte !== 0x09) break;
-  }
+  while (position < source.length && isSpace(source[position] as number)) position++;
   return position;
+}
+
+function isSpace(byte: number): boolean {
+  return byte === SPACE || byte === 0x0a || byte === 0x0d || byte === 0x09;
 }

@@ -56,6 +56,15 @@ describe('P10: isJsonText agrees with JSON.parse', () => {
     );
   });
 
+  test('for every character up to U+00FF at every position of a four-byte word', () => {
+    for (let code = 0; code <= 0xff; code++) {
+      for (const before of ['', 'a', 'é', '€', '!#é', ']]]]]]]']) {
+        const text = `"${before}${String.fromCharCode(code)}! #x"`;
+        expect(isJsonText(bytes(text)), JSON.stringify(text)).toBe(parses(text));
+      }
+    }
+  });
+
   test.each([
     ['', false],
     [' ', false],

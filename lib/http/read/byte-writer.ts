@@ -1,6 +1,8 @@
 /** Builds a response body in one growing buffer, without intermediate strings. */
 
 const INITIAL_BYTES = 4 * 1024;
+/** Up to here a loop is faster than a native call. */
+const SHORT_CHARS_MAX = 32;
 
 export class ByteWriter {
   #buffer: Buffer;
@@ -13,7 +15,13 @@ export class ByteWriter {
   /** Text without a character above U+007F. */
   ascii(text: string): void {
     this.#reserve(text.length);
-    this.#length += this.#buffer.write(text, this.#length, 'latin1');
+    if (text.length > SHORT_CHARS_MAX) {
+      this.#length += this.#buffer.write(text, this.#length, 'latin1');
+      return;
+    }
+    for (let index = 0; index < text.length; index++)
+      this.#buffer[this.#length + index] = text.charCodeAt(index);
+    this.#length += text.length;
   }
 
   utf8(text: string): void {

@@ -35,6 +35,8 @@ const DEFAULT_TYPES = {
   base64: 'application/octet-stream',
 } as const;
 
+const BODY_FIELDS = { json: '"json":', text: '"text":', base64: '"base64":' } as const;
+
 export interface ChunkForm {
   readonly form: BodyForm;
   /** Called before each message but the first of the chunk. */
@@ -49,13 +51,17 @@ export function writeChunkMessages(
   options: ChunkForm,
 ): void {
   const reader = new VarintReader(chunk.records);
+  const timestamp = `,"timestamp":${chunk.timeMs},`;
+  const form = { form: options.form, jsonChecked: chunk.jsonChecked };
   for (let index = 0; index < chunk.count; index++) {
     if (index > 0) options.separate();
     const record = decodeRecord(reader);
     const offset = chunk.base + index;
-    writer.ascii(`{"offset":${offset},"timestamp":${chunk.timeMs},`);
+    writer.ascii('{"offset":');
+    writer.ascii(String(offset));
+    writer.ascii(timestamp);
     if (options.extraFields !== undefined) writer.ascii(options.extraFields(offset));
-    writeMessageFields(writer, record, { form: options.form, jsonChecked: chunk.jsonChecked });
+    writeMessageFields(writer, record, form);
     writer.ascii('}');
   }
 }
@@ -133,7 +139,7 @@ function hasLineEnd(body: Uint8Array): boolean {
 
 /** Omits the content type if the field name implies it. */
 function writeBody(writer: ByteWriter, record: WireRecord, kind: BodyKind): void {
-  writer.ascii(`"${kind}":`);
+  writer.ascii(BODY_FIELDS[kind]);
   if (kind === 'json') writer.bytes(record.body);
   else if (kind === 'text') writeString(writer, record.body);
   else writer.ascii(`"${bufferOf(record.body).toString('base64')}"`);
