@@ -23,6 +23,8 @@ export function builtFunctions(): Promise<BuiltFunctions> {
 async function build(): Promise<BuiltFunctions> {
   const outdir = mkdtempSync(join(tmpdir(), 'varve-functions-'));
   process.once('exit', () => rmSync(outdir, { recursive: true, force: true }));
+  // Vitest ends its workers with this signal, which would skip the listener above.
+  process.once('SIGTERM', () => process.exit());
   await buildFunctions({ outdir, store: MEMORY_STORE });
   const require = createRequire(import.meta.url);
   return { load: (name) => require(join(outdir, `${name}.js`)) };
