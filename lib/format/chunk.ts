@@ -10,8 +10,9 @@
 import { crc32 } from 'node:zlib';
 import { allocateBytes } from '../wire/bytes.ts';
 import { VarintReader, varintBytes, writeVarint } from '../wire/varint.ts';
+import { decompress } from '../wire/zstd.ts';
 import { asCorrupt, CorruptChunk } from './corrupt-chunk.ts';
-import { compressRecords, decompressRecords } from './record-compression.ts';
+import { compressRecords } from './record-compression.ts';
 
 /** The messages of one publish as concatenated records. */
 export interface ChunkContent {
@@ -79,7 +80,7 @@ function decode(chunk: Uint8Array): ChunkContent {
   if (littleEndian(crc) !== checksum(chunk, headerEnd)) {
     throw new CorruptChunk('the checksum does not match');
   }
-  const records = (flags & COMPRESSED) === 0 ? payload : decompressRecords(payload, recordBytes);
+  const records = (flags & COMPRESSED) === 0 ? payload : decompress(payload, recordBytes);
   if (records.length !== recordBytes) {
     throw new CorruptChunk(`${records.length} bytes of records, not ${recordBytes}`);
   }

@@ -56,13 +56,11 @@ export function parseBlock(bytes: Uint8Array): Block {
   return { isCompressed, base, chunkCount, recordBytes, tableBytes, headerEnd, payload };
 }
 
-type Inflate = (payload: Uint8Array, bytesMax: number) => Uint8Array;
-
 /** Throws {@link Malformed}. */
-export function blockChunks(block: Block, inflate: Inflate = decompress): readonly BlockChunk[] {
+export function blockChunks(block: Block): readonly BlockChunk[] {
   const { isCompressed, base, chunkCount, recordBytes, tableBytes, payload } = block;
   const plainBytes = recordBytes + tableBytes;
-  const plain = isCompressed ? inflate(payload, plainBytes) : payload;
+  const plain = isCompressed ? decompress(payload, plainBytes) : payload;
   if (plain.length !== plainBytes) {
     throw new Malformed(`${plain.length} bytes of records and table, not ${plainBytes}`);
   }

@@ -10,7 +10,7 @@ import {
 import { varintBytes, writeVarint } from '../../wire/varint.ts';
 import type { ChunkContent } from '../chunk.ts';
 import { asCorrupt, CorruptChunk } from '../corrupt-chunk.ts';
-import { compressRecords, decompressRecords } from '../record-compression.ts';
+import { compressRecords } from '../record-compression.ts';
 import type { SegmentBlock } from './segment-index.ts';
 
 /** Timestamps must not decrease from chunk to chunk. */
@@ -63,7 +63,7 @@ export function decodeSegmentBlock(
   what: string,
 ): readonly SegmentBlockChunk[] {
   try {
-    const chunks = blockChunks(parseVerified(bytes), decompressRecords);
+    const chunks = blockChunks(parseVerified(bytes));
     checkBlock(chunks, block);
     return chunks;
   } catch (error) {
