@@ -20,7 +20,7 @@ const CLOSE_OBJECT = 0x7d;
 /** From an opening bracket or brace to the closing one. */
 const CLOSER_DISTANCE = 2;
 
-/** What may come next. A separator is a comma or the end of a container. */
+/** The kinds of token that the scanner can expect. A separator is a comma or the end of a container. */
 const NAME = 0;
 const VALUE = 1;
 const SEPARATOR = 2;

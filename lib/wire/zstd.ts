@@ -1,7 +1,7 @@
 /** Decompresses zstd with Node's zlib, which is looked up at run time so that this module also loads in a browser. */
 import { Malformed } from './varint.ts';
 
-/** What Node's synchronous codecs return with the option `info`. */
+/** The result of Node's synchronous codecs with the option `info`. */
 interface CodecResult {
   readonly buffer: Uint8Array;
   readonly engine: { _outBuffer?: unknown };

@@ -11,7 +11,7 @@ import type { PlacedChunk } from '../streams/run-table.ts';
 
 const BYTES_MAX = 64 * 1024;
 
-/** What a durable commit stored in one stream. */
+/** The state and chunks of one stream after a durable commit. */
 export interface StreamCommit {
   readonly stream: StreamName;
   readonly state: StreamState;
