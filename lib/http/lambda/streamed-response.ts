@@ -79,9 +79,9 @@ async function streamLiveText(
   invocation: Invocation,
 ): Promise<void> {
   let stream: ResponseStream | undefined;
-  await writeLivePieces(output.stream, body, async (pieces) => {
+  await writeLivePieces(output.stream, body, async (event) => {
     stream ??= sendHead(output, { statusCode: 200, headers: body.headers });
-    if (!writeAll(stream, pieces)) await drainOrStall(stream, invocation);
+    if (!writeAll(stream, event)) await drainOrStall(stream, invocation);
   });
   const { 'content-type': _, ...headers } = body.headers;
   stream ??= sendHead(output, { statusCode: 204, headers });
@@ -97,10 +97,10 @@ async function streamLiveBody(
   let isEmpty = true;
   let cancelFlush = () => {};
   try {
-    await writeLivePieces(stream, body, async (pieces) => {
+    await writeLivePieces(stream, body, async (event) => {
       cancelFlush();
       isEmpty = false;
-      if (!writeAll(stream, pieces)) await drainOrStall(stream, invocation);
+      if (!writeAll(stream, event)) await drainOrStall(stream, invocation);
       if (isEventStream) {
         cancelFlush = invocation.clock.alarm(FLUSH_AFTER_MS, () => stream.write(SSE_COMMENT));
       }

@@ -15,7 +15,6 @@ import type { LinkedAbort } from '../../wire/linked-abort.ts';
 import { linkAbort } from '../../wire/linked-abort.ts';
 import { describeProblem, logFields } from '../shared/problem.ts';
 import type { RouteRequest } from '../shared/request.ts';
-import { ByteWriter } from './byte-writer.ts';
 import {
   type EventPosition,
   encodeDone,
@@ -23,16 +22,12 @@ import {
   encodeEvent,
   parseEventId,
 } from './event-stream.ts';
-import { liveResponse, type WritePieces } from './live-body.ts';
-import {
-  type BodyEncoding,
-  bodyEncoding,
-  writeBodyLines,
-  writeMessageLines,
-} from './message-json.ts';
+import { liveResponse, type WriteEvent } from './live-body.ts';
+import { type BodyEncoding, bodyEncoding } from './message-json.ts';
 import { metadataHeaders } from './page-response.ts';
 import type { ReadFormat } from './read-format.ts';
 import { type ReadParameters, untilBound } from './read-parameters.schemas.ts';
+import { bodyLines, messageLines } from './shared-batch.ts';
 
 interface FollowResponseOptions {
   readonly start: Omit<FollowRequest, 'limit' | 'bytesMax' | 'untilMs' | 'resume'>;
@@ -81,7 +76,7 @@ interface LiveOutput {
   readonly following: Following;
   readonly encoding: BodyEncoding;
   readonly signal: AbortSignal;
-  readonly write: WritePieces;
+  readonly write: WriteEvent;
 }
 
 async function writeEvents(
@@ -102,13 +97,13 @@ async function writeEvents(
     if (hasExpired(request)) throw unauthenticated(TOKEN_EXPIRED);
     isComplete = !lifetime.signal.aborted;
   } catch (error) {
-    await write([encodeErrorEvent({ ...progress, streamId }, reportedProblem(error, request))]);
+    await write(encodeErrorEvent({ ...progress, streamId }, reportedProblem(error, request)));
   } finally {
     lifetime.end();
   }
   // No end marker on shutdown or token expiry, so that clients reconnect.
   if (!signal.aborted && !hasExpired(request))
-    await write([encodeDone({ ...progress, streamId }, isComplete)]);
+    await write(encodeDone({ ...progress, streamId }, isComplete));
 }
 
 /** A follower with a backlog takes turns with other requests. At the tail, the waker paces it. */
@@ -141,6 +136,7 @@ async function writeLines(
   { following, encoding, signal, write }: LiveOutput,
   format: ReadFormat,
 ): Promise<void> {
+  const encode = format === 'text' ? bodyLines : messageLines;
   let isFirst = true;
   let isAtGap = false;
   const lifetime = followLifetime(request, signal);
@@ -152,10 +148,7 @@ async function writeLines(
       if (isAtGap || event.kind !== 'batch') return undefined;
 
       request.metrics.read(format, event.chunks);
-      const writer = new ByteWriter();
-      if (format === 'text') writeBodyLines(writer, event.chunks);
-      else writeMessageLines(writer, event.chunks, encoding);
-      return paced(request, event, write([writer.finish()]));
+      return paced(request, event, write(encode(event, encoding)));
     });
   } catch (error) {
     reportedProblem(error, request);

@@ -6,14 +6,20 @@ import type { ServerResponse } from 'node:http';
 import { linkAbort } from '../../wire/linked-abort.ts';
 import type { ResponseHeaders } from '../shared/response.ts';
 
-/** Writes the pieces of one event. The next write must wait for a returned promise. */
-export type WritePieces = (pieces: readonly Uint8Array[]) => Promise<void> | undefined;
+/**
+ * The bytes of one event. Small events are latin1 strings, which a socket sends without a buffer. A buffer per follower
+ * would cause a full garbage collection every few seconds.
+ */
+export type EventBytes = string | readonly Uint8Array[];
+
+/** The next write must wait for a returned promise. */
+export type WriteEvent = (event: EventBytes) => Promise<void> | undefined;
 
 export interface LiveBody {
   readonly headers: ResponseHeaders;
   readonly closing: AbortSignal;
   /** Resolves when the body is complete. The signal aborts on disconnect or shutdown. */
-  run(signal: AbortSignal, write: WritePieces): Promise<void>;
+  run(signal: AbortSignal, write: WriteEvent): Promise<void>;
 }
 
 const LIVE_OF = new WeakMap<Response, LiveBody>();
@@ -33,40 +39,27 @@ export async function writeLive(outgoing: ServerResponse, body: LiveBody): Promi
   outgoing.writeHead(200, body.headers);
   outgoing.flushHeaders();
   try {
-    await writeLivePieces(outgoing, body, (pieces) => writeEvent(outgoing, pieces));
+    await writeLivePieces(outgoing, body, (event) => writeEvent(outgoing, event));
     outgoing.end();
   } catch {
     outgoing.destroy();
   }
 }
 
-/** Larger events are cheaper to send in pieces than to copy. */
-const COPIED_BYTES_MAX = 16 * 1024;
-const CRLF = Buffer.from('\r\n');
-
 /**
  * Frames a small event as one HTTP chunk and writes it to the socket at once. `outgoing.write` would queue four
- * writes per piece for the next tick, which costs as much as the system call.
+ * writes for the next tick, which costs as much as the system call.
  */
-function writeEvent(
-  outgoing: ServerResponse,
-  pieces: readonly Uint8Array[],
-): Promise<void> | undefined {
+function writeEvent(outgoing: ServerResponse, event: EventBytes): Promise<void> | undefined {
   const { socket, chunkedEncoding } = outgoing;
-  let size = 0;
-  for (const { length } of pieces) size += length;
-  if (socket === null || !chunkedEncoding || size === 0 || size > COPIED_BYTES_MAX)
-    return writeAll(outgoing, pieces) ? undefined : drained(outgoing);
+  if (typeof event !== 'string' || event === '' || socket === null || !chunkedEncoding)
+    return writeAll(outgoing, event) ? undefined : drained(outgoing);
+  const chunk = `${event.length.toString(16)}\r\n${event}\r\n`;
+  return socket.write(chunk, 'latin1') ? undefined : drained(socket);
+}
 
-  const head = `${size.toString(16)}\r\n`;
-  const chunk = Buffer.allocUnsafe(head.length + size + CRLF.length);
-  let position = chunk.write(head, 'latin1');
-  for (const piece of pieces) {
-    chunk.set(piece, position);
-    position += piece.length;
-  }
-  chunk.set(CRLF, position);
-  return socket.write(chunk) ? undefined : drained(socket);
+export function toPieces(event: EventBytes): readonly Uint8Array[] {
+  return typeof event === 'string' ? [Buffer.from(event, 'latin1')] : event;
 }
 
 /** A Node response or a Lambda response stream. */
@@ -80,9 +73,9 @@ export interface PieceSink {
 }
 
 /** False means wait for `drain`. */
-export function writeAll(outgoing: PieceSink, pieces: readonly Uint8Array[]): boolean {
+export function writeAll(outgoing: PieceSink, event: EventBytes): boolean {
   let hasRoom = true;
-  for (const piece of pieces) hasRoom = outgoing.write(piece);
+  for (const piece of toPieces(event)) hasRoom = outgoing.write(piece);
   return hasRoom;
 }
 
@@ -90,13 +83,13 @@ export function writeAll(outgoing: PieceSink, pieces: readonly Uint8Array[]): bo
 export async function writeLivePieces(
   outgoing: PieceSink,
   body: LiveBody,
-  write: WritePieces,
+  write: WriteEvent,
 ): Promise<void> {
   if (outgoing.destroyed) return;
   const lifetime = linkAbort(body.closing);
   outgoing.once('close', lifetime.end);
   try {
-    await body.run(lifetime.signal, (pieces) => (outgoing.destroyed ? undefined : write(pieces)));
+    await body.run(lifetime.signal, (event) => (outgoing.destroyed ? undefined : write(event)));
   } finally {
     lifetime.end();
   }
@@ -126,12 +119,12 @@ function streamOf(body: LiveBody): ReadableStream<Uint8Array> {
 
   function begin(controller: ReadableStreamDefaultController<Uint8Array>) {
     const { signal, end } = linkAbort(body.closing);
-    const write: WritePieces = (pieces) =>
+    const write: WriteEvent = (event) =>
       isCancelled
         ? undefined
         : new Promise((resolve) => {
             resume = resolve;
-            for (const piece of pieces) controller.enqueue(piece);
+            for (const piece of toPieces(event)) controller.enqueue(piece);
           });
     const close = () => (isCancelled ? undefined : controller.close());
     const done = body

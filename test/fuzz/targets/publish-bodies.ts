@@ -9,6 +9,7 @@ import { parsePublish } from '../../../lib/http/body/parse-publish.ts';
 import { ByteWriter } from '../../../lib/http/read/byte-writer.ts';
 import { writeEventArray } from '../../../lib/http/read/event-json.ts';
 import { encodeEvent } from '../../../lib/http/read/event-stream.ts';
+import { toPieces } from '../../../lib/http/read/live-body.ts';
 import { writeMessageArray, writeMessageLines } from '../../../lib/http/read/message-json.ts';
 import type { StoredChunk } from '../../../lib/ports/log-store.ts';
 import { LogError } from '../../../lib/services/shared/log-error.ts';
@@ -85,7 +86,7 @@ function checkReads(chunk: StoredChunk, chance: Chance): void {
 
   const [next, progress] = [at(7 + chunk.count), { covered: 7, count: 0, bytes: 0 }];
   const event = { kind: 'batch', progress, chunks: [chunk], next, tail: next } as const;
-  const text = textOf(Buffer.concat(encodeEvent(event, 'id', { base64 })));
+  const text = textOf(Buffer.concat(toPieces(encodeEvent(event, 'id', { base64 }))));
   const data = /^id: 7,0,0,id\nevent: batch\ndata: ([^\r\n]+)\n\n$/.exec(text)?.[1];
   assert.equal(JSON.parse(data ?? '').messages.length, chunk.count);
 }

@@ -6,6 +6,7 @@ import {
   encodeEvent,
   parseEventId,
 } from '../../../lib/http/read/event-stream.ts';
+import { toPieces } from '../../../lib/http/read/live-body.ts';
 import { at, batchOf } from '../../support/batches.ts';
 
 const progress = fc.record({
@@ -16,8 +17,8 @@ const progress = fc.record({
 const ID = 'a'.repeat(32);
 const START = { covered: -1, count: 0, bytes: 0 };
 
-function text(event: Uint8Array | readonly Uint8Array[]): string {
-  return Buffer.concat(event instanceof Uint8Array ? [event] : event).toString('utf8');
+function text(event): string {
+  return Buffer.concat(toPieces(event)).toString('utf8');
 }
 
 test('LR3: the id of any event parses back to its progress', () => {

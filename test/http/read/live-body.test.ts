@@ -31,27 +31,28 @@ async function served(run, { version = '1.1', whilePaused = async () => {} } = {
 }
 
 const LARGE = 'x'.repeat(20_000);
+const latin1 = (text) => Buffer.from(text).toString('latin1');
 
 async function writeMixed(_signal, write) {
-  for (const pieces of [['a', 'bc'], [LARGE], [''], ['d'.repeat(26)]])
-    await write(pieces.map((piece) => Buffer.from(piece)));
+  for (const event of ['abc', [Buffer.from(LARGE)], '', 'd'.repeat(24) + latin1('ä')])
+    await write(event);
 }
 
 test('LR3: small and large events are sent as chunks, in order', async () => {
   expect(await served(writeMixed)).toBe(
-    `3\r\nabc\r\n4e20\r\n${LARGE}\r\n1a\r\n${'d'.repeat(26)}\r\n0\r\n\r\n`,
+    `3\r\nabc\r\n4e20\r\n${LARGE}\r\n1a\r\n${'d'.repeat(24)}ä\r\n0\r\n\r\n`,
   );
 });
 
 test('LR3: an HTTP/1.0 client gets the events without chunk framing', async () => {
-  expect(await served(writeMixed, { version: '1.0' })).toBe(`abc${LARGE}${'d'.repeat(26)}`);
+  expect(await served(writeMixed, { version: '1.0' })).toBe(`abc${LARGE}${'d'.repeat(24)}ä`);
 });
 
 test('LR5: small events wait for a client that does not read, and continue when it does', async () => {
   const blocked = Promise.withResolvers();
   const run = async (_signal, write) => {
     let waiting = null;
-    for (let count = 0; count < 20_000 && !waiting; count++) waiting = write([Buffer.alloc(4_000)]);
+    for (let count = 0; count < 20_000 && !waiting; count++) waiting = write('x'.repeat(4_000));
     blocked.resolve(Boolean(waiting));
     await waiting;
     await write([Buffer.from('last')]);
