@@ -12,7 +12,12 @@ export interface Waker {
   readonly polls?: true;
 
   /** Call before reading, so that a change during the read is not missed. */
-  watch(streamId: StreamId): StreamWatch;
+  watch(streamId: StreamId, options?: WatchOptions): StreamWatch;
+}
+
+export interface WatchOptions {
+  /** Such readers are cheap to wake together, because they use one read per wake-up. */
+  readonly sharesReads?: boolean;
 }
 
 export interface Watch {

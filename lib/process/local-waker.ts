@@ -5,8 +5,10 @@
 import type { StreamId } from '../core/log/ids.ts';
 import type { StreamWatch, Waker } from '../ports/waker.ts';
 
-/** Each woken reader loads a page and sends a response. */
-const WAKE_BATCH_SIZE = 32;
+/** A few milliseconds of work. The unit is one reader that only sends a page. */
+const BATCH_COST_MAX = 256;
+/** A reader that also loads and encodes its page. */
+const READ_COST = 8;
 
 export function createLocalWaker(): Waker {
   const watches = new Map<StreamId, Set<LocalWatch>>();
@@ -15,8 +17,14 @@ export function createLocalWaker(): Waker {
   let position = 0;
 
   function wakeBatch(): void {
-    const end = Math.min(position + WAKE_BATCH_SIZE, due.length);
-    while (position < end) due[position++]?.wake();
+    let previous: object | undefined;
+    for (let cost = 0; cost < BATCH_COST_MAX; position++) {
+      const watch = due[position];
+      if (watch === undefined) break;
+      cost += watch.sharesReads && watch.latest === previous ? 1 : READ_COST;
+      previous = watch.latest;
+      watch.wake();
+    }
     if (2 * position >= due.length) [due, position] = [due.slice(position), 0];
     if (due.length > 0) setImmediate(wakeBatch);
   }
@@ -32,10 +40,10 @@ export function createLocalWaker(): Waker {
       }
       if (!isDraining && due.length > 0) wakeBatch();
     },
-    watch(streamId) {
+    watch(streamId, options) {
       const ofStream = watches.get(streamId) ?? new Set();
       watches.set(streamId, ofStream);
-      const watch = new LocalWatch(() => {
+      const watch = new LocalWatch(options?.sharesReads ?? false, () => {
         ofStream.delete(watch);
         if (ofStream.size === 0 && watches.get(streamId) === ofStream) watches.delete(streamId);
       });
@@ -46,6 +54,7 @@ export function createLocalWaker(): Waker {
 }
 
 class LocalWatch implements StreamWatch {
+  readonly sharesReads: boolean;
   latest: object | undefined;
   isQueued = false;
   #isClosed = false;
@@ -56,7 +65,8 @@ class LocalWatch implements StreamWatch {
   /** Its abort listener stays between waits, because a follower waits once per event. */
   #signal: AbortSignal | undefined;
 
-  constructor(unregister: () => void) {
+  constructor(sharesReads: boolean, unregister: () => void) {
+    this.sharesReads = sharesReads;
     this.#unregister = unregister;
   }
 

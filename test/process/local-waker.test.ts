@@ -67,6 +67,26 @@ describe('LR2: a watch', () => {
     expect(woken).toEqual(watches.map((_, index) => index));
   });
 
+  test.each([
+    ['of one stream', () => ONE, 241],
+    ['of different streams', idOf, 31],
+  ])('that shares reads with others %s is woken in a batch of its cost', async (_, id, size) => {
+    const waker = createLocalWaker();
+    const streams = Array.from({ length: 1_000 }, (_, index) => id(index + 10));
+    let woken = 0;
+    for (const stream of streams)
+      void waker
+        .watch(stream, { sharesReads: true })
+        .changed(never())
+        .then(() => woken++);
+    // Overfills the first batch by one, so that all streams are queued when the second one starts.
+    for (let count = 0; count < 33; count++) waker.watch(OTHER);
+    for (const stream of new Set([OTHER, ...streams])) waker.wake(stream);
+    await new Promise((resolve) => setImmediate(resolve));
+
+    expect(woken).toBe(size);
+  });
+
   test('is not woken after it is closed, and releases its waiter', async () => {
     const waker = createLocalWaker();
     const [watch, other] = [waker.watch(ONE), waker.watch(ONE)];

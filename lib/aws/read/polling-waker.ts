@@ -67,8 +67,8 @@ export function createPollingWaker({ local, clock, versions }: PollingWakerOptio
   return {
     polls: true,
     wake: (streamId) => local.wake(streamId),
-    watch(streamId) {
-      const watch = local.watch(streamId);
+    watch(streamId, options) {
+      const watch = local.watch(streamId, options);
       const poller = pollers.get(streamId) ?? begin(streamId);
       poller.watches++;
       return sharing(watch, () => {

@@ -115,14 +115,18 @@ interface FollowerOptions {
   readonly scan: Scan | undefined;
 }
 
+interface SharedRead {
+  readonly request: PageRequest;
+  /** The promise is replaced by its result, which saves later followers a wait. */
+  page: Promise<ReadPage> | ReadPage;
+}
+
 /** The latest read after each wake-up. It began after the change, so it serves every follower that was woken. */
-const SHARED_READS = new WeakMap<
-  object,
-  { readonly request: PageRequest; readonly page: Promise<ReadPage> }
->();
+const SHARED_READS = new WeakMap<object, SharedRead>();
 
 class Follower {
   readonly #options: FollowerOptions;
+  readonly #sharesReads: boolean;
   readonly #watch: StreamWatch;
   readonly #heartbeat: HeartbeatTimer;
   #from: Offset;
@@ -134,8 +138,12 @@ class Follower {
     start: { readonly from: Offset; readonly progress: Progress },
   ) {
     this.#options = options;
-    this.#watch = options.components.waker.watch(options.streamId);
-    this.#heartbeat = new HeartbeatTimer(options.components.clock);
+    // A reader with `until` needs a fresh tail to tell that it is done.
+    this.#sharesReads = options.scan === undefined && options.request.untilMs === undefined;
+    this.#watch = options.components.waker.watch(options.streamId, {
+      sharesReads: this.#sharesReads,
+    });
+    this.#heartbeat = new HeartbeatTimer(options.components.clock, options.signal);
     this.#from = start.from;
     this.#progress = start.progress;
   }
@@ -152,22 +160,24 @@ class Follower {
     }
   }
 
+  /** Awaits only the wake-up while it keeps up, because each await is paid per event and follower. */
   async #follow(): Promise<void> {
     let wake: object | undefined;
     while (this.#shouldContinue()) {
       // Checked before the read, because messages can arrive while a slow reader takes the page.
       const isFinalRead = this.#untilLeftMs() <= 0;
-      const page = await this.#read(wake);
+      const reading = this.#read(wake);
+      const page = reading instanceof Promise ? await reading : reading;
       const sending = this.#sendPage(page);
       if (sending !== undefined) await sending;
 
       const isAtTail = page.next >= page.state.next;
-      if (this.#isAtLimit(page) || (isAtTail && isFinalRead)) return;
+      if (this.#isFinished(page, isFinalRead)) return;
       if (this.#needsPing(isAtTail)) await this.#ping(page);
       if (!isAtTail) continue;
       this.#wasAtTail = true;
-      const change = this.#watch.changed(this.#options.signal);
-      if ((await this.#wait(change)) === 'silence') await this.#pingUntil(change, page);
+      await this.#wait();
+      if (this.#isIdle(wake)) await this.#pingWhileIdle(wake, page);
       wake = this.#watch.lastWake();
     }
   }
@@ -176,33 +186,41 @@ class Follower {
     return this.#heartbeat.isDue() || (isAtTail && !this.#wasAtTail);
   }
 
-  /** Ends in silence when a ping is due or `until` has passed. A disconnect counts as a change. */
-  #wait(change: Promise<void>): Promise<'change' | 'silence'> | 'silence' {
+  /** Ends with a wake-up or a disconnect, when a ping is due, or when `until` has passed. */
+  #wait(): Promise<void> | undefined {
     const leftMs = this.#untilLeftMs();
-    return leftMs <= 0 ? 'silence' : this.#heartbeat.wait(change, leftMs);
+    return leftMs > 0 ? this.#watch.changed(this.#heartbeat.deadline(leftMs)) : undefined;
   }
 
-  /**
-   * Pings let the client distinguish an idle stream from a broken connection. Every wait is for the same `change`, so
-   * a wake-up during a ping is not lost.
-   */
-  async #pingUntil(change: Promise<void>, page: ReadPage): Promise<void> {
-    while (this.#untilLeftMs() > 0) {
-      await this.#ping(page);
-      if ((await this.#wait(change)) === 'change') return;
+  /** Pings let the client distinguish an idle stream from a broken connection. */
+  async #pingWhileIdle(wake: object | undefined, page: ReadPage): Promise<void> {
+    while (this.#isIdle(wake)) {
+      if (this.#heartbeat.hasExpired()) await this.#ping(page);
+      await this.#wait();
     }
   }
 
-  #read(wake: object | undefined): Promise<ReadPage> {
+  /** Whether there is still nothing to do after the read that followed `wake`. */
+  #isIdle(wake: object | undefined): boolean {
+    return (
+      this.#watch.lastWake() === wake && this.#untilLeftMs() > 0 && !this.#options.signal.aborted
+    );
+  }
+
+  #read(wake: object | undefined): Promise<ReadPage> | ReadPage {
     const request = this.#pageRequest();
-    // A reader with `until` needs a fresh tail to tell that it is done.
-    if (wake === undefined || this.#options.scan !== undefined || request.untilMs !== undefined)
-      return readDetached(this.#options, request);
-    const shared = SHARED_READS.get(wake);
-    if (shared !== undefined && isSameRead(shared.request, request)) return shared.page;
-    const page = readDetached(this.#options, request);
-    SHARED_READS.set(wake, { request, page });
-    return page;
+    if (wake === undefined || !this.#sharesReads) return readDetached(this.#options, request);
+    const latest = SHARED_READS.get(wake);
+    if (latest !== undefined && isSameRead(latest.request, request)) return latest.page;
+    const shared: SharedRead = {
+      request,
+      page: readDetached(this.#options, request).then((page) => {
+        shared.page = page;
+        return page;
+      }),
+    };
+    SHARED_READS.set(wake, shared);
+    return shared.page;
   }
 
   #pageRequest(): PageRequest {
@@ -260,8 +278,9 @@ class Follower {
     return this.#options.send(event);
   }
 
-  /** Whether a count or byte limit was reached, or a message after `until`. */
-  #isAtLimit(page: ReadPage): boolean {
+  /** Whether a count or byte limit was reached, or the last message before `until`. */
+  #isFinished(page: ReadPage, isFinalRead: boolean): boolean {
+    if (isFinalRead && page.next >= page.state.next) return true;
     const { limit, bytesMax } = this.#options.request;
     const { count, bytes } = this.#progress;
     if (page.ended === 'until' || (page.ended === 'bytes' && page.count === 0)) return true;

@@ -4,19 +4,21 @@
  */
 import { PING_EVERY_MS, PROGRESS_PING_EVERY_MS } from '../../core/log/limits.ts';
 import type { Clock } from '../../ports/clock.ts';
+import { type LinkedAbort, linkAbort } from '../../wire/linked-abort.ts';
 
 export class HeartbeatTimer {
   readonly #clock: Clock;
+  readonly #lifetime: AbortSignal;
   #sentMs: number;
   #isBehind = false;
-  /** Ends the current wait, which lasts until `#endMs` at most. */
-  #resolve: ((cause: 'change' | 'silence') => void) | undefined;
   #endMs = 0;
-  /** Outlives a wait that ends early, so that a busy stream does not set one per event and follower. */
+  /** Both outlive a wait that ends early, so that a busy stream does not create them per event and follower. */
+  #deadline: LinkedAbort | undefined;
   #alarm: { readonly atMs: number; cancel(): void } | undefined;
 
-  constructor(clock: Clock) {
+  constructor(clock: Clock, lifetime: AbortSignal) {
     this.#clock = clock;
+    this.#lifetime = lifetime;
     this.#sentMs = clock.elapsedMs();
   }
 
@@ -27,42 +29,43 @@ export class HeartbeatTimer {
 
   /** Whether skipped messages should be reported now. */
   isDue(): boolean {
-    return this.#isBehind && this.#silenceMs() <= 0;
+    return this.#isBehind && this.#dueMs() <= this.#clock.elapsedMs();
   }
 
-  /** Waits for `change` until the next ping is due, and for at most `msMax`. */
-  wait(change: Promise<void>, msMax: number): Promise<'change' | 'silence'> {
-    this.#endMs = this.#clock.elapsedMs() + Math.min(this.#silenceMs(), msMax);
+  /** Aborts when the next ping is due, after `msMax`, or with the follower's lifetime. */
+  deadline(msMax: number): AbortSignal {
+    this.#endMs = this.#dueMs();
+    if (Number.isFinite(msMax))
+      this.#endMs = Math.min(this.#endMs, this.#clock.elapsedMs() + msMax);
     if (this.#alarm === undefined || this.#alarm.atMs > this.#endMs) this.#arm(this.#endMs);
-    void change.then(this.#onChange);
-    return new Promise(this.#begin);
+    this.#deadline ??= linkAbort(this.#lifetime);
+    return this.#deadline.signal;
   }
 
-  readonly #begin = (resolve: (cause: 'change' | 'silence') => void): void => {
-    this.#resolve = resolve;
-  };
-
-  readonly #onChange = (): void => {
-    this.#resolve?.('change');
-    this.#resolve = undefined;
-  };
+  /** Whether the time of the latest deadline has passed. */
+  hasExpired(): boolean {
+    return this.#deadline === undefined;
+  }
 
   close(): void {
     this.#alarm?.cancel();
+    this.#deadline?.end();
   }
 
-  #silenceMs(): number {
-    if (!this.#isBehind) return PING_EVERY_MS;
-    return this.#sentMs + PROGRESS_PING_EVERY_MS - this.#clock.elapsedMs();
+  #dueMs(): number {
+    return this.#sentMs + (this.#isBehind ? PROGRESS_PING_EVERY_MS : PING_EVERY_MS);
   }
 
   #arm(atMs: number): void {
     this.#alarm?.cancel();
-    const cancel = this.#clock.alarm(atMs - this.#clock.elapsedMs(), () => {
+    const cancel = this.#clock.alarm(Math.max(atMs - this.#clock.elapsedMs(), 0), () => {
       this.#alarm = undefined;
-      if (this.#resolve === undefined) return;
-      if (this.#endMs > Math.max(atMs, this.#clock.elapsedMs())) this.#arm(this.#endMs);
-      else this.#resolve('silence');
+      if (this.#endMs > Math.max(atMs, this.#clock.elapsedMs())) {
+        this.#arm(this.#endMs);
+        return;
+      }
+      this.#deadline?.end();
+      this.#deadline = undefined;
     });
     this.#alarm = { atMs, cancel };
   }

@@ -89,6 +89,20 @@ test('LR3: a ping comes 15 s after the last event, not after an earlier one', as
   expect(received).toEqual(['ping']);
 });
 
+test('LR3: a wake-up without messages does not postpone the ping', async () => {
+  const { api, follow } = await start();
+  const { stream_id: streamId } = await (await api.call(`GET ${STREAM}`)).json();
+  const received = [];
+  void (await follow()).next().then(({ event }) => received.push(event));
+  await settle();
+  await api.clock.advance(10_000);
+  api.components.waker.wake(streamId);
+  await settle();
+  await api.clock.advance(5_000);
+
+  expect(received).toEqual(['ping']);
+});
+
 test('LR4: a slow follower receives every message published before until', async () => {
   const { api, publish } = await start();
   await publish('a');
