@@ -5,6 +5,7 @@ import { FENCING_TOKEN_BYTES_MAX } from '../../core/log/limits.ts';
 import type { PublisherClaim } from '../../core/log/publisher.ts';
 import { planPublishingIds } from '../../core/log/publishing-ids.ts';
 import type { BuiltBatch } from '../../services/publish/batch-builder.ts';
+import type { PublishRequest } from '../../services/publish/publish-messages.ts';
 import { invalid, LogError } from '../../services/shared/log-error.ts';
 import { boundedText, NAME_FORM } from '../schemas/log-values.ts';
 import { delayFields } from '../schemas/message.ts';
@@ -117,6 +118,22 @@ export function publisherClaim(
   }
   const { epoch } = options;
   return { name: parsed.name, ids: planned.ids, ...(epoch !== undefined && { epoch }) };
+}
+
+export function publishRequest(
+  { stream, create }: Pick<PublishRequest, 'stream' | 'create'>,
+  built: BuiltBatch,
+  options: PublishOptions,
+): PublishRequest {
+  return {
+    stream,
+    create,
+    batch: built.batch,
+    delayed: built.delayed,
+    publisher: publisherClaim(options, built),
+    expectedOffset: options.expected_offset,
+    fencingToken: options.fencing_token,
+  };
 }
 
 export interface ParsedPublish {

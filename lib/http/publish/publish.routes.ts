@@ -7,7 +7,7 @@ import { publishMessages } from '../../services/publish/publish-messages.ts';
 import { listPublishers, showPublisher } from '../../services/publish/show-publishers.ts';
 import { parsePublish } from '../body/parse-publish.ts';
 import { checkUnusedDelay } from '../body/publish-builder.ts';
-import { mergeOptions, publisherClaim, publishQuerySchema } from '../body/publish-options.ts';
+import { mergeOptions, publishQuerySchema, publishRequest } from '../body/publish-options.ts';
 import { readBody } from '../body/read-body.ts';
 import { STREAM_ERRORS } from '../openapi/operation.ts';
 import type { Json } from '../schemas/lazy.ts';
@@ -57,17 +57,8 @@ export const publishRoute = defineRoute({
         warnings: warningsOf(request),
         query,
       });
-      const options = mergeOptions(query, given);
-      const publisher = publisherClaim(options, built);
-      const result = await publishMessages(request.components, {
-        stream,
-        batch: built.batch,
-        delayed: built.delayed,
-        ...(publisher && { publisher }),
-        ...(options.expected_offset !== undefined && { expectedOffset: options.expected_offset }),
-        ...(options.fencing_token !== undefined && { fencingToken: options.fencing_token }),
-        create,
-      });
+      const publish = publishRequest({ stream, create }, built, mergeOptions(query, given));
+      const result = await publishMessages(request.components, publish);
       if (built.delayed.length === 0) checkUnusedDelay(request.raw.headers, warningsOf(request));
       return serializePublish(result);
     } finally {

@@ -1,173 +1,73 @@
 /**
- * The fast path for the most common request: one small raw message without options. It skips `Request`, the
- * router and `Response`, which cost more than the publish. Headers and parameters are allow-listed, so any new
- * one takes the general path.
+ * The fast path for the most common requests: one small raw message, or a batch from the client library. It skips
+ * `Request`, the router and `Response`, which cost more than a small publish.
  */
 
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import { ANYONE, permits } from '../../core/access/permission.ts';
-import { parseStreamName, type StreamName } from '../../core/log/ids.ts';
-import { bodyBatch } from '../../services/publish/batch-builder.ts';
+import { finished } from 'node:stream';
+import { type BuiltBatch, bodyBatch } from '../../services/publish/batch-builder.ts';
 import { publishMessages } from '../../services/publish/publish-messages.ts';
-import { bearerToken, clientKey } from '../access/guard.ts';
-import { checkUntypedBody, TEXT_TYPE } from '../body/parse-publish.ts';
+import { MESSAGES_TYPE } from '../../wire/frame.ts';
+import { clientKey } from '../access/guard.ts';
+import { parseBinaryBatch } from '../body/binary-batch.ts';
+import { checkUntypedBody } from '../body/parse-publish.ts';
+import { PublishBuilder } from '../body/publish-builder.ts';
+import { publishRequest } from '../body/publish-options.ts';
 import { pathTemplate } from '../openapi/parameters.ts';
 import { publishRoute } from '../publish/publish.routes.ts';
 import { serializePublish } from '../publish/publish.schemas.ts';
 import { FREE_BYTES_MAX } from '../shared/body-budget.ts';
+import { reportedError } from '../shared/not-found.ts';
+import { parametersOf } from '../shared/path-parameters.ts';
 import { renderProblem } from '../shared/problem.ts';
 import type { HttpOptions } from '../shared/request.ts';
-import { isLoopbackHost, requestIdFrom } from '../shared/request.ts';
-import { RequestTiming } from '../shared/request-timing.ts';
-import type { ResponseContext } from '../shared/response.ts';
+import { timedComponents } from '../shared/request-timing.ts';
 import { responseHeaders } from '../shared/response.ts';
 import { Warnings } from '../shared/warnings.ts';
-
-/** Names without escapes; `true` is the only value of the only parameter. */
-const TARGET = /^\/v1\/streams\/([\w.~-]+)\/messages(\?create=true)?$/;
-
-/** Limits the cache to a few hundred KiB. */
-const TARGETS_MAX = 1_024;
-
-/** Maps raw content types to the stored type. */
-const CONTENT_TYPES: ReadonlyMap<string, string> = new Map([
-  ['', TEXT_TYPE],
-  ['application/x-www-form-urlencoded', TEXT_TYPE],
-  [TEXT_TYPE, TEXT_TYPE],
-  ['text/plain', 'text/plain'],
-  // The default of `fetch` for a string.
-  ['text/plain;charset=UTF-8', 'text/plain;charset=UTF-8'],
-  ['application/octet-stream', 'application/octet-stream'],
-]);
-
-/** Headers that do not affect a publish. */
-const IGNORED_HEADERS: ReadonlySet<string> = new Set([
-  'accept',
-  'accept-encoding',
-  'accept-language',
-  'connection',
-  'keep-alive',
-  'sec-fetch-mode',
-  'user-agent',
-]);
-
-interface FastTarget {
-  readonly stream: StreamName;
-  readonly create: boolean;
-}
-
-interface FastPublish extends FastTarget, ResponseContext {
-  readonly contentType: string;
-  readonly bodyBytes: number;
-  readonly timing: RequestTiming;
-}
+import { createRecognizer, type FastRequest } from './fast-request.ts';
 
 /** Handles the request and returns true, or leaves it untouched. */
 export type FastPath = (incoming: IncomingMessage, outgoing: ServerResponse) => boolean;
 
-export function createFastPublish(options: HttpOptions): FastPath {
-  const targets = new Map<string, FastTarget>();
+/** Calls `collectBuffers` before it reads a large body. */
+export function createFastPublish(options: HttpOptions, collectBuffers?: () => void): FastPath {
+  const recognize = createRecognizer(options);
   const { inFlight, route } = options.metrics;
   const routeMetrics = route(pathTemplate(publishRoute.path));
+
+  async function respond(request: FastRequest, body: Uint8Array, outgoing: ServerResponse) {
+    // Counted only now, because an aborted upload gets no response.
+    inFlight.add(1);
+    const { status, headers, text } = await publish(request, body, options);
+    outgoing.writeHead(status, headers);
+    outgoing.end(text);
+    inFlight.add(-1);
+    routeMetrics.record('POST', status, request.timing.headMs());
+  }
+
+  async function handleLarge(
+    request: FastRequest,
+    incoming: IncomingMessage,
+    outgoing: ServerResponse,
+  ) {
+    const client = clientKey(request.principal, incoming.socket.remoteAddress);
+    const release = await options.bodies.forClient(client).acquire(request.bodyBytes);
+    collectBuffers?.();
+    receive(
+      incoming,
+      request.bodyBytes,
+      (body) => void respond(request, body, outgoing).then(release),
+    );
+    finished(incoming, (aborted) => aborted && release());
+  }
+
   return (incoming, outgoing) => {
-    const publish = recognize(incoming, options, targets);
-    if (publish === undefined) return false;
-    receive(incoming, publish.bodyBytes, (body) => {
-      // Counted only now, because an aborted upload gets no response.
-      inFlight.add(1);
-      void respond(publish, body, options).then(({ status, headers, text }) => {
-        outgoing.writeHead(status, headers);
-        outgoing.end(text);
-        inFlight.add(-1);
-        routeMetrics.record('POST', status, publish.timing.headMs());
-      });
-    });
+    const request = recognize(incoming);
+    if (request === undefined) return false;
+    if (request.bodyBytes > FREE_BYTES_MAX) void handleLarge(request, incoming, outgoing);
+    else receive(incoming, request.bodyBytes, (body) => void respond(request, body, outgoing));
     return true;
   };
-}
-
-function recognize(
-  incoming: IncomingMessage,
-  options: HttpOptions,
-  targets: Map<string, FastTarget>,
-): FastPublish | undefined {
-  if (incoming.method !== 'POST') return undefined;
-  const target = fastTarget(incoming.url ?? '', targets);
-  const headers = target && readHeaders(incoming.rawHeaders);
-  if (!headers) return undefined;
-
-  const contentType = CONTENT_TYPES.get(headers['content-type'] ?? '');
-  const bodyBytes = Number(headers['content-length'] ?? 0);
-  const isServed =
-    options.insecure ||
-    options.access !== undefined ||
-    (headers.host !== undefined && isLoopbackHost(headers.host));
-  if (contentType === undefined || !isServed || !(bodyBytes <= FREE_BYTES_MAX)) return undefined;
-  if (!isAdmitted(target, options, { incoming, headers })) return undefined;
-  return {
-    stream: target.stream,
-    create: target.create,
-    contentType,
-    bodyBytes,
-    requestId: requestIdFrom(headers['x-request-id'] ?? null, options),
-    timing: new RequestTiming(options.components.clock),
-    // Requests with an Origin take the general path.
-    extraHeaders: options.crossOrigin.responseHeaders(null),
-  };
-}
-
-/** Only ever admits. The general path verifies new tokens, and reports and audits every rejection. */
-function isAdmitted(
-  { stream, create }: FastTarget,
-  { access, rateLimiter }: HttpOptions,
-  { incoming, headers }: { readonly incoming: IncomingMessage; readonly headers: FastHeaders },
-): boolean {
-  const principal = access
-    ? access.verifier.cached(bearerToken(headers.authorization) ?? '')
-    : ANYONE;
-  if (principal === undefined || !permits(principal, 'write', stream)) return false;
-  if (create && !permits(principal, 'configure', stream)) return false;
-  return rateLimiter?.tryAcquire(clientKey(principal, incoming.socket.remoteAddress)) ?? true;
-}
-
-/** Cached, because validating a name is relatively slow. */
-function fastTarget(url: string, cache: Map<string, FastTarget>): FastTarget | undefined {
-  const before = cache.get(url);
-  if (before !== undefined) return before;
-
-  const match = TARGET.exec(url);
-  const stream = match && parseStreamName(match[1] ?? '');
-  if (stream?.kind !== 'ok') return undefined;
-  const target = { stream: stream.name, create: match?.[2] !== undefined };
-  if (cache.size >= TARGETS_MAX) cache.clear();
-  cache.set(url, target);
-  return target;
-}
-
-const NO_HEADERS = {
-  host: undefined,
-  authorization: undefined,
-  'content-length': undefined,
-  'content-type': undefined,
-  'x-request-id': undefined,
-};
-
-type FastHeaders = Record<keyof typeof NO_HEADERS, string | undefined>;
-
-/** Undefined if a header is unlisted or repeated. */
-function readHeaders(raw: readonly string[]): FastHeaders | undefined {
-  const headers: FastHeaders = { ...NO_HEADERS };
-  for (let index = 0; index < raw.length; index += 2) {
-    const name = raw[index]?.toLowerCase() ?? '';
-    if (IGNORED_HEADERS.has(name)) continue;
-    if (!isRead(name) || headers[name] !== undefined) return undefined;
-    headers[name] = raw[index + 1] ?? '';
-  }
-  return headers;
-}
-
-function isRead(name: string): name is keyof FastHeaders {
-  return Object.hasOwn(NO_HEADERS, name);
 }
 
 /** Never calls back for an aborted upload. */
@@ -184,25 +84,42 @@ function receive(
   });
 }
 
-async function respond(publish: FastPublish, body: Uint8Array, options: HttpOptions) {
-  const { stream, create, contentType, requestId, timing, extraHeaders } = publish;
+async function publish(request: FastRequest, body: Uint8Array, options: HttpOptions) {
+  const { target, contentType, timing } = request;
   try {
-    const batch = bodyBatch(body, contentType);
+    const warnings = new Warnings();
+    const built = parseBody(body, contentType, warnings);
+    const append = publishRequest(target, built, target.options);
     // Skipping leaveStore saves a clock read: the headers are built right after the commit.
     timing.enterStore();
-    const published = await publishMessages(options.components, { stream, create, batch });
-    const warnings = new Warnings();
-    checkUntypedBody(body, contentType, warnings);
+    const published = await publishMessages(options.components, append);
     const text = JSON.stringify(Object.assign(serializePublish(published), warnings.fields));
     const own = { 'content-type': 'application/json', 'content-length': sizeOf(text) };
-    return { status: 200, headers: responseHeaders(publish, own), text };
+    return { status: 200, headers: responseHeaders(request, own), text };
   } catch (error) {
-    const path = `/v1/streams/${stream}/messages`;
-    const { telemetry, metrics } = options;
-    const request = { requestId, timing, extraHeaders, telemetry, metrics };
-    const { status, headers, text } = renderProblem(error, request, { method: 'POST', path });
-    return { status, headers: { ...headers, 'content-length': sizeOf(text) }, text };
+    return await fail(request, error, options);
   }
+}
+
+function parseBody(body: Uint8Array, contentType: string, warnings: Warnings): BuiltBatch {
+  if (contentType === MESSAGES_TYPE)
+    return parseBinaryBatch(body, new PublishBuilder({ warnings })).built;
+  checkUntypedBody(body, contentType, warnings);
+  return { batch: bodyBatch(body, contentType), messageIds: [], delayed: [] };
+}
+
+async function fail(request: FastRequest, error: unknown, options: HttpOptions) {
+  const { requestId, timing, extraHeaders } = request;
+  const { stream, create } = request.target;
+  const { telemetry, metrics } = options;
+  const components = timedComponents(options.components, timing);
+  const required = create ? [] : parametersOf(publishRoute.path);
+  const { status, headers, text } = renderProblem(
+    await reportedError(error, required, { components, param: () => stream }),
+    { requestId, timing, extraHeaders, telemetry, metrics },
+    { method: 'POST', path: `/v1/streams/${stream}/messages` },
+  );
+  return { status, headers: { ...headers, 'content-length': sizeOf(text) }, text };
 }
 
 function sizeOf(text: string): string {

@@ -82,7 +82,7 @@ function countConnection(socket: Socket, { metrics: { connections } }: Malformed
 
 function createNodeServer(options: HttpOptions, { tls, collectBuffers }: ServeOptions): Server {
   const app = createApp(options);
-  const tryFastPublish = createFastPublish(options);
+  const tryFastPublish = createFastPublish(options, collectBuffers);
   const listener = getRequestListener(
     async (request, { incoming, outgoing }) => {
       const { url: target, headers } = incoming;

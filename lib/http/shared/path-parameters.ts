@@ -21,12 +21,11 @@ import {
   loadFirstGroup,
   partitionGroups,
 } from '../../services/groups/partitioned/partition-groups.ts';
-import { LogError, wrongKind } from '../../services/shared/log-error.ts';
+import { LogError } from '../../services/shared/log-error.ts';
 import { loadQueueStream, loadStream } from '../../services/streams/load-stream.ts';
 import { loadSuperStream } from '../../services/super-streams/super-streams.ts';
 import type { JsonSchema } from '../openapi/api-document.ts';
 import { CONSUMER_NAME_FORM, EXCHANGE_NAME_FORM, NAME_FORM } from '../schemas/log-values.ts';
-import type { RouteRequest } from './request.ts';
 export interface PathParams {
   readonly stream: StreamName;
   readonly queue: StreamName;
@@ -159,31 +158,4 @@ function parseExchangeReference(text: string): ExchangeReference {
     );
   }
   return validName(parseExchangeName(text), 'exchange');
-}
-
-/** Improves the 404 for a name that belongs to another kind of resource. */
-export async function explainNotFound(error: unknown, request: RouteRequest): Promise<unknown> {
-  if (!(error instanceof LogError)) return error;
-  const { code, details, sideEffects } = error;
-  if (code !== 'stream_not_found' && code !== 'queue_not_found') return error;
-  const expected = code === 'queue_not_found' ? 'queue' : 'stream';
-  const message = await otherKind(request, expected).catch(() => undefined);
-  return message === undefined ? error : new LogError(message, { code, details, sideEffects });
-}
-
-async function otherKind(
-  { components, param }: RouteRequest,
-  expected: 'queue' | 'stream',
-): Promise<string | undefined> {
-  const stream = parseStreamName(param(expected));
-  if (stream.kind !== 'ok') return undefined;
-  const state = await components.log.tail(stream.name);
-  if (state !== undefined) {
-    const actual = state.settings.queue ? 'queue' : 'stream';
-    return actual === expected ? undefined : wrongKind(stream.name, actual, 'not_found').message;
-  }
-  const parsed = parseSuperStreamName(param('stream'));
-  if (parsed.kind !== 'ok' || !(await components.superStreams.load(parsed.name))) return undefined;
-  const [name, partition] = [JSON.stringify(parsed.name), JSON.stringify(`${parsed.name}-0`)];
-  return `${name} is a super stream; use a partition such as ${partition}, or /v1/super-streams`;
 }

@@ -8,7 +8,6 @@ import type { Permission, Principal } from '../../core/access/permission.ts';
 import { isResourceGrant } from '../../core/access/permission.ts';
 import { authorize } from '../../services/access/authorize.ts';
 import type { Components } from '../../services/components.ts';
-import { LogError } from '../../services/shared/log-error.ts';
 import { auditRequest, authenticate, enforceRateLimit } from '../access/guard.ts';
 import type { DescribedResponse, Operation, Schema } from '../openapi/operation.ts';
 import { BODY_ERRORS, IF_NONE_MATCH, NOT_MODIFIED } from '../openapi/operation.ts';
@@ -16,8 +15,9 @@ import type { Json } from '../schemas/lazy.ts';
 import { lazy } from '../schemas/lazy.ts';
 import type { BodyDefinition } from './control-body.ts';
 import { noFields } from './control-body.ts';
+import { reportedError } from './not-found.ts';
 import type { PathParams } from './path-parameters.ts';
-import { explainNotFound, parametersOf } from './path-parameters.ts';
+import { parametersOf } from './path-parameters.ts';
 import { problemResponse } from './problem.ts';
 import { parseQuery } from './query.ts';
 import type { RouteRequest } from './request.ts';
@@ -162,12 +162,8 @@ function guarded(
       return response;
     } catch (error) {
       const isOptional = mayBeMissing === true || mayBeMissing?.(request);
-      const reported = await preferNotFound(
-        error,
-        isOptional ? parameters.slice(0, -1) : parameters,
-        request,
-      );
-      return fail(request, await explainNotFound(reported, request));
+      const required = isOptional ? parameters.slice(0, -1) : parameters;
+      return fail(request, await reportedError(error, required, request));
     }
   };
 
@@ -179,39 +175,6 @@ function guarded(
 }
 
 const ADMINISTRATIVE: readonly Permission[] = ['configure', 'policymaker', 'administrator'];
-
-const VALIDATION_ERRORS: ReadonlySet<string> = new Set([
-  'invalid_request',
-  'invalid_offset',
-  'invalid_filter',
-  'invalid_setting',
-  'setting_not_supported',
-  'invalid_name',
-  'not_acceptable',
-  'message_too_large',
-  'request_too_large',
-  'too_many_messages',
-  'unsupported_media_type',
-]);
-
-/** Checks existence only after validation has failed, which saves a store read on valid requests. */
-async function preferNotFound(
-  error: unknown,
-  parameters: ReturnType<typeof parametersOf>,
-  request: RouteRequest,
-): Promise<unknown> {
-  if (!(error instanceof LogError) || !VALIDATION_ERRORS.has(error.code)) return error;
-  const params: Record<string, unknown> = {};
-  try {
-    for (const [name, { parse, requireExists }] of parameters) {
-      params[name] = parse(request.param(name), name);
-      await requireExists?.(request.components, params[name], params);
-    }
-    return error;
-  } catch (missing) {
-    return missing;
-  }
-}
 
 /** Documents a route's successful responses and fixes the type that its handler returns. */
 interface ResponseDefinition<Result> {

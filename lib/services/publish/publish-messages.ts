@@ -24,9 +24,9 @@ import { loadStream } from '../streams/load-stream.ts';
 export interface PublishRequest {
   readonly stream: StreamName;
   readonly batch: Batch;
-  readonly publisher?: PublisherClaim;
-  readonly expectedOffset?: number;
-  readonly fencingToken?: string;
+  readonly publisher?: PublisherClaim | undefined;
+  readonly expectedOffset?: number | undefined;
+  readonly fencingToken?: string | undefined;
   readonly delayed?: readonly DelayRequest[];
   /** Creates a missing stream with default settings when the request is stored (SPEC P12). */
   readonly create: boolean;

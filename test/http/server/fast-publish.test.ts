@@ -2,6 +2,8 @@
 import { once } from 'node:events';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { StoreError } from '../../../lib/ports/store-error.ts';
+import { encodeFrame, MESSAGES_TYPE } from '../../../lib/wire/frame.ts';
+import { encodeRecords } from '../../../lib/wire/record.ts';
 import { type Api, createApi } from '../../support/api.ts';
 import { createFaultyApi } from '../../support/faulty-api.ts';
 import { type Listening, listen } from '../../support/http/listen.ts';
@@ -25,6 +27,8 @@ beforeAll(async () => {
     [[], [LONG_WAY]].map(async (extra) => {
       const api = createApi();
       await api.call('PUT /v1/streams/s');
+      await api.call('PUT /v1/queues/q');
+      await api.call('PUT /v1/super-streams/super', { body: { partitions: 2 } });
       return { api, server: await listen(api), extra };
     }),
   );
@@ -49,11 +53,13 @@ function comparable({ head, body }: { readonly head: string; readonly body: stri
   };
 }
 
-async function both(line: string, headers: readonly string[], body: string) {
+const bytesOf = (...parts) => Buffer.concat(parts.map((part) => Buffer.from(part)));
+
+async function both(line: string, headers: readonly string[], body: string | Uint8Array) {
   const sized = [...headers, `content-length: ${Buffer.byteLength(body)}`, 'x-request-id: r-1'];
   const answers = await Promise.all(
     ways.map(({ server, extra }) =>
-      exchange(server.port, requestText(line, [...sized, ...extra], body)),
+      exchange(server.port, bytesOf(requestText(line, [...sized, ...extra]), body)),
     ),
   );
   const reads = await Promise.all(ways.map(({ api }) => api.call('GET /v1/streams/s/messages')));
@@ -77,6 +83,10 @@ describe('P1: a publish on the fast path', () => {
 
   test.for([
     ['POST /v1/streams/missing/messages', []],
+    ['POST /v1/streams/super/messages', []],
+    ['POST /v1/streams/q/messages', []],
+    ['POST /v1/streams/s/messages?publisher=p', []],
+    ['POST /v1/streams/s/messages?fencing_token=other', []],
     ['POST /v1/streams/amq.x/messages?create=true', []],
     ['POST /v1/streams/s/messages?create=yes', []],
     ['POST /v1/streams/s/messages?raw=true', []],
@@ -149,5 +159,81 @@ describe('P1: a publish on the fast path', () => {
     await once(socket.resume(), 'close');
 
     expect((await api.call('GET /v1/streams/s')).json()).toMatchObject({ next: 0 });
+  });
+});
+
+describe('P1: frames on the fast path', () => {
+  const FRAMES = [`content-type: ${MESSAGES_TYPE}`];
+  const frame = (messages, ids = undefined) =>
+    encodeFrame(
+      messages.map((fields) =>
+        encodeRecords([
+          { body: Buffer.from('x'), contentType: 'application/octet-stream', ...fields },
+        ]),
+      ),
+      ids,
+    );
+  const MIB = 1024 * 1024;
+  const held = async () => {
+    const metrics = await fetch(`http://127.0.0.1:${ways[0].server.port}/metrics`);
+    return Number(/^varve_http_held_body_bytes (\d+)/m.exec(await metrics.text())[1]);
+  };
+  const LARGE = frame([{ body: Buffer.alloc(100_000) }]);
+
+  test.for([
+    ['s/messages', frame([{}, { key: Buffer.from('k') }]), 200],
+    ['s/messages', LARGE, 200],
+    ['s/messages', frame([{ headers: Buffer.from('{"X-Delay":1}') }]), 200],
+    ['s/messages', '', 400],
+    ['s/messages?publisher=a+b%C3%A4&epoch=2&create=true', frame([{}, {}], [1, 2]), 200],
+    ['s/messages?publisher=a+b%C3%A4&epoch=1', frame([{}], [3]), 409],
+    ['s/messages?publisher=p&publisher=q', frame([{}], [1]), 400],
+    ['s/messages?publisher=p&epoch=x', frame([{}], [1]), 400],
+    ['s/messages?publisher=%FF', frame([{}], [1]), 400],
+    ['s/messages?fencing_token=other', frame([{}]), 412],
+    ['s/messages', frame([{}], [1]), 400],
+    ['s/messages', 'damaged', 400],
+    ['s/messages', frame([{ body: Buffer.alloc(MIB + 1) }]), 413],
+    ['missing/messages', 'damaged', 404],
+    ['missing/messages?create=false', 'damaged', 404],
+    ['missing/messages?create=true', 'damaged', 400],
+    ['super/messages', frame([{}]), 404],
+  ])('get the same response as on the general path: %$', async ([path, body, status]) => {
+    const { answers, shown, reads } = await both(`POST /v1/streams/${path}`, FRAMES, body);
+
+    expect(shown[0]).toEqual(shown[1]);
+    expect(answers[0].status).toBe(status);
+    expect(reads[0].length).toBe(reads[1].length);
+  });
+
+  test('A10: hold their share of the body budget until they are stored or aborted', async () => {
+    const [{ server }] = ways;
+    const headers = [...FRAMES, `content-length: ${LARGE.length}`];
+    const head = requestText('POST /v1/streams/s/messages', headers);
+
+    for (const end of [(socket) => socket.write(LARGE), (socket) => socket.destroy()]) {
+      const socket = await openSocket(server.port);
+      socket.resume().write(head);
+      await expect.poll(held).toBe(LARGE.length);
+      end(socket);
+      await expect.poll(held).toBe(0);
+    }
+  });
+
+  test('A10: return their share if the client leaves while it waits for one', async () => {
+    const [{ server }] = ways;
+    const head = requestText('POST /v1/streams/s/messages', [
+      ...FRAMES,
+      `content-length: ${4 * MIB}`,
+    ]);
+    const sockets = [];
+    for (let count = 0; count < 8; count++) {
+      sockets.push(await openSocket(server.port));
+      sockets.at(-1).write(head);
+    }
+    await expect.poll(held).toBe(24 * MIB);
+    for (const socket of sockets.toReversed()) socket.destroy();
+
+    await expect.poll(held).toBe(0);
   });
 });
