@@ -7,6 +7,7 @@ import type { FilterOptions } from './filter.ts';
 import { linkAbort } from './linked-abort.ts';
 import type { Message } from './message.ts';
 import type { Gap, Page, PageQuery } from './page.ts';
+import { letRequestsLeave } from './timer.ts';
 
 export interface StartOptions extends FilterOptions {
   readonly stream: string;
@@ -99,6 +100,8 @@ export async function* readPages(
       prefetch = isLast(page, left) ? undefined : loadAt(behind);
       // Prevents an unhandled rejection. The error is thrown when the page is awaited.
       prefetch?.catch(() => undefined);
+      // Otherwise a caller that processes the page synchronously would delay the prefetch until it is done.
+      if (prefetch !== undefined) await letRequestsLeave();
       if (page.gap !== undefined) options.onGap?.(page.gap);
       yield page;
     }

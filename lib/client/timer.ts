@@ -16,6 +16,14 @@ export const systemTimer: Timer = {
   },
 };
 
+/** Absent in browsers. Read on load, so that fake timers in an application's tests do not stall the client. */
+const { setImmediate: immediate } = globalThis as { setImmediate?: (run: () => void) => unknown };
+
+/** Node's `fetch` takes two turns of the event loop to send a request on an open connection. A browser needs none. */
+export function letRequestsLeave(): Promise<void> | undefined {
+  return immediate && new Promise((resolve) => immediate(() => immediate(resolve)));
+}
+
 /** Rejects with the signal's reason when that aborts first. */
 export function wait(timer: Timer, ms: number, signal: AbortSignal): Promise<void> {
   return new Promise((resolve, reject) => {
