@@ -78,7 +78,7 @@ describe('determinism', () => {
     ['Date.now', /\bDate\.now\b.*/g, 'a time in ms as an argument, or the clock port'],
     ['new Date', /\bnew Date\(\).*/g, 'a time in ms as an argument'],
 
-    ['timers', /\b(?:setInterval|setImmediate)\b.*/g, 'the timers port'],
+    ['timers', /\bsetInterval\b.*/g, 'the timers port'],
     ['crypto', /\bcrypto\.(?:random|getRandom)\w*.*/g, 'the random port'],
     ['random names', /\brandom(?:UUID|Bytes|Int|FillSync)\b.*/g, 'the random port'],
   ])('%s is used at the edges alone', (_name, pattern, instead) => {
@@ -88,6 +88,7 @@ describe('determinism', () => {
   // A client has no server behind it that could hand it a clock: one file of it waits, one draws lots.
   test.each([
     ['setTimeout', /\bsetTimeout\b.*/g, 'lib/client/timer.ts'],
+    ['setImmediate', /\bsetImmediate\b.*/g, 'lib/client/timer.ts'],
     ['performance', /\bperformance\.now\b.*/g, 'lib/client/timer.ts'],
     ['Math.random', /\bMath\.random\b.*/g, 'lib/client/connect.ts'],
   ])('%s is used at the edges and in one file of the client', (_name, pattern, allowed) => {

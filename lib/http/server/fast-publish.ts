@@ -4,7 +4,6 @@
  */
 
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import { finished } from 'node:stream';
 import { type BuiltBatch, bodyBatch } from '../../services/publish/batch-builder.ts';
 import { publishMessages } from '../../services/publish/publish-messages.ts';
 import { MESSAGES_TYPE } from '../../wire/frame.ts';
@@ -58,7 +57,9 @@ export function createFastPublish(options: HttpOptions, collectBuffers?: () => v
       request.bodyBytes,
       (body) => void respond(request, body, outgoing).then(release),
     );
-    finished(incoming, (aborted) => aborted && release());
+    // The client can leave during the wait for the budget, or during the upload.
+    if (incoming.destroyed) release();
+    incoming.once('close', () => incoming.readableEnded || release());
   }
 
   return (incoming, outgoing) => {

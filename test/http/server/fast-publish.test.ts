@@ -232,7 +232,7 @@ describe('P1: frames on the fast path', () => {
       sockets.at(-1).write(head);
     }
     await expect.poll(held).toBe(24 * MIB);
-    for (const socket of sockets.toReversed()) socket.destroy();
+    for (const socket of sockets.toReversed()) await once(socket.resume().end(), 'close');
 
     await expect.poll(held).toBe(0);
   });
