@@ -35,7 +35,7 @@ export function createFastPublish(options: HttpOptions, collectBuffers?: () => v
   const routeMetrics = route(pathTemplate(publishRoute.path));
 
   async function respond(request: FastRequest, body: Uint8Array, outgoing: ServerResponse) {
-    // Counted only now, because an aborted upload gets no response.
+    // A small upload is counted only now, because an aborted one gets no response.
     inFlight.add(1);
     const { status, headers, text } = await publish(request, body, options);
     outgoing.writeHead(status, headers);
@@ -49,6 +49,9 @@ export function createFastPublish(options: HttpOptions, collectBuffers?: () => v
     incoming: IncomingMessage,
     outgoing: ServerResponse,
   ) {
+    // A large upload can take long, so it counts as in flight until `respond` takes over.
+    inFlight.add(1);
+    incoming.once('close', () => inFlight.add(-1));
     const client = clientKey(request.principal, incoming.socket.remoteAddress);
     const release = await options.bodies.forClient(client).acquire(request.bodyBytes);
     collectBuffers?.();

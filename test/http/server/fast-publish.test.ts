@@ -174,10 +174,12 @@ describe('P1: frames on the fast path', () => {
       ids,
     );
   const MIB = 1024 * 1024;
-  const held = async () => {
+  const gauge = (name) => async () => {
     const metrics = await fetch(`http://127.0.0.1:${ways[0].server.port}/metrics`);
-    return Number(/^varve_http_held_body_bytes (\d+)/m.exec(await metrics.text())[1]);
+    return Number(new RegExp(`^${name} (\\d+)`, 'm').exec(await metrics.text())[1]);
   };
+  const held = gauge('varve_http_held_body_bytes');
+  const inFlight = gauge('varve_http_requests_in_flight');
   const LARGE = frame([{ body: Buffer.alloc(100_000) }]);
 
   test.for([
@@ -206,17 +208,20 @@ describe('P1: frames on the fast path', () => {
     expect(reads[0].length).toBe(reads[1].length);
   });
 
-  test('A10: hold their share of the body budget until they are stored or aborted', async () => {
+  test('A10: count as in flight and hold their share of the body budget until they are stored or aborted', async () => {
     const [{ server }] = ways;
     const headers = [...FRAMES, `content-length: ${LARGE.length}`];
     const head = requestText('POST /v1/streams/s/messages', headers);
 
     for (const end of [(socket) => socket.write(LARGE), (socket) => socket.destroy()]) {
+      const before = await inFlight();
       const socket = await openSocket(server.port);
       socket.resume().write(head);
       await expect.poll(held).toBe(LARGE.length);
+      expect(await inFlight()).toBe(before + 1);
       end(socket);
       await expect.poll(held).toBe(0);
+      await expect.poll(inFlight).toBe(before);
     }
   });
 
