@@ -9,7 +9,20 @@
 export const APPLICATION_ID = 0x56_41_52_56;
 
 /** Increment when an older version could not read what this one writes. */
-export const FORMAT_VERSION = 7;
+export const FORMAT_VERSION = 8;
+
+/** The random id that ties the segment files to this database, and the messages whose loss an operator accepted. */
+export const FORMAT_8_TABLES = `
+  CREATE TABLE store (id TEXT NOT NULL) STRICT;
+  INSERT INTO store VALUES (lower(hex(randomblob(16))));
+
+  CREATE TABLE skipped (
+    stream INTEGER NOT NULL,
+    first INTEGER NOT NULL,
+    "end" INTEGER NOT NULL,
+    PRIMARY KEY (stream, first)
+  ) STRICT, WITHOUT ROWID;
+`;
 
 /** Lanes, parked rows and policies. */
 export const FORMAT_6_TABLES = `
@@ -254,4 +267,5 @@ export const SCHEMA = `
   ${GROUP_TABLES}
   ${SUPER_STREAM_TABLES}
   ${FORMAT_6_TABLES}
+  ${FORMAT_8_TABLES}
 `;

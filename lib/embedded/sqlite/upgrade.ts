@@ -9,6 +9,7 @@ import {
   DEDUPLICATION_TABLES,
   EXCHANGE_TABLES,
   FORMAT_6_TABLES,
+  FORMAT_8_TABLES,
   FORMAT_VERSION,
   GROUP_TABLES,
   RETENTION_TABLES,
@@ -58,7 +59,7 @@ const FROM_4 = `
 const FROM_6 = '';
 
 /** Step n upgrades format n + 1 to the next. */
-const STEPS = [FROM_1, FROM_2, FROM_3, FROM_4, FORMAT_6_TABLES, FROM_6];
+const STEPS = [FROM_1, FROM_2, FROM_3, FROM_4, FORMAT_6_TABLES, FROM_6, FORMAT_8_TABLES];
 
 export function upgradeFormat(database: DatabaseSync, version: number): void {
   if (version < 1 || version >= FORMAT_VERSION) return;
