@@ -2,6 +2,7 @@
 
 import type { LRUCache } from 'lru-cache';
 import type { Clock } from '../ports/clock.ts';
+import type { Layout } from '../ports/layout.ts';
 import type { Random } from '../ports/random.ts';
 import type { Telemetry } from '../ports/telemetry.ts';
 import type { ChunkReader } from './read/chunk-reader.ts';
@@ -22,6 +23,7 @@ export interface PackingLimits {
 
 export interface AwsContext {
   readonly table: Table;
+  readonly layout: Layout;
   readonly objects: Objects;
   readonly clock: Clock;
   readonly random: Random;

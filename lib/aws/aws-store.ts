@@ -39,6 +39,7 @@ export function createAwsStore(options: AwsStoreOptions): AwsStore {
     superStreams: createAwsSuperStreams(context),
     groups: createAwsGroups(context),
     policies: createAwsPolicies(context.table),
+    layout: context.layout,
     timers: createAwsTimers(context, wakeFlags),
     wakeFlags,
     maintenance: createAwsMaintenance(context),

@@ -1,6 +1,7 @@
 /** Builds the store's context. Create one per process, because it owns the caches. */
 
 import type { Clock } from '../ports/clock.ts';
+import { type Layout, UNSHARED_LAYOUT } from '../ports/layout.ts';
 import type { Meter } from '../ports/meter.ts';
 import type { Random } from '../ports/random.ts';
 import type { Telemetry } from '../ports/telemetry.ts';
@@ -21,6 +22,8 @@ import { SuperStreamCache } from './super-streams/super-stream-cache.ts';
 
 export interface AwsStoreOptions {
   readonly table: Table;
+  /** Required if another build can use the table. */
+  readonly layout?: Layout;
   readonly objects: Objects;
   readonly clock: Clock;
   readonly random: Random;
@@ -37,6 +40,7 @@ export interface AwsStoreOptions {
 export function createAwsContext({
   cacheBytes,
   meter,
+  layout = UNSHARED_LAYOUT,
   packing = PACKING_LIMITS,
   ...options
 }: AwsStoreOptions): AwsContext {
@@ -44,6 +48,7 @@ export function createAwsContext({
   const superStreams = new SuperStreamCache(options.table);
   return {
     ...options,
+    layout,
     packing,
     metrics: createStoreMetrics(meter),
     superStreams,

@@ -38,7 +38,7 @@ export function openAwsAudit(
   const { table, objects, close } = createAws({ ...location, ...dependencies });
   const audit = createAwsAudit(createAwsContext({ table, objects, ...dependencies }));
   const run: Audit['run'] = async (watcher, signal) => {
-    await readLayout(table);
+    await readLayout(table, dependencies.clock);
     await audit.run(watcher, signal);
   };
   return { audit: { run }, close };
@@ -46,11 +46,12 @@ export function openAwsAudit(
 
 export function openAws(location: AwsLocation, dependencies: StoreDependencies): OpenedAws {
   const { table: unguarded, objects, invoke, close } = createAws({ ...location, ...dependencies });
-  const table = guardLayout(unguarded, dependencies.clock);
+  const { table, layout, check } = guardLayout(unguarded, dependencies.clock);
   const { deliverFunction } = location;
   const wakeDeliverer = deliverFunction === undefined ? undefined : invoke(deliverFunction);
   const { versions, ...store } = createAwsStore({
     table,
+    layout,
     objects,
     ...dependencies,
     ...(wakeDeliverer && { wakeDeliverer }),
@@ -61,6 +62,6 @@ export function openAws(location: AwsLocation, dependencies: StoreDependencies):
     versions,
   });
   // No object has this prefix, so the response is small.
-  const probes = { bucket: () => objects.list({ prefix: 'probe/' }), table: table.checkLayout };
+  const probes = { bucket: () => objects.list({ prefix: 'probe/' }), table: check };
   return { ...store, waker, probes, close: async () => close() };
 }

@@ -4,6 +4,7 @@ import type { Catalog, StreamEntry } from '../ports/catalog.ts';
 import type { Clock } from '../ports/clock.ts';
 import type { Consumers } from '../ports/consumers.ts';
 import type { Exchanges } from '../ports/exchanges.ts';
+import { UNSHARED_LAYOUT } from '../ports/layout.ts';
 import type { Append, LogStore } from '../ports/log-store.ts';
 import type { StoredPolicies } from '../ports/policies.ts';
 import type { StorePorts } from '../ports/store-ports.ts';
@@ -47,6 +48,7 @@ export function createStorePorts(dependencies: StorePortsDependencies): StorePor
     superStreams: superStreamsOf(dependencies, guard),
     timers: timersOf(dependencies, guard),
     groups: createGroups(dependencies, guard),
+    layout: UNSHARED_LAYOUT,
     policies: {
       load: () => guard.read(dependencies.loadPolicies),
       save: (document, expected) =>

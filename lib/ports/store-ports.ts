@@ -4,6 +4,7 @@ import type { Clock } from './clock.ts';
 import type { Consumers } from './consumers.ts';
 import type { Exchanges } from './exchanges.ts';
 import type { Groups } from './groups.ts';
+import type { Layout } from './layout.ts';
 import type { LogStore } from './log-store.ts';
 import type { Meter } from './meter.ts';
 import type { Policies } from './policies.ts';
@@ -21,6 +22,7 @@ export interface StorePorts {
   readonly timers: Timers;
   readonly groups: Groups;
   readonly policies: Policies;
+  readonly layout: Layout;
 }
 
 export interface StoreDependencies {

@@ -38,6 +38,7 @@ export function createComponents(dependencies: ComponentDependencies): Component
     messageKeys: new MessageKeys(log),
     openRows,
     policies: store.policies,
+    layout: store.layout,
     groupWatches,
     receiveBatchers: new ReceiveBatchers({ log, groups, openRows, groupWatches, clock, metrics }),
     waker,

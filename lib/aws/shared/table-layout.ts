@@ -1,76 +1,165 @@
 /**
- * The layout version of the table, which keeps an older build from misreading the items of a newer one.
- * A table without the version item has layout 1. FORMAT.md lists the layouts.
+ * The layout version of the table, which keeps an older build from misreading the items of a newer one (PROTOCOL R27).
+ * Its item has `v` the version, and after an upgrade `w` the layout that stays in use until the time `t`. A table
+ * without the item is new or has layout 1. FORMAT.md lists the layouts.
  */
 import type { Clock } from '../../ports/clock.ts';
+import type { Layout, LayoutState } from '../../ports/layout.ts';
 import { StoreError, unavailableError } from '../../ports/store-error.ts';
 import { numberOf, numberValue } from './attribute.ts';
 import type { Item, ItemKey, Table } from './table.ts';
+import { EXCHANGES, REGISTRY, SUPER_STREAMS, TOMBSTONES } from './table-key.ts';
 
-/** Increment it when an older build would misread or damage the table, and add a fixture to test/upgrade. */
-export const LAYOUT_VERSION = 4;
+/**
+ * Increment it when an older build would misread or damage the table, write the new structures only if
+ * `Layout.writable` allows, and add a fixture to test/upgrade.
+ */
+export const LAYOUT_VERSION = 5;
+/** The oldest layout that this build writes. Older ones are raised to it on first use, with older builds stopped. */
+export const LAYOUT_MIN = 4;
 export const LAYOUT_KEY: ItemKey = { k: 'Layout', s: 'version' };
-/** How long a running instance can miss an upgrade by a newer build. */
+/** How long a running instance can miss an upgrade. Released builds have this value, so it must not grow. */
 const RECHECK_MS = 5 * 60_000;
+/** One recheck interval, 70 s for the longest invocation that has just passed its check, and the rest for clock skew. */
+export const UPGRADE_WAIT_MS = 2 * RECHECK_MS;
 
-/** Rejects a newer layout. Writes nothing. */
-export async function readLayout(table: Table): Promise<number> {
-  return supportedLayout(await table.get(LAYOUT_KEY));
+type WallClock = Pick<Clock, 'nowMs'>;
+
+export interface GuardedTable {
+  readonly table: Table;
+  readonly layout: Layout;
+  /** Rejects if the table is unusable. */
+  check(): Promise<unknown>;
+  /** The state as of the last successful check, if there was one. */
+  lastState(): LayoutState | undefined;
 }
 
-/** Checks the layout, and upgrades an older one, before the first call to the table and then periodically. */
-export function guardLayout(
-  table: Table,
-  clock: Pick<Clock, 'nowMs'>,
-): Table & { checkLayout(): Promise<void> } {
+/** Rejects a newer layout. Writes nothing, and returns undefined for a table that no build has used. */
+export async function readLayout(table: Table, clock: WallClock): Promise<LayoutState | undefined> {
+  const item = await table.get(LAYOUT_KEY);
+  if (item === undefined && (await isEmpty(table))) return undefined;
+  return stateOf(item, clock);
+}
+
+/** Checks the layout before the first call to the table and then periodically. */
+export function guardLayout(table: Table, clock: WallClock): GuardedTable {
   // Wall-clock time, which also advances while a function instance is frozen.
   let checkedMs = Number.NEGATIVE_INFINITY;
-  let checked = Promise.resolve();
-  function checkLayout(): Promise<void> {
+  let checked: Promise<Item | undefined> = Promise.resolve(undefined);
+  let last: Item | undefined;
+  function check(): Promise<Item | undefined> {
     if (Math.abs(clock.nowMs() - checkedMs) < RECHECK_MS) return checked;
     checkedMs = clock.nowMs();
-    checked = upgradeLayout(table).catch((error: unknown) => {
-      checkedMs = Number.NEGATIVE_INFINITY;
-      if (!(error instanceof StoreError)) throw error;
-      // The caller's own request has not been sent.
-      throw unavailableError(error.message, error.cause);
-    });
+    checked = openLayout(table).then(
+      (item) => {
+        last = item;
+        return item;
+      },
+      (error: unknown) => {
+        checkedMs = Number.NEGATIVE_INFINITY;
+        if (!(error instanceof StoreError)) throw error;
+        // The caller's own request has not been sent.
+        throw unavailableError(error.message, error.cause);
+      },
+    );
     return checked;
   }
   const guarded =
     <Args extends unknown[], Result>(call: (...args: Args) => Promise<Result>) =>
     (...args: Args) =>
-      checkLayout().then(() => call(...args));
+      check().then(() => call(...args));
   return {
-    checkLayout,
-    get: guarded(table.get),
-    getMany: guarded(table.getMany),
-    transactGet: guarded(table.transactGet),
-    query: guarded(table.query),
-    update: guarded(table.update),
-    put: guarded(table.put),
-    delete: guarded(table.delete),
-    transact: guarded(table.transact),
-    deleteMany: guarded(table.deleteMany),
+    check,
+    lastState: () => last && stateOf(last, clock),
+    layout: {
+      // An upgrade waits longer than a check is cached, so every instance learns its time in advance.
+      writable: async (layout) => stateOf(await check(), clock).writable >= layout,
+      state: async () => stateOf(await openLayout(table), clock),
+    },
+    table: {
+      get: guarded(table.get),
+      getMany: guarded(table.getMany),
+      transactGet: guarded(table.transactGet),
+      query: guarded(table.query),
+      update: guarded(table.update),
+      put: guarded(table.put),
+      delete: guarded(table.delete),
+      transact: guarded(table.transact),
+      deleteMany: guarded(table.deleteMany),
+    },
   };
 }
 
-/** The data that later layouts add is written on demand, so only the version changes here. */
-async function upgradeLayout(table: Table): Promise<void> {
-  if ((await readLayout(table)) === LAYOUT_VERSION) return;
+/** Raises the table to this build's layout, or finishes an interrupted upgrade. Repeating it changes nothing. */
+export async function upgradeLayout(table: Table, clock: WallClock): Promise<LayoutState> {
+  let item = await openLayout(table);
+  const version = numberValue(LAYOUT_VERSION);
+  while (versionOf(item) < LAYOUT_VERSION) {
+    const { version: read, writable } = stateOf(item, clock);
+    ({ item } = await table.update(
+      {
+        key: LAYOUT_KEY,
+        update: 'SET #v = :version, #w = :writable REMOVE #t',
+        condition: '#v = :read',
+        values: {
+          ':version': version,
+          ':writable': numberValue(writable),
+          ':read': numberValue(read),
+        },
+      },
+      'harmless',
+    ));
+  }
+  if (item?.['w'] === undefined || item['t'] !== undefined) return stateOf(item, clock);
+  // A second write, so that the wait starts after older builds can see the version, however long the first one took.
+  const timed = await table.update(
+    {
+      key: LAYOUT_KEY,
+      update: 'SET #t = :at',
+      condition: '#v = :version AND attribute_not_exists(#t)',
+      values: { ':version': version, ':at': numberValue(clock.nowMs() + UPGRADE_WAIT_MS) },
+    },
+    'harmless',
+  );
+  return stateOf(timed.item, clock);
+}
+
+/** Returns the item of a supported layout. Later layouts add their data on demand, so only the version is written. */
+async function openLayout(table: Table): Promise<Item | undefined> {
+  const item = await table.get(LAYOUT_KEY);
+  if (versionOf(item) >= LAYOUT_MIN) return item;
+  const isNew = item === undefined && (await isEmpty(table));
   const result = await table.update(
     {
       key: LAYOUT_KEY,
       update: 'SET #v = :version',
-      condition: 'attribute_not_exists(#v) OR #v < :version',
-      values: { ':version': numberValue(LAYOUT_VERSION) },
+      condition: isNew ? 'attribute_not_exists(#v)' : 'attribute_not_exists(#v) OR #v < :version',
+      values: { ':version': numberValue(isNew ? LAYOUT_VERSION : LAYOUT_MIN) },
     },
     'harmless',
   );
-  if (result.kind === 'conflict') supportedLayout(result.item);
+  return versionOf(result.item) >= LAYOUT_MIN ? result.item : await openLayout(table);
 }
 
-function supportedLayout(item: Item | undefined): number {
+/** Every item of layout 1 belongs to a resource that is listed in one of these partitions. */
+async function isEmpty(table: Table): Promise<boolean> {
+  const lists = [REGISTRY, EXCHANGES, SUPER_STREAMS, TOMBSTONES];
+  const pages = await Promise.all(lists.map((k) => table.query({ k, limit: 1 })));
+  return pages.every(({ items }) => items.length === 0);
+}
+
+function stateOf(item: Item | undefined, clock: WallClock): LayoutState {
+  const version = versionOf(item);
+  const state = { version, writable: version, supported: LAYOUT_VERSION };
+  if (item?.['w'] === undefined) return state;
+  const writable = numberOf(item, 'w');
+  if (item['t'] === undefined) return { ...state, writable };
+  const writableAtMs = numberOf(item, 't');
+  return clock.nowMs() >= writableAtMs ? state : { ...state, writable, writableAtMs };
+}
+
+/** Rejects a newer layout. */
+function versionOf(item: Item | undefined): number {
   const layout = item === undefined ? 1 : numberOf(item, 'v');
   if (layout <= LAYOUT_VERSION) return layout;
   throw unavailableError(

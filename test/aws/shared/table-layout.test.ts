@@ -44,7 +44,7 @@ beforeEach(async () => {
 
 test('the server stamps an unversioned table and changes nothing else', async () => {
   await openStore(settings, parts());
-  expect(await storedLayout()).toBe(`${LAYOUT_VERSION}`);
+  expect(await storedLayout()).toBe('4');
   expect(aws.table.items().filter(({ k }) => k.S !== LAYOUT_KEY.k)).toEqual(RELEASED.items);
 });
 

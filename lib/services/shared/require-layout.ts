@@ -1,0 +1,26 @@
+/** Refuses a feature whose stored structures an older build on the same table would misread (PROTOCOL R27). */
+import type { StorePorts } from '../../ports/store-ports.ts';
+import { LogError } from './log-error.ts';
+
+/** Call before the first write of a request that uses `field`. */
+export async function requireLayout(
+  { layout }: Pick<StorePorts, 'layout'>,
+  needed: number,
+  field: string,
+): Promise<void> {
+  if (await layout.writable(needed)) return;
+  // The cached state may predate `varve upgrade`.
+  const state = await layout.state();
+  if (state === undefined || state.writable >= needed) return;
+  const atMs = state.version >= needed ? state.writableAtMs : undefined;
+  // biome-ignore lint/style/noRestrictedGlobals: formats a given time without reading the clock.
+  const at = atMs === undefined ? undefined : new Date(atMs).toISOString();
+  const fix =
+    at === undefined
+      ? `but the table has layout ${state.writable}: run \`varve upgrade\` once every function and server runs this version`
+      : `and \`varve upgrade\` is waiting for older instances to stop: try again from ${at}`;
+  throw new LogError(`${field} needs table layout ${needed}, ${fix}`, {
+    code: 'setting_not_supported',
+    details: { field, ...(at !== undefined && { available_at: at }) },
+  });
+}
