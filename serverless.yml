@@ -3,6 +3,9 @@ service: varve
 frameworkVersion: '4'
 configValidationMode: error
 
+plugins:
+  - ./infra/plugin.mjs
+
 provider:
   name: aws
   runtime: nodejs24.x
@@ -44,6 +47,8 @@ custom:
     invoke_mode: ${self:custom.stages.${sls:stage}.invoke_mode, self:custom.stages.default.invoke_mode}
     url_authorizer: ${param:url_authorizer, self:custom.stages.${sls:stage}.url_authorizer, self:custom.stages.default.url_authorizer}
     serving_table: ${self:custom.stages.${sls:stage}.serving_table, self:custom.stages.default.serving_table}
+    upgrade: ${param:upgrade, self:custom.stages.${sls:stage}.upgrade, self:custom.stages.default.upgrade, 'true'}
+    check_layout: ${param:check_layout, 'true'}
   url_access: ${file(infra/url-access.yml):${self:custom.settings.url_authorizer}}
   http_api: ${file(infra/http-api.yml):${self:custom.settings.http_api}}
   # Plain Retain would keep the empty bucket and table of a failed first deployment, which block the next one.

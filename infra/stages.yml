@@ -17,6 +17,7 @@ default:
   invoke_mode: RESPONSE_STREAM
   url_authorizer: aws_iam
   serving_table: ''
+  upgrade: true
 
 # A LocalStack-compatible emulator, which cannot stream responses.
 local:

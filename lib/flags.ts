@@ -53,6 +53,7 @@ Examples:
 export const AUDIT_FLAGS = {
   ...STORE_FLAGS,
   repair: toggle('repair a restored DynamoDB table first'),
+  'skip-damaged': toggle('accept the loss of damaged and missing messages, so that readers go on'),
   json,
   help,
 };
@@ -63,7 +64,28 @@ export const AUDIT_USAGE = usage(
   `Exits with 0 if the store is sound, 1 on findings, and 2 if the audit could not finish.
 
 Examples:
-  varve audit --data ./data`,
+  varve audit --data ./data
+  varve audit --data ./data --skip-damaged`,
+);
+
+export const UPGRADE_FLAGS = {
+  table: text('name', 'DynamoDB table, varve-STAGE for a stage (VARVE_TABLE)'),
+  region: text('name', 'AWS region (AWS_REGION)'),
+  status: toggle('only report the layout'),
+  json,
+  help,
+};
+
+export const UPGRADE_USAGE = usage(
+  'upgrade [options]',
+  UPGRADE_FLAGS,
+  `Raises a table to this version's layout. Run it once every function and server has this version:
+older ones stop within five minutes, and you cannot go back to them. New features work after ten
+minutes. varve deploy runs it for you, and a data folder does not need it.
+
+Examples:
+  varve upgrade --table varve-prod --region eu-west-1 --status
+  varve upgrade --table varve-prod --region eu-west-1`,
 );
 
 export const BACKUP_FLAGS = { data, json, help };

@@ -1,5 +1,5 @@
 /** Builds the npm package into build/, which mirrors the repository so that relative paths keep working. */
-import { cpSync, globSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';
+import { globSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { build } from 'esbuild';
@@ -12,8 +12,7 @@ const OUT = join(ROOT, 'build');
 
 const SOURCES = ['lib/**/*.ts', 'scripts/{cost,smoke}/*.ts', 'scripts/command.ts'];
 const TYPED_ENTRIES = ['lib/client/*.ts', 'lib/cli/start-server.ts'];
-/** Copied unchanged. */
-const ASSETS = ['serverless.yml', 'infra/*.yml'];
+const ASSETS = ['serverless.yml', 'infra/*.{yml,mjs}'];
 
 const STEPS = [compile, emitTypes, copyAssets, () => buildFunctions({ outdir: join(OUT, 'dist') })];
 
@@ -58,7 +57,8 @@ function emitTypes(): void {
 }
 
 function copyAssets(): void {
-  for (const name of globSync(ASSETS, { cwd: ROOT })) cpSync(join(ROOT, name), join(OUT, name));
+  for (const name of globSync(ASSETS, { cwd: ROOT }))
+    write(join(OUT, name), readFileSync(join(ROOT, name), 'utf8'));
 }
 
 /** Rewrites every relative path to a source file: imports, worker entries and child programs. */

@@ -13,6 +13,7 @@ import { createPollingWaker } from './read/polling-waker.ts';
 import type { AwsSettings } from './sdk/aws-clients.ts';
 import { createAws } from './sdk/create-aws.ts';
 import { guardLayout, readLayout } from './shared/table-layout.ts';
+import { showLayout } from './store-metrics.ts';
 
 export interface AwsLocation extends AwsSettings {
   readonly bucket: string;
@@ -46,7 +47,8 @@ export function openAwsAudit(
 
 export function openAws(location: AwsLocation, dependencies: StoreDependencies): OpenedAws {
   const { table: unguarded, objects, invoke, close } = createAws({ ...location, ...dependencies });
-  const { table, layout, check } = guardLayout(unguarded, dependencies.clock);
+  const { table, layout, check, lastState } = guardLayout(unguarded, dependencies.clock);
+  showLayout(dependencies.meter, lastState);
   const { deliverFunction } = location;
   const wakeDeliverer = deliverFunction === undefined ? undefined : invoke(deliverFunction);
   const { versions, ...store } = createAwsStore({

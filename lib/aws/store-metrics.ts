@@ -1,4 +1,5 @@
-/** Counters for data loss and for commit recovery. */
+/** Counters for data loss and for commit recovery, and the gauge of the table's layout. */
+import type { LayoutState } from '../ports/layout.ts';
 import type { Counter, Meter } from '../ports/meter.ts';
 
 export interface StoreMetrics {
@@ -31,4 +32,17 @@ export function createStoreMetrics(meter: Meter): StoreMetrics {
       unknown: recoveries.with({ outcome: 'unknown' }),
     },
   };
+}
+
+export function showLayout(meter: Meter, read: () => LayoutState | undefined): void {
+  const metric = {
+    name: 'varve_aws_table_layout',
+    help: 'The layout of the table (version), the newest one in use (writable), and that of this build (supported).',
+  };
+  meter.readings({ ...metric, kind: 'gauge', labels: ['kind'] }, () => {
+    const state = read();
+    if (state === undefined) return [];
+    const kinds = ['version', 'writable', 'supported'] as const;
+    return kinds.map((kind) => ({ labels: { kind }, value: state[kind] }));
+  });
 }

@@ -7,6 +7,13 @@ export interface Overview {
   readonly store: 'embedded' | 'aws';
   readonly streams: { readonly count: number; readonly has_more: boolean };
   readonly connections: number;
+  /** On the `aws` store. An upgrade is needed, or waiting until `writable_at`, while `writable` is below `supported`. */
+  readonly layout?: {
+    readonly version: number;
+    readonly writable: number;
+    readonly supported: number;
+    readonly writable_at: number | null;
+  };
 }
 
 export class Service {

@@ -7,7 +7,7 @@ import { QueueView } from './queues/queue.tsx';
 import { Delayed } from './routing/delayed.tsx';
 import { Exchanges, ExchangeView } from './routing/exchanges.tsx';
 import { Policies } from './routing/policies.tsx';
-import { duration } from './shared/format.ts';
+import { duration, time } from './shared/format.ts';
 import { Form, Toast } from './shared/forms.tsx';
 import { Await, Heading, Problem, Tabs } from './shared/layout.tsx';
 import { currentPath, href } from './shared/location.ts';
@@ -123,6 +123,7 @@ function App(): VNode {
           <Await value={session}>
             {(value) => (
               <Session.Provider value={value}>
+                {path.length === 0 && <PendingUpgrade about={value.about} />}
                 <Boundary key={resource}>
                   <View path={path} />
                 </Boundary>
@@ -138,6 +139,25 @@ function App(): VNode {
         <a href={`${BASE_URL}/v1/docs`}>API reference</a>
       </footer>
     </>
+  );
+}
+
+function PendingUpgrade({
+  about,
+}: Pick<Awaited<ReturnType<typeof loadSession>>, 'about'>): VNode | null {
+  const layout = about?.layout;
+  if (layout === undefined || layout.writable >= layout.supported) return null;
+  return (
+    <p class="notice warn">
+      Features of table layout {layout.supported}{' '}
+      {layout.version === layout.supported && layout.writable_at !== null ? (
+        `work from ${time(layout.writable_at)}, when older instances have stopped.`
+      ) : (
+        <>
+          are off. Run <code>varve upgrade</code> once every function and server has this version.
+        </>
+      )}
+    </p>
   );
 }
 

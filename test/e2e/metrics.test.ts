@@ -1,7 +1,7 @@
 /** Compares a running server's metrics with the documented list. */
 import { expect, test } from 'vitest';
 import { createAwsMetrics } from '../../lib/aws/sdk/aws-metrics.ts';
-import { createStoreMetrics } from '../../lib/aws/store-metrics.ts';
+import { createStoreMetrics, showLayout } from '../../lib/aws/store-metrics.ts';
 import { createPrometheusMeter } from '../../lib/http/system/prometheus-meter.ts';
 import { parseExposition } from '../support/http/exposition.ts';
 import { startServerProcess } from '../support/server-process.ts';
@@ -31,6 +31,7 @@ test('every metric of the AWS store is documented', () => {
   const meter = createPrometheusMeter();
   createAwsMetrics(meter).operation('s3', 'GetObject').ended('done', 1);
   createStoreMetrics(meter);
+  showLayout(meter, () => ({ version: 4, writable: 4, supported: 5 }));
 
   expect(listed().filter(([name]) => OF_AWS.test(name))).toEqual(shownIn(meter.exposition()));
 });

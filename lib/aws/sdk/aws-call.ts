@@ -129,13 +129,15 @@ async function withTimeout<Result>(
   request: AwsRequest<Result>,
 ): Promise<Result> {
   const abort = new AbortController();
-  const late = Promise.withResolvers<never>();
-  const cancel = clock.alarm(limitMs, () => {
-    late.reject(new AttemptTimeout());
-    abort.abort();
+  let cancel = () => {};
+  const late = new Promise<never>((_, reject) => {
+    cancel = clock.alarm(limitMs, () => {
+      reject(new AttemptTimeout());
+      abort.abort();
+    });
   });
   try {
-    return await Promise.race([request.send(abort.signal), late.promise]);
+    return await Promise.race([request.send(abort.signal), late]);
   } finally {
     cancel();
   }

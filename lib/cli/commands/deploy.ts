@@ -1,6 +1,6 @@
 /** `varve deploy`: runs osls on a temporary copy of the stack, since the package may be read-only. */
 import { execFileSync, spawn } from 'node:child_process';
-import { cpSync, existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { cpSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import process from 'node:process';
@@ -12,6 +12,7 @@ import { osls, supervise } from '../shared/tools.ts';
 
 /** The clone, or the package's build folder, which has the same layout. */
 const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
+const PLUGIN = new URL('../../deploy-plugin.ts', import.meta.url);
 const STAGES = 'infra/stages.yml';
 
 interface DeployOptions {
@@ -26,7 +27,7 @@ interface DeployOptions {
 export function addDeploy(program: Command, context: Context): void {
   program
     .command('deploy')
-    .description('deploy the serverless stack to your AWS account')
+    .description('deploy the serverless stack to your AWS account, then upgrade its table')
     .option('--stage <name>', 'the stack is named varve-<stage>', 'dev')
     .option('--region <name>', 'AWS region', 'us-east-1')
     .option('--param <name=value>', 'a stack parameter; repeatable', pairs)
@@ -37,6 +38,7 @@ export function addDeploy(program: Command, context: Context): void {
       'after',
       examples(
         'deploy --stage prod --region eu-west-1',
+        'deploy --stage prod --param upgrade=false',
         'deploy --print-stages > stages.yml',
         'deploy --stage prod --stages stages.yml',
       ),
@@ -59,6 +61,8 @@ async function deploy({
   try {
     for (const name of ['serverless.yml', 'infra', 'dist'])
       cpSync(join(ROOT, name), join(cwd, name), { recursive: true });
+    const plugin = `export { DeployPlugin as default } from ${JSON.stringify(PLUGIN)};\n`;
+    writeFileSync(join(cwd, 'infra/plugin.mjs'), plugin);
     if (stages) cpSync(stages, join(cwd, STAGES), { dereference: true });
     const params = Object.entries(param).map(([name, value]) => `--param=${name}=${value}`);
     const args = [

@@ -3,7 +3,7 @@ import { spawn } from 'node:child_process';
 import process from 'node:process';
 import { fileURLToPath } from 'node:url';
 import type { Command } from 'commander';
-import { AUDIT_USAGE, BACKUP_USAGE, SERVER_USAGE } from '../../flags.ts';
+import { AUDIT_USAGE, BACKUP_USAGE, SERVER_USAGE, UPGRADE_USAGE } from '../../flags.ts';
 import { UsageError } from '../shared/arguments.ts';
 import type { Context } from '../shared/context.ts';
 import { HAS_NODE_24, node24, supervise } from '../shared/tools.ts';
@@ -47,6 +47,14 @@ export function addPrograms(program: Command, context: Context): void {
         await (HAS_NODE_24 ? runHere(file, args) : runOnNode24(file, args));
       });
   }
+
+  add('upgrade', 'raise a DynamoDB table to the layout of this version')
+    .configureHelp({ formatHelp: () => UPGRADE_USAGE })
+    .action((_, { args }: Command) => {
+      if (options.url)
+        throw new UsageError('upgrade opens the table directly; use --table instead of --url');
+      return runHere('../../upgrade.ts', [...json(), ...args]);
+    });
 
   add('cost', 'estimate the monthly AWS bill of a workload')
     .helpOption(false)

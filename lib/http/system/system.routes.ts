@@ -10,6 +10,7 @@ import { timeValue } from '../schemas/log-values.ts';
 import { responseHeaders } from '../shared/response.ts';
 import type { Route } from '../shared/route.ts';
 import { cacheableJson, defineRoute, json, rawResponse } from '../shared/route.ts';
+import { layoutJson } from './layout-json.ts';
 import { EXPOSITION_TYPE } from './prometheus-meter.ts';
 
 const exposition = lazy(() => z.string().describe('Families of metrics, named `varve_…`.'));
@@ -24,6 +25,17 @@ const overview = lazy(() =>
       has_more: z.boolean().describe('True if the count was cut off.'),
     }),
     connections: z.int().min(0).describe('Open connections, including this one.'),
+    layout: z
+      .object({
+        version: z.int().describe('The layout of the table. Builds that do not support it stop.'),
+        writable: z.int().describe('The newest layout whose features work now.'),
+        supported: z
+          .int()
+          .describe('The layout of this build. Run `varve upgrade` if it is above `writable`.'),
+        writable_at: timeValue('End of an upgrade’s wait for older builds').nullable(),
+      })
+      .optional()
+      .describe('Present on the `aws` store.'),
   }),
 );
 
@@ -102,17 +114,21 @@ export const systemRoutes: readonly Route[] = [
     permission: 'monitoring',
     tag: 'Service',
     summary: 'Get a service overview',
-    description: 'Returns the version, store type, and stream and connection counts.',
+    description: 'Returns the version, store type, table layout, and stream and connection counts.',
     response: json('The overview.', overview),
     errors: STORE_ERRORS,
     async handle({ components, request: { about, metrics } }) {
-      const { streams } = await showOverview(components);
+      const [{ streams }, layout] = await Promise.all([
+        showOverview(components),
+        components.layout.state(),
+      ]);
       return {
         version: about.version,
         started_at: about.startedMs,
         store: about.store,
         streams: { count: streams.count, has_more: streams.hasMore },
         connections: metrics.connections.value(),
+        ...(layout && { layout: layoutJson(layout) }),
       };
     },
   }),

@@ -1,13 +1,19 @@
 /** The layout version, through the entry points of the server, the functions and the audit. */
-import { beforeEach, expect, test, vi } from 'vitest';
+import { beforeEach, describe, expect, test, vi } from 'vitest';
 import { openStore as openFunctionStore } from '../../../functions/store.ts';
 import { openAwsAudit } from '../../../lib/aws/open-aws.ts';
 import { createAws } from '../../../lib/aws/sdk/create-aws.ts';
-import { LAYOUT_KEY, LAYOUT_VERSION } from '../../../lib/aws/shared/table-layout.ts';
+import {
+  LAYOUT_KEY,
+  LAYOUT_VERSION,
+  UPGRADE_WAIT_MS,
+  upgradeLayout,
+} from '../../../lib/aws/shared/table-layout.ts';
 import { createPrometheusMeter } from '../../../lib/http/system/prometheus-meter.ts';
 import { openStore } from '../../../lib/open-store.ts';
 import { StoreError } from '../../../lib/ports/store-error.ts';
 import { createSystemRandom } from '../../../lib/process/system-random.ts';
+import { requireLayout } from '../../../lib/services/shared/require-layout.ts';
 import { createManualClock } from '../../support/manual-clock.ts';
 import { fixturePath, loadAws, readFixture } from '../../upgrade/fixture-file.ts';
 
@@ -37,12 +43,13 @@ const stamp = (layout) =>
 const storedLayout = async () => (await aws.table.get(LAYOUT_KEY))?.v.N;
 
 let aws = null;
-beforeEach(async () => {
-  aws = await loadAws(RELEASED);
+async function useTable(fixture) {
+  aws = await loadAws(fixture);
   createAws.mockReturnValue({ ...aws, close() {} });
-});
+}
+beforeEach(() => useTable(RELEASED));
 
-test('the server stamps an unversioned table and changes nothing else', async () => {
+test('U4: the server raises a table of layout 1 to layout 4 and changes nothing else', async () => {
   await openStore(settings, parts());
   expect(await storedLayout()).toBe('4');
   expect(aws.table.items().filter(({ k }) => k.S !== LAYOUT_KEY.k)).toEqual(RELEASED.items);
@@ -95,4 +102,97 @@ test('a failed check has no side effects for the caller and is retried', async (
   const { log } = await openFunction();
   await expect(log.tail('orders')).rejects.toMatchObject({ sideEffects: 'none' });
   expect(await log.tail('orders')).toMatchObject({ next: 42 });
+});
+
+test('U3: an empty table starts at the current layout without a wait', async () => {
+  await useTable({});
+  expect(await (await openFunction()).layout.writable(LAYOUT_VERSION)).toBe(true);
+  expect(await upgradeLayout(aws.table, clock)).not.toHaveProperty('writableAtMs');
+});
+
+test.each(['Rs', 'Re', 'Ru', 'X'])('U3: a table with only %s items is not new', async (list) => {
+  await useTable({ items: RELEASED.items.filter(({ k }) => k.S === list) });
+  await openStore(settings, parts());
+  expect(await storedLayout()).toBe('4');
+});
+
+test('U3: an empty table that an older build claims first keeps its layout', async () => {
+  await useTable({});
+  vi.spyOn(aws.table, 'get').mockImplementationOnce(async () => void (await stamp(4)));
+  expect(await (await openFunction()).layout.writable(LAYOUT_VERSION)).toBe(false);
+  expect(await storedLayout()).toBe('4');
+});
+
+describe('on layout 4', () => {
+  beforeEach(() => stamp(4));
+  const useFeature = (store) => requireLayout(store, LAYOUT_VERSION, 'novelty');
+
+  test('U1: a new feature is refused with the command to run, and the layout stays', async () => {
+    const store = await openStore(settings, parts());
+    await expect(useFeature(store)).rejects.toMatchObject({
+      code: 'setting_not_supported',
+      details: { field: 'novelty' },
+      message: expect.stringMatching(/^novelty needs .* has layout 4: run `varve upgrade`/),
+    });
+    await requireLayout(store, 4, 'released');
+    expect(await storedLayout()).toBe('4');
+  });
+
+  test('U2: a feature works on every instance from the announced time, and not before', async () => {
+    const [frozen, busy] = [await openStore(settings, parts()), await openFunction()];
+    await busy.log.tail('orders');
+    const { writableAtMs } = await upgradeLayout(aws.table, clock);
+    const available_at = new Date(writableAtMs).toISOString();
+    const refusal = { details: { available_at }, message: expect.stringContaining(available_at) };
+    await expect(useFeature(busy)).rejects.toMatchObject(refusal);
+    await clock.advance(UPGRADE_WAIT_MS - 1);
+    await expect(useFeature(busy)).rejects.toMatchObject(refusal);
+    await clock.advance(1);
+
+    const get = vi.spyOn(aws.table, 'get');
+    expect(await busy.layout.writable(LAYOUT_VERSION)).toBe(true);
+    expect(get).not.toHaveBeenCalled();
+    expect(await frozen.layout.writable(LAYOUT_VERSION)).toBe(true);
+  });
+
+  test('U2: repeating the upgrade does not restart its wait', async () => {
+    const first = await upgradeLayout(aws.table, clock);
+    await clock.advance(60_000);
+    expect(await upgradeLayout(aws.table, clock)).toEqual(first);
+  });
+
+  test('U2: an interrupted upgrade enables nothing until it is repeated', async () => {
+    const { update } = aws.table;
+    vi.spyOn(aws.table, 'update')
+      .mockImplementationOnce(update)
+      .mockRejectedValueOnce(new Error('interrupted'));
+    await expect(upgradeLayout(aws.table, clock)).rejects.toThrow('interrupted');
+    await clock.advance(2 * UPGRADE_WAIT_MS);
+    await expect(useFeature(await openFunction())).rejects.toThrow('run `varve upgrade`');
+
+    expect(await upgradeLayout(aws.table, clock)).toMatchObject({
+      writable: 4,
+      writableAtMs: clock.nowMs() + UPGRADE_WAIT_MS,
+    });
+  });
+
+  test.each([
+    ['has ended', 0, 4],
+    ['is still waiting', 1, 3],
+  ])('U2: an upgrade after one that %s waits anew', async (_name, leftMs, writable) => {
+    const values = { ':w': { N: '3' }, ':t': { N: `${clock.nowMs() + leftMs}` } };
+    await aws.table.update({ key: LAYOUT_KEY, update: 'SET #w = :w, #t = :t', values });
+    expect(await upgradeLayout(aws.table, clock)).toMatchObject({
+      writable,
+      writableAtMs: clock.nowMs() + UPGRADE_WAIT_MS,
+    });
+  });
+
+  test('U2: an upgrade does not lower a layout that a newer build raises meanwhile', async () => {
+    const item = await aws.table.get(LAYOUT_KEY);
+    await stamp(NEWER);
+    vi.spyOn(aws.table, 'get').mockResolvedValueOnce(item);
+    await expect(upgradeLayout(aws.table, clock)).rejects.toThrow(LAYOUT_ERROR);
+    expect(await storedLayout()).toBe(`${NEWER}`);
+  });
 });

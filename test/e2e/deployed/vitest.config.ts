@@ -74,9 +74,10 @@ export default defineConfig({
       }),
       part({ name: 'deployed', files: 'test/e2e/deployed/stage/*.test.ts', order: 3 }),
       part({ name: 'smoke', files: 'test/e2e/deployed/signed-smoke.test.ts', order: 4 }),
-      part({ name: 'removal', files: 'test/e2e/deployed/removal.test.ts', order: 5 }),
-      part({ name: 'template', files: 'test/e2e/deployed/template.test.ts', order: 6 }),
-      part({ name: 'local', files: 'test/e2e/deployed/local-stack.test.ts', order: 7 }),
+      part({ name: 'upgrade', files: 'test/e2e/deployed/upgrade.test.ts', order: 5 }),
+      part({ name: 'removal', files: 'test/e2e/deployed/removal.test.ts', order: 6 }),
+      part({ name: 'template', files: 'test/e2e/deployed/template.test.ts', order: 7 }),
+      part({ name: 'local', files: 'test/e2e/deployed/local-stack.test.ts', order: 8 }),
     ],
   },
 });

@@ -1,0 +1,69 @@
+/** Reads and upgrades a table's layout for `varve upgrade` and deployments, which can run on Node 20. */
+import { DynamoDBClient, type DynamoDBClientConfig } from '@aws-sdk/client-dynamodb';
+import type { LayoutState } from '../../ports/layout.ts';
+import type { Meter } from '../../ports/meter.ts';
+import { createSystemClock } from '../../process/system-clock.ts';
+import { createSystemRandom } from '../../process/system-random.ts';
+import { LAYOUT_MIN, readLayout, upgradeLayout } from '../shared/table-layout.ts';
+import { createAwsCalls } from './aws-call.ts';
+import { createAwsMetrics } from './aws-metrics.ts';
+import { createDynamoTable } from './dynamo-table.ts';
+
+export interface LayoutClient {
+  /** Undefined for a table that no build has used. */
+  read(): Promise<LayoutState | undefined>;
+  upgrade(): Promise<LayoutState>;
+  close(): void;
+}
+
+export function createLayoutClient(
+  name: string,
+  config: DynamoDBClientConfig,
+  meter: Meter,
+): LayoutClient {
+  const client = new DynamoDBClient({ ...config, maxAttempts: 1 });
+  const clock = createSystemClock();
+  // The wait is timed by DynamoDB's clock, because a workstation whose clock is slow would shorten it.
+  let skewMs = 0;
+  client.middlewareStack.add((next) => async (args) => {
+    const result = await next(args);
+    const dateMs = Date.parse(Object(result.response).headers?.date);
+    if (Number.isFinite(dateMs)) skewMs = dateMs - clock.nowMs();
+    return result;
+  });
+  const tableClock = { nowMs: () => clock.nowMs() + skewMs };
+  const metrics = createAwsMetrics(meter);
+  const calls = createAwsCalls({ clock, random: createSystemRandom(), metrics });
+  const table = createDynamoTable({ client: () => client, table: name, calls, metrics });
+  return {
+    read: () => readLayout(table, tableClock),
+    upgrade: () => upgradeLayout(table, tableClock),
+    close: () => client.destroy(),
+  };
+}
+
+export function isMissingTable(error: unknown): boolean {
+  return Object(Object(error).cause).name === 'ResourceNotFoundException';
+}
+
+/** The cause of a failure, with its fix if that is known. */
+export function describeFailure(error: unknown): string {
+  if (isMissingTable(error)) return 'it does not exist in this account and region';
+  const { name, message } = Object(Object(error).cause ?? error);
+  if (name !== 'AccessDeniedException') return message || name;
+  return `${message}. Allow dynamodb:GetItem, dynamodb:Query and dynamodb:UpdateItem on it`;
+}
+
+export function describeLayout(table: string, state: LayoutState | undefined): string {
+  if (state === undefined) return `Table ${table} is new and needs no upgrade.`;
+  const { version, writable, supported, writableAtMs } = state;
+  const has = `Table ${table} has layout ${version}`;
+  if (version < LAYOUT_MIN)
+    return `${has}. Stop every function and server that uses it before this version does.`;
+  if (version < supported)
+    return `${has}. Run \`varve upgrade\` to raise it to layout ${supported}; older versions then stop working.`;
+  if (writableAtMs !== undefined)
+    return `${has}. Older versions stop within five minutes of the upgrade, and new features work from ${new Date(writableAtMs).toISOString()}.`;
+  if (writable < version) return `${has}, but its upgrade was interrupted. Run \`varve upgrade\`.`;
+  return `${has} and is up to date.`;
+}

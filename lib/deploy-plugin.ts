@@ -1,0 +1,113 @@
+/**
+ * The osls plugin that checks the table's layout before a deployment, and upgrades it after a successful one. As a
+ * plugin it has the deployment's credentials and resolved settings.
+ */
+import {
+  createLayoutClient,
+  describeFailure,
+  describeLayout,
+  isMissingTable,
+  type LayoutClient,
+} from './aws/sdk/layout-client.ts';
+import { LAYOUT_MIN } from './aws/shared/table-layout.ts';
+import { createPrometheusMeter } from './http/system/prometheus-meter.ts';
+import type { LayoutState } from './ports/layout.ts';
+
+interface Settings {
+  readonly serving_table: string;
+  readonly check_layout: unknown;
+  readonly upgrade: unknown;
+}
+
+interface Serverless {
+  readonly classes: { readonly Error: new (message: string) => Error };
+  readonly service: { readonly custom: { readonly settings: Settings } };
+  getProvider(name: 'aws'): {
+    getStage(): string;
+    getAwsSdkV3Config(): Promise<Parameters<typeof createLayoutClient>[1]>;
+  };
+}
+
+interface Options {
+  force?: boolean;
+  readonly package?: string;
+}
+
+interface Output {
+  readonly log: { notice(text: string): void };
+}
+
+export class DeployPlugin {
+  readonly #serverless: Serverless;
+  readonly #options: Options;
+  readonly #output: Output;
+  readonly hooks = {
+    'before:deploy:deploy': () => this.#prepare(),
+    'before:deploy:function:deploy': () => this.#check(),
+    'after:deploy:finalize': () => this.#upgrade(),
+  };
+
+  constructor(serverless: Serverless, options: Options, output: Output) {
+    this.#serverless = serverless;
+    this.#options = options;
+    this.#output = output;
+  }
+
+  get #table(): string {
+    const { service } = this.#serverless;
+    const stage = this.#serverless.getProvider('aws').getStage();
+    return service.custom.settings.serving_table || `varve-${stage}`;
+  }
+
+  async #prepare(): Promise<void> {
+    const upgrades = this.#isOn('upgrade');
+    const state = await this.#check();
+    // osls skips a deployment whose files are already uploaded, even if CloudFormation then restored the older build.
+    if (upgrades && (state === undefined || state.version < state.supported))
+      this.#options.force = true;
+  }
+
+  /** Returns undefined if the table is new or was not checked. */
+  async #check(): Promise<LayoutState | undefined> {
+    if (!this.#isOn('check_layout')) return undefined;
+    const state = await this.#use((client) => client.read()).catch((error: unknown) => {
+      if (isMissingTable(error)) return undefined;
+      throw this.#error(`Cannot deploy on table ${this.#table}: ${describeFailure(error)}`);
+    });
+    if (state === undefined || state.version >= LAYOUT_MIN) return state;
+    throw this.#error(
+      `${describeLayout(this.#table, state)} Otherwise messages can be lost. Follow "Layouts 1 to 3" in docs/upgrading.md, and then deploy with --param check_layout=false.`,
+    );
+  }
+
+  async #upgrade(): Promise<void> {
+    const { log } = this.#output;
+    const advice = `run \`varve upgrade --table ${this.#table}\``;
+    // A package can come from another version.
+    if (!this.#isOn('upgrade') || this.#options.package !== undefined)
+      return log.notice(`The table keeps its layout. To raise it, ${advice}.`);
+    const state = await this.#use((client) => client.upgrade()).catch((error: unknown) => {
+      throw this.#error(
+        `The stage is deployed and serves requests, but table ${this.#table} was not upgraded: ${describeFailure(error)}. To finish, ${advice}.`,
+      );
+    });
+    log.notice(describeLayout(this.#table, state));
+  }
+
+  async #use<Result>(call: (client: LayoutClient) => Promise<Result>): Promise<Result> {
+    const config = await this.#serverless.getProvider('aws').getAwsSdkV3Config();
+    const client = createLayoutClient(this.#table, config, createPrometheusMeter());
+    return await call(client).finally(client.close);
+  }
+
+  /** Stage settings are booleans, and parameters are strings. */
+  #isOn(name: 'check_layout' | 'upgrade'): boolean {
+    const value = String(this.#serverless.service.custom.settings[name]);
+    if (value === 'true' || value === 'false') return value === 'true';
+    throw this.#error(`${name} must be true or false, not ${JSON.stringify(value)}`);
+  }
+
+  #error(message: string): Error {
+    return new this.#serverless.classes.Error(message);
+  }
+}

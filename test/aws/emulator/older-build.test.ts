@@ -1,0 +1,194 @@
+/** The last build of layout 4, taken from the Git history, shares a table with this one through an upgrade. */
+import { execFileSync, spawnSync } from 'node:child_process';
+import { symlinkSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { LAYOUT_VERSION } from '../../../lib/aws/shared/table-layout.ts';
+import { ROOT } from '../../../scripts/local/tools.ts';
+import { createAwsStore, EMULATOR_ENVIRONMENT } from '../../support/aws/aws-store.ts';
+import { runScript } from '../../support/run-script.ts';
+import { startServerProcess } from '../../support/server-process.ts';
+import { temporaryFolder } from '../../support/temporary-folder.ts';
+
+const OLDER = '5953e7a';
+const MINUTE_MS = 60_000;
+/** More than a group's root holds, so that claims go to lanes. */
+const MEMBERS = 70;
+const hasOlder = spawnSync('git', ['cat-file', '-e', OLDER], { cwd: ROOT }).status === 0;
+if (!hasOlder) process.stderr.write(`skipped: this copy lacks commit ${OLDER}; use a full clone\n`);
+
+const range = (count) => Array.from({ length: count }, (_, n) => n);
+const eventually = (read) => expect.poll(read, { timeout: 30_000, interval: 100 });
+
+describe.skipIf(!hasOlder)(`beside ${OLDER}`, () => {
+  let [folder, store, older, newer, shiftMs] = [null, null, null, null, 0];
+  const shiftFile = () => join(folder.path, 'shift');
+
+  function start(root) {
+    const { bucket, table } = store;
+    const preload = join(ROOT, 'test/upgrade/shifted-clock.ts');
+    return startServerProcess({
+      data: '',
+      entry: ['--import', preload, join(root, 'lib/server.ts')],
+      flags:
+        `--store aws --bucket ${bucket} --table ${table} --linger 0ms --maintain-every 500ms`.split(
+          ' ',
+        ),
+      environment: { ...EMULATOR_ENVIRONMENT, CLOCK_SHIFT_FILE: shiftFile() },
+    });
+  }
+
+  async function passTime(ms, servers = [older, newer]) {
+    shiftMs += ms;
+    writeFileSync(shiftFile(), `${shiftMs}`);
+    for (const server of servers) process.kill(server.pid, 'SIGUSR2');
+    for (const server of servers) await eventually(server.errors).toContain(`by ${shiftMs} ms`);
+  }
+
+  async function call({ url }, request, body) {
+    const [method, path] = request.split(' ');
+    const headers = { 'content-type': 'application/json' };
+    const response = await fetch(`${url}/v1/${path}`, {
+      method,
+      headers,
+      body: JSON.stringify(body),
+    });
+    const text = await response.text();
+    if (!response.ok) throw new Error(`${request}: ${response.status} ${text}`);
+    return text && JSON.parse(text);
+  }
+
+  /** Receives and acknowledges until `count` messages have arrived, alternating between the servers. */
+  async function drain(servers, path, count) {
+    const texts = [];
+    for (let turn = 0; turn < 30 && texts.length < count; turn++) {
+      const [one, other] = [
+        servers.at(turn % servers.length),
+        servers.at(-1 - (turn % servers.length)),
+      ];
+      const { claim, messages } = await call(one, `POST ${path}/receive`, {
+        member: 'd',
+        max: 4,
+        wait: 1,
+      });
+      if (messages.length > 0) await call(other, `POST ${path}/ack`, { claim });
+      texts.push(...messages.map(({ text }) => text));
+    }
+    return texts.sort();
+  }
+
+  /**
+   * Leaves claims in lanes, retries, released and delayed messages, and a requeued and a dead-lettered one. Each step
+   * goes to the next server. Returns a function that expects exactly these to be delivered.
+   */
+  async function leaveWork(servers, name) {
+    let turn = 0;
+    const next = (request, body) => call(servers[turn++ % servers.length], request, body);
+    const [stream, queue, dead] = [`streams/${name}`, `queues/${name}-q`, `queues/${name}-dead`];
+    const group = `${stream}/groups/g`;
+    await next(`PUT ${stream}`, { max_length: 1, segment_max_bytes: 4_096 });
+    await next(`PUT ${group}`, { lease: '10m', backoff: { base: 0 } });
+    await next(`PATCH ${group}`, { max_attempts: 9 });
+    for (const batch of range(MEMBERS / 10)) {
+      const messages = range(10).map((n) => ({ text: `${10 * batch + n}`, key: 'k'.repeat(250) }));
+      await next(`POST ${stream}/messages`, { messages });
+    }
+    const claims = [];
+    for (const n of range(MEMBERS))
+      claims.push(await next(`POST ${group}/receive`, { member: `m${n}`, max: 1 }));
+    turn++;
+    for (const { claim } of claims.slice(0, 64)) await next(`POST ${group}/ack`, { claim });
+    for (const { claim } of claims.slice(64, 66)) await next(`POST ${group}/nack`, { claim });
+    await next(`POST ${stream}/messages`, { messages: [{ text: 'delayed', delay_ms: 1_000 }] });
+    await next(`PUT ${dead}`);
+    await next(`PUT ${queue}`, {
+      dead_letter_exchange: '',
+      dead_letter_routing_key: `${name}-dead`,
+    });
+    await next(`POST ${queue}/messages`, { messages: [{ text: 'requeued' }, { text: 'dead' }] });
+    const { claim } = await next(`POST ${queue}/receive`, { max: 2 });
+    await next(`POST ${queue}/nack`, { claim, offsets: [0] });
+    await next(`POST ${queue}/nack`, { claim, offsets: [1], requeue: false });
+
+    return async (remaining) => {
+      const first = async () => (await call(remaining[0], `GET ${stream}`)).first;
+      await eventually(first).toBeGreaterThan(0);
+      for (const n of range(MEMBERS).slice(66))
+        await call(remaining.at(n % remaining.length), `DELETE ${group}/members/m${n}`);
+      const unfinished = claims.slice(64).map(({ messages }) => messages[0].text);
+      expect(await drain(remaining, group, 7)).toEqual([...unfinished, 'delayed'].sort());
+      expect(await drain(remaining, queue, 1)).toEqual(['requeued']);
+      expect(await drain(remaining, dead, 1)).toEqual(['dead']);
+      for (const server of remaining)
+        expect(await call(server, `GET ${group}`)).toMatchObject({
+          committed: MEMBERS + 1,
+          dead: 0,
+        });
+    };
+  }
+
+  const command = (file, ...args) =>
+    runScript([file, '--table', store.table, ...args], {
+      ...EMULATOR_ENVIRONMENT,
+      AWS_ENDPOINT_URL: process.env['AWS_ENDPOINT_URL'],
+    }).result;
+  const layout = async () => (await call(newer, 'GET overview')).layout;
+
+  beforeAll(async () => {
+    [folder, store] = [temporaryFolder(), await createAwsStore()];
+    const archive = join(folder.path, 'older.tar');
+    execFileSync('git', ['archive', '-o', archive, OLDER, 'lib', 'package.json'], { cwd: ROOT });
+    execFileSync('tar', ['-xf', archive], { cwd: folder.path });
+    symlinkSync(join(ROOT, 'node_modules'), join(folder.path, 'node_modules'));
+    writeFileSync(shiftFile(), '0');
+    older = await start(folder.path);
+    newer = await start(ROOT);
+  }, 60_000);
+
+  afterAll(async () => {
+    await Promise.all([older?.end(), newer?.end()]);
+    await store.drop();
+    folder[Symbol.dispose]();
+  });
+
+  test('U1: both builds share the work on layout 4', async () => {
+    const finish = await leaveWork([newer, older], 'shared');
+    await finish([older, newer]);
+
+    expect(await layout()).toMatchObject({ version: 4, writable: 4, supported: LAYOUT_VERSION });
+    expect(older.errors() + newer.errors()).not.toContain('"level":"error"');
+  });
+
+  test('U1: after a rollback, the older build finishes what the newer one left', async () => {
+    await older.end('SIGTERM');
+    const finish = await leaveWork([newer], 'rollback');
+    await newer.end();
+    older = await start(folder.path);
+    await finish([older]);
+
+    expect(older.errors()).not.toContain('"level":"error"');
+    newer = await start(ROOT);
+  });
+
+  test('U2: after the upgrade, the older build stops before new structures are allowed', async () => {
+    expect(await command('lib/upgrade.ts')).toEqual({
+      code: 0,
+      output: expect.stringContaining('new features work from'),
+    });
+    const finish = await leaveWork([older, newer], 'upgrade');
+    await passTime(5 * MINUTE_MS);
+    await expect(call(older, 'GET streams/upgrade')).rejects.toThrow('503');
+    expect(await layout()).toMatchObject({ version: LAYOUT_VERSION, writable: 4 });
+    await finish([newer]);
+
+    await passTime(5 * MINUTE_MS);
+    expect(await layout()).toMatchObject({ writable: LAYOUT_VERSION, writable_at: null });
+    expect(await (await fetch(`${newer.url}/metrics`)).text()).toContain(
+      `varve_aws_table_layout{kind="writable"} ${LAYOUT_VERSION}`,
+    );
+    await expect(start(folder.path)).rejects.toThrow('supports layouts up to 4');
+    await newer.end('SIGTERM');
+    const audit = await command('lib/audit.ts', '--store', 'aws', '--bucket', store.bucket);
+    expect(audit).toEqual({ code: 0, output: expect.stringContaining('0 dangling') });
+  });
+});

@@ -1,0 +1,75 @@
+/** What a deployment does to the layout of its table. Runs late, because it deploys the stage again. */
+import { execFile } from 'node:child_process';
+import { appendFileSync, cpSync, symlinkSync } from 'node:fs';
+import { join } from 'node:path';
+import { promisify } from 'node:util';
+import { DynamoDBClient, PutItemCommand } from '@aws-sdk/client-dynamodb';
+import { expect, test } from 'vitest';
+import { LAYOUT_KEY, LAYOUT_VERSION } from '../../../lib/aws/shared/table-layout.ts';
+import { osls, ownerEnvironment, ownerOf } from '../../../scripts/local/deploy.ts';
+import { ROOT } from '../../../scripts/local/tools.ts';
+import { runScript } from '../../support/run-script.ts';
+import { temporaryFolder } from '../../support/temporary-folder.ts';
+import { stageOfRun } from './stage.ts';
+
+const OSLS = join(ROOT, 'node_modules/osls/bin/serverless.js');
+const { endpoint, table } = stageOfRun();
+const environment = {
+  ...ownerEnvironment(endpoint),
+  SLS_AWS_MONITORING_FREQUENCY: '200',
+  SLS_TELEMETRY_DISABLED: '1',
+  SLS_NOTIFICATIONS_MODE: 'off',
+};
+const varve = (...args) => runScript(['lib/cli/varve.ts', ...args], environment).result;
+const layout = async () =>
+  JSON.parse((await varve('upgrade', '--table', table, '--status', '--json')).output).layout;
+
+function setLayout(version: number) {
+  const Item = { k: { S: LAYOUT_KEY.k }, s: { S: LAYOUT_KEY.s }, v: { N: `${version}` } };
+  return new DynamoDBClient(ownerOf(endpoint)).send(new PutItemCommand({ TableName: table, Item }));
+}
+
+test('U3: a first deployment has the current layout at once', async () => {
+  expect(await layout()).toMatchObject({ writable: LAYOUT_VERSION, writable_at: null });
+});
+
+test.each([
+  [3, 'Stop every function and server'],
+  [LAYOUT_VERSION + 1, 'supports layouts up to'],
+])('U4: a deployment refuses a table of layout %i', async (version, reason) => {
+  await setLayout(version);
+  await expect(osls(['deploy'], endpoint)).rejects.toThrow(reason);
+});
+
+test('U5: a failed deployment leaves the layout as it is', async () => {
+  await setLayout(4);
+  using folder = temporaryFolder();
+  const at = (name) => join(folder.path, name);
+  for (const name of ['serverless.yml', 'infra', 'dist'])
+    cpSync(join(ROOT, name), at(name), { recursive: true });
+  symlinkSync(join(ROOT, 'lib'), at('lib'));
+  // Fails after the functions have been updated.
+  const broken = `{ Type: AWS::S3::BucketPolicy, DependsOn: ApiLambdaFunction, Properties: { Bucket: !GetAtt Bucket.Missing } }`;
+  appendFileSync(at('serverless.yml'), `  - Resources: { Broken: ${broken} }\n`);
+  const deployed = promisify(execFile)(process.execPath, [OSLS, 'deploy', '--stage', 'local'], {
+    cwd: folder.path,
+    env: { HOME: folder.path, ...environment },
+  });
+
+  await expect(deployed).rejects.toMatchObject({
+    stdout: expect.stringContaining('UPDATE_FAILED: Broken'),
+  });
+  expect(await layout()).toMatchObject({ version: 4 });
+});
+
+test('U5: a deployment upgrades the table unless it is told not to', async () => {
+  await setLayout(4);
+  await osls(['deploy', '--param', 'upgrade=false'], endpoint);
+  expect(await layout()).toMatchObject({ version: 4 });
+
+  expect(await varve('deploy', '--stage', 'local')).toEqual({
+    code: 0,
+    output: expect.stringContaining('new features work from'),
+  });
+  expect(await layout()).toMatchObject({ version: LAYOUT_VERSION, writable: 4 });
+});
