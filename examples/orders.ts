@@ -17,7 +17,9 @@ const shop = varve.exchange('shop');
 const billing = varve.group({ stream: 'shop-orders', name: 'billing' });
 
 // Declarations are idempotent, so every process can run them at start.
-await varve.stream('shop-orders').declare({ maxAge: '30D' });
+await varve
+  .stream('shop-orders')
+  .declare({ maxAge: '30D', deduplication: { header: 'order', cacheSize: 10_000 } });
 await varve.stream('shop-shipments').declare({ deduplication: { header: 'order' } });
 await shop.declare({ type: 'topic' });
 await shop.bind({ destination: 'shop-orders', routingKey: 'order.placed' });
@@ -29,16 +31,18 @@ const orders: Order[] = [
   { id: 2, customer: 'b', card: 'expired' },
   { id: 3, customer: 'a', card: 'valid' },
 ];
-// With a publisher name and ids, a retry or a second run stores nothing twice.
-await shop.publish(
-  orders.map((order) => ({
+
+// Any number of processes or function instances can call this at once, with orders in any sequence.
+// The stream remembers the header, so a retry or a second run stores nothing twice.
+async function place(order: Order): Promise<void> {
+  await shop.publish({
     json: order,
     key: order.customer,
     routingKey: 'order.placed',
-    publishingId: order.id,
-  })),
-  { publisher: 'checkout' },
-);
+    headers: { order: `${order.id}` },
+  });
+}
+for (const order of orders) await place(order);
 
 async function charge(message: DeliveredMessage): Promise<void> {
   const order = message.json() as Order;

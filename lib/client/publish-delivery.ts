@@ -64,7 +64,7 @@ export async function deliverBatch(
 }
 
 async function sendBatch(
-  { transport, signal }: DeliveryTools,
+  { transport, signal, warn }: DeliveryTools,
   target: DeliveryTarget,
   { body, contentType, count }: EncodedBatch & { readonly count: number },
 ): Promise<PublishAnswer> {
@@ -78,7 +78,7 @@ async function sendBatch(
     signal,
   });
   try {
-    return parsePublishAnswer(bytes, count);
+    return parsePublishAnswer(bytes, count, warn);
   } catch (cause) {
     // The status was 2xx, so the messages may have been stored.
     throw withPossibleEffects(cause);

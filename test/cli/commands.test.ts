@@ -85,6 +85,17 @@ describe('publish', () => {
     );
   });
 
+  test('D14: warns once about lines whose numbers the publisher has passed', async () => {
+    const stream = connect({ url }).stream('passed');
+    await stream.publish({ text: 'x' }, { publisher: 'p', firstId: 9, create: true });
+
+    const { err } = await varve('publish passed --publisher p', { input: ['a\n', 'b\nc\n'] });
+
+    expect(err.match(/.*skipped because the publisher/g)).toEqual([
+      expect.stringContaining('warning'),
+    ]);
+  });
+
   test('stores each line once when a response is lost', async () => {
     const send = fetch;
     using _ = vi

@@ -111,7 +111,7 @@ export class Context {
     for (const { code, field, message } of Array.isArray(warnings) ? warnings : []) {
       const kind = `${code} ${field}`;
       if (!this.#warned.has(kind)) this.warn(`warning: ${message}`);
-      this.#warned.add(kind);
+      this.#warned.add(kind).add(message);
     }
   }
 
@@ -127,7 +127,10 @@ export class Context {
         await this.#printWarnings(response);
         return response;
       },
-      onWarning: (message) => this.warn(message),
+      onWarning: (message) => {
+        // The client also reports some of a response's warnings.
+        if (!this.#warned.has(message)) this.warn(message);
+      },
       onRetry: ({ error, failures }) => {
         isReachable ||= error.sideEffects === 'possible';
         if (failures !== FIRST_CONTACT_ATTEMPTS) return;

@@ -19,6 +19,7 @@ import {
 import { type Offset, offset } from './ids.ts';
 import {
   applyStored,
+  countOutOfOrder,
   evaluatePublisher,
   type PublisherClaim,
   type PublisherRecord,
@@ -76,6 +77,8 @@ export type AppendOutcome =
       readonly byValue?: readonly number[];
       /** Indexes of delayed messages, if any. */
       readonly held?: readonly number[];
+      /** How many of the duplicates by id may never have been stored, if any (SPEC D14). */
+      readonly outOfOrder?: number;
       readonly opensSegment: boolean;
     }
   /** Nothing is appended now: every message is delayed or a duplicate. */
@@ -84,6 +87,7 @@ export type AppendOutcome =
       readonly held: readonly number[];
       readonly duplicates: number;
       readonly byValue?: readonly number[];
+      readonly outOfOrder?: number;
       readonly next: Offset;
     }
   | {
@@ -92,6 +96,7 @@ export type AppendOutcome =
       readonly duplicates: number;
       /** When set, the publisher's record has still advanced (SPEC P11). */
       readonly byValue?: readonly number[];
+      readonly outOfOrder?: number;
       readonly next: Offset;
     }
   /** Message `index` has an invalid deduplication header. */
@@ -129,6 +134,18 @@ export interface DeduplicationState {
 }
 
 export function applyAppend(
+  state: StreamState,
+  known: DeduplicationState,
+  command: AppendCommand,
+): AppendResult {
+  const result = decideAppend(state, known, command);
+  const { outcome } = result;
+  if (outcome.kind === 'reject' || !known.record || !command.publisher) return result;
+  const outOfOrder = countOutOfOrder(known.record, command.publisher);
+  return outOfOrder === 0 ? result : { ...result, outcome: { ...outcome, outOfOrder } };
+}
+
+function decideAppend(
   state: StreamState,
   { record, values = NO_VALUES }: DeduplicationState,
   command: AppendCommand,

@@ -108,6 +108,11 @@ function characterError(text: string): string | undefined {
   return `${quote(text)} contains a control character; remove U+0000 to U+001F and U+007F to U+009F`;
 }
 
+/** Whether only Varve itself can use this name. */
+export function isReservedName(text: string): boolean {
+  return reservedNameError(text) !== undefined;
+}
+
 function reservedNameError(text: string): string | undefined {
   // Clients and proxies resolve these two in a path, which would then name something else.
   if (text === '.' || text === '..')

@@ -43,10 +43,27 @@ export function evaluatePublisher(
   const firstNew = claim.ids.findIndex((id) => id > record.highestId);
   if (firstNew >= 0) return { kind: 'new', duplicates: firstNew };
 
-  const { firstId, count, start, end } = record.latest;
+  const { start, end } = record.latest;
   // A request that stored nothing has no range to report.
-  const isRepeat = claim.ids[0] === firstId && claim.ids.length === count && start < end;
-  return isRepeat ? { kind: 'duplicate', range: { start, end } } : { kind: 'duplicate' };
+  const hasRange = repeatsLatest(record, claim) && start < end;
+  return hasRange ? { kind: 'duplicate', range: { start, end } } : { kind: 'duplicate' };
+}
+
+function repeatsLatest({ highestId, latest }: PublisherRecord, { ids }: PublisherClaim): boolean {
+  return ids[0] === latest.firstId && ids.length === latest.count && ids.at(-1) === highestId;
+}
+
+/**
+ * The number of messages that are skipped for their ids without being known from the latest request. They may never
+ * have been stored (SPEC D14).
+ */
+export function countOutOfOrder(record: PublisherRecord, claim: PublisherClaim): number {
+  const { highestId, latest } = record;
+  if ((claim.ids[0] ?? 0) > highestId || repeatsLatest(record, claim)) return 0;
+  // Of a request with gaps in its ids, the record keeps only the first and the last.
+  const hasGaps = highestId - latest.firstId >= latest.count;
+  const isUnknown = (id: number) => id < latest.firstId || (hasGaps && id > latest.firstId);
+  return claim.ids.filter((id) => id < highestId && isUnknown(id)).length;
 }
 
 /** The record after storing the new messages at [start, end), which is empty if none was appended. */

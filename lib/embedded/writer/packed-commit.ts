@@ -123,8 +123,8 @@ export function packOutcomes(outcomes: readonly CommitOutcome[]): string {
   return JSON.stringify(table);
 }
 
-function isPlainOutcome({ byValue, held }: Stored): boolean {
-  return byValue === undefined && held === undefined;
+function isPlainOutcome({ byValue, held, outOfOrder }: Stored): boolean {
+  return byValue === undefined && held === undefined && outOfOrder === undefined;
 }
 
 function addStored({ ids, rows }: OutcomeTable, outcome: Stored): void {

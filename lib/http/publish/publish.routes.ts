@@ -16,7 +16,12 @@ import { listOf, listOptions, listQuery, serializePage } from '../shared/lists.t
 import type { Route } from '../shared/route.ts';
 import { cacheableJson, defineRoute, json } from '../shared/route.ts';
 import { warningsOf } from '../shared/warnings.ts';
-import { PUBLISH_BODY, publishResult, serializePublish } from './publish.schemas.ts';
+import {
+  PUBLISH_BODY,
+  publishResult,
+  serializePublish,
+  warnOutOfOrder,
+} from './publish.schemas.ts';
 export const publishRoute = defineRoute({
   id: 'publishMessages',
   method: 'POST',
@@ -25,7 +30,7 @@ export const publishRoute = defineRoute({
   tag: 'Publish',
   summary: 'Publish messages',
   description:
-    'Appends all messages atomically at consecutive offsets, and responds once they are durable. Messages with `delay_ms` or `deliver_at` are appended exactly once when due, never earlier.\n\nA request with `publisher` and `publishing_id` is safe to retry: messages already stored are counted in `duplicates`. Each publisher must have only one request in flight.',
+    'Appends all messages atomically at consecutive offsets, and responds once they are durable. Messages with `delay_ms` or `deliver_at` are appended exactly once when due, never earlier.\n\nA request with `publisher` and `publishing_id` is safe to retry: messages already stored are counted in `duplicates`. Each publisher must have only one request in flight: a message that arrives after a higher id is skipped, with the warning `publishing_id_out_of_order`.',
   query: () => publishQuerySchema,
   body: PUBLISH_BODY,
   response: json('The messages were stored or recognized as duplicates.', publishResult),
@@ -60,6 +65,7 @@ export const publishRoute = defineRoute({
       const publish = publishRequest({ stream, create }, built, mergeOptions(query, given));
       const result = await publishMessages(request.components, publish);
       if (built.delayed.length === 0) checkUnusedDelay(request.raw.headers, warningsOf(request));
+      warnOutOfOrder(warningsOf(request), [{ published: result }]);
       return serializePublish(result);
     } finally {
       body.release();

@@ -12,7 +12,7 @@ import { lazy } from '../schemas/lazy.ts';
 import { offsetValue, streamIdValue, timeValue } from '../schemas/log-values.ts';
 import { publishMessage } from '../schemas/message.ts';
 import type { BodyDefinition } from '../shared/control-body.ts';
-import { warningList } from '../shared/warnings.ts';
+import { type Warnings, warningList } from '../shared/warnings.ts';
 
 const envelope = lazy(() =>
   z
@@ -108,8 +108,28 @@ export const PUBLISH_BODY: BodyDefinition<void> = {
   read: () => undefined,
 };
 
+interface Outcome {
+  readonly kind?: string;
+  readonly published?: PublishResult;
+}
+
 export function serializeReceipts(held: readonly DelayedReceipt[]) {
   return held.map(({ index, id }) => ({ index, id, due: dueMsOf(id) }));
+}
+
+/** Takes the result of each destination (SPEC D14). */
+export function warnOutOfOrder(warnings: Warnings, outcomes: readonly Outcome[]): void {
+  const most = outcomes.reduce(
+    (max, { published }) => Math.max(max, published?.outOfOrder ?? 0),
+    0,
+  );
+  if (most === 0) return;
+  const skipped = `${outcomes.length > 1 ? 'at least ' : ''}${most} ${most === 1 ? 'message was' : 'messages were'}`;
+  warnings.add(
+    'publishing_id_out_of_order',
+    'publishing_id',
+    `${skipped} skipped because the publisher has already used a higher publishing id. Unless you are resending stored messages, they are lost: send one request at a time with increasing ids, or use the deduplication setting instead of ids`,
+  );
 }
 
 export function serializePublish(result: PublishResult) {

@@ -31,7 +31,12 @@ import {
   takeRoutedPublish,
 } from '../exchanges/exchange-publish.routes.ts';
 import { SETTING_ERRORS, STORE_ERRORS, SUPER_STREAM_ERRORS } from '../openapi/operation.ts';
-import { PUBLISH_BODY, serializePublish, serializeReceipts } from '../publish/publish.schemas.ts';
+import {
+  PUBLISH_BODY,
+  serializePublish,
+  serializeReceipts,
+  warnOutOfOrder,
+} from '../publish/publish.schemas.ts';
 import type { Json } from '../schemas/lazy.ts';
 import { accepted, parsedBody } from '../shared/control-body.ts';
 import { deleteQuery, listOptions, listQuery, serializePage } from '../shared/lists.ts';
@@ -206,6 +211,10 @@ export const superStreamPublishRoute = defineRoute({
       const fields = { ...logFields(request), super_stream: superStream, error };
       request.telemetry.error('partition_failed', fields);
     }
+    warnOutOfOrder(
+      warningsOf(request),
+      result.partitions.map(({ outcome }) => outcome),
+    );
     const response = serializeSuperStreamPublish(result);
     if (response.held.length === 0) checkUnusedDelay(request.raw.headers, warningsOf(request));
     return response;

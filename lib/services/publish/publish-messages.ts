@@ -43,6 +43,8 @@ export interface PublishResult {
   readonly duplicates: number;
   /** Indexes of the messages deduplicated by value (SPEC M7). */
   readonly byValue: readonly number[];
+  /** Duplicates by publishing id that may never have been stored (SPEC D14). */
+  readonly outOfOrder: number;
   readonly held: readonly DelayedReceipt[];
   readonly streamId: StreamId;
 }
@@ -127,6 +129,7 @@ export function publishResultOf(
     stored: isStored ? outcome.end - outcome.start : 0,
     duplicates,
     byValue,
+    outOfOrder: outcome.outOfOrder ?? 0,
     held,
     streamId: id,
   };

@@ -15,6 +15,7 @@ export interface LogMetrics {
   readonly publishedBytes: Counter;
   readonly duplicateMessages: Counter;
   readonly duplicateValues: Counter;
+  readonly outOfOrderMessages: Counter;
   readonly rejectedAppends: { readonly [Code in RejectionCode]: Counter };
   readonly commitAppends: Histogram;
   readonly commitBytes: Histogram;
@@ -159,6 +160,10 @@ function publishMetrics(meter: Meter) {
     duplicateValues: meter.counter({
       name: 'varve_deduplicated_messages_total',
       help: 'Duplicate messages detected by deduplication value.',
+    }),
+    outOfOrderMessages: meter.counter({
+      name: 'varve_out_of_order_messages_total',
+      help: "Messages skipped for a low publishing id that did not repeat the publisher's latest request.",
     }),
     rejectedAppends: {
       stream_not_found: rejected.with({ code: 'stream_not_found' }),

@@ -1,5 +1,6 @@
 /** Records the outcomes, size and latency of a store's commits. */
 import type { CommitOutcome } from '../../core/log/commit-batch.ts';
+import { isReservedName } from '../../core/log/ids.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { Append, Batch, LogStore } from '../../ports/log-store.ts';
 import { skipRecord } from '../../wire/record.ts';
@@ -37,19 +38,30 @@ function countOutcomes(
   appends: readonly Append[],
   outcomes: readonly CommitOutcome[],
 ): void {
-  appends.forEach(({ batch }, index) => {
+  appends.forEach(({ batch, publisher }, index) => {
     const outcome = outcomes[index];
     if (outcome?.kind === 'reject') metrics.rejectedAppends[outcome.code].add(1);
     if (outcome === undefined || outcome.kind === 'reject') return;
 
-    const { duplicates, byValue = [] } = outcome;
-    if (duplicates > 0) metrics.duplicateMessages.add(duplicates);
-    if (byValue.length > 0) metrics.duplicateValues.add(byValue.length);
+    if (outcome.duplicates > 0) countDuplicates(metrics, outcome, publisher);
     if (outcome.kind !== 'duplicate') metrics.heldMessages.add(outcome.held?.length ?? 0);
     if (outcome.kind !== 'stored') return;
     metrics.publishedMessages.add(outcome.end - outcome.start);
     metrics.publishedBytes.add(batch.bytes - leftOutBytes(batch, outcome));
   });
+}
+
+function countDuplicates(
+  metrics: LogMetrics,
+  outcome: Exclude<CommitOutcome, { kind: 'reject' }>,
+  publisher: Append['publisher'],
+): void {
+  const { duplicates, byValue = [] } = outcome;
+  metrics.duplicateMessages.add(duplicates);
+  // Varve's own publishers repeat earlier requests when they recover.
+  if (outcome.outOfOrder && publisher && !isReservedName(publisher.name))
+    metrics.outOfOrderMessages.add(outcome.outOfOrder);
+  if (byValue.length > 0) metrics.duplicateValues.add(byValue.length);
 }
 
 /** Logical bytes of duplicate and delayed messages. Duplicates by publishing id always form a prefix. */

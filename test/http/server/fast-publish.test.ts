@@ -188,6 +188,7 @@ describe('P1: frames on the fast path', () => {
     ['s/messages', frame([{ headers: Buffer.from('{"X-Delay":1}') }]), 200],
     ['s/messages', '', 400],
     ['s/messages?publisher=a+b%C3%A4&epoch=2&create=true', frame([{}, {}], [1, 2]), 200],
+    ['s/messages?publisher=a+b%C3%A4&epoch=2', frame([{}], [0]), 200],
     ['s/messages?publisher=a+b%C3%A4&epoch=1', frame([{}], [3]), 409],
     ['s/messages?publisher=p&publisher=q', frame([{}], [1]), 400],
     ['s/messages?publisher=p&epoch=x', frame([{}], [1]), 400],
