@@ -22,6 +22,8 @@ export interface Claim {
   ack(messages?: Messages): Promise<boolean>;
   /** Rejects messages. With key ordering, later messages with the same keys are returned too. */
   nack(messages: Messages, rejection?: Rejection): Promise<boolean>;
+  /** Returns messages that were not started, by default all that are still open. They keep their delivery count. */
+  release(messages?: Messages): Promise<boolean>;
   /** Renews the lease, by default for the group's lease duration. */
   extend(lease?: Duration): Promise<boolean>;
 }
@@ -31,8 +33,8 @@ export interface Settlement {
   readonly offsets?: readonly number[];
 }
 
-/** A `kept` message is excluded from acknowledgement. */
-type State = 'kept' | 'settled';
+/** `kept` and `unstarted` messages are excluded from acknowledgement. */
+type State = 'kept' | 'unstarted' | 'settled';
 
 export class HeldClaim implements Claim {
   readonly messages: Messages;
@@ -65,6 +67,10 @@ export class HeldClaim implements Claim {
     return this.messages.filter(({ offset }) => this.#states.get(offset) !== 'settled');
   }
 
+  get unstarted(): Messages {
+    return this.messages.filter(({ offset }) => this.#states.get(offset) === 'unstarted');
+  }
+
   ack(messages = this.messages): Promise<boolean> {
     return this.#enqueue(() =>
       this.#settle('ack', requireMessages(messages).filter(this.#isOpen), {}),
@@ -73,20 +79,17 @@ export class HeldClaim implements Claim {
 
   nack(messages: Messages, rejection: Rejection = {}): Promise<boolean> {
     rejectNull(rejection);
-    const rejected = requireMessages(messages).filter(this.#isOpen);
-    // Mark them now so that they are never acknowledged, even if the request fails.
-    const successors = this.keep(rejected);
-    return this.#enqueue(async () => {
-      const isSettled = await this.#settle(
-        'nack',
-        rejected,
-        (this.#context.isQueue ? writeRequeue : writeRejection)(
-          normalize.nack(rejection, this.#context.warn),
-        ),
-      );
-      if (isSettled) this.#markSettled(successors);
-      return isSettled;
-    });
+    return this.#return('nack', requireMessages(messages).filter(this.#isOpen), () =>
+      (this.#context.isQueue ? writeRequeue : writeRejection)(
+        normalize.nack(rejection, this.#context.warn),
+      ),
+    );
+  }
+
+  release(messages = this.messages): Promise<boolean> {
+    const isReleasable = (message: DeliveredMessage) =>
+      this.#isOpen(message) || this.#states.get(message.offset) === 'unstarted';
+    return this.#return('release', requireMessages(messages).filter(isReleasable), () => ({}));
   }
 
   async extend(lease?: Duration, signal?: AbortSignal): Promise<boolean> {
@@ -97,9 +100,10 @@ export class HeldClaim implements Claim {
   }
 
   /** Excludes the messages and their successors by key from acknowledgement. Returns the successors. */
-  keep(messages: Messages): Messages {
+  keep(messages: Messages, state: 'kept' | 'unstarted' = 'kept'): Messages {
     const successors = this.#successorsOf(messages);
-    for (const { offset } of [...messages, ...successors]) this.#states.set(offset, 'kept');
+    for (const { offset } of [...messages, ...successors].filter(this.#isOpen))
+      this.#states.set(offset, state);
     return successors;
   }
 
@@ -144,7 +148,21 @@ export class HeldClaim implements Claim {
     return result;
   }
 
-  async #settle(what: 'ack' | 'nack', messages: Messages, more: object): Promise<boolean> {
+  #return(what: 'nack' | 'release', messages: Messages, fields: () => object): Promise<boolean> {
+    // Mark them now so that they are never acknowledged, even if the request fails.
+    const successors = this.keep(messages);
+    return this.#enqueue(async () => {
+      const isSettled = await this.#settle(what, messages, fields());
+      if (isSettled) this.#markSettled(successors);
+      return isSettled;
+    });
+  }
+
+  async #settle(
+    what: 'ack' | 'nack' | 'release',
+    messages: Messages,
+    more: object,
+  ): Promise<boolean> {
     if (this.#isLost) return false;
     if (messages.length === 0) return true;
     const isSettled = await this.#send(what, { ...this.#settlementOf(messages), ...more });

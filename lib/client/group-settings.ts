@@ -1,5 +1,5 @@
 /** Group settings and status, converted to and from the API's JSON (SPEC S1, S7-S10, S13, S14, S16). */
-import { badAnswer } from './client-error.ts';
+import { badAnswer, invalid } from './client-error.ts';
 import type { FilterOptions } from './filter.ts';
 import { parseText } from './group-request.ts';
 import type { JsonMembers } from './message.ts';
@@ -57,7 +57,7 @@ export interface GroupEntry {
 export interface GroupDescription {
   /** The number of unprocessed messages and the age of the oldest. */
   readonly lag: { readonly messages: number; readonly ms: number };
-  /** Failed or delayed messages awaiting redelivery. */
+  /** Messages awaiting redelivery: failed, delayed, released or with an expired lease. */
   readonly ready: number;
   /** Messages leased to members. */
   readonly inflight: number;
@@ -94,6 +94,26 @@ const UNITS_MS: ReadonlyMap<string | undefined, number> = new Map([
   ['h', 3_600_000],
 ]);
 
+/** NaN unless the duration consists of the units that a lease can have, as in `1m30s`, `1.5h` or `PT5M`. */
+function millisecondsOf(duration: Duration): number {
+  if (typeof duration !== 'string') return duration;
+  const text = duration.startsWith('PT') ? duration.slice(2).toLowerCase() : duration;
+  let ms = 0;
+  const rest = text.replaceAll('H', 'h').replace(/([0-9.]+)([a-z]+)/g, (_, count, unit) => {
+    ms += Number(count) * (UNITS_MS.get(unit) ?? Number.NaN);
+    return '';
+  });
+  return rest === '' ? Math.round(ms) : Number.NaN;
+}
+
+/** The terms with a member's own lease. The server checks its range. */
+export function withLease(terms: Terms, lease: Duration | null | undefined): Terms {
+  if (lease === undefined || lease === null) return terms;
+  const leaseMs = millisecondsOf(lease);
+  if (typeof leaseMs === 'number' && leaseMs > 0) return { ...terms, leaseMs };
+  throw invalid('lease', "lease must be milliseconds or a duration such as '90s', '5m' or '1h30m'");
+}
+
 const QUEUE_TERMS: Terms = { leaseMs: 30_000, isOrdered: false };
 
 export function parseTerms(bytes: Uint8Array): Terms {
@@ -107,8 +127,7 @@ export function parseTerms(bytes: Uint8Array): Terms {
     settings?: { readonly lease: string; readonly ordering: string };
   } = parseText(bytes);
   if (queue_id !== undefined) return QUEUE_TERMS;
-  const [, count, unit] = /^([0-9]+)([a-z]+)$/.exec(settings?.lease ?? '') ?? [];
-  const leaseMs = Number(count) * (UNITS_MS.get(unit) ?? Number.NaN);
+  const leaseMs = millisecondsOf(settings?.lease ?? '');
   if (!(leaseMs > 0)) throw badAnswer('settings.lease is missing or invalid');
   return {
     leaseMs,

@@ -1,19 +1,19 @@
 /**
  * The receive loop of a group member. Each request settles the previous claim and is retried under the same request id
- * (SPEC S2). On exit the member acknowledges finished messages and leaves, which releases the rest (SPEC S16).
+ * (SPEC S2). On exit the member acknowledges finished messages, releases the rest and leaves (SPEC S16, S18).
  */
 import { WAIT_SECONDS_MAX } from '../wire/request-limits.ts';
 import { HeldClaim, isLost } from './claim.ts';
 import { ClaimSize } from './claim-size.ts';
 import { askGroup, type GroupPlace, ignored } from './group-request.ts';
-import { parseTerms, type Terms } from './group-settings.ts';
+import { type Duration, parseTerms, type Terms, withLease } from './group-settings.ts';
 import { keepLease } from './keep-lease.ts';
 import { type LinkedAbort, linkAbort } from './linked-abort.ts';
 import { Nack } from './nack.ts';
 import { warnOnConsole } from './options.ts';
 import type { Gap } from './page.ts';
 import { Poller } from './polling.ts';
-import { drawName, receive } from './receive.ts';
+import { drawName, type ReceiveRequest, receive, warnOfGap } from './receive.ts';
 import type { DeliveredMessage, Received } from './received.ts';
 import { brief, lasting, type RetryEvent } from './retry.ts';
 import { Slots } from './slots.ts';
@@ -25,15 +25,20 @@ export interface MemberOptions {
   readonly member?: string;
   /** Messages per claim. By default, `work` adapts it to the handler's speed, and other calls use 100. */
   readonly max?: number;
-  /** Called with messages whose lease expired before they were settled. */
+  /** The time to settle a claim or extend it. By default the group's lease, or 30 s for a queue. */
+  readonly lease?: Duration;
+  /** Called with messages whose lease expired before they were settled. By default, they cause a warning. */
   readonly onLost?: (messages: readonly DeliveredMessage[]) => void;
-  /** Called when retention dropped messages before delivery. */
+  /** Called when messages were dropped or lost before they were processed. By default, they cause a warning. */
   readonly onGap?: (gap: Gap) => void;
   readonly signal?: AbortSignal;
 }
 
 /** In a batch, acknowledgements wait this long to share a request. */
 const BATCH_ACK_DELAY_MS = 100;
+
+/** A stopping member leaves and then waits this long for its last receive to end, once for each entry. */
+const LAST_RECEIVE_WAITS_MS = [100, 400, 2_500];
 
 export class Member {
   readonly #context: GroupPlace;
@@ -44,7 +49,14 @@ export class Member {
   readonly #id: string;
   readonly #poller: Poller;
   readonly #claimSize: ClaimSize;
+  /** The claims that `work` is handling. */
+  readonly #running = new Set<Promise<void>>();
+  #terms: Terms | undefined;
   #requestCount = 0;
+  /** Claims that may still contain a started message. */
+  #startedClaims = 0;
+  /** Ends the receive that was in flight when the member stopped. */
+  #interruption: Promise<void> | undefined;
   /** Whether any request was retried since the latest receive began. */
   #hasRetried = false;
   /** The processed claim awaiting settlement. */
@@ -72,7 +84,7 @@ export class Member {
   async *claims(): AsyncGenerator<HeldClaim, void, void> {
     const { signal } = this.#options;
     try {
-      const terms = await askGroup(this.#context, { method: 'GET', signal }, parseTerms);
+      const terms = await this.#loadTerms();
       while (!signal.aborted) {
         const claim = await this.#next(terms);
         if (claim === undefined) continue;
@@ -95,7 +107,7 @@ export class Member {
   async work(handler: Handler, options: HandlerOptions, stop: () => void): Promise<void> {
     const { signal, max } = this.#options;
     const slots = new Slots(options.concurrency);
-    const running = new Set<Promise<void>>();
+    const running = this.#running;
     const errors: unknown[] = [];
     const fail = (error: unknown) => {
       errors.push(error);
@@ -105,14 +117,7 @@ export class Member {
 
     const run = async (claim: HeldClaim, terms: Terms) => {
       const stopLease = this.#keepLease(claim, terms);
-      try {
-        await this.#handle(claim, handler, { ...options, slots });
-      } catch (error) {
-        fail(error);
-        stopLease();
-        slots.release();
-        return;
-      }
+      await this.#handle(claim, handler, { ...options, slots }).catch(fail);
       slots.release();
       // If a receive is about to start, it carries the acknowledgement and saves a request.
       if (!isReceiving && !signal.aborted && slots.free > 0 && this.#processed === undefined)
@@ -122,12 +127,12 @@ export class Member {
     };
 
     try {
-      const terms = await askGroup(this.#context, { method: 'GET', signal }, parseTerms);
+      const terms = await this.#loadTerms();
       while (!signal.aborted) {
         isReceiving = true;
         const claim = await this.#next(terms, max ?? this.#claimSize.next(slots.free));
         isReceiving = false;
-        if (claim === undefined || claim.messages.length === 0) continue;
+        if (claim === undefined) continue;
         const task = run(claim, terms).finally(() => running.delete(task));
         running.add(task);
         await slots.whenFree();
@@ -142,6 +147,13 @@ export class Member {
     await Promise.all(running);
     await this.#end();
     if (errors.length > 0) throw errors[0];
+  }
+
+  async #loadTerms(): Promise<Terms> {
+    const { signal, lease } = this.#options;
+    const terms = await askGroup(this.#context, { method: 'GET', signal }, parseTerms);
+    this.#terms = withLease(terms, lease);
+    return this.#terms;
   }
 
   async #handle(
@@ -179,18 +191,17 @@ export class Member {
 
   async #next(terms: Terms, max = this.#options.max): Promise<HeldClaim | undefined> {
     const settle = await this.#processed?.rest();
-    const { signal, onGap } = this.#options;
+    const { signal, onGap = (gap) => warnOfGap(this.#context, gap) } = this.#options;
     let received: Received;
     this.#hasRetried = false;
     try {
-      received = await receive(this.#persistent, {
+      received = await this.#receive({
         member: this.#name,
         requestId: `${this.#id}-${this.#requestCount++}`,
         max,
         waitSeconds: this.#poller.waitSeconds(waitSeconds(terms)),
         leaseMs: terms.leaseMs,
         settle,
-        signal,
       });
     } catch (error) {
       if (settle === undefined || !isLost(error)) throw error;
@@ -199,12 +210,46 @@ export class Member {
     }
     this.#conclude('settled');
     const { token, messages, gap, isIdle } = received;
-    if (gap !== undefined) onGap?.(gap);
+    if (gap !== undefined) onGap(gap);
     if (token !== undefined) this.#poller.reset();
     if (isIdle) await this.#pause(terms, settle !== undefined);
-    return token === undefined
-      ? undefined
-      : new HeldClaim(this.#persistent, { token, messages }, terms);
+    if (token === undefined || messages.length === 0) return undefined;
+    const claim = new HeldClaim(this.#persistent, { token, messages }, terms);
+    if (signal.aborted) {
+      await claim.release().catch(ignored);
+      return undefined;
+    }
+    this.#startedClaims++;
+    return claim;
+  }
+
+  /** A stop does not abort the request, because the server could still claim messages for it after the member left. */
+  async #receive(request: Omit<ReceiveRequest, 'signal'>): Promise<Received> {
+    const { signal } = this.#options;
+    signal.throwIfAborted();
+    const connection = linkAbort();
+    const interrupt = () => {
+      this.#interruption = this.#interrupt(connection.signal).finally(connection.end);
+      // The error surfaces when the member ends.
+      this.#interruption.catch(ignored);
+    };
+    signal.addEventListener('abort', interrupt, { once: true });
+    try {
+      return await receive(this.#persistent, { ...request, signal: connection.signal });
+    } finally {
+      signal.removeEventListener('abort', interrupt);
+      connection.end();
+    }
+  }
+
+  /** Leaving ends a waiting receive. It is repeated because it can reach the server before that receive does. */
+  async #interrupt(ended: AbortSignal): Promise<void> {
+    await this.#acknowledgeProcessed();
+    await Promise.all(this.#running);
+    for (const ms of LAST_RECEIVE_WAITS_MS) {
+      if (ended.aborted || !(await this.#leave())) return;
+      await wait(this.#context.retrying.timer, ms, ended).catch(ignored);
+    }
   }
 
   #conclude(rest: 'settled' | 'lost'): void {
@@ -213,11 +258,20 @@ export class Member {
     if (claim === undefined) return;
     if (rest === 'settled') claim.restIsSettled();
     else claim.lose();
-    this.#reportLost(claim);
+    this.#close(claim);
   }
 
-  #reportLost({ signal, unsettled }: HeldClaim): void {
-    if (signal.aborted && unsettled.length > 0) this.#options.onLost?.(unsettled);
+  /** Call once per claim, after its last acknowledgement. */
+  #close({ signal, unsettled, unstarted }: HeldClaim): void {
+    if (signal.aborted || unsettled.length === unstarted.length) this.#startedClaims--;
+    if (!signal.aborted || unsettled.length === 0) return;
+    const { warn = warnOnConsole, path } = this.#context;
+    if (this.#options.onLost) this.#options.onLost(unsettled);
+    else
+      warn(
+        `${unsettled.length} messages of ${path()} from offset ${unsettled[0]?.offset} on may be delivered again, because their claim ended before they were settled; ` +
+          `if a handler blocks the event loop for longer than the lease of ${this.#terms?.leaseMs} ms, raise the lease option`,
+      );
   }
 
   /**
@@ -233,7 +287,9 @@ export class Member {
 
   async #acknowledge(claim: HeldClaim): Promise<void> {
     await claim.ack();
-    this.#reportLost(claim);
+    this.#close(claim);
+    // If this fails, leaving releases them.
+    if (this.#options.signal.aborted) await claim.release(claim.unstarted).catch(ignored);
     // Messages with the same keys may be deliverable now.
     if (claim.isOrdered) this.#sleep?.end();
   }
@@ -246,16 +302,24 @@ export class Member {
 
   async #end(): Promise<void> {
     if (this.#requestCount === 0) return;
+    await this.#interruption;
     await this.#acknowledgeProcessed();
-    // Leases expire even if leaving fails.
-    await leave({ ...this.#context, retrying: brief(this.#context.retrying) }, this.#name).catch(
-      ignored,
+    await this.#leave();
+  }
+
+  /** Returns false on failure. The leases then expire instead. */
+  #leave(): Promise<boolean> {
+    const place = { ...this.#context, retrying: brief(this.#context.retrying) };
+    return leave(place, this.#name, this.#startedClaims === 0).then(
+      () => true,
+      () => false,
     );
   }
 }
 
-export function leave(place: GroupPlace, member: string): Promise<void> {
-  const query = { if_exists: true };
+/** `isUnstarted`: the member has started none of the messages that it still holds. */
+export function leave(place: GroupPlace, member: string, isUnstarted = false): Promise<void> {
+  const query = { if_exists: true, unstarted: isUnstarted || undefined };
   return askGroup(place, { method: 'DELETE', steps: ['members', member], query }, ignored);
 }
 

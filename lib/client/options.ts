@@ -69,7 +69,7 @@ function converted(name: string, value: unknown): unknown {
 
 const PAGES = 'stream filter match matchUnfiltered fromDefault onGap pageBytes=max_bytes signal';
 const START = `${PAGES} from consumer commit track onFuture ifStreamId`;
-const MEMBER = 'member max onLost onGap signal';
+const MEMBER = 'member max lease onLost onGap signal';
 const BATCH = 'publisher firstId=publishing_id epoch';
 
 export const normalize = {
@@ -97,7 +97,7 @@ export const normalize = {
   group: accepting('group', 'stream superStream name=group'),
   claims: accepting('claims', MEMBER),
   work: accepting('work', `${MEMBER} concurrency onFailure`),
-  receive: accepting('receive', 'member max waitSeconds=wait lease requestId signal'),
+  receive: accepting('receive', 'member max waitSeconds=wait lease requestId onGap signal'),
   nack: accepting('nack', 'delay terminal reason'),
 };
 

@@ -1,6 +1,8 @@
 /** Sends a group receive. A retry with the same request id returns the same claim (SPEC S2). */
 import type { Settlement } from './claim.ts';
 import { askGroup, type GroupPlace } from './group-request.ts';
+import { warnOnConsole } from './options.ts';
+import type { Gap } from './page.ts';
 import { decodeReceived, type Received } from './received.ts';
 import type { Retrying } from './retry.ts';
 
@@ -26,6 +28,17 @@ export function receive(
   const body = { ...named, max, wait: waitSeconds, lease };
   const request = { method: 'POST', steps: ['receive'], waitMs: waitSeconds * 1_000 } as const;
   return askGroup(place, { ...request, body, signal }, decodeReceived);
+}
+
+/** The default of `onGap`. */
+export function warnOfGap(
+  { warn = warnOnConsole, path }: GroupPlace,
+  { requested, firstAvailable, missing, lost }: Gap,
+): void {
+  const cause = lost ? 'are missing from storage' : 'were removed by retention or a trim';
+  warn(
+    `${missing} unprocessed messages of ${path()} between offsets ${requested} and ${firstAvailable - 1} ${cause}; handle this with onGap`,
+  );
 }
 
 /** A random id of 32 hex digits. */

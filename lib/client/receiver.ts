@@ -2,21 +2,20 @@
 import { type Claim, HeldClaim } from './claim.ts';
 import { invalid } from './client-error.ts';
 import { askGroup, type GroupPlace } from './group-request.ts';
-import { type Duration, parseTerms, type Terms } from './group-settings.ts';
+import { parseTerms, type Terms } from './group-settings.ts';
 import { linkAbort } from './linked-abort.ts';
 import { leave, Member, type MemberOptions } from './member.ts';
 import { normalize, rejectNull } from './options.ts';
+import type { Gap } from './page.ts';
 import { type Reading, reading } from './reading.ts';
-import { drawName, receive } from './receive.ts';
+import { drawName, receive, warnOfGap } from './receive.ts';
 import type { Handler, HandlerOptions } from './work.ts';
 
-export interface ReceiveOptions extends Pick<MemberOptions, 'max' | 'signal'> {
+export interface ReceiveOptions extends Pick<MemberOptions, 'max' | 'lease' | 'onGap' | 'signal'> {
   /** Required in `single_active` mode. */
   readonly member?: string;
   /** How long to wait for the first message: 0 by default, 20 at most. */
   readonly waitSeconds?: number;
-  /** The group's lease by default. */
-  readonly lease?: Duration;
   /** Repeating an id returns the same claim. Random by default. */
   readonly requestId?: string;
 }
@@ -32,7 +31,7 @@ export class Receiver {
 
   /**
    * Calls the handler at least once per message and nacks the message if it throws. On abort, finishes and acknowledges
-   * started messages and releases the rest immediately.
+   * started messages, and releases the rest with their delivery counts unchanged.
    */
   async work(handler: Handler, options: MemberOptions & HandlerOptions = {}): Promise<void> {
     if (typeof handler !== 'function')
@@ -74,6 +73,7 @@ export class Receiver {
       waitSeconds = 0,
       signal,
       lease,
+      onGap = (gap: Gap) => warnOfGap(this.#context, gap),
       requestId = drawName(this.#context.retrying),
     } = normalize.receive(options, this.#context.warn);
     const requested = {
@@ -85,7 +85,8 @@ export class Receiver {
       lease,
       leaseMs: terms.leaseMs,
     };
-    const { token, messages } = await receive(this.#context, requested);
+    const { token, messages, gap } = await receive(this.#context, requested);
+    if (gap !== undefined) onGap(gap);
     return token === undefined
       ? undefined
       : new HeldClaim(this.#context, { token, messages }, terms);

@@ -49,6 +49,7 @@ class ClaimWork {
   readonly #failures: NackBatcher;
   readonly #lastOfKey = new Map<string, Promise<void>>();
   readonly #failedKeys = new Set<string>();
+  readonly #failed: DeliveredMessage[] = [];
   readonly #unstarted: DeliveredMessage[] = [];
   #isStopped = false;
 
@@ -71,8 +72,13 @@ class ClaimWork {
       }
     });
     await Promise.allSettled(running);
-    this.#claim.keep(this.#unstarted);
-    await this.#failures.flushed();
+    try {
+      await this.#failures.flushed();
+    } finally {
+      // From here on, exactly the messages that succeeded are open, even if a nack was not sent.
+      this.#claim.keep(this.#failed);
+      this.#claim.keep(this.#unstarted, 'unstarted');
+    }
     await Promise.all(running);
   }
 
@@ -98,6 +104,7 @@ class ClaimWork {
       this.#options.onSuccess?.(message);
     } catch (error) {
       if (message.key !== undefined) this.#failedKeys.add(message.key);
+      this.#failed.push(message);
       this.#failures.add(message, rejectionOf(error));
       this.#report(error, message);
     }

@@ -29,16 +29,17 @@ async function useQueues(varve) {
     delivery_limit: 1,
   });
   expect(await Array.fromAsync(varve.queues())).toMatchObject([{ name: 'a/q' }]);
-  await queue.publish([{ text: 'a' }, { text: 'b' }]);
+  await queue.publish([{ text: 'a' }, { text: 'b' }, { text: 'c' }]);
   const claim = await queue.receive({ member: 'ada' });
   expect([
     await claim.extend(),
+    await claim.release(claim.messages.slice(2)),
     await claim.nack(claim.messages.slice(1)),
     await claim.ack(),
-  ]).toEqual([true, true, true]);
+  ]).toEqual([true, true, true, true]);
   await queue.leave('ada');
   expect(await queue.get()).toMatchObject([{ offset: 1, redelivered: true }]);
-  expect(await queue.purge()).toEqual({ purged: 1 });
+  expect(await queue.purge()).toEqual({ purged: 2 });
   await queue.delete();
 }
 
@@ -91,6 +92,7 @@ async function useGroup(group, source) {
     max_attempts: 20,
     max_in_flight: 5,
   });
+  await (await group.receive({ member: 'm', requestId: 'first' })).release();
   const claim = await group.receive({ member: 'm' });
   await claim.extend();
   await claim.nack(claim.messages.slice(1), { terminal: true });

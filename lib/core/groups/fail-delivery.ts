@@ -13,20 +13,24 @@ export interface FailureContext {
 }
 
 export interface Rejection {
-  readonly kind: 'failed' | 'delayed' | 'terminal';
+  /** `released` returns messages that no handler has started. */
+  readonly kind: 'failed' | 'delayed' | 'terminal' | 'released';
   /** Only for `delayed`. */
   readonly delayMs?: number;
   /** Supplied by the client; may be empty. */
   readonly reason: string;
 }
 
-/** Applies a nack or a lease expiry. */
+export const RELEASE: Rejection = { kind: 'released', reason: '' };
+
+/** Applies a nack, a release or a lease expiry. */
 export function rejectDelivery(
   past: DeliveryHistory,
   rejection: Rejection,
   context: FailureContext,
 ): Moved {
   if (context.policy.queue) return rejectInQueue(past, rejection, context);
+  if (rejection.kind === 'released') return returnDelivery(past, { ...context, state: 'ready' });
   if (rejection.kind === 'delayed') return delayDelivery(past, rejection, context);
   const { policy, nowMs } = context;
   const failures = past.failures + 1;
@@ -105,13 +109,13 @@ function appendHistory({ history }: DeliveryHistory, latest: Failure): readonly 
   return [...history, latest].slice(-HISTORY_MAX);
 }
 
-/** In a queue, `delayed` returns a message that was never sent, so it does not count (SPEC Q2, Q4). */
+/** Every return to a queue counts as a delivery, except a release (SPEC Q2, Q4). */
 function rejectInQueue(
   past: DeliveryHistory,
   { kind }: Rejection,
   { policy, nowMs }: FailureContext,
 ): Moved {
-  const requeued = requeueInPlace(past, kind === 'delayed' ? 0 : 1);
+  const requeued = requeueInPlace(past, kind === 'released' ? 0 : 1);
   if (kind !== 'terminal' && !isOverLimit(requeued, policy)) return requeued;
   return {
     ...FRESH,

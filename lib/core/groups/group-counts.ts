@@ -1,9 +1,16 @@
 /** Monitoring counts for a group. Lag and delivery rows are reported separately (SPEC S10). */
 import { type Offset, offset } from '../log/ids.ts';
-import { countOfRows } from './delivery-row.ts';
+import { countOfRows, runsOfRows } from './delivery-row.ts';
 import { isOverLimit } from './fail-delivery.ts';
 import { committedOf } from './group-state.ts';
-import { allViews, type GroupView, idleRows, inFlightRuns, retainedRuns } from './group-view.ts';
+import {
+  allViews,
+  expiredClaims,
+  type GroupView,
+  idleRows,
+  inFlightRuns,
+  retainedRuns,
+} from './group-view.ts';
 import { countOf, firstOf, unionOf } from './offset-runs.ts';
 
 export interface GroupCounts {
@@ -11,7 +18,7 @@ export interface GroupCounts {
   readonly claimed: Offset;
   /** Retained messages from the committed offset on. */
   readonly lag: number;
-  /** Messages awaiting redelivery, whether or not they are due. */
+  /** Messages awaiting redelivery, whether or not they are due. Includes those of expired claims. */
   readonly ready: number;
   readonly inflight: number;
   readonly deferred: number;
@@ -42,8 +49,9 @@ export function countGroup(view: GroupView, cold: ColdCounts): GroupCounts {
   const committed = offset(
     Math.min(...views.map((one) => committedOf({ ...one.state, lanes: [] }, first))),
   );
-  const inflight = retainedRuns(view, unionOf(...views.map(inFlightRuns)));
-  const lowest = [...ready, ...deferred, { runs: inflight }].reduce(
+  const inClaims = retainedRuns(view, unionOf(...views.map(inFlightRuns)));
+  const expired = countOf(retainedRuns(view, runsOfRows(views.flatMap(expiredClaims))));
+  const lowest = [...ready, ...deferred, { runs: inClaims }].reduce(
     (least, { runs }) => Math.min(least, firstOf(runs) ?? least),
     Math.min(committed, cold.oldestParked ?? committed),
   );
@@ -51,8 +59,8 @@ export function countGroup(view: GroupView, cold: ColdCounts): GroupCounts {
     committed,
     claimed: offset(Math.max(Math.min(state.claimed, next), first)),
     lag: Math.max(next - committed, 0),
-    ready: countOfRows(ready) + cold.parked,
-    inflight: countOf(inflight),
+    ready: countOfRows(ready) + cold.parked + expired,
+    inflight: countOf(inClaims) - expired,
     deferred: countOfRows(deferred),
     dead: countOfRows(dead) + cold.dead,
     oldest: lowest < next ? offset(lowest) : undefined,

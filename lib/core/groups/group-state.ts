@@ -22,6 +22,7 @@ export interface Claim {
   readonly end: Offset;
   /** Incremented by every change to the claim. */
   readonly revision: number;
+  /** 0 once the member has released the messages without starting them. */
   readonly deadlineMs: number;
   /** How often the lease on this batch has expired (SPEC S5). */
   readonly expiries: number;
@@ -237,6 +238,20 @@ export function nextOrder({ members, claims, active = 0 }: GroupState): number {
 
 export function isExpired({ deadlineMs }: Claim, nowMs: number): boolean {
   return nowMs >= deadlineMs;
+}
+
+/** The claim as an expired one whose end counts as neither an attempt nor a failure (SPEC S18). */
+export function asReleased(claim: Claim): Claim {
+  return { ...claim, deadlineMs: 0, isSingle: false };
+}
+
+export function isReleased({ deadlineMs }: Claim): boolean {
+  return deadlineMs === 0;
+}
+
+/** The expiry count that the claim's messages have once it has ended unsettled. */
+export function expiriesAfter(claim: Claim): number {
+  return claim.expiries + (isReleased(claim) ? 0 : 1);
 }
 
 /**

@@ -6,10 +6,16 @@ import { assert } from '../assert.ts';
 import { type Offset, offset } from '../log/ids.ts';
 import { nextFromRows } from '../queues/queue-order.ts';
 import { type DeliveryRow, FRESH, runsOfRows } from './delivery-row.ts';
-import { requeueInPlace, returnDelivery } from './fail-delivery.ts';
 import type { GroupChange } from './group-change.ts';
 import { type RowChange, rowChanges } from './group-change.ts';
-import { CLAIM_RUNS_MAX, type Claim, laneOfClaim, type Member } from './group-state.ts';
+import {
+  asReleased,
+  CLAIM_RUNS_MAX,
+  type Claim,
+  expiriesAfter,
+  laneOfClaim,
+  type Member,
+} from './group-state.ts';
 import {
   type GroupView,
   type IdleRow,
@@ -40,7 +46,6 @@ import { handOver, hasReservation, laneFor } from './plan-lanes.ts';
 import { moveRows, nextStructure, requeueExpired } from './plan-maintenance.ts';
 import { GATHERED_MAX, ROWS_PER_CLAIM_MAX } from './plan-parking.ts';
 import type { Receiver } from './plan-receive.ts';
-import type { RowMove } from './row-moves.ts';
 import { shortHash } from './short-hash.ts';
 
 export interface PlannedClaim {
@@ -94,7 +99,10 @@ export function planTakeover(
   const rows = left.length === 0 ? [] : moveRows(view, [requeueExpired(view, before, left)]);
   const release = { claims: [{ before }], rows };
   if (taken.length === 0) return { change: release };
-  const claim = newClaim(context, taken, { ofRows: before.ofRows, expiries: before.expiries + 1 });
+  const claim = newClaim(context, taken, {
+    ofRows: before.ofRows,
+    expiries: expiriesAfter(before),
+  });
   return { claim, change: claimChange(context, claim, release) };
 }
 
@@ -220,13 +228,10 @@ function claimChange(
 
 /** Undoes a claim that never reached its member, without counting an attempt. */
 export function planUnclaim(view: GroupView, claim: Claim): GroupChange {
-  const context = { state: 'ready', nowMs: view.nowMs, expiries: claim.expiries } as const;
-  const becomes: RowMove['becomes'] = (past) =>
-    view.settings.queue ? requeueInPlace(past, 0) : returnDelivery(past, context);
   const index = laneOfClaim(claim.n);
   return inLane(index, {
     claims: [{ before: claim }],
-    rows: moveRows(laneView(view, index), [{ runs: claim.runs, becomes }]),
+    rows: moveRows(laneView(view, index), [requeueExpired(view, asReleased(claim), claim.runs)]),
   });
 }
 

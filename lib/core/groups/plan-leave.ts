@@ -4,7 +4,7 @@
  */
 import type { GroupChange } from './group-change.ts';
 import { CLAIM_CHANGES_MAX, planWhatFits } from './group-change.ts';
-import { type Claim, laneOfClaim, memberBy } from './group-state.ts';
+import { asReleased, type Claim, laneOfClaim, memberBy } from './group-state.ts';
 import type { GroupView } from './group-view.ts';
 import { inLane, laneView } from './group-view.ts';
 import { lanesOfMember } from './plan-lanes.ts';
@@ -20,13 +20,26 @@ export type LeaveStep =
   | { readonly kind: 'release'; readonly change: GroupChange }
   | { readonly kind: 'unknown' };
 
-/** The lanes of {@link lanesOfMember} must be loaded. */
-export function planLeave(view: GroupView, key: string): LeaveStep {
+/** The lanes of {@link lanesOfMember} must be loaded. `isUnstarted`: the member has started none of its messages. */
+export function planLeave(view: GroupView, key: string, isUnstarted = false): LeaveStep {
   const [, index] = lanesOfMember(view.state, key);
-  return (index === undefined ? undefined : leaveLane(view, key, index)) ?? leaveRoot(view, key);
+  const departure = { key, isUnstarted };
+  return (
+    (index === undefined ? undefined : leaveLane(view, departure, index)) ??
+    leaveRoot(view, departure)
+  );
 }
 
-function leaveLane(view: GroupView, key: string, index: number): LeaveStep | undefined {
+interface Departure {
+  readonly key: string;
+  readonly isUnstarted: boolean;
+}
+
+function leaveLane(
+  view: GroupView,
+  { key, isUnstarted }: Departure,
+  index: number,
+): LeaveStep | undefined {
   const lane = laneView(view, index);
   const member = memberBy(lane.state, key);
   if (member === undefined) return undefined;
@@ -34,13 +47,13 @@ function leaveLane(view: GroupView, key: string, index: number): LeaveStep | und
   if (own.length > 0)
     return {
       kind: 'release',
-      change: planWhatFits(own, (some) => inLane(index, releaseClaims(lane, some))),
+      change: planWhatFits(own, (some) => inLane(index, releaseClaims(lane, some, isUnstarted))),
     };
   const change = inLane(index, { structure: { ...nextStructure(lane), gone: [key] } });
   return { kind: memberBy(view.state, key) ? 'release' : 'leave', change };
 }
 
-function leaveRoot(view: GroupView, key: string): LeaveStep {
+function leaveRoot(view: GroupView, { key, isUnstarted }: Departure): LeaveStep {
   const { state, nowMs } = view;
   const member = memberBy(state, key);
   if (member === undefined) return { kind: 'unknown' };
@@ -48,14 +61,18 @@ function leaveRoot(view: GroupView, key: string): LeaveStep {
   if (own.length > (view.settings.queue ? 0 : CLAIM_CHANGES_MAX))
     return {
       kind: 'release',
-      change: planWhatFits(own.toReversed(), (some) => releaseClaims(view, some)),
+      change: planWhatFits(own.toReversed(), (some) => releaseClaims(view, some, isUnstarted)),
     };
   // Expiring a single-message claim would count as a failure, and leaving is not one.
-  const singles = own.filter(({ isSingle }) => isSingle);
+  const singles = own.filter(({ isSingle }) => isSingle && !isUnstarted);
   const back = releaseClaims(view, singles.slice(0, SINGLES_MAX));
   if (singles.length > SINGLES_MAX) return { kind: 'release', change: back };
-  const others = own.filter(({ isSingle }) => !isSingle);
-  const { structure, claims = [] } = renumbered(view, others, { deadlineMs: nowMs });
+  const { structure, claims = [] } = renumbered(
+    view,
+    own.filter((claim) => !singles.includes(claim)),
+    (claim) =>
+      isUnstarted ? asReleased(claim) : { deadlineMs: Math.min(claim.deadlineMs, nowMs) },
+  );
   const change = {
     structure: { ...structure, gone: [key] },
     claims: [...claims, ...back.claims],
@@ -75,7 +92,9 @@ export function planRequeue(view: GroupView, numbers: readonly number[]): GroupC
   return undefined;
 }
 
-function releaseClaims(view: GroupView, claims: readonly Claim[]) {
-  const moves = claims.map((claim) => requeueExpired(view, claim, claim.runs));
+function releaseClaims(view: GroupView, claims: readonly Claim[], isUnstarted = false) {
+  const moves = claims.map((claim) =>
+    requeueExpired(view, isUnstarted ? asReleased(claim) : claim, claim.runs),
+  );
   return { claims: claims.map((before) => ({ before })), rows: moveRows(view, moves) };
 }

@@ -21,7 +21,7 @@ import {
 } from './fail-delivery.ts';
 import type { GroupChange, Structure } from './group-change.ts';
 import { CLAIM_CHANGES_MAX } from './group-change.ts';
-import type { Claim } from './group-state.ts';
+import { type Claim, expiriesAfter, isReleased } from './group-state.ts';
 import {
   expiredClaims,
   type GroupView,
@@ -151,7 +151,7 @@ function planDeferredHold(view: GroupView): GroupChange | undefined {
 
 /** Splits a batch that keeps expiring, because one of its messages may crash workers (SPEC S5). */
 function planBatchSplit(view: GroupView): GroupChange | undefined {
-  const claim = expiredClaims(view).find(({ expiries }) => expiries + 1 >= BATCH_EXPIRIES_MAX);
+  const claim = expiredClaims(view).find((one) => expiriesAfter(one) >= BATCH_EXPIRIES_MAX);
   if (claim === undefined) return undefined;
   return {
     claims: [{ before: claim }],
@@ -159,14 +159,15 @@ function planBatchSplit(view: GroupView): GroupChange | undefined {
   };
 }
 
-/** Makes messages of an expired claim ready and counts the expiry. */
+/** Makes messages of an expired claim ready, and counts the expiry unless they were released. */
 export function requeueExpired(
   { nowMs, settings }: GroupView,
   claim: Claim,
   runs: OffsetRuns,
 ): RowMove {
-  if (settings.queue) return { runs, becomes: (past) => requeueInPlace(past, 1) };
-  const context = { state: 'ready', nowMs, expiries: claim.expiries + 1 } as const;
+  if (settings.queue)
+    return { runs, becomes: (past) => requeueInPlace(past, isReleased(claim) ? 0 : 1) };
+  const context = { state: 'ready', nowMs, expiries: expiriesAfter(claim) } as const;
   return { runs, becomes: (past) => returnDelivery(past, context) };
 }
 

@@ -248,7 +248,7 @@ function planActivation(
       change: planWhatFits(others.toReversed(), (some) => expireClaims(view, some)),
     };
   const structure = { ...nextStructure(view), active: member.order };
-  const change = renumbered(view, others, { order: member.order });
+  const change = renumbered(view, others, () => ({ order: member.order }));
   return {
     kind: 'maintenance',
     change: { ...change, structure: { ...structure, ...change.structure }, members: [member] },
@@ -259,11 +259,11 @@ function planActivation(
 export function renumbered(
   view: GroupView,
   before: readonly Claim[],
-  changed: Partial<Claim>,
+  changed: (claim: Claim) => Partial<Claim>,
 ): GroupChange & { readonly structure: Structure } {
   const { version } = view.state;
   const claims = before.map((claim, index) => {
-    const after = { ...claim, ...changed, n: version + 1 + index, revision: 0 };
+    const after = { ...claim, ...changed(claim), n: version + 1 + index, revision: 0 };
     return { before: claim, after };
   });
   const nextVersion = version + 1 + before.length;

@@ -6,7 +6,13 @@ import type { DeliveryRow } from './delivery-row.ts';
 import { type Rejection, rejectDelivery, returnDelivery } from './fail-delivery.ts';
 import type { GroupSettings } from './group.ts';
 import type { GroupChange } from './group-change.ts';
-import { type Claim, type GroupState, laneOfClaim, SETTLED_MAX } from './group-state.ts';
+import {
+  asReleased,
+  type Claim,
+  type GroupState,
+  laneOfClaim,
+  SETTLED_MAX,
+} from './group-state.ts';
 import { type GroupView, inLane, laneView } from './group-view.ts';
 import { type KeyOf, successorsInKey } from './key-order.ts';
 import {
@@ -138,6 +144,10 @@ function changeOf(
     last: hash,
     ...(earlier && { earlier }),
   };
+  // Unlike a row, a claim keeps holding retention and the committed offset. Queues and lanes keep no expired claims.
+  const isWholeRelease = rejection?.kind === 'released' && unselected.length === 0;
+  if (isWholeRelease && !settings.queue && laneOfClaim(n) === 0)
+    return { claims: [{ before: claim, after: asReleased({ ...after, runs: claim.runs }) }] };
   const changes = planMoves(claim.ofRows ? rows : [], moves, state.epoch);
   return left.length > 0
     ? { claims: [{ before: claim, after }], rows: changes }

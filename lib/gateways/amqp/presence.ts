@@ -245,7 +245,7 @@ export class Presence {
       for (const { name, definition } of items) {
         if (definition.gateway) await this.findQueue(name);
         for (const member of members)
-          await leaveQueue(this.#components, name, member).catch(ignoreMissing);
+          await leaveQueue(this.#components, name, { member }).catch(ignoreMissing);
       }
       startAfter = hasMore ? items.at(-1)?.name : undefined;
     }

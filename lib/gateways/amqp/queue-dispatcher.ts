@@ -287,7 +287,9 @@ class QueueDispatcher {
   /** Hands a single-active queue to the next server without waiting for the membership to expire. */
   async #leaveIfIdle(): Promise<void> {
     if (!this.#isIdle || !this.#settings.single_active_consumer) return;
-    this.#leaving ??= leaveQueue(this.#dependencies.components, this.#queue.name, this.#member)
+    this.#leaving ??= leaveQueue(this.#dependencies.components, this.#queue.name, {
+      member: this.#member,
+    })
       .catch((error) => this.#log(error))
       .then(() => {
         this.#leaving = undefined;

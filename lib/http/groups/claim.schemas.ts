@@ -11,7 +11,7 @@ import { bodyFormField, message } from '../schemas/message.ts';
 import { POSITION_FORMS } from '../schemas/position-forms.ts';
 import { durationField } from '../schemas/settings.ts';
 import { waitField } from '../schemas/wait.ts';
-import { limitField } from '../shared/lists.ts';
+import { deleteQuery, limitField } from '../shared/lists.ts';
 import { warningList } from '../shared/warnings.ts';
 import { LEASE_BOUNDS } from './group.schemas.ts';
 
@@ -99,6 +99,16 @@ export const extendClaimSchema = z.strictObject({
     .optional()
     .describe(`The new lease, counted from now. ${LEASE}`),
 });
+
+export const leaveQuery = lazy(() =>
+  deleteQuery().extend({
+    unstarted: z.boolean().optional().meta({
+      description:
+        'States that the member has started none of the messages that it still holds, so that they keep their delivery count.',
+      default: false,
+    }),
+  }),
+);
 
 export const receiveSchema = z
   .strictObject({

@@ -1,8 +1,9 @@
-/** The routes that workers use on any target: receive, ack, nack, extend and leave (SPEC S2, S3, S7, S16). */
+/** The routes that workers use on any target: receive, ack, nack, release, extend and leave (SPEC S2, S3, S7, S16, S18). */
 
-import type { MemberName } from '../../core/groups/group.ts';
+import { RELEASE } from '../../core/groups/fail-delivery.ts';
 import { READ_BYTES_MAX, SETTLEMENT_BODY_BYTES_MAX } from '../../core/log/limits.ts';
 import type { Components } from '../../services/components.ts';
+import type { LeaveRequest } from '../../services/groups/leave-group.ts';
 import type { ReceiveRequest } from '../../services/groups/receive/receive-request.ts';
 import type { Settled } from '../../services/groups/settle-claim.ts';
 import type { SettlementRequest } from '../../services/groups/settlement-request.ts';
@@ -13,7 +14,6 @@ import { boundedWait, LARGE_PAGE_BYTES, pageBytesMax } from '../read/page-limits
 import type { Json } from '../schemas/lazy.ts';
 import { waitMs } from '../schemas/wait.ts';
 import { jsonBody } from '../shared/control-body.ts';
-import { deleteQuery } from '../shared/lists.ts';
 import type { RouteRequest } from '../shared/request.ts';
 import { JSON_HEADERS, responseHeaders } from '../shared/response.ts';
 import type { Route } from '../shared/route.ts';
@@ -22,6 +22,7 @@ import {
   acknowledgeClaimSchema,
   extendClaimSchema,
   extended,
+  leaveQuery,
   receiveQuerySchema,
   receiveSchema,
   rejectClaimSchema,
@@ -38,7 +39,7 @@ type ReceiveOptions = Omit<ReceiveRequest, 'stream' | 'group' | 'partition'>;
 type Receive = (options: ReceiveOptions, signal: AbortSignal) => Promise<ReceivedResponse>;
 
 export interface ClaimTarget<Reference>
-  extends Target<Reference, 'receive' | 'ack' | 'nack' | 'extend' | 'leave'> {
+  extends Target<Reference, 'receive' | 'ack' | 'nack' | 'release' | 'extend' | 'leave'> {
   readonly exampleClaim: string;
   readonly receivedSchema: Schema;
   /** A queue has its own delivery order and nack, and marks redeliveries. */
@@ -55,7 +56,7 @@ export interface ClaimTarget<Reference>
     { readonly deadlineMs: number }
   >;
   /** Resolves to false if there is no such member. */
-  readonly leave: Action<Reference, MemberName, boolean>;
+  readonly leave: Action<Reference, LeaveRequest, boolean>;
 }
 
 const RETRIES =
@@ -109,11 +110,12 @@ export function claimRoutes<Reference>(target: ClaimTarget<Reference>): Route[] 
       method: 'DELETE',
       path: subpath(target, 'members/:member'),
       permission: 'read',
-      query: deleteQuery,
+      query: leaveQuery,
       response: noContent('The member has left.'),
       errors: [...target.errors, 'member_not_found'],
       async handle({ components, params, query }) {
-        const hasLeft = await target.leave(components, target.reference(params), params.member);
+        const leaving = { member: params.member, isUnstarted: query.unstarted };
+        const hasLeft = await target.leave(components, target.reference(params), leaving);
         if (!hasLeft && !query.if_exists) throw memberNotFound(params.member);
       },
     }),
@@ -141,6 +143,21 @@ function settlementRoutes<Reference>(target: ClaimTarget<Reference>): Route[] {
           .then(serializeSettled),
     }),
     nackRoute(target),
+    defineRoute({
+      ...operationOf(
+        target,
+        'release',
+        `Returns messages that the member has not started. They are ready immediately and keep their delivery count. ${RETRIES}`,
+      ),
+      ...shared,
+      path: subpath(target, 'release'),
+      body: jsonBody(() => acknowledgeClaimSchema, { example: { claim }, bytesMax }),
+      response: json('The settlement.', settled),
+      async handle({ components, params, body }) {
+        const release = { ...acknowledgementOf(body), rejection: RELEASE };
+        return serializeSettled(await target.settle(components, target.reference(params), release));
+      },
+    }),
     defineRoute({
       ...operationOf(target, 'extend', 'Renews the lease of a claim. Never shortens it.'),
       ...shared,

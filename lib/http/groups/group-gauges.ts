@@ -39,7 +39,7 @@ const GAUGES: readonly {
   },
   {
     name: 'varve_group_ready',
-    help: 'Failed or postponed messages awaiting redelivery.',
+    help: 'Messages awaiting redelivery: failed, postponed, released or with an expired lease.',
     value: ({ ready }) => ready,
   },
   {

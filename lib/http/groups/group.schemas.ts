@@ -132,7 +132,9 @@ export function countFields() {
       messages: lagMessages(),
       ms: count('Age of the first of those messages in ms, or 0.'),
     }),
-    ready: count('Failed or postponed messages awaiting redelivery.'),
+    ready: count(
+      'Messages awaiting redelivery: failed, postponed, released or with an expired lease.',
+    ),
     inflight: inflight(),
     deferred: count('Messages blocked by an earlier message with the same key.'),
     dead: count('Messages that are redelivered only after a redrive.'),

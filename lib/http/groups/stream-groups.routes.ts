@@ -55,6 +55,7 @@ const target = {
     receive: ['receive', 'Receive messages'],
     ack: ['acknowledgeClaim', 'Acknowledge (ack) messages'],
     nack: ['rejectClaim', 'Reject (nack) messages'],
+    release: ['releaseClaim', 'Release unstarted messages'],
     extend: ['extendClaim', 'Extend a lease'],
     leave: ['leaveGroup', 'Leave a group'],
     seek: ['seekGroup', 'Seek to a position'],

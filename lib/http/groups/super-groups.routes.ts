@@ -99,6 +99,7 @@ const target = {
     ],
     ack: ['acknowledgeInPartition', 'Ack super stream messages'],
     nack: ['rejectInPartition', 'Nack super stream messages'],
+    release: ['releaseInPartition', 'Release unstarted super stream messages'],
     extend: ['extendInPartition', 'Extend a super stream lease'],
     leave: ['leaveSuperGroup', 'Leave a super stream group'],
     seek: ['seekSuperGroup', 'Seek a super stream group', PARTIAL],

@@ -202,6 +202,7 @@ export const queueRoutes: readonly Route[] = [
       receive: ['receiveFromQueue', 'Receive from a queue'],
       ack: ['acknowledgeInQueue', 'Acknowledge queue messages'],
       nack: ['rejectInQueue', 'Requeue or reject queue messages'],
+      release: ['releaseInQueue', 'Release unstarted queue messages'],
       extend: ['extendInQueue', 'Extend a queue lease'],
       leave: ['leaveQueue', 'Leave a queue'],
     },
@@ -211,7 +212,7 @@ export const queueRoutes: readonly Route[] = [
     receive: receiveFromQueue,
     settle: (components, { queue }, settlement) => settleInQueue(components, queue, settlement),
     extend: (components, { queue }, extension) => extendInQueue(components, queue, extension),
-    leave: (components, { queue }, member) => leaveQueue(components, queue, member),
+    leave: (components, { queue }, request) => leaveQueue(components, queue, request),
   }),
   defineRoute({
     id: 'getFromQueue',

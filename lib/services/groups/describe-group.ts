@@ -3,7 +3,7 @@
 import { countOfRows } from '../../core/groups/delivery-row.ts';
 import type { MemberName } from '../../core/groups/group.ts';
 import { countGroup, type GroupCounts } from '../../core/groups/group-counts.ts';
-import { presentMembers } from '../../core/groups/group-state.ts';
+import { isExpired, presentMembers } from '../../core/groups/group-state.ts';
 import type { GroupView } from '../../core/groups/group-view.ts';
 import { allViews } from '../../core/groups/group-view.ts';
 import { type Offset, offset, type StreamName } from '../../core/log/ids.ts';
@@ -79,7 +79,8 @@ async function membersOf(
   view: GroupView,
 ): Promise<readonly GroupMember[]> {
   const records = allViews(view).flatMap(({ state }) => {
-    const claims = Map.groupBy(state.claims.values(), ({ order }) => order);
+    const open = state.claims.values().filter((claim) => !isExpired(claim, view.nowMs));
+    const claims = Map.groupBy(open, ({ order }) => order);
     return presentMembers(state.members, view.nowMs).map((member) => ({
       ...member,
       claims: claims.get(member.order) ?? [],

@@ -10,11 +10,17 @@ import { parseToken } from './claim-token.ts';
 import { type GroupReference, loadView, withLanes } from './load-group.ts';
 import { retryGroupUpdate, saveChange } from './save-change.ts';
 
+export interface LeaveRequest {
+  readonly member: MemberName;
+  /** The member has started none of its messages, so they keep their delivery counts (SPEC S18). */
+  readonly isUnstarted?: boolean | undefined;
+}
+
 /** Returns false if the member is not registered. */
 export async function leaveGroup(
   components: Components,
   reference: GroupReference,
-  member: MemberName,
+  { member, isUnstarted }: LeaveRequest,
 ): Promise<boolean> {
   return await retryGroupUpdate(components, async () => {
     let { loaded, view } = await loadView(components, reference);
@@ -25,7 +31,7 @@ export async function leaveGroup(
     );
     // Working from one snapshot bounds the loop. If the member keeps claiming, the last step conflicts.
     for (;;) {
-      const step = planLeave(view, shortHash(member));
+      const step = planLeave(view, shortHash(member), isUnstarted);
       if (step.kind === 'unknown') return false;
       if ((await saveChange(components, loaded, step.change)) === undefined) return undefined;
       if (step.kind === 'leave') break;

@@ -9,7 +9,7 @@ import {
   runsOfRows,
 } from '../../core/groups/delivery-row.ts';
 import { isOverLimit, killDelivery } from '../../core/groups/fail-delivery.ts';
-import type { Claim } from '../../core/groups/group-state.ts';
+import { type Claim, expiriesAfter, isExpired, isReleased } from '../../core/groups/group-state.ts';
 import {
   allViews,
   type GroupView,
@@ -64,11 +64,12 @@ export async function listDeliveries(
   const isWanted = (one: DeliveryStatus) => status === undefined || status === one;
   const cold = (kind: 'parked' | 'dead') =>
     coldRowsFrom(components, loaded, { kind, from, limit: limit + 1 });
-  const views = isWanted('inflight') ? allViews(await withLanes(components, { loaded, view })) : [];
+  const hasClaims = isWanted('inflight') || isWanted('ready');
+  const views = hasClaims ? allViews(await withLanes(components, { loaded, view })) : [];
   const parked = isWanted('ready') ? await cold('parked') : [];
   const dead = isWanted('dead') ? await cold('dead') : [];
   const parts = [
-    ...views.flatMap((one) => inflightParts({ ...one, rows: unmerged(one.rows) })),
+    ...views.flatMap((one) => claimedParts({ ...one, rows: unmerged(one.rows) })),
     ...waitingParts({ ...view, rows: unmerged([...view.rows, ...parked]) }),
     ...unmerged(dead).map((row) => deadPart(row, row.runs, view.nowMs)),
   ]
@@ -82,27 +83,29 @@ function unmerged(rows: readonly DeliveryRow[]): readonly DeliveryRow[] {
   return rows.flatMap((row) => partsOfRow(row).map((part) => ({ ...row, ...part })));
 }
 
-function inflightParts({ state, rows }: GroupView): readonly Part[] {
+function claimedParts({ state, rows, nowMs }: GroupView): readonly Part[] {
   return [...state.claims.values()].flatMap((claim) => {
     const ofRows = claim.ofRows
       ? rows.filter(({ runs }) => common(runs, claim.runs).length > 0)
       : [];
     const retried = ofRows.map((row) => ({
       runs: common(claim.runs, row.runs),
-      delivery: inflight(row, claim),
+      delivery: claimed(row, claim, nowMs),
     }));
     const fresh = without(claim.runs, runsOfRows(ofRows));
-    return [...retried, { runs: fresh, delivery: inflight(FRESH, claim) }];
+    return [...retried, { runs: fresh, delivery: claimed(FRESH, claim, nowMs) }];
   });
 }
 
-function inflight(past: DeliveryHistory, claim: Claim): Part['delivery'] {
+/** The messages of an expired claim are ready, although they stay in it until a member takes it over. */
+function claimed(past: DeliveryHistory, claim: Claim, nowMs: number): Part['delivery'] {
   const { delays, reason, history } = past;
+  const isReady = isExpired(claim, nowMs);
   return {
-    status: 'inflight',
-    attempt: attemptOf(past, claim.expiries),
+    status: isReady ? 'ready' : 'inflight',
+    attempt: attemptOf(past, isReady ? expiriesAfter(claim) : claim.expiries),
     delays,
-    dueMs: claim.deadlineMs,
+    dueMs: isReleased(claim) ? nowMs : claim.deadlineMs,
     reason,
     history,
   };

@@ -1,7 +1,7 @@
 /** Saves group changes made outside the receive batcher, and retries conflicts. */
 
 import type { GroupChange } from '../../core/groups/group-change.ts';
-import type { GroupState } from '../../core/groups/group-state.ts';
+import { type GroupState, isReleased } from '../../core/groups/group-state.ts';
 import { scheduleTime } from '../../core/groups/next-check.ts';
 import { nextStructure } from '../../core/groups/plan-maintenance.ts';
 import type { Components } from '../components.ts';
@@ -27,7 +27,11 @@ export async function saveChange(
 ): Promise<GroupState | undefined> {
   const state = await writeChange(components, group, change);
   // A plain ack leaves the cached snapshot usable.
-  const affectsDelivery = change.structure !== undefined || (change.rows ?? []).length > 0;
+  const { structure, rows = [], claims = [] } = change;
+  const affectsDelivery =
+    structure !== undefined ||
+    rows.length > 0 ||
+    claims.some(({ after }) => after && isReleased(after));
   if (state !== undefined && affectsDelivery)
     components.receiveBatchers.of(group.reference).invalidate();
   return state;

@@ -1,13 +1,12 @@
 /** Receives and settles the messages of a queue through its built-in group (SPEC Q2). */
 
-import type { Rejection } from '../../core/groups/fail-delivery.ts';
-import type { MemberName } from '../../core/groups/group.ts';
+import { RELEASE, type Rejection } from '../../core/groups/fail-delivery.ts';
 import type { StreamName } from '../../core/log/ids.ts';
 import { planMerge } from '../../core/queues/plan-merge.ts';
 import { isUseUnrecorded } from '../../core/queues/plan-sweep.ts';
 import type { Components } from '../components.ts';
 import { formatToken, parseToken } from '../groups/claim-token.ts';
-import { leaveGroup, requeueClaims } from '../groups/leave-group.ts';
+import { type LeaveRequest, leaveGroup, requeueClaims } from '../groups/leave-group.ts';
 import { queueReference } from '../groups/load-group.ts';
 import { receiveClaim } from '../groups/receive/receive-claim.ts';
 import type { Received, ReceiveRequest } from '../groups/receive/receive-request.ts';
@@ -41,7 +40,7 @@ export const QUEUE_REJECTIONS = {
   requeue: { kind: 'failed', reason: '' },
   deadLetter: { kind: 'terminal', reason: '' },
   /** Returns messages that never reached a consumer, without counting a delivery. */
-  unsent: { kind: 'delayed', reason: '' },
+  unsent: RELEASE,
 } as const satisfies Record<string, Rejection>;
 
 export async function settleInQueue(
@@ -88,10 +87,10 @@ export function mergeClaims(
 export async function leaveQueue(
   components: Components,
   queue: StreamName,
-  member: MemberName,
+  request: LeaveRequest,
 ): Promise<boolean> {
   await touchQueue(components, queue);
-  const hasLeft = await leaveGroup(components, queueReference(queue), member);
+  const hasLeft = await leaveGroup(components, queueReference(queue), request);
   if (hasLeft) await enforceQueue(components, queue).catch(leaveToSchedule);
   return hasLeft;
 }

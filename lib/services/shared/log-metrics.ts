@@ -130,6 +130,7 @@ function groupMetrics(meter: Meter) {
       failed: settled.with({ outcome: 'failed' }),
       delayed: settled.with({ outcome: 'delayed' }),
       terminal: settled.with({ outcome: 'terminal' }),
+      released: settled.with({ outcome: 'released' }),
     },
     deadMessages: meter.counter({
       name: 'varve_dead_messages_total',

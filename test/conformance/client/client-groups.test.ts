@@ -33,7 +33,7 @@ describe.each(STORES)('a working member, in %s', (store) => {
       'GET ',
       ...Array(3).fill('POST /receive'),
       'POST /ack',
-      'DELETE /members/ada?if_exists=true',
+      'DELETE /members/ada?if_exists=true&unstarted=true',
     ]);
     expect(await shown(api)).toMatchObject({ committed: 7, inflight: 0, members: [] });
     expect(await group.describe()).toEqual({
@@ -229,7 +229,7 @@ describe('the claims iterator', () => {
     }
 
     expect(seen).toEqual([range(0, 2), range(2, 4), range(4, 6)]);
-    expect(await shown(api)).toMatchObject({ committed: 4, ready: 1, members: [] });
+    expect(await shown(api)).toMatchObject({ committed: 4, ready: 3, inflight: 0, members: [] });
     expect(offsets((await group.receive())?.messages ?? [])).toEqual([4, 5]);
   });
 

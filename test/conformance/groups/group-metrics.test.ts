@@ -46,6 +46,7 @@ describe.each(STORES)('group metrics, in %s', (store) => {
       'varve_settled_messages_total{outcome="acknowledged"} 3',
       'varve_settled_messages_total{outcome="delayed"} 1',
       'varve_settled_messages_total{outcome="failed"} 1',
+      'varve_settled_messages_total{outcome="released"} 0',
       'varve_settled_messages_total{outcome="terminal"} 1',
     ]);
   });

@@ -15,7 +15,7 @@ const RULES = [
   [/^GET /, ['read']],
   [/\/bindings/, ['read', 'write']],
   [/\/messages$|:delayed$/, ['write']],
-  [/:consumer|:member$|\/(read|read-plan|receive|ack|nack|extend)$/, ['read']],
+  [/:consumer|:member$|\/(read|read-plan|receive|ack|nack|release|extend)$/, ['read']],
   [/:queue\/(get|purge)$/, ['read']],
   [/./, ['configure']],
 ];

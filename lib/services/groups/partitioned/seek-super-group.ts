@@ -1,9 +1,8 @@
 /** Seek, redrive and leave across all partitions of a group (SPEC S12, S16). */
-import type { MemberName } from '../../../core/groups/group.ts';
 import type { Components } from '../../components.ts';
 import type { StartRequest } from '../../read/locate-start.ts';
 import { inWaves } from '../../shared/in-waves.ts';
-import { leaveGroup } from '../leave-group.ts';
+import { type LeaveRequest, leaveGroup } from '../leave-group.ts';
 import { redriveGroup } from '../redrive-group.ts';
 import { type SeekResult, seekGroup } from '../seek-group.ts';
 import {
@@ -44,12 +43,12 @@ export async function redriveSuperGroup(
 export async function leaveSuperGroup(
   components: Components,
   reference: SuperGroupReference,
-  member: MemberName,
+  request: LeaveRequest,
 ): Promise<boolean> {
   const partitions = await partitionGroups(components, reference);
   await loadFirstGroup(components, partitions);
   const left = await inWaves(partitions.all, (one) =>
-    leaveGroup(components, one.reference, member),
+    leaveGroup(components, one.reference, request),
   );
   return left.includes(true);
 }
