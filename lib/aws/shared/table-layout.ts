@@ -20,7 +20,10 @@ export const LAYOUT_MIN = 4;
 export const LAYOUT_KEY: ItemKey = { k: 'Layout', s: 'version' };
 /** How long a running instance can miss an upgrade. Released builds have this value, so it must not grow. */
 const RECHECK_MS = 5 * 60_000;
-/** One recheck interval, 70 s for the longest invocation that has just passed its check, and the rest for clock skew. */
+/**
+ * One recheck interval, and as much again for clock errors. Slow and frozen requests need no allowance: every call to
+ * the table passes the check, so an older build never writes after a read that returned a new structure.
+ */
 export const UPGRADE_WAIT_MS = 2 * RECHECK_MS;
 
 type WallClock = Pick<Clock, 'nowMs'>;
