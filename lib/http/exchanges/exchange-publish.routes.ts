@@ -22,7 +22,12 @@ import {
 } from '../body/publish-options.ts';
 import { readBody } from '../body/read-body.ts';
 import { EXCHANGE_ERRORS } from '../openapi/operation.ts';
-import { PUBLISH_BODY, serializePublish, serializeReceipts } from '../publish/publish.schemas.ts';
+import {
+  PUBLISH_BODY,
+  serializePublish,
+  serializeReceipts,
+  warnOutOfOrder,
+} from '../publish/publish.schemas.ts';
 import { CODE_OF_STORE, logFields, STORE_DETAIL } from '../shared/problem.ts';
 import type { RouteRequest } from '../shared/request.ts';
 import { defineRoute, json } from '../shared/route.ts';
@@ -70,6 +75,10 @@ export const exchangePublishRoute = defineRoute({
     if (result.destinations.every(({ destination }) => destination.kind === 'stream')) {
       checkUnusedDelay(request.raw.headers, warningsOf(request));
     }
+    warnOutOfOrder(
+      warningsOf(request),
+      result.destinations.map(({ outcome }) => outcome),
+    );
     return serializeExchangePublish(result);
   },
 });

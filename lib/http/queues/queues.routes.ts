@@ -27,7 +27,12 @@ import { receiveQuerySchema } from '../groups/claim.schemas.ts';
 import { batchBytesMax, claimRoutes } from '../groups/claims.routes.ts';
 import { writeBatch } from '../groups/received-json.ts';
 import { SETTING_ERRORS, STORE_ERRORS } from '../openapi/operation.ts';
-import { PUBLISH_BODY, publishResult, serializePublish } from '../publish/publish.schemas.ts';
+import {
+  PUBLISH_BODY,
+  publishResult,
+  serializePublish,
+  warnOutOfOrder,
+} from '../publish/publish.schemas.ts';
 import { ByteWriter } from '../read/byte-writer.ts';
 import { accepted, jsonBody, parsedBody, requireChanges } from '../shared/control-body.ts';
 import { deleteQuery, listOf, listOptions, listQuery, serializePage } from '../shared/lists.ts';
@@ -190,7 +195,9 @@ export const queueRoutes: readonly Route[] = [
         authorizeRedirects(principal, publish.batch);
         if (publish.delayed.length === 0)
           checkUnusedDelay(request.raw.headers, warningsOf(request));
-        return serializePublish(await publishToQueue(components, { queue, ...publish }));
+        const published = await publishToQueue(components, { queue, ...publish });
+        warnOutOfOrder(warningsOf(request), [{ published }]);
+        return serializePublish(published);
       }),
   }),
   ...claimRoutes<{ readonly queue: StreamName }>({
