@@ -1,6 +1,7 @@
 /**
- * `npm run audit`: reports lost, corrupt and orphaned data in a store. Changes nothing without `--repair`. Exits with
- * 0 if the store is sound, 1 if there are findings, and 2 if the audit could not complete.
+ * `npm run audit`: reports lost, corrupt and orphaned data in a store. Changes nothing without `--repair` or
+ * `--skip-damaged`. Exits with 0 if the store is sound, 1 if there are findings, and 2 if the audit could not
+ * complete.
  */
 import process from 'node:process';
 import { parseArgs } from 'node:util';
@@ -20,7 +21,7 @@ const PROGRESS_EVERY_MS = 5_000;
 
 async function main(): Promise<number> {
   const {
-    values: { repair, help, json = false, ...values },
+    values: { repair, help, json = false, 'skip-damaged': skips = false, ...values },
   } = parseArgs({ options: AUDIT_FLAGS });
   if (help) {
     process.stdout.write(AUDIT_USAGE);
@@ -32,7 +33,7 @@ async function main(): Promise<number> {
   const { audit, close } = openAudit(parsed.store, clock);
   try {
     if (repair) await runRepair(audit, json ? process.stderr : process.stdout);
-    return await report(audit, clock, json);
+    return await report(audit, clock, { json, skips });
   } finally {
     close();
   }
@@ -54,13 +55,23 @@ async function runRepair(audit: Audit, output: NodeJS.WriteStream): Promise<void
   for await (const repair of audit.repair()) output.write(`repaired: ${repair}\n`);
 }
 
-async function report(audit: Audit, clock: Clock, json: boolean): Promise<number> {
+async function report(
+  audit: Audit,
+  clock: Clock,
+  { json, skips }: { readonly json: boolean; readonly skips: boolean },
+): Promise<number> {
   const findings: AuditFinding[] = [];
   const kinds: { [Kind in AuditKind]: number } = { dangling: 0, hole: 0, corrupt: 0, orphan: 0 };
   const counts = new Counts(clock);
   const stop = new AbortController();
   process.once('SIGINT', () => stop.abort());
+  const skipped: AuditFinding[] = [];
+  const skip = (finding: AuditFinding) => {
+    skipped.push(finding);
+    if (!json) process.stdout.write(`skipped: ${finding.what}\n`);
+  };
   const watcher = {
+    skipped: skips ? skip : undefined,
     found(finding: AuditFinding) {
       if (++kinds[finding.kind] > PRINTED_MAX) return;
       if (json) findings.push(finding);
@@ -70,8 +81,9 @@ async function report(audit: Audit, clock: Clock, json: boolean): Promise<number
   };
   await audit.run(watcher, stop.signal);
   const found = Object.entries(kinds).map(([kind, count]) => `${count} ${kind}`);
+  if (skips) found.push(`${skipped.length} skipped`);
   const summary = json
-    ? JSON.stringify({ ...counts.sums, ...kinds, findings })
+    ? JSON.stringify({ ...counts.sums, ...kinds, findings, ...(skips && { skipped }) })
     : `${counts.text()}: ${found.join(', ')}`;
   process.stdout.write(`${summary}\n`);
   if (stop.signal.aborted) throw new Error('interrupted before the audit was complete');

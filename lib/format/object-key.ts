@@ -1,12 +1,11 @@
 /**
- * The names of objects, built and parsed here only:
+ * The names of objects. `hh` is one byte of the stream id's CRC-32 in hex, which spreads streams over S3's prefixes.
  *
  *   {hh}/{stream id}/c/{ulid}                        the chunks of one commit
  *   {hh}/{stream id}/c/{ulid}-{messages}             a bundle of express commits that ends with this one
  *   {hh}/{stream id}/s/{first20}-{end20}-{ulid}      a sealed segment, or a piece of one: [first, end)
  *   {hh}/{stream or exchange id}/h/{ulid}            large delayed messages of one commit
- *
- * `hh` is one byte of the stream id's CRC-32 in hex, which spreads streams over S3's prefixes.
+ *   {hh}/{stream id}/x/{first20}-{end20}             offsets whose loss an operator accepted
  */
 import { crc32 } from 'node:zlib';
 import { assert } from '../core/assert.ts';
@@ -84,6 +83,26 @@ export function parseSegmentObjectName(name: string): SegmentObjectKey | undefin
   if (id === undefined || ulid === undefined || !isRange(first, end)) return undefined;
   const key = { streamId: streamId(id), first, end, ulid };
   return segmentObjectName(key) === name ? key : undefined;
+}
+
+export function skippedPrefix(id: StreamId): string {
+  return `${streamPrefix(id)}x/`;
+}
+
+type SkippedKey = Omit<SegmentObjectKey, 'ulid'>;
+
+/** The range may be empty. */
+export function skippedObjectName({ streamId: id, first, end }: SkippedKey): string {
+  return `${skippedPrefix(id)}${offsetDigits(first)}-${offsetDigits(end)}`;
+}
+
+/** Undefined for any other key. */
+export function parseSkippedObjectName(name: string): SkippedKey | undefined {
+  const [, id, first, end] =
+    /^[0-9a-f]{2}\/([0-9a-f]{32})\/x\/([0-9]{20})-([0-9]{20})$/.exec(name) ?? [];
+  return id === undefined
+    ? undefined
+    : { streamId: streamId(id), first: Number(first), end: Number(end) };
 }
 
 function isRange(first: number, end: number): boolean {

@@ -1,6 +1,6 @@
 /**
- * Verifies everything in a store. Safe on a live store: `run` writes nothing, and rechecks each finding in case a
- * concurrent change caused it.
+ * Verifies everything in a store. Safe on a live store: `run` changes no message, and rechecks each finding in case a
+ * concurrent change caused it. Damage that was skipped is no finding.
  */
 
 export type AuditKind =
@@ -30,6 +30,8 @@ export interface AuditCounts {
 
 export interface AuditWatcher {
   found(finding: AuditFinding): void;
+  /** If present, the audit accepts the loss of unreadable messages and reports them here instead (SPEC FD2). */
+  readonly skipped?: ((finding: AuditFinding) => void) | undefined;
   /** Reports progress since the previous call. */
   progress(counts: Partial<AuditCounts>): void;
 }

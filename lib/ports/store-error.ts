@@ -17,18 +17,22 @@ export class StoreError extends Error {
   readonly kind: StoreErrorKind;
   /** `none` only when nothing of the call is or can become visible (SPEC P7). */
   readonly sideEffects: 'none' | 'possible';
+  /** Clients are told this cause. Inherited from a `cause` that has it. */
+  readonly isDiskFull: boolean;
 
   constructor(
     message: string,
     options: {
       readonly kind: StoreErrorKind;
       readonly sideEffects: 'none' | 'possible';
+      readonly isDiskFull?: boolean | undefined;
       readonly cause?: unknown;
     },
   ) {
     super(message, { cause: options.cause });
     this.kind = options.kind;
     this.sideEffects = options.sideEffects;
+    this.isDiskFull = options.isDiskFull ?? isDiskFull(options.cause);
   }
 }
 
@@ -39,6 +43,30 @@ export function unavailableError(message: string, cause?: unknown): StoreError {
 
 export function corruptError(message: string, cause?: unknown): StoreError {
   return new StoreError(message, { kind: 'corrupt', sideEffects: 'none', cause });
+}
+
+export function diskFullError(message: string, cause?: unknown): StoreError {
+  const options = { kind: 'unavailable', sideEffects: 'none', isDiskFull: true, cause } as const;
+  return new StoreError(message, options);
+}
+
+export function isDiskFull(error: unknown): boolean {
+  return error instanceof StoreError && error.isDiskFull;
+}
+
+export const DISK_FULL_ADVICE =
+  "the server's disk is full; consume or delete messages, or free disk space, and then retry";
+
+export function isCorrupt(error: unknown): error is StoreError {
+  return error instanceof StoreError && error.kind === 'corrupt';
+}
+
+export const DAMAGE_ADVICE =
+  'restore the data from a backup, or accept the loss with varve audit --skip-damaged';
+
+/** Corruption of stored messages, which an operator can skip (SPEC FD2). */
+export function damagedMessagesError(message: string, cause?: unknown): StoreError {
+  return corruptError(`${message}; ${DAMAGE_ADVICE}`, cause);
 }
 
 /** Marks the failure of a step whose earlier steps may have taken effect. Other errors are returned unchanged. */
@@ -63,6 +91,12 @@ export class LostMessages extends StoreError {
     this.start = start;
     this.end = end;
   }
+}
+
+/** A `catch` handler for reads whose caller goes on to read the chunks, which reports the damage. */
+export function noneIfCorrupt(error: unknown): readonly [] {
+  if (isCorrupt(error)) return [];
+  throw error;
 }
 
 /** A `catch` handler for reads that can do without lost messages. */

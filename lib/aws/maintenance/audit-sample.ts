@@ -2,9 +2,11 @@
  * Verifies one random packed block during maintenance, at two small reads, to find damage before a
  * reader does.
  */
+import { isSkipped } from '../../format/segments/segment-damage.ts';
 import type { Random } from '../../ports/random.ts';
 import { StoreError } from '../../ports/store-error.ts';
 import type { AwsContext } from '../aws-context.ts';
+import { loadSkipped } from '../read/skipped-ranges.ts';
 import type { PlacedPiece } from '../segments/segment-item.ts';
 import { segmentHolding } from '../segments/stream-segments.ts';
 import type { CachedStream } from '../streams/stream-loader.ts';
@@ -22,6 +24,8 @@ export async function auditSample(context: AwsContext, { tail }: CachedStream): 
   if (piece === undefined) return;
   const problem = await verifySample(context, { tail, piece, at });
   if (problem === undefined) return;
+  if (isSkipped({ first: at, end: at + 1 }, await loadSkipped(context.objects, tail.streamId)))
+    return;
   context.metrics.auditErrors.add(1);
   context.telemetry.error('audit_fault', { stream_id: tail.streamId, error: problem });
 }

@@ -7,6 +7,7 @@ import {
   parseChunkObjectName,
   parseDelayedObjectName,
   parseSegmentObjectName,
+  parseSkippedObjectName,
   streamPrefix,
 } from '../../format/object-key.ts';
 import { formatUlid, type Ulid, ulidTimeMs } from '../../format/ulid.ts';
@@ -17,6 +18,7 @@ import { RefCache } from '../read/ref-cache.ts';
 import { referencedChunks, referencedPieces } from '../segments/collect-objects.ts';
 import { SegmentCache } from '../segments/segment-cache.ts';
 import { textOf } from '../shared/attribute.ts';
+import { objectNames } from '../shared/objects.ts';
 import { expressPartitions, REGISTRY, tombstoneKey } from '../shared/table-key.ts';
 import { queryAll } from '../shared/table-reads.ts';
 import { decodeRegistryEntry } from '../streams/create-stream.ts';
@@ -72,9 +74,9 @@ async function auditObjects(
 ): Promise<void> {
   const before = await referred(context, streamId);
   const suspects: string[] = [];
-  for await (const name of objectNames(context, streamPrefix(streamId))) {
-    // Bodies of delayed messages have no refs; at the latest they go with their target.
-    if (parseDelayedObjectName(name) !== undefined) continue;
+  for await (const name of objectNames(context.objects, streamPrefix(streamId))) {
+    // Bodies of delayed messages and skipped ranges have no refs; at the latest they go with their stream.
+    if (parseDelayedObjectName(name) ?? parseSkippedObjectName(name)) continue;
     if (!before.has(idOf(name) ?? '') && isOld(context, name)) suspects.push(name);
   }
   if (suspects.length === 0) return;
@@ -144,21 +146,12 @@ async function isForeign(
   return tombstone === undefined && (await context.streams.loadById(streamId)) === undefined;
 }
 
-async function* objectNames({ objects }: AwsContext, prefix: string): AsyncGenerator<string> {
-  let page: string | undefined;
-  do {
-    const found = await objects.list({ prefix, ...(page !== undefined && { page }) });
-    yield* found.names;
-    page = found.next;
-  } while (page !== undefined);
-}
-
 function keyOf(name: string) {
   return parseChunkObjectName(name) ?? parseSegmentObjectName(name) ?? parseDelayedObjectName(name);
 }
 
 function streamOf(name: string): StreamId | undefined {
-  return keyOf(name)?.streamId;
+  return (keyOf(name) ?? parseSkippedObjectName(name))?.streamId;
 }
 
 function idOf(name: string): string | undefined {

@@ -4,13 +4,18 @@
  */
 import { CorruptChunk } from '../../format/corrupt-chunk.ts';
 import { chunkObjectName, segmentObjectName } from '../../format/object-key.ts';
-import { decodeSegmentBlock } from '../../format/segments/segment-block.ts';
-import { decodeSegmentIndex } from '../../format/segments/segment-index.ts';
-import type { AuditFinding, AuditWatcher } from '../../ports/audit.ts';
+import {
+  type Damage,
+  describeDamage,
+  findDamage,
+  isSkipped,
+} from '../../format/segments/segment-damage.ts';
+import type { AuditKind, AuditWatcher } from '../../ports/audit.ts';
 import { StoreError } from '../../ports/store-error.ts';
 import type { AwsContext } from '../aws-context.ts';
 import { bundleName } from '../express/bundle.ts';
 import { findSource } from '../read/find-source.ts';
+import { loadSkipped, saveSkipped } from '../read/skipped-ranges.ts';
 import type { PlacedPiece } from '../segments/segment-item.ts';
 import { sealedFrom } from '../segments/stream-segments.ts';
 import type { PlacedRef } from '../streams/placed-refs.ts';
@@ -39,16 +44,35 @@ export async function auditStream(
       context.refCache.evict(tail.streamId);
       continue;
     }
-    for (const finding of step.findings) watcher.found(finding);
+    if (step.findings.length > 0)
+      await report(context, { tail: now, findings: step.findings }, watcher);
     watcher.progress({ messages: step.end - at, objects: step.objects, bytes: step.bytes });
     at = step.end;
     attempts = 1;
   }
 }
 
+async function report(
+  { objects }: AwsContext,
+  { tail: { streamId, first }, findings }: { readonly tail: Tail } & Pick<Step, 'findings'>,
+  watcher: AuditWatcher,
+): Promise<void> {
+  const skipped = await loadSkipped(objects, streamId);
+  for (const damage of findings) {
+    const isDropped = damage.first < damage.end && damage.end <= first;
+    if (isDropped || isSkipped(damage, skipped)) continue;
+    if (watcher.skipped) await saveSkipped(objects, streamId, damage);
+    (watcher.skipped ?? watcher.found)({ kind: damage.kind, what: describeDamage(damage) });
+  }
+}
+
+interface Finding extends Damage {
+  readonly kind: AuditKind;
+}
+
 interface Step {
   readonly end: number;
-  readonly findings: readonly AuditFinding[];
+  readonly findings: readonly Finding[];
   readonly objects: number;
   readonly bytes: number;
 }
@@ -78,7 +102,12 @@ async function hole({ table }: AwsContext, tail: Tail, at: number): Promise<Step
   }
   const end = Math.min(Math.max(base, at + 1), ref?.base ?? tail.next, segment ?? tail.next);
   const description = `stream ${streamId}: nothing refers to messages [${at}, ${end})`;
-  return { end, findings: [{ kind: 'hole', what: description }], objects: 0, bytes: 0 };
+  return {
+    end,
+    findings: [{ kind: 'hole', first: at, end, problem: description }],
+    objects: 0,
+    bytes: 0,
+  };
 }
 
 async function auditRef({ chunks }: AwsContext, { streamId }: Tail, ref: PlacedRef): Promise<Step> {
@@ -92,9 +121,9 @@ async function auditRef({ chunks }: AwsContext, { streamId }: Tail, ref: PlacedR
     const held = found.reduce((sum, chunk) => sum + chunk.bytes, 0);
     if (count === end - base && held === bytes) return { ...step, findings: [] };
     const description = `object ${name} holds ${count} messages of ${held} bytes, not ${end - base} of ${bytes}`;
-    return { ...step, findings: [{ kind: 'corrupt', what: description }] };
+    return { ...step, findings: [{ kind: 'corrupt', first: base, end, problem: description }] };
   } catch (error) {
-    return { ...step, findings: [corrupt(error)] };
+    return { ...step, findings: [corrupt(error, ref)] };
   }
 }
 
@@ -108,38 +137,19 @@ async function auditPiece(
   const step = { end, objects: 1, bytes };
   const stored = await objects.get(name);
   if (stored === undefined) return { ...step, findings: [dangling(name, piece)] };
-  try {
-    checkPiece(stored, piece, name);
-    return { ...step, findings: [] };
-  } catch (error) {
-    return { ...step, findings: [corrupt(error)] };
-  }
+  const damage = findDamage(stored, { ...piece, first: base }, `object ${name}`);
+  return { ...step, findings: damage.map((one) => ({ ...one, kind: 'corrupt' })) };
 }
 
-function checkPiece(stored: Uint8Array, piece: PlacedPiece, name: string): void {
-  const { base, end, bytes, indexStart } = piece;
-  const description = `object ${name}`;
-  if (stored.length !== bytes)
-    throw new CorruptChunk(`${description} has ${stored.length} bytes, not ${bytes}`);
-  const index = decodeSegmentIndex(stored.subarray(indexStart), description);
-  if (index.first !== base || index.end !== end) {
-    throw new CorruptChunk(
-      `${description} holds [${index.first}, ${index.end}), not [${base}, ${end})`,
-    );
-  }
-  for (const block of index.blocks) {
-    decodeSegmentBlock(stored.subarray(block.start, block.start + block.size), block, description);
-  }
-}
-
-function dangling(name: string, { base, end }: { base: number; end: number }): AuditFinding {
-  return { kind: 'dangling', what: `object ${name} of messages [${base}, ${end}) is missing` };
+function dangling(name: string, { base, end }: { base: number; end: number }): Finding {
+  const problem = `object ${name} of messages [${base}, ${end}) is missing`;
+  return { kind: 'dangling', first: base, end, problem };
 }
 
 /** Rethrows errors other than corruption. */
-function corrupt(error: unknown): AuditFinding {
+function corrupt(error: unknown, { base, end }: PlacedRef): Finding {
   const isDamage =
     error instanceof CorruptChunk || (error instanceof StoreError && error.kind === 'corrupt');
   if (!isDamage) throw error;
-  return { kind: 'corrupt', what: error.message };
+  return { kind: 'corrupt', first: base, end, problem: error.message };
 }

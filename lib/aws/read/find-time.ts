@@ -4,7 +4,7 @@
  */
 import { type Offset, offset, type StreamId } from '../../core/log/ids.ts';
 import type { StoredChunk } from '../../ports/log-store.ts';
-import { corruptError, type StoreError } from '../../ports/store-error.ts';
+import { corruptError, noneIfCorrupt, type StoreError } from '../../ports/store-error.ts';
 import type { AwsContext } from '../aws-context.ts';
 import type { PlacedPiece } from '../segments/segment-item.ts';
 import { lastTimeMs, type PlacedRef, placeRefs } from '../streams/placed-refs.ts';
@@ -55,7 +55,7 @@ async function baseOf(
   result: Exclude<SearchResult, { kind: 'none' }>,
 ): Promise<number | undefined> {
   if (result.kind === 'missing') return undefined;
-  const chunks = await load(context, streamId, result.found);
+  const chunks = await load(context, streamId, result.found).catch(noneIfCorrupt);
   return chunks && (chunks.find((one) => one.timeMs >= timeMs)?.base ?? result.found.base);
 }
 

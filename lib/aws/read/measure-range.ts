@@ -4,6 +4,7 @@
  */
 import { type Offset, offset } from '../../core/log/ids.ts';
 import type { ChunkRange } from '../../ports/log-store.ts';
+import { noneIfCorrupt } from '../../ports/store-error.ts';
 import type { AwsContext } from '../aws-context.ts';
 import type { Tail } from '../streams/tail-item.ts';
 import { findSource } from './find-source.ts';
@@ -24,7 +25,9 @@ export async function measureRange(
   const end = Math.min(range.end, tail.next);
   let [reached, bytes]: [number, number] = [range.from, 0];
   while (reached < end) {
-    const parts = await partsFrom(context, tail, { ...range, from: reached, end });
+    const parts = await partsFrom(context, tail, { ...range, from: reached, end }).catch(
+      noneIfCorrupt,
+    );
     const before = reached;
     for (const part of parts) {
       bytes += part.bytes;

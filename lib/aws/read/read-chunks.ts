@@ -1,12 +1,13 @@
 /**
  * Reads chunks from an offset (PROTOCOL R8), using the cached tail if it covers the range. A
  * missing object triggers up to two reloads of the tail before it is reported as lost, unless it is
- * new enough to still appear.
+ * new enough to still appear. Corrupt data is an error until an operator skips it.
  */
 import type { MessageFilter } from '../../core/filter/filter.ts';
 import { offset, type StreamId } from '../../core/log/ids.ts';
 import { chunkObjectName, segmentObjectName } from '../../format/object-key.ts';
 import { type BlockFilter, createBlockFilter } from '../../format/segments/block-filter.ts';
+import type { OffsetRange } from '../../format/segments/segment-damage.ts';
 import type { Ulid } from '../../format/ulid.ts';
 import { ChunkPage } from '../../ports/chunk-page.ts';
 import type {
@@ -16,7 +17,12 @@ import type {
   StoredBlock,
   StoredChunk,
 } from '../../ports/log-store.ts';
-import { LostMessages } from '../../ports/store-error.ts';
+import {
+  damagedMessagesError,
+  isCorrupt,
+  LostMessages,
+  noneIfCorrupt,
+} from '../../ports/store-error.ts';
 import type { AwsContext } from '../aws-context.ts';
 import { bundleName } from '../express/bundle.ts';
 import type { PlacedPiece } from '../segments/segment-item.ts';
@@ -24,6 +30,7 @@ import { isNewObject, notYetReadable } from '../shared/objects.ts';
 import type { PlacedRef } from '../streams/placed-refs.ts';
 import type { Tail } from '../streams/tail-item.ts';
 import { findPiece, findSource } from './find-source.ts';
+import { loadSkipped } from './skipped-ranges.ts';
 
 /** Each skipped piece costs one request for its index. */
 const SKIPS_MAX = 64;
@@ -37,7 +44,7 @@ export async function readChunks(
   context: AwsContext,
   range: ChunkRange,
 ): Promise<readonly StoredChunk[]> {
-  return (await readPage(context, () => new ChunkPage(range, SKIPS_MAX))).chunks;
+  return (await readPage(context, range)).chunks;
 }
 
 /** Skips packed blocks that cannot match the filter. */
@@ -47,11 +54,11 @@ export async function scanChunks(
   filter: MessageFilter,
 ): Promise<ScannedChunks> {
   const mayMatch = createBlockFilter(filter);
-  const { chunks, next } = await readPage(context, () => new ChunkPage(range, SKIPS_MAX, mayMatch));
+  const { chunks, next } = await readPage(context, range, mayMatch);
   return { chunks, end: offset(Math.min(next, range.end)) };
 }
 
-/** Returns none if the object is missing; reading chunks then finds out why. */
+/** Returns none if the object is missing or damaged; reading chunks then finds out why. */
 export async function readBlocks(
   context: AwsContext,
   range: BlockRange,
@@ -59,25 +66,62 @@ export async function readBlocks(
   const tail = await tailFor(context, range, 1);
   if (tail === undefined || tail.first > range.first) return [];
   const source = await findPiece(context, tail, range.from);
-  return source === undefined ? [] : await context.segments.storedBlocks(source.piece, range);
+  return source === undefined
+    ? []
+    : await context.segments.storedBlocks(source.piece, range).catch(noneIfCorrupt);
 }
 
-/** Each attempt starts a new page, because data seen earlier may be gone. */
+/** Ends the page before skipped damage, and reports it to a read that starts there (SPEC FD2). */
 async function readPage(
   context: AwsContext,
-  begin: () => ChunkPage<BlockFilter>,
+  range: ChunkRange,
+  filter?: BlockFilter,
 ): Promise<ChunkPage<BlockFilter>> {
+  const { streamId, from } = range;
+  let failure: Error | undefined;
+  try {
+    const page = await readStored(context, range, filter);
+    if (page !== undefined) return page;
+  } catch (error) {
+    if (!isCorrupt(error) || error instanceof LostMessages) throw error;
+    failure = error;
+  }
+  const skipped = (await loadSkipped(context.objects, streamId)).find(
+    ({ first, end }) => first < end && from < end && first < range.end,
+  );
+  if (skipped && skipped.first <= from)
+    throw lostMessages(context, range, {
+      ...skipped,
+      label: `stream ${streamId} has skipped damage`,
+    });
+  if (failure === undefined) return new ChunkPage(range, SKIPS_MAX, filter);
+  if (skipped) return await readPage(context, { ...range, end: offset(skipped.first) }, filter);
+  context.metrics.auditErrors.add(1);
+  throw damagedMessagesError(failure.message, failure);
+}
+
+/**
+ * Each attempt starts a new page, because data seen earlier may be gone. Returns undefined if nothing refers to the
+ * first offset.
+ */
+async function readStored(
+  context: AwsContext,
+  range: ChunkRange,
+  filter: BlockFilter | undefined,
+): Promise<ChunkPage<BlockFilter> | undefined> {
   for (let attempt = 1; ; attempt++) {
-    const page = begin();
-    const { range } = page;
+    const page = new ChunkPage(range, SKIPS_MAX, filter);
     const tail = await tailFor(context, range, attempt);
     if (tail === undefined || range.from < tail.first) return page;
 
     const missing = await fillPage(context, tail, page);
-    if (page.next > range.from || missing === undefined) return page;
+    if (page.next > range.from) return page;
+    if (missing === undefined)
+      return range.from < Math.min(range.end, tail.next) ? undefined : page;
     if (attempt < ATTEMPTS_MAX) continue;
-    if (isNewObject(missing.ulid, context.clock.nowMs())) throw notYetReadable(missing.name);
-    throw lostMessages(context, range, missing);
+    const { name, ulid, base: first, end } = missing;
+    if (isNewObject(ulid, context.clock.nowMs())) throw notYetReadable(name);
+    throw lostMessages(context, range, { first, end, label: `object ${name} is missing` });
   }
 }
 
@@ -184,10 +228,10 @@ function readAhead({ segments, packed }: AwsContext, streamId: StreamId, piece: 
 function lostMessages(
   { telemetry, metrics }: AwsContext,
   { streamId, from }: ChunkRange,
-  { name, base, end }: Missing,
+  { label, first, end }: OffsetRange & { readonly label: string },
 ): LostMessages {
-  const error = new LostMessages(`object ${name} is missing`, {
-    start: offset(Math.max(from, base)),
+  const error = new LostMessages(label, {
+    start: offset(Math.max(from, first)),
     end: offset(end),
   });
   metrics.lostObjects.add(1);

@@ -10,13 +10,15 @@ import { segmentObjectName } from '../../format/object-key.ts';
 import type { BlockFilter } from '../../format/segments/block-filter.ts';
 import { publicBlocks, splitBlocks } from '../../format/segments/public-blocks.ts';
 import { decodeSegmentBlock } from '../../format/segments/segment-block.ts';
+import { isSkipped, rebuildIndex } from '../../format/segments/segment-damage.ts';
 import {
   decodeSegmentIndex,
   type SegmentBlock,
   type SegmentIndex,
 } from '../../format/segments/segment-index.ts';
 import type { BlockRange, StoredBlock, StoredChunk } from '../../ports/log-store.ts';
-import { corruptError } from '../../ports/store-error.ts';
+import { corruptError, isCorrupt } from '../../ports/store-error.ts';
+import { loadSkipped } from '../read/skipped-ranges.ts';
 import type { Objects } from '../shared/objects.ts';
 import type { PlacedPiece } from './segment-item.ts';
 
@@ -48,6 +50,7 @@ type Loading<Value> = Promise<Value | undefined>;
 type Blocks = readonly (readonly StoredChunk[])[];
 
 interface NamedPiece {
+  readonly streamId: StreamId;
   readonly name: string;
   readonly piece: PlacedPiece;
 }
@@ -93,8 +96,20 @@ export class SegmentReader {
   #index(of: NamedPiece): Loading<SegmentIndex> {
     const { bytes, indexStart } = of.piece;
     return this.#indexes.read(of.name, 2 * (bytes - indexStart) + ENTRY_BYTES, () =>
-      this.#readIndex(of),
+      this.#readIndex(of).catch((error) => this.#rebuildIndex(of, error)),
     );
+  }
+
+  /** Rethrows the error unless it is damage that an operator has skipped. */
+  async #rebuildIndex(
+    { streamId, name, piece }: NamedPiece,
+    error: unknown,
+  ): Loading<SegmentIndex> {
+    const { base: first, end } = piece;
+    if (!isCorrupt(error)) throw error;
+    if (!isSkipped({ first, end: first }, await loadSkipped(this.#objects, streamId))) throw error;
+    const stored = await this.#objects.get(name);
+    return stored && rebuildIndex(stored, { first, end });
   }
 
   async #readIndex({ name, piece }: NamedPiece): Loading<SegmentIndex> {
@@ -138,7 +153,7 @@ export class SegmentReader {
 
 function named(streamId: StreamId, piece: PlacedPiece): NamedPiece {
   const { base: first, end, ulid } = piece;
-  return { name: segmentObjectName({ streamId, first, end, ulid }), piece };
+  return { streamId, name: segmentObjectName({ streamId, first, end, ulid }), piece };
 }
 
 function keyOf({ name }: NamedPiece, { base }: SegmentBlock): string {

@@ -47,3 +47,12 @@ export interface Objects {
 
   presignedUrl(name: string, expiresSeconds: number): Promise<string>;
 }
+
+export async function* objectNames(objects: Objects, prefix: string): AsyncGenerator<string> {
+  let page: string | undefined;
+  do {
+    const found = await objects.list({ prefix, ...(page !== undefined && { page }) });
+    yield* found.names;
+    page = found.next;
+  } while (page !== undefined);
+}

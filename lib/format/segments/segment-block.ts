@@ -80,7 +80,8 @@ export function verifySegmentBlock(bytes: Uint8Array, block: SegmentBlock, what:
   }
 }
 
-function parseVerified(bytes: Uint8Array): Block {
+/** Throws unless the bytes are exactly one block with a matching checksum. */
+export function parseVerified(bytes: Uint8Array): Block {
   const block = parseBlock(bytes);
   const expected = new DataView(bytes.buffer, bytes.byteOffset).getUint32(block.headerEnd, true);
   if (expected === checksum(bytes, block.headerEnd)) return block;

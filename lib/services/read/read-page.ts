@@ -8,7 +8,7 @@ import { type Offset, offset, type StreamId, type StreamName } from '../../core/
 import type { Gap } from '../../core/log/position.ts';
 import type { StreamState } from '../../core/log/stream-state.ts';
 import type { ChunkRange, LogStore, StoredChunk } from '../../ports/log-store.ts';
-import { LostMessages, StoreError } from '../../ports/store-error.ts';
+import { damagedMessagesError, LostMessages, type StoreError } from '../../ports/store-error.ts';
 import { withoutBlindCopies } from '../exchanges/blind-copies.ts';
 import { LogError } from '../shared/log-error.ts';
 import { type Slices, takeSlices } from './page-slices.ts';
@@ -105,9 +105,8 @@ function emptyPage(next: Offset): Slices {
 }
 
 function lost(from: Offset, streamId: StreamId): StoreError {
-  return new StoreError(
+  return damagedMessagesError(
     `messages from offset ${from} of stream ${streamId} are retained but were not found`,
-    { kind: 'corrupt', sideEffects: 'none' },
   );
 }
 
