@@ -1,4 +1,6 @@
 /** `varve backup` and `varve restore`. A backup is itself a data folder, so both make the same kind of copy. */
+import { statSync } from 'node:fs';
+import { join } from 'node:path';
 import process from 'node:process';
 import { parseArgs } from 'node:util';
 import { copyStore } from './embedded/maintenance/copy-store.ts';
@@ -23,13 +25,29 @@ async function main(): Promise<number> {
     process.on(name, () => abort.abort(new Error('interrupted')));
   const { data } = parsed.store;
   const [from, to] = direction === 'restore' ? [backup, data] : [data, backup];
+  if (direction === 'restore') requireBackup(backup);
   const result = await copyStore(from, to, { signal: abort.signal });
   const summary = `copied ${result.streams} streams, ${result.messages} messages to ${to}`;
   process.stdout.write(`${values.json ? JSON.stringify({ from, to, ...result }) : summary}\n`);
-  for (const name of result.missing) {
-    process.stderr.write(`varve: ${name} is missing from ${from}, so the copy lacks it too\n`);
-  }
-  return result.missing.length === 0 ? 0 : 1;
+  const { missing, damaged = [], unaccounted = [] } = result;
+  const problems = [
+    ...missing.map((name) => `${name} is missing from ${from}, so the copy lacks it too`),
+    ...damaged.map((what) => `the copy is damaged: ${what}`),
+    ...unaccounted.map((name) => `${name} was not copied: the database does not account for it`),
+  ];
+  if (missing.length + damaged.length > 0)
+    problems.push(
+      `use an intact backup, or accept the loss with varve audit --skip-damaged --data ${data}`,
+    );
+  for (const problem of problems) process.stderr.write(`varve: ${problem}\n`);
+  return problems.length === 0 ? 0 : 1;
+}
+
+function requireBackup(folder: string): void {
+  const isFolder = statSync(folder, { throwIfNoEntry: false })?.isDirectory();
+  if (isFolder && statSync(join(folder, 'varve.db'), { throwIfNoEntry: false })?.size) return;
+  const reason = isFolder ? 'its varve.db is missing or empty' : 'there is no such folder';
+  throw new Error(`${folder} is not a backup: ${reason}; name a folder that varve backup wrote`);
 }
 
 process.exitCode = await main().catch((error: NodeJS.ErrnoException) => {

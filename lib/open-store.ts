@@ -37,8 +37,8 @@ export async function openStore(
 
 async function openEmbedded(
   folder: string,
-  { clock, telemetry, maintainEveryMs }: StoreDependencies,
+  { clock, meter, telemetry, maintainEveryMs }: StoreDependencies,
 ): Promise<OpenedStore> {
-  const store = await openFolder({ folder, clock, telemetry, maintainEveryMs });
+  const store = await openFolder({ folder, clock, meter, telemetry, maintainEveryMs });
   return { ...store, waker: createLocalWaker(), lanes: 'one' };
 }

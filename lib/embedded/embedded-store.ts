@@ -5,6 +5,8 @@
 import type { DatabaseSync } from 'node:sqlite';
 import type { Clock } from '../ports/clock.ts';
 import type { Maintenance } from '../ports/maintenance.ts';
+import type { Meter } from '../ports/meter.ts';
+import { isDiskFull } from '../ports/store-error.ts';
 import type { StorePorts } from '../ports/store-ports.ts';
 import type { Telemetry } from '../ports/telemetry.ts';
 import { DelayedTable } from './delayed/delayed-table.ts';
@@ -17,13 +19,14 @@ import { Sweeper } from './maintenance/sweeper.ts';
 import { loadPolicies } from './policies/policy-table.ts';
 import { LatestCommit } from './read/latest-commit.ts';
 import { DueSegments } from './segments/due-segments.ts';
+import { requireDatabase, requireMatchingFiles } from './segments/file-survey.ts';
 import { createInlinePacker, createThreadPacker, type Packer } from './segments/packer.ts';
 import { SegmentFiles } from './segments/segment-files.ts';
 import { PIECE_BYTES, SegmentPacker } from './segments/segment-packer.ts';
 import { PACK_BYTES_MIN } from './segments/segment-table.ts';
 import { openDatabase, openReadOnly } from './sqlite/database.ts';
-import { createSpaceCheck } from './sqlite/disk-space.ts';
-import { lockFolder } from './sqlite/folder-lock.ts';
+import { Ballast, createSpaceCheck, diskSpace, requireSpace } from './sqlite/disk-space.ts';
+import { type FolderLock, lockFolder } from './sqlite/folder-lock.ts';
 import { createStorePorts } from './store-ports.ts';
 import { LogReader } from './streams/log-reader.ts';
 import { SuperStreamTable } from './super-streams/super-stream-table.ts';
@@ -52,6 +55,7 @@ export interface FolderOptions extends MemoryOptions {
   readonly writer?: 'worker' | 'inline';
   /** Lets tests use small segments. */
   readonly packing?: PackingOptions;
+  readonly meter?: Meter;
 }
 
 export interface PackingOptions {
@@ -63,18 +67,27 @@ export interface PackingOptions {
 
 /** Throws `FolderError` if the folder cannot be used. */
 export async function openFolder(options: FolderOptions): Promise<EmbeddedStore> {
-  const lock = lockFolder(options.folder);
+  const { folder } = options;
+  await requireDatabase(folder);
+  const ballast = new Ballast(folder);
+  const lock = lockFolder(folder);
   // Disposed in reverse order, even after a failure, so that the lock never outlives the store.
   const resources = new AsyncDisposableStack();
   resources.defer(() => lock.release());
   try {
     const sweeper = new Sweeper();
     const latest = new LatestCommit();
-    const writer = await openWriter(lock.location, options, { sweeper, latest });
+    ballast.adjust();
+    const writer = withBallast(await openWriter(lock, options, { sweeper, latest }), ballast);
     resources.defer(() => writer.close());
     const reading = openReadOnly(lock.location);
     resources.defer(() => reading.close());
-    const packing = openPacking(lock.location, reading, options);
+    await requireMatchingFiles(reading, folder);
+    const packing = {
+      ...openPacking(lock.location, reading, options),
+      ...createMetrics(options),
+      ballast,
+    };
     return assemble({ writer, sweeper, latest, reading, packing, resources }, options);
   } catch (error) {
     await resources.disposeAsync();
@@ -98,13 +111,54 @@ export function openMemory(options: MemoryOptions): EmbeddedStore {
   return assemble({ ...parts, reading: database, packing: undefined }, options);
 }
 
+/** Gives up the ballast for a write that found the disk full. Appends are rejected earlier, and must not use it. */
+function withBallast(writer: StoreWriter, ballast: Ballast): StoreWriter {
+  return {
+    call(method, ...args) {
+      const writing = writer.call(method, ...args);
+      if (method === 'commit' || method === 'release') return writing;
+      return writing.catch((error) => {
+        if (isDiskFull(error) && ballast.release()) return writer.call(method, ...args);
+        throw error;
+      });
+    },
+    close: () => writer.close(),
+  };
+}
+
+interface FaultCounts {
+  lost(): void;
+  damaged(): void;
+}
+
+function createMetrics({ meter, folder }: FolderOptions): FaultCounts {
+  const lost = meter?.counter({
+    name: 'varve_lost_objects_total',
+    help: 'Reads that met a missing segment file or skipped damage.',
+  });
+  const faults = meter?.counter({
+    name: 'varve_audit_faults_total',
+    help: 'Corrupt or missing data found by reads, packing and background sampling.',
+  });
+  meter?.reading(
+    {
+      name: 'varve_disk_free_bytes',
+      help: 'Free space on the disk of the data folder.',
+      kind: 'gauge',
+    },
+    () => diskSpace(folder).free,
+  );
+  return { lost: () => lost?.add(1), damaged: () => faults?.add(1) };
+}
+
 async function openWriter(
-  location: string,
+  { location, record }: FolderLock,
   { folder, writer, packing, maintainEveryMs, telemetry }: FolderOptions,
   { sweeper, latest }: { readonly sweeper: Sweeper; readonly latest: LatestCommit },
 ): Promise<StoreWriter> {
   // Also rejects an unusable folder before a thread is started.
   const database = openDatabase(location);
+  record(database);
   const packBytesMin = packing?.segmentBytesMin ?? PACK_BYTES_MIN;
   const options = { packBytesMin, maintainEveryMs, enqueued: sweeper.wake };
   const startThread = () => startThreadWriter({ location, ...options });
@@ -138,7 +192,7 @@ function openPacking(
       : createThreadPacker({ location, pieceBytes });
   const leftovers = new LeftoverFiles(reading, files);
   const sample = new HistorySample(reading, files);
-  return { packer, files, leftovers, sample, checkSpace: createSpaceCheck(reading, folder) };
+  return { packer, files, leftovers, sample, checkSpace: () => requireSpace(folder, 0) };
 }
 
 function assemble(
@@ -147,14 +201,17 @@ function assemble(
     readonly sweeper: Sweeper;
     readonly latest: LatestCommit;
     readonly reading: DatabaseSync;
-    readonly packing: PackingDependencies | undefined;
+    readonly packing: (PackingDependencies & FaultCounts) | undefined;
     readonly resources: AsyncDisposableStack;
   },
   { clock, telemetry }: MemoryOptions,
 ): EmbeddedStore {
   const { writer, sweeper, latest, reading, packing, resources } = dependencies;
-  const lost = (error: Error) => telemetry?.error('messages_lost', { error });
-  const reader = new LogReader(reading, packing && { files: packing.files, lost }, latest);
+  const lost = (error: Error) => {
+    packing?.lost();
+    telemetry?.error('messages_lost', { error });
+  };
+  const reader = new LogReader(reading, packing && { ...packing, lost }, latest);
   const closing = new AbortController();
   const maintenance = createMaintenance(
     {

@@ -1,8 +1,9 @@
 /** Backs up a busy server, restores the copies and compares them with what was published. */
 
 import { hash } from 'node:crypto';
-import { globSync, mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { globSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
+import { DatabaseSync } from 'node:sqlite';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, test } from 'vitest';
 import { startServer } from '../../lib/cli/start-server.ts';
@@ -128,6 +129,37 @@ test('O16: backups, readers and groups tell lost messages from retention', async
   });
 });
 
+test('FD2 FD4: backup and restore report damage, and a group goes on once it is skipped', async () => {
+  using folder = temporaryFolder();
+  const [backup, data] = ['backup', 'restored'].map((name) => join(folder.path, name));
+  for (const volume of [backup, data]) mkdirSync(join(volume, 'lost+found'), { recursive: true });
+  await using live = await serverWithFiles(3);
+  const bytes = readFileSync(files(live.data)[1]);
+  bytes[25] ^= 1;
+  writeFileSync(files(live.data)[1], bytes);
+
+  const damaged = { code: 1, output: expect.stringContaining('(messages [1, 2))') };
+  expect(await command('backup', backup, '--data', live.data)).toMatchObject(damaged);
+  expect(await command('restore', backup, '--data', data)).toMatchObject(damaged);
+  expect(readdirSync(data)).toEqual(['lost+found', 'segments', 'varve.db']);
+  expect(await command('restore', folder.path, '--data', join(data, 'new'))).toMatchObject({
+    code: 1,
+    output: expect.stringContaining('is not a backup'),
+  });
+
+  expect(await command('audit', '--data', live.data, '--skip-damaged')).toMatchObject({ code: 0 });
+  const group = live.varve.group({ stream: 's', name: 'g' });
+  await group.declare({ start: 0 });
+  const seen = [];
+  for await (const claim of group.claims({ onGap: (gap) => seen.push(gap) })) {
+    seen.push(...claim.messages.map(({ offset }) => offset));
+    await claim.ack();
+    if (seen.includes(3)) break;
+  }
+  expect(seen).toEqual([0, { requested: 1, firstAvailable: 2, missing: 1, lost: true }, 2, 3]);
+  expect(await copyStore(live.data, join(folder.path, 'next'))).not.toHaveProperty('damaged');
+});
+
 test.for(['1-da2826d', '5-cb1d476'])(
   'a folder of format %s is copied without an upgrade',
   async (name) => {
@@ -140,11 +172,15 @@ test.for(['1-da2826d', '5-cb1d476'])(
       writeFileSync(join(old, file), bytes);
     }
 
-    const { messages, missing } = await copyStore(old, copy);
+    const { messages, streams: _, ...problems } = await copyStore(old, copy);
 
     expect(messages).toBeGreaterThan(0);
-    expect(missing).toEqual([]);
+    expect(problems).toEqual({ missing: [] });
     using database = openReadOnly(join(copy, 'varve.db'));
     expect(pragma(database, 'user_version')).toBe(Number(name[0]));
+
+    using source = new DatabaseSync(join(old, 'varve.db'));
+    source.exec('UPDATE run SET chunks = zeroblob(length(chunks))');
+    expect((await copyStore(old, join(folder.path, 'second'))).damaged).not.toHaveLength(0);
   },
 );

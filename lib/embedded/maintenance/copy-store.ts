@@ -2,7 +2,8 @@
  * Copies a data folder consistently while a server uses it. Segment files are immutable, exist
  * before the database names them, and are deleted only after their messages are dropped. So a
  * database snapshot plus the files it needs is a complete store. Opening those files first keeps
- * them readable even if the server deletes them during the copy.
+ * them readable even if the server deletes them during the copy. The checksums are verified
+ * on the copy, which also finds damage done while copying.
  */
 import {
   closeSync,
@@ -19,13 +20,17 @@ import { dirname, join, resolve } from 'node:path';
 import { backup, DatabaseSync } from 'node:sqlite';
 import { pipeline } from 'node:stream/promises';
 import { SCOPE_PREFIX } from '../../core/delayed/delayed-message.ts';
+import { markFiles, neededPieces, requireOwnFiles, surveyFiles } from '../segments/file-survey.ts';
 import { isMissing, SegmentFiles } from '../segments/segment-files.ts';
 import { openForCopy } from '../sqlite/database.ts';
 import { FolderError } from '../sqlite/folder-error.ts';
 import { integerOf } from '../sqlite/row-values.ts';
 import { createFolder, syncFolder } from '../sqlite/synced-folder.ts';
+import { checkDatabase, type DamageWatcher, MessageVerifier } from './verify-messages.ts';
 
 const DATABASE = 'varve.db';
+/** The root of every ext4 volume has this folder. */
+const LOST_AND_FOUND = 'lost+found';
 /** Below the smallest common limit on open files, 256. */
 const OPEN_FILES_MAX = 200;
 const ROUNDS_MAX = 100;
@@ -35,6 +40,10 @@ export interface CopyResult {
   readonly messages: number;
   /** Files that the source needs but does not have. */
   readonly missing: readonly string[];
+  /** Describes the damage in the copy, if there is any. */
+  readonly damaged?: readonly string[];
+  /** Files of the source, if any, that its database cannot account for. They are not copied. */
+  readonly unaccounted?: readonly string[];
 }
 
 export async function copyStore(
@@ -42,24 +51,52 @@ export async function copyStore(
   to: string,
   options: Omit<CopyOptions, 'from' | 'to'> = {},
 ): Promise<CopyResult> {
-  if (existsSync(to) && readdirSync(to).length > 0) {
+  if (existsSync(to) && readdirSync(to).some((name) => name !== LOST_AND_FOUND)) {
     throw new FolderError(`${to} is not empty; choose a new or empty folder`);
   }
   using database = openForCopy(join(from, DATABASE));
+  const files = new SegmentFiles(from);
+  requireOwnFiles(database, files);
   createFolder(resolve(to));
   // Inside the destination, which may be a mount point. The database moves into place last.
   const staging = mkdtempSync(join(resolve(to), 'incomplete-'));
   try {
     const result = await new StoreCopy(database, { ...options, from, to: staging }).run();
+    const damaged = await finishCopy(staging, options.signal);
+    const unaccounted = await unaccountedFiles(database, files);
     options.signal?.throwIfAborted();
     for (const name of ['segments', DATABASE]) {
       if (existsSync(join(staging, name))) renameSync(join(staging, name), join(to, name));
       syncFolder(to);
     }
-    return result;
+    return {
+      ...result,
+      ...(damaged.length > 0 && { damaged }),
+      ...(unaccounted.length > 0 && { unaccounted }),
+    };
   } finally {
     rmSync(staging, { recursive: true, force: true });
   }
+}
+
+/** Ties the files to the database, and returns the damage in both. */
+async function finishCopy(folder: string, signal?: AbortSignal): Promise<readonly string[]> {
+  using database = openForCopy(join(folder, DATABASE));
+  const files = new SegmentFiles(folder);
+  if (!files.isAbsent()) markFiles(database, files);
+  const found: string[] = [];
+  checkDatabase(database, ({ what }) => found.push(what));
+  const damaged: DamageWatcher['damaged'] = ({ kind, what }) => {
+    // Missing files are reported by name.
+    if (kind !== 'dangling') found.push(what);
+  };
+  await new MessageVerifier(database, files).verify({ damaged, progress() {} }, signal);
+  return found;
+}
+
+async function unaccountedFiles(database: DatabaseSync, files: SegmentFiles): Promise<string[]> {
+  const { unaccounted } = await surveyFiles(database, files);
+  return unaccounted.map(({ name }) => name);
 }
 
 interface CopyOptions {
@@ -85,7 +122,7 @@ class StoreCopy {
     const { openFilesMax = OPEN_FILES_MAX } = this.#options;
     for (let round = 0; round < ROUNDS_MAX; round++) {
       this.#database.exec('BEGIN');
-      const needed = this.#neededFiles();
+      const { needed, skipped } = this.#neededFiles();
       const pending = [...needed.difference(this.#copied).difference(this.#absent)];
       using descriptors = new DisposableStack();
       const opened = this.#open(pending.slice(0, openFilesMax), descriptors);
@@ -95,7 +132,7 @@ class StoreCopy {
       await this.#copyFiles(opened);
       if (counts !== undefined) {
         for (const name of this.#copied.difference(needed)) rmSync(join(this.#options.to, name));
-        return { ...counts, missing: [...needed.intersection(this.#absent)] };
+        return { ...counts, missing: [...needed.intersection(this.#absent).difference(skipped)] };
       }
       for (const name of pending.slice(openFilesMax)) {
         using descriptor = new DisposableStack();
@@ -107,25 +144,14 @@ class StoreCopy {
     );
   }
 
-  #neededFiles(): Set<string> {
-    // The oldest format has no segment files.
-    if (!this.#database.prepare("SELECT 1 FROM sqlite_schema WHERE name = 'piece'").get())
-      return new Set();
+  #neededFiles(): Record<'needed' | 'skipped', Set<string>> {
     const files = new SegmentFiles(this.#options.from);
-    const rows = this.#database
-      .prepare(
-        'SELECT piece.* FROM piece JOIN stream ON stream.no = piece.stream WHERE piece.end > stream.first',
-      )
-      .all();
-    return new Set(
-      rows.map((row) =>
-        files.nameOf({
-          stream: integerOf(row, 'stream'),
-          first: integerOf(row, 'first'),
-          end: integerOf(row, 'end'),
-        }),
-      ),
-    );
+    const pieces = neededPieces(this.#database);
+    const namesOf = (some: typeof pieces) => new Set(some.map((piece) => files.nameOf(piece)));
+    return {
+      needed: namesOf(pieces),
+      skipped: namesOf(pieces.filter(({ isSkipped }) => isSkipped)),
+    };
   }
 
   #open(names: readonly string[], descriptors: DisposableStack): Map<string, number> {
@@ -160,7 +186,7 @@ class StoreCopy {
     }
   }
 
-  async #copyDatabase(): Promise<Omit<CopyResult, 'missing'>> {
+  async #copyDatabase(): Promise<Pick<CopyResult, 'streams' | 'messages'>> {
     const path = join(this.#options.to, DATABASE);
     await backup(this.#database, path, { rate: 4_096 });
     using copy = new DatabaseSync(path);

@@ -4,11 +4,13 @@ import { CorruptChunk } from '../../format/corrupt-chunk.ts';
 import { MissingPiece, PieceReader } from '../segments/piece-reader.ts';
 import { PieceTable, type StoredPiece } from '../segments/piece-table.ts';
 import type { SegmentFiles } from '../segments/segment-files.ts';
+import { SkippedTable } from '../segments/skipped-table.ts';
 import { integerOf, isNull } from '../sqlite/row-values.ts';
 
 export class HistorySample {
   readonly #files: SegmentFiles;
   readonly #pieces: PieceTable;
+  readonly #skipped: SkippedTable;
   readonly #streams: StatementSync;
   readonly #range: StatementSync;
   readonly #chance: StatementSync;
@@ -16,6 +18,7 @@ export class HistorySample {
   constructor(database: DatabaseSync, files: SegmentFiles) {
     this.#files = files;
     this.#pieces = new PieceTable(database);
+    this.#skipped = new SkippedTable(database);
     this.#streams = database.prepare('SELECT max(stream) AS last FROM piece');
     // The piece range of the first stream, at or after the given number, that has pieces.
     this.#range = database.prepare(
@@ -30,8 +33,9 @@ export class HistorySample {
     const piece = this.#pick();
     if (piece === undefined) return undefined;
     const at = piece.first + this.#below(piece.end - piece.first);
+    if (this.#skipped.covers(piece.stream, { first: at, end: at + 1 })) return undefined;
     // A new reader has no cache, so the data comes from disk.
-    const reader = new PieceReader(this.#files);
+    const reader = new PieceReader(this.#files, this.#skipped);
     try {
       reader.chunks(piece, reader.blockAt(piece, at));
       return undefined;

@@ -3,51 +3,41 @@
  * failures.
  */
 import type { DatabaseSync, StatementSync } from 'node:sqlite';
-import { PieceTable } from '../segments/piece-table.ts';
-import type { SegmentFile, SegmentFiles } from '../segments/segment-files.ts';
+import { requireAccounted, surveyFiles } from '../segments/file-survey.ts';
+import type { SegmentFiles } from '../segments/segment-files.ts';
 
 export class LeftoverFiles {
+  readonly #database: DatabaseSync;
   readonly #files: SegmentFiles;
-  readonly #pieces: PieceTable;
-  readonly #findStream: StatementSync;
+  readonly #isRemoved: StatementSync;
 
   constructor(database: DatabaseSync, files: SegmentFiles) {
+    this.#database = database;
     this.#files = files;
-    this.#pieces = new PieceTable(database);
-    // The removal queue deletes the folders of deleted streams.
-    this.#findStream = database.prepare(
-      `SELECT 1 FROM stream WHERE no = :no
-       UNION ALL SELECT 1 FROM removal WHERE stream = :no AND kind = 'deleted'`,
+    // The removal queue deletes the folders of the streams that it still holds.
+    this.#isRemoved = database.prepare(
+      `SELECT 1 FROM sqlite_sequence WHERE name = 'stream' AND seq >= :no
+       AND NOT EXISTS (SELECT 1 FROM stream WHERE no = :no)
+       AND NOT EXISTS (SELECT 1 FROM removal WHERE stream = :no AND kind = 'deleted')`,
     );
   }
 
-  /** Returns the number of files removed. Must not run during packing, whose files are not yet referenced. */
+  /**
+   * Returns the number of files removed. Removes none if the database cannot account for all. Must not run during
+   * packing, whose files are not yet referenced.
+   */
   async remove(signal: AbortSignal): Promise<number> {
+    const survey = await surveyFiles(this.#database, this.#files);
+    requireAccounted(this.#database, this.#files, survey);
     let removed = 0;
-    for (const stream of await this.#files.streams()) {
-      const files = await this.#files.files(stream);
-      for (const file of files) {
-        if (signal.aborted) return removed;
-        if (!this.#isLeftover(file)) continue;
-        await this.#files.removeFile(stream, file);
-        removed++;
-      }
-      if (!signal.aborted && this.#findStream.get({ no: stream }) === undefined) {
-        this.#files.removeStream(stream);
-      }
+    for (const { stream, file } of survey.leftovers) {
+      if (signal.aborted) return removed;
+      await this.#files.removeFile(stream, file);
+      removed++;
+    }
+    for (const no of await this.#files.streams()) {
+      if (!signal.aborted && this.#isRemoved.get({ no })) this.#files.removeStream(no);
     }
     return removed;
-  }
-
-  /** Files that Varve did not write are kept. */
-  #isLeftover(file: SegmentFile): boolean {
-    switch (file.kind) {
-      case 'new':
-        return true;
-      case 'piece':
-        return !this.#pieces.has(file.piece);
-      case 'unknown':
-        return false;
-    }
   }
 }

@@ -42,6 +42,7 @@ export class RemovalQueue {
   readonly #deleteSegments: StatementSync;
   readonly #deleteLastSegment: StatementSync;
   readonly #deletePublishers: StatementSync;
+  readonly #deleteSkipped: StatementSync;
   readonly #values: RecordedValueTable;
   readonly #records: RoutingRecordTable;
 
@@ -71,6 +72,9 @@ export class RemovalQueue {
        ORDER BY first LIMIT ${STEP_SEGMENTS_MAX})`,
     );
     this.#deleteLastSegment = database.prepare('DELETE FROM segment WHERE stream = ?');
+    this.#deleteSkipped = database.prepare(
+      'DELETE FROM skipped WHERE stream = :no AND first < :below AND "end" <= :below',
+    );
     this.#values = new RecordedValueTable(database);
     this.#records = new RoutingRecordTable(database);
     this.#deletePublishers = database.prepare('DELETE FROM publisher WHERE stream = ?');
@@ -157,6 +161,7 @@ export class RemovalQueue {
     const [no, below] = [integerOf(due, 'stream'), integerOf(due, 'below')];
     if (this.#removeOldestPiece(no, below)) return true;
     if (this.#deleteSegments.run({ no, below }).changes === STEP_SEGMENTS_MAX) return true;
+    this.#deleteSkipped.run({ no, below });
 
     if (textOf(due, 'kind') === 'deleted') {
       if (this.#consumers.deleteSome(no) || this.#groups.deleteSome(no)) return true;

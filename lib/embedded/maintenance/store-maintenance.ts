@@ -5,6 +5,7 @@
 import type { StreamId, StreamName } from '../../core/log/ids.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { Maintenance, WorkReport } from '../../ports/maintenance.ts';
+import { isCorrupt } from '../../ports/store-error.ts';
 import type { Telemetry } from '../../ports/telemetry.ts';
 import {
   BEGINNING,
@@ -14,6 +15,7 @@ import {
 } from '../segments/due-segments.ts';
 import type { Packer } from '../segments/packer.ts';
 import type { SegmentFiles } from '../segments/segment-files.ts';
+import type { Ballast } from '../sqlite/disk-space.ts';
 import type { StoreWriter } from '../writer/store-writer.ts';
 import type { HistorySample } from './history-sample.ts';
 import type { LeftoverFiles } from './leftover-files.ts';
@@ -25,6 +27,9 @@ export interface PackingDependencies {
   readonly sample: Pick<HistorySample, 'error'>;
   /** Throws if disk space is low. Packing needs space before it frees any. */
   checkSpace(): void;
+  readonly ballast?: Pick<Ballast, 'adjust'>;
+  /** Called when sampling or packing finds corrupt or missing messages. */
+  damaged?(): void;
 }
 
 export interface MaintenanceDependencies {
@@ -115,6 +120,10 @@ class MaintenanceRun {
 
   async finish(): Promise<WorkReport> {
     const { due, clock, packing } = this.#dependencies;
+    await this.#attempt(async () => {
+      packing?.ballast?.adjust();
+      return 0;
+    });
     let [retained, packed] = [BEGINNING, BEGINNING];
     // Advances only after packing, which takes about a second, so that frequent rechecks cannot starve packing.
     let dueByMs = clock.nowMs();
@@ -144,7 +153,9 @@ class MaintenanceRun {
   #lookAtHistory(): void {
     const { packing, telemetry } = this.#dependencies;
     const error = packing?.sample.error();
-    if (error !== undefined) telemetry?.error('audit_fault', { error });
+    if (error === undefined) return;
+    packing?.damaged?.();
+    telemetry?.error('audit_fault', { error });
   }
 
   async #attempt(work: () => Promise<number>): Promise<void> {
@@ -154,6 +165,7 @@ class MaintenanceRun {
       // Failures caused by closing the store are expected.
       if (this.#signal.aborted) return;
       this.#failed++;
+      if (isCorrupt(error)) this.#dependencies.packing?.damaged?.();
       this.#dependencies.telemetry?.error('maintenance_failed', { error });
     }
   }

@@ -34,8 +34,8 @@ const PUBLISHERS_CACHED_MAX = 16_384;
 
 export interface CommitWriterDependencies {
   readonly retention: SegmentRetention;
-  /** Throws if there is too little disk space. */
-  checkSpace(): void;
+  /** Throws if there is too little disk space for this many bytes. */
+  checkSpace(bytes: number): void;
   /** Minimum logical size of a segment to pack. */
   readonly packBytesMin: number;
   /** Called when a commit is durable, with the last stream that it changed. */
@@ -76,7 +76,7 @@ export class CommitWriter {
 
   /** Returns outcomes in append order. An error in any append rolls back all of them. */
   commit(appends: readonly Append[]): readonly CommitOutcome[] {
-    return this.#change(() => this.#commitAll(appends));
+    return this.#change(appends, () => this.#commitAll(appends));
   }
 
   /** Appends due messages and deletes their rows. Returns undefined, changing nothing, if one was cancelled. */
@@ -84,7 +84,7 @@ export class CommitWriter {
     ids: readonly DelayedId[],
     appends: readonly Append[],
   ): readonly CommitOutcome[] | undefined {
-    return this.#change(() => {
+    return this.#change(appends, () => {
       if (!this.#delayed.hasAll(ids)) return undefined;
       this.#delayed.deleteAll(ids);
       return this.#commitAll(appends).map((outcome, index) => {
@@ -103,9 +103,12 @@ export class CommitWriter {
     return outcome;
   }
 
-  #change<Outcomes extends readonly CommitOutcome[] | undefined>(work: () => Outcomes): Outcomes {
+  #change<Outcomes extends readonly CommitOutcome[] | undefined>(
+    appends: readonly Append[],
+    work: () => Outcomes,
+  ): Outcomes {
     const { checkSpace, committed } = this.#dependencies;
-    checkSpace();
+    checkSpace(appends.reduce((sum, { batch }) => sum + batch.records.length, 0));
     try {
       const outcomes = transact(this.#database, () => {
         this.#validateCaches();

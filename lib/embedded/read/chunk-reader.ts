@@ -1,6 +1,6 @@
 /**
  * Reads chunks from database runs and packed segment files. A missing file causes a retry, since its segment may have
- * just been dropped. Only a file that stays missing counts as lost.
+ * just been dropped. Only a file that stays missing, and damage that an operator has skipped, count as lost.
  */
 import type { DatabaseSync } from 'node:sqlite';
 import { LRUCache } from 'lru-cache';
@@ -8,6 +8,7 @@ import type { MessageFilter } from '../../core/filter/filter.ts';
 import { type Offset, offset, type StreamId } from '../../core/log/ids.ts';
 import { CorruptChunk } from '../../format/corrupt-chunk.ts';
 import { type BlockFilter, createBlockFilter } from '../../format/segments/block-filter.ts';
+import type { OffsetRange } from '../../format/segments/segment-damage.ts';
 import { ChunkPage } from '../../ports/chunk-page.ts';
 import type {
   BlockRange,
@@ -16,10 +17,12 @@ import type {
   StoredBlock,
   StoredChunk,
 } from '../../ports/log-store.ts';
-import { LostMessages } from '../../ports/store-error.ts';
+import { damagedMessagesError, LostMessages, unavailableError } from '../../ports/store-error.ts';
 import { MissingPiece, PieceReader } from '../segments/piece-reader.ts';
 import { PieceTable, type StoredPiece } from '../segments/piece-table.ts';
 import type { SegmentFiles } from '../segments/segment-files.ts';
+import { SkippedTable } from '../segments/skipped-table.ts';
+import { isDamage } from '../sqlite/sqlite-error.ts';
 import { RunReader } from './run-reader.ts';
 
 /** About 1 GiB of blocks. Reading their indexes blocks the event loop for a few milliseconds. */
@@ -36,6 +39,8 @@ export interface ChunkReaderDependencies {
   readonly files: SegmentFiles;
   /** Called when messages are found to be lost. */
   lost(error: LostMessages): void;
+  /** Called when a read fails on corrupt messages. */
+  damaged?(): void;
 }
 
 /** The run or block that contains an offset, or the last one before it. */
@@ -56,13 +61,15 @@ export class ChunkReader {
   readonly #runs: RunReader;
   readonly #pieces: PieceTable;
   readonly #files: PieceReader;
+  readonly #skipped: SkippedTable;
   readonly #dependencies: ChunkReaderDependencies;
   readonly #ranges = new LRUCache<string, readonly StoredChunk[]>({ max: RANGES_CACHED_MAX });
 
   constructor(database: DatabaseSync, dependencies: ChunkReaderDependencies) {
     this.#runs = new RunReader(database);
     this.#pieces = new PieceTable(database);
-    this.#files = new PieceReader(dependencies.files);
+    this.#skipped = new SkippedTable(database);
+    this.#files = new PieceReader(dependencies.files, this.#skipped);
     this.#dependencies = dependencies;
   }
 
@@ -88,13 +95,13 @@ export class ChunkReader {
     return { chunks: page.chunks, end: offset(Math.min(page.next, range.end)) };
   }
 
-  /** Returns none if the file is missing; reading chunks then finds out why. */
+  /** Returns none if the file is missing or damaged; reading chunks then finds out why. */
   blocks(range: BlockRange): readonly StoredBlock[] {
     const piece = this.#pieces.holding(range.streamId, range.from);
     try {
       return piece === undefined ? [] : this.#files.storedBlocks(piece, range);
     } catch (error) {
-      if (error instanceof MissingPiece) return [];
+      if (isUnreadable(error)) return [];
       throw error;
     }
   }
@@ -111,7 +118,7 @@ export class ChunkReader {
       let [low, high]: [number, number] = [first, next];
       while (low < high) {
         const middle = Math.floor((low + high) / 2);
-        const extent = this.#extentAt(streamId, middle);
+        const extent = this.#extentOrSkipped(streamId, middle);
         if (extent !== undefined && extent.lastMs >= timeMs) {
           found = extent;
           high = Math.min(middle, extent.base);
@@ -119,7 +126,7 @@ export class ChunkReader {
           low = Math.max(middle + 1, extent?.end ?? 0);
         }
       }
-      return found?.times().find((chunk) => chunk.timeMs >= timeMs)?.base ?? next;
+      return found === undefined ? next : this.#firstReaching(streamId, found, timeMs);
     });
     return offset(Math.min(Math.max(base, first), next));
   }
@@ -137,28 +144,80 @@ export class ChunkReader {
         return read();
       } catch (error) {
         if (!(error instanceof MissingPiece)) throw error;
-        if (attempts === ATTEMPTS_MAX) throw this.#lost(error.piece, from);
+        if (attempts === ATTEMPTS_MAX) throw this.#missing(error.piece, from);
       }
     }
   }
 
-  #lost(piece: StoredPiece, from: number): LostMessages {
-    const error = new LostMessages(`file ${this.#dependencies.files.nameOf(piece)} is missing`, {
-      start: offset(Math.max(from, piece.first)),
-      end: offset(piece.end),
+  /** An unmounted volume is no loss, and groups must not move past its messages. */
+  #missing(piece: StoredPiece, from: number): Error {
+    const { files } = this.#dependencies;
+    if (files.isAbsent()) return unavailableError('the folder segments/ is absent or empty');
+    return this.#lost(`file ${files.nameOf(piece)} is missing`, piece, from);
+  }
+
+  #lost(label: string, { first, end }: OffsetRange, from: number): LostMessages {
+    const error = new LostMessages(label, {
+      start: offset(Math.max(from, first)),
+      end: offset(end),
     });
     this.#dependencies.lost(error);
     return error;
   }
 
+  /** Returns the messages before a loss. The next page reports it. */
   #load(page: ChunkPage<BlockFilter>): ChunkPage<BlockFilter> {
+    const { streamId, from } = page.range;
+    let failure: Error | undefined;
     try {
       this.#fill(page);
+      if (page.next > from || page.isFull()) return page;
     } catch (error) {
-      // Return the messages before the missing file. The next page reports it.
-      if (!(error instanceof MissingPiece) || page.next === page.range.from) throw error;
+      if (!isUnreadable(error)) throw error;
+      failure = error;
     }
+    const skipped = this.#skipped.holding(streamId, page.next);
+    if (page.next > from && (skipped || failure instanceof MissingPiece)) return page;
+    if (skipped) throw this.#lost(`stream ${streamId} has skipped damage`, skipped, from);
+    if (failure !== undefined) throw this.#reported(failure);
     return page;
+  }
+
+  #reported(failure: Error): Error {
+    if (failure instanceof MissingPiece) return failure;
+    this.#dependencies.damaged?.();
+    return damagedMessagesError(failure.message, failure);
+  }
+
+  /** Skipped messages have no known timestamps, so they join the extent that follows them. */
+  #extentOrSkipped(streamId: StreamId, at: number): Extent | undefined {
+    try {
+      return this.#extentAt(streamId, at);
+    } catch (error) {
+      const { first: base, end } = this.#skippedOrThrow(streamId, at, error);
+      const later = this.#extentOrSkipped(streamId, end);
+      if (later === undefined || later.end <= end)
+        return { base, end, lastMs: Number.POSITIVE_INFINITY, times: () => [] };
+      return { ...later, base };
+    }
+  }
+
+  #firstReaching(streamId: StreamId, extent: Extent, timeMs: number): number {
+    try {
+      const [first, ...later] = extent.times();
+      if (first === undefined || first.timeMs >= timeMs) return extent.base;
+      return later.find((chunk) => chunk.timeMs >= timeMs)?.base ?? extent.end;
+    } catch (error) {
+      this.#skippedOrThrow(streamId, extent.end - 1, error);
+      return extent.base;
+    }
+  }
+
+  #skippedOrThrow(streamId: StreamId, at: number, error: unknown): OffsetRange {
+    if (!isUnreadable(error)) throw error;
+    const skipped = this.#skipped.holding(streamId, at);
+    if (skipped === undefined) throw this.#reported(error);
+    return skipped;
   }
 
   /** Alternates between runs and pieces. A concurrent drop ends the page. */
@@ -204,4 +263,9 @@ export class ChunkReader {
       });
     return { base: block.base, end: block.end, lastMs: block.lastTimeMs, times };
   }
+}
+
+/** Stored messages are damaged or missing. */
+export function isUnreadable(error: unknown): error is Error {
+  return error instanceof CorruptChunk || error instanceof MissingPiece || isDamage(error);
 }

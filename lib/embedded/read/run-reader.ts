@@ -48,12 +48,19 @@ export class RunReader {
     if (page.isFull()) return undefined;
 
     const { streamId, end } = page.range;
-    for (const row of this.#from.iterate({ streamId, from: page.next, end })) {
-      const what = nameOf(streamId, row);
-      if (!this.#addRun(page, row, what)) return what;
-      if (page.isFull()) return undefined;
+    const rows = this.#from.iterate({ streamId, from: page.next, end });
+    try {
+      for (const row of rows) {
+        const what = nameOf(streamId, row);
+        if (integerOf(row, 'base') > page.next || !this.#addRun(page, row, what)) return what;
+        if (page.isFull()) return undefined;
+      }
+      return undefined;
+    } catch (error) {
+      // Unless it is reset, a statement that met a damaged page fails its next use too.
+      rows.return?.();
+      throw error;
     }
-    return undefined;
   }
 
   /** Adds chunks from the cache. */

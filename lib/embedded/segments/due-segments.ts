@@ -34,12 +34,15 @@ export class DueSegments {
        WHERE due_ms >= :dueMs AND due_ms <= :nowMs AND (due_ms, retention.stream) > (:dueMs, :stream)
        ORDER BY due_ms, retention.stream LIMIT 1`,
     );
-    // CROSS JOIN fixes the join order. Dropped segments that await removal are excluded.
+    // CROSS JOIN fixes the join order. Dropped segments that await removal are excluded, and so are
+    // segments with skipped messages, because pieces have no holes.
     this.#packing = database.prepare(
       `SELECT pack_ms, segment.stream AS no, segment.first AS first, "end"
        FROM segment CROSS JOIN stream ON no = segment.stream AND stream.first < "end"
        WHERE pack_ms IS NOT NULL AND pack_ms >= :dueMs
        AND (pack_ms, segment.stream, segment.first) > (:dueMs, :stream, :first)
+       AND NOT EXISTS (SELECT 1 FROM skipped WHERE skipped.stream = segment.stream
+         AND skipped.first < segment."end" AND skipped."end" > segment.first)
        ORDER BY pack_ms, segment.stream, segment.first LIMIT 1`,
     );
   }

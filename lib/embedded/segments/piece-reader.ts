@@ -1,10 +1,11 @@
 /** Reads and verifies the indexes and blocks of packed segment files. Both are immutable and cached. */
-import { closeSync, openSync, readSync } from 'node:fs';
+import { closeSync, openSync, readFileSync, readSync } from 'node:fs';
 import { LRUCache } from 'lru-cache';
 import { offset } from '../../core/log/ids.ts';
 import { CorruptChunk } from '../../format/corrupt-chunk.ts';
 import { publicBlocks, splitBlocks } from '../../format/segments/public-blocks.ts';
 import { decodeSegmentBlock } from '../../format/segments/segment-block.ts';
+import { rebuildIndex } from '../../format/segments/segment-damage.ts';
 import {
   decodeSegmentIndex,
   indexBytes,
@@ -15,6 +16,7 @@ import type { BlockRange, StoredBlock, StoredChunk } from '../../ports/log-store
 import { unavailableError } from '../../ports/store-error.ts';
 import type { StoredPiece } from './piece-table.ts';
 import { isMissing, type SegmentFiles } from './segment-files.ts';
+import type { SkippedTable } from './skipped-table.ts';
 
 /** Covers about 10 GiB of data at a typical few hundred bytes per block, or 600 MiB at the maximum of 24 KiB. */
 const INDEX_BYTES_MAX = 16 * 1024 * 1024;
@@ -34,6 +36,7 @@ export class MissingPiece extends Error {
 
 export class PieceReader {
   readonly #files: SegmentFiles;
+  readonly #skipped: SkippedTable;
   readonly #indexes = new LRUCache<string, SegmentIndex>({
     maxSize: INDEX_BYTES_MAX,
     sizeCalculation: indexBytes,
@@ -43,8 +46,9 @@ export class PieceReader {
     sizeCalculation: recordBytes,
   });
 
-  constructor(files: SegmentFiles) {
+  constructor(files: SegmentFiles, skipped: SkippedTable) {
     this.#files = files;
+    this.#skipped = skipped;
   }
 
   /** Returns the block containing an offset. Throws {@link MissingPiece} if the file is gone. */
@@ -84,27 +88,53 @@ export class PieceReader {
     const key = `${piece.stream} ${piece.first}`;
     const cached = this.#indexes.get(key);
     if (cached !== undefined) return cached;
+    const index = this.#loadIndex(piece);
+    this.#indexes.set(key, index);
+    return index;
+  }
+
+  #loadIndex(piece: StoredPiece): SegmentIndex {
+    const { stream, first } = piece;
+    try {
+      return this.#storedIndex(piece);
+    } catch (error) {
+      const isAccepted =
+        error instanceof CorruptChunk && this.#skipped.covers(stream, { first, end: first });
+      if (!isAccepted) throw error;
+      return rebuildIndex(readPiece(this.#files, piece, readFileSync), piece);
+    }
+  }
+
+  #storedIndex(piece: StoredPiece): SegmentIndex {
     const { first, end, indexStart, bytes } = piece;
     const name = this.#files.nameOf(piece);
     const index = decodeSegmentIndex(this.#read(piece, indexStart, bytes - indexStart), name);
     if (index.first !== first || index.end !== end) {
       throw new CorruptChunk(`${name}: its index is for [${index.first}, ${index.end})`);
     }
-    this.#indexes.set(key, index);
     return index;
   }
 
   #read(piece: StoredPiece, start: number, size: number): Uint8Array {
-    try {
-      return readPart(this.#files.pathOf(piece), start, size);
-    } catch (error) {
-      if (isMissing(error)) throw new MissingPiece(piece, { cause: error });
-      if (error instanceof CorruptChunk) {
-        throw new CorruptChunk(`${this.#files.nameOf(piece)}: ${error.message}`, { cause: error });
-      }
-      if (!(error instanceof Error && 'code' in error)) throw error;
-      throw unavailableError('the disk failed to read', error);
+    return readPiece(this.#files, piece, (path) => readPart(path, start, size));
+  }
+}
+
+/** Converts the errors of `read`, which gets the file's path. */
+export function readPiece(
+  files: SegmentFiles,
+  piece: StoredPiece,
+  read: (path: string) => Uint8Array,
+): Uint8Array {
+  try {
+    return read(files.pathOf(piece));
+  } catch (error) {
+    if (isMissing(error)) throw new MissingPiece(piece, { cause: error });
+    if (error instanceof CorruptChunk) {
+      throw new CorruptChunk(`${files.nameOf(piece)}: ${error.message}`, { cause: error });
     }
+    if (!(error instanceof Error && 'code' in error)) throw error;
+    throw unavailableError('the disk failed to read', error);
   }
 }
 

@@ -3,8 +3,18 @@
  *
  *   segments/{stream no}/{first20}-{end20}   messages [first, end)
  *   segments/{stream no}/{first20}.new       being written; never read
+ *   segments/store-id                        the id of the database that the files belong to
  */
-import { fsyncSync, openSync, renameSync, rmSync } from 'node:fs';
+import {
+  existsSync,
+  fsyncSync,
+  openSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
 import { readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { createFolder, syncFolder } from '../sqlite/synced-folder.ts';
@@ -13,6 +23,8 @@ import type { PieceRange } from './piece-table.ts';
 const FOLDER = 'segments';
 const OFFSET_DIGITS = 20;
 const FILE_MODE = 0o600;
+const STORE_ID = 'store-id';
+const STREAM_FOLDER = /^[1-9][0-9]*$/;
 
 /** An entry in a stream's folder. */
 export type SegmentFile =
@@ -20,11 +32,34 @@ export type SegmentFile =
   | { readonly kind: 'new' | 'unknown'; readonly name: string };
 
 export class SegmentFiles {
+  /** The path of `segments/`, which may be on another volume than the database. */
+  readonly folder: string;
   readonly #data: string;
 
   /** `data` is the folder of the store. */
   constructor(data: string) {
     this.#data = data;
+    this.folder = join(data, FOLDER);
+  }
+
+  /** Undefined until the first segment is packed, and for the files of formats before 8. */
+  storeId(): string | undefined {
+    const path = join(this.folder, STORE_ID);
+    return existsSync(path) ? readFileSync(path, 'utf8').trim() : undefined;
+  }
+
+  saveStoreId(id: string): void {
+    const path = join(this.folder, STORE_ID);
+    createFolder(this.folder);
+    writeFileSync(`${path}.new`, `${id}\n`, { mode: FILE_MODE, flush: true });
+    renameSync(`${path}.new`, path);
+    syncFolder(this.folder);
+  }
+
+  /** True if the folder has nothing that Varve wrote, like the mount point of an unmounted volume. */
+  isAbsent(): boolean {
+    const names = existsSync(this.folder) ? readdirSync(this.folder) : [];
+    return !names.some((name) => name === STORE_ID || STREAM_FOLDER.test(name));
   }
 
   /** Relative to the folder of the store. */
@@ -66,8 +101,8 @@ export class SegmentFiles {
 
   /** The numbers of streams that have a folder. */
   async streams(): Promise<readonly number[]> {
-    const names = await readNames(join(this.#data, FOLDER));
-    return names.filter((name) => /^[1-9][0-9]*$/.test(name)).map(Number);
+    const names = await readNames(this.folder);
+    return names.filter((name) => STREAM_FOLDER.test(name)).map(Number);
   }
 
   async files(stream: number): Promise<readonly SegmentFile[]> {
@@ -80,7 +115,7 @@ export class SegmentFiles {
   }
 
   #folderOf(stream: number): string {
-    return join(this.#data, FOLDER, String(stream));
+    return join(this.folder, String(stream));
   }
 
   #newPath(stream: number, first: number): string {
@@ -103,7 +138,7 @@ async function readNames(folder: string): Promise<readonly string[]> {
 
 function parseName(stream: number, name: string): SegmentFile {
   const [, first, end] = /^([0-9]{20})-([0-9]{20})$/.exec(name) ?? [];
-  if (first !== undefined && end !== undefined) {
+  if (Number(first) < Number(end)) {
     return { kind: 'piece', piece: { stream, first: Number(first), end: Number(end) }, name };
   }
   return { kind: /^[0-9]{20}\.new$/.test(name) ? 'new' : 'unknown', name };

@@ -7,8 +7,11 @@ import type { DatabaseSync, StatementSync } from 'node:sqlite';
 import { CorruptChunk } from '../../format/corrupt-chunk.ts';
 import type { SegmentChunk } from '../../format/segments/segment-block.ts';
 import { SegmentBuilder } from '../../format/segments/segment-builder.ts';
+import { unavailableError } from '../../ports/store-error.ts';
+import { requireSpace } from '../sqlite/disk-space.ts';
 import { blobOf, integerOf, isNull } from '../sqlite/row-values.ts';
 import { type PlacedRef, placedRefs, readChunk } from '../streams/run-table.ts';
+import { markFiles, neededPieces } from './file-survey.ts';
 import type { PieceRange, StoredPiece } from './piece-table.ts';
 import type { SegmentFiles } from './segment-files.ts';
 
@@ -26,14 +29,17 @@ interface PackerOptions {
 }
 
 export class SegmentPacker {
+  readonly #database: DatabaseSync;
   readonly #freeBuffers: (() => void) | undefined;
   readonly #files: SegmentFiles;
   readonly #pieceBytes: number;
   readonly #runs: StatementSync;
   readonly #start: StatementSync;
   readonly #retained: StatementSync;
+  readonly #storedBytes: StatementSync;
 
   constructor(database: DatabaseSync, { files, pieceBytes, freeBuffers }: PackerOptions) {
+    this.#database = database;
     this.#files = files;
     this.#pieceBytes = pieceBytes;
     this.#freeBuffers = freeBuffers;
@@ -46,6 +52,10 @@ export class SegmentPacker {
        AND base <= max(:first, (SELECT first FROM stream WHERE no = :stream))`,
     );
     this.#retained = database.prepare('SELECT 1 FROM stream WHERE no = ? AND first < ?');
+    this.#storedBytes = database.prepare(
+      `SELECT coalesce(sum(length(refs) + length(chunks)), 0) AS bytes FROM run
+       WHERE stream = ? AND base >= ? AND base < ?`,
+    );
   }
 
   /**
@@ -56,6 +66,7 @@ export class SegmentPacker {
     const pieces: StoredPiece[] = [];
     try {
       const start = this.#startOf(segment);
+      this.#prepareFolder({ ...segment, first: start });
       const chunks = this.#chunksOf({ ...segment, first: start });
       for (let first = start; first < segment.end; ) {
         const piece = this.#writePiece(chunks, { ...segment, first });
@@ -78,6 +89,24 @@ export class SegmentPacker {
     return undefined;
   }
 
+  /** The files take about as many bytes as the runs, or fewer. */
+  #prepareFolder({ stream, first, end }: PieceRange): void {
+    // Files written to a bare mount point would be hidden once the volume is back.
+    if (this.#files.isAbsent() && neededPieces(this.#database).some(({ isSkipped }) => !isSkipped))
+      throw unavailableError('the folder segments/ is absent or empty');
+    markFiles(this.#database, this.#files);
+    const stored = this.#storedBytes.get(stream, first, end) ?? {};
+    requireSpace(this.#files.folder, integerOf(stored, 'bytes'));
+  }
+
+  /** Publishes may have used the space since packing began. */
+  #write(descriptor: number, bytes: Uint8Array): void {
+    if (bytes.length > 0) requireSpace(this.#files.folder, bytes.length);
+    for (let done = 0; done < bytes.length; ) {
+      done += writeSync(descriptor, bytes, done, bytes.length - done);
+    }
+  }
+
   #startOf({ stream, first }: PieceRange): number {
     const row = this.#start.get({ stream, first });
     return row === undefined || isNull(row, 'base') ? first : integerOf(row, 'base');
@@ -98,12 +127,12 @@ export class SegmentPacker {
     try {
       const builder = new SegmentBuilder(first);
       for (let next = chunks.next(); next.done !== true; next = chunks.next()) {
-        writeAll(descriptor, builder.add(next.value));
+        this.#write(descriptor, builder.add(next.value));
         if (builder.end === range.end || builder.encodedBytes >= this.#pieceBytes) break;
       }
       if (builder.end === first) return undefined;
       const { rest, indexStart, bytes } = builder.finish();
-      writeAll(descriptor, rest);
+      this.#write(descriptor, rest);
       const piece = { stream, first, end: builder.end, indexStart, bytes };
       this.#files.finishNew(descriptor, piece);
       return piece;
@@ -152,10 +181,4 @@ interface StoredChunkRow {
   readonly stored: Uint8Array;
   readonly ref: PlacedRef;
   readonly label: string;
-}
-
-function writeAll(descriptor: number, bytes: Uint8Array): void {
-  for (let done = 0; done < bytes.length; ) {
-    done += writeSync(descriptor, bytes, done, bytes.length - done);
-  }
 }

@@ -70,10 +70,27 @@ export function openForCopy(location: string): DatabaseSync {
   try {
     database = openReadOnly(location);
     checkFormat(database, location);
+    addMissingTables(database);
     return database;
   } catch (error) {
     database?.close();
     throw toFolderError(location, error);
+  }
+}
+
+/** What a copy reads, and an older format lacks. */
+const LATER_TABLES = {
+  piece: 'stream, first, "end", index_start, bytes',
+  skipped: 'stream, first, "end"',
+  store: 'id',
+};
+
+/** They are empty, and exist only for this connection. */
+function addMissingTables(database: DatabaseSync): void {
+  const exists = database.prepare('SELECT 1 FROM sqlite_schema WHERE name = ?');
+  database.exec('PRAGMA temp_store = MEMORY');
+  for (const [name, columns] of Object.entries(LATER_TABLES)) {
+    if (exists.get(name) === undefined) database.exec(`CREATE TEMP TABLE ${name} (${columns})`);
   }
 }
 

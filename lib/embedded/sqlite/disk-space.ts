@@ -1,13 +1,15 @@
-/** Keeps disk space available: guards the last free bytes, and returns surplus pages to the file system. */
-import { statfsSync } from 'node:fs';
+/** Keeps disk space available: guards the last free bytes, and returns surplus pages to the file system (SPEC FD3). */
+import { randomBytes } from 'node:crypto';
+import { appendFileSync, existsSync, rmSync, statfsSync } from 'node:fs';
+import { join } from 'node:path';
 import type { DatabaseSync } from 'node:sqlite';
-import { unavailableError } from '../../ports/store-error.ts';
+import { diskFullError, type StoreError } from '../../ports/store-error.ts';
 import { pragma } from './database.ts';
 import { transact } from './transaction.ts';
 
 const MIB = 1024 * 1024;
 
-/** Reserved for the write-ahead log and trims. Small disks reserve 5% instead. */
+/** Reserved for the write-ahead log, acknowledgements and trims. Small disks reserve 5% instead. */
 const FREE_BYTES_MIN = 64 * MIB;
 const FREE_SHARE_MIN = 1 / 20;
 
@@ -15,29 +17,90 @@ const FREE_SHARE_MIN = 1 / 20;
 const AMPLE_BYTES = 4_096 * MIB;
 const AMPLE_MS = 100;
 
+export function diskSpace(folder: string): { readonly free: number; readonly reserved: number } {
+  const { bavail, blocks, bsize } = statfsSync(folder);
+  const reserved = Math.min(FREE_BYTES_MIN, Math.floor(blocks * bsize * FREE_SHARE_MIN));
+  return { free: bavail * bsize, reserved };
+}
+
 /**
- * Rejects appends shortly before the disk is full, because trims and deletions must write before they free space.
- * Free database pages count as available space. The returned check throws `unavailable`.
+ * Prepares a writer's connection for a full disk. The returned check rejects an append of this many bytes shortly
+ * before the disk is full, because acknowledgements, trims and deletions must write before they free space. Free
+ * database pages count as available space.
  */
-export function createSpaceCheck(database: DatabaseSync, folder: string): () => void {
+export function createSpaceCheck(database: DatabaseSync, folder: string): (bytes: number) => void {
+  limitLog(database, diskSpace(folder).reserved);
   let ampleUntilMs = 0;
-  return () => {
+  return (bytes) => {
     const nowMs = performance.now();
     if (nowMs < ampleUntilMs) return;
-    const { bavail, blocks, bsize } = statfsSync(folder);
-    const free = bavail * bsize;
-    const target = Math.min(FREE_BYTES_MIN, blocks * bsize * FREE_SHARE_MIN);
+    const { free, reserved } = diskSpace(folder);
     if (free >= AMPLE_BYTES) ampleUntilMs = nowMs + AMPLE_MS;
-    if (free >= target) return;
+    // The bytes are written to the log, and then to the database.
+    if (free >= reserved + 2 * bytes) return;
 
     const reusable = pragma(database, 'freelist_count') * pragma(database, 'page_size');
-    if (free >= target / 2 && reusable >= target) return;
-
-    const left = Math.floor(free / MIB);
-    throw unavailableError(
-      `the disk is nearly full (${left} MiB left); trim or delete streams, or free disk space`,
-    );
+    if (free >= reserved / 2 + bytes && reusable >= reserved + bytes) return;
+    throw nearlyFull(free);
   };
+}
+
+/** The log and the pages that it adds to the database must fit in half of the reserve. */
+function limitLog(database: DatabaseSync, reserved: number): void {
+  // Some file systems report no size.
+  if (reserved === 0) return;
+  const pages = Math.ceil(reserved / 4 / pragma(database, 'page_size'));
+  if (pages < pragma(database, 'wal_autocheckpoint'))
+    database.exec(`PRAGMA wal_autocheckpoint = ${pages}`);
+}
+
+/** Throws unless this many bytes fit in the folder without touching the reserve. */
+export function requireSpace(folder: string, bytes: number): void {
+  const { free, reserved } = diskSpace(folder);
+  if (free < reserved + bytes) throw nearlyFull(free);
+}
+
+function nearlyFull(free: number): StoreError {
+  const left = Math.floor(free / MIB);
+  return diskFullError(
+    `the disk is nearly full (${left} MiB left); trim or delete streams, or free disk space`,
+  );
+}
+
+/** With more free space, the disk is unlikely to fill between two maintenance runs. */
+const BALLAST_BELOW_BYTES = 1_024 * MIB;
+
+/** A file that keeps half of the reserve from other programs, until a write needs the space. */
+export class Ballast {
+  readonly #folder: string;
+  readonly #path: string;
+
+  constructor(folder: string) {
+    this.#folder = folder;
+    this.#path = join(folder, 'ballast');
+  }
+
+  /** Creates the file if space is getting low, and deletes it if space has run out. */
+  adjust(): void {
+    const { free, reserved } = diskSpace(this.#folder);
+    if (free < reserved / 4) this.release();
+    if (free < 2 * reserved || free >= BALLAST_BELOW_BYTES || existsSync(this.#path)) return;
+    // Random, because some file systems compress.
+    const part = randomBytes(Math.ceil(reserved / 32));
+    try {
+      for (let parts = 0; parts < 16; parts++) appendFileSync(this.#path, part, { mode: 0o600 });
+    } catch {
+      // The next run tries again.
+      this.release();
+    }
+  }
+
+  /** Returns false if there was no space to give back. */
+  release(): boolean {
+    if (!existsSync(this.#path)) return false;
+    rmSync(this.#path, { force: true });
+    return true;
+  }
 }
 
 /** 64 MiB. */

@@ -13,8 +13,8 @@ export const FORMAT_VERSION = 8;
 
 /** The random id that ties the segment files to this database, and the messages whose loss an operator accepted. */
 export const FORMAT_8_TABLES = `
-  CREATE TABLE store (id TEXT NOT NULL) STRICT;
-  INSERT INTO store VALUES (lower(hex(randomblob(16))));
+  CREATE TABLE store (id TEXT NOT NULL, lock_inode TEXT) STRICT;
+  INSERT INTO store (id) VALUES (lower(hex(randomblob(16))));
 
   CREATE TABLE skipped (
     stream INTEGER NOT NULL,

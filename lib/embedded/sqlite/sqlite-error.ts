@@ -1,6 +1,11 @@
 /** Converts SQLite and corruption errors to {@link StoreError}s. */
 import { CorruptChunk } from '../../format/corrupt-chunk.ts';
-import { corruptError, StoreError, type StoreErrorKind } from '../../ports/store-error.ts';
+import {
+  corruptError,
+  diskFullError,
+  StoreError,
+  type StoreErrorKind,
+} from '../../ports/store-error.ts';
 import { CorruptRow } from './row-values.ts';
 
 const BUSY = 5;
@@ -25,8 +30,6 @@ const FAILURES: ReadonlyMap<number, SqliteFailure> = new Map([
   [READONLY, { kind: 'unavailable', message: 'the database cannot be written', undone: true }],
   [IOERR, { kind: 'unavailable', message: 'the disk failed to read, write or sync' }],
   [CORRUPT, { kind: 'corrupt', message: 'the database is damaged' }],
-  // Raised before the commit frame is complete. Later failures are reported as IOERR.
-  [FULL, { kind: 'unavailable', message: 'the disk is full', undone: true }],
   [CANTOPEN, { kind: 'unavailable', message: 'the database cannot be opened' }],
   [NOTADB, { kind: 'corrupt', message: 'the database is damaged' }],
 ]);
@@ -39,6 +42,8 @@ export function toStoreError(
   if (error instanceof CorruptChunk || error instanceof CorruptRow) {
     return corruptError(error.message, error);
   }
+  const full = toDiskFull(error);
+  if (full !== undefined) return full;
   const code = sqliteCode(error);
   const failure = code === undefined ? undefined : FAILURES.get(code);
   if (failure === undefined) return error;
@@ -46,6 +51,13 @@ export function toStoreError(
   const { kind, message, undone } = failure;
   const sideEffects = during === 'committing' && !undone ? 'possible' : 'none';
   return new StoreError(message, { kind, sideEffects, cause: error });
+}
+
+/** SQLite raises FULL before the commit frame is complete, and reports later failures as IOERR. */
+export function toDiskFull(error: unknown): StoreError | undefined {
+  const code = error instanceof Error && 'code' in error ? error.code : undefined;
+  const isFull = sqliteCode(error) === FULL || code === 'ENOSPC' || code === 'EDQUOT';
+  return isFull ? diskFullError('the disk is full', error) : undefined;
 }
 
 export function isDamage(error: unknown): boolean {

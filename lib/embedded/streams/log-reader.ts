@@ -17,10 +17,10 @@ import type {
   StoredChunk,
   StreamUsage,
 } from '../../ports/log-store.ts';
-import { LostMessages } from '../../ports/store-error.ts';
+import { StoreError } from '../../ports/store-error.ts';
 import { ConsumerTable } from '../consumers/consumer-table.ts';
 import { PublisherTable } from '../publish/publisher-table.ts';
-import { ChunkReader, type ChunkReaderDependencies } from '../read/chunk-reader.ts';
+import { ChunkReader, type ChunkReaderDependencies, isUnreadable } from '../read/chunk-reader.ts';
 import { LatestCommit } from '../read/latest-commit.ts';
 import { SegmentFiles } from '../segments/segment-files.ts';
 import { SegmentReader } from '../segments/segment-reader.ts';
@@ -107,12 +107,12 @@ export class LogReader {
     return this.#streams.list(query);
   }
 
-  /** Omits the oldest timestamp if that message is lost. */
+  /** Omits the oldest timestamp if that message cannot be read. */
   usage(streamId: StreamId): StreamUsage {
     try {
       return this.chunks.retryMissing(0, () => this.#snapshot(() => this.#usage(streamId)));
     } catch (error) {
-      if (!(error instanceof LostMessages)) throw error;
+      if (!(error instanceof StoreError || isUnreadable(error))) throw error;
       return this.#snapshot(() => this.#usageOf(this.#streams.byId(streamId)));
     }
   }

@@ -24,7 +24,7 @@ export interface LogWriterOptions
   extends RemovalOptions,
     Pick<CommitWriterDependencies, 'committed'> {
   /** Throws if there is too little disk space for appends. Deletions are not affected. */
-  checkSpace?(): void;
+  checkSpace?(bytes: number): void;
   /** Minimum logical size of a segment to pack. If absent, nothing is packed. */
   readonly packBytesMin?: number;
   /** The interval between maintenance runs. Defaults to a minute. */

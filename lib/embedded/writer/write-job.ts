@@ -1,7 +1,7 @@
 /** The messages exchanged with worker threads, including serialized errors. */
 
 import type { DelayedId } from '../../core/delayed/delayed-id.ts';
-import { StoreError, type StoreErrorKind } from '../../ports/store-error.ts';
+import { StoreError } from '../../ports/store-error.ts';
 import type { LogWriter } from './log-writer.ts';
 import type { PackedCommit } from './packed-commit.ts';
 
@@ -32,7 +32,7 @@ export type ThreadResponse =
 
 export interface SerializedError {
   readonly message: string;
-  readonly store?: { readonly kind: StoreErrorKind; readonly sideEffects: 'none' | 'possible' };
+  readonly store?: Pick<StoreError, 'kind' | 'sideEffects' | 'isDiskFull'>;
   /** Sent as text, because cloning an error loses its class. */
   readonly stack: string;
 }
@@ -44,7 +44,7 @@ export function serializeError(error: unknown): SerializedError {
     message,
     stack: cause instanceof Error ? (cause.stack ?? cause.message) : (stack ?? message),
     ...(error instanceof StoreError && {
-      store: { kind: error.kind, sideEffects: error.sideEffects },
+      store: { kind: error.kind, sideEffects: error.sideEffects, isDiskFull: error.isDiskFull },
     }),
   };
 }

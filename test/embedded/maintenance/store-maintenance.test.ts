@@ -194,6 +194,8 @@ test('an idle maintenance run costs two indexed reads', async () => {
     ],
     [
       expect.stringContaining('SEARCH segment USING INDEX segment_to_pack (pack_ms>'),
+      expect.stringContaining('SUBQUERY'),
+      expect.stringContaining('SEARCH skipped USING PRIMARY KEY'),
       'SEARCH stream USING INTEGER PRIMARY KEY (rowid=?)',
     ],
   ]);

@@ -165,7 +165,7 @@ describe('a packed segment', () => {
     expect(store.writer.savePacked({ ...segment, pieces })).toBe(false);
     store.sweepAll();
     expect(store.pack(segment)).toEqual([]);
-    expect(readdirSync(join(store.folder, 'segments'))).toEqual(['1']);
+    expect(readdirSync(join(store.folder, 'segments'))).toEqual(['1', 'store-id']);
     expect(readdirSync(join(store.folder, 'segments/1'))).toEqual([]);
   });
 
@@ -182,7 +182,7 @@ describe('a packed segment', () => {
     };
 
     expect(store.pack({ stream: 1, first: 0, end: 1, dueMs: 0 })).toEqual([]);
-    expect(readdirSync(join(store.folder, 'segments'))).toEqual([]);
+    expect(readdirSync(join(store.folder, 'segments'))).toEqual(['store-id']);
   });
 
   test('T2: is not packed once it is dropped, even before its removal', () => {

@@ -1,5 +1,13 @@
 import { spawn } from 'node:child_process';
-import { chmodSync, mkdirSync, readdirSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
+import {
+  chmodSync,
+  mkdirSync,
+  readdirSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 import { describe, expect, test } from 'vitest';
@@ -89,6 +97,32 @@ describe('a folder', () => {
     holder.kill('SIGKILL');
     await new Promise((resolve) => holder.once('exit', resolve));
     await (await open(temporary.path)).close();
+  });
+
+  test('FD5: stays locked when its lock file is removed or replaced', async () => {
+    using temporary = temporaryFolder();
+    const holder = spawn(process.execPath, [
+      join(import.meta.dirname, 'folder-holder.ts'),
+      temporary.path,
+    ]);
+    await new Promise((resolve) => holder.stdout.once('data', resolve));
+    try {
+      rmSync(join(temporary.path, 'lock'));
+      for (const _attempt of [1, 2]) expect(await openError(temporary.path)).toContain('is in use');
+    } finally {
+      holder.kill('SIGKILL');
+      await new Promise((resolve) => holder.once('exit', resolve));
+    }
+    await (await open(temporary.path)).close();
+  });
+
+  test('FD5: can be opened while a backup or an audit reads it', async () => {
+    using temporary = temporaryFolder();
+    await (await open(temporary.path)).close();
+    using reader = new DatabaseSync(join(temporary.path, 'varve.db'), { readOnly: true });
+    reader.exec('BEGIN; SELECT * FROM stream');
+
+    await expect((await open(temporary.path)).close()).resolves.toBeUndefined();
   });
 
   test('that is a file, or below one, is rejected', async () => {
