@@ -3,6 +3,7 @@
  * other method waits for them first (SPEC AM3, AM10).
  */
 
+import { isCorrupt } from '../../ports/store-error.ts';
 import { AmqpError, preconditionFailed } from './codec/amqp-error.ts';
 import { FRAME, type Frame } from './codec/frames.ts';
 import {
@@ -121,7 +122,8 @@ export class Channel {
 
   #fail(error: unknown, cause?: MethodName): void {
     if (this.#failure !== undefined) return;
-    if (clientError(error)?.closesConnection !== false) {
+    // Damage concerns one queue or stream, and reconnecting would not help.
+    if (!isCorrupt(error) && clientError(error)?.closesConnection !== false) {
       this.#failure = this.release();
       this.#events.failConnection(error, cause);
       return;

@@ -24,6 +24,7 @@ const HEARTBEAT_SECONDS = 60;
 const CAPABILITIES = {
   publisher_confirms: true,
   'basic.nack': true,
+  'connection.blocked': true,
   consumer_cancel_notify: true,
   consumer_priorities: true,
   exchange_exchange_bindings: true,
@@ -62,7 +63,12 @@ export class Connection {
       transport,
       connectionId: random.hex128(),
       identity: new Identity(gateway, socket.remoteAddress),
-      client: { acceptsCancel: false, consumers: 0, lastGet: Promise.resolve() },
+      client: {
+        acceptsCancel: false,
+        acceptsBlocked: false,
+        consumers: 0,
+        lastGet: Promise.resolve(),
+      },
     };
     this.#cancelDeadline = clock.alarm(HANDSHAKE_MS_MAX, () => socket.destroy());
     this.ended = transport.closed.then(() => this.#release());
@@ -161,6 +167,7 @@ export class Connection {
       await identity.logIn(method);
       const { capabilities } = JSON.parse(decodeTable(method.clientProperties).json);
       client.acceptsCancel = capabilities?.consumer_cancel_notify === true;
+      client.acceptsBlocked = capabilities?.['connection.blocked'] === true;
       this.#expected = 'connection.tune-ok';
       this.#send({
         name: 'connection.tune',

@@ -28,6 +28,8 @@ export interface ConnectionContext extends Gateway {
   readonly client: {
     /** The client understands a basic.cancel from the server. */
     acceptsCancel: boolean;
+    /** The client understands connection.blocked. */
+    acceptsBlocked: boolean;
     consumers: number;
     /** Serializes basic.get across channels, which bounds its unsent output. */
     lastGet: Promise<unknown>;

@@ -1,5 +1,6 @@
 /** The authenticated user of a connection, and the reporting of its errors (SPEC AM2, AM4). */
 import { ANONYMOUS, ANYONE, type Principal } from '../../core/access/permission.ts';
+import { DAMAGE_ADVICE, DISK_FULL_ADVICE, isCorrupt, isDiskFull } from '../../ports/store-error.ts';
 import type { AuditLog, Telemetry } from '../../ports/telemetry.ts';
 import type { TokenVerifier } from '../../services/access/token-verifier.ts';
 import { LogError } from '../../services/shared/log-error.ts';
@@ -67,6 +68,11 @@ export class Identity {
       this.audit('access_denied', { operation, status: 403, reason: mapped.message });
     if (mapped) return mapped;
     this.#dependencies.telemetry.error('amqp_failed', { operation, error });
+    if (isCorrupt(error))
+      return preconditionFailed(
+        `stored data is corrupt, and the server's log names it; ${DAMAGE_ADVICE}`,
+      );
+    if (isDiskFull(error)) return new AmqpError('INTERNAL_ERROR', DISK_FULL_ADVICE);
     return new AmqpError(
       'INTERNAL_ERROR',
       'the operation failed and may have taken effect; reconnect and retry',

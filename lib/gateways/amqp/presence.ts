@@ -13,6 +13,7 @@ import {
 } from '../../core/log/ids.ts';
 import { LIST_LIMIT_MAX } from '../../core/log/limits.ts';
 import { quote } from '../../core/quote.ts';
+import { isDiskFull } from '../../ports/store-error.ts';
 import type { Telemetry } from '../../ports/telemetry.ts';
 import type { Components } from '../../services/components.ts';
 import { retryGroupUpdate } from '../../services/groups/save-change.ts';
@@ -88,6 +89,7 @@ export class Presence {
   #streamId = '' as StreamId;
   #loops: Promise<void>[] = [];
   #hasLeftovers = false;
+  #isRegistered = false;
   #cancelDeadline = () => {};
 
   constructor(dependencies: PresenceDependencies, onLost: () => void) {
@@ -98,12 +100,28 @@ export class Presence {
   }
 
   async start(): Promise<void> {
+    const { ownsStore } = this.#dependencies;
+    await this.#register().catch((error) => {
+      // Consumers must be able to drain a full disk. With one server, the record only speeds up the next start.
+      if (!ownsStore || !isDiskFull(error)) throw error;
+      this.#log(error);
+      this.isValid = true;
+    });
+    if (ownsStore) await this.#sweep().catch((error) => this.#log(error));
+    else this.#loops.push(this.#repeat(() => this.#renew()));
+    this.#loops.push(
+      this.#repeat(async () => {
+        if (!this.#isRegistered) await this.#register();
+        await this.#sweep();
+      }),
+    );
+  }
+
+  async #register(): Promise<void> {
     await declareStream(this.#components, PRESENCE_STREAM, undefined);
     this.#streamId = (await loadStream(this.#components, PRESENCE_STREAM)).streamId;
     await this.#renew();
-    if (this.#dependencies.ownsStore) await this.#sweep().catch((error) => this.#log(error));
-    else this.#loops.push(this.#repeat(() => this.#renew()));
-    this.#loops.push(this.#repeat(() => this.#sweep()));
+    this.#isRegistered = true;
   }
 
   /** Call after all connections have ended. A record that remains makes the next server clean up. */

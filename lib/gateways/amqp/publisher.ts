@@ -4,6 +4,7 @@
  */
 import { MESSAGES_PER_REQUEST_MAX, REQUEST_BYTES_MAX } from '../../core/log/limits.ts';
 import { quote } from '../../core/quote.ts';
+import { DISK_FULL_ADVICE, isDiskFull } from '../../ports/store-error.ts';
 import { authorize } from '../../services/access/authorize.ts';
 import {
   type ExchangeResult,
@@ -174,7 +175,12 @@ export class Publisher {
   /** Without confirms, closing is the only way to report a lost message. */
   #onFailure(error: unknown): void {
     if (!this.confirms) throw error;
-    this.#context.identity.report(error, 'basic.publish');
+    const { identity, client, transport } = this.#context;
+    identity.report(error, 'basic.publish');
+    if (!isDiskFull(error) || !client.acceptsBlocked) return;
+    // A nack has no text. The block ends at once, because the connection's consumers must be able to drain the disk.
+    transport.send(0, { name: 'connection.blocked', reason: DISK_FULL_ADVICE });
+    transport.send(0, { name: 'connection.unblocked' });
   }
 
   #confirm({ isAck, count }: { readonly isAck: boolean; readonly count: number }): void {

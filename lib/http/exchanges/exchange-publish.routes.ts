@@ -2,7 +2,7 @@
 
 import type { PublisherClaim } from '../../core/log/publisher.ts';
 import { publicKind } from '../../core/queues/queue.ts';
-import { StoreError } from '../../ports/store-error.ts';
+import { isDiskFull, StoreError } from '../../ports/store-error.ts';
 import type {
   ExchangeResult,
   RoutedOutcome,
@@ -28,7 +28,7 @@ import {
   serializeReceipts,
   warnOutOfOrder,
 } from '../publish/publish.schemas.ts';
-import { CODE_OF_STORE, logFields, STORE_DETAIL } from '../shared/problem.ts';
+import { CODE_OF_STORE, logFields, storeDetail } from '../shared/problem.ts';
 import type { RouteRequest } from '../shared/request.ts';
 import { defineRoute, json } from '../shared/route.ts';
 import { warningsOf } from '../shared/warnings.ts';
@@ -163,7 +163,7 @@ function failureFields(error: unknown) {
   const sideEffects: SideEffects = isStoreError ? error.sideEffects : 'possible';
   return {
     code: isStoreError ? CODE_OF_STORE[error.kind] : 'internal',
-    message: STORE_DETAIL[sideEffects],
+    message: storeDetail({ sideEffects, isDiskFull: isDiskFull(error) }),
     side_effects: sideEffects,
   };
 }

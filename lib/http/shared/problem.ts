@@ -1,6 +1,6 @@
 /** Converts errors to `application/problem+json` (RFC 9457), without stack traces, file paths or store messages. */
 
-import { StoreError, type StoreErrorKind } from '../../ports/store-error.ts';
+import { DISK_FULL_ADVICE, StoreError, type StoreErrorKind } from '../../ports/store-error.ts';
 import { LogError } from '../../services/shared/log-error.ts';
 import { ERROR_CODES, type ErrorCode, type SideEffects } from '../../wire/error-codes.ts';
 import { NO_ROUTE } from '../system/http-metrics.ts';
@@ -34,7 +34,7 @@ export function describeProblem(
     return problem({ code, detail: message, sideEffects, details }, request);
   }
   if (error instanceof StoreError) {
-    const detail = error.kind === 'corrupt' ? error.message : STORE_DETAIL[error.sideEffects];
+    const detail = error.kind === 'corrupt' ? error.message : storeDetail(error);
     const { sideEffects } = error;
     return problem({ code: CODE_OF_STORE[error.kind], detail, sideEffects, details: {} }, request);
   }
@@ -43,7 +43,17 @@ export function describeProblem(
   return problem({ code: 'internal', detail, sideEffects, details: {} }, request);
 }
 
-export const STORE_DETAIL: { readonly [Effects in SideEffects]: string } = {
+/** Describes a store failure without the store's own message. */
+export function storeDetail({
+  sideEffects,
+  isDiskFull,
+}: Pick<StoreError, 'sideEffects' | 'isDiskFull'>): string {
+  if (!isDiskFull) return STORE_DETAIL[sideEffects];
+  if (sideEffects === 'none') return DISK_FULL_ADVICE;
+  return `part of the request may have taken effect, and ${DISK_FULL_ADVICE}`;
+}
+
+const STORE_DETAIL: { readonly [Effects in SideEffects]: string } = {
   none: 'the store is unavailable and nothing was changed; retry the request',
   possible: 'the store failed during the request; check whether it took effect before retrying',
 };

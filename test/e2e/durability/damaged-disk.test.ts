@@ -3,10 +3,20 @@
  * a small disk.
  */
 import { execFileSync } from 'node:child_process';
-import { mkdirSync, rmSync, statfsSync, truncateSync, writeFileSync } from 'node:fs';
+import { randomBytes } from 'node:crypto';
+import {
+  appendFileSync,
+  mkdirSync,
+  rmSync,
+  statfsSync,
+  truncateSync,
+  writeFileSync,
+} from 'node:fs';
 import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
+import { openPackedStore, S } from '../../embedded/segments/packed-store.ts';
+import { batchOf } from '../../support/batches.ts';
 import { startServerProcess } from '../../support/server-process.ts';
 import { temporaryFolder } from '../../support/temporary-folder.ts';
 
@@ -51,6 +61,80 @@ test('P7: a full disk rejects publishes but serves reads, and recovers when spac
   } finally {
     execFileSync('umount', [folder.path]);
   }
+});
+
+test.each([
+  ['publishes', false],
+  ['another program', true],
+])(
+  'FD3: a disk filled by %s is named, and can be drained after a restart',
+  async (_by, hasFiller) => {
+    using folder = temporaryFolder();
+    execFileSync('mount', ['-t', 'tmpfs', '-o', 'size=24m', 'tmpfs', folder.path]);
+    using cleanup = new DisposableStack();
+    cleanup.defer(() => execFileSync('umount', ['--lazy', folder.path]));
+    const flags = ['--amqp-port', '0', '--maintain-every', '100ms'];
+    const start = async () => {
+      const started = await startServerProcess({ data: join(folder.path, 'data'), flags });
+      cleanup.defer(() => void started.end());
+      return started;
+    };
+    let server = await start();
+    const call = (method: string, path: string, body: object) =>
+      told(`${server.url}/v1/queues/q${path}`, {
+        method,
+        headers: { 'content-type': 'application/json' },
+        body: JSON.stringify(body),
+      });
+    const fill = () => {
+      const { bavail, bsize } = statfsSync(folder.path);
+      if (hasFiller) appendFileSync(join(folder.path, 'filler'), Buffer.alloc(bavail * bsize));
+    };
+    await call('PUT', '', {});
+    let [accepted, response] = [-1, { status: 200, text: '' }];
+    for (; response.status === 200; accepted++) {
+      if (accepted === 100) fill();
+      response = await call('POST', '/messages', {
+        messages: [{ text: randomBytes(60_000).toString('base64') }],
+      });
+    }
+    expect(JSON.parse(response.text)).toMatchObject({
+      code: 'unavailable',
+      detail: expect.stringContaining('disk is full'),
+    });
+    expect((await told(`${server.url}/health/ready`)).status).toBe(200);
+    const gauge = /^varve_disk_free_bytes (\d+)/m.exec((await told(`${server.url}/metrics`)).text);
+    expect(Number(gauge?.[1])).toBeLessThan(2 * 1024 * 1024);
+
+    await server.end();
+    server = await start();
+    for (let left = accepted; left > 0; left--) {
+      const { claim } = JSON.parse((await call('POST', '/receive', { max: 1 })).text);
+      expect((await call('POST', '/ack', { claim })).status).toBe(200);
+    }
+    expect(server.errors()).not.toContain('ENOSPC');
+    await server.end('SIGTERM');
+  },
+);
+
+test('FD3: a segment that does not fit is not packed until it does', async () => {
+  using folder = temporaryFolder();
+  execFileSync('mount', ['-t', 'tmpfs', '-o', 'size=24m', 'tmpfs', folder.path]);
+  using cleanup = new DisposableStack();
+  cleanup.defer(() => execFileSync('umount', ['--lazy', folder.path]));
+  const store = openPackedStore(folder.path);
+  cleanup.defer(store.close);
+  store.database.exec('PRAGMA wal_autocheckpoint = 16');
+  store.create({ segment_max_bytes: 6_000_000 });
+  for (let n = 0; n < 13; n++)
+    store.writer.commit([{ stream: S, batch: batchOf(randomBytes(500_000)), timeMs: n }]);
+  writeFileSync(join(folder.path, 'filler'), Buffer.alloc(12_000_000));
+  const creating = vi.spyOn(store.files, 'createNew');
+
+  expect(store.packAll).toThrow('the disk is nearly full');
+  expect(creating).not.toHaveBeenCalled();
+  rmSync(join(folder.path, 'filler'));
+  expect(store.packAll()).toBe(1);
 });
 
 test('O16: a corrupted byte causes an error, never a wrong message', async () => {

@@ -77,6 +77,8 @@ const METHODS = {
   'connection.open-ok': [10, 41, 'knownHosts'],
   'connection.close': [10, 50, 'replyCode', 'replyText', 'classId', 'methodId'],
   'connection.close-ok': [10, 51],
+  'connection.blocked': [10, 60, 'reason'],
+  'connection.unblocked': [10, 61],
   'connection.update-secret': [10, 70, 'newSecret', 'reason'],
   'connection.update-secret-ok': [10, 71],
   'channel.open': [20, 10, 'outOfBand'],
