@@ -50,7 +50,7 @@ interface PendingReceive {
 const BATCH_SIZE_MAX = 16;
 /** Stops slow scans from delaying the receives that are already planned. */
 const PLANNING_MS_MAX = 20;
-/** Bounds how long messages released by another process can be overtaken by new ones (SPEC S2). */
+/** Bounds how long a shared group can overtake messages that another process returned (SPEC S2). */
 const SNAPSHOT_TTL_MS = 250;
 
 type Dependencies = LoadDependencies & WriteDependencies;
@@ -59,10 +59,12 @@ export class ReceiveBatcher {
   readonly #dependencies: Dependencies;
   readonly #reference: GroupReference;
   readonly #waiting: PendingReceive[] = [];
-  #cached: { readonly snapshot: Omit<GroupSnapshot, 'isFresh'>; readonly atMs: number } | undefined;
+  #cached: Omit<GroupSnapshot, 'isFresh'> | undefined;
+  /** When the latest load began. */
+  #loadedMs = 0;
   #isServing = false;
-  /** Counts invalidations, so that a snapshot in use during one is not cached afterwards. */
-  #invalidations = 0;
+  /** Set by an invalidation since the latest load began, so that its snapshot is not cached afterwards. */
+  #isInvalid = false;
 
   constructor(dependencies: Dependencies, reference: GroupReference) {
     this.#dependencies = dependencies;
@@ -70,17 +72,17 @@ export class ReceiveBatcher {
   }
 
   invalidate(): void {
-    this.#invalidations++;
+    this.#isInvalid = true;
     this.#cached = undefined;
   }
 
   /** The last snapshot read, with this batcher's writes applied. Undefined once it has expired. */
   get cached(): GroupSnapshot | undefined {
     const { clock } = this.#dependencies;
-    if (this.#cached === undefined || clock.elapsedMs() - this.#cached.atMs > SNAPSHOT_TTL_MS) {
+    if (this.#cached === undefined || clock.elapsedMs() - this.#loadedMs > SNAPSHOT_TTL_MS) {
       return undefined;
     }
-    const { loaded, view } = this.#cached.snapshot;
+    const { loaded, view } = this.#cached;
     return { loaded, view: { ...view, nowMs: clock.nowMs() }, isFresh: false };
   }
 
@@ -107,28 +109,33 @@ export class ReceiveBatcher {
   }
 
   async #load(): Promise<GroupSnapshot> {
+    this.#cached = undefined;
+    this.#isInvalid = false;
+    this.#loadedMs = this.#dependencies.clock.elapsedMs();
     return { ...(await loadView(this.#dependencies, this.#reference)), isFresh: true };
   }
 
   /** Requeues unserved receives at the front. Returns true if the next batch needs a fresh snapshot. */
   async #serve(receives: readonly PendingReceive[], snapshot: GroupSnapshot): Promise<boolean> {
-    const before = this.#invalidations;
     const { planned, left, isStale } = await this.#planAll(receives, snapshot);
     this.#waiting.unshift(...left);
     if (planned.change === undefined) {
-      if (before === this.#invalidations) this.#cache(snapshot, snapshot.view);
+      this.#cache(snapshot, snapshot.view);
       return isStale;
     }
     try {
-      const state = await writeChange(this.#dependencies, snapshot.loaded, planned.change);
+      const change = keepingOrder(snapshot.view, planned.change);
+      const state = await writeChange(this.#dependencies, snapshot.loaded, change);
       if (state === undefined) {
         this.#cached = undefined;
         for (const receive of planned.receives) receive.conflicted();
         return true;
       }
       const view = { ...planned.view, state };
+      // Joined changes are one write, which advances the rows version once.
+      const rowsVersion = snapshot.view.state.rowsVersion + (change.rows?.length ? 1 : 0);
       // Cache the planned state. The returned state may be newer than the rows, which PROTOCOL R15 forbids.
-      if (before === this.#invalidations) this.#cache(snapshot, planned.view);
+      this.#cache(snapshot, { ...planned.view, state: { ...planned.view.state, rowsVersion } });
       // Not awaited: reading one claim's messages must not delay the next batch.
       for (const receive of planned.receives) void receive.saved(view);
       return isStale;
@@ -187,12 +194,20 @@ export class ReceiveBatcher {
   }
 
   /** Lanes are not cached: a write to a lane does not check the root, so it must follow a fresh read of the root. */
-  #cache({ loaded, isFresh }: GroupSnapshot, { lanes: _, ...view }: GroupView): void {
-    const { clock } = this.#dependencies;
-    const atMs = isFresh ? clock.elapsedMs() : this.#cached?.atMs;
-    // Undefined if the snapshot was invalidated while in use.
-    if (atMs !== undefined) this.#cached = { snapshot: { loaded, view }, atMs };
+  #cache({ loaded }: GroupSnapshot, { lanes: _, ...view }: GroupView): void {
+    if (!this.#isInvalid) this.#cached = { loaded, view };
   }
+}
+
+/**
+ * A single active member must not overtake a message that was returned after the snapshot was read (SPEC S16). A nack
+ * leaves the version alone, so a claim also requires that no row has changed.
+ */
+function keepingOrder({ settings, state }: GroupView, change: GroupChange): GroupChange {
+  const { structure, claims = [] } = change;
+  const isClaiming = claims.some(({ before }) => before === undefined);
+  if (settings.mode !== 'single_active' || !isClaiming || !structure) return change;
+  return { ...change, structure: { ...structure, rowsVersion: state.rowsVersion } };
 }
 
 /** Returns undefined if the combined change would not fit in one write. */
