@@ -25,6 +25,13 @@ test('P1 P2 P7 P8: stored data matches the responses, and a seed replays exactly
   expect(code).toBe(0);
 });
 
+test('Q5 Q10 DL6: a queue accounts for every message under faults', async () => {
+  const { code, output } = await simulate('--scenario', 'overflowing', '--seeds', '4');
+
+  expect(output).toContain('4 runs');
+  expect(code).toBe(0);
+});
+
 test('a failed run prints its seed, the violation and the replay command', async () => {
   const { code, output } = await simulate(
     '--mutation',

@@ -4,7 +4,7 @@ import type { NetworkParts } from './network.ts';
 
 /** 1 January 2030. */
 export const START_MS = 1_893_456_000_000;
-const SKEW_MS_END = 5_000;
+export const SKEW_MS_END = 5_000;
 const BOOTED_MS_END = 1_000_000;
 
 export function createSimulatedClock(parts: NetworkParts, skewMs?: number): Clock {

@@ -153,8 +153,8 @@ export const GROUP_MUTATIONS: readonly Mutation[] = [
     patches: [
       {
         file: RECEIVE,
-        find: 'renumbered(view, others, { order: member.order })',
-        replace: '{ structure: nextStructure(view), claims: [] }',
+        find: 'renumbered(view, others,',
+        replace: 'renumbered(view, [],',
       },
     ],
   },

@@ -10,10 +10,12 @@ import type { Mutation } from './mutation.ts';
 import { PACKING_MUTATIONS } from './packing-mutations.ts';
 import { PARTITION_MUTATIONS } from './partition-mutations.ts';
 import { PUBLISHER_MUTATIONS } from './publisher-mutations.ts';
+import { QUEUE_MUTATIONS } from './queue-mutations.ts';
 import { RECOVERY_MUTATIONS } from './recovery-mutations.ts';
 import { ROUTING_MUTATIONS } from './routing-mutations.ts';
 import { ROW_MUTATIONS } from './row-mutations.ts';
 import { SEGMENT_MUTATIONS } from './segment-mutations.ts';
+import { UPGRADE_MUTATIONS } from './upgrade-mutations.ts';
 import { VALUE_MUTATIONS } from './value-mutations.ts';
 import { VISIBILITY_MUTATIONS } from './visibility-mutations.ts';
 import { WORK_MUTATIONS } from './work-mutations.ts';
@@ -34,6 +36,8 @@ export const MUTATIONS: readonly Mutation[] = [
   ...DELAY_MUTATIONS,
   ...GROUP_MUTATIONS,
   ...ROW_MUTATIONS,
+  ...QUEUE_MUTATIONS,
   ...PARTITION_MUTATIONS,
   ...VISIBILITY_MUTATIONS,
+  ...UPGRADE_MUTATIONS,
 ];

@@ -2,12 +2,13 @@
  * Runs one seed of a scenario and checks every step. Then stops the faults, completes the due work and checks what
  * remains.
  */
-import type { StreamSettings } from '../../../lib/core/log/settings.ts';
+
 import { streamName } from '../../support/batches.ts';
 import { createChance } from '../chance.ts';
 import { CALM, type Faults, STORM } from '../faults.ts';
 import { createWorld, type World } from '../world.ts';
 import { declare, someSettings } from './change-streams.ts';
+import type { ClusterOptions } from './cluster.ts';
 import { finish } from './finish.ts';
 import { runFor, runOut } from './run-out.ts';
 import type { Scenario } from './scenario.ts';
@@ -42,11 +43,10 @@ export async function runScenario(
   const split = scenario.faults?.split || (seed % 2 === 1 ? SPLIT_PERCENT : 0);
   const world = createWorld({ seed, faults: { ...(scenario.faults ?? drawn), split } });
   onWorld(world);
-  const streams = namesOf(scenario).map(streamName);
   const services = scenario.services ?? 1 + chance.below(SERVICES_END);
   const { waitsForResponses = false } = scenario;
-  const stage = new Stage(world, { seed, services, streams, waitsForResponses });
-  await prepare(stage, scenario.settings ?? someSettings);
+  const options = { seed, services, waitsForResponses };
+  const stage = await (scenario.begin?.(world, options) ?? begin(world, options, scenario));
   for (const { work, clients, rounds } of scenario.cast) {
     for (let client = 0; client < clients; client++) {
       const count = 1 + chance.below(rounds);
@@ -63,11 +63,11 @@ export async function runScenario(
     stage.end();
   }
   await runOut(stage);
-  await finish(stage);
+  await (scenario.finish ?? finish)(stage);
   return { trace: world.trace };
 }
 
-function namesOf({ streams }: Scenario): readonly string[] {
+function namesOf({ streams = 0 }: Scenario): readonly string[] {
   if (typeof streams !== 'number') return streams;
   return Array.from({ length: streams }, (_, at) => `s${at}`);
 }
@@ -82,12 +82,15 @@ function weather(percent: number): Faults {
 }
 
 /** Creates most streams up front. The others are created by a publish or a client. */
-async function prepare(stage: Stage, settings: (stage: Stage) => StreamSettings): Promise<void> {
-  const { world, oracle, chance, streams } = stage;
+async function begin(world: World, options: ClusterOptions, scenario: Scenario): Promise<Stage> {
+  const { settings = someSettings } = scenario;
+  const stage = new Stage(world, { ...options, streams: namesOf(scenario).map(streamName) });
+  const { oracle, chance, streams } = stage;
   const service = createService(world.process('before', { faults: CALM, skewMs: 0 }), oracle);
   for (const name of streams) {
     if (chance.percent(15)) continue;
     service.process.run(() => declare(service, name, settings(stage)));
   }
   await runOut(stage);
+  return stage;
 }

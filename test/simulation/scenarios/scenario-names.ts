@@ -41,6 +41,16 @@ export const SCENARIO_NAMES = [
   'race-tasks',
   'race-eviction',
   'race-pruning',
+  'queueing',
+  'expiring',
+  'overflowing',
+  'rejecting',
+  'dead-lettering',
+  'race-sweeps',
+  'race-outbox',
+  'single-group',
+  'single-queue',
+  'upgrading',
   'everything',
 ] as const;
 

@@ -1,24 +1,29 @@
 /** A scenario: its clients, the amount of each kind of work, and its faults. */
 import type { StreamSettings } from '../../../lib/core/log/settings.ts';
 import type { Faults } from '../faults.ts';
+import type { World } from '../world.ts';
+import type { ClusterOptions } from './cluster.ts';
 import type { ScenarioName } from './scenario-names.ts';
 import type { Stage } from './stage.ts';
 import { writeNamed } from './write-named.ts';
 
-export type Work = (stage: Stage) => Promise<void>;
+export type Work<On = Stage> = (stage: On) => Promise<void>;
 
-export interface Cast {
-  readonly work: Work;
+export interface Cast<On = Stage> {
+  readonly work: Work<On>;
   /** The number of clients, and the maximum number of rounds for each. */
   readonly clients: number;
   readonly rounds: number;
 }
 
-export interface Scenario {
+export interface Scenario<On = Stage> {
   readonly name: ScenarioName;
   /** A count or a list of names. */
-  readonly streams: number | readonly string[];
-  readonly cast: readonly Cast[];
+  readonly streams?: number | readonly string[];
+  readonly cast: readonly Cast<On>[];
+  /** Replace the set-up and the final checks of the log, for a cluster with other services and another oracle. */
+  readonly begin?: (world: World, options: ClusterOptions) => Promise<On>;
+  readonly finish?: (stage: On) => Promise<void>;
   /** Overrides the faults that the seed selects. */
   readonly faults?: Faults;
   readonly services?: number;

@@ -1,4 +1,6 @@
 /** The list of all scenarios. */
+
+import { DELIVERY_SCENARIOS } from '../delivery/delivery-scenarios.ts';
 import { STORM } from '../faults.ts';
 import {
   changeLimits,
@@ -32,6 +34,7 @@ import { readPages } from './read-pages.ts';
 import { ROUTING_SCENARIOS } from './routing-scenarios.ts';
 import { named, type Scenario } from './scenario.ts';
 import { SEGMENT_SCENARIOS } from './segment-scenarios.ts';
+import { beginUpgrade } from './upgrade-scenario.ts';
 import { VISIBILITY_SCENARIOS } from './visibility-scenarios.ts';
 import { writeRivals } from './write-rivals.ts';
 import { writeUnnamed as unnamed } from './write-unnamed.ts';
@@ -184,6 +187,8 @@ export const SCENARIOS: readonly Scenario[] = [
   ...PARTITION_SCENARIOS,
   ...VISIBILITY_SCENARIOS,
   ...RACE_SCENARIOS,
+  ...DELIVERY_SCENARIOS,
+  { name: 'upgrading', begin: beginUpgrade, cast: [], finish: async () => {} },
   {
     name: 'everything',
     streams: 2,

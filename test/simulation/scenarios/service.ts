@@ -43,7 +43,7 @@ export function createService(process: Process, oracle: Oracle): Service {
 }
 
 /** Store errors may be logged, but any other error is a bug. */
-const telemetry: Telemetry = {
+export const telemetry: Telemetry = {
   error(event, { error }) {
     if (error instanceof StoreError && error.kind !== 'corrupt') return;
     throw new Violation(

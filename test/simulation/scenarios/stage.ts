@@ -1,143 +1,30 @@
-/**
- * Services that share a table and a bucket, and the clients that call them. A call goes to any service. After a
- * timeout the client tries another, while the first may still be working.
- */
+/** A cluster whose clients call the store's ports, under the oracle of the log. */
 import type { StreamName } from '../../../lib/core/log/ids.ts';
-import { StoreError } from '../../../lib/ports/store-error.ts';
-import { LogError } from '../../../lib/services/shared/log-error.ts';
-import { type Chance, createChance } from '../chance.ts';
-import { CALM, STORM } from '../faults.ts';
 import { Oracle } from '../oracle/oracle.ts';
-import type { Process, ProcessOptions, World } from '../world.ts';
-import { type Interceptor, interceptTable } from './intercept.ts';
+import type { World } from '../world.ts';
+import { Cluster, type ClusterOptions } from './cluster.ts';
 import { createService, type Service } from './service.ts';
 
-export type Heard<Result> =
-  | { readonly kind: 'answer'; readonly result: Result }
-  | { readonly kind: 'failed'; readonly error: StoreError | LogError }
-  | { readonly kind: 'silence' };
-
-const SLOW: ProcessOptions = { faults: { ...STORM, stall: 30 } };
-const SILENCE_MS_MIN = 2_000;
-const SILENCE_MS_END = 60_000;
-
-interface StageOptions {
-  readonly seed: number;
-  readonly services: number;
+export interface StageOptions extends ClusterOptions {
   readonly streams: readonly StreamName[];
-  readonly waitsForResponses: boolean;
 }
 
-export class Stage {
-  readonly world: World;
+export class Stage extends Cluster<Service> {
   readonly oracle: Oracle;
-  readonly chance: Chance;
   readonly streams: readonly StreamName[];
-  /** Clients run here, free of faults. */
-  readonly #outside: Process;
-  readonly #services: Service[] = [];
-  readonly #waitsForResponses: boolean;
-  #slow: Service | undefined;
-  #started = 0;
-  #numbers = 0;
 
-  constructor(world: World, { seed, services, streams, waitsForResponses }: StageOptions) {
-    this.world = world;
-    this.chance = createChance(seed, 'clients');
-    this.streams = streams;
-    this.#waitsForResponses = waitsForResponses;
-    this.#outside = world.process('clients', { faults: CALM, skewMs: 0 });
-    this.oracle = new Oracle(world, () => this.nowMs());
-    for (let count = 0; count < services; count++) this.#services.push(this.#start());
-  }
-
-  nowMs(): number {
-    return this.#outside.clock.nowMs();
-  }
-
-  client(work: () => Promise<void>): void {
-    this.#outside.run(work);
-  }
-
-  pause(ms: number): Promise<void> {
-    return this.#outside.clock.wait(ms, new AbortController().signal);
-  }
-
-  /** Returns a unique number. */
-  newNumber(): number {
-    return this.#numbers++;
+  constructor(world: World, options: StageOptions) {
+    let nowMs = () => 0;
+    const oracle = new Oracle(world, () => nowMs());
+    super(world, options, (process) => createService(process, oracle));
+    nowMs = () => this.nowMs();
+    this.oracle = oracle;
+    this.streams = options.streams;
   }
 
   stream(): StreamName {
     const name = this.streams[this.chance.below(this.streams.length)];
     if (name === undefined) throw new Error('a scenario without streams');
     return name;
-  }
-
-  /** Crashes all clients and services. Their in-flight requests may still arrive. */
-  end(): void {
-    this.#outside.crash();
-    for (const { process } of this.#services) process.crash();
-    this.#slow?.process.crash();
-  }
-
-  /** Calls any service. The oracle checks the result even if the caller times out. */
-  async call<Result>(work: (service: Service) => Promise<Result>): Promise<Heard<Result>> {
-    return await this.#callOf(this.#anyService(), work);
-  }
-
-  /** Calls a service that stalls constantly. */
-  async callSlow<Result>(work: (service: Service) => Promise<Result>): Promise<Heard<Result>> {
-    if (this.#slow === undefined || this.#slow.process.hasCrashed()) this.#slow = this.#start(SLOW);
-    return await this.#callOf(this.#slow, work);
-  }
-
-  /** Calls a new service whose table requests pass through the interceptor. */
-  async callIntercepted<Result>(
-    interceptor: Interceptor,
-    work: (service: Service) => Promise<Result>,
-  ): Promise<Heard<Result>> {
-    const process = this.world.process(`service ${++this.#started}`);
-    const table = interceptTable(process.table, interceptor);
-    return await this.#callOf(createService({ ...process, table }, this.oracle), work);
-  }
-
-  async #callOf<Result>(
-    service: Service,
-    work: (service: Service) => Promise<Result>,
-  ): Promise<Heard<Result>> {
-    const heard = Promise.withResolvers<Heard<Result>>();
-    service.process.run(async () => heard.resolve(await heardOf(work(service))));
-    if (this.#waitsForResponses) return await heard.promise;
-    const patienceMs = SILENCE_MS_MIN + this.chance.below(SILENCE_MS_END);
-    const cancel = this.#outside.clock.alarm(patienceMs, () => heard.resolve({ kind: 'silence' }));
-    try {
-      return await heard.promise;
-    } finally {
-      cancel();
-    }
-  }
-
-  #anyService(): Service {
-    const at = this.chance.below(this.#services.length);
-    const service = this.#services[at];
-    if (service !== undefined && !service.process.hasCrashed()) return service;
-    const next = this.#start();
-    this.#services[at] = next;
-    return next;
-  }
-
-  #start(options: ProcessOptions = {}): Service {
-    const process = this.world.process(`service ${++this.#started}`, options);
-    return createService(process, this.oracle);
-  }
-}
-
-async function heardOf<Result>(answer: Promise<Result>): Promise<Heard<Result>> {
-  try {
-    return { kind: 'answer', result: await answer };
-  } catch (error) {
-    if (error instanceof StoreError || error instanceof LogError) return { kind: 'failed', error };
-    throw error;
   }
 }

@@ -1,0 +1,78 @@
+/** The limits and the index of a queue, and the reasons for which its messages die (SPEC Q4-Q6, PROTOCOL R23). */
+import { hasOffset } from '../../../lib/core/groups/offset-runs.ts';
+import { demand } from '../oracle/violation.ts';
+import { SKEW_MS_END } from '../simulated-clock.ts';
+import type { Ledger, Source } from './ledger.ts';
+import { isAlive, type Places } from './places.ts';
+
+function aliveIn(places: Places): readonly number[] {
+  return [...places].flatMap(([at, place]) => (isAlive(place) ? at : []));
+}
+
+function bytesOf({ log }: Source, offsets: readonly number[]): number {
+  return offsets.reduce((sum, at) => sum + log.messages[at].bytes, 0);
+}
+
+/** Infinity if the message never expires. */
+export function expiryOf({ log, settings }: Source, at: number): number {
+  const { timeMs, expirationMs } = log.messages[at];
+  return timeMs + Math.min(expirationMs, settings.queue.ttlMs ?? expirationMs);
+}
+
+export function excessOf(
+  source: Source,
+  places: Places,
+): { maxlen: boolean; maxlenbytes: boolean } {
+  const { maxLength, maxBytes } = source.settings.queue;
+  const alive = aliveIn(places);
+  return {
+    maxlen: maxLength !== null && alive.length > maxLength,
+    maxlenbytes: maxBytes !== null && bytesOf(source, alive) > maxBytes,
+  };
+}
+
+/** A queue that rejects publishes is never over a limit. */
+export function checkLimits({ source, overflowed }: Ledger, places: Places): void {
+  for (const [reason, isOver] of Object.entries(excessOf(source, places))) {
+    if (!isOver) continue;
+    demand(
+      source.settings.queue.dropsHead,
+      'OVER_LIMIT',
+      () => `${source.log.name}: ${aliveIn(places)}`,
+    );
+    for (const at of aliveIn(places)) overflowed.add(`${reason} ${at}`);
+  }
+}
+
+/** The index has the size of the messages that it covers, and leads a sweep to each one when it expires. */
+export function checkIndex(source: Source, places: Places): void {
+  const { queue } = source.items.root;
+  if (queue === undefined) return;
+  const indexed = aliveIn(places).filter((at) => at < queue.indexed);
+  const bytes = source.settings.queue.maxBytes === null ? 0 : bytesOf(source, indexed);
+  demand(queue.bytes === bytes, 'WRONG_BYTES_INDEXED', () => `${queue.bytes}, not ${bytes}`);
+  for (const at of indexed) {
+    const range = queue.expiries.find(({ first, end }) => first <= at && at < end);
+    const isFound =
+      (range?.dueMs ?? Number.POSITIVE_INFINITY) <= expiryOf(source, at) ||
+      hasOffset(queue.overdue, at);
+    demand(isFound, 'EXPIRY_NOT_INDEXED', () => `offset ${at} of ${source.log.name}`);
+  }
+}
+
+export function checkDeath(
+  ledger: Ledger,
+  at: number,
+  { before, reason, nowMs }: { before: Places; reason: string; nowMs: number },
+): void {
+  const { source, requested, deliveries, overflowed } = ledger;
+  const isWaiting = before.get(at).kind === 'waiting';
+  const isJustified = {
+    rejected: requested.has(`deadLetter ${at}`),
+    delivery_limit: deliveries.get(at) >= source.settings.maxAttempts,
+    expired: isWaiting && expiryOf(source, at) <= nowMs + SKEW_MS_END,
+    maxlen: isWaiting && overflowed.has(`maxlen ${at}`),
+    maxlenbytes: isWaiting && overflowed.has(`maxlenbytes ${at}`),
+  };
+  demand(isJustified[reason], 'DIED_WITHOUT_CAUSE', () => `${ledger.describe(at)} as ${reason}`);
+}

@@ -1,0 +1,84 @@
+/**
+ * Checks each delivery against the messages that were available when its claim was written (SPEC S2, S16, Q2, Q3).
+ * A single active member never gets a message ahead of one of them. Groups must have no backoff.
+ */
+
+import type { Claim } from '../../../lib/core/groups/group-state.ts';
+import { equalRuns } from '../../../lib/core/groups/offset-runs.ts';
+import { isRegulated } from '../../../lib/core/queues/queue-state.ts';
+import { demand } from '../oracle/violation.ts';
+import type { Source } from './ledger.ts';
+import type { Places } from './places.ts';
+
+export interface ReceiveCall {
+  /** The last step that was entirely visible, and the end of the log, when the call began. */
+  readonly moment: number;
+  readonly next: number;
+  readonly leaseMs: number;
+}
+
+interface Written {
+  readonly claim: Claim;
+  readonly places: Places;
+  readonly waitingSince: ReadonlyMap<number, number>;
+}
+
+export class DeliveryOrder {
+  readonly #source: Source;
+  readonly #written = new Map<number, Written>();
+  /** Claims that a departure or an activation renumbered. No member can settle them. */
+  readonly #revoked = new Set<number>();
+  #waitingSince: ReadonlyMap<number, number> = new Map();
+  #claims: readonly Claim[] = [];
+
+  constructor(source: Source) {
+    this.#source = source;
+  }
+
+  record(places: Places, moment: number): void {
+    const waiting = [...places].filter(([, { kind }]) => kind === 'waiting');
+    const waitingSince = new Map(waiting.map(([at]) => [at, this.#waitingSince.get(at) ?? moment]));
+    const { claims } = this.#source.items;
+    for (const claim of claims) {
+      if (this.#written.has(claim.n)) continue;
+      this.#written.set(claim.n, { claim, places, waitingSince });
+      const isRenumbered = this.#claims.some(
+        ({ runs, request }) => request === claim.request && equalRuns(runs, claim.runs),
+      );
+      if (isRenumbered) this.#revoked.add(claim.n);
+    }
+    this.#claims = claims;
+    this.#waitingSince = waitingSince;
+  }
+
+  check(n: number, offsets: readonly number[], call: ReceiveCall): void {
+    const sorted = offsets.toSorted((a, b) => this.#compare(a, b));
+    demand(`${sorted}` === `${offsets}`, 'DELIVERED_OUT_OF_ORDER', () => `${offsets}`);
+    const written = this.#written.get(n);
+    const last = offsets.at(-1);
+    for (const at of written?.places.keys() ?? []) {
+      // A receive need not see a message with a higher priority that is published meanwhile.
+      if (this.#compare(at, last) >= 0 || (at > last && at >= call.next)) continue;
+      demand(
+        !this.#wasAvailable(at, written, call),
+        'OVERTAKEN',
+        () => `${at} by ${offsets} in claim ${n}`,
+      );
+    }
+  }
+
+  #wasAvailable(at: number, { claim, places, waitingSince }: Written, call: ReceiveCall): boolean {
+    const { mode, queue } = this.#source.settings;
+    if (mode !== 'single_active') return isRegulated(queue) && waitingSince.get(at) <= call.moment;
+    const { kind, claim: other } = places.get(at);
+    if (kind !== 'leased' || other.n === claim.n) return kind === 'waiting';
+    return this.#revoked.has(other.n) || other.deadlineMs <= claim.deadlineMs - call.leaseMs;
+  }
+
+  #compare(a: number, b: number): number {
+    const { log, settings } = this.#source;
+    const priority = (at: number) =>
+      Math.min(log.messages[at].priority, settings.queue?.maxPriority ?? 0);
+    return priority(b) - priority(a) || a - b;
+  }
+}

@@ -1,0 +1,245 @@
+/** Queues and groups with their dead letters, served by the real services. */
+import { bindExchange } from '../../../lib/services/exchanges/bindings.ts';
+import { declareExchange } from '../../../lib/services/exchanges/exchanges.ts';
+import { declareGroup } from '../../../lib/services/groups/declare-group.ts';
+import { type GroupReference, queueReference } from '../../../lib/services/groups/load-group.ts';
+import { declareQueue } from '../../../lib/services/queues/manage-queue.ts';
+import { declareStream } from '../../../lib/services/streams/declare-stream.ts';
+import { settingsOf } from '../../support/exchanges/exchange-steps.ts';
+import { groupSettings } from '../../support/groups/stored-groups.ts';
+import type { Chance } from '../chance.ts';
+import { CALM } from '../faults.ts';
+import type { Scenario, Work } from '../scenarios/scenario.ts';
+import {
+  describe,
+  hold,
+  leave,
+  publish,
+  purge,
+  schedule,
+  scheduleLater,
+  send,
+  settleHeld,
+  take,
+  work,
+  workMerged,
+} from './clients.ts';
+import { DeliveryStage, type Instance } from './delivery-stage.ts';
+import { finishDelivery } from './finish-delivery.ts';
+
+type Parts = Pick<Scenario<DeliveryStage>, 'begin' | 'finish'>;
+type SettingsOf = (chance: Chance) => object;
+
+/** Dead letters go nowhere, to a queue, to a queue that is soon full, or to a queue and a stream. */
+async function declareTargets(stage: DeliveryStage, instance: Instance) {
+  const kind = stage.chance.below(4);
+  if (kind === 0) return { names: [], settings: {} };
+  const settings = kind === 2 ? { max_length: 2, overflow: 'reject-publish' } : {};
+  await declareQueue(instance, 'dead', { settings });
+  if (kind < 3)
+    return {
+      names: ['dead'],
+      settings: { dead_letter_exchange: '', dead_letter_routing_key: 'dead' },
+    };
+  await declareStream(instance, 'archive', {});
+  await declareExchange(instance, 'dlx', settingsOf('fanout'));
+  for (const [kind, name] of [
+    ['queue', 'dead'],
+    ['stream', 'archive'],
+  ])
+    await bindExchange(instance, {
+      source: 'dlx',
+      destination: { kind, name },
+      routingKey: '',
+      arguments: '{}',
+      propertiesKey: '~',
+    });
+  return { names: ['dead', 'archive'], settings: { dead_letter_exchange: 'dlx' } };
+}
+
+function declaring(
+  declare: (instance: Instance, settings: object) => Promise<GroupReference>,
+  settingsOfSubject: SettingsOf,
+): Parts {
+  return {
+    async begin(world, options) {
+      const stage = new DeliveryStage(world, options);
+      await stage.calmly(async (instance) => {
+        const { names, settings } = await declareTargets(stage, instance);
+        await stage.track(
+          await declare(instance, { ...settingsOfSubject(stage.chance), ...settings }),
+          names,
+        );
+        if (names.length > 0) await stage.track(queueReference('dead'));
+      });
+      return stage;
+    },
+    finish: finishDelivery,
+  };
+}
+
+function queue(settingsOfQueue: SettingsOf): Parts {
+  return declaring(async (instance, settings) => {
+    await declareQueue(instance, 'jobs', { settings });
+    return queueReference('jobs');
+  }, settingsOfQueue);
+}
+
+function group(settingsOfGroup: SettingsOf): Parts {
+  return declaring(async (instance, settings) => {
+    const reference = { stream: 'jobs', group: 'workers' };
+    await declareStream(instance, reference.stream, {});
+    await declareGroup(instance, reference, {
+      settings: groupSettings(settings),
+      start: { position: { kind: 'first' } },
+    });
+    return reference;
+  }, settingsOfGroup);
+}
+
+/** Runs a random step, whose calls other steps interrupt. */
+function anyInterrupted(steps: readonly Work<DeliveryStage>[]): Work<DeliveryStage> {
+  return async (stage) => {
+    stage.interruptions = steps;
+    await steps[stage.chance.below(steps.length)](stage);
+  };
+}
+
+/** An acknowledgement moves a row to another key while a sweep reads the range that contains it. */
+async function sweepDuringAck(stage: DeliveryStage): Promise<void> {
+  await send(stage, [...Array(4).fill({ priority: 1 }), { expiration: 5_000 }]);
+  await hold(stage);
+  await stage.pause(5_000);
+  stage.interruptions = [settleHeld(['ack'])];
+  await describe(stage);
+  stage.interruptions = [];
+}
+
+const RACING = {
+  faults: { ...CALM, split: 100 },
+  waitsForResponses: true,
+  services: 2,
+  pauseMsEnd: 1_000,
+};
+const somePriorities = (chance: Chance) => chance.percent(50) && { max_priority: 2 };
+const NO_BACKOFF = { base: '0s', factor: 1, cap: '0s' };
+const anyOutcome = work(['ack', 'requeue', 'requeue', 'deadLetter', 'unsent']);
+const COMMON = { services: 3, pauseMsEnd: 1_500, endsEarly: 30 };
+/** Member `a` has several requests in flight, and `b` takes over when it leaves or stalls. */
+const SINGLE_ACTIVE = [
+  { work: publish, clients: 2, rounds: 5 },
+  { work: work(['ack', 'requeue', 'unsent'], ['a']), clients: 2, rounds: 10 },
+  { work: work(['ack', 'requeue'], ['a', 'b']), clients: 1, rounds: 8 },
+  { work: leave, clients: 1, rounds: 4 },
+  { work: schedule, clients: 1, rounds: 2 },
+];
+
+export const DELIVERY_SCENARIOS: readonly Scenario<DeliveryStage>[] = [
+  {
+    name: 'queueing',
+    ...COMMON,
+    ...queue((chance) => ({ delivery_limit: 1 + chance.below(2) })),
+    cast: [
+      { work: publish, clients: 2, rounds: 5 },
+      { work: anyOutcome, clients: 3, rounds: 5 },
+      { work: workMerged, clients: 2, rounds: 2 },
+      { work: leave, clients: 1, rounds: 2 },
+      { work: take, clients: 1, rounds: 2 },
+      { work: schedule, clients: 1, rounds: 8 },
+    ],
+  },
+  {
+    name: 'expiring',
+    ...COMMON,
+    ...queue((chance) => ({
+      message_ttl: 1_000 + chance.below(10_000),
+      ...somePriorities(chance),
+    })),
+    cast: [
+      { work: publish, clients: 2, rounds: 5 },
+      { work: anyOutcome, clients: 3, rounds: 4 },
+      { work: schedule, clients: 2, rounds: 5 },
+    ],
+  },
+  {
+    name: 'overflowing',
+    ...COMMON,
+    ...queue((chance) => ({
+      max_length: 3 + chance.below(3),
+      ...(chance.percent(50) && { max_length_bytes: 70 }),
+      ...somePriorities(chance),
+    })),
+    cast: [
+      { work: publish, clients: 3, rounds: 4 },
+      { work: anyOutcome, clients: 3, rounds: 4 },
+      { work: purge, clients: 1, rounds: 1 },
+      { work: take, clients: 1, rounds: 2 },
+      { work: schedule, clients: 1, rounds: 4 },
+    ],
+  },
+  {
+    name: 'rejecting',
+    ...COMMON,
+    ...queue((chance) => ({
+      overflow: 'reject-publish',
+      ...(chance.percent(50) ? { max_length: 4 } : { max_length_bytes: 70 }),
+    })),
+    cast: [
+      { work: publish, clients: 4, rounds: 5 },
+      { work: anyOutcome, clients: 2, rounds: 5 },
+      { work: take, clients: 1, rounds: 3 },
+      { work: schedule, clients: 1, rounds: 3 },
+    ],
+  },
+  {
+    name: 'dead-lettering',
+    ...COMMON,
+    ...group(() => ({ max_attempts: 2, backoff: NO_BACKOFF })),
+    cast: [
+      { work: publish, clients: 2, rounds: 4 },
+      { work: work(['ack', 'requeue', 'deadLetter']), clients: 3, rounds: 5 },
+      { work: take, clients: 1, rounds: 3 },
+      { work: schedule, clients: 1, rounds: 5 },
+    ],
+  },
+  {
+    name: 'race-sweeps',
+    ...RACING,
+    ...queue(() => ({ message_ttl: 60_000, max_priority: 1 })),
+    cast: [{ work: sweepDuringAck, clients: 1, rounds: 5 }],
+  },
+  {
+    name: 'race-outbox',
+    ...RACING,
+    ...queue(() => ({ delivery_limit: 0 })),
+    cast: [
+      { work: publish, clients: 1, rounds: 3 },
+      {
+        work: anyInterrupted([
+          publish,
+          hold,
+          settleHeld(['ack', 'requeue', 'deadLetter']),
+          settleHeld(['deadLetter']),
+          workMerged,
+          scheduleLater,
+        ]),
+        clients: 1,
+        rounds: 20,
+      },
+    ],
+  },
+  {
+    name: 'single-group',
+    ...COMMON,
+    ...group(() => ({ mode: 'single_active', max_attempts: 5, backoff: NO_BACKOFF })),
+    pauseMsEnd: 100,
+    cast: SINGLE_ACTIVE,
+  },
+  {
+    name: 'single-queue',
+    ...COMMON,
+    ...queue((chance) => ({ single_active_consumer: true, ...somePriorities(chance) })),
+    pauseMsEnd: 100,
+    cast: SINGLE_ACTIVE,
+  },
+];

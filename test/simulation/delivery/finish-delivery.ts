@@ -1,0 +1,71 @@
+/** Ends a run: the schedule alone must finish all work, with no reader to prompt it (SPEC Q5, Q6, Q10, DL6). */
+import { describeQueue } from '../../../lib/services/queues/manage-queue.ts';
+import { demand } from '../oracle/violation.ts';
+import { excessOf, expiryOf } from './check-queue.ts';
+import { removeWaiting, runSchedule } from './clients.ts';
+import type { DeliveryStage, Instance } from './delivery-stage.ts';
+import type { Ledger } from './ledger.ts';
+import { isAlive } from './places.ts';
+
+const CHECKS_MAX = 200;
+/** The check that a publisher schedules covers an append within 30 s, less the skew of two clocks (PROTOCOL R23). */
+const COVERED_MS = 20_000;
+
+export async function finishDelivery(stage: DeliveryStage): Promise<void> {
+  await stage.calmly(async (instance) => {
+    const { reference, ledger } = stage.subject;
+    const { log, settings } = ledger.source;
+    const hasStalled = log.messages.some(
+      ({ text, storedMs }, at) =>
+        ledger.places.has(at) && storedMs - stage.sentMs.get(text) > COVERED_MS,
+    );
+    if (settings.queue && hasStalled) await describeQueue(instance, reference.stream);
+    await followSchedule(stage, instance);
+    if (settings.queue) await checkQueueAtRest(instance, ledger);
+    else checkDeadLettersSent(ledger);
+  });
+}
+
+async function followSchedule(stage: DeliveryStage, instance: Instance): Promise<void> {
+  const { groups, clock } = instance;
+  for (let checks = 0; ; checks++) {
+    const [due] = await groups.dueLeases(2 ** 47, 1);
+    if (due === undefined) return;
+    // A group with dead letters keeps checking an expired batch until a member takes it over.
+    if (checks >= CHECKS_MAX / 10 && isOnlyLeased(stage.subject.ledger)) return;
+    demand(checks < CHECKS_MAX, 'SCHEDULED_FOREVER', () => due.stream);
+    await clock.wait(Math.max(due.dueMs - clock.nowMs(), 1), new AbortController().signal);
+    await runSchedule(instance);
+    // A full destination holds up the source.
+    for (const target of stage.subjects.slice(1))
+      if (target.ledger.places.size > 0) await removeWaiting(instance, target);
+  }
+}
+
+function isOnlyLeased({ source, places }: Ledger): boolean {
+  return (
+    !source.settings.queue && source.items.claims.length > 0 && [...places.values()].every(isAlive)
+  );
+}
+
+function checkDeadLettersSent(ledger: Ledger): void {
+  if (ledger.source.targets.length === 0) return;
+  for (const [at, place] of ledger.places)
+    demand(isAlive(place), 'NEVER_FINISHED', () => `${ledger.describe(at)} is ${place.kind}`);
+}
+
+async function checkQueueAtRest(instance: Instance, ledger: Ledger): Promise<void> {
+  const { source, places } = ledger;
+  const { log, items } = source;
+  for (const [at, { kind }] of places) {
+    demand(kind === 'waiting', 'NEVER_FINISHED', () => `${ledger.describe(at)} is ${kind}`);
+    demand(!Number.isFinite(expiryOf(source, at)), 'NEVER_EXPIRED', () => ledger.describe(at));
+  }
+  const { maxlen, maxlenbytes } = excessOf(source, places);
+  demand(!maxlen && !maxlenbytes, 'OVER_LIMIT', () => `${log.name}: ${[...places.keys()]}`);
+  const oldest = Math.min(log.next, ...places.keys());
+  demand(log.first === oldest, 'NEVER_RECLAIMED', () => `${log.first} to ${oldest} of ${log.name}`);
+  const { ready, dropped } = await describeQueue(instance, log.name);
+  const isRight = ready === places.size && dropped === (items.root.outbox?.dropped ?? 0);
+  demand(isRight, 'WRONG_DESCRIPTION', () => `${ready} ready, ${dropped} dropped`);
+}

@@ -1,0 +1,64 @@
+/** The messages of every stream and queue, recorded when their commit takes effect. */
+
+import { tailKey } from '../../../lib/aws/shared/table-key.ts';
+import { decodeTail, type Tail } from '../../../lib/aws/streams/tail-item.ts';
+import { decodeChunkObject } from '../../../lib/format/chunk-object.ts';
+import { parseChunkObjectName } from '../../../lib/format/object-key.ts';
+import { formatUlid } from '../../../lib/format/ulid.ts';
+import { deliveryProperties } from '../../../lib/services/queues/queued-messages.ts';
+import { decodeBatch } from '../../../lib/services/shared/record-headers.ts';
+import { recordBytes } from '../../../lib/wire/record.ts';
+import { demand } from '../oracle/violation.ts';
+import type { World } from '../world.ts';
+
+export interface LoggedMessage {
+  /** The body, which is unique to a published message and shared by its dead-letter copies. */
+  readonly text: string;
+  readonly timeMs: number;
+  readonly bytes: number;
+  readonly priority: number;
+  readonly expirationMs: number;
+  /** The true time of the commit. */
+  readonly storedMs: number;
+}
+
+export class StoredLog {
+  readonly name: string;
+  readonly messages: LoggedMessage[] = [];
+  first = 0;
+
+  constructor({ table, objects }: World, name: string, nowMs: () => number) {
+    this.name = name;
+    const chunks = new Map<string, Uint8Array>();
+    objects.watch(({ name: key, bytes }) => {
+      const ulid = parseChunkObjectName(key)?.ulid;
+      if (ulid && bytes) chunks.set(formatUlid(ulid), bytes);
+    });
+    const { k, s } = tailKey(name);
+    table.watch(({ key, after }) => {
+      if (key.k === k && key.s === s && after) this.#apply(decodeTail(after), chunks, nowMs());
+    });
+  }
+
+  get next(): number {
+    return this.messages.length;
+  }
+
+  copiesOf(text: string): number {
+    return this.messages.filter((message) => message.text === text).length;
+  }
+
+  #apply({ first, next, refs }: Tail, chunks: ReadonlyMap<string, Uint8Array>, storedMs: number) {
+    this.first = first;
+    if (next === this.next) return;
+    const name = formatUlid(refs.at(-1).ulid);
+    for (const part of decodeChunkObject(chunks.get(name), name)) {
+      const timeMs = Math.max(part.timeMs, this.messages.at(-1)?.timeMs ?? 0);
+      for (const record of decodeBatch(part)) {
+        const [text, bytes] = [Buffer.from(record.body).toString(), recordBytes(record)];
+        this.messages.push({ text, timeMs, bytes, storedMs, ...deliveryProperties(record) });
+      }
+    }
+    demand(next === this.next, 'NOT_DENSE', () => `${this.name} ends at ${next}`);
+  }
+}

@@ -1,0 +1,154 @@
+/** Breaks the safeguards of queues and dead letters (PROTOCOL R23, R24). */
+import type { Mutation } from './mutation.ts';
+
+const APPEND = 'lib/services/queues/append-to-queue.ts';
+const CHECK = 'lib/services/queues/check-queue.ts';
+const SWEEP = 'lib/services/queues/sweep-queue.ts';
+const FORWARD = 'lib/services/dead-letters/forward-dead.ts';
+const UPDATE = 'lib/aws/groups/group-update.ts';
+
+export const QUEUE_MUTATIONS: readonly Mutation[] = [
+  {
+    name: 'sweep-despite-row-change',
+    what: 'sweeps a queue without checking the rows version',
+    scenario: 'race-sweeps',
+    seedsMax: 2_000,
+    patches: [
+      {
+        file: SWEEP,
+        find: '...(!isFreshOnly && { rowsVersion: view.state.rowsVersion }),',
+        replace: '',
+      },
+    ],
+  },
+  {
+    name: 'reclaim-despite-row-change',
+    what: 'trims a queue without confirming that no row moved while it read them',
+    scenario: 'queueing',
+    seedsMax: 2_000,
+    patches: [
+      {
+        file: CHECK,
+        find: '!(await saveChange(components, loaded, { recount: { epoch, rowsVersion, totals } }))',
+        replace: 'false',
+      },
+    ],
+  },
+  {
+    name: 'capacity-unchecked',
+    what: 'computes the capacity of a queue but appends without its condition',
+    scenario: 'rejecting',
+    seedsMax: 500,
+    patches: [
+      {
+        file: 'lib/aws/publish/commit-update.ts',
+        find: 'plan.parts.flatMap(({ append }) => append.capacity ?? [])',
+        replace: '[]',
+      },
+    ],
+  },
+  {
+    name: 'publish-unwatched',
+    what: 'appends to a queue with limits without scheduling a check first',
+    scenario: 'expiring',
+    seedsMax: 1_000,
+    patches: [
+      {
+        file: APPEND,
+        find: 'if (isRegulated(rules)) await watchQueue(components, name);',
+        replace: '',
+      },
+    ],
+  },
+  {
+    name: 'claim-unscheduled',
+    what: 'schedules no check for a claim of several messages in a queue',
+    scenario: 'queueing',
+    seedsMax: 500,
+    patches: [
+      {
+        file: 'lib/core/groups/next-check.ts',
+        find: 'if (hasOutbox(settings)) return Math.min(deadlineMs, nowMs + CLAIM_CHECK_MS);',
+        replace: '',
+      },
+    ],
+  },
+  {
+    name: 'removal-unscheduled',
+    what: 'schedules no check after it removes waiting messages',
+    scenario: 'queueing',
+    seedsMax: 1_000,
+    patches: [{ file: SWEEP, find: 'depthOf(after) < depthOf(view)', replace: 'false' }],
+  },
+  {
+    name: 'check-ends-despite-change',
+    what: 'ends the checks of a queue that changed during the last one',
+    scenario: 'race-outbox',
+    seedsMax: 1_000,
+    patches: [{ file: CHECK, find: ' && isSameContent(reclaimed.state, state)', replace: '' }],
+  },
+  {
+    name: 'merge-unchecked',
+    what: 'merges claims under the first one only',
+    scenario: 'race-outbox',
+    seedsMax: 2_000,
+    patches: [
+      {
+        file: UPDATE,
+        find: 'for (const { before } of claims) {',
+        replace:
+          'for (const { before } of claims[0]?.after?.n === claims[0]?.before?.n ? claims.slice(0, 1) : claims) {',
+      },
+    ],
+  },
+  {
+    name: 'copies-unnamed',
+    what: 'appends dead letters without publishing ids',
+    scenario: 'queueing',
+    seedsMax: 100,
+    patches: [{ file: FORWARD, find: '    publisher: {', replace: '    unused: {' }],
+  },
+  {
+    name: 'copy-ids-reused',
+    what: 'starts the publishing ids of every plan at the same number',
+    scenario: 'queueing',
+    seedsMax: 100,
+    patches: [{ file: FORWARD, find: 'outbox.sent + index', replace: 'index' }],
+  },
+  {
+    name: 'closes-any-plan',
+    what: 'clears the plan of the outbox without checking that it is the one that it sent',
+    scenario: 'race-outbox',
+    seedsMax: 1_000,
+    patches: [{ file: FORWARD, find: ' || loaded.state.outbox?.sent !== open.sent', replace: '' }],
+  },
+  {
+    name: 'plan-holds-nothing',
+    what: 'trims messages whose dead letters are still being copied',
+    scenario: 'queueing',
+    seedsMax: 1_000,
+    patches: [
+      {
+        file: 'lib/core/groups/group-state.ts',
+        find: 'firstOf(plannedRuns(state.outbox)) ?? committed',
+        replace: 'committed',
+      },
+    ],
+  },
+  {
+    name: 'unroutable-uncounted',
+    what: 'drops dead messages that have no destination without counting them',
+    scenario: 'queueing',
+    seedsMax: 100,
+    patches: [
+      { file: FORWARD, find: 'before.dropped + dropped.length', replace: 'before.dropped' },
+    ],
+  },
+  {
+    name: 'overflow-uncounted',
+    what: 'drops messages that overflow into a full destination without counting them',
+    scenario: 'overflowing',
+    seedsMax: 200,
+    patches: [{ file: FORWARD, find: 'open.dropped + losses.length', replace: 'open.dropped' }],
+  },
+];
