@@ -29,7 +29,7 @@ async function createDependencies(): Promise<FunctionDependencies> {
   const random = createSystemRandom();
   const meter = createPrometheusMeter();
   const store = await openStore({ settings, telemetry, meter, clock, random });
-  const metrics = createLogMetrics(meter);
+  const metrics = createLogMetrics(meter, telemetry);
   const queue = { defer: setImmediate, lanes: 'stream' } as const;
   const components = createComponents({ store, clock, random, metrics, ...queue });
   return { settings, store, components, meter, telemetry };

@@ -16,6 +16,7 @@ export function createLogTelemetry(write = writeLogLine): Telemetry {
   return {
     error: (event, { error, ...details }) =>
       write({ level: 'error', event, ...details, error: describe(error) }),
+    warn: (event, details) => write({ level: 'warn', event, ...details }),
   };
 }
 

@@ -52,6 +52,40 @@ Resources:
           MetricValue: $.overdue_ms
           Unit: Milliseconds
 
+  # These three have no default value, so their metric is billed only for hours with a drop.
+  DroppedApi:
+    Type: AWS::Logs::MetricFilter
+    DependsOn: ApiLogGroup
+    Properties:
+      LogGroupName: /aws/lambda/varve-${sls:stage}-api
+      FilterPattern: '{ $.event = "messages_dropped" }'
+      MetricTransformations:
+        - MetricNamespace: Varve/${sls:stage}
+          MetricName: DroppedMessages
+          MetricValue: $.count
+
+  DroppedDeliver:
+    Type: AWS::Logs::MetricFilter
+    DependsOn: DeliverLogGroup
+    Properties:
+      LogGroupName: /aws/lambda/varve-${sls:stage}-deliver
+      FilterPattern: '{ $.event = "messages_dropped" }'
+      MetricTransformations:
+        - MetricNamespace: Varve/${sls:stage}
+          MetricName: DroppedMessages
+          MetricValue: $.count
+
+  DroppedMaintain:
+    Type: AWS::Logs::MetricFilter
+    DependsOn: MaintainLogGroup
+    Properties:
+      LogGroupName: /aws/lambda/varve-${sls:stage}-maintain
+      FilterPattern: '{ $.event = "messages_dropped" }'
+      MetricTransformations:
+        - MetricNamespace: Varve/${sls:stage}
+          MetricName: DroppedMessages
+          MetricValue: $.count
+
   ServerErrorsAlarm:
     Type: AWS::CloudWatch::Alarm
     Properties:
@@ -107,6 +141,21 @@ Resources:
       AlarmDescription: Writes failed and may have taken effect. Callers must check before they retry.
       Namespace: Varve/${sls:stage}
       MetricName: PossibleEffects
+      Statistic: Sum
+      Period: 300
+      EvaluationPeriods: 1
+      Threshold: 1
+      ComparisonOperator: GreaterThanOrEqualToThreshold
+      TreatMissingData: notBreaching
+      AlarmActions: [!Ref AlarmTopic]
+
+  DroppedAlarm:
+    Type: AWS::CloudWatch::Alarm
+    Properties:
+      AlarmName: varve-${sls:stage}-dropped
+      AlarmDescription: Accepted messages were dropped before they were processed. Search the functions' logs for messages_dropped.
+      Namespace: Varve/${sls:stage}
+      MetricName: DroppedMessages
       Statistic: Sum
       Period: 300
       EvaluationPeriods: 1

@@ -45,7 +45,7 @@ function openAudit(store: StoreConfig, clock: Clock): { readonly audit: Audit; c
     clock,
     random: createSystemRandom(),
     meter: createPrometheusMeter(),
-    telemetry: { error: () => {} },
+    telemetry: { error: () => {}, warn: () => {} },
   });
 }
 

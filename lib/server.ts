@@ -167,9 +167,9 @@ interface ServerParts extends StoreDependencies {
 function assemble(
   { lingerMs }: ServerConfig,
   store: OpenedStore,
-  { clock, random, meter }: ServerParts,
+  { clock, random, meter, telemetry }: ServerParts,
 ): Components {
-  const metrics = createLogMetrics(meter);
+  const metrics = createLogMetrics(meter, telemetry);
   const defer = lingerMs === 0 ? setImmediate : (run: () => void) => clock.alarm(lingerMs, run);
   return createComponents({ store, clock, random, metrics, defer, lanes: store.lanes });
 }
@@ -224,10 +224,13 @@ function listenError(cause: unknown, { host, port }: ServerConfig, flag = '--por
   return `cannot listen on ${host}:${port}: ${cause instanceof Error ? cause.message : cause}`;
 }
 
-/** Logs errors to standard error as JSON lines. */
+/** Logs errors and warnings to standard error as JSON lines. */
 function createTelemetry(): Telemetry {
-  const log = pino({ name: 'varve', level: 'error' }, pino.destination(2));
-  return { error: (event, { error, ...details }) => log.error({ event, err: error, ...details }) };
+  const log = pino({ name: 'varve', level: 'warn' }, pino.destination(2));
+  return {
+    error: (event, { error, ...details }) => log.error({ event, err: error, ...details }),
+    warn: (event, details) => log.warn({ event, ...details }),
+  };
 }
 
 function urlOf({ tls }: ServerConfig, { family, address, port }: RunningServer['address']): string {

@@ -20,11 +20,11 @@ export function createStoreMetrics(meter: Meter): StoreMetrics {
   return {
     lostObjects: meter.counter({
       name: 'varve_lost_objects_total',
-      help: 'Objects that a read needed and did not find.',
+      help: 'Reads that met a missing object or skipped damage.',
     }),
     auditErrors: meter.counter({
       name: 'varve_audit_faults_total',
-      help: 'Corrupt or missing data found by background sampling.',
+      help: 'Corrupt or missing data found by reads and background sampling.',
     }),
     lostResponses: {
       stored: recoveries.with({ outcome: 'stored' }),

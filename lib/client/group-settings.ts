@@ -34,6 +34,8 @@ export interface GroupSettings extends FilterOptions {
   readonly routingKeyGlobs?: readonly string[];
   /** After this long without use, the group stops blocking retention. */
   readonly inactiveAfter?: Duration;
+  /** Makes messages that await a retry block retention, which can otherwise drop them. */
+  readonly retainRetries?: boolean;
   /** Receives a copy of each dead message. An empty string is the default exchange. */
   readonly deadLetterExchange?: string;
   readonly deadLetterRoutingKey?: string;
@@ -65,6 +67,8 @@ export interface GroupDescription {
   readonly deferred: number;
   /** Messages that need a redrive to be delivered again. */
   readonly dead: number;
+  /** Messages that were removed or lost before the group had finished them. */
+  readonly dropped: number;
   /** Present members in registration order. */
   readonly members: readonly {
     readonly member: string | null;
@@ -74,8 +78,9 @@ export interface GroupDescription {
 }
 
 export function parseDescription(bytes: Uint8Array): GroupDescription {
-  const { lag, ready, inflight, deferred, dead, members }: GroupDescription = parseText(bytes);
-  return { lag, ready, inflight, deferred, dead, members };
+  const { lag, ready, inflight, deferred, dead, dropped, members }: GroupDescription =
+    parseText(bytes);
+  return { lag, ready, inflight, deferred, dead, dropped, members };
 }
 
 /** The settings that a member needs. */

@@ -12,6 +12,7 @@ import {
   parseDescription,
   writeSettings,
 } from './group-settings.ts';
+import { reportWarning } from './options.ts';
 import { Receiver } from './receiver.ts';
 import { type DeleteOptions, type ListOptions, Resource } from './resource.ts';
 import { streamPath, superStreamPath } from './transport.ts';
@@ -64,12 +65,15 @@ export class Group extends Receiver {
 
   /** Creates the group idempotently. Rejects with `settings_mismatch` if it exists with other settings. */
   declare(settings: GroupSettings = {}): Promise<void> {
-    return askGroup(this.#context, { method: 'PUT', body: writeSettings(settings) }, ignored);
+    return askGroup(this.#context, { method: 'PUT', body: writeSettings(settings) }, (bytes) =>
+      reportWarning(parseText(bytes), 'retries_outlast_retention', this.#context.warn),
+    );
   }
 
   /** Changes only the given settings. */
   async update(settings: GroupUpdate): Promise<GroupEntry> {
     const entry = await this.#resource.call<GroupEntry>('PATCH', { body: settings });
+    reportWarning(entry, 'retries_outlast_retention', this.#context.warn);
     this.terms = undefined;
     return entry;
   }

@@ -19,6 +19,13 @@ function warnOnce(warn: Warn, message: string): void {
   warn(message);
 }
 
+/** Passes on the response's warnings of a kind that can cost messages. */
+export function reportWarning(response: unknown, code: string, warn: Warn | undefined): void {
+  const { warnings } = Object(response);
+  for (const one of Array.isArray(warnings) ? warnings : [])
+    if (one?.code === code) warn?.(String(one.message));
+}
+
 /** JavaScript callers have no type check. */
 export function requireObject<Value>(value: Value, field: string, example: string): Value {
   if (typeof value === 'object' && value !== null) return value;

@@ -3,7 +3,7 @@ import { encodeFrame, MESSAGES_TYPE } from '../wire/frame.ts';
 import { REQUEST_BYTES_MAX } from '../wire/request-limits.ts';
 import { badAnswer, type ClientError } from './client-error.ts';
 import { encodeLines, type LineEntry, lineCount } from './message-lines.ts';
-import type { Warn } from './options.ts';
+import { reportWarning, type Warn } from './options.ts';
 
 export type BatchEntry = LineEntry;
 
@@ -121,9 +121,7 @@ export function culprit(error: ClientError, count: number): number | undefined {
 
 /** Reports messages that were skipped for their ids and may never have been stored (SPEC D14). */
 export function reportOutOfOrder(response: unknown, warn: Warn | undefined): void {
-  const { warnings } = Object(response);
-  for (const one of Array.isArray(warnings) ? warnings : [])
-    if (one?.code === 'publishing_id_out_of_order') warn?.(String(one.message));
+  reportWarning(response, 'publishing_id_out_of_order', warn);
 }
 
 export function parsePublishAnswer(bytes: Uint8Array, count: number, warn?: Warn): PublishAnswer {

@@ -49,7 +49,11 @@ export interface QueueInfo extends QueueEntry {
   readonly dead_lettering: number;
   readonly dropped: number;
   readonly members: number;
+  /** The timestamp of the oldest waiting or leased message. */
   readonly oldest: number | null;
+  readonly oldest_age_ms: number;
+  /** Includes settled messages that an older one keeps in storage. */
+  readonly retained_bytes: number;
 }
 
 /** A failed message is requeued immediately. A terminal nack dead-letters it. */

@@ -1,10 +1,11 @@
-/** The stored form of a queue's bookkeeping and of a dead-letter outbox: JSON arrays, in both stores. */
+/** The stored form of a queue's bookkeeping, a dead-letter outbox and an unreported gap: JSON arrays, in both stores. */
 
 import type { Outbox } from '../core/dead-letters/outbox.ts';
 import { deadLetterTarget } from '../core/dead-letters/target.ts';
 import type { DelayTarget } from '../core/delayed/delayed-message.ts';
 import type { OffsetRuns } from '../core/groups/offset-runs.ts';
-import type { StreamId } from '../core/log/ids.ts';
+import { offset, type StreamId } from '../core/log/ids.ts';
+import type { Gap } from '../core/log/position.ts';
 import { isQueueId } from '../core/queues/queue.ts';
 import type { QueueState } from '../core/queues/queue-state.ts';
 import { decodeRecord, encodeRecords } from '../wire/record.ts';
@@ -88,6 +89,15 @@ export function decodeOutbox(text: string): Outbox {
   }).deadLetter;
   const copies = stored.map(([name, id, runs]) => ({ name, id, runs: readRuns(runs) }));
   return { sent, dropped, plan: { reason, atMs, target, copies } };
+}
+
+export function encodeGap({ requested, firstAvailable, missing }: Gap): string {
+  return JSON.stringify([requested, firstAvailable, missing]);
+}
+
+export function decodeGap(text: string): Gap {
+  const [requested, firstAvailable, missing] = JSON.parse(text);
+  return { requested, firstAvailable: offset(firstAvailable), missing };
 }
 
 /** A delayed message as it is stored on release. A queue's copy records the exchange that delayed it. */

@@ -3,6 +3,8 @@
 export interface Telemetry {
   /** Logs an error that needs attention. Call once, where the error is handled. */
   error(event: string, details: { readonly [field: string]: unknown }): void;
+  /** Logs an outcome of normal operation that an operator should know of. */
+  warn(event: string, details: { readonly [field: string]: unknown }): void;
 }
 
 /** Records a denied or administrative request (SPEC A11). */

@@ -13,6 +13,7 @@ import { createHttpMetrics } from '../../lib/http/system/http-metrics.ts';
 import { createPrometheusMeter } from '../../lib/http/system/prometheus-meter.ts';
 import type { Consumers } from '../../lib/ports/consumers.ts';
 import type { Exchanges } from '../../lib/ports/exchanges.ts';
+import type { Layout } from '../../lib/ports/layout.ts';
 import type { LogStore } from '../../lib/ports/log-store.ts';
 import type { Telemetry } from '../../lib/ports/telemetry.ts';
 import type { ReleaseReport } from '../../lib/ports/timers.ts';
@@ -59,6 +60,7 @@ export interface LocalApi extends Api {
   /** Pass these to `listen` to serve the API on a socket. */
   readonly http: HttpOptions;
   readonly errors: readonly Record<string, unknown>[];
+  readonly warnings: readonly Record<string, unknown>[];
   /** Runs one maintenance pass. */
   maintain(): Promise<void>;
   /** Releases the delayed messages that are due. */
@@ -74,6 +76,8 @@ export interface ApiOptions {
   readonly wrapExchanges?: (exchanges: Exchanges) => Exchanges;
   readonly insecure?: boolean;
   readonly maintainEveryMs?: number;
+  /** For the AWS store. By default every layout is writable. */
+  readonly layout?: Layout;
   /** Defaults to VARVE_TEST_STORE, or else to the embedded store. */
   readonly store?: StoreKind;
   /** The values of `--cors-origin`. */
@@ -90,7 +94,11 @@ export function createApi(options: ApiOptions = {}): LocalApi {
   const kind = options.store ?? storeOfRun();
   const clock = createManualClock(START_MS);
   const errors: Record<string, unknown>[] = [];
-  const telemetry: Telemetry = { error: (event, details) => errors.push({ event, ...details }) };
+  const warnings: Record<string, unknown>[] = [];
+  const telemetry: Telemetry = {
+    error: (event, details) => errors.push({ event, ...details }),
+    warn: (event, details) => warnings.push({ event, ...details }),
+  };
   const closing = new AbortController();
   const meter = createPrometheusMeter();
   const random = createSystemRandom();
@@ -100,9 +108,10 @@ export function createApi(options: ApiOptions = {}): LocalApi {
     meter,
     telemetry,
     maintainEveryMs: options.maintainEveryMs,
+    ...(options.layout && { layout: options.layout }),
   });
   const bodies = createBodyBudget();
-  const metrics = createLogMetrics(meter);
+  const metrics = createLogMetrics(meter, telemetry);
   const { log, consumers, exchanges, waker, lanes } = store;
   const wrapped = {
     ...store,
@@ -131,6 +140,7 @@ export function createApi(options: ApiOptions = {}): LocalApi {
     components,
     http,
     errors,
+    warnings,
     open,
     timeNow: () => clock.nowMs(),
     async maintain() {

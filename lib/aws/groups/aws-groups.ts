@@ -3,7 +3,7 @@
  * callers have just refreshed it through LogStore.tail.
  */
 import type { GroupId, MemberName } from '../../core/groups/group.ts';
-import type { Structure } from '../../core/groups/group-change.ts';
+import type { GroupChange, Structure } from '../../core/groups/group-change.ts';
 import type { StreamId } from '../../core/log/ids.ts';
 import type { Groups } from '../../ports/groups.ts';
 import type { AwsContext } from '../aws-context.ts';
@@ -48,7 +48,8 @@ export function createAwsGroups(context: AwsContext): Groups {
     async change(group, change) {
       const stream = await streamOf(group.streamId);
       if (stream === undefined) return { kind: 'gone' };
-      const outcome = await changeGroup(context, { group, stream: stream.name }, change);
+      const written = await forLayout(context, change);
+      const outcome = await changeGroup(context, { group, stream: stream.name }, written);
       if (outcome.kind === 'done' && change.structure?.queue)
         await wakeForExpiry(context, group.streamId, change.structure);
       return outcome;
@@ -66,6 +67,13 @@ export function createAwsGroups(context: AwsContext): Groups {
       return stream === undefined ? [] : await loadHolders(context, stream);
     },
   };
+}
+
+/** Layout 4 cannot store a gap for a later receive. The messages are counted and logged all the same. */
+async function forLayout({ layout }: AwsContext, change: GroupChange): Promise<GroupChange> {
+  if (!change.structure?.gap || (await layout.writable(5))) return change;
+  const { gap: _, ...structure } = change.structure;
+  return { ...change, structure };
 }
 
 interface NamedMember {

@@ -21,7 +21,8 @@ import {
   SETTLED_MAX,
 } from '../../core/groups/group-state.ts';
 import { equalRuns } from '../../core/groups/offset-runs.ts';
-import { encodeOutbox, encodeQueueState } from '../../format/stored-queue.ts';
+import type { Gap } from '../../core/log/position.ts';
+import { encodeGap, encodeOutbox, encodeQueueState } from '../../format/stored-queue.ts';
 import { numberValue, textValue } from '../shared/attribute.ts';
 import type { Attribute, ItemKey, UpdateRequest } from '../shared/table.ts';
 import {
@@ -88,7 +89,7 @@ const NUMBER_PATHS = [
 
 /** Null removes the attribute. */
 function structureAttributes(structure: Structure): ReadonlyMap<string, Attribute | null> {
-  const { reserved, lanes } = structure;
+  const { reserved, lanes, gap } = structure;
   const values = new Map<string, Attribute | null>();
   for (const [path, field] of NUMBER_PATHS) {
     const value = structure[field];
@@ -98,7 +99,12 @@ function structureAttributes(structure: Structure): ReadonlyMap<string, Attribut
   if (lanes) values.set('#y', lanes.length === 0 ? null : lanesValue(lanes));
   if (structure.queue) values.set('#j', textValue(encodeQueueState(structure.queue)));
   if (structure.outbox) values.set('#o', textValue(encodeOutbox(structure.outbox)));
+  if (gap !== undefined) values.set('#g', gapValue(gap));
   return values;
+}
+
+function gapValue(gap: Gap | null): Attribute | null {
+  return gap && textValue(encodeGap(gap));
 }
 
 function addStructure(
@@ -180,7 +186,7 @@ function showsStructure(state: GroupState, structure: Structure): boolean {
     state.epoch === epoch &&
     state.version === nextVersion &&
     // Two sweeps or byte counts can leave the same state and yet change different rows.
-    [structure.rowsVersion, structure.queue, structure.outbox].every(
+    [structure.rowsVersion, structure.queue, structure.outbox, structure.gap].every(
       (field) => field === undefined,
     ) &&
     (reserved === undefined || equalRuns(state.reserved ?? [], reserved)) &&

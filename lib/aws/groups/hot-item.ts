@@ -20,7 +20,7 @@ import { asCorrupt, CorruptChunk } from '../../format/corrupt-chunk.ts';
 import { encodeVarints } from '../../format/encode-varints.ts';
 import { encodeOffsetSet, readOffsetSet } from '../../format/offset-set.ts';
 import { decodeClaim, encodeClaim, hashBytes } from '../../format/stored-claim.ts';
-import { decodeOutbox, decodeQueueState } from '../../format/stored-queue.ts';
+import { decodeGap, decodeOutbox, decodeQueueState } from '../../format/stored-queue.ts';
 import { VarintReader } from '../../wire/varint.ts';
 import {
   asBytes,
@@ -110,7 +110,7 @@ function readLanes(reader: VarintReader): readonly LaneEntry[] {
 }
 
 /** b reserved offsets, y lanes in use, z end of draining, v end of diverted receives, f first deferred offset,
- * j queue state, o outbox. */
+ * j queue state, o outbox, g unreported gap. */
 function decodeScaling(item: Item, id: GroupId) {
   const totals = { ...NO_TOTALS };
   // Totals of an uncounted group can be negative.
@@ -126,6 +126,7 @@ function decodeScaling(item: Item, id: GroupId) {
       ...(item['y'] && { lanes: readLanes(new VarintReader(bytesOf(item, 'y'))) }),
       ...(item['j'] && { queue: decodeQueueState(textOf(item, 'j')) }),
       ...(item['o'] && { outbox: decodeOutbox(textOf(item, 'o')) }),
+      ...(item['g'] && { gap: decodeGap(textOf(item, 'g')) }),
       ...(item['z'] && { drainUntilMs: numberOf(item, 'z') }),
       ...(item['v'] && { divertedUntilMs: numberOf(item, 'v') }),
       ...(item['f'] && { deferredFrom: offset(numberOf(item, 'f')) }),

@@ -4,8 +4,10 @@
  * (PROTOCOL T8).
  */
 
+import { type RowClass, rowOffset } from '../../core/groups/delivery-row.ts';
 import type { GroupState } from '../../core/groups/group-state.ts';
 import { retentionFloorOf } from '../../core/groups/group-state.ts';
+import { holdingClasses, holdsRetention } from '../../core/groups/retry-hold.ts';
 import type { Offset, StreamId } from '../../core/log/ids.ts';
 import type { RetentionHolder } from '../../core/log/retention.ts';
 import type { GroupEntry, StoredGroup } from '../../ports/groups.ts';
@@ -17,7 +19,8 @@ import { loadAnchor, type TableContext } from '../shared/transaction-visibility.
 import type { CachedStream } from '../streams/stream-loader.ts';
 import type { GroupCache } from './group-cache.ts';
 import { decodeGroupItem } from './group-item.ts';
-import { decodeHot, type HotGroup } from './hot-item.ts';
+import { decodeHot, type HotGroup, rowsVersionOf } from './hot-item.ts';
+import { loadRows } from './row-item.ts';
 
 export async function listGroups(
   table: Table,
@@ -49,18 +52,67 @@ export async function loadHolders(
   await loadAnchor(context, tailKey(name));
   const items = await Array.fromAsync(queryAll(table, { k: groupListPartition(streamId) }));
   const entries = items.map((item) => decodeGroupItem(item, streamId));
-  return (await withHot(table, entries)).flatMap(({ entry, hot }) =>
-    hot === undefined ? [] : [holderOf(entry, hot.state, first)],
-  );
+  const holders: RetentionHolder[] = [];
+  for (const { entry, hot } of await withHot(table, entries))
+    if (hot !== undefined) holders.push(await holderOf(context, { entry, ...hot }, first));
+  return holders;
 }
 
-function holderOf(entry: GroupEntry, state: GroupState, first: Offset): RetentionHolder {
+async function holderOf(
+  context: TableContext,
+  { entry, state }: StoredGroup,
+  first: Offset,
+): Promise<RetentionHolder> {
   const { inactiveAfterMs } = entry.settings;
+  const floor = retentionFloorOf(afterPendingSeek(state), first);
   return {
     group: entry.name,
-    committed: retentionFloorOf(afterPendingSeek(state), first),
+    committed: Math.max(
+      Math.min(floor, await lowestRetry(context, { entry, state }, first)),
+      first,
+    ),
     ...(inactiveAfterMs !== undefined && { inactiveAtMs: state.usedMs + inactiveAfterMs }),
   };
+}
+
+const RETRY_SCANS_MAX = 4;
+
+/**
+ * The lowest offset in a row that holds retention. A scan can miss a row that is moving (PROTOCOL R20), so it counts
+ * only if no row changed meanwhile. If rows keep changing, the group holds everything until the next check.
+ */
+async function lowestRetry(
+  context: TableContext,
+  { entry, state: read }: StoredGroup,
+  first: Offset,
+): Promise<number> {
+  let state = read;
+  for (let scan = 0; scan < RETRY_SCANS_MAX; scan++) {
+    const classes = holdingClasses(entry.settings, state);
+    if (classes.length === 0) return Number.POSITIVE_INFINITY;
+    const lowest = await Promise.all(
+      classes.map((kind) => lowestHolding(context, entry, { kind, first })),
+    );
+    const [after] = await context.table.transactGet([hotKey(entry.groupId)]);
+    if (after === undefined || rowsVersionOf(after) === state.rowsVersion)
+      return Math.min(...lowest);
+    state = decodeHot(after).state;
+  }
+  return first;
+}
+
+async function lowestHolding(
+  context: TableContext,
+  { groupId }: GroupEntry,
+  { kind, first }: { readonly kind: RowClass; readonly first: Offset },
+): Promise<number> {
+  for (let query = { kind, from: 0, limit: 1 }; ; ) {
+    const rows = await loadRows(context, groupId, query);
+    const [holding, last] = [rows.find((row) => holdsRetention(row, first)), rows.at(-1)];
+    if (holding !== undefined) return rowOffset(holding);
+    if (last === undefined || rows.length < query.limit) return Number.POSITIVE_INFINITY;
+    query = { kind, from: rowOffset(last) + 1, limit: 1_000 };
+  }
 }
 
 function afterPendingSeek(state: GroupState): GroupState {

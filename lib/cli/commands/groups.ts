@@ -57,7 +57,7 @@ export function addGroups(program: Command, context: Context): void {
     .action((stream, name) =>
       context.list(
         described(stream, name),
-        'name lag=lag.messages lag_ms=lag.ms ready inflight deferred dead members=members.length',
+        'name lag=lag.messages lag_ms=lag.ms ready inflight deferred dead dropped members=members.length',
       ),
     );
   addSettings(groups, context, group);
@@ -129,6 +129,8 @@ function withSettings(command: Command): Command {
       .option('--lease <duration>', 'time to process a message, such as 30s')
       .option('--max-attempts <count>', 'failures after which a message is dead', integer)
       .option('--max-in-flight <count>', 'messages per member', integer)
+      .option('--retain-retries', 'keep messages that await a retry from retention')
+      .option('--no-retain-retries', 'let retention drop them')
       .option('--filter <filter>', 'filter values, or a JSON filter', filter)
       .option('--match <mode>', 'whether all parts of the filter must match, or any'),
   );

@@ -68,6 +68,7 @@ export function GroupView({ parent, name }: { parent: Parent; name: string }): V
                 Retrying: count(info.ready),
                 'Waiting for key': count(info.deferred),
                 Dead: count(info.dead),
+                Dropped: count(info.dropped),
               }}
             />
             <Deliveries

@@ -8,8 +8,7 @@ export async function loadQueue(
   name: string,
 ): Promise<{ info: QueueInfo; findings: Finding[]; samples: readonly Sample[] }> {
   const info = await client.queue(name).describe();
-  const { depth, members, oldest } = info;
-  const oldestMs = oldest === null ? 0 : Math.max(Date.now() - oldest, 0);
+  const { depth, members, oldest_age_ms: oldestMs } = info;
   return {
     info,
     findings: diagnose({ dead: info.dead_lettering, unfinished: depth, members, oldestMs }),

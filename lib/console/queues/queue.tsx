@@ -3,7 +3,7 @@ import type { VNode } from 'preact';
 import { Findings } from '../health/findings.tsx';
 import { Plots } from '../health/plots.tsx';
 import { DestinationActions } from '../shared/destination-actions.tsx';
-import { count } from '../shared/format.ts';
+import { bytes, count, duration } from '../shared/format.ts';
 import { Await, Card, Fields, Heading, Tabs } from '../shared/layout.tsx';
 import { currentQuery, href, withQuery } from '../shared/location.ts';
 import { MessageContent } from '../shared/message.tsx';
@@ -44,6 +44,8 @@ export function QueueView({
                 Members: count(info.members),
                 'Dead-lettering': count(info.dead_lettering),
                 Dropped: count(info.dropped),
+                'Oldest unsettled': info.depth === 0 ? '–' : duration(info.oldest_age_ms),
+                Retained: bytes(info.retained_bytes),
               }}
             />
             <Tabs

@@ -35,7 +35,7 @@ export interface CopyPlan {
 export interface Outbox {
   /** Messages in completed plans, which is also the first publishing id of the next plan. */
   readonly sent: number;
-  /** Messages that died without a copy. */
+  /** Messages that died without a copy, or were removed or lost before they were finished. */
   readonly dropped: number;
   readonly plan?: CopyPlan;
 }

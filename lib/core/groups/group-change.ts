@@ -5,6 +5,7 @@
 import { assert } from '../assert.ts';
 import type { Outbox } from '../dead-letters/outbox.ts';
 import type { Offset } from '../log/ids.ts';
+import type { Gap } from '../log/position.ts';
 import type { QueueState } from '../queues/queue-state.ts';
 import {
   classOf,
@@ -59,6 +60,8 @@ export interface Structure {
   readonly deferredFrom?: Offset | null;
   readonly queue?: QueueState;
   readonly outbox?: Outbox;
+  /** Null clears it. */
+  readonly gap?: Gap | null;
   /** The expected rows version, for a change that relies on rows that it does not write. Such a change is never joined. */
   readonly rowsVersion?: number;
 }
@@ -86,6 +89,14 @@ export interface GroupChange extends StateChange {
   readonly lanes?: ReadonlyMap<number, StateChange>;
   /** Replaces the totals if no row changed since they were counted. Never combined with other changes. */
   readonly recount?: Pick<GroupState, 'epoch' | 'rowsVersion' | 'totals'>;
+  /** To report once the change is written. Stores ignore it. */
+  readonly drops?: readonly Drop[];
+}
+
+/** Messages that a group will never finish (SPEC S19). */
+export interface Drop {
+  readonly reason: 'retention' | 'lost';
+  readonly runs: OffsetRuns;
 }
 
 /** The rows and the group state must fit in one transaction. */
@@ -264,13 +275,21 @@ export function changedState(state: GroupState, change: GroupChange): GroupState
 function changedStructure(state: GroupState, structure: Structure): GroupState {
   const { nextVersion, gone = [], ...fields } = structure;
   assert(nextVersion > state.version, 'the group version must increase');
-  const { leaseDueMs, deferredFrom, reserved = [], lanes = [], ...rest } = { ...state, ...fields };
+  const {
+    leaseDueMs,
+    deferredFrom,
+    gap,
+    reserved = [],
+    lanes = [],
+    ...rest
+  } = { ...state, ...fields };
   return {
     ...rest,
     version: nextVersion,
     members: state.members.filter(({ key }) => !gone.includes(key)),
     ...(typeof leaseDueMs === 'number' && { leaseDueMs }),
     ...(typeof deferredFrom === 'number' && { deferredFrom }),
+    ...(gap && { gap }),
     ...(reserved.length > 0 && { reserved }),
     ...(lanes.length > 0 && { lanes }),
   };

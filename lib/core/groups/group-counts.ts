@@ -12,6 +12,7 @@ import {
   retainedRuns,
 } from './group-view.ts';
 import { countOf, firstOf, unionOf } from './offset-runs.ts';
+import { droppedCount } from './plan-drops.ts';
 
 export interface GroupCounts {
   readonly committed: Offset;
@@ -23,6 +24,8 @@ export interface GroupCounts {
   readonly inflight: number;
   readonly deferred: number;
   readonly dead: number;
+  /** Messages that were removed or lost before the group had finished them (SPEC S19). */
+  readonly dropped: number;
   /** The lowest offset that is neither acknowledged nor dead, if any. */
   readonly oldest: Offset | undefined;
 }
@@ -31,6 +34,8 @@ export interface GroupCounts {
 export interface ColdCounts {
   readonly parked: number;
   readonly dead: number;
+  /** Removed messages that are still in such rows. */
+  readonly dropped?: number;
   readonly oldestParked?: Offset | undefined;
 }
 
@@ -63,6 +68,7 @@ export function countGroup(view: GroupView, cold: ColdCounts): GroupCounts {
     inflight: countOf(inClaims) - expired,
     deferred: countOfRows(deferred),
     dead: countOfRows(dead) + cold.dead,
+    dropped: droppedCount(view) + (cold.dropped ?? 0),
     oldest: lowest < next ? offset(lowest) : undefined,
   };
 }

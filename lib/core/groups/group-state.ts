@@ -4,6 +4,7 @@
  */
 import { type Outbox, plannedRuns } from '../dead-letters/outbox.ts';
 import { type Offset, offset } from '../log/ids.ts';
+import type { Gap } from '../log/position.ts';
 import type { QueueState } from '../queues/queue-state.ts';
 import { countOf, firstOf, fromOffset, type OffsetRuns, unionOf } from './offset-runs.ts';
 
@@ -80,6 +81,8 @@ export interface GroupState {
   readonly deferredFrom?: Offset;
   readonly queue?: QueueState;
   readonly outbox?: Outbox;
+  /** Dropped messages that the next receive reports (SPEC S19). */
+  readonly gap?: Gap;
   readonly totals: RowTotals;
   /** The group predates `totals`, so only `totals.parked` is exact until its rows are recounted. */
   readonly needsRecount?: true;

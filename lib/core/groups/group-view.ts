@@ -16,6 +16,7 @@ import {
   changedState,
   type GroupChange,
   type RowChange,
+  rowKey,
   type Structure,
   totalsAfter,
 } from './group-change.ts';
@@ -43,6 +44,8 @@ export interface GroupView {
   readonly nowMs: number;
   /** The parked rows that are due first, or `stale` after a change to parked rows. */
   readonly parked?: readonly DeliveryRow[] | 'stale';
+  /** Some of the parked and dead rows that start below `first`. */
+  readonly obsolete?: readonly DeliveryRow[];
   /** The lanes that were loaded, by index. */
   readonly lanes?: ReadonlyMap<number, Lane>;
 }
@@ -187,7 +190,16 @@ export function viewAfter(view: GroupView, change: GroupChange): GroupView {
     rows: openRowsAfter(view.rows, rows),
     lanes,
     ...(touchesParked(rows) && { parked: parkedAfter(view, rows) }),
+    ...(view.obsolete && { obsolete: unchangedRows(view.obsolete, rows) }),
   };
+}
+
+function unchangedRows(
+  rows: readonly DeliveryRow[],
+  changes: readonly RowChange[],
+): readonly DeliveryRow[] {
+  const changed = new Set(changes.flatMap(({ before }) => (before ? rowKey(before) : [])));
+  return rows.filter((row) => !changed.has(rowKey(row)));
 }
 
 /** A queue needs only the first parked row to keep its order, so it can unpark and claim in one write. */

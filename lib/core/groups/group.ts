@@ -40,6 +40,8 @@ export interface GroupSettings extends RetryPolicy {
   readonly routingKeyGlobs: readonly string[];
   /** After this long without use, the group stops blocking retention (SPEC T8). */
   readonly inactiveAfterMs?: number;
+  /** Whether messages that await a retry or their key block retention (SPEC T8). */
+  readonly retainRetries?: true;
   readonly deadLetter?: DeadLetterTarget;
 }
 
@@ -90,4 +92,11 @@ export function backOffMs({ baseMs, factor, capMs }: BackOff, failures: number):
   const grown = baseMs * factor ** Math.max(failures - 1, 0);
   // The exponent can overflow to Infinity or NaN.
   return Math.min(capMs, Number.isFinite(grown) ? Math.round(grown) : capMs);
+}
+
+/** The time from a message's first failure to its last attempt, if every attempt fails at once. */
+export function retryWindowMs({ backOff, maxAttempts }: RetryPolicy): number {
+  let ms = 0;
+  for (let failures = 1; failures < maxAttempts; failures++) ms += backOffMs(backOff, failures);
+  return ms;
 }

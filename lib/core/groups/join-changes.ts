@@ -18,10 +18,12 @@ export function joinChanges(first: GroupChange, second: GroupChange): GroupChang
   const lanes = new Map(first.lanes);
   for (const [index, change] of second.lanes ?? [])
     lanes.set(index, joinStates(lanes.get(index) ?? {}, change));
+  const drops = [...(first.drops ?? []), ...(second.drops ?? [])];
   return {
     ...joinStates(first, second),
     rows: joinRows(first.rows ?? [], second.rows ?? []),
     ...(lanes.size > 0 && { lanes }),
+    ...(drops.length > 0 && { drops }),
   };
 }
 

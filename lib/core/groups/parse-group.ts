@@ -138,6 +138,12 @@ export const GROUP_FIELDS = {
     type: durationType({ min: 1 }),
     description: 'After this long without use, the group stops blocking retention.',
   },
+  retain_retries: {
+    type: flagType,
+    default: false,
+    description:
+      'Makes messages that await a retry block retention. Otherwise retention can remove them, and they count as `dropped`.',
+  },
 } satisfies FieldTable;
 
 /** `filterText` is the source text of the `filter` field, because JSON.parse rounds numbers. */
@@ -164,6 +170,7 @@ function settingsOf(fields: Fields, filterText: string | undefined): GroupSettin
     ...deadLetterTarget(values),
     routingKeyGlobs: values.routing_key_globs,
     ...(values.inactive_after !== null && { inactiveAfterMs: values.inactive_after }),
+    ...(values.retain_retries && { retainRetries: true }),
   };
 }
 
@@ -200,12 +207,19 @@ export function groupFields(settings: GroupSettings) {
     dead_letter_exchange: settings.deadLetter?.exchange ?? null,
     dead_letter_routing_key: settings.deadLetter?.routingKey ?? null,
     inactive_after: inactiveAfterMs === undefined ? null : formatDuration(inactiveAfterMs),
+    retain_retries: settings.retainRetries ?? false,
   };
 }
 
 /** The stored form, read by {@link decodeGroup}. */
 export function encodeGroup(settings: GroupSettings): string {
-  return JSON.stringify({ ...groupFields(settings), filter: settings.filter.text });
+  // Table layout 4 has no `retain_retries`, so its default is not stored.
+  const { filter, retainRetries } = settings;
+  return JSON.stringify({
+    ...groupFields(settings),
+    retain_retries: retainRetries,
+    filter: filter.text,
+  });
 }
 
 export function decodeGroup(text: string): ParsedGroup | RejectedSetting {

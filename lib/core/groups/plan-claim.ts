@@ -42,6 +42,7 @@ import {
   unionOf,
   without,
 } from './offset-runs.ts';
+import { cutClaims, withDrop } from './plan-drops.ts';
 import { handOver, hasReservation, laneFor } from './plan-lanes.ts';
 import { moveRows, nextStructure, requeueExpired } from './plan-maintenance.ts';
 import { GATHERED_MAX, ROWS_PER_CLAIM_MAX } from './plan-parking.ts';
@@ -236,12 +237,8 @@ export function planUnclaim(view: GroupView, claim: Claim): GroupChange {
 }
 
 /** Removes permanently lost messages from claims and rows so that they block nothing (SPEC O16). */
-export function planLost(view: GroupView, lost: OffsetRuns): GroupChange {
-  const claims = [...view.state.claims.values()].flatMap((before) => {
-    const runs = without(before.runs, lost);
-    if (countOf(runs) === countOf(before.runs)) return [];
-    const after = { ...before, runs, revision: before.revision + 1 };
-    return [runs.length === 0 ? { before } : { before, after }];
-  });
-  return { structure: nextStructure(view), claims, rows: moveRows(view, [{ runs: lost }]) };
+export function planLost(view: GroupView, runs: OffsetRuns): GroupChange {
+  const claims = cutClaims(view.state.claims.values(), runs);
+  const change = { structure: nextStructure(view), claims, rows: moveRows(view, [{ runs }]) };
+  return withDrop(view, change, { runs });
 }

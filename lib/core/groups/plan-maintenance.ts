@@ -8,7 +8,6 @@ import {
   BATCH_EXPIRIES_MAX,
   countOfRows,
   type DeliveryRow,
-  isDropped,
   REASONS,
   rowOffset,
 } from './delivery-row.ts';
@@ -27,23 +26,16 @@ import {
   type GroupView,
   inFlightRuns,
   retainedRows,
-  retainedRuns,
   scannedTo,
+  unscannedRuns,
 } from './group-view.ts';
-import { common, firstOf, type OffsetRuns } from './offset-runs.ts';
+import { belowOffset, common, firstOf, type OffsetRuns } from './offset-runs.ts';
+import { type DropPlan, gapOf, planDrops, withDrop, withStoredGap } from './plan-drops.ts';
 import { planMoves, type RowMove } from './row-moves.ts';
 
-export interface MaintenancePlan {
-  readonly change: GroupChange;
-  /** Messages that retention dropped before delivery. */
-  readonly gap?: Dropped;
+export interface MaintenancePlan extends DropPlan {
   /** The cursor was past the tail and moved back to it. */
   readonly clamped?: true;
-}
-
-export interface Dropped {
-  readonly requested: Offset;
-  readonly firstAvailable: Offset;
 }
 
 /** Each claim may write several rows, and all must fit in one transaction. */
@@ -54,18 +46,25 @@ const EVICTIONS_PER_STEP_MAX = 4;
 /** Exceeds the longest receive wait, which ends early if its member is removed (SPEC S16). */
 const ABSENT_MS_MAX = 60_000;
 
+/** For a receive, which reports the gap. */
 export function planGroupMaintenance(view: GroupView): MaintenancePlan | undefined {
-  const cursor = planCursor(view);
-  if (cursor !== undefined) return cursor;
-  const change = planRowMaintenance(view);
+  const { gap } = view.state;
+  if (gap) return { change: { structure: { ...nextStructure(view), gap: null } }, gap };
+  const removal = planCursor(view) ?? planDrops(view);
+  if (removal !== undefined) return removal;
+  const change = planDeliveries(view);
   return change && { change };
 }
 
-/** Leaves the cursor alone, because a gap must be reported to a receiving member (SPEC S15). */
+/** Leaves the cursor alone, so that a member gets its gap on any table layout (SPEC S15). */
 export function planRowMaintenance(view: GroupView): GroupChange | undefined {
+  const drops = planDrops(view);
+  return drops ? withStoredGap(view, drops) : planDeliveries(view);
+}
+
+function planDeliveries(view: GroupView): GroupChange | undefined {
   return (
-    planDroppedClaims(view) ??
-    planDroppedRows(view) ??
+    planClaimsPastTail(view) ??
     planSingleExpiries(view) ??
     planBatchSplit(view) ??
     planOverLimit(view) ??
@@ -89,25 +88,19 @@ function planCursor(view: GroupView): MaintenancePlan | undefined {
   if (state.claimed > next) {
     return { change: { structure: { ...nextStructure(view), claimed: next } }, clamped: true };
   }
-  const requested = firstOf(state.reserved ?? []) ?? state.claimed;
-  if (requested >= first) return undefined;
+  if ((firstOf(state.reserved ?? []) ?? state.claimed) >= first) return undefined;
+  const runs = belowOffset(unscannedRuns(view), first);
   const change = { structure: { ...nextStructure(view), ...scannedTo(state, first) } };
-  return { change, gap: { requested, firstAvailable: first } };
+  return { change: withDrop(view, change, { runs }), ...gapOf(view, runs) };
 }
 
-/** Deletes claims with no retained messages. */
-function planDroppedClaims(view: GroupView): GroupChange | undefined {
-  const claims = [...view.state.claims.values()]
-    .filter(({ runs }) => retainedRuns(view, runs).length === 0)
+/** Deletes the claims of messages that a restored stream does not have. */
+function planClaimsPastTail({ state, next }: GroupView): GroupChange | undefined {
+  const claims = [...state.claims.values()]
+    .filter(({ runs }) => belowOffset(runs, next).length === 0)
     .slice(0, CLAIM_CHANGES_MAX)
     .map((before) => ({ before }));
   return claims.length === 0 ? undefined : { claims };
-}
-
-function planDroppedRows({ rows, first }: GroupView): GroupChange | undefined {
-  const dropped = rows.filter((row) => isDropped(row, first));
-  if (dropped.length === 0) return undefined;
-  return { rows: dropped.slice(0, ROWS_PER_STEP_MAX).map((before) => ({ before })) };
 }
 
 /** An expired single-message claim counts as a failure. */

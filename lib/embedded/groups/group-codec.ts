@@ -7,8 +7,10 @@ import type { Claim, GroupState } from '../../core/groups/group-state.ts';
 import { type OffsetRuns, runOf, unionOf } from '../../core/groups/offset-runs.ts';
 import { offset } from '../../core/log/ids.ts';
 import {
+  decodeGap,
   decodeOutbox,
   decodeQueueState,
+  encodeGap,
   encodeOutbox,
   encodeQueueState,
 } from '../../format/stored-queue.ts';
@@ -49,6 +51,7 @@ function storedState(state: GroupState) {
     ] as const,
     queue: state.queue && encodeQueueState(state.queue),
     outbox: state.outbox && encodeOutbox(state.outbox),
+    gap: state.gap && encodeGap(state.gap),
     isCounted: !state.needsRecount,
   };
 }
@@ -88,6 +91,7 @@ export function decodeState(text: string): GroupState {
     ...(stored.deferredFrom !== undefined && { deferredFrom: stored.deferredFrom }),
     ...(stored.queue && { queue: decodeQueueState(stored.queue) }),
     ...(stored.outbox && { outbox: decodeOutbox(stored.outbox) }),
+    ...(stored.gap && { gap: decodeGap(stored.gap) }),
     totals: { openRows, open, parked, dead, wideRows },
     ...(!stored.isCounted && { needsRecount: true }),
   };

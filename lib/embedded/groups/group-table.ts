@@ -3,7 +3,7 @@
  * their own columns so that retention and lease expiry can query them.
  */
 import type { DatabaseSync, StatementSync } from 'node:sqlite';
-import type { DeliveryRow } from '../../core/groups/delivery-row.ts';
+import { type DeliveryRow, rowOffset } from '../../core/groups/delivery-row.ts';
 import {
   type GroupName,
   type GroupSettings,
@@ -14,6 +14,7 @@ import type { GroupState } from '../../core/groups/group-state.ts';
 import { newLaneState, retentionFloorOf } from '../../core/groups/group-state.ts';
 import type { Lane } from '../../core/groups/group-view.ts';
 import { decodeGroup } from '../../core/groups/parse-group.ts';
+import { holdingClasses, holdsRetention } from '../../core/groups/retry-hold.ts';
 import { type Offset, type StreamId, streamId } from '../../core/log/ids.ts';
 import type { RetentionHolder } from '../../core/log/retention.ts';
 import type { DueLease, GroupEntry, RowQuery, StoredGroup } from '../../ports/groups.ts';
@@ -163,29 +164,47 @@ export class GroupTable {
 /** Finds the groups that hold back a stream's retention. */
 export class GroupHolders {
   readonly #all: StatementSync;
+  readonly #rows: StatementSync;
 
   constructor(database: DatabaseSync) {
     this.#all = database.prepare(
-      `SELECT name, committed, used_ms, inactive_after_ms, iif(committed < ?, state, NULL) AS state
-       FROM consumer_group
-       WHERE stream = ? AND committed < ? ORDER BY name`,
+      `SELECT no, name, committed, used_ms, inactive_after_ms, iif(retains, settings, NULL) AS settings,
+       iif(retains OR committed < :first, state, NULL) AS state
+       FROM (SELECT *, settings ->> 'retain_retries' AS retains FROM consumer_group WHERE stream = :no)
+       WHERE retains OR committed < :end ORDER BY name`,
+    );
+    this.#rows = database.prepare(
+      'SELECT content FROM delivery WHERE consumer_group = ? AND kind = ? AND "end" > ? ORDER BY first',
     );
   }
 
-  /** Returns the groups that have not committed up to `end`. `first` is the first retained offset. */
+  /** Includes every group that has not finished the messages below `end`. `first` is the first retained offset. */
   of(no: number, { first, end }: { readonly first: Offset; readonly end: number }) {
-    return this.#all.all(first, no, end).map(
+    return this.#all.all({ first, no, end }).map(
       (row): RetentionHolder => ({
         group: textOf(row, 'name'),
-        // The column still counts in-flight messages that retention has dropped.
-        committed: isNull(row, 'state')
-          ? integerOf(row, 'committed')
-          : retentionFloorOf(decodeState(textOf(row, 'state')), first),
+        // The column ignores rows, and still counts in-flight messages that retention has dropped.
+        committed: isNull(row, 'state') ? integerOf(row, 'committed') : this.#floorOf(row, first),
         ...(!isNull(row, 'inactive_after_ms') && {
           inactiveAtMs: integerOf(row, 'used_ms') + integerOf(row, 'inactive_after_ms'),
         }),
       }),
     );
+  }
+
+  #floorOf(group: Row, first: Offset): number {
+    const state = decodeState(textOf(group, 'state'));
+    const classes = isNull(group, 'settings')
+      ? []
+      : holdingClasses(decodeSettings(textOf(group, 'settings')), state);
+    const lowest = classes.flatMap((kind) => {
+      const holding = this.#rows
+        .iterate(integerOf(group, 'no'), kind, first)
+        .map((row) => decodeRow(textOf(row, 'content')))
+        .find((row) => holdsRetention(row, first));
+      return holding ? Math.max(rowOffset(holding), first) : [];
+    });
+    return Math.min(retentionFloorOf(state, first), ...lowest);
   }
 }
 

@@ -58,6 +58,11 @@ const GAUGES: readonly {
     value: ({ dead }) => dead,
   },
   {
+    name: 'varve_group_dropped',
+    help: 'Messages that were removed or lost before the group had finished them.',
+    value: ({ dropped }) => dropped,
+  },
+  {
     name: 'varve_group_committed_offset',
     help: 'All lower offsets are finished or tracked as deliveries.',
     value: ({ committed }) => committed,
@@ -93,8 +98,18 @@ const QUEUE_GAUGES: readonly (readonly [
   ],
   [
     'varve_queue_oldest_seconds',
-    'Age of the oldest message.',
+    'Age of the oldest waiting or leased message.',
     (queue) => queue.oldestAgeMs / 1_000,
+  ],
+  [
+    'varve_queue_retained_bytes',
+    'Bytes of the segments from the oldest remaining message on, including settled messages.',
+    (queue) => queue.retainedBytes,
+  ],
+  [
+    'varve_queue_dropped',
+    'Messages that died without a dead-letter copy, or that storage lost.',
+    (queue) => queue.dropped,
   ],
   ['varve_queue_members', 'Present members.', (queue) => queue.members],
 ];

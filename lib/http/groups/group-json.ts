@@ -18,10 +18,13 @@ export function serializeProgress(description: Omit<GroupDescription, 'entry' | 
   };
 }
 
-type Counts = Pick<GroupDescription, 'lag' | 'lagMs' | 'ready' | 'inflight' | 'deferred' | 'dead'>;
+type Counts = Pick<
+  GroupDescription,
+  'lag' | 'lagMs' | 'ready' | 'inflight' | 'deferred' | 'dead' | 'dropped'
+>;
 
-export function serializeCounts({ lag, lagMs, ready, inflight, deferred, dead }: Counts) {
-  return { lag: { messages: lag, ms: lagMs }, ready, inflight, deferred, dead };
+export function serializeCounts({ lag, lagMs, ready, inflight, deferred, dead, dropped }: Counts) {
+  return { lag: { messages: lag, ms: lagMs }, ready, inflight, deferred, dead, dropped };
 }
 
 export function serializeSeek({ next, gap, clamped }: SeekResult) {

@@ -138,6 +138,9 @@ export function countFields() {
     inflight: inflight(),
     deferred: count('Messages blocked by an earlier message with the same key.'),
     dead: count('Messages that are redelivered only after a redrive.'),
+    dropped: count(
+      'Messages that retention or a trim removed, or storage lost, before the group had finished them.',
+    ),
   };
 }
 

@@ -1,11 +1,17 @@
 /** The routes that manage and inspect the groups of any target (SPEC S1, S6, S10, S12, T17). */
 
 import type * as z from 'zod';
+import { retryWindowMs } from '../../core/groups/group.ts';
+import { formatDuration } from '../../core/log/duration.ts';
 import { compareFields } from '../../core/log/field-table.ts';
 import type { GroupEntry } from '../../ports/groups.ts';
 import type { ListQuery } from '../../ports/log-store.ts';
 import { authorizeDeadLetters } from '../../services/access/authorize.ts';
-import type { GroupDeclaration, GroupStart } from '../../services/groups/declare-group.ts';
+import type {
+  DeclaredGroup,
+  GroupDeclaration,
+  GroupStart,
+} from '../../services/groups/declare-group.ts';
 import type { LogError } from '../../services/shared/log-error.ts';
 import { isObject } from '../body/json-body.ts';
 import { SETTING_ERRORS } from '../openapi/operation.ts';
@@ -16,7 +22,7 @@ import { deleteQuery, listOptions, listQuery } from '../shared/lists.ts';
 import type { PathParams } from '../shared/path-parameters.ts';
 import type { Route } from '../shared/route.ts';
 import { cacheableJson, defineRoute, json, noContent, upserted } from '../shared/route.ts';
-import { warningsOf } from '../shared/warnings.ts';
+import { type Warnings, warningsOf } from '../shared/warnings.ts';
 import { redriven, seekSchema } from './claim.schemas.ts';
 import { groupChange, groupDeclaration } from './group.schemas.ts';
 import { changeOf, declarationOf, positionOf } from './group-body.ts';
@@ -28,7 +34,7 @@ export interface GroupTarget<Reference>
   readonly entry: JsonAction<Reference, GroupEntry>;
   readonly describe: JsonAction<Reference>;
   readonly declare: Action<Reference, ReturnType<typeof declarationOf>, GroupDeclaration>;
-  readonly change: Action<Reference, ReturnType<typeof changeOf>, GroupEntry>;
+  readonly change: Action<Reference, ReturnType<typeof changeOf>, DeclaredGroup>;
   readonly remove: Action<Reference, void, boolean>;
   notFound(reference: Reference): LogError;
 }
@@ -85,6 +91,7 @@ export function groupRoutes<Reference>(target: GroupTarget<Reference>): Route[] 
         const reference = target.reference(params);
         const { created, entry, clamped } = await target.declare(components, reference, body);
         warningsOf(request).checkPosition('start', body.start.from, clamped);
+        checkRetries(warningsOf(request), entry);
         const value = await target.entry.run(components, reference, entry);
         return { created, value: clamped ? Object.assign({}, value, { clamped }) : value };
       },
@@ -116,13 +123,14 @@ function existingGroupRoutes<Reference>(target: GroupTarget<Reference>): Route[]
       response: json('The updated group.', target.entry.schema),
       errors: [...target.errors, ...GROUP_SETTING_ERRORS],
       example: { body: '{"max_attempts":8}' },
-      async handle({ principal, components, params, body }) {
+      async handle({ principal, components, params, body, request }) {
         const entry = await target.change(components, target.reference(params), (before) => {
           const after = body(before);
           if (compareFields({ ...after.deadLetter }, { ...before.deadLetter }))
             authorizeDeadLetters(principal, params.stream ?? params.super_stream, after.deadLetter);
           return after;
         });
+        checkRetries(warningsOf(request), entry);
         return await target.entry.run(components, target.reference(params), entry);
       },
     }),
@@ -205,6 +213,18 @@ export function deliveryRoutes<Reference, Redrive, Query extends z.ZodObject>(
       handle: ({ components, params }) => target.members.run(components, target.reference(params)),
     }),
   ];
+}
+
+function checkRetries(warnings: Warnings, { settings, outlastsMs }: DeclaredGroup): void {
+  if (outlastsMs === undefined) return;
+  const fix = settings.retainRetries
+    ? 'unset allow_drop_past_committed on the stream'
+    : 'set retain_retries';
+  warnings.add(
+    'retries_outlast_retention',
+    'backoff',
+    `backoff and max_attempts spread retries over ${formatDuration(retryWindowMs(settings))}, but the stream's max_age is ${formatDuration(outlastsMs)}, so retention can drop a message that awaits its retry; ${fix}, raise max_age or shorten backoff`,
+  );
 }
 
 /** Whether a seek response reports `clamped` for the group or any of its partitions. */

@@ -13,7 +13,7 @@ import { delivered, ONE_BODY, received } from '../groups/claim.schemas.ts';
 import { type Json, lazy } from '../schemas/lazy.ts';
 import { streamIdValue, timeValue } from '../schemas/log-values.ts';
 import { requestFields, responseFields, responseSchema } from '../schemas/settings.ts';
-import { warningList } from '../shared/warnings.ts';
+import { type Warning, warningList } from '../shared/warnings.ts';
 import { effective } from '../streams/stream.schemas.ts';
 
 export const queueSettings = lazy(() => {
@@ -58,9 +58,13 @@ export const queueDescription = lazy(() =>
       ready: count('Messages waiting for delivery.'),
       unacknowledged: count('Leased messages.'),
       dead_lettering: count('Dead messages that are kept until their target accepts them.'),
-      dropped: count('Messages that died without a dead-letter copy.'),
+      dropped: count('Messages that died without a dead-letter copy, or that storage lost.'),
       members: count('Members that received within their lease.'),
-      oldest: timeValue('The timestamp of the oldest message').nullable(),
+      oldest: timeValue('The timestamp of the oldest waiting or leased message').nullable(),
+      oldest_age_ms: count('The age of that message, or 0.'),
+      retained_bytes: count(
+        'Bytes of the segments from the oldest remaining message on. One unsettled message keeps all later ones in storage.',
+      ),
       warnings: warningList(),
     })
     .meta({ id: 'QueueDescription', description: 'A queue and its message counts.' }),
@@ -136,5 +140,13 @@ export function serializeQueue(queue: QueueDescription): Json<typeof queueDescri
     dropped,
     members,
     oldest: queue.oldestMs,
+    oldest_age_ms: queue.oldestAgeMs,
+    retained_bytes: queue.retainedBytes,
+    ...(queue.damage && { warnings: [damageWarning(queue.damage)] }),
   };
+}
+
+function damageWarning(damage: string): Warning {
+  const message = `limits and expiry are not being applied, because of damaged data: ${damage}`;
+  return { code: 'corrupt_data', field: 'queue', message };
 }

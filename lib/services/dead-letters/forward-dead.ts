@@ -28,11 +28,13 @@ import {
   countOf,
   endOfRuns,
   hasOffset,
+  type OffsetRuns,
   offsetsOf,
   runsOf,
   takeLowest,
   without,
 } from '../../core/groups/offset-runs.ts';
+import { withDrop } from '../../core/groups/plan-drops.ts';
 import { nextStructure } from '../../core/groups/plan-maintenance.ts';
 import { PARKED_PAGE } from '../../core/groups/plan-parking.ts';
 import type { StreamName } from '../../core/log/ids.ts';
@@ -67,9 +69,9 @@ export function forwardDead(
   return components.sweeps.run(`${reference.stream}\n${reference.group}`, async () => {
     const source = await retryGroupUpdate(components, () => openPlan(components, reference));
     if (typeof source === 'string') return source;
-    const losses = await sendCopies(components, source, reached);
-    if (losses === 'blocked') return losses;
-    await closePlan(components, source, losses);
+    const unsent = await sendCopies(components, source, reached);
+    if (unsent === 'blocked') return unsent;
+    await closePlan(components, source, unsent);
     return 'more';
   });
 }
@@ -102,7 +104,7 @@ async function openPlan(
     atMs: components.clock.nowMs(),
     target: settings.deadLetter,
   };
-  const { covered, copies, losses } = await routeRows(components, loaded, { rows, death });
+  const { covered, unread, copies, losses } = await routeRows(components, loaded, { rows, death });
   const plan = { ...death, copies };
   // A group keeps what a queue drops.
   const [dropped, kept] = settings.queue
@@ -123,7 +125,7 @@ async function openPlan(
     dropped: before.dropped + dropped.length,
     ...(copies.length > 0 && { plan }),
   };
-  if (!(await saveOutbox(components, current, { outbox, rows: rowChanges(rows, left) })))
+  if (!(await saveOutbox(components, current, { outbox, rows: rowChanges(rows, left), unread })))
     return undefined;
   for (const reason of dropped) components.metrics.dropped[reason].add(1);
   return outbox.plan ? { ...current, outbox, plan } : 'more';
@@ -173,8 +175,10 @@ async function routeRows(
   }
   const { count, sendings } =
     routed.length === 0 ? { count: 0, sendings: [] } : planRelease(routed);
+  const covered = belowOffset(runs, routed[count]?.offset ?? end);
   return {
-    covered: belowOffset(runs, routed[count]?.offset ?? end),
+    covered,
+    unread: without(covered, runsOf(routed.map(({ offset }) => offset))),
     copies: sendings.map(({ destination: { name, id }, indexes }) => ({
       name,
       id,
@@ -190,12 +194,18 @@ interface Letter extends StoredMessage {
   readonly publishingId: number;
 }
 
-/** Returns one reason for each message that no destination stored. */
+interface Unsent {
+  /** One reason for each message that no destination stored. */
+  readonly losses: readonly LossReason[];
+  /** Messages that are no longer stored. */
+  readonly unread: OffsetRuns;
+}
+
 async function sendCopies(
   components: Components,
   source: Source,
   reached: Set<StreamName>,
-): Promise<readonly LossReason[] | 'blocked'> {
+): Promise<Unsent | 'blocked'> {
   const { plan, outbox } = source;
   const runs = plannedRuns(outbox);
   const ids = new Map<number, number>(
@@ -221,7 +231,10 @@ async function sendCopies(
   }
   // Keeping messages that overflowed would defeat the source's own limit.
   if (isFull && plan.reason !== 'maxlen' && plan.reason !== 'maxlenbytes') return 'blocked';
-  return [...missed].map(() => (isFull ? plan.reason : 'no_dead_letter_target'));
+  return {
+    losses: [...missed].map(() => (isFull ? plan.reason : 'no_dead_letter_target')),
+    unread: without(runs, runsOf(messages.map(({ offset }) => offset))),
+  };
 }
 
 function appendOf(
@@ -270,29 +283,37 @@ async function sendCopy(
 async function closePlan(
   components: Components,
   { reference, entry, outbox: open }: Source,
-  losses: readonly LossReason[],
+  { losses, unread }: Unsent,
 ): Promise<void> {
   const count = countOf(plannedRuns(open));
-  const outbox = { sent: open.sent + count, dropped: open.dropped + losses.length };
   const hasClosed = await retryGroupUpdate(components, async () => {
     const loaded = await loadGroup(components, reference);
-    if (loaded.entry.groupId !== entry.groupId || loaded.state.outbox?.sent !== open.sent)
-      return false;
-    return (await saveOutbox(components, loaded, { outbox, rows: [] })) || undefined;
+    const { outbox: current } = loaded.state;
+    if (loaded.entry.groupId !== entry.groupId || current?.sent !== open.sent) return false;
+    const outbox = { sent: open.sent + count, dropped: current.dropped + losses.length };
+    return (await saveOutbox(components, loaded, { outbox, rows: [], unread })) || undefined;
   });
   if (!hasClosed) return;
-  components.metrics.deadLetters.add(count - losses.length);
+  components.metrics.deadLetters.add(count - losses.length - countOf(unread));
   for (const reason of losses) components.metrics.dropped[reason].add(1);
 }
 
 function saveOutbox(
   components: Components,
   loaded: LoadedGroup,
-  { outbox, rows }: { readonly outbox: Outbox; readonly rows: readonly RowChange[] },
+  {
+    outbox,
+    rows,
+    unread,
+  }: { readonly outbox: Outbox; readonly rows: readonly RowChange[]; readonly unread: OffsetRuns },
 ): Promise<boolean> {
   const view = viewWithoutRows(components, loaded);
   return saveScheduled(components, loaded, {
-    change: { structure: { ...nextStructure(view), outbox }, rows },
+    change: withDrop(
+      view,
+      { structure: { ...nextStructure(view), outbox }, rows },
+      { runs: unread },
+    ),
     dueMs: view.nowMs + FOLLOW_UP_MS,
   });
 }

@@ -134,8 +134,8 @@ function countReleased(
 ): void {
   metrics.releasedMessages.add(messages);
   metrics.releaseLateSeconds.observe(Math.max(clock.nowMs() - oldestDueMs, 0) / 1000);
-  metrics.dropped.unroutable.add(dropped.unroutable);
-  metrics.dropped.target_deleted.add(dropped.target_deleted);
+  for (const reason of ['unroutable', 'target_deleted'] as const)
+    metrics.reportDrop({ reason, count: dropped[reason], delayed: true });
   for (const streamId of stored) waker.wake(streamId);
 }
 

@@ -1,6 +1,6 @@
 /**
- * Counts and lists parked and dead rows without reading all of them (SPEC S10). Receives never see most of these rows,
- * so counting also deletes those whose messages were dropped (SPEC T10).
+ * Counts and lists parked and dead rows without reading all of them (SPEC S10). Counting also records the messages that
+ * retention has removed from the group, so that they are reported even if no member is receiving (SPEC S19).
  */
 
 import {
@@ -10,14 +10,16 @@ import {
   runsOfRows,
 } from '../../core/groups/delivery-row.ts';
 import { isOverLimit, killDelivery } from '../../core/groups/fail-delivery.ts';
-import { type GroupChange, ROW_CHANGES_MAX, totalsAfter } from '../../core/groups/group-change.ts';
+import { type GroupChange, totalsAfter } from '../../core/groups/group-change.ts';
 import type { ColdCounts } from '../../core/groups/group-counts.ts';
 import { NO_TOTALS, ROW_SPAN, type RowTotals } from '../../core/groups/group-state.ts';
+import { type GroupView, viewAfter } from '../../core/groups/group-view.ts';
 import { belowOffset, countOf, firstOf, fromOffset } from '../../core/groups/offset-runs.ts';
+import { planDrops, withStoredGap } from '../../core/groups/plan-drops.ts';
 import { nextStructure } from '../../core/groups/plan-maintenance.ts';
 import { PARKED_PAGE } from '../../core/groups/plan-parking.ts';
 import { planMoves, type RowMove } from '../../core/groups/row-moves.ts';
-import type { GroupKey, RowQuery } from '../../ports/groups.ts';
+import type { RowQuery } from '../../ports/groups.ts';
 import { StoreError } from '../../ports/store-error.ts';
 import type { Components } from '../components.ts';
 import { type GroupReference, type LoadedGroup, loadGroup, viewWithoutRows } from './load-group.ts';
@@ -27,59 +29,74 @@ import { retryGroupUpdate, saveChange } from './save-change.ts';
 /** Bounds the latency of one request. The next request continues the cleanup. */
 const CLEANUP_WRITES_MAX = 10;
 
-type Dependencies = Pick<Components, 'groups' | 'openRows'>;
 type ColdClass = 'parked' | 'dead';
 
 export async function countColdRows(
-  dependencies: Dependencies,
-  loaded: LoadedGroup,
+  components: Components,
+  { loaded, view }: { readonly loaded: LoadedGroup; readonly view: GroupView },
 ): Promise<ColdCounts> {
   const totals = loaded.state.needsRecount
-    ? await recount(dependencies, loaded)
+    ? await recount(components, loaded)
     : loaded.state.totals;
+  const { first } = view;
   const count = async (kind: ColdClass) => {
-    if (totals[kind] === 0) return { retained: 0, oldest: undefined };
-    const { dropped, oldest } = await trimHead(dependencies, loaded, kind);
-    return { retained: Math.max(totals[kind] - dropped, 0), oldest };
+    const head = totals[kind] === 0 ? [] : await readHead(components, loaded, kind);
+    const runs = runsOfRows(head);
+    const dropped = countOf(belowOffset(runs, first));
+    const oldest = firstOf(fromOffset(runs, first));
+    return { head, dropped, retained: Math.max(totals[kind] - dropped, 0), oldest };
   };
   const [parked, dead] = [await count('parked'), await count('dead')];
-  return { parked: parked.retained, dead: dead.retained, oldestParked: parked.oldest };
+  await recordDrops(components, loaded, { ...view, obsolete: [...parked.head, ...dead.head] });
+  return {
+    parked: parked.retained,
+    dead: dead.retained,
+    dropped: parked.dropped + dead.dropped,
+    oldestParked: parked.oldest,
+  };
 }
 
-/** Reads up to the first fully retained row, and deletes the fully dropped ones. */
-async function trimHead(
-  dependencies: Dependencies,
+/** Reads up to the first fully retained row. */
+async function readHead(
+  { groups }: Components,
   { entry, stream: { first } }: LoadedGroup,
   kind: ColdClass,
-) {
+): Promise<readonly DeliveryRow[]> {
   const head: DeliveryRow[] = [];
-  for await (const page of rowPages(dependencies.groups, entry, { kind, from: 0, limit: 1 })) {
+  for await (const page of rowPages(groups, entry, { kind, from: 0, limit: 1 })) {
     head.push(...page);
     if (page.some((row) => rowOffset(row) >= first)) break;
   }
-  const obsolete = head.filter((row) => isDropped(row, first)).map((before) => ({ before }));
-  const perWrite = kind === 'parked' ? PARKED_PAGE : ROW_CHANGES_MAX;
-  for (let writes = 0; writes < CLEANUP_WRITES_MAX && obsolete.length > 0; writes++) {
-    // A conflict means that another request is cleaning up.
-    if (!(await tryChange(dependencies, entry, { rows: obsolete.splice(0, perWrite) }))) break;
-  }
-  const runs = runsOfRows(head);
-  return { dropped: countOf(belowOffset(runs, first)), oldest: firstOf(fromOffset(runs, first)) };
+  return head;
 }
 
-async function recount(
-  dependencies: Dependencies,
-  { entry, state }: LoadedGroup,
-): Promise<RowTotals> {
+async function recordDrops(
+  components: Components,
+  loaded: LoadedGroup,
+  from: GroupView,
+): Promise<void> {
+  let view = from;
+  for (let writes = 0; writes < CLEANUP_WRITES_MAX; writes++) {
+    const plan = planDrops(view);
+    if (plan === undefined) return;
+    const change = withStoredGap(view, plan);
+    // After a conflict, a receive or the next description continues.
+    if (!(await tryChange(components, loaded, change))) return;
+    view = viewAfter(view, change);
+  }
+}
+
+async function recount(components: Components, loaded: LoadedGroup): Promise<RowTotals> {
+  const { entry, state } = loaded;
   let totals = NO_TOTALS;
   for (const kind of ['open', 'parked', 'dead'] as const) {
-    const rows = await allRows(dependencies.groups, entry, { kind });
+    const rows = await allRows(components.groups, entry, { kind });
     totals = totalsAfter(
       totals,
       rows.map((after) => ({ after })),
     );
   }
-  await tryChange(dependencies, entry, {
+  await tryChange(components, loaded, {
     recount: { epoch: state.epoch, rowsVersion: state.rowsVersion, totals },
   });
   return totals;
@@ -87,12 +104,12 @@ async function recount(
 
 /** Inspection must keep working while the store rejects writes. */
 async function tryChange(
-  { openRows }: Dependencies,
-  group: GroupKey,
+  components: Components,
+  loaded: LoadedGroup,
   change: GroupChange,
 ): Promise<boolean> {
   try {
-    return (await openRows.change(group, change)).kind === 'done';
+    return (await saveChange(components, loaded, change)) !== undefined;
   } catch (error) {
     if (error instanceof StoreError) return false;
     throw error;
@@ -101,7 +118,7 @@ async function tryChange(
 
 /** Rows that include the lowest `limit` retained messages of the class at or above `from`. */
 export async function coldRowsFrom(
-  { groups }: Dependencies,
+  { groups }: Components,
   { entry, state, stream }: LoadedGroup,
   { kind, from, limit }: RowQuery & { readonly kind: ColdClass },
 ): Promise<readonly DeliveryRow[]> {

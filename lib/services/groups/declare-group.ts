@@ -1,10 +1,13 @@
 /** Declares, changes and deletes groups (SPEC S1, T17). */
-import { type GroupSettings, groupId } from '../../core/groups/group.ts';
+import { type GroupSettings, groupId, retryWindowMs } from '../../core/groups/group.ts';
 import { GROUP_DEFAULTS, groupDifference } from '../../core/groups/parse-group.ts';
+import { effectiveSettings } from '../../core/log/settings.ts';
+import type { StreamState } from '../../core/log/stream-state.ts';
 import type { GroupEntry } from '../../ports/groups.ts';
 import type { Components } from '../components.ts';
 import { locateStart, type StartRequest } from '../read/locate-start.ts';
 import { afterWrite, LogError, streamNotFound } from '../shared/log-error.ts';
+import { requireLayout } from '../shared/require-layout.ts';
 import { retryOnConflict } from '../shared/retry-on-conflict.ts';
 import { loadStream } from '../streams/load-stream.ts';
 import { killParkedOverLimit } from './cold-rows.ts';
@@ -14,11 +17,16 @@ import { notifyChange, retryGroupUpdate, saveScheduled } from './save-change.ts'
 /** The start position, resolved once at creation (SPEC S1). */
 export type GroupStart = Pick<StartRequest, 'position' | 'from'>;
 
+export interface DeclaredGroup extends GroupEntry {
+  /** The stream's `max_age`, if the group's back-off can outlast it and so lose retries (SPEC S19). */
+  readonly outlastsMs?: number;
+}
+
 export interface GroupDeclaration {
   readonly created: boolean;
   /** The start of a new group was past the end of the stream. */
   readonly clamped?: boolean;
-  readonly entry: GroupEntry;
+  readonly entry: DeclaredGroup;
 }
 
 interface DeclareRequest {
@@ -36,11 +44,11 @@ export async function declareGroup(
 ): Promise<GroupDeclaration> {
   const { groups } = components;
   return await retryOnConflict('group', async () => {
-    const { streamId } = await loadStream(components, reference.stream);
-    const existing = await groups.load(streamId, reference.group);
+    const stream = await loadStream(components, reference.stream);
+    const existing = await groups.load(stream.streamId, reference.group);
     if (existing !== undefined) {
       if (requested.settings) requireSameSettings(requested.settings, existing.entry.settings);
-      return { created: false, entry: existing.entry };
+      return { created: false, entry: declared(existing.entry, stream) };
     }
     return await create(components, reference, requested);
   });
@@ -67,11 +75,23 @@ async function create(
     settings: settings ?? defaults,
     createdMs: clock.nowMs(),
   };
+  if (entry.settings.retainRetries) await requireLayout(components, 5, 'retain_retries');
   const outcome = await groups.create({ ...entry, claimed: located.offset, first });
   if (outcome === 'stream_gone') throw streamNotFound(name);
   return outcome === 'created'
-    ? { created: true, entry: { ...entry, revision: 1 }, clamped: located.clamped === true }
+    ? {
+        created: true,
+        entry: declared({ ...entry, revision: 1 }, stream),
+        clamped: located.clamped === true,
+      }
     : undefined;
+}
+
+function declared(entry: GroupEntry, stream: StreamState): DeclaredGroup {
+  const { max_age: ageMs, allow_drop_past_committed } = effectiveSettings(stream.settings);
+  const isHeld = entry.settings.retainRetries && !allow_drop_past_committed;
+  if (ageMs === null || isHeld || retryWindowMs(entry.settings) < ageMs) return entry;
+  return { ...entry, outlastsMs: ageMs };
 }
 
 /** New settings apply to the next claim, and immediately to waiting rows (SPEC F9, S8, S14). */
@@ -79,18 +99,20 @@ export async function changeGroup(
   components: Components,
   reference: GroupReference,
   change: (before: GroupSettings) => GroupSettings,
-): Promise<GroupEntry> {
+): Promise<DeclaredGroup> {
   const { groups } = components;
   return await retryOnConflict('group', async () => {
-    const { entry, state } = await loadGroup(components, reference);
+    const { entry, state, stream } = await loadGroup(components, reference);
     const settings = change(entry.settings);
+    if (settings.retainRetries && !entry.settings.retainRetries)
+      await requireLayout(components, 5, 'retain_retries');
     const isSaved = await groups.saveSettings(entry, { settings, expected: entry.revision });
     if (!isSaved) return undefined;
     notifyChange(components, reference);
     if (state.totals.parked > 0 && settings.maxAttempts < entry.settings.maxAttempts)
       await killParkedOverLimit(components, reference);
     if (settings.deadLetter) await scheduleCheck(components, reference);
-    return { ...entry, settings, revision: entry.revision + 1 };
+    return declared({ ...entry, settings, revision: entry.revision + 1 }, stream);
   });
 }
 

@@ -9,7 +9,7 @@ import { allViews } from '../../core/groups/group-view.ts';
 import { type Offset, offset, type StreamName } from '../../core/log/ids.ts';
 import type { GroupEntry } from '../../ports/groups.ts';
 import type { ListQuery } from '../../ports/log-store.ts';
-import { noneIfLost } from '../../ports/store-error.ts';
+import { noneIfCorrupt } from '../../ports/store-error.ts';
 import type { Components } from '../components.ts';
 import { type ListPage, listPage } from '../shared/list-page.ts';
 import { loadStream } from '../streams/load-stream.ts';
@@ -49,7 +49,7 @@ export async function describeGroup(
   const snapshot = await loadView(components, reference);
   const { loaded } = snapshot;
   const view = await withLanes(components, snapshot);
-  const counts = countGroup(view, await countColdRows(components, loaded));
+  const counts = countGroup(view, await countColdRows(components, { loaded, view }));
   const { committed, oldest } = counts;
   const [committedMs, oldestTimeMs] = await Promise.all([
     committed < view.next ? timeOf(components, loaded, committed) : undefined,
@@ -135,13 +135,13 @@ export async function listGroups(
   return { ...page, items };
 }
 
-/** Returns the message's timestamp, or undefined if it is no longer stored. */
+/** Returns the message's timestamp, or undefined if it is no longer stored or is damaged. */
 export async function timeOf(
   { log }: Components,
   { stream }: LoadedGroup,
   at: Offset,
 ): Promise<number | undefined> {
   const range = { streamId: stream.streamId, from: at, end: offset(at + 1), bytesMax: 1 };
-  const chunks = await log.readChunks(range).catch(noneIfLost);
+  const chunks = await log.readChunks(range).catch(noneIfCorrupt);
   return chunks[0]?.timeMs;
 }

@@ -100,7 +100,13 @@ export async function viewOf(
 ): Promise<GroupView> {
   const rows = await openRows.of(loaded);
   const parked = await openRows.parked(loaded);
-  return guardIncompleteClaims({ ...viewWithoutRows({ clock }, loaded), rows, parked });
+  const obsolete = await openRows.obsolete(loaded, loaded.stream.first);
+  return guardIncompleteClaims({
+    ...viewWithoutRows({ clock }, loaded),
+    rows,
+    parked,
+    ...(obsolete.length > 0 && { obsolete }),
+  });
 }
 
 /** Adds the lanes that the view lacks: by default, all that are in use. */

@@ -18,6 +18,7 @@ interface CachedRows extends Pick<GroupState, 'epoch' | 'rowsVersion'> {
 
 /** Total across groups. A group that exceeds it is not cached. */
 const CACHED_ROWS_MAX = 100_000;
+const CLEAN_GROUPS_MAX = 10_000;
 
 export class OpenRows {
   readonly #groups: Groups;
@@ -25,6 +26,8 @@ export class OpenRows {
     maxSize: CACHED_ROWS_MAX,
     sizeCalculation: ({ rows }) => rows.length + 1,
   });
+  /** The first retained offset for which a group was last found to have no obsolete rows. */
+  readonly #clean = new LRUCache<GroupId, number>({ max: CLEAN_GROUPS_MAX });
 
   constructor(groups: Groups) {
     this.#groups = groups;
@@ -54,6 +57,19 @@ export class OpenRows {
       return await this.#groups.dueRows(entry, PARKED_PAGE);
     cached.parked ??= await this.#groups.dueRows(entry, PARKED_PAGE);
     return cached.parked;
+  }
+
+  /** A page of the parked and dead rows that start below `first`. Costs a read only after retention has advanced. */
+  async obsolete({ entry, state }: StoredGroup, first: number): Promise<readonly DeliveryRow[]> {
+    if (entry.settings.queue || first === (this.#clean.get(entry.groupId) ?? 0)) return [];
+    const kinds = (['parked', 'dead'] as const).filter((kind) => state.totals[kind] > 0);
+    if (kinds.length === 0) return [];
+    const pages = await Promise.all(
+      kinds.map((kind) => this.#groups.rows(entry, { kind, from: 0, limit: PARKED_PAGE })),
+    );
+    const rows = pages.flat().filter((row) => rowOffset(row) < first);
+    if (rows.length === 0) this.#clean.set(entry.groupId, first);
+    return rows;
   }
 
   /** Writes a change, and updates the cache if no other change came in between. */

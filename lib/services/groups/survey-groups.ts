@@ -17,7 +17,6 @@ export interface SurveyedGroup extends GroupDescription {
 
 export interface SurveyedQueue extends QueueCounts {
   readonly name: StreamName;
-  readonly oldestAgeMs: number;
 }
 
 export interface GroupSurvey {
@@ -82,12 +81,11 @@ async function surveyQueues(
     await takeTurn();
     const snapshot = await loadQueue(components, name).catch(ignoreGone);
     if (snapshot === undefined) return;
-    const counts = await countQueue(components, snapshot);
-    queues.push({ ...counts, name, oldestAgeMs: ageOf(counts.oldestMs, snapshot.view.nowMs) });
+    queues.push({ ...(await countQueue(components, snapshot)), name });
   });
   return entries.length <= capacity;
 }
 
-function ageOf(oldestTimeMs: number | null | undefined, nowMs: number): number {
+function ageOf(oldestTimeMs: number | undefined, nowMs: number): number {
   return Math.max(nowMs - (oldestTimeMs ?? nowMs), 0);
 }

@@ -2,7 +2,7 @@
 import type { DeliveryRow } from '../../core/groups/delivery-row.ts';
 import type { GroupChange } from '../../core/groups/group-change.ts';
 import type { GroupState } from '../../core/groups/group-state.ts';
-import { countOf } from '../../core/groups/offset-runs.ts';
+import { countOf, endOfRuns, firstOf } from '../../core/groups/offset-runs.ts';
 import type { LogMetrics } from '../shared/log-metrics.ts';
 import type { GroupWatches } from './group-watches.ts';
 import { groupNotFound, type LoadedGroup } from './load-group.ts';
@@ -25,6 +25,14 @@ export async function writeChange(
   if (outcome.kind === 'conflict') return undefined;
   groupWatches.wake(reference);
   metrics.deadMessages.add(countNewlyDead(change));
+  const { stream, group } = reference;
+  for (const { reason, runs } of change.drops ?? [])
+    metrics.reportDrop({
+      reason,
+      count: countOf(runs),
+      ...(entry.settings.queue ? { queue: stream } : { stream, group }),
+      offsets: [firstOf(runs), endOfRuns(runs) - 1],
+    });
   return outcome.state ?? state;
 }
 

@@ -18,6 +18,7 @@ import {
   streamSettingsOf,
 } from '../../core/queues/queue-settings.ts';
 import type { StreamEntry } from '../../ports/catalog.ts';
+import { isCorrupt } from '../../ports/store-error.ts';
 import type { Components } from '../components.ts';
 import { timeOf } from '../groups/describe-group.ts';
 import { ignoreGone } from '../groups/load-group.ts';
@@ -37,7 +38,10 @@ import {
   watchQueue,
 } from './sweep-queue.ts';
 
-export type QueueDescription = QueueEntry & QueueCounts;
+export interface QueueDescription extends QueueEntry, QueueCounts {
+  /** Set if damaged data kept the queue from applying its limits or forwarding its dead letters. */
+  readonly damage?: string;
+}
 
 export interface QueueCounts {
   /** Ready and unacknowledged messages. */
@@ -49,6 +53,10 @@ export interface QueueCounts {
   readonly dropped: number;
   readonly members: number;
   readonly oldestMs: number | null;
+  /** 0 if the queue is empty. */
+  readonly oldestAgeMs: number;
+  /** Storage is reclaimed only below the oldest remaining message, so this can far exceed the depth (SPEC Q10). */
+  readonly retainedBytes: number;
 }
 
 export interface QueueDeclaration {
@@ -98,6 +106,8 @@ const NO_MESSAGES = {
   dropped: 0,
   members: 0,
   oldestMs: null,
+  oldestAgeMs: 0,
+  retainedBytes: 0,
 };
 
 function requireSameQueue(
@@ -171,10 +181,15 @@ export async function describeQueue(
   components: Components,
   name: StreamName,
 ): Promise<QueueDescription> {
-  const snapshot = await enforceQueue(components, name);
+  let damage: string | undefined;
+  const snapshot = await enforceQueue(components, name).catch((error: unknown) => {
+    if (!isCorrupt(error)) throw error;
+    damage = error.message;
+    return loadQueue(components, name);
+  });
   const entry = await findQueue(components, name);
   if (entry === undefined) throw queueNotFound(name);
-  return { ...entry, ...(await countQueue(components, snapshot)) };
+  return { ...entry, ...(await countQueue(components, snapshot)), ...(damage && { damage }) };
 }
 
 export async function countQueue(
@@ -192,6 +207,9 @@ export async function countQueue(
   });
   const depth = Math.max(depthOf(view), inflight);
   const members = allViews(view).flatMap(({ state }) => presentMembers(state.members, view.nowMs));
+  const oldestMs = oldest === undefined ? undefined : await timeOf(components, loaded, oldest);
+  const usage =
+    view.first < view.next ? await components.log.usage(loaded.stream.streamId) : undefined;
   return {
     depth,
     ready: depth - inflight,
@@ -199,6 +217,8 @@ export async function countQueue(
     deadLettering: totals.dead + countOf(plannedRuns(outbox)),
     dropped: outbox?.dropped ?? 0,
     members: new Set(members.map(({ key }) => key)).size,
-    oldestMs: oldest === undefined ? null : ((await timeOf(components, loaded, oldest)) ?? null),
+    oldestMs: oldestMs ?? null,
+    oldestAgeMs: Math.max(view.nowMs - (oldestMs ?? view.nowMs), 0),
+    retainedBytes: usage?.bytes ?? 0,
   };
 }

@@ -9,6 +9,7 @@ import {
   type OffsetRuns,
   unionOf,
 } from '../../core/groups/offset-runs.ts';
+import { withDrop } from '../../core/groups/plan-drops.ts';
 import { planReview } from '../../core/groups/plan-lanes.ts';
 import { PARKED_PAGE, ROWS_PER_CLAIM_MAX } from '../../core/groups/plan-parking.ts';
 import type { StreamName } from '../../core/log/ids.ts';
@@ -65,15 +66,11 @@ export async function getFromQueue(
     const found = await collectRuns(components, loaded.stream.streamId, { candidates, bytesMax });
     if (found === undefined) return undefined;
     const runs = mode === 'remove' ? unionOf(found.runs, found.lost) : [];
-    if (
-      runs.length > 0 &&
-      !(await saveQueueChange(
-        components,
-        snapshot,
-        await removalOf(components, snapshot, { runs, parked }),
-      ))
-    )
-      return undefined;
+    if (runs.length > 0) {
+      const removal = await removalOf(components, snapshot, { runs, parked });
+      const change = withDrop(view, removal, { runs: found.lost });
+      if (!(await saveQueueChange(components, snapshot, change))) return undefined;
+    }
     const again = redeliveriesOf(
       { rows: [...view.rows, ...parked] },
       { runs: found.runs, expiries: 0, ofRows: true },

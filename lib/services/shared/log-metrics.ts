@@ -3,12 +3,15 @@
 import type { LossReason } from '../../core/dead-letters/outbox.ts';
 import type { DropReason } from '../../core/delayed/release-plan.ts';
 import type { Rejection } from '../../core/groups/fail-delivery.ts';
+import type { Drop } from '../../core/groups/group-change.ts';
 import type { ReceiveStep } from '../../core/groups/plan-receive.ts';
 import type { CommitOutcome } from '../../core/log/commit-batch.ts';
 import type { Counter, Gauge, Histogram, Meter } from '../../ports/meter.ts';
+import type { Telemetry } from '../../ports/telemetry.ts';
 
 type SourceKind = Extract<ReceiveStep, { readonly kind: 'take' }>['source']['kind'];
 type RejectionCode = Extract<CommitOutcome, { kind: 'reject' }>['code'];
+type DroppedAs = DropReason | LossReason | Drop['reason'];
 
 export interface LogMetrics {
   readonly publishedMessages: Counter;
@@ -33,9 +36,14 @@ export interface LogMetrics {
   readonly groupMessages: Counter;
   readonly settledMessages: { readonly [Outcome in Rejection['kind'] | 'acknowledged']: Counter };
   readonly deadMessages: Counter;
-  /** Messages that were unroutable or whose target was deleted (SPEC X7, L7, L12). */
   readonly deadLetters: Counter;
-  readonly dropped: { readonly [Reason in DropReason | LossReason]: Counter };
+  readonly dropped: { readonly [Reason in DroppedAs]: Counter };
+  /** Counts and logs a drop that no response reports. Behind functions, only the log outlives the instance. */
+  reportDrop(drop: {
+    readonly reason: DroppedAs;
+    readonly count: number;
+    readonly [detail: string]: unknown;
+  }): void;
 }
 
 /** The largest buckets match the commit limits of the append queue. */
@@ -44,12 +52,7 @@ const BYTES_BOUNDS = [256, 1_024, 4_096, 16_384, 65_536, 262_144, 1_048_576, 4_1
 const SECONDS_BOUNDS = [0.0005, 0.001, 0.002, 0.005, 0.01, 0.02, 0.05, 0.1, 0.2, 0.5, 1, 2, 5];
 
 /** Call once per meter. */
-export function createLogMetrics(meter: Meter): LogMetrics {
-  const dropped = meter.counters({
-    name: 'varve_dropped_total',
-    help: 'Messages dropped by a routing, queue or dead-letter rule.',
-    labels: ['reason'],
-  });
+export function createLogMetrics(meter: Meter, telemetry?: Telemetry): LogMetrics {
   return {
     ...publishMetrics(meter),
     ...commitMetrics(meter),
@@ -71,16 +74,38 @@ export function createLogMetrics(meter: Meter): LogMetrics {
     }),
     ...timerMetrics(meter),
     ...groupMetrics(meter),
-    dropped: {
-      no_dead_letter_target: dropped.with({ reason: 'no_dead_letter_target' }),
-      cycle: dropped.with({ reason: 'cycle' }),
-      rejected: dropped.with({ reason: 'rejected' }),
-      expired: dropped.with({ reason: 'expired' }),
-      delivery_limit: dropped.with({ reason: 'delivery_limit' }),
-      maxlen: dropped.with({ reason: 'maxlen' }),
-      maxlenbytes: dropped.with({ reason: 'maxlenbytes' }),
-      unroutable: dropped.with({ reason: 'unroutable' }),
-      target_deleted: dropped.with({ reason: 'target_deleted' }),
+    ...dropMetrics(meter, telemetry),
+  };
+}
+
+function dropMetrics(
+  meter: Meter,
+  telemetry: Telemetry | undefined,
+): Pick<LogMetrics, 'dropped' | 'reportDrop'> {
+  const counters = meter.counters({
+    name: 'varve_dropped_total',
+    help: 'Messages dropped by a routing, queue, dead-letter or retention rule, or lost by storage.',
+    labels: ['reason'],
+  });
+  const dropped = {
+    no_dead_letter_target: counters.with({ reason: 'no_dead_letter_target' }),
+    cycle: counters.with({ reason: 'cycle' }),
+    rejected: counters.with({ reason: 'rejected' }),
+    expired: counters.with({ reason: 'expired' }),
+    delivery_limit: counters.with({ reason: 'delivery_limit' }),
+    maxlen: counters.with({ reason: 'maxlen' }),
+    maxlenbytes: counters.with({ reason: 'maxlenbytes' }),
+    unroutable: counters.with({ reason: 'unroutable' }),
+    target_deleted: counters.with({ reason: 'target_deleted' }),
+    retention: counters.with({ reason: 'retention' }),
+    lost: counters.with({ reason: 'lost' }),
+  };
+  return {
+    dropped,
+    reportDrop(drop) {
+      if (drop.count === 0) return;
+      dropped[drop.reason].add(drop.count);
+      telemetry?.warn('messages_dropped', drop);
     },
   };
 }

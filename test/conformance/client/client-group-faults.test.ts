@@ -12,6 +12,7 @@ import { shown } from '../../support/groups/group-steps.ts';
 import { groupTest, STORES } from '../../support/groups/group-test.ts';
 import { listen } from '../../support/http/listen.ts';
 import { createStream, STREAM } from '../../support/publish/publish-steps.ts';
+import { withBackOff } from '../../support/queues/queue-steps.ts';
 import { publishEach, range } from '../../support/read/read-steps.ts';
 import { seededRandom } from '../../support/seeded-random.ts';
 
@@ -44,7 +45,7 @@ describe.each(STORES)('a member that loses responses, in %s', (store) => {
       name,
     });
     const lost: object[] = [];
-    const seen = await work(group, {
+    const working = work(group, {
       count: 8,
       max: 3,
       onLost: (messages) => lost.push(messages),
@@ -52,6 +53,8 @@ describe.each(STORES)('a member that loses responses, in %s', (store) => {
         if (offset === 4 && attempt === 1) throw new Error('once');
       },
     });
+    // A background extension can conflict with a settlement.
+    const seen = await withBackOff(api, working);
     const { committed, ready } = await shown(api, `${STREAM}/groups/${name}`);
     return { seen: offsets(seen), lost, committed, ready, requests: count() };
   }

@@ -59,7 +59,8 @@ test('S15 T11: messages trimmed between claim and read are a gap, and the rest a
 
   expect(offsetsIn(received)).toEqual([5, 6]);
   expect(received.gap).toEqual({ requested: 0, first_available: 5, missing: 5 });
-  expect(await ack(api, received)).toMatchObject({ settled: 7, committed: 7 });
+  expect(await ack(api, received)).toMatchObject({ settled: 2, committed: 7 });
+  expect(await shown(api)).toMatchObject({ dropped: 5 });
 });
 
 test('S15 T12: a claim whose messages were all trimmed is skipped', async () => {

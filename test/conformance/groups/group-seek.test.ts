@@ -199,7 +199,7 @@ describe.each(STORES)('a group outside the retained range, in %s', (store) => {
     await api.clock.advance(LEASE_MS);
     await api.expire();
     expect(await receive(api, { max: 1 })).toMatchObject({
-      gap: { requested: 1, first_available: 10, missing: 9 },
+      gap: { requested: 0, first_available: 10, missing: 10 },
       messages: [{ offset: 10 }],
     });
   });

@@ -144,7 +144,7 @@ test('the model matches the deployment templates', () => {
 
   expect(STAGE).toEqual({
     alarms: alarms.match(/AWS::CloudWatch::Alarm/g).length,
-    metrics: alarms.match(/AWS::Logs::MetricFilter/g).length,
+    metrics: alarms.match(/^ {2}(?!Dropped)\w+:\n +Type: AWS::Logs::MetricFilter/gm).length,
     deliverMemoryMb: Number(setting('functions.yml', /^deliver:.*?memorySize: ([0-9]+)/ms)),
   });
   expect(FLAG_DEFAULTS['undelete-days']).toBe(setting('stages.yml', /undelete_days: ([0-9]+)/));

@@ -17,7 +17,7 @@ import {
 } from './partition-groups.ts';
 import { joinMembers, type SuperGroupMember } from './partition-members.ts';
 
-type Totals = Pick<GroupCounts, 'lag' | 'ready' | 'inflight' | 'deferred' | 'dead'>;
+type Totals = Pick<GroupCounts, 'lag' | 'ready' | 'inflight' | 'deferred' | 'dead' | 'dropped'>;
 
 export interface SuperGroupDescription extends Totals {
   readonly entry: GroupEntry;
@@ -51,13 +51,14 @@ export async function describeSuperGroup(
 }
 
 function totals(all: readonly GroupDescription[]): Totals {
-  const sum = { lag: 0, ready: 0, inflight: 0, deferred: 0, dead: 0 };
-  for (const { lag, ready, inflight, deferred, dead } of all) {
+  const sum = { lag: 0, ready: 0, inflight: 0, deferred: 0, dead: 0, dropped: 0 };
+  for (const { lag, ready, inflight, deferred, dead, dropped } of all) {
     sum.lag += lag;
     sum.ready += ready;
     sum.inflight += inflight;
     sum.deferred += deferred;
     sum.dead += dead;
+    sum.dropped += dropped;
   }
   return sum;
 }

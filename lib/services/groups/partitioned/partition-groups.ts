@@ -9,12 +9,17 @@ import {
   partitionsOf,
   type SuperStreamName,
 } from '../../../core/super-streams/super-stream.ts';
-import type { GroupEntry } from '../../../ports/groups.ts';
 import type { Components } from '../../components.ts';
 import { inWaves } from '../../shared/in-waves.ts';
 import { LogError, superStreamNotFound } from '../../shared/log-error.ts';
 import { loadSuperStream } from '../../super-streams/super-streams.ts';
-import { changeGroup, declareGroup, deleteGroup, type GroupStart } from '../declare-group.ts';
+import {
+  changeGroup,
+  type DeclaredGroup,
+  declareGroup,
+  deleteGroup,
+  type GroupStart,
+} from '../declare-group.ts';
 import type { GroupReference, LoadedGroup } from '../load-group.ts';
 import { loadGroup } from '../load-group.ts';
 
@@ -87,7 +92,7 @@ export interface SuperGroupDeclaration {
   /** The start of a new group was past the end of the stream. */
   readonly clamped?: boolean;
   /** The first partition's group. */
-  readonly entry: GroupEntry;
+  readonly entry: DeclaredGroup;
 }
 
 /** Without settings, existing groups are unchanged and missing ones copy the first partition's settings. */
@@ -113,7 +118,7 @@ export async function changeSuperGroup(
   components: Components,
   reference: SuperGroupReference,
   change: (before: GroupSettings) => GroupSettings,
-): Promise<GroupEntry> {
+): Promise<DeclaredGroup> {
   const { all, first } = await requireWholeGroup(components, reference);
   const entry = await changeGroup(components, first.reference, change);
   await inWaves(all.slice(1), (one) =>

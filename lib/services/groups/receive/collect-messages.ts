@@ -200,7 +200,7 @@ export async function readUnlessLost(
   }
 }
 
-function runsOfChunks(chunks: readonly StoredChunk[]): OffsetRuns {
+export function runsOfChunks(chunks: readonly StoredChunk[]): OffsetRuns {
   return unionOf(...chunks.map(({ base, count }) => runOf(base, base + count)));
 }
 

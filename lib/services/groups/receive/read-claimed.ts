@@ -4,17 +4,19 @@
  * them on a conflict.
  */
 
-import type { Claim } from '../../../core/groups/group-state.ts';
-import type { GroupView } from '../../../core/groups/group-view.ts';
+import { type Claim, laneOfClaim } from '../../../core/groups/group-state.ts';
+import { type GroupView, inLane, laneView } from '../../../core/groups/group-view.ts';
+import { common, type OffsetRuns, without } from '../../../core/groups/offset-runs.ts';
 import { planUnclaim } from '../../../core/groups/plan-claim.ts';
+import { cutClaims, joinGaps, withGap } from '../../../core/groups/plan-drops.ts';
 import type { Offset } from '../../../core/log/ids.ts';
 import type { Gap } from '../../../core/log/position.ts';
 import type { StoredChunk } from '../../../ports/log-store.ts';
 import { withPossibleEffects } from '../../../ports/store-error.ts';
 import type { Components } from '../../components.ts';
-import type { LoadedGroup } from '../load-group.ts';
-import { saveChange } from '../save-change.ts';
-import { collectFresh } from './collect-messages.ts';
+import { type LoadedGroup, loadGroup, viewOfLanes } from '../load-group.ts';
+import { retryGroupUpdate, saveChange } from '../save-change.ts';
+import { collectFresh, runsOfChunks } from './collect-messages.ts';
 import { type DeliveredMessages, sliceToRuns } from './take-messages.ts';
 
 interface Written {
@@ -37,6 +39,10 @@ export async function readClaimed(
 ): Promise<ReadClaim> {
   try {
     const { chunks, gap } = await readAll(components, written.loaded, claim);
+    if (gap !== undefined) {
+      const runs = without(claim.runs, runsOfChunks(chunks));
+      await dropFromClaim(components, written.loaded, { n: claim.n, runs, gap });
+    }
     const delivered = { claim, chunks, again: new Map() };
     return { ...(chunks.length > 0 && { delivered }), ...(gap && { gap }) };
   } catch (error) {
@@ -50,16 +56,35 @@ export async function readClaimed(
 async function readAll(components: Components, loaded: LoadedGroup, claim: Claim) {
   const chunks: StoredChunk[] = [];
   let from: Offset = claim.first;
-  let firstGap: Gap | undefined;
+  let gap: Gap | undefined;
   while (from < claim.end) {
     const bounds = { from, max: claim.end - from, bytesMax: Number.POSITIVE_INFINITY };
     const page = await collectFresh(components, loaded, { ...bounds, scan: undefined });
     chunks.push(...page.chunks.flatMap((chunk) => sliceToRuns(chunk, claim.runs)));
-    firstGap ??= page.gap;
+    if (page.gap) gap = joinGaps(gap, page.gap);
     if (page.passedTo <= from) break;
     from = page.passedTo;
   }
-  return { chunks, gap: firstGap };
+  return { chunks, gap };
+}
+
+/** Otherwise acknowledging the claim would remove the unread messages without counting them (SPEC S19). */
+async function dropFromClaim(
+  components: Components,
+  { reference, entry }: LoadedGroup,
+  { n, runs, gap }: { readonly n: number; readonly runs: OffsetRuns; readonly gap: Gap },
+): Promise<void> {
+  const index = laneOfClaim(n);
+  await retryGroupUpdate(components, async () => {
+    const loaded = await loadGroup(components, reference);
+    const view = await viewOfLanes(components, loaded, [index]);
+    const claim = laneView(view, index).state.claims.get(n);
+    // Otherwise the claim has ended, and the next receive of its messages finds the same gap.
+    if (claim === undefined || loaded.entry.groupId !== entry.groupId) return true;
+    const change = inLane(index, { claims: cutClaims([claim], runs) });
+    const dropped = { runs: common(claim.runs, runs), gap };
+    return await saveChange(components, loaded, withGap(view, change, dropped));
+  });
 }
 
 async function releaseClaim(

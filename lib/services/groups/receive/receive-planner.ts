@@ -11,6 +11,7 @@ import { committedOf, laneOfClaim, NO_REQUEST } from '../../../core/groups/group
 import { type GroupView, unloadedLanes, viewAfter } from '../../../core/groups/group-view.ts';
 import { joinChanges } from '../../../core/groups/join-changes.ts';
 import { countOf } from '../../../core/groups/offset-runs.ts';
+import { joinGaps } from '../../../core/groups/plan-drops.ts';
 import { lanesInUse, lanesOfMember } from '../../../core/groups/plan-lanes.ts';
 import type { MaintenancePlan } from '../../../core/groups/plan-maintenance.ts';
 import { DEFERRED_MAX } from '../../../core/groups/plan-maintenance.ts';
@@ -197,9 +198,10 @@ export class ReceivePlanner {
     const { change } = before;
     assert(change !== undefined, 'there is no preliminary change to write');
 
-    const saved = (): Outcome => {
+    const saved = (view: GroupView): Outcome => {
       this.#recordWritten(before);
-      return { kind: 'continue' };
+      // Retention can remove more rows than one request has time to delete.
+      return change.drops ? { kind: 'skipped', view } : { kind: 'continue' };
     };
     return { kind: 'change', change, saved, conflicted: () => CONFLICT };
   }
@@ -285,7 +287,7 @@ export class ReceivePlanner {
         unread === undefined
           ? taken
           : await readClaimed(this.#components, { loaded: snapshot.loaded, view }, unread);
-      if (gap !== undefined) this.#gap ??= gap;
+      if (gap !== undefined) this.#gap = joinGaps(this.#gap, gap);
       if (delivered === undefined) return { kind: 'skipped', view };
       this.#count(step.source.kind, delivered);
       this.#components.leaseAlarm.notice(
@@ -357,9 +359,7 @@ export class ReceivePlanner {
     if (settling !== undefined) this.#recordSettled(settling);
     for (const { gap, clamped } of maintenanceSteps) {
       if (clamped) this.#isClamped = true;
-      if (gap === undefined) continue;
-      const { requested, firstAvailable } = gap;
-      this.#gap = { requested, firstAvailable, missing: firstAvailable - requested };
+      if (gap !== undefined) this.#gap = joinGaps(this.#gap, gap);
     }
   }
 

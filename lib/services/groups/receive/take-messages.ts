@@ -28,6 +28,7 @@ import {
   planRowClaim,
   planTakeover,
 } from '../../../core/groups/plan-claim.ts';
+import { withGap } from '../../../core/groups/plan-drops.ts';
 import type { Receiver, ReceiveStep, Source } from '../../../core/groups/plan-receive.ts';
 import { offset } from '../../../core/log/ids.ts';
 import type { Gap } from '../../../core/log/position.ts';
@@ -120,7 +121,10 @@ async function takeFresh(
   const keyOf = await keysFor(dependencies, { loaded, view }, { candidates: matched, max: 1 });
   const claiming = { view, receiver, member, ...(keyOf && { keyOf }) };
   const planned = planFreshClaim(claiming, { matched, passedTo }, max);
-  return { ...takenOf(view, planned, chunks), ...(gap && { gap }) };
+  if (gap === undefined) return takenOf(view, planned, chunks);
+  const runs = runOf(from, Math.min(gap.firstAvailable, passedTo));
+  const change = withGap(view, planned.change, { runs, gap });
+  return { ...takenOf(view, { ...planned, change }, chunks), gap };
 }
 
 async function takeFromRuns(
