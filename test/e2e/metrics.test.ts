@@ -9,6 +9,7 @@ import { temporaryFolder } from '../support/temporary-folder.ts';
 import { readSource } from '../tidy/source-files.ts';
 
 const OF_AWS = /^varve_(?:aws|lost_answers)_/;
+const OF_BOTH = /^varve_(?:lost_objects|audit)_/;
 /** Matches a table row: the name, and the labels in braces. */
 const ROW = /^\| `(varve_[a-z0-9_]+)(?:\{([a-z, ]+)\})?` \|/gm;
 
@@ -33,7 +34,9 @@ test('every metric of the AWS store is documented', () => {
   createStoreMetrics(meter);
   showLayout(meter, () => ({ version: 4, writable: 4, supported: 5 }));
 
-  expect(listed().filter(([name]) => OF_AWS.test(name))).toEqual(shownIn(meter.exposition()));
+  expect(listed().filter(([name]) => OF_AWS.test(name) || OF_BOTH.test(name))).toEqual(
+    shownIn(meter.exposition()),
+  );
 });
 
 type Metric = readonly [name: string, labels: string];

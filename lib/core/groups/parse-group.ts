@@ -142,7 +142,7 @@ export const GROUP_FIELDS = {
     type: flagType,
     default: false,
     description:
-      'Makes messages that await a retry block retention. Otherwise retention can remove them, and they count as `dropped`.',
+      'Makes pending retries block retention. Otherwise retention can remove them, and they count as `dropped`.',
   },
 } satisfies FieldTable;
 
