@@ -133,6 +133,7 @@ describe.skipIf(!hasOlder)(`beside ${OLDER}`, () => {
       AWS_ENDPOINT_URL: process.env['AWS_ENDPOINT_URL'],
     }).result;
   const layout = async () => (await call(newer, 'GET overview')).layout;
+  const useFeature = () => call(newer, 'PATCH streams/shared/groups/g', { retain_retries: true });
 
   beforeAll(async () => {
     [folder, store] = [temporaryFolder(), await createAwsStore()];
@@ -159,6 +160,24 @@ describe.skipIf(!hasOlder)(`beside ${OLDER}`, () => {
     expect(older.errors() + newer.errors()).not.toContain('"level":"error"');
   });
 
+  test('U1: a new feature is refused, and a counted drop leaves the group usable', async () => {
+    await expect(useFeature()).rejects.toThrow(/400 .*retain_retries needs .*run `varve upgrade`/);
+    const [stream, group] = ['streams/dropping', 'streams/dropping/groups/g'];
+    const publish = (text) =>
+      call(newer, `POST ${stream}/messages?create=true`, { messages: [{ text }] });
+    await publish('dropped');
+    await call(newer, `PUT ${group}`, { retain_retries: false, backoff: { base: 0 } });
+    const { claim } = await call(older, `POST ${group}/receive`, { member: 'd' });
+    await call(older, `POST ${group}/nack`, { claim });
+    await publish('kept');
+    await call(newer, `POST ${stream}/trim`, { before: 1 });
+    expect(await drain([newer], group, 1)).toEqual(['kept']);
+    await publish('later');
+
+    expect(await drain([older], group, 1)).toEqual(['later']);
+    expect(await call(newer, `GET ${group}`)).toMatchObject({ dropped: 1 });
+  });
+
   test('U1: after a rollback, the older build finishes what the newer one left', async () => {
     await older.end('SIGTERM');
     const finish = await leaveWork([newer], 'rollback');
@@ -179,9 +198,11 @@ describe.skipIf(!hasOlder)(`beside ${OLDER}`, () => {
     await passTime(5 * MINUTE_MS);
     await expect(call(older, 'GET streams/upgrade')).rejects.toThrow('503');
     expect(await layout()).toMatchObject({ version: LAYOUT_VERSION, writable: 4 });
+    await expect(useFeature()).rejects.toThrow('available_at');
     await finish([newer]);
 
     await passTime(5 * MINUTE_MS);
+    expect(await useFeature()).toMatchObject({ settings: { retain_retries: true } });
     expect(await layout()).toMatchObject({ writable: LAYOUT_VERSION, writable_at: null });
     expect(await (await fetch(`${newer.url}/metrics`)).text()).toContain(
       `varve_aws_table_layout{kind="writable"} ${LAYOUT_VERSION}`,
