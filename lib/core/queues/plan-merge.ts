@@ -2,7 +2,7 @@
 import { runsOfRows } from '../groups/delivery-row.ts';
 import { CLAIM_CHANGES_MAX, type GroupChange } from '../groups/group-change.ts';
 import { type Claim, isExpired, laneOfClaim, NO_REQUEST } from '../groups/group-state.ts';
-import { type GroupView, inLane, laneView } from '../groups/group-view.ts';
+import { type GroupView, inLane, laneView, unloadedLanes } from '../groups/group-view.ts';
 import { common, countOf } from '../groups/offset-runs.ts';
 import { offset } from '../log/ids.ts';
 import { ROWS_MAX } from './queue-order.ts';
@@ -16,9 +16,11 @@ export interface PlannedMerge {
   readonly numbers: readonly number[];
 }
 
-/** Undefined if no two of the claims can be merged. Their lanes and rows must be loaded. */
+/** Undefined if no two of the claims can be merged. The lanes in use and the rows must be loaded. */
 export function planMerge(view: GroupView, numbers: readonly number[]): PlannedMerge | undefined {
   for (const [index, some] of Map.groupBy(numbers, laneOfClaim)) {
+    // A lane that is no longer in use has no claims.
+    if (unloadedLanes(view, [index]).length > 0) continue;
     const lane = laneView(view, index);
     const open = some
       .flatMap((n) => lane.state.claims.get(n) ?? [])
