@@ -171,6 +171,8 @@ export function showsChange(state: GroupState, change: GroupChange): boolean {
   return (
     hasTrace &&
     (structure === undefined || showsStructure(state, structure)) &&
+    // Two sweeps can leave the same state and yet change different rows. A new claim identifies its change.
+    (structure?.rowsVersion === undefined || claims.some(({ before }) => before === undefined)) &&
     members.every((one) => equalMembers(memberBy(state, one.key), one)) &&
     claims.every(
       ({ after }) => after === undefined || equalClaims(state.claims.get(after.n), after),
@@ -185,10 +187,8 @@ function showsStructure(state: GroupState, structure: Structure): boolean {
   return (
     state.epoch === epoch &&
     state.version === nextVersion &&
-    // Two sweeps or byte counts can leave the same state and yet change different rows.
-    [structure.rowsVersion, structure.queue, structure.outbox, structure.gap].every(
-      (field) => field === undefined,
-    ) &&
+    // Two byte counts or plans can leave the same state and yet change different rows.
+    [structure.queue, structure.outbox, structure.gap].every((field) => field === undefined) &&
     (reserved === undefined || equalRuns(state.reserved ?? [], reserved)) &&
     NUMBER_PATHS.every(
       ([, field]) =>

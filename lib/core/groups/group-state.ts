@@ -248,6 +248,9 @@ export function asReleased(claim: Claim): Claim {
   return { ...claim, deadlineMs: 0, isSingle: false };
 }
 
+/** The deadline of the claims that a new active member inherits. A slower clock must not take them for its open claims. */
+export const REVOKED_MS = 1;
+
 export function isReleased({ deadlineMs }: Claim): boolean {
   return deadlineMs === 0;
 }

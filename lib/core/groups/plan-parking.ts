@@ -16,6 +16,7 @@ import { type GroupChange, ROW_CHANGES_MAX, type RowChange, rowChanges } from '.
 import { type GroupView, type IdleRow, idleRows } from './group-view.ts';
 import { equalRuns, hasOffset, type OffsetRuns, unionOf } from './offset-runs.ts';
 import { nextStructure } from './plan-maintenance.ts';
+import { isDue, keepsPlace } from './single-active.ts';
 
 /** Settling can replace each row with three: failed, deferred and still in flight. */
 export const ROWS_PER_CLAIM_MAX = Math.floor(ROW_CHANGES_MAX / 4);
@@ -40,7 +41,8 @@ export function parkNewRows(
 ): readonly RowChange[] {
   if (settings.ordering === 'key' || (totals.openRows < OPEN_ROWS_MAX && totals.parked === 0))
     return rows;
-  const isNew = (row: DeliveryRow) => row.state === 'ready' && hasOffset(moved, rowOffset(row));
+  const isNew = (row: DeliveryRow) =>
+    row.state === 'ready' && hasOffset(moved, rowOffset(row)) && !keepsPlace(row, settings);
   return rowChanges(
     rows.flatMap(({ before }) => before ?? []),
     rows.flatMap(({ after }) => after ?? []).map((row) => (isNew(row) ? parked(row) : row)),
@@ -59,7 +61,7 @@ export function planRowPreparation(
   const target = Math.min(max, GATHERED_MAX);
   const { due = [], later = [] } = Object.groupBy(
     idleRows(view, 0).filter(({ row }) => row.state === 'ready'),
-    ({ row }) => (row.dueMs <= view.nowMs ? 'due' : 'later'),
+    ({ row }) => (isDue(row, view) ? 'due' : 'later'),
   );
   const isOrdered = view.settings.ordering === 'key';
   if (isOrdered && head.length > 0) return replaceRows(view, head, head.map(asOpenRow));

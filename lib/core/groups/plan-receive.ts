@@ -20,6 +20,7 @@ import {
   NO_REQUEST,
   nextOrder,
   presentMembers,
+  REVOKED_MS,
 } from './group-state.ts';
 import {
   expiredClaims,
@@ -50,6 +51,7 @@ import {
   planGroupMaintenance,
 } from './plan-maintenance.ts';
 import { planRowPreparation } from './plan-parking.ts';
+import { earliestReturned, isOffsetOrdered, type Returned } from './single-active.ts';
 
 export interface Receiver extends LaneRequest {
   readonly request: string;
@@ -61,8 +63,7 @@ export interface Receiver extends LaneRequest {
 }
 
 export type Source =
-  | { readonly kind: 'expired'; readonly claim: Claim; readonly candidates: OffsetRuns }
-  | { readonly kind: 'rows'; readonly candidates: OffsetRuns }
+  | Returned
   | { readonly kind: 'fresh'; readonly from: Offset; readonly end: Offset };
 
 export type ReceiveStep =
@@ -248,7 +249,10 @@ function planActivation(
       change: planWhatFits(others.toReversed(), (some) => expireClaims(view, some)),
     };
   const structure = { ...nextStructure(view), active: member.order };
-  const change = renumbered(view, others, () => ({ order: member.order }));
+  const change = renumbered(view, others, ({ deadlineMs }) => ({
+    order: member.order,
+    deadlineMs: Math.min(deadlineMs, REVOKED_MS),
+  }));
   return {
     kind: 'maintenance',
     change: { ...change, structure: { ...structure, ...change.structure }, members: [member] },
@@ -305,6 +309,7 @@ function sourceOf(
   { max }: Receiver,
   { blocked }: ReceiveHints,
 ): Source | undefined {
+  if (isOffsetOrdered(view.settings)) return earliestReturned(view) ?? freshSource(view);
   const [claim] = expiredClaims(view).toSorted((a, b) => a.first - b.first);
   if (claim !== undefined) {
     return { kind: 'expired', claim, candidates: retainedRuns(view, claim.runs) };

@@ -23,6 +23,7 @@ import {
   runsOf,
   without,
 } from './offset-runs.ts';
+import { nextStructure } from './plan-maintenance.ts';
 import { parkNewRows } from './plan-parking.ts';
 import { planMoves, type RowMove } from './row-moves.ts';
 
@@ -73,7 +74,18 @@ export function planGroupSettlement(
   const planned = planSettlement({ ...laneView(view, index), ...(keyOf && { keyOf }) }, settlement);
   if (planned.kind !== 'settle') return planned;
   const rows = parkNewRows(view, planned.change.rows ?? [], planned.settled);
-  return { ...planned, change: inLane(index, { ...planned.change, rows }) };
+  // A claim that is released whole changes no row, so only the version stops a receive from passing it (SPEC S16).
+  const isVersioned =
+    view.settings.mode === 'single_active' &&
+    index === 0 &&
+    settlement.rejection !== undefined &&
+    rows.length === 0;
+  const change = {
+    ...planned.change,
+    rows,
+    ...(isVersioned && { structure: nextStructure(view) }),
+  };
+  return { ...planned, change: inLane(index, change) };
 }
 
 export function planSettlement(

@@ -9,7 +9,7 @@ import {
   runsOfRows,
 } from '../../core/groups/delivery-row.ts';
 import { isOverLimit, killDelivery } from '../../core/groups/fail-delivery.ts';
-import { type Claim, expiriesAfter, isExpired, isReleased } from '../../core/groups/group-state.ts';
+import { type Claim, expiriesAfter, isExpired, REVOKED_MS } from '../../core/groups/group-state.ts';
 import {
   allViews,
   type GroupView,
@@ -105,7 +105,7 @@ function claimed(past: DeliveryHistory, claim: Claim, nowMs: number): Part['deli
     status: isReady ? 'ready' : 'inflight',
     attempt: attemptOf(past, isReady ? expiriesAfter(claim) : claim.expiries),
     delays,
-    dueMs: isReleased(claim) ? nowMs : claim.deadlineMs,
+    dueMs: claim.deadlineMs <= REVOKED_MS ? nowMs : claim.deadlineMs,
     reason,
     history,
   };

@@ -66,6 +66,12 @@ describe('after a lost response', () => {
     expect(outcome).toEqual({ kind: 'done', state: await steps.state(key), isInferred: true });
   });
 
+  test('S16: so does a claim that is conditional on the rows version', async () => {
+    const { store, key } = await openGroup();
+    const ordered = { ...claiming, structure: { ...structure, rowsVersion: 0 } };
+    expect(await changeBy(losing(store, true), key, ordered)).toMatchObject({ isInferred: true });
+  });
+
   test('S4: an absent claim has an unknown outcome, because it may still arrive', async () => {
     const { store, key } = await openGroup();
     const lost = changeBy(losing(store, false), key, claiming);

@@ -1,0 +1,54 @@
+/** The delivery order of a single_active group without key ordering: the earliest available message is next (SPEC S16). */
+
+import { type DeliveryRow, isIsolated, runsOfRows } from './delivery-row.ts';
+import { backOffMs, type GroupSettings } from './group.ts';
+import type { Claim } from './group-state.ts';
+import { expiredClaims, type GroupView, idleRows, retainedRuns } from './group-view.ts';
+import { belowOffset, firstOf, type OffsetRuns, takeLowest } from './offset-runs.ts';
+
+/** A queue orders its rows by rank instead. */
+export function isOffsetOrdered({ mode, ordering, queue }: GroupSettings): boolean {
+  return mode === 'single_active' && ordering === 'none' && queue === undefined;
+}
+
+/**
+ * Whether the row was returned without a backoff or delay, and so keeps its place. Such a row is due on every clock,
+ * and is not parked, because parked rows are read by due time. `max_in_flight` bounds their number, which would not
+ * hold for the rows of a redrive.
+ */
+export function keepsPlace(row: DeliveryRow, settings: GroupSettings): boolean {
+  if (!isOffsetOrdered(settings) || row.delays > 0) return false;
+  return row.failures === 0
+    ? row.history.length === 0
+    : backOffMs(settings.backOff, row.failures) === 0;
+}
+
+export function isDue(row: DeliveryRow, { settings, nowMs }: GroupView): boolean {
+  return row.dueMs <= nowMs || keepsPlace(row, settings);
+}
+
+export type Returned =
+  | { readonly kind: 'expired'; readonly claim: Claim; readonly candidates: OffsetRuns }
+  | { readonly kind: 'rows'; readonly candidates: OffsetRuns };
+
+/** The source of the earliest returned message, up to the first message of another source. */
+export function earliestReturned(view: GroupView): Returned | undefined {
+  const { isolated = [], batchable = [] } = Object.groupBy(
+    idleRows(view).filter(({ row }) => isDue(row, view)),
+    ({ row }) => (isIsolated(row) ? 'isolated' : 'batchable'),
+  );
+  const sources: Returned[] = [
+    { kind: 'rows', candidates: runsOfRows(batchable) },
+    { kind: 'rows', candidates: takeLowest(runsOfRows(isolated), 1) },
+    ...expiredClaims(view).map(
+      (claim) => ({ kind: 'expired', claim, candidates: retainedRuns(view, claim.runs) }) as const,
+    ),
+  ];
+  const startOf = ({ candidates }: Returned) => firstOf(candidates) ?? view.next;
+  const [first, second] = sources
+    .filter(({ candidates }) => candidates.length > 0)
+    .sort((a, b) => startOf(a) - startOf(b));
+  return first && second
+    ? { ...first, candidates: belowOffset(first.candidates, startOf(second)) }
+    : first;
+}
