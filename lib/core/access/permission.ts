@@ -21,8 +21,11 @@ export interface Rights extends Readonly<Record<ResourceGrant, readonly NamePatt
   readonly tags: readonly Grant[];
 }
 
+/** An authenticated caller, whose scopes come from a token or from the users file. */
 export interface TokenPrincipal {
   readonly kind: 'token';
+  /** Logged in with a password. A user never expires. */
+  readonly isUser?: true;
   readonly subject: string;
   readonly expiresMs: number;
   /** The scopes in effect, without their prefix. */

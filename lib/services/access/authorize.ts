@@ -25,12 +25,14 @@ import { decodeBatch, mentions } from '../shared/record-headers.ts';
 /** Throws `unauthenticated` or `forbidden`. Never reads the store, so a denial reveals nothing about `name`. */
 export function authorize(principal: Principal, permission: Permission, name?: string): void {
   if (permits(principal, permission, name)) return;
-  if (principal.kind !== 'token') throw unauthenticated('a bearer token is required');
+  if (principal.kind !== 'token') throw unauthenticated('credentials are required');
   const resource = name === undefined ? 'this resource' : JSON.stringify(name.slice(0, 255));
   const needed = isResourceGrant(permission)
     ? `a ${permission} scope for ${resource}`
     : `the scope tag:${permission}`;
-  throw new LogError(`the token lacks ${needed}`, { code: 'forbidden' });
+  throw new LogError(`the ${principal.isUser ? 'user' : 'token'} lacks ${needed}`, {
+    code: 'forbidden',
+  });
 }
 
 export function unauthenticated(reason: string): LogError {
