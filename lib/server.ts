@@ -28,7 +28,12 @@ import type { StoreDependencies } from './ports/store-ports.ts';
 import type { AuditLog, Telemetry } from './ports/telemetry.ts';
 import { createSystemClock } from './process/system-clock.ts';
 import { createSystemRandom } from './process/system-random.ts';
-import { createLoopCheck, LOOP_CHECK_MS, registerProcessMetrics } from './process-metrics.ts';
+import {
+  createClockCheck,
+  createLoopCheck,
+  LOOP_CHECK_MS,
+  registerProcessMetrics,
+} from './process-metrics.ts';
 import { createRateLimiter } from './services/access/rate-limiter.ts';
 import type { Components } from './services/components.ts';
 import { createComponents } from './services/create-components.ts';
@@ -140,6 +145,7 @@ async function serve(
   const bodies = createBodyBudget();
   const startedMs = components.clock.nowMs();
   countProcess(meter, startedMs);
+  setInterval(createClockCheck(components.clock, telemetry), POLL_MS).unref();
   try {
     return await startServing({
       ...security,

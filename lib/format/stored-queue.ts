@@ -33,6 +33,7 @@ function storedQueue(state: QueueState) {
     state.usedMs,
     state.watchedUntilMs,
     state.reclaimedMs,
+    ...state.arrivals.map(({ end, atMs }) => [end, atMs] as const),
   ] as const;
 }
 
@@ -41,9 +42,17 @@ export function encodeQueueState(state: QueueState): string {
 }
 
 export function decodeQueueState(text: string): QueueState {
-  const [key, indexed, bytes, ranges, overdue, usedMs, watchedUntilMs, reclaimedMs]: ReturnType<
-    typeof storedQueue
-  > = JSON.parse(text);
+  const [
+    key,
+    indexed,
+    bytes,
+    ranges,
+    overdue,
+    usedMs,
+    watchedUntilMs,
+    reclaimedMs,
+    ...arrivals
+  ]: ReturnType<typeof storedQueue> = JSON.parse(text);
   const expiries = ranges.map(([first, count, dueMs]) => ({ first, end: first + count, dueMs }));
   return {
     key,
@@ -54,6 +63,7 @@ export function decodeQueueState(text: string): QueueState {
     usedMs,
     watchedUntilMs,
     reclaimedMs,
+    arrivals: arrivals.map(([end, atMs]) => ({ end, atMs })),
   };
 }
 

@@ -9,6 +9,7 @@ import {
   unionOf,
   without,
 } from '../groups/offset-runs.ts';
+import { arrivalMs } from './arrivals.ts';
 import { leasedRuns, planRemoval, type QueueView, withQueueState } from './plan-sweep.ts';
 import { waitingRow } from './queue-order.ts';
 import { type ExpiryRange, rankOf } from './queue-state.ts';
@@ -47,8 +48,9 @@ function planPage(view: QueueView, page: IndexPage): GroupChange {
   const { rules, queue, nowMs } = view;
   const { first, end, messages, parked } = page;
   const leased = leasedRuns(view);
-  const expiryOf = ({ timeMs, expirationMs }: MessageAttributes) =>
-    timeMs + Math.min(expirationMs, rules.ttlMs ?? expirationMs);
+  const expiryOf = (message: MessageAttributes) =>
+    arrivalMs(view, message) +
+    Math.min(message.expirationMs, rules.ttlMs ?? Number.POSITIVE_INFINITY);
   const {
     alive = [],
     overdue = [],

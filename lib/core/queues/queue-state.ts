@@ -32,6 +32,12 @@ export interface ExpiryRange {
   readonly dueMs: number;
 }
 
+/** The messages below `end` had arrived by `atMs`. */
+export interface Arrival {
+  readonly end: number;
+  readonly atMs: number;
+}
+
 export interface QueueState {
   /** The {@link indexKey} under which the next four fields were computed. */
   readonly key: string;
@@ -49,6 +55,8 @@ export interface QueueState {
   readonly watchedUntilMs: number;
   /** When the stream was last trimmed. */
   readonly reclaimedMs: number;
+  /** Ascending. Recorded only while timestamps are ahead of the clock. */
+  readonly arrivals: readonly Arrival[];
 }
 
 export const EMPTY_INDEX = { indexed: 0, bytes: 0, expiries: [], overdue: [] } as const;
@@ -59,12 +67,17 @@ export const NEW_QUEUE: QueueState = {
   usedMs: 0,
   watchedUntilMs: 0,
   reclaimedMs: 0,
+  arrivals: [],
 };
 
 /** Changes when the index must be rebuilt. Empty if the queue needs none. */
 export function indexKey({ maxPriority, maxBytes, ttlMs, hasExpirations }: QueueRules): string {
   if (maxPriority === 0 && maxBytes === null && ttlMs === null && !hasExpirations) return '';
   return `${maxBytes === null ? '' : 'b'}t${ttlMs ?? ''}`;
+}
+
+export function isExpiring({ ttlMs, hasExpirations }: QueueRules): boolean {
+  return ttlMs !== null || hasExpirations;
 }
 
 export function isBounded({ maxLength, maxBytes }: QueueRules): boolean {

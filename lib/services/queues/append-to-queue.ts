@@ -5,11 +5,13 @@ import { runOf } from '../../core/groups/offset-runs.ts';
 import type { Capacity } from '../../core/log/append.ts';
 import type { CommitOutcome } from '../../core/log/commit-batch.ts';
 import type { StreamId, StreamName } from '../../core/log/ids.ts';
+import { isStampedAhead } from '../../core/queues/arrivals.ts';
 import { depthOf } from '../../core/queues/plan-sweep.ts';
 import { queueRulesOf } from '../../core/queues/queue-settings.ts';
 import {
   indexKey,
   isBounded,
+  isExpiring,
   isRegulated,
   type QueueRules,
 } from '../../core/queues/queue-state.ts';
@@ -138,7 +140,9 @@ async function isSweepUrgent(
   if (isBounded(rules) && rules.dropsHead) return true;
   if (indexKey(rules) === '') return false;
   const { state, stream } = await loadGroup(components, queueReference(name));
-  const untilCheckMs = (state.leaseDueMs ?? 0) - components.clock.nowMs();
+  const nowMs = components.clock.nowMs();
+  if (isExpiring(rules) && isStampedAhead(stream.timeMs, nowMs)) return true;
+  const untilCheckMs = (state.leaseDueMs ?? 0) - nowMs;
   const backlog = stream.next - (state.queue?.indexed ?? 0);
   const lifetimeMs = Math.min(expirationMs, rules.ttlMs ?? expirationMs);
   const isCheckedInTime =

@@ -46,7 +46,11 @@ export async function checkQueue(components: Components, name: StreamName): Prom
       components,
       current,
       reclaimed
-        ? withQueueState(view, { reclaimedMs: nowMs, expiries: queue.expiries }, change)
+        ? withQueueState(
+            view,
+            { reclaimedMs: nowMs, expiries: queue.expiries, arrivals: queue.arrivals },
+            change,
+          )
         : change,
     );
   });
@@ -57,6 +61,7 @@ function withoutTrimmedExpiries(view: QueueView): QueueView {
   const queue = {
     ...view.queue,
     expiries: view.queue.expiries.filter(({ end }) => end > view.first),
+    arrivals: view.queue.arrivals.filter(({ end }) => end > view.first),
   };
   return { ...view, queue, state: { ...view.state, queue } };
 }
@@ -76,7 +81,7 @@ async function reclaimStorage(
 ): Promise<QueueView | undefined> {
   for (let attempt = 0; attempt < RECLAIM_ATTEMPTS; attempt++) {
     const { loaded, view } = await loadQueue(components, name);
-    if (view.nowMs < view.queue.reclaimedMs + FOLLOW_UP_MS) break;
+    if (Math.abs(view.nowMs - view.queue.reclaimedMs) < FOLLOW_UP_MS) break;
     const floor = await oldestNeeded(components, { loaded, view });
     if (floor <= view.first) return view;
     // An unchanged recount proves that no row moved during the reads, without conflicting with claims.

@@ -23,6 +23,7 @@ import { laneToReview, planReview } from '../../core/groups/plan-lanes.ts';
 import { nextStructure } from '../../core/groups/plan-maintenance.ts';
 import { PARKED_PAGE } from '../../core/groups/plan-parking.ts';
 import type { StreamName } from '../../core/log/ids.ts';
+import { planArrival } from '../../core/queues/arrivals.ts';
 import { type IndexPage, planIndex } from '../../core/queues/plan-index.ts';
 import {
   abandonedAtMs,
@@ -132,6 +133,8 @@ async function planStep(
   // The idle time starts when `expires` takes effect.
   if ((view.rules.expiresMs === null) !== (view.queue.usedMs === 0))
     return withQueueState(view, { usedMs: view.queue.usedMs === 0 ? view.nowMs : 0 });
+  const arrival = planArrival(view, snapshot.loaded.stream.timeMs);
+  if (arrival && (await components.layout.writable(5))) return arrival;
   const task = nextSweepTask(view, horizon);
   if (task === undefined) return undefined;
   switch (task.kind) {
@@ -265,7 +268,10 @@ const WATCH_MS = 60_000;
 
 /** Call before a write that needs a sweep. If the caller then crashes, the schedule sweeps instead. */
 export async function watchQueue(components: Components, name: StreamName): Promise<void> {
-  await updateQueueState(components, name, ({ queue, nowMs }) =>
-    queue.watchedUntilMs < nowMs + WATCH_MS / 2 ? { watchedUntilMs: nowMs + WATCH_MS } : undefined,
-  );
+  await updateQueueState(components, name, ({ queue, nowMs }) => {
+    const leftMs = queue.watchedUntilMs - nowMs;
+    // A check that is further ahead was scheduled by a clock that has been set back since.
+    const isWatched = leftMs >= WATCH_MS / 2 && leftMs <= WATCH_MS * 2;
+    return isWatched ? undefined : { watchedUntilMs: nowMs + WATCH_MS };
+  });
 }

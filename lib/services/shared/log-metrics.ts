@@ -11,7 +11,7 @@ import type { Telemetry } from '../../ports/telemetry.ts';
 
 type SourceKind = Extract<ReceiveStep, { readonly kind: 'take' }>['source']['kind'];
 type RejectionCode = Extract<CommitOutcome, { kind: 'reject' }>['code'];
-type DroppedAs = DropReason | LossReason | Drop['reason'];
+type DroppedAs = DropReason | LossReason | Drop['reason'] | 'queue_expired' | 'queue_full';
 
 export interface LogMetrics {
   readonly publishedMessages: Counter;
@@ -44,6 +44,8 @@ export interface LogMetrics {
     readonly count: number;
     readonly [detail: string]: unknown;
   }): void;
+  /** Logs that a stream's timestamps are ahead of this instance's clock (SPEC O18). */
+  reportTimestampAhead(details: { readonly stream: string; readonly ahead_ms: number }): void;
 }
 
 /** The largest buckets match the commit limits of the append queue. */
@@ -75,6 +77,7 @@ export function createLogMetrics(meter: Meter, telemetry?: Telemetry): LogMetric
     ...timerMetrics(meter),
     ...groupMetrics(meter),
     ...dropMetrics(meter, telemetry),
+    reportTimestampAhead: (details) => telemetry?.warn('timestamp_ahead', details),
   };
 }
 
@@ -99,6 +102,8 @@ function dropMetrics(
     target_deleted: counters.with({ reason: 'target_deleted' }),
     retention: counters.with({ reason: 'retention' }),
     lost: counters.with({ reason: 'lost' }),
+    queue_expired: counters.with({ reason: 'queue_expired' }),
+    queue_full: counters.with({ reason: 'queue_full' }),
   };
   return {
     dropped,

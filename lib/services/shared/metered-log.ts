@@ -12,7 +12,18 @@ export interface MeteredLogOptions {
   readonly clock: Clock;
 }
 
+/** Timestamps that are this far ahead of the clock are logged, at most once in the same time. */
+const AHEAD_MS_MIN = 60_000;
+
 export function createMeteredLog(log: LogStore, { metrics, clock }: MeteredLogOptions): LogStore {
+  let reportedMs = Number.NEGATIVE_INFINITY;
+  const checkTimestamp = (append: Append | undefined, outcome: CommitOutcome | undefined) => {
+    if (append === undefined || outcome?.kind !== 'stored') return;
+    const aheadMs = outcome.timeMs - append.timeMs;
+    if (aheadMs < AHEAD_MS_MIN || clock.elapsedMs() < reportedMs + AHEAD_MS_MIN) return;
+    reportedMs = clock.elapsedMs();
+    metrics.reportTimestampAhead({ stream: append.stream, ahead_ms: aheadMs });
+  };
   return {
     ...log,
     async commit(appends) {
@@ -20,6 +31,7 @@ export function createMeteredLog(log: LogStore, { metrics, clock }: MeteredLogOp
       try {
         const outcomes = await log.commit(appends);
         countOutcomes(metrics, appends, outcomes);
+        checkTimestamp(appends[0], outcomes[0]);
         return outcomes;
       } catch (error) {
         metrics.failedCommits.add(1);
