@@ -39,6 +39,10 @@ export interface Released {
   readonly oldestDueMs: number;
   /** Messages that reached no stream. Included in `messages`. */
   readonly dropped: { readonly [Reason in DropReason]: number };
+  /** Messages whose stored body is missing. Included in `messages`. */
+  readonly lost?: number;
+  /** Copies that a destination's deduplication discarded (SPEC L7). */
+  readonly deduplicated?: number;
   /** Streams that have new messages. */
   readonly stored: readonly StreamId[];
 }

@@ -5,7 +5,7 @@
  */
 import { assert } from '../../core/assert.ts';
 import { dueMsOf } from '../../core/delayed/delayed-id.ts';
-import type { Sending } from '../../core/delayed/release-plan.ts';
+import { deduplicatedIn, type Sending } from '../../core/delayed/release-plan.ts';
 import type { CommitOutcome } from '../../core/log/commit-batch.ts';
 import type { StreamId } from '../../core/log/ids.ts';
 import { releasedRecord } from '../../format/stored-queue.ts';
@@ -20,6 +20,7 @@ import { getAll } from '../shared/table-reads.ts';
 import { loadBulk, pendingTimers, pointedBulk, removeFromBulk } from './bulk-item.ts';
 import { removeBodies } from './delayed-bodies.ts';
 import { type LoadedTimer, loadRecords } from './due-messages.ts';
+import { hasTarget } from './list-delayed.ts';
 import { doneUpdate, type OpenPlan } from './shard-item.ts';
 import { decodeTimer } from './timer-item.ts';
 
@@ -44,10 +45,24 @@ export async function executePlan(
   const { shard, plan } = execution;
   const messages = execution.covered ?? (await loadCovered(context, execution));
   const sent = messages === undefined ? undefined : await sendAll(context, execution, messages);
+  const lost = await lostIndexes(context, messages ?? []);
   await removeMessages(context, execution);
   await removeBodies(context, messages?.map(({ timer }) => timer) ?? []);
   const done = await context.table.update(doneUpdate(shard, plan.seq), 'harmless');
-  return done.kind === 'done' ? releasedBy(plan, sent) : undefined;
+  return done.kind === 'done' ? releasedBy(plan, sent, lost) : undefined;
+}
+
+/** A body is also missing once it was swept with its deleted target, which counts as `target_deleted`. */
+async function lostIndexes(
+  { table }: AwsContext,
+  messages: readonly LoadedTimer[],
+): Promise<ReadonlySet<number>> {
+  const missing = [...messages.entries()].filter(([, { due }]) => due.record.length === 0);
+  const lost = new Set<number>();
+  for (const some of Map.groupBy(missing, ([, { due }]) => due.target.id).values())
+    if (some[0] && (await hasTarget(table, some[0][1].due)))
+      for (const [index] of some) lost.add(index);
+  return lost;
 }
 
 /** Deleting a thousand messages sequentially would take a second. */
@@ -89,7 +104,8 @@ async function loadCovered(
 
 interface SentTo {
   readonly sending: Sending;
-  readonly outcome: 'stored' | 'duplicate' | 'gone';
+  /** Undefined if nothing was sent. */
+  readonly outcome: CommitOutcome | undefined;
 }
 
 async function sendAll(
@@ -119,7 +135,7 @@ async function send(
   { sending, messages }: { readonly sending: Sending; readonly messages: readonly LoadedTimer[] },
 ): Promise<SentTo['outcome']> {
   const append = appendOf(execution, sending, messages);
-  if (append === undefined) return 'gone';
+  if (append === undefined) return undefined;
   const outcome = await commitOne(context, append);
   // The messages were accepted long ago, so invalid ones are stored without deduplication.
   if (!isRejectedByContent(outcome)) return outcomeOf(outcome);
@@ -138,15 +154,15 @@ function isRejectedByContent(outcome: CommitOutcome): boolean {
   return outcome.code === 'invalid_request' || outcome.code === 'too_many_messages';
 }
 
-function outcomeOf(outcome: CommitOutcome): SentTo['outcome'] {
-  if (outcome.kind === 'stored') return 'stored';
-  if (outcome.kind === 'duplicate') return 'duplicate';
-  const isGone = outcome.kind === 'reject' && outcome.code === 'stream_not_found';
-  assert(isGone, () => `a release was rejected: ${JSON.stringify(outcome)}`);
-  return 'gone';
+function outcomeOf(outcome: CommitOutcome): CommitOutcome {
+  assert(
+    outcome.kind !== 'reject' || outcome.code === 'stream_not_found',
+    () => `a release was rejected: ${JSON.stringify(outcome)}`,
+  );
+  return outcome;
 }
 
-/** Returns undefined if all records were swept with their deleted target. */
+/** Returns undefined if all records are missing. */
 function appendOf(
   { shard, plan, nowMs }: Execution,
   { destination, indexes, recordedBefore }: Sending,
@@ -180,7 +196,11 @@ function dueAt(messages: readonly LoadedTimer[], index: number): DueMessage {
 }
 
 /** If a crashed process made the commits, it is unknown which streams were already deleted. */
-function releasedBy(plan: OpenPlan, sent: readonly SentTo[] | undefined): Released {
+function releasedBy(
+  plan: OpenPlan,
+  sent: readonly SentTo[] | undefined,
+  lost: ReadonlySet<number>,
+): Released {
   const { ids, sendings, dropped } = plan;
   const first = ids[0];
   assert(first !== undefined, 'a release plan is empty');
@@ -190,14 +210,17 @@ function releasedBy(plan: OpenPlan, sent: readonly SentTo[] | undefined): Releas
     return { ...summary, dropped, stored };
   }
   const all = new Set(sent.flatMap(({ sending }) => sending.indexes));
-  const accepted = sent.filter(({ outcome }) => outcome !== 'gone');
+  const accepted = sent.filter(({ outcome }) => outcome && outcome.kind !== 'reject');
   const reached = new Set(accepted.flatMap(({ sending }) => sending.indexes));
   const stored: readonly StreamId[] = accepted.map(
     ({ sending: { destination } }) => destination.id,
   );
+  const orphans = all.difference(reached).difference(lost).size;
   return {
     ...summary,
-    dropped: { ...dropped, target_deleted: dropped.target_deleted + all.size - reached.size },
+    dropped: { ...dropped, target_deleted: dropped.target_deleted + orphans },
+    ...deduplicatedIn(sent.map(({ outcome }) => outcome)),
+    ...(lost.size > 0 && { lost: lost.size }),
     stored,
   };
 }

@@ -4,6 +4,7 @@
  */
 import { assert } from '../assert.ts';
 import type { StreamDestination } from '../exchanges/route.ts';
+import type { CommitOutcome } from '../log/commit-batch.ts';
 import type { StreamId } from '../log/ids.ts';
 
 /** Why a delayed message is discarded (SPEC L7, L12). */
@@ -69,6 +70,14 @@ export function planRelease(messages: Iterable<PlannedMessage>): ReleasePlan {
     return { destination, indexes, recordedBefore };
   });
   return { count, sendings, dropped };
+}
+
+/** The copies that the destinations of a release discarded for their deduplication values, if any. */
+export function deduplicatedIn(outcomes: readonly (CommitOutcome | undefined)[]): {
+  readonly deduplicated?: number;
+} {
+  const copies = outcomes.flatMap((one) => (one && one.kind !== 'reject' && one.byValue) || []);
+  return copies.length === 0 ? {} : { deduplicated: copies.length };
 }
 
 interface Draft extends Sending {

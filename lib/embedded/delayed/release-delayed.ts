@@ -4,7 +4,12 @@
  */
 
 import { type DelayedId, delayedIdAfter, dueMsOf } from '../../core/delayed/delayed-id.ts';
-import { RELEASED_MAX, type ReleasePlan, type Sending } from '../../core/delayed/release-plan.ts';
+import {
+  deduplicatedIn,
+  RELEASED_MAX,
+  type ReleasePlan,
+  type Sending,
+} from '../../core/delayed/release-plan.ts';
 import type { CommitOutcome } from '../../core/log/commit-batch.ts';
 import { releasedRecord } from '../../format/stored-queue.ts';
 import type { Append } from '../../ports/log-store.ts';
@@ -74,6 +79,7 @@ async function releaseSome(
     messages: ids.length,
     oldestDueMs: first === undefined ? timeMs : dueMsOf(first.id),
     dropped: droppedBy(plan, { outcomes, orphans: orphans.length }),
+    ...deduplicatedIn(outcomes),
     stored: outcomes.flatMap((one) => (one.kind === 'stored' ? [one.streamId] : [])),
   });
   return ids.length;

@@ -163,6 +163,8 @@ export class Publisher {
       const isAck = reason === undefined || reason === 'unrouted';
       if (!isAck && this.#isTransactional)
         throw preconditionFailed('a full queue rejected part of the transaction');
+      // Without confirms, AMQP has no way to tell the publisher.
+      if (!isAck && !this.confirms) this.#context.components.metrics.dropped.queue_full.add(1);
       if (isAck !== run.isAck) {
         this.#confirm(run);
         run = { isAck, count: 0 };

@@ -1,5 +1,6 @@
 /** Feeds one consumer from a stream, with prefetch as credit and optional offset tracking (SPEC AM14). */
 import { type ConsumerName, offset, type StreamName } from '../../core/log/ids.ts';
+import type { Gap } from '../../core/log/position.ts';
 import type { StreamState } from '../../core/log/stream-state.ts';
 import { storeOffset } from '../../services/consumers/stored-offsets.ts';
 import { type Following, followStream } from '../../services/read/follow-stream.ts';
@@ -93,6 +94,7 @@ class StreamSubscription implements Subscription {
     const { signal } = this.#cancelled;
     while (this.#isBlocked) await this.#woken();
     await this.#source.following.run(signal, async (event) => {
+      if (event.kind === 'gap') this.#reportSkipped(event.gap);
       for (const [at, record] of recordsOf(event.kind === 'batch' ? event.chunks : [])) {
         while (this.#isBlocked) await this.#woken();
         if (signal.aborted) return;
@@ -127,10 +129,27 @@ class StreamSubscription implements Subscription {
       this.#requeued.delete(at);
       // Retention may have dropped the message.
       if (found?.[0] === at) this.#deliver(at, found[1]);
-      else this.#open.delete(at);
+      else {
+        this.#open.delete(at);
+        this.#reportSkipped({ ...page.gap, requested: at, missing: 1 });
+      }
     }
     this.#isRedelivering = false;
     this.#resume();
+  }
+
+  /** AMQP cannot tell the consumer. A start below the first retained offset skips nothing, unless it was a stored one. */
+  #reportSkipped({ requested, missing, lost }: Omit<Gap, 'firstAvailable'>): void {
+    const { stream, trackedAs, following } = this.#source;
+    const { gap, resolved } = following.metadata;
+    if (requested === gap?.requested && resolved.from !== 'stored') return;
+    this.#gateway.components.metrics.reportDrop({
+      reason: lost ? 'lost' : 'retention',
+      count: missing,
+      stream,
+      ...(trackedAs && { consumer: trackedAs }),
+      offsets: [requested, requested + missing - 1],
+    });
   }
 
   #deliver(at: number, record: WireRecord): void {

@@ -120,6 +120,8 @@ function* planned(
 /** The publisher can no longer be notified, so a message that fails to route is dropped. */
 function routeDue({ record }: DueMessage, graph: RoutingGraph | undefined): DueRouting {
   if (graph === undefined) return { kind: 'dropped', reason: 'target_deleted' };
+  // The store reports a message whose body is lost.
+  if (record.length === 0) return { kind: 'to', destinations: [], isDirect: false };
   for (const message of routedMessages({ records: record, count: 1 }, NEVER_DELAY)) {
     const routed = routeMessage(graph, message);
     if (routed.kind !== 'ok' || routed.destinations.length === 0) break;
@@ -130,12 +132,15 @@ function routeDue({ record }: DueMessage, graph: RoutingGraph | undefined): DueR
 
 function countReleased(
   { metrics, waker, clock }: Components,
-  { messages, oldestDueMs, dropped, stored }: Released,
+  { messages, oldestDueMs, dropped, lost = 0, deduplicated = 0, stored }: Released,
 ): void {
   metrics.releasedMessages.add(messages);
   metrics.releaseLateSeconds.observe(Math.max(clock.nowMs() - oldestDueMs, 0) / 1000);
   for (const reason of ['unroutable', 'target_deleted'] as const)
     metrics.reportDrop({ reason, count: dropped[reason], delayed: true });
+  metrics.reportDrop({ reason: 'lost', count: lost, delayed: true });
+  metrics.duplicateMessages.add(deduplicated);
+  metrics.duplicateValues.add(deduplicated);
   for (const streamId of stored) waker.wake(streamId);
 }
 

@@ -1,7 +1,7 @@
 /** Applies a queue's limits and follows the resulting dead letters from queue to queue. */
 
 import type { StreamName } from '../../core/log/ids.ts';
-import { abandonedAtMs } from '../../core/queues/plan-sweep.ts';
+import { abandonedAtMs, depthOf } from '../../core/queues/plan-sweep.ts';
 import { StoreError } from '../../ports/store-error.ts';
 import type { Components } from '../components.ts';
 import type { Progress } from '../dead-letters/forward-dead.ts';
@@ -28,7 +28,10 @@ export async function sweepUnlessAbandoned(
 ): Promise<QueueSnapshot> {
   const snapshot = await sweepQueue(components, name);
   if (abandonedAtMs(snapshot.view) > snapshot.view.nowMs) return snapshot;
-  await deleteQueue(components, name, { streamId: snapshot.loaded.stream.streamId });
+  if (await deleteQueue(components, name, { streamId: snapshot.loaded.stream.streamId })) {
+    const count = depthOf(snapshot.view);
+    components.metrics.reportDrop({ reason: 'queue_expired', count, queue: name });
+  }
   throw queueNotFound(name);
 }
 

@@ -1,10 +1,11 @@
-/** What a queue's description shows about its storage. */
+/** What a queue shows about the messages that it stores or can no longer deliver. */
 import { describe, expect, onTestFinished } from 'vitest';
 import { corruptError } from '../../../lib/ports/store-error.ts';
 import { createApi } from '../../support/api.ts';
+import { passMs } from '../../support/delayed-steps.ts';
 import { groupTest, STORES } from '../../support/groups/group-test.ts';
 import { metricValue } from '../../support/http/metric-values.ts';
-import { elapse, newQueue } from '../../support/queues/queue-steps.ts';
+import { elapse, newQueue, ok } from '../../support/queues/queue-steps.ts';
 
 describe.each(STORES)('a queue, in %s', (store) => {
   const test = groupTest(store);
@@ -27,6 +28,26 @@ describe.each(STORES)('a queue, in %s', (store) => {
     await queue.post('ack', { claim });
     await elapse(api, 60_000);
     expect(await queue.describe()).toMatchObject({ retained_bytes: 0, oldest_age_ms: 0 });
+  });
+
+  test('Q7: reports the messages that it has when it expires', async ({ api }) => {
+    await newQueue(api, 'empty', { expires: '1m' });
+    await (await newQueue(api, 'q', { expires: '1m' })).publish('a', 'b');
+    await elapse(api, 61_000);
+    expect(api.warnings).toEqual([
+      { event: 'messages_dropped', reason: 'queue_expired', count: 2, queue: 'q' },
+    ]);
+  });
+
+  test('L7 M7: counts a duplicate that a delayed exchange releases into it', async ({ api }) => {
+    const queue = await newQueue(api, 'q', { deduplication: {} });
+    await ok(api, 'PUT /v1/exchanges/x', { type: 'fanout', delayed: true });
+    await ok(api, 'POST /v1/exchanges/x/bindings', { destination_type: 'queue', destination: 'q' });
+    const message = { text: 'm', delay_ms: 1, headers: { 'x-deduplication-header': 'same' } };
+    await ok(api, 'POST /v1/exchanges/x/messages', { messages: [message, message] });
+    await passMs(api, 1);
+    expect(await queue.texts()).toEqual(['m']);
+    expect(await metricValue(api, 'varve_deduplicated_messages_total')).toBe(1);
   });
 
   test('Q11: is described while its messages are damaged', async () => {
