@@ -257,6 +257,15 @@ describe.each(FIXTURES)('$name', (fixture) => {
       { text: 'plain' },
     ]);
   });
+
+  if (format < 8) return;
+
+  test('reports a stored gap, and keeps a retry and the attempt of a released message', async () => {
+    expect(await call('PATCH streams/retried', { max_length: 1 })).toMatchObject({ first: 1 });
+    const { gap, messages } = await call('POST streams/retried/groups/workers/receive');
+    expect(gap).toMatchObject({ requested: 0, missing: 1 });
+    expect(messages.map(({ text, attempt }) => [text, attempt])).toEqual([['released', undefined]]);
+  });
 });
 
 describe('the embedded schema', () => {

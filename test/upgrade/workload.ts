@@ -181,6 +181,20 @@ async function writeExpress(call) {
   return ['streams/express', 'streams/express/messages?from=first'];
 }
 
+/** Leaves an unreported gap, a retry that holds retention and a released claim. */
+async function writeDrops(call) {
+  const group = 'streams/retried/groups/workers';
+  await call('PUT streams/retried', { segment_max_bytes: 1 });
+  for (const text of ['dropped', 'held', 'released'])
+    await call('POST streams/retried/messages', texts(text));
+  await call(`PUT ${group}`, { retain_retries: true, backoff: { base: '1h', cap: '1h' } });
+  const { claim } = await call(`POST ${group}/receive`);
+  await call(`POST ${group}/nack`, { claim, through: 1 });
+  await call(`POST ${group}/release`, { claim });
+  await call('POST streams/retried/trim', { before: 1 });
+  return [group];
+}
+
 /** The features that each folder format added, from format 1 on. Each returns the paths to record. */
 export const FEATURES = [
   writeLog,
@@ -189,4 +203,6 @@ export const FEATURES = [
   writeExchangesAndDelays,
   writeGroupsAndSuperStreams,
   async (call, claims) => [...(await writeQueues(call, claims)), ...(await writeExpress(call))],
+  () => [],
+  writeDrops,
 ];

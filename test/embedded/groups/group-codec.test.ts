@@ -104,7 +104,9 @@ test('the fields of format 6 have fixed keys', async () => {
       usedMs: 7,
       watchedUntilMs: 8,
       reclaimedMs: 9,
+      arrivals: [{ end: 10, atMs: 11 }],
     },
+    gap: { requested: 1, firstAvailable: 4, missing: 2 },
     outbox: {
       sent: 1,
       dropped: 2,
