@@ -37,6 +37,7 @@ import {
 import { createRateLimiter } from './services/access/rate-limiter.ts';
 import type { Components } from './services/components.ts';
 import { createComponents } from './services/create-components.ts';
+import { withOrphanRemoval } from './services/delayed/drop-orphans.ts';
 import { runReleaseLoop } from './services/delayed/release-due.ts';
 import { runLeaseExpiry } from './services/groups/expire-leases.ts';
 import { runMaintenanceLoop } from './services/maintenance/maintenance-loop.ts';
@@ -68,7 +69,7 @@ async function main(): Promise<void> {
   const ending = new AbortController();
   const maintenance = { ...parts, waker: store.waker, everyMs: config.maintainEveryMs };
   const maintained = runMaintenanceLoop(
-    withPolicyRollout(store.maintenance, components),
+    withPolicyRollout(withOrphanRemoval(store.maintenance, components), components),
     maintenance,
     ending.signal,
   );

@@ -78,6 +78,9 @@ async function committing<Outcomes extends readonly CommitOutcome[] | undefined>
   }
 }
 
+/** Per maintenance run. */
+const ORPHAN_STEPS_MAX = 100;
+
 function timersOf(dependencies: StorePortsDependencies, guard: Guard): Timers {
   const { delayed, writer } = dependencies;
   const release: ReleaseDependencies['release'] = (ids, appends) =>
@@ -91,6 +94,13 @@ function timersOf(dependencies: StorePortsDependencies, guard: Guard): Timers {
     cancel: (id) => guard.write(() => writer.call('cancelDelayed', id)),
     release: async (options) =>
       await releaseDelayed({ delayed, release, failed: dependencies.releaseFailed }, options),
+    async dropOrphans({ dropped, signal }) {
+      for (let steps = 0; steps < ORPHAN_STEPS_MAX && !signal.aborted; steps++) {
+        const count = await guard.write(() => writer.call('dropOrphans'));
+        if (count === 0) return;
+        dropped(count);
+      }
+    },
   };
 }
 

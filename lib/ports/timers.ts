@@ -58,6 +58,12 @@ export interface ReleaseReport {
   readonly nextDueMs?: number;
 }
 
+export interface OrphanOptions {
+  /** Called for each removal that this process commits. */
+  dropped(count: number): void;
+  readonly signal: AbortSignal;
+}
+
 export interface Timers {
   load(id: DelayedId): Promise<DueMessage | undefined>;
 
@@ -70,4 +76,9 @@ export interface Timers {
 
   /** Releases each due message once, until none is left or `signal` aborts. Failures are counted, not thrown. */
   release(options: ReleaseOptions): Promise<ReleaseReport>;
+  /**
+   * Removes messages whose target was deleted, whether or not they are due (SPEC L12). Call after each maintenance run.
+   * Does a bounded amount of work, and the next call continues.
+   */
+  dropOrphans(options: OrphanOptions): Promise<void>;
 }

@@ -47,6 +47,9 @@ export function createReferenceTimers({ isThere, append }: ReferenceTimersParts)
         .map(({ id, target: of, heldMs, bytes }) => ({ id, target: of, heldMs, bytes })),
     count: async (target) => living(target).length,
     cancel: async (id) => living().some((one) => one.id === id) && all.delete(id),
+    async dropOrphans({ dropped }) {
+      for (const { id, target } of sorted()) if (!isThere(target) && all.delete(id)) dropped(1);
+    },
     async release(options) {
       const { nowMs } = options;
       const isDue = ({ id }: DueMessage) => dueMsOf(id) <= nowMs();

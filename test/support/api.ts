@@ -20,6 +20,7 @@ import type { ReleaseReport } from '../../lib/ports/timers.ts';
 import { createSystemRandom } from '../../lib/process/system-random.ts';
 import type { Components } from '../../lib/services/components.ts';
 import { createComponents } from '../../lib/services/create-components.ts';
+import { withOrphanRemoval } from '../../lib/services/delayed/drop-orphans.ts';
 import { releaseDue } from '../../lib/services/delayed/release-due.ts';
 import { expireLeases, type LeaseReport } from '../../lib/services/groups/expire-leases.ts';
 import { createLogMetrics } from '../../lib/services/shared/log-metrics.ts';
@@ -144,7 +145,9 @@ export function createApi(options: ApiOptions = {}): LocalApi {
     open,
     timeNow: () => clock.nowMs(),
     async maintain() {
-      const { trimmed } = await store.maintenance.run(closing.signal);
+      const { trimmed } = await withOrphanRemoval(store.maintenance, components).run(
+        closing.signal,
+      );
       for (const streamId of trimmed) waker.wake(streamId);
     },
     release: () => releaseDue(components, closing.signal),

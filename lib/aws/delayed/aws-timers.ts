@@ -3,6 +3,7 @@ import type { Timers } from '../../ports/timers.ts';
 import type { AwsContext } from '../aws-context.ts';
 import { cancelDelayed } from './cancel-delayed.ts';
 import { withRecord } from './delayed-bodies.ts';
+import { dropOrphans } from './drop-orphans.ts';
 import { countDelayed, findTimer, hasTarget, listDelayed } from './list-delayed.ts';
 import { releaseDelayed } from './release-delayed.ts';
 import type { WakeFlags } from './wake-deliverer.ts';
@@ -18,6 +19,7 @@ export function createAwsTimers(context: AwsContext, flags: WakeFlags): Timers {
     list: (query) => listDelayed(table, query),
     count: (target) => countDelayed(table, target),
     cancel: (id) => cancelDelayed(context, id),
+    dropOrphans: (options) => dropOrphans(context, options),
     release: (options) => releaseDelayed({ context, flags }, options),
   };
 }

@@ -1,5 +1,5 @@
 /**
- * Finds, lists and counts delayed messages. Those with a deleted target stay until due, so each
+ * Finds, lists and counts delayed messages. Those with a deleted target stay for a while, so each
  * page checks its targets and hides them.
  */
 import type { DelayedId } from '../../core/delayed/delayed-id.ts';
@@ -147,7 +147,7 @@ async function withLiveTargets<Message extends { readonly target: DelayTarget }>
 }
 
 /** Reads registry and exchange items, which are smaller than tails. */
-async function liveTargets(
+export async function liveTargets(
   table: Table,
   targets: readonly DelayTarget[],
 ): Promise<ReadonlySet<string>> {

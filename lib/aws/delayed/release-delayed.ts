@@ -180,13 +180,15 @@ class ShardRun {
         break;
       }
     }
-    let bytes = 0;
-    return timers
-      .sort(byId)
-      .slice(0, RELEASED_MAX)
-      .filter(({ message }, at) => {
-        bytes += message.bytes;
-        return message.id < end && (at === 0 || bytes <= BYTES_MAX);
-      });
+    return withinOnePlan(timers.sort(byId)).filter(({ message }) => message.id < end);
   }
+}
+
+/** The leading messages within the count and size limits of a plan. */
+export function withinOnePlan(timers: readonly StoredTimer[]): readonly StoredTimer[] {
+  let bytes = 0;
+  return timers.slice(0, RELEASED_MAX).filter(({ message }, at) => {
+    bytes += message.bytes;
+    return at === 0 || bytes <= BYTES_MAX;
+  });
 }

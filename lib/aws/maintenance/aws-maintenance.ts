@@ -8,6 +8,7 @@ import { type Ulid, ulidTimeMs } from '../../format/ulid.ts';
 import type { Maintenance, WorkReport } from '../../ports/maintenance.ts';
 import type { AwsContext } from '../aws-context.ts';
 import { applyChangedLimit, evictConsumers } from '../consumers/evict-consumers.ts';
+import { requestOrphanScan } from '../delayed/drop-orphans.ts';
 import { flushExpress } from '../express/flush-express.ts';
 import { advanceHorizon } from '../publish/fence-ulid.ts';
 import { collectObjects } from '../segments/collect-objects.ts';
@@ -101,7 +102,11 @@ class DueRun {
     const tombstones = (await dueTombstones(table, nowMs)).map((tombstone) => ({
       id: tombstone.streamId,
       dueMs: tombstone.dueMs,
-      perform: () => sweepTombstone(this.#context, tombstone),
+      perform: async () => {
+        if (await this.#context.layout.writable(5))
+          await requestOrphanScan(table, tombstone.streamId);
+        await sweepTombstone(this.#context, tombstone);
+      },
     }));
     const items = (await findDue(table, nowMs)).map((item) => ({
       id: `${item.key.k} ${item.key.s}`,

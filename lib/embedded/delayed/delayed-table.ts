@@ -1,6 +1,6 @@
 /**
  * The table of delayed messages, indexed by id (which sorts by due time) and by stream. Rows of a deleted stream
- * remain until they are due and are then dropped.
+ * remain until maintenance drops them or they are due.
  */
 import type { DatabaseSync, StatementSync } from 'node:sqlite';
 import { type DelayedId, storedDelayedId } from '../../core/delayed/delayed-id.ts';
@@ -95,12 +95,17 @@ export class DelayedTable {
 
 const PLACE = 'SELECT no FROM stream WHERE id = :id';
 
+/** A step blocks commits, so it is limited to about 10 ms. */
+const STEP_ROWS_MAX = 1_000;
+const STEP_BYTES_MAX = 8 * 1024 * 1024;
+
 /** Writes to the table. The caller provides the transaction. */
 export class DelayedRows {
   readonly #insert: StatementSync;
   readonly #has: StatementSync;
   readonly #delete: StatementSync;
   readonly #deleteLiving: StatementSync;
+  readonly #orphans: StatementSync;
 
   constructor(database: DatabaseSync) {
     this.#insert = database.prepare('INSERT INTO held VALUES (?, ?, ?, ?, ?, ?)');
@@ -108,6 +113,13 @@ export class DelayedRows {
     this.#delete = database.prepare('DELETE FROM held WHERE id = ?');
     this.#deleteLiving = database.prepare(
       'DELETE FROM held WHERE id = ? AND place IN (SELECT no FROM stream)',
+    );
+    // Steps through the index from one place to the next, without reading the rows of live streams.
+    this.#orphans = database.prepare(
+      `WITH RECURSIVE used (at) AS (SELECT min(place) FROM held UNION ALL
+         SELECT (SELECT min(place) FROM held WHERE place > at) FROM used WHERE at IS NOT NULL)
+       SELECT id, bytes FROM held
+       WHERE place IN (SELECT at FROM used WHERE at NOT IN (SELECT no FROM stream)) LIMIT ${STEP_ROWS_MAX}`,
     );
   }
 
@@ -122,6 +134,18 @@ export class DelayedRows {
 
   deleteAll(ids: readonly DelayedId[]): void {
     for (const id of ids) this.#delete.run(encodeDelayedId(id));
+  }
+
+  /** Deletes some messages of deleted targets, and returns their number. */
+  deleteOrphans(): number {
+    let [count, bytes] = [0, 0];
+    for (const row of this.#orphans.all()) {
+      if (bytes >= STEP_BYTES_MAX) break;
+      this.#delete.run(blobOf(row, 'id'));
+      bytes += integerOf(row, 'bytes');
+      count++;
+    }
+    return count;
   }
 
   /** Returns false if the message or its target no longer exists. */

@@ -69,6 +69,12 @@ export function createLogWriter(database: DatabaseSync, options: LogWriterOption
     ...methodsOf(new SuperStreamWriter(database, { removeStream })),
     savePolicies: savePolicies.bind(undefined, database),
     cancelDelayed: (id: DelayedId) => transact(database, () => delayed.cancel(id)),
+    dropOrphans: (): number => {
+      const count = transact(database, () => delayed.deleteOrphans());
+      // The sweeper returns the freed pages to the file system.
+      if (count > 0) options.enqueued?.();
+      return count;
+    },
     /** Runs one bounded step of reclaiming storage. Returns false if no work remains. */
     sweep: () => removals.step() || releaseFreePages(database),
   };

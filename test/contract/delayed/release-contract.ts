@@ -110,6 +110,31 @@ export function describeReleases({ ports, restart, maintain }: Subject): void {
       expect(await releaseAt(ports(), 9_000)).toMatchObject({ released: 0 });
     });
 
+    test('L12: messages of a deleted target are dropped before they are due, and counted once', async () => {
+      await createStream(ports());
+      await hold([...several(3, 5_000), { body: 'x'.repeat(5_000), dueMs: 6_000 }]);
+      const other = { name: streamName('t'), streamId: idOf(2), settings: {}, createdMs: 1_000 };
+      await ports().catalog.create(other);
+      await hold([{ body: 'stays', dueMs: 7_000 }], { stream: other.name });
+      await ports().catalog.remove(STREAM, STREAM_ID);
+      await maintain();
+      await restart();
+
+      let count = 0;
+      const options = {
+        dropped: (more) => {
+          count += more;
+        },
+        signal: new AbortController().signal,
+      };
+      await ports().timers.dropOrphans(options);
+      await ports().timers.dropOrphans(options);
+
+      expect(count).toBe(4);
+      expect(await releaseAt(ports(), 0)).toMatchObject({ nextDueMs: 7_000 });
+      expect(await releaseAt(ports(), 9_000)).toMatchObject({ released: 1 });
+    });
+
     test('L12: any size and any time up to the maximum', async () => {
       await createStream(ports());
       const large = 'x'.repeat(1024 * 1024);

@@ -2,7 +2,9 @@
  * Tracks each delayed message. It is accepted atomically with its request, and then either released once to each
  * planned stream or cancelled, but not both (SPEC L5, L10, L13).
  */
-import { decodeShard } from '../../../lib/aws/delayed/shard-item.ts';
+
+import { decodeShard, type OpenPlan } from '../../../lib/aws/delayed/shard-item.ts';
+import { decodeTarget } from '../../../lib/aws/delayed/timer-item.ts';
 import type { ItemKey } from '../../../lib/aws/shared/table.ts';
 import { type DelayedId, dueMsOf } from '../../../lib/core/delayed/delayed-id.ts';
 import type { Delay } from '../../../lib/core/log/append.ts';
@@ -26,6 +28,8 @@ export class HeldFate {
   /** Whether a cancellation was requested, and whether it was acknowledged. */
   mayBeCancelled = false;
   isCancelled = false;
+  /** Whether a release found it due. Any other plan may only drop it. */
+  wasDue = false;
   /** Undefined until a release plan includes it. */
   planned: ReadonlySet<StreamId> | undefined;
   readonly released = new Set<StreamId>();
@@ -92,6 +96,20 @@ export class HeldLedger {
     return [...this.#byId.values()].filter(({ isThere }) => isThere);
   }
 
+  /** The delayed messages whose target was deleted. */
+  orphans(): readonly HeldFate[] {
+    return this.there().filter((fate) => this.#isOrphan(fate));
+  }
+
+  foundDue(id: DelayedId): void {
+    const fate = this.#byId.get(id);
+    if (fate) fate.wasDue = true;
+  }
+
+  #isOrphan({ target }: HeldFate): boolean {
+    return this.#stored.incarnation(target).tail === undefined;
+  }
+
   /** Whether a request with the same publisher and ids was accepted. */
   isAcceptedOf({ publisher, stream }: Append): boolean {
     return this.#appends.some(({ append, held }) => {
@@ -106,17 +124,33 @@ export class HeldLedger {
       const fate = this.#byId.get(s as DelayedId);
       if (fate === undefined) return;
       fate.isThere = after !== undefined;
+      if (after) fate.target = decodeTarget(after).id;
       if (fate.isThere && !fate.isAccepted) this.#accepted(fate);
       this.#touched.add(fate);
       return;
     }
     if (after === undefined || before?.['p'] !== undefined) return;
     const { plan } = decodeShard(after);
-    plan?.ids.forEach((id, index) => {
-      const to = plan.sendings.filter(({ indexes }) => indexes.includes(index));
+    if (plan !== undefined) this.#applyPlan(plan);
+  }
+
+  #applyPlan({ ids, sendings, dropped }: OpenPlan): void {
+    const unsent = ids.length - new Set(sendings.flatMap(({ indexes }) => indexes)).size;
+    demand(
+      unsent === dropped.unroutable + dropped.target_deleted,
+      'HELD_DROPPED_UNCOUNTED',
+      () => `${ids}`,
+    );
+    ids.forEach((id, index) => {
       const fate = this.#byId.get(id);
-      if (fate) this.#checkOrder(fate);
-      if (fate) fate.planned = new Set(to.map(({ destination }) => destination.id));
+      if (fate === undefined) return;
+      if (!this.#isOrphan(fate)) {
+        demand(fate.wasDue, 'LIVE_HELD_DROPPED', () => id);
+        this.#checkOrder(fate);
+      }
+      demand(sendings.length > 0 || fate.planned === undefined, 'HELD_COUNTED_TWICE', () => id);
+      const to = sendings.filter(({ indexes }) => indexes.includes(index));
+      fate.planned = new Set(to.map(({ destination }) => destination.id));
     });
   }
 
@@ -135,9 +169,7 @@ export class HeldLedger {
     fate.isAccepted = true;
     const checked = this.#requests.get(fate);
     if (checked === undefined) return;
-    const { fate: said, append } = checked;
-    fate.target = this.#stored.live(append.stream)?.streamId;
-    demand(!isRefused(said), 'SAID_NONE_BUT_HELD', () => fate.delay.id);
+    demand(!isRefused(checked.fate), 'SAID_NONE_BUT_HELD', () => fate.delay.id);
   }
 
   /** Advances the publishers' highest ids for messages accepted in this step. Call after recording its commits. */
@@ -172,11 +204,11 @@ export class HeldLedger {
 
   /** A message may be lost when its target stream is deleted, because its body is deleted too. */
   #checkGone({ delay: { id }, target, mayBeCancelled, planned, released }: HeldFate): void {
-    if (target !== undefined && this.#stored.incarnation(target).tail === undefined) return;
     if (planned === undefined) {
       demand(mayBeCancelled, 'HELD_LOST', () => id);
       return;
     }
+    if (this.#stored.incarnation(target).tail === undefined) return;
     const lost = [...planned].filter((streamId) => {
       const isGone = this.#stored.incarnation(streamId).tail === undefined;
       return !released.has(streamId) && !isGone;

@@ -2,8 +2,18 @@
 
 import { STORM } from '../faults.ts';
 import { createStream, deleteStream } from './change-streams.ts';
-import { cancelHeld, hold, holdNamed, holdOne, rebind, release, releaseSlowly } from './delay.ts';
-import { evict, spill, sweep } from './maintain.ts';
+import {
+  cancelHeld,
+  hold,
+  holdLong,
+  holdNamed,
+  holdOne,
+  rebind,
+  release,
+  releaseSlowly,
+} from './delay.ts';
+import { dropOrphans, finishOrphans } from './drop-orphans.ts';
+import { evict, maintain, spill, sweep } from './maintain.ts';
 import { named, type Scenario } from './scenario.ts';
 import { writeUnnamed as unnamed } from './write-unnamed.ts';
 
@@ -28,6 +38,24 @@ export const DELAY_SCENARIOS: readonly Scenario[] = [
       { work: deleteStream, clients: 1, rounds: 1 },
       { work: createStream, clients: 1, rounds: 2 },
       { work: sweep, clients: 1, rounds: 2 },
+    ],
+  },
+  {
+    name: 'orphaning',
+    streams: 3,
+    services: 3,
+    endsEarly: 20,
+    pauseMsEnd: 1_000,
+    finish: finishOrphans,
+    cast: [
+      { work: holdLong, clients: 3, rounds: 5 },
+      { work: hold, clients: 1, rounds: 4 },
+      { work: release, clients: 1, rounds: 8 },
+      { work: cancelHeld, clients: 1, rounds: 3 },
+      { work: deleteStream, clients: 2, rounds: 2 },
+      { work: createStream, clients: 1, rounds: 2 },
+      { work: maintain, clients: 1, rounds: 4 },
+      { work: dropOrphans, clients: 3, rounds: 8 },
     ],
   },
   {

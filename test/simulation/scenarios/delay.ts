@@ -20,6 +20,7 @@ import type { Stage } from './stage.ts';
 
 const COUNT_END = 4;
 const DELAY_MS_END = 4_000;
+export const LONG_MS_END = 100 * 86_400_000;
 const REPEATS_MAX = 40;
 /** The size of `{"v":"A"}`, which makes a message too large for an item. */
 const VALUE_BYTES = 9;
@@ -37,6 +38,13 @@ export async function hold(stage: Stage): Promise<void> {
 export async function holdBriefly(stage: Stage): Promise<void> {
   const request = requestOf(stage, stage.stream());
   const delays = request.delays?.map((delay) => ({ ...delay, id: newHeldId(stage, 500) }));
+  await stage.call(({ log }) => publish(stage.oracle, log, [{ ...request, delays }]));
+}
+
+/** Due after the run, so that only a cancellation or the deletion of the stream removes them. */
+export async function holdLong(stage: Stage): Promise<void> {
+  const request = requestOf(stage, stage.stream());
+  const delays = request.delays?.map((delay) => ({ ...delay, id: newHeldId(stage, LONG_MS_END) }));
   await stage.call(({ log }) => publish(stage.oracle, log, [{ ...request, delays }]));
 }
 
@@ -122,6 +130,7 @@ export async function releaseBy(stage: Stage, service: Service): Promise<boolean
     async plan(due) {
       const early = due.find(({ id }) => dueMsOf(id) > latestMs);
       demand(early === undefined, 'RELEASED_EARLY', () => `${early?.id} at ${latestMs}`);
+      for (const { id } of due) stage.oracle.held.foundDue(id);
       return planBy(stage, due);
     },
     released: () => {},

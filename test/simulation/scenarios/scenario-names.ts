@@ -22,6 +22,7 @@ export const SCENARIO_NAMES = [
   'limiting',
   'routing',
   'delaying',
+  'orphaning',
   'holding',
   'remembering',
   'grouping',

@@ -1,0 +1,189 @@
+/**
+ * Drops the delayed messages of deleted targets before they are due (PROTOCOL R12c). A shard is sorted by due time, so
+ * one scan serves all deletions that precede it. The shard's item has r while another scan is wanted, and c, the
+ * position of the current one.
+ */
+import type { DelayTarget } from '../../core/delayed/delayed-message.ts';
+import { RELEASED_MAX } from '../../core/delayed/release-plan.ts';
+import { type StreamId, streamId } from '../../core/log/ids.ts';
+import type { OrphanOptions } from '../../ports/timers.ts';
+import type { AwsContext } from '../aws-context.ts';
+import { numberValue, textOf, textValue } from '../shared/attribute.ts';
+import type { Item, Table } from '../shared/table.ts';
+import {
+  shardKey,
+  TIMER_SHARDS,
+  timerPartition,
+  timerShard,
+  tombstoneKey,
+} from '../shared/table-key.ts';
+import { getAll } from '../shared/table-reads.ts';
+import { awaitTracked } from '../shared/transaction-visibility.ts';
+import { bulkStateKey, loadBulk, pendingTimers, pointedBulk } from './bulk-item.ts';
+import { executePlan } from './execute-plan.ts';
+import { BEYOND_IDS, FIRST_ID, liveTargets } from './list-delayed.ts';
+import { withinOnePlan } from './release-delayed.ts';
+import { decodeShard, newShard, planUpdate, type ShardState } from './shard-item.ts';
+import { decodeTarget, decodeTimer, type StoredTimer } from './timer-item.ts';
+
+/** Per shard and run. Each reads up to 1,000 items or 1 MB. */
+const STEPS_MAX = 25;
+/** Steps that drop nothing. Bounds the cost of frequent deletions beside a large backlog of live messages. */
+const IDLE_STEPS_MAX = 5;
+
+/** Call for each sweep of a tombstone. */
+export async function requestOrphanScan(table: Table, target: StreamId): Promise<void> {
+  const shard = timerShard(target);
+  const { items } = await table.query({
+    k: timerPartition(shard),
+    from: FIRST_ID,
+    to: BEYOND_IDS,
+    limit: 1,
+  });
+  if (items.length === 0) return;
+  await table.put(newShard(shard, false), 'harmless');
+  await table.update(
+    {
+      key: shardKey(shard),
+      update: 'SET #r = :one',
+      condition: 'attribute_exists(#k)',
+      values: { ':one': numberValue(1) },
+    },
+    'harmless',
+  );
+}
+
+export async function dropOrphans(context: AwsContext, options: OrphanOptions): Promise<void> {
+  const shards = Array.from({ length: TIMER_SHARDS }, (_, shard) => shard);
+  const items = await context.table.getMany(shards.map(shardKey));
+  const wanted = new Set(
+    items.filter((item) => item['r'] ?? item['c']).map((item) => textOf(item, 'k')),
+  );
+  const scans = shards
+    .filter((shard) => wanted.has(timerPartition(shard)))
+    .map((shard) => scanShard(context, shard, options));
+  // A function must not return while a scan is still running.
+  await Promise.allSettled(scans);
+  await Promise.all(scans);
+}
+
+async function scanShard(
+  context: AwsContext,
+  shard: number,
+  { dropped, signal }: OrphanOptions,
+): Promise<void> {
+  for (
+    let [steps, idle] = [0, 0];
+    steps < STEPS_MAX && idle < IDLE_STEPS_MAX && !signal.aborted;
+    steps++
+  ) {
+    const count = await scanPage(context, shard);
+    if (count === undefined) return;
+    if (count === 0) idle++;
+    else dropped(count);
+  }
+}
+
+/** Returns the number dropped, or undefined if no scan is wanted. Leaves a page only once it has no orphans. */
+async function scanPage(context: AwsContext, shard: number): Promise<number | undefined> {
+  const { table } = context;
+  const item = await loadScan(table, shard);
+  if (item?.['c'] === undefined) return undefined;
+  // As in a release, the shard is read before the messages.
+  await awaitTracked(context, item);
+  const from = textOf(item, 'c');
+  const { items, next } = await table.query({
+    k: timerPartition(shard),
+    from,
+    to: BEYOND_IDS,
+    limit: RELEASED_MAX,
+  });
+  const orphans = await orphansIn(table, items);
+  if (orphans.length > 0)
+    return await drop(context, { shard, state: decodeShard(item) }, withinOnePlan(orphans));
+  const last = next === undefined ? undefined : items.at(-1);
+  await table.update(
+    {
+      key: shardKey(shard),
+      update: last ? 'SET #c = :to' : 'REMOVE #c',
+      condition: '#c = :from',
+      values: {
+        ':from': textValue(from),
+        ...(last && { ':to': textValue(`${textOf(last, 's')}~`) }),
+      },
+    },
+    'harmless',
+  );
+  return 0;
+}
+
+/** Reads the shard's item, and starts a scan if one is wanted and none is in progress. */
+async function loadScan(table: Table, shard: number): Promise<Item | undefined> {
+  const key = shardKey(shard);
+  const item = await table.get(key);
+  if (item?.['r'] === undefined || item['c'] !== undefined) return item;
+  const start = {
+    key,
+    update: 'SET #c = :first REMOVE #r',
+    condition: 'attribute_exists(#r) AND attribute_not_exists(#c)',
+    values: { ':first': textValue(FIRST_ID) },
+  };
+  return (await table.update(start, 'harmless')).item;
+}
+
+/** The orphans that have items of their own, or else those of one bulk. */
+async function orphansIn(table: Table, page: readonly Item[]): Promise<readonly StoredTimer[]> {
+  const timers = page.filter((item) => !pointedBulk(item)).map(decodeTimer);
+  const bulkKeys = new Set(page.flatMap((item) => pointedBulk(item) ?? []));
+  const bulks = await getAll(table, [...bulkKeys].map(bulkStateKey));
+  const deleted = await deletedTargets(table, [
+    ...timers.map(({ message }) => message.target),
+    ...bulks.map(decodeTarget),
+  ]);
+  const orphans = timers.filter(({ message }) => deleted.has(message.target.id));
+  const bulk = bulks.find((item) => deleted.has(decodeTarget(item).id));
+  if (orphans.length > 0 || bulk === undefined) return orphans;
+  return await pendingTimers(table, await loadBulk(table, textOf(bulk, 's')));
+}
+
+/** Absence alone is no proof, because a restore can lose an item. Nor is a tombstone, which also precedes a creation. */
+async function deletedTargets(
+  table: Table,
+  targets: readonly DelayTarget[],
+): Promise<ReadonlySet<string>> {
+  const live = await liveTargets(table, targets);
+  const absent = new Set<string>(targets.map(({ id }) => id)).difference(live);
+  const tombstones = await getAll(
+    table,
+    [...absent].map((id) => tombstoneKey(streamId(id))),
+  );
+  return new Set(tombstones.map((item) => textOf(item, 's')));
+}
+
+/** A plan without destinations, which any release also completes and counts. Returns 0 if this process did not. */
+async function drop(
+  context: AwsContext,
+  { shard, state }: { readonly shard: number; readonly state: ShardState },
+  orphans: readonly StoredTimer[],
+): Promise<number> {
+  const plan = {
+    seq: state.seq + 1,
+    ids: orphans.map(({ message }) => message.id),
+    bulks: [...new Set(orphans.flatMap(({ bulk }) => bulk ?? []))],
+    sendings: [],
+    dropped: { unroutable: 0, target_deleted: orphans.length },
+  };
+  const written = await context.table.update(planUpdate(shard, state, plan), 'harmless');
+  if (written.kind === 'conflict') return 0;
+  const covered = orphans.map((timer) => ({
+    timer,
+    due: { ...timer.message, jsonChecked: false, record: new Uint8Array() },
+  }));
+  const released = await executePlan(context, {
+    shard,
+    plan,
+    covered,
+    nowMs: context.clock.nowMs(),
+  });
+  return released?.messages ?? 0;
+}

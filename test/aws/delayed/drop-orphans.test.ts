@@ -1,0 +1,55 @@
+/** The scan for delayed messages of deleted targets (PROTOCOL R12c). */
+import { expect, test } from 'vitest';
+import { registryKey } from '../../../lib/aws/shared/table-key.ts';
+import { publishMessages } from '../../../lib/services/publish/publish-messages.ts';
+import { createFleet } from '../../bench/simulated-aws/fleet.ts';
+import { batchOf, idOf } from '../../support/batches.ts';
+import { range } from '../../support/read/read-steps.ts';
+
+const { signal } = new AbortController();
+
+/** Streams `live` and `gone` share a shard. The messages of `gone` are due last, and it is deleted. */
+async function withOrphans(liveRequests: number) {
+  const fleet = createFleet(1);
+  const { setUp } = fleet;
+  const delay = (stream: string, bodies: readonly string[], ms: number) => {
+    const delayed = bodies.map((_, index) => ({
+      index,
+      field: 'delay_ms',
+      delay: { kind: 'after', ms },
+    }));
+    return publishMessages(setUp, { stream, batch: batchOf(...bodies), delayed });
+  };
+  for (const [name, streamId] of [
+    ['live', idOf(16)],
+    ['gone', idOf(32)],
+  ])
+    await setUp.catalog.create({ name, streamId, settings: {}, createdMs: 0 });
+  for (const _ of range(0, liveRequests)) await delay('live', Array(90).fill('m'), 1e9);
+  await delay('gone', ['m', 'x'.repeat(5_000)], 2e9);
+  await setUp.catalog.remove('gone', idOf(32));
+  await fleet.run(fleet.maintenance().run(signal));
+  const drop = async () => {
+    const counts: number[] = [];
+    await setUp.timers.dropOrphans({ dropped: (count) => counts.push(count), signal });
+    return counts;
+  };
+  const stored = () => fleet.table.items().filter(({ k, s }) => /^M\d$/.test(k.S) && s.S !== '!');
+  return { fleet, drop, stored };
+}
+
+test('L12: a run reads a bounded number of messages, and the next one continues', async () => {
+  const { fleet, drop, stored } = await withOrphans(60);
+
+  expect([await drop(), await drop(), await drop()]).toEqual([[], [2], []]);
+  expect(stored()).toHaveLength(5_400);
+  expect((await fleet.objects.list({ prefix: '' })).names).toEqual([]);
+});
+
+test('L12: keeps the messages of a stream that only lacks its registry entry', async () => {
+  const { fleet, drop, stored } = await withOrphans(1);
+  await fleet.table.delete({ key: registryKey('live') }, 'harmless');
+
+  expect(await drop()).toEqual([2]);
+  expect(stored()).toHaveLength(90);
+});
