@@ -104,9 +104,8 @@ test('the fields of format 6 have fixed keys', async () => {
       usedMs: 7,
       watchedUntilMs: 8,
       reclaimedMs: 9,
-      arrivals: [{ end: 10, atMs: 11 }],
+      arrivals: [],
     },
-    gap: { requested: 1, firstAvailable: 4, missing: 2 },
     outbox: {
       sent: 1,
       dropped: 2,
@@ -131,4 +130,18 @@ test('the fields of format 6 have fixed keys', async () => {
   );
   expect(decodeState(encodeState(state))).toStrictEqual(state);
   expect(decodeRow(encodeRow(extended))).toStrictEqual(extended);
+});
+
+test('the fields of format 8 survive encoding', () => {
+  const queue = {
+    key: 'bt9',
+    indexed: 1,
+    bytes: 2,
+    expiries: [],
+    overdue: [],
+    usedMs: 7,
+    arrivals: [{ end: 10, atMs: 11 }],
+  };
+  const state = { ...minimal, queue, gap: { requested: 1, firstAvailable: 4, missing: 2 } };
+  expect(decodeState(encodeState(state))).toMatchObject({ queue, gap: state.gap });
 });
