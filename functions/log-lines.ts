@@ -3,13 +3,14 @@
  * adds a prefix.
  */
 import { stdout } from 'node:process';
+import { printable } from '../lib/core/quote.ts';
 import type { Telemetry } from '../lib/ports/telemetry.ts';
 
 /** Guards against cyclic causes. */
 const CAUSES_MAX = 8;
 
 export function writeLogLine(fields: { readonly [name: string]: unknown }): void {
-  stdout.write(`${JSON.stringify(fields)}\n`);
+  stdout.write(`${printable(JSON.stringify(fields))}\n`);
 }
 
 export function createLogTelemetry(write = writeLogLine): Telemetry {

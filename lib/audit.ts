@@ -6,6 +6,7 @@
 import process from 'node:process';
 import { parseArgs } from 'node:util';
 import { openAwsAudit } from './aws/open-aws.ts';
+import { printable } from './core/quote.ts';
 import { openFolderAudit } from './embedded/maintenance/audit-folder.ts';
 import { AUDIT_FLAGS, AUDIT_USAGE } from './flags.ts';
 import { createPrometheusMeter } from './http/system/prometheus-meter.ts';
@@ -52,7 +53,7 @@ function openAudit(store: StoreConfig, clock: Clock): { readonly audit: Audit; c
 async function runRepair(audit: Audit, output: NodeJS.WriteStream): Promise<void> {
   if (audit.repair === undefined)
     throw new Error('--repair requires --store aws: it repairs a restored DynamoDB table');
-  for await (const repair of audit.repair()) output.write(`repaired: ${repair}\n`);
+  for await (const repair of audit.repair()) output.write(`repaired: ${printable(repair)}\n`);
 }
 
 async function report(
@@ -68,14 +69,14 @@ async function report(
   const skipped: AuditFinding[] = [];
   const skip = (finding: AuditFinding) => {
     skipped.push(finding);
-    if (!json) process.stdout.write(`skipped: ${finding.what}\n`);
+    if (!json) process.stdout.write(`skipped: ${printable(finding.what)}\n`);
   };
   const watcher = {
     skipped: skips ? skip : undefined,
     found(finding: AuditFinding) {
       if (++kinds[finding.kind] > PRINTED_MAX) return;
       if (json) findings.push(finding);
-      else process.stdout.write(`${finding.kind}: ${finding.what}\n`);
+      else process.stdout.write(`${finding.kind}: ${printable(finding.what)}\n`);
     },
     progress: (some: Partial<AuditCounts>) => counts.add(some),
   };
@@ -85,7 +86,7 @@ async function report(
   const summary = json
     ? JSON.stringify({ ...counts.sums, ...kinds, findings, ...(skips && { skipped }) })
     : `${counts.text()}: ${found.join(', ')}`;
-  process.stdout.write(`${summary}\n`);
+  process.stdout.write(`${printable(summary)}\n`);
   if (stop.signal.aborted) throw new Error('interrupted before the audit was complete');
   return Object.values(kinds).some((count) => count > 0) ? 1 : 0;
 }
@@ -123,7 +124,9 @@ main().then(
     process.exitCode = code;
   },
   (error: unknown) => {
-    process.stderr.write(`varve audit: ${error instanceof Error ? error.message : error}\n`);
+    process.stderr.write(
+      `varve audit: ${printable(error instanceof Error ? error.message : String(error))}\n`,
+    );
     process.exitCode = 2;
   },
 );

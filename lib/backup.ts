@@ -3,6 +3,7 @@ import { statSync } from 'node:fs';
 import { join } from 'node:path';
 import process from 'node:process';
 import { parseArgs } from 'node:util';
+import { printable } from './core/quote.ts';
 import { copyStore } from './embedded/maintenance/copy-store.ts';
 import { BACKUP_FLAGS, BACKUP_USAGE } from './flags.ts';
 import { parseStore } from './store-config.ts';
@@ -28,7 +29,9 @@ async function main(): Promise<number> {
   if (direction === 'restore') requireBackup(backup);
   const result = await copyStore(from, to, { signal: abort.signal });
   const summary = `copied ${result.streams} streams, ${result.messages} messages to ${to}`;
-  process.stdout.write(`${values.json ? JSON.stringify({ from, to, ...result }) : summary}\n`);
+  process.stdout.write(
+    `${printable(values.json ? JSON.stringify({ from, to, ...result }) : summary)}\n`,
+  );
   const { missing, damaged = [], unaccounted = [] } = result;
   const problems = [
     ...missing.map((name) => `${name} is missing from ${from}, so the copy lacks it too`),
@@ -39,7 +42,7 @@ async function main(): Promise<number> {
     problems.push(
       `use an intact backup, or accept the loss with varve audit --skip-damaged --data ${data}`,
     );
-  for (const problem of problems) process.stderr.write(`varve: ${problem}\n`);
+  for (const problem of problems) process.stderr.write(`varve: ${printable(problem)}\n`);
   return problems.length === 0 ? 0 : 1;
 }
 
@@ -51,6 +54,6 @@ function requireBackup(folder: string): void {
 }
 
 process.exitCode = await main().catch((error: NodeJS.ErrnoException) => {
-  process.stderr.write(`varve: ${error.message}\n`);
+  process.stderr.write(`varve: ${printable(error.message)}\n`);
   return error.code?.startsWith('ERR_PARSE_ARGS') ? 2 : 1;
 });

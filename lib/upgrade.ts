@@ -2,6 +2,7 @@
 import process from 'node:process';
 import { parseArgs } from 'node:util';
 import { createLayoutClient, describeFailure, describeLayout } from './aws/sdk/layout-client.ts';
+import { printable, printableLines } from './core/quote.ts';
 import { UPGRADE_FLAGS, UPGRADE_USAGE } from './flags.ts';
 import { layoutJson } from './http/system/layout-json.ts';
 import { createPrometheusMeter } from './http/system/prometheus-meter.ts';
@@ -18,6 +19,10 @@ function parseOptions() {
   return { ...values, table, region };
 }
 
+function warn(message: string): void {
+  process.stderr.write(`varve upgrade: ${printable(message)}\n`);
+}
+
 async function main(): Promise<void> {
   const options = parseOptions();
   if (options === undefined) return void process.stdout.write(UPGRADE_USAGE);
@@ -28,11 +33,9 @@ async function main(): Promise<void> {
     const report = json
       ? JSON.stringify({ table, layout: state === undefined ? null : layoutJson(state) })
       : describeLayout(table, state);
-    process.stdout.write(`${report}\n`);
+    process.stdout.write(`${printableLines(report)}\n`);
   } catch (error) {
-    process.stderr.write(
-      `varve upgrade: cannot use table ${table} in ${region}: ${describeFailure(error)}\n`,
-    );
+    warn(`cannot use table ${table} in ${region}: ${describeFailure(error)}`);
     process.exitCode = 1;
   } finally {
     client.close();
@@ -40,6 +43,6 @@ async function main(): Promise<void> {
 }
 
 main().catch((error: unknown) => {
-  process.stderr.write(`varve upgrade: ${error instanceof Error ? error.message : error}\n`);
+  warn(error instanceof Error ? error.message : String(error));
   process.exitCode = 2;
 });

@@ -1,17 +1,30 @@
-/** Quotes client input for error messages and logs: escaped, truncated and on one line. */
+/** Escapes and quotes client input for error messages, logs and terminals. */
 
 /** Longer than any name or position worth recognising, far below a log line. */
 const QUOTED_CHARS_MAX = 64;
 
+/** Escaped, truncated and on one line. */
 export function quote(text: string): string {
   const ending = text.length > QUOTED_CHARS_MAX ? '…' : '';
-  const quoted = JSON.stringify(text.slice(0, QUOTED_CHARS_MAX) + ending);
-  return quoted.replace(/[\p{Cc}\u2028\u2029]/gu, escapeUnit);
+  return printable(JSON.stringify(text.slice(0, QUOTED_CHARS_MAX) + ending));
 }
 
-/** JSON leaves DEL, C1 and the two Unicode line breaks as they are, and a log may break there. */
-function escapeUnit(character: string): string {
-  return `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`;
+const ESCAPES: Record<string, string> = { '\n': '\\n', '\r': '\\r', '\t': '\\t' };
+
+/**
+ * Escapes control characters, so that text can neither break a line nor drive a terminal. JSON needs this too, because
+ * it leaves DEL, C1 and the Unicode line breaks as they are. Compact JSON keeps its value.
+ */
+export function printable(text: string): string {
+  return text.replace(
+    /[\p{Cc}\u2028\u2029]/gu,
+    (control) => ESCAPES[control] ?? `\\u${control.charCodeAt(0).toString(16).padStart(4, '0')}`,
+  );
+}
+
+/** Like {@link printable}, but keeps line feeds. */
+export function printableLines(text: string): string {
+  return text.split('\n').map(printable).join('\n');
 }
 
 /** Describes a rejected JSON value for an error message. NaN comes from `exactNumber`. */

@@ -1,6 +1,7 @@
 /** `npm run cost`: estimates a workload's monthly cost on Varve and other services, at published prices. */
 import process from 'node:process';
 import { parseArgs } from 'node:util';
+import { printableLines } from '../../lib/core/quote.ts';
 import { peerBills } from './peer-bills.ts';
 import { costReport } from './report.ts';
 import { varveBill } from './varve-bill.ts';
@@ -67,6 +68,8 @@ function main(): void {
 try {
   main();
 } catch (error) {
-  process.stderr.write(`cost: ${error instanceof Error ? error.message : error}\n`);
+  process.stderr.write(
+    `cost: ${printableLines(error instanceof Error ? error.message : String(error))}\n`,
+  );
   process.exitCode = 1;
 }

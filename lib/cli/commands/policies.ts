@@ -3,9 +3,9 @@ import { createReadStream } from 'node:fs';
 import { buffer } from 'node:stream/consumers';
 import type { Command } from 'commander';
 import type { ImportResult } from '../../client/connect.ts';
+import { printable } from '../../core/quote.ts';
 import { commandGroup, examples, listCommand, UsageError } from '../shared/arguments.ts';
 import type { Context } from '../shared/context.ts';
-import { printable } from '../shared/format.ts';
 
 export function addPolicies(program: Command, context: Context): void {
   const policies = commandGroup(program, 'policies', [

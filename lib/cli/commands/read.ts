@@ -6,6 +6,7 @@ import type { Message } from '../../client/message.ts';
 import type { Gap } from '../../client/page.ts';
 import type { ReadOptions } from '../../client/read.ts';
 import { isJsonType, isTextType } from '../../core/log/message.ts';
+import { printable, printableLines } from '../../core/quote.ts';
 import { jsonToUtf8, toUtf8 } from '../../wire/charset.ts';
 import { isJsonText } from '../../wire/json-grammar.ts';
 import { compactJson } from '../../wire/json-text.ts';
@@ -19,7 +20,6 @@ import {
   UsageError,
 } from '../shared/arguments.ts';
 import type { Context } from '../shared/context.ts';
-import { printable } from '../shared/format.ts';
 import { looksLikeJson } from '../shared/input.ts';
 
 interface Options extends ReadOptions {
@@ -40,7 +40,7 @@ export function addRead(program: Command, context: Context): void {
       .option('-H, --header <name=value>', 'only messages with this header; repeatable', pairs)
       .option('--match <mode>', 'whether all conditions must match (default), or any')
       .option('--match-unfiltered', 'include messages without a filter value')
-      .option('--raw', 'print only the bodies, unchanged, each followed by a newline');
+      .option('--raw', 'print only the bodies, one per line; unchanged except on a terminal');
 
   command('read')
     .description('print messages, by default all')
@@ -78,9 +78,7 @@ async function read(
   if (follow && flags.until !== undefined) throw new UsageError('use either --follow or --until');
 
   const render = (messages: readonly Message[]) =>
-    raw
-      ? Buffer.concat(messages.flatMap(({ body }) => [body, NEWLINE]))
-      : messageLines(context, messages);
+    (raw ? rawBodies : messageLines)(context, messages);
   let lost = 0;
   const onGap = (gap: Gap) => {
     if (gap.lost) lost += gap.missing;
@@ -126,6 +124,12 @@ function bodyOf(message: Message): ['json' | 'text' | 'base64', string] {
   return isJson
     ? ['json', Buffer.from(compactJson(body)).toString()]
     : ['text', Buffer.from(body).toString()];
+}
+
+/** A pipe or file gets the exact bytes. */
+function rawBodies({ host }: Context, messages: readonly Message[]): Buffer | string {
+  const bytes = Buffer.concat(messages.flatMap(({ body }) => [body, NEWLINE]));
+  return host.stdout.isTTY ? printableLines(bytes.toString()) : bytes;
 }
 
 export function messageLines({ options }: Context, messages: readonly Message[]): string {

@@ -1,15 +1,9 @@
 /** Formats API results for a terminal. */
+import { printable } from '../../core/quote.ts';
+
+export { printable };
 
 const TIME_FIELD = /(?:_at|^due|^until|^oldest|timestamp)$/;
-const ESCAPES: Record<string, string> = { '\n': '\\n', '\r': '\\r', '\t': '\\t' };
-
-/** Escapes control characters, so that stored text can neither break a line nor drive the terminal. */
-export function printable(text: string): string {
-  return text.replace(
-    /[\p{Cc}\u2028\u2029]/gu,
-    (control) => ESCAPES[control] ?? `\\u${control.charCodeAt(0).toString(16).padStart(4, '0')}`,
-  );
-}
 
 function cell(name: string, value: unknown): string {
   if (value === undefined || value === null) return '-';

@@ -9,6 +9,7 @@ import { createRequire } from 'node:module';
 import { constants, homedir } from 'node:os';
 import { join, resolve } from 'node:path';
 import process from 'node:process';
+import { printable } from '../../core/quote.ts';
 
 const require = createRequire(import.meta.url);
 const versionOf = (name: string): string => require('varve/package.json').devDependencies[name];
@@ -57,7 +58,9 @@ async function cached(name: string, version: string, reason: string): Promise<st
   const folder = join(cache, `${name}-${version}`);
   const installed = join(folder, 'node_modules', name);
   if (existsSync(installed)) return installed;
-  process.stderr.write(`varve: ${reason}: installing ${name}@${version} with npm into ${folder}\n`);
+  process.stderr.write(
+    `varve: ${reason}: installing ${name}@${version} with npm into ${printable(folder)}\n`,
+  );
   mkdirSync(cache, { recursive: true });
   // Renamed when complete, so that interrupted and concurrent installations are safe.
   const staging = mkdtempSync(`${folder}.partial-`);
