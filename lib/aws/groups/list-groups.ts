@@ -64,13 +64,9 @@ async function holderOf(
   first: Offset,
 ): Promise<RetentionHolder> {
   const { inactiveAfterMs } = entry.settings;
-  const floor = retentionFloorOf(afterPendingSeek(state), first);
   return {
     group: entry.name,
-    committed: Math.max(
-      Math.min(floor, await lowestRetry(context, { entry, state }, first)),
-      first,
-    ),
+    committed: Math.max(await lowestHeld(context, { entry, state }, first), first),
     ...(inactiveAfterMs !== undefined && { inactiveAtMs: state.usedMs + inactiveAfterMs }),
   };
 }
@@ -78,24 +74,26 @@ async function holderOf(
 const RETRY_SCANS_MAX = 4;
 
 /**
- * The lowest offset in a row that holds retention. A scan can miss a row that is moving (PROTOCOL R20), so it counts
- * only if no row changed meanwhile. If rows keep changing, the group holds everything until the next check.
+ * The lowest offset that the state or a row holds. A scan can miss a row that is moving (PROTOCOL R20), even into the
+ * state, so it counts only if no row changed meanwhile. If rows keep changing, the group holds everything until the
+ * next check.
  */
-async function lowestRetry(
+async function lowestHeld(
   context: TableContext,
   { entry, state: read }: StoredGroup,
   first: Offset,
 ): Promise<number> {
   let state = read;
   for (let scan = 0; scan < RETRY_SCANS_MAX; scan++) {
+    const floor = retentionFloorOf(afterPendingSeek(state), first);
     const classes = holdingClasses(entry.settings, state);
-    if (classes.length === 0) return Number.POSITIVE_INFINITY;
+    if (classes.length === 0) return floor;
     const lowest = await Promise.all(
       classes.map((kind) => lowestHolding(context, entry, { kind, first })),
     );
     const [after] = await context.table.transactGet([hotKey(entry.groupId)]);
     if (after === undefined || rowsVersionOf(after) === state.rowsVersion)
-      return Math.min(...lowest);
+      return Math.min(floor, ...lowest);
     state = decodeHot(after).state;
   }
   return first;

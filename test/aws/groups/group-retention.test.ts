@@ -5,7 +5,7 @@ import { append, publish, STREAM, STREAM_ID } from '../../contract/contract-step
 import { createGroupSteps } from '../../contract/groups/group-steps.ts';
 import { type MemoryAws, openMemoryAws } from '../../support/aws/memory-aws.ts';
 import { at, batchOfSize } from '../../support/batches.ts';
-import { groupSettings, structureOf } from '../../support/groups/stored-groups.ts';
+import { groupSettings, rowOf, structureOf } from '../../support/groups/stored-groups.ts';
 import { maintain, publishSegments, SOON_MS } from '../segments/segment-steps.ts';
 
 const MINUTE_MS = 60_000;
@@ -70,6 +70,34 @@ describe('retention', () => {
     await retainAfter(store, async () => {
       expect(await store.groups.saveSettings(key, saved)).toBe(true);
     });
+    expect(await firstOf(store)).toBe(0);
+  });
+
+  test('T8 DL9: with retain_retries, respects a dead letter that enters the outbox during its scan', async () => {
+    const { store, steps } = await openWithGroup();
+    const settings = groupSettings({ retain_retries: true, dead_letter_exchange: 'x' });
+    const key = await steps.create('g', { claimed: 21, settings });
+    const row = rowOf([3, 4], { state: 'dead' });
+    await steps.change(key, { rows: [{ after: row }] });
+    const copies = [{ name: STREAM, id: STREAM_ID, runs: row.runs }];
+    const outbox = { sent: 0, dropped: 0, plan: { reason: 'rejected', atMs: 0, copies } };
+    const planning = {
+      structure: structureOf(await steps.state(key), { outbox }),
+      rows: [{ before: row }],
+    };
+    const other = store.another({
+      table: (table): Table => ({
+        ...table,
+        async query(request) {
+          if (request.k.startsWith('H')) await steps.change(key, planning);
+          return await table.query(request);
+        },
+      }),
+    });
+
+    await other.log.retain(STREAM_ID, store.clock.nowMs());
+
+    expect((await steps.state(key)).outbox?.plan).toBeDefined();
     expect(await firstOf(store)).toBe(0);
   });
 
