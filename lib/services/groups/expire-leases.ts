@@ -84,7 +84,7 @@ async function expireGroup(components: Components, due: DueLease): Promise<void>
       return (
         (await (due.name === QUEUE_GROUP
           ? expireQueue(components, loaded, due)
-          : expireOnce(components, loaded))) || undefined
+          : expireOnce(components, loaded, due))) || undefined
       );
     });
   } catch (error) {
@@ -119,7 +119,11 @@ async function continueLater(components: Components, { reference }: LoadedGroup)
 }
 
 /** Returns false on a conflict. */
-async function expireOnce(components: Components, loaded: LoadedGroup): Promise<boolean> {
+async function expireOnce(
+  components: Components,
+  loaded: LoadedGroup,
+  due: DueLease,
+): Promise<boolean> {
   const view = await maintainRows(components, loaded);
   if (view === undefined) return false;
   // Any write for dead letters makes the view stale, so the change below conflicts and the check starts again.
@@ -131,10 +135,12 @@ async function expireOnce(components: Components, loaded: LoadedGroup): Promise<
     nextCheckMs(view),
     progress === 'done' ? Number.POSITIVE_INFINITY : view.nowMs + FOLLOW_UP_MS,
   );
+  // The schedule item is deleted next, so it needs a successor even if the clock has stepped back.
+  const isDue = isLeaseCheckDue({ ...view, nowMs: Math.max(view.nowMs, due.dueMs) });
   // Increment the version even if nothing expired, so that a writer relying on the old schedule item conflicts.
   const structure = {
     ...nextStructure(view),
-    ...(isLeaseCheckDue(view) && { leaseDueMs: scheduleTime(dueMs, view.nowMs) }),
+    ...(isDue && { leaseDueMs: scheduleTime(dueMs, view.nowMs) }),
   };
   return (await saveChange(components, loaded, { structure })) !== undefined;
 }
