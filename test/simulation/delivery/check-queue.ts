@@ -19,6 +19,13 @@ export function expiryOf({ log, settings }: Source, at: number): number {
   return timeMs + Math.min(expirationMs, settings.queue.ttlMs ?? expirationMs);
 }
 
+/** While timestamps are ahead of a clock, expiry counts from the arrival by that clock. */
+function earliestExpiryOf(source: Source, at: number): number {
+  const { timeMs, storedMs } = source.log.messages[at];
+  const hasArrival = source.items.root.queue?.arrivals.some(({ end }) => at < end);
+  return expiryOf(source, at) - (hasArrival ? Math.max(timeMs - storedMs + SKEW_MS_END, 0) : 0);
+}
+
 export function excessOf(
   source: Source,
   places: Places,
@@ -51,7 +58,7 @@ export function checkIndex(source: Source, places: Places): void {
   const indexed = aliveIn(places).filter((at) => at < queue.indexed);
   const bytes = source.settings.queue.maxBytes === null ? 0 : bytesOf(source, indexed);
   demand(queue.bytes === bytes, 'WRONG_BYTES_INDEXED', () => `${queue.bytes}, not ${bytes}`);
-  for (const at of indexed) {
+  for (const at of indexed.filter((one) => source.log.isStored(one))) {
     const range = queue.expiries.find(({ first, end }) => first <= at && at < end);
     const isFound =
       (range?.dueMs ?? Number.POSITIVE_INFINITY) <= expiryOf(source, at) ||
@@ -70,7 +77,7 @@ export function checkDeath(
   const isJustified = {
     rejected: requested.has(`deadLetter ${at}`),
     delivery_limit: deliveries.get(at) >= source.settings.maxAttempts,
-    expired: isWaiting && expiryOf(source, at) <= nowMs + SKEW_MS_END,
+    expired: isWaiting && earliestExpiryOf(source, at) <= nowMs + SKEW_MS_END,
     maxlen: isWaiting && overflowed.has(`maxlen ${at}`),
     maxlenbytes: isWaiting && overflowed.has(`maxlenbytes ${at}`),
   };

@@ -2,6 +2,7 @@
 
 import type { StoredChunk } from '../../../lib/ports/log-store.ts';
 import { parseToken } from '../../../lib/services/groups/claim-token.ts';
+import { describeGroup } from '../../../lib/services/groups/describe-group.ts';
 import { expireLeases } from '../../../lib/services/groups/expire-leases.ts';
 import { leaveGroup } from '../../../lib/services/groups/leave-group.ts';
 import { receiveClaim } from '../../../lib/services/groups/receive/receive-claim.ts';
@@ -88,11 +89,10 @@ function offsetsIn({ ledger }: Subject, chunks: readonly StoredChunk[]): number[
 async function receive(
   stage: DeliveryStage,
   member: string,
-  leaseMs = LEASE_MS,
+  { leaseMs = LEASE_MS, max = 1 + stage.chance.below(3) } = {},
 ): Promise<Lease | undefined> {
-  const { subject, chance } = stage;
+  const { subject } = stage;
   const { reference, ledger } = subject;
-  const max = 1 + chance.below(3);
   const requestId = `r${stage.newNumber()}`;
   const request = { member, requestId, max, bytesMax: BYTES_MAX, waitMs: 0, leaseMs };
   const begun = { moment: stage.visibleMoment, next: ledger.source.log.next, leaseMs };
@@ -150,8 +150,24 @@ export function work(outcomes: readonly Outcome[], members: readonly string[] = 
 
 /** Receives, and leaves the messages to {@link settleHeld}. */
 export async function hold(stage: DeliveryStage): Promise<void> {
-  const lease = await receive(stage, MEMBERS[0], 5 * LEASE_MS);
+  const lease = await receive(stage, MEMBERS[0], { leaseMs: 5 * LEASE_MS });
   if (lease) stage.leases.push(lease);
+}
+
+/** Returns all waiting messages of a group in one row, and then holds them again. */
+export async function holdRetries(stage: DeliveryStage): Promise<void> {
+  const { reference, ledger } = stage.subject;
+  const receiveAll = () => receive(stage, MEMBERS[0], { leaseMs: 5 * LEASE_MS, max: ALL });
+  const first = await receiveAll();
+  if (first === undefined) return;
+  for (const at of first.offsets) ledger.requested.add(`requeue ${at}`);
+  const request = {
+    claim: first.claim,
+    selection: { kind: 'all' },
+    rejection: QUEUE_REJECTIONS.requeue,
+  } as const;
+  await stage.call((instance) => settleClaim(instance, reference, request));
+  stage.leases.push(...[await receiveAll()].filter(Boolean));
 }
 
 export function settleHeld(outcomes: readonly Outcome[]) {
@@ -163,7 +179,10 @@ export function settleHeld(outcomes: readonly Outcome[]) {
 
 /** Merges two claims as the AMQP gateway does, shortly before the second one expires. */
 export async function workMerged(stage: DeliveryStage): Promise<void> {
-  const leases = [await receive(stage, 'gateway'), await receive(stage, 'gateway', LEASE_MS / 8)];
+  const leases = [
+    await receive(stage, 'gateway'),
+    await receive(stage, 'gateway', { leaseMs: LEASE_MS / 8 }),
+  ];
   if (leases.includes(undefined)) return;
   const claims = leases.map(({ claim }) => claim);
   const { stream } = stage.subject.reference;
@@ -173,17 +192,23 @@ export async function workMerged(stage: DeliveryStage): Promise<void> {
     await settle(stage, { claim: heard.result[0] ?? claim, offsets }, ['ack', 'requeue']);
 }
 
-/** Sweeps the queue, as every description does. */
+/** A description sweeps a queue, and records the messages that a group has lost to retention. */
 export async function describe(stage: DeliveryStage): Promise<void> {
-  await stage.call((instance) => describeQueue(instance, stage.subject.reference.stream));
+  const { subject } = stage;
+  await stage.call((instance) =>
+    isQueue(subject)
+      ? describeQueue(instance, subject.reference.stream)
+      : describeGroup(instance, subject.reference),
+  );
 }
 
-export async function leave(stage: DeliveryStage): Promise<void> {
+export const leave = (stage: DeliveryStage) => leaveAs(stage, stage.chance.percent(50));
+export const leaveUnstarted = (stage: DeliveryStage) => leaveAs(stage, true);
+
+async function leaveAs(stage: DeliveryStage, isUnstarted: boolean): Promise<void> {
   const { subject, chance } = stage;
-  const request = {
-    member: MEMBERS[chance.below(MEMBERS.length)],
-    isUnstarted: chance.percent(50),
-  };
+  const request = { member: MEMBERS[chance.below(MEMBERS.length)], isUnstarted };
+  if (!isUnstarted) subject.ledger.requested.add('leave');
   await stage.call((instance) =>
     isQueue(subject)
       ? leaveQueue(instance, subject.reference.stream, request)

@@ -68,6 +68,7 @@ export class DeliveryOrder {
   }
 
   #wasAvailable(at: number, { claim, places, waitingSince }: Written, call: ReceiveCall): boolean {
+    if (!this.#source.log.isStored(at)) return false;
     const { mode, queue } = this.#source.settings;
     if (mode !== 'single_active') return isRegulated(queue) && waitingSince.get(at) <= call.moment;
     const { kind, claim: other } = places.get(at);

@@ -13,7 +13,9 @@ import type { Scenario, Work } from '../scenarios/scenario.ts';
 import {
   describe,
   hold,
+  holdRetries,
   leave,
+  leaveUnstarted,
   publish,
   purge,
   schedule,
@@ -26,6 +28,7 @@ import {
 } from './clients.ts';
 import { DeliveryStage, type Instance } from './delivery-stage.ts';
 import { finishDelivery } from './finish-delivery.ts';
+import { loseObject, retain, trim } from './removals.ts';
 
 type Parts = Pick<Scenario<DeliveryStage>, 'begin' | 'finish'>;
 type SettingsOf = (chance: Chance) => object;
@@ -88,13 +91,30 @@ function queue(settingsOfQueue: SettingsOf): Parts {
 function group(settingsOfGroup: SettingsOf): Parts {
   return declaring(async (instance, settings) => {
     const reference = { stream: 'jobs', group: 'workers' };
-    await declareStream(instance, reference.stream, {});
+    await declareStream(instance, reference.stream, { segment_max_bytes: 30, max_length: 1 });
     await declareGroup(instance, reference, {
       settings: groupSettings(settings),
       start: { position: { kind: 'first' } },
     });
     return reference;
   }, settingsOfGroup);
+}
+
+/** Seeds alternate in pairs, so that both kinds get split commits. */
+function either(a: Parts, b: Parts): Parts {
+  return { ...a, begin: (world, options) => (options.seed % 4 < 2 ? a : b).begin(world, options) };
+}
+
+/** Settling a retry moves its row to another key while retention scans the rows. */
+async function retainDuringRetry(stage: DeliveryStage): Promise<void> {
+  const acknowledge = settleHeld(['ack']);
+  await send(stage, [{}, {}, {}]);
+  await holdRetries(stage);
+  await send(stage, [{}, {}]);
+  stage.interruptions = [acknowledge];
+  for (let round = 0; round < 3; round++) await retain(stage);
+  stage.interruptions = [];
+  while (stage.leases.some(({ offsets }) => offsets.length > 0)) await acknowledge(stage);
 }
 
 /** Runs a random step, whose calls other steps interrupt. */
@@ -194,12 +214,62 @@ export const DELIVERY_SCENARIOS: readonly Scenario<DeliveryStage>[] = [
   {
     name: 'dead-lettering',
     ...COMMON,
-    ...group(() => ({ max_attempts: 2, backoff: NO_BACKOFF })),
+    ...group((chance) => ({
+      max_attempts: 2,
+      backoff: NO_BACKOFF,
+      retain_retries: chance.percent(70),
+    })),
     cast: [
+      { work: retain, clients: 1, rounds: 10 },
       { work: publish, clients: 2, rounds: 4 },
       { work: work(['ack', 'requeue', 'deadLetter']), clients: 3, rounds: 5 },
       { work: take, clients: 1, rounds: 3 },
       { work: schedule, clients: 1, rounds: 5 },
+    ],
+  },
+  {
+    name: 'releasing',
+    ...COMMON,
+    ...either(
+      queue(() => ({ delivery_limit: 0 })),
+      group(() => ({ backoff: NO_BACKOFF })),
+    ),
+    pauseMsEnd: 300,
+    cast: [
+      { work: publish, clients: 1, rounds: 4 },
+      { work: work(['ack', 'unsent', 'unsent']), clients: 3, rounds: 6 },
+      { work: leaveUnstarted, clients: 1, rounds: 6 },
+    ],
+  },
+  {
+    name: 'dropping',
+    ...COMMON,
+    ...group((chance) => ({ max_attempts: 2, backoff: chance.percent(50) ? NO_BACKOFF : {} })),
+    cast: [
+      { work: publish, clients: 2, rounds: 6 },
+      { work: work(['ack', 'requeue', 'requeue', 'deadLetter']), clients: 3, rounds: 6 },
+      { work: retain, clients: 1, rounds: 10 },
+      { work: trim, clients: 1, rounds: 3 },
+      { work: describe, clients: 2, rounds: 5 },
+      { work: schedule, clients: 1, rounds: 5 },
+    ],
+  },
+  {
+    name: 'retaining',
+    ...RACING,
+    ...group(() => ({ retain_retries: true, max_attempts: 9, backoff: NO_BACKOFF })),
+    cast: [{ work: retainDuringRetry, clients: 1, rounds: 4 }],
+  },
+  {
+    name: 'losing',
+    ...COMMON,
+    ...queue((chance) => ({ delivery_limit: 1, ...somePriorities(chance) })),
+    cast: [
+      { work: publish, clients: 2, rounds: 5 },
+      { work: loseObject, clients: 1, rounds: 4 },
+      { work: anyOutcome, clients: 2, rounds: 5 },
+      { work: take, clients: 1, rounds: 3 },
+      { work: schedule, clients: 1, rounds: 4 },
     ],
   },
   {

@@ -1,7 +1,7 @@
 /** A cluster that runs the real services for queues, groups and dead letters, with a ledger for each queue or group. */
 import { createAwsStore } from '../../../lib/aws/aws-store.ts';
 import { createPrometheusMeter } from '../../../lib/http/system/prometheus-meter.ts';
-import type { Maintenance } from '../../../lib/ports/maintenance.ts';
+import type { Telemetry } from '../../../lib/ports/telemetry.ts';
 import { createLocalWaker } from '../../../lib/process/local-waker.ts';
 import type { Components } from '../../../lib/services/components.ts';
 import { createComponents } from '../../../lib/services/create-components.ts';
@@ -11,7 +11,7 @@ import { CALM } from '../faults.ts';
 import { Cluster, type ClusterOptions, type Heard } from '../scenarios/cluster.ts';
 import { runOut } from '../scenarios/run-out.ts';
 import type { Work } from '../scenarios/scenario.ts';
-import { telemetry } from '../scenarios/service.ts';
+import { telemetry as strictTelemetry } from '../scenarios/service.ts';
 import type { Process, World } from '../world.ts';
 import { Ledger } from './ledger.ts';
 import { GroupItems } from './places.ts';
@@ -21,7 +21,6 @@ const INTERRUPTIONS_MAX = 2;
 
 export interface Instance extends Components {
   readonly process: Process;
-  readonly maintenance: Maintenance;
 }
 
 /** A queue or a group, and what the clients know about it. */
@@ -36,6 +35,12 @@ export interface Lease {
   readonly offsets: number[];
 }
 
+/** Some scenarios make the bucket lose objects. The ledger checks what follows. */
+const telemetry: Telemetry = {
+  error: (event, details) => event === 'object_lost' || strictTelemetry.error(event, details),
+  warn: () => {},
+};
+
 function createInstance(process: Process): Instance {
   const { clock, random } = process;
   const meter = createPrometheusMeter();
@@ -49,7 +54,7 @@ function createInstance(process: Process): Instance {
     defer: queueMicrotask,
     lanes: 'stream',
   });
-  return { ...components, process, maintenance: store.maintenance };
+  return { ...components, process };
 }
 
 export class DeliveryStage extends Cluster<Instance> {

@@ -1,9 +1,10 @@
 /** Ends a run: the schedule alone must finish all work, with no reader to prompt it (SPEC Q5, Q6, Q10, DL6). */
+import { describeGroup } from '../../../lib/services/groups/describe-group.ts';
 import { describeQueue } from '../../../lib/services/queues/manage-queue.ts';
 import { demand } from '../oracle/violation.ts';
 import { excessOf, expiryOf } from './check-queue.ts';
 import { removeWaiting, runSchedule } from './clients.ts';
-import type { DeliveryStage, Instance } from './delivery-stage.ts';
+import type { DeliveryStage, Instance, Subject } from './delivery-stage.ts';
 import type { Ledger } from './ledger.ts';
 import { isAlive } from './places.ts';
 
@@ -21,8 +22,13 @@ export async function finishDelivery(stage: DeliveryStage): Promise<void> {
     );
     if (settings.queue && hasStalled) await describeQueue(instance, reference.stream);
     await followSchedule(stage, instance);
-    if (settings.queue) await checkQueueAtRest(instance, ledger);
-    else checkDeadLettersSent(ledger);
+    if (!settings.queue) return await checkGroupAtRest(instance, stage.subject);
+    // A queue notices lost messages only when it reaches them.
+    if (log.lost.size > 0) {
+      while (ledger.places.size > 0) await removeWaiting(instance, stage.subject);
+      await followSchedule(stage, instance);
+    }
+    await checkQueueAtRest(instance, ledger);
   });
 }
 
@@ -48,10 +54,18 @@ function isOnlyLeased({ source, places }: Ledger): boolean {
   );
 }
 
-function checkDeadLettersSent(ledger: Ledger): void {
-  if (ledger.source.targets.length === 0) return;
-  for (const [at, place] of ledger.places)
-    demand(isAlive(place), 'NEVER_FINISHED', () => `${ledger.describe(at)} is ${place.kind}`);
+async function checkGroupAtRest(instance: Instance, { reference, ledger }: Subject): Promise<void> {
+  const { log, items, targets } = ledger.source;
+  for (const [at, place] of ledger.places) {
+    const isAtRest = isAlive(place) || targets.length === 0 || at < log.first;
+    demand(isAtRest, 'NEVER_FINISHED', () => `${ledger.describe(at)} is ${place.kind}`);
+  }
+  // Lets the remaining leases expire.
+  await instance.clock.wait(3_600_000, new AbortController().signal);
+  const removed = [...ledger.places.keys()].filter((at) => at < log.first);
+  const expected = (items.root.outbox?.dropped ?? 0) + removed.length;
+  const { dropped } = await describeGroup(instance, reference);
+  demand(dropped === expected, 'WRONG_DESCRIPTION', () => `${dropped} dropped, not ${expected}`);
 }
 
 async function checkQueueAtRest(instance: Instance, ledger: Ledger): Promise<void> {

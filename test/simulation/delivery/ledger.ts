@@ -5,6 +5,7 @@
 import type { GroupSettings } from '../../../lib/core/groups/group.ts';
 import type { GroupState } from '../../../lib/core/groups/group-state.ts';
 import { demand } from '../oracle/violation.ts';
+import { SKEW_MS_END } from '../simulated-clock.ts';
 import { checkDeath, checkIndex, checkLimits } from './check-queue.ts';
 import { DeliveryOrder } from './delivery-order.ts';
 import { type GroupItems, isAlive, type Place, type Places } from './places.ts';
@@ -18,11 +19,27 @@ export interface Source {
   readonly targets: readonly StoredLog[];
 }
 
+/** How a message ended. With `either`, a request that finishes it raced with its removal. */
+type Fate = 'finished' | 'dropped' | 'either';
+
+function attemptsOf({ row, claim }: Place): number {
+  return (row?.failures ?? 0) + (row?.expiries ?? 0) + (claim?.expiries ?? 0);
+}
+
+/** SPEC T8 and Q10. A trim ignores groups, and a dead letter's plan can race with retention. */
+function holdsRetention({ settings, log }: Source, { kind, row }: Place): boolean {
+  if (settings.queue) return true;
+  if (log.isTrimmed) return false;
+  if (kind === 'dead' || kind === 'copying')
+    return settings.retainRetries && settings.deadLetter !== undefined;
+  return settings.retainRetries ?? row === undefined;
+}
+
 export class Ledger {
   readonly source: Source;
   readonly order: DeliveryOrder;
   places: Places = new Map();
-  /** Settlements that were sent, and so may take effect, as `outcome offset`. */
+  /** Requests that were sent, and so may take effect: settlements as `outcome offset`, and `leave`. */
   readonly requested = new Set<string>();
   /** How many waiting messages the gets and purges that were sent may still remove. */
   removable = 0;
@@ -77,7 +94,9 @@ export class Ledger {
     const was = before.get(at);
     const what = () => `${this.describe(at)} was ${was?.kind ?? 'gone'} and is ${place.kind}`;
     demand(isAlive(place) ? isAlive(was) : was !== undefined, 'CAME_BACK', what);
-    demand(at >= log.first, 'TRIMMED_WHILE_NEEDED', what);
+    demand(at >= log.first || !holdsRetention(this.source, place), 'TRIMMED_WHILE_NEEDED', what);
+    if (was.kind === 'leased' && this.#isCounted(was, place))
+      demand(this.#mayCount(at, was, nowMs), 'RELEASE_COUNTED', what);
     if (place.kind === 'leased' && place.claim.n !== was.claim?.n)
       this.deliveries.set(at, (this.deliveries.get(at) ?? 0) + 1);
     if (place.kind === 'copying') this.#planned.add(log.messages[at].text);
@@ -85,23 +104,52 @@ export class Ledger {
       checkDeath(this, at, { before, reason: place.row.reason, nowMs });
   }
 
+  /** Whether the move counted a failed delivery. */
+  #isCounted(was: Place, place: Place): boolean {
+    if (place.kind === 'dead' && this.source.settings.queue)
+      return place.row.reason === 'delivery_limit';
+    return attemptsOf(place) > attemptsOf(was);
+  }
+
+  /** Only a nack, an expired lease or an ordinary departure counts as a delivery (SPEC S18). */
+  #mayCount(at: number, { claim }: Place, nowMs: number): boolean {
+    const isExpired = claim?.deadlineMs > 0 && claim.deadlineMs <= nowMs + SKEW_MS_END;
+    return (
+      isExpired ||
+      [`requeue ${at}`, `deadLetter ${at}`, 'leave'].some((one) => this.requested.has(one))
+    );
+  }
+
   #checkRemovals(removed: readonly (readonly [number, Place])[]): void {
-    const { log, items, targets } = this.source;
-    let uncopied = 0;
-    for (const [at, { kind }] of removed) {
-      const what = () => `${this.describe(at)} was ${kind}`;
-      if (kind === 'leased') demand(this.requested.has(`ack ${at}`), 'LOST', what);
-      else if (kind === 'waiting') demand(this.removable-- > 0, 'LOST', what);
-      else {
-        const reached = targets.filter((target) => target.copiesOf(log.messages[at].text) > 0);
-        if (reached.length === 0) uncopied++;
-        else demand(this.#mayOverflow || reached.length === targets.length, 'COPY_MISSING', what);
-      }
-    }
+    const { log, items } = this.source;
+    const fates = removed.map(([at, place]) =>
+      isAlive(place) ? this.#fateOfAlive(at, place) : this.#fateOfDead(at),
+    );
+    const least = fates.filter((fate) => fate === 'dropped').length;
+    const most = fates.filter((fate) => fate !== 'finished').length;
     const counted = (items.root.outbox?.dropped ?? 0) - (this.#state.outbox?.dropped ?? 0);
-    const what = () => `${log.name} dropped ${uncopied} and counted ${counted}`;
-    demand(counted >= uncopied, 'DROPPED_UNCOUNTED', what);
-    demand(counted === uncopied || this.#mayOverflow, 'COUNTED_BUT_NOT_DROPPED', what);
+    const what = () =>
+      `${log.name} dropped ${least} of [${removed.map(([at]) => at)}] and counted ${counted}`;
+    demand(counted >= least, 'DROPPED_UNCOUNTED', what);
+    demand(counted <= most, 'COUNTED_BUT_NOT_DROPPED', what);
+  }
+
+  #fateOfAlive(at: number, { kind }: Place): Fate {
+    const isRequested = kind === 'leased' ? this.requested.has(`ack ${at}`) : this.removable > 0;
+    if (!this.source.log.isStored(at)) return isRequested ? 'either' : 'dropped';
+    demand(isRequested, 'LOST', () => `${this.describe(at)} was ${kind}`);
+    if (kind === 'waiting') this.removable--;
+    return 'finished';
+  }
+
+  #fateOfDead(at: number): Fate {
+    const { log, targets, settings } = this.source;
+    const reached = targets.filter((target) => target.copiesOf(log.messages[at].text) > 0).length;
+    if (this.#mayOverflow || !log.isStored(at)) return reached === 0 ? 'dropped' : 'either';
+    // A group keeps a dead message that has no destination.
+    const isRight = reached === targets.length && (reached > 0 || settings.queue !== undefined);
+    demand(isRight, 'COPY_MISSING', () => this.describe(at));
+    return reached === 0 ? 'dropped' : 'finished';
   }
 
   /** One process may find a destination full and give up, while another one stores the copy (SPEC DL6). */

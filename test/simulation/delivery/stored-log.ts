@@ -8,6 +8,7 @@ import { formatUlid } from '../../../lib/format/ulid.ts';
 import { deliveryProperties } from '../../../lib/services/queues/queued-messages.ts';
 import { decodeBatch } from '../../../lib/services/shared/record-headers.ts';
 import { recordBytes } from '../../../lib/wire/record.ts';
+import type { ObjectChange } from '../memory-objects.ts';
 import { demand } from '../oracle/violation.ts';
 import type { World } from '../world.ts';
 
@@ -18,6 +19,8 @@ export interface LoggedMessage {
   readonly bytes: number;
   readonly priority: number;
   readonly expirationMs: number;
+  /** The name of its chunk object. */
+  readonly object: string;
   /** The true time of the commit. */
   readonly storedMs: number;
 }
@@ -26,13 +29,17 @@ export class StoredLog {
   readonly name: string;
   readonly messages: LoggedMessage[] = [];
   first = 0;
+  /** Whether a client has asked for a trim. */
+  isTrimmed = false;
+  /** The objects that the bucket has lost. */
+  readonly lost = new Set<string>();
 
   constructor({ table, objects }: World, name: string, nowMs: () => number) {
     this.name = name;
-    const chunks = new Map<string, Uint8Array>();
-    objects.watch(({ name: key, bytes }) => {
-      const ulid = parseChunkObjectName(key)?.ulid;
-      if (ulid && bytes) chunks.set(formatUlid(ulid), bytes);
+    const chunks = new Map<string, ObjectChange>();
+    objects.watch((change) => {
+      const ulid = parseChunkObjectName(change.name)?.ulid;
+      if (ulid && change.bytes) chunks.set(formatUlid(ulid), change);
     });
     const { k, s } = tailKey(name);
     table.watch(({ key, after }) => {
@@ -44,19 +51,30 @@ export class StoredLog {
     return this.messages.length;
   }
 
+  isStored(at: number): boolean {
+    return at >= this.first && !this.lost.has(this.messages[at].object);
+  }
+
   copiesOf(text: string): number {
     return this.messages.filter((message) => message.text === text).length;
   }
 
-  #apply({ first, next, refs }: Tail, chunks: ReadonlyMap<string, Uint8Array>, storedMs: number) {
+  #apply({ first, next, refs }: Tail, chunks: ReadonlyMap<string, ObjectChange>, storedMs: number) {
     this.first = first;
     if (next === this.next) return;
-    const name = formatUlid(refs.at(-1).ulid);
-    for (const part of decodeChunkObject(chunks.get(name), name)) {
+    const { name: object, bytes: content } = chunks.get(formatUlid(refs.at(-1).ulid));
+    for (const part of decodeChunkObject(content, object)) {
       const timeMs = Math.max(part.timeMs, this.messages.at(-1)?.timeMs ?? 0);
       for (const record of decodeBatch(part)) {
         const [text, bytes] = [Buffer.from(record.body).toString(), recordBytes(record)];
-        this.messages.push({ text, timeMs, bytes, storedMs, ...deliveryProperties(record) });
+        this.messages.push({
+          text,
+          timeMs,
+          bytes,
+          object,
+          storedMs,
+          ...deliveryProperties(record),
+        });
       }
     }
     demand(next === this.next, 'NOT_DENSE', () => `${this.name} ends at ${next}`);

@@ -12,6 +12,7 @@ const DELETE = '  await removeMessages(context, execution);\n';
 const LATE_READ = 'decodeShard(await table.get(shardKey(this.#shard)))';
 const ONE = "':one': numberValue(1), ':id'";
 const PUT_ONCE = "await context.table.put({ item: encodeTimer(timer) }, 'once');";
+const ORPHANS = 'lib/aws/delayed/drop-orphans.ts';
 
 export const DELAY_MUTATIONS: readonly Mutation[] = [
   {
@@ -207,5 +208,49 @@ export const DELAY_MUTATIONS: readonly Mutation[] = [
     scenario: 'delaying',
     seedsMax: 1_000,
     patches: [{ file: BODIES, find: 'if (left.length === 0) await', replace: 'await' }],
+  },
+  {
+    name: 'orphans-unrequested',
+    what: 'sweeps a deleted stream without asking for a scan of its delayed messages',
+    scenario: 'orphaning',
+    seedsMax: 100,
+    patches: [
+      {
+        file: 'lib/aws/maintenance/aws-maintenance.ts',
+        find: 'await requestOrphanScan(table, tombstone.streamId);',
+        replace: '',
+      },
+    ],
+  },
+  {
+    name: 'orphans-uncounted',
+    what: 'drops the delayed messages of a deleted stream without counting them',
+    scenario: 'orphaning',
+    seedsMax: 100,
+    patches: [
+      { file: ORPHANS, find: 'target_deleted: orphans.length', replace: 'target_deleted: 0' },
+    ],
+  },
+  {
+    name: 'orphans-before-shard',
+    what: 'plans to drop delayed messages under a version that it read after them',
+    scenario: 'orphaning',
+    seedsMax: 1_000,
+    patches: [
+      {
+        file: ORPHANS,
+        find: 'decodeShard(item)',
+        replace: 'decodeShard(await table.get(shardKey(shard)))',
+      },
+    ],
+  },
+  {
+    name: 'orphans-with-neighbours',
+    what: 'drops every delayed message in a page that has an orphan',
+    scenario: 'orphaning',
+    seedsMax: 500,
+    patches: [
+      { file: ORPHANS, find: 'deleted.has(message.target.id)', replace: 'deleted.size > 0' },
+    ],
   },
 ];

@@ -2,11 +2,13 @@
 import { COMMIT_MUTATIONS } from './commit-mutations.ts';
 import { CONSUMER_MUTATIONS } from './consumer-mutations.ts';
 import { DELAY_MUTATIONS } from './delay-mutations.ts';
+import { DROP_MUTATIONS } from './drop-mutations.ts';
 import { EXPRESS_MUTATIONS } from './express-mutations.ts';
 import { GROUP_MUTATIONS } from './group-mutations.ts';
 import { INCARNATION_MUTATIONS } from './incarnation-mutations.ts';
 import { KEEPING_MUTATIONS } from './keeping-mutations.ts';
 import type { Mutation } from './mutation.ts';
+import { ORDER_MUTATIONS } from './order-mutations.ts';
 import { PACKING_MUTATIONS } from './packing-mutations.ts';
 import { PARTITION_MUTATIONS } from './partition-mutations.ts';
 import { PUBLISHER_MUTATIONS } from './publisher-mutations.ts';
@@ -37,6 +39,8 @@ export const MUTATIONS: readonly Mutation[] = [
   ...GROUP_MUTATIONS,
   ...ROW_MUTATIONS,
   ...QUEUE_MUTATIONS,
+  ...ORDER_MUTATIONS,
+  ...DROP_MUTATIONS,
   ...PARTITION_MUTATIONS,
   ...VISIBILITY_MUTATIONS,
   ...UPGRADE_MUTATIONS,

@@ -120,7 +120,7 @@ export const QUEUE_MUTATIONS: readonly Mutation[] = [
     what: 'clears the plan of the outbox without checking that it is the one that it sent',
     scenario: 'race-outbox',
     seedsMax: 1_000,
-    patches: [{ file: FORWARD, find: ' || loaded.state.outbox?.sent !== open.sent', replace: '' }],
+    patches: [{ file: FORWARD, find: ' || current?.sent !== open.sent', replace: '' }],
   },
   {
     name: 'plan-holds-nothing',
@@ -149,6 +149,8 @@ export const QUEUE_MUTATIONS: readonly Mutation[] = [
     what: 'drops messages that overflow into a full destination without counting them',
     scenario: 'overflowing',
     seedsMax: 200,
-    patches: [{ file: FORWARD, find: 'open.dropped + losses.length', replace: 'open.dropped' }],
+    patches: [
+      { file: FORWARD, find: 'current.dropped + losses.length', replace: 'current.dropped' },
+    ],
   },
 ];

@@ -1,0 +1,27 @@
+/** Removes stored messages that a queue or group may still need. */
+import type { DeliveryStage } from './delivery-stage.ts';
+
+export async function retain(stage: DeliveryStage): Promise<void> {
+  const { stream } = stage.subject.reference;
+  await stage.call(
+    async ({ log, clock }) => await log.retain((await log.tail(stream)).streamId, clock.nowMs()),
+  );
+}
+
+export async function trim(stage: DeliveryStage): Promise<void> {
+  const { log: stored } = stage.subject.ledger.source;
+  const before = stage.chance.below(stored.next + 1);
+  stored.isTrimmed = true;
+  await stage.call(
+    async ({ log }) => await log.trim((await log.tail(stored.name)).streamId, before),
+  );
+}
+
+/** The bucket loses one of the latest chunks. Instances that have cached it can still deliver its messages. */
+export async function loseObject({ subject, chance, world }: DeliveryStage): Promise<void> {
+  const { log } = subject.ledger.source;
+  const message = log.messages.at(-1 - chance.below(4));
+  if (message === undefined) return;
+  log.lost.add(message.object);
+  await world.objects.deleteMany([message.object]);
+}

@@ -1,0 +1,148 @@
+/** Breaks releases, the count of dropped messages and `retain_retries` (SPEC S18, S19, T8, Q11). */
+import type { Mutation } from './mutation.ts';
+
+const DROPS = 'lib/core/groups/plan-drops.ts';
+const FORWARD = 'lib/services/dead-letters/forward-dead.ts';
+const HOLDERS = 'lib/aws/groups/list-groups.ts';
+
+export const DROP_MUTATIONS: readonly Mutation[] = [
+  {
+    name: 'release-counted-in-queue',
+    what: 'counts a release to a queue as a delivery',
+    scenario: 'releasing',
+    seedsMax: 100,
+    patches: [
+      {
+        file: 'lib/core/groups/fail-delivery.ts',
+        find: "kind === 'released' ? 0 : 1",
+        replace: '1',
+      },
+    ],
+  },
+  {
+    name: 'release-counted-in-group',
+    what: 'counts the takeover of a released claim as an attempt',
+    scenario: 'releasing',
+    seedsMax: 100,
+    patches: [
+      { file: 'lib/core/groups/group-state.ts', find: '(isReleased(claim) ? 0 : 1)', replace: '1' },
+    ],
+  },
+  {
+    name: 'unstarted-leave-counted',
+    what: 'counts a delivery for the messages of a member that leaves without starting them',
+    scenario: 'releasing',
+    seedsMax: 200,
+    patches: [
+      {
+        file: 'lib/core/groups/plan-leave.ts',
+        find: 'isUnstarted ? asReleased(claim) : claim,',
+        replace: 'claim,',
+      },
+    ],
+  },
+  {
+    name: 'drop-uncounted',
+    what: 'forgets messages that retention removed without counting them',
+    scenario: 'dropping',
+    seedsMax: 100,
+    patches: [{ file: DROPS, find: 'outbox.dropped + countOf(runs)', replace: 'outbox.dropped' }],
+  },
+  {
+    name: 'drop-unversioned',
+    what: 'counts dropped messages without checking the version',
+    scenario: 'dropping',
+    seedsMax: 1_000,
+    patches: [
+      {
+        file: 'lib/aws/groups/group-update.ts',
+        find: 'builder.condition(`#x = ',
+        replace: 'if (!structure.outbox || structure.usedMs) builder.condition(`#x = ',
+      },
+    ],
+  },
+  {
+    name: 'drop-while-leased',
+    what: 'counts a removed message that its member can still finish',
+    scenario: 'dropping',
+    seedsMax: 500,
+    patches: [
+      { file: DROPS, find: 'const leased = inFlightRuns(view);', replace: 'const leased = [];' },
+    ],
+  },
+  {
+    name: 'close-with-old-count',
+    what: 'overwrites the drops that were counted while a plan was open',
+    scenario: 'dropping',
+    seedsMax: 2_000,
+    patches: [
+      {
+        file: FORWARD,
+        find: 'current.dropped + losses.length',
+        replace: 'open.dropped + losses.length',
+      },
+    ],
+  },
+  {
+    name: 'lost-uncounted',
+    what: 'skips the lost messages of a claim or row without counting them',
+    scenario: 'losing',
+    seedsMax: 200,
+    patches: [
+      {
+        file: 'lib/core/groups/plan-claim.ts',
+        find: 'return withDrop(view, change, { runs });',
+        replace: 'return change;',
+      },
+    ],
+  },
+  {
+    name: 'lost-letter-uncounted',
+    what: 'skips a dead letter that it cannot read without counting it',
+    scenario: 'losing',
+    seedsMax: 500,
+    patches: [{ file: FORWARD, find: '{ runs: unread }', replace: '{ runs: [] }' }],
+  },
+  {
+    name: 'retries-unscanned',
+    what: 'ignores the rows of a group with retain_retries',
+    scenario: 'retaining',
+    seedsMax: 100,
+    patches: [{ file: HOLDERS, find: 'Math.min(floor, ...lowest)', replace: 'floor' }],
+  },
+  {
+    name: 'retries-scanned-once',
+    what: 'trusts a scan of retries during which a row moved',
+    scenario: 'retaining',
+    seedsMax: 1_000,
+    patches: [
+      { file: HOLDERS, find: 'rowsVersionOf(after) === state.rowsVersion', replace: 'true' },
+    ],
+  },
+  {
+    name: 'retries-with-old-state',
+    what: 'scans the rows again but keeps the first state, which lacks a new plan of dead letters',
+    scenario: 'dead-lettering',
+    seedsMax: 1_000,
+    patches: [
+      {
+        file: HOLDERS,
+        find: 'afterPendingSeek(state), first);',
+        replace: 'afterPendingSeek(read), first);',
+      },
+    ],
+  },
+  {
+    name: 'check-lost-to-clock-step',
+    what: 'deletes the scheduled check of a group without a successor after its clock stepped back',
+    scenario: 'dead-lettering',
+    seedsMax: 2_000,
+    patches: [
+      {
+        file: 'lib/services/groups/expire-leases.ts',
+        find: 'Math.max(view.nowMs, due.dueMs)',
+        replace: 'view.nowMs',
+      },
+    ],
+  },
+];
