@@ -1,6 +1,6 @@
 /** The API function: `handler` for a Function URL, and `buffered` for an HTTP API, which cannot stream. */
 
-import { openVerifier } from '../lib/access-config.ts';
+import { openAuthenticator } from '../lib/access-config.ts';
 import type { HttpEvent } from '../lib/http/lambda/http-event.ts';
 import { createLambdaApp } from '../lib/http/lambda/lambda-app.ts';
 import { createBodyBudget } from '../lib/http/shared/body-budget.ts';
@@ -20,16 +20,14 @@ const api = oncePerInstance(async () => {
   const metrics = createHttpMetrics(meter, bodies);
   const about = { version: VERSION, store: store.kind, startedMs: components.clock.nowMs() };
   const { insecure } = settings;
-  const crossOrigin = createCrossOrigin([]);
+  const crossOrigin = createCrossOrigin(settings.corsOrigins ?? []);
   const closing = new AbortController().signal;
   const unsent = createUnsentResponses();
   const turns = createAllTurns();
   const service = { components, telemetry, bodies, metrics, about, insecure, crossOrigin };
   const audit: AuditLog = (event, details) => writeLogLine({ level: 'info', event, ...details });
-  const access = settings.access && {
-    verifier: await openVerifier(settings.access, { clock: components.clock, telemetry }),
-    audit,
-  };
+  const authenticator = await openAuthenticator(settings, { clock: components.clock, telemetry });
+  const access = authenticator && { authenticator, audit };
   return createLambdaApp({ ...service, access, closing, unsent, turns }, settings);
 });
 

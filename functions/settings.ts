@@ -2,7 +2,7 @@
 
 import { env } from 'node:process';
 import type { AccessConfig } from '../lib/access-config.ts';
-import { parseAccessConfig } from '../lib/access-config.ts';
+import { parseAccessConfig, parseOrigins } from '../lib/access-config.ts';
 import { parseDuration } from '../lib/core/log/duration.ts';
 
 export interface FunctionSettings {
@@ -21,6 +21,8 @@ export interface FunctionSettings {
   readonly insecure: boolean;
   /** If set, every request needs a token, whatever `insecure` or the gateway says. */
   readonly access?: AccessConfig;
+  /** Allowed browser origins, or a single `*` (SPEC A6). */
+  readonly corsOrigins?: readonly string[];
 }
 
 const WAIT_DEFAULT = '5s';
@@ -38,8 +40,10 @@ export function parseFunctionSettings(environment: Environment): FunctionSetting
   const endpoint = environment['AWS_ENDPOINT_URL'] ?? '';
   const deliverFunction = environment['VARVE_DELIVER_FUNCTION'] ?? '';
   const access = parseAccessConfig(environment);
+  const origins = environment['VARVE_CORS_ORIGINS'];
   return {
     ...(access && { access }),
+    ...(origins && { corsOrigins: parseOrigins([origins], 'VARVE_CORS_ORIGINS') }),
     bucket: text('VARVE_BUCKET', environment),
     table: text('VARVE_TABLE', environment),
     region: text('AWS_REGION', environment),

@@ -22,5 +22,8 @@ jwt:
     VARVE_JWT_CLOCK_TOLERANCE: ${param:jwt_clock_tolerance, self:custom.stages.${sls:stage}.jwt_clock_tolerance, ''}
     VARVE_RESOURCE_SERVER_ID: ${param:resource_server_id, self:custom.stages.${sls:stage}.resource_server_id, ''}
     VARVE_SCOPE_PREFIX: ${param:scope_prefix, self:custom.stages.${sls:stage}.scope_prefix, ''}
+    VARVE_NO_SCOPE_PREFIX: ${param:no_scope_prefix, self:custom.stages.${sls:stage}.no_scope_prefix, ''}
     VARVE_ADDITIONAL_SCOPES_KEYS: ${param:additional_scopes_keys, self:custom.stages.${sls:stage}.additional_scopes_keys, ''}
+    # The function answers preflights itself, so the URL has no `cors` of its own.
+    VARVE_CORS_ORIGINS: ${param:cors_origins, self:custom.stages.${sls:stage}.cors_origins, ''}
     VARVE_VHOST: ${param:vhost, self:custom.stages.${sls:stage}.vhost, ''}

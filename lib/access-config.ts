@@ -1,11 +1,15 @@
-/** Parses the token settings that the server and the functions share, and builds the verifier (SPEC A9). */
+/** Parses the access settings that the server and the functions share, and builds the authenticator (SPEC A9). */
 
+import { readFile } from 'node:fs/promises';
 import { fileURLToPath } from 'node:url';
-import type { TokenPolicy } from './core/access/token-claims.ts';
+import { scopePrefixOf, type TokenPolicy } from './core/access/token-claims.ts';
 import { parseDuration } from './core/log/duration.ts';
 import type { KeyLocation } from './process/key-source.ts';
 import { createKeySource, isSecureUrl } from './process/key-source.ts';
+import { matchesHash } from './process/password-hash.ts';
+import { Authenticator } from './services/access/authenticator.ts';
 import type { TokenVerifier, VerifierDependencies } from './services/access/token-verifier.ts';
+import { UserDirectory } from './services/access/user-directory.ts';
 
 export interface AccessConfig {
   readonly policy: TokenPolicy;
@@ -18,7 +22,8 @@ type Environment = Readonly<Record<string, string | undefined>>;
 export class AccessConfigError extends Error {}
 
 const ALGORITHMS = ['RS256', 'ES256', 'EdDSA'];
-const SETTING = /^VARVE_(?:JWT_|JWKS|RESOURCE_SERVER_ID$|SCOPE_PREFIX$|ADDITIONAL_SCOPES_KEYS$)/;
+const SETTING =
+  /^VARVE_(?:JWT_|JWKS|RESOURCE_SERVER_ID$|(?:NO_)?SCOPE_PREFIX$|ADDITIONAL_SCOPES_KEYS$)/;
 
 /** Undefined only if no token setting is present, so that a partial configuration never runs unprotected. */
 export function parseAccessConfig(environment: Environment): AccessConfig | undefined {
@@ -42,7 +47,14 @@ export function parseAccessConfig(environment: Environment): AccessConfig | unde
   if (tolerance.kind === 'reject') {
     throw new AccessConfigError(`VARVE_JWT_CLOCK_TOLERANCE: ${tolerance.reason}`);
   }
-  const resourceServerId = text('RESOURCE_SERVER_ID');
+  const noPrefix = text('NO_SCOPE_PREFIX') ?? 'false';
+  if (noPrefix !== 'true' && noPrefix !== 'false')
+    throw new AccessConfigError('VARVE_NO_SCOPE_PREFIX must be true or false');
+  if (noPrefix === 'true' && text('SCOPE_PREFIX')) {
+    throw new AccessConfigError(
+      'VARVE_NO_SCOPE_PREFIX and VARVE_SCOPE_PREFIX are mutually exclusive',
+    );
+  }
   return {
     keys: keyLocation(issuer, text('JWKS_URL'), text('JWKS')),
     policy: {
@@ -51,12 +63,32 @@ export function parseAccessConfig(environment: Environment): AccessConfig | unde
       audiences,
       audienceClaim: text('JWT_AUDIENCE_CLAIM') ?? 'aud',
       clockToleranceMs: tolerance.ms,
-      resourceServerId,
-      scopePrefix: text('SCOPE_PREFIX') ?? (resourceServerId ? `${resourceServerId}.` : ''),
+      resourceServerId: text('RESOURCE_SERVER_ID'),
+      scopePrefix: scopePrefixOf(environment),
       additionalScopesKeys: list('ADDITIONAL_SCOPES_KEYS'),
-      vhost: text('VHOST') ?? '/',
+      vhost: vhostOf(environment),
     },
   };
+}
+
+export function vhostOf(environment: Environment): string {
+  return environment['VARVE_VHOST']?.trim() || '/';
+}
+
+/** Parses comma-separated lists of browser origins. `setting` names their source in errors. */
+export function parseOrigins(lists: readonly string[], setting: string): readonly string[] {
+  const origins = lists.flatMap((list) => list.split(',').map((part) => part.trim()));
+  if (origins.includes('*') && origins.length > 1)
+    throw new AccessConfigError(`${setting} * cannot be combined with other origins`);
+  for (const text of origins) {
+    const url = URL.parse(text);
+    const origin = url && /^https?:$/.test(url.protocol) ? url.origin : undefined;
+    if (text === '*' || text === origin) continue;
+    throw new AccessConfigError(
+      `${setting} ${JSON.stringify(text)} is not an origin; use only the scheme, host and port, as in ${origin ?? 'https://app.example'}`,
+    );
+  }
+  return origins;
 }
 
 function keyLocation(
@@ -81,16 +113,52 @@ function keyLocation(
   );
 }
 
+export interface UsersConfig {
+  readonly path: string;
+  readonly vhost: string;
+}
+
+type Dependencies = Omit<VerifierDependencies, 'keys'>;
+
+/** Undefined if there are neither tokens nor users. */
+export async function openAuthenticator(
+  { access, users }: { readonly access?: AccessConfig; readonly users?: UsersConfig },
+  dependencies: Dependencies,
+): Promise<Authenticator | undefined> {
+  if (!access && !users) return undefined;
+  const sources = {
+    tokens: access && (await openVerifier(access, dependencies)),
+    users: users && (await openUsers(users, dependencies)),
+  };
+  return new Authenticator(sources, dependencies.clock);
+}
+
+async function openUsers(
+  { path, vhost }: UsersConfig,
+  dependencies: Dependencies,
+): Promise<UserDirectory> {
+  const source = { load: () => readFile(path, 'utf8'), matches: matchesHash };
+  const users = new UserDirectory(vhost, { ...dependencies, source });
+  await users.load().catch((cause: NodeJS.ErrnoException) => {
+    const reason =
+      cause.code === 'ENOENT'
+        ? 'the file does not exist; create it with varve users add'
+        : cause.message;
+    throw new AccessConfigError(`--users ${path}: ${reason}`, { cause });
+  });
+  return users;
+}
+
 /** Local keys are checked now. Remote keys load on first use, so a provider outage does not prevent a start. */
 export async function openVerifier(
   { policy, keys }: AccessConfig,
-  dependencies: Omit<VerifierDependencies, 'keys'>,
+  dependencies: Dependencies,
 ): Promise<TokenVerifier> {
   // Imported lazily, so that a server without tokens does not load `jose`.
   const { TokenVerifier } = await import('./services/access/token-verifier.ts');
   const verifier = new TokenVerifier(policy, { ...dependencies, keys: createKeySource(keys) });
   if (keys.kind === 'file' || keys.kind === 'inline') {
-    await verifier.loadKeys().catch((cause: Error) => {
+    await verifier.checkKeys().catch((cause: Error) => {
       const name = keys.kind === 'file' ? 'VARVE_JWKS_URL' : 'VARVE_JWKS';
       throw new AccessConfigError(`${name}: ${cause.message}`, { cause });
     });

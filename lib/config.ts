@@ -1,8 +1,8 @@
 /** Parses and validates the server's settings. A flag overrides its environment variable. */
 
 import * as z from 'zod';
-import type { AccessConfig } from './access-config.ts';
-import { AccessConfigError, parseAccessConfig } from './access-config.ts';
+import type { AccessConfig, UsersConfig } from './access-config.ts';
+import { AccessConfigError, parseAccessConfig, parseOrigins, vhostOf } from './access-config.ts';
 import {
   parseLinger,
   parseMaintainEvery,
@@ -26,6 +26,9 @@ export interface ServerConfig {
   /** Allowed browser origins, or a single `*` (SPEC A6). */
   readonly corsOrigins: readonly string[];
   readonly access?: AccessConfig;
+  readonly users?: UsersConfig;
+  /** This deployment's name in scopes, and an AMQP vhost besides `/`. */
+  readonly vhost: string;
   /** Paths of PEM files. */
   readonly tls?: { readonly cert: string; readonly key: string };
   /** Requests per second per client (SPEC A10). */
@@ -49,41 +52,6 @@ const schema = z.object({
   insecure: z.boolean(),
 });
 
-/** Returns an error message, with a suggested correction, if `text` is not an origin. */
-function originError(text: string): string | undefined {
-  if (text === '*') return undefined;
-  const url = URL.canParse(text) ? new URL(text) : undefined;
-  const isWeb = url !== undefined && /^https?:$/.test(url.protocol);
-  if (isWeb && url.origin === text) return undefined;
-  const hint = isWeb ? url.origin : 'https://app.example';
-  return `${JSON.stringify(text)} is not an origin; use only the scheme, host and port, as in ${hint}`;
-}
-
-type ParsedOrigins =
-  | { readonly kind: 'ok'; readonly origins: readonly string[] }
-  | { readonly kind: 'reject'; readonly reason: string };
-
-function parseOrigins({ flags, environment }: SettingSource): ParsedOrigins {
-  const specified = flags['cors-origin'] ?? (environment['VARVE_CORS_ORIGINS'] || []);
-  const origins = [specified].flat().flatMap((list) =>
-    String(list)
-      .split(',')
-      .map((part) => part.trim()),
-  );
-  const reason = origins.map(originError).find((failure) => failure !== undefined);
-  if (reason !== undefined) return { kind: 'reject', reason: `--cors-origin ${reason}` };
-  if (!origins.includes('*')) return { kind: 'ok', origins };
-  if (origins.length > 1) {
-    return { kind: 'reject', reason: '--cors-origin * cannot be combined with other origins' };
-  }
-  if (flags['insecure'] === true || parseAccessConfig(environment)) return { kind: 'ok', origins };
-  return {
-    kind: 'reject',
-    reason:
-      '--cors-origin * would let every web page read and change the log; list the origins, or add --insecure to allow this',
-  };
-}
-
 export type ParsedConfig =
   | { readonly kind: 'ok'; readonly config: ServerConfig }
   | { readonly kind: 'reject'; readonly reason: string };
@@ -103,10 +71,10 @@ export function parseConfig(source: SettingSource): ParsedConfig {
   const { port, host, insecure, 'amqp-port': amqpPort } = result.data;
   const security = parseSecurity(source);
   if (security.kind === 'reject') return security;
-  if (!insecure && !security.config.access && !LOOPBACK.has(host)) {
+  if (!insecure && !security.config.access && !security.config.users && !LOOPBACK.has(host)) {
     return {
       kind: 'reject',
-      reason: `--host ${host} would serve a log without authentication beyond this machine; use 127.0.0.1, configure tokens with VARVE_JWT_ISSUER, or add --insecure to allow this`,
+      reason: `--host ${host} would serve a log without authentication beyond this machine; use 127.0.0.1, configure --users or VARVE_JWT_ISSUER, or add --insecure to allow this`,
     };
   }
   const parts = parseOptions(source);
@@ -125,15 +93,13 @@ export function parseConfig(source: SettingSource): ParsedConfig {
       };
 }
 
-type ParsedOptions = Pick<ServerConfig, 'corsOrigins' | 'store' | 'lingerMs' | 'maintainEveryMs'>;
+type ParsedOptions = Pick<ServerConfig, 'store' | 'lingerMs' | 'maintainEveryMs'>;
 
 function parseOptions(
   source: SettingSource,
 ):
   | { readonly kind: 'ok'; readonly config: ParsedOptions }
   | { readonly kind: 'reject'; reason: string } {
-  const parsed = parseOrigins(source);
-  if (parsed.kind === 'reject') return parsed;
   const stored = parseStore(source);
   if (stored.kind === 'reject') return stored;
   const linger = parseLinger(source, stored.store.kind);
@@ -142,17 +108,19 @@ function parseOptions(
   const maintain = parseMaintainEvery(source, stored.store.kind);
   if (maintain.kind === 'reject') return maintain;
 
-  const { origins: corsOrigins } = parsed;
   const times = { lingerMs: linger.ms, maintainEveryMs: maintain.ms };
-  return { kind: 'ok', config: { corsOrigins, store: stored.store, ...times } };
+  return { kind: 'ok', config: { store: stored.store, ...times } };
 }
 
-function parseSecurity({
-  flags,
-  environment,
-}: SettingSource):
-  | { readonly kind: 'ok'; readonly config: Pick<ServerConfig, 'access' | 'tls' | 'rateLimit'> }
+type AccessSettings = Pick<ServerConfig, 'access' | 'users' | 'vhost' | 'corsOrigins'>;
+
+function parseSecurity(source: SettingSource):
+  | {
+      readonly kind: 'ok';
+      readonly config: AccessSettings & Pick<ServerConfig, 'tls' | 'rateLimit'>;
+    }
   | { readonly kind: 'reject'; readonly reason: string } {
+  const { flags, environment } = source;
   const cert = flags['tls-cert'] ?? environment['VARVE_TLS_CERT'];
   const key = flags['tls-key'] ?? environment['VARVE_TLS_KEY'];
   if (!cert !== !key)
@@ -165,11 +133,10 @@ function parseSecurity({
     };
   }
   try {
-    const access = parseAccessConfig(environment);
     return {
       kind: 'ok',
       config: {
-        ...(access && { access }),
+        ...parseAccess(source),
         ...(cert && { tls: { cert: String(cert), key: String(key) } }),
         ...(rate && { rateLimit: Number(rate) }),
       },
@@ -178,4 +145,25 @@ function parseSecurity({
     if (error instanceof AccessConfigError) return { kind: 'reject', reason: error.message };
     throw error;
   }
+}
+
+function parseAccess({ flags, environment }: SettingSource): AccessSettings {
+  const [access, vhost] = [parseAccessConfig(environment), vhostOf(environment)];
+  const users = flags['users'] ?? (environment['VARVE_USERS'] || undefined);
+  if (users === '') throw new AccessConfigError('--users must be the path of a users file');
+  const lists = flags['cors-origin'] ?? (environment['VARVE_CORS_ORIGINS'] || []);
+  const corsOrigins = parseOrigins([lists].flat().map(String), '--cors-origin');
+  if (corsOrigins.includes('*') && flags['insecure'] !== true && !access) {
+    throw new AccessConfigError(
+      users
+        ? '--cors-origin * does not apply to requests with a password; list the origins'
+        : '--cors-origin * would let every web page read and change the log; list the origins, or add --insecure to allow this',
+    );
+  }
+  return {
+    vhost,
+    corsOrigins,
+    ...(access && { access }),
+    ...(users && { users: { path: String(users), vhost } }),
+  };
 }

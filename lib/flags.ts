@@ -32,6 +32,7 @@ export const SERVER_FLAGS = {
     ...text('origin', 'allow a browser origin (VARVE_CORS_ORIGINS)'),
     multiple: true,
   },
+  users: text('file', 'require a password of a user in this file (VARVE_USERS)'),
   'tls-cert': text('file', 'serve HTTPS with this PEM certificate chain (VARVE_TLS_CERT)'),
   'tls-key': text('file', 'PEM private key of the certificate (VARVE_TLS_KEY)'),
   'rate-limit': text('number', 'requests per second per client (VARVE_RATE_LIMIT)'),
@@ -43,7 +44,8 @@ export const SERVER_FLAGS = {
 export const SERVER_USAGE = usage(
   'serve [options]',
   SERVER_FLAGS,
-  `VARVE_JWT_ISSUER and VARVE_JWT_AUDIENCE turn on authentication; see varve token --help.
+  `--users turns on passwords; see varve users --help. VARVE_JWT_ISSUER and VARVE_JWT_AUDIENCE
+turn on tokens; see varve token --help. VARVE_VHOST names an AMQP vhost besides /.
 
 Examples:
   varve serve --port 4600 --data ./data

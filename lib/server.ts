@@ -9,7 +9,7 @@ import process from 'node:process';
 import { createSecureContext } from 'node:tls';
 import { parseArgs } from 'node:util';
 import { pino } from 'pino';
-import { AccessConfigError, openVerifier } from './access-config.ts';
+import { AccessConfigError, openAuthenticator } from './access-config.ts';
 import { parseConfig, type ServerConfig } from './config.ts';
 import { startGarbageCollection } from './embedded/shared/garbage-collection.ts';
 import { FolderError } from './embedded/sqlite/folder-error.ts';
@@ -127,7 +127,7 @@ async function serveAmqp(
       host,
       port,
       version: VERSION,
-      vhost: config.access?.policy.vhost,
+      vhost: config.vhost,
       ownsStore: config.store.kind === 'embedded',
       takeTurn: createTurns({ batchSizeMax: 256 }).take,
     });
@@ -190,14 +190,13 @@ function countProcess(meter: Meter, startedMs: number): void {
 type Security = Pick<ServeOptions, 'access' | 'tls' | 'rateLimiter'>;
 
 async function openSecurity(
-  { access, tls, rateLimit }: ServerConfig,
+  config: ServerConfig,
   { clock, telemetry }: StoreDependencies,
 ): Promise<Security> {
+  const { tls, rateLimit } = config;
+  const authenticator = await openAuthenticator(config, { clock, telemetry });
   return {
-    access: access && {
-      verifier: await openVerifier(access, { clock, telemetry }),
-      audit: createAuditLog(),
-    },
+    access: authenticator && { authenticator, audit: createAuditLog() },
     tls: tls && readTls(tls),
     rateLimiter: rateLimit ? createRateLimiter(rateLimit, clock) : undefined,
   };
@@ -254,19 +253,22 @@ function greeting(
     : '';
   const url = urlOf(config, address);
   const stream = `${url}/v1/streams/hello`;
-  const curl = config.access ? 'curl --oauth2-bearer "$VARVE_TOKEN"' : 'curl';
+  const bearer = config.access ? ' --oauth2-bearer "$VARVE_TOKEN"' : '';
+  const curl = `curl${config.users ? ' -u NAME' : bearer}`;
+  const caution = config.tls ? '' : ' (sent unencrypted: use TLS beyond this machine)';
   const tokens = config.access
-    ? `  tokens from      ${config.access.policy.issuer}${config.tls ? '' : ' (sent unencrypted: use TLS beyond this machine)'}\n`
+    ? `  tokens from      ${config.access.policy.issuer}${caution}\n`
     : '';
+  const users = config.users ? `  passwords from   ${resolve(config.users.path)}${caution}\n` : '';
   const warning =
-    config.insecure && !config.access
+    config.insecure && !config.access && !config.users
       ? '\n  --insecure: anyone who reaches this address may read, write and delete.\n'
       : '';
   return `
   Varve listens on ${url}
   data in          ${placeOf(config)}
   API reference    ${url}/v1/docs
-${broker}${tokens}${warning}
+${broker}${tokens}${users}${warning}
   Try, in another terminal:
     ${curl} '${stream}/messages?create=true' -d 'a first message'
     ${curl} '${stream}/messages'

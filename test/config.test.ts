@@ -12,6 +12,7 @@ const DEFAULTS = {
   maintainEveryMs: 10_000,
   insecure: false,
   corsOrigins: [],
+  vhost: '/',
 };
 
 test('without arguments the server listens on loopback, with its data beside', () => {
@@ -47,7 +48,7 @@ describe('the address', () => {
   ])('A6: may be no other one, and the reason says what to do: %s', (host) => {
     const refused = {
       kind: 'reject',
-      reason: `--host ${host} would serve a log without authentication beyond this machine; use 127.0.0.1, configure tokens with VARVE_JWT_ISSUER, or add --insecure to allow this`,
+      reason: `--host ${host} would serve a log without authentication beyond this machine; use 127.0.0.1, configure --users or VARVE_JWT_ISSUER, or add --insecure to allow this`,
     };
 
     expect(parse({ host })).toEqual(refused);

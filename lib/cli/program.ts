@@ -15,6 +15,7 @@ import { addQueues } from './commands/queues.ts';
 import { addRead } from './commands/read.ts';
 import { addStreams } from './commands/streams.ts';
 import { addToken } from './commands/token.ts';
+import { addUsers } from './commands/users.ts';
 import { examples, UsageError } from './shared/arguments.ts';
 import { Context, type Host } from './shared/context.ts';
 
@@ -31,6 +32,7 @@ const COMMAND_GROUPS = [
   addDefinitions,
   addConsole,
   addToken,
+  addUsers,
   addPrograms,
   addDeploy,
 ];
@@ -57,7 +59,7 @@ export async function run(args: readonly string[], host: Host): Promise<number> 
     .exitOverride()
     .addHelpText(
       'after',
-      '\nExit codes: 1 failed, 2 usage, 3 not found, 4 unavailable, 5 access denied.',
+      '\nTo log in with a password, set VARVE_USERNAME and VARVE_PASSWORD, or put both in the URL.\nExit codes: 1 failed, 2 usage, 3 not found, 4 unavailable, 5 access denied.',
     )
     .addHelpText(
       'after',
@@ -79,7 +81,10 @@ function report(error: unknown, context: Context): number {
   const cause = error instanceof ClientError ? error : Object(error).cause;
   if (!(cause instanceof ClientError))
     return error instanceof UsageError ? EXIT.usage : EXIT.failed;
-  if (cause.status === 401) context.warn('pass a valid token with --token or VARVE_TOKEN');
+  if (cause.status === 401)
+    context.warn(
+      'pass a valid token with --token or VARVE_TOKEN, or set VARVE_USERNAME and VARVE_PASSWORD',
+    );
   if (cause.status === 403 && cause.code === 'bad_gateway' && !context.address.service)
     context.warn('to sign requests to this host, add --sign lambda or --sign execute-api');
   if (cause.code === 'connection_failed') {

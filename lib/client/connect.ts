@@ -34,7 +34,7 @@ import { Service } from './service.ts';
 import { Stream, type StreamEntry } from './stream.ts';
 import { SuperStream, type SuperStreamEntry } from './super-stream.ts';
 import { systemTimer, type Timer } from './timer.ts';
-import { type TokenSource, withToken } from './token.ts';
+import { loginOf, type TokenSource, withLogin, withToken } from './token.ts';
 import { type ClientHeaders, createTransport } from './transport.ts';
 
 export type { Claim } from './claim.ts';
@@ -65,6 +65,9 @@ export interface ConnectOptions {
   readonly url: string;
   /** A bearer token, or a function that is called at first use and again after each 401. */
   readonly token?: TokenSource | undefined;
+  /** A user of the server. `url` can carry both instead: `https://name:password@host`. */
+  readonly username?: string | undefined;
+  readonly password?: string | undefined;
   /** Receives handler errors, long outages and unknown options. `console.warn` by default. */
   readonly onWarning?: Warn;
   /** Sent with every request. A function is called each time. */
@@ -176,12 +179,11 @@ export function connect(options: ConnectOptions): Client {
 }
 
 function createTools(options: ConnectOptions): ConsumerTools & FollowTools {
-  const { headers = {}, timer = systemTimer, token, onWarning: warn = warnOnConsole } = options;
+  const { headers = {}, timer = systemTimer, onWarning: warn = warnOnConsole } = options;
   const url = baseUrl(options.url);
-  const send: typeof fetch = (input, init) => (options.fetch ?? fetch)(input, init);
   const transport = createTransport({
     url,
-    fetch: token === undefined ? send : withToken(send, token),
+    fetch: authenticatedFetch(options),
     headers: typeof headers === 'function' ? headers : () => headers,
     timeoutMs: options.timeoutMs ?? TIMEOUT_MS_DEFAULT,
     timer,
@@ -203,6 +205,16 @@ function createTools(options: ConnectOptions): ConsumerTools & FollowTools {
   const load: LoadPage = (query, signal) =>
     retried(retrying, signal, () => loadPage(transport, query, signal));
   return { transport, retrying, polling, timer, load, warn, signal: NEVER_ABORTED };
+}
+
+function authenticatedFetch(options: ConnectOptions): typeof fetch {
+  const { url, token, username } = options;
+  const send: typeof fetch = (input, init) => (options.fetch ?? fetch)(input, init);
+  if (token !== undefined && username !== undefined)
+    throw invalid('username', 'token and username both set the Authorization header; use one');
+  if (token !== undefined) return withToken(send, token);
+  const login = loginOf(new URL(url), options);
+  return login ? withLogin(send, login) : send;
 }
 
 /** JavaScript callers have no type check, and often pass a name in place of the options. */

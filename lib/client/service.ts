@@ -35,6 +35,8 @@ export class Service {
   whoami(): Promise<{
     readonly principal: string;
     readonly subject?: string;
+    /** For an anonymous caller: what the service accepts. */
+    readonly login_methods?: readonly ('token' | 'password')[];
     readonly permissions: readonly string[];
   }> {
     return this.#root.at('v1', 'whoami').call('GET');

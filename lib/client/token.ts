@@ -1,4 +1,4 @@
-/** Adds a bearer token to each request, and refreshes it when the server rejects it. */
+/** Adds a password or a bearer token to each request, and refreshes a token when the server rejects it. */
 import { ClientError, invalid } from './client-error.ts';
 
 export type TokenSource = string | (() => string | Promise<string>);
@@ -47,6 +47,47 @@ async function load(source: Exclude<TokenSource, string>): Promise<string> {
     });
   }
   return bearer(token);
+}
+
+export interface Login {
+  readonly username: string;
+  readonly password: string;
+}
+
+/** An `Authorization` header of the request takes precedence. */
+export function withLogin(send: typeof fetch, login: Login): typeof fetch {
+  const authorization = basic(login);
+  return (input, init) =>
+    send(input, {
+      ...init,
+      headers: { authorization, ...Object.fromEntries(new Headers(init?.headers)) },
+    });
+}
+
+/** The URL's user name and password, each of which `given` overrides. Undefined if there is neither. */
+export function loginOf(
+  url: URL,
+  given: { readonly [Field in keyof Login]?: string | undefined },
+): Login | undefined {
+  const { username = decode(url.username), password = decode(url.password) } = given;
+  return username === '' && password === '' ? undefined : { username, password };
+}
+
+/** Like curl, keeps a `%` that starts no escape. */
+function decode(text: string): string {
+  try {
+    return decodeURIComponent(text.replace(/%(?![0-9a-f]{2})/gi, '%25'));
+  } catch {
+    return text;
+  }
+}
+
+export function basic({ username, password }: Login): string {
+  if (typeof username !== 'string' || !/^[^:]+$/.test(username))
+    throw invalid('username', 'username must be a non-empty string without a colon');
+  if (typeof password !== 'string') throw invalid('password', 'password must be a string');
+  const bytes = new TextEncoder().encode(`${username}:${password}`);
+  return `Basic ${btoa(String.fromCharCode(...bytes))}`;
 }
 
 /** Validated here because the error that `fetch` throws for a bad header would quote the token. */

@@ -15,12 +15,13 @@ import { INTERVAL_MS, Session, useEvent, usePoll } from './shared/polling.ts';
 import {
   BASE_URL,
   client,
+  credentials,
   events,
+  loginMethods,
   optional,
   refresh,
   signIn,
   signOut,
-  token,
 } from './shared/session.ts';
 import { StreamView } from './streams/stream.tsx';
 import { SuperStreams, SuperStreamView } from './streams/super-streams.tsx';
@@ -85,7 +86,7 @@ function App(): VNode {
   useEvent(window, 'hashchange');
   const session = usePoll(loadSession, [], 0);
   const { data } = session;
-  const needsToken = useEvent(events, 'unauthenticated') > 0 || data?.principal === 'anonymous';
+  const needsSignIn = useEvent(events, 'unauthenticated') > 0 || data?.principal === 'anonymous';
   const path = currentPath();
   const resource = href(path.slice(0, 2));
   const main = useRef<HTMLElement>(null);
@@ -99,7 +100,7 @@ function App(): VNode {
         <a class="brand" href="#/">
           Varve
         </a>
-        {!needsToken && (
+        {!needsSignIn && (
           <>
             <Tabs label="Main" links={SECTIONS} current={href(path.slice(0, 1))} />
             <div class="row">
@@ -107,7 +108,7 @@ function App(): VNode {
               <button type="button" onClick={refresh}>
                 Refresh
               </button>
-              {token && (
+              {credentials && (
                 <button type="button" onClick={signOut}>
                   Sign out
                 </button>
@@ -117,7 +118,7 @@ function App(): VNode {
         )}
       </header>
       <main ref={main} tabIndex={-1}>
-        {needsToken ? (
+        {needsSignIn ? (
           <SignIn />
         ) : (
           <Await value={session}>
@@ -135,7 +136,7 @@ function App(): VNode {
       </main>
       <footer class="muted">
         {data?.about && `Varve ${data.about.version}, ${data.about.store} store · `}
-        {data && !needsToken && `Updates every ${duration(data.intervalMs)} · Times are local · `}
+        {data && !needsSignIn && `Updates every ${duration(data.intervalMs)} · Times are local · `}
         <a href={`${BASE_URL}/v1/docs`}>API reference</a>
       </footer>
     </>
@@ -162,24 +163,65 @@ function PendingUpgrade({
 }
 
 function SignIn(): VNode {
+  const methods = usePoll(loginMethods, [], 0);
   return (
     <div class="card sign-in">
       <Heading title="Sign in" />
-      {token && <p class="notice warn">Your token has expired or is no longer accepted.</p>}
+      {credentials && (
+        <p class="notice warn">
+          {credentials.token
+            ? 'Your token has expired or is no longer accepted.'
+            : 'Your password is no longer accepted.'}
+        </p>
+      )}
+      <Await value={methods}>
+        {(accepted) => (
+          <>
+            {accepted.includes('password') && <PasswordForm />}
+            {accepted.includes('token') && <TokenForm isOnly={accepted.length === 1} />}
+          </>
+        )}
+      </Await>
+      <p class="muted">You stay signed in until you close this tab.</p>
+    </div>
+  );
+}
+
+function PasswordForm(): VNode {
+  return (
+    <Form submit={({ username, password }) => signIn({ username, password })}>
+      <label>
+        User name
+        <input name="username" autocomplete="username" autocapitalize="none" required />
+      </label>
+      <label>
+        Password
+        <input name="password" type="password" autocomplete="current-password" required />
+      </label>
+      <button type="submit" class="primary">
+        Sign in
+      </button>
+    </Form>
+  );
+}
+
+function TokenForm({ isOnly }: { isOnly: boolean }): VNode {
+  return (
+    <>
       <p>
-        Paste a token from your identity provider or from <code>varve token create</code>. It is
-        kept until you close this tab.
+        {isOnly ? 'Paste' : 'Or paste'} a token from your identity provider or from{' '}
+        <code>varve token create</code>.
       </p>
-      <Form submit={(values) => signIn(values['token'] ?? '')}>
+      <Form submit={({ token = '' }) => signIn({ token })}>
         <label>
           Token
           <input name="token" type="password" autocomplete="off" required />
         </label>
-        <button type="submit" class="primary">
-          Sign in
+        <button type="submit" class={isOnly ? 'primary' : undefined}>
+          {isOnly ? 'Sign in' : 'Use token'}
         </button>
       </Form>
-    </div>
+    </>
   );
 }
 

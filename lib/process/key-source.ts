@@ -2,6 +2,7 @@
 
 import { readFile } from 'node:fs/promises';
 import { isSameIssuer } from '../core/access/token-claims.ts';
+import { parseSecretJson } from '../core/access/users.ts';
 import type { KeySource } from '../ports/key-source.ts';
 
 export interface KeyLocation {
@@ -16,8 +17,8 @@ const DOCUMENT_BYTES_MAX = 1024 * 1024;
 export function createKeySource({ kind, value }: KeyLocation): KeySource {
   return {
     async load() {
-      if (kind === 'inline') return parseJson(value);
-      if (kind === 'file') return parseJson(await readFile(value, 'utf8'));
+      if (kind === 'inline') return parseSecretJson(value, 'the key set');
+      if (kind === 'file') return parseSecretJson(await readFile(value, 'utf8'), 'the key set');
       const signal = AbortSignal.timeout(TIMEOUT_MS);
       return await fetchJson(kind === 'url' ? value : await discover(value, signal), signal);
     },
@@ -49,14 +50,5 @@ async function fetchJson(url: string, signal: AbortSignal): Promise<unknown> {
     parts.push(part);
   }
   if (!response.ok) throw new Error(`${url} returned ${response.status}`);
-  return parseJson(Buffer.concat(parts).toString('utf8'));
-}
-
-/** Drops the parser's message, which quotes the text. That could be a private key configured by mistake. */
-function parseJson(text: string): unknown {
-  try {
-    return JSON.parse(text);
-  } catch {
-    return undefined;
-  }
+  return parseSecretJson(Buffer.concat(parts).toString('utf8'), `the response of ${url}`);
 }

@@ -24,7 +24,7 @@ export const ERROR_CODES = {
   invalid_setting: kind(400, 'The setting has an invalid value'),
   setting_not_supported: kind(400, 'The setting or option is not supported here'),
   key_required: kind(400, 'The message needs a key'),
-  unauthenticated: kind(401, 'The request has no valid token'),
+  unauthenticated: kind(401, 'The request has no valid credentials'),
   forbidden: kind(403, 'The operation is not permitted'),
   foreign_origin: kind(403, 'The request comes from a foreign host or origin'),
   internal_exchange: kind(403, 'The exchange is internal'),

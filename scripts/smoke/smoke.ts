@@ -12,7 +12,7 @@ const USAGE = `Usage: npm run smoke -- URL [options], or varve smoke [URL] [opti
   --timeout SECONDS  limit for each check, default 30
   --json             print JSON
 
-Reads VARVE_URL and VARVE_TOKEN.
+Reads VARVE_URL, and VARVE_TOKEN or VARVE_USERNAME and VARVE_PASSWORD.
 
 Exit code: 0 if no check failed, 1 if one did, 2 if the run or its cleanup could not finish.
 
@@ -51,7 +51,7 @@ async function main(interrupt: AbortSignal): Promise<number> {
   const token = process.env['VARVE_TOKEN'];
   const log = values.json ? console.error : console.log;
   await using target = new Target(
-    { ...parseAddress(url, values.sign), ...(token && { token, service: undefined }) },
+    { ...parseAddress(url, values.sign, process.env), ...(token && { token, service: undefined }) },
     'smoke',
   );
   const { service } = target.address;

@@ -2,13 +2,14 @@
 import { randomBytes } from 'node:crypto';
 import type { Address } from '../../lib/cli/shared/address.ts';
 import { signedFetch } from '../../lib/client/aws.ts';
-import { withToken } from '../../lib/client/token.ts';
+import { withLogin, withToken } from '../../lib/client/token.ts';
 import { describeError } from '../command.ts';
 
 const TIMEOUT_MS = 30_000;
 
-export function fetchFor({ service, token }: Address): typeof fetch {
+export function fetchFor({ service, token, login }: Address): typeof fetch {
   if (token) return withToken(fetch, token);
+  if (login) return withLogin(fetch, login);
   return service === undefined ? fetch : signedFetch({ service });
 }
 

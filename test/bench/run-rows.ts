@@ -16,7 +16,7 @@ import { latencyTrial } from './rows/latency.ts';
 import { measureReadsBeside } from './rows/reads-beside-publishes.ts';
 import { measureRetention } from './rows/retention.ts';
 import { singlesTrial } from './rows/singles.ts';
-import { measureTokens } from './rows/tokens.ts';
+import { measurePasswords, measureTokens } from './rows/tokens.ts';
 
 export interface RunOptions extends RowOptions {
   /** The rounds of a comparison of publishes. Catch-up has `runs` rounds. */
@@ -86,6 +86,11 @@ function* steps(field: Field, options: RunOptions): Generator<Step | Comparison>
     row: 'single publishes with a token, 64 connections',
     contender: varve.name,
     run: () => measureTokens(field.place, options),
+  };
+  yield {
+    row: 'single publishes with a password, 64 connections',
+    contender: varve.name,
+    run: () => measurePasswords(field.place, options),
   };
   yield {
     row: 'reads of one message beside 64 publishers',

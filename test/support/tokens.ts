@@ -1,6 +1,6 @@
 /** A signing key and tokens for tests and benchmarks. */
 import { exportJWK, generateKeyPair, SignJWT } from 'jose';
-import { openVerifier, parseAccessConfig } from '../../lib/access-config.ts';
+import { openAuthenticator, parseAccessConfig } from '../../lib/access-config.ts';
 
 export async function createKey(kid, alg = 'RS256') {
   const { publicKey, privateKey } = await generateKeyPair(alg, { extractable: true });
@@ -25,12 +25,15 @@ export const bearer = async (scope, claims = {}) => ({
 });
 
 /** Turns on token authentication for a prepared in-process API. Returns its audit log. */
-export async function requireTokens({ http, clock }) {
+export async function requireTokens(
+  { http, clock },
+  config = { access: parseAccessConfig(TOKEN_SETTINGS) },
+) {
   const log = [];
-  const verifier = await openVerifier(parseAccessConfig(TOKEN_SETTINGS), {
+  const authenticator = await openAuthenticator(config, {
     clock,
     telemetry: http.telemetry,
   });
-  http.access = { verifier, audit: (event, details) => log.push({ event, ...details }) };
+  http.access = { authenticator, audit: (event, details) => log.push({ event, ...details }) };
   return log;
 }

@@ -28,6 +28,7 @@ const ALLOWED = {
     ...PURE,
     'lib/client/',
     'lib/{console-page,flags,version}.ts',
+    'lib/process/password-hash.ts',
     'commander',
     'yaml',
     'jose',
@@ -55,7 +56,13 @@ const ALLOWED = {
   ],
   'lib/aws/': [...STORE, 'lib/process/', '@aws-sdk/', '@smithy/', 'node:{crypto,http,https}'],
   'lib/config.ts': ['lib/core/', 'lib/{store,access}-config.ts', 'zod'],
-  'lib/*.ts': [...WIRING, 'lib/embedded/', 'lib/gateways/', 'node:{fs,path,tls,url,util}', 'pino'],
+  'lib/*.ts': [
+    ...WIRING,
+    'lib/embedded/',
+    'lib/gateways/',
+    'node:{fs,fs/promises,path,tls,url,util}',
+    'pino',
+  ],
   'functions/': WIRING,
 };
 

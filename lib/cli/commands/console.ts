@@ -10,7 +10,7 @@ import { buffer } from 'node:stream/consumers';
 import { pipeline } from 'node:stream/promises';
 import { gunzipSync } from 'node:zlib';
 import type { Command } from 'commander';
-import { bearer } from '../../client/token.ts';
+import { basic, bearer } from '../../client/token.ts';
 import { loadConsolePage } from '../../console-page.ts';
 import { examples, integer, UsageError } from '../shared/arguments.ts';
 import type { Context } from '../shared/context.ts';
@@ -60,7 +60,9 @@ async function forward(
   const abort = new AbortController();
   response.once('close', () => abort.abort());
   const headers = pick(Object.entries(request.headers), REQUEST_HEADERS);
+  const { login } = context.address;
   if (context.token) headers['authorization'] ??= bearer(context.token);
+  else if (login) headers['authorization'] ??= basic(login);
   const body = await buffer(request);
   const upstream = await context.fetch(context.address.url + path, {
     method: request.method ?? 'GET',

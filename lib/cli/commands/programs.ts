@@ -65,9 +65,14 @@ export function addPrograms(program: Command, context: Context): void {
   add('smoke', 'check a running service end to end')
     .helpOption(false)
     .action((_, { args }: Command) => {
-      const { url, service } = context.address;
+      const { url, service, login } = context.address;
       const sign = options.sign ?? process.env['VARVE_SIGN'];
       process.env['VARVE_URL'] = url;
+      if (login)
+        Object.assign(process.env, {
+          VARVE_USERNAME: login.username,
+          VARVE_PASSWORD: login.password,
+        });
       if (context.token) process.env['VARVE_TOKEN'] = context.token;
       return runHere('../../../scripts/smoke/smoke.ts', [
         ...json(),

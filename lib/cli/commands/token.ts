@@ -4,6 +4,7 @@ import { join, resolve } from 'node:path';
 import { type Command, InvalidArgumentError } from 'commander';
 import { calculateJwkThumbprint, exportJWK, generateKeyPair, importJWK, SignJWT } from 'jose';
 import { parseScope } from '../../core/access/permission.ts';
+import { scopePrefixOf } from '../../core/access/token-claims.ts';
 import { commandGroup, milliseconds, UsageError } from '../shared/arguments.ts';
 import type { Context } from '../shared/context.ts';
 
@@ -50,7 +51,7 @@ export function addToken(program: Command, context: Context): void {
 }
 
 /** The server ignores malformed scopes, so a typo would otherwise surface only as a 403. */
-function scopes(text: string, previous: readonly string[] = []): string[] {
+export function scopes(text: string, previous: readonly string[] = []): string[] {
   const added = text.trim().split(/\s+/);
   if (added.every((scope) => parseScope(scope))) return [...previous, ...added];
   throw new InvalidArgumentError(
@@ -100,8 +101,7 @@ async function createToken(
   if (!existsSync(path))
     throw new UsageError(`${path} does not exist; run varve token keygen, or set --keys`);
   const key = readJson(path);
-  const { VARVE_SCOPE_PREFIX, VARVE_RESOURCE_SERVER_ID: id } = context.host.env;
-  const prefix = VARVE_SCOPE_PREFIX || (id ? `${id}.` : '');
+  const prefix = scopePrefixOf(context.host.env);
   // No iat claim: a server with a slower clock would reject it.
   const token = await new SignJWT({ scope: scope.map((one) => prefix + one).join(' ') })
     .setProtectedHeader({ alg: ALGORITHM, kid: key.kid })

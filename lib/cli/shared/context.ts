@@ -33,7 +33,7 @@ export class Context {
   get address(): Address {
     const { VARVE_URL, VARVE_SIGN } = this.host.env;
     const { url = VARVE_URL || '127.0.0.1:4600', sign = VARVE_SIGN || undefined } = this.options;
-    if (!this.token) return parseAddress(url, sign);
+    if (!this.token) return parseAddress(url, sign, this.host.env);
     if (sign) throw new UsageError('--token and --sign both set the Authorization header; use one');
     return { ...parseAddress(url), service: undefined };
   }
@@ -116,11 +116,11 @@ export class Context {
   }
 
   #connect(): Client {
-    const { url } = this.address;
+    const { url, login } = this.address;
     let isReachable = false;
     return connect({
       url,
-      token: this.token,
+      ...(this.token ? { token: this.token } : login),
       fetch: async (input, init) => {
         const response = await this.fetch(input, init);
         isReachable = true;

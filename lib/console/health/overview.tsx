@@ -8,7 +8,7 @@ import { Code } from '../shared/message.tsx';
 import { PAGE_SIZE, Pager, Search } from '../shared/paging.tsx';
 import { Session, usePoll } from '../shared/polling.ts';
 import { Publish } from '../shared/publish.tsx';
-import { BASE_URL, client, refresh, token } from '../shared/session.ts';
+import { BASE_URL, client, credentials, refresh } from '../shared/session.ts';
 import { type Kind, severity, troubledNames } from './diagnosis.ts';
 import { Findings } from './findings.tsx';
 import { MEASURE_NAMES, MEASURES, Plots, Trend } from './plots.tsx';
@@ -155,11 +155,12 @@ function Resources({ kind, rows, totals, next }: Section): VNode {
 
 function FirstMessage(): VNode {
   const url = BASE_URL.replaceAll("'", '%27');
-  const header = token ? ' -H "Authorization: Bearer $VARVE_TOKEN"' : '';
+  const login = credentials?.token ? ' -H "Authorization: Bearer $VARVE_TOKEN"' : ' -u NAME';
+  const header = credentials ? login : '';
   return (
     <Card title="Publish your first message">
       <p>
-        There are no streams {token ? 'that this token can read' : 'yet'}. Publishing creates one,
+        There are no streams {credentials ? 'that you can read' : 'yet'}. Publishing creates one,
         and it will appear here.
       </p>
       <div>

@@ -1,17 +1,21 @@
-/** The connection to the service that served the page. The token lasts as long as the tab. */
-import { connect } from '../../client/connect.ts';
+/** The connection to the service that served the page. The credentials last as long as the tab. */
+import { type ConnectOptions, connect } from '../../client/connect.ts';
 
 export const BASE_URL = location.origin + location.pathname.replace(/\/$/, '');
-const TOKEN_KEY = `varve token ${BASE_URL}`;
+const STORAGE_KEY = `varve credentials ${BASE_URL}`;
 
-export const token = sessionStorage.getItem(TOKEN_KEY) ?? undefined;
+type Credentials = Pick<ConnectOptions, 'token' | 'username' | 'password'>;
+
+export const credentials: Credentials | null = JSON.parse(
+  sessionStorage.getItem(STORAGE_KEY) ?? 'null',
+);
 
 /** Emits `unauthenticated` after a 401, `done` after an action, and `change` to make every view reload. */
 export const events = new EventTarget();
 
 export const client = connect({
   url: BASE_URL,
-  token,
+  ...credentials,
   // Errors show immediately, and the next poll is the retry.
   retry: { attempts: 1 },
   async fetch(input, init) {
@@ -26,18 +30,24 @@ export function refresh(): void {
   events.dispatchEvent(new Event('change'));
 }
 
-export async function signIn(candidate: string): Promise<void> {
-  await connect({ url: BASE_URL, token: candidate, retry: { attempts: 1 } }).service.whoami();
-  sessionStorage.setItem(TOKEN_KEY, candidate);
+export async function signIn(candidate: Credentials): Promise<void> {
+  await connect({ url: BASE_URL, ...candidate, retry: { attempts: 1 } }).service.whoami();
+  sessionStorage.setItem(STORAGE_KEY, JSON.stringify(candidate));
   location.reload();
+}
+
+/** Asks without credentials, because the stored ones may be rejected. */
+export async function loginMethods(): Promise<readonly string[]> {
+  const { service } = connect({ url: BASE_URL, retry: { attempts: 1 } });
+  return (await service.whoami()).login_methods ?? ['token'];
 }
 
 export function signOut(): void {
-  sessionStorage.removeItem(TOKEN_KEY);
+  sessionStorage.removeItem(STORAGE_KEY);
   location.reload();
 }
 
-/** Undefined if the resource is gone or the token may not read it. */
+/** Undefined if the resource is gone or the caller may not read it. */
 export function optional<Value>(request: Promise<Value>): Promise<Value | undefined> {
   return request.catch((error) => {
     if (error.status === 403 || error.status === 404) return undefined;

@@ -63,12 +63,35 @@ function scopesOf(
   { resourceServerId: id, scopePrefix, additionalScopesKeys }: TokenPolicy,
 ): string[] {
   const roles = fieldOf(fieldOf(claims['resource_access'], id), 'roles');
-  const additional = additionalScopesKeys.map((key) => fieldOf(claims[key], id) ?? claims[key]);
+  const additional = additionalScopesKeys
+    .flatMap((key) => claimsAt(claims, key))
+    .map((claim) => fieldOf(claim, id) ?? claim);
   // Only strings are lists. An array element may be a free-form role name, which must not smuggle in a scope.
   return [roles, claims['scope'], ...additional]
     .flatMap((source) => (typeof source === 'string' ? source.split(' ') : strings(source)))
     .filter((scope) => scope.startsWith(scopePrefix))
-    .map((scope) => scope.slice(scopePrefix.length));
+    .map((scope) => scope.slice(scopePrefix.length).replace(SLASHED_TAG, 'tag:$1$2'));
+}
+
+/** `tag/NAME` and `tag:NAME` followed by a wildcard, because every Cognito scope contains a slash. */
+const SLASHED_TAG = /^tag(?:\/(\w+)|:(\w+)\/\*)$/;
+
+/** A key that is not itself a field is a dotted path, through objects and arrays of objects. */
+function claimsAt(value: unknown, key: string): unknown[] {
+  if (Array.isArray(value)) return value.flatMap((item) => claimsAt(item, key));
+  const own = fieldOf(value, key);
+  if (own !== undefined) return [own];
+  // A field's own name may contain dots, as a URL does.
+  return [...key.matchAll(/\./g)].flatMap(({ index }) =>
+    claimsAt(fieldOf(value, key.slice(0, index)), key.slice(index + 1)),
+  );
+}
+
+/** An empty setting means unset, because a stage passes every setting. */
+export function scopePrefixOf(environment: Readonly<Record<string, string | undefined>>): string {
+  if (environment['VARVE_NO_SCOPE_PREFIX']?.trim() === 'true') return '';
+  const id = environment['VARVE_RESOURCE_SERVER_ID']?.trim();
+  return environment['VARVE_SCOPE_PREFIX']?.trim() || (id ? `${id}.` : '');
 }
 
 function fieldOf(value: unknown, name: string | undefined): unknown {

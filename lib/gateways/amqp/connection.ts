@@ -1,7 +1,6 @@
-/** The state machine of a connection: handshake, channels, token expiry and closing (SPEC AM1, AM2). */
+/** The state machine of a connection: handshake, channels, loss of access and closing (SPEC AM1, AM2). */
 import type { Socket } from 'node:net';
 import { quote } from '../../core/quote.ts';
-import { onExpiry } from '../../services/access/authorize.ts';
 import { Channel } from './channel.ts';
 import { AmqpError } from './codec/amqp-error.ts';
 import { decodeTable, encodeObject } from './codec/field-table.ts';
@@ -46,7 +45,7 @@ export class Connection {
   #released: Promise<void> | undefined;
   #hasFailed = false;
   #hasPeerClosed = false;
-  #cancelDeadline: () => void;
+  #cancelDeadline: (() => void) | undefined;
 
   constructor(socket: Socket, gateway: Gateway) {
     const { clock, random } = gateway.components;
@@ -181,7 +180,7 @@ export class Connection {
       await identity.renew(method.newSecret.toString());
       for (const channel of this.#channels.values()) channel.deliveries.reauthorize();
       this.#send({ name: 'connection.update-secret-ok' });
-      this.#watchExpiry();
+      this.#watchAccess();
     }
   }
 
@@ -199,25 +198,28 @@ export class Connection {
 
   #open({ virtualHost }: Method<'connection.open'>): void {
     if (virtualHost !== '/' && virtualHost !== this.#context.vhost)
-      throw new AmqpError('NOT_ALLOWED', `vhost ${quote(virtualHost)} does not exist; use "/"`);
+      throw new AmqpError(
+        'NOT_ALLOWED',
+        `vhost ${quote(virtualHost)} does not exist; use "/", or set VARVE_VHOST on the server`,
+      );
     this.#channelMax = this.#tunedChannelMax;
     this.#send({ name: 'connection.open-ok' });
-    this.#watchExpiry();
+    this.#watchAccess();
   }
 
-  #watchExpiry(): void {
+  #watchAccess(): void {
     if (this.#released !== undefined) return;
-    const { components, identity } = this.#context;
+    const { access, identity } = this.#context;
     this.#expected = 'connection.update-secret';
-    this.#cancelDeadline();
-    this.#cancelDeadline = onExpiry(components.clock, identity.principal, () =>
-      this.fail(new AmqpError('CONNECTION_FORCED', 'the token has expired')),
+    this.#cancelDeadline?.();
+    this.#cancelDeadline = access?.authenticator.watch(identity.principal, (reason) =>
+      this.fail(new AmqpError('CONNECTION_FORCED', reason)),
     );
   }
 
   #release(): Promise<void> {
     const { presence, connectionId, identity } = this.#context;
-    this.#cancelDeadline();
+    this.#cancelDeadline?.();
     if (!this.#released) this.#context.transport.abandonIfStalled();
     this.#released ??= Promise.all([...this.#channels.values()].map((channel) => channel.release()))
       .then(() => presence.deleteOwnedQueues(connectionId))

@@ -2,7 +2,7 @@
 import { ANONYMOUS, ANYONE, type Principal } from '../../core/access/permission.ts';
 import { DAMAGE_ADVICE, DISK_FULL_ADVICE, isCorrupt, isDiskFull } from '../../ports/store-error.ts';
 import type { AuditLog, Telemetry } from '../../ports/telemetry.ts';
-import type { TokenVerifier } from '../../services/access/token-verifier.ts';
+import type { Access } from '../../services/access/authenticator.ts';
 import { LogError } from '../../services/shared/log-error.ts';
 import { ERROR_CODES } from '../../wire/error-codes.ts';
 import { AmqpError, preconditionFailed } from './codec/amqp-error.ts';
@@ -12,7 +12,7 @@ import type { Method, MethodName } from './codec/methods.ts';
 const GUEST = 'guest';
 
 export interface IdentityDependencies {
-  readonly access?: { readonly verifier: TokenVerifier; readonly audit: AuditLog } | undefined;
+  readonly access?: Access | undefined;
   readonly telemetry: Telemetry;
 }
 
@@ -20,6 +20,8 @@ export class Identity {
   principal: Principal = ANONYMOUS;
   readonly #dependencies: IdentityDependencies;
   readonly #address: string | undefined;
+  /** The name in the login, if such a user exists. */
+  #claimedUser: string | undefined;
 
   constructor(dependencies: IdentityDependencies, address: string | undefined) {
     this.#dependencies = dependencies;
@@ -31,20 +33,22 @@ export class Identity {
   }
 
   async logIn(method: Method<'connection.start-ok'>): Promise<void> {
-    const [user, password] = credentials(method);
-    const { access } = this.#dependencies;
-    if (access)
-      this.principal = await access.verifier.verify(typeof password === 'string' ? password : '');
-    else if (user === GUEST && password === GUEST) this.principal = ANYONE;
+    const [name = '', password = ''] = credentials(method);
+    const authenticator = this.#dependencies.access?.authenticator;
+    this.#claimedUser = authenticator?.knownName(name);
+    if (authenticator)
+      this.principal = await authenticator.logIn({ name, password, address: this.#address });
+    else if (name === GUEST && password === GUEST) this.principal = ANYONE;
     else
       throw new AmqpError(
         'ACCESS_REFUSED',
-        'this server has no token settings; log in as guest with the password guest',
+        'this server has no users or token settings; log in as guest with the password guest',
       );
   }
 
-  async renew(token: string): Promise<void> {
-    const renewed = await this.#dependencies.access?.verifier.verify(token);
+  async renew(password: string): Promise<void> {
+    const login = { name: this.user, password, address: this.#address };
+    const renewed = await this.#dependencies.access?.authenticator.logIn(login);
     if (!renewed) return;
     if (renewed.subject !== this.user)
       throw new AmqpError('ACCESS_REFUSED', 'the new token must have the same subject');
@@ -56,6 +60,7 @@ export class Identity {
     this.#dependencies.access?.audit(event, {
       protocol: 'amqp',
       subject,
+      ...(subject === null && this.#claimedUser && { user: this.#claimedUser }),
       address: this.#address,
       ...details,
     });
@@ -80,12 +85,12 @@ export class Identity {
   }
 }
 
-function credentials({ mechanism, response }: Method<'connection.start-ok'>): unknown[] {
+function credentials({ mechanism, response }: Method<'connection.start-ok'>): string[] {
   if (mechanism === 'PLAIN') return response.toString().split('\0').slice(1);
   if (mechanism !== 'AMQPLAIN')
     throw new AmqpError('ACCESS_REFUSED', 'the mechanism must be PLAIN or AMQPLAIN');
   const { LOGIN, PASSWORD } = JSON.parse(decodeTable(response).json);
-  return [LOGIN, PASSWORD];
+  return [LOGIN, PASSWORD].map((value) => (typeof value === 'string' ? value : ''));
 }
 
 /** Undefined if the server or its store caused the error. */
@@ -95,7 +100,9 @@ export function clientError(error: unknown): AmqpError | undefined {
   const { status } = ERROR_CODES[error.code];
   // Advice that names an HTTP method does not apply here.
   const detail = error.message.replace(/; [^;"]*\b(?:PUT|PATCH)\b[^"]*$/, '');
-  if (status === 401 || status === 403) return new AmqpError('ACCESS_REFUSED', detail);
+  // Only the limit on failed logins applies to AMQP.
+  if (status === 401 || status === 403 || error.code === 'rate_limited')
+    return new AmqpError('ACCESS_REFUSED', detail);
   if (status === 404) return new AmqpError('NOT_FOUND', detail);
   return status < 500 ? preconditionFailed(detail) : undefined;
 }

@@ -8,7 +8,7 @@ import type { ReceiveRequest } from '../../services/groups/receive/receive-reque
 import type { Settled } from '../../services/groups/settle-claim.ts';
 import type { SettlementRequest } from '../../services/groups/settlement-request.ts';
 import { LogError } from '../../services/shared/log-error.ts';
-import { linkAbort } from '../../wire/linked-abort.ts';
+import { pollLifetime } from '../access/guard.ts';
 import type { Schema } from '../openapi/operation.ts';
 import { boundedWait, LARGE_PAGE_BYTES, pageBytesMax } from '../read/page-limits.ts';
 import type { Json } from '../schemas/lazy.ts';
@@ -242,7 +242,7 @@ async function receiveAndYield(
   receive: Receive,
   input: ReturnType<typeof receiveOf>,
 ): Promise<ReceivedResponse> {
-  const lifetime = linkAbort(request.raw.signal, request.closing);
+  const lifetime = pollLifetime(request);
   const bytesMax = batchBytesMax(request);
   const takeTurn = () => request.turns.pages.take();
   try {

@@ -41,7 +41,7 @@ export function buildDocument(routes: readonly DescribedRoute[]): ApiDocument {
     openapi: '3.1.0',
     info: API_INFO,
     servers: [{ url: '/' }],
-    security: [{}, { bearer: [] }],
+    security: [{}, { bearer: [] }, { basic: [] }],
     tags: TAGS,
     paths: describePaths(routes, schemas),
     components: {
@@ -52,6 +52,11 @@ export function buildDocument(routes: readonly DescribedRoute[]): ApiDocument {
           bearerFormat: 'JWT',
           description:
             'Required if the service is configured for tokens. `x-permission` names the scope that each operation needs.',
+        },
+        basic: {
+          type: 'http',
+          scheme: 'basic',
+          description: 'A user of a server that was started with `--users`.',
         },
       },
       parameters: SHARED_PARAMETERS,

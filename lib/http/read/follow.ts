@@ -1,8 +1,6 @@
 /** Live reads: server-sent events, and lines with `follow=true` (SPEC LR3). */
 
-import { remainingMs } from '../../core/access/permission.ts';
-import { TOKEN_EXPIRED } from '../../core/access/token-claims.ts';
-import { onExpiry, unauthenticated } from '../../services/access/authorize.ts';
+import { unauthenticated } from '../../services/access/authorize.ts';
 import {
   type FollowEvent,
   type Following,
@@ -94,15 +92,15 @@ async function writeEvents(
       if (event.kind === 'batch') request.metrics.read('sse', event.chunks);
       return paced(request, event, write(encodeEvent(event, streamId, encoding)));
     });
-    if (hasExpired(request)) throw unauthenticated(TOKEN_EXPIRED);
+    if (lifetime.denial !== undefined) throw unauthenticated(lifetime.denial);
     isComplete = !lifetime.signal.aborted;
   } catch (error) {
     await write(encodeErrorEvent({ ...progress, streamId }, reportedProblem(error, request)));
   } finally {
     lifetime.end();
   }
-  // No end marker on shutdown or token expiry, so that clients reconnect.
-  if (!signal.aborted && !hasExpired(request))
+  // No end marker on shutdown or loss of access, so that clients reconnect.
+  if (!signal.aborted && lifetime.denial === undefined)
     await write(encodeDone({ ...progress, streamId }, isComplete));
 }
 
@@ -157,24 +155,29 @@ async function writeLines(
   }
 }
 
-function hasExpired({ principal, components }: RouteRequest): boolean {
-  return remainingMs(principal, components.clock.nowMs()) === 0;
+interface FollowLifetime extends LinkedAbort {
+  /** Why the credentials stopped being valid, if they did. */
+  denial?: string;
 }
 
-/** Aborts on disconnect, at the ingress's time limit (SPEC LR3) or when the token expires (SPEC A7). */
+/** Aborts on disconnect, at the ingress's time limit (SPEC LR3) or when the credentials stop being valid (SPEC A7). */
 function followLifetime(
-  { ingress, principal, components: { clock } }: RouteRequest,
+  { ingress, access, principal, components: { clock } }: RouteRequest,
   signal: AbortSignal,
-): LinkedAbort {
-  const lifetime = linkAbort(signal, ...(ingress?.stalled ? [ingress.stalled] : []));
-  const cancelLimit = ingress && clock.alarm(ingress.followMsMax, lifetime.end);
-  const cancelExpiry = onExpiry(clock, principal, lifetime.end);
-  return {
-    signal: lifetime.signal,
+): FollowLifetime {
+  const abort = linkAbort(signal, ...(ingress?.stalled ? [ingress.stalled] : []));
+  const cancelLimit = ingress && clock.alarm(ingress.followMsMax, abort.end);
+  const lifetime: FollowLifetime = {
+    signal: abort.signal,
     end() {
       cancelLimit?.();
-      cancelExpiry();
-      lifetime.end();
+      cancelWatch?.();
+      abort.end();
     },
   };
+  const cancelWatch = access?.authenticator.watch(principal, (reason) => {
+    lifetime.denial = reason;
+    abort.end();
+  });
+  return lifetime;
 }

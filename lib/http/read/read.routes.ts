@@ -9,6 +9,7 @@ import { type MessagePage, readMessages } from '../../services/read/read-message
 import { resolveOffset } from '../../services/read/resolve-offset.ts';
 import { invalid, LogError } from '../../services/shared/log-error.ts';
 import { linkAbort } from '../../wire/linked-abort.ts';
+import { pollLifetime } from '../access/guard.ts';
 import { describeSyntaxError } from '../body/json-body.ts';
 import type { RequestHeader } from '../openapi/operation.ts';
 import { NOT_MODIFIED, POSITION_ERRORS, STREAM_ERRORS } from '../openapi/operation.ts';
@@ -147,7 +148,7 @@ async function read(
 
   // Abort listeners are too costly for short reads.
   const isLong = bounds.waitMs > 0 || filter !== undefined;
-  const lifetime = isLong ? linkAbort(request.raw.signal, request.closing) : linkAbort();
+  const lifetime = isLong ? pollLifetime(request) : linkAbort();
   try {
     const wantsMore = bounds.bytesMax > READ_BYTES_DEFAULT;
     if (wantsMore) await request.turns.pages.take();

@@ -8,7 +8,7 @@ import { ANYONE, type Principal, permits } from '../../core/access/permission.ts
 import { parseStreamName, type StreamName } from '../../core/log/ids.ts';
 import { REQUEST_BYTES_MAX } from '../../core/log/limits.ts';
 import { MESSAGES_TYPE } from '../../wire/frame.ts';
-import { bearerToken, clientKey } from '../access/guard.ts';
+import { clientKey, parseCredentials } from '../access/guard.ts';
 import { TEXT_TYPE } from '../body/parse-publish.ts';
 import { type PublishOptions, publishQuerySchema } from '../body/publish-options.ts';
 import { FREE_BYTES_MAX } from '../shared/body-budget.ts';
@@ -100,18 +100,18 @@ function isServed({ host }: FastHeaders, { insecure, access }: HttpOptions): boo
   return insecure || access !== undefined || (host !== undefined && isLoopbackHost(host));
 }
 
-/** Only ever admits. The general path verifies new tokens, and reports and audits every rejection. */
+/** Only ever admits. The general path verifies new credentials, and reports and audits every rejection. */
 function admit(
   { stream, create }: FastTarget,
   { access, rateLimiter }: HttpOptions,
   { incoming, headers }: { readonly incoming: IncomingMessage; readonly headers: FastHeaders },
 ): Principal | undefined {
-  const principal = access
-    ? access.verifier.cached(bearerToken(headers.authorization) ?? '')
-    : ANYONE;
+  const address = access || rateLimiter ? incoming.socket.remoteAddress : undefined;
+  const credentials = access && parseCredentials(access, headers.authorization, address);
+  const principal = access ? credentials && access.authenticator.cached(credentials) : ANYONE;
   if (principal === undefined || !permits(principal, 'write', stream)) return undefined;
   if (create && !permits(principal, 'configure', stream)) return undefined;
-  const hasQuota = rateLimiter?.tryAcquire(clientKey(principal, incoming.socket.remoteAddress));
+  const hasQuota = rateLimiter?.tryAcquire(clientKey(principal, address));
   return hasQuota === false ? undefined : principal;
 }
 

@@ -3,6 +3,8 @@ import type { ResponseHeaders } from './response.ts';
 
 export interface CrossOrigin {
   admits(origin: string): boolean;
+  /** Like `admits`, but `*` does not count. */
+  lists(origin: string): boolean;
   responseHeaders(origin: string | null): ResponseHeaders;
   /** Empty unless the request is a preflight from an allowed origin. */
   preflightHeaders(headers: Headers, methods: string): ResponseHeaders;
@@ -41,6 +43,7 @@ export function createCrossOrigin(origins: readonly string[]): CrossOrigin {
   const others: ResponseHeaders = isAny || listed.size === 0 ? NO_HEADERS : { vary: 'Origin' };
   return {
     admits,
+    lists: (origin) => !isAny && listed.has(origin),
     responseHeaders(origin) {
       if (origin === null || !admits(origin)) return others;
       return {

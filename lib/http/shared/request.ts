@@ -1,8 +1,8 @@
 /** The request context that handlers receive, and the checks that apply to every path. */
 import type { Principal } from '../../core/access/permission.ts';
-import type { AuditLog, Telemetry } from '../../ports/telemetry.ts';
+import type { Telemetry } from '../../ports/telemetry.ts';
+import type { Access } from '../../services/access/authenticator.ts';
 import type { RateLimiter } from '../../services/access/rate-limiter.ts';
-import type { TokenVerifier } from '../../services/access/token-verifier.ts';
 import type { Components } from '../../services/components.ts';
 import { LogError } from '../../services/shared/log-error.ts';
 import type { HttpMetrics } from '../system/http-metrics.ts';
@@ -35,8 +35,8 @@ export interface HttpOptions {
   /** Serves any host and origin (SPEC A6). */
   readonly insecure: boolean;
   readonly crossOrigin: CrossOrigin;
-  /** If set, requests need a token, and any host and origin is served. */
-  readonly access?: { readonly verifier: TokenVerifier; readonly audit: AuditLog } | undefined;
+  /** If set, requests need credentials. Any host is served, and with a token any origin. */
+  readonly access?: Access | undefined;
   readonly rateLimiter?: RateLimiter | undefined;
   readonly unsent: UnsentResponses;
   readonly turns: AllTurns;

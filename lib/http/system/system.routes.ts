@@ -42,14 +42,23 @@ const overview = lazy(() =>
 const whoami = lazy(() =>
   z.object({
     principal: z
-      .enum(['anyone', 'anonymous', 'token'])
-      .describe('`anyone`: the service does not use tokens. `anonymous`: the request has none.'),
+      .enum(['anyone', 'anonymous', 'token', 'user'])
+      .describe(
+        '`anyone`: the service has no authentication. `anonymous`: the request has no credentials.',
+      ),
     permissions: z
       .array(z.enum(GRANTS))
       .describe('Tags, and the permissions held on at least one name.'),
-    subject: z.string().optional().describe('The token’s `sub`, `client_id` or `azp`.'),
+    subject: z
+      .string()
+      .optional()
+      .describe('The user’s name, or the token’s `sub`, `client_id` or `azp`.'),
     scopes: z.array(z.string()).optional().describe('The scopes in effect, without their prefix.'),
     expires_at: timeValue('Token expiry').optional(),
+    login_methods: z
+      .array(z.enum(['token', 'password']))
+      .optional()
+      .describe('For `anonymous`: the credentials that the service accepts.'),
   }),
 );
 
@@ -143,13 +152,17 @@ export const systemRoutes: readonly Route[] = [
     response: cacheableJson('The caller.', whoami),
     async handle({ request }) {
       const { principal } = await authenticate(request);
+      const isUser = principal.kind === 'token' && principal.isUser;
       return {
-        principal: principal.kind,
+        principal: isUser ? ('user' as const) : principal.kind,
         permissions: grantsOf(principal),
         ...(principal.kind === 'token' && {
           subject: principal.subject,
           scopes: principal.scopes,
-          expires_at: Math.floor(principal.expiresMs),
+          ...(!isUser && { expires_at: Math.floor(principal.expiresMs) }),
+        }),
+        ...(principal.kind === 'anonymous' && {
+          login_methods: request.access?.authenticator.methods,
         }),
       };
     },

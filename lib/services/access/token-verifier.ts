@@ -1,6 +1,6 @@
 /** Verifies JWTs for any protocol, and caches both keys and verified tokens (SPEC A1, A9). */
 
-import { compactVerify, createLocalJWKSet, decodeJwt, decodeProtectedHeader } from 'jose';
+import { compactVerify, decodeJwt, decodeProtectedHeader } from 'jose';
 import { LRUCache } from 'lru-cache';
 import type { TokenPrincipal } from '../../core/access/permission.ts';
 import type { TokenPolicy } from '../../core/access/token-claims.ts';
@@ -10,9 +10,10 @@ import type { KeySource } from '../../ports/key-source.ts';
 import type { Telemetry } from '../../ports/telemetry.ts';
 import { LogError } from '../shared/log-error.ts';
 import { unauthenticated } from './authorize.ts';
+import { importKeys, type SigningKeys, slotOf } from './signing-keys.ts';
 
-/** Also the longest time for which a withdrawn key stays trusted, if the provider is reachable. */
-const KEYS_TTL_MS = 300_000;
+/** Leaves time to reload and to end open work, so that a withdrawn key is trusted for at most five minutes. */
+const KEYS_TTL_MS = 290_000;
 /** Minimum time between loads, so that unknown key ids cannot flood the provider. */
 const RELOAD_MS = 10_000;
 /** Shorter, because nothing can be verified until the first load succeeds. */
@@ -26,10 +27,10 @@ export interface VerifierDependencies {
   readonly telemetry: Telemetry;
 }
 
-interface KeySet {
+interface KeySet extends SigningKeys {
   readonly text: string;
   readonly ids: ReadonlySet<unknown>;
-  readonly resolve: ReturnType<typeof createLocalJWKSet>;
+  readonly identities: ReadonlySet<string>;
   /** Part of the key set, so that withdrawing a key also evicts its tokens. */
   readonly verified: LRUCache<string, TokenPrincipal>;
 }
@@ -37,6 +38,8 @@ interface KeySet {
 export class TokenVerifier {
   readonly #policy: TokenPolicy;
   readonly #dependencies: VerifierDependencies;
+  /** The identity of the key that signed each principal's token. */
+  readonly #signers = new WeakMap<TokenPrincipal, string>();
   #keys: KeySet | undefined;
   #loading: Promise<void> | undefined;
   #attemptedMs = Number.NEGATIVE_INFINITY;
@@ -69,30 +72,62 @@ export class TokenVerifier {
     if (typeof kid !== 'string') throw unauthenticated("the token's header must have a kid");
     const keys = await this.#keysFor(kid);
     if (!keys.ids.has(kid)) throw unauthenticated("the token's kid is not in the key set");
-    await compactVerify(token, keys.resolve, { algorithms: [...algorithms] }).catch(() => {
+    const signer = keys.usable.get(slotOf(alg, kid));
+    if (signer === undefined) {
+      throw unauthenticated(
+        keys.faults.get(slotOf(alg, kid)) ?? `the token's kid names no ${alg} signing key`,
+      );
+    }
+    await compactVerify(token, signer.key, { algorithms: [...algorithms] }).catch(() => {
       throw unauthenticated("the token's signature is invalid");
     });
     const principal = principalOf(decoded.claims, this.#policy, this.#dependencies.clock.nowMs());
     if (principal.kind === 'reject') throw unauthenticated(principal.reason);
+    this.#signers.set(principal, signer.identity);
     keys.verified.set(token, principal, { size: token.length });
     return principal;
   }
 
-  /** Loads the keys now, and rejects if that fails. */
-  async loadKeys(): Promise<void> {
+  /** False once the key that signed the principal's token has left the key set. */
+  isCurrent(principal: TokenPrincipal): boolean {
+    return this.#keys?.identities.has(this.#signers.get(principal) ?? '') === true;
+  }
+
+  /** Reloads the keys if they are in use and due. */
+  async refresh(): Promise<void> {
+    if (this.#keys && this.#isStale(this.#dependencies.clock.nowMs())) await this.#reloadOnce();
+  }
+
+  /** Loads the keys now. Rejects if that fails, or if there are keys but none can verify a token. */
+  async checkKeys(): Promise<void> {
+    const { ids, usable, faults } = await this.#load();
+    if (ids.size === 0 || usable.size > 0) return;
+    const algorithms = this.#policy.algorithms.join(' or ');
+    throw new Error(
+      [...faults.values()].join('; ') ||
+        `the key set has no ${algorithms} signing key with a kid; check it and VARVE_JWT_ALGORITHMS`,
+    );
+  }
+
+  async #load(): Promise<KeySet> {
     const { keys } = Object(await this.#dependencies.keys.load());
-    if (!Array.isArray(keys))
-      throw new Error('the key set must be a JSON object with a "keys" array');
-    if (keys.some((key) => key?.d !== undefined))
+    if (!Array.isArray(keys) || !keys.every((key) => key instanceof Object))
+      throw new Error('the key set must be a JSON object with a "keys" array of objects');
+    if (keys.some((key) => key.d !== undefined))
       throw new Error('the key set must contain only public keys');
     const text = JSON.stringify(keys);
-    if (text === this.#keys?.text) return;
+    if (text === this.#keys?.text) return this.#keys;
+    const imported = await importKeys(keys, this.#policy.algorithms);
+    for (const reason of imported.faults.values())
+      this.#dependencies.telemetry.warn('key_unusable', { reason });
     this.#keys = {
+      ...imported,
       text,
-      resolve: createLocalJWKSet({ keys }),
       ids: new Set(keys.map(({ kid }) => kid)),
+      identities: new Set([...imported.usable.values()].map(({ identity }) => identity)),
       verified: new LRUCache({ maxSize: CACHED_CHARS_MAX }),
     };
+    return this.#keys;
   }
 
   /** Uses wall time, because monotonic time may stand still in a frozen function. A backward step counts too. */
@@ -109,11 +144,8 @@ export class TokenVerifier {
   async #keysFor(kid: string): Promise<KeySet> {
     const nowMs = this.#dependencies.clock.nowMs();
     const mayReload = this.#ageMs(nowMs) >= (this.#keys ? RELOAD_MS : FIRST_LOAD_RETRY_MS);
-    if (this.#isStale(nowMs) || (mayReload && !this.#keys?.ids.has(kid))) {
-      // Awaited, because a function cannot work in the background.
-      this.#loading ??= this.#reload();
-      await this.#loading;
-    }
+    // Awaited, because a function cannot work in the background.
+    if (this.#isStale(nowMs) || (mayReload && !this.#keys?.ids.has(kid))) await this.#reloadOnce();
     if (this.#keys !== undefined) return this.#keys;
     throw new LogError(
       'the signing keys could not be loaded from the identity provider; retry the request',
@@ -121,10 +153,15 @@ export class TokenVerifier {
     );
   }
 
+  #reloadOnce(): Promise<void> {
+    this.#loading ??= this.#reload();
+    return this.#loading;
+  }
+
   async #reload(): Promise<void> {
     const { clock, telemetry } = this.#dependencies;
     try {
-      await this.loadKeys();
+      await this.#load();
       this.#hasFailed = false;
     } catch (error) {
       this.#hasFailed = true;

@@ -1,5 +1,7 @@
-/** Single publishes with and without a token. Runs alternate, so that both see the same background load. */
+/** Single publishes with and without credentials. Runs alternate, so that both see the same background load. */
 
+import { writeFile } from 'node:fs/promises';
+import { hashPassword } from '../../../lib/process/password-hash.ts';
 import { RawConnection } from '../../support/http/raw-connection.ts';
 import { startServerProcess } from '../../support/server-process.ts';
 import { bearer, TOKEN_SETTINGS } from '../../support/tokens.ts';
@@ -7,14 +9,33 @@ import { median, runLoad } from '../load.ts';
 
 const LANES = 64;
 
-export async function measureTokens({ folder, under }, { runs, seconds }) {
-  const open = await startServerProcess({ data: `${folder}/open`, under });
-  const secured = await startServerProcess({
-    data: `${folder}/secured`,
-    under,
+const SCOPES = ['configure:*/single', 'write:*/single'];
+
+export async function measureTokens(place, options) {
+  const { authorization } = await bearer(SCOPES.join(' '));
+  return await compare(place, options, {
+    kind: 'token',
     environment: TOKEN_SETTINGS,
+    authorization,
   });
-  const header = `authorization: ${(await bearer('configure:*/single write:*/single')).authorization}\r\n`;
+}
+
+export async function measurePasswords(place, options) {
+  const environment = { VARVE_USERS: `${place.folder}/users.json` };
+  const user = {
+    name: 'bench',
+    password_hash: await hashPassword('bench-password'),
+    scopes: SCOPES,
+  };
+  await writeFile(environment.VARVE_USERS, JSON.stringify({ users: [user] }));
+  const authorization = `Basic ${btoa('bench:bench-password')}`;
+  return await compare(place, options, { kind: 'password', environment, authorization });
+}
+
+async function compare({ folder, under }, { runs, seconds }, { kind, environment, authorization }) {
+  const open = await startServerProcess({ data: `${folder}/no-${kind}`, under });
+  const secured = await startServerProcess({ data: `${folder}/${kind}`, under, environment });
+  const header = `authorization: ${authorization}\r\n`;
   try {
     const rates = [];
     for (let run = 0; run < runs; run++) {
@@ -22,13 +43,13 @@ export async function measureTokens({ folder, under }, { runs, seconds }) {
       rates.push({
         general: await rate(secured, `${header}x-other: 1\r\n`, seconds),
         open: await rate(open, '', seconds),
-        token: await rate(secured, header, seconds),
+        secured: await rate(secured, header, seconds),
       });
     }
     return {
-      'messages/s': median(rates.map(({ token }) => token)),
-      'of no token': median(rates.map((one) => one.token / one.open)),
-      'of the general path': median(rates.map((one) => one.token / one.general)),
+      'messages/s': median(rates.map((one) => one.secured)),
+      [`of no ${kind}`]: median(rates.map((one) => one.secured / one.open)),
+      'of the general path': median(rates.map((one) => one.secured / one.general)),
     };
   } finally {
     await Promise.all([open.end(), secured.end()]);

@@ -286,6 +286,30 @@ test('a hidden tab closes its tail and sends no requests', async ({ page, url, v
   await textOf(rows(page).first()).toContain('meanwhile');
 });
 
+test('signs in with a password, until the user is removed', async ({ page }) => {
+  using folder = temporaryFolder();
+  const env = { VARVE_USERS: `${folder.path}/users.json` };
+  const scopes = '--scope read:*/* --scope write:*/* --scope configure:*/*';
+  await runCli(`users add ada ${scopes} --password-stdin`, { env, input: 'pässword' });
+  await using server = await startServer({ env });
+
+  await page.goto(`${server.url}/#/streams/hello`);
+  await page.getByLabel('User name').fill('ada');
+  await page.getByLabel('Password').fill('wrong');
+  await press(page, 'Sign in');
+  await textOf(page.getByRole('alert')).toContain('password is wrong');
+  await audit(page, 'sign-in-password');
+  await runCli(`publish hello --create first --url ${server.url}`, {
+    env: { VARVE_USERNAME: 'ada', VARVE_PASSWORD: 'pässword' },
+  });
+  await page.getByLabel('Password').fill('pässword');
+  await press(page, 'Sign in');
+  await act(page, 'Publish', { Body: 'with a password' });
+  await textOf(region(page, 'Latest messages')).toContain('with a password');
+  await runCli('users rm ada', { env });
+  await page.getByText('Your password is no longer accepted').waitFor();
+});
+
 test('signs in with a token, or gets it from varve console', async ({ page }) => {
   using keys = temporaryFolder();
   const cli = async (line) => (await runCli(line, { env: { VARVE_KEYS: keys.path } })).out;

@@ -199,7 +199,7 @@ test.each([
 test('A5 A10: the fast path checks scopes, expiry and the rate limit', async () => {
   const { api } = await setUp();
   api.http.rateLimiter = createRateLimiter(5, api.clock);
-  const verify = vi.spyOn(api.http.access.verifier, 'verify');
+  const verify = vi.spyOn(api.http.access.authenticator, 'verify');
   await using server = await listen(api);
   const own = await bearer('write:*/a write:*/new', expiresIn(2));
   const send = (path, { authorization } = own) =>

@@ -1,10 +1,11 @@
-/** Tries every route in the table with no token, wrong scopes and the right scope. */
+/** Tries every route in the table with no credentials, wrong scopes and the right scope, as a token and as a user. */
 import { expect, test } from 'vitest';
 import { ROUTES } from '../../../lib/http/app.ts';
 import { examplePath } from '../../../lib/http/openapi/curl-sample.ts';
 import { describeAnswer } from '../../support/http/described-answer.ts';
 import { createExampleApi } from '../../support/http/example-api.ts';
 import { bearer, requireTokens } from '../../support/tokens.ts';
+import { basic, requireUsers } from '../../support/users.ts';
 
 /** Written from SPEC A5 and A8, independently of what the routes declare. The first match applies. */
 const RULES = [
@@ -25,18 +26,39 @@ const scopes = (grants, ...names) =>
     .flatMap((grant) => names.map((name) => (grant.includes(':') ? grant : `${grant}:*/${name}`)))
     .join(' ');
 
-test.each(ROUTES.flatMap((route) => ['embedded', 'aws'].map((store) => ({ route, store }))))(
-  'A5 A8: $route.operation.id on $store',
-  async ({ route, store }) => {
-    const api = await createExampleApi(route, { store });
+/** Each turns authentication on, and returns a function from scopes to headers. */
+const CALLERS = {
+  async token(api) {
     await requireTokens(api);
+    return bearer;
+  },
+  async user(api) {
+    const { write } = await requireUsers(api, {});
+    return async (scope) => {
+      write({ app: scope });
+      await api.http.access.authenticator.users.load();
+      return basic('app');
+    };
+  },
+};
+const MODES = [
+  { store: 'embedded', caller: 'token' },
+  { store: 'aws', caller: 'token' },
+  { store: 'embedded', caller: 'user' },
+];
+
+test.each(ROUTES.flatMap((route) => MODES.map((mode) => ({ route, ...mode }))))(
+  'A5 A8 A12: $route.operation.id on $store as a $caller',
+  async ({ route, store, caller }) => {
+    const api = await createExampleApi(route, { store });
+    const credentials = await CALLERS[caller](api);
     const [, needed] = RULES.find(([pattern]) => pattern.test(`${route.method} ${route.path}`));
     const { query = '', contentType, body } = route.operation.example;
     const line = `${route.method} ${examplePath(route.path)}?${query}`;
     const call = async (scope) => {
       const headers = {
         ...(contentType && { 'content-type': contentType }),
-        ...(scope !== undefined && (await bearer(scope))),
+        ...(scope !== undefined && (await credentials(scope))),
       };
       const response = await api.call(line, { headers, body });
       expect(describeAnswer(line, response).faults).toEqual([]);
@@ -50,7 +72,9 @@ test.each(ROUTES.flatMap((route) => ['embedded', 'aws'].map((store) => ({ route,
         GRANTS.filter((grant) => grant !== missing),
         '*',
       );
-      const response = await call(`${others} ${missing}:*/other ${missing}:elsewhere/*`);
+      const response = await call(
+        `${others} ${missing.includes(':') ? '' : `${missing}:*/other ${missing}:elsewhere/*`}`,
+      );
       expect(response.json()).toMatchObject(
         isList ? { items: [], has_more: false } : { code: 'forbidden' },
       );

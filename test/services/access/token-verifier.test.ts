@@ -1,8 +1,10 @@
 /** Token verification and key caching, without HTTP. */
 
+import { generateKeyPairSync } from 'node:crypto';
 import { UnsecuredJWT } from 'jose';
 import { expect, test, vi } from 'vitest';
-import { parseAccessConfig } from '../../../lib/access-config.ts';
+import { openVerifier, parseAccessConfig } from '../../../lib/access-config.ts';
+import { parseSecretJson } from '../../../lib/core/access/users.ts';
 import { TokenVerifier } from '../../../lib/services/access/token-verifier.ts';
 import { createManualClock } from '../../support/manual-clock.ts';
 import { createKey, KEY, sign, TOKEN_SETTINGS } from '../../support/tokens.ts';
@@ -15,7 +17,11 @@ function setUp(settings = {}) {
   const clock = createManualClock(T * 1000);
   const load = vi.fn(async () => ({ keys: [KEY.jwk] }));
   const { policy } = parseAccessConfig({ ...TOKEN_SETTINGS, ...settings });
-  const verifier = new TokenVerifier(policy, { keys: { load }, clock, telemetry: { error() {} } });
+  const verifier = new TokenVerifier(policy, {
+    keys: { load },
+    clock,
+    telemetry: { error() {}, warn() {} },
+  });
   const outcome = async (token) =>
     await verifier.verify(await token).then(
       () => 'ok',
@@ -109,6 +115,70 @@ test.each([
   expect((await setUp(settings).verifier.verify(token)).scopes).toEqual(
     [...names].map((name) => `read:*/${name}`),
   );
+});
+
+const READ = 'read:*/a';
+
+test.each([
+  ['realm.roles', { realm: { roles: [READ] } }, [READ]],
+  [
+    'auth.grants.scopes',
+    { auth: { grants: [{ scopes: [READ] }, { scopes: 'tag:monitoring' }, 1] } },
+    [READ, 'tag:monitoring'],
+  ],
+  ['a.b', { 'a.b': READ, a: { b: 'read:*/b' } }, [READ]],
+  ['https://id.example/x.roles', { 'https://id.example/x': { roles: [READ] } }, [READ]],
+  ['a.length,a.constructor.name', { a: READ }, []],
+  [
+    'roles,scp',
+    { roles: ['tag/monitoring', 'tag:policymaker/x'], scp: 'tag:management/*' },
+    ['tag:monitoring', 'tag:management'],
+  ],
+])('A2: reads the additional claims %s', async (keys, claims, scopes) => {
+  const { verifier } = setUp({ VARVE_ADDITIONAL_SCOPES_KEYS: keys });
+  expect((await verifier.verify(await sign(claims))).scopes).toEqual(scopes);
+});
+
+test('A2: only VARVE_NO_SCOPE_PREFIX turns the prefix off', async () => {
+  const token = await sign({ resource_access: { varve: { roles: [READ] } } });
+  const scopes = async (settings) =>
+    (await setUp({ VARVE_RESOURCE_SERVER_ID: 'varve', ...settings }).verifier.verify(token)).scopes;
+  expect(await scopes({ VARVE_SCOPE_PREFIX: '' })).toEqual([]);
+  expect(await scopes({ VARVE_NO_SCOPE_PREFIX: 'true' })).toEqual([READ]);
+  await expect(scopes({ VARVE_NO_SCOPE_PREFIX: '1' })).rejects.toThrow('true or false');
+  await expect(scopes({ VARVE_NO_SCOPE_PREFIX: 'true', VARVE_SCOPE_PREFIX: 'x' })).rejects.toThrow(
+    'exclusive',
+  );
+});
+
+const SHORT = generateKeyPairSync('rsa', { modulusLength: 1024 }).publicKey.export({
+  format: 'jwk',
+});
+const start = (text, warn = () => {}) =>
+  openVerifier(parseAccessConfig({ ...TOKEN_SETTINGS, ...BOTH, VARVE_JWKS: text }), {
+    clock: createManualClock(0),
+    telemetry: { warn },
+  });
+
+test.each([
+  ['"first" is unusable: it has 1024 bits', [{ ...KEY.jwk, ...SHORT }]],
+  ['"first" is unusable: it lacks the field n', [{ ...KEY.jwk, n: undefined }]],
+  ['"first" is unusable: its kid is listed more than once', [KEY.jwk, KEY.jwk]],
+])('A9: reports that the key %s', async (reason, keys) => {
+  await expect(start(JSON.stringify({ keys }))).rejects.toThrow(reason);
+  const warn = vi.fn();
+  const verifier = await start(JSON.stringify({ keys: [...keys, EC.jwk] }), warn);
+  expect(warn.mock.calls).toEqual([['key_unusable', { reason: expect.stringContaining(reason) }]]);
+  await expect(verifier.verify(await sign({}))).rejects.toThrow(reason);
+  expect((await verifier.verify(await sign({}, EC))).subject).toBe('app');
+});
+
+test('A9: names the fault of a key set without quoting it', async () => {
+  await expect(start('-----BEGIN')).rejects.toThrow(/^VARVE_JWKS: the key set is not valid JSON$/);
+  await expect(start(JSON.stringify({ keys: [{ ...KEY.jwk, use: 'enc' }] }))).rejects.toThrow(
+    'no RS256 or ES256 signing key',
+  );
+  expect(parseSecretJson('\uFEFF{"keys":[]}')).toEqual({ keys: [] });
 });
 
 test('A9: a new key is found, with at most one load per 10 seconds', async () => {
