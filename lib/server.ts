@@ -11,6 +11,7 @@ import { parseArgs } from 'node:util';
 import { pino } from 'pino';
 import { AccessConfigError, openAuthenticator } from './access-config.ts';
 import { parseConfig, type ServerConfig } from './config.ts';
+import { printableLines } from './core/quote.ts';
 import { startGarbageCollection } from './embedded/shared/garbage-collection.ts';
 import { FolderError } from './embedded/sqlite/folder-error.ts';
 import { SERVER_FLAGS, SERVER_USAGE } from './flags.ts';
@@ -65,7 +66,7 @@ async function main(): Promise<void> {
   const components = assemble(config, store, parts);
   const amqp = await serveAmqp(config, { store, components, security }, parts);
   const server = await serve(config, { store, components, security }, parts);
-  process.stdout.write(greeting(config, server.address, amqp));
+  process.stdout.write(printableLines(greeting(config, server.address, amqp)));
   const ending = new AbortController();
   const maintenance = { ...parts, waker: store.waker, everyMs: config.maintainEveryMs };
   const maintained = runMaintenanceLoop(
@@ -114,7 +115,7 @@ interface Served {
 async function serveAmqp(
   config: ServerConfig,
   { store, components, security }: Served,
-  { telemetry }: ServerParts,
+  { meter, telemetry }: ServerParts,
 ): Promise<AmqpListener | undefined> {
   const { host, amqpPort: port } = config;
   if (port === undefined) return undefined;
@@ -123,6 +124,7 @@ async function serveAmqp(
     return await listenAmqp({
       ...security,
       components,
+      meter,
       telemetry,
       host,
       port,
@@ -203,7 +205,7 @@ async function openSecurity(
 }
 
 function createAuditLog(): AuditLog {
-  const log = pino({ name: 'varve' }, pino.destination(2));
+  const log = pino({ name: 'varve', hooks: { streamWrite: printableLines } }, pino.destination(2));
   return (event, details) => log.info({ event, ...details });
 }
 
@@ -232,7 +234,10 @@ function listenError(cause: unknown, { host, port }: ServerConfig, flag = '--por
 
 /** Logs errors and warnings to standard error as JSON lines. */
 function createTelemetry(): Telemetry {
-  const log = pino({ name: 'varve', level: 'warn' }, pino.destination(2));
+  const log = pino(
+    { name: 'varve', level: 'warn', hooks: { streamWrite: printableLines } },
+    pino.destination(2),
+  );
   return {
     error: (event, { error, ...details }) => log.error({ event, err: error, ...details }),
     warn: (event, details) => log.warn({ event, ...details }),
@@ -306,7 +311,7 @@ function fail(error: unknown): never {
     ) || isArgumentError(error);
   const text =
     error instanceof Error ? (isKnown ? error.message : (error.stack ?? error.message)) : error;
-  process.stderr.write(`varve: ${text}\n`);
+  process.stderr.write(printableLines(`varve: ${text}\n`));
   process.exit(1);
 }
 

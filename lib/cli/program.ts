@@ -1,6 +1,7 @@
 /** Assembles the command groups and converts errors to exit codes. */
 import { Command, CommanderError } from 'commander';
 import { ClientError } from '../client/client-error.ts';
+import { printableLines } from '../core/quote.ts';
 import { VERSION } from '../version.ts';
 import { addConsole } from './commands/console.ts';
 import { addConsumers } from './commands/consumers.ts';
@@ -53,7 +54,7 @@ export async function run(args: readonly string[], host: Host): Promise<number> 
     .configureHelp({ showGlobalOptions: true })
     .configureOutput({
       writeOut: (text) => host.stdout.write(text),
-      writeErr: (text) => host.stderr.write(text),
+      writeErr: (text) => host.stderr.write(printableLines(text)),
     })
     .showHelpAfterError('Add --help for usage and examples.')
     .exitOverride()

@@ -2,6 +2,7 @@
 import process from 'node:process';
 import { parseArgs } from 'node:util';
 import { parseAddress } from '../../lib/cli/shared/address.ts';
+import { printableLines } from '../../lib/core/quote.ts';
 import { describeError, interruptSignal, untilAborted } from '../command.ts';
 import { CHECKS, type Check, Skipped } from './checks.ts';
 import { Target } from './target.ts';
@@ -49,7 +50,7 @@ async function main(interrupt: AbortSignal): Promise<number> {
   }
 
   const token = process.env['VARVE_TOKEN'];
-  const log = values.json ? console.error : console.log;
+  const log = (line: string) => (values.json ? console.error : console.log)(printableLines(line));
   await using target = new Target(
     { ...parseAddress(url, values.sign, process.env), ...(token && { token, service: undefined }) },
     'smoke',
@@ -94,7 +95,7 @@ async function runCheck(
 }
 
 const code = await main(interruptSignal()).catch((error: unknown) => {
-  console.error(`smoke: ${describeError(error)}`);
+  console.error(`smoke: ${printableLines(describeError(error))}`);
   return 2;
 });
 // A check that timed out may still have a request open.

@@ -2,9 +2,10 @@
 import { once } from 'node:events';
 import { createInterface } from 'node:readline/promises';
 import { type Client, connect } from '../../client/connect.ts';
+import { printable, printableLines } from '../../core/quote.ts';
 import { type Address, parseAddress } from './address.ts';
 import { UsageError } from './arguments.ts';
-import { fields, printable, table } from './format.ts';
+import { fields, table } from './format.ts';
 
 export type Host = Pick<NodeJS.Process, 'stdin' | 'stdout' | 'stderr' | 'env' | 'on'>;
 
@@ -56,9 +57,10 @@ export class Context {
     return (await this.#signedFetch)(...request);
   }
 
-  /** Waits while the reader of the output is behind. */
+  /** Escapes text, but not bytes. Waits while the reader of the output is behind. */
   async write(data: string | Uint8Array): Promise<void> {
-    if (!this.host.stdout.write(data)) await once(this.host.stdout, 'drain');
+    const output = typeof data === 'string' ? printableLines(data) : data;
+    if (!this.host.stdout.write(output)) await once(this.host.stdout, 'drain');
   }
 
   warn(message: string): void {

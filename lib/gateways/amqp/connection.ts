@@ -73,6 +73,11 @@ export class Connection {
     this.ended = transport.closed.then(() => this.#release());
   }
 
+  /** The server closed the connection before it was open. */
+  get wasRefused(): boolean {
+    return this.#hasFailed && this.#channelMax === 0;
+  }
+
   fail(error: unknown, cause?: MethodName): void {
     // A write that fails while the connection closes must still be reported.
     if (this.#released !== undefined && clientError(error)) return;
