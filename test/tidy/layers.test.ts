@@ -38,7 +38,7 @@ const ALLOWED = {
   'lib/format/': [...PURE, 'node:zlib'],
   'lib/ports/': PURE,
   'lib/process/': ['lib/core/', 'lib/ports/', 'node:{crypto,fs/promises}'],
-  'lib/services/': [...PURE, 'lib/ports/', 'jose', 'lru-cache'],
+  'lib/services/': [...PURE, 'lib/ports/', 'jose', 'lru-cache', 'node:crypto'],
   'lib/http/': [
     ...PURE,
     'lib/ports/',

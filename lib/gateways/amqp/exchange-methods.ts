@@ -1,17 +1,15 @@
 /** Exchange and binding methods, with the permissions of their HTTP routes (SPEC AM3). */
-import { createHash } from 'node:crypto';
 import { permits } from '../../core/access/permission.ts';
-import {
-  ARGUMENTS_HASH_CHARS,
-  bindingName,
-  type DestinationName,
-  parseArguments,
-  propertiesKey,
-} from '../../core/exchanges/binding.ts';
+import { type DestinationName, parseArguments } from '../../core/exchanges/binding.ts';
 import { DEFAULT_EXCHANGE, parseExchangeName } from '../../core/exchanges/exchange.ts';
 import { quote } from '../../core/quote.ts';
-import { authorize, authorizeForwarding } from '../../services/access/authorize.ts';
-import { bindExchange, listBindings, unbindExchange } from '../../services/exchanges/bindings.ts';
+import { authorize, authorizeBinding } from '../../services/access/authorize.ts';
+import {
+  bindExchange,
+  listBindings,
+  propertiesKeyOf,
+  unbindExchange,
+} from '../../services/exchanges/bindings.ts';
 import {
   declareExchange,
   deleteExchange,
@@ -54,9 +52,7 @@ export async function exchangeDeclare(
   }
   authorize(principal, 'configure', name);
   const valid = newName(name, parseExchangeName);
-  const settings = exchangeSettings(method);
-  if (settings.alternateExchange) authorizeForwarding(principal, name, settings.alternateExchange);
-  await declareExchange(components, valid, settings);
+  await declareExchange(components, valid, { principal, settings: exchangeSettings(method) });
 }
 
 export async function exchangeDelete(
@@ -83,7 +79,7 @@ export async function exchangeBinding(
   context: ConnectionContext,
   method: Method<'exchange.bind' | 'exchange.unbind'>,
 ): Promise<void> {
-  authorizeForwarding(
+  authorizeBinding(
     context.identity.principal,
     exchangeName(method.source),
     exchangeName(method.destination),
@@ -94,31 +90,21 @@ export async function exchangeBinding(
   }));
 }
 
-/** The caller authorizes the change. Unbinding succeeds if either end is missing. */
+/** Unbinding succeeds if either end is missing, so the caller must authorize both first. */
 export async function changeBinding(
-  { components }: ConnectionContext,
+  { components, identity: { principal } }: ConnectionContext,
   method: Method<`${'exchange' | 'queue'}.${'bind' | 'unbind'}`>,
   findDestination: () => Promise<DestinationName>,
 ): Promise<void> {
-  const { routingKey } = method;
   const isBind = method.name.endsWith('.bind');
   const args = parseArguments(decodeTable(method.arguments).json);
   if (args === undefined) throw preconditionFailed('the binding arguments are nested too deeply');
-  const key = propertiesKey(routingKey, args, (text) =>
-    createHash('sha256').update(text).digest('base64url').slice(0, ARGUMENTS_HASH_CHARS),
-  );
+  const binding = { routingKey: method.routingKey, arguments: args };
   try {
     const source = rejectDefault(exchangeReference(method.source));
-    const destination = await findDestination();
-    if (isBind)
-      await bindExchange(components, {
-        source,
-        destination,
-        routingKey,
-        arguments: args,
-        propertiesKey: key,
-      });
-    else await unbindExchange(components, { source, name: bindingName(destination, key) });
+    const ends = { principal, source, destination: await findDestination() };
+    if (isBind) await bindExchange(components, { ...ends, ...binding });
+    else await unbindExchange(components, { ...ends, propertiesKey: propertiesKeyOf(binding) });
   } catch (error) {
     if (isBind) throw error;
     ignoreMissing(error);

@@ -1,15 +1,9 @@
 /** The methods of a channel that name a queue, which may be a stream (SPEC AM3, AM5-AM7). */
 import { permits, type ResourceGrant } from '../../core/access/permission.ts';
-import { deadLetterTarget } from '../../core/dead-letters/target.ts';
-import { compareFields, withDefaults } from '../../core/log/field-table.ts';
+import { compareFields } from '../../core/log/field-table.ts';
 import { parseQueueName, parseStreamName, type StreamName } from '../../core/log/ids.ts';
-import { QUEUE_FIELDS } from '../../core/queues/queue-settings.ts';
 import { quote } from '../../core/quote.ts';
-import {
-  authorize,
-  authorizeDeadLetters,
-  authorizeForwarding,
-} from '../../services/access/authorize.ts';
+import { authorize, authorizeBinding } from '../../services/access/authorize.ts';
 import { declareQueue, describeQueue } from '../../services/queues/manage-queue.ts';
 import type { QueueEntry } from '../../services/queues/queue-catalog.ts';
 import { touchQueue } from '../../services/queues/sweep-queue.ts';
@@ -75,7 +69,7 @@ export class QueueMethods {
   async changeBinding(method: Method<'queue.bind' | 'queue.unbind'>): Promise<void> {
     const text = method.queue || this.#lastDeclared;
     const routingKey = method.queue ? method.routingKey : method.routingKey || text;
-    authorizeForwarding(this.#context.identity.principal, exchangeName(method.source), text);
+    authorizeBinding(this.#context.identity.principal, exchangeName(method.source), text);
     await changeBinding(this.#context, { ...method, routingKey }, async () => {
       const { name, queue } = await this.#load(text, 'write');
       return { kind: queue ? 'queue' : 'stream', name };
@@ -175,7 +169,8 @@ export class QueueMethods {
       );
     const name = this.#generateName();
     const gateway = { durable: false, auto_delete: true, owner: presence.own(connectionId, name) };
-    const { description } = await declareQueue(components, name, { settings: {}, gateway });
+    const declaration = { principal: identity.principal, settings: {}, gateway };
+    const { description } = await declareQueue(components, name, declaration);
     const { wake, cancel } = await dispatchers
       .of(description)
       .subscribe({ ...consumer, exclusive: true, priority: 0 });
@@ -222,17 +217,12 @@ export class QueueMethods {
       return await this.#status({ name });
     }
     const settings = queueSettings(args);
-    authorizeDeadLetters(
-      principal,
-      name,
-      deadLetterTarget(withDefaults(QUEUE_FIELDS, settings)).deadLetter,
-    );
     const gateway = {
       durable: method.durable,
       auto_delete: method.autoDelete,
       ...(method.exclusive && { owner: presence.own(connectionId, name) }),
     };
-    const { description } = await declareQueue(components, name, { settings, gateway });
+    const { description } = await declareQueue(components, name, { principal, settings, gateway });
     // A concurrent declaration may have created the queue.
     this.#requireSameFlags(description, method);
     return queueStatus(description);

@@ -1,24 +1,11 @@
 /** Routes that manage the bindings of an exchange (SPEC X6). */
 
-import type {
-  Binding,
-  BindingName,
-  DestinationName,
-  PropertiesKey,
-} from '../../core/exchanges/binding.ts';
-import {
-  ARGUMENTS_HASH_CHARS,
-  bindingName,
-  NO_ARGUMENTS,
-  parseArguments,
-  propertiesKey,
-  storedPropertiesKey,
-} from '../../core/exchanges/binding.ts';
+import type { Binding, DestinationName } from '../../core/exchanges/binding.ts';
+import { NO_ARGUMENTS, parseArguments, storedPropertiesKey } from '../../core/exchanges/binding.ts';
 import { CANONICAL_DEPTH_MAX } from '../../core/exchanges/canonical-json.ts';
 import { DEFAULT_EXCHANGE, parseExchangeName } from '../../core/exchanges/exchange.ts';
 import { parseQueueName, parseStreamName } from '../../core/log/ids.ts';
 import { publicKind } from '../../core/queues/queue.ts';
-import { authorizeForwarding } from '../../services/access/authorize.ts';
 import { bindExchange, listBindings, unbindExchange } from '../../services/exchanges/bindings.ts';
 import type { ExchangeReference } from '../../services/exchanges/exchanges.ts';
 import { rejectDefault } from '../../services/exchanges/exchanges.ts';
@@ -30,7 +17,7 @@ import { parsedBody } from '../shared/control-body.ts';
 import { listOptions, listQuery, serializePage } from '../shared/lists.ts';
 import { validName } from '../shared/path-parameters.ts';
 import { validate } from '../shared/query.ts';
-import { RawJson, sha256 } from '../shared/response.ts';
+import { RawJson } from '../shared/response.ts';
 import type { Route } from '../shared/route.ts';
 import { cacheableJson, defineRoute, noContent, upserted } from '../shared/route.ts';
 import { binding, bindingList, bindingRequest } from './exchange.schemas.ts';
@@ -74,8 +61,7 @@ export const bindingRoutes: readonly Route[] = [
     errors: [...EXCHANGE_ERRORS, 'forbidden', 'stream_not_found', 'queue_not_found'],
     example: { body: JSON.stringify(EXAMPLE) },
     async handle({ principal, components, params: { exchange: source }, body }) {
-      authorizeForwarding(principal, source, body.destination.name);
-      const bound = await bindExchange(components, { source, ...body });
+      const bound = await bindExchange(components, { principal, source, ...body });
       return { created: bound.created, value: serializeBinding(source, bound.binding) };
     },
   }),
@@ -92,10 +78,12 @@ export const bindingRoutes: readonly Route[] = [
     response: noContent('The binding no longer exists.'),
     errors: [...EXCHANGE_ERRORS, 'forbidden'],
     async handle({ principal, components, params }) {
-      authorizeForwarding(principal, params.exchange, params.destination);
-      const key = storedPropertiesKey(params.properties_key);
-      const name = unboundName(params.kind, params.destination, key);
-      await unbindExchange(components, { source: params.exchange, name });
+      await unbindExchange(components, {
+        principal,
+        source: params.exchange,
+        destination: destinationOf(params.kind, params.destination),
+        propertiesKey: storedPropertiesKey(params.properties_key),
+      });
     },
   }),
 ];
@@ -114,29 +102,17 @@ function wantedBinding(body: JsonDocument | undefined) {
       `arguments must not be nested more than ${CANONICAL_DEPTH_MAX} levels deep`,
     );
   }
-  const routingKey = routing_key ?? '';
   return {
     destination: destinationOf(destination_type, destination),
-    routingKey,
+    routingKey: routing_key ?? '',
     arguments: args,
-    propertiesKey: propertiesKey(routingKey, args, argumentsHash),
   };
 }
 
-export function argumentsHash(text: string): string {
-  const hash = sha256(text).slice(0, ARGUMENTS_HASH_CHARS);
-  return hash.replaceAll('+', '-').replaceAll('/', '_');
-}
-
-function unboundName(kind: string, name: string, key: PropertiesKey): BindingName {
-  if (kind === 'queue' || kind === 'stream' || kind === 'exchange')
-    return bindingName(destinationOf(kind, name), key);
-  throw invalid('kind', 'kind must be stream, queue or exchange');
-}
-
-function destinationOf(kind: DestinationName['kind'], name: string): DestinationName {
+function destinationOf(kind: string, name: string): DestinationName {
   if (kind === 'queue') return { kind, name: validName(parseQueueName(name), 'destination') };
   if (kind === 'stream') return { kind, name: validName(parseStreamName(name), 'destination') };
+  if (kind !== 'exchange') throw invalid('kind', 'kind must be stream, queue or exchange');
   if (name === DEFAULT_EXCHANGE) return { kind, name: rejectDefault(name) };
   return { kind, name: validName(parseExchangeName(name), 'destination') };
 }

@@ -154,7 +154,7 @@ type FailedOutcome = Extract<RoutedOutcome['outcome'], { kind: 'rejected' | 'fai
 
 export function serializeFailure(outcome: FailedOutcome) {
   if (outcome.kind === 'failed') return failureFields(outcome.error);
-  const { code, message, sideEffects } = outcome.reason;
+  const { code, messageWithHint: message, sideEffects } = outcome.reason;
   return { code, message, side_effects: sideEffects };
 }
 

@@ -4,7 +4,6 @@ import { DEFAULT_EXCHANGE, type ExchangeSettings } from '../../core/exchanges/ex
 import { exchangeFields, parseExchange } from '../../core/exchanges/parse-exchange.ts';
 import { settingSource } from '../../core/policies/applied-policy.ts';
 import type { ExchangeEntry } from '../../ports/exchanges.ts';
-import { authorizeForwarding } from '../../services/access/authorize.ts';
 import { listReadable } from '../../services/access/readable-lists.ts';
 import {
   declareExchange,
@@ -74,10 +73,8 @@ export const exchangeRoutes: readonly Route[] = [
     example: { body: '{"type":"topic"}' },
     mayBeMissing: true,
     async handle({ principal, components, params, body }) {
-      if (body.alternateExchange) {
-        authorizeForwarding(principal, params.exchange, body.alternateExchange);
-      }
-      const { created, entry } = await declareExchange(components, params.exchange, body);
+      const declaration = { principal, settings: body };
+      const { created, entry } = await declareExchange(components, params.exchange, declaration);
       return { created, value: serializeEntry(entry) };
     },
   }),

@@ -3,12 +3,12 @@
 import type * as z from 'zod';
 import { retryWindowMs } from '../../core/groups/group.ts';
 import { formatDuration } from '../../core/log/duration.ts';
-import { compareFields } from '../../core/log/field-table.ts';
 import type { GroupEntry } from '../../ports/groups.ts';
 import type { ListQuery } from '../../ports/log-store.ts';
-import { authorizeDeadLetters } from '../../services/access/authorize.ts';
 import type {
   DeclaredGroup,
+  DeclareRequest,
+  GroupChange,
   GroupDeclaration,
   GroupStart,
 } from '../../services/groups/declare-group.ts';
@@ -33,8 +33,8 @@ export interface GroupTarget<Reference>
   readonly list: JsonAction<PathParams, ListQuery>;
   readonly entry: JsonAction<Reference, GroupEntry>;
   readonly describe: JsonAction<Reference>;
-  readonly declare: Action<Reference, ReturnType<typeof declarationOf>, GroupDeclaration>;
-  readonly change: Action<Reference, ReturnType<typeof changeOf>, DeclaredGroup>;
+  readonly declare: Action<Reference, DeclareRequest, GroupDeclaration>;
+  readonly change: Action<Reference, GroupChange, DeclaredGroup>;
   readonly remove: Action<Reference, void, boolean>;
   notFound(reference: Reference): LogError;
 }
@@ -83,13 +83,11 @@ export function groupRoutes<Reference>(target: GroupTarget<Reference>): Route[] 
       errors: [...parentErrors, ...GROUP_SETTING_ERRORS, 'invalid_offset', 'settings_mismatch'],
       mayBeMissing: true,
       async handle({ principal, components, params, body, request }) {
-        authorizeDeadLetters(
-          principal,
-          params.stream ?? params.super_stream,
-          body.settings?.deadLetter,
-        );
         const reference = target.reference(params);
-        const { created, entry, clamped } = await target.declare(components, reference, body);
+        const { created, entry, clamped } = await target.declare(components, reference, {
+          ...body,
+          principal,
+        });
         warningsOf(request).checkPosition('start', body.start.from, clamped);
         checkRetries(warningsOf(request), entry);
         const value = await target.entry.run(components, reference, entry);
@@ -124,12 +122,8 @@ function existingGroupRoutes<Reference>(target: GroupTarget<Reference>): Route[]
       errors: [...target.errors, ...GROUP_SETTING_ERRORS],
       example: { body: '{"max_attempts":8}' },
       async handle({ principal, components, params, body, request }) {
-        const entry = await target.change(components, target.reference(params), (before) => {
-          const after = body(before);
-          if (compareFields({ ...after.deadLetter }, { ...before.deadLetter }))
-            authorizeDeadLetters(principal, params.stream ?? params.super_stream, after.deadLetter);
-          return after;
-        });
+        const change = { principal, change: body };
+        const entry = await target.change(components, target.reference(params), change);
         checkRetries(warningsOf(request), entry);
         return await target.entry.run(components, target.reference(params), entry);
       },

@@ -6,7 +6,6 @@ import { exportDefinitions } from '../../services/policies/export-definitions.ts
 import { importDefinitions } from '../../services/policies/import-definitions.ts';
 import { invalid } from '../../services/shared/log-error.ts';
 import { REQUEST_BYTES_MAX } from '../../wire/request-limits.ts';
-import { argumentsHash } from '../exchanges/bindings.routes.ts';
 import { STORE_ERRORS } from '../openapi/operation.ts';
 import { lazy } from '../schemas/lazy.ts';
 import { accepted, type JsonDocument, parsedBody } from '../shared/control-body.ts';
@@ -107,7 +106,7 @@ export const definitionRoutes: readonly Route[] = [
       const parsed = accepted(tryParse(() => parseDefinitions(body, vhost)));
       return {
         dry_run,
-        ...(await importDefinitions(components, parsed, { dryRun: dry_run, hash: argumentsHash })),
+        ...(await importDefinitions(components, parsed, { dryRun: dry_run })),
       };
     },
   }),

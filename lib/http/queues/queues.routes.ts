@@ -1,13 +1,7 @@
 /** Routes that manage, fill and consume queues (SPEC Q1-Q9). */
 
-import { DEAD_LETTER_FIELDS, type DeadLetterTarget } from '../../core/dead-letters/target.ts';
 import { parseStreamName, type StreamName } from '../../core/log/ids.ts';
-import {
-  groupSettingsOf,
-  parseQueueSettings,
-  type QueueSettings,
-} from '../../core/queues/queue-settings.ts';
-import { authorizeDeadLetters, authorizeRedirects } from '../../services/access/authorize.ts';
+import { parseQueueSettings } from '../../core/queues/queue-settings.ts';
 import { listReadable } from '../../services/access/readable-lists.ts';
 import {
   extendInQueue,
@@ -103,8 +97,10 @@ export const queueRoutes: readonly Route[] = [
     async handle({ principal, components, params, body: settings }) {
       // Only a gateway creates queues with generated names.
       const name = validName(parseStreamName(params.queue), 'queue');
-      authorizeDeadLetters(principal, name, targetOf(settings ?? {}));
-      const { created, description } = await declareQueue(components, name, { settings });
+      const { created, description } = await declareQueue(components, name, {
+        principal,
+        settings,
+      });
       return { created, value: serializeQueue(description) };
     },
   }),
@@ -139,11 +135,9 @@ export const queueRoutes: readonly Route[] = [
     errors: [...errors, ...SETTING_ERRORS],
     example: { body: '{"max_length":10000}' },
     async handle({ principal, components, params, body }) {
-      const changed = await changeQueue(components, params.queue, (declared) => {
-        const { settings } = accepted(parseQueueSettings({ ...declared, ...body }));
-        if (Object.keys(DEAD_LETTER_FIELDS).some((name) => name in body))
-          authorizeDeadLetters(principal, params.queue, targetOf(settings));
-        return settings;
+      const changed = await changeQueue(components, params.queue, {
+        principal,
+        change: (declared) => accepted(parseQueueSettings({ ...declared, ...body })).settings,
       });
       return serializeQueue(changed);
     },
@@ -192,10 +186,9 @@ export const queueRoutes: readonly Route[] = [
     },
     handle: ({ principal, request, components, params: { queue }, query }) =>
       takeRoutedPublish(request, query, async (publish) => {
-        authorizeRedirects(principal, publish.batch);
         if (publish.delayed.length === 0)
           checkUnusedDelay(request.raw.headers, warningsOf(request));
-        const published = await publishToQueue(components, { queue, ...publish });
+        const published = await publishToQueue(components, { queue, principal, ...publish });
         warnOutOfOrder(warningsOf(request), [{ published }]);
         return serializePublish(published);
       }),
@@ -272,7 +265,3 @@ export const queueRoutes: readonly Route[] = [
     }),
   }),
 ];
-
-function targetOf(declared: QueueSettings): DeadLetterTarget | undefined {
-  return groupSettingsOf({ declared }).deadLetter;
-}

@@ -69,7 +69,9 @@ async function otherKind(
   const state = await components.log.tail(stream.name);
   if (state !== undefined) {
     const actual = state.settings.queue ? 'queue' : 'stream';
-    return actual === expected ? undefined : wrongKind(stream.name, actual, 'not_found').message;
+    return actual === expected
+      ? undefined
+      : wrongKind(stream.name, actual, 'not_found').messageWithHint;
   }
   const parsed = parseSuperStreamName(param('stream'));
   if (parsed.kind !== 'ok' || !(await components.superStreams.load(parsed.name))) return undefined;

@@ -30,8 +30,8 @@ export function describeProblem(
   request: { readonly id: string; readonly instance: string; readonly changes: boolean },
 ): Problem {
   if (error instanceof LogError) {
-    const { code, message, sideEffects, details } = error;
-    return problem({ code, detail: message, sideEffects, details }, request);
+    const { code, messageWithHint, sideEffects, details } = error;
+    return problem({ code, detail: messageWithHint, sideEffects, details }, request);
   }
   if (error instanceof StoreError) {
     const detail = error.kind === 'corrupt' ? error.message : storeDetail(error);

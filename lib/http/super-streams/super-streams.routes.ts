@@ -4,7 +4,6 @@ import * as z from 'zod';
 import { DECLARATION_BODY_BYTES_MAX } from '../../core/log/limits.ts';
 import { parseSuperStream } from '../../core/super-streams/parse-super-stream.ts';
 import type { SuperStreamEntry } from '../../ports/super-streams.ts';
-import { authorizePartitions } from '../../services/access/authorize.ts';
 import { listReadable } from '../../services/access/readable-lists.ts';
 import { showSuperStreamPublisher } from '../../services/publish/show-publishers.ts';
 import { superStreamNotFound } from '../../services/shared/log-error.ts';
@@ -97,8 +96,10 @@ export const superStreamRoutes: readonly Route[] = [
     example: { body: '{"partitions":3}' },
     mayBeMissing: true,
     async handle({ principal, components, params, body }) {
-      authorizePartitions(principal, params.super_stream, body?.layout.partitions ?? 0);
-      const { created, entry } = await declareSuperStream(components, params.super_stream, body);
+      const { created, entry } = await declareSuperStream(components, params.super_stream, {
+        principal,
+        requested: body,
+      });
       return { created, value: serializeDescription(await describeDeclared(components, entry)) };
     },
   }),

@@ -50,7 +50,12 @@ export async function authorizeCreate(
   return false;
 }
 
-/** For bindings, alternate exchanges and anything else that forwards messages. */
+/** Call before any lookup of either end, so that a denial reveals nothing. */
+export function authorizeBinding(principal: Principal, source: string, destination: string): void {
+  authorizeForwarding(principal, source, destination);
+}
+
+/** For alternate exchanges, dead letters and anything else that forwards every message. */
 export function authorizeForwarding(
   principal: Principal,
   source: string,
@@ -67,6 +72,16 @@ export function authorizeDeadLetters(
 ): void {
   if (target === undefined) return;
   authorizeForwarding(principal, source, reachedName(principal, target));
+}
+
+/** Changing other settings needs no permission on a target that stays the same. */
+export function authorizeNewDeadLetters(
+  principal: Principal,
+  source: string,
+  [before, after]: readonly (DeadLetterTarget | undefined)[],
+): void {
+  if (before?.exchange !== after?.exchange || before?.routingKey !== after?.routingKey)
+    authorizeDeadLetters(principal, source, after);
 }
 
 /** A header that redirects a dead letter needs the permission to publish there (SPEC DL3). */

@@ -1,18 +1,21 @@
 /** Creates, deletes and lists bindings (SPEC X6). */
 
+import { createHash } from 'node:crypto';
+import type { Principal } from '../../core/access/permission.ts';
 import {
+  ARGUMENTS_HASH_CHARS,
   type Binding,
-  type BindingArguments,
-  type BindingName,
   bindingError,
   bindingName,
   type Destination,
   type DestinationName,
   type PropertiesKey,
+  propertiesKey,
   routingKeyError,
 } from '../../core/exchanges/binding.ts';
 import { quote } from '../../core/quote.ts';
 import type { ListQuery } from '../../ports/log-store.ts';
+import { authorizeBinding } from '../access/authorize.ts';
 import type { Components } from '../components.ts';
 import { type ListPage, listPage } from '../shared/list-page.ts';
 import { exchangeNotFound, invalid } from '../shared/log-error.ts';
@@ -20,13 +23,21 @@ import { retryOnConflict } from '../shared/retry-on-conflict.ts';
 import { loadQueueStream, loadStream } from '../streams/load-stream.ts';
 import { type ExchangeReference, loadExchange, rejectDefault } from './exchanges.ts';
 
-export interface BindRequest {
+interface BindingEnds {
+  readonly principal: Principal;
   readonly source: ExchangeReference;
   readonly destination: DestinationName;
-  readonly routingKey: string;
-  readonly arguments: BindingArguments;
-  /** Derived from the routing key and the arguments. */
-  readonly propertiesKey: PropertiesKey;
+}
+
+export interface BindRequest extends BindingEnds, Pick<Binding, 'routingKey' | 'arguments'> {}
+
+export interface UnbindRequest extends BindingEnds, Pick<Binding, 'propertiesKey'> {}
+
+/** Identifies a binding among those between two resources. Stored, so it must never change. */
+export function propertiesKeyOf(binding: Pick<Binding, 'routingKey' | 'arguments'>): PropertiesKey {
+  return propertiesKey(binding.routingKey, binding.arguments, (text) =>
+    createHash('sha256').update(text).digest('base64url').slice(0, ARGUMENTS_HASH_CHARS),
+  );
 }
 
 export interface BoundExchange {
@@ -38,16 +49,18 @@ export async function bindExchange(
   components: Components,
   request: BindRequest,
 ): Promise<BoundExchange> {
-  const { routingKey, arguments: args, propertiesKey } = request;
+  const { principal, routingKey, arguments: args } = request;
+  authorizeBinding(principal, request.source, request.destination.name);
   const source = await loadExchange(components, rejectDefault(request.source));
   rejectRoutingKey(routingKeyError(routingKey), routingKey);
   const error = bindingError(source.settings, request);
   if (error !== undefined) throw invalid(error.field, error.reason);
 
-  const name = bindingName(request.destination, propertiesKey);
+  const key = propertiesKeyOf(request);
+  const name = bindingName(request.destination, key);
   return await retryOnConflict('destination', async () => {
     const destination = await loadDestination(components, request.destination);
-    const binding = { name, propertiesKey, destination, routingKey, arguments: args };
+    const binding = { name, propertiesKey: key, destination, routingKey, arguments: args };
     const outcome = await components.exchanges.bind(source, binding);
     if (outcome === 'source_gone') throw exchangeNotFound(source.name);
     if (outcome !== 'destination_gone') return { created: outcome === 'bound', binding };
@@ -58,10 +71,12 @@ export async function bindExchange(
 /** A missing binding is not an error, but a missing exchange is (SPEC X6). */
 export async function unbindExchange(
   components: Components,
-  request: { readonly source: ExchangeReference; readonly name: BindingName },
+  request: UnbindRequest,
 ): Promise<void> {
+  const { principal, destination, propertiesKey: key } = request;
+  authorizeBinding(principal, request.source, destination.name);
   const source = await loadExchange(components, rejectDefault(request.source));
-  const outcome = await components.exchanges.unbind(source, request.name);
+  const outcome = await components.exchanges.unbind(source, bindingName(destination, key));
   if (outcome === 'source_gone') throw exchangeNotFound(source.name);
 }
 

@@ -1,4 +1,5 @@
 /** Declares, shows, lists and deletes exchanges (SPEC X5, X9, X10). */
+import { ANYONE, type Principal } from '../../core/access/permission.ts';
 import {
   DEFAULT_EXCHANGE,
   type ExchangeName,
@@ -10,6 +11,7 @@ import {
 import { exchangeDifference } from '../../core/exchanges/parse-exchange.ts';
 import type { ExchangeEntry } from '../../ports/exchanges.ts';
 import type { ListQuery } from '../../ports/log-store.ts';
+import { authorizeForwarding } from '../access/authorize.ts';
 import type { Components } from '../components.ts';
 import { loadMatcher } from '../policies/match-policies.ts';
 import { type ListPage, listPage } from '../shared/list-page.ts';
@@ -24,12 +26,19 @@ export interface ExchangeDeclaration {
   readonly entry: ExchangeEntry;
 }
 
+export interface ExchangeRequest {
+  /** The caller has authorized it for the exchange itself. */
+  readonly principal: Principal;
+  readonly settings: ExchangeSettings;
+}
+
 export async function declareExchange(
   components: Components,
   name: ExchangeReference,
-  settings: ExchangeSettings,
+  { principal, settings }: ExchangeRequest,
 ): Promise<ExchangeDeclaration> {
   const { exchanges } = components;
+  if (settings.alternateExchange) authorizeForwarding(principal, name, settings.alternateExchange);
   const own = rejectDefault(name);
   requireSameSettings(settings, standardSettings(own) ?? settings);
   return await retryOnConflict('exchange', async () => {
@@ -60,7 +69,7 @@ export async function loadExchange(
   if (entry !== undefined) return entry;
   const settings = standardSettings(name);
   if (settings === undefined) throw exchangeNotFound(name);
-  return (await declareExchange(components, name, settings)).entry;
+  return (await declareExchange(components, name, { principal: ANYONE, settings })).entry;
 }
 
 export function standardSettings(name: ExchangeName): ExchangeSettings | undefined {

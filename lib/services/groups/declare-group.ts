@@ -1,9 +1,11 @@
 /** Declares, changes and deletes groups (SPEC S1, T17). */
+import type { Principal } from '../../core/access/permission.ts';
 import { type GroupSettings, groupId, retryWindowMs } from '../../core/groups/group.ts';
 import { GROUP_DEFAULTS, groupDifference } from '../../core/groups/parse-group.ts';
 import { effectiveSettings } from '../../core/log/settings.ts';
 import type { StreamState } from '../../core/log/stream-state.ts';
 import type { GroupEntry } from '../../ports/groups.ts';
+import { authorizeDeadLetters, authorizeNewDeadLetters } from '../access/authorize.ts';
 import type { Components } from '../components.ts';
 import { locateStart, type StartRequest } from '../read/locate-start.ts';
 import { afterWrite, LogError, streamNotFound } from '../shared/log-error.ts';
@@ -29,7 +31,9 @@ export interface GroupDeclaration {
   readonly entry: DeclaredGroup;
 }
 
-interface DeclareRequest {
+export interface DeclareRequest {
+  /** The caller has authorized it for the stream itself. */
+  readonly principal: Principal;
   /** If undefined, an existing group is accepted with any settings (SPEC T17). */
   readonly settings: GroupSettings | undefined;
   readonly start: GroupStart;
@@ -43,6 +47,7 @@ export async function declareGroup(
   requested: DeclareRequest,
 ): Promise<GroupDeclaration> {
   const { groups } = components;
+  authorizeDeadLetters(requested.principal, reference.stream, requested.settings?.deadLetter);
   return await retryOnConflict('group', async () => {
     const stream = await loadStream(components, reference.stream);
     const existing = await groups.load(stream.streamId, reference.group);
@@ -94,16 +99,24 @@ function declared(entry: GroupEntry, stream: StreamState): DeclaredGroup {
   return { ...entry, outlastsMs: ageMs };
 }
 
+export interface GroupChange {
+  /** The caller has authorized it for the stream itself. */
+  readonly principal: Principal;
+  change(before: GroupSettings): GroupSettings;
+}
+
 /** New settings apply to the next claim, and immediately to waiting rows (SPEC F9, S8, S14). */
 export async function changeGroup(
   components: Components,
   reference: GroupReference,
-  change: (before: GroupSettings) => GroupSettings,
+  { principal, change }: GroupChange,
 ): Promise<DeclaredGroup> {
   const { groups } = components;
   return await retryOnConflict('group', async () => {
     const { entry, state, stream } = await loadGroup(components, reference);
     const settings = change(entry.settings);
+    const targets = [entry.settings.deadLetter, settings.deadLetter];
+    authorizeNewDeadLetters(principal, reference.stream, targets);
     if (settings.retainRetries && !entry.settings.retainRetries)
       await requireLayout(components, 5, 'retain_retries');
     const isSaved = await groups.saveSettings(entry, { settings, expected: entry.revision });
@@ -144,8 +157,9 @@ function requireSameSettings(requested: GroupSettings, existing: GroupSettings):
   const difference = groupDifference(requested, existing);
   if (difference === undefined) return;
   const { field, expected, actual } = difference;
-  throw new LogError(
-    `the group already exists with ${field} ${actual}, not ${expected}; change it with PATCH or choose another name`,
-    { code: 'settings_mismatch', details: { field, expected, actual } },
-  );
+  throw new LogError(`the group already exists with ${field} ${actual}, not ${expected}`, {
+    code: 'settings_mismatch',
+    details: { field, expected, actual },
+    hint: 'change it with PATCH or choose another name',
+  });
 }

@@ -143,8 +143,8 @@ export function viewWithoutRows(
 export function groupNotFound({ stream, group }: GroupReference): LogError {
   if (group === QUEUE_GROUP) return queueNotFound(stream);
   return new LogError(
-    `group ${JSON.stringify(group)} does not exist on stream ${JSON.stringify(stream)}; create it with PUT`,
-    { code: 'group_not_found', details: { stream, group } },
+    `group ${JSON.stringify(group)} does not exist on stream ${JSON.stringify(stream)}`,
+    { code: 'group_not_found', details: { stream, group }, hint: 'create it with PUT' },
   );
 }
 

@@ -3,7 +3,8 @@
  * never deletes, and repeating an interrupted one completes it (SPEC POL7, POL8).
  */
 
-import { bindingError, bindingName, propertiesKey } from '../../core/exchanges/binding.ts';
+import { ANYONE } from '../../core/access/permission.ts';
+import { bindingError, bindingName } from '../../core/exchanges/binding.ts';
 import type { ExchangeName, ExchangeSettings } from '../../core/exchanges/exchange.ts';
 import { exchangeDifference, exchangeFields } from '../../core/exchanges/parse-exchange.ts';
 import { compareFields, type Fields, type SettingDifference } from '../../core/log/field-table.ts';
@@ -26,7 +27,7 @@ import type { StreamEntry } from '../../ports/catalog.ts';
 import type { ExchangeEntry } from '../../ports/exchanges.ts';
 import type { SuperStreamEntry } from '../../ports/super-streams.ts';
 import type { Components } from '../components.ts';
-import { bindExchange } from '../exchanges/bindings.ts';
+import { bindExchange, propertiesKeyOf } from '../exchanges/bindings.ts';
 import { declareExchange, standardSettings } from '../exchanges/exchanges.ts';
 import { changeQueue, declareQueue } from '../queues/manage-queue.ts';
 import { inWaves } from '../shared/in-waves.ts';
@@ -47,16 +48,17 @@ export interface DefinitionChange {
 
 export interface ImportOptions {
   readonly dryRun: boolean;
-  /** Hashes binding arguments for their properties key. */
-  hash(text: string): string;
 }
+
+/** An import applies to every name (SPEC A4). */
+const principal = ANYONE;
 
 type Step = () => Promise<unknown>;
 
 export async function importDefinitions(
   components: Components,
   definitions: Definitions,
-  { dryRun, hash }: ImportOptions,
+  { dryRun }: ImportOptions,
 ): Promise<{
   readonly changes: readonly DefinitionChange[];
   readonly unsupported: readonly Unsupported[];
@@ -77,7 +79,7 @@ export async function importDefinitions(
   );
   phases.push([
     ...(await inWaves([...Map.groupBy(valid, ({ source }) => source)], ([source, bindings]) =>
-      plan.bindings(source, bindings, hash),
+      plan.bindings(source, bindings),
     )),
   ]);
   for (const steps of dryRun ? [] : phases)
@@ -94,6 +96,7 @@ function partlyApplied(cause: unknown): never {
   throw new LogError(`the import was interrupted: ${cause.message}`, {
     code: cause.code,
     details: cause.details,
+    hint: cause.hint,
     sideEffects: 'possible',
     cause,
   });
@@ -145,7 +148,7 @@ class ImportPlan {
     if (before) return requireSame(path, exchangeDifference(settings, before));
     this.#exchangeSettings.set(name, settings);
     this.#record('exchanges', name, [undefined, exchangeFields(settings)]);
-    return [() => declareExchange(this.#components, name, settings)];
+    return [() => declareExchange(this.#components, name, { principal, settings })];
   }
 
   stream({ path, name, settings }: Definitions['streams'][number]): Step[] {
@@ -189,8 +192,8 @@ class ImportPlan {
     return [
       () =>
         before
-          ? changeQueue(this.#components, name, () => settings)
-          : declareQueue(this.#components, name, { settings }),
+          ? changeQueue(this.#components, name, { principal, change: () => settings })
+          : declareQueue(this.#components, name, { principal, settings }),
     ];
   }
 
@@ -205,15 +208,11 @@ class ImportPlan {
       this.#kinds.set(partition, 'stream');
     }
     this.#record('super_streams', name, [undefined, superStreamFields(settings)]);
-    return [() => declareSuperStream(this.#components, name, settings)];
+    return [() => declareSuperStream(this.#components, name, { principal, requested: settings })];
   }
 
   /** One step, because concurrent binds to one exchange would conflict. */
-  async bindings(
-    source: ExchangeName,
-    requested: readonly BindingDefinition[],
-    hash: ImportOptions['hash'],
-  ): Promise<Step> {
+  async bindings(source: ExchangeName, requested: readonly BindingDefinition[]): Promise<Step> {
     const entry = this.#exchanges.get(source);
     const existing = entry
       ? await listAll((query) => this.#components.exchanges.bindings(entry, query))
@@ -221,15 +220,14 @@ class ImportPlan {
     const names = new Set(existing.map(({ name }) => name));
     const missing = requested.flatMap((binding) => {
       this.#checkBinding(binding);
-      const key = propertiesKey(binding.routingKey, binding.arguments, hash);
-      const name = bindingName(binding.destination, key);
+      const name = bindingName(binding.destination, propertiesKeyOf(binding));
       if (names.has(name)) return [];
       names.add(name);
       this.#record('bindings', `${source} -> ${binding.destination.name}`, [
         undefined,
         { routing_key: binding.routingKey, arguments: JSON.parse(binding.arguments) },
       ]);
-      return { ...binding, propertiesKey: key };
+      return { ...binding, principal };
     });
     return async () => {
       for (const binding of missing) await bindExchange(this.#components, binding);

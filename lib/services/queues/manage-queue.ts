@@ -1,6 +1,8 @@
 /** Declares, changes and describes queues (SPEC Q1, Q7-Q9). */
 
+import type { Principal } from '../../core/access/permission.ts';
 import { plannedRuns } from '../../core/dead-letters/outbox.ts';
+import type { DeadLetterTarget } from '../../core/dead-letters/target.ts';
 import { rowOffset, runsOfRows } from '../../core/groups/delivery-row.ts';
 import { isOverLimit } from '../../core/groups/fail-delivery.ts';
 import { countGroup } from '../../core/groups/group-counts.ts';
@@ -13,12 +15,14 @@ import type { StreamName } from '../../core/log/ids.ts';
 import { depthOf } from '../../core/queues/plan-sweep.ts';
 import { queueId } from '../../core/queues/queue.ts';
 import {
+  groupSettingsOf,
   type QueueSettings,
   queueDifference,
   streamSettingsOf,
 } from '../../core/queues/queue-settings.ts';
 import type { StreamEntry } from '../../ports/catalog.ts';
 import { isCorrupt } from '../../ports/store-error.ts';
+import { authorizeDeadLetters, authorizeNewDeadLetters } from '../access/authorize.ts';
 import type { Components } from '../components.ts';
 import { timeOf } from '../groups/describe-group.ts';
 import { ignoreGone } from '../groups/load-group.ts';
@@ -60,6 +64,8 @@ export interface QueueCounts {
 }
 
 export interface QueueDeclaration {
+  /** The caller has authorized it for the queue itself. */
+  readonly principal: Principal;
   /** If undefined, an existing queue is accepted with any settings. */
   readonly settings: QueueSettings | undefined;
   /** Stored only if the queue is created. */
@@ -69,9 +75,10 @@ export interface QueueDeclaration {
 export async function declareQueue(
   components: Components,
   name: StreamName,
-  { settings, gateway }: QueueDeclaration,
+  { principal, settings, gateway }: QueueDeclaration,
 ): Promise<{ readonly created: boolean; readonly description: QueueDescription }> {
   const { catalog, clock, random } = components;
+  authorizeDeadLetters(principal, name, targetOf(settings ?? {}));
   return await retryOnConflict('queue', async () => {
     const existing = await catalog.load(name);
     const definition = { declared: settings ?? {}, ...(gateway && { gateway }) };
@@ -98,6 +105,10 @@ export async function declareQueue(
   });
 }
 
+function targetOf(declared: Fields): DeadLetterTarget | undefined {
+  return groupSettingsOf({ declared }).deadLetter;
+}
+
 const NO_MESSAGES = {
   depth: 0,
   ready: 0,
@@ -120,26 +131,31 @@ function requireSameQueue(
   if (difference === undefined) return;
   const { field } = difference;
   const [expected, actual] = [scalarOf(difference.expected), scalarOf(difference.actual)];
-  const remedy = IMMUTABLE_FIELDS.includes(field)
-    ? 'delete it first or choose another name'
-    : 'change it with PATCH';
-  throw new LogError(
-    `the queue already exists with ${field} ${actual}, not ${expected}; ${remedy}`,
-    { code: 'settings_mismatch', details: { field, expected, actual } },
-  );
+  const problem = `the queue already exists with ${field} ${actual}, not ${expected}`;
+  const options = { code: 'settings_mismatch', details: { field, expected, actual } } as const;
+  throw IMMUTABLE_FIELDS.includes(field)
+    ? new LogError(`${problem}; delete it first or choose another name`, options)
+    : new LogError(problem, { ...options, hint: 'change it with PATCH' });
 }
 
 /** They come first in the field table, so a difference in them is reported before any other. */
 const IMMUTABLE_FIELDS = ['type', 'max_priority'];
 
+export interface QueueChange {
+  /** The caller has authorized it for the queue itself. */
+  readonly principal: Principal;
+  change(declared: Fields): QueueSettings;
+}
+
 export async function changeQueue(
   components: Components,
   name: StreamName,
-  change: (declared: Fields) => QueueSettings,
+  { principal, change }: QueueChange,
 ): Promise<QueueDescription> {
   await watchQueue(components, name);
   await updateDefinition(components, name, (before) => {
     const declared = change(before.declared);
+    authorizeNewDeadLetters(principal, name, [targetOf(before.declared), targetOf(declared)]);
     const { field = '' } = queueDifference(declared, before.declared) ?? {};
     if (IMMUTABLE_FIELDS.includes(field))
       throw new LogError(`${field} cannot be changed; declare another queue`, {

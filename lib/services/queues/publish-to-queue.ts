@@ -1,6 +1,8 @@
 /** Publishes one request directly to a queue, atomically (SPEC Q5). */
 
+import type { Principal } from '../../core/access/permission.ts';
 import type { StreamName } from '../../core/log/ids.ts';
+import { authorizeRedirects } from '../access/authorize.ts';
 import type { Components } from '../components.ts';
 import { delayMessages, planDelays } from '../delayed/delay-messages.ts';
 import {
@@ -17,12 +19,15 @@ import { enforceQueue, leaveToSchedule } from './enforce-queue.ts';
 
 export interface QueuePublish extends Pick<PublishRequest, 'batch' | 'publisher' | 'delayed'> {
   readonly queue: StreamName;
+  /** The caller has authorized it for the queue itself. */
+  readonly principal: Principal;
 }
 
 export async function publishToQueue(
   components: Components,
-  { queue, batch: submitted, publisher, delayed = [] }: QueuePublish,
+  { queue, principal, batch: submitted, publisher, delayed = [] }: QueuePublish,
 ): Promise<PublishResult> {
+  authorizeRedirects(principal, submitted);
   const stream = await loadQueueStream(components, queue);
   const { streamId, next } = stream;
   if (submitted.count === 0)

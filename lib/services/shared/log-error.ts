@@ -15,6 +15,8 @@ export class LogError extends Error {
   readonly code: ErrorCode;
   readonly details: ErrorDetails;
   readonly sideEffects: SideEffects;
+  /** A fix that applies only over HTTP. */
+  readonly hint: string | undefined;
 
   constructor(
     message: string,
@@ -22,6 +24,7 @@ export class LogError extends Error {
       readonly code: ErrorCode;
       readonly details?: ErrorDetails;
       readonly sideEffects?: SideEffects;
+      readonly hint?: string | undefined;
       readonly cause?: unknown;
     },
   ) {
@@ -29,6 +32,11 @@ export class LogError extends Error {
     this.code = options.code;
     this.details = options.details ?? {};
     this.sideEffects = options.sideEffects ?? 'none';
+    this.hint = options.hint;
+  }
+
+  get messageWithHint(): string {
+    return this.hint === undefined ? this.message : `${this.message}; ${this.hint}`;
   }
 }
 
@@ -46,31 +54,32 @@ export function nameReserved(stream: string): LogError {
 }
 
 export function superStreamNotFound(name: string): LogError {
-  return new LogError(`super stream ${JSON.stringify(name)} does not exist; create it with PUT`, {
+  return new LogError(`super stream ${JSON.stringify(name)} does not exist`, {
+    hint: 'create it with PUT',
     code: 'super_stream_not_found',
     details: { super_stream: name },
   });
 }
 
 export function exchangeNotFound(name: string): LogError {
-  return new LogError(`exchange ${JSON.stringify(name)} does not exist; create it with PUT`, {
+  return new LogError(`exchange ${JSON.stringify(name)} does not exist`, {
+    hint: 'create it with PUT',
     code: 'exchange_not_found',
     details: { exchange: name },
   });
 }
 
 export function streamNotFound(name: string): LogError {
-  return new LogError(
-    `stream ${JSON.stringify(name)} does not exist; create it with PUT, or publish with ?create=true`,
-    {
-      code: 'stream_not_found',
-      details: { stream: name },
-    },
-  );
+  return new LogError(`stream ${JSON.stringify(name)} does not exist`, {
+    hint: 'create it with PUT, or publish with ?create=true',
+    code: 'stream_not_found',
+    details: { stream: name },
+  });
 }
 
 export function queueNotFound(queue: string): LogError {
-  return new LogError(`queue ${JSON.stringify(queue)} does not exist; create it with PUT`, {
+  return new LogError(`queue ${JSON.stringify(queue)} does not exist`, {
+    hint: 'create it with PUT',
     code: 'queue_not_found',
     details: { queue },
   });
@@ -78,14 +87,15 @@ export function queueNotFound(queue: string): LogError {
 
 /** Queues and streams share one namespace (SPEC Q1). */
 export function wrongKind(name: string, actual: 'queue' | 'stream', code: ErrorCode): LogError {
-  const [requested, usage] =
+  const [requested, hint] =
     actual === 'queue'
       ? ['stream', 'use /v1/queues/{queue}']
       : ['queue', 'read it with GET /v1/streams/{stream}/messages'];
-  return new LogError(
-    `${JSON.stringify(name)} is a ${actual}, not a ${requested}; ${code === 'name_taken' ? 'choose another name' : usage}`,
-    { code, details: { [requested]: name } },
-  );
+  const problem = `${JSON.stringify(name)} is a ${actual}, not a ${requested}`;
+  const details = { [requested]: name };
+  return code === 'name_taken'
+    ? new LogError(`${problem}; choose another name`, { code, details })
+    : new LogError(problem, { code, details, hint });
 }
 
 /** Rethrows a failure that follows a successful write, so that it reports side effects (SPEC P7). */

@@ -56,13 +56,14 @@ function requireSameSettings(
   if (difference === undefined) return;
 
   const { field, expected, actual } = difference;
-  const remedy =
+  const reason =
     superStream === undefined
-      ? 'change it with PATCH'
-      : `it is a partition of super stream ${JSON.stringify(superStream)} and inherits its settings`;
+      ? ''
+      : `; it is a partition of super stream ${JSON.stringify(superStream)} and inherits its settings`;
   throw new LogError(
-    `the stream already exists with ${field} ${displayed(actual)}, not ${displayed(expected)}; ${remedy}`,
+    `the stream already exists with ${field} ${displayed(actual)}, not ${displayed(expected)}${reason}`,
     {
+      hint: reason ? undefined : 'change it with PATCH',
       code: 'settings_mismatch',
       details: { field, expected: scalarOf(expected), actual: scalarOf(actual) },
     },

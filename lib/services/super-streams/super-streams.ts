@@ -1,4 +1,5 @@
 /** Declares, shows, lists and deletes super streams (SPEC SS1, SS4, T17). */
+import type { Principal } from '../../core/access/permission.ts';
 import type { Offset, StreamName } from '../../core/log/ids.ts';
 import {
   type Partition,
@@ -12,6 +13,7 @@ import {
 import type { ListQuery } from '../../ports/log-store.ts';
 import { StoreError } from '../../ports/store-error.ts';
 import type { SuperStreamCreation, SuperStreamEntry } from '../../ports/super-streams.ts';
+import { authorizePartitions } from '../access/authorize.ts';
 import type { Components } from '../components.ts';
 import { applyToNewStreams } from '../policies/match-policies.ts';
 import { inWaves } from '../shared/in-waves.ts';
@@ -24,13 +26,20 @@ export interface DeclaredSuperStream {
   readonly entry: SuperStreamEntry;
 }
 
-/** If `requested` is undefined, an existing super stream is accepted with any settings. */
+export interface SuperStreamRequest {
+  /** The caller has authorized it for the super stream's own name. */
+  readonly principal: Principal;
+  /** If undefined, an existing super stream is accepted with any settings. */
+  readonly requested: SuperStreamDeclaration | undefined;
+}
+
 export async function declareSuperStream(
   components: Components,
   name: SuperStreamName,
-  requested: SuperStreamDeclaration | undefined,
+  { principal, requested }: SuperStreamRequest,
 ): Promise<DeclaredSuperStream> {
   const { superStreams } = components;
+  authorizePartitions(principal, name, requested?.layout.partitions ?? 0);
   const declared = await retryOnConflict('super stream', async () => {
     const existing = await superStreams.load(name);
     if (existing !== undefined) {

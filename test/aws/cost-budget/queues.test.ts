@@ -1,5 +1,7 @@
 /** The units of whole queue requests, each on a warm instance that has cached neither the messages nor the claims. */
+
 import { expect, test } from 'vitest';
+import { ANYONE } from '../../../lib/core/access/permission.ts';
 import { createPrometheusMeter } from '../../../lib/http/system/prometheus-meter.ts';
 import { createLocalWaker } from '../../../lib/process/local-waker.ts';
 import { createSystemRandom } from '../../../lib/process/system-random.ts';
@@ -31,11 +33,12 @@ async function setUp(settings) {
       defer: queueMicrotask,
     }),
   );
-  await declareQueue(worker, 'dead', {});
-  await declareQueue(producer, 'q', { settings });
+  await declareQueue(worker, 'dead', { principal: ANYONE });
+  await declareQueue(producer, 'q', { principal: ANYONE, settings });
   let claim = '';
   const steps = {
-    publish: () => publishToQueue(producer, { queue: 'q', batch: batchOf('a', 'b') }),
+    publish: () =>
+      publishToQueue(producer, { principal: ANYONE, queue: 'q', batch: batchOf('a', 'b') }),
     async receive() {
       claim = (
         await receiveFromQueue(worker, { queue: 'q', max: 2, bytesMax: 1_000, waitMs: 0 }, signal)

@@ -1,6 +1,7 @@
 /** The group services on instances that share only the table. */
 
 import { expect, test } from 'vitest';
+import { ANYONE } from '../../../lib/core/access/permission.ts';
 import { committedOf } from '../../../lib/core/groups/group-state.ts';
 import { offsetsOf } from '../../../lib/core/groups/offset-runs.ts';
 import { changeGroup } from '../../../lib/services/groups/declare-group.ts';
@@ -22,10 +23,13 @@ test.each([false, true])(
   async (isFiltered) => {
     const fleet = await fleetWithBacklog(1, 1_000, { backoff: { base: 0 }, lease: '10m' });
     if (isFiltered)
-      await changeGroup(fleet.setUp, REFERENCE, (settings) => ({
-        ...settings,
-        filter: { text: '"x"', match: 'all', matchUnfiltered: true },
-      }));
+      await changeGroup(fleet.setUp, REFERENCE, {
+        principal: ANYONE,
+        change: (settings) => ({
+          ...settings,
+          filter: { text: '"x"', match: 'all', matchUnfiltered: true },
+        }),
+      });
     const done = [];
     const work = async (instance, member, rounds) => {
       for (let round = 0; round < rounds; round++) {

@@ -1,5 +1,6 @@
 /** Rows for separate function instances, each serving one request at a time. They run in virtual time, so load on the machine does not affect them. */
 
+import { ANYONE } from '../../../lib/core/access/permission.ts';
 import { parseSettings } from '../../../lib/core/log/settings.ts';
 import { StoreError } from '../../../lib/ports/store-error.ts';
 import { declareGroup } from '../../../lib/services/groups/declare-group.ts';
@@ -112,6 +113,7 @@ export async function fleetWithBacklog(seed, messages, settings = {}) {
   for (let at = 0; at < messages; at += 1_000)
     await publishMessages(fleet.setUp, { stream: 's', batch, create: true });
   await declareGroup(fleet.setUp, GROUP, {
+    principal: ANYONE,
     settings: groupSettings(settings),
     start: { position: { kind: 'first' }, from: 'first' },
   });
@@ -185,10 +187,11 @@ export async function measurePartitions({ seed, seconds }) {
   const fleet = createFleet(seed);
   const reference = { superStream: 'p', group: 'g' };
   await declareSuperStream(fleet.setUp, 'p', {
-    layout: { partitions: 100 },
-    settings: {},
+    principal: ANYONE,
+    requested: { layout: { partitions: 100 }, settings: {} },
   });
   await declareSuperGroup(fleet.setUp, reference, {
+    principal: ANYONE,
     start: { position: { kind: 'first' }, from: 'first' },
   });
   for (let at = 0; at < 100; at++)

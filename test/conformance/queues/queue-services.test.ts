@@ -1,4 +1,5 @@
 /** The client, metrics, and the service options that a protocol gateway uses. */
+
 import { expect } from 'vitest';
 import { Nack } from '../../../lib/client/nack.ts';
 import { ANYONE } from '../../../lib/core/access/permission.ts';
@@ -142,6 +143,7 @@ timed(
     const { components } = api;
     const name = 'amq.gen-1';
     const { description: before } = await declareQueue(components, name, {
+      principal: ANYONE,
       gateway: { consumers: 0 },
     });
     const save = () =>

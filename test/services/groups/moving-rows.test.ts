@@ -1,5 +1,7 @@
 /** A query that overlaps another instance's transaction, and misses the row that it moves (PROTOCOL R20). */
+
 import { expect, test } from 'vitest';
+import { ANYONE } from '../../../lib/core/access/permission.ts';
 import { createPrometheusMeter } from '../../../lib/http/system/prometheus-meter.ts';
 import { createLocalWaker } from '../../../lib/process/local-waker.ts';
 import { createSystemRandom } from '../../../lib/process/system-random.ts';
@@ -49,6 +51,7 @@ async function open(settings, keys, rejection) {
   );
   await publishMessages(writer.components, { stream: 's', batch, create: true });
   await declareGroup(writer.components, GROUP, {
+    principal: ANYONE,
     settings: groupSettings(settings),
     start: { position: { kind: 'first' }, from: 'first' },
   });

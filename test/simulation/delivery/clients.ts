@@ -1,5 +1,6 @@
 /** Publishers and workers of a queue or group. Each of their requests goes to any instance. */
 
+import { ANYONE } from '../../../lib/core/access/permission.ts';
 import type { StoredChunk } from '../../../lib/ports/log-store.ts';
 import { parseToken } from '../../../lib/services/groups/claim-token.ts';
 import { describeGroup } from '../../../lib/services/groups/describe-group.ts';
@@ -56,7 +57,7 @@ export async function send(stage: DeliveryStage, all: readonly object[]): Promis
   const batch = encodeBatch(records, true);
   const heard = await stage.call((instance) =>
     isQueue(subject)
-      ? publishToQueue(instance, { queue: log.name, batch })
+      ? publishToQueue(instance, { principal: ANYONE, queue: log.name, batch })
       : instance.appends.submit({ stream: log.name, batch, timeMs: instance.clock.nowMs() }),
   );
   const copies = texts.map((text) => log.copiesOf(text));

@@ -1,4 +1,5 @@
 /** Queues and groups with their dead letters, served by the real services. */
+import { ANYONE } from '../../../lib/core/access/permission.ts';
 import { bindExchange } from '../../../lib/services/exchanges/bindings.ts';
 import { declareExchange } from '../../../lib/services/exchanges/exchanges.ts';
 import { declareGroup } from '../../../lib/services/groups/declare-group.ts';
@@ -38,24 +39,24 @@ async function declareTargets(stage: DeliveryStage, instance: Instance) {
   const kind = stage.chance.below(4);
   if (kind === 0) return { names: [], settings: {} };
   const settings = kind === 2 ? { max_length: 2, overflow: 'reject-publish' } : {};
-  await declareQueue(instance, 'dead', { settings });
+  await declareQueue(instance, 'dead', { principal: ANYONE, settings });
   if (kind < 3)
     return {
       names: ['dead'],
       settings: { dead_letter_exchange: '', dead_letter_routing_key: 'dead' },
     };
   await declareStream(instance, 'archive', {});
-  await declareExchange(instance, 'dlx', settingsOf('fanout'));
+  await declareExchange(instance, 'dlx', { principal: ANYONE, settings: settingsOf('fanout') });
   for (const [kind, name] of [
     ['queue', 'dead'],
     ['stream', 'archive'],
   ])
     await bindExchange(instance, {
+      principal: ANYONE,
       source: 'dlx',
       destination: { kind, name },
       routingKey: '',
       arguments: '{}',
-      propertiesKey: '~',
     });
   return { names: ['dead', 'archive'], settings: { dead_letter_exchange: 'dlx' } };
 }
@@ -83,7 +84,7 @@ function declaring(
 
 function queue(settingsOfQueue: SettingsOf): Parts {
   return declaring(async (instance, settings) => {
-    await declareQueue(instance, 'jobs', { settings });
+    await declareQueue(instance, 'jobs', { principal: ANYONE, settings });
     return queueReference('jobs');
   }, settingsOfQueue);
 }
@@ -93,6 +94,7 @@ function group(settingsOfGroup: SettingsOf): Parts {
     const reference = { stream: 'jobs', group: 'workers' };
     await declareStream(instance, reference.stream, { segment_max_bytes: 30, max_length: 1 });
     await declareGroup(instance, reference, {
+      principal: ANYONE,
       settings: groupSettings(settings),
       start: { position: { kind: 'first' } },
     });

@@ -3,23 +3,20 @@
  * partition's group is created first and deleted last, so conflicting declarations are detected there. Retrying an
  * interrupted request completes it.
  */
-import type { GroupName, GroupSettings } from '../../../core/groups/group.ts';
+import { ANYONE } from '../../../core/access/permission.ts';
+import type { GroupName } from '../../../core/groups/group.ts';
 import {
   type Partition,
   partitionsOf,
   type SuperStreamName,
 } from '../../../core/super-streams/super-stream.ts';
+import { authorizeDeadLetters, authorizeNewDeadLetters } from '../../access/authorize.ts';
 import type { Components } from '../../components.ts';
 import { inWaves } from '../../shared/in-waves.ts';
 import { LogError, superStreamNotFound } from '../../shared/log-error.ts';
 import { loadSuperStream } from '../../super-streams/super-streams.ts';
-import {
-  changeGroup,
-  type DeclaredGroup,
-  declareGroup,
-  deleteGroup,
-  type GroupStart,
-} from '../declare-group.ts';
+import type { DeclareRequest, GroupChange } from '../declare-group.ts';
+import { changeGroup, type DeclaredGroup, declareGroup, deleteGroup } from '../declare-group.ts';
 import type { GroupReference, LoadedGroup } from '../load-group.ts';
 import { loadGroup } from '../load-group.ts';
 
@@ -99,8 +96,11 @@ export interface SuperGroupDeclaration {
 export async function declareSuperGroup(
   components: Components,
   reference: SuperGroupReference,
-  requested: { readonly settings: GroupSettings | undefined; readonly start: GroupStart },
+  { principal, settings, start }: Omit<DeclareRequest, 'defaults'>,
 ): Promise<SuperGroupDeclaration> {
+  // A scope on the super stream covers the groups of its partitions.
+  authorizeDeadLetters(principal, reference.superStream, settings?.deadLetter);
+  const requested = { principal: ANYONE, settings, start };
   const { all, first } = await partitionGroups(components, reference);
   const { created, entry, clamped } = await declareGroup(components, first.reference, requested);
   const others = { ...requested, defaults: entry.settings };
@@ -117,12 +117,20 @@ export async function declareSuperGroup(
 export async function changeSuperGroup(
   components: Components,
   reference: SuperGroupReference,
-  change: (before: GroupSettings) => GroupSettings,
+  { principal, change }: GroupChange,
 ): Promise<DeclaredGroup> {
   const { all, first } = await requireWholeGroup(components, reference);
-  const entry = await changeGroup(components, first.reference, change);
+  const entry = await changeGroup(components, first.reference, {
+    principal: ANYONE,
+    change(before) {
+      const after = change(before);
+      const targets = [before.deadLetter, after.deadLetter];
+      authorizeNewDeadLetters(principal, reference.superStream, targets);
+      return after;
+    },
+  });
   await inWaves(all.slice(1), (one) =>
-    changeGroup(components, one.reference, () => entry.settings),
+    changeGroup(components, one.reference, { principal: ANYONE, change: () => entry.settings }),
   );
   return entry;
 }
@@ -140,8 +148,12 @@ export async function deleteSuperGroup(
 
 export function superGroupNotFound({ superStream, group }: SuperGroupReference): LogError {
   return new LogError(
-    `group ${JSON.stringify(group)} does not exist on super stream ${JSON.stringify(superStream)}; create it with PUT`,
-    { code: 'group_not_found', details: { super_stream: superStream, group } },
+    `group ${JSON.stringify(group)} does not exist on super stream ${JSON.stringify(superStream)}`,
+    {
+      code: 'group_not_found',
+      details: { super_stream: superStream, group },
+      hint: 'create it with PUT',
+    },
   );
 }
 

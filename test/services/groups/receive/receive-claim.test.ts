@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest';
+import { ANYONE } from '../../../../lib/core/access/permission.ts';
 import { parseGroupName, parseMemberName } from '../../../../lib/core/groups/group.ts';
 import { parseGroup } from '../../../../lib/core/groups/parse-group.ts';
 import type { Components } from '../../../../lib/services/components.ts';
@@ -44,7 +45,11 @@ async function open(fields: Readonly<Record<string, unknown>> = {}) {
   if (parsed.kind === 'reject') throw new Error(parsed.reason);
   const { settings } = parsed;
   const start = { position: { kind: 'first' } } as const;
-  const declared = await declareGroup(api.components, reference, { settings, start });
+  const declared = await declareGroup(api.components, reference, {
+    principal: ANYONE,
+    settings,
+    start,
+  });
   expect(declared.created).toBe(true);
   return { ...api, publish };
 }
