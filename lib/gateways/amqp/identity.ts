@@ -98,8 +98,7 @@ export function clientError(error: unknown): AmqpError | undefined {
   if (error instanceof AmqpError) return error;
   if (!(error instanceof LogError)) return undefined;
   const { status } = ERROR_CODES[error.code];
-  // Advice that names an HTTP method does not apply here.
-  const detail = error.message.replace(/; [^;"]*\b(?:PUT|PATCH)\b[^"]*$/, '');
+  const detail = error.message;
   // Only the limit on failed logins applies to AMQP.
   if (status === 401 || status === 403 || error.code === 'rate_limited')
     return new AmqpError('ACCESS_REFUSED', detail);
