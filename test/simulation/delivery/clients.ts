@@ -193,6 +193,14 @@ export async function workMerged(stage: DeliveryStage): Promise<void> {
     await settle(stage, { claim: heard.result[0] ?? claim, offsets }, ['ack', 'requeue']);
 }
 
+/** One member leaves with two claims, and the next one receives at once. */
+export async function handOver(stage: DeliveryStage): Promise<void> {
+  await send(stage, Array(6).fill({}));
+  for (const max of [2, 2]) await receive(stage, 'a', { max });
+  await leaveAs(stage, false, 'a');
+  for (const max of [2, 2, 2]) await receive(stage, 'b', { max });
+}
+
 /** A description sweeps a queue, and records the messages that a group has lost to retention. */
 export async function describe(stage: DeliveryStage): Promise<void> {
   const { subject } = stage;
@@ -206,9 +214,13 @@ export async function describe(stage: DeliveryStage): Promise<void> {
 export const leave = (stage: DeliveryStage) => leaveAs(stage, stage.chance.percent(50));
 export const leaveUnstarted = (stage: DeliveryStage) => leaveAs(stage, true);
 
-async function leaveAs(stage: DeliveryStage, isUnstarted: boolean): Promise<void> {
-  const { subject, chance } = stage;
-  const request = { member: MEMBERS[chance.below(MEMBERS.length)], isUnstarted };
+async function leaveAs(
+  stage: DeliveryStage,
+  isUnstarted: boolean,
+  member = MEMBERS[stage.chance.below(MEMBERS.length)],
+): Promise<void> {
+  const { subject } = stage;
+  const request = { member, isUnstarted };
   if (!isUnstarted) subject.ledger.requested.add('leave');
   await stage.call((instance) =>
     isQueue(subject)

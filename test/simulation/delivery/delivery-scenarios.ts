@@ -13,6 +13,7 @@ import { CALM } from '../faults.ts';
 import type { Scenario, Work } from '../scenarios/scenario.ts';
 import {
   describe,
+  handOver,
   hold,
   holdRetries,
   leave,
@@ -306,6 +307,12 @@ export const DELIVERY_SCENARIOS: readonly Scenario<DeliveryStage>[] = [
     ...group(() => ({ mode: 'single_active', max_attempts: 5, backoff: NO_BACKOFF })),
     pauseMsEnd: 100,
     cast: SINGLE_ACTIVE,
+  },
+  {
+    name: 'handing-over',
+    ...COMMON,
+    ...group(() => ({ mode: 'single_active', backoff: NO_BACKOFF })),
+    cast: [{ work: handOver, clients: 1, rounds: 1 }],
   },
   {
     name: 'single-queue',

@@ -16,6 +16,8 @@ export async function finishDelivery(stage: DeliveryStage): Promise<void> {
   await stage.calmly(async (instance) => {
     const { reference, ledger } = stage.subject;
     const { log, settings } = ledger.source;
+    // A missing object counts as lost only once it is no longer new.
+    if (log.lost.size > 0) await waitAnHour(instance);
     const hasStalled = log.messages.some(
       ({ text, storedMs }, at) =>
         ledger.places.has(at) && storedMs - stage.sentMs.get(text) > COVERED_MS,
@@ -30,6 +32,10 @@ export async function finishDelivery(stage: DeliveryStage): Promise<void> {
     }
     await checkQueueAtRest(instance, ledger);
   });
+}
+
+function waitAnHour({ clock }: Instance): Promise<void> {
+  return clock.wait(3_600_000, new AbortController().signal);
 }
 
 async function followSchedule(stage: DeliveryStage, instance: Instance): Promise<void> {
@@ -61,7 +67,7 @@ async function checkGroupAtRest(instance: Instance, { reference, ledger }: Subje
     demand(isAtRest, 'NEVER_FINISHED', () => `${ledger.describe(at)} is ${place.kind}`);
   }
   // Lets the remaining leases expire.
-  await instance.clock.wait(3_600_000, new AbortController().signal);
+  await waitAnHour(instance);
   const removed = [...ledger.places.keys()].filter((at) => at < log.first);
   const expected = (items.root.outbox?.dropped ?? 0) + removed.length;
   const { dropped } = await describeGroup(instance, reference);

@@ -72,8 +72,8 @@ export const ORDER_MUTATIONS: readonly Mutation[] = [
   {
     name: 'inherited-claim-by-clock',
     what: 'leaves the deadline on a claim that a new active member inherits',
-    scenario: 'single-group',
-    seedsMax: 2_000,
+    scenario: 'handing-over',
+    seedsMax: 500,
     patches: [{ file: RECEIVE, find: 'Math.min(deadlineMs, REVOKED_MS)', replace: 'deadlineMs' }],
   },
 ];

@@ -54,6 +54,7 @@ export const SCENARIO_NAMES = [
   'race-sweeps',
   'race-outbox',
   'single-group',
+  'handing-over',
   'single-queue',
   'upgrading',
   'everything',
