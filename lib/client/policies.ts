@@ -1,4 +1,5 @@
 /** Policies, and the export and import of definitions. */
+import { ClientError } from './client-error.ts';
 import type { DeleteOptions, Resource } from './resource.ts';
 
 type Settings = { readonly [name: string]: unknown };
@@ -64,6 +65,21 @@ export interface ImportResult {
   readonly unsupported: readonly { readonly path: string; readonly reason: string }[];
 }
 
+interface ImportOptions {
+  readonly dryRun?: boolean;
+  readonly vhost?: string;
+  /** Called between the requests of a long import, with counts of entries. */
+  readonly onProgress?: (progress: { readonly done: number; readonly total: number }) => void;
+}
+
+interface ImportPart extends ImportResult {
+  readonly progress?: {
+    readonly done: number;
+    readonly total: number;
+    readonly resume: string | null;
+  };
+}
+
 export class Definitions {
   readonly #resource: Resource;
 
@@ -76,14 +92,25 @@ export class Definitions {
     return this.#resource.text();
   }
 
-  /** Takes JSON text or an object, exported by Varve, RabbitMQ or LavinMQ. */
-  apply(
+  /** Takes JSON text or an object, exported by Varve, RabbitMQ or LavinMQ. Resolves when all of it is applied. */
+  async apply(
     document: string | object,
-    options: { readonly dryRun?: boolean; readonly vhost?: string } = {},
+    { onProgress, ...options }: ImportOptions = {},
   ): Promise<ImportResult> {
-    return this.#resource.call('POST', {
-      query: options,
-      body: typeof document === 'string' ? document : JSON.stringify(document),
+    const body = typeof document === 'string' ? document : JSON.stringify(document);
+    const send = (query: object) =>
+      this.#resource.call<ImportPart>('POST', { query: { ...options, ...query }, body });
+    let { progress, ...result } = await send({ partial: true }).catch((error: unknown) => {
+      // An older server does not know the parameter.
+      if (error instanceof ClientError && error.details['field'] === 'partial') return send({});
+      throw error;
     });
+    while (progress?.resume) {
+      onProgress?.({ done: progress.done, total: progress.total });
+      const part = await send({ partial: true, resume: progress.resume });
+      result = { ...result, changes: result.changes.concat(part.changes) };
+      progress = part.progress;
+    }
+    return result;
   }
 }

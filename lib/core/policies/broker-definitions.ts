@@ -16,16 +16,8 @@ export type Skip = (field: string, reason: string) => void;
 
 const NO_EQUIVALENT = 'Varve has no equivalent';
 
-/** Varve's own documents have no virtual hosts. */
-export function isBrokerExport(document: Fields): boolean {
-  const hasBrokerEntry = (list: unknown) =>
-    Array.isArray(list) && list.some((entry) => isFields(entry) && 'vhost' in entry);
-  return (
-    ['rabbit_version', 'rabbitmq_version', 'lavinmq_version', 'vhosts'].some(
-      (key) => key in document,
-    ) || Object.values(document).some(hasBrokerEntry)
-  );
-}
+/** Sections that only a broker's export has. */
+export const BROKER_SECTIONS = ['rabbit_version', 'rabbitmq_version', 'lavinmq_version', 'vhosts'];
 
 const RENAMED: Readonly<Record<string, string>> = {
   stream_max_segment_size_bytes: 'segment_max_bytes',

@@ -40,14 +40,15 @@ import {
   type SuperStreamName,
 } from '../super-streams/super-stream.ts';
 import {
+  BROKER_SECTIONS,
   brokerExchange,
   brokerPolicy,
   brokerQueue,
-  isBrokerExport,
   isStreamQueue,
   type Skip,
   type Unsupported,
 } from './broker-definitions.ts';
+import { PATTERN_COST_MAX, patternCost, TOTAL_COST_MAX } from './pattern-cost.ts';
 import { type Policy, type PolicyKind, parsePolicy } from './policy.ts';
 
 interface Entry<Name, Settings> {
@@ -87,47 +88,43 @@ export const SECTIONS = [
 ] as const;
 export type Section = (typeof SECTIONS)[number];
 
-/** `vhost` selects from a broker's export. By default it is the only one in use, or else `/`. Throws {@link FieldError}. */
-export function parseDefinitions(document: Fields, vhost: string | undefined): Definitions {
+/** More than the valid entries that fit into a request. Also limits the partitions of an import. */
+export const ENTRIES_MAX = 300_000;
+
+export interface DefinitionsDocument {
+  readonly keys: readonly string[];
+  /** Whether any entry has a `vhost`, which Varve's own documents never do. */
+  readonly hasVhosts: boolean;
+  /** Parses the entries on demand. Empty for a missing section, and undefined if it is not an array. */
+  list(key: string): Iterable<unknown> | undefined;
+}
+
+/**
+ * Yields after each entry, and throws {@link FieldError} at the first invalid one. `vhost` selects from a broker's
+ * export. By default it is the only one in use, or else `/`.
+ */
+export function* parseDefinitions(
+  document: DefinitionsDocument,
+  vhost: string | undefined,
+): Generator<void, Definitions> {
   const parser = new DefinitionsParser();
-  const isBroker = isBrokerExport(document);
-  const entries = SECTIONS.flatMap((section) =>
-    entriesOf(document, section).map((entry) => ({ section, ...entry })),
-  );
-  const others = Object.keys(document).filter(
-    (key) => !SECTIONS.some((section) => section === key),
-  );
-  if (!isBroker) {
-    const unknown = others[0]?.slice(0, 64);
-    if (unknown !== undefined)
-      throw new FieldError(
-        'invalid_request',
-        unknown,
-        `unknown section ${JSON.stringify(unknown)}; valid sections are ${SECTIONS.join(', ')}`,
-      );
-    for (const { section, path, fields } of entries) parser.add(section, path, fields);
-    return parser.result;
+  const others = document.keys.filter((key) => !SECTIONS.some((section) => section === key));
+  if (document.hasVhosts || others.some((key) => BROKER_SECTIONS.includes(key))) {
+    const chosen = vhost ?? (yield* defaultVhost(brokerEntries(document, others)));
+    for (const entry of brokerEntries(document, others)) yield parser.addFromBroker(entry, chosen);
+    return { ...parser.result, isFromBroker: true };
   }
-  for (const { path, fields } of others.flatMap((key) =>
-    Array.isArray(document[key]) && key !== 'vhosts' ? entriesOf(document, key) : [],
-  )) {
-    // RabbitMQ exports operator policies as parameters.
-    if (fields['component'] === 'operator_policy')
-      entries.push({
-        section: 'operator_policies',
-        path,
-        fields: { ...fields, ...Object(fields['value']) },
-      });
-    else
-      parser.result.unsupported.push({
-        path,
-        reason: 'only queues, exchanges, bindings and policies are imported',
-      });
-  }
-  const hosts = new Set(entries.map(({ fields }) => fields['vhost']));
-  const chosen = vhost ?? (hosts.size === 1 ? [...hosts][0] : '/');
-  for (const entry of entries) parser.addFromBroker(entry, chosen);
-  return { ...parser.result, isFromBroker: true };
+  const unknown = others[0]?.slice(0, 64);
+  if (unknown !== undefined)
+    throw new FieldError(
+      'invalid_request',
+      unknown,
+      `unknown section ${JSON.stringify(unknown)}; valid sections are ${SECTIONS.join(', ')}`,
+    );
+  for (const section of SECTIONS)
+    for (const { path, fields } of entriesOf(document, section))
+      yield parser.add(section, path, fields);
+  return parser.result;
 }
 
 interface RawEntry {
@@ -135,14 +132,44 @@ interface RawEntry {
   readonly fields: Fields;
 }
 
-function entriesOf(document: Fields, key: string): RawEntry[] {
-  const list = document[key] ?? [];
-  if (!Array.isArray(list)) throw invalidSetting(key, 'must be an array');
-  return list.map((fields, at) => {
-    const path = `${key}[${at}]`;
+interface BrokerEntry extends RawEntry {
+  /** Absent if Varve has no such section. */
+  readonly section?: Section;
+}
+
+function* entriesOf(document: DefinitionsDocument, key: string): Generator<RawEntry> {
+  const list = document.list(key);
+  if (list === undefined) throw invalidSetting(key, 'must be an array');
+  let at = 0;
+  for (const fields of list) {
+    const path = `${key.slice(0, 64)}[${at++}]`;
     if (!isFields(fields)) throw invalidSetting(path, 'must be an object');
-    return { path, fields };
-  });
+    yield { path, fields };
+  }
+}
+
+function* brokerEntries(
+  document: DefinitionsDocument,
+  others: readonly string[],
+): Generator<BrokerEntry> {
+  for (const key of others.filter((one) => one !== 'vhosts' && document.list(one)))
+    for (const { path, fields } of entriesOf(document, key)) {
+      // RabbitMQ exports operator policies as parameters.
+      yield fields['component'] === 'operator_policy'
+        ? { section: 'operator_policies', path, fields: { ...fields, ...Object(fields['value']) } }
+        : { path, fields };
+    }
+  for (const section of SECTIONS)
+    for (const entry of entriesOf(document, section)) yield { section, ...entry };
+}
+
+function* defaultVhost(entries: Iterable<BrokerEntry>): Generator<void, unknown> {
+  const hosts = new Set<unknown>();
+  for (const { section, fields } of entries) {
+    if (section && hosts.add(fields['vhost']).size > 1) return '/';
+    yield;
+  }
+  return [...hosts][0];
 }
 
 const NAME = { type: customType((input) => input), description: 'A resource name.' };
@@ -175,6 +202,8 @@ class DefinitionsParser {
   readonly #paths = new Map<string, string>();
   /** A broker's queues that became streams, and its entries that were skipped, by section and name. */
   readonly #changed = new Map<string, 'stream' | 'skipped'>();
+  #partitions = 0;
+  #patternCost = 0;
 
   add(section: Section, path: string, { name, ...fields }: Fields): void {
     const parsed = tryParse(() => {
@@ -190,17 +219,18 @@ class DefinitionsParser {
       );
   }
 
-  addFromBroker(
-    { section, path, fields }: RawEntry & { readonly section: Section },
-    vhost: unknown,
-  ): void {
+  addFromBroker({ section, path, fields }: BrokerEntry, vhost: unknown): void {
     const skip: Skip = (field, reason) =>
       this.result.unsupported.push({ path: path + field, reason });
-    const name = String(fields['name']);
-    if ((fields['vhost'] ?? vhost) !== vhost) {
+    if (section === undefined)
+      skip('', 'only queues, exchanges, bindings and policies are imported');
+    else if ((fields['vhost'] ?? vhost) !== vhost)
       skip('', 'it belongs to another virtual host; select one with vhost');
-      return;
-    }
+    else this.#addTranslated(section, { path, fields }, skip);
+  }
+
+  #addTranslated(section: Section, { path, fields }: RawEntry, skip: Skip): void {
+    const name = String(fields['name']);
     if (section === 'exchanges' && (name === '' || STANDARD_EXCHANGES.has(name))) return;
     const isReserved = name.startsWith('amq.');
     if (isReserved) skip('', 'names that start with amq. are reserved');
@@ -209,6 +239,27 @@ class DefinitionsParser {
     if (translated === undefined || isStream)
       this.#changed.set(`${section} ${name}`, translated ? 'stream' : 'skipped');
     if (translated) this.add(isStream ? 'streams' : section, path, translated);
+    else this.#countPattern(fields, `${path}.pattern`);
+  }
+
+  /** A pattern above its own limit is refused without compiling it. */
+  #countPattern({ pattern }: Fields, field: string): void {
+    const cost = typeof pattern === 'string' ? patternCost(pattern) : 0;
+    if (cost <= PATTERN_COST_MAX) this.#patternCost += cost;
+    if (this.#patternCost > TOTAL_COST_MAX)
+      throw invalidSetting(
+        field,
+        'makes the patterns too complex together; use fewer policies, smaller repetition counts or fewer Unicode classes',
+      );
+  }
+
+  #countPartitions(declaration: SuperStreamDeclaration): SuperStreamDeclaration {
+    this.#partitions += declaration.layout.partitions;
+    if (this.#partitions <= ENTRIES_MAX) return declaration;
+    throw invalidSetting(
+      'partitions',
+      `brings the import to more than ${ENTRIES_MAX} partitions; split the definitions`,
+    );
   }
 
   #translate(section: Section, fields: Fields, skip: Skip): Fields | undefined {
@@ -252,7 +303,7 @@ class DefinitionsParser {
       superStreams.push({
         path,
         name: nameOf(name, parseSuperStreamName),
-        settings: unwrap(parseSuperStream(fields)).declaration,
+        settings: this.#countPartitions(unwrap(parseSuperStream(fields)).declaration),
       });
     else if (section === 'queues')
       queues.push({
@@ -266,7 +317,10 @@ class DefinitionsParser {
         name: nameOf(name, parseExchangeName),
         settings: unwrap(parseExchange(fields)).settings,
       });
-    else policies.push(parsePolicy(policyKindOf(section), nameOf(name, parseName), fields));
+    else {
+      this.#countPattern(fields, 'pattern');
+      policies.push(parsePolicy(policyKindOf(section), nameOf(name, parseName), fields));
+    }
   }
 
   #addBinding(path: string, fields: Fields): void {

@@ -17,6 +17,7 @@ import {
 import { STREAM_FIELDS } from '../log/settings.ts';
 import { QUEUE_FIELDS } from '../queues/queue-settings.ts';
 import { type AppliedPolicy, overrides } from './applied-policy.ts';
+import { PATTERN_COST_MAX, patternCost } from './pattern-cost.ts';
 
 export type PolicyKind = 'policy' | 'operator';
 export type ResourceKind = 'streams' | 'standard_queues' | 'priority_queues' | 'exchanges';
@@ -99,6 +100,8 @@ export function parsePolicy(kind: PolicyKind, name: string, fields: Fields): Pol
 }
 
 export function patternError(pattern: string): string | undefined {
+  if (patternCost(pattern) > PATTERN_COST_MAX)
+    return 'is too complex; use smaller repetition counts, and with (?i) fewer ranges beyond ASCII';
   try {
     return RE2JS.compile(pattern).programSize() > PROGRAM_SIZE_MAX
       ? 'is too complex; use smaller repetition counts'
@@ -144,14 +147,14 @@ export function policyValues({ kind, definition }: Policy): Fields {
 
 export type PolicyMatcher = (resource: ResourceKind, name: string) => AppliedPolicy | undefined;
 
-export function compilePolicies(policies: readonly Policy[]): PolicyMatcher {
-  const ranked = policies
-    .toSorted((a, b) => b.priority - a.priority || (a.name < b.name ? -1 : 1))
-    .map((policy) => ({
-      ...policy,
-      regex: RE2JS.compile(policy.pattern),
-      values: policyValues(policy),
-    }));
+/** Yields after each pattern. Applies no limit, because stored policies can predate it. */
+export function* compilePolicies(policies: readonly Policy[]): Generator<void, PolicyMatcher> {
+  const ranked: (Policy & { readonly regex: RE2JS; readonly values: Fields })[] = [];
+  for (const policy of policies) {
+    ranked.push({ ...policy, regex: RE2JS.compile(policy.pattern), values: policyValues(policy) });
+    yield;
+  }
+  ranked.sort((a, b) => b.priority - a.priority || (a.name < b.name ? -1 : 1));
   return (resource, name) => {
     const matches = ({ apply_to, regex }: (typeof ranked)[number]) =>
       (apply_to === 'all' || resource.endsWith(apply_to)) && regex.matcher(name).find();

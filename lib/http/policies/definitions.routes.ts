@@ -1,20 +1,27 @@
-/** Routes that export and import the declarations of all resources (SPEC POL7-POL9). */
+/** Routes that export and import the declarations of all resources (SPEC POL7-POL11). */
+import { createHash } from 'node:crypto';
 import * as z from 'zod';
-import { type Fields, tryParse } from '../../core/log/field-table.ts';
+import { FieldError } from '../../core/log/field-table.ts';
 import { parseDefinitions, SECTIONS } from '../../core/policies/parse-definitions.ts';
 import { exportDefinitions } from '../../services/policies/export-definitions.ts';
 import { importDefinitions } from '../../services/policies/import-definitions.ts';
-import { invalid } from '../../services/shared/log-error.ts';
+import { invalid, LogError } from '../../services/shared/log-error.ts';
+import { paced } from '../../services/shared/paced.ts';
 import { REQUEST_BYTES_MAX } from '../../wire/request-limits.ts';
 import { STORE_ERRORS } from '../openapi/operation.ts';
 import { lazy } from '../schemas/lazy.ts';
-import { accepted, type JsonDocument, parsedBody } from '../shared/control-body.ts';
+import { accepted, readJsonBytes } from '../shared/control-body.ts';
 import { deleteQuery } from '../shared/lists.ts';
+import type { RouteRequest } from '../shared/request.ts';
 import { RawJson } from '../shared/response.ts';
 import { defineRoute, json, type Route } from '../shared/route.ts';
+import { warningsOf } from '../shared/warnings.ts';
+import { definitionsDocument } from './definitions-body.ts';
 
 const PATH = '/v1/definitions';
 const EXAMPLE = { streams: [{ name: 'invoices', max_age: '7D' }] };
+/** How long one request keeps applying. Each is well within the timeout of a socket, a function or an HTTP API. */
+const APPLY_MS = { partial: 10_000, buffered: 20_000, whole: 45_000 };
 const object = () => z.record(z.string(), z.unknown());
 
 const definitions = lazy(() =>
@@ -38,6 +45,15 @@ const importQuery = lazy(() =>
       .describe(
         'The virtual host to take from a broker’s export. By default its only one, or `/`.',
       ),
+    partial: deleteQuery().shape.if_exists.describe(
+      'Responds after about 10 seconds, even if `progress.complete` is still false.',
+    ),
+    resume: z
+      .string()
+      .optional()
+      .describe(
+        'Continues an import. Pass the `resume` of its last response, with the same body and `vhost`.',
+      ),
   }),
 );
 
@@ -57,6 +73,15 @@ const importResult = lazy(() =>
       unsupported: z
         .array(z.object({ path: z.string(), reason: z.string() }))
         .describe('The parts of a broker’s export that were left out.'),
+      progress: z
+        .object({
+          complete: z.boolean(),
+          done: z.int().describe('The entries applied so far. All policies count as one.'),
+          total: z.int(),
+          resume: z.string().nullable().describe('Null once the import is complete.'),
+        })
+        .optional()
+        .describe('Present with `partial=true`. `changes` then lists only those of this request.'),
     })
     .meta({ id: 'ImportResult', description: 'What an import changed.' }),
 );
@@ -92,34 +117,74 @@ export const definitionRoutes: readonly Route[] = [
     tag: 'Policies',
     summary: 'Import definitions',
     description:
-      'Takes an export of Varve, RabbitMQ or LavinMQ of up to 4 MiB. Validates everything first, creates and updates resources, and deletes none. Repeat an interrupted import to complete it.',
+      'Takes an export of Varve, RabbitMQ or LavinMQ of up to 4 MiB. Validates everything first, creates and updates resources, and deletes none. Repeat an interrupted import to complete it. Without `partial=true`, an import that runs out of time is 503 with its progress.',
     query: importQuery,
-    body: parsedBody(
-      definitions,
-      { example: EXAMPLE, bytesMax: REQUEST_BYTES_MAX },
-      withExactBindings,
-    ),
+    body: {
+      described: {
+        required: true,
+        content: { 'application/json': { schema: definitions, example: EXAMPLE } },
+      },
+      read: (request) => readJsonBytes(request, REQUEST_BYTES_MAX, (bytes) => bytes),
+    },
     response: json('The changes.', importResult),
     errors: [...STORE_ERRORS, 'invalid_name', 'invalid_setting', 'name_taken', 'settings_mismatch'],
     example: { query: 'dry_run=true', body: JSON.stringify(EXAMPLE) },
-    async handle({ components, query: { dry_run = false, vhost }, body }) {
-      const parsed = accepted(tryParse(() => parseDefinitions(body, vhost)));
-      return {
-        dry_run,
-        ...(await importDefinitions(components, parsed, { dryRun: dry_run })),
-      };
+    async handle({
+      components,
+      request,
+      query: { dry_run = false, vhost, partial, resume },
+      body,
+    }) {
+      if (body === undefined)
+        throw invalid('the body', 'the body is empty; send the definitions as a JSON object');
+      if (dry_run && resume !== undefined)
+        throw invalid('resume', 'a dry run cannot be resumed; remove resume or dry_run');
+      const endMs = components.clock.elapsedMs() + applyMs(request, partial);
+      const document = definitionsDocument(body, warningsOf(request));
+      const parsed = await paced(components.clock, parseDefinitions(document, vhost)).catch(reject);
+      const digest = digestOf(body, vhost);
+      const { done, total, ...result } = await importDefinitions(components, parsed, {
+        dryRun: dry_run,
+        resumeAt: resume === undefined ? undefined : parseResume(resume, digest),
+        endMs,
+      });
+      const complete = done === total;
+      const progress = { complete, done, total, resume: complete ? null : `${done}-${digest}` };
+      if (partial) return { dry_run, ...result, progress };
+      if (complete) return { dry_run, ...result };
+      // A caller that did not ask for a partial result takes any success for a complete import.
+      throw new LogError(
+        `the import ran out of time after ${done} of ${total} entries; repeat it to continue, or use partial=true`,
+        { code: 'unavailable', sideEffects: 'possible', details: progress },
+      );
     },
   }),
 ];
 
-/** Binding arguments match by the digits that they were written with (SPEC X1). */
-function withExactBindings(body: JsonDocument | undefined): Fields {
-  if (body === undefined)
-    throw invalid('the body', 'the body is empty; send the definitions as a JSON object');
-  const text = body.textOf('bindings');
-  if (text === undefined) return body.fields;
-  const { rawJSON } = JSON as JSON & { rawJSON(text: string): unknown };
-  const exact = (_key: string, value: unknown, context?: { source: string }) =>
-    typeof value === 'number' && context ? rawJSON(context.source) : value;
-  return { ...body.fields, bindings: JSON.parse(text, exact) };
+function applyMs({ ingress }: RouteRequest, partial: boolean | undefined): number {
+  if (partial) return APPLY_MS.partial;
+  return ingress?.responseBytesMax === undefined ? APPLY_MS.whole : APPLY_MS.buffered;
+}
+
+function reject(error: unknown): never {
+  if (error instanceof FieldError) return accepted(error.rejected);
+  throw error;
+}
+
+function digestOf(body: Uint8Array, vhost: string | undefined): string {
+  return createHash('sha256')
+    .update(JSON.stringify([vhost]))
+    .update(body)
+    .digest('hex')
+    .slice(0, 16);
+}
+
+/** With another document, the count would skip entries that were never applied. */
+function parseResume(text: string, digest: string): number {
+  const [, done, given] = /^(\d{1,6})-(\w+)$/.exec(text) ?? [];
+  if (given === digest) return Number(done);
+  throw invalid(
+    'resume',
+    'resume does not belong to this body and vhost; send both unchanged, or start again without resume',
+  );
 }

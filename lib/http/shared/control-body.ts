@@ -29,24 +29,34 @@ export interface JsonDocument {
   textOf(name: string): string | undefined;
 }
 
-async function readJsonDocument(
+/** Passes the body as UTF-8, unless it is empty. */
+export async function readJsonBytes<Result>(
   request: RouteRequest,
-  bytesMax = CONTROL_BODY_BYTES_MAX,
-): Promise<JsonDocument | undefined> {
+  bytesMax: number,
+  parse: (bytes: Uint8Array) => Result,
+): Promise<Result | undefined> {
   const body = await readBody(request.raw, request.bodies, bytesMax);
   try {
     if (body.bytes.length === 0) return undefined;
     const contentType = request.raw.headers.get('content-type') ?? '';
     rejectOtherTypes(contentType);
-    const bytes = decodeJsonBody(body.bytes, contentType, bytesMax);
+    return parse(decodeJsonBody(body.bytes, contentType, bytesMax));
+  } finally {
+    body.release();
+  }
+}
+
+function readJsonDocument(
+  request: RouteRequest,
+  bytesMax = CONTROL_BODY_BYTES_MAX,
+): Promise<JsonDocument | undefined> {
+  return readJsonBytes(request, bytesMax, (bytes) => {
     const fields = asObject(parseExactJson(bytes), 'the body');
     // These two fields mean the same in every request that accepts them.
     warningsOf(request).checkMaxAge(fields);
     if ('filter' in fields) warningsOf(request).checkFilter(fieldText(bytes, 'filter'));
-    return { fields, textOf: (name) => fieldText(bytes, name) };
-  } finally {
-    body.release();
-  }
+    return { fields, textOf: (name: string) => fieldText(bytes, name) };
+  });
 }
 
 /** The last duplicate wins, as in `JSON.parse`. */

@@ -2,10 +2,8 @@
 import * as z from 'zod';
 import { parseFilter } from '../../core/filter/parse-filter.ts';
 import { formatDuration } from '../../core/log/duration.ts';
-import type { Fields } from '../../core/log/field-table.ts';
 import { EARLIEST_INTEGER_MS } from '../../core/log/instant.ts';
 import { parsePosition } from '../../core/log/position-syntax.ts';
-import { SECTIONS } from '../../core/policies/parse-definitions.ts';
 import { lazy } from '../schemas/lazy.ts';
 
 export interface Warning {
@@ -82,20 +80,8 @@ export class Warnings {
     );
   }
 
-  /**
-   * Seconds sent as milliseconds would delete data a thousand times too early. Also checks a policy's `definition` and
-   * the entries of imported definitions.
-   */
-  checkMaxAge(fields: Fields): void {
-    this.#checkSettings(fields, '');
-    for (const section of SECTIONS) {
-      const entries = fields[section];
-      if (!Array.isArray(entries)) continue;
-      for (const [at, entry] of entries.entries()) this.#checkSettings(entry, `${section}[${at}].`);
-    }
-  }
-
-  #checkSettings(settings: unknown, path: string): void {
+  /** Seconds sent as milliseconds would delete data a thousand times too early. Also checks a policy's `definition`. */
+  checkMaxAge(settings: unknown, path = ''): void {
     const { max_age: own, definition } = Object(settings);
     this.#checkAge(`${path}max_age`, own);
     for (const key of ['max-age', 'max_age'])

@@ -3,6 +3,7 @@
  * policy. Progress is stored with the policies, and maintenance finishes an interrupted rollout (PROTOCOL R25).
  */
 
+import { patternCost, TOTAL_COST_MAX } from '../../core/policies/pattern-cost.ts';
 import type { Policy, PolicyMatcher } from '../../core/policies/policy.ts';
 import type { StreamEntry } from '../../ports/catalog.ts';
 import type { ExchangeEntry } from '../../ports/exchanges.ts';
@@ -49,6 +50,13 @@ export function withPolicies(
   added: readonly Policy[],
 ): readonly Policy[] {
   const all = [...existing.filter((one) => !added.some(isPolicy(one))), ...added];
+  const cost = costOf(all);
+  // Stored policies can predate the limit, and must remain replaceable.
+  if (cost > TOTAL_COST_MAX && cost > costOf(existing))
+    throw new LogError(
+      'the patterns of all policies together are too complex; delete some policies, or use smaller repetition counts and fewer Unicode classes',
+      { code: 'request_too_large', details: { limit: TOTAL_COST_MAX, actual: cost } },
+    );
   const actual = Buffer.byteLength(JSON.stringify(all));
   if (actual <= DOCUMENT_BYTES_MAX)
     return all.sort((a, b) => Buffer.compare(Buffer.from(a.name), Buffer.from(b.name)));
@@ -58,10 +66,15 @@ export function withPolicies(
   );
 }
 
-/** Returns the policies as they were before. */
+function costOf(policies: readonly Policy[]): number {
+  return policies.reduce((sum, { pattern }) => sum + patternCost(pattern), 0);
+}
+
+/** Returns the policies as they were before. At the elapsed time `endMs`, the rollout is left to maintenance. */
 export async function changePolicies(
   components: Components,
   change: (before: readonly Policy[]) => readonly Policy[],
+  endMs = components.clock.elapsedMs() + REQUEST_MS_MAX,
 ): Promise<{ readonly before: readonly Policy[]; readonly progress: RolloutProgress }> {
   const { policies: store, clock } = components;
   const before = await retryOnConflict(
@@ -82,7 +95,6 @@ export async function changePolicies(
       backOff: (attempts) => backOffWithJitter(components, attempts, new AbortController().signal),
     },
   );
-  const endMs = clock.elapsedMs() + REQUEST_MS_MAX;
   return {
     before,
     progress: await rollOutPolicies(components, () => clock.elapsedMs() >= endMs).catch(afterWrite),

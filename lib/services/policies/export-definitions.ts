@@ -15,9 +15,17 @@ import { inWaves } from '../shared/in-waves.ts';
 
 const PAGE = 1_000;
 
+/** With `names`, only those items. */
 export async function listAll<Item extends { readonly name: string }>(
   list: (query: ListQuery) => Promise<readonly Item[]>,
+  names?: readonly string[],
 ): Promise<readonly Item[]> {
+  if (names) {
+    const found = await inWaves([...new Set(names)], async (prefix) =>
+      (await list({ prefix, startAfter: '', limit: 1 })).filter(({ name }) => name === prefix),
+    );
+    return found.flat();
+  }
   const items: Item[] = [];
   for (;;) {
     const page = await list({ prefix: '', startAfter: items.at(-1)?.name ?? '', limit: PAGE });
@@ -26,13 +34,16 @@ export async function listAll<Item extends { readonly name: string }>(
   }
 }
 
-export async function loadInventory({ catalog, superStreams, exchanges, policies }: Components) {
+export async function loadInventory(
+  { catalog, superStreams, exchanges, policies }: Components,
+  only?: Record<'streams' | 'superStreams' | 'exchanges', readonly string[]>,
+) {
   return {
-    streams: (await listAll((query) => catalog.list(query))).filter(
+    streams: (await listAll((query) => catalog.list(query), only?.streams)).filter(
       ({ name, settings }) => name !== PRESENCE_STREAM && !settings.queue?.is_deleted,
     ),
-    superStreams: await listAll((query) => superStreams.list(query)),
-    exchanges: await listAll((query) => exchanges.list(query)),
+    superStreams: await listAll((query) => superStreams.list(query), only?.superStreams),
+    exchanges: await listAll((query) => exchanges.list(query), only?.exchanges),
     policies: (await policies.load()).policies,
   };
 }

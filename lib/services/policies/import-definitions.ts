@@ -1,94 +1,86 @@
 /**
  * Compares definitions with the existing resources, and applies the difference only if all of it is possible. An import
  * never deletes, and repeating an interrupted one completes it (SPEC POL7, POL8).
+ *
+ * The order of an import depends only on its document, so a count is all that another instance needs to resume it
+ * (SPEC POL11).
  */
 
-import { ANYONE } from '../../core/access/permission.ts';
-import { bindingError, bindingName } from '../../core/exchanges/binding.ts';
-import type { ExchangeName, ExchangeSettings } from '../../core/exchanges/exchange.ts';
-import { exchangeDifference, exchangeFields } from '../../core/exchanges/parse-exchange.ts';
-import { compareFields, type Fields, type SettingDifference } from '../../core/log/field-table.ts';
-import { firstDifference, SETTING_NAMES, STREAM_FIELDS } from '../../core/log/settings.ts';
 import type { Unsupported } from '../../core/policies/broker-definitions.ts';
-import type {
-  BindingDefinition,
-  Definitions,
-  Section,
-} from '../../core/policies/parse-definitions.ts';
-import type { Policy } from '../../core/policies/policy.ts';
-import { QUEUE_FIELDS } from '../../core/queues/queue-settings.ts';
-import { quote } from '../../core/quote.ts';
-import { superStreamFields } from '../../core/super-streams/parse-super-stream.ts';
-import {
-  partitionNameError,
-  superStreamDifference,
-} from '../../core/super-streams/super-stream.ts';
-import type { StreamEntry } from '../../ports/catalog.ts';
-import type { ExchangeEntry } from '../../ports/exchanges.ts';
-import type { SuperStreamEntry } from '../../ports/super-streams.ts';
+import type { BindingDefinition, Definitions } from '../../core/policies/parse-definitions.ts';
 import type { Components } from '../components.ts';
-import { bindExchange, propertiesKeyOf } from '../exchanges/bindings.ts';
-import { declareExchange, standardSettings } from '../exchanges/exchanges.ts';
-import { changeQueue, declareQueue } from '../queues/manage-queue.ts';
 import { inWaves } from '../shared/in-waves.ts';
-import { afterWrite, invalid, LogError } from '../shared/log-error.ts';
-import { changeStream } from '../streams/change-stream.ts';
-import { declareStream, scalarOf } from '../streams/declare-stream.ts';
-import { declareSuperStream } from '../super-streams/super-streams.ts';
-import { changePolicies, isPolicy, withPolicies } from './change-policies.ts';
-import { declaredFields, listAll, loadInventory, policyFields } from './export-definitions.ts';
-
-export interface DefinitionChange {
-  readonly section: Section;
-  readonly name: string;
-  readonly action: 'create' | 'update';
-  readonly before: Fields | null;
-  readonly after: Fields;
-}
+import { afterWrite, LogError } from '../shared/log-error.ts';
+import { paced } from '../shared/paced.ts';
+import { listAll, loadInventory } from './export-definitions.ts';
+import {
+  type DefinitionChange,
+  ImportPlan,
+  type Inventory,
+  type Item,
+  type NamedBinding,
+  namedBinding,
+  type Step,
+} from './import-plan.ts';
 
 export interface ImportOptions {
   readonly dryRun: boolean;
+  /** The `done` of an earlier call with the same definitions. That call has compared them with the store. */
+  readonly resumeAt: number | undefined;
+  /** No wave starts after this elapsed time, once the call has made progress. */
+  readonly endMs: number;
 }
 
-/** An import applies to every name (SPEC A4). */
-const principal = ANYONE;
+export interface ImportOutcome {
+  readonly changes: readonly DefinitionChange[];
+  /** Listed by the first call only. */
+  readonly unsupported: readonly Unsupported[];
+  /** In entries. The policies count as one. */
+  readonly done: number;
+  readonly total: number;
+}
 
-type Step = () => Promise<unknown>;
+/** The resources that one wave may write. */
+const WAVE_SIZE = 32;
 
 export async function importDefinitions(
   components: Components,
   definitions: Definitions,
-  { dryRun }: ImportOptions,
-): Promise<{
-  readonly changes: readonly DefinitionChange[];
-  readonly unsupported: readonly Unsupported[];
-}> {
-  const plan = new ImportPlan(components, await loadInventory(components));
-  const phases = [
-    plan.policies(definitions.policies),
-    definitions.exchanges.flatMap((entry) => plan.exchange(entry)),
-    [
-      ...definitions.streams.flatMap((entry) => plan.stream(entry)),
-      ...definitions.queues.flatMap((entry) => plan.queue(entry)),
-      ...definitions.superStreams.flatMap((entry) => plan.superStream(entry)),
-    ],
-  ];
-  // RabbitMQ's export omits internal exchanges but keeps their bindings.
-  const { valid = [], dangling = [] } = Object.groupBy(definitions.bindings, (binding) =>
-    definitions.isFromBroker && plan.lacksExchange(binding) ? 'dangling' : 'valid',
-  );
-  phases.push([
-    ...(await inWaves([...Map.groupBy(valid, ({ source }) => source)], ([source, bindings]) =>
-      plan.bindings(source, bindings),
-    )),
-  ]);
-  for (const steps of dryRun ? [] : phases)
-    await inWaves(steps, (step) => step()).catch(partlyApplied);
-  const reason = 'one of its exchanges is missing from the export; declare it and import again';
-  return {
-    changes: plan.changes,
-    unsupported: [...definitions.unsupported, ...dangling.map(({ path }) => ({ path, reason }))],
+  { dryRun, resumeAt, endMs }: ImportOptions,
+): Promise<ImportOutcome> {
+  const { clock } = components;
+  const items = await paced(clock, itemsOf(definitions));
+  const planFor = (inventory: Inventory) =>
+    new ImportPlan(components, inventory, { isFromBroker: definitions.isFromBroker, endMs });
+  const whole = resumeAt === undefined ? planFor(await loadAll(components, items)) : undefined;
+  if (whole) await paced(clock, whole.add(items));
+  const unsupported = whole ? [...definitions.unsupported, ...whole.dangling] : [];
+  const applied = new Map<Item, Step>();
+  const apply = async (wave: readonly Item[]) => {
+    const plan = whole ?? planFor(await loadNamed(components, wave));
+    if (!whole) await paced(clock, plan.add(wave));
+    await Promise.all(
+      wave.map((item) => {
+        const step = plan.steps.get(item);
+        if (step) applied.set(item, step);
+        return dryRun ? undefined : step?.run();
+      }),
+    );
   };
+  let [done, hasAdvanced] = [0, false];
+  for (const wave of wavesOf(items)) {
+    const isPending = whole
+      ? wave.some((item) => whole.steps.has(item))
+      : done + wave.length > (resumeAt ?? 0);
+    if (isPending) {
+      if (!dryRun && hasAdvanced && clock.elapsedMs() >= endMs) break;
+      await apply(wave).catch(partlyApplied);
+      hasAdvanced = true;
+    }
+    done += wave.length;
+  }
+  const changes = items.flatMap((item) => applied.get(item)?.changes ?? []);
+  return { changes, unsupported, done, total: items.length };
 }
 
 function partlyApplied(cause: unknown): never {
@@ -102,206 +94,82 @@ function partlyApplied(cause: unknown): never {
   });
 }
 
-class ImportPlan {
-  readonly changes: DefinitionChange[] = [];
-  readonly #components: Components;
-  readonly #policies: readonly Policy[];
-  readonly #streams: ReadonlyMap<string, StreamEntry>;
-  readonly #superStreams: ReadonlyMap<string, SuperStreamEntry>;
-  readonly #exchanges: ReadonlyMap<string, ExchangeEntry>;
-  /** The streams, queues and exchanges as they will be after the import. */
-  readonly #kinds: Map<string, 'stream' | 'queue'>;
-  readonly #exchangeSettings: Map<string, ExchangeSettings>;
-
-  constructor(
-    components: Components,
-    { streams, superStreams, exchanges, policies }: Awaited<ReturnType<typeof loadInventory>>,
-  ) {
-    this.#components = components;
-    this.#policies = policies;
-    this.#streams = byName(streams);
-    this.#superStreams = byName(superStreams);
-    this.#exchanges = byName(exchanges);
-    this.#kinds = new Map(
-      streams.map(({ name, settings }) => [name, settings.queue ? 'queue' : 'stream']),
-    );
-    this.#exchangeSettings = new Map(exchanges.map(({ name, settings }) => [name, settings]));
+/** Each item comes after those that it depends on. */
+function* itemsOf(definitions: Definitions): Generator<void, Item[]> {
+  const { policies, exchanges, streams, queues, superStreams } = definitions;
+  const items: Item[] = [
+    ...(policies.length > 0 ? [{ kind: 'policies', entry: policies } as const] : []),
+    ...exchanges.map((entry) => ({ kind: 'exchange', entry }) as const),
+    ...streams.map((entry) => ({ kind: 'stream', entry }) as const),
+    ...queues.map((entry) => ({ kind: 'queue', entry }) as const),
+    ...superStreams.map((entry) => ({ kind: 'superStream', entry }) as const),
+  ];
+  for (const binding of definitions.bindings) {
+    items.push({ kind: 'binding', entry: namedBinding(binding) });
+    yield;
   }
+  return items;
+}
 
-  policies(requested: readonly Policy[]): Step[] {
-    withPolicies(this.#policies, requested);
-    const changed = requested.filter((policy) => {
-      const before = this.#policies.find(isPolicy(policy));
-      return this.#record(
-        policy.kind === 'policy' ? 'policies' : 'operator_policies',
-        policy.name,
-        [before && policyFields(before), policyFields(policy)],
-      );
-    });
-    return changed.length === 0
-      ? []
-      : [() => changePolicies(this.#components, (before) => withPolicies(before, changed))];
-  }
-
-  exchange({ path, name, settings }: Definitions['exchanges'][number]): Step[] {
-    const before = this.#settingsOf(name);
-    if (before) return requireSame(path, exchangeDifference(settings, before));
-    this.#exchangeSettings.set(name, settings);
-    this.#record('exchanges', name, [undefined, exchangeFields(settings)]);
-    return [() => declareExchange(this.#components, name, { principal, settings })];
-  }
-
-  stream({ path, name, settings }: Definitions['streams'][number]): Step[] {
-    this.#reserve(path, name, 'stream');
-    const before = this.#streams.get(name);
-    if (before?.superStream) return requireSame(path, firstDifference(settings, before.settings));
-    if (
-      !this.#record('streams', name, [
-        before && declaredFields(STREAM_FIELDS, before.settings),
-        declaredFields(STREAM_FIELDS, settings),
-      ])
-    )
-      return [];
-    const reset = SETTING_NAMES.filter((one) => settings[one] === undefined);
-    return [
-      () =>
-        before
-          ? changeStream(this.#components, name, { settings, reset })
-          : declareStream(this.#components, name, settings),
-    ];
-  }
-
-  queue({ path, name, settings }: Definitions['queues'][number]): Step[] {
-    this.#reserve(path, name, 'queue');
-    const before = this.#streams.get(name)?.settings.queue?.declared;
-    if (before)
-      requireSame(
-        path,
-        compareFields(
-          { max_priority: settings.max_priority },
-          { max_priority: before['max_priority'] },
-        ),
-      );
-    if (
-      !this.#record('queues', name, [
-        before && declaredFields(QUEUE_FIELDS, before),
-        declaredFields(QUEUE_FIELDS, settings),
-      ])
-    )
-      return [];
-    return [
-      () =>
-        before
-          ? changeQueue(this.#components, name, { principal, change: () => settings })
-          : declareQueue(this.#components, name, { principal, settings }),
-    ];
-  }
-
-  superStream({ path, name, settings }: Definitions['superStreams'][number]): Step[] {
-    const before = this.#superStreams.get(name);
-    if (before) return requireSame(path, superStreamDifference(settings, before));
-    const error = partitionNameError(name, settings.layout.partitions);
-    if (error !== undefined) throw invalid(`${path}.name`, `${path}: ${error}`);
-    for (let number = 0; number < settings.layout.partitions; number++) {
-      const partition = `${name}-${number}`;
-      if (this.#kinds.has(partition)) throw nameTaken(path, partition, this.#kinds.get(partition));
-      this.#kinds.set(partition, 'stream');
+/** The items of a wave are applied concurrently. */
+function* wavesOf(items: readonly Item[]): Generator<readonly Item[]> {
+  // Concurrent binds to one exchange would conflict, so a group has one binding of each source.
+  const counts = new Map<BindingDefinition['source'], number>();
+  const groups = Map.groupBy(items, ({ kind, entry }) => {
+    if (kind !== 'binding') return kind;
+    const rank = counts.get(entry.source) ?? 0;
+    counts.set(entry.source, rank + 1);
+    return rank;
+  });
+  for (const group of groups.values()) {
+    let [wave, size]: [Item[], number] = [[], 0];
+    for (const item of group) {
+      wave.push(item);
+      size += item.kind === 'superStream' ? item.entry.settings.layout.partitions : 1;
+      if (size < WAVE_SIZE) continue;
+      yield wave;
+      [wave, size] = [[], 0];
     }
-    this.#record('super_streams', name, [undefined, superStreamFields(settings)]);
-    return [() => declareSuperStream(this.#components, name, { principal, requested: settings })];
-  }
-
-  /** One step, because concurrent binds to one exchange would conflict. */
-  async bindings(source: ExchangeName, requested: readonly BindingDefinition[]): Promise<Step> {
-    const entry = this.#exchanges.get(source);
-    const existing = entry
-      ? await listAll((query) => this.#components.exchanges.bindings(entry, query))
-      : [];
-    const names = new Set(existing.map(({ name }) => name));
-    const missing = requested.flatMap((binding) => {
-      this.#checkBinding(binding);
-      const name = bindingName(binding.destination, propertiesKeyOf(binding));
-      if (names.has(name)) return [];
-      names.add(name);
-      this.#record('bindings', `${source} -> ${binding.destination.name}`, [
-        undefined,
-        { routing_key: binding.routingKey, arguments: JSON.parse(binding.arguments) },
-      ]);
-      return { ...binding, principal };
-    });
-    return async () => {
-      for (const binding of missing) await bindExchange(this.#components, binding);
-    };
-  }
-
-  lacksExchange({ source, destination: to }: BindingDefinition): boolean {
-    return !this.#settingsOf(source) || (to.kind === 'exchange' && !this.#settingsOf(to.name));
-  }
-
-  #checkBinding(binding: BindingDefinition): void {
-    const { path, source, destination: to } = binding;
-    const missing = (field: string, kind: string, name: string) =>
-      invalid(
-        `${path}.${field}`,
-        `${path}: ${kind} ${quote(name)} does not exist; add it to the definitions`,
-      );
-    const settings = this.#settingsOf(source);
-    if (settings === undefined) throw missing('source', 'exchange', source);
-    if (to.kind === 'exchange' ? !this.#settingsOf(to.name) : this.#kinds.get(to.name) !== to.kind)
-      throw missing('destination', to.kind, to.name);
-    const error = bindingError(settings, binding);
-    if (error !== undefined) throw invalid(`${path}.${error.field}`, `${path}: ${error.reason}`);
-  }
-
-  #settingsOf(name: ExchangeName): ExchangeSettings | undefined {
-    return this.#exchangeSettings.get(name) ?? standardSettings(name);
-  }
-
-  #reserve(path: string, name: string, kind: 'stream' | 'queue'): void {
-    const existing = this.#kinds.get(name) ?? kind;
-    if (existing !== kind) throw nameTaken(path, name, existing);
-    this.#kinds.set(name, kind);
-  }
-
-  /** Returns whether there is a difference. */
-  #record(
-    section: Section,
-    name: string,
-    [before, after]: readonly [Fields | undefined, Fields],
-  ): boolean {
-    if (before && compareFields(after, before) === undefined) return false;
-    this.changes.push({
-      section,
-      name,
-      action: before ? 'update' : 'create',
-      before: before ?? null,
-      after,
-    });
-    return true;
+    if (wave.length > 0) yield wave;
   }
 }
 
-function byName<Entry extends { readonly name: string }>(
-  entries: readonly Entry[],
-): ReadonlyMap<string, Entry> {
-  return new Map(entries.map((entry) => [entry.name, entry]));
+function bindingsIn(items: readonly Item[]): NamedBinding[] {
+  return items.flatMap(({ kind, entry }) => (kind === 'binding' ? entry : []));
 }
 
-function nameTaken(path: string, name: string, kind: string | undefined): LogError {
-  return new LogError(
-    `${path}: a ${kind} already has the name ${quote(name)}; delete it first or choose another name`,
-    { code: 'name_taken', details: { field: `${path}.name` } },
+async function loadAll(components: Components, items: readonly Item[]): Promise<Inventory> {
+  const inventory = await loadInventory(components);
+  const sources = new Set(bindingsIn(items).map(({ source }) => source));
+  const bindings = await inWaves(
+    inventory.exchanges.filter(({ name }) => sources.has(name)),
+    async (source) =>
+      [
+        source.name,
+        await listAll((query) => components.exchanges.bindings(source, query)),
+      ] as const,
   );
+  return { ...inventory, bindings };
 }
 
-function requireSame(path: string, difference: SettingDifference | undefined): [] {
-  if (difference === undefined) return [];
-  const [expected, actual] = [scalarOf(difference.expected), scalarOf(difference.actual)];
-  throw new LogError(
-    `${path}: it exists with ${difference.field} ${actual}, not ${expected}, which cannot be changed; delete it first`,
-    {
-      code: 'settings_mismatch',
-      details: { field: `${path}.${difference.field}`, expected, actual },
-    },
-  );
+/** Reads only what the items name, so that the cost of resuming does not grow with the store. */
+async function loadNamed(components: Components, items: readonly Item[]): Promise<Inventory> {
+  const names = (...kinds: readonly Item['kind'][]) =>
+    items.flatMap(({ kind, entry }): readonly string[] => {
+      if (kind !== 'binding')
+        return kind !== 'policies' && kinds.includes(kind) ? [entry.name] : [];
+      const ends = [{ kind: 'exchange', name: entry.source } as const, entry.destination];
+      return ends.filter((end) => kinds.includes(end.kind)).map(({ name }) => name);
+    });
+  const inventory = await loadInventory(components, {
+    streams: names('stream', 'queue'),
+    superStreams: names('superStream'),
+    exchanges: names('exchange'),
+  });
+  const bindings = await inWaves(bindingsIn(items), async ({ source, name }) => {
+    const entry = inventory.exchanges.find((one) => one.name === source);
+    const found = entry && (await listAll((q) => components.exchanges.bindings(entry, q), [name]));
+    return [source, found ?? []] as const;
+  });
+  return { ...inventory, bindings };
 }

@@ -8,18 +8,21 @@ import { streamSettingsOf } from '../../core/queues/queue-settings.ts';
 import type { NewStreamEntry, StreamEntry } from '../../ports/catalog.ts';
 import type { Components } from '../components.ts';
 import { inWaves } from '../shared/in-waves.ts';
+import { paced } from '../shared/paced.ts';
 import { retryOnConflict } from '../shared/retry-on-conflict.ts';
 
-/** By the policies' JSON. Compiling patterns costs more than matching them. */
-const matchers = new LRUCache<string, PolicyMatcher>({
-  max: 2,
-  memoMethod: (text) => compilePolicies(JSON.parse(text)),
-});
+/** By the policies' JSON. Compiling patterns costs more than matching them, so concurrent requests share it. */
+const matchers = new LRUCache<string, Promise<PolicyMatcher>>({ max: 2 });
 
 export async function loadMatcher({
-  policies,
-}: Pick<Components, 'policies'>): Promise<PolicyMatcher> {
-  return matchers.memo(JSON.stringify((await policies.load()).policies));
+  policies: store,
+  clock,
+}: Pick<Components, 'policies' | 'clock'>): Promise<PolicyMatcher> {
+  const { policies } = await store.load();
+  const key = JSON.stringify(policies);
+  const matcher = matchers.get(key) ?? paced(clock, compilePolicies(policies));
+  matchers.set(key, matcher);
+  return await matcher;
 }
 
 /** Returns the same object if the stream or queue already has the right policy. */

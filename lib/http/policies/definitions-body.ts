@@ -1,0 +1,100 @@
+/**
+ * Reads the body of an import. Its entries are counted and measured as bytes, and then parsed one at a time, because
+ * a parsed document can take hundreds of times its size (SPEC POL10).
+ */
+import { type DefinitionsDocument, ENTRIES_MAX } from '../../core/policies/parse-definitions.ts';
+import { quote } from '../../core/quote.ts';
+import { invalid, LogError } from '../../services/shared/log-error.ts';
+import { type JsonPiece, scanFirstElements, visitFields } from '../../wire/json-text.ts';
+import {
+  bufferOf,
+  isArrayAt,
+  isNullAt,
+  isObjectAt,
+  parseExactJson,
+  pieceOf,
+  requireJson,
+  utf8Text,
+} from '../body/json-body.ts';
+import type { Warnings } from '../shared/warnings.ts';
+
+/** Fits a super stream with the most and the longest binding keys. */
+const ENTRY_BYTES_MAX = 300_000;
+const SECTIONS_MAX = 100;
+
+export function definitionsDocument(bytes: Uint8Array, warnings: Warnings): DefinitionsDocument {
+  requireJson(bytes, 'the body');
+  if (!isObjectAt(bytes, pieceOf(bytes)))
+    throw invalid('the body', 'the body must be a JSON object');
+  const sections = scanSections(bytes);
+  function* parse(key: string, entries: readonly JsonPiece[]): Generator<unknown> {
+    for (const [at, { start, end }] of entries.entries()) {
+      const [path, text] = [`${key}[${at}]`, bytes.subarray(start, end)];
+      const entry = parseExactJson(text, path);
+      warnings.checkMaxAge(entry, `${path}.`);
+      yield key === 'bindings' && isObjectAt(bytes, { start }) ? withDigits(text, path) : entry;
+    }
+  }
+  return {
+    keys: [...sections.keys()],
+    hasVhosts: hasVhosts(bytes, [...sections.values()]),
+    list(key) {
+      const entries = sections.has(key) ? sections.get(key) : [];
+      return entries && parse(key, entries);
+    },
+  };
+}
+
+type Entries = readonly JsonPiece[] | undefined;
+
+/** A section that is neither an array nor null has no entries. */
+function scanSections(bytes: Uint8Array): ReadonlyMap<string, Entries> {
+  const sections = new Map<string, Entries>();
+  let [sectionCount, entryCount] = [0, 0];
+  visitFields(bytes, 0, ({ name, value }) => {
+    if (++sectionCount > SECTIONS_MAX)
+      throw invalid('the body', `the body has more than ${SECTIONS_MAX} sections`);
+    if (!isArrayAt(bytes, value))
+      return void sections.set(name, isNullAt(bytes, value) ? [] : undefined);
+    const { elements, count } = scanFirstElements(bytes, value.start, ENTRIES_MAX - entryCount);
+    entryCount += count;
+    if (entryCount > ENTRIES_MAX)
+      throw new LogError(
+        `an import may have ${ENTRIES_MAX} entries, but ${quote(name)} brings it to ${entryCount}; split the definitions`,
+        { code: 'request_too_large', details: { limit: ENTRIES_MAX, actual: entryCount } },
+      );
+    for (const [at, { start, end }] of elements.entries())
+      if (end - start > ENTRY_BYTES_MAX) throw entryTooLarge(name, at, end - start);
+    sections.set(name, elements);
+  });
+  return sections;
+}
+
+function entryTooLarge(section: string, at: number, actual: number): LogError {
+  const field = `${section.slice(0, 64)}[${at}]`;
+  return new LogError(`${field} has ${actual} bytes; an entry may have ${ENTRY_BYTES_MAX}`, {
+    code: 'request_too_large',
+    details: { field, limit: ENTRY_BYTES_MAX, actual },
+  });
+}
+
+function hasVhosts(bytes: Uint8Array, sections: readonly Entries[]): boolean {
+  if (!['vhost', '\\u00'].some((text) => bufferOf(bytes).includes(text))) return false;
+  let isFound = false;
+  const hasVhost = (entry: JsonPiece) => {
+    if (isObjectAt(bytes, entry))
+      visitFields(bytes, entry.start, ({ name }) => {
+        isFound ||= name === 'vhost';
+      });
+    return isFound;
+  };
+  return sections.some((entries) => entries?.some(hasVhost));
+}
+
+/** Binding arguments match by the digits that they were written with (SPEC X1). */
+function withDigits(text: Uint8Array, path: string): unknown {
+  const { rawJSON } = JSON as JSON & { rawJSON(text: string): unknown };
+  return JSON.parse(utf8Text(text, path), (_key, value, context?: { source: string }) =>
+    typeof value === 'number' && context ? rawJSON(context.source) : value,
+  );
+}

@@ -1,0 +1,297 @@
+/** Compares the entries of an import with the existing resources, and plans a step for each difference (SPEC POL7). */
+
+import { ANYONE } from '../../core/access/permission.ts';
+import { type BindingName, bindingError, bindingName } from '../../core/exchanges/binding.ts';
+import type { ExchangeName, ExchangeSettings } from '../../core/exchanges/exchange.ts';
+import { exchangeDifference, exchangeFields } from '../../core/exchanges/parse-exchange.ts';
+import { compareFields, type Fields, type SettingDifference } from '../../core/log/field-table.ts';
+import { firstDifference, SETTING_NAMES, STREAM_FIELDS } from '../../core/log/settings.ts';
+import type { Unsupported } from '../../core/policies/broker-definitions.ts';
+import type {
+  BindingDefinition,
+  Definitions,
+  Section,
+} from '../../core/policies/parse-definitions.ts';
+import type { Policy } from '../../core/policies/policy.ts';
+import { QUEUE_FIELDS } from '../../core/queues/queue-settings.ts';
+import { quote } from '../../core/quote.ts';
+import { superStreamFields } from '../../core/super-streams/parse-super-stream.ts';
+import {
+  partitionNameError,
+  superStreamDifference,
+} from '../../core/super-streams/super-stream.ts';
+import type { StreamEntry } from '../../ports/catalog.ts';
+import type { SuperStreamEntry } from '../../ports/super-streams.ts';
+import type { Components } from '../components.ts';
+import { bindExchange, propertiesKeyOf } from '../exchanges/bindings.ts';
+import { declareExchange, standardSettings } from '../exchanges/exchanges.ts';
+import { changeQueue, declareQueue } from '../queues/manage-queue.ts';
+import { invalid, LogError } from '../shared/log-error.ts';
+import { changeStream } from '../streams/change-stream.ts';
+import { declareStream, scalarOf } from '../streams/declare-stream.ts';
+import { declareSuperStream } from '../super-streams/super-streams.ts';
+import { changePolicies, isPolicy, withPolicies } from './change-policies.ts';
+import { declaredFields, type loadInventory, policyFields } from './export-definitions.ts';
+
+export interface DefinitionChange {
+  readonly section: Section;
+  readonly name: string;
+  readonly action: 'create' | 'update';
+  readonly before: Fields | null;
+  readonly after: Fields;
+}
+
+export interface NamedBinding extends BindingDefinition {
+  readonly name: BindingName;
+}
+
+export function namedBinding(binding: BindingDefinition): NamedBinding {
+  return { ...binding, name: bindingName(binding.destination, propertiesKeyOf(binding)) };
+}
+
+/** An import applies to every name (SPEC A4). */
+const principal = ANYONE;
+
+/** The policies are one item, because they are stored together. */
+export type Item =
+  | { readonly kind: 'policies'; readonly entry: readonly Policy[] }
+  | { readonly kind: 'exchange'; readonly entry: Definitions['exchanges'][number] }
+  | { readonly kind: 'stream'; readonly entry: Definitions['streams'][number] }
+  | { readonly kind: 'queue'; readonly entry: Definitions['queues'][number] }
+  | { readonly kind: 'superStream'; readonly entry: Definitions['superStreams'][number] }
+  | { readonly kind: 'binding'; readonly entry: NamedBinding };
+
+export interface Step {
+  readonly changes: readonly DefinitionChange[];
+  run(): Promise<unknown>;
+}
+
+export interface Inventory extends Awaited<ReturnType<typeof loadInventory>> {
+  /** By source. */
+  readonly bindings: readonly (readonly [ExchangeName, readonly { readonly name: string }[]])[];
+}
+
+interface PlanOptions {
+  readonly isFromBroker: boolean | undefined;
+  /** The elapsed time at which a rollout is left to maintenance. */
+  readonly endMs: number;
+}
+
+export class ImportPlan {
+  /** Only for the items that differ. */
+  readonly steps = new Map<Item, Step>();
+  readonly dangling: Unsupported[] = [];
+  readonly #components: Components;
+  readonly #options: PlanOptions;
+  readonly #policies: readonly Policy[];
+  readonly #streams: ReadonlyMap<string, StreamEntry>;
+  readonly #superStreams: ReadonlyMap<string, SuperStreamEntry>;
+  /** The streams, queues, exchanges and bindings as they will be after the import. */
+  readonly #kinds: Map<string, 'stream' | 'queue'>;
+  readonly #exchangeSettings: Map<string, ExchangeSettings>;
+  readonly #bindings: Map<string, Set<string>>;
+
+  constructor(
+    components: Components,
+    { streams, superStreams, exchanges, policies, bindings }: Inventory,
+    options: PlanOptions,
+  ) {
+    this.#components = components;
+    this.#policies = policies;
+    this.#streams = byName(streams);
+    this.#superStreams = byName(superStreams);
+    this.#options = options;
+    this.#bindings = new Map(
+      bindings.map(([source, all]) => [source, new Set(all.map(({ name }) => name))]),
+    );
+    this.#kinds = new Map(
+      streams.map(({ name, settings }) => [name, settings.queue ? 'queue' : 'stream']),
+    );
+    this.#exchangeSettings = new Map(exchanges.map(({ name, settings }) => [name, settings]));
+  }
+
+  /** Throws at the first item that is impossible. */
+  *add(items: readonly Item[]): Generator<void, void> {
+    for (const item of items) {
+      const step = this.#stepFor(item);
+      if (step?.changes.length) this.steps.set(item, step);
+      yield;
+    }
+  }
+
+  #stepFor({ kind, entry }: Item): Step | undefined {
+    if (kind === 'policies') return this.#policyStep(entry);
+    if (kind === 'exchange') return this.#exchange(entry);
+    if (kind === 'stream') return this.#stream(entry);
+    if (kind === 'queue') return this.#queue(entry);
+    return kind === 'binding' ? this.#binding(entry) : this.#superStream(entry);
+  }
+
+  #policyStep(requested: readonly Policy[]): Step {
+    withPolicies(this.#policies, requested);
+    const changes = requested.map((policy) => {
+      const before = this.#policies.find(isPolicy(policy));
+      return difference(policy.kind === 'policy' ? 'policies' : 'operator_policies', policy.name, [
+        before && policyFields(before),
+        policyFields(policy),
+      ]);
+    });
+    const changed = requested.filter((_, at) => changes[at]?.length);
+    return {
+      changes: changes.flat(),
+      run: () =>
+        changePolicies(
+          this.#components,
+          (before) => withPolicies(before, changed),
+          this.#options.endMs,
+        ),
+    };
+  }
+
+  #exchange({ path, name, settings }: Definitions['exchanges'][number]): Step | undefined {
+    const before = this.#settingsOf(name);
+    if (before) return requireSame(path, exchangeDifference(settings, before));
+    this.#exchangeSettings.set(name, settings);
+    return {
+      changes: difference('exchanges', name, [undefined, exchangeFields(settings)]),
+      run: () => declareExchange(this.#components, name, { principal, settings }),
+    };
+  }
+
+  #stream({ path, name, settings }: Definitions['streams'][number]): Step | undefined {
+    this.#reserve(path, name, 'stream');
+    const before = this.#streams.get(name);
+    if (before?.superStream) return requireSame(path, firstDifference(settings, before.settings));
+    return {
+      changes: difference('streams', name, [
+        before && declaredFields(STREAM_FIELDS, before.settings),
+        declaredFields(STREAM_FIELDS, settings),
+      ]),
+      run: () => {
+        if (!before) return declareStream(this.#components, name, settings);
+        const reset = SETTING_NAMES.filter((one) => settings[one] === undefined);
+        return changeStream(this.#components, name, { settings, reset });
+      },
+    };
+  }
+
+  #queue({ path, name, settings }: Definitions['queues'][number]): Step {
+    this.#reserve(path, name, 'queue');
+    const before = this.#streams.get(name)?.settings.queue?.declared;
+    if (before)
+      requireSame(
+        path,
+        compareFields(
+          { max_priority: settings.max_priority },
+          { max_priority: before['max_priority'] },
+        ),
+      );
+    return {
+      changes: difference('queues', name, [
+        before && declaredFields(QUEUE_FIELDS, before),
+        declaredFields(QUEUE_FIELDS, settings),
+      ]),
+      run: () =>
+        before
+          ? changeQueue(this.#components, name, { principal, change: () => settings })
+          : declareQueue(this.#components, name, { principal, settings }),
+    };
+  }
+
+  #superStream({ path, name, settings }: Definitions['superStreams'][number]): Step | undefined {
+    const before = this.#superStreams.get(name);
+    if (before) return requireSame(path, superStreamDifference(settings, before));
+    const error = partitionNameError(name, settings.layout.partitions);
+    if (error !== undefined) throw invalid(`${path}.name`, `${path}: ${error}`);
+    for (let number = 0; number < settings.layout.partitions; number++) {
+      const partition = `${name}-${number}`;
+      if (this.#kinds.has(partition)) throw nameTaken(path, partition, this.#kinds.get(partition));
+      this.#kinds.set(partition, 'stream');
+    }
+    return {
+      changes: difference('super_streams', name, [undefined, superStreamFields(settings)]),
+      run: () => declareSuperStream(this.#components, name, { principal, requested: settings }),
+    };
+  }
+
+  #binding(binding: NamedBinding): Step | undefined {
+    const { path, name, source, destination: to } = binding;
+    const lacksExchange =
+      !this.#settingsOf(source) || (to.kind === 'exchange' && !this.#settingsOf(to.name));
+    // RabbitMQ's export omits internal exchanges but keeps their bindings.
+    if (lacksExchange && this.#options.isFromBroker) {
+      const reason = 'one of its exchanges is missing from the export; declare it and import again';
+      return void this.dangling.push({ path, reason });
+    }
+    this.#checkBinding(binding);
+    const names = this.#bindings.get(source) ?? new Set();
+    if (names.has(name)) return undefined;
+    this.#bindings.set(source, names.add(name));
+    return {
+      changes: difference('bindings', `${source} -> ${to.name}`, [
+        undefined,
+        { routing_key: binding.routingKey, arguments: JSON.parse(binding.arguments) },
+      ]),
+      run: () => bindExchange(this.#components, { ...binding, principal }),
+    };
+  }
+
+  #checkBinding(binding: BindingDefinition): void {
+    const { path, source, destination: to } = binding;
+    const missing = (field: string, kind: string, name: string) =>
+      invalid(
+        `${path}.${field}`,
+        `${path}: ${kind} ${quote(name)} does not exist; add it to the definitions`,
+      );
+    const settings = this.#settingsOf(source);
+    if (settings === undefined) throw missing('source', 'exchange', source);
+    if (to.kind === 'exchange' ? !this.#settingsOf(to.name) : this.#kinds.get(to.name) !== to.kind)
+      throw missing('destination', to.kind, to.name);
+    const error = bindingError(settings, binding);
+    if (error !== undefined) throw invalid(`${path}.${error.field}`, `${path}: ${error.reason}`);
+  }
+
+  #settingsOf(name: ExchangeName): ExchangeSettings | undefined {
+    return this.#exchangeSettings.get(name) ?? standardSettings(name);
+  }
+
+  #reserve(path: string, name: string, kind: 'stream' | 'queue'): void {
+    const existing = this.#kinds.get(name) ?? kind;
+    if (existing !== kind) throw nameTaken(path, name, existing);
+    this.#kinds.set(name, kind);
+  }
+}
+
+function difference(
+  section: Section,
+  name: string,
+  [before, after]: readonly [Fields | undefined, Fields],
+): DefinitionChange[] {
+  if (before && compareFields(after, before) === undefined) return [];
+  return [{ section, name, action: before ? 'update' : 'create', before: before ?? null, after }];
+}
+
+function byName<Entry extends { readonly name: string }>(
+  entries: readonly Entry[],
+): ReadonlyMap<string, Entry> {
+  return new Map(entries.map((entry) => [entry.name, entry]));
+}
+
+function nameTaken(path: string, name: string, kind: string | undefined): LogError {
+  return new LogError(
+    `${path}: a ${kind} already has the name ${quote(name)}; delete it first or choose another name`,
+    { code: 'name_taken', details: { field: `${path}.name` } },
+  );
+}
+
+function requireSame(path: string, difference: SettingDifference | undefined): undefined {
+  if (difference === undefined) return;
+  const [expected, actual] = [scalarOf(difference.expected), scalarOf(difference.actual)];
+  throw new LogError(
+    `${path}: it exists with ${difference.field} ${actual}, not ${expected}, which cannot be changed; delete it first`,
+    {
+      code: 'settings_mismatch',
+      details: { field: `${path}.${difference.field}`, expected, actual },
+    },
+  );
+}
