@@ -1,5 +1,6 @@
 /** `varve apply`, `varve export` and `varve policies`. */
 import { expect, onTestFinished, test } from 'vitest';
+import { definitionsJson } from '../../lib/cli/shared/definitions-file.ts';
 import { runCli } from '../support/cli.ts';
 import { startServerProcess } from '../support/server-process.ts';
 import { temporaryFolder } from '../support/temporary-folder.ts';
@@ -31,4 +32,34 @@ test('applies YAML as editors save it, and shows the difference', async () => {
   expect((await varve('policies list --operator')).out).toMatch(/cap +\^jobs/);
   await varve('policies delete cap --operator');
   expect((await varve('policies info cap --operator')).err).toContain('does not exist');
+});
+
+const fromYaml = async (text) => JSON.parse(await definitionsJson(Buffer.from(text), 'a.yaml'));
+
+test('expands any number of YAML aliases and merges', async () => {
+  const rest = Array.from({ length: 500 }, (_, n) => `  - { <<: *base, name: q${n}, expires: *t }`);
+
+  const { queues } = await fromYaml(
+    ['queues:', '  - &base { name: a, max_length: 5, message_ttl: &t 1h }', ...rest].join('\n'),
+  );
+
+  expect(queues).toHaveLength(501);
+  expect(queues[500]).toEqual({ name: 'q499', max_length: 5, message_ttl: '1h', expires: '1h' });
+});
+
+const doubling = (first, next) =>
+  [
+    `a0: &a0 ${first}`,
+    ...Array.from({ length: 60 }, (_, n) => `a${n + 1}: &a${n + 1} ${next(`*a${n}`)}`),
+  ].join('\n');
+
+test.each([
+  ['nested aliases', doubling('[]', (a) => `[${a}, ${a}]`), /exceed the 4 MiB/],
+  ['nested merges', doubling('{}', (a) => `{ <<: [${a}, ${a}] }`), /exceed the 4 MiB/],
+  ['a long scalar', `a: [&a ${'x'.repeat(50_000)}${', *a'.repeat(90)}]`, /exceed the 4 MiB/],
+  ['a cycle', 'queues: &a [*a]', /alias \*a must come after/],
+  ['an unknown alias', 'queues: *b', /alias \*b must come after/],
+  ['a merged scalar', 'a: &a 1\nb: { <<: *a }', /Merge sources/],
+])('refuses YAML with %s, and names the file', async (_, text, reason) => {
+  await expect(fromYaml(text)).rejects.toThrow(new RegExp(`^a\\.yaml: .*${reason.source}`));
 });

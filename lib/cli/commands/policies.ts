@@ -6,6 +6,7 @@ import type { ImportResult } from '../../client/connect.ts';
 import { printable } from '../../core/quote.ts';
 import { commandGroup, examples, listCommand, UsageError } from '../shared/arguments.ts';
 import type { Context } from '../shared/context.ts';
+import { definitionsJson } from '../shared/definitions-file.ts';
 
 export function addPolicies(program: Command, context: Context): void {
   const policies = commandGroup(program, 'policies', [
@@ -92,21 +93,13 @@ export function addDefinitions(program: Command, context: Context): void {
     )
     .action(async ({ file, ...options }) => {
       const bytes = await buffer(file === '-' ? context.host.stdin : createReadStream(file));
-      const result = await context.client.definitions.apply(await asJson(bytes, file), options);
+      const json = await definitionsJson(bytes, file === '-' ? 'standard input' : file);
+      const result = await context.client.definitions.apply(json, {
+        ...options,
+        onProgress: ({ done, total }) => context.warn(`applied ${done} of ${total} entries`),
+      });
       await (context.options.json ? context.print(result) : context.write(diff(result)));
     });
-}
-
-async function asJson(bytes: Buffer, file: string): Promise<string> {
-  // PowerShell redirects output as UTF-16.
-  const text = new TextDecoder(bytes[0] === 0xff ? 'utf-16le' : 'utf-8', { fatal: true }).decode(
-    bytes,
-  );
-  if (/^\s*\{\s*["}]/.test(text)) return text;
-  const document = (await import('yaml')).parseDocument(text, { merge: true });
-  const [error] = document.errors;
-  if (error) throw new UsageError(`${file}: ${error.message.split(':\n')[0]}`);
-  return JSON.stringify(document.toJS());
 }
 
 function diff({ changes, unsupported, dry_run }: ImportResult): string {
