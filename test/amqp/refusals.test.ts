@@ -39,3 +39,11 @@ test('AM1: a client that does not speak TLS is counted as refused', async () => 
 
   await hasSeries('refused_connections_total{reason="tls"} 1');
 });
+
+test('AM1: a wrong login is counted as refused', async () => {
+  const { broker, hasSeries } = await meteredBroker({});
+
+  await expect(broker.open({ username: 'guest', password: 'wrong' })).rejects.toThrow();
+
+  await hasSeries('refused_connections_total{reason="handshake"} 1');
+});

@@ -60,7 +60,11 @@ export async function listenAmqp(options: AmqpOptions): Promise<AmqpListener> {
     accepted?.add(1);
     const connection = new Connection(socket, gateway);
     connections.add(connection);
-    void connection.ended.then(() => connections.delete(connection));
+    const address = socket.remoteAddress;
+    void connection.ended.then(() => {
+      connections.delete(connection);
+      if (connection.wasRefused && server.listening) refusals.add('handshake', { address });
+    });
   };
   const server = tls
     ? createTlsServer({ ...SOCKET_OPTIONS, ...tls, handshakeTimeout: HANDSHAKE_MS_MAX }, accept).on(
