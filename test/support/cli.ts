@@ -4,8 +4,13 @@ import { text } from 'node:stream/consumers';
 import { run } from '../../lib/cli/program.ts';
 
 /** `command` is an array, or a string that is split at spaces. `input` is a list of chunks. */
-export async function runCli(command, { env = {}, input = [], isTTY = false } = {}) {
-  const [stdout, stderr] = [new PassThrough(), Object.assign(new PassThrough(), { isTTY })];
+export async function runCli(
+  command,
+  { env = {}, input = [], isTTY = false, isOutputTTY = false } = {},
+) {
+  const [stdout, stderr] = [isOutputTTY, isTTY].map((is) =>
+    Object.assign(new PassThrough(), { isTTY: is }),
+  );
   const output = Promise.all([text(stdout), text(stderr)]);
   const args = Array.isArray(command) ? command : command.split(' ');
   const code = await run(args, { stdin: Readable.from(input), stdout, stderr, env, on() {} });

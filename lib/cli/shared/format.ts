@@ -1,8 +1,6 @@
 /** Formats API results for a terminal. */
 import { printable } from '../../core/quote.ts';
 
-export { printable };
-
 const TIME_FIELD = /(?:_at|^due|^until|^oldest|timestamp)$/;
 
 function cell(name: string, value: unknown): string {

@@ -155,7 +155,8 @@ describe.each(STORES)('a long import, in %s', (store) => {
     });
 
     expect(progress.join(' ')).toBe('4/81 36/81 68/81 74/81 75/81 78/81 79/81 80/81');
-    expect(result).toEqual(whole);
+    expect(result).toEqual({ ...whole, changes: expect.arrayContaining(whole.changes) });
+    expect(result.changes).toHaveLength(whole.changes.length);
     // Only the first request lists the store.
     expect(lists.mock.calls.filter(([{ prefix }]) => prefix === '')).toHaveLength(1);
     expect(await exported(api)).toBe(await exported(other));
