@@ -38,6 +38,9 @@ export class Service {
     /** For an anonymous caller: what the service accepts. */
     readonly login_methods?: readonly ('token' | 'password')[];
     readonly permissions: readonly string[];
+    readonly scopes?: readonly string[];
+    /** What each scope with a routing-key part grants, or why it grants nothing. */
+    readonly scope_notes?: readonly { readonly scope: string; readonly note: string }[];
   }> {
     return this.#root.at('v1', 'whoami').call('GET');
   }

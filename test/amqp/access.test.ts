@@ -1,7 +1,16 @@
 import amqp from 'amqplib';
 import { test as base, expect } from 'vitest';
-import { requireTokens, sign } from '../support/tokens.ts';
-import { codeOf, consume, openChannel, runningApi, send, startBroker, test } from './broker.ts';
+import { bearer, requireTokens, sign } from '../support/tokens.ts';
+import {
+  codeOf,
+  consume,
+  drain,
+  openChannel,
+  runningApi,
+  send,
+  startBroker,
+  test,
+} from './broker.ts';
 
 async function secured() {
   const api = runningApi();
@@ -46,7 +55,6 @@ base('AM2: each method needs exactly the scopes of its HTTP route', async () => 
     ],
     ['read:*/x write:*/n', (c) => c.bindExchange('n', 'x', '')],
     ['configure:*/n read:*/n write:*/x', (c) => c.assertQueue('n', { deadLetterExchange: 'x' })],
-    ['configure:*/q', (c) => c.purgeQueue('q')],
     ['configure:*/q', (c) => c.deleteQueue('q')],
     ['configure:*/x', (c) => c.deleteExchange('x')],
   ]) {
@@ -84,4 +92,87 @@ base('AM2: a connection ends with its token, unless update-secret renews it', as
   await api.clock.advance(51_000);
   expect((await expiring.failure).code).toBe(320);
   expect(await renewed.get('q')).toBe(false);
+});
+
+base('A5: read or configure allows purging a queue, in both protocols', async () => {
+  const { api, as } = await secured();
+  await (await as('configure:*/*')).assertQueue('s', { arguments: { 'x-queue-type': 'stream' } });
+  const post = async (scope, path) =>
+    (await api.call(`POST /v1/${path}/purge`, { headers: await bearer(scope) })).status;
+  for (const [grant, code] of Object.entries({ read: 200, configure: 200, write: 403 })) {
+    expect(await codeOf(as(`${grant}:*/q`), (c) => c.purgeQueue('q')), grant).toBe(code);
+    expect(await post(`${grant}:*/q`, 'queues/q'), grant).toBe(code);
+  }
+  expect([await post('read:*/s', 'streams/s'), await post('read:*/s', 'queues/s')]).toEqual([
+    403, 404,
+  ]);
+});
+
+base('A3: the routing-key part of a scope applies to topic exchanges', async () => {
+  const { as } = await secured();
+  const scopes = 'write:*/*/eu.* read:*/*/eu.* write:*/q';
+  const topic = { exchange: 'amq.topic' };
+  for (const [code, act] of [
+    [200, (c) => c.checkExchange('amq.topic')],
+    [200, (c) => c.bindQueue('q', 'amq.topic', 'eu.#')],
+    [403, (c) => c.bindQueue('q', 'amq.topic', '#')],
+    [403, (c) => c.unbindQueue('q', 'amq.topic', 'us.#')],
+    [403, (c) => c.bindQueue('q', 'x', 'eu.1')],
+    [200, (c) => send(c, { ...topic, key: 'eu.1' }, 'allowed')],
+    [403, (c) => send(c, { ...topic, key: 'us.1' }, 'a')],
+    [403, (c) => send(c, { ...topic, key: 'eu.1', CC: 'us.1' }, 'a')],
+    [403, (c) => send(c, { exchange: 'x', key: 'eu.1' }, 'a')],
+    [403, (c) => c.get('q')],
+  ])
+    expect(await codeOf(as(scopes), act), String(act)).toBe(code);
+  expect(await drain(await as('read:*/q'), 'q')).toBe('allowed');
+});
+
+const REPLIES = 'configure:*/amq.gen-* write:*/amq.gen-* read:*/*';
+
+/** A queue of the subject `app`, with a binding, a message and a delayed message. */
+async function exclusiveQueue(claims) {
+  const { api, as } = await secured();
+  const owner = await as(REPLIES, claims);
+  const { queue } = await owner.assertQueue('', { exclusive: true });
+  await owner.bindQueue(queue, 'x', 'k');
+  const call = async (sub, line, { body, scope = REPLIES } = {}) =>
+    api.call(line, { headers: await bearer(scope, { sub }), body });
+  const published = await call('other', `POST /v1/queues/${queue}/messages`, {
+    body: { messages: [{ text: 'reply' }, { text: 'later', delay_ms: 3_600_000 }] },
+  });
+  return { owner, queue, call, delayed: published.json().held[0].id };
+}
+
+base('A15: over HTTP, an exclusive queue belongs to its owner and to administrators', async () => {
+  const { owner, queue, call, delayed } = await exclusiveQueue();
+  const path = `/v1/queues/${queue}`;
+  const reads = [`GET ${path}`, `POST ${path}/get`, `GET /v1/delayed/${delayed}`];
+  for (const [line, body] of [
+    ...reads.map((read) => [read]),
+    [`POST ${path}/receive`],
+    [`POST ${path}/purge`],
+    [`PATCH ${path}`, { max_length: 0 }],
+    [`DELETE ${path}`],
+    [`DELETE /v1/delayed/${delayed}`],
+    ['POST /v1/exchanges/x/bindings', { destination_type: 'queue', destination: queue }],
+    [`DELETE /v1/exchanges/x/bindings/queue/${queue}/k`],
+  ])
+    expect((await call('other', line, { body })).status, line).toBe(403);
+  const administrator = { scope: `${REPLIES} tag:administrator` };
+  for (const line of reads) {
+    expect((await call('app', line)).status, line).toBe(200);
+    expect((await call('other', line, administrator)).status, line).toBe(200);
+  }
+  for (const line of ['GET /v1/queues', 'GET /v1/exchanges/x/bindings', 'GET /v1/delayed']) {
+    expect((await call('other', line)).text, line).not.toContain(queue);
+    expect((await call('app', line)).text, line).toContain(queue);
+    expect((await call('other', line, administrator)).text, line).toContain(queue);
+  }
+  expect(String((await owner.get(queue)).content)).toBe('reply');
+});
+
+base('A15: tokens without a subject do not share their exclusive queues', async () => {
+  const { queue, call } = await exclusiveQueue({ sub: undefined });
+  expect((await call(undefined, `GET /v1/queues/${queue}`)).status).toBe(403);
 });

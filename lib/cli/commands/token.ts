@@ -53,7 +53,12 @@ export function addToken(program: Command, context: Context): void {
 /** The server ignores malformed scopes, so a typo would otherwise surface only as a 403. */
 export function scopes(text: string, previous: readonly string[] = []): string[] {
   const added = text.trim().split(/\s+/);
-  if (added.every((scope) => parseScope(scope))) return [...previous, ...added];
+  const parsed = added.map(parseScope);
+  if (parsed.some((scope) => scope?.key && scope.grant === 'configure'))
+    throw new InvalidArgumentError(
+      'A configure scope takes no routing key; remove its third part.',
+    );
+  if (parsed.every(Boolean)) return [...previous, ...added];
   throw new InvalidArgumentError(
     "Expected configure|write|read:<vhost>/<pattern>, such as 'read:*/orders', or a tag such as tag:monitoring.",
   );

@@ -17,7 +17,15 @@ export type Permission = Grant | 'open' | 'authenticated';
 /** The literals between wildcards: `a*b` is `['a', 'b']`. */
 type NamePattern = readonly string[];
 
+/** A scope with a routing-key part. It allows only publishing to, or binding from, a topic exchange. */
+interface KeyedRight {
+  readonly grant: Grant;
+  readonly name: NamePattern;
+  readonly key: NamePattern;
+}
+
 export interface Rights extends Readonly<Record<ResourceGrant, readonly NamePattern[]>> {
+  readonly keyed: readonly KeyedRight[];
   readonly tags: readonly Grant[];
 }
 
@@ -30,6 +38,8 @@ export interface TokenPrincipal {
   readonly expiresMs: number;
   /** The scopes in effect, without their prefix. */
   readonly scopes: readonly string[];
+  /** The scopes that have a routing-key part, and what each of them grants. */
+  readonly scopeNotes: readonly { readonly scope: string; readonly note: string }[];
   readonly rights: Rights;
 }
 
@@ -57,12 +67,40 @@ export function permits(principal: Principal, permission: Permission, name?: str
   return name !== undefined && rights[permission].some((pattern) => matchesPieces(pattern, name));
 }
 
+/** Whether a scope with a routing-key part names the exchange and, if `key` is given, matches it. */
+export function permitsByKey(
+  principal: Principal,
+  grant: ResourceGrant,
+  { exchange, key }: { readonly exchange: string; readonly key?: string },
+): boolean {
+  return (
+    principal.kind === 'token' &&
+    principal.rights.keyed.some(
+      (right) =>
+        right.grant === grant &&
+        matchesPieces(right.name, exchange) &&
+        (key === undefined || matchesPieces(right.key, key)),
+    )
+  );
+}
+
+/** Every scope on a name already reveals whether the resource exists. */
+export function hasScopeOn(principal: Principal, name: string): boolean {
+  return RESOURCE_GRANTS.some(
+    (grant) =>
+      permits(principal, grant, name) || permitsByKey(principal, grant, { exchange: name }),
+  );
+}
+
 /** The grants that apply to at least one name, and the tags. */
 export function grantsOf(principal: Principal): readonly Grant[] {
   if (principal.kind === 'anyone') return [...RESOURCE_GRANTS, 'monitoring'];
   if (principal.kind !== 'token') return [];
+  const { rights } = principal;
   return GRANTS.filter((grant) =>
-    isResourceGrant(grant) ? principal.rights[grant].length > 0 : permits(principal, grant),
+    isResourceGrant(grant)
+      ? rights[grant].length > 0 || rights.keyed.some((right) => right.grant === grant)
+      : permits(principal, grant),
   );
 }
 
@@ -78,7 +116,11 @@ export function readsEverything(principal: Principal): boolean {
 
 export function permitsEveryName(principal: Principal, grant: ResourceGrant): boolean {
   if (principal.kind !== 'token') return principal.kind === 'anyone';
-  return principal.rights[grant].some((pattern) => pattern.length > 1 && pattern.join('') === '');
+  return principal.rights[grant].some(matchesEverything);
+}
+
+function matchesEverything(pattern: NamePattern): boolean {
+  return pattern.length > 1 && pattern.join('') === '';
 }
 
 /** Disjoint prefixes in UTF-8 order that cover every readable name starting with `prefix`. */
@@ -101,29 +143,41 @@ interface Scope {
   readonly grant: Grant;
   /** Absent for a tag. */
   readonly target?: { readonly vhost: NamePattern; readonly name: NamePattern };
+  /** Absent unless the scope restricts routing keys. */
+  readonly key?: NamePattern;
 }
 
-/** Undefined for an unknown or malformed scope. A third path part, the routing key, is ignored. */
+/** Undefined for an unknown or malformed scope. */
 export function parseScope(text: string): Scope | undefined {
   const tag = TAGS.find((name) => text === `tag:${name}`);
   if (tag !== undefined) return { text, grant: tag };
-  const [, grant = '', vhost = '', name = ''] =
-    /^(\w+):([^/]+)\/([^/]+)(?:\/[^/]*)?$/.exec(text) ?? [];
+  const [, grant = '', vhost = '', name = '', keys] =
+    /^(\w+):([^/]+)\/([^/]+)(?:\/([^/]*))?$/.exec(text) ?? [];
   if (!isResourceGrant(grant) || !text.isWellFormed()) return undefined;
   const decode = (pattern: string) =>
     pattern.split('*').map((literal) => decodeURIComponent(literal.replaceAll('+', ' ')));
   try {
-    return { text, grant, target: { vhost: decode(vhost), name: decode(name) } };
+    const target = { vhost: decode(vhost), name: decode(name) };
+    const key = decode(keys || '*');
+    return { text, grant, target, ...(!matchesEverything(key) && { key }) };
   } catch {
     return undefined;
   }
 }
 
+const KEYED_NOTES: Partial<Record<Grant, string>> = {
+  configure:
+    'grants nothing, because configure does not involve a routing key; remove the third part',
+  write:
+    'allows only publishing with a matching routing key to a topic exchange; on any other resource it grants nothing, because the key cannot be enforced',
+  read: 'allows only binding and unbinding with a matching key on a topic exchange; on any other resource it grants nothing, because the key cannot be enforced',
+};
+
 /** If any scope names `vhost` exactly, scopes with a wildcard vhost are ignored. */
 export function resolveScopes(
   texts: readonly string[],
   vhost: string,
-): Pick<TokenPrincipal, 'scopes' | 'rights'> {
+): Pick<TokenPrincipal, 'scopes' | 'scopeNotes' | 'rights'> {
   const matching = [...new Set(texts)]
     .flatMap((text) => parseScope(text) ?? [])
     .filter(({ target }) => !target || matchesPieces(target.vhost, vhost));
@@ -131,14 +185,23 @@ export function resolveScopes(
   const scopes = matching.some(isExact)
     ? matching.filter((scope) => !scope.target || isExact(scope))
     : matching;
+  const effective = scopes.filter(({ grant, key }) => !(key && grant === 'configure'));
   const patterns = (requested: ResourceGrant) =>
-    scopes.flatMap(({ grant, target }) => (grant === requested && target ? [target.name] : []));
+    scopes.flatMap(({ grant, target, key }) =>
+      grant === requested && target && !key ? [target.name] : [],
+    );
   return {
-    scopes: scopes.map(({ text }) => text),
+    scopes: effective.map(({ text }) => text),
+    scopeNotes: scopes.flatMap(({ text, grant, key }) =>
+      key ? { scope: text, note: KEYED_NOTES[grant] ?? '' } : [],
+    ),
     rights: {
       configure: patterns('configure'),
       write: patterns('write'),
       read: patterns('read'),
+      keyed: effective.flatMap(({ grant, target, key }) =>
+        target && key ? { grant, name: target.name, key } : [],
+      ),
       tags: scopes.filter(({ target }) => !target).map(({ grant }) => grant),
     },
   };

@@ -85,6 +85,11 @@ function escapeKey(key: string): string {
   return key.replaceAll('%', '%25').replaceAll('~', '%7E');
 }
 
+export function routingKeyOf(key: PropertiesKey): string {
+  const [escaped = ''] = key.split('~');
+  return escaped.replace(/%(?:25|2E|7E)/g, decodeURIComponent);
+}
+
 export function bindingName(
   { kind, name }: { readonly kind: DestinationName['kind']; readonly name: string },
   key: PropertiesKey,

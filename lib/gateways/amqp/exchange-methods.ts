@@ -1,5 +1,5 @@
 /** Exchange and binding methods, with the permissions of their HTTP routes (SPEC AM3). */
-import { permits } from '../../core/access/permission.ts';
+import { hasScopeOn } from '../../core/access/permission.ts';
 import { type DestinationName, parseArguments } from '../../core/exchanges/binding.ts';
 import { DEFAULT_EXCHANGE, parseExchangeName } from '../../core/exchanges/exchange.ts';
 import { quote } from '../../core/quote.ts';
@@ -43,9 +43,7 @@ export async function exchangeDeclare(
 ): Promise<void> {
   const name = exchangeName(method.exchange);
   if (method.passive) {
-    // Every permission already reveals whether the exchange exists.
-    if (!permits(principal, 'write', name) && !permits(principal, 'configure', name))
-      authorize(principal, 'read', name);
+    if (!hasScopeOn(principal, name)) authorize(principal, 'read', name);
     const reference = exchangeReference(name);
     if (reference !== DEFAULT_EXCHANGE) await loadExchange(components, reference);
     return;

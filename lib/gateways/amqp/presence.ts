@@ -46,7 +46,8 @@ export interface ConsumerCount {
 export type QueueAttributes = {
   readonly durable?: boolean;
   readonly auto_delete?: boolean;
-  readonly owner?: { readonly run: string; readonly connection: string };
+  /** `caller` identifies the authenticated user or token subject. */
+  readonly owner?: { readonly run: string; readonly connection: string; readonly caller?: string };
   /** By run. Absent until the first consumer arrives. */
   readonly consumers?: Record<string, ConsumerCount>;
 };

@@ -5,7 +5,7 @@
 import { MESSAGES_PER_REQUEST_MAX, REQUEST_BYTES_MAX } from '../../core/log/limits.ts';
 import { quote } from '../../core/quote.ts';
 import { DISK_FULL_ADVICE, isDiskFull } from '../../ports/store-error.ts';
-import { authorize } from '../../services/access/authorize.ts';
+import { authorizeExchange } from '../../services/access/authorize.ts';
 import {
   type ExchangeResult,
   publishToExchange,
@@ -109,7 +109,7 @@ export class Publisher {
       takeTurn,
       identity: { principal },
     } = this.#context;
-    authorize(principal, 'write', exchangeName(exchange));
+    authorizeExchange(principal, 'write', exchangeName(exchange));
     const builder = new LimitedBuilder();
     let last: { readonly encoded: Buffer; readonly metadata: Metadata } | undefined;
     for (const {

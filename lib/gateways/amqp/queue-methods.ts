@@ -1,9 +1,11 @@
 /** The methods of a channel that name a queue, which may be a stream (SPEC AM3, AM5-AM7). */
+
 import { permits, type ResourceGrant } from '../../core/access/permission.ts';
 import { compareFields } from '../../core/log/field-table.ts';
 import { parseQueueName, parseStreamName, type StreamName } from '../../core/log/ids.ts';
 import { quote } from '../../core/quote.ts';
 import { authorize, authorizeBinding } from '../../services/access/authorize.ts';
+import { callerOf } from '../../services/access/exclusive-queues.ts';
 import { declareQueue, describeQueue } from '../../services/queues/manage-queue.ts';
 import type { QueueEntry } from '../../services/queues/queue-catalog.ts';
 import { touchQueue } from '../../services/queues/sweep-queue.ts';
@@ -26,7 +28,7 @@ import type { ChannelContext } from './context.ts';
 import type { Deliveries } from './deliveries.ts';
 import { changeBinding, exchangeName } from './exchange-methods.ts';
 import { ignoreMissing } from './identity.ts';
-import { attributesOf, consumerCount } from './presence.ts';
+import { attributesOf, consumerCount, type QueueAttributes } from './presence.ts';
 import { DIRECT_REPLY_TO } from './publisher.ts';
 import { consumeStream } from './stream-consumer.ts';
 
@@ -77,7 +79,7 @@ export class QueueMethods {
   }
 
   async purge(method: Method<'queue.purge'>): Promise<Partial<Status>> {
-    const { name, queue } = await this.#load(method.queue, 'configure');
+    const { name, queue } = await this.#loadToReadOrConfigure(method.queue);
     if (!queue) throw new AmqpError('NOT_IMPLEMENTED', 'a stream can only be purged over HTTP');
     return { messageCount: Math.min(await purgeQueue(this.#context.components, name), COUNT_MAX) };
   }
@@ -161,14 +163,14 @@ export class QueueMethods {
     { noAck }: Method<'basic.consume'>,
     consumer: Consumer,
   ): Promise<Subscription> {
-    const { components, identity, presence, connectionId, dispatchers } = this.#context;
+    const { components, identity, dispatchers } = this.#context;
     authorize(identity.principal, 'read', DIRECT_REPLY_TO);
     if (!noAck || this.#replyQueue)
       throw preconditionFailed(
         `a channel can have one consumer of ${DIRECT_REPLY_TO}, which must use no-ack`,
       );
     const name = this.#generateName();
-    const gateway = { durable: false, auto_delete: true, owner: presence.own(connectionId, name) };
+    const gateway = { durable: false, auto_delete: true, owner: this.#own(name) };
     const declaration = { principal: identity.principal, settings: {}, gateway };
     const { description } = await declareQueue(components, name, declaration);
     const { wake, cancel } = await dispatchers
@@ -189,12 +191,8 @@ export class QueueMethods {
   }
 
   async #inspect(text: string): Promise<Status> {
-    const { components, identity } = this.#context;
-    const target = await this.#load(
-      text,
-      permits(identity.principal, 'configure', text) ? 'configure' : 'read',
-    );
-    if (target.queue) await touchQueue(components, target.name);
+    const target = await this.#loadToReadOrConfigure(text);
+    if (target.queue) await touchQueue(this.#context.components, target.name);
     return await this.#status(target);
   }
 
@@ -202,7 +200,6 @@ export class QueueMethods {
     const {
       components,
       presence,
-      connectionId,
       identity: { principal },
     } = this.#context;
     const name = method.queue ? newName(method.queue, parseQueueName) : this.#generateName();
@@ -220,7 +217,7 @@ export class QueueMethods {
     const gateway = {
       durable: method.durable,
       auto_delete: method.autoDelete,
-      ...(method.exclusive && { owner: presence.own(connectionId, name) }),
+      ...(method.exclusive && { owner: this.#own(name) }),
     };
     const { description } = await declareQueue(components, name, { principal, settings, gateway });
     // A concurrent declaration may have created the queue.
@@ -253,6 +250,18 @@ export class QueueMethods {
         'RESOURCE_LOCKED',
         `queue ${quote(queue.name)} is exclusive to another connection`,
       );
+  }
+
+  #loadToReadOrConfigure(requested: string): Promise<Target> {
+    const text = requested || this.#lastDeclared;
+    const { principal } = this.#context.identity;
+    return this.#load(text, permits(principal, 'configure', text) ? 'configure' : 'read');
+  }
+
+  #own(name: StreamName): NonNullable<QueueAttributes['owner']> {
+    const { presence, connectionId, identity } = this.#context;
+    const caller = callerOf(identity.principal);
+    return { ...presence.own(connectionId, name), ...(caller && { caller }) };
   }
 
   /** An empty name means the queue that the channel declared last. */

@@ -1,12 +1,21 @@
 /** Routes that manage the bindings of an exchange (SPEC X6). */
 
+import { type Principal, permitsByKey } from '../../core/access/permission.ts';
 import type { Binding, DestinationName } from '../../core/exchanges/binding.ts';
 import { NO_ARGUMENTS, parseArguments, storedPropertiesKey } from '../../core/exchanges/binding.ts';
 import { CANONICAL_DEPTH_MAX } from '../../core/exchanges/canonical-json.ts';
 import { DEFAULT_EXCHANGE, parseExchangeName } from '../../core/exchanges/exchange.ts';
 import { parseQueueName, parseStreamName } from '../../core/log/ids.ts';
 import { publicKind } from '../../core/queues/queue.ts';
-import { bindExchange, listBindings, unbindExchange } from '../../services/exchanges/bindings.ts';
+import { authorizeBinding } from '../../services/access/authorize.ts';
+import { authorizeOwner } from '../../services/access/exclusive-queues.ts';
+import { listReadableBindings } from '../../services/access/readable-lists.ts';
+import type { Components } from '../../services/components.ts';
+import {
+  type BindingEnds,
+  bindExchange,
+  unbindExchange,
+} from '../../services/exchanges/bindings.ts';
 import type { ExchangeReference } from '../../services/exchanges/exchanges.ts';
 import { rejectDefault } from '../../services/exchanges/exchanges.ts';
 import { invalid } from '../../services/shared/log-error.ts';
@@ -34,15 +43,19 @@ export const bindingRoutes: readonly Route[] = [
     permission: 'read',
     tag: 'Exchanges',
     summary: 'List bindings',
-    description: 'Lists the bindings whose source is this exchange.',
+    description:
+      'Lists the bindings from this exchange to the destinations that the caller may read.',
     query: listQuery,
     response: cacheableJson('A page of bindings.', bindingList),
     errors: [...EXCHANGE_ERRORS, 'forbidden'],
-    async handle({ components, params, query }) {
+    async handle({ principal, components, params, query }) {
       // Percent-encoded binding names can exceed the usual limit; the store shortens them.
       const { start_after: startAfter = '', ...rest } = query;
       const options = { ...listOptions(/^[!-~]+$/.test(startAfter) ? rest : query), startAfter };
-      const page = await listBindings(components, params.exchange, options);
+      const page = await listReadableBindings(components, principal, {
+        ...options,
+        exchange: params.exchange,
+      });
       return serializePage(page, (item) => serializeBinding(params.exchange, item));
     },
   }),
@@ -51,6 +64,7 @@ export const bindingRoutes: readonly Route[] = [
     method: 'POST',
     path: LIST,
     permission: 'read',
+    alsoAdmits: readsByKey,
     administrative: true,
     tag: 'Exchanges',
     summary: 'Create a binding',
@@ -61,7 +75,9 @@ export const bindingRoutes: readonly Route[] = [
     errors: [...EXCHANGE_ERRORS, 'forbidden', 'stream_not_found', 'queue_not_found'],
     example: { body: JSON.stringify(EXAMPLE) },
     async handle({ principal, components, params: { exchange: source }, body }) {
-      const bound = await bindExchange(components, { principal, source, ...body });
+      const request = { principal, source, ...body };
+      await authorizeQueue(components, request);
+      const bound = await bindExchange(components, request);
       return { created: bound.created, value: serializeBinding(source, bound.binding) };
     },
   }),
@@ -70,6 +86,7 @@ export const bindingRoutes: readonly Route[] = [
     method: 'DELETE',
     path: `${LIST}/:kind/:destination/:properties_key`,
     permission: 'read',
+    alsoAdmits: readsByKey,
     administrative: true,
     tag: 'Exchanges',
     summary: 'Delete a binding',
@@ -78,15 +95,31 @@ export const bindingRoutes: readonly Route[] = [
     response: noContent('The binding no longer exists.'),
     errors: [...EXCHANGE_ERRORS, 'forbidden'],
     async handle({ principal, components, params }) {
-      await unbindExchange(components, {
+      const request = {
         principal,
         source: params.exchange,
         destination: destinationOf(params.kind, params.destination),
         propertiesKey: storedPropertiesKey(params.properties_key),
-      });
+      };
+      await authorizeQueue(components, request);
+      await unbindExchange(components, request);
     },
   }),
 ];
+
+function readsByKey(principal: Principal, exchange: string): boolean {
+  return permitsByKey(principal, 'read', { exchange });
+}
+
+/** A binding decides what an exclusive queue receives, so only its owner may change one. */
+async function authorizeQueue(
+  components: Components,
+  { principal, source, destination }: BindingEnds,
+): Promise<void> {
+  if (destination.kind !== 'queue') return;
+  authorizeBinding(principal, source, destination.name);
+  await authorizeOwner(components, principal, destination.name);
+}
 
 function wantedBinding(body: JsonDocument | undefined) {
   const { destination_type, destination, routing_key } = validate(

@@ -1,5 +1,6 @@
 /** Publishing through an exchange (SPEC X2-X4, X7, X8, X11, D13). Super streams share its parsing and outcomes. */
 
+import { permitsByKey } from '../../core/access/permission.ts';
 import type { PublisherClaim } from '../../core/log/publisher.ts';
 import { publicKind } from '../../core/queues/queue.ts';
 import { isDiskFull, StoreError } from '../../ports/store-error.ts';
@@ -38,10 +39,11 @@ export const exchangePublishRoute = defineRoute({
   method: 'POST',
   path: '/v1/exchanges/:exchange/messages',
   permission: 'write',
+  alsoAdmits: (principal, exchange) => permitsByKey(principal, 'write', { exchange }),
   tag: 'Exchanges',
   summary: 'Publish to an exchange',
   description:
-    'Routes each message by its `routing_key` and its `CC` and `BCC` headers, once per destination. Readers do not see `BCC`. Each destination is a separate atomic publish, so one failure does not stop the others: `destinations` reports each outcome and `repeat` says whether a retry is safe. Unroutable messages are counted and dropped. If a message has more than 500 destinations, the request gets 409 and nothing is stored.\n\nA `delayed` exchange holds messages with `delay_ms`, `deliver_at` or an `x-delay` header (ms), and routes them by the bindings that exist when they are due.',
+    'Routes each message by its `routing_key` and its `CC` and `BCC` headers, once per destination. Readers do not see `BCC`. Each destination is a separate atomic publish, so one failure does not stop the others: `destinations` reports each outcome and `repeat` says whether a retry is safe. A destination on which the caller has no scope is named `varve.hidden`. Unroutable messages are counted and dropped. If a message has more than 500 destinations, the request gets 409 and nothing is stored.\n\nA `delayed` exchange holds messages with `delay_ms`, `deliver_at` or an `x-delay` header (ms), and routes them by the bindings that exist when they are due.',
   query: () => publishExchangeQuerySchema,
   body: PUBLISH_BODY,
   response: json('The outcome for each destination.', exchangeResult),

@@ -12,6 +12,7 @@ import {
   loadExchange,
 } from '../../services/exchanges/exchanges.ts';
 import { exchangeNotFound } from '../../services/shared/log-error.ts';
+import { hideSettings } from '../access/hide-settings.ts';
 import { EXCHANGE_ERRORS, SETTING_ERRORS, STORE_ERRORS } from '../openapi/operation.ts';
 import type { Json } from '../schemas/lazy.ts';
 import { accepted, parsedBody } from '../shared/control-body.ts';
@@ -46,13 +47,12 @@ export const exchangeRoutes: readonly Route[] = [
     response: cacheableJson('A page of exchanges.', exchangeList),
     errors: STORE_ERRORS,
     example: { query: 'limit=10' },
-    handle: async ({ principal, components, query }) =>
-      serializePage(
-        await listReadable(principal, listOptions(query), (page) =>
-          listExchanges(components, page),
-        ),
-        serializeEntry,
-      ),
+    async handle({ principal, components, query }) {
+      const page = await listReadable(principal, listOptions(query), (part) =>
+        listExchanges(components, part),
+      );
+      return hideSettings(principal, serializePage(page, serializeEntry));
+    },
   }),
   defineRoute({
     id: 'declareExchange',
@@ -75,7 +75,7 @@ export const exchangeRoutes: readonly Route[] = [
     async handle({ principal, components, params, body }) {
       const declaration = { principal, settings: body };
       const { created, entry } = await declareExchange(components, params.exchange, declaration);
-      return { created, value: serializeEntry(entry) };
+      return { created, value: hideSettings(principal, serializeEntry(entry)) };
     },
   }),
   defineRoute({
@@ -88,9 +88,12 @@ export const exchangeRoutes: readonly Route[] = [
     description: 'Returns the exchange as declared, and the settings that policies can change.',
     response: cacheableJson('The exchange.', exchange),
     errors: EXCHANGE_ERRORS,
-    async handle({ components, params }) {
+    async handle({ principal, components, params }) {
       if (params.exchange === DEFAULT_EXCHANGE) return DEFAULT_FIELDS;
-      return serializeEntry(await loadExchange(components, params.exchange));
+      return hideSettings(
+        principal,
+        serializeEntry(await loadExchange(components, params.exchange)),
+      );
     },
   }),
   defineRoute({

@@ -13,6 +13,7 @@ import type {
   GroupStart,
 } from '../../services/groups/declare-group.ts';
 import type { LogError } from '../../services/shared/log-error.ts';
+import { hideSettings } from '../access/hide-settings.ts';
 import { isObject } from '../body/json-body.ts';
 import { SETTING_ERRORS } from '../openapi/operation.ts';
 import type { Json } from '../schemas/lazy.ts';
@@ -62,8 +63,8 @@ export function groupRoutes<Reference>(target: GroupTarget<Reference>): Route[] 
       query: listQuery,
       response: cacheableJson('A page of groups.', target.list.schema),
       errors: parentErrors,
-      handle: ({ components, params, query }) =>
-        target.list.run(components, params, listOptions(query)),
+      handle: async ({ principal, components, params, query }) =>
+        hideSettings(principal, await target.list.run(components, params, listOptions(query))),
     }),
     defineRoute({
       ...operationOf(
@@ -90,7 +91,7 @@ export function groupRoutes<Reference>(target: GroupTarget<Reference>): Route[] 
         });
         warningsOf(request).checkPosition('start', body.start.from, clamped);
         checkRetries(warningsOf(request), entry);
-        const value = await target.entry.run(components, reference, entry);
+        const value = hideSettings(principal, await target.entry.run(components, reference, entry));
         return { created, value: clamped ? Object.assign({}, value, { clamped }) : value };
       },
     }),
@@ -106,7 +107,8 @@ function existingGroupRoutes<Reference>(target: GroupTarget<Reference>): Route[]
       path: target.path,
       permission: 'read',
       response: json('The group.', target.describe.schema),
-      handle: ({ components, params }) => target.describe.run(components, target.reference(params)),
+      handle: async ({ principal, components, params }) =>
+        hideSettings(principal, await target.describe.run(components, target.reference(params))),
     }),
     defineRoute({
       ...operationOf(
@@ -125,7 +127,8 @@ function existingGroupRoutes<Reference>(target: GroupTarget<Reference>): Route[]
         const change = { principal, change: body };
         const entry = await target.change(components, target.reference(params), change);
         checkRetries(warningsOf(request), entry);
-        return await target.entry.run(components, target.reference(params), entry);
+        const value = await target.entry.run(components, target.reference(params), entry);
+        return hideSettings(principal, value);
       },
     }),
     defineRoute({

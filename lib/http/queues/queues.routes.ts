@@ -1,8 +1,9 @@
 /** Routes that manage, fill and consume queues (SPEC Q1-Q9). */
 
+import { permits } from '../../core/access/permission.ts';
 import { parseStreamName, type StreamName } from '../../core/log/ids.ts';
 import { parseQueueSettings } from '../../core/queues/queue-settings.ts';
-import { listReadable } from '../../services/access/readable-lists.ts';
+import { listReadableQueues } from '../../services/access/readable-lists.ts';
 import {
   extendInQueue,
   leaveQueue,
@@ -11,9 +12,10 @@ import {
 } from '../../services/queues/consume-queue.ts';
 import { changeQueue, declareQueue, describeQueue } from '../../services/queues/manage-queue.ts';
 import { publishToQueue } from '../../services/queues/publish-to-queue.ts';
-import { deleteQueue, listQueues } from '../../services/queues/queue-catalog.ts';
+import { deleteQueue } from '../../services/queues/queue-catalog.ts';
 import { getFromQueue, purgeQueue } from '../../services/queues/take-waiting.ts';
 import { queueNotFound } from '../../services/shared/log-error.ts';
+import { hideSettings } from '../access/hide-settings.ts';
 import { checkUnusedDelay } from '../body/publish-builder.ts';
 import { publishExchangeQuerySchema } from '../body/publish-options.ts';
 import { takeRoutedPublish } from '../exchanges/exchange-publish.routes.ts';
@@ -71,11 +73,10 @@ export const queueRoutes: readonly Route[] = [
     query: listQuery,
     response: cacheableJson('A page of queues.', () => listOf(queueEntry())),
     errors: STORE_ERRORS,
-    handle: async ({ principal, components, query }) =>
-      serializePage(
-        await listReadable(principal, listOptions(query), (page) => listQueues(components, page)),
-        serializeQueueEntry,
-      ),
+    async handle({ principal, components, query }) {
+      const page = await listReadableQueues(components, principal, listOptions(query));
+      return hideSettings(principal, serializePage(page, serializeQueueEntry));
+    },
   }),
   defineRoute({
     id: 'declareQueue',
@@ -101,7 +102,7 @@ export const queueRoutes: readonly Route[] = [
         principal,
         settings,
       });
-      return { created, value: serializeQueue(description) };
+      return { created, value: hideSettings(principal, serializeQueue(description)) };
     },
   }),
   defineRoute({
@@ -114,8 +115,8 @@ export const queueRoutes: readonly Route[] = [
     description: 'Returns the settings and message counts. Does not count as use for `expires`.',
     response: cacheableJson('The queue.', queueDescription),
     errors,
-    handle: async ({ components, params }) =>
-      serializeQueue(await describeQueue(components, params.queue)),
+    handle: async ({ principal, components, params }) =>
+      hideSettings(principal, serializeQueue(await describeQueue(components, params.queue))),
   }),
   defineRoute({
     id: 'changeQueue',
@@ -139,7 +140,7 @@ export const queueRoutes: readonly Route[] = [
         principal,
         change: (declared) => accepted(parseQueueSettings({ ...declared, ...body })).settings,
       });
-      return serializeQueue(changed);
+      return hideSettings(principal, serializeQueue(changed));
     },
   }),
   defineRoute({
@@ -253,11 +254,12 @@ export const queueRoutes: readonly Route[] = [
     method: 'POST',
     path: `${PATH}/purge`,
     permission: 'read',
+    alsoAdmits: (principal, queue) => permits(principal, 'configure', queue),
     administrative: true,
     tag,
     summary: 'Purge a queue',
     description:
-      'Discards the waiting messages without dead-lettering them. Unacknowledged and delayed messages stay.',
+      'Discards the waiting messages without dead-lettering them. Unacknowledged and delayed messages stay. `configure` allows it too.',
     response: json('The number of messages discarded.', purgeResult),
     errors,
     handle: async ({ components, params }) => ({

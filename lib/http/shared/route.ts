@@ -6,7 +6,9 @@
 import type * as z from 'zod';
 import type { Permission, Principal } from '../../core/access/permission.ts';
 import { isResourceGrant } from '../../core/access/permission.ts';
+import { parseQueueName } from '../../core/log/ids.ts';
 import { authorize } from '../../services/access/authorize.ts';
+import { authorizeOwner } from '../../services/access/exclusive-queues.ts';
 import type { Components } from '../../services/components.ts';
 import { auditRequest, authenticate, enforceRateLimit } from '../access/guard.ts';
 import type { DescribedResponse, Operation, Schema } from '../openapi/operation.ts';
@@ -70,6 +72,8 @@ interface RouteDefinition<Path extends string, Query extends z.ZodObject, Body, 
   readonly query?: () => Query;
   /** For probes and scrapers, which may add parameters of their own. */
   readonly ignoresQuery?: true;
+  /** Admits a caller who lacks `permission` on the resource. */
+  readonly alsoAdmits?: (principal: Principal, name: string) => boolean;
   /** Audits the route although its permission is not an administrative one. */
   readonly administrative?: true;
   readonly body?: BodyDefinition<Body>;
@@ -128,12 +132,12 @@ export function defineRoute<Path extends string, Query extends z.ZodObject, Body
 
 type Guards = Pick<
   RouteDefinition<string, z.ZodObject, unknown, unknown>,
-  'id' | 'method' | 'path' | 'permission' | 'administrative' | 'mayBeMissing'
+  'id' | 'method' | 'path' | 'permission' | 'alsoAdmits' | 'administrative' | 'mayBeMissing'
 >;
 
 /** Adds access control, auditing and error responses to a handler. */
 function guarded(
-  { id: operation, method, path, permission, administrative, mayBeMissing }: Guards,
+  { id: operation, method, path, permission, alsoAdmits, administrative, mayBeMissing }: Guards,
   handle: Route['run'],
 ): Route['run'] {
   const parameters = parametersOf(path);
@@ -150,7 +154,7 @@ function guarded(
       if (permission !== 'open') {
         request = await authenticate(request);
         enforceRateLimit(request);
-        authorize(request.principal, permission, resource && request.param(resource));
+        await admit(request, resource && request.param(resource));
       }
     } catch (error) {
       // No existence check here: it would tell an unauthorized caller which names exist.
@@ -166,6 +170,14 @@ function guarded(
       return fail(request, await reportedError(error, required, request));
     }
   };
+
+  async function admit({ principal, components }: RouteRequest, name?: string): Promise<void> {
+    if (name === undefined || !alsoAdmits?.(principal, name))
+      authorize(principal, permission, name);
+    if (resource !== 'queue' || permission === 'write') return;
+    const queue = parseQueueName(name ?? '');
+    if (queue.kind === 'ok') await authorizeOwner(components, principal, queue.name);
+  }
 
   function fail(request: RouteRequest, error: unknown): Response {
     const response = problemResponse(error, request);

@@ -54,6 +54,10 @@ const whoami = lazy(() =>
       .optional()
       .describe('The user’s name, or the token’s `sub`, `client_id` or `azp`.'),
     scopes: z.array(z.string()).optional().describe('The scopes in effect, without their prefix.'),
+    scope_notes: z
+      .array(z.object({ scope: z.string(), note: z.string() }))
+      .optional()
+      .describe('What each scope with a routing-key part grants, or why it grants nothing.'),
     expires_at: timeValue('Token expiry').optional(),
     login_methods: z
       .array(z.enum(['token', 'password']))
@@ -159,6 +163,7 @@ export const systemRoutes: readonly Route[] = [
         ...(principal.kind === 'token' && {
           subject: principal.subject,
           scopes: principal.scopes,
+          ...(principal.scopeNotes.length > 0 && { scope_notes: principal.scopeNotes }),
           ...(!isUser && { expires_at: Math.floor(principal.expiresMs) }),
         }),
         ...(principal.kind === 'anonymous' && {

@@ -4,6 +4,7 @@ import type { Permission, Principal, ResourceGrant } from '../../core/access/per
 import {
   isResourceGrant,
   permits,
+  permitsByKey,
   permitsEveryName,
   remainingMs,
 } from '../../core/access/permission.ts';
@@ -13,8 +14,11 @@ import {
   redirectOf,
 } from '../../core/dead-letters/target.ts';
 import { parseDelayedId } from '../../core/delayed/delayed-id.ts';
+import type { ExchangeSettings } from '../../core/exchanges/exchange.ts';
 import { RoutedHeaders } from '../../core/exchanges/headers-matcher.ts';
 import type { StreamName } from '../../core/log/ids.ts';
+import { publicKind } from '../../core/queues/queue.ts';
+import { quote } from '../../core/quote.ts';
 import type { SuperStreamName } from '../../core/super-streams/super-stream.ts';
 import { partitionName } from '../../core/super-streams/super-stream.ts';
 import type { Clock } from '../../ports/clock.ts';
@@ -22,6 +26,7 @@ import type { Batch } from '../../ports/log-store.ts';
 import type { Components } from '../components.ts';
 import { LogError } from '../shared/log-error.ts';
 import { decodeBatch, mentions } from '../shared/record-headers.ts';
+import { foreignQueues } from './exclusive-queues.ts';
 /** Throws `unauthenticated` or `forbidden`. Never reads the store, so a denial reveals nothing about `name`. */
 export function authorize(principal: Principal, permission: Permission, name?: string): void {
   if (permits(principal, permission, name)) return;
@@ -30,9 +35,48 @@ export function authorize(principal: Principal, permission: Permission, name?: s
   const needed = isResourceGrant(permission)
     ? `a ${permission} scope for ${resource}`
     : `the scope tag:${permission}`;
-  throw new LogError(`the ${principal.isUser ? 'user' : 'token'} lacks ${needed}`, {
-    code: 'forbidden',
-  });
+  const isKeyed =
+    name !== undefined &&
+    isResourceGrant(permission) &&
+    permitsByKey(principal, permission, { exchange: name });
+  throw lacks(principal, isKeyed ? `${needed} without a routing-key part` : needed);
+}
+
+function lacks(principal: Principal, needed: string): LogError {
+  const caller = principal.kind === 'token' && principal.isUser ? 'user' : 'token';
+  return new LogError(`the ${caller} lacks ${needed}`, { code: 'forbidden' });
+}
+
+/** Also admits a scope with a routing-key part, so {@link authorizeKeys} must follow. */
+export function authorizeExchange(
+  principal: Principal,
+  grant: 'read' | 'write',
+  exchange: string,
+): void {
+  if (!permitsByKey(principal, grant, { exchange })) authorize(principal, grant, exchange);
+}
+
+export interface KeyedUse extends Pick<ExchangeSettings, 'type'> {
+  /** `write` to publish, and `read` to bind or unbind. */
+  readonly grant: 'read' | 'write';
+  readonly exchange: string;
+  /** Iterated only if the principal's scopes restrict keys. */
+  readonly keys: Iterable<string>;
+}
+
+/** Enforces the routing-key part of scopes, which only a topic exchange can do (SPEC A3). */
+export function authorizeKeys(
+  principal: Principal,
+  { grant, exchange, type, keys }: KeyedUse,
+): void {
+  if (permits(principal, grant, exchange)) return;
+  if (type !== 'topic') authorize(principal, grant, exchange);
+  for (const key of keys)
+    if (!permitsByKey(principal, grant, { exchange, key }))
+      throw lacks(
+        principal,
+        `a ${grant} scope for the routing key ${quote(key)} on ${quote(exchange)}`,
+      );
 }
 
 export function unauthenticated(reason: string): LogError {
@@ -52,7 +96,8 @@ export async function authorizeCreate(
 
 /** Call before any lookup of either end, so that a denial reveals nothing. */
 export function authorizeBinding(principal: Principal, source: string, destination: string): void {
-  authorizeForwarding(principal, source, destination);
+  authorizeExchange(principal, 'read', source);
+  authorize(principal, 'write', destination);
 }
 
 /** For alternate exchanges, dead letters and anything else that forwards every message. */
@@ -122,14 +167,21 @@ export function authorizePartitions(
 
 /** A delayed message has the permissions of its target. A denial does not name the target. */
 export async function authorizeDelayed(
-  { timers }: Pick<Components, 'timers'>,
+  components: Pick<Components, 'timers' | 'catalog'>,
   principal: Principal,
   { id, grant }: { readonly id: string; readonly grant: ResourceGrant },
 ): Promise<void> {
   if (principal.kind === 'anyone') return;
   const parsed = parseDelayedId(id);
-  const message = parsed && (await timers.load(parsed));
-  if (message && !permits(principal, grant, message.target.name)) authorize(principal, grant);
+  const message = parsed && (await components.timers.load(parsed));
+  if (!message) return;
+  const { target } = message;
+  const queues = publicKind(target) === 'queue' ? [target.name] : [];
+  if (
+    !permits(principal, grant, target.name) ||
+    (await foreignQueues(components, principal, queues)).length > 0
+  )
+    authorize(principal, grant);
 }
 
 /** Timers overflow after 24 days. */

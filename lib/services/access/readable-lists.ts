@@ -2,39 +2,63 @@
 
 import type { Principal } from '../../core/access/permission.ts';
 import { permits, readablePrefixes, readsEverything } from '../../core/access/permission.ts';
+import type { DelayedMessage } from '../../core/delayed/delayed-message.ts';
+import type { Binding, Destination } from '../../core/exchanges/binding.ts';
+import { publicKind } from '../../core/queues/queue.ts';
 import type { ListQuery } from '../../ports/log-store.ts';
 import type { Components } from '../components.ts';
 import type { DelayedListQuery, DelayedPage } from '../delayed/list-delayed.ts';
 import { listDelayed } from '../delayed/list-delayed.ts';
+import { listBindings } from '../exchanges/bindings.ts';
+import type { ExchangeReference } from '../exchanges/exchanges.ts';
+import { listQueues, type QueueEntry } from '../queues/queue-catalog.ts';
 import type { ListPage } from '../shared/list-page.ts';
 import { invalid } from '../shared/log-error.ts';
 import { authorize } from './authorize.ts';
+import { authorizeOwner, foreignQueues, isForeign, usesEveryQueue } from './exclusive-queues.ts';
 
 const SCAN_PAGE_ITEMS = 1_000;
 /** Bounds the cost of one request. A continuation cursor would reveal a hidden name. */
 const HIDDEN_ITEMS_MAX = 20_000;
 
-/** Reads only the name ranges that the principal's patterns can match. */
 export async function listReadable<Item extends { readonly name: string }>(
   principal: Principal,
   query: ListQuery,
   list: (query: ListQuery) => Promise<ListPage<Item>>,
 ): Promise<ListPage<Item>> {
   if (readsEverything(principal)) return await list(query);
-  const prefixes = principal.kind === 'token' ? readablePrefixes(principal, query.prefix) : [];
-  async function* candidates() {
-    for (const prefix of prefixes) {
-      yield* scan(
-        query,
-        (page) => list({ ...page, prefix }),
-        ({ name }) => name,
-      );
-    }
-  }
-  return await firstPage(
-    visible(candidates(), ({ name }) => permits(principal, 'read', name), 'prefix'),
-    query.limit,
+  const isVisible = ({ name }: Item) => permits(principal, 'read', name);
+  const items = visible(scanReadable(principal, query, list), isVisible, 'prefix');
+  return await firstPage(items, query.limit);
+}
+
+export async function listReadableQueues(
+  components: Components,
+  principal: Principal,
+  query: ListQuery,
+): Promise<ListPage<QueueEntry>> {
+  const list = (part: ListQuery) => listQueues(components, part);
+  if (seesEverything(principal)) return await list(query);
+  const isVisible = ({ name, definition }: QueueEntry) =>
+    permits(principal, 'read', name) && !isForeign(principal, definition);
+  const items = visible(scanReadable(principal, query, list), isVisible, 'prefix');
+  return await firstPage(items, query.limit);
+}
+
+export async function listReadableBindings(
+  components: Components,
+  principal: Principal,
+  { exchange, ...query }: ListQuery & { readonly exchange: ExchangeReference },
+): Promise<ListPage<Binding>> {
+  const list = (part: Cursor) => listBindings(components, exchange, { ...query, ...part });
+  if (seesEverything(principal)) return await list(query);
+  const filter = new TargetFilter(components, principal, (item: Binding) => item.destination);
+  const bindings = scan(
+    query,
+    (part) => filter.prepare(list(part)),
+    ({ name }) => name,
   );
+  return await firstPage(visible(bindings, filter.isVisible, 'prefix'), query.limit);
 }
 
 export async function listReadableDelayed(
@@ -42,16 +66,19 @@ export async function listReadableDelayed(
   principal: Principal,
   query: DelayedListQuery,
 ): Promise<DelayedPage> {
-  if (query.by) authorize(principal, 'read', query.by.name);
-  if (query.by || readsEverything(principal)) return await listDelayed(components, query);
+  const { by } = query;
+  if (by) authorize(principal, 'read', by.name);
+  if (by?.kind === 'stream') await authorizeOwner(components, principal, by.name);
+  if (by || seesEverything(principal)) return await listDelayed(components, query);
+  const filter = new TargetFilter(components, principal, (item: DelayedMessage) => item.target);
   const from = (startAfter: string) =>
     visible(
       scan(
         { ...query, startAfter },
-        (page) => listDelayed(components, { ...page, count: false }),
+        (page) => filter.prepare(listDelayed(components, { ...page, count: false })),
         ({ id }) => id,
       ),
-      ({ target }) => permits(principal, 'read', target.name),
+      filter.isVisible,
       'stream',
     );
   const page = await firstPage(from(query.startAfter), query.limit);
@@ -59,6 +86,61 @@ export async function listReadableDelayed(
   let count = 0;
   for await (const _ of from('')) count++;
   return { ...page, count };
+}
+
+function seesEverything(principal: Principal): boolean {
+  return readsEverything(principal) && usesEveryQueue(principal);
+}
+
+/** Shows the items whose target the principal may read. Looks up the owner of each queue once. */
+class TargetFilter<Item> {
+  readonly #components: Components;
+  readonly #principal: Principal;
+  readonly #targetOf: (item: Item) => Destination;
+  readonly #isForeign = new Map<string, boolean>();
+
+  constructor(components: Components, principal: Principal, targetOf: (item: Item) => Destination) {
+    this.#components = components;
+    this.#principal = principal;
+    this.#targetOf = targetOf;
+  }
+
+  /** Each page must pass through here before `isVisible` sees its items. */
+  async prepare(loading: Promise<ListPage<Item>>): Promise<ListPage<Item>> {
+    const page = await loading;
+    const unknown = new Set(
+      page.items
+        .filter((item) => this.isVisible(item))
+        .map(this.#targetOf)
+        .filter((target) => publicKind(target) === 'queue' && !this.#isForeign.has(target.name))
+        .map(({ name }) => name),
+    );
+    const foreign = await foreignQueues(this.#components, this.#principal, [...unknown]);
+    for (const name of unknown) this.#isForeign.set(name, foreign.includes(name));
+    return page;
+  }
+
+  readonly isVisible = (item: Item): boolean => {
+    const target = this.#targetOf(item);
+    const isForeignQueue = publicKind(target) === 'queue' && this.#isForeign.get(target.name);
+    return !isForeignQueue && permits(this.#principal, 'read', target.name);
+  };
+}
+
+/** Reads only the name ranges that the principal's patterns can match. */
+async function* scanReadable<Item extends { readonly name: string }>(
+  principal: Principal,
+  query: ListQuery,
+  list: (query: ListQuery) => Promise<ListPage<Item>>,
+): AsyncGenerator<Item> {
+  const prefixes = principal.kind === 'token' ? readablePrefixes(principal, query.prefix) : [];
+  for (const prefix of prefixes) {
+    yield* scan(
+      query,
+      (page) => list({ ...page, prefix }),
+      ({ name }) => name,
+    );
+  }
 }
 
 type Cursor = Pick<ListQuery, 'startAfter' | 'limit'>;

@@ -12,10 +12,12 @@ import {
   type PropertiesKey,
   propertiesKey,
   routingKeyError,
+  routingKeyOf,
 } from '../../core/exchanges/binding.ts';
 import { quote } from '../../core/quote.ts';
+import type { ExchangeEntry } from '../../ports/exchanges.ts';
 import type { ListQuery } from '../../ports/log-store.ts';
-import { authorizeBinding } from '../access/authorize.ts';
+import { authorizeBinding, authorizeKeys } from '../access/authorize.ts';
 import type { Components } from '../components.ts';
 import { type ListPage, listPage } from '../shared/list-page.ts';
 import { exchangeNotFound, invalid } from '../shared/log-error.ts';
@@ -23,7 +25,7 @@ import { retryOnConflict } from '../shared/retry-on-conflict.ts';
 import { loadQueueStream, loadStream } from '../streams/load-stream.ts';
 import { type ExchangeReference, loadExchange, rejectDefault } from './exchanges.ts';
 
-interface BindingEnds {
+export interface BindingEnds {
   readonly principal: Principal;
   readonly source: ExchangeReference;
   readonly destination: DestinationName;
@@ -49,9 +51,8 @@ export async function bindExchange(
   components: Components,
   request: BindRequest,
 ): Promise<BoundExchange> {
-  const { principal, routingKey, arguments: args } = request;
-  authorizeBinding(principal, request.source, request.destination.name);
-  const source = await loadExchange(components, rejectDefault(request.source));
+  const { routingKey, arguments: args } = request;
+  const source = await loadAuthorizedSource(components, request, routingKey);
   rejectRoutingKey(routingKeyError(routingKey), routingKey);
   const error = bindingError(source.settings, request);
   if (error !== undefined) throw invalid(error.field, error.reason);
@@ -73,9 +74,8 @@ export async function unbindExchange(
   components: Components,
   request: UnbindRequest,
 ): Promise<void> {
-  const { principal, destination, propertiesKey: key } = request;
-  authorizeBinding(principal, request.source, destination.name);
-  const source = await loadExchange(components, rejectDefault(request.source));
+  const { destination, propertiesKey: key } = request;
+  const source = await loadAuthorizedSource(components, request, routingKeyOf(key));
   const outcome = await components.exchanges.unbind(source, bindingName(destination, key));
   if (outcome === 'source_gone') throw exchangeNotFound(source.name);
 }
@@ -88,6 +88,18 @@ export async function listBindings(
   const source = await loadExchange(components, rejectDefault(name));
   const { exchanges } = components;
   return await listPage(query, (wider) => exchanges.bindings(source, wider));
+}
+
+async function loadAuthorizedSource(
+  components: Components,
+  { principal, source, destination }: BindingEnds,
+  key: string,
+): Promise<ExchangeEntry> {
+  authorizeBinding(principal, source, destination.name);
+  const entry = await loadExchange(components, rejectDefault(source));
+  const { type } = entry.settings;
+  authorizeKeys(principal, { grant: 'read', exchange: source, type, keys: [key] });
+  return entry;
 }
 
 function rejectRoutingKey(error: string | undefined, routingKey: string): void {

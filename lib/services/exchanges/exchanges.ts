@@ -1,4 +1,5 @@
 /** Declares, shows, lists and deletes exchanges (SPEC X5, X9, X10). */
+import { HIDDEN_NAME, hiddenSettings } from '../../core/access/hidden-names.ts';
 import { ANYONE, type Principal } from '../../core/access/permission.ts';
 import {
   DEFAULT_EXCHANGE,
@@ -8,7 +9,7 @@ import {
   STANDARD_EXCHANGES,
   withExchangePolicy,
 } from '../../core/exchanges/exchange.ts';
-import { exchangeDifference } from '../../core/exchanges/parse-exchange.ts';
+import { exchangeDifference, exchangeFields } from '../../core/exchanges/parse-exchange.ts';
 import type { ExchangeEntry } from '../../ports/exchanges.ts';
 import type { ListQuery } from '../../ports/log-store.ts';
 import { authorizeForwarding } from '../access/authorize.ts';
@@ -40,11 +41,11 @@ export async function declareExchange(
   const { exchanges } = components;
   if (settings.alternateExchange) authorizeForwarding(principal, name, settings.alternateExchange);
   const own = rejectDefault(name);
-  requireSameSettings(settings, standardSettings(own) ?? settings);
+  requireSameSettings({ principal, settings }, standardSettings(own) ?? settings);
   return await retryOnConflict('exchange', async () => {
     const existing = await exchanges.load(own);
     if (existing !== undefined) {
-      requireSameSettings(settings, existing.settings);
+      requireSameSettings({ principal, settings }, existing.settings);
       return { created: false, entry: existing };
     }
     const { random, clock } = components;
@@ -106,10 +107,15 @@ export function rejectDefault(name: ExchangeReference): ExchangeName {
   );
 }
 
-function requireSameSettings(requested: ExchangeSettings, existing: ExchangeSettings): void {
-  const difference = exchangeDifference(requested, existing);
+function requireSameSettings(
+  { principal, settings }: ExchangeRequest,
+  existing: ExchangeSettings,
+): void {
+  const difference = exchangeDifference(settings, existing);
   if (difference === undefined) return;
-  const { field, expected, actual } = difference;
+  const { field, expected } = difference;
+  const isHidden = hiddenSettings(principal, exchangeFields(existing)).includes(field);
+  const actual = isHidden ? HIDDEN_NAME : difference.actual;
   throw new LogError(
     `the exchange already exists with ${field} ${actual}, not ${expected}; delete it first or choose another name`,
     { code: 'settings_mismatch', details: { field, expected, actual } },

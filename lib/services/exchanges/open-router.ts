@@ -7,6 +7,7 @@ import type { RoutedMessage } from '../../core/exchanges/compiled-exchange.ts';
 import {
   DEFAULT_EXCHANGE,
   type ExchangeName,
+  type ExchangeSettings,
   STANDARD_EXCHANGES,
 } from '../../core/exchanges/exchange.ts';
 import {
@@ -28,7 +29,7 @@ export interface Router {
   route(message: RoutedMessage, gone: ReadonlySet<string>): Routed | Promise<Routed>;
 }
 
-export interface OpenRouter extends Router {
+export interface OpenRouter extends Router, Pick<ExchangeSettings, 'type'> {
   readonly name: ExchangeReference;
   /** Set if the exchange deduplicates by value (SPEC M1). */
   readonly deduplicating?: DeduplicatingExchange;
@@ -43,7 +44,7 @@ export async function openRouter(
   name: ExchangeReference,
 ): Promise<OpenRouter> {
   if (name === DEFAULT_EXCHANGE)
-    return { name, route: nameRouter(components), pruneBindings: async () => {} };
+    return { name, type: 'direct', route: nameRouter(components), pruneBindings: async () => {} };
   let graph = await components.exchanges.routes(name);
   if (graph === undefined && STANDARD_EXCHANGES.has(name)) {
     await loadExchange(components, name);
@@ -52,9 +53,10 @@ export async function openRouter(
   if (graph === undefined) throw exchangeNotFound(name);
   const { id: exchangeId, settings } = graph.start;
   if (settings.internal) throw internalExchange(name);
-  const { deduplication, delayed } = settings;
+  const { type, deduplication, delayed } = settings;
   return {
     name,
+    type,
     route: (message, gone) => routeMessage(graph, message, { gone }),
     pruneBindings: (gone) => graph.pruneBindings(gone),
     ...(deduplication && { deduplicating: { exchangeId, deduplication } }),

@@ -3,20 +3,27 @@
  * Destinations succeed or fail independently (SPEC X2, X7, X8, X11, D13, M5).
  */
 
-import type { Principal } from '../../core/access/permission.ts';
+import { HIDDEN_NAME } from '../../core/access/hidden-names.ts';
+import { hasScopeOn, type Principal } from '../../core/access/permission.ts';
 import { DEFAULT_EXCHANGE } from '../../core/exchanges/exchange.ts';
 import type { PublisherClaim } from '../../core/log/publisher.ts';
 import type { Batch } from '../../ports/log-store.ts';
 import { unavailableError } from '../../ports/store-error.ts';
-import { authorize, authorizeRedirects } from '../access/authorize.ts';
+import {
+  authorize,
+  authorizeExchange,
+  authorizeKeys,
+  authorizeRedirects,
+} from '../access/authorize.ts';
 import type { Components } from '../components.ts';
 import { checkDelayedCount, type DelayRequest } from '../delayed/delay-messages.ts';
 import { RequestedDelays } from '../delayed/requested-delays.ts';
+import { LogError } from '../shared/log-error.ts';
 import type { ExchangeReference } from './exchanges.ts';
 import type { OpenRouter } from './open-router.ts';
 import { openRouter } from './open-router.ts';
 import { type DuplicateCount, type RoutedRequest, routeRequest } from './route-request.ts';
-import { BatchCutter } from './routed-batch.ts';
+import { BatchCutter, NEVER_DELAY, routedMessages } from './routed-batch.ts';
 import { NO_REQUEST_VALUES, type RequestValues, requestValues } from './routed-values.ts';
 import {
   type DestinationOutcome,
@@ -30,7 +37,6 @@ const ROUNDS_MAX = 1_024;
 
 export interface ExchangePublish {
   readonly exchange: ExchangeReference;
-  /** The caller has authorized it for the exchange itself. */
   readonly principal: Principal;
   readonly batch: Batch;
   readonly publisher?: PublisherClaim;
@@ -73,11 +79,7 @@ export async function publishToExchange(
   request: ExchangePublish,
 ): Promise<ExchangeResult> {
   const { batch, publisher, takeTurn } = request;
-  authorizeRedirects(request.principal, batch);
-  const router = guardDefaultExchange(
-    await openRouter(components, request.exchange),
-    request.principal,
-  );
+  const router = await openAuthorizedRouter(components, request);
   const { deduplicating } = router;
   const values = deduplicating
     ? requestValues(components, batch, deduplicating.deduplication)
@@ -127,7 +129,8 @@ export async function publishToExchange(
     const streams = lost.filter((one) => one.kind === 'stream');
     if (streams.length > 0) await router.pruneBindings(streams);
     components.metrics.dropped.unroutable.add(routed.unrouted.length);
-    return resultOf([...outcomes.values()], routed, repeatableBy(request, values));
+    const shown = [...outcomes.values()].map((one) => hideDestination(one, request.principal));
+    return resultOf(shown, routed, repeatableBy(request, values));
   }
 }
 
@@ -202,6 +205,35 @@ function undeliveredOf(
       if (undelivered.get(index) !== 'failed') undelivered.set(index, kind);
   }
   return undelivered;
+}
+
+/** A publisher needs no scope on the destinations, and without one it does not learn their names (SPEC A5). */
+function hideDestination(routed: RoutedOutcome, principal: Principal): RoutedOutcome {
+  if (hasScopeOn(principal, routed.destination.name)) return routed;
+  const destination = { ...routed.destination, name: HIDDEN_NAME } as SendTarget;
+  if (routed.outcome.kind !== 'rejected') return { ...routed, destination };
+  const { code, sideEffects } = routed.outcome.reason;
+  const reason = new LogError(`a destination rejected the messages with ${code}`, {
+    code,
+    sideEffects,
+  });
+  return { ...routed, destination, outcome: { ...routed.outcome, reason } };
+}
+
+async function openAuthorizedRouter(
+  components: Components,
+  { principal, exchange, batch }: ExchangePublish,
+): Promise<OpenRouter> {
+  authorizeExchange(principal, 'write', exchange);
+  authorizeRedirects(principal, batch);
+  const router = await openRouter(components, exchange);
+  authorizeKeys(principal, { grant: 'write', exchange, type: router.type, keys: keysOf(batch) });
+  return guardDefaultExchange(router, principal);
+}
+
+/** Includes `CC` and `BCC`. */
+function* keysOf(batch: Batch): Generator<string> {
+  for (const { keys } of routedMessages(batch, NEVER_DELAY)) yield* keys;
 }
 
 /** The default exchange reaches any stream without a binding, so each key needs its own permission (SPEC A5). */

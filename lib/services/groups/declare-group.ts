@@ -1,7 +1,8 @@
 /** Declares, changes and deletes groups (SPEC S1, T17). */
+import { HIDDEN_NAME, hiddenSettings } from '../../core/access/hidden-names.ts';
 import type { Principal } from '../../core/access/permission.ts';
 import { type GroupSettings, groupId, retryWindowMs } from '../../core/groups/group.ts';
-import { GROUP_DEFAULTS, groupDifference } from '../../core/groups/parse-group.ts';
+import { GROUP_DEFAULTS, groupDifference, groupFields } from '../../core/groups/parse-group.ts';
 import { effectiveSettings } from '../../core/log/settings.ts';
 import type { StreamState } from '../../core/log/stream-state.ts';
 import type { GroupEntry } from '../../ports/groups.ts';
@@ -31,9 +32,14 @@ export interface GroupDeclaration {
   readonly entry: DeclaredGroup;
 }
 
-export interface DeclareRequest {
+interface GroupCaller {
   /** The caller has authorized it for the stream itself. */
   readonly principal: Principal;
+  /** For a partition's group: its super stream, whose scopes apply instead of the partition's. */
+  readonly superStream?: string;
+}
+
+export interface DeclareRequest extends GroupCaller {
   /** If undefined, an existing group is accepted with any settings (SPEC T17). */
   readonly settings: GroupSettings | undefined;
   readonly start: GroupStart;
@@ -47,12 +53,13 @@ export async function declareGroup(
   requested: DeclareRequest,
 ): Promise<GroupDeclaration> {
   const { groups } = components;
-  authorizeDeadLetters(requested.principal, reference.stream, requested.settings?.deadLetter);
+  const { principal, superStream, settings } = requested;
+  authorizeDeadLetters(principal, superStream ?? reference.stream, settings?.deadLetter);
   return await retryOnConflict('group', async () => {
     const stream = await loadStream(components, reference.stream);
     const existing = await groups.load(stream.streamId, reference.group);
     if (existing !== undefined) {
-      if (requested.settings) requireSameSettings(requested.settings, existing.entry.settings);
+      requireSameSettings(requested, existing.entry.settings);
       return { created: false, entry: declared(existing.entry, stream) };
     }
     return await create(components, reference, requested);
@@ -99,9 +106,7 @@ function declared(entry: GroupEntry, stream: StreamState): DeclaredGroup {
   return { ...entry, outlastsMs: ageMs };
 }
 
-export interface GroupChange {
-  /** The caller has authorized it for the stream itself. */
-  readonly principal: Principal;
+export interface GroupChange extends GroupCaller {
   change(before: GroupSettings): GroupSettings;
 }
 
@@ -109,14 +114,14 @@ export interface GroupChange {
 export async function changeGroup(
   components: Components,
   reference: GroupReference,
-  { principal, change }: GroupChange,
+  { principal, superStream, change }: GroupChange,
 ): Promise<DeclaredGroup> {
   const { groups } = components;
   return await retryOnConflict('group', async () => {
     const { entry, state, stream } = await loadGroup(components, reference);
     const settings = change(entry.settings);
     const targets = [entry.settings.deadLetter, settings.deadLetter];
-    authorizeNewDeadLetters(principal, reference.stream, targets);
+    authorizeNewDeadLetters(principal, superStream ?? reference.stream, targets);
     if (settings.retainRetries && !entry.settings.retainRetries)
       await requireLayout(components, 5, 'retain_retries');
     const isSaved = await groups.saveSettings(entry, { settings, expected: entry.revision });
@@ -153,10 +158,15 @@ export async function deleteGroup(
   return isRemoved;
 }
 
-function requireSameSettings(requested: GroupSettings, existing: GroupSettings): void {
-  const difference = groupDifference(requested, existing);
+function requireSameSettings(
+  { principal, settings }: DeclareRequest,
+  existing: GroupSettings,
+): void {
+  const difference = settings && groupDifference(settings, existing);
   if (difference === undefined) return;
-  const { field, expected, actual } = difference;
+  const { field, expected } = difference;
+  const isHidden = hiddenSettings(principal, groupFields(existing)).includes(field);
+  const actual = isHidden ? JSON.stringify(HIDDEN_NAME) : difference.actual;
   throw new LogError(`the group already exists with ${field} ${actual}, not ${expected}`, {
     code: 'settings_mismatch',
     details: { field, expected, actual },

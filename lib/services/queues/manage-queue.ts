@@ -1,5 +1,6 @@
 /** Declares, changes and describes queues (SPEC Q1, Q7-Q9). */
 
+import { HIDDEN_NAME, hiddenSettings } from '../../core/access/hidden-names.ts';
 import type { Principal } from '../../core/access/permission.ts';
 import { plannedRuns } from '../../core/dead-letters/outbox.ts';
 import type { DeadLetterTarget } from '../../core/dead-letters/target.ts';
@@ -82,7 +83,7 @@ export async function declareQueue(
   return await retryOnConflict('queue', async () => {
     const existing = await catalog.load(name);
     const definition = { declared: settings ?? {}, ...(gateway && { gateway }) };
-    if (existing) requireSameQueue(existing, settings);
+    if (existing) requireSameQueue(existing, { principal, settings });
     else if (
       !(await createWithPolicy(components, {
         name,
@@ -123,14 +124,16 @@ const NO_MESSAGES = {
 
 function requireSameQueue(
   { name, settings: { queue } }: StreamEntry,
-  requested: QueueSettings | undefined,
+  { principal, settings: requested }: QueueDeclaration,
 ): void {
   if (queue?.is_deleted) return;
   if (queue === undefined) throw wrongKind(name, 'stream', 'name_taken');
   const difference = requested && queueDifference(requested, queue.declared);
   if (difference === undefined) return;
   const { field } = difference;
-  const [expected, actual] = [scalarOf(difference.expected), scalarOf(difference.actual)];
+  const expected = scalarOf(difference.expected);
+  const isHidden = hiddenSettings(principal, queue.declared).includes(field);
+  const actual = isHidden ? HIDDEN_NAME : scalarOf(difference.actual);
   const problem = `the queue already exists with ${field} ${actual}, not ${expected}`;
   const options = { code: 'settings_mismatch', details: { field, expected, actual } } as const;
   throw IMMUTABLE_FIELDS.includes(field)

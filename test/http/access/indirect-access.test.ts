@@ -1,27 +1,22 @@
 /** Permissions on resources that the path does not name, token expiry, rate limits and auditing. */
-import { expect, onTestFinished, test, vi } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { createRateLimiter } from '../../../lib/services/access/rate-limiter.ts';
 import { listReadable } from '../../../lib/services/access/readable-lists.ts';
-import { createApi, START_MS } from '../../support/api.ts';
+import { START_MS } from '../../support/api.ts';
 import { listen } from '../../support/http/listen.ts';
 import { exchange, openSocket, requestText } from '../../support/http/raw-exchange.ts';
+import { ALL_SCOPES as ALL, securedApi } from '../../support/http/secured-api.ts';
 import { settle } from '../../support/manual-clock.ts';
-import { bearer, requireTokens, sign } from '../../support/tokens.ts';
+import { bearer, sign } from '../../support/tokens.ts';
 
-const ALL = 'configure:*/* write:*/* read:*/*';
 const expiresIn = (seconds) => ({ exp: START_MS / 1000 + seconds });
 
-async function setUp(store = 'embedded') {
-  const api = createApi({ store });
-  onTestFinished(api.close);
+async function setUp(store) {
+  const secured = await securedApi(store);
   for (const name of 'ab')
-    await api.call(`PUT /v1/streams/${name}`, { body: { segment_max_bytes: 1 } });
-  const audit = await requireTokens(api);
-  const call = async (scope, line, body) =>
-    await api.call(line, { headers: await bearer(scope), body });
-  const status = async (...args) => (await call(...args)).status;
-  const json = async (...args) => (await call(...args)).json();
-  return { api, audit, status, json };
+    await secured.status(ALL, `PUT /v1/streams/${name}`, { segment_max_bytes: 1 });
+  secured.audit.length = 0;
+  return secured;
 }
 
 test('A5 P11: a denial reveals neither existence nor validity', async () => {

@@ -20,6 +20,7 @@ const RULES = [
   [/:queue\/(get|purge)$/, ['read']],
   [/./, ['configure']],
 ];
+const ALTERNATIVES = { purgeQueue: 'configure' };
 const GRANTS = ['configure', 'write', 'read', 'tag:monitoring', 'tag:policymaker'];
 const scopes = (grants, ...names) =>
   grants
@@ -69,7 +70,7 @@ test.each(ROUTES.flatMap((route) => MODES.map((mode) => ({ route, ...mode }))))(
     const isList = !route.path.includes(':') && needed[0] === 'read';
     for (const missing of needed) {
       const others = scopes(
-        GRANTS.filter((grant) => grant !== missing),
+        GRANTS.filter((grant) => grant !== missing && grant !== ALTERNATIVES[route.operation.id]),
         '*',
       );
       const response = await call(

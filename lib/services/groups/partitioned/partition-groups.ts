@@ -10,7 +10,7 @@ import {
   partitionsOf,
   type SuperStreamName,
 } from '../../../core/super-streams/super-stream.ts';
-import { authorizeDeadLetters, authorizeNewDeadLetters } from '../../access/authorize.ts';
+import { authorizeDeadLetters } from '../../access/authorize.ts';
 import type { Components } from '../../components.ts';
 import { inWaves } from '../../shared/in-waves.ts';
 import { LogError, superStreamNotFound } from '../../shared/log-error.ts';
@@ -98,9 +98,9 @@ export async function declareSuperGroup(
   reference: SuperGroupReference,
   { principal, settings, start }: Omit<DeclareRequest, 'defaults'>,
 ): Promise<SuperGroupDeclaration> {
-  // A scope on the super stream covers the groups of its partitions.
+  // Precedes the lookup, so that a denial does not depend on it.
   authorizeDeadLetters(principal, reference.superStream, settings?.deadLetter);
-  const requested = { principal: ANYONE, settings, start };
+  const requested = { principal, superStream: reference.superStream, settings, start };
   const { all, first } = await partitionGroups(components, reference);
   const { created, entry, clamped } = await declareGroup(components, first.reference, requested);
   const others = { ...requested, defaults: entry.settings };
@@ -117,18 +117,11 @@ export async function declareSuperGroup(
 export async function changeSuperGroup(
   components: Components,
   reference: SuperGroupReference,
-  { principal, change }: GroupChange,
+  request: GroupChange,
 ): Promise<DeclaredGroup> {
   const { all, first } = await requireWholeGroup(components, reference);
-  const entry = await changeGroup(components, first.reference, {
-    principal: ANYONE,
-    change(before) {
-      const after = change(before);
-      const targets = [before.deadLetter, after.deadLetter];
-      authorizeNewDeadLetters(principal, reference.superStream, targets);
-      return after;
-    },
-  });
+  const { superStream } = reference;
+  const entry = await changeGroup(components, first.reference, { ...request, superStream });
   await inWaves(all.slice(1), (one) =>
     changeGroup(components, one.reference, { principal: ANYONE, change: () => entry.settings }),
   );
