@@ -72,10 +72,12 @@ export function createMemoryObjects(): MemoryObjects {
 
     async list({ prefix, page, namesMax = NAMES_MAX }) {
       calls.list++;
-      const names = objects.entries().map(([name]) => name);
-      // A page token is the last name of the previous page.
-      const start = page === undefined ? 0 : names.findIndex((name) => isBehind(name, page));
-      const rest = start < 0 ? [] : names.slice(start).filter((name) => name.startsWith(prefix));
+      const rest: string[] = [];
+      for (const [name] of objects.range(prefix, undefined, false)) {
+        if (!name.startsWith(prefix)) break;
+        // A page token is the last name of the previous page.
+        if (page === undefined || isBehind(name, page)) rest.push(name);
+      }
       const shown = rest.slice(0, namesMax);
       const last = shown.at(-1);
       return {

@@ -1,6 +1,7 @@
 /**
  * Function instances that share only a table and a bucket, in virtual time. The table throttles each partition key at
- * DynamoDB's limits, and a transaction locks its items until it commits. CPU time and invocation latency are not modelled.
+ * DynamoDB's limits, and a transaction locks its items until it commits. CPU time is not modelled. stage.ts adds
+ * the scheduled functions.
  */
 
 import { createAwsStore } from '../../../lib/aws/aws-store.ts';
@@ -42,6 +43,8 @@ export function createFleet(seed: number) {
       put: slowly('s3Put', 'put'),
       get: slowly('s3Get', 'get'),
       getRange: slowly('s3Get', 'getRange'),
+      list: slowly('s3Get', 'list'),
+      deleteMany: slowly('s3Put', 'deleteMany'),
     },
   };
   const random = {
@@ -52,36 +55,35 @@ export function createFleet(seed: number) {
       if (!(error instanceof StoreError)) throw new Error(event, { cause: error });
     },
   };
-  function instance(stores = slow) {
-    const store = createAwsStore({
-      ...stores,
-      clock,
-      random,
-      telemetry,
-      meter: createPrometheusMeter(),
-    });
+  /** The dependencies of one instance. `options` go to its store. */
+  function open(options) {
+    const meter = createPrometheusMeter();
+    const store = createAwsStore({ clock, random, telemetry, meter, ...options });
     const waker = createPollingWaker({
       local: createLocalWaker(),
       clock,
       versions: store.versions,
     });
-    return createComponents({
+    const components = createComponents({
       store: { ...store, waker },
       clock,
       random,
-      metrics: createLogMetrics(createPrometheusMeter()),
+      metrics: createLogMetrics(meter),
       defer: queueMicrotask,
       lanes: 'stream',
     });
+    return { store, components, meter, telemetry: options.telemetry ?? telemetry };
   }
+  const instance = (stores = slow) => open(stores).components;
   return {
     clock,
     sleep,
     run,
     instance,
-    maintenance: () =>
-      createAwsStore({ ...slow, clock, random, telemetry, meter: createPrometheusMeter() })
-        .maintenance,
+    open,
+    /** The stores with their latencies and limits. */
+    slow,
+    maintenance: () => open(slow).store.maintenance,
     table,
     objects,
     /** An instance without latency or limits, for preparing data. */
@@ -116,6 +118,11 @@ function virtualTime() {
         signal.addEventListener('abort', end);
       }),
   };
+  /** Under load the next alarm is near, and thousands of others are pending. */
+  function nextAlarmMs() {
+    for (let at = elapsedMs; at < elapsedMs + 50; at++) if (alarms.has(at)) return at;
+    return Math.min(...alarms.keys());
+  }
   /** Advances time until the work ends. */
   async function run<Value>(work: Promise<Value>): Promise<Value> {
     let isDone = false;
@@ -126,7 +133,7 @@ function virtualTime() {
       await new Promise(setImmediate);
       if (isDone) return await work;
       if (alarms.size === 0) continue;
-      elapsedMs = Math.min(...alarms.keys());
+      elapsedMs = nextAlarmMs();
       const rings = alarms.get(elapsedMs);
       alarms.delete(elapsedMs);
       for (const ring of rings) ring();

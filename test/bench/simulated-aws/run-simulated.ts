@@ -10,6 +10,7 @@ import { FLEET_ROWS, LONG_FLEET_ROWS } from './fleet-rows.ts';
 import { measureBacklog, measureGroupTurns } from './group-rows.ts';
 import { batchRequest, measurePublishes, type RowOptions, SINGLE } from './publish-rows.ts';
 import { measureDelivery, measurePages } from './read-rows.ts';
+import { LONG_SCHEDULE_ROWS, SCHEDULE_ROWS } from './schedule-rows.ts';
 
 export const CONTENDER = 'simulated AWS';
 export const SIMULATED_SEED = 20_261_130;
@@ -85,7 +86,11 @@ function* steps(options: RowOptions): Generator<Step> {
     const row = `a group's backlog, claims of 1 000, ${members} members`;
     yield { rows: [row], run: async () => ({ [row]: await measureBacklog(options, members) }) };
   }
-  const fleetRows = { ...FLEET_ROWS, ...(options.seconds >= FLEET_SECONDS && LONG_FLEET_ROWS) };
+  const fleetRows = {
+    ...FLEET_ROWS,
+    ...SCHEDULE_ROWS,
+    ...(options.seconds >= FLEET_SECONDS && { ...LONG_FLEET_ROWS, ...LONG_SCHEDULE_ROWS }),
+  };
   // Their latencies cannot be scaled.
   for (const [row, measure] of options.scale === 1 ? Object.entries(fleetRows) : [])
     yield {

@@ -1,0 +1,342 @@
+/** Rows for the work of `deliver` and `maintain` under load. They run in virtual time. */
+import { tailKey } from '../../../lib/aws/shared/table-key.ts';
+import { decodeTail } from '../../../lib/aws/streams/tail-item.ts';
+import { ANYONE } from '../../../lib/core/access/permission.ts';
+import { parseSettings } from '../../../lib/core/log/settings.ts';
+import { publishMessages } from '../../../lib/services/publish/publish-messages.ts';
+import { receiveFromQueue, settleInQueue } from '../../../lib/services/queues/consume-queue.ts';
+import { changeQueue, declareQueue } from '../../../lib/services/queues/manage-queue.ts';
+import { publishToQueue } from '../../../lib/services/queues/publish-to-queue.ts';
+import { declareStream } from '../../../lib/services/streams/declare-stream.ts';
+import { decodeRecord } from '../../../lib/wire/record.ts';
+import { VarintReader } from '../../../lib/wire/varint.ts';
+import { batchOf } from '../../support/batches.ts';
+import { range } from '../../support/read/read-steps.ts';
+import { createStage, type Stage } from './stage.ts';
+
+const [SECOND, MINUTE, HOUR, DAY] = [1_000, 60_000, 3_600_000, 86_400_000];
+const NEVER = new AbortController().signal;
+
+export const SCHEDULE_ROWS = rowsOf({
+  '200 delayed publishes a second and a burst of 5 000': (stage) =>
+    measureDelays(stage, { perSecond: 200, streams: 1, seconds: 30, burst: 5_000 }),
+  '400 delayed publishes a second to one stream': (stage) =>
+    measureDelays(stage, { perSecond: 400, streams: 1, seconds: 15 }),
+  '1 200 delayed publishes a second to 100 streams': (stage) =>
+    measureDelays(stage, { perSecond: 1_200, streams: 100, seconds: 10 }),
+  'a 5 s delay beside 1 000 queues': (stage) => measureBesideQueues(stage, 1_000),
+  'a 1 s delay after a release into a queue with a TTL': measureWakeUp,
+  'an expiry beside a partly restored bulk': measurePartialRestore,
+  'flushes of 1 000 express streams': (stage) => measureFlushes(stage, 1_000),
+  'setting a TTL on 6 000 publishes': (stage) => measureNewTtl(stage, 6_000),
+  '8 publishers to a plain queue': (stage) => measureUnconsumed(stage, {}),
+  '8 publishers to a queue with a TTL': (stage) => measureUnconsumed(stage, { message_ttl: DAY }),
+  '3 workers that always hold a claim': measureOpenClaims,
+});
+
+/** These take a minute or more each, so a quick run leaves them out. */
+export const LONG_SCHEDULE_ROWS = rowsOf({
+  'a 5 s delay beside 10 000 queues': (stage) => measureBesideQueues(stage, 10_000),
+  'flushes of 10 000 express streams': (stage) => measureFlushes(stage, 10_000),
+  'retention of 1 000 streams with hourly publishes': (stage) => measureRetention(stage, 1_000),
+  'setting a TTL on 60 000 publishes': (stage) => measureNewTtl(stage, 60_000),
+});
+
+function rowsOf(measures: Record<string, (stage: Stage) => Promise<object>>) {
+  return Object.fromEntries(
+    Object.entries(measures).map(([row, measure]) => [
+      `schedules: ${row}`,
+      async ({ seed }) => {
+        const stage = createStage(seed);
+        return { ...(await stage.run(measure(stage))), ...stage.figures() };
+      },
+    ]),
+  );
+}
+
+/** Single publishes that are each delayed by 2 s. The burst is one request, due after 4 s. */
+async function measureDelays(stage: Stage, { perSecond, streams, seconds, burst = 0 }) {
+  const names = await declareStreams(stage, streams, {});
+  const arrivals = watchArrivals(stage, names);
+  if (burst > 0)
+    await publishMessages(stage.fastApi, { stream: 's0', ...arrivals.delay(4_000, burst) });
+  const times = await paced(
+    stage,
+    { count: perSecond * seconds, gapMs: SECOND / perSecond },
+    (at) =>
+      stage.request(async (api) => {
+        const delayed = arrivals.delay(2_000);
+        await publishMessages(api, { stream: names[at % streams], ...delayed }).catch((error) => {
+          arrivals.forget(delayed);
+          throw error;
+        });
+      }),
+  );
+  return { ...requestFigures('publish', times), ...(await arrivals.figures('delay')) };
+}
+
+/** Each queue carries a message a minute, which is acknowledged at once. The first minute is not measured. */
+async function measureBesideQueues(stage: Stage, queues: number) {
+  const api = stage.fastApi;
+  for (const at of range(0, queues)) await declare(stage, `q${at}`);
+  const delays = watchArrivals(stage, await declareStreams(stage, 1, {}));
+  const expiries = await watchExpiries(stage);
+  const load = paced(stage, { count: 3 * queues, gapMs: MINUTE / queues }, async (at) => {
+    const queue = `q${at % queues}`;
+    await publish(api, queue);
+    await acknowledge(api, queue, await receive(api, queue));
+  });
+  await stage.sleep(MINUTE);
+  await paced(stage, { count: 100, gapMs: 1_130 }, async () => {
+    await publishMessages(api, { stream: 's0', ...delays.delay(5_000) });
+    await expiries.publish();
+  });
+  await load;
+  return { ...(await delays.figures('delay')), ...(await expiries.figures('expiry')) };
+}
+
+/** The release gives the queue an expiry, for which `deliver` itself could ask for a wake-up. */
+async function measureWakeUp(stage: Stage) {
+  await declare(stage, 'q', { message_ttl: 58_000 });
+  const arrivals = watchArrivals(stage, ['q']);
+  const delay = (ms: number) =>
+    stage.request((api) =>
+      publishToQueue(api, { queue: 'q', principal: ANYONE, ...arrivals.delay(ms) }),
+    );
+  await delay(125_000);
+  await stage.sleep(127_000 - stage.clock.elapsedMs());
+  await delay(1_000);
+  return await arrivals.figures('delay');
+}
+
+/** A restored table has the pointer of a bulk, but not its state. */
+async function measurePartialRestore(stage: Stage) {
+  const { table, fastApi } = stage;
+  const [stream] = await declareStreams(stage, 1, {});
+  await publishMessages(fastApi, { stream, ...watchArrivals(stage, []).delay(1_000, 100) });
+  const { items } = await table.query({ k: 'bulks' });
+  if (items.length === 0) throw new Error('the request was not stored as a bulk');
+  await table.deleteMany(items.map(({ k, s }) => ({ k: k.S, s: s.S })));
+  const expiries = await watchExpiries(stage);
+  await expiries.publish();
+  return { ...(await expiries.figures('expiry')), 'read units': stage.totals.read };
+}
+
+/** Each stream gets a publish a minute. Measures how long its chunk stays in the table. */
+async function measureFlushes(stage: Stage, streams: number) {
+  const { clock, table } = stage;
+  const names = await declareStreams(stage, streams, { storage_class: 'express' });
+  const [waiting, ages] = [new Map<string, number>(), []];
+  table.watch(({ key: { k, s }, before, after }) => {
+    if (!k.startsWith('Z')) return;
+    if (after) waiting.set(s, clock.elapsedMs());
+    else if (before) ages.push(clock.elapsedMs() - waiting.get(s));
+    if (!after) waiting.delete(s);
+  });
+  await paced(stage, { count: 4 * streams, gapMs: MINUTE / streams }, (at) =>
+    publishMessages(stage.fastApi, { stream: names[at % streams], batch: batchOf('event') }),
+  );
+  await waitFor(stage, () => waiting.size === 0, 3 * MINUTE);
+  for (const sinceMs of waiting.values()) ages.push(clock.elapsedMs() - sinceMs);
+  return { ...spread('flushed after', ages), 'never flushed': waiting.size };
+}
+
+/** Runs until segments have been sealed, packed, dropped and removed for some hours. */
+async function measureRetention(stage: Stage, streams: number) {
+  const { clock, table } = stage;
+  const names = await declareStreams(stage, streams, { max_age: '1D' });
+  const [tasks, late] = [new Map<string, number>(), []];
+  table.watch(({ key: { k, s }, before, after }) => {
+    if (!/^D\d+$/.test(k)) return;
+    const dueMs = Math.max(Number.parseInt(s.slice(0, 12), 16), clock.nowMs());
+    if (after && !before) tasks.set(s, dueMs);
+    if (after || !before) return;
+    late.push(clock.nowMs() - tasks.get(s));
+    tasks.delete(s);
+  });
+  await paced(stage, { count: 30 * streams, gapMs: HOUR / streams }, (at) =>
+    publishMessages(stage.fastApi, { stream: names[at % streams], batch: batchOf('event') }),
+  );
+  const backlog = [...tasks.values()].filter((dueMs) => dueMs < clock.nowMs() - 2 * MINUTE);
+  return { tasks: late.length, ...spread('task late', late), backlog: backlog.length };
+}
+
+/** A receive arrives every 10 s for a minute, beginning just after the change. */
+async function measureNewTtl(stage: Stage, publishes: number) {
+  await declare(stage, 'q');
+  for (let at = 0; at < publishes; at++) await publish(stage.fastApi, 'q');
+  const change = (declared) => ({ ...declared, message_ttl: DAY });
+  const changing = stage.request((api) => changeQueue(api, 'q', { principal: ANYONE, change }));
+  await stage.sleep(200);
+  let empty = 0;
+  const times = await paced(stage, { count: 6, gapMs: 10 * SECOND }, () =>
+    stage.request(async (api) => {
+      if ((await receive(api, 'q')) === undefined) empty++;
+    }),
+  );
+  return {
+    'change ms': (await changing) ?? Number.NaN,
+    ...requestFigures('receive', times),
+    'empty receives': empty,
+    GETs: stage.objects.calls.get,
+  };
+}
+
+async function measureUnconsumed(stage: Stage, settings) {
+  await declare(stage, 'q', settings);
+  const times = [];
+  await Promise.all(
+    range(0, 8).map(async () => {
+      while (times.length < 4_000) times.push(await stage.request((api) => publish(api, 'q')));
+    }),
+  );
+  return { ...requestFigures('publish', times), GETs: stage.objects.calls.get };
+}
+
+/** Each handler takes a second. The figure of interest is the time of `deliver`. */
+async function measureOpenClaims(stage: Stage) {
+  const api = stage.fastApi;
+  await declare(stage, 'q');
+  const batch = batchOf(...Array(2_000).fill('work'));
+  await publishToQueue(api, { queue: 'q', principal: ANYONE, batch });
+  await paced(stage, { count: 1_800, gapMs: SECOND / 3 }, async (at) => {
+    const delivered = await receive(api, 'q', `worker-${at % 3}`);
+    await stage.sleep(950);
+    await acknowledge(api, 'q', delivered);
+  });
+  return {};
+}
+
+/** Measures when messages become readable in their targets. The body of each is its due time. */
+function watchArrivals(stage: Stage, names: readonly string[]) {
+  const { clock, table, setUp } = stage;
+  const arrivals = new Map(names.map((name) => [tailKey(name).k, []]));
+  table.watch(({ key, after }) => {
+    const times = arrivals.get(key.k);
+    if (!times || !after) return;
+    const { next } = decodeTail(after);
+    while (times.length < next) times.push(clock.nowMs());
+  });
+  /** The number of missing messages, by due time. */
+  const missing = new Map<number, number>();
+  let expected = 0;
+  const expect = (dueMs: number, count: number) => {
+    missing.set(dueMs, (missing.get(dueMs) ?? 0) + count);
+    expected += count;
+  };
+  const dueIn = (ms: number, count = 1) => {
+    const dueMs = clock.nowMs() + ms;
+    expect(dueMs, count);
+    return { dueMs, batch: batchOf(...Array(count).fill(`${dueMs}`)) };
+  };
+  return {
+    dueIn,
+    delay(ms: number, count = 1) {
+      const due = dueIn(ms, count);
+      const delay = { kind: 'at', ms: due.dueMs };
+      return { ...due, delayed: range(0, count).map((index) => ({ index, delay, field: 'at' })) };
+    },
+    forget: ({ dueMs, batch }) => expect(dueMs, -batch.count),
+    /** Waits up to 70 s for the rest. A message that is still missing counts as arriving then. */
+    async figures(what: string) {
+      const arrived = () => [...arrivals.values()].reduce((sum, { length }) => sum + length, 0);
+      await waitFor(stage, () => arrived() >= expected, 70 * SECOND);
+      const late = [];
+      for (const name of names) {
+        const times = arrivals.get(tailKey(name).k);
+        for (const [offset, body] of (await bodiesOf(setUp, name)).entries()) {
+          late.push(times[offset] - Number(body));
+          expect(Number(body), -1);
+        }
+      }
+      const lost = [...missing].flatMap(([dueMs, count]) => Array(Math.max(count, 0)).fill(dueMs));
+      return {
+        ...spread(`${what} late`, [...late, ...lost.map((dueMs) => clock.nowMs() - dueMs)]),
+        [`${what} missing`]: lost.length,
+      };
+    },
+  };
+}
+
+/** Each message gets its own queue, because a publish would expire the earlier ones itself. */
+async function watchExpiries(stage: Stage) {
+  await declare(stage, 'dead');
+  const { dueIn, figures } = watchArrivals(stage, ['dead']);
+  const settings = {
+    message_ttl: 5_000,
+    dead_letter_exchange: '',
+    dead_letter_routing_key: 'dead',
+  };
+  let count = 0;
+  return {
+    figures,
+    async publish() {
+      const queue = `expiring-${count++}`;
+      await declare(stage, queue, settings);
+      const { batch } = dueIn(settings.message_ttl);
+      await publishToQueue(stage.fastApi, { queue, principal: ANYONE, batch });
+    },
+  };
+}
+
+async function bodiesOf({ log }, name: string): Promise<string[]> {
+  const { streamId, next: end } = await log.tail(name);
+  const bodies = [];
+  while (bodies.length < end) {
+    const chunks = await log.readChunks({ streamId, from: bodies.length, end, bytesMax: 1 << 20 });
+    for (const { records, count } of chunks) {
+      const reader = new VarintReader(records);
+      for (let at = 0; at < count; at++) bodies.push(`${Buffer.from(decodeRecord(reader).body)}`);
+    }
+  }
+  return bodies;
+}
+
+/** Starts operations at a fixed rate, whether or not the earlier ones have ended. */
+async function paced({ clock, sleep }: Stage, { count, gapMs }, operation) {
+  const [startMs, started] = [clock.elapsedMs(), []];
+  for (let at = 0; at < count; at++) {
+    const waitMs = Math.round(startMs + at * gapMs) - clock.elapsedMs();
+    if (waitMs > 0) await sleep(waitMs);
+    started.push(operation(at));
+  }
+  return await Promise.all(started);
+}
+
+async function waitFor({ sleep }: Stage, isDone: () => boolean, limitMs: number) {
+  for (let waitedMs = 0; waitedMs < limitMs && !isDone(); waitedMs += SECOND) await sleep(SECOND);
+}
+
+async function declareStreams({ fastApi }: Stage, count: number, declared) {
+  const names = range(0, count).map((at) => `s${at}`);
+  for (const name of names) await declareStream(fastApi, name, parseSettings(declared).settings);
+  return names;
+}
+
+function declare({ fastApi }: Stage, queue: string, settings = {}) {
+  return declareQueue(fastApi, queue, { principal: ANYONE, settings });
+}
+
+function publish(api, queue: string) {
+  return publishToQueue(api, { queue, principal: ANYONE, batch: batchOf('work') });
+}
+
+async function receive(api, queue: string, member = 'worker') {
+  const request = { queue, member, max: 1, bytesMax: 1 << 20, waitMs: 0, takeTurn: async () => {} };
+  return (await receiveFromQueue(api, request, NEVER)).delivered;
+}
+
+function acknowledge(api, queue: string, { token }) {
+  return settleInQueue(api, queue, { claim: token, selection: { kind: 'all' } });
+}
+
+function requestFigures(what: string, times: readonly (number | undefined)[]) {
+  const served = times.filter((ms) => ms !== undefined);
+  return { 'failed %': 100 * (1 - served.length / times.length), ...spread(what, served) };
+}
+
+function spread(what: string, values: readonly number[]) {
+  const sorted = values.toSorted((a, b) => a - b);
+  const at = (share: number) => sorted[Math.ceil(share * sorted.length) - 1] ?? Number.NaN;
+  return { [`${what} p50 ms`]: at(0.5), [`${what} p99 ms`]: at(0.99), [`${what} max ms`]: at(1) };
+}

@@ -1,0 +1,151 @@
+/**
+ * A deployed stage on the fleet model: `deliver` and `maintain` run on their schedules and under their timeouts, a
+ * wake-up invokes `deliver`, and each function can make only the calls that its role allows.
+ */
+import { deliverMessages } from '../../../functions/deliver-messages.ts';
+import { StoreError } from '../../../lib/ports/store-error.ts';
+import type { Components } from '../../../lib/services/components.ts';
+import { withOrphanRemoval } from '../../../lib/services/delayed/drop-orphans.ts';
+import { withPolicyRollout } from '../../../lib/services/policies/change-policies.ts';
+import {
+  type Call,
+  deployedFunction,
+  type FunctionName,
+  guardStores,
+  INVOKE_DELIVER,
+} from './deployment.ts';
+import { createFleet } from './fleet.ts';
+
+/** Assumed: an asynchronous invocation is accepted after `callMs`, and starts `startMs` later. */
+const INVOKE = { callMs: 30, startMs: 100 };
+/** As in functions/scheduled.ts. */
+const RESERVED_MS = 5_000;
+/** EventBridge does not align schedules with each other or with the minute. */
+const FIRST_RUN_MS = { deliver: 500, maintain: 35_000 };
+
+const WORK = {
+  deliver: deliverMessages,
+  maintain: ({ store, components }, signal) =>
+    withPolicyRollout(withOrphanRemoval(store.maintenance, components), components).run(signal),
+};
+
+export function createStage(seed: number) {
+  const fleet = createFleet(seed);
+  const { clock } = fleet;
+  const functions = Object.fromEntries(
+    (['api', 'deliver', 'maintain'] as const).map((name) => [
+      name,
+      { ...deployedFunction(name), idle: [], running: new Set(), endedMs: 0, overdueMs: 0 },
+    ]),
+  );
+  const counts = { 'wake-ups': 0, 'denied calls': 0, 'logged errors': 0, timeouts: 0 };
+  const bugs: unknown[] = [];
+  const logError = (error: unknown) => {
+    counts['logged errors']++;
+    if (!isUnavailable(error)) bugs.push(error);
+  };
+
+  function start(name: FunctionName, stores = fleet.slow) {
+    const { allows, wakes } = functions[name];
+    const admit = async (calls: Call[]) => {
+      if (instance.isKilled) await new Promise(() => {});
+      const denied = calls.find((call) => !allows(...call));
+      if (denied === undefined) return;
+      counts['denied calls']++;
+      await fleet.sleep(INVOKE.callMs);
+      throw new StoreError(`${name} may not call ${denied.join(' on ')}`, {
+        kind: 'unavailable',
+        sideEffects: 'possible',
+      });
+    };
+    const wakeDeliverer = async () => {
+      await admit([INVOKE_DELIVER]);
+      await fleet.sleep(INVOKE.callMs);
+      counts['wake-ups']++;
+      clock.alarm(INVOKE.startMs, () => invoke('deliver'));
+    };
+    const instance = fleet.open({
+      ...guardStores(stores, admit),
+      telemetry: { error: (_, { error }) => logError(error), warn: () => {} },
+      ...(wakes && { wakeDeliverer }),
+    });
+    return instance;
+  }
+
+  async function invoke(name: keyof typeof WORK): Promise<void> {
+    const deployed = functions[name];
+    const instance = deployed.idle.pop() ?? start(name);
+    const run = { beganMs: clock.elapsedMs() };
+    const end = () => {
+      if (deployed.running.delete(run)) deployed.endedMs += clock.elapsedMs() - run.beganMs;
+    };
+    deployed.running.add(run);
+    const stop = new AbortController();
+    const cancels = [
+      clock.alarm(deployed.timeoutMs - RESERVED_MS, () => stop.abort()),
+      clock.alarm(deployed.timeoutMs, () => {
+        instance.isKilled = true;
+        counts.timeouts++;
+        end();
+      }),
+    ];
+    await WORK[name](instance, stop.signal).then(({ overdueMs }) => {
+      deployed.overdueMs = Math.max(deployed.overdueMs, overdueMs);
+    }, logError);
+    for (const cancel of cancels) cancel();
+    end();
+    if (!instance.isKilled) deployed.idle.push(instance);
+  }
+
+  function schedule(name: keyof typeof WORK, inMs: number): void {
+    clock.alarm(inMs, () => {
+      schedule(name, functions[name].everyMs);
+      void invoke(name);
+    });
+  }
+  for (const [name, firstMs] of Object.entries(FIRST_RUN_MS)) schedule(name, firstMs);
+
+  function busySeconds(name: keyof typeof WORK): number {
+    const { endedMs, running } = functions[name];
+    const openMs = [...running].map(({ beganMs }) => clock.elapsedMs() - beganMs);
+    return openMs.reduce((sum, ms) => sum + ms, endedMs) / 1_000;
+  }
+
+  return {
+    ...fleet,
+    /** An API instance without latency or limits, for background load. It wakes `deliver` like any other. */
+    fastApi: start('api', { table: fleet.table, objects: fleet.objects }).components,
+    /** Serves one request on an idle API instance, or on a new one. Returns undefined for a 503. */
+    async request(serve: (api: Components) => Promise<unknown>): Promise<number | undefined> {
+      const { idle } = functions.api;
+      const [instance, beganMs] = [idle.pop() ?? start('api'), clock.elapsedMs()];
+      try {
+        await serve(instance.components);
+        return clock.elapsedMs() - beganMs;
+      } catch (error) {
+        if (!isUnavailable(error)) bugs.push(error);
+        return undefined;
+      } finally {
+        idle.push(instance);
+      }
+    },
+    /** What the scheduled functions did so far. Throws if any function failed for another reason than a store. */
+    figures() {
+      if (bugs.length > 0) throw bugs[0];
+      const minutes = clock.elapsedMs() / 60_000;
+      return {
+        'deliver s/min': busySeconds('deliver') / minutes,
+        'maintain s/min': busySeconds('maintain') / minutes,
+        'deliver reports overdue s': functions.deliver.overdueMs / 1_000,
+        'maintain reports overdue s': functions.maintain.overdueMs / 1_000,
+        ...counts,
+      };
+    },
+  };
+}
+
+export type Stage = ReturnType<typeof createStage>;
+
+function isUnavailable(error): boolean {
+  return error?.code === 'unavailable' || error instanceof StoreError;
+}
