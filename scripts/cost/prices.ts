@@ -33,6 +33,9 @@ export const AWS_OPERATING_PRICES = {
   dashboard: 3,
 } as const;
 
+/** From AWS to the internet, for the first 10 TB a month, as quoted by third parties in 2026. */
+export const INTERNET_GIB = 0.09;
+
 export const KINESIS_ON_DEMAND = {
   source: AWS,
   streamHour: 0.04,

@@ -2,6 +2,7 @@
 import type { Bill } from './bill.ts';
 import { formatUsd } from './format-number.ts';
 import { kinesisOnDemand } from './peer-bills.ts';
+import { INTERNET_GIB } from './prices.ts';
 import { STORE_LATENCY } from './store-latency.ts';
 import { isExpress, varveBill } from './varve-bill.ts';
 import { SECONDS_PER_MONTH, volumeOf } from './volume.ts';
@@ -18,6 +19,7 @@ export function shortcomings(
 ): readonly string[] {
   return [
     ...cheaperPeers(own, peers),
+    ...internetReaders(workload, own),
     ...batching(workload, own),
     ...singleMessages(workload),
     ...(isExpress(workload) ? [] : [latency()]),
@@ -34,6 +36,15 @@ function cheaperPeers(own: Bill, peers: readonly Bill[]): readonly string[] {
     return `${name} (${formatUsd(usd)}${note === undefined ? '' : `: ${note}`})`;
   });
   return [`Cheaper for this workload: ${names.join('; ')}.`];
+}
+
+/** Makes the bill comparable with those of services outside AWS. */
+function internetReaders(workload: Workload, own: Bill): readonly string[] {
+  const usd = volumeOf(workload).gibOut * INTERNET_GIB;
+  if (usd === 0) return [];
+  return [
+    `The bills of S2 and Cloudflare include reads over the internet. Readers outside AWS add ${formatUsd(usd)} of transfer to Varve, which makes ${formatUsd(own.usd + usd)}.`,
+  ];
 }
 
 /** What larger publishes would save. */

@@ -27,6 +27,12 @@ test('names the cheaper providers', () => {
   );
 });
 
+test('prices the transfer to readers outside AWS', () => {
+  // Three copies of 250.6 GiB, at $0.09.
+  expect(report(1)).toContain('Readers outside AWS add $67.67 of transfer');
+  expect(report(1, { readers: 0 })).not.toContain('Readers outside AWS');
+});
+
 test('shows the cost with batching for a workload of single messages', () => {
   const together = varveBill({ ...tracked(1), batch: 100 }).usd;
 
