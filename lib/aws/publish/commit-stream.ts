@@ -6,7 +6,7 @@
 
 import type { RecordClaim } from '../../core/exchanges/routing-record.ts';
 import type { CommitOutcome } from '../../core/log/commit-batch.ts';
-import type { PublisherName, StreamName } from '../../core/log/ids.ts';
+import { type PublisherName, type StreamName, streamId } from '../../core/log/ids.ts';
 import type { Append } from '../../ports/log-store.ts';
 import { StoreError, withPossibleEffects } from '../../ports/store-error.ts';
 import type { AwsContext } from '../aws-context.ts';
@@ -72,6 +72,7 @@ type AttemptResult =
       readonly object: PutObject | undefined;
       readonly mayApply?: boolean;
       readonly changed?: readonly RecordClaim[];
+      readonly appends?: readonly Append[];
     };
 
 async function commitRun(
@@ -212,11 +213,25 @@ async function tryCreation(
   context: AwsContext,
   { name, appends, snapshot }: Run,
 ): Promise<AttemptResult> {
-  if (snapshot.isFresh) {
-    const outcomes = await createByCommit(context, name, appends);
-    if (outcomes !== undefined) return { kind: 'done', outcomes };
-  }
-  return { kind: 'again', snapshot: await loaded(context, name), object: undefined };
+  const outcomes = snapshot.isFresh ? await createByCommit(context, name, appends) : undefined;
+  if (outcomes !== undefined) return { kind: 'done', outcomes };
+  return {
+    kind: 'again',
+    snapshot: await loaded(context, name),
+    object: undefined,
+    appends: snapshot.isFresh ? withUnusedIds(context, appends) : appends,
+  };
+}
+
+/**
+ * A stream for delayed messages is created before their commit. If it is deleted in between, the next creation needs
+ * another id (PROTOCOL R0), because the first one has a tombstone.
+ */
+function withUnusedIds({ random }: AwsContext, appends: readonly Append[]): readonly Append[] {
+  if (appends.every(({ delays }) => delays === undefined)) return appends;
+  return appends.map((one) =>
+    one.createAs ? { ...one, createAs: streamId(random.hex128()) } : one,
+  );
 }
 
 async function loaded({ streams }: AwsContext, name: StreamName): Promise<Snapshot> {

@@ -190,3 +190,27 @@ test('a message stays pending while its new object is not readable', async () =>
   await release(store);
   expect(await bodies(store)).toEqual([LARGE]);
 });
+
+test('L12 T13: a request that creates its stream again after a deletion uses a new id', async () => {
+  const store = openMemoryAws();
+  let isDeleted = false;
+  const racing = store.another({
+    table: (table): Table => ({
+      ...table,
+      async transact(steps, token) {
+        const result = await table.transact(steps, token);
+        if (isDeleted) return result;
+        isDeleted = await store.catalog.remove(STREAM, STREAM_ID);
+        await store.maintenance.run(new AbortController().signal);
+        return result;
+      },
+    }),
+  });
+
+  const { outcome } = await delay(racing, several(2, 5_000), { createAs: STREAM_ID });
+
+  expect(isDeleted).toBe(true);
+  expect(outcome.streamId).not.toBe(STREAM_ID);
+  await release(store);
+  expect(await bodies(store)).toHaveLength(2);
+});
