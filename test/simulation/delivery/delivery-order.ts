@@ -51,7 +51,10 @@ export class DeliveryOrder {
     this.#waitingSince = waitingSince;
   }
 
-  check(n: number, offsets: readonly number[], call: ReceiveCall): void {
+  check(n: number, delivered: readonly number[], call: ReceiveCall): void {
+    // A sweep cannot read the priority of a lost message, which another instance may still have cached.
+    const offsets = delivered.filter((at) => this.#source.log.isStored(at));
+    if (offsets.length === 0) return;
     const sorted = offsets.toSorted((a, b) => this.#compare(a, b));
     demand(`${sorted}` === `${offsets}`, 'DELIVERED_OUT_OF_ORDER', () => `${offsets}`);
     const written = this.#written.get(n);

@@ -253,4 +253,17 @@ export const DELAY_MUTATIONS: readonly Mutation[] = [
       { file: ORPHANS, find: 'deleted.has(message.target.id)', replace: 'deleted.size > 0' },
     ],
   },
+  {
+    name: 'recreates-with-same-id',
+    what: 'creates the stream of a delayed message again with the id of the deleted one',
+    scenario: 'orphaning',
+    seedsMax: 2_000,
+    patches: [
+      {
+        file: 'lib/aws/publish/commit-stream.ts',
+        find: 'snapshot.isFresh ? withUnusedIds(context, appends) : appends',
+        replace: 'appends',
+      },
+    ],
+  },
 ];
