@@ -89,7 +89,7 @@ const run = (name, values, ...flags) =>
   });
 
 test.each(COMMANDS)(
-  'A15: varve %s escapes an error and an unknown option',
+  'A16: varve %s escapes an error and an unknown option',
   async (name, values) => {
     expectEscaped((await run(name, values, `--url=${url}/refused`)).err);
     expectEscaped((await run(name, values, `--url=${url}/refused`, `--${TEXT}`)).err);
@@ -97,13 +97,13 @@ test.each(COMMANDS)(
 );
 
 test.each(COMMANDS.filter(([name]) => /^(?:export|apply)$| (?:list|info|create|set)$/.test(name)))(
-  'A15: varve %s escapes its result',
+  'A16: varve %s escapes its result',
   async (name, values) => {
     expectEscaped((await run(name, values, `--url=${url}`, '--json')).out);
   },
 );
 
-test.each(Object.entries(OWN_ARGUMENTS))('A15: varve %s escapes its input', async (name, args) => {
+test.each(Object.entries(OWN_ARGUMENTS))('A16: varve %s escapes its input', async (name, args) => {
   const path = temporaryPath('users.json');
   writeFileSync(path, usersText({ shop: `read:*/${TEXT}` }));
 
@@ -114,7 +114,7 @@ test.each(Object.entries(OWN_ARGUMENTS))('A15: varve %s escapes its input', asyn
   expectEscaped(output);
 });
 
-test('A15: the audit log is escaped, and raw bodies are exact except on a terminal', async () => {
+test('A16: the audit log is escaped, and raw bodies are exact except on a terminal', async () => {
   const users = temporaryPath('users.json');
   writeFileSync(users, usersText({ shop: 'configure:*/* write:*/* read:*/*', 'a\u2028z': '' }));
   const varve = await startServerProcess({ data: `${users}-data`, flags: ['--users', users] });
@@ -136,7 +136,7 @@ test('A15: the audit log is escaped, and raw bodies are exact except on a termin
   expect(varve.errors()).toContain('"subject":"a\\u2028z"');
 });
 
-test('A15: the log lines of the functions are escaped', async () => {
+test('A16: the log lines of the functions are escaped', async () => {
   const script = `(await import('./functions/log-lines.ts')).writeLogLine(${JSON.stringify({ text: TEXT })})`;
 
   const { output } = await runScript(['--input-type=module', '-e', script]).result;
