@@ -38,7 +38,7 @@ export const SCHEDULE_ROWS = rowsOf({
 export const LONG_SCHEDULE_ROWS = rowsOf({
   'a 5 s delay beside 10 000 queues': (stage) => measureBesideQueues(stage, 10_000),
   'flushes of 10 000 express streams': (stage) => measureFlushes(stage, 10_000),
-  'retention of 1 000 streams with hourly publishes': (stage) => measureRetention(stage, 1_000),
+  'retention of 400 streams with hourly publishes': (stage) => measureRetention(stage, 400),
   'setting a TTL on 60 000 publishes': (stage) => measureNewTtl(stage, 60_000),
 });
 
@@ -141,7 +141,10 @@ async function measureFlushes(stage: Stage, streams: number) {
   return { ...spread('flushed after', ages), 'never flushed': waiting.size };
 }
 
-/** Runs until segments have been sealed, packed, dropped and removed for some hours. */
+/**
+ * All streams get their publish at once, which keeps every lane of `maintain` full, so its time grows in proportion to
+ * the streams. The last six hours are measured: by then segments are sealed, packed, dropped and removed.
+ */
 async function measureRetention(stage: Stage, streams: number) {
   const { clock, table } = stage;
   const names = await declareStreams(stage, streams, { max_age: '1D' });
@@ -154,11 +157,24 @@ async function measureRetention(stage: Stage, streams: number) {
     late.push(clock.nowMs() - tasks.get(s));
     tasks.delete(s);
   });
-  await paced(stage, { count: 30 * streams, gapMs: HOUR / streams }, (at) =>
-    publishMessages(stage.fastApi, { stream: names[at % streams], batch: batchOf('event') }),
-  );
+  const busySeconds = () => (stage.figures()['maintain s/min'] * clock.elapsedMs()) / MINUTE;
+  const publishFor = async (hours: number) => {
+    for (let hour = 0; hour < hours; hour++) {
+      for (const stream of names)
+        await publishMessages(stage.fastApi, { stream, batch: batchOf('event') });
+      await stage.sleep(HOUR);
+    }
+  };
+  await publishFor(27);
+  late.length = 0;
+  const before = busySeconds();
+  await publishFor(6);
   const backlog = [...tasks.values()].filter((dueMs) => dueMs < clock.nowMs() - 2 * MINUTE);
-  return { tasks: late.length, ...spread('task late', late), backlog: backlog.length };
+  return {
+    'steady maintain s/h': (busySeconds() - before) / 6,
+    ...spread('task late', late),
+    backlog: backlog.length,
+  };
 }
 
 /** A receive arrives every 10 s for a minute, beginning just after the change. */
