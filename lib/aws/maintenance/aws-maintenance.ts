@@ -1,6 +1,6 @@
 /**
  * Runs scheduled tasks, oldest first and in bounded steps: segment maintenance, garbage collection,
- * consumer eviction and sweeps. Every step is conditional and idempotent, so runs may overlap.
+ * consumer eviction, flushes and sweeps. Every step is conditional and idempotent, so runs may overlap.
  */
 
 import type { StreamId } from '../../core/log/ids.ts';
@@ -47,10 +47,31 @@ export function createAwsMaintenance(context: AwsContext): Maintenance {
   return { run: (signal) => new DueRun(context, signal).run() };
 }
 
+/** The streams that each lane works on at once. Lanes run side by side, so a backlog in one delays no other. */
+const LANES = {
+  flushes: 32,
+  /** Each may build a piece in memory, with 32 reads in flight. */
+  segments: 8,
+  cleanup: 16,
+} as const;
+
+type Lane = keyof typeof LANES;
+
 interface DueTask {
   readonly id: string;
+  readonly kind: DueKind | 'tombstone';
+  readonly streamId: StreamId;
   readonly dueMs: number;
   perform(): Promise<void>;
+}
+
+/** Tasks that share a stream's work version would undo each other's completion, so they form one sequence. */
+function sequencesByLane(tasks: readonly DueTask[]): ReadonlyMap<Lane, readonly DueTask[][]> {
+  const sequences = Map.groupBy(tasks, ({ kind, streamId }) => `${kind === 'express'} ${streamId}`);
+  return Map.groupBy(sequences.values(), (sequence) => {
+    if (sequence.some(({ kind }) => kind === 'express')) return 'flushes';
+    return sequence.some(({ kind }) => kind === 'segments') ? 'segments' : 'cleanup';
+  });
 }
 
 class DueRun {
@@ -82,18 +103,32 @@ class DueRun {
   /** Returns the tasks that were due, or the unfinished ones if time ran out. */
   async #round(): Promise<readonly DueTask[]> {
     const due = await this.#due();
-    for (const [index, task] of due.entries()) {
-      if (this.#signal.aborted) return due.slice(index);
-      try {
-        await task.perform();
-        this.#done++;
-      } catch (error) {
-        if (this.#signal.aborted) return due.slice(index);
-        this.#failed.set(task.id, task.dueMs);
-        this.#context.telemetry.error('maintenance_failed', { error });
-      }
+    const unfinished = new Set(due);
+    const work = async (sequences: Iterable<readonly DueTask[]>) => {
+      for (const sequence of sequences)
+        for (const task of sequence) if (await this.#attempt(task)) unfinished.delete(task);
+    };
+    await Promise.all(
+      [...sequencesByLane(due)].flatMap(([lane, sequences]) => {
+        const shared = sequences.values();
+        return Array.from({ length: LANES[lane] }, () => work(shared));
+      }),
+    );
+    return this.#signal.aborted ? [...unfinished] : due;
+  }
+
+  /** Returns false if time ran out. */
+  async #attempt(task: DueTask): Promise<boolean> {
+    if (this.#signal.aborted) return false;
+    try {
+      await task.perform();
+      this.#done++;
+    } catch (error) {
+      if (this.#signal.aborted) return false;
+      this.#failed.set(task.id, task.dueMs);
+      this.#context.telemetry.error('maintenance_failed', { error });
     }
-    return due;
+    return true;
   }
 
   async #due(): Promise<readonly DueTask[]> {
@@ -101,6 +136,8 @@ class DueRun {
     const nowMs = clock.nowMs();
     const tombstones = (await dueTombstones(table, nowMs)).map((tombstone) => ({
       id: tombstone.streamId,
+      kind: 'tombstone' as const,
+      streamId: tombstone.streamId,
       dueMs: tombstone.dueMs,
       perform: async () => {
         if (await this.#context.layout.writable(5))
@@ -110,6 +147,8 @@ class DueRun {
     }));
     const items = (await findDue(table, nowMs)).map((item) => ({
       id: `${item.key.k} ${item.key.s}`,
+      kind: item.kind,
+      streamId: item.streamId,
       dueMs: item.dueMs,
       perform: () => this.#perform(item),
     }));
