@@ -151,6 +151,20 @@ export async function pendingTimers(
   });
 }
 
+/**
+ * Deletes a pointer whose bulk is confirmed to lack its state or index, which only a restore in the middle of a
+ * transaction causes. Returns whether it did.
+ */
+export async function removeDanglingPointer(table: Table, item: Item): Promise<boolean> {
+  const key = pointedBulk(item);
+  if (key === undefined || (await pendingTimers(table, await loadBulk(table, key))).length > 0)
+    return false;
+  for (const rest of [bulkStateKey(key), indexKey(key)])
+    await table.delete({ key: rest }, 'harmless');
+  await table.delete({ key: { k: textOf(item, 'k'), s: textOf(item, 's') } }, 'harmless');
+  return true;
+}
+
 /** Each conflict means that another process removed a message of the bulk. */
 const ATTEMPTS_MAX = 50;
 

@@ -3,8 +3,10 @@
  * process that finds it executes it. Each message is therefore released once despite crashes and
  * concurrency. Failed work stays due.
  */
+
 import { delayedIdAfter, dueMsOf, storedDelayedId } from '../../core/delayed/delayed-id.ts';
 import { RELEASED_MAX } from '../../core/delayed/release-plan.ts';
+import { unavailableError } from '../../ports/store-error.ts';
 import type { ReleaseOptions, ReleaseReport } from '../../ports/timers.ts';
 import type { AwsContext } from '../aws-context.ts';
 import { numberOf, textOf } from '../shared/attribute.ts';
@@ -12,7 +14,7 @@ import type { Item } from '../shared/table.ts';
 import { shardKey, TIMER_SHARDS, timerKey, timerPartition } from '../shared/table-key.ts';
 import { getAll, queryAll, queryPages } from '../shared/table-reads.ts';
 import { awaitTracked } from '../shared/transaction-visibility.ts';
-import { loadBulk, pendingTimers, pointedBulk } from './bulk-item.ts';
+import { loadBulk, pendingTimers, pointedBulk, removeDanglingPointer } from './bulk-item.ts';
 import { type LoadedTimer, loadRecords } from './due-messages.ts';
 import { executePlan } from './execute-plan.ts';
 import { BEYOND_IDS, FIRST_ID } from './list-delayed.ts';
@@ -25,6 +27,9 @@ const BYTES_MAX = 8 * 1024 * 1024;
 
 /** Each bulk in a plan costs reads of its index and a transaction. */
 const BULKS_MAX = 10;
+
+/** A transaction in flight can make a few batches come up empty. */
+const STALLED_BATCHES_MAX = 10;
 
 export interface ReleaseDependencies {
   readonly context: AwsContext;
@@ -51,6 +56,9 @@ export async function releaseDelayed(
 interface ShardSummary {
   readonly hasPlan: boolean;
   readonly firstDueMs: number | undefined;
+  readonly first?: Item | undefined;
+  /** Changes whenever any process makes progress on the shard. */
+  readonly position?: string;
 }
 
 class ShardRun {
@@ -70,16 +78,28 @@ class ShardRun {
   async run(): Promise<ReleaseReport> {
     let summary: ShardSummary = { hasPlan: false, firstDueMs: undefined };
     try {
-      for (;;) {
+      for (let stalled = 0; ; ) {
+        const { position } = summary;
         summary = await this.#summarize();
         if (!this.#hasWork(summary) || this.#options.signal.aborted) break;
-        await this.#releaseBatch();
+        stalled = summary.position === position ? stalled + 1 : 0;
+        await (stalled < STALLED_BATCHES_MAX ? this.#releaseBatch() : this.#unblock(summary));
       }
       return this.#report(summary, 0);
     } catch (error) {
       this.#context.telemetry.error('release_failed', { shard: this.#shard, error });
       return this.#report(summary, 1);
     }
+  }
+
+  /** Always fails, so that the fault is logged and the next attempt waits. */
+  async #unblock({ first, position }: ShardSummary): Promise<never> {
+    const isRemoved = first && (await removeDanglingPointer(this.#context.table, first));
+    throw unavailableError(
+      isRemoved
+        ? `removed the remains of the partly restored bulk ${pointedBulk(first)}`
+        : `the release of delayed messages makes no progress at ${position}`,
+    );
   }
 
   #hasWork({ hasPlan, firstDueMs }: ShardSummary): boolean {
@@ -110,6 +130,8 @@ class ShardRun {
     return {
       hasPlan: own?.['p'] !== undefined,
       firstDueMs: first && dueMsOf(storedDelayedId(textOf(first, 's'))),
+      first,
+      position: `version ${own ? numberOf(own, 'v') : 0}, message ${first && textOf(first, 's')}`,
     };
   }
 

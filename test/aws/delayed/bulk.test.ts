@@ -96,3 +96,25 @@ test.each(range(0, 20))(
     expect(await released(fleet)).toEqual(ids.map(textOf));
   },
 );
+
+test.each(['state', 'index'])(
+  'L5: a bulk that a restore left without its %s fails one release, and blocks no other message',
+  async (missing) => {
+    const { fleet } = await withRequests(1, [100, 5]);
+    const { k, s } = fleet.table
+      .items()
+      .find(({ k }) => k.S.startsWith('bulk') && (k.S === 'bulks') === (missing === 'state'));
+    await fleet.table.delete({ key: { k: k.S, s: s.S } }, 'harmless');
+    await fleet.run(fleet.sleep(2_500));
+    const errors = [];
+    const telemetry = { error: (_, { error }) => errors.push(error.message) };
+    const instance = fleet.open({ table: fleet.table, objects: fleet.objects, telemetry });
+    // Bounds a release that spins.
+    const run = () => fleet.run(releaseDue(instance.components, AbortSignal.timeout(5_000)));
+
+    expect(await run()).toMatchObject({ released: 5, failed: 1 });
+    expect(errors).toEqual([expect.stringContaining('partly restored bulk')]);
+    expect(await run()).toEqual({ released: 0, failed: 0, overdueMs: 0 });
+    expect(await released(fleet)).toHaveLength(5);
+  },
+);
