@@ -32,6 +32,9 @@ deliver:
   description: Releases delayed messages and other timed work
   role: DeliverRole
   memorySize: 512
+  # It finds its own new work, and Lambda could not detect a loop of such invocations.
+  environment:
+    VARVE_DELIVER_FUNCTION: ''
   # Overlaps the next scheduled run, so that there is no gap in delivery.
   timeout: 70
   maximumRetryAttempts: 0

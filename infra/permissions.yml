@@ -41,7 +41,8 @@ Resources:
                 # The second pattern matches restored tables, such as varve-prod.restored.
                 Resource: [!GetAtt Table.Arn, !Sub '${Table.Arn}.*']
               # Wakes deliver for messages that are due before its next scheduled run.
-              - Effect: Allow
+              - &wake
+                Effect: Allow
                 Action: lambda:InvokeFunction
                 Resource: !Sub 'arn:${AWS::Partition}:lambda:${AWS::Region}:${AWS::AccountId}:function:varve-${sls:stage}-deliver'
               - Effect: Allow
@@ -64,6 +65,8 @@ Resources:
                 Resource: !Sub '${Bucket.Arn}/*'
               - *bucket
               - *items
+              # A policy that gives queues a TTL schedules their expiry.
+              - *wake
               - Effect: Allow
                 Action: [logs:CreateLogStream, logs:PutLogEvents]
                 Resource:

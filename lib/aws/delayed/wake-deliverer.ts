@@ -6,7 +6,7 @@
 import { dueMsOf } from '../../core/delayed/delayed-id.ts';
 import type { DelayTarget } from '../../core/delayed/delayed-message.ts';
 import type { AwsContext } from '../aws-context.ts';
-import { numberValue } from '../shared/attribute.ts';
+import { numberOf, numberValue } from '../shared/attribute.ts';
 import type { Table } from '../shared/table.ts';
 import { shardKey, timerShard } from '../shared/table-key.ts';
 import { newShard } from './shard-item.ts';
@@ -37,7 +37,14 @@ export async function wakeForDeadlines(
     deadlines.filter(({ dueMs }) => dueMs < beforeMs).map(({ id }) => timerShard(id)),
   );
   try {
-    for (const shard of shards) if (await setWakeFlag(table, shard)) await wakeDeliverer();
+    for (const shard of shards) {
+      if (!(await setWakeFlag(table, shard))) continue;
+      await wakeDeliverer().catch(async (error: unknown) => {
+        // A flag that nobody answers would suppress the next wake-up.
+        await clearWakeFlag(table, shard);
+        throw error;
+      });
+    }
   } catch (error) {
     telemetry.error('waking_failed', { error });
   }
@@ -45,6 +52,11 @@ export async function wakeForDeadlines(
 
 /** Returns false if the flag was already set. */
 async function setWakeFlag(table: Table, shard: number): Promise<boolean> {
+  // A failed condition is billed as a write of the whole item, which an open plan makes large.
+  const item = await table.get(shardKey(shard));
+  if (item === undefined) {
+    if ((await table.put(newShard(shard, true), 'harmless')).kind === 'done') return true;
+  } else if (numberOf(item, 'w') > 0) return false;
   const flagged = await table.update(
     {
       key: shardKey(shard),
@@ -54,9 +66,7 @@ async function setWakeFlag(table: Table, shard: number): Promise<boolean> {
     },
     'harmless',
   );
-  if (flagged.kind === 'done') return true;
-  if (flagged.item !== undefined) return false;
-  return (await table.put(newShard(shard, true), 'harmless')).kind === 'done';
+  return flagged.kind === 'done';
 }
 
 async function clearWakeFlag(table: Table, shard: number): Promise<void> {
