@@ -1,27 +1,22 @@
 /**
- * Releases delayed messages and expires leases on schedule. Keeps running for about a minute if work is due in that
- * time. Overlapping runs are safe.
+ * Runs each kind of due work in its own loop, so that a backlog of one kind delays no other. Keeps running for about a
+ * minute if work is due in that time. Overlapping runs are safe.
  */
 import type { Components } from '../lib/services/components.ts';
-import { releaseDue } from '../lib/services/delayed/release-due.ts';
 import {
-  expireLeases,
-  hasOpenLease,
-  type LeaseReport,
-} from '../lib/services/groups/expire-leases.ts';
+  AFTER_FAILURE_MS,
+  DUE_WORK,
+  type DueWork,
+  type WorkPass,
+} from '../lib/services/scheduled/due-work.ts';
+import { linkAbort } from '../lib/wire/linked-abort.ts';
+import type { Summary } from './scheduled.ts';
 import type { FunctionStore } from './store.ts';
 
 /** Slightly longer than the schedule interval. */
 const RUN_MS = 62_000;
 /** Publishers do not wake a running function, so it polls for new messages (SPEC L11). */
 const POLL_MS = 500;
-const AFTER_FAILURE_MS = 1_000;
-
-export interface Delivered {
-  readonly done: number;
-  readonly failed: number;
-  readonly overdueMs: number;
-}
 
 interface DeliveryDependencies {
   readonly components: Components;
@@ -31,55 +26,88 @@ interface DeliveryDependencies {
 export async function deliverMessages(
   { components, store }: DeliveryDependencies,
   signal: AbortSignal,
-): Promise<Delivered> {
-  const { clock } = components;
-  const endMs = clock.nowMs() + RUN_MS;
-  let [done, failed] = [0, 0];
-  /** Thrown at the end, so that a lease failure does not hold up delayed messages. */
-  let failure: unknown;
+): Promise<Summary> {
+  const run = new DeliveryRun(components, signal);
   for (;;) {
-    const report = await releaseDue(components, signal);
-    const isStaying = isBefore(report.nextDueMs, endMs);
-    const leases = await runLeases(components, { endMs, isStaying }, signal).catch(
-      (error: unknown) => {
-        failure = error;
-        return { done: 0, nextDueMs: clock.nowMs() + AFTER_FAILURE_MS };
-      },
-    );
-    done += report.released + leases.done;
-    failed += report.failed;
-    const { overdueMs } = report;
-    const nextDueMs = earlier(report.nextDueMs, leases.nextDueMs);
-    const waitMs = report.failed > 0 ? AFTER_FAILURE_MS : untilNext(nextDueMs, clock.nowMs());
-    const isOver = signal.aborted || clock.nowMs() + waitMs >= endMs;
-    const isSoon = isBefore(nextDueMs, endMs);
-    if (!isOver && (isSoon || report.failed > 0)) await clock.wait(waitMs, signal);
-    else if (isOver || !(await store.wakeFlags.clear())) {
-      if (failure !== undefined) throw failure;
-      return { done, failed, overdueMs };
+    const doneBefore = run.summary.done;
+    await run.untilIdle();
+    if (run.isOver(0)) break;
+    // Work of one kind can schedule another, and a publisher that saw a flag has woken nobody (PROTOCOL R12a).
+    if (!(await store.wakeFlags.clear()) && run.summary.done === doneBefore) break;
+  }
+  if (run.failures.length > 0) throw run.failures[0];
+  return run.summary;
+}
+
+class DeliveryRun {
+  readonly summary = { done: 0, failed: 0, overdue: {} as Record<string, number> };
+  /** Thrown at the end, so that one kind's failure does not hold up the others. */
+  readonly failures: unknown[] = [];
+  readonly #components: Components;
+  readonly #signal: AbortSignal;
+  readonly #endMs: number;
+  /** The kinds that are in a pass, or have work worth waiting for. */
+  readonly #active = new Set<DueWork>();
+  readonly #waiting = new Set<DueWork>();
+
+  constructor(components: Components, signal: AbortSignal) {
+    this.#components = components;
+    this.#signal = signal;
+    this.#endMs = components.clock.nowMs() + RUN_MS;
+  }
+
+  isOver(afterMs: number): boolean {
+    return this.#signal.aborted || this.#components.clock.nowMs() + afterMs >= this.#endMs;
+  }
+
+  /** Every kind keeps polling for as long as one is active. */
+  async untilIdle(): Promise<void> {
+    const { clock } = this.#components;
+    const idle = linkAbort(this.#signal);
+    const loop = async (work: DueWork) => {
+      while (!idle.signal.aborted && !this.isOver(0)) {
+        this.#active.add(work);
+        const waitMs = await this.#pass(work);
+        if (!this.#waiting.has(work)) this.#active.delete(work);
+        if (this.#active.size === 0) idle.end();
+        else await clock.wait(waitMs, idle.signal);
+      }
+    };
+    await Promise.all(DUE_WORK.map(loop));
+    idle.end();
+  }
+
+  /** Returns the time until the next pass. */
+  async #pass(work: DueWork): Promise<number> {
+    // Looks past the end of this run. Clearing the flags just before it would start up to one new run per shard.
+    const untilMs = this.#components.clock.nowMs() + RUN_MS;
+    try {
+      const pass = await work.run(this.#components, untilMs, this.#signal);
+      this.#record(work, pass);
+      this.#waiting.delete(work);
+      if (pass.failed || (await this.#isWorthWaiting(work, pass, untilMs))) this.#waiting.add(work);
+      if (pass.failed) return AFTER_FAILURE_MS;
+      const leftMs = (pass.nextDueMs ?? Number.POSITIVE_INFINITY) - this.#components.clock.nowMs();
+      return Math.min(Math.max(leftMs, 0), POLL_MS);
+    } catch (error) {
+      this.failures.push(error);
+      this.#waiting.add(work);
+      return AFTER_FAILURE_MS;
     }
   }
-}
 
-/** Reports the next lease only if it is worth waiting for: settled leases must not keep the function running. */
-async function runLeases(
-  components: Components,
-  { endMs, isStaying }: { readonly endMs: number; readonly isStaying: boolean },
-  signal: AbortSignal,
-): Promise<LeaseReport> {
-  const report = await expireLeases(components, endMs, signal);
-  if (isStaying || report.nextDueMs === undefined) return report;
-  return (await hasOpenLease(components, endMs)) ? report : { done: report.done };
-}
+  async #isWorthWaiting(work: DueWork, { nextDueMs }: WorkPass, untilMs: number): Promise<boolean> {
+    if (nextDueMs === undefined || nextDueMs >= untilMs) return false;
+    if (work.isUrgent === undefined) return true;
+    // Asking costs reads, so it is put off while another kind keeps the run going.
+    const isStaying = [...this.#waiting].some((other) => other.isUrgent === undefined);
+    return isStaying || (await work.isUrgent(this.#components, untilMs));
+  }
 
-function untilNext(nextDueMs: number | undefined, nowMs: number): number {
-  return Math.min(Math.max((nextDueMs ?? nowMs) - nowMs, 0), POLL_MS);
-}
-
-function earlier(a: number | undefined, b: number | undefined): number | undefined {
-  return a === undefined || b === undefined ? (a ?? b) : Math.min(a, b);
-}
-
-function isBefore(dueMs: number | undefined, endMs: number): boolean {
-  return dueMs !== undefined && dueMs < endMs;
+  #record({ overdueField }: DueWork, { done, failed = 0, overdueMs }: WorkPass): void {
+    const { summary } = this;
+    summary.done += done;
+    summary.failed += failed;
+    summary.overdue[overdueField] = Math.max(summary.overdue[overdueField] ?? 0, overdueMs);
+  }
 }

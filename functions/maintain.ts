@@ -4,6 +4,11 @@ import { withOrphanRemoval } from '../lib/services/delayed/drop-orphans.ts';
 import { withPolicyRollout } from '../lib/services/policies/change-policies.ts';
 import { scheduled } from './scheduled.ts';
 
-export const handler = scheduled('maintained', ({ store, components }, signal) =>
-  withPolicyRollout(withOrphanRemoval(store.maintenance, components), components).run(signal),
-);
+export const handler = scheduled('maintained', async ({ store, components }, signal) => {
+  const maintenance = withPolicyRollout(
+    withOrphanRemoval(store.maintenance, components),
+    components,
+  );
+  const { done, failed, overdueMs } = await maintenance.run(signal);
+  return { done, failed, overdue: { overdue_ms: overdueMs } };
+});

@@ -2,7 +2,6 @@
  * Wraps a scheduled function: stops before the Lambda timeout and logs a summary. Individual failures are logged and
  * retried later; a failure of the whole run is thrown, so that Lambda counts it.
  */
-import type { WorkReport } from '../lib/ports/maintenance.ts';
 import { type FunctionDependencies, functionDependencies } from './components.ts';
 import { writeLogLine } from './log-lines.ts';
 import type { RuntimeContext } from './runtime.ts';
@@ -10,10 +9,14 @@ import type { RuntimeContext } from './runtime.ts';
 /** Time for in-flight work to finish. */
 const RESERVED_MS = 5_000;
 
-type Work = (
-  dependencies: FunctionDependencies,
-  signal: AbortSignal,
-) => Promise<Pick<WorkReport, 'done' | 'failed' | 'overdueMs'>>;
+export interface Summary {
+  readonly done: number;
+  readonly failed: number;
+  /** The worst lateness of each kind of work, by its field in the log line. */
+  readonly overdue: Readonly<Record<string, number>>;
+}
+
+type Work = (dependencies: FunctionDependencies, signal: AbortSignal) => Promise<Summary>;
 
 export function scheduled(event: string, work: Work) {
   return async (_event: unknown, context: RuntimeContext): Promise<void> => {
@@ -24,9 +27,9 @@ export function scheduled(event: string, work: Work) {
     const leftMs = Math.max(context.getRemainingTimeInMillis() - RESERVED_MS, 0);
     const cancel = clock.alarm(leftMs, () => stop.abort());
     try {
-      const { done, failed, overdueMs } = await work(dependencies, stop.signal);
+      const { done, failed, overdue } = await work(dependencies, stop.signal);
       const tookMs = Math.round(clock.elapsedMs() - beganMs);
-      writeLogLine({ level: 'info', event, done, failed, overdue_ms: overdueMs, took_ms: tookMs });
+      writeLogLine({ level: 'info', event, done, failed, ...overdue, took_ms: tookMs });
     } finally {
       cancel();
     }

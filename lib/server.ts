@@ -39,10 +39,10 @@ import { createRateLimiter } from './services/access/rate-limiter.ts';
 import type { Components } from './services/components.ts';
 import { createComponents } from './services/create-components.ts';
 import { withOrphanRemoval } from './services/delayed/drop-orphans.ts';
-import { runReleaseLoop } from './services/delayed/release-due.ts';
-import { runLeaseExpiry } from './services/groups/expire-leases.ts';
 import { runMaintenanceLoop } from './services/maintenance/maintenance-loop.ts';
 import { withPolicyRollout } from './services/policies/change-policies.ts';
+import { runDeadlineLoop } from './services/scheduled/deadline-loop.ts';
+import { DUE_WORK } from './services/scheduled/due-work.ts';
 import { createLogMetrics } from './services/shared/log-metrics.ts';
 import { VERSION } from './version.ts';
 
@@ -75,14 +75,11 @@ async function main(): Promise<void> {
     ending.signal,
   );
   const timed = { components, telemetry: parts.telemetry, everyMs: POLL_MS };
-  const released = runReleaseLoop(timed, ending.signal);
-  const expired = runLeaseExpiry(timed, ending.signal);
+  const loops = DUE_WORK.map((work) => runDeadlineLoop(timed, work, ending.signal));
   endOnSignal(async () => {
     ending.abort();
     await Promise.all([server.close(), amqp?.close()]);
-    await maintained;
-    await released;
-    await expired;
+    await Promise.all([maintained, ...loops]);
     await store.close();
   });
   if (process.env['VARVE_SUPERVISED']) attachToParent(urlOf(config, server.address));

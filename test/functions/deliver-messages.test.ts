@@ -16,19 +16,26 @@ import { settle } from '../support/manual-clock.ts';
 const RAISES = 'SET #w = :one';
 const TAKES_DOWN = 'SET #w = :zero';
 
+const ON_TIME = { overdue_ms: 0, checks_overdue_ms: 0 };
+
 let store: MemoryAws;
 let meanwhile:
   | { update: string; moment: 'before' | 'after'; work: () => Promise<void> }
   | undefined;
 let woken: number;
+let updates: string[];
+let isInvokeFailing: boolean;
 
 beforeEach(async () => {
   woken = 0;
+  updates = [];
+  isInvokeFailing = false;
   meanwhile = undefined;
   store = openMemoryAws({
     table: (table) => ({
       ...table,
       async update(request, repeat) {
+        updates.push(request.update);
         const concurrent = meanwhile?.update === request.update ? meanwhile : undefined;
         if (concurrent !== undefined) meanwhile = undefined;
         if (concurrent?.moment === 'before') await concurrent.work();
@@ -38,6 +45,7 @@ beforeEach(async () => {
       },
     }),
     wakeDeliverer: async () => {
+      if (isInvokeFailing) throw new Error('throttled');
       woken++;
     },
   });
@@ -56,11 +64,14 @@ async function delay(body: string, inMs: number) {
 }
 
 /** Starts a run of the function, which advances with the manual clock. */
-function deliver() {
+function deliver(ports = {}) {
   const { clock } = store;
   const metrics = createLogMetrics(createPrometheusMeter());
   const parts = { clock, random: createSystemRandom(), metrics, defer: (run: () => void) => run() };
-  const components = createComponents({ store: { ...store, waker: createLocalWaker() }, ...parts });
+  const components = createComponents({
+    store: { ...store, waker: createLocalWaker(), ...ports },
+    ...parts,
+  });
   const stop = new AbortController();
   const run = { report: undefined as unknown, stop };
   const ended = deliverMessages({ components, store }, stop.signal).then((report) => {
@@ -96,7 +107,7 @@ describe('a run', () => {
     await pass(250);
     expect(await bodies()).toEqual(['soon']);
     await ended;
-    expect(run.report).toEqual({ done: 1, failed: 0, overdueMs: 0 });
+    expect(run.report).toEqual({ done: 1, failed: 0, overdue: ON_TIME });
   });
 
   test('L11: picks up an earlier message that arrives while it waits', async () => {
@@ -113,27 +124,58 @@ describe('a run', () => {
   });
 });
 
-test('S5: an open lease keeps the function running, a settled one does not', async () => {
+/** Creates groups that each have a single-message claim. */
+async function claimUntil(deadlineMs: number, names: readonly string[]) {
   const steps = createGroupSteps({ ports: () => store });
-  const key = await steps.create('g');
-  const deadlineMs = store.clock.nowMs() + 30_000;
   const claim = claimOf(1, [0, 1], { isSingle: true, deadlineMs });
-  await steps.claim(key, claim, { structure: { leaseDueMs: deadlineMs } });
+  for (const name of names)
+    await steps.claim(await steps.create(name), claim, { structure: { leaseDueMs: deadlineMs } });
+}
+
+test('S5 L11: an open claim does not keep the function running, and a later run expires it', async () => {
+  await claimUntil(store.clock.nowMs() + 30_000, ['g']);
   const { run } = deliver();
+  await settle();
+  expect(run.report).toEqual({ done: 0, failed: 0, overdue: ON_TIME });
+
+  await store.clock.advance(60_000);
+  const later = deliver();
+  await later.ended;
+  expect(later.run.report).toMatchObject({ done: 1, overdue: { checks_overdue_ms: 30_000 } });
+});
+
+test('L11: a slow check delays neither delayed messages nor the checks of other groups', async () => {
+  await claimUntil(store.clock.nowMs(), ['slow', 'quick']);
+  await delay('soon', 2_000);
+  const { promise: resumed, resolve: resume } = Promise.withResolvers<void>();
+  const load = async (id, name) => {
+    if (name === 'slow') await resumed;
+    return await store.groups.load(id, name);
+  };
+  const { ended, run } = deliver({ groups: { ...store.groups, load } });
+  await settle();
   await pass(2_000);
-  expect(run.report).toBeUndefined();
 
-  await steps.change(key, { claims: [{ before: claim }] });
-  await pass(500);
+  expect(await bodies()).toContain('soon');
+  expect(await store.groups.dueLeases(store.clock.nowMs(), 10)).toMatchObject([{ name: 'slow' }]);
+  resume();
+  await ended;
+  expect(run.report).toMatchObject({ done: 3, overdue: { overdue_ms: 0 } });
+});
 
-  expect(run.report).toEqual({ done: 0, failed: 0, overdueMs: 0 });
+test('L11: a run reports how late it released a message', async () => {
+  await delay('late', 1_000);
+  await store.clock.advance(8_000);
+  const { ended, run } = deliver();
+  await ended;
+  expect(run.report).toMatchObject({ done: 1, overdue: { overdue_ms: 7_000 } });
 });
 
 describe('accepting a delayed message', () => {
   test('wakes the function for a message due within a minute, once until it has run', async () => {
     await delay('a', 10_000);
     await delay('b', 5_000);
-    await delay('c', 70_000);
+    await delay('c', 80_000);
     expect(woken).toBe(1);
     const { ended } = deliver();
     await settle();
@@ -142,6 +184,31 @@ describe('accepting a delayed message', () => {
     expect(await bodies()).toEqual(['b', 'a']);
     await delay('d', 5_000);
     expect(woken).toBe(2);
+  });
+
+  test('does not start more runs under a steady load', async () => {
+    await delay('first', 30_000);
+    const { ended } = deliver();
+    for (let seconds = 10; seconds <= 70; seconds += 10) {
+      await pass(10_000);
+      await delay(String(seconds), 30_000);
+    }
+    await ended;
+    expect(woken).toBe(1);
+  });
+
+  test('does not write a flag that is already set', async () => {
+    for (const body of 'abc') await delay(body, 10_000);
+    expect(updates.filter((update) => update === RAISES)).toEqual([]);
+    expect(woken).toBe(1);
+  });
+
+  test('wakes the function again after an invocation failed', async () => {
+    isInvokeFailing = true;
+    await delay('a', 10_000);
+    isInvokeFailing = false;
+    await delay('b', 10_000);
+    expect(woken).toBe(1);
   });
 
   test.each(['before', 'after'] as const)(
@@ -159,11 +226,14 @@ describe('accepting a delayed message', () => {
   );
 
   test('wakes the function only after the message is stored', async () => {
+    await delay('first', 1);
+    await store.clock.advance(1);
+    await deliver().ended;
     let there = 0;
     interleaved(RAISES, 'before', async () => {
       there = await store.timers.count();
     });
     await delay('a', 1_000);
-    expect({ there, woken }).toEqual({ there: 1, woken: 1 });
+    expect({ there, woken }).toEqual({ there: 1, woken: 2 });
   });
 });

@@ -32,9 +32,13 @@ export function claimCheckMs(
 }
 
 export function nextCheckMs(view: Scheduled): number {
-  const { claims, lanes = [], queue } = view.state;
+  const claims = [...view.state.claims.values()].map((claim) => claimCheckMs(view, claim));
+  return Math.min(...claims, nextTimerMs(view.state));
+}
+
+/** The next check that does not depend on a claim. */
+export function nextTimerMs({ lanes = [], queue }: Scheduled['state']): number {
   return Math.min(
-    ...[...claims.values()].map((claim) => claimCheckMs(view, claim)),
     ...lanes.map(({ reviewMs }) => reviewMs),
     ...(queue?.expiries ?? []).map(({ dueMs }) => dueMs),
   );

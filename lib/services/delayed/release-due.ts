@@ -21,11 +21,7 @@ import { NEVER_DELAY, routedMessages } from '../exchanges/routed-batch.ts';
 import { isGone } from '../groups/load-group.ts';
 import { prepareQueue, shortestExpiration } from '../queues/append-to-queue.ts';
 import { enforceQueue, leaveToSchedule } from '../queues/enforce-queue.ts';
-import {
-  AFTER_FAILURE_MS,
-  type LoopDependencies,
-  runDeadlineLoop,
-} from '../shared/deadline-loop.ts';
+import { inWaves } from '../shared/in-waves.ts';
 import { loadQueueStream } from '../streams/load-stream.ts';
 
 export async function releaseDue(
@@ -34,6 +30,7 @@ export async function releaseDue(
 ): Promise<ReleaseReport> {
   const { timers, clock } = components;
   const queues = new Set<StreamName>();
+  let lateMs = 0;
   const report = await timers.release({
     nowMs: () => clock.nowMs(),
     async plan(due) {
@@ -51,11 +48,14 @@ export async function releaseDue(
       }
       return plan;
     },
-    released: (released) => countReleased(components, released),
+    released(released) {
+      lateMs = Math.max(lateMs, clock.nowMs() - released.oldestDueMs);
+      countReleased(components, released);
+    },
     signal,
   });
-  for (const name of queues) await enforceQueue(components, name).catch(leaveToSchedule);
-  return report;
+  await inWaves([...queues], (name) => enforceQueue(components, name).catch(leaveToSchedule));
+  return { ...report, overdueMs: Math.max(report.overdueMs, lateMs) };
 }
 
 /** Returns whether the queue needs a sweep after the release. Delayed messages were accepted, so a full queue takes them. */
@@ -142,21 +142,4 @@ function countReleased(
   metrics.duplicateMessages.add(deduplicated);
   metrics.duplicateValues.add(deduplicated);
   for (const streamId of stored) waker.wake(streamId);
-}
-
-/** Releases delayed messages on schedule until the signal aborts. */
-export async function runReleaseLoop(
-  dependencies: LoopDependencies,
-  signal: AbortSignal,
-): Promise<void> {
-  const { components } = dependencies;
-  const work = {
-    alarm: components.dueAlarm,
-    failure: 'release_failed',
-    async run() {
-      const { failed, nextDueMs } = await releaseDue(components, signal);
-      return failed > 0 ? components.clock.nowMs() + AFTER_FAILURE_MS : nextDueMs;
-    },
-  };
-  await runDeadlineLoop(dependencies, work, signal);
 }

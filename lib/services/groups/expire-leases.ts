@@ -4,15 +4,20 @@
  */
 
 import type { GroupView } from '../../core/groups/group-view.ts';
-import { FOLLOW_UP_MS, nextCheckMs, scheduleTime } from '../../core/groups/next-check.ts';
+import {
+  FOLLOW_UP_MS,
+  nextCheckMs,
+  nextTimerMs,
+  scheduleTime,
+} from '../../core/groups/next-check.ts';
 import { nextStructure } from '../../core/groups/plan-maintenance.ts';
-import { isQueueId, QUEUE_GROUP } from '../../core/queues/queue.ts';
+import { QUEUE_GROUP } from '../../core/queues/queue.ts';
 import type { DueLease } from '../../ports/groups.ts';
 import type { Components } from '../components.ts';
 import { hasDeadLetters } from '../dead-letters/forward-dead.ts';
 import { checkQueue } from '../queues/check-queue.ts';
 import { drainDeadLetters } from '../queues/enforce-queue.ts';
-import { type LoopDependencies, runDeadlineLoop } from '../shared/deadline-loop.ts';
+import { inWaves } from '../shared/in-waves.ts';
 import { isGone, type LoadedGroup, loadGroup, viewWithoutRows } from './load-group.ts';
 import { maintainRows } from './maintain-rows.ts';
 import { retryGroupUpdate, saveChange } from './save-change.ts';
@@ -20,6 +25,8 @@ import { retryGroupUpdate, saveChange } from './save-change.ts';
 export interface LeaseReport {
   /** Number of groups processed. */
   readonly done: number;
+  /** The worst lateness of a check that was due. */
+  readonly overdueMs: number;
   /** The next deadline before `beforeMs`, if any. */
   readonly nextDueMs?: number;
 }
@@ -33,46 +40,40 @@ export async function expireLeases(
   signal: AbortSignal,
 ): Promise<LeaseReport> {
   const { groups, clock } = components;
-  for (let done = 0; ; ) {
+  for (let done = 0, overdueMs = 0; ; ) {
     const scheduled = await groups.dueLeases(beforeMs, GROUPS_PER_PAGE);
     const due = scheduled.filter(({ dueMs }) => dueMs <= clock.nowMs());
     // One failing group must not hold up the others.
     const failures: unknown[] = [];
-    for (const one of due) {
-      if (signal.aborted) break;
-      await expireGroup(components, one).catch((error: unknown) => failures.push(error));
-      done++;
-    }
+    // The checks of one group would conflict with each other.
+    await inWaves([...Map.groupBy(due, ({ groupId }) => groupId).values()], async (checks) => {
+      for (const one of checks) {
+        overdueMs = Math.max(overdueMs, clock.nowMs() - one.dueMs);
+        if (signal.aborted) break;
+        await expireGroup(components, one).catch((error: unknown) => failures.push(error));
+        done++;
+      }
+    });
     if (failures.length > 0) throw failures[0];
     // A queue's check schedules the next one.
     const hasQueues = due.some(({ name }) => name === QUEUE_GROUP);
     const next = hasQueues ? (await groups.dueLeases(beforeMs, 1))[0] : scheduled[due.length];
 
     const isAll = due.length < scheduled.length || scheduled.length < GROUPS_PER_PAGE;
-    if (isAll || signal.aborted) return { done, ...(next && { nextDueMs: next.dueMs }) };
+    if (isAll || signal.aborted) return { done, overdueMs, ...(next && { nextDueMs: next.dueMs }) };
   }
 }
 
-/** Whether a lease or a queued message will expire before then. Settling a message leaves its schedule item in place. */
-export async function hasOpenLease({ groups }: Components, beforeMs: number): Promise<boolean> {
+/**
+ * Whether a queued message will expire, or a lane needs its review, before then. An open claim does not count: it is
+ * usually settled in time, and the next receive or scheduled run expires it otherwise.
+ */
+export async function hasTimedCheck({ groups }: Components, beforeMs: number): Promise<boolean> {
   const scheduled = await groups.dueLeases(beforeMs, GROUPS_PER_PAGE);
   // With this many active groups, checking each costs more than staying.
   if (scheduled.length === GROUPS_PER_PAGE) return true;
-  for (const { streamId, name } of scheduled) {
-    const group = await groups.load(streamId, name);
-    if (group === undefined) continue;
-    if (
-      isQueueId(streamId) &&
-      [...group.state.claims.values()].some(({ deadlineMs }) => deadlineMs < beforeMs)
-    )
-      return true;
-    if (
-      nextCheckMs({ settings: group.entry.settings, state: group.state, nowMs: beforeMs }) <
-      beforeMs
-    )
-      return true;
-  }
-  return false;
+  const loaded = await inWaves(scheduled, ({ streamId, name }) => groups.load(streamId, name));
+  return loaded.some((group) => group !== undefined && nextTimerMs(group.state) < beforeMs);
 }
 
 async function expireGroup(components: Components, due: DueLease): Promise<void> {
@@ -147,18 +148,4 @@ async function expireOnce(
 
 function isLeaseCheckDue({ state, nowMs }: GroupView): boolean {
   return state.leaseDueMs !== undefined && state.leaseDueMs <= nowMs;
-}
-
-/** Expires leases on schedule until the signal aborts. */
-export async function runLeaseExpiry(
-  dependencies: LoopDependencies,
-  signal: AbortSignal,
-): Promise<void> {
-  const { components } = dependencies;
-  const work = {
-    alarm: components.leaseAlarm,
-    failure: 'leases_failed',
-    run: async (untilMs: number) => (await expireLeases(components, untilMs, signal)).nextDueMs,
-  };
-  await runDeadlineLoop(dependencies, work, signal);
 }

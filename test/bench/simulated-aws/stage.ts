@@ -89,8 +89,8 @@ export function createStage(seed: number) {
         end();
       }),
     ];
-    await WORK[name](instance, stop.signal).then(({ overdueMs }) => {
-      deployed.overdueMs = Math.max(deployed.overdueMs, overdueMs);
+    await WORK[name](instance, stop.signal).then(({ overdueMs = 0, overdue = {} }) => {
+      deployed.overdueMs = Math.max(deployed.overdueMs, overdueMs, ...Object.values(overdue));
     }, logError);
     for (const cancel of cancels) cancel();
     end();

@@ -1,5 +1,6 @@
 import { describe, expect } from 'vitest';
-import { runReleaseLoop } from '../../../lib/services/delayed/release-due.ts';
+import { runDeadlineLoop } from '../../../lib/services/scheduled/deadline-loop.ts';
+import { DELAYED_MESSAGES } from '../../../lib/services/scheduled/due-work.ts';
 import type { LocalApi } from '../../support/api.ts';
 import { inProcess } from '../../support/api-test.ts';
 import { bind, declareExchange, send } from '../../support/exchanges/routing-steps.ts';
@@ -22,12 +23,13 @@ function keep({ components, http }: LocalApi) {
     },
   };
   const ending = new AbortController();
-  const kept = runReleaseLoop(
+  const kept = runDeadlineLoop(
     {
       components: { ...components, timers: counted },
       telemetry: http.telemetry,
       everyMs: EVERY_MS,
     },
+    DELAYED_MESSAGES,
     ending.signal,
   );
   return {
@@ -115,7 +117,11 @@ describe('the release loop', () => {
     const ending = new AbortController();
     const { telemetry } = api.http;
     const components = { ...api.components, timers: flaky };
-    const kept = runReleaseLoop({ components, telemetry, everyMs: EVERY_MS }, ending.signal);
+    const kept = runDeadlineLoop(
+      { components, telemetry, everyMs: EVERY_MS },
+      DELAYED_MESSAGES,
+      ending.signal,
+    );
     await settle();
     expect(api.errors).toMatchObject([{ event: 'release_failed' }]);
     await api.clock.advance(1_000);

@@ -95,6 +95,7 @@ test('the deliver function succeeds when nothing is due', async () => {
         done: 0,
         failed: 0,
         overdue_ms: 0,
+        checks_overdue_ms: expect.any(Number),
         took_ms: expect.any(Number),
       },
     ],

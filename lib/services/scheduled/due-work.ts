@@ -1,0 +1,51 @@
+/** The work that has deadlines. A server and the `deliver` function both run each kind in a loop of its own. */
+
+import type { Components } from '../components.ts';
+import { releaseDue } from '../delayed/release-due.ts';
+import { expireLeases, hasTimedCheck } from '../groups/expire-leases.ts';
+import type { DueAlarm } from '../shared/due-alarm.ts';
+
+export interface WorkPass {
+  readonly done: number;
+  /** Failures that the pass has logged itself. Their work stays due. */
+  readonly failed?: number;
+  /** The worst lateness of the work that was done or is still due. */
+  readonly overdueMs: number;
+  /** Absent if no deadline is known before `untilMs`. */
+  readonly nextDueMs?: number;
+}
+
+export interface DueWork {
+  /** Names its lateness in the function's summary. */
+  readonly overdueField: string;
+  /** The event to log when a pass throws. */
+  readonly failure: string;
+  /** Rings when this process adds an earlier deadline. */
+  alarm(components: Components): DueAlarm;
+  /** Does the work that is due now. */
+  run(components: Components, untilMs: number, signal: AbortSignal): Promise<WorkPass>;
+  /** Whether a deadline before `untilMs` justifies keeping a function running. By default, any does. */
+  isUrgent?(components: Components, untilMs: number): Promise<boolean>;
+}
+
+export const AFTER_FAILURE_MS = 1_000;
+
+export const DELAYED_MESSAGES: DueWork = {
+  overdueField: 'overdue_ms',
+  failure: 'release_failed',
+  alarm: ({ dueAlarm }) => dueAlarm,
+  async run(components, _untilMs, signal) {
+    const { released, ...report } = await releaseDue(components, signal);
+    return { done: released, ...report };
+  },
+};
+
+const GROUP_CHECKS: DueWork = {
+  overdueField: 'checks_overdue_ms',
+  failure: 'leases_failed',
+  alarm: ({ leaseAlarm }) => leaseAlarm,
+  run: expireLeases,
+  isUrgent: hasTimedCheck,
+};
+
+export const DUE_WORK: readonly DueWork[] = [DELAYED_MESSAGES, GROUP_CHECKS];
