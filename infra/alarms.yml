@@ -29,6 +29,28 @@ Resources:
           MetricValue: '1'
           DefaultValue: 0
 
+  FaultsDeliver:
+    Type: AWS::Logs::MetricFilter
+    DependsOn: DeliverLogGroup
+    Properties:
+      LogGroupName: /aws/lambda/varve-${sls:stage}-deliver
+      FilterPattern: '{ $.level = "error" }'
+      MetricTransformations:
+        - MetricNamespace: Varve/${sls:stage}
+          MetricName: Faults
+          MetricValue: '1'
+
+  FaultsMaintain:
+    Type: AWS::Logs::MetricFilter
+    DependsOn: MaintainLogGroup
+    Properties:
+      LogGroupName: /aws/lambda/varve-${sls:stage}-maintain
+      FilterPattern: '{ $.level = "error" }'
+      MetricTransformations:
+        - MetricNamespace: Varve/${sls:stage}
+          MetricName: Faults
+          MetricValue: '1'
+
   MaintenanceFailed:
     Type: AWS::Logs::MetricFilter
     DependsOn: MaintainLogGroup
@@ -49,6 +71,30 @@ Resources:
       MetricTransformations:
         - MetricNamespace: Varve/${sls:stage}
           MetricName: OverdueMs
+          MetricValue: $.overdue_ms
+          Unit: Milliseconds
+
+  ChecksOverdueMs:
+    Type: AWS::Logs::MetricFilter
+    DependsOn: DeliverLogGroup
+    Properties:
+      LogGroupName: /aws/lambda/varve-${sls:stage}-deliver
+      FilterPattern: '{ $.event = "delivered" }'
+      MetricTransformations:
+        - MetricNamespace: Varve/${sls:stage}
+          MetricName: ChecksOverdueMs
+          MetricValue: $.checks_overdue_ms
+          Unit: Milliseconds
+
+  MaintenanceOverdueMs:
+    Type: AWS::Logs::MetricFilter
+    DependsOn: MaintainLogGroup
+    Properties:
+      LogGroupName: /aws/lambda/varve-${sls:stage}-maintain
+      FilterPattern: '{ $.event = "maintained" }'
+      MetricTransformations:
+        - MetricNamespace: Varve/${sls:stage}
+          MetricName: MaintenanceOverdueMs
           MetricValue: $.overdue_ms
           Unit: Milliseconds
 
@@ -123,7 +169,7 @@ Resources:
     Type: AWS::CloudWatch::Alarm
     Properties:
       AlarmName: varve-${sls:stage}-faults
-      AlarmDescription: The API logged an error. Search its log for lines with level "error".
+      AlarmDescription: A function logged an error. Search the functions' logs for lines with level "error".
       Namespace: Varve/${sls:stage}
       MetricName: Faults
       Statistic: Sum
@@ -201,7 +247,7 @@ Resources:
     Type: AWS::CloudWatch::Alarm
     Properties:
       AlarmName: varve-${sls:stage}-overdue
-      AlarmDescription: Scheduled deliveries are more than two minutes late, or the deliver function is not running.
+      AlarmDescription: Delayed messages are more than two minutes late, or the deliver function is not running.
       Namespace: Varve/${sls:stage}
       MetricName: OverdueMs
       Statistic: Maximum
@@ -211,6 +257,36 @@ Resources:
       ComparisonOperator: GreaterThanThreshold
       TreatMissingData: breaching
       ActionsEnabled: ${self:custom.settings.schedules}
+      AlarmActions: [!Ref AlarmTopic]
+
+  ChecksOverdueAlarm:
+    Type: AWS::CloudWatch::Alarm
+    Properties:
+      AlarmName: varve-${sls:stage}-checks-overdue
+      AlarmDescription: Expiries, dead letters and leases are more than two minutes late.
+      Namespace: Varve/${sls:stage}
+      MetricName: ChecksOverdueMs
+      Statistic: Maximum
+      Period: 60
+      EvaluationPeriods: 5
+      Threshold: 120000
+      ComparisonOperator: GreaterThanThreshold
+      TreatMissingData: notBreaching
+      AlarmActions: [!Ref AlarmTopic]
+
+  MaintenanceOverdueAlarm:
+    Type: AWS::CloudWatch::Alarm
+    Properties:
+      AlarmName: varve-${sls:stage}-maintenance-overdue
+      AlarmDescription: Retention, packing or express flushes are more than ten minutes late.
+      Namespace: Varve/${sls:stage}
+      MetricName: MaintenanceOverdueMs
+      Statistic: Maximum
+      Period: 300
+      EvaluationPeriods: 3
+      Threshold: 600000
+      ComparisonOperator: GreaterThanThreshold
+      TreatMissingData: notBreaching
       AlarmActions: [!Ref AlarmTopic]
 
 Outputs:

@@ -42,7 +42,9 @@ disabled: *disabled
                     ["...", "varve-${sls:stage}-deliver"] ] } },
                 { "type": "metric", "x": 16, "y": 6, "width": 8, "height": 6, "properties": {
                   "title": "Overdue, ms", "region": "${AWS::Region}", "stat": "Maximum", "period": 60, "metrics": [
-                    ["Varve/${sls:stage}", "OverdueMs"] ] } },
+                    ["Varve/${sls:stage}", "OverdueMs"],
+                    [".", "ChecksOverdueMs"],
+                    [".", "MaintenanceOverdueMs"] ] } },
                 { "type": "metric", "x": 0, "y": 12, "width": 24, "height": 6, "properties": {
                   "title": "Bucket: bytes", "region": "${AWS::Region}", "stat": "Average", "period": 86400, "metrics": [
                     ["AWS/S3", "BucketSizeBytes", "BucketName", "${Bucket}", "StorageType", "StandardStorage"] ] } }

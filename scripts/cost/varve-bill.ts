@@ -45,7 +45,7 @@ const PACKED_RETENTION_MS_MIN = 3_600_000;
 /** The packer's read-ahead. */
 const PACK_CONCURRENCY = 32;
 /** As in infra/alarms.yml and infra/functions.yml. The metric of dropped messages normally has no data and is free. */
-export const STAGE = { alarms: 8, metrics: 4, deliverMemoryMb: 512 } as const;
+export const STAGE = { alarms: 10, metrics: 6, deliverMemoryMb: 512 } as const;
 /** `deliver` queries the delayed messages and the leases, each with the units of `pollDue`. */
 const LOOKUPS_PER_DELIVER_PASS = 2;
 const BUSY_DELIVER_PASSES_PER_SECOND = 2;

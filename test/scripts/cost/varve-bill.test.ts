@@ -49,7 +49,7 @@ test("the bill's lines are the units of all operations at AWS prices", () => {
     'Waiting GiB-seconds': 0,
     'Deliver GiB-seconds': 0,
     'CloudWatch alarms': 1,
-    'CloudWatch metrics': 1,
+    'CloudWatch metrics': 2,
     'CloudWatch dashboard': 0,
   });
   expect(bill.usd).toBe(bill.lines.reduce((sum, line) => sum + line.usd, 0));
@@ -144,7 +144,7 @@ test('the model matches the deployment templates', () => {
 
   expect(STAGE).toEqual({
     alarms: alarms.match(/AWS::CloudWatch::Alarm/g).length,
-    metrics: alarms.match(/^ {2}(?!Dropped)\w+:\n +Type: AWS::Logs::MetricFilter/gm).length,
+    metrics: new Set(alarms.match(/(?<=^ {10}MetricName: )(?!Dropped)\w+/gm)).size,
     deliverMemoryMb: Number(setting('functions.yml', /^deliver:.*?memorySize: ([0-9]+)/ms)),
   });
   expect(FLAG_DEFAULTS['undelete-days']).toBe(setting('stages.yml', /undelete_days: ([0-9]+)/));
