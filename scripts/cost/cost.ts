@@ -18,7 +18,7 @@ const USAGE = `Usage: varve cost [flags], or npm run cost -- [flags]. Defaults a
   --publishers N            named ones, on each stream (${FLAG_DEFAULTS.publishers})
   --memory MB               of the function that serves the API (${FLAG_DEFAULTS.memory})
   --undelete-days N         how long S3 keeps deleted objects (${FLAG_DEFAULTS['undelete-days']})
-  --deliver-hours N         hours a day with a delayed message or lease due within a minute (${FLAG_DEFAULTS['deliver-hours']})
+  --deliver-hours N         hours a day with a delayed message or expiry due within a minute (${FLAG_DEFAULTS['deliver-hours']})
   --long-poll               readers wait in the function instead of sleeping between polls (off)
   --queue                   queues: readers share the messages; set --retention to their wait (off)
   --express                 storage_class express, for publishes of up to about 4 KB (off)

@@ -50,6 +50,10 @@ export const STAGE = { alarms: 10, metrics: 6, deliverMemoryMb: 512 } as const;
 const LOOKUPS_PER_DELIVER_PASS = 2;
 const BUSY_DELIVER_PASSES_PER_SECOND = 2;
 const IDLE_DELIVER_RUN_SECONDS = 0.02;
+/** With this many checks scheduled, `deliver` keeps running (lib/services/groups/expire-leases.ts). */
+const CHECKS_THAT_KEEP_DELIVER = 100;
+/** A receive schedules a check of its queue this far ahead. */
+const QUEUE_CHECK_SECONDS = 30;
 /** On average: a waiting function reads the stream every 0.2 to 2 s. */
 const WAITING_READS_PER_SECOND = 1;
 
@@ -150,16 +154,20 @@ function claimRequests({ queue }: Workload, { finds }: Volume): number {
   return queue ? 2 * finds : 0;
 }
 
-function queueUnits({ streams }: Workload, { publishes, finds }: Volume): Units {
+function queueChecks({ queue, streams }: Workload, { finds }: Volume): number {
+  return queue ? Math.min(finds, (streams * SECONDS_PER_MONTH) / QUEUE_CHECK_SECONDS) : 0;
+}
+
+function queueUnits(workload: Workload, volume: Volume): Units {
+  const { publishes, finds } = volume;
   const { publish, queuePublish, queueReceive, queueAck, queueCheck } = OPERATION_UNITS;
-  const checks = Math.min(finds, (streams * SECONDS_PER_MONTH) / 30);
   // The caller has counted each publish as one to a stream.
   return sumUnits([
     [publish, -publishes],
     [queuePublish, publishes],
     [queueReceive, finds],
     [queueAck, finds],
-    [queueCheck, checks],
+    [queueCheck, queueChecks(workload, volume)],
   ]);
 }
 
@@ -260,8 +268,11 @@ function waitingSeconds(workload: Workload, volume: Volume): number {
   return Math.max(occupied - readingSeconds(workload, volume), 0);
 }
 
-function busyDeliverSeconds({ deliverHours }: Workload): number {
-  return (SECONDS_PER_MONTH * deliverHours) / 24;
+function busyDeliverSeconds(workload: Workload): number {
+  const checks = queueChecks(workload, volumeOf(workload));
+  const scheduled = (checks * QUEUE_CHECK_SECONDS) / SECONDS_PER_MONTH;
+  const hours = scheduled >= CHECKS_THAT_KEEP_DELIVER ? 24 : workload.deliverHours;
+  return (SECONDS_PER_MONTH * hours) / 24;
 }
 
 function deliverGibSeconds(workload: Workload): number {

@@ -25,7 +25,7 @@ export interface Workload {
   readonly longPoll: boolean;
   /** How long deleted objects stay as noncurrent versions. */
   readonly undeleteDays: number;
-  /** Hours a day during which a delayed message or a lease is due within a minute. */
+  /** Hours a day during which a delayed message or an expiry is due within a minute. */
   readonly deliverHours: number;
   readonly dashboard: boolean;
   /** The streams are plain queues, whose readers share the messages and receive one publish at a time. */

@@ -159,3 +159,15 @@ test('a queue reads each batch once, and writes for its claim, its ack and a che
     2 * PUBLISHES + (5 * SECONDS_PER_MONTH) / 30,
   );
 });
+
+test.each([
+  [{ streams: 99 }, 0],
+  [{ streams: 100 }, 60],
+  [{ streams: 100, messagesPerSecond: 1 }, 0],
+  [{ streams: 100, readers: 0 }, 0],
+])('queues with %j keep deliver running for %i s a minute', (change, seconds) => {
+  const { lines } = varveBill({ ...tracked(1), queue: true, ...change });
+  const { quantity } = lines.find(({ label }) => label === 'Deliver GiB-seconds');
+
+  expect((60 * quantity) / 0.5 / SECONDS_PER_MONTH).toBeCloseTo(seconds, 1);
+});
