@@ -22,9 +22,10 @@ export const SCHEDULE_ROWS = rowsOf({
     measureDelays(stage, { perSecond: 200, streams: 1, seconds: 30, burst: 5_000 }),
   '400 delayed publishes a second to one stream': (stage) =>
     measureDelays(stage, { perSecond: 400, streams: 1, seconds: 15 }),
+  '800 delayed publishes a second to 100 streams': (stage) =>
+    measureDelays(stage, { perSecond: 800, streams: 100, seconds: 10 }),
   '1 200 delayed publishes a second to 100 streams': (stage) =>
     measureDelays(stage, { perSecond: 1_200, streams: 100, seconds: 10 }),
-  'a 5 s delay beside 1 000 queues': (stage) => measureBesideQueues(stage, 1_000),
   'a 1 s delay after a release into a queue with a TTL': measureWakeUp,
   'an expiry beside a partly restored bulk': measurePartialRestore,
   'flushes of 1 000 express streams': (stage) => measureFlushes(stage, 1_000),
@@ -34,12 +35,10 @@ export const SCHEDULE_ROWS = rowsOf({
   '3 workers that always hold a claim': measureOpenClaims,
 });
 
-/** These take a minute or more each, so a quick run leaves them out. */
+/** These take most of a minute each, so a quick run leaves them out. */
 export const LONG_SCHEDULE_ROWS = rowsOf({
-  'a 5 s delay beside 10 000 queues': (stage) => measureBesideQueues(stage, 10_000),
-  'flushes of 10 000 express streams': (stage) => measureFlushes(stage, 10_000),
+  'a 5 s delay beside 1 000 queues': (stage) => measureBesideQueues(stage, 1_000),
   'retention of 400 streams with hourly publishes': (stage) => measureRetention(stage, 400),
-  'setting a TTL on 60 000 publishes': (stage) => measureNewTtl(stage, 60_000),
 });
 
 function rowsOf(measures: Record<string, (stage: Stage) => Promise<object>>) {
@@ -72,7 +71,12 @@ async function measureDelays(stage: Stage, { perSecond, streams, seconds, burst 
         });
       }),
   );
-  return { ...requestFigures('publish', times), ...(await arrivals.figures('delay')) };
+  const busiest = Math.max(...stage.takeUsage().byPartition.values());
+  return {
+    'busiest partition, write units/s': (SECOND * busiest) / stage.clock.elapsedMs(),
+    ...requestFigures('publish', times),
+    ...(await arrivals.figures('delay')),
+  };
 }
 
 /** Each queue carries a message a minute, which is acknowledged at once. The first minute is not measured. */
