@@ -36,17 +36,35 @@ export interface ReleaseDependencies {
   readonly flags: WakeFlags;
 }
 
+/** How often an idle shard is read again while another is busy. */
+const REVISIT_MS = 500;
+
 export async function releaseDelayed(
   dependencies: ReleaseDependencies,
   options: ReleaseOptions,
 ): Promise<ReleaseReport> {
-  const shards = Array.from({ length: TIMER_SHARDS }, (_, shard) => shard);
-  const reports = await Promise.all(
-    shards.map((shard) => new ShardRun(dependencies, shard, options).run()),
-  );
+  const reports: ReleaseReport[] = [];
+  const runs: Promise<void>[] = [];
+  const idleSinceMs = new Map<number, number>();
+  let released = 0;
+  const start = async (shard: number) => {
+    idleSinceMs.delete(shard);
+    const report = await new ShardRun(dependencies, shard, options).run(revisitIdle);
+    reports[shard] = report;
+    released += report.released;
+    if (report.failed === 0) idleSinceMs.set(shard, options.nowMs());
+  };
+  // A shard that always has work must not keep the others from being read again.
+  const revisitIdle = () => {
+    for (const [shard, sinceMs] of idleSinceMs)
+      if (options.nowMs() - sinceMs >= REVISIT_MS) runs.push(start(shard));
+  };
+  for (let shard = 0; shard < TIMER_SHARDS; shard++) runs.push(start(shard));
+  // The list grows while it is awaited.
+  for (const run of runs) await run;
   const next = reports.flatMap(({ nextDueMs }) => nextDueMs ?? []);
   return {
-    released: reports.reduce((sum, { released }) => sum + released, 0),
+    released,
     failed: reports.reduce((sum, { failed }) => sum + failed, 0),
     overdueMs: Math.max(...reports.map(({ overdueMs }) => overdueMs)),
     ...(next.length > 0 && { nextDueMs: Math.min(...next) }),
@@ -75,13 +93,14 @@ class ShardRun {
     this.#options = options;
   }
 
-  async run(): Promise<ReleaseReport> {
+  async run(beforeBatch: () => void): Promise<ReleaseReport> {
     let summary: ShardSummary = { hasPlan: false, firstDueMs: undefined };
     try {
       for (let stalled = 0; ; ) {
         const { position } = summary;
         summary = await this.#summarize();
         if (!this.#hasWork(summary) || this.#options.signal.aborted) break;
+        beforeBatch();
         stalled = summary.position === position ? stalled + 1 : 0;
         await (stalled < STALLED_BATCHES_MAX ? this.#releaseBatch() : this.#unblock(summary));
       }

@@ -118,3 +118,17 @@ test.each(['state', 'index'])(
     expect(await released(fleet)).toHaveLength(5);
   },
 );
+
+test('L11: a shard with a backlog does not keep an idle one from being read again', async () => {
+  const { fleet } = await withRequests(1, Array(6).fill(1_000));
+  await fleet.run(fleet.sleep(30_000));
+  const delayed = [{ index: 0, field: 'delay_ms', delay: { kind: 'after', ms: 100 } }];
+  const streams = range(0, 8).map((at) => `other${at}`);
+  for (const stream of streams)
+    await publishMessages(fleet.setUp, { stream, create: true, batch: batchOf('a'), delayed });
+
+  await fleet.run(release(fleet.instance()));
+
+  const tails = await Promise.all(streams.map((stream) => fleet.setUp.log.tail(stream)));
+  expect(tails.map(({ next }) => next)).toEqual(streams.map(() => 1));
+});
