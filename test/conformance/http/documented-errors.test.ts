@@ -18,6 +18,7 @@ const BODIES = [
   ['/fencing-token', { fencing_token: 'a' }],
   ['/:group/ack', CLAIMED],
   ['/:group/nack', CLAIMED],
+  ['/:group/release', CLAIMED],
   ['/:group/extend', CLAIMED],
   ['/seek', { from: 'first' }],
   ['/ack', { through: 0 }],

@@ -22,6 +22,7 @@ function groupLines(parent: string): readonly string[] {
     `POST ${parent}/groups/g/receive`,
     `POST ${parent}/groups/g/ack`,
     `POST ${parent}/groups/g/nack`,
+    `POST ${parent}/groups/g/release`,
     `POST ${parent}/groups/g/extend`,
     `POST ${parent}/groups/g/seek`,
     `POST ${parent}/groups/g/redrive`,

@@ -45,7 +45,7 @@ export function groupRequests({
     [`POST ${parent}/groups/h/receive`],
     [`POST ${group}/receive`, { body: TOO_LONG }],
     [`POST ${group}/receive`, XML],
-    ...['ack', 'nack', 'extend'].flatMap((what): readonly [string, CallOptions][] => [
+    ...['ack', 'nack', 'release', 'extend'].flatMap((what): readonly [string, CallOptions][] => [
       [`POST ${group}/${what}`, { body: { claim } }],
       [`POST ${group}/${what}`, { body: { claim: 'x' } }],
       [`POST ${group}/${what}`, { body: { claim: lost } }],

@@ -15,7 +15,7 @@ export async function claimQueueExample(api) {
 
 const JOBS = '/v1/queues/jobs';
 const claim = '71e6c80f24375657565717b3e9a0c1d5-1';
-const SETTLEMENTS = ['ack', 'nack', 'extend'].map((action) => `POST ${JOBS}/${action}`);
+const SETTLEMENTS = ['ack', 'nack', 'release', 'extend'].map((action) => `POST ${JOBS}/${action}`);
 const TOO_LONG = new Uint8Array(4_194_305);
 const VALID = [
   [`PUT ${JOBS}`, {}],
