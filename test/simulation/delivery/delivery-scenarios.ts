@@ -231,6 +231,17 @@ export const DELIVERY_SCENARIOS: readonly Scenario<DeliveryStage>[] = [
     ],
   },
   {
+    name: 'stepping-clocks',
+    ...COMMON,
+    ...group(() => ({ max_attempts: 1 })),
+    faults: { ...CALM, clockStep: 50 },
+    cast: [
+      { work: publish, clients: 1, rounds: 3 },
+      { work: work(['ack', 'deadLetter']), clients: 2, rounds: 6 },
+      { work: scheduleLater, clients: 1, rounds: 5 },
+    ],
+  },
+  {
     name: 'releasing',
     ...COMMON,
     ...either(

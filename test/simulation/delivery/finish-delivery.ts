@@ -42,7 +42,10 @@ async function followSchedule(stage: DeliveryStage, instance: Instance): Promise
   const { groups, clock } = instance;
   for (let checks = 0; ; checks++) {
     const [due] = await groups.dueLeases(2 ** 47, 1);
-    if (due === undefined) return;
+    if (due === undefined) {
+      const { leaseDueMs } = stage.subject.ledger.source.items.root;
+      return demand(leaseDueMs === undefined, 'CHECK_NOT_SCHEDULED', () => `at ${leaseDueMs}`);
+    }
     // A group with dead letters keeps checking an expired batch until a member takes it over.
     if (checks >= CHECKS_MAX / 10 && isOnlyLeased(stage.subject.ledger)) return;
     demand(checks < CHECKS_MAX, 'SCHEDULED_FOREVER', () => due.stream);

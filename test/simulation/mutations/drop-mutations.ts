@@ -135,7 +135,7 @@ export const DROP_MUTATIONS: readonly Mutation[] = [
   {
     name: 'check-lost-to-clock-step',
     what: 'deletes the scheduled check of a group without a successor after its clock stepped back',
-    scenario: 'dead-lettering',
+    scenario: 'stepping-clocks',
     seedsMax: 2_000,
     patches: [
       {

@@ -47,6 +47,7 @@ export const SCENARIO_NAMES = [
   'overflowing',
   'rejecting',
   'dead-lettering',
+  'stepping-clocks',
   'releasing',
   'dropping',
   'retaining',
