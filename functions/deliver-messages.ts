@@ -32,7 +32,7 @@ export async function deliverMessages(
     const doneBefore = run.summary.done;
     await run.untilIdle();
     if (run.isOver(0)) break;
-    // Work of one kind can schedule another, and a publisher that saw a flag has woken nobody (PROTOCOL R12a).
+    // Work of one kind can schedule another, and a publisher that finds the flag set invokes no run (PROTOCOL R12a).
     if (!(await store.wakeFlags.clear()) && run.summary.done === doneBefore) break;
   }
   if (run.failures.length > 0) throw run.failures[0];

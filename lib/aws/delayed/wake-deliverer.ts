@@ -40,7 +40,7 @@ export async function wakeForDeadlines(
     for (const shard of shards) {
       if (!(await setWakeFlag(table, shard))) continue;
       await wakeDeliverer().catch(async (error: unknown) => {
-        // A flag that nobody answers would suppress the next wake-up.
+        // Otherwise the flag would suppress the next wake-up.
         await clearWakeFlag(table, shard);
         throw error;
       });

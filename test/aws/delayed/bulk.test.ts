@@ -108,9 +108,11 @@ test.each(['state', 'index'])(
     await fleet.run(fleet.sleep(2_500));
     const errors = [];
     const telemetry = { error: (_, { error }) => errors.push(error.message) };
-    const instance = fleet.open({ table: fleet.table, objects: fleet.objects, telemetry });
-    // Bounds a release that spins.
-    const run = () => fleet.run(releaseDue(instance.components, AbortSignal.timeout(5_000)));
+    const instance = fleet.open({ ...fleet.slow, telemetry });
+    const stop = new AbortController();
+    // Ends a release that spins.
+    fleet.clock.alarm(20_000, () => stop.abort());
+    const run = () => fleet.run(releaseDue(instance.components, stop.signal));
 
     expect(await run()).toMatchObject({ released: 5, failed: 1 });
     expect(errors).toEqual([expect.stringContaining('partly restored bulk')]);
