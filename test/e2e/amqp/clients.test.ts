@@ -19,11 +19,11 @@ const against = ({ amqpUrl }) => ({
 const outputOf = async (script, server) =>
   JSON.parse((await run(python, [script], against(server))).stdout);
 
-async function start(name, flags = []) {
+async function start(name, flags = [], logged = /^$/) {
   const server = await startServerProcess({ data: path(name), flags: ['--amqp-port=0', ...flags] });
   onTestFinished(async () => {
     await server.end('SIGTERM');
-    expect(server.errors()).toBe('');
+    expect(server.errors()).toMatch(logged);
   });
   return server;
 }
@@ -115,7 +115,8 @@ test('AM1: the listener uses the TLS certificate, and reports a port in use', as
     '-keyout',
     key,
   ]);
-  const { amqpUrl } = await start('tls', ['--tls-cert', cert, '--tls-key', key]);
+  const refusal = /^.*"event":"amqp_connections_refused","reason":"tls".*\n$/;
+  const { amqpUrl } = await start('tls', ['--tls-cert', cert, '--tls-key', key], refusal);
   await expect(openChannel(amqpUrl.replace('amqps', 'amqp'))).rejects.toThrow();
   expect(await send(await openChannel(amqpUrl, { ca: readFileSync(cert) }), 'q', 'a')).toEqual([
     true,
