@@ -46,7 +46,7 @@ CHANGE_GROUP = [f"PATCH {path}" for path in GROUPS]
 QUEUE = "jobs"
 QUEUE_PATH = "/v1/queues/{queue}"
 ENQUEUE = f"POST {QUEUE_PATH}/messages"
-SETTLE = [f"POST {path}/{verb}" for path in [*GROUPS, QUEUE_PATH] for verb in ("ack", "nack", "extend")]
+SETTLE = [f"POST {path}/{verb}" for path in [*GROUPS, QUEUE_PATH] for verb in ("ack", "nack", "release", "extend")]
 
 # What was restored, by its path, and is as it was then; of a group with the claim of its member.
 UNCHANGED = {}
@@ -382,6 +382,8 @@ def keep_together(case):
         case "POST /v1/definitions":
             # The schema leaves entries open, because they can be in a broker's format.
             case.body = {"streams": [{"name": "invoices"}]}
+            # Only the response to the same body has a valid one.
+            (case.query or {}).pop("resume", None)
         case "PUT /v1/policies/{policy}" | "PUT /v1/operator-policies/{policy}":
             keep_policy_valid(case.body)
         case operation if operation == DIVIDE:
