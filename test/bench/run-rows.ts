@@ -90,7 +90,8 @@ function* steps(field: Field, options: RunOptions): Generator<Step | Comparison>
   yield {
     row: 'single publishes with a password, 64 connections',
     contender: varve.name,
-    run: () => measurePasswords(field.place, options),
+    // The ratio of three rounds varies by a third.
+    run: () => measurePasswords(field.place, { runs: options.runs > 1 ? 25 : 1, seconds: 1 }),
   };
   yield {
     row: 'reads of one message beside 64 publishers',
