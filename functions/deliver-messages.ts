@@ -31,7 +31,7 @@ export async function deliverMessages(
   for (;;) {
     const doneBefore = run.summary.done;
     await run.untilIdle();
-    if (run.isOver(0)) break;
+    if (run.isOver()) break;
     // Work of one kind can schedule another, and a publisher that finds the flag set invokes no run (PROTOCOL R12a).
     if (!(await store.wakeFlags.clear()) && run.summary.done === doneBefore) break;
   }
@@ -56,8 +56,8 @@ class DeliveryRun {
     this.#endMs = components.clock.nowMs() + RUN_MS;
   }
 
-  isOver(afterMs: number): boolean {
-    return this.#signal.aborted || this.#components.clock.nowMs() + afterMs >= this.#endMs;
+  isOver(): boolean {
+    return this.#signal.aborted || this.#components.clock.nowMs() >= this.#endMs;
   }
 
   /** Every kind keeps polling for as long as one is active. */
@@ -65,7 +65,7 @@ class DeliveryRun {
     const { clock } = this.#components;
     const idle = linkAbort(this.#signal);
     const loop = async (work: DueWork) => {
-      while (!idle.signal.aborted && !this.isOver(0)) {
+      while (!idle.signal.aborted && !this.isOver()) {
         this.#active.add(work);
         const waitMs = await this.#pass(work);
         if (!this.#waiting.has(work)) this.#active.delete(work);

@@ -1,6 +1,6 @@
 /**
  * Wraps a scheduled function: stops before the Lambda timeout and logs a summary. Individual failures are logged and
- * retried later; a failure of the whole run is thrown, so that Lambda counts it.
+ * retried later; a failure of the whole run is logged and thrown, so that Lambda counts it too.
  */
 import { type FunctionDependencies, functionDependencies } from './components.ts';
 import { writeLogLine } from './log-lines.ts';
@@ -30,6 +30,9 @@ export function scheduled(event: string, work: Work) {
       const { done, failed, overdue } = await work(dependencies, stop.signal);
       const tookMs = Math.round(clock.elapsedMs() - beganMs);
       writeLogLine({ level: 'info', event, done, failed, ...overdue, took_ms: tookMs });
+    } catch (error) {
+      dependencies.telemetry.error('run_failed', { error });
+      throw error;
     } finally {
       cancel();
     }

@@ -39,7 +39,7 @@ export class Service {
     readonly login_methods?: readonly ('token' | 'password')[];
     readonly permissions: readonly string[];
     readonly scopes?: readonly string[];
-    /** What each scope with a routing-key part grants, or why it grants nothing. */
+    /** Explains the effect of each scope that has a routing-key part. */
     readonly scope_notes?: readonly { readonly scope: string; readonly note: string }[];
   }> {
     return this.#root.at('v1', 'whoami').call('GET');

@@ -1,5 +1,6 @@
 /** Scheduled functions write one log line per run, which the alarms depend on. */
 import { beforeAll, expect, test, vi } from 'vitest';
+import { scheduled } from '../../functions/scheduled.ts';
 import { builtFunctions } from '../support/lambda/built-functions.ts';
 
 type Handler = (event: object, context: object) => Promise<unknown>;
@@ -19,4 +20,15 @@ test.each([
   written.mockRestore();
 
   expect(lines).toEqual([{ level: 'info', event, ...report, took_ms: expect.any(Number) }]);
+});
+
+test('L11: a run that fails logs an error for the faults alarm, and still fails the invocation', async () => {
+  const written = vi.spyOn(process.stdout, 'write').mockReturnValue(true);
+  const handler = scheduled('delivered', () => Promise.reject(new Error('a check failed')));
+  const error = await handler({}, { getRemainingTimeInMillis: () => 55_000 }).catch((one) => one);
+  const lines = written.mock.calls.map(([line]) => JSON.parse(String(line)));
+  written.mockRestore();
+
+  expect(error.message).toBe('a check failed');
+  expect(lines).toMatchObject([{ level: 'error', event: 'run_failed' }]);
 });

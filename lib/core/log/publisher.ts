@@ -60,7 +60,7 @@ function repeatsLatest({ highestId, latest }: PublisherRecord, { ids }: Publishe
 export function countOutOfOrder(record: PublisherRecord, claim: PublisherClaim): number {
   const { highestId, latest } = record;
   if ((claim.ids[0] ?? 0) > highestId || repeatsLatest(record, claim)) return 0;
-  // Of a request with gaps in its ids, the record keeps only the first and the last.
+  // If a request's ids have gaps, the record keeps only the first and the last id.
   const hasGaps = highestId - latest.firstId >= latest.count;
   const isUnknown = (id: number) => id < latest.firstId || (hasGaps && id > latest.firstId);
   return claim.ids.filter((id) => id < highestId && isUnknown(id)).length;

@@ -4,7 +4,7 @@
  */
 
 export const PATTERN_COST_MAX = 25_000;
-/** Of all policies together, which every instance compiles. Literal patterns reach the size limit first. */
+/** The total for all policies, because every instance compiles them all. Literal patterns reach the size limit first. */
 export const TOTAL_COST_MAX = 300_000;
 
 const BASE_COST = 50;

@@ -78,7 +78,7 @@ export function openForCopy(location: string): DatabaseSync {
   }
 }
 
-/** What a copy reads, and an older format lacks. */
+/** The tables and columns that a copy reads but older formats lack. */
 const LATER_TABLES = {
   piece: 'stream, first, "end", index_start, bytes',
   skipped: 'stream, first, "end"',

@@ -25,7 +25,7 @@ export interface Damage extends OffsetRange {
   readonly problem: string;
 }
 
-/** What the store recorded about an object. Its index takes the bytes [indexStart, bytes). */
+/** An object's stored metadata. Its index occupies the bytes [indexStart, bytes). */
 export interface RecordedSegment extends OffsetRange {
   readonly indexStart: number;
   readonly bytes: number;
