@@ -3,6 +3,7 @@
 import * as z from 'zod';
 import type { AccessConfig, UsersConfig } from './access-config.ts';
 import { AccessConfigError, parseAccessConfig, parseOrigins, vhostOf } from './access-config.ts';
+import { type PushConfig, parsePushConfig } from './push-config.ts';
 import {
   parseLinger,
   parseMaintainEvery,
@@ -33,6 +34,7 @@ export interface ServerConfig {
   readonly tls?: { readonly cert: string; readonly key: string };
   /** Requests per second per client (SPEC A10). */
   readonly rateLimit?: number;
+  readonly push: PushConfig;
 }
 
 const PORT_DEFAULT = '4600';
@@ -71,12 +73,17 @@ export function parseConfig(source: SettingSource): ParsedConfig {
   const { port, host, insecure, 'amqp-port': amqpPort } = result.data;
   const security = parseSecurity(source);
   if (security.kind === 'reject') return security;
-  if (!insecure && !security.config.access && !security.config.users && !LOOPBACK.has(host)) {
+  const isOpen = !security.config.access && !security.config.users;
+  if (!insecure && isOpen && !LOOPBACK.has(host)) {
     return {
       kind: 'reject',
       reason: `--host ${host} would serve a log without authentication beyond this machine; use 127.0.0.1, configure --users or VARVE_JWT_ISSUER, or add --insecure to allow this`,
     };
   }
+  // Only local programs can set a target then, and they reach loopback themselves (SPEC PU4).
+  const allowsLoopback = isOpen && LOOPBACK.has(host);
+  const push = parsePushConfig(source, { runsOn: 'server', allowsLoopback });
+  if (push.kind === 'reject') return push;
   const parts = parseOptions(source);
   return parts.kind === 'reject'
     ? parts
@@ -89,6 +96,7 @@ export function parseConfig(source: SettingSource): ParsedConfig {
           ...(amqpPort !== undefined && { amqpPort }),
           ...security.config,
           ...parts.config,
+          push: push.config,
         },
       };
 }

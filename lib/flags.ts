@@ -8,6 +8,7 @@ interface Flag {
 }
 
 const text = (value: string, help: string) => ({ type: 'string', value, help }) as const;
+const list = (value: string, help: string) => ({ ...text(value, help), multiple: true }) as const;
 const toggle = (help: string) => ({ type: 'boolean', help }) as const;
 
 const help = { ...toggle('show this help'), short: 'h' } as const;
@@ -28,14 +29,14 @@ export const SERVER_FLAGS = {
   'create-store': toggle('create a missing bucket or table'),
   linger: text('duration', 'how long a publish waits to share a commit (VARVE_LINGER)'),
   'maintain-every': text('duration', 'interval of retention and packing (VARVE_MAINTAIN_EVERY)'),
-  'cors-origin': {
-    ...text('origin', 'allow a browser origin (VARVE_CORS_ORIGINS)'),
-    multiple: true,
-  },
+  'cors-origin': list('origin', 'allow a browser origin (VARVE_CORS_ORIGINS)'),
   users: text('file', 'require a password of a user in this file (VARVE_USERS)'),
   'tls-cert': text('file', 'serve HTTPS with this PEM certificate chain (VARVE_TLS_CERT)'),
   'tls-key': text('file', 'PEM private key of the certificate (VARVE_TLS_KEY)'),
   'rate-limit': text('number', 'requests per second per client (VARVE_RATE_LIMIT)'),
+  'push-functions': list('arns', 'functions that push may call (VARVE_PUSH_FUNCTIONS)'),
+  'push-allow': list('ranges', 'private CIDR ranges that push may call (VARVE_PUSH_ALLOW)'),
+  'push-hosts': list('names', 'the only hosts that push may call (VARVE_PUSH_HOSTS)'),
   insecure: toggle('allow any address and origin without authentication'),
   version: toggle('print the version'),
   help,

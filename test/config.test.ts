@@ -13,6 +13,7 @@ const DEFAULTS = {
   insecure: false,
   corsOrigins: [],
   vhost: '/',
+  push: { runsOn: 'server', functions: [], allow: ['127.0.0.0/8', '::1/128'], hosts: [] },
 };
 
 test('without arguments the server listens on loopback, with its data beside', () => {
@@ -58,7 +59,7 @@ describe('the address', () => {
   test.each(['0.0.0.0', '::', '192.168.1.7'])('A6: may be any with --insecure: %s', (host) => {
     expect(parse({ host, insecure: true })).toEqual({
       kind: 'ok',
-      config: { ...DEFAULTS, host, insecure: true },
+      config: { ...DEFAULTS, host, insecure: true, push: { ...DEFAULTS.push, allow: [] } },
     });
   });
 

@@ -47,7 +47,8 @@ const ALLOWED = {
     'hono',
     '@hono/',
     'zod',
-    'node:{buffer,crypto,http,https,net,util,zlib}',
+    'node:{buffer,crypto,http,https,net,stream,util,zlib}',
+    'node:dns/promises',
   ],
   'lib/gateways/': [...PURE, 'lib/ports/', 'lib/services/', 'node:{buffer,crypto,events,net,tls}'],
   'lib/embedded/': [
@@ -55,7 +56,7 @@ const ALLOWED = {
     'node:{crypto,fs,fs/promises,os,path,perf_hooks,sqlite,stream/promises,v8,vm,worker_threads}',
   ],
   'lib/aws/': [...STORE, 'lib/process/', '@aws-sdk/', '@smithy/', 'node:{crypto,http,https}'],
-  'lib/config.ts': ['lib/core/', 'lib/{store,access}-config.ts', 'zod'],
+  'lib/config.ts': ['lib/core/', 'lib/{store,access,push}-config.ts', 'zod'],
   'lib/*.ts': [
     ...WIRING,
     'lib/embedded/',

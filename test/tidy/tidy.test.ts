@@ -41,7 +41,8 @@ describe('each source file', () => {
   test('uses only static imports, which the layer check can see', () => {
     // These defer modules that are slow to load, such as the AWS SDK.
     const others = code.filter(
-      ({ path }) => !/^lib\/(?:cli\/|(?:access-config|open-store|server)\.ts$)/.test(path),
+      ({ path }) =>
+        !/^lib\/(?:cli\/|(?:access-config|push-config|open-store|server)\.ts$)/.test(path),
     );
 
     expect(findings(others, /\bimport\s*\(.*/g)).toEqual([]);

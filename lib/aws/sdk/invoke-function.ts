@@ -1,7 +1,8 @@
 /**
- * Invokes a Lambda function asynchronously with one signed request. A third SDK client would slow every cold
+ * Invokes a Lambda function with one signed request. A third SDK client would slow every cold
  * start of the API, for a call that few requests make.
  */
+import { defaultProvider } from '@aws-sdk/credential-provider-node';
 import { Sha256 } from '@smithy/core/checksum';
 import { SignatureV4 } from '@smithy/signature-v4';
 import { StoreError } from '../../ports/store-error.ts';
@@ -11,7 +12,8 @@ export interface InvokeOptions {
   readonly functionName: string;
   /** An emulator's URL. */
   readonly endpoint?: string;
-  credentials(): Promise<Credentials>;
+  /** Defaults to the SDK's provider chain. */
+  readonly credentials?: () => Promise<Credentials>;
 }
 
 interface Credentials {
@@ -23,11 +25,22 @@ interface Credentials {
 /** Short, because a publish waits for it and the function runs within a minute anyway. */
 const TIMEOUT_MS = 2_000;
 
-export function createInvoke(options: InvokeOptions): () => Promise<void> {
-  const { region, functionName, endpoint = `https://lambda.${region}.amazonaws.com` } = options;
-  const path = `/2015-03-31/functions/${encodeURIComponent(functionName)}/invocations`;
-  const url = new URL(path, endpoint);
-  const { credentials } = options;
+export interface Invocation {
+  /** A name or ARN, with an optional alias. */
+  readonly functionName: string;
+  readonly type: 'Event' | 'RequestResponse';
+  readonly body: Uint8Array | string;
+}
+
+export type InvokeSigner = (
+  invocation: Invocation,
+) => Promise<{ readonly url: URL; readonly headers: Record<string, string> }>;
+
+/** Sends no `X-Amzn-Trace-Id`, so Lambda does not count the call towards a recursive loop (SPEC PU12). */
+export function createInvokeSigner(options: Omit<InvokeOptions, 'functionName'>): InvokeSigner {
+  const { region, credentials = defaultProvider() } = options;
+  const domain = region.startsWith('cn-') ? 'amazonaws.com.cn' : 'amazonaws.com';
+  const { endpoint = `https://lambda.${region}.${domain}` } = options;
   const signer = new SignatureV4({
     service: 'lambda',
     region,
@@ -35,18 +48,31 @@ export function createInvoke(options: InvokeOptions): () => Promise<void> {
     sha256: Sha256,
     applyChecksum: false,
   });
-  return async () => {
+  return async ({ functionName, type, body }) => {
+    const path = `/2015-03-31/functions/${encodeURIComponent(functionName)}/invocations`;
+    const url = new URL(path, endpoint);
     const { headers } = await signer.sign({
       method: 'POST',
       protocol: url.protocol,
       hostname: url.hostname,
       path,
-      headers: { host: url.host, 'x-amz-invocation-type': 'Event' },
+      headers: { host: url.host, 'x-amz-invocation-type': type },
+      body,
     });
+    return { url, headers };
+  };
+}
+
+/** Returns a function that invokes asynchronously. `event` is JSON text. */
+export function createInvoke(options: InvokeOptions): (event?: string) => Promise<void> {
+  const { functionName } = options;
+  const sign = createInvokeSigner(options);
+  return async (body = '') => {
+    const { url, headers } = await sign({ functionName, type: 'Event', body });
     const response = await fetch(url, {
       method: 'POST',
       headers,
-      body: '',
+      body,
       signal: AbortSignal.timeout(TIMEOUT_MS),
     });
     await response.body?.cancel();

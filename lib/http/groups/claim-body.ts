@@ -77,7 +77,7 @@ function kindOf(delay: string | number | undefined, terminal: boolean): Omit<Rej
 }
 
 /** Workers pass on their error text, and rejecting it would leave the messages in flight (SPEC IN14). */
-function truncatedReason(reason: string): string {
+export function truncatedReason(reason: string): string {
   const { read } = new TextEncoder().encodeInto(reason, new Uint8Array(REASON_BYTES_MAX));
   return reason.slice(0, read).toWellFormed();
 }

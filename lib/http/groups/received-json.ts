@@ -75,14 +75,19 @@ export function writeBatch(
     parsed,
     location,
     isQueue,
+    idPrefix,
   }: Pick<ReceivedForm, 'base64' | 'parsed' | 'isQueue'> & {
     readonly location?: ReceivedResponse['location'];
+    /** Adds the `id` of a pushed message. ASCII that needs no escaping. */
+    readonly idPrefix?: string;
   },
 ): void {
   const separate = () => writer.ascii(',');
   const where = location === undefined ? '' : `"partition":${location.partition},`;
   const extraFields = (offset: number) =>
-    (isQueue ? `"redelivered":${again.has(offset)},` : where) + retryFields(again.get(offset));
+    (idPrefix === undefined ? '' : `"id":"${idPrefix}${offset}",`) +
+    (isQueue ? `"redelivered":${again.has(offset)},` : where) +
+    retryFields(again.get(offset));
   chunks.forEach((chunk, index) => {
     if (index > 0) separate();
     writeChunkMessages(writer, chunk, {

@@ -1,0 +1,178 @@
+/** Encodes the messages of a push call as `sqs`, `batch` or `raw`, and signs a request to a URL (SPEC PU6). */
+
+import { isUtf8 } from 'node:buffer';
+import { createHmac, hash } from 'node:crypto';
+import type { PushCall } from '../../ports/push-caller.ts';
+import { visitFields } from '../../wire/json-text.ts';
+import { decodeRecord, type WireRecord } from '../../wire/record.ts';
+import { VarintReader } from '../../wire/varint.ts';
+import { bufferOf } from '../body/json-body.ts';
+import { writeBatch } from '../groups/received-json.ts';
+import { ByteWriter } from '../read/byte-writer.ts';
+import { parseTraceparent } from '../shared/request.ts';
+
+export interface Payload {
+  readonly body: Uint8Array;
+  readonly headers: Readonly<Record<string, string>>;
+}
+
+export interface PayloadContext {
+  readonly region: string;
+  readonly nowMs: number;
+}
+
+interface Message {
+  readonly offset: number;
+  readonly timeMs: number;
+  readonly record: WireRecord;
+}
+
+const JSON_HEADERS = { 'content-type': 'application/json' };
+/** SQS rejects these, so no handler expects them. They would also take six bytes each. */
+const CONTROL_CHARACTER = /[^\t\n\r -\uffff]/;
+const SECRET_PREFIX = 'whsec_';
+
+export function encodePayload(call: PushCall, context: PayloadContext): Payload {
+  switch (call.target.format) {
+    case 'raw':
+      return rawPayload(call);
+    case 'batch':
+      return { body: batchBody(call), headers: JSON_HEADERS };
+    case 'sqs': {
+      const Records = messagesOf(call).map((message) => sqsRecord(message, call, context));
+      return { body: Buffer.from(JSON.stringify({ Records })), headers: JSON_HEADERS };
+    }
+  }
+}
+
+function batchBody(call: PushCall): Uint8Array {
+  const { stream, group, idPrefix, chunks } = call;
+  const expected = chunks.reduce(
+    (sum, { records, count }) => sum + records.length + count * 128,
+    0,
+  );
+  const writer = new ByteWriter(expected + 1024);
+  writer.utf8(`${JSON.stringify({ stream, group }).slice(0, -1)},"messages":[`);
+  writeBatch(writer, call, {
+    base64: false,
+    parsed: false,
+    isQueue: group === undefined,
+    idPrefix,
+  });
+  writer.ascii(']}');
+  return writer.finish();
+}
+
+function rawPayload(call: PushCall): Payload {
+  const [message, ...others] = messagesOf(call);
+  if (message === undefined || others.length > 0) throw new Error('a raw call has one message');
+  const { body, contentType, key, routingKey, headers } = message.record;
+  const [, written = null] = headerValues(headers).find(([name]) => name === 'traceparent') ?? [];
+  const trace = parseTraceparent(written);
+  return {
+    body,
+    headers: {
+      'content-type': contentType,
+      'varve-stream': encodeURIComponent(call.stream),
+      'varve-offset': String(message.offset),
+      'varve-attempt': attemptOf(message, call),
+      ...(key && { 'varve-key': encodeURIComponent(textOf(key)) }),
+      ...(routingKey && { 'varve-routing-key': encodeURIComponent(textOf(routingKey)) }),
+      ...(trace && { traceparent: trace.traceparent }),
+    },
+  };
+}
+
+function sqsRecord(message: Message, call: PushCall, { region, nowMs }: PayloadContext) {
+  const { offset, timeMs, record } = message;
+  const text = isUtf8(record.body) ? textOf(record.body) : undefined;
+  const isText = text !== undefined && !CONTROL_CHARACTER.test(text);
+  const body = isText ? text : bufferOf(record.body).toString('base64');
+  const attributes = headerValues(record.headers).map(([name, stringValue]) => [
+    name,
+    { dataType: 'String', stringValue },
+  ]);
+  return {
+    messageId: `${call.idPrefix}${offset}`,
+    receiptHandle: '',
+    body,
+    md5OfBody: hash('md5', isText ? record.body : body),
+    awsRegion: region,
+    // Powertools' schema requires this literal.
+    eventSource: 'aws:sqs',
+    eventSourceARN: `arn:aws:sqs:${region}:000000000000:varve`,
+    attributes: {
+      ApproximateReceiveCount: attemptOf(message, call),
+      SentTimestamp: String(timeMs),
+      // The time of the first delivery is not stored.
+      ApproximateFirstReceiveTimestamp: String(nowMs),
+      SenderId: 'varve',
+      MessageGroupId: record.key && textOf(record.key),
+    },
+    messageAttributes: Object.fromEntries(attributes),
+    varve: {
+      stream: call.stream,
+      group: call.group,
+      offset,
+      content_type: record.contentType,
+      routing_key: record.routingKey && textOf(record.routingKey),
+      base64: isText ? undefined : true,
+    },
+  };
+}
+
+/** Values other than strings stay JSON source text, which preserves number digits. */
+function headerValues(headers: Uint8Array | undefined): [name: string, value: string][] {
+  if (headers === undefined) return [];
+  const values: [string, string][] = [];
+  visitFields(headers, 0, ({ name, value: { start, end } }) => {
+    const text = textOf(headers.subarray(start, end));
+    values.push([name, text.startsWith('"') ? JSON.parse(text) : text]);
+  });
+  return values;
+}
+
+function messagesOf({ chunks }: PushCall): Message[] {
+  return chunks.flatMap(({ base, count, timeMs, records }) => {
+    const reader = new VarintReader(records);
+    return Array.from({ length: count }, (_, index) => ({
+      offset: base + index,
+      timeMs,
+      record: decodeRecord(reader),
+    }));
+  });
+}
+
+export function offsetsOf({ chunks }: PushCall): number[] {
+  return chunks.flatMap(({ base, count }) => Array.from({ length: count }, (_, i) => base + i));
+}
+
+function attemptOf({ offset }: Message, { again }: PushCall): string {
+  return String(again.get(offset)?.attempt ?? 1);
+}
+
+function textOf(bytes: Uint8Array): string {
+  return bufferOf(bytes).toString('utf8');
+}
+
+/** The headers of Standard Webhooks, with one signature per secret. */
+export function webhookHeaders(
+  call: PushCall,
+  body: Uint8Array,
+  nowMs: number,
+): Record<string, string> {
+  const { format, secrets } = call.target;
+  const ids = `${call.idPrefix}${offsetsOf(call).join()}`;
+  const id = format === 'raw' ? ids : hash('sha256', ids).slice(0, 32);
+  const timestamp = String(Math.floor(nowMs / 1000));
+  const signatures = secrets.map((secret) => {
+    const key = Buffer.from(secret.slice(SECRET_PREFIX.length), 'base64');
+    const hmac = createHmac('sha256', key).update(`${id}.${timestamp}.`).update(body);
+    return `v1,${hmac.digest('base64')}`;
+  });
+  return {
+    'webhook-id': id,
+    'webhook-timestamp': timestamp,
+    'webhook-signature': signatures.join(' '),
+  };
+}

@@ -1,0 +1,99 @@
+/** Parses the operator's limits on push targets, and creates the caller that enforces them (SPEC PU3, PU4). */
+
+import type { InvokeSigner } from './aws/sdk/invoke-function.ts';
+import { quote } from './core/quote.ts';
+import { FUNCTION_PATTERN, LOOPBACK_RANGES, parseRange } from './http/push/allowed-targets.ts';
+import { type CallerOptions, createTargetCaller } from './http/push/call-targets.ts';
+import type { PushCaller } from './ports/push-caller.ts';
+import type { SettingSource } from './store-config.ts';
+
+export interface PushConfig extends Pick<CallerOptions, 'functions' | 'allow' | 'hosts'> {
+  /** Decides whether errors name a flag or a stage setting. */
+  readonly runsOn: 'server' | 'stage';
+  readonly region?: string;
+  /** An emulator's URL. */
+  readonly endpoint?: string;
+}
+
+export type ParsedPushConfig =
+  | { readonly kind: 'ok'; readonly config: PushConfig }
+  | { readonly kind: 'reject'; readonly reason: string };
+
+type Setting = Parameters<CallerOptions['settingName']>[0];
+
+const FORMS = {
+  functions: {
+    isValid: (text: string) => FUNCTION_PATTERN.test(text),
+    expected: 'function ARNs, such as arn:aws:lambda:eu-west-1:123456789012:function:shop-*',
+  },
+  allow: {
+    isValid: (text: string) => parseRange(text) !== undefined,
+    expected: 'CIDR ranges, such as 10.0.0.0/8',
+  },
+  hosts: {
+    isValid: (text: string) => /^(?:\*\.)?[\w-]+(?:\.[\w-]+)*$/.test(text),
+    expected: 'host names in ASCII, such as shop.example or *.shop.example',
+  },
+};
+
+function settingName(runsOn: PushConfig['runsOn'], setting: Setting): string {
+  return runsOn === 'server' ? `--push-${setting}` : `the stage setting push_${setting}`;
+}
+
+/** Each setting is a comma-separated list. A flag may be repeated, and overrides its variable. */
+export function parsePushConfig(
+  { flags, environment }: SettingSource,
+  { runsOn, allowsLoopback = false }: { runsOn: PushConfig['runsOn']; allowsLoopback?: boolean },
+): ParsedPushConfig {
+  const lists = { functions: [] as string[], allow: [] as string[], hosts: [] as string[] };
+  for (const setting of ['functions', 'allow', 'hosts'] as const) {
+    const written = flags[`push-${setting}`] ?? environment[`VARVE_PUSH_${setting.toUpperCase()}`];
+    lists[setting] = String(written ?? '')
+      .split(/[,\s]+/)
+      .filter(Boolean);
+    const { isValid, expected } = FORMS[setting];
+    const wrong = lists[setting].find((text) => !isValid(text));
+    if (wrong !== undefined) {
+      const reason = `${settingName(runsOn, setting)} must list ${expected}, not ${quote(wrong)}`;
+      return { kind: 'reject', reason };
+    }
+  }
+  const region = environment['AWS_REGION'];
+  const endpoint = environment['AWS_ENDPOINT_URL_LAMBDA'] || environment['AWS_ENDPOINT_URL'];
+  if (lists.functions.length > 0 && !region) {
+    const reason = `${settingName(runsOn, 'functions')} needs AWS_REGION in the environment`;
+    return { kind: 'reject', reason };
+  }
+  return {
+    kind: 'ok',
+    config: {
+      runsOn,
+      functions: lists.functions,
+      allow: allowsLoopback ? [...lists.allow, ...LOOPBACK_RANGES] : lists.allow,
+      hosts: lists.hosts.map((host) => host.toLowerCase()),
+      ...(region && { region }),
+      ...(endpoint && { endpoint }),
+    },
+  };
+}
+
+/** Idle connections do not keep the process alive, so the caller needs no closing. */
+export function createPushCaller(
+  { runsOn, region = 'us-east-1', endpoint, ...lists }: PushConfig,
+  parts: Pick<CallerOptions, 'clock' | 'resolve' | 'connect'>,
+): PushCaller {
+  let signer: Promise<InvokeSigner> | undefined;
+  return createTargetCaller({
+    ...lists,
+    ...parts,
+    region,
+    settingName: (setting) => settingName(runsOn, setting),
+    async signInvoke(functionName, body) {
+      // Imported lazily, because the AWS SDK takes longer to load than the rest of the server.
+      signer ??= import('./aws/sdk/invoke-function.ts').then(({ createInvokeSigner }) =>
+        createInvokeSigner({ region, ...(endpoint !== undefined && { endpoint }) }),
+      );
+      return await (await signer)({ functionName, type: 'RequestResponse', body });
+    },
+  });
+}

@@ -1,0 +1,181 @@
+/** How each response of a URL or function settles a call. */
+import { once } from 'node:events';
+import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
+import { createManualClock } from '../../support/manual-clock.ts';
+import { callerOf, callOf, endpoint, NEVER, sendJson } from '../../support/push/calls.ts';
+
+const TWO = [{ body: '1' }, { body: '2' }];
+const JSON_TYPE = { 'content-type': 'application/json' };
+const done = (...failures) => ({ kind: 'done', failures });
+const failed = (code) => ({ kind: 'failed', code });
+const unavailable = (code, more) => ({ kind: 'unavailable', code, ...more });
+const listing = (...batchItemFailures) => JSON.stringify({ batchItemFailures });
+const second = (fields) => listing({ itemIdentifier: 'g-0-41', ...fields });
+
+describe('a URL', () => {
+  test.each(
+    [
+      [204, {}, '', done()],
+      [200, JSON_TYPE, '', done()],
+      [200, JSON_TYPE, 'null', done()],
+      [200, JSON_TYPE, '{"batchItemFailures":null}', done()],
+      [200, {}, '{ok', done()],
+      [200, {}, 'x'.repeat(300_000), done()],
+      [200, JSON_TYPE, second(), done({ offset: 41 })],
+      [200, { 'content-type': 'text/plain' }, second(), done({ offset: 41 })],
+      [200, JSON_TYPE, second({ reason: null, delay: '2s' }), done({ offset: 41, delayMs: 2_000 })],
+      [
+        200,
+        JSON_TYPE,
+        second({ reason: 'é'.repeat(200), terminal: true }),
+        done({ offset: 41, reason: 'é'.repeat(127), terminal: true }),
+      ],
+      [
+        200,
+        JSON_TYPE,
+        listing({ itemIdentifier: 'g-0-40' }, { itemIdentifier: 'g-0-40' }),
+        done({ offset: 40 }),
+      ],
+      [200, JSON_TYPE, listing({ itemIdentifier: 'g-0-42' }), failed('unknown_item_identifier')],
+      [200, JSON_TYPE, listing(null), failed('unknown_item_identifier')],
+      [200, JSON_TYPE, second({ delay: 'soon' }), failed('invalid_response')],
+      [200, JSON_TYPE, second({ terminal: 'no' }), failed('invalid_response')],
+      [200, JSON_TYPE, '{"batchItemFailures":{}}', failed('invalid_response')],
+      [200, JSON_TYPE, '{"batchItem', failed('invalid_response')],
+      [200, JSON_TYPE, `"${'x'.repeat(300_000)}"`, failed('response_too_large')],
+      [307, { location: '/elsewhere' }, '', failed('http_307')],
+      [404, {}, 'secret', failed('http_404')],
+      [500, JSON_TYPE, second(), failed('http_500')],
+      [410, {}, '', { kind: 'gone' }],
+      [429, { 'retry-after': '7' }, '', unavailable('http_429', { retryAfterMs: 7_000 })],
+      [503, { 'retry-after': 'soon' }, '', unavailable('http_503')],
+      [
+        503,
+        { 'retry-after': 'Fri, 01 Jan 2100 00:00:00 GMT' },
+        '',
+        unavailable('http_503', { retryAfterMs: expect.any(Number) }),
+      ],
+    ].map(([status, headers, body, result]) => ({ status, headers, body, result })),
+  )('PU5 PU8: $status with $body gives $result.kind', async ({ status, headers, body, result }) => {
+    const { url, received } = await endpoint((response) =>
+      response.writeHead(status, headers).end(body),
+    );
+
+    expect(await callerOf().call(callOf({ url }, TWO), NEVER)).toEqual(result);
+    expect(received).toHaveLength(1);
+  });
+
+  test('PU8: a queue ignores delay', async () => {
+    const { url } = await endpoint((response) => response.end(second({ delay: '2s' })));
+    const { group: _, ...call } = callOf({ url }, TWO);
+
+    expect(await callerOf().call(call, NEVER)).toEqual(done({ offset: 41 }));
+  });
+
+  test.each([
+    ['before', (response) => response.destroy()],
+    ['within', (response) => response.write('{', () => response.destroy())],
+  ])('PU8: a reset %s the response fails the call', async (_, respond) => {
+    const { url } = await endpoint(respond);
+
+    expect(await callerOf().call(callOf({ url }, TWO), NEVER)).toEqual(failed('connection_reset'));
+  });
+
+  test('PU8: without a connection the target is unavailable', async () => {
+    const { url, server } = await endpoint();
+    const call = (to) => callerOf().call(callOf({ url: to }, TWO), NEVER);
+
+    expect(await call(url.replace('http', 'https'))).toEqual(unavailable('tls_failed'));
+    await once(server.close(), 'close');
+    expect(await call(url)).toEqual(unavailable('connection_refused'));
+  });
+
+  test('PU8: a timeout fails the call, and an abort counts no attempt', async () => {
+    const { url, received } = await endpoint(() => undefined);
+    const [clock, stop] = [createManualClock(0), new AbortController()];
+    const caller = callerOf({}, { clock });
+    const slow = caller.call(callOf({ url, timeoutMs: 1_000 }, TWO), NEVER);
+    const aborted = caller.call(callOf({ url }, TWO), stop.signal);
+    await vi.waitUntil(() => received.length === 2);
+    await clock.advance(1_000);
+    stop.abort();
+
+    expect(await Promise.all([slow, aborted])).toEqual([failed('timeout'), unavailable('aborted')]);
+  });
+
+  test('calls share a connection until it has been idle, even if no timer ran', async () => {
+    const { url, server } = await endpoint((response) => response.writeHead(200).end('ok'));
+    const [clock, connected] = [createManualClock(0), vi.fn()];
+    server.on('connection', connected);
+    const caller = callerOf({}, { clock });
+    for (const idleMs of [0, 1_000, 1_000]) {
+      await clock.advance(idleMs);
+      await caller.call(callOf({ url }, TWO), NEVER);
+    }
+    expect(connected).toHaveBeenCalledTimes(1);
+
+    await clock.advance(2_000);
+    expect(await caller.call(callOf({ url }, TWO), NEVER)).toEqual(done());
+    expect(connected).toHaveBeenCalledTimes(2);
+  });
+});
+
+describe('a function', () => {
+  const ARN = 'arn:aws:lambda:eu-west-1:123456789012:function:billing';
+  beforeEach(() => {
+    vi.stubEnv('AWS_PROFILE', undefined);
+    vi.stubEnv('AWS_ACCESS_KEY_ID', 'test');
+    vi.stubEnv('AWS_SECRET_ACCESS_KEY', 'test');
+    vi.stubEnv('AWS_EC2_METADATA_DISABLED', 'true');
+  });
+  afterEach(() => vi.unstubAllEnvs());
+
+  async function invoke(respond, name = 'billing') {
+    const { url, received } = await endpoint(respond);
+    const caller = callerOf({ functions: [ARN], allow: [], region: 'eu-west-1', endpoint: url });
+    const target = { destination: { kind: 'function', name }, format: 'sqs', secrets: [] };
+    return { result: await caller.call(callOf(target, TWO), NEVER), received };
+  }
+
+  test('PU8 PU12: is invoked synchronously and signed, without a trace id', async () => {
+    vi.stubEnv('_X_AMZN_TRACE_ID', 'Root=1-1-1');
+    const { result, received } = await invoke((response) =>
+      sendJson(response, JSON.parse(second())),
+    );
+    const [{ url, headers, body }] = received;
+
+    expect(result).toEqual(done({ offset: 41 }));
+    expect(url).toBe(`/2015-03-31/functions/${encodeURIComponent(ARN)}/invocations`);
+    expect(headers['x-amz-invocation-type']).toBe('RequestResponse');
+    expect(headers.authorization).toMatch(/Credential=test\/\d+\/eu-west-1\/lambda\//);
+    expect(headers).not.toHaveProperty('x-amzn-trace-id');
+    expect(JSON.parse(body).Records[1]).toMatchObject({ body: '2', awsRegion: 'eu-west-1' });
+  });
+
+  test.each([
+    [200, {}, done()],
+    [200, { 'x-amz-function-error': 'Unhandled' }, failed('function_error')],
+    [
+      404,
+      { 'x-amzn-errortype': 'ResourceNotFoundException:more' },
+      unavailable('lambda_ResourceNotFoundException'),
+    ],
+    [413, {}, { kind: 'too_large' }],
+    [429, { 'retry-after': '1' }, unavailable('lambda_429', { retryAfterMs: 1_000 })],
+    [500, {}, unavailable('lambda_500')],
+  ])('PU8: %i with %j is not retried', async (status, headers, expected) => {
+    const { result, received } = await invoke((response) =>
+      response.writeHead(status, headers).end('null'),
+    );
+
+    expect(result).toEqual(expected);
+    expect(received).toHaveLength(1);
+  });
+
+  test('PU3: is not called once it has left the list', async () => {
+    expect(await invoke(undefined, 'other')).toEqual({
+      result: unavailable('function_not_allowed'),
+      received: [],
+    });
+  });
+});
