@@ -100,7 +100,7 @@ const UNITS_MS: ReadonlyMap<string | undefined, number> = new Map([
 ]);
 
 /** NaN unless the duration consists of the units that a lease can have, as in `1m30s`, `1.5h` or `PT5M`. */
-function millisecondsOf(duration: Duration): number {
+export function millisecondsOf(duration: Duration): number {
   if (typeof duration !== 'string') return duration;
   const text = duration.startsWith('PT') ? duration.slice(2).toLowerCase() : duration;
   let ms = 0;

@@ -19,6 +19,7 @@ import { brief, lasting, type RetryEvent } from './retry.ts';
 import { Slots } from './slots.ts';
 import { wait } from './timer.ts';
 import { AckBatcher, type Handler, type HandlerOptions, workOff } from './work.ts';
+import type { WorkStop } from './work-stop.ts';
 
 export interface MemberOptions {
   /** Must be unique per loop, because leaving releases every claim under the name. Random by default. */
@@ -63,6 +64,8 @@ export class Member {
   #processed: HeldClaim | undefined;
   /** Ending it cuts the sleep between short polls. */
   #sleep: LinkedAbort | undefined;
+  /** Set by `work`. */
+  #stop: WorkStop | undefined;
 
   constructor(place: GroupPlace, options: MemberOptions & { readonly signal: AbortSignal }) {
     this.#context = place;
@@ -103,20 +106,22 @@ export class Member {
     }
   }
 
-  /** Claims messages whenever a handler slot is free. `stop` must abort this member's signal. */
-  async work(handler: Handler, options: HandlerOptions, stop: () => void): Promise<void> {
+  /** Claims messages whenever a handler slot is free. This member's signal must be that of `stop`. */
+  async work(handler: Handler, options: HandlerOptions, stop: WorkStop): Promise<void> {
+    this.#stop = stop;
     const { signal, max } = this.#options;
     const slots = new Slots(options.concurrency);
     const running = this.#running;
     const errors: unknown[] = [];
     const fail = (error: unknown) => {
       errors.push(error);
-      stop();
+      stop.now();
     };
     let isReceiving = false;
 
     const run = async (claim: HeldClaim, terms: Terms) => {
       const stopLease = this.#keepLease(claim, terms);
+      stop.claimStarted();
       await this.#handle(claim, handler, { ...options, slots }).catch(fail);
       slots.release();
       // If a receive is about to start, it carries the acknowledgement and saves a request.
@@ -124,6 +129,8 @@ export class Member {
         this.#processed = claim;
       else await this.#acknowledge(claim).catch(fail);
       stopLease();
+      stop.claimEnded();
+      if (stop.watchesIdle) this.#sleep?.end();
     };
 
     try {
@@ -194,6 +201,7 @@ export class Member {
     const { signal, onGap = (gap) => warnOfGap(this.#context, gap) } = this.#options;
     let received: Received;
     this.#hasRetried = false;
+    this.#stop?.receiveStarted();
     try {
       received = await this.#receive({
         member: this.#name,
@@ -212,7 +220,8 @@ export class Member {
     const { token, messages, gap, isIdle } = received;
     if (gap !== undefined) onGap(gap);
     if (token !== undefined) this.#poller.reset();
-    if (isIdle) await this.#pause(terms, settle !== undefined);
+    if (isIdle && (this.#stop?.foundNothing(() => this.#sleep?.end()) ?? 'sleep') === 'sleep')
+      await this.#pause(terms, settle !== undefined);
     if (token === undefined || messages.length === 0) return undefined;
     const claim = new HeldClaim(this.#persistent, { token, messages }, terms);
     if (signal.aborted) {

@@ -103,7 +103,7 @@ export const normalize = {
   consume: accepting('consume', `${PAGES} name=consumer pageMessages=limit`),
   group: accepting('group', 'stream superStream name=group'),
   claims: accepting('claims', MEMBER),
-  work: accepting('work', `${MEMBER} concurrency onFailure`),
+  work: accepting('work', `${MEMBER} concurrency onFailure stopAfter stopWhenIdle`),
   receive: accepting('receive', 'member max waitSeconds=wait lease requestId onGap signal'),
   nack: accepting('nack', 'delay terminal reason'),
 };

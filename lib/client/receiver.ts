@@ -3,13 +3,13 @@ import { type Claim, HeldClaim } from './claim.ts';
 import { invalid } from './client-error.ts';
 import { askGroup, type GroupPlace } from './group-request.ts';
 import { parseTerms, type Terms } from './group-settings.ts';
-import { linkAbort } from './linked-abort.ts';
 import { leave, Member, type MemberOptions } from './member.ts';
 import { normalize, rejectNull } from './options.ts';
 import type { Gap } from './page.ts';
 import { type Reading, reading } from './reading.ts';
 import { drawName, receive, warnOfGap } from './receive.ts';
 import type { Handler, HandlerOptions } from './work.ts';
+import { type StopOptions, WorkStop } from './work-stop.ts';
 
 export interface ReceiveOptions extends Pick<MemberOptions, 'max' | 'lease' | 'onGap' | 'signal'> {
   /** Required in `single_active` mode. */
@@ -33,19 +33,24 @@ export class Receiver {
    * Calls the handler at least once per message and nacks the message if it throws. On abort, finishes and acknowledges
    * started messages, and releases the rest with their delivery counts unchanged.
    */
-  async work(handler: Handler, options: MemberOptions & HandlerOptions = {}): Promise<void> {
+  async work(
+    handler: Handler,
+    options: MemberOptions & HandlerOptions & StopOptions = {},
+  ): Promise<void> {
     if (typeof handler !== 'function')
       throw invalid('handler', 'the first argument of work() must be a function');
     const settings = normalize.work(options, this.#context.warn);
-    const abort = linkAbort(settings.signal);
+    const stop = new WorkStop(this.#context.retrying.timer, settings);
+    const { polling } = this.#context;
+    // Only a receive that does not wait can report that nothing is available.
+    const place =
+      stop.watchesIdle && polling
+        ? { ...this.#context, polling: { ...polling, isShort: () => true } }
+        : this.#context;
     try {
-      await new Member(this.#context, { ...settings, signal: abort.signal }).work(
-        handler,
-        settings,
-        () => abort.end(),
-      );
+      await new Member(place, { ...settings, signal: stop.signal }).work(handler, settings, stop);
     } finally {
-      abort.end();
+      stop.now();
     }
   }
 
