@@ -4,6 +4,7 @@
  */
 import { scanFields } from '../wire/json-text.ts';
 import type { WireRecord } from '../wire/record.ts';
+import { parseTraceparent, parseTracestate } from '../wire/trace-context.ts';
 
 /** Preserves a byte order mark and throws on invalid UTF-8. */
 const decoder = new TextDecoder('utf-8', { ignoreBOM: true, fatal: true });
@@ -55,6 +56,15 @@ export class Message {
   /** The headers as published, with full numeric precision. */
   get headersText(): string {
     return this.#headers === undefined ? '{}' : decoder.decode(this.#headers);
+  }
+
+  /** The publisher's W3C trace context, as a carrier for a propagator. Empty unless it has a valid `traceparent`. */
+  get trace(): { readonly traceparent?: string; readonly tracestate?: string } {
+    const { headers } = this;
+    const traceparent = parseTraceparent(headers['traceparent'])?.traceparent;
+    if (traceparent === undefined) return {};
+    const tracestate = parseTracestate(headers['tracestate']);
+    return { traceparent, ...(tracestate !== undefined && { tracestate }) };
   }
 
   /** Uses the API's field names: `message_id`, `correlation_id`, `type` and so on. */

@@ -3,7 +3,7 @@
  * equals neither "1" nor true (SPEC X1).
  */
 import { isRawObject, parseRawJson } from '../filter/raw-json.ts';
-import { storedName } from '../log/http-headers.ts';
+import { addedTraceHeaders, storedName } from '../log/http-headers.ts';
 import type { BindingArguments } from './binding.ts';
 import { canonicalFields, canonicalText } from './canonical-json.ts';
 import type { HeadersMatch } from './exchange.ts';
@@ -30,8 +30,7 @@ export function headersTest(args: BindingArguments, defaultMatch: HeadersMatch):
 }
 
 export function matchesHeaders(test: HeadersTest, headers: RoutedHeaders): boolean {
-  if (test.isEmpty || headers.isEmpty) return test.isEmpty && headers.isEmpty;
-  if (test.compared.length === 0) return true;
+  if (test.compared.length === 0) return test.isEmpty === headers.isEmpty;
   const equals = ([name, text]: readonly [string, string]) => headers.textOf(name) === text;
   return test.match === 'all' ? test.compared.every(equals) : test.compared.some(equals);
 }
@@ -40,6 +39,7 @@ export function matchesHeaders(test: HeadersTest, headers: RoutedHeaders): boole
 export class RoutedHeaders {
   readonly #text: string | undefined;
   #fields: Readonly<Record<string, unknown>> | undefined;
+  #isEmpty: boolean | undefined;
   readonly #names = new Map<string, string>();
   readonly #texts = new Map<string, string | undefined>();
 
@@ -47,8 +47,11 @@ export class RoutedHeaders {
     this.#text = text;
   }
 
+  /** Turning on tracing must not change a message's route (SPEC IN21). */
   get isEmpty(): boolean {
-    return Object.keys(this.#all()).length === 0;
+    this.#isEmpty ??=
+      Object.keys(this.#all()).length === addedTraceHeaders(this.#text ?? '').length;
+    return this.#isEmpty;
   }
 
   has(name: string): boolean {

@@ -36,3 +36,10 @@ export function storedName(headers: string, name: string): string {
 export function isShared(headers: string, name: string): boolean {
   return headers.includes(`"${name}"${SHARED}`);
 }
+
+export const TRACE_HEADERS = ['traceparent', 'tracestate'] as const;
+
+/** The trace headers that the message got from its request or event, as opposed to its own (SPEC IN21). */
+export function addedTraceHeaders(headers: string): readonly string[] {
+  return TRACE_HEADERS.filter((name) => headers.includes(`"${name}"${SINGLE}`));
+}

@@ -13,6 +13,7 @@ import { parseMessageLines, parseNdjson } from './line-messages.ts';
 import { PublishBuilder, type PublishContext } from './publish-builder.ts';
 import type { ParsedPublish } from './publish-options.ts';
 import { essence } from './read-body.ts';
+import { withTrace } from './trace-headers.ts';
 
 const JSON_PARSERS = new Map<string, (body: Uint8Array, builder: PublishBuilder) => ParsedPublish>([
   ['application/json', parseJsonPublish],
@@ -28,6 +29,13 @@ const UNTYPED = new Set(['', 'application/x-www-form-urlencoded']);
 export const TEXT_TYPE = 'text/plain; charset=utf-8';
 
 export function parsePublish(body: Uint8Array, context: PublishContext): ParsedPublish {
+  const { built, options } = parseByType(body, context);
+  const type = essence(context.headers.get('content-type') ?? '');
+  const areEvents = type.startsWith(EVENT_TYPES) || hasEventHeaders(context.headers);
+  return { built: { ...built, batch: withTrace(built.batch, context, areEvents) }, options };
+}
+
+function parseByType(body: Uint8Array, context: PublishContext): ParsedPublish {
   const declared = context.headers.get('content-type') ?? '';
   const type = essence(declared);
   if (!context.query.raw && isBinaryEvent(type, context.headers))

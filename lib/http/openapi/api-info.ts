@@ -23,7 +23,8 @@ credentials with the first request, because there is no Basic challenge.
 
 Errors use \`application/problem+json\`, with a stable \`code\`, a \`retryable\` flag, and \`side_effects\`, which
 says whether anything may have changed. Every \`GET\` route supports \`HEAD\`, and every path supports \`OPTIONS\`.
-\`X-Request-Id\` and a valid \`traceparent\` are echoed, and logged with server errors.
+\`X-Request-Id\` and a valid \`traceparent\` are echoed, and logged with server errors. A publish also stores
+\`traceparent\` and \`tracestate\` as headers of each message that has no \`traceparent\` of its own.
 Responses from a function carry \`Varve-Wait-Billed: true\`: time spent in \`wait\` or in an event stream is
 billed there, so an idle client should sleep between requests instead.
 

@@ -11,6 +11,7 @@ import {
   parseAttribute,
   REQUIRED_ATTRIBUTES,
 } from '../../core/log/event-attribute.ts';
+import { addedTraceHeaders } from '../../core/log/http-headers.ts';
 import { isJsonType } from '../../core/log/message.ts';
 import type { StoredChunk } from '../../ports/log-store.ts';
 import type { JsonPiece } from '../../wire/json-text.ts';
@@ -176,8 +177,14 @@ export function storedEvent(headers: Uint8Array): StoredEvent | undefined {
       attributes.push({ name: attribute, value });
     }
   }
-  const hasOthers = own.length < fields.length;
-  return { attributes, form, otherHeaders: hasOthers ? withoutFields(headers, names) : undefined };
+  // An event is returned as it was published (SPEC IN21).
+  const omitted = new Set([...names, ...addedTraceHeaders(text.toString())]);
+  const hasOthers = omitted.size < fields.length;
+  return {
+    attributes,
+    form,
+    otherHeaders: hasOthers ? withoutFields(headers, omitted) : undefined,
+  };
 }
 
 function isStored(name: string, value: unknown, source: Buffer): boolean {

@@ -3,8 +3,9 @@
 import { DISK_FULL_ADVICE, StoreError, type StoreErrorKind } from '../../ports/store-error.ts';
 import { LogError } from '../../services/shared/log-error.ts';
 import { ERROR_CODES, type ErrorCode, type SideEffects } from '../../wire/error-codes.ts';
+import type { TraceContext } from '../../wire/trace-context.ts';
 import { NO_ROUTE } from '../system/http-metrics.ts';
-import type { HttpOptions, RouteRequest, TraceContext } from './request.ts';
+import type { HttpOptions, RouteRequest } from './request.ts';
 import type { ResponseContext, ResponseHeaders } from './response.ts';
 import { responseHeaders } from './response.ts';
 

@@ -1,10 +1,12 @@
 /** The request context that handlers receive, and the checks that apply to every path. */
+
 import type { Principal } from '../../core/access/permission.ts';
 import type { Telemetry } from '../../ports/telemetry.ts';
 import type { Access } from '../../services/access/authenticator.ts';
 import type { RateLimiter } from '../../services/access/rate-limiter.ts';
 import type { Components } from '../../services/components.ts';
 import { LogError } from '../../services/shared/log-error.ts';
+import { parseTraceparent as parseTrace, type TraceContext } from '../../wire/trace-context.ts';
 import type { HttpMetrics } from '../system/http-metrics.ts';
 import type { BodyBudget } from './body-budget.ts';
 import type { CrossOrigin } from './cross-origin.ts';
@@ -141,21 +143,4 @@ function foreign(header: string, value: string, remedy: string): LogError {
   );
 }
 
-export interface TraceContext {
-  readonly traceId: string;
-  readonly traceparent: string;
-}
-
-/** Later versions may append fields. */
-const TRACEPARENT = /^([0-9a-f]{2})-([0-9a-f]{32})-([0-9a-f]{16})-[0-9a-f]{2}(-[!-~]*)?$/;
-const TRACEPARENT_CHARS_MAX = 255;
-
-/** Parses `traceparent` (W3C Trace Context). The service never starts a trace. An invalid header is ignored. */
-export function parseTraceparent(header: string | null): TraceContext | undefined {
-  if (header === null || header.length > TRACEPARENT_CHARS_MAX) return undefined;
-  const [traceparent, version, traceId, spanId, rest] = TRACEPARENT.exec(header) ?? [];
-  if (traceparent === undefined || traceId === undefined || spanId === undefined) return undefined;
-  if (version === 'ff' || (version === '00' && rest !== undefined)) return undefined;
-  const isNamed = /[^0]/.test(traceId) && /[^0]/.test(spanId);
-  return isNamed ? { traceId, traceparent } : undefined;
-}
+export const parseTraceparent = parseTrace;

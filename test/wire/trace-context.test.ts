@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { parseTraceparent } from '../../../lib/http/shared/request.ts';
+import { parseTraceparent, parseTracestate } from '../../lib/wire/trace-context.ts';
 
 const TRACE = '4bf92f3577b34da6a3ce929d0e0e4736';
 const SPAN = '00f067aa0ba902b7';
@@ -33,4 +33,18 @@ test.each([
 
 test('traceparent may be absent', () => {
   expect(parseTraceparent(null)).toBeUndefined();
+});
+
+const entry = (key: string) => `${key}=${'v'.repeat(200)}`;
+
+test.each([
+  ['a=1 ,, t@b=x y', 'a=1,t@b=x y'],
+  [['a', 'b', 'c'].map(entry).join(), ['a', 'b'].map(entry).join()],
+  ['', undefined],
+  ['a=1,B=2', undefined],
+  ['a=1=2', undefined],
+  ['a=\u00e4', undefined],
+  ['a=1,'.repeat(33), undefined],
+])('IN21: tracestate is normalized, truncated or ignored: %#', (sent, kept) => {
+  expect(parseTracestate(sent)).toBe(kept);
 });
