@@ -15,6 +15,8 @@ import {
   STANDARD_EXCHANGES,
 } from '../exchanges/exchange.ts';
 import { parseExchange } from '../exchanges/parse-exchange.ts';
+import { parseGroupName } from '../groups/group.ts';
+import { parseGroup } from '../groups/parse-group.ts';
 import {
   customType,
   enumType,
@@ -48,6 +50,7 @@ import {
   type Skip,
   type Unsupported,
 } from './broker-definitions.ts';
+import { type GroupDefinition, parseStart } from './group-definition.ts';
 import { PATTERN_COST_MAX, patternCost, TOTAL_COST_MAX } from './pattern-cost.ts';
 import { type Policy, type PolicyKind, parsePolicy } from './policy.ts';
 
@@ -69,6 +72,7 @@ export interface Definitions {
   readonly streams: Entry<StreamName, StreamSettings>[];
   readonly superStreams: Entry<SuperStreamName, SuperStreamDeclaration>[];
   readonly queues: Entry<StreamName, QueueSettings>[];
+  readonly groups: GroupDefinition[];
   readonly exchanges: Entry<ExchangeName, ExchangeSettings>[];
   readonly bindings: BindingDefinition[];
   readonly policies: Policy[];
@@ -76,11 +80,12 @@ export interface Definitions {
   readonly isFromBroker?: true;
 }
 
-/** Bindings come after the resources that they name. */
+/** Groups and bindings come after the resources that they name. */
 export const SECTIONS = [
   'streams',
   'super_streams',
   'queues',
+  'groups',
   'exchanges',
   'bindings',
   'policies',
@@ -95,7 +100,7 @@ export interface DefinitionsDocument {
   readonly keys: readonly string[];
   /** Whether any entry has a `vhost`, which Varve's own documents never do. */
   readonly hasVhosts: boolean;
-  /** Parses the entries on demand. Empty for a missing section, and undefined if it is not an array. */
+  /** Parses the entries on demand. Empty for a missing section, and undefined if it is not an array. A group's `filter` is its source text. */
   list(key: string): Iterable<unknown> | undefined;
 }
 
@@ -193,6 +198,7 @@ class DefinitionsParser {
     streams: [],
     superStreams: [],
     queues: [],
+    groups: [],
     exchanges: [],
     bindings: [],
     policies: [],
@@ -208,6 +214,7 @@ class DefinitionsParser {
   add(section: Section, path: string, { name, ...fields }: Fields): void {
     const parsed = tryParse(() => {
       if (section === 'bindings') this.#addBinding(path, fields);
+      else if (section === 'groups') this.#addGroup({ path, fields }, name);
       else this.#addResource(section, { path, fields }, name);
       return {};
     });
@@ -222,7 +229,7 @@ class DefinitionsParser {
   addFromBroker({ section, path, fields }: BrokerEntry, vhost: unknown): void {
     const skip: Skip = (field, reason) =>
       this.result.unsupported.push({ path: path + field, reason });
-    if (section === undefined)
+    if (section === undefined || section === 'groups')
       skip('', 'only queues, exchanges, bindings and policies are imported');
     else if ((fields['vhost'] ?? vhost) !== vhost)
       skip('', 'it belongs to another virtual host; select one with vhost');
@@ -287,6 +294,11 @@ class DefinitionsParser {
   }
 
   #addResource(section: Section, { path, fields }: RawEntry, name: unknown): void {
+    if (section.endsWith('streams') && Object.hasOwn(fields, 'groups'))
+      throw invalidSetting(
+        'groups',
+        'is a section of its own; move the entries there, and give each a stream or super_stream',
+      );
     const key = `${section === 'queues' ? 'streams' : section} ${name}`;
     const earlier = this.#paths.get(key);
     if (earlier !== undefined)
@@ -321,6 +333,29 @@ class DefinitionsParser {
       this.#countPattern(fields, 'pattern');
       policies.push(parsePolicy(policyKindOf(section), nameOf(name, parseName), fields));
     }
+  }
+
+  #addGroup({ path, fields }: RawEntry, name: unknown): void {
+    const { stream = null, super_stream: superStream = null, start, ...settings } = fields;
+    if ((stream === null) === (superStream === null))
+      throw invalidSetting('stream', 'or super_stream is required; set exactly one of them');
+    const { filter } = settings;
+    if (typeof filter === 'string' && filter.length > CONTROL_BODY_BYTES_MAX)
+      throw invalidSetting('filter', `must have at most ${CONTROL_BODY_BYTES_MAX} bytes`);
+    this.result.groups.push({
+      path,
+      source:
+        stream === null
+          ? {
+              kind: 'super_stream',
+              name: nameOf(superStream, parseSuperStreamName, 'super_stream'),
+            }
+          : { kind: 'stream', name: nameOf(stream, parseStreamName, 'stream') },
+      name: nameOf(name, parseGroupName),
+      settings: unwrap(parseGroup(settings, typeof filter === 'string' ? filter : undefined))
+        .settings,
+      start: parseStart(start),
+    });
   }
 
   #addBinding(path: string, fields: Fields): void {

@@ -5,6 +5,7 @@
 import { type DefinitionsDocument, ENTRIES_MAX } from '../../core/policies/parse-definitions.ts';
 import { quote } from '../../core/quote.ts';
 import { invalid, LogError } from '../../services/shared/log-error.ts';
+import { headerTexts } from '../../wire/header-texts.ts';
 import { type JsonPiece, scanFirstElements, visitFields } from '../../wire/json-text.ts';
 import {
   bufferOf,
@@ -32,7 +33,9 @@ export function definitionsDocument(bytes: Uint8Array, warnings: Warnings): Defi
       const [path, text] = [`${key}[${at}]`, bytes.subarray(start, end)];
       const entry = parseExactJson(text, path);
       warnings.checkMaxAge(entry, `${path}.`);
-      yield key === 'bindings' && isObjectAt(bytes, { start }) ? withDigits(text, path) : entry;
+      if (!isObjectAt(bytes, { start })) yield entry;
+      else if (key === 'groups') yield { ...Object(entry), ...filterText(text) };
+      else yield key === 'bindings' ? withDigits(text, path) : entry;
     }
   }
   return {
@@ -97,4 +100,10 @@ function withDigits(text: Uint8Array, path: string): unknown {
   return JSON.parse(utf8Text(text, path), (_key, value, context?: { source: string }) =>
     typeof value === 'number' && context ? rawJSON(context.source) : value,
   );
+}
+
+/** A group's filter is stored verbatim (SPEC F9). */
+function filterText(entry: Uint8Array): { readonly filter?: string } {
+  const filter = headerTexts(entry, ['filter']).get('filter');
+  return filter === undefined ? {} : { filter };
 }

@@ -30,7 +30,7 @@ const definitions = lazy(() =>
     .meta({
       id: 'Definitions',
       description:
-        'Each entry has a `name` and the fields that declare the resource. A binding has a `source` instead.',
+        'Each entry has a `name` and the fields that declare the resource. A binding has a `source` instead. A group also has a `stream` or `super_stream`.',
     }),
 );
 
@@ -95,13 +95,17 @@ export const definitionRoutes: readonly Route[] = [
     tag: 'Policies',
     summary: 'Export definitions',
     description:
-      'Returns streams, queues, exchanges, bindings and policies, without messages, groups or offsets.',
+      'Returns streams, queues, groups, exchanges, bindings and policies, without messages or positions.',
     response: json('The definitions.', definitions),
     errors: STORE_ERRORS,
     async handle({ components }) {
       const exported = await exportDefinitions(components);
       return {
         ...exported,
+        groups: exported.groups.map(({ filter, ...group }) => ({
+          ...group,
+          ...(filter !== undefined && { filter: new RawJson(filter) }),
+        })),
         bindings: exported.bindings.map((binding) => ({
           ...binding,
           arguments: new RawJson(binding.arguments),

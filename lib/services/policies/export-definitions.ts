@@ -3,12 +3,15 @@
 import { STANDARD_EXCHANGES } from '../../core/exchanges/exchange.ts';
 import { exchangeFields } from '../../core/exchanges/parse-exchange.ts';
 import { type Fields, type FieldTable, formatFields } from '../../core/log/field-table.ts';
-import { PRESENCE_STREAM } from '../../core/log/ids.ts';
+import { PRESENCE_STREAM, type StreamId } from '../../core/log/ids.ts';
 import { STREAM_FIELDS } from '../../core/log/settings.ts';
+import { chosenGroupFields, isSameGroup } from '../../core/policies/group-definition.ts';
 import type { Policy } from '../../core/policies/policy.ts';
 import { publicKind } from '../../core/queues/queue.ts';
 import { QUEUE_FIELDS } from '../../core/queues/queue-settings.ts';
 import { superStreamFields } from '../../core/super-streams/parse-super-stream.ts';
+import { partitionName } from '../../core/super-streams/super-stream.ts';
+import type { GroupEntry } from '../../ports/groups.ts';
 import type { ListQuery } from '../../ports/log-store.ts';
 import type { Components } from '../components.ts';
 import { inWaves } from '../shared/in-waves.ts';
@@ -32,6 +35,17 @@ export async function listAll<Item extends { readonly name: string }>(
     items.push(...page);
     if (page.length < PAGE) return items;
   }
+}
+
+export function listGroups(
+  { groups }: Components,
+  streamId: StreamId,
+  names?: readonly string[],
+): Promise<readonly GroupEntry[]> {
+  return listAll(
+    async (query) => (await groups.list(streamId, query)).map(({ entry }) => entry),
+    names,
+  );
 }
 
 export async function loadInventory(
@@ -59,8 +73,47 @@ export function policyFields({ kind: _, ...fields }: Policy): Omit<Policy, 'kind
   return fields;
 }
 
+/** A group that is the same on every partition belongs to the super stream. `filter` is JSON text. */
+async function exportGroups(
+  components: Components,
+  { streams, superStreams }: Awaited<ReturnType<typeof loadInventory>>,
+) {
+  const lists = await inWaves(
+    streams.filter(({ settings }) => !settings.queue),
+    async ({ name, streamId }) => {
+      const all = await listGroups(components, streamId);
+      return [name, new Map(all.map((group) => [group.name, group]))] as const;
+    },
+  );
+  const byStream = new Map(lists);
+  const fields = ({ name, settings }: GroupEntry) => ({
+    name,
+    ...chosenGroupFields(settings),
+    filter: settings.filter.text,
+  });
+  const shared = superStreams.flatMap(({ name, layout }) => {
+    const partitions = Array.from({ length: layout.partitions }, (_, number) =>
+      byStream.get(partitionName(name, number)),
+    );
+    const isOn = (groups: (typeof partitions)[number], group: GroupEntry) => {
+      const other = groups?.get(group.name);
+      return other !== undefined && isSameGroup(other.settings, group.settings);
+    };
+    const whole = [...(partitions[0]?.values() ?? [])].filter((group) =>
+      partitions.every((groups) => isOn(groups, group)),
+    );
+    for (const groups of partitions) for (const group of whole) groups?.delete(group.name);
+    return whole.map((group) => ({ super_stream: name, ...fields(group) }));
+  });
+  const own = lists.flatMap(([stream, groups]) =>
+    [...groups.values()].map((group) => ({ stream, ...fields(group) })),
+  );
+  return [...own, ...shared];
+}
+
 export async function exportDefinitions(components: Components) {
-  const { streams, superStreams, exchanges, policies } = await loadInventory(components);
+  const inventory = await loadInventory(components);
+  const { streams, superStreams, exchanges, policies } = inventory;
   // These queues end with an AMQP connection or consumer.
   const temporary = new Set<string>(
     streams
@@ -96,6 +149,7 @@ export async function exportDefinitions(components: Components) {
     queues: own.flatMap(({ name, settings: { queue } }) =>
       queue ? { name, ...declaredFields(QUEUE_FIELDS, queue.declared) } : [],
     ),
+    groups: await exportGroups(components, inventory),
     exchanges: exchanges
       .filter(({ name }) => !STANDARD_EXCHANGES.has(name))
       .map(({ name, settings }) => ({ name, ...exchangeFields(settings) })),

@@ -7,21 +7,22 @@
  */
 
 import type { Unsupported } from '../../core/policies/broker-definitions.ts';
+import type { GroupDefinition } from '../../core/policies/group-definition.ts';
 import type { BindingDefinition, Definitions } from '../../core/policies/parse-definitions.ts';
+import { partitionRef, partitionsOf } from '../../core/super-streams/super-stream.ts';
 import type { Components } from '../components.ts';
 import { inWaves } from '../shared/in-waves.ts';
 import { afterWrite, LogError } from '../shared/log-error.ts';
 import { paced } from '../shared/paced.ts';
-import { listAll, loadInventory } from './export-definitions.ts';
+import { listAll, listGroups, loadInventory } from './export-definitions.ts';
 import {
-  type DefinitionChange,
   ImportPlan,
   type Inventory,
   type Item,
   type NamedBinding,
   namedBinding,
-  type Step,
 } from './import-plan.ts';
+import type { DefinitionChange, Step } from './import-step.ts';
 
 export interface ImportOptions {
   readonly dryRun: boolean;
@@ -96,13 +97,15 @@ function partlyApplied(cause: unknown): never {
 
 /** Each item comes after those that it depends on. */
 function* itemsOf(definitions: Definitions): Generator<void, Item[]> {
-  const { policies, exchanges, streams, queues, superStreams } = definitions;
+  const { policies, exchanges, streams, queues, superStreams, groups } = definitions;
   const items: Item[] = [
     ...(policies.length > 0 ? [{ kind: 'policies', entry: policies } as const] : []),
     ...exchanges.map((entry) => ({ kind: 'exchange', entry }) as const),
     ...streams.map((entry) => ({ kind: 'stream', entry }) as const),
     ...queues.map((entry) => ({ kind: 'queue', entry }) as const),
     ...superStreams.map((entry) => ({ kind: 'superStream', entry }) as const),
+    // Before the bindings, so that a group that starts at `next` gets every routed message.
+    ...groups.map((entry) => ({ kind: 'group', entry }) as const),
   ];
   for (const binding of definitions.bindings) {
     items.push({ kind: 'binding', entry: namedBinding(binding) });
@@ -125,13 +128,44 @@ function* wavesOf(items: readonly Item[]): Generator<readonly Item[]> {
     let [wave, size]: [Item[], number] = [[], 0];
     for (const item of group) {
       wave.push(item);
-      size += item.kind === 'superStream' ? item.entry.settings.layout.partitions : 1;
+      size += sizeOf(item);
       if (size < WAVE_SIZE) continue;
       yield wave;
       [wave, size] = [[], 0];
     }
     if (wave.length > 0) yield wave;
   }
+}
+
+/** The document need not say how many partitions a group has. */
+function sizeOf({ kind, entry }: Item): number {
+  if (kind === 'superStream') return entry.settings.layout.partitions;
+  return kind === 'group' && entry.source.kind === 'super_stream' ? WAVE_SIZE : 1;
+}
+
+function groupsIn(items: readonly Item[]): GroupDefinition[] {
+  return items.flatMap(({ kind, entry }) => (kind === 'group' ? entry : []));
+}
+
+/** The groups of each stream and partition that the items name. With `isNamedOnly`, only those of the items. */
+function loadGroups(
+  components: Components,
+  { streams, superStreams }: Pick<Inventory, 'streams' | 'superStreams'>,
+  { items, isNamedOnly }: { readonly items: readonly Item[]; readonly isNamedOnly: boolean },
+): Promise<Inventory['groups']> {
+  const wanted = Map.groupBy(groupsIn(items), ({ source }) => `${source.kind} ${source.name}`);
+  const sources = [
+    ...streams.filter(({ name }) => wanted.has(`stream ${name}`)),
+    ...superStreams
+      .filter(({ name }) => wanted.has(`super_stream ${name}`))
+      .flatMap(({ name, superStreamId, layout }) => partitionsOf(name, superStreamId, layout)),
+  ];
+  return inWaves(sources, async ({ name, streamId }) => {
+    const own = wanted.get(`stream ${name}`) ?? [];
+    const shared = wanted.get(`super_stream ${partitionRef(name)?.superStream}`) ?? [];
+    const names = isNamedOnly ? [...own, ...shared].map((group) => group.name) : undefined;
+    return [name, await listGroups(components, streamId, names)] as const;
+  });
 }
 
 function bindingsIn(items: readonly Item[]): NamedBinding[] {
@@ -149,21 +183,25 @@ async function loadAll(components: Components, items: readonly Item[]): Promise<
         await listAll((query) => components.exchanges.bindings(source, query)),
       ] as const,
   );
-  return { ...inventory, bindings };
+  const groups = await loadGroups(components, inventory, { items, isNamedOnly: false });
+  return { ...inventory, bindings, groups };
+}
+
+function resourcesOf({ kind, entry }: Item): readonly { kind: string; name: string }[] {
+  if (kind === 'policies') return [];
+  if (kind === 'group') return [entry.source];
+  if (kind === 'binding') return [{ kind: 'exchange', name: entry.source }, entry.destination];
+  return [{ kind, name: entry.name }];
 }
 
 /** Reads only what the items name, so that the cost of resuming does not grow with the store. */
 async function loadNamed(components: Components, items: readonly Item[]): Promise<Inventory> {
-  const names = (...kinds: readonly Item['kind'][]) =>
-    items.flatMap(({ kind, entry }): readonly string[] => {
-      if (kind !== 'binding')
-        return kind !== 'policies' && kinds.includes(kind) ? [entry.name] : [];
-      const ends = [{ kind: 'exchange', name: entry.source } as const, entry.destination];
-      return ends.filter((end) => kinds.includes(end.kind)).map(({ name }) => name);
-    });
+  const resources = items.flatMap(resourcesOf);
+  const names = (...kinds: readonly string[]) =>
+    resources.filter(({ kind }) => kinds.includes(kind)).map(({ name }) => name);
   const inventory = await loadInventory(components, {
     streams: names('stream', 'queue'),
-    superStreams: names('superStream'),
+    superStreams: names('superStream', 'super_stream'),
     exchanges: names('exchange'),
   });
   const bindings = await inWaves(bindingsIn(items), async ({ source, name }) => {
@@ -171,5 +209,6 @@ async function loadNamed(components: Components, items: readonly Item[]): Promis
     const found = entry && (await listAll((q) => components.exchanges.bindings(entry, q), [name]));
     return [source, found ?? []] as const;
   });
-  return { ...inventory, bindings };
+  const groups = await loadGroups(components, inventory, { items, isNamedOnly: true });
+  return { ...inventory, bindings, groups };
 }

@@ -4,23 +4,26 @@ import { ANYONE } from '../../core/access/permission.ts';
 import { type BindingName, bindingError, bindingName } from '../../core/exchanges/binding.ts';
 import type { ExchangeName, ExchangeSettings } from '../../core/exchanges/exchange.ts';
 import { exchangeDifference, exchangeFields } from '../../core/exchanges/parse-exchange.ts';
-import { compareFields, type Fields, type SettingDifference } from '../../core/log/field-table.ts';
+import { compareFields, type SettingDifference } from '../../core/log/field-table.ts';
 import { firstDifference, SETTING_NAMES, STREAM_FIELDS } from '../../core/log/settings.ts';
 import type { Unsupported } from '../../core/policies/broker-definitions.ts';
-import type {
-  BindingDefinition,
-  Definitions,
-  Section,
+import type { GroupDefinition } from '../../core/policies/group-definition.ts';
+import {
+  type BindingDefinition,
+  type Definitions,
+  ENTRIES_MAX,
 } from '../../core/policies/parse-definitions.ts';
 import type { Policy } from '../../core/policies/policy.ts';
 import { QUEUE_FIELDS } from '../../core/queues/queue-settings.ts';
 import { quote } from '../../core/quote.ts';
 import { superStreamFields } from '../../core/super-streams/parse-super-stream.ts';
 import {
+  partitionName,
   partitionNameError,
   superStreamDifference,
 } from '../../core/super-streams/super-stream.ts';
 import type { StreamEntry } from '../../ports/catalog.ts';
+import type { GroupEntry } from '../../ports/groups.ts';
 import type { SuperStreamEntry } from '../../ports/super-streams.ts';
 import type { Components } from '../components.ts';
 import { bindExchange, propertiesKeyOf } from '../exchanges/bindings.ts';
@@ -32,14 +35,8 @@ import { declareStream, scalarOf } from '../streams/declare-stream.ts';
 import { declareSuperStream } from '../super-streams/super-streams.ts';
 import { changePolicies, isPolicy, withPolicies } from './change-policies.ts';
 import { declaredFields, type loadInventory, policyFields } from './export-definitions.ts';
-
-export interface DefinitionChange {
-  readonly section: Section;
-  readonly name: string;
-  readonly action: 'create' | 'update';
-  readonly before: Fields | null;
-  readonly after: Fields;
-}
+import { groupStep } from './import-groups.ts';
+import { difference, type Step } from './import-step.ts';
 
 export interface NamedBinding extends BindingDefinition {
   readonly name: BindingName;
@@ -59,16 +56,14 @@ export type Item =
   | { readonly kind: 'stream'; readonly entry: Definitions['streams'][number] }
   | { readonly kind: 'queue'; readonly entry: Definitions['queues'][number] }
   | { readonly kind: 'superStream'; readonly entry: Definitions['superStreams'][number] }
+  | { readonly kind: 'group'; readonly entry: GroupDefinition }
   | { readonly kind: 'binding'; readonly entry: NamedBinding };
-
-export interface Step {
-  readonly changes: readonly DefinitionChange[];
-  run(): Promise<unknown>;
-}
 
 export interface Inventory extends Awaited<ReturnType<typeof loadInventory>> {
   /** By source. */
   readonly bindings: readonly (readonly [ExchangeName, readonly { readonly name: string }[]])[];
+  /** By stream or partition. */
+  readonly groups: readonly (readonly [string, readonly GroupEntry[]])[];
 }
 
 interface PlanOptions {
@@ -90,10 +85,14 @@ export class ImportPlan {
   readonly #kinds: Map<string, 'stream' | 'queue'>;
   readonly #exchangeSettings: Map<string, ExchangeSettings>;
   readonly #bindings: Map<string, Set<string>>;
+  readonly #partitions: Map<string, number>;
+  readonly #groups: ReadonlyMap<string, ReadonlyMap<string, GroupEntry>>;
+  /** The path of each planned group, by stream and name. */
+  readonly #groupPaths = new Map<string, string>();
 
   constructor(
     components: Components,
-    { streams, superStreams, exchanges, policies, bindings }: Inventory,
+    { streams, superStreams, exchanges, policies, bindings, groups }: Inventory,
     options: PlanOptions,
   ) {
     this.#components = components;
@@ -101,6 +100,8 @@ export class ImportPlan {
     this.#streams = byName(streams);
     this.#superStreams = byName(superStreams);
     this.#options = options;
+    this.#partitions = new Map(superStreams.map(({ name, layout }) => [name, layout.partitions]));
+    this.#groups = new Map(groups.map(([stream, all]) => [stream, byName(all)]));
     this.#bindings = new Map(
       bindings.map(([source, all]) => [source, new Set(all.map(({ name }) => name))]),
     );
@@ -124,6 +125,7 @@ export class ImportPlan {
     if (kind === 'exchange') return this.#exchange(entry);
     if (kind === 'stream') return this.#stream(entry);
     if (kind === 'queue') return this.#queue(entry);
+    if (kind === 'group') return this.#group(entry);
     return kind === 'binding' ? this.#binding(entry) : this.#superStream(entry);
   }
 
@@ -208,10 +210,42 @@ export class ImportPlan {
       if (this.#kinds.has(partition)) throw nameTaken(path, partition, this.#kinds.get(partition));
       this.#kinds.set(partition, 'stream');
     }
+    this.#partitions.set(name, settings.layout.partitions);
     return {
       changes: difference('super_streams', name, [undefined, superStreamFields(settings)]),
       run: () => declareSuperStream(this.#components, name, { principal, requested: settings }),
     };
+  }
+
+  #group(group: GroupDefinition): Step | undefined {
+    const { path, name } = group;
+    const existing = this.#streamsOf(group).map((stream) => {
+      const key = JSON.stringify([stream, name]);
+      const earlier = this.#groupPaths.get(key);
+      if (earlier !== undefined)
+        throw invalid(
+          `${path}.name`,
+          `${path}: the group ${quote(name)} of ${quote(stream)} is already defined at ${earlier}; remove one entry`,
+        );
+      this.#groupPaths.set(key, path);
+      return this.#groups.get(stream)?.get(name);
+    });
+    if (this.#groupPaths.size > ENTRIES_MAX)
+      throw invalid(
+        path,
+        `${path}: an import may have ${ENTRIES_MAX} groups, counting each partition; split the definitions`,
+      );
+    return groupStep(this.#components, group, existing);
+  }
+
+  #streamsOf({ path, source: { kind, name } }: GroupDefinition): readonly string[] {
+    const partitions = this.#partitions.get(name);
+    if (kind === 'stream' && this.#kinds.get(name) === 'stream') return [name];
+    if (kind === 'super_stream' && partitions !== undefined)
+      return Array.from({ length: partitions }, (_, number) => partitionName(name, number));
+    const remedy =
+      this.#kinds.get(name) === 'queue' ? 'a queue has no groups' : 'add it to the definitions';
+    throw invalid(`${path}.${kind}`, `${path}: ${kind} ${quote(name)} does not exist; ${remedy}`);
   }
 
   #binding(binding: NamedBinding): Step | undefined {
@@ -260,15 +294,6 @@ export class ImportPlan {
     if (existing !== kind) throw nameTaken(path, name, existing);
     this.#kinds.set(name, kind);
   }
-}
-
-function difference(
-  section: Section,
-  name: string,
-  [before, after]: readonly [Fields | undefined, Fields],
-): DefinitionChange[] {
-  if (before && compareFields(after, before) === undefined) return [];
-  return [{ section, name, action: before ? 'update' : 'create', before: before ?? null, after }];
 }
 
 function byName<Entry extends { readonly name: string }>(

@@ -1,0 +1,35 @@
+/** The work that an import does for one entry, and how it is reported (SPEC POL7). */
+
+import { compareFields, type Fields } from '../../core/log/field-table.ts';
+import type { Section } from '../../core/policies/parse-definitions.ts';
+
+export interface DefinitionChange {
+  readonly section: Section;
+  readonly name: string;
+  readonly action: 'create' | 'update';
+  readonly before: Fields | null;
+  readonly after: Fields;
+}
+
+export interface Step {
+  readonly changes: readonly DefinitionChange[];
+  run(): Promise<unknown>;
+}
+
+export function change(
+  section: Section,
+  name: string,
+  [before, after]: readonly [Fields | undefined, Fields],
+): DefinitionChange {
+  return { section, name, action: before ? 'update' : 'create', before: before ?? null, after };
+}
+
+/** Empty if nothing differs. */
+export function difference(
+  section: Section,
+  name: string,
+  [before, after]: readonly [Fields | undefined, Fields],
+): DefinitionChange[] {
+  if (before && compareFields(after, before) === undefined) return [];
+  return [change(section, name, [before, after])];
+}
