@@ -5,11 +5,11 @@ import { createHmac, hash } from 'node:crypto';
 import type { PushCall } from '../../ports/push-caller.ts';
 import { visitFields } from '../../wire/json-text.ts';
 import { decodeRecord, type WireRecord } from '../../wire/record.ts';
+import { parseTraceparent, parseTracestate } from '../../wire/trace-context.ts';
 import { VarintReader } from '../../wire/varint.ts';
 import { bufferOf } from '../body/json-body.ts';
 import { writeBatch } from '../groups/received-json.ts';
 import { ByteWriter } from '../read/byte-writer.ts';
-import { parseTraceparent } from '../shared/request.ts';
 
 export interface Payload {
   readonly body: Uint8Array;
@@ -67,8 +67,9 @@ function rawPayload(call: PushCall): Payload {
   const [message, ...others] = messagesOf(call);
   if (message === undefined || others.length > 0) throw new Error('a raw call has one message');
   const { body, contentType, key, routingKey, headers } = message.record;
-  const [, written = null] = headerValues(headers).find(([name]) => name === 'traceparent') ?? [];
-  const trace = parseTraceparent(written);
+  const values = new Map(headerValues(headers));
+  const trace = parseTraceparent(values.get('traceparent'));
+  const tracestate = trace && parseTracestate(values.get('tracestate'));
   return {
     body,
     headers: {
@@ -79,6 +80,7 @@ function rawPayload(call: PushCall): Payload {
       ...(key && { 'varve-key': encodeURIComponent(textOf(key)) }),
       ...(routingKey && { 'varve-routing-key': encodeURIComponent(textOf(routingKey)) }),
       ...(trace && { traceparent: trace.traceparent }),
+      ...(tracestate && { tracestate }),
     },
   };
 }

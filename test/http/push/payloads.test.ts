@@ -15,7 +15,7 @@ const ORDER = {
   body: '{"total": 12.50}',
   key: 'c 7/é',
   routingKey: 'eu.paid',
-  headers: `{"region":"e\\u0075","id":12345678901234567890,"traceparent"\t:"${TRACEPARENT}"}`,
+  headers: `{"region":"e\\u0075","id":12345678901234567890,"traceparent"\t:"${TRACEPARENT}","tracestate":"a=1"}`,
 };
 
 async function receive(target, sent, changes = {}) {
@@ -25,7 +25,7 @@ async function receive(target, sent, changes = {}) {
   return received[0];
 }
 
-test('PU6: raw sends the body with its type and position, and of its headers only traceparent', async () => {
+test('PU6: raw sends the body with its type and position, and of its headers only the trace context', async () => {
   const again = new Map([[40, { attempt: 3, delays: 0 }]]);
   const target = { format: 'raw', authorization: 'Bearer t' };
   const { headers, body } = await receive(target, [ORDER], { again, stream: 'é/1' });
@@ -41,6 +41,7 @@ test('PU6: raw sends the body with its type and position, and of its headers onl
     'varve-routing-key': 'eu.paid',
     'webhook-id': 'g-0-40',
     traceparent: TRACEPARENT,
+    tracestate: 'a=1',
   });
   expect(headers).not.toHaveProperty('region');
 });
