@@ -20,6 +20,10 @@ provider:
     VARVE_BUCKET: !Ref Bucket
     VARVE_TABLE: !If [ServesOtherTable, '${self:custom.settings.serving_table}', !Ref Table]
     VARVE_DELIVER_FUNCTION: varve-${sls:stage}-deliver
+    VARVE_PUSH_FUNCTION: varve-${sls:stage}-push
+    VARVE_PUSH_FUNCTIONS: ${self:custom.settings.push_functions}
+    VARVE_PUSH_ALLOW: ${self:custom.settings.push_allow}
+    VARVE_PUSH_HOSTS: ${self:custom.settings.push_hosts}
     VARVE_FUNCTION_WAIT_MAX: ${self:custom.settings.function_wait_max}
     VARVE_FUNCTION_FOLLOW_MAX: ${self:custom.settings.function_follow_max}
     VARVE_INSECURE: '${self:custom.settings.insecure}'
@@ -47,6 +51,9 @@ custom:
     invoke_mode: ${self:custom.stages.${sls:stage}.invoke_mode, self:custom.stages.default.invoke_mode}
     url_authorizer: ${param:url_authorizer, self:custom.stages.${sls:stage}.url_authorizer, self:custom.stages.default.url_authorizer}
     serving_table: ${self:custom.stages.${sls:stage}.serving_table, self:custom.stages.default.serving_table}
+    push_functions: ${param:push_functions, self:custom.stages.${sls:stage}.push_functions, self:custom.stages.default.push_functions, ''}
+    push_allow: ${param:push_allow, self:custom.stages.${sls:stage}.push_allow, self:custom.stages.default.push_allow, ''}
+    push_hosts: ${param:push_hosts, self:custom.stages.${sls:stage}.push_hosts, self:custom.stages.default.push_hosts, ''}
     upgrade: ${param:upgrade, self:custom.stages.${sls:stage}.upgrade, self:custom.stages.default.upgrade, 'true'}
     check_layout: ${param:check_layout, 'true'}
   url_access: ${file(infra/url-access.yml):${self:custom.settings.url_authorizer}}
@@ -67,6 +74,8 @@ functions:
   - ${self:custom.http_api.functions}
 
 resources:
+  - Conditions:
+      HasPushFunctions: !Not [!Equals ['${self:custom.settings.push_functions}', '']]
   - ${file(infra/storage.yml)}
   - ${file(infra/tables.yml)}
   - ${file(infra/permissions.yml)}

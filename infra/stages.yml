@@ -17,6 +17,9 @@ default:
   invoke_mode: RESPONSE_STREAM
   url_authorizer: aws_iam
   serving_table: ''
+  push_functions: ''
+  push_allow: ''
+  push_hosts: ''
   upgrade: true
 
 # A LocalStack-compatible emulator, which cannot stream responses.
@@ -31,3 +34,5 @@ local:
   insecure: true
   handler: dist/api.buffered
   invoke_mode: BUFFERED
+  push_functions: arn:aws:lambda:*:*:function:*
+  push_allow: 127.0.0.0/8,::1

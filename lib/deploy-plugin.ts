@@ -12,8 +12,12 @@ import {
 import { LAYOUT_MIN } from './aws/shared/table-layout.ts';
 import { createPrometheusMeter } from './http/system/prometheus-meter.ts';
 import type { LayoutState } from './ports/layout.ts';
+import { parsePushConfig } from './push-config.ts';
 
 interface Settings {
+  readonly push_functions: unknown;
+  readonly push_allow: unknown;
+  readonly push_hosts: unknown;
   readonly serving_table: string;
   readonly check_layout: unknown;
   readonly upgrade: unknown;
@@ -24,6 +28,7 @@ interface Serverless {
   readonly service: { readonly custom: { readonly settings: Settings } };
   getProvider(name: 'aws'): {
     getStage(): string;
+    getRegion(): string;
     getAwsSdkV3Config(): Promise<Parameters<typeof createLayoutClient>[1]>;
   };
 }
@@ -42,6 +47,7 @@ export class DeployPlugin {
   readonly #options: Options;
   readonly #output: Output;
   readonly hooks = {
+    'before:package:initialize': () => this.#checkPush(),
     'before:deploy:deploy': () => this.#prepare(),
     'before:deploy:function:deploy': () => this.#check(),
     'after:deploy:finalize': () => this.#upgrade(),
@@ -57,6 +63,24 @@ export class DeployPlugin {
     const { service } = this.#serverless;
     const stage = this.#serverless.getProvider('aws').getStage();
     return service.custom.settings.serving_table || `varve-${stage}`;
+  }
+
+  /** The functions would not start with an invalid setting. */
+  #checkPush(): void {
+    const { push_functions, push_allow, push_hosts } = this.#serverless.service.custom.settings;
+    const environment = {
+      VARVE_PUSH_FUNCTIONS: String(push_functions),
+      VARVE_PUSH_ALLOW: String(push_allow),
+      VARVE_PUSH_HOSTS: String(push_hosts),
+      AWS_REGION: this.#serverless.getProvider('aws').getRegion(),
+    };
+    const parsed = parsePushConfig({ flags: {}, environment }, { runsOn: 'stage' });
+    if (parsed.kind === 'reject') throw this.#error(parsed.reason);
+    // CloudFormation splits the list at its commas for the IAM policy.
+    if (parsed.config.functions.join() !== push_functions)
+      throw this.#error(
+        'the stage setting push_functions must be separated by commas, without spaces',
+      );
   }
 
   async #prepare(): Promise<void> {
