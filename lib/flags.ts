@@ -91,6 +91,24 @@ Examples:
   varve upgrade --table varve-prod --region eu-west-1`,
 );
 
+export const LOCAL_FLAGS = {
+  port: text('number', 'port of the API, or 0 for a free one (default 4600)'),
+  'emulator-port': text('number', 'port of the emulator, or 0 for a free one (default 4566)'),
+  help,
+};
+
+export const LOCAL_USAGE = usage(
+  'local [options]',
+  LOCAL_FLAGS,
+  `Deploys the functions to an AWS emulator, and serves them on 127.0.0.1 until Ctrl-C. You can deploy
+your own functions to the same emulator. It needs Python 3.10 or newer, and keeps its data in memory.
+With AWS_ENDPOINT_URL it uses that running emulator instead of starting one.
+
+Examples:
+  varve local
+  npm run local -- --port 4700 --emulator-port 4766`,
+);
+
 export const BACKUP_FLAGS = { data, json, help };
 
 export const BACKUP_USAGE = usage(

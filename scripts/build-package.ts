@@ -12,9 +12,15 @@ const OUT = join(ROOT, 'build');
 
 const SOURCES = ['lib/**/*.ts', 'scripts/{cost,smoke}/*.ts', 'scripts/command.ts'];
 const TYPED_ENTRIES = ['lib/client/*.ts', 'lib/cli/start-server.ts'];
-const ASSETS = ['serverless.yml', 'infra/*.{yml,mjs}'];
+const ASSETS = ['serverless.yml', 'infra/*.{yml,mjs}', 'scripts/local/*.mjs'];
 
-const STEPS = [compile, emitTypes, copyAssets, () => buildFunctions({ outdir: join(OUT, 'dist') })];
+const STEPS = [
+  compile,
+  bundleLocal,
+  emitTypes,
+  copyAssets,
+  () => buildFunctions({ outdir: join(OUT, 'dist') }),
+];
 
 async function compile(): Promise<void> {
   const { outputFiles } = await build({
@@ -27,6 +33,26 @@ async function compile(): Promise<void> {
     write: false,
   });
   for (const { path, text } of outputFiles) write(path, text);
+}
+
+/** Includes the SDK clients that only `varve local` needs, so that they are no dependencies of the package. */
+async function bundleLocal(): Promise<void> {
+  const { outputFiles } = await build({
+    absWorkingDir: ROOT,
+    entryPoints: ['scripts/local/local.ts'],
+    outdir: join(OUT, 'scripts/local'),
+    bundle: true,
+    minify: true,
+    external: ['./lib/*', '@aws-sdk/client-s3', '@aws-sdk/credential-provider-node'],
+    platform: 'node',
+    format: 'esm',
+    target: 'node24',
+    mainFields: ['module', 'main'],
+    write: false,
+  });
+  // esbuild makes external paths relative to the output, which leads back to the sources.
+  for (const { path, text } of outputFiles)
+    write(path, text.replaceAll('../../../lib/', '../../lib/'));
 }
 
 function emitTypes(): void {

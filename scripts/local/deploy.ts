@@ -1,19 +1,19 @@
 /** Deploys the `local` stage to an emulator. The credentials are dummies, so no real account can be changed. */
 import process from 'node:process';
-import { fileURLToPath } from 'node:url';
 import {
   CloudFormationClient,
   DescribeStacksCommand,
   type Stack,
 } from '@aws-sdk/client-cloudformation';
 import { DeleteObjectsCommand, paginateListObjectsV2, S3Client } from '@aws-sdk/client-s3';
+import { OSLS_QUIET, withStack } from '../../lib/cli/shared/stack.ts';
+import { osls as findOsls } from '../../lib/cli/shared/tools.ts';
 import { run } from './tools.ts';
 
 export const STACK = 'varve-local';
 export const REGION = 'us-east-1';
 /** The root user of the emulated account. IAM policies do not restrict it. */
 export const OWNER = { accessKeyId: 'test', secretAccessKey: 'test' };
-const OSLS = fileURLToPath(import.meta.resolve('osls/bin/serverless.js'));
 
 /** SDK client options for the root user. */
 export function ownerOf(endpoint: string): {
@@ -34,23 +34,28 @@ export function ownerEnvironment(endpoint: string): Record<string, string> {
   };
 }
 
+interface OslsOptions {
+  readonly stage?: string;
+  readonly signal?: AbortSignal;
+  /** The folder of another service than Varve. */
+  readonly service?: string;
+}
+
 export async function osls(
   args: readonly string[],
   endpoint: string,
-  { stage = 'local', signal }: { readonly stage?: string; readonly signal?: AbortSignal } = {},
+  { stage = 'local', signal, service }: OslsOptions = {},
 ): Promise<void> {
   const env = {
     PATH: process.env['PATH'],
     HOME: process.env['HOME'],
     ...ownerEnvironment(endpoint),
     SLS_AWS_MONITORING_FREQUENCY: '200',
-    SLS_TELEMETRY_DISABLED: '1',
-    SLS_NOTIFICATIONS_MODE: 'off',
+    ...OSLS_QUIET,
   };
-  await run(process.execPath, [OSLS, ...args, '--stage', stage, '--region', REGION], {
-    env,
-    signal,
-  });
+  const command = [await findOsls(), ...args, '--stage', stage, '--region', REGION];
+  const runIn = (cwd: string) => run(process.execPath, command, { cwd, env, signal });
+  await (service === undefined ? withStack(runIn) : runIn(service));
 }
 
 export async function findStack(endpoint: string): Promise<Stack | undefined> {

@@ -1,5 +1,5 @@
 /**
- * Starts ministack, an AWS emulator in one Python process that keeps its data in memory, on a free loopback port.
+ * Starts ministack, an AWS emulator in one Python process that keeps its data in memory, on a loopback port.
  * It gets a clean environment, because its Lambda workers would inherit the caller's credentials.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
@@ -22,6 +22,8 @@ const PROMPT_LOG = new URL('prompt-log.mjs', import.meta.url).href;
 export interface EmulatorOptions {
   /** Enforces IAM policies. The access key `test` is the account's root user. */
   readonly auth?: boolean;
+  /** A free one by default. */
+  readonly port?: number;
   /** Cancels the installation. */
   readonly signal?: AbortSignal;
 }
@@ -37,11 +39,12 @@ export interface Emulator {
 
 export async function startEmulator({
   auth = false,
+  port: wanted = 0,
   signal,
 }: EmulatorOptions = {}): Promise<Emulator> {
   const venv = process.env['MINISTACK_VENV'];
   const command = await pythonTool({ name: 'ministack', version: VERSION, venv, signal });
-  const port = await freePort();
+  const port = await freePort(wanted);
   const folder = mkdtempSync(join(tmpdir(), 'varve-emulator-'));
   const child = spawn(command, [], {
     stdio: ['ignore', 'ignore', 'inherit'],
@@ -56,7 +59,7 @@ export async function startEmulator({
       GATEWAY_PORT: String(port),
       LAMBDA_EXECUTOR: 'local',
       // Each concurrent invocation is a process.
-      LAMBDA_ACCOUNT_CONCURRENCY: '12',
+      LAMBDA_ACCOUNT_CONCURRENCY: '32',
       PERSIST_STATE: '0',
       S3_PERSIST: '0',
       LOG_LEVEL: 'ERROR',
@@ -80,12 +83,13 @@ export async function startEmulator({
   return { url, pid: child.pid ?? 0, exited: gone, stop };
 }
 
-async function freePort(): Promise<number> {
-  const server = createServer().listen(0, '127.0.0.1');
+/** Throws if the wanted port is in use. */
+export async function freePort(wanted: number): Promise<number> {
+  const server = createServer().listen(wanted, '127.0.0.1');
   await once(server, 'listening');
   const address = server.address();
   const port = typeof address === 'object' ? address?.port : undefined;
-  server.close();
+  await once(server.close(), 'close');
   if (port === undefined) throw new Error('no free port');
   return port;
 }

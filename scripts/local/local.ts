@@ -1,21 +1,18 @@
-/** `npm run local`: deploys the functions to an emulator and serves them on loopback until Ctrl-C. */
+/** `varve local`: deploys the functions to an emulator and serves them on loopback until Ctrl-C. */
 import { once } from 'node:events';
 import { createServer, type RequestListener, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import process from 'node:process';
 import { parseArgs } from 'node:util';
+import { buildInClone, IS_CLONE } from '../../lib/cli/shared/stack.ts';
+import { LOCAL_FLAGS, LOCAL_USAGE } from '../../lib/flags.ts';
 import { describeError, interruptSignal } from '../command.ts';
-import { findStack, osls, removeStage, STACK, stackOutput } from './deploy.ts';
-import { startEmulator } from './emulator.ts';
+import { findStack, osls, REGION, removeStage, STACK, stackOutput } from './deploy.ts';
+import { freePort, startEmulator } from './emulator.ts';
 import { createFunctionUrl, reject } from './function-url.ts';
-import { run } from './tools.ts';
 
-const USAGE = `Usage: npm run local [-- --port N]
-
-Deploys the functions to an AWS emulator and serves them on http://127.0.0.1:N.
-
-  --port N          default 4600; 0 picks a free port
-  AWS_ENDPOINT_URL  use this running emulator instead of starting ministack`;
+/** LocalStack's port, which AWS tools and their guides assume. */
+const EMULATOR_PORT = 4566;
 
 interface Account extends AsyncDisposable {
   readonly endpoint: string;
@@ -25,26 +22,30 @@ interface Account extends AsyncDisposable {
 }
 
 async function main(signal: AbortSignal): Promise<void> {
-  const { values } = parseArgs({
-    options: { port: { type: 'string', default: '4600' }, help: { type: 'boolean', short: 'h' } },
-  });
-  if (values.help) return console.log(USAGE);
+  const { values } = parseArgs({ options: LOCAL_FLAGS });
+  if (values.help) return console.log(LOCAL_USAGE);
+  const port = parsePort('--port', values.port ?? '4600');
   const interrupted = once(signal, 'abort');
   const external = process.env['AWS_ENDPOINT_URL'];
+  if (external && values['emulator-port'] !== undefined) {
+    throw new Error('--emulator-port starts an emulator; omit it, or unset AWS_ENDPOINT_URL');
+  }
   // The user's profile, session token and Varve settings must not reach the emulator or the bundle.
   for (const name of Object.keys(process.env)) {
-    if (/^(?:AWS|VARVE)_/.test(name)) delete process.env[name];
+    if (/^(?:AWS_|VARVE_(?!CACHE$))/.test(name)) delete process.env[name];
   }
 
   // Listen first, so that a port conflict is reported before the slow steps.
   let serve: RequestListener = (_, response) => reject(response, 503, 'the stack is starting');
   const server = createServer((request, response) => serve(request, response));
-  const url = await listen(server, values.port);
+  const url = await listen(server, port);
 
-  await using account = external ? await externalAccount(external) : await ownAccount(signal);
+  await using account = external
+    ? await externalAccount(external)
+    : await ownAccount(await emulatorPort(values['emulator-port'], port), signal);
   const { endpoint } = account;
-  progress('building the functions');
-  await run(process.execPath, ['scripts/build-functions.ts'], { signal });
+  if (IS_CLONE) progress('building the functions');
+  buildInClone();
   progress(`deploying ${STACK}`);
   // The HTTP API is not needed, and not every emulator has API Gateway v2.
   await osls(['deploy', '--param', 'http_api=disabled'], endpoint, { signal });
@@ -60,23 +61,35 @@ async function main(signal: AbortSignal): Promise<void> {
   if (!signal.aborted) throw new Error('the emulator exited unexpectedly');
 }
 
-async function listen(server: Server, port: string): Promise<string> {
-  if (!/^[0-9]+$/.test(port) || Number(port) > 65_535) {
-    throw new Error(`--port must be a number from 0 to 65535, not ${JSON.stringify(port)}`);
-  }
+function parsePort(flag: string, text: string): number {
+  if (/^[0-9]+$/.test(text) && Number(text) <= 65_535) return Number(text);
+  throw new Error(`${flag} must be a number from 0 to 65535, not ${JSON.stringify(text)}`);
+}
+
+/** Without the flag, a second stack or a running LocalStack does not prevent the start. */
+async function emulatorPort(flag: string | undefined, apiPort: number): Promise<number> {
+  if (flag === undefined && apiPort === 0) return 0;
+  const port = flag === undefined ? EMULATOR_PORT : parsePort('--emulator-port', flag);
+  return await freePort(port).catch((cause: unknown) => {
+    if (flag !== undefined)
+      throw new Error(`cannot use port ${port} (choose another with --emulator-port N)`, { cause });
+    progress(`port ${port} is in use, so the emulator takes a free one`);
+    return 0;
+  });
+}
+
+async function listen(server: Server, port: number): Promise<string> {
   try {
-    await once(server.listen(Number(port), '127.0.0.1'), 'listening');
+    await once(server.listen(port, '127.0.0.1'), 'listening');
   } catch (cause) {
-    throw new Error(`cannot use port ${port} (choose another with npm run local -- --port N)`, {
-      cause,
-    });
+    throw new Error(`cannot use port ${port} (choose another with --port N)`, { cause });
   }
   return `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
 }
 
-async function ownAccount(signal: AbortSignal): Promise<Account> {
+async function ownAccount(port: number, signal: AbortSignal): Promise<Account> {
   progress('starting the emulator');
-  const { url, exited, stop } = await startEmulator({ auth: true, signal });
+  const { url, exited, stop } = await startEmulator({ auth: true, port, signal });
   return {
     endpoint: url,
     keepsData: false,
@@ -123,8 +136,11 @@ Varve listens on ${url}
 
   curl '${url}/v1/streams/hello/messages?create=true' -d 'a first message'
   curl '${url}/v1/streams/hello/messages'
-  npm run smoke -- ${url}
-  npm run demo -- --url ${url}
+  ${IS_CLONE ? `npm run smoke -- ${url}\n  npm run demo -- --url ${url}` : `npx varve smoke --url ${url}`}
+
+To deploy your own functions beside it:
+
+  export AWS_ENDPOINT_URL=${endpoint} AWS_REGION=${REGION} AWS_ACCESS_KEY_ID=test AWS_SECRET_ACCESS_KEY=test
 
 Ctrl-C stops it and ${keepsData ? 'keeps the existing stack' : 'deletes all data'}.`);
 }
@@ -134,6 +150,9 @@ function progress(step: string): void {
 }
 
 const signal = interruptSignal();
+// On an older Node this is a child of the command, and must not outlive it.
+if (process.env['VARVE_SUPERVISED'])
+  process.once('disconnect', () => process.emit('SIGTERM', 'SIGTERM'));
 await main(signal).catch((error: unknown) => {
   if (signal.aborted && error === signal.reason) return;
   console.error(`local: ${describeError(error)}`);

@@ -4,16 +4,20 @@ import { existsSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import process from 'node:process';
 import { fileURLToPath } from 'node:url';
+import { IS_CLONE } from '../../lib/cli/shared/stack.ts';
+import { cacheFolder } from '../../lib/cli/shared/tools.ts';
 
 export const ROOT = fileURLToPath(new URL('../..', import.meta.url));
+/** An installed package may be read-only. */
+const CACHE = IS_CLONE ? join(ROOT, 'node_modules', '.cache') : cacheFolder();
 
 /** Runs a program silently and waits for it to exit. On failure the error includes its output. */
 export async function run(
   command: string,
   args: readonly string[],
-  options: Pick<SpawnOptions, 'env' | 'signal'> = {},
+  options: Pick<SpawnOptions, 'cwd' | 'env' | 'signal'> = {},
 ): Promise<void> {
-  const child = spawn(command, args, { ...options, cwd: ROOT, stdio: ['ignore', 'pipe', 'pipe'] });
+  const child = spawn(command, args, { cwd: ROOT, ...options, stdio: ['ignore', 'pipe', 'pipe'] });
   const output: string[] = [];
   child.stdout.on('data', (data) => output.push(String(data)));
   child.stderr.on('data', (data) => output.push(String(data)));
@@ -27,14 +31,14 @@ export interface PythonTool {
   /** The name of both the package and its program. */
   readonly name: string;
   readonly version: string;
-  /** A virtual environment to use instead of one in node_modules. It is never deleted. */
+  /** A virtual environment to use instead of a cached one. It is never deleted. */
   readonly venv?: string | undefined;
   readonly signal?: AbortSignal | undefined;
 }
 
 /** Returns the path of the tool's program. */
 export async function pythonTool({ name, version, venv, signal }: PythonTool): Promise<string> {
-  const folder = venv || join(ROOT, 'node_modules', '.cache', `${name}-${version}`);
+  const folder = venv || join(CACHE, `${name}-${version}`);
   const program = join(folder, 'bin', name);
   const complete = join(folder, `complete-${version}`);
   if (existsSync(venv ? program : complete)) return program;

@@ -1,19 +1,14 @@
-/** `varve deploy`: runs osls on a temporary copy of the stack, since the package may be read-only. */
-import { execFileSync, spawn } from 'node:child_process';
-import { cpSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+/** `varve deploy` and `varve template`. */
+import { spawn } from 'node:child_process';
+import { cpSync, readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import process from 'node:process';
-import { fileURLToPath } from 'node:url';
 import type { Command } from 'commander';
 import { examples, pairs } from '../shared/arguments.ts';
 import type { Context } from '../shared/context.ts';
+import { buildInClone, DEFAULT_STAGES, OSLS_QUIET, STAGES, withStack } from '../shared/stack.ts';
+import type { TemplateOptions } from '../shared/template.ts';
 import { osls, supervise } from '../shared/tools.ts';
-
-/** The clone, or the package's build folder, which has the same layout. */
-const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
-const PLUGIN = new URL('../../deploy-plugin.ts', import.meta.url);
-const STAGES = 'infra/stages.yml';
 
 interface DeployOptions {
   readonly stage: string;
@@ -44,8 +39,23 @@ export function addDeploy(program: Command, context: Context): void {
       ),
     )
     .action((options: DeployOptions) =>
-      options.printStages ? context.write(readFileSync(join(ROOT, STAGES))) : deploy(options),
+      options.printStages ? context.write(readFileSync(DEFAULT_STAGES)) : deploy(options),
     );
+  program
+    .command('template')
+    .description('write a CloudFormation template and its code, to deploy with your own tools')
+    .option('--out <dir>', 'where to write template.json and the archives', 'varve-template')
+    .option('--stage <name>', 'the stage whose settings become the defaults', 'dev')
+    .option('--param <name=value>', 'a stage setting; repeatable', pairs)
+    .option('--stages <file>', 'your own stage settings')
+    .addHelpText('after', examples('template --stage prod', 'template --param dashboard=true'))
+    .action(async (options: TemplateOptions) => {
+      const { writeTemplate } = await import('../shared/template.ts');
+      const files = await writeTemplate(options);
+      await (context.options.json
+        ? context.print({ files })
+        : context.write(`${files.join('\n')}\n`));
+    });
 }
 
 async function deploy({
@@ -55,14 +65,8 @@ async function deploy({
   stages,
   package: output,
 }: DeployOptions): Promise<void> {
-  const builder = join(ROOT, 'scripts/build-functions.ts');
-  if (existsSync(builder)) execFileSync(process.execPath, [builder]);
-  const cwd = mkdtempSync(join(tmpdir(), 'varve-deploy-'));
-  try {
-    for (const name of ['serverless.yml', 'infra', 'dist'])
-      cpSync(join(ROOT, name), join(cwd, name), { recursive: true });
-    const plugin = `export { DeployPlugin as default } from ${JSON.stringify(PLUGIN)};\n`;
-    writeFileSync(join(cwd, 'infra/plugin.mjs'), plugin);
+  buildInClone();
+  await withStack(async (cwd) => {
     if (stages) cpSync(stages, join(cwd, STAGES), { dereference: true });
     const params = Object.entries(param).map(([name, value]) => `--param=${name}=${value}`);
     const args = [
@@ -72,12 +76,10 @@ async function deploy({
       `--region=${region}`,
       ...params,
     ];
-    const env = { SLS_TELEMETRY_DISABLED: '1', SLS_NOTIFICATIONS_MODE: 'off', ...process.env };
+    const env = { ...OSLS_QUIET, ...process.env };
     await supervise(spawn(process.execPath, args, { cwd, env, stdio: 'inherit' }));
     // Copied afterwards, because osls would empty the folder first.
     if (output && process.exitCode === 0)
       cpSync(join(cwd, '.serverless'), resolve(output), { recursive: true });
-  } finally {
-    rmSync(cwd, { recursive: true, force: true });
-  }
+  });
 }

@@ -3,7 +3,13 @@ import { spawn } from 'node:child_process';
 import process from 'node:process';
 import { fileURLToPath } from 'node:url';
 import type { Command } from 'commander';
-import { AUDIT_USAGE, BACKUP_USAGE, SERVER_USAGE, UPGRADE_USAGE } from '../../flags.ts';
+import {
+  AUDIT_USAGE,
+  BACKUP_USAGE,
+  LOCAL_USAGE,
+  SERVER_USAGE,
+  UPGRADE_USAGE,
+} from '../../flags.ts';
 import { UsageError } from '../shared/arguments.ts';
 import type { Context } from '../shared/context.ts';
 import { HAS_NODE_24, node24, supervise } from '../shared/tools.ts';
@@ -47,6 +53,13 @@ export function addPrograms(program: Command, context: Context): void {
         await (HAS_NODE_24 ? runHere(file, args) : runOnNode24(file, args));
       });
   }
+
+  add('local', 'run the serverless stack on an AWS emulator')
+    .configureHelp({ formatHelp: () => LOCAL_USAGE })
+    .action((_, { args }: Command) => {
+      if (options.url) throw new UsageError('local starts a service; use --port instead of --url');
+      return (HAS_NODE_24 ? runHere : runOnNode24)('../../../scripts/local/local.ts', args);
+    });
 
   add('upgrade', 'raise a DynamoDB table to the layout of this version')
     .configureHelp({ formatHelp: () => UPGRADE_USAGE })

@@ -52,9 +52,13 @@ export async function osls(): Promise<string> {
   );
 }
 
-async function cached(name: string, version: string, reason: string): Promise<string> {
+export function cacheFolder(): string {
   const { VARVE_CACHE, XDG_CACHE_HOME } = process.env;
-  const cache = resolve(VARVE_CACHE || join(XDG_CACHE_HOME || join(homedir(), '.cache'), 'varve'));
+  return resolve(VARVE_CACHE || join(XDG_CACHE_HOME || join(homedir(), '.cache'), 'varve'));
+}
+
+async function cached(name: string, version: string, reason: string): Promise<string> {
+  const cache = cacheFolder();
   const folder = join(cache, `${name}-${version}`);
   const installed = join(folder, 'node_modules', name);
   if (existsSync(installed)) return installed;

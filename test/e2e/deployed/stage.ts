@@ -41,12 +41,16 @@ export async function describeStage(endpoint: string): Promise<Stage> {
   );
   return {
     endpoint,
-    functionUrl: `${endpoint}/_aws/lambda-url/${firstLabel(FunctionUrl)}`,
+    functionUrl: functionUrlOn(endpoint, FunctionUrl),
     httpApiUrl: `${endpoint}/_aws/execute-api/${firstLabel(output('HttpApiUrl'))}`,
     bucket: output('BucketName'),
     table: output('TableName'),
     client: await createUser(endpoint, 'client', [output('ClientPolicyArn')]),
   };
+}
+
+export function functionUrlOn(endpoint: string, url: string): string {
+  return `${endpoint}/_aws/lambda-url/${firstLabel(url)}`;
 }
 
 /** AWS host names do not resolve to the emulator, which takes their first label as a path segment instead. */

@@ -1,11 +1,22 @@
-/** The CloudFormation template of a production stage, which is never deployed to the emulator. */
+/** The CloudFormation templates of a production stage, and of `varve template`. */
 import { readFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
+import {
+  CloudFormationClient,
+  CreateStackCommand,
+  ListExportsCommand,
+  waitUntilStackCreateComplete,
+} from '@aws-sdk/client-cloudformation';
+import { CreateBucketCommand, PutObjectCommand, S3Client } from '@aws-sdk/client-s3';
 import { expect, test } from 'vitest';
-import { osls } from '../../../scripts/local/deploy.ts';
+import { signedFetch } from '../../../lib/client/aws.ts';
+import { connect } from '../../../lib/client/connect.ts';
+import { osls, ownerOf, REGION } from '../../../scripts/local/deploy.ts';
 import { pythonTool, run } from '../../../scripts/local/tools.ts';
+import { runScript } from '../../support/run-script.ts';
 import { temporaryFolder } from '../../support/temporary-folder.ts';
-import { stageOfRun } from './stage.ts';
+import { createUser } from './account.ts';
+import { functionUrlOn, stageOfRun } from './stage.ts';
 
 /** Stage settings become constant conditions (W1028, W8003), and osls adds redundant DependsOn (W3005). */
 const IGNORED = ['W1028', 'W3005', 'W8003'];
@@ -76,4 +87,58 @@ test('a JWT stage opens only its Function URL, and only with token settings', as
     VARVE_JWT_ISSUER: 'https://id.example',
     VARVE_JWT_REQUIRED: 'true',
   });
+});
+
+test('PU3 PU4: an invalid push setting stops the deployment', async () => {
+  await expect(lintedResources('--param=push_allow=10.0.0.0/33')).rejects.toThrow(
+    'the stage setting push_allow must list CIDR ranges',
+  );
+});
+
+test.each([
+  ['--stage=Prod', '--stage must be'],
+  ['--param=memory=1', '--param memory is no stage setting'],
+  ['--param=push_functions=billing', 'the stage setting push_functions must match'],
+])('varve template rejects %s', async (flag, reason) => {
+  expect(await runScript(['lib/cli/varve.ts', 'template', flag]).result).toEqual({
+    code: 2,
+    output: expect.stringContaining(reason),
+  });
+});
+
+test('varve template passes cfn-lint, and deploys in one step under any stage name', async () => {
+  using folder = temporaryFolder();
+  const { endpoint } = stageOfRun();
+  const flags = ['--stage=local', '--param=dashboard=true', `--out=${folder.path}`, '--json'];
+  const { output } = await runScript(['lib/cli/varve.ts', 'template', ...flags]).result;
+  const file = join(folder.path, 'template.json');
+  await run(cfnLint, [file, '--regions', 'us-east-1', 'eu-west-1', '--ignore-checks', 'W3005']);
+  const TemplateBody = readFileSync(file, 'utf8');
+  expect(TemplateBody).not.toMatch(/xx[a-z]+xx|varve-local/i);
+  expect(Buffer.byteLength(TemplateBody)).toBeLessThan(51_200);
+
+  const s3 = new S3Client({ ...ownerOf(endpoint), forcePathStyle: true });
+  await s3.send(new CreateBucketCommand({ Bucket: 'code' }));
+  for (const path of JSON.parse(output).files) {
+    const Key = `varve/${basename(path)}`;
+    await s3.send(new PutObjectCommand({ Bucket: 'code', Key, Body: readFileSync(path) }));
+  }
+  const client = new CloudFormationClient(ownerOf(endpoint));
+  const Parameters = Object.entries({ Stage: 'app', CodeBucket: 'code' }).map(
+    ([ParameterKey, ParameterValue]) => ({ ParameterKey, ParameterValue }),
+  );
+  const stack = { StackName: 'app', Capabilities: ['CAPABILITY_IAM'] };
+  await client.send(new CreateStackCommand({ ...stack, TemplateBody, Parameters }));
+  await waitUntilStackCreateComplete({ client, minDelay: 1, maxDelay: 1, maxWaitTime: 60 }, stack);
+
+  const { Exports } = await client.send(new ListExportsCommand({}));
+  const exported = (name) => Exports.find(({ Name }) => Name === `varve-app-${name}`).Value;
+  const credentials = await createUser(endpoint, 'app', [exported('ClientPolicyArn')]);
+  const varve = connect({
+    url: functionUrlOn(endpoint, exported('Url')),
+    fetch: signedFetch({ region: REGION, credentials }),
+  });
+  await varve.stream('orders').declare();
+  expect(await varve.stream('orders').publish({ text: 'one' })).toMatchObject({ start: 0 });
+  expect(exported('TableName')).toBe('varve-app');
 });
