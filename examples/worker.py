@@ -3,9 +3,11 @@
 Runs until interrupted, or with --drain until no message is left.
 """
 
+import contextlib
 import json
 import os
 import sys
+import threading
 import time
 import urllib.error
 import urllib.request
@@ -13,6 +15,7 @@ import uuid
 
 URL = os.environ.get("VARVE_URL", "http://127.0.0.1:4600").rstrip("/")
 GROUP = f"{URL}/v1/streams/shop-shipments/groups/shipping"
+LEASE_SECONDS = 30
 HEADERS = {"Content-Type": "application/json"}
 if token := os.environ.get("VARVE_TOKEN"):
     HEADERS["Authorization"] = f"Bearer {token}"
@@ -37,13 +40,30 @@ def call(method, path, body):
         time.sleep(1)
 
 
+@contextlib.contextmanager
+def leased(claim):
+    """Extends the lease while a job runs, so that no other worker gets its message."""
+    done = threading.Event()
+
+    def extend():
+        while not done.wait(LEASE_SECONDS / 3):
+            if call("POST", "/extend", {"claim": claim, "lease": f"{LEASE_SECONDS}s"}) is None:
+                return
+
+    threading.Thread(target=extend, daemon=True).start()
+    try:
+        yield
+    finally:
+        done.set()
+
+
 def ship(order):
     print(f"shipped order {order['id']}", flush=True)
 
 
 def main(drain):
     call("PUT", "", {})
-    receive = {"member": uuid.uuid4().hex, "max": 1, "wait": 0 if drain else 20}
+    receive = {"member": uuid.uuid4().hex, "max": 1, "lease": f"{LEASE_SECONDS}s", "wait": 0 if drain else 20}
     while True:
         received = call("POST", "/receive", {**receive, "request_id": uuid.uuid4().hex})
         if not received["messages"]:
@@ -52,7 +72,8 @@ def main(drain):
             time.sleep(received["poll_after_ms"] / 1000)
             continue
         try:
-            ship(received["messages"][0]["json"])
+            with leased(received["claim"]):
+                ship(received["messages"][0]["json"])
         except Exception as error:
             print(f"failed: {error!r}", file=sys.stderr)
             call("POST", "/nack", {"claim": received["claim"], "reason": ascii(error)[:255]})

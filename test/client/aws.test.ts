@@ -2,6 +2,7 @@ import { devNull } from 'node:os';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { signedFetch } from '../../lib/client/aws.ts';
 import { connect } from '../../lib/client/connect.ts';
+import { signedFetch as lambdaFetch } from '../../lib/client/lambda.ts';
 
 const LAMBDA = 'https://abc.lambda-url.eu-west-1.on.aws';
 const GATEWAY = 'https://abc.execute-api.us-gov-west-1.amazonaws.com';
@@ -111,4 +112,20 @@ test('a credential failure is retryable only after credentials have worked', asy
   await fetch(LAMBDA);
 
   await expect(fetch(LAMBDA)).rejects.toMatchObject({ code: 'signing_failed', retryable: true });
+});
+
+test('the Lambda entry point signs alike, with the environment’s current keys and region', async () => {
+  vi.stubEnv('AWS_REGION', 'ap-south-1');
+  const fetch = vi.fn(async () => new Response());
+  const send = lambdaFetch({ fetch });
+
+  await send(LOCAL);
+  const { headers } = new Request(...fetch.mock.calls[0]);
+  expect([...headers]).toEqual([...(await signed(LOCAL)).headers]);
+
+  vi.stubEnv('AWS_SECRET_ACCESS_KEY', '');
+  await expect(send(LOCAL)).rejects.toMatchObject({
+    code: 'signing_failed',
+    message: expect.stringContaining('varve/client/aws'),
+  });
 });

@@ -1,13 +1,13 @@
 /** Renders an operation's example as a curl command. */
 import type { CodeSample } from './api-document.ts';
 import type { Operation } from './operation.ts';
-import { SHARED_PARAMETERS } from './parameters.ts';
+import { pathKey, SHARED_PARAMETERS } from './parameters.ts';
 
 /** The default address. The reference page substitutes its own origin. */
 export const SAMPLE_ORIGIN = 'http://127.0.0.1:4600';
 
 export function examplePath(path: string): string {
-  return path.replaceAll(/:(\w+)/g, (_, name) => String(SHARED_PARAMETERS[name]?.example));
+  return path.replaceAll(/:(\w+)/g, (_, name) => String(SHARED_PARAMETERS[pathKey(name)]?.example));
 }
 
 export function curlSample(method: string, path: string, { example }: Operation): CodeSample {

@@ -8,7 +8,7 @@ import type { Operation } from './operation.ts';
 export const SHARED_PARAMETERS: { readonly [name: string]: Parameter } = {
   ...Object.fromEntries(
     Object.entries(PATH_PARAMETERS).map(([name, { description, schema, example }]) => [
-      name,
+      pathKey(name),
       {
         name,
         in: 'path',
@@ -34,7 +34,7 @@ export function pathTemplate(path: string): string {
 }
 
 export function describeParameters(path: string, operation: Operation, schemas: JsonSchemas) {
-  const inPath = [...path.matchAll(/:(\w+)/g)].map(([, name]) => reference(name ?? ''));
+  const inPath = [...path.matchAll(/:(\w+)/g)].map(([, name]) => reference(pathKey(name ?? '')));
   const inQuery =
     operation.query === undefined ? [] : queryParameters(schemas.of(operation.query()));
   const inHeaders = (operation.headers ?? []).map(headerParameter);
@@ -42,6 +42,11 @@ export function describeParameters(path: string, operation: Operation, schemas: 
   const hasAlias = inQuery.some(({ name }) => name === 'body_format');
   const listed = inQuery.filter(({ name }) => !hasAlias || name !== 'body');
   return [...inPath, ...listed, ...inHeaders, reference('X-Request-Id')];
+}
+
+/** Generators put parameters and schemas into one namespace, where `consumer` would collide with `Consumer`. */
+export function pathKey(name: string): string {
+  return `${name}_in_path`;
 }
 
 function reference(name: string) {

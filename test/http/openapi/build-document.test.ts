@@ -46,7 +46,8 @@ test.each(operations)('describes $operation.operationId and each of its paramete
     expect.stringMatching(/\.$/),
   ]);
   expect(document.tags.map(({ name }) => name)).toContain(tags[0]);
-  for (const name of inPath) expect(references).toContain(`#/components/parameters/${name}`);
+  for (const name of inPath)
+    expect(references).toContain(`#/components/parameters/${name}_in_path`);
   expect(
     parameters.filter((parameter) => !('$ref' in parameter) && parameter.description === ''),
   ).toEqual([]);
@@ -92,4 +93,13 @@ test.each(ROUTES)('has an example that succeeds: $operation.id', async (route) =
     response.text,
   ]);
   expect(describeAnswer(line, response).faults).toEqual([]);
+});
+
+test('component names are distinct as type names, which code generators require', () => {
+  const { schemas, parameters, responses } = document.components;
+  const names = [schemas, parameters, responses]
+    .flatMap(Object.keys)
+    .map((name) => name.replace(/[_-]/g, '').toLowerCase());
+
+  expect(names.filter((name, at) => names.indexOf(name) !== at)).toEqual([]);
 });
