@@ -7,6 +7,7 @@ import {
 import type { Telemetry } from '../lib/ports/telemetry.ts';
 import { createSystemClock } from '../lib/process/system-clock.ts';
 import { createSystemRandom } from '../lib/process/system-random.ts';
+import { createPushCaller } from '../lib/push-config.ts';
 import type { Components } from '../lib/services/components.ts';
 import { createComponents } from '../lib/services/create-components.ts';
 import { createLogMetrics } from '../lib/services/shared/log-metrics.ts';
@@ -31,7 +32,8 @@ async function createDependencies(): Promise<FunctionDependencies> {
   const store = await openStore({ settings, telemetry, meter, clock, random });
   const metrics = createLogMetrics(meter, telemetry);
   const queue = { defer: setImmediate, lanes: 'stream' } as const;
-  const components = createComponents({ store, clock, random, metrics, ...queue });
+  const pushCaller = createPushCaller(settings.push, { clock });
+  const components = createComponents({ store, clock, random, metrics, pushCaller, ...queue });
   return { settings, store, components, meter, telemetry };
 }
 

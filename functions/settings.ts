@@ -4,6 +4,7 @@ import { env } from 'node:process';
 import type { AccessConfig } from '../lib/access-config.ts';
 import { parseAccessConfig, parseOrigins } from '../lib/access-config.ts';
 import { parseDuration } from '../lib/core/log/duration.ts';
+import { type PushConfig, parsePushConfig } from '../lib/push-config.ts';
 
 export interface FunctionSettings {
   readonly bucket: string;
@@ -13,6 +14,9 @@ export interface FunctionSettings {
   readonly endpoint?: string;
   /** The function to invoke when a delayed message is due soon. */
   readonly deliverFunction?: string;
+  /** The function that runs push runners. */
+  readonly pushFunction?: string;
+  readonly push: PushConfig;
   /** Limits long polls, because waiting is billed (SPEC LR1). */
   readonly waitMsMax: number;
   /** Maximum duration of a streamed response (SPEC LR3). */
@@ -39,6 +43,9 @@ export interface Environment {
 export function parseFunctionSettings(environment: Environment): FunctionSettings {
   const endpoint = environment['AWS_ENDPOINT_URL'] ?? '';
   const deliverFunction = environment['VARVE_DELIVER_FUNCTION'] ?? '';
+  const pushFunction = environment['VARVE_PUSH_FUNCTION'] ?? '';
+  const push = parsePushConfig({ flags: {}, environment }, { runsOn: 'stage' });
+  if (push.kind === 'reject') throw new Error(push.reason);
   const access = parseAccessConfig(environment);
   const origins = environment['VARVE_CORS_ORIGINS'];
   return {
@@ -49,6 +56,8 @@ export function parseFunctionSettings(environment: Environment): FunctionSetting
     region: text('AWS_REGION', environment),
     ...(endpoint !== '' && { endpoint }),
     ...(deliverFunction !== '' && { deliverFunction }),
+    ...(pushFunction !== '' && { pushFunction }),
+    push: push.config,
     waitMsMax: duration('VARVE_FUNCTION_WAIT_MAX', environment, {
       byDefault: WAIT_DEFAULT,
       msMax: WAIT_MS_MAX,

@@ -51,6 +51,17 @@ Resources:
           MetricName: Faults
           MetricValue: '1'
 
+  FaultsPush:
+    Type: AWS::Logs::MetricFilter
+    DependsOn: PushLogGroup
+    Properties:
+      LogGroupName: /aws/lambda/varve-${sls:stage}-push
+      FilterPattern: '{ $.level = "error" }'
+      MetricTransformations:
+        - MetricNamespace: Varve/${sls:stage}
+          MetricName: Faults
+          MetricValue: '1'
+
   MaintenanceFailed:
     Type: AWS::Logs::MetricFilter
     DependsOn: MaintainLogGroup
@@ -98,7 +109,32 @@ Resources:
           MetricValue: $.overdue_ms
           Unit: Milliseconds
 
-  # These three have no default value, so their metric is billed only for hours with a drop.
+  # Billed only for hours in which a runner is late or a target is unavailable.
+  PushOverdueMs:
+    Type: AWS::Logs::MetricFilter
+    DependsOn: DeliverLogGroup
+    Properties:
+      LogGroupName: /aws/lambda/varve-${sls:stage}-deliver
+      FilterPattern: '{ $.push_overdue_ms > 10000 }'
+      MetricTransformations:
+        - MetricNamespace: Varve/${sls:stage}
+          MetricName: PushOverdueMs
+          MetricValue: $.push_overdue_ms
+          Unit: Milliseconds
+
+  PushUnavailableMs:
+    Type: AWS::Logs::MetricFilter
+    DependsOn: PushLogGroup
+    Properties:
+      LogGroupName: /aws/lambda/varve-${sls:stage}-push
+      FilterPattern: '{ $.push_overdue_ms > 10000 }'
+      MetricTransformations:
+        - MetricNamespace: Varve/${sls:stage}
+          MetricName: PushOverdueMs
+          MetricValue: $.push_overdue_ms
+          Unit: Milliseconds
+
+  # These have no default value, so their metric is billed only for hours with a drop.
   DroppedApi:
     Type: AWS::Logs::MetricFilter
     DependsOn: ApiLogGroup
@@ -126,6 +162,17 @@ Resources:
     DependsOn: MaintainLogGroup
     Properties:
       LogGroupName: /aws/lambda/varve-${sls:stage}-maintain
+      FilterPattern: '{ $.event = "messages_dropped" }'
+      MetricTransformations:
+        - MetricNamespace: Varve/${sls:stage}
+          MetricName: DroppedMessages
+          MetricValue: $.count
+
+  DroppedPush:
+    Type: AWS::Logs::MetricFilter
+    DependsOn: PushLogGroup
+    Properties:
+      LogGroupName: /aws/lambda/varve-${sls:stage}-push
       FilterPattern: '{ $.event = "messages_dropped" }'
       MetricTransformations:
         - MetricNamespace: Varve/${sls:stage}
@@ -270,6 +317,21 @@ Resources:
       Period: 60
       EvaluationPeriods: 5
       Threshold: 120000
+      ComparisonOperator: GreaterThanThreshold
+      TreatMissingData: notBreaching
+      AlarmActions: [!Ref AlarmTopic]
+
+  PushOverdueAlarm:
+    Type: AWS::CloudWatch::Alarm
+    Properties:
+      AlarmName: varve-${sls:stage}-push-overdue
+      AlarmDescription: For five minutes, a push runner has not started or a target has been unavailable. Search the push function's log for push_unavailable, and check its throttles.
+      Namespace: Varve/${sls:stage}
+      MetricName: PushOverdueMs
+      Statistic: Maximum
+      Period: 600
+      EvaluationPeriods: 1
+      Threshold: 300000
       ComparisonOperator: GreaterThanThreshold
       TreatMissingData: notBreaching
       AlarmActions: [!Ref AlarmTopic]

@@ -46,3 +46,18 @@ deliver:
     - schedule:
         rate: rate(1 minute)
         enabled: ${self:custom.settings.schedules}
+
+push:
+  handler: dist/push.handler
+  description: Calls the push targets of one stream or queue
+  role: PushRole
+  memorySize: 512
+  # A runner claims for nine minutes, and a call can take five.
+  timeout: 900
+  # deliver starts a runner again if its invocation is lost.
+  maximumRetryAttempts: 0
+  maximumEventAge: 60
+  # A busy runner invokes its successor, which Lambda would otherwise stop as a loop.
+  recursiveLoop: Allow
+  package:
+    patterns: ['dist/push.js']

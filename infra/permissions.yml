@@ -45,6 +45,11 @@ Resources:
                 Effect: Allow
                 Action: lambda:InvokeFunction
                 Resource: !Sub 'arn:${AWS::Partition}:lambda:${AWS::Region}:${AWS::AccountId}:function:varve-${sls:stage}-deliver'
+              # Starts the push runner of a stream.
+              - &push
+                Effect: Allow
+                Action: lambda:InvokeFunction
+                Resource: !Sub 'arn:${AWS::Partition}:lambda:${AWS::Region}:${AWS::AccountId}:function:varve-${sls:stage}-push'
               - Effect: Allow
                 Action: [logs:CreateLogStream, logs:PutLogEvents]
                 Resource:
@@ -67,6 +72,7 @@ Resources:
               - *items
               # A policy that gives queues a TTL schedules their expiry.
               - *wake
+              - *push
               - Effect: Allow
                 Action: [logs:CreateLogStream, logs:PutLogEvents]
                 Resource:
@@ -86,10 +92,39 @@ Resources:
                 Resource: !Sub '${Bucket.Arn}/*'
               - *bucket
               - *items
+              - *push
               - Effect: Allow
                 Action: [logs:CreateLogStream, logs:PutLogEvents]
                 Resource:
                   - !Sub 'arn:${AWS::Partition}:logs:${AWS::Region}:${AWS::AccountId}:log-group:/aws/lambda/varve-${sls:stage}-deliver:*'
+
+  PushRole:
+    Type: AWS::IAM::Role
+    Properties:
+      AssumeRolePolicyDocument: *lambda
+      Policies:
+        - PolicyName: push
+          PolicyDocument:
+            Version: '2012-10-17'
+            Statement:
+              # Dead letters are published too.
+              - Effect: Allow
+                Action: [s3:GetObject, s3:PutObject]
+                Resource: !Sub '${Bucket.Arn}/*'
+              - *bucket
+              - *items
+              - *wake
+              - *push
+              - !If
+                - HasPushFunctions
+                - Effect: Allow
+                  Action: lambda:InvokeFunction
+                  Resource: !Split [',', '${self:custom.settings.push_functions}']
+                - !Ref AWS::NoValue
+              - Effect: Allow
+                Action: [logs:CreateLogStream, logs:PutLogEvents]
+                Resource:
+                  - !Sub 'arn:${AWS::Partition}:logs:${AWS::Region}:${AWS::AccountId}:log-group:/aws/lambda/varve-${sls:stage}-push:*'
 
   # Attach this to the users, groups or roles that call the API.
   ClientPolicy:

@@ -35,12 +35,14 @@ import {
   LOOP_CHECK_MS,
   registerProcessMetrics,
 } from './process-metrics.ts';
+import { createPushCaller } from './push-config.ts';
 import { createRateLimiter } from './services/access/rate-limiter.ts';
 import type { Components } from './services/components.ts';
 import { createComponents } from './services/create-components.ts';
 import { withOrphanRemoval } from './services/delayed/drop-orphans.ts';
 import { runMaintenanceLoop } from './services/maintenance/maintenance-loop.ts';
 import { withPolicyRollout } from './services/policies/change-policies.ts';
+import { hostRunners } from './services/push/start-runners.ts';
 import { runDeadlineLoop } from './services/scheduled/deadline-loop.ts';
 import { DUE_WORK } from './services/scheduled/due-work.ts';
 import { createLogMetrics } from './services/shared/log-metrics.ts';
@@ -75,11 +77,12 @@ async function main(): Promise<void> {
     ending.signal,
   );
   const timed = { components, telemetry: parts.telemetry, everyMs: POLL_MS };
+  const runners = hostRunners(timed, ending.signal);
   const loops = DUE_WORK.map((work) => runDeadlineLoop(timed, work, ending.signal));
   endOnSignal(async () => {
     ending.abort();
     await Promise.all([server.close(), amqp?.close()]);
-    await Promise.all([maintained, ...loops]);
+    await Promise.all([maintained, runners, ...loops]);
     await store.close();
   });
   if (process.env['VARVE_SUPERVISED']) attachToParent(urlOf(config, server.address));
@@ -171,13 +174,14 @@ interface ServerParts extends StoreDependencies {
 }
 
 function assemble(
-  { lingerMs }: ServerConfig,
+  { lingerMs, push }: ServerConfig,
   store: OpenedStore,
   { clock, random, meter, telemetry }: ServerParts,
 ): Components {
   const metrics = createLogMetrics(meter, telemetry);
   const defer = lingerMs === 0 ? setImmediate : (run: () => void) => clock.alarm(lingerMs, run);
-  return createComponents({ store, clock, random, metrics, defer, lanes: store.lanes });
+  const pushCaller = createPushCaller(push, { clock });
+  return createComponents({ store, clock, random, metrics, pushCaller, defer, lanes: store.lanes });
 }
 
 function countProcess(meter: Meter, startedMs: number): void {

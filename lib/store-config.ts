@@ -14,6 +14,8 @@ export type StoreConfig =
       readonly region: string;
       /** Overrides the S3 and DynamoDB endpoints, for an emulator. */
       readonly endpoint?: string;
+      /** Runs push runners in this Lambda function instead of the server. */
+      readonly pushFunction?: string;
       /** Creates the bucket and the table if they are missing. */
       readonly createStore?: boolean;
     };
@@ -61,7 +63,9 @@ function parseAws(source: SettingSource) {
   if (endpoint && !URL.canParse(endpoint)) {
     return reject(`AWS_ENDPOINT_URL is not a URL: ${show(endpoint)}`);
   }
-  const store = { kind: 'aws' as const, bucket, table, region, ...(endpoint && { endpoint }) };
+  const pushFunction = source.environment['VARVE_PUSH_FUNCTION'];
+  const optional = { ...(endpoint && { endpoint }), ...(pushFunction && { pushFunction }) };
+  const store = { kind: 'aws' as const, bucket, table, region, ...optional };
   const createStore = source.flags['create-store'] === true;
   return { kind: 'ok' as const, store: { ...store, ...(createStore && { createStore }) } };
 }

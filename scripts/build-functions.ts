@@ -12,7 +12,7 @@ import { buildDocument } from '../lib/http/openapi/build-document.ts';
 import { prebuiltConsole } from './build-console.ts';
 
 const ROOT = fileURLToPath(new URL('..', import.meta.url));
-export const FUNCTIONS = ['api', 'deliver', 'maintain'] as const;
+export const FUNCTIONS = ['api', 'deliver', 'maintain', 'push'] as const;
 
 export interface BuildOptions {
   readonly outdir: string;

@@ -5,6 +5,7 @@ import type { Clock } from '../ports/clock.ts';
 import type { Layout } from '../ports/layout.ts';
 import type { Random } from '../ports/random.ts';
 import type { Telemetry } from '../ports/telemetry.ts';
+import type { RunnerStarter } from './push/wake-runner.ts';
 import type { ChunkReader } from './read/chunk-reader.ts';
 import type { RefCache } from './read/ref-cache.ts';
 import type { SegmentCache } from './segments/segment-cache.ts';
@@ -44,4 +45,5 @@ export interface AwsContext {
    * Invokes the delivery function. Absent when a long-running process delivers delayed messages.
    */
   readonly wakeDeliverer?: () => Promise<void>;
+  readonly runners: RunnerStarter;
 }

@@ -13,6 +13,7 @@ import { createAwsExchanges } from './exchanges/aws-exchanges.ts';
 import { createAwsGroups } from './groups/aws-groups.ts';
 import { createAwsMaintenance } from './maintenance/aws-maintenance.ts';
 import { createAwsPolicies } from './policies/aws-policies.ts';
+import { createAwsPush } from './push/aws-push.ts';
 import { createDirectReads } from './read/plan-direct-reads.ts';
 import type { StreamVersions } from './read/polling-waker.ts';
 import { createAwsCatalog } from './streams/aws-catalog.ts';
@@ -38,6 +39,7 @@ export function createAwsStore(options: AwsStoreOptions): AwsStore {
     exchanges: createAwsExchanges(context),
     superStreams: createAwsSuperStreams(context),
     groups: createAwsGroups(context),
+    push: createAwsPush(context),
     policies: createAwsPolicies(context.table),
     layout: context.layout,
     timers: createAwsTimers(context, wakeFlags),

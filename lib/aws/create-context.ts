@@ -7,6 +7,7 @@ import type { Random } from '../ports/random.ts';
 import type { Telemetry } from '../ports/telemetry.ts';
 import type { AwsContext, PackingLimits } from './aws-context.ts';
 import { scheduleSegments } from './maintenance/due-work.ts';
+import type { RunnerStarter } from './push/wake-runner.ts';
 import { ChunkReader } from './read/chunk-reader.ts';
 import { RefCache } from './read/ref-cache.ts';
 import { PACKING_LIMITS } from './segments/pack-segment.ts';
@@ -35,11 +36,14 @@ export interface AwsStoreOptions {
   /** The interval between maintenance runs. Defaults to a minute. */
   readonly maintainEveryMs?: number | undefined;
   readonly wakeDeliverer?: () => Promise<void>;
+  /** Invokes the push function. Absent when this process runs the push runners. */
+  readonly invokeRunner?: RunnerStarter['invoke'];
 }
 
 export function createAwsContext({
   cacheBytes,
   meter,
+  invokeRunner,
   layout = UNSHARED_LAYOUT,
   packing = PACKING_LIMITS,
   ...options
@@ -50,6 +54,7 @@ export function createAwsContext({
     ...options,
     layout,
     packing,
+    runners: { invoke: invokeRunner },
     metrics: createStoreMetrics(meter),
     superStreams,
     streams: new StreamLoader({ table: options.table, superStreams, scheduleWork }),

@@ -20,6 +20,8 @@ export interface AwsLocation extends AwsSettings {
   readonly table: string;
   /** The Lambda function to invoke when a delayed message is due soon. */
   readonly deliverFunction?: string;
+  /** The Lambda function that runs push runners. Without one, this process runs them. */
+  readonly pushFunction?: string;
 }
 
 export interface OpenedAws extends StorePorts {
@@ -49,14 +51,16 @@ export function openAws(location: AwsLocation, dependencies: StoreDependencies):
   const { table: unguarded, objects, invoke, close } = createAws({ ...location, ...dependencies });
   const { table, layout, check, lastState } = guardLayout(unguarded, dependencies.clock);
   showLayout(dependencies.meter, lastState);
-  const { deliverFunction } = location;
+  const { deliverFunction, pushFunction } = location;
   const wakeDeliverer = deliverFunction === undefined ? undefined : invoke(deliverFunction);
+  const invokePush = pushFunction === undefined ? undefined : invoke(pushFunction);
   const { versions, ...store } = createAwsStore({
     table,
     layout,
     objects,
     ...dependencies,
     ...(wakeDeliverer && { wakeDeliverer }),
+    invokeRunner: invokePush && ((id) => invokePush(JSON.stringify({ stream_id: id }))),
   });
   const waker = createPollingWaker({
     local: createLocalWaker(),

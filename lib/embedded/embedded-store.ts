@@ -17,6 +17,7 @@ import { LeftoverFiles } from './maintenance/leftover-files.ts';
 import { createMaintenance, type PackingDependencies } from './maintenance/store-maintenance.ts';
 import { Sweeper } from './maintenance/sweeper.ts';
 import { loadPolicies } from './policies/policy-table.ts';
+import { PushTable, WakeUps } from './push/embedded-push.ts';
 import { LatestCommit } from './read/latest-commit.ts';
 import { DueSegments } from './segments/due-segments.ts';
 import { requireDatabase, requireMatchingFiles } from './segments/file-survey.ts';
@@ -212,6 +213,7 @@ function assemble(
     telemetry?.error('messages_lost', { error });
   };
   const reader = new LogReader(reading, packing && { ...packing, lost }, latest);
+  const pushTable = new PushTable(reading);
   const closing = new AbortController();
   const maintenance = createMaintenance(
     {
@@ -244,6 +246,8 @@ function assemble(
       delayed: new DelayedTable(reading),
       groups: new GroupTable(reading),
       holders: new GroupHolders(reading),
+      pushTable,
+      wakeUps: new WakeUps(pushTable, clock),
       releaseFailed: (error) => telemetry?.error('release_failed', { error }),
       writer,
       clock,

@@ -16,13 +16,14 @@ import { type ReleaseDependencies, releaseDelayed } from './delayed/release-dela
 import type { ExchangeReader } from './exchanges/exchange-reader.ts';
 import type { GroupHolders, GroupTable } from './groups/group-table.ts';
 import { createGroups } from './groups/groups.ts';
+import { createPush, type PushDependencies } from './push/embedded-push.ts';
 import { Guard } from './shared/guard.ts';
 import { SaveQueue } from './shared/save-queue.ts';
 import type { LogReader } from './streams/log-reader.ts';
 import type { SuperStreamTable } from './super-streams/super-stream-table.ts';
 import type { StoreWriter } from './writer/store-writer.ts';
 
-export interface StorePortsDependencies {
+export interface StorePortsDependencies extends PushDependencies {
   readonly reader: LogReader;
   readonly exchanges: ExchangeReader;
   readonly superStreams: SuperStreamTable;
@@ -48,6 +49,7 @@ export function createStorePorts(dependencies: StorePortsDependencies): StorePor
     superStreams: superStreamsOf(dependencies, guard),
     timers: timersOf(dependencies, guard),
     groups: createGroups(dependencies, guard),
+    push: createPush(dependencies, guard),
     layout: UNSHARED_LAYOUT,
     policies: {
       load: () => guard.read(dependencies.loadPolicies),
@@ -59,7 +61,7 @@ export function createStorePorts(dependencies: StorePortsDependencies): StorePor
 
 /** Invalidates the cached tails whether or not the commit succeeds. */
 async function committing<Outcomes extends readonly CommitOutcome[] | undefined>(
-  { reader, segmentOpened }: StorePortsDependencies,
+  { reader, segmentOpened, wakeUps }: StorePortsDependencies,
   appends: readonly Append[],
   commit: () => Promise<Outcomes>,
 ): Promise<Outcomes> {
@@ -75,6 +77,7 @@ async function committing<Outcomes extends readonly CommitOutcome[] | undefined>
     reader.latest.invalidate(outcomes);
     for (const { stream } of appends) reader.invalidateTail(stream);
     if (mayHaveDropped) reader.chunks.clearCaches();
+    for (const one of outcomes ?? []) if (one.kind === 'stored') wakeUps.changed(one.streamId);
   }
 }
 

@@ -3,6 +3,7 @@
 import { type Context, Hono } from 'hono';
 import { ANONYMOUS, ANYONE } from '../core/access/permission.ts';
 import { LogError } from '../services/shared/log-error.ts';
+import { parseTraceparent } from '../wire/trace-context.ts';
 import { consumerRoutes } from './consumers/consumers.routes.ts';
 import { delayedRoutes } from './delayed/delayed.routes.ts';
 import { bindingRoutes } from './exchanges/bindings.routes.ts';
@@ -14,6 +15,7 @@ import { pathTemplate } from './openapi/parameters.ts';
 import { definitionRoutes } from './policies/definitions.routes.ts';
 import { policyRoutes } from './policies/policies.routes.ts';
 import { publisherRoutes, publishRoute } from './publish/publish.routes.ts';
+import { pushRoutes } from './push/push.routes.ts';
 import { queueRoutes } from './queues/queues.routes.ts';
 import { readRoutes } from './read/read.routes.ts';
 import { readPlanRoute } from './read/read-plan.routes.ts';
@@ -23,7 +25,6 @@ import {
   checkRequest,
   type HttpOptions,
   type Ingress,
-  parseTraceparent,
   type RouteRequest,
   requestIdFrom,
 } from './shared/request.ts';
@@ -51,6 +52,7 @@ export const ROUTES: readonly Route[] = [
   ...consumerRoutes,
   ...streamGroupRoutes,
   ...queueRoutes,
+  ...pushRoutes,
   ...exchangeRoutes,
   ...bindingRoutes,
   exchangePublishRoute,

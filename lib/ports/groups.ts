@@ -12,6 +12,7 @@ import type { GroupState } from '../core/groups/group-state.ts';
 import type { Lane } from '../core/groups/group-view.ts';
 import type { Offset, StreamId, StreamName } from '../core/log/ids.ts';
 import type { RetentionHolder } from '../core/log/retention.ts';
+import type { PushTarget } from '../core/push/target.ts';
 import type { ListQuery } from './log-store.ts';
 
 export interface GroupEntry {
@@ -19,6 +20,7 @@ export interface GroupEntry {
   readonly groupId: GroupId;
   readonly streamId: StreamId;
   readonly settings: GroupSettings;
+  readonly push?: PushTarget;
   readonly revision: number;
   readonly createdMs: number;
 }
@@ -32,7 +34,7 @@ export interface StoredGroup {
 /** Identifies one incarnation. Names can be reused; ids cannot. */
 export type GroupKey = Pick<GroupEntry, 'streamId' | 'groupId' | 'name'>;
 
-export interface NewGroup extends Omit<GroupEntry, 'revision'> {
+export interface NewGroup extends Omit<GroupEntry, 'revision' | 'push'> {
   /** The start offset, resolved while the stream's first retained offset was `first`. */
   readonly claimed: Offset;
   readonly first: Offset;

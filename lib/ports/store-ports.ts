@@ -8,6 +8,7 @@ import type { Layout } from './layout.ts';
 import type { LogStore } from './log-store.ts';
 import type { Meter } from './meter.ts';
 import type { Policies } from './policies.ts';
+import type { Push } from './push.ts';
 import type { Random } from './random.ts';
 import type { SuperStreams } from './super-streams.ts';
 import type { Telemetry } from './telemetry.ts';
@@ -21,6 +22,7 @@ export interface StorePorts {
   readonly superStreams: SuperStreams;
   readonly timers: Timers;
   readonly groups: Groups;
+  readonly push: Push;
   readonly policies: Policies;
   readonly layout: Layout;
 }

@@ -1,6 +1,7 @@
 /** The dependencies of all services: store ports, per-process caches and queues, and metrics. */
 import type { Clock } from '../ports/clock.ts';
 import type { DirectReads } from '../ports/direct-reads.ts';
+import type { PushCaller } from '../ports/push-caller.ts';
 import type { Random } from '../ports/random.ts';
 import type { StorePorts } from '../ports/store-ports.ts';
 import type { Waker } from '../ports/waker.ts';
@@ -24,6 +25,8 @@ export interface Components extends StorePorts {
   readonly delayedIds: DelayedIds;
   readonly dueAlarm: DueAlarm;
   readonly leaseAlarm: DueAlarm;
+  readonly pushAlarm: DueAlarm;
+  readonly pushCaller: PushCaller;
   readonly clock: Clock;
   readonly random: Random;
   readonly waker: Waker;

@@ -16,6 +16,7 @@ import { createMeteredLog } from './shared/metered-log.ts';
 
 export interface ComponentDependencies extends Pick<AppendQueueOptions, 'defer' | 'lanes'> {
   readonly store: StorePorts & Pick<Components, 'waker' | 'directReads'>;
+  readonly pushCaller: Components['pushCaller'];
   readonly clock: Clock;
   readonly random: Random;
   readonly metrics: LogMetrics;
@@ -37,6 +38,9 @@ export function createComponents(dependencies: ComponentDependencies): Component
     groups,
     messageKeys: new MessageKeys(log),
     openRows,
+    push: store.push,
+    pushCaller: dependencies.pushCaller,
+    pushAlarm: new DueAlarm(clock),
     policies: store.policies,
     layout: store.layout,
     groupWatches,

@@ -15,6 +15,7 @@ import type { Consumers } from '../../lib/ports/consumers.ts';
 import type { Exchanges } from '../../lib/ports/exchanges.ts';
 import type { Layout } from '../../lib/ports/layout.ts';
 import type { LogStore } from '../../lib/ports/log-store.ts';
+import type { PushCaller } from '../../lib/ports/push-caller.ts';
 import type { Telemetry } from '../../lib/ports/telemetry.ts';
 import type { ReleaseReport } from '../../lib/ports/timers.ts';
 import { createSystemRandom } from '../../lib/process/system-random.ts';
@@ -75,6 +76,7 @@ export interface ApiOptions {
   readonly wrapLog?: (log: LogStore) => LogStore;
   readonly wrapConsumers?: (consumers: Consumers) => Consumers;
   readonly wrapExchanges?: (exchanges: Exchanges) => Exchanges;
+  readonly pushCaller?: PushCaller;
   readonly insecure?: boolean;
   readonly maintainEveryMs?: number;
   /** For the AWS store. By default every layout is writable. */
@@ -84,6 +86,12 @@ export interface ApiOptions {
   /** The values of `--cors-origin`. */
   readonly corsOrigins?: readonly string[];
 }
+
+/** Accepts every target. No runner is started, unless the test hosts them. */
+const NO_CALLS: PushCaller = {
+  refusal: async () => undefined,
+  call: async () => ({ kind: 'unavailable', code: 'connection_refused' }),
+};
 
 function storeOfRun(): StoreKind {
   return process.env['VARVE_TEST_STORE'] === 'aws' ? 'aws' : 'embedded';
@@ -120,7 +128,7 @@ export function createApi(options: ApiOptions = {}): LocalApi {
     consumers: options.wrapConsumers?.(consumers) ?? consumers,
     exchanges: options.wrapExchanges?.(exchanges) ?? exchanges,
   };
-  const queue = { defer: setImmediate, lanes };
+  const queue = { defer: setImmediate, lanes, pushCaller: options.pushCaller ?? NO_CALLS };
   const components = createComponents({ store: wrapped, clock, random, metrics, ...queue });
   const http: HttpOptions = {
     components,

@@ -49,7 +49,7 @@ export function createAwsGroups(context: AwsContext): Groups {
       const stream = await streamOf(group.streamId);
       if (stream === undefined) return { kind: 'gone' };
       const written = await forLayout(context, change);
-      const outcome = await changeGroup(context, { group, stream: stream.name }, written);
+      const outcome = await changeGroup(context, { group, stream }, written);
       if (outcome.kind === 'done' && change.structure?.queue)
         await wakeForExpiry(context, group.streamId, change.structure);
       return outcome;

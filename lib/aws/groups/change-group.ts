@@ -5,16 +5,18 @@
  */
 import { assert } from '../../core/assert.ts';
 import { type GroupChange, ROW_CHANGES_MAX } from '../../core/groups/group-change.ts';
-import type { StreamName } from '../../core/log/ids.ts';
 import type { ChangeOutcome, GroupKey } from '../../ports/groups.ts';
 import { StoreError, withPossibleEffects } from '../../ports/store-error.ts';
+import type { AwsContext } from '../aws-context.ts';
+import { writeWaking } from '../push/wake-runner.ts';
 import { textOf } from '../shared/attribute.ts';
-import type { TransactionStep, UpdateRequest, WriteResult } from '../shared/table.ts';
+import type { Item, TransactionStep, UpdateRequest, WriteResult } from '../shared/table.ts';
 import { hotKey } from '../shared/table-key.ts';
 import { type TableContext, transactTracked } from '../shared/transaction-visibility.ts';
+import type { CachedStream } from '../streams/stream-loader.ts';
 import { putLease } from './due-lease.ts';
 import { loadHot } from './group-cache.ts';
-import { isAbsent } from './group-step.ts';
+import { bumpGroupsVersion, failedTail, isAbsent } from './group-step.ts';
 import { groupUpdate, showsChange } from './group-update.ts';
 import { decodeHot } from './hot-item.ts';
 import { laneSteps, loadLaneStates } from './lane-item.ts';
@@ -22,8 +24,8 @@ import type { RowStep } from './row-item.ts';
 import { rowSteps } from './row-item.ts';
 
 export async function changeGroup(
-  context: TableContext,
-  { group, stream }: { readonly group: GroupKey; readonly stream: StreamName },
+  context: AwsContext,
+  { group, stream }: { readonly group: GroupKey; readonly stream: CachedStream },
   change: GroupChange,
 ): Promise<ChangeOutcome> {
   const { structure, rows = [] } = change;
@@ -32,7 +34,7 @@ export async function changeGroup(
   const dueMs = structure?.leaseDueMs ?? undefined;
   if (dueMs !== undefined) {
     const { streamId, groupId, name } = group;
-    await putLease(context, { streamId, stream, groupId, name, dueMs });
+    await putLease(context, { streamId, stream: stream.name, groupId, name, dueMs });
   }
 
   const update = groupUpdate(hotKey(group.groupId), change);
@@ -42,7 +44,14 @@ export async function changeGroup(
   try {
     if (lanes.length > 0 && steps.length === 0)
       return await writeLanes(context, { update, steps: lanes });
-    return await write(context, group, { update, steps: [...steps, ...lanes] });
+    const writes = { update, steps: [...steps, ...lanes] };
+    if (!change.revival?.hasTarget) return (await write(context, group, writes)).result;
+    return await writeWaking(context, stream, {
+      anchor: bumpGroupsVersion(stream),
+      isForced: false,
+      write: (tail) =>
+        write(context, group, { update, steps: [...writes.steps, { kind: 'update', ...tail }] }),
+    });
   } catch (error) {
     if (!(error instanceof StoreError) || error.sideEffects === 'none') throw error;
     return await inferOutcome(context, { group, change, error });
@@ -77,19 +86,24 @@ async function writeLanes(
   return { kind };
 }
 
+/** `tail` is the item of the last step, if its condition failed. */
 async function write(
   context: TableContext,
   group: GroupKey,
   { update, steps }: Writes,
-): Promise<ChangeOutcome> {
-  if (update === undefined) return await current(context, group);
-  if (steps.length === 0) return outcomeOfUpdate(await context.table.update(update, 'once'));
-  const result = await transactTracked(context, update, steps);
-  if (result.kind === 'conflict')
-    return isAbsent(result.steps[0]) ? { kind: 'gone' } : { kind: 'conflict' };
-  if (result.anchor !== undefined) return { kind: 'done', state: decodeHot(result.anchor).state };
+): Promise<{ readonly result: ChangeOutcome; readonly tail?: Item | undefined }> {
+  if (update === undefined) return { result: await current(context, group) };
+  if (steps.length === 0)
+    return { result: outcomeOfUpdate(await context.table.update(update, 'once')) };
+  const written = await transactTracked(context, update, steps);
+  if (written.kind === 'conflict') {
+    const kind = isAbsent(written.steps[0]) ? 'gone' : 'conflict';
+    return { result: { kind }, tail: failedTail(written, -1) };
+  }
+  if (written.anchor !== undefined)
+    return { result: { kind: 'done', state: decodeHot(written.anchor).state } };
   try {
-    return await current(context, group);
+    return { result: await current(context, group) };
   } catch (cause) {
     // The read had no effect, but the transaction before it did.
     throw withPossibleEffects(cause);

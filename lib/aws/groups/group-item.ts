@@ -1,10 +1,12 @@
 /**
  * A group's item in its stream's list, keyed by name (PROTOCOL R15). Attributes: i group id, d
- * settings as JSON, r revision, c creation time.
+ * settings as JSON, r revision, c creation time, and with a push target p the target and u its
+ * status, both as JSON.
  */
 import { type GroupName, groupId } from '../../core/groups/group.ts';
 import { decodeGroup, encodeGroup } from '../../core/groups/parse-group.ts';
 import type { StreamId } from '../../core/log/ids.ts';
+import { decodeTarget } from '../../core/push/parse-target.ts';
 import type { GroupEntry } from '../../ports/groups.ts';
 import { corruptError } from '../../ports/store-error.ts';
 import { hexOf, hexValue, numberOf, numberValue, textOf, textValue } from '../shared/attribute.ts';
@@ -30,11 +32,15 @@ export function decodeGroupItem(item: Item, streamId: StreamId): GroupEntry {
     const label = `group ${name} has invalid stored settings: ${parsed.reason}`;
     throw corruptError(label);
   }
+  const push = item['p'] && decodeTarget(textOf(item, 'p'));
+  if (push?.kind === 'reject')
+    throw corruptError(`group ${name} has an invalid push target: ${push.reason}`);
   return {
     name,
     groupId: groupId(hexOf(item, 'i')),
     streamId,
     settings: parsed.settings,
+    ...(push && { push: push.target }),
     revision: numberOf(item, 'r'),
     createdMs: numberOf(item, 'c'),
   };

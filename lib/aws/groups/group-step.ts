@@ -4,7 +4,7 @@
  */
 import type { Offset } from '../../core/log/ids.ts';
 import { hexValue, numberValue } from '../shared/attribute.ts';
-import type { TransactionResult, UpdateRequest } from '../shared/table.ts';
+import type { Item, TransactionResult, UpdateRequest } from '../shared/table.ts';
 import { tailKey } from '../shared/table-key.ts';
 import { type CachedStream, streamIdOf } from '../streams/stream-loader.ts';
 
@@ -31,4 +31,10 @@ export function isStreamGone(step: StepResult | undefined, { tail }: CachedStrea
 
 export function isAbsent(step: StepResult | undefined): boolean {
   return step?.conditionFailed === true && step.item === undefined;
+}
+
+/** The current tail, if the condition of the transaction's step on it failed. */
+export function failedTail(result: TransactionResult, index: number): Item | undefined {
+  const step = result.kind === 'conflict' ? result.steps.at(index) : undefined;
+  return step?.conditionFailed ? step.item : undefined;
 }

@@ -63,7 +63,7 @@ async function holderOf(
   { entry, state }: StoredGroup,
   first: Offset,
 ): Promise<RetentionHolder> {
-  const { inactiveAfterMs } = entry.settings;
+  const inactiveAfterMs = entry.push ? undefined : entry.settings.inactiveAfterMs;
   return {
     group: entry.name,
     committed: Math.max(await lowestHeld(context, { entry, state }, first), first),

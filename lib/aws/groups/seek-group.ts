@@ -6,13 +6,14 @@
 import type { GroupKey, SeekOutcome, SeekRequest } from '../../ports/groups.ts';
 import { StoreError } from '../../ports/store-error.ts';
 import type { AwsContext } from '../aws-context.ts';
+import { writeWaking } from '../push/wake-runner.ts';
 import { mapValue, numberValue } from '../shared/attribute.ts';
 import type { TransactionStep } from '../shared/table.ts';
 import { hotKey } from '../shared/table-key.ts';
 import { transactTracked } from '../shared/transaction-visibility.ts';
 import type { CachedStream } from '../streams/stream-loader.ts';
 import { loadHot } from './group-cache.ts';
-import { bumpGroupsVersion, isAbsent, isStreamGone } from './group-step.ts';
+import { bumpGroupsVersion, failedTail, isAbsent, isStreamGone } from './group-step.ts';
 import { endSeek } from './seek-rows.ts';
 
 export interface Seek {
@@ -31,8 +32,14 @@ async function beginSeek(
   context: AwsContext,
   { stream, group, request }: Seek,
 ): Promise<SeekOutcome> {
-  const anchor = bumpGroupsVersion(stream, request.first);
-  const result = await transactTracked(context, anchor, [seekStep(group, request)]);
+  const result = await writeWaking(context, stream, {
+    anchor: bumpGroupsVersion(stream, request.first),
+    isForced: false,
+    async write(anchor) {
+      const written = await transactTracked(context, anchor, [seekStep(group, request)]);
+      return { result: written, tail: failedTail(written, 0) };
+    },
+  });
   if (result.kind === 'done') return 'done';
   const [tail, hot] = result.steps;
   if (isStreamGone(tail, stream) || isAbsent(hot)) return 'gone';

@@ -14,6 +14,7 @@ import { delayMessages, isSinglePut } from '../delayed/delay-messages.ts';
 import { wakeForDelayed } from '../delayed/wake-deliverer.ts';
 import { markDuplicatesDelivered } from '../exchanges/record-item.ts';
 import { scheduleSegments } from '../maintenance/due-work.ts';
+import { raiseWakeItem, startRunner } from '../push/wake-runner.ts';
 import type { RetentionPoint } from '../segments/retain-stream.ts';
 import { jittered } from '../shared/jitter.ts';
 import { publisherHash } from '../shared/table-key.ts';
@@ -266,6 +267,7 @@ async function tryCommit(context: AwsContext, attempt: Attempt): Promise<Attempt
   await Promise.all([
     storeNewNames(context, attempt),
     scheduleClosingSegment(context, stream, plan),
+    stream.tail.isAsleep && raiseWakeItem(context, stream.tail),
   ]);
   try {
     const sent = await sendCommit(context, attempt);
@@ -279,7 +281,7 @@ async function tryCommit(context: AwsContext, attempt: Attempt): Promise<Attempt
 
 async function committed(
   context: AwsContext,
-  { plan }: Attempt,
+  { plan, stream: { tail } }: Attempt,
   { stream, ref }: Extract<Sent, { kind: 'stored' }>,
 ): Promise<AttemptResult> {
   context.chunks.keep(
@@ -287,6 +289,7 @@ async function committed(
     ref,
     plan.parts.map(({ part }) => part),
   );
+  if (tail.isAsleep) await startRunner(context, tail.streamId);
   await maintainAfterCommit(context, stream, openedSegment(stream, plan, ref));
   await removeEvictedValues(context, stream, plan.recorded);
   await wakeForDelayed(context, plan.timers);
@@ -324,6 +327,7 @@ async function afterLostResponse(
   const recovered = await recoverCommit(context, { stream, ulid, isNamed });
   if (recovered.kind === 'stored') {
     const { placement } = recovered;
+    if (stream.tail.isAsleep) await startRunner(context, stream.tail.streamId);
     await maintainAfterCommit(
       context,
       recovered.stream,

@@ -16,6 +16,7 @@ import type { Attribute, Item, UpdateRequest } from '../shared/table.ts';
 import { publisherHash, tailKey } from '../shared/table-key.ts';
 import { type PlacedRef, placeRefs } from '../streams/placed-refs.ts';
 import type { CachedStream } from '../streams/stream-loader.ts';
+import type { Tail } from '../streams/tail-item.ts';
 import type { CommitPlan } from './commit-plan.ts';
 import type { ValueItems } from './load-values.ts';
 import { transactionToken } from './mint-ulid.ts';
@@ -96,6 +97,7 @@ export const REFS_MAX = 64;
 
 export interface Draft {
   readonly set: string[];
+  readonly remove?: string[];
   readonly conditions: string[];
   readonly names: { [alias: string]: string };
   readonly values: { [placeholder: string]: Attribute };
@@ -119,7 +121,16 @@ function commitUpdate(write: CommitWrite): UpdateRequest {
   requireQueueCapacity(draft, write);
   requireToken(draft, plan);
   storePublishers(draft, write);
+  requireRunner(draft, stream.tail);
   return finish(draft, write);
+}
+
+/** Of the commits that find the push runner asleep, one wakes it and the others plan again (PROTOCOL R28). */
+function requireRunner(draft: Draft, { isAsleep, generation }: Tail): void {
+  if (isAsleep) {
+    draft.remove?.push('#q');
+    require(draft, '#q = :generation', { ':generation': numberValue(generation) });
+  } else require(draft, 'attribute_not_exists(#q)', {});
 }
 
 /** Adds the deduplication clauses and builds the request. */
@@ -128,9 +139,10 @@ export function finish(draft: Draft, { stream, plan }: Pick<CommitWrite, 'stream
   draft.set.push(...set);
   draft.conditions.push(...conditions);
   Object.assign(draft.values, values);
+  const removed = [...remove, ...(draft.remove ?? [])].join(', ');
   return {
     key: tailKey(stream.name),
-    update: [`SET ${draft.set.join(', ')}`, ...remove.map((path) => `REMOVE ${path}`)].join(' '),
+    update: `SET ${draft.set.join(', ')}${removed && ` REMOVE ${removed}`}`,
     condition: draft.conditions.join(' AND '),
     names: draft.names,
     values: draft.values,
@@ -161,6 +173,7 @@ function appendRef(ref: TailRef, { stream: { tail }, plan, ulid }: CommitWrite):
       '#r = list_append(#r, :ref)',
       '#y = #y + :bytes',
     ],
+    remove: [],
     conditions: [
       '#i = :id',
       '#e = :epoch',

@@ -24,7 +24,7 @@ export interface Aws {
   readonly table: Table;
   readonly objects: Objects;
   /** Returns a function that invokes the Lambda function asynchronously. */
-  invoke(functionName: string): () => Promise<void>;
+  invoke(functionName: string): (event?: string) => Promise<void>;
   /** Closes connections and fails requests that are waiting to retry. */
   close(): void;
 }

@@ -242,6 +242,17 @@ export function leasePartition(shard: number): string {
   return `L${shard}`;
 }
 
+export const WAKE_SHARDS = 4;
+
+export function wakePartition(shard: number): string {
+  return `W${shard}`;
+}
+
+/** The wake-up of a stream's push runner. */
+export function wakeKey(id: StreamId): ItemKey {
+  return { k: wakePartition(Number.parseInt(id.slice(-1), 16) % WAKE_SHARDS), s: id };
+}
+
 export function offsetSortKey(offset: number): string {
   return String(offset).padStart(OFFSET_DIGITS, '0');
 }

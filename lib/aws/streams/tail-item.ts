@@ -56,6 +56,10 @@ export interface Tail {
   /** The number of deduplication values ever recorded (PROTOCOL R17). */
   readonly valuesRecorded: number;
   readonly ring: ValueRing;
+  /** Counts the push runner's attempts to sleep (PROTOCOL R28). */
+  readonly generation: number;
+  /** Whether a write that adds work must wake the push runner. */
+  readonly isAsleep: boolean;
 }
 
 export function decodeTail(item: Item): Tail {
@@ -83,6 +87,8 @@ export function decodeTail(item: Item): Tail {
       bytes: item['d'] === undefined ? NO_BYTES : bytesOf(item, 'd'),
       number: numberOf(item, 'z'),
     },
+    generation: item['o'] === undefined ? 0 : numberOf(item, 'o'),
+    isAsleep: item['q'] !== undefined,
   };
 }
 

@@ -4,7 +4,7 @@ import { matchesPieces } from '../groups/routing-key-globs.ts';
 import { NAME_BYTES_MAX } from '../log/limits.ts';
 
 const RESOURCE_GRANTS = ['configure', 'write', 'read'] as const;
-const TAGS = ['monitoring', 'management', 'policymaker', 'administrator'] as const;
+const TAGS = ['monitoring', 'management', 'policymaker', 'push', 'administrator'] as const;
 export const GRANTS = [...RESOURCE_GRANTS, ...TAGS] as const;
 
 /** Granted per name. */

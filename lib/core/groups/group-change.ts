@@ -89,6 +89,11 @@ export interface GroupChange extends StateChange {
   readonly lanes?: ReadonlyMap<number, StateChange>;
   /** Replaces the totals if no row changed since they were counted. Never combined with other changes. */
   readonly recount?: Pick<GroupState, 'epoch' | 'rowsVersion' | 'totals'>;
+  /**
+   * Set when finished messages become unfinished, which must wake a push runner (PROTOCOL R28). `hasTarget` holds at
+   * the group's `revision`; a store that relies on it reports a conflict at another. Never combined with other changes.
+   */
+  readonly revival?: { readonly revision: number; readonly hasTarget: boolean };
   /** To report once the change is written. Stores ignore it. */
   readonly drops?: readonly Drop[];
 }

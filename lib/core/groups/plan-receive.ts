@@ -4,6 +4,7 @@
  */
 import type { Offset } from '../log/ids.ts';
 import { offset } from '../log/ids.ts';
+import { isAtCallLimit, isPartialBatch, mustGoAlone, type PushLimits } from '../push/plan-push.ts';
 import { nextFromRows, planQueueRows } from '../queues/queue-order.ts';
 import { countOfRows, isIsolated, runsOfRows } from './delivery-row.ts';
 import type { GroupChange, Structure } from './group-change.ts';
@@ -60,6 +61,8 @@ export interface Receiver extends LaneRequest {
   readonly partition: number;
   /** Whether the member is assigned this partition. Set for super streams, which store members separately. */
   readonly isAssigned?: boolean;
+  /** Set for a push runner. */
+  readonly push?: PushLimits;
 }
 
 export type Source =
@@ -89,6 +92,8 @@ export type ReceiveStep =
       readonly presence?: GroupChange;
       /** No other member would get a message either. */
       readonly isEmpty?: true;
+      /** There are messages, but fewer than the full batch that was asked for. */
+      readonly isFilling?: true;
     }
   | {
       readonly kind: 'full';
@@ -128,7 +133,30 @@ export function planReceive(
   const activation = planActivation(view, receiver, member);
   if (activation !== undefined) return activation;
   const source = isLocal ? freshSource(target) : sourceOf(view, receiver, hints);
-  return source ? takeMessages(view, { receiver, member, source }) : emptyStep(view, receiver);
+  if (source === undefined) return emptyStep(view, receiver);
+  const taking = { receiver, member, source };
+  return planPush(view, taking, hints) ?? takeMessages(view, taking);
+}
+
+interface Taking {
+  readonly receiver: Receiver;
+  readonly member: Member;
+  readonly source: Source;
+}
+
+/** Undefined if the limits of push delivery leave the claim as it is (SPEC PU7, PU9). */
+function planPush(
+  view: GroupView,
+  { receiver, source }: Taking,
+  hints: ReceiveHints,
+): ReceiveStep | undefined {
+  const { push, key, max } = receiver;
+  if (push === undefined) return undefined;
+  if (isAtCallLimit(view, claimsOfMember(view, key), push)) return idleStep(view, receiver);
+  if (max === 1) return undefined;
+  if (mustGoAlone(view, source)) return planReceive(view, { ...receiver, max: 1 }, hints);
+  if (!push.awaitsFullBatch || !isPartialBatch(view, source, max)) return undefined;
+  return { ...idleStep(view, receiver), isFilling: true };
 }
 
 function planPreparation(view: GroupView, { max }: Receiver): ReceiveStep | undefined {
@@ -281,14 +309,7 @@ function isAssigned({ state, nowMs }: GroupView, receiver: Receiver, member: Mem
   return assignedMember(present, receiver.partition) === member.order;
 }
 
-function takeMessages(
-  view: GroupView,
-  {
-    receiver,
-    member,
-    source,
-  }: { readonly receiver: Receiver; readonly member: Member; readonly source: Source },
-): ReceiveStep {
+function takeMessages(view: GroupView, { receiver, member, source }: Taking): ReceiveStep {
   // Taking over the member's own expired claim adds nothing to its messages in flight.
   const replaced = source.kind === 'expired' ? source.claim : undefined;
   const held = claimsOfMember(view, receiver.key).filter((claim) => claim !== replaced);
@@ -350,6 +371,8 @@ function idleStep(
   view: GroupView,
   receiver: Receiver,
 ): Extract<ReceiveStep, { readonly kind: 'nothing' }> {
+  // A push runner is the only member, so it has no place to keep.
+  if (receiver.push) return { kind: 'nothing', againMs: nextMs(view) };
   const step = planPresence(view, receiver);
   return {
     kind: 'nothing',

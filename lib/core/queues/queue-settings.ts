@@ -26,6 +26,7 @@ import {
 } from '../log/field-table.ts';
 import { type QueueDefinition, STREAM_FIELDS, type StreamSettings } from '../log/settings.ts';
 import { withPolicy } from '../policies/applied-policy.ts';
+import type { PushTarget } from '../push/target.ts';
 import { PRIORITY_MAX, type QueueRules } from './queue-state.ts';
 
 const count = integerType({ min: 0 });
@@ -155,8 +156,8 @@ export function queueRulesOf(queue: QueueDefinition): QueueRules {
   };
 }
 
-/** Derived on every load, so a settings change is one write. */
-export function groupSettingsOf(queue: QueueDefinition): GroupSettings {
+/** Derived on every load, so a settings change is one write. A queue with a push target does not expire (SPEC PU2). */
+export function groupSettingsOf(queue: QueueDefinition, target?: PushTarget): GroupSettings {
   const settings = effectiveQueueSettings(queue);
   return {
     ...GROUP_DEFAULTS,
@@ -164,6 +165,6 @@ export function groupSettingsOf(queue: QueueDefinition): GroupSettings {
     mode: settings.single_active_consumer ? 'single_active' : 'shared',
     maxInFlight: Number.POSITIVE_INFINITY,
     maxAttempts: (settings.delivery_limit ?? Number.POSITIVE_INFINITY) + 1,
-    queue: queueRulesOf(queue),
+    queue: { ...queueRulesOf(queue), ...(target && { expiresMs: null }) },
   };
 }

@@ -17,6 +17,8 @@ import { decodeGroup } from '../../core/groups/parse-group.ts';
 import { holdingClasses, holdsRetention } from '../../core/groups/retry-hold.ts';
 import { type Offset, type StreamId, streamId } from '../../core/log/ids.ts';
 import type { RetentionHolder } from '../../core/log/retention.ts';
+import { decodeTarget } from '../../core/push/parse-target.ts';
+import type { PushTarget } from '../../core/push/target.ts';
 import type { DueLease, GroupEntry, RowQuery, StoredGroup } from '../../ports/groups.ts';
 import type { ListQuery } from '../../ports/log-store.ts';
 import { createCache } from '../shared/cache.ts';
@@ -42,7 +44,7 @@ export interface GroupRow {
 
 const CACHED_SETTINGS_MAX = 256;
 
-const SELECT_GROUP = `SELECT consumer_group.*, stream.id AS stream_id
+export const SELECT_GROUP = `SELECT consumer_group.*, stream.id AS stream_id
   FROM consumer_group JOIN stream ON stream.no = consumer_group.stream`;
 
 export class GroupTable {
@@ -168,7 +170,8 @@ export class GroupHolders {
 
   constructor(database: DatabaseSync) {
     this.#all = database.prepare(
-      `SELECT no, name, committed, used_ms, inactive_after_ms, iif(retains, settings, NULL) AS settings,
+      `SELECT no, name, committed, used_ms, iif(push IS NULL, inactive_after_ms, NULL) AS inactive_after_ms,
+       iif(retains, settings, NULL) AS settings,
        iif(retains OR committed < :first, state, NULL) AS state
        FROM (SELECT *, settings ->> 'retain_retries' AS retains FROM consumer_group WHERE stream = :no)
        WHERE retains OR committed < :end ORDER BY name`,
@@ -220,7 +223,18 @@ function decodeSettings(text: string): GroupSettings {
   return parsed.settings;
 }
 
-function decodeRowOf(row: Row): GroupRow {
+const decodedTargets = createCache<string, PushTarget>(CACHED_SETTINGS_MAX);
+
+function targetOf(text: string): PushTarget {
+  const cached = decodedTargets.get(text);
+  if (cached !== undefined) return cached;
+  const parsed = decodeTarget(text);
+  if (parsed.kind === 'reject') throw new CorruptRow(`push target: ${parsed.reason}`);
+  decodedTargets.set(text, parsed.target);
+  return parsed.target;
+}
+
+export function decodeRowOf(row: Row): GroupRow {
   return {
     no: integerOf(row, 'no'),
     stream: integerOf(row, 'stream'),
@@ -229,6 +243,7 @@ function decodeRowOf(row: Row): GroupRow {
       groupId: groupId(textOf(row, 'id')),
       streamId: streamId(textOf(row, 'stream_id')),
       settings: decodeSettings(textOf(row, 'settings')),
+      ...(!isNull(row, 'push') && { push: targetOf(textOf(row, 'push')) }),
       revision: integerOf(row, 'revision'),
       createdMs: integerOf(row, 'created_ms'),
     },

@@ -25,6 +25,8 @@ import { endOfRuns } from '../../core/groups/offset-runs.ts';
 import { encodeGroup } from '../../core/groups/parse-group.ts';
 import { planCut } from '../../core/groups/row-moves.ts';
 import { offset } from '../../core/log/ids.ts';
+import type { PushStatus } from '../../core/push/pace.ts';
+import { encodeTarget } from '../../core/push/parse-target.ts';
 import type {
   ChangeOutcome,
   CreateGroupOutcome,
@@ -33,6 +35,7 @@ import type {
   SeekOutcome,
   SeekRequest,
 } from '../../ports/groups.ts';
+import type { TargetChange } from '../../ports/push.ts';
 import type { RemovalQueue } from '../maintenance/removal-queue.ts';
 import { textOf } from '../sqlite/row-values.ts';
 import { transact } from '../sqlite/transaction.ts';
@@ -54,6 +57,8 @@ export class GroupWriter {
   readonly #insert: StatementSync;
   readonly #save: StatementSync;
   readonly #settings: StatementSync;
+  readonly #target: StatementSync;
+  readonly #status: StatementSync;
   readonly #delete: StatementSync;
   readonly #name: StatementSync;
   readonly #saveLane: StatementSync;
@@ -76,6 +81,13 @@ export class GroupWriter {
       `UPDATE consumer_group SET settings = ?, inactive_after_ms = ?, revision = revision + 1
        WHERE no = ? AND revision = ?`,
     );
+    this.#target = database.prepare(
+      `UPDATE consumer_group SET push = ?, push_status = ?, revision = revision + 1
+       WHERE no = ? AND revision = ?`,
+    );
+    this.#status = database.prepare(
+      'UPDATE consumer_group SET push_status = ? WHERE no = ? AND revision = ?',
+    );
     this.#delete = database.prepare('DELETE FROM consumer_group WHERE no = ?');
     this.#saveLane = database.prepare('INSERT OR REPLACE INTO group_lane VALUES (?, ?, ?)');
     this.#name = database.prepare('INSERT OR REPLACE INTO member_name VALUES (?, ?, ?)');
@@ -95,6 +107,22 @@ export class GroupWriter {
       return true;
     });
     return isSaved ?? false;
+  }
+
+  /** Counts as a use, so that a group does not turn inactive as its target is removed. */
+  savePushTarget(group: GroupKey, change: TargetChange, usedMs: number): boolean {
+    const { target, status, expected } = change;
+    const isSaved = this.#update(group, ({ no, state }) => {
+      const texts = target ? [encodeTarget(target), JSON.stringify(status)] : [null, null];
+      if (this.#target.run(...texts, no, expected).changes === 0) return false;
+      this.#saveState(no, { ...state, version: state.version + 1, usedMs });
+      return true;
+    });
+    return isSaved ?? false;
+  }
+
+  savePushStatus(group: GroupKey, status: PushStatus, revision: number): void {
+    this.#update(group, ({ no }) => this.#status.run(JSON.stringify(status), no, revision));
   }
 
   /** Returns false if the group is gone. */

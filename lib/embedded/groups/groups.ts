@@ -1,6 +1,7 @@
 /** Implements the `Groups` port on SQLite, without caching. */
 import type { StreamId } from '../../core/log/ids.ts';
 import type { ChangeOutcome, GroupKey, Groups } from '../../ports/groups.ts';
+import type { WakeUps } from '../push/embedded-push.ts';
 import type { Guard } from '../shared/guard.ts';
 import { SaveQueue } from '../shared/save-queue.ts';
 import type { LogReader } from '../streams/log-reader.ts';
@@ -13,16 +14,19 @@ export interface GroupDependencies {
   readonly holders: GroupHolders;
   readonly reader: LogReader;
   readonly writer: StoreWriter;
+  readonly wakeUps: WakeUps;
 }
 
 export function createGroups(
-  { groups, holders, reader, writer }: GroupDependencies,
+  { groups, holders, reader, writer, wakeUps }: GroupDependencies,
   guard: Guard,
 ): Groups {
   const saves = new SaveQueue<GroupSave, ChangeOutcome>((some) =>
     guard.write(() => writer.call('changeGroups', some)),
   );
   const noOf = ({ groupId }: GroupKey) => groups.numberOf(groupId);
+  const reviving = <Result>({ streamId }: GroupKey, writing: Promise<Result>) =>
+    writing.finally(() => wakeUps.revived(streamId));
   return {
     create: (group) => guard.write(() => writer.call('createGroup', group)),
     load: (streamId, name) =>
@@ -49,8 +53,15 @@ export function createGroups(
         const no = noOf(group);
         return new Map(indexes.map((index) => [index, groups.lane(no, index)]));
       }),
-    change: (group, change) => saves.submit({ group, change }),
-    seek: (group, request) => guard.write(() => writer.call('seekGroup', group, request)),
+    change(group, change) {
+      const saving = saves.submit({ group, change });
+      return change.revival ? reviving(group, saving) : saving;
+    },
+    seek: (group, request) =>
+      reviving(
+        group,
+        guard.write(() => writer.call('seekGroup', group, request)),
+      ),
     saveMemberName: (group, key, name) =>
       guard.write(() => writer.call('saveMemberName', group, key, name)),
     memberNames: (group, keys) =>

@@ -9,7 +9,14 @@
 export const APPLICATION_ID = 0x56_41_52_56;
 
 /** Increment when an older version could not read what this one writes. */
-export const FORMAT_VERSION = 8;
+export const FORMAT_VERSION = 9;
+
+/** Push targets and their status, both as JSON. */
+export const FORMAT_9_COLUMNS = `
+  ALTER TABLE consumer_group ADD COLUMN push TEXT;
+  ALTER TABLE consumer_group ADD COLUMN push_status TEXT;
+  CREATE INDEX consumer_group_push ON consumer_group (stream) WHERE push IS NOT NULL;
+`;
 
 /** The random id that ties the segment files to this database, and the messages whose loss an operator accepted. */
 export const FORMAT_8_TABLES = `
@@ -268,4 +275,5 @@ export const SCHEMA = `
   ${SUPER_STREAM_TABLES}
   ${FORMAT_6_TABLES}
   ${FORMAT_8_TABLES}
+  ${FORMAT_9_COLUMNS}
 `;

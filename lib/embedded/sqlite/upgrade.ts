@@ -10,6 +10,7 @@ import {
   EXCHANGE_TABLES,
   FORMAT_6_TABLES,
   FORMAT_8_TABLES,
+  FORMAT_9_COLUMNS,
   FORMAT_VERSION,
   GROUP_TABLES,
   RETENTION_TABLES,
@@ -59,7 +60,16 @@ const FROM_4 = `
 const FROM_6 = '';
 
 /** Step n upgrades format n + 1 to the next. */
-const STEPS = [FROM_1, FROM_2, FROM_3, FROM_4, FORMAT_6_TABLES, FROM_6, FORMAT_8_TABLES];
+const STEPS = [
+  FROM_1,
+  FROM_2,
+  FROM_3,
+  FROM_4,
+  FORMAT_6_TABLES,
+  FROM_6,
+  FORMAT_8_TABLES,
+  FORMAT_9_COLUMNS,
+];
 
 export function upgradeFormat(database: DatabaseSync, version: number): void {
   if (version < 1 || version >= FORMAT_VERSION) return;

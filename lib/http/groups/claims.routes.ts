@@ -84,7 +84,7 @@ export function claimRoutes<Reference>(target: ClaimTarget<Reference>): Route[] 
       response: rawResponse({
         200: describeJson('A batch, possibly empty.', target.receivedSchema),
       }),
-      errors: [...target.errors, 'claim_lost', 'too_many_claims', 'not_acceptable'],
+      errors: [...target.errors, 'claim_lost', 'too_many_claims', 'push_enabled', 'not_acceptable'],
       example: { body: '{"member":"grace","max":10}' },
       async handle({ components, params, query, body, request }) {
         const format = query.body_format ?? query.body;

@@ -3,6 +3,7 @@
 import * as z from 'zod';
 import { GROUP_FIELDS, LEASE_MS_MAX, LEASE_MS_MIN } from '../../core/groups/parse-group.ts';
 import { GLOBS_MAX } from '../../core/groups/routing-key-globs.ts';
+import { pushField } from '../push/push.schemas.ts';
 import { FILTER_FORMS, MATCH_FORM } from '../schemas/filter-forms.ts';
 import { lazy } from '../schemas/lazy.ts';
 import { offsetValue, timeValue } from '../schemas/log-values.ts';
@@ -163,6 +164,7 @@ export const groupDescription = lazy(() =>
     .object({
       ...entryFields(),
       ...progressFields(),
+      ...pushField(),
       members: z.array(groupMember()).describe('Current members, in join order.'),
     })
     .meta({ id: 'GroupDescription', description: 'A group and its progress.' }),

@@ -17,6 +17,7 @@ import { seekGroup } from '../../services/groups/seek-group.ts';
 import { extendClaim, settleClaim } from '../../services/groups/settle-claim.ts';
 import { invalid } from '../../services/shared/log-error.ts';
 import { STREAM_ERRORS } from '../openapi/operation.ts';
+import { serializePush } from '../push/push.schemas.ts';
 import type { Json } from '../schemas/lazy.ts';
 import { jsonBody } from '../shared/control-body.ts';
 import { serializePage } from '../shared/lists.ts';
@@ -87,6 +88,7 @@ export const streamGroupRoutes: readonly Route[] = [
       return {
         ...serializeEntry(reference.stream, group.entry),
         ...serializeProgress(group),
+        ...serializePush(group),
         members: group.members.map(serializeMember),
       };
     }),

@@ -1,5 +1,6 @@
 /** Group schemas that differ for super streams (SPEC S2, S10, S16). */
 import * as z from 'zod';
+import { pushField } from '../push/push.schemas.ts';
 import { lazy } from '../schemas/lazy.ts';
 import { offsetValue, timeValue } from '../schemas/log-values.ts';
 import { listOf } from '../shared/lists.ts';
@@ -76,6 +77,7 @@ export const superGroupDescription = lazy(() =>
     .object({
       ...entryFields(),
       ...countFields(),
+      ...pushField(),
       members: z.array(superGroupMember()).describe('Current members.'),
       partitions: z.array(
         z.object({ ...partitionFields(), group_id: groupIdValue(), ...progressFields() }),

@@ -35,6 +35,7 @@ import {
   settleInPartition,
 } from '../../services/groups/partitioned/settle-in-partition.ts';
 import { STREAM_ERRORS } from '../openapi/operation.ts';
+import { serializePush } from '../push/push.schemas.ts';
 import type { Json } from '../schemas/lazy.ts';
 import { jsonBody } from '../shared/control-body.ts';
 import { serializePage } from '../shared/lists.ts';
@@ -129,6 +130,7 @@ export const superGroupRoutes: readonly Route[] = [
       return {
         ...serializeEntry(reference.superStream, group.entry),
         ...serializeCounts(group),
+        ...serializePush(group),
         members: group.members.map(serializeSuperMember),
         partitions: group.partitions.map(({ partition, description }) => ({
           ...serializePartition(partition),

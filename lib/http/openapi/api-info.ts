@@ -49,6 +49,7 @@ const TAG_DESCRIPTIONS: { readonly [Name in Tag]: string } = {
   Groups:
     'Consumer groups share a stream among workers. Each message is leased to one member until it is settled.',
   Queues: 'A queue leases each message to one worker and removes it once it is acknowledged.',
+  Push: 'Varve calls a Lambda function or a URL with the messages of a group or queue.',
   Exchanges: 'Exchanges route messages to bound streams and queues by routing key or headers.',
   'Super streams': 'Partitioned streams. Messages with the same key stay in order.',
   Delayed: 'List, count and cancel messages scheduled for later delivery.',

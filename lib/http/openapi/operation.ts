@@ -12,6 +12,7 @@ export type Tag =
   | 'Consumers'
   | 'Groups'
   | 'Queues'
+  | 'Push'
   | 'Exchanges'
   | 'Super streams'
   | 'Delayed'

@@ -10,6 +10,7 @@ import {
 import type { QueueDescription } from '../../services/queues/manage-queue.ts';
 import type { QueueEntry } from '../../services/queues/queue-catalog.ts';
 import { delivered, ONE_BODY, received } from '../groups/claim.schemas.ts';
+import { pushField, serializePush } from '../push/push.schemas.ts';
 import { type Json, lazy } from '../schemas/lazy.ts';
 import { streamIdValue, timeValue } from '../schemas/log-values.ts';
 import { requestFields, responseFields, responseSchema } from '../schemas/settings.ts';
@@ -65,6 +66,7 @@ export const queueDescription = lazy(() =>
       retained_bytes: count(
         'Bytes of the segments from the oldest remaining message on. One unsettled message keeps all later ones in storage.',
       ),
+      ...pushField(),
       warnings: warningList(),
     })
     .meta({ id: 'QueueDescription', description: 'A queue and its message counts.' }),
@@ -142,6 +144,7 @@ export function serializeQueue(queue: QueueDescription): Json<typeof queueDescri
     oldest: queue.oldestMs,
     oldest_age_ms: queue.oldestAgeMs,
     retained_bytes: queue.retainedBytes,
+    ...serializePush(queue),
     ...(queue.damage && { warnings: [damageWarning(queue.damage)] }),
   };
 }

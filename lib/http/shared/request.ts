@@ -6,7 +6,7 @@ import type { Access } from '../../services/access/authenticator.ts';
 import type { RateLimiter } from '../../services/access/rate-limiter.ts';
 import type { Components } from '../../services/components.ts';
 import { LogError } from '../../services/shared/log-error.ts';
-import { parseTraceparent as parseTrace, type TraceContext } from '../../wire/trace-context.ts';
+import type { TraceContext } from '../../wire/trace-context.ts';
 import type { HttpMetrics } from '../system/http-metrics.ts';
 import type { BodyBudget } from './body-budget.ts';
 import type { CrossOrigin } from './cross-origin.ts';
@@ -142,5 +142,3 @@ function foreign(header: string, value: string, remedy: string): LogError {
     { code: 'foreign_origin' },
   );
 }
-
-export const parseTraceparent = parseTrace;

@@ -129,6 +129,7 @@ export async function changeGroup(
     notifyChange(components, reference);
     if (state.totals.parked > 0 && settings.maxAttempts < entry.settings.maxAttempts)
       await killParkedOverLimit(components, reference);
+    if (entry.push) await components.push.wake(entry.streamId).catch(afterWrite);
     if (settings.deadLetter) await scheduleCheck(components, reference);
     return declared({ ...entry, settings, revision: entry.revision + 1 }, stream);
   });

@@ -11,6 +11,7 @@ import type { GroupEntry } from '../../ports/groups.ts';
 import type { ListQuery } from '../../ports/log-store.ts';
 import { noneIfCorrupt } from '../../ports/store-error.ts';
 import type { Components } from '../components.ts';
+import { type PushState, pushStateOf } from '../push/push-state.ts';
 import { type ListPage, listPage } from '../shared/list-page.ts';
 import { loadStream } from '../streams/load-stream.ts';
 import { countColdRows } from './cold-rows.ts';
@@ -40,6 +41,7 @@ export interface GroupDescription extends GroupCounts {
   readonly lagMs: number;
   readonly oldestTimeMs?: number;
   readonly members: readonly GroupMember[];
+  readonly push?: PushState;
 }
 
 export async function describeGroup(
@@ -55,8 +57,10 @@ export async function describeGroup(
     committed < view.next ? timeOf(components, loaded, committed) : undefined,
     oldest === undefined ? undefined : timeOf(components, loaded, oldest),
   ]);
+  const push = await pushStateOf(components, [loaded]);
   return {
     ...counts,
+    ...(push && { push }),
     entry: loaded.entry,
     lagMs: committedMs === undefined ? 0 : Math.max(view.nowMs - committedMs, 0),
     ...(oldestTimeMs !== undefined && { oldestTimeMs }),

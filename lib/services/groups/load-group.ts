@@ -77,7 +77,7 @@ function loadQueueGroup(
     const isAhead = Math.max(state.claimed, state.queue?.indexed ?? 0) > before.next;
     const stream = isAhead ? await loadQueueStream({ log }, reference.stream, streamId) : before;
     return {
-      entry: { ...entry, settings: groupSettingsOf(stream.definition) },
+      entry: { ...entry, settings: groupSettingsOf(stream.definition, entry.push) },
       state,
       stream,
       reference,

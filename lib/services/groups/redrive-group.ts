@@ -41,6 +41,7 @@ export async function redriveGroup(
       if (rows.length === 0) continue;
       const saved = await saveChange(components, loaded, {
         rows: parkNewRows({ ...view, state }, rows, runs),
+        revival: { revision: loaded.entry.revision, hasTarget: loaded.entry.push !== undefined },
       });
       if (saved === undefined) return undefined;
       state = saved;

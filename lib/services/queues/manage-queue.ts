@@ -29,6 +29,7 @@ import { timeOf } from '../groups/describe-group.ts';
 import { ignoreGone } from '../groups/load-group.ts';
 import { retryGroupUpdate } from '../groups/save-change.ts';
 import { createWithPolicy } from '../policies/match-policies.ts';
+import { type PushState, pushStateOf } from '../push/push-state.ts';
 import { afterWrite, LogError, queueNotFound, wrongKind } from '../shared/log-error.ts';
 import { retryOnConflict } from '../shared/retry-on-conflict.ts';
 import { rejectReserved, scalarOf } from '../streams/declare-stream.ts';
@@ -46,6 +47,7 @@ import {
 export interface QueueDescription extends QueueEntry, QueueCounts {
   /** Set if damaged data kept the queue from applying its limits or forwarding its dead letters. */
   readonly damage?: string;
+  readonly push?: PushState;
 }
 
 export interface QueueCounts {
@@ -208,7 +210,9 @@ export async function describeQueue(
   });
   const entry = await findQueue(components, name);
   if (entry === undefined) throw queueNotFound(name);
-  return { ...entry, ...(await countQueue(components, snapshot)), ...(damage && { damage }) };
+  const push = await pushStateOf(components, [snapshot.loaded]);
+  const counts = await countQueue(components, snapshot);
+  return { ...entry, ...counts, ...(damage && { damage }), ...(push && { push }) };
 }
 
 export async function countQueue(

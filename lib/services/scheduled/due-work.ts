@@ -3,6 +3,7 @@
 import type { Components } from '../components.ts';
 import { releaseDue } from '../delayed/release-due.ts';
 import { expireLeases, hasTimedCheck } from '../groups/expire-leases.ts';
+import { startDueRunners } from '../push/start-runners.ts';
 import type { DueAlarm } from '../shared/due-alarm.ts';
 
 export interface WorkPass {
@@ -48,4 +49,11 @@ const GROUP_CHECKS: DueWork = {
   isUrgent: hasTimedCheck,
 };
 
-export const DUE_WORK: readonly DueWork[] = [DELAYED_MESSAGES, GROUP_CHECKS];
+const PUSH_WAKE_UPS: DueWork = {
+  overdueField: 'push_overdue_ms',
+  failure: 'push_failed',
+  alarm: ({ pushAlarm }) => pushAlarm,
+  run: startDueRunners,
+};
+
+export const DUE_WORK: readonly DueWork[] = [DELAYED_MESSAGES, GROUP_CHECKS, PUSH_WAKE_UPS];

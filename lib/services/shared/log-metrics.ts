@@ -6,6 +6,7 @@ import type { Rejection } from '../../core/groups/fail-delivery.ts';
 import type { Drop } from '../../core/groups/group-change.ts';
 import type { ReceiveStep } from '../../core/groups/plan-receive.ts';
 import type { CommitOutcome } from '../../core/log/commit-batch.ts';
+import type { CallResult } from '../../core/push/target.ts';
 import type { Counter, Gauge, Histogram, Meter } from '../../ports/meter.ts';
 import type { Telemetry } from '../../ports/telemetry.ts';
 
@@ -37,6 +38,9 @@ export interface LogMetrics {
   readonly settledMessages: { readonly [Outcome in Rejection['kind'] | 'acknowledged']: Counter };
   readonly deadMessages: Counter;
   readonly deadLetters: Counter;
+  readonly pushCalls: { readonly [Result in CallResult['kind']]: Counter };
+  readonly pushCallSeconds: Histogram;
+  readonly pushRunners: Gauge;
   readonly dropped: { readonly [Reason in DroppedAs]: Counter };
   /** Counts and logs a drop that no response reports. Behind functions, only the log outlives the instance. */
   reportDrop(drop: {
@@ -76,6 +80,7 @@ export function createLogMetrics(meter: Meter, telemetry?: Telemetry): LogMetric
     }),
     ...timerMetrics(meter),
     ...groupMetrics(meter),
+    ...pushMetrics(meter),
     ...dropMetrics(meter, telemetry),
     reportTimestampAhead: (details) => telemetry?.warn('timestamp_ahead', details),
   };
@@ -230,6 +235,33 @@ function commitMetrics(meter: Meter) {
     failedCommits: meter.counter({
       name: 'varve_failed_commits_total',
       help: 'Commits that failed. Their messages are not counted as stored.',
+    }),
+  };
+}
+
+function pushMetrics(meter: Meter) {
+  const calls = meter.counters({
+    name: 'varve_push_calls_total',
+    help: 'Calls to push targets, by result.',
+    labels: ['result'],
+  });
+  const of = (result: CallResult['kind']) => calls.with({ result });
+  return {
+    pushCalls: {
+      done: of('done'),
+      failed: of('failed'),
+      unavailable: of('unavailable'),
+      gone: of('gone'),
+      too_large: of('too_large'),
+    },
+    pushCallSeconds: meter.histogram({
+      name: 'varve_push_call_seconds',
+      help: 'Duration of calls to push targets.',
+      bounds: [0.005, 0.02, 0.1, 0.5, 2, 10, 30, 120, 300],
+    }),
+    pushRunners: meter.gauge({
+      name: 'varve_push_runners',
+      help: 'Streams and queues whose push runner is awake in this process.',
     }),
   };
 }

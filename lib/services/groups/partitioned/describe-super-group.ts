@@ -4,6 +4,7 @@ import { partitionName, type SuperStreamName } from '../../../core/super-streams
 import type { GroupEntry } from '../../../ports/groups.ts';
 import type { ListQuery } from '../../../ports/log-store.ts';
 import type { Components } from '../../components.ts';
+import { joinPushStates, type PushState } from '../../push/push-state.ts';
 import { inWaves } from '../../shared/in-waves.ts';
 import type { ListPage } from '../../shared/list-page.ts';
 import { loadSuperStream } from '../../super-streams/super-streams.ts';
@@ -24,6 +25,7 @@ export interface SuperGroupDescription extends Totals {
   /** The maximum across partitions. */
   readonly lagMs: number;
   readonly members: readonly SuperGroupMember[];
+  readonly push?: PushState | undefined;
   readonly partitions: readonly {
     readonly partition: PartitionGroup;
     readonly description: GroupDescription;
@@ -46,6 +48,7 @@ export async function describeSuperGroup(
     ...totals(descriptions),
     lagMs: Math.max(...descriptions.map(({ lagMs }) => lagMs)),
     members: joinMembers(members, entry.settings.mode),
+    push: joinPushStates(descriptions.map(({ push }) => push)),
     partitions,
   };
 }

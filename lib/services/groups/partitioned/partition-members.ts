@@ -27,7 +27,7 @@ import {
   withLanes,
 } from '../load-group.ts';
 import type { ReceiveRequest } from '../receive/receive-request.ts';
-import { groupFull, memberRequired } from '../receive/receive-request.ts';
+import { groupFull, memberRequired, requireReceiver } from '../receive/receive-request.ts';
 import { retryGroupUpdate, saveChange } from '../save-change.ts';
 import { loadFirstGroup, type PartitionGroups } from './partition-groups.ts';
 import type { PartitionToken } from './partition-token.ts';
@@ -64,6 +64,7 @@ export async function assignPartitions(
   const isShortPoll = waitMs === 0 && settle === undefined;
   return await retryGroupUpdate(components, async () => {
     const loaded = await loadFirstGroup(components, partitions);
+    requireReceiver(loaded.entry, {});
     const view = await presenceView(components, loaded, key);
     if (wasRegistered && !isRegistered(view, key)) return 'left';
     const { mode, leaseMs: usualMs } = view.settings;

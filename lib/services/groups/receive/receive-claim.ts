@@ -101,7 +101,7 @@ class ReceiveLoop {
     const { againMs } = outcome;
     if (watches === undefined || leftMs <= 0 || aborted || this.#planner.hasGap) {
       if (outcome.full) throw groupFull(outcome.full, outcome.view.nowMs, this.#planner.hasSettled);
-      return { ...received, againMs };
+      return this.#planner.empty(outcome);
     }
     await waitForChange(
       this.#components,

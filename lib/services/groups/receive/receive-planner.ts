@@ -24,6 +24,7 @@ import {
 } from '../../../core/groups/plan-receive.ts';
 import { shortHash } from '../../../core/groups/short-hash.ts';
 import type { Gap } from '../../../core/log/position.ts';
+import { isFinished } from '../../../core/push/plan-push.ts';
 import {
   type Horizon,
   isUseUnrecorded,
@@ -41,7 +42,7 @@ import { acceptSettlement, countSettled } from '../settlement-request.ts';
 import { readClaimed } from './read-claimed.ts';
 import type { GroupSnapshot, Planned } from './receive-batcher.ts';
 import type { Received, ReceiveRequest } from './receive-request.ts';
-import { memberRequired } from './receive-request.ts';
+import { memberRequired, requireReceiver } from './receive-request.ts';
 import { type DeliveredMessages, replayClaim, takeMessages } from './take-messages.ts';
 
 export type Outcome =
@@ -61,6 +62,7 @@ export type Outcome =
       readonly againMs: number | undefined;
       readonly view: GroupView;
       readonly isEmpty?: true;
+      readonly isFilling?: true;
       /** The limit that prevents a claim. */
       readonly full?: Extract<ReceiveStep, { readonly kind: 'full' }>;
     };
@@ -120,6 +122,7 @@ export class ReceivePlanner {
   }
 
   async #plan(snapshot: GroupSnapshot, isContended: boolean): Promise<Planned<Outcome>> {
+    requireReceiver(snapshot.loaded.entry, this.#request);
     const receiver = { ...this.#receiver(snapshot), isContended };
     const { settle } = this.#request;
     const lanes = unloadedLanes(snapshot.view, [
@@ -207,7 +210,7 @@ export class ReceivePlanner {
   }
 
   #receiver({ view }: GroupSnapshot): Receiver {
-    const { max, leaseMs = view.settings.leaseMs, requestId, partition } = this.#request;
+    const { max, leaseMs = view.settings.leaseMs, requestId, partition, push } = this.#request;
     const member = this.#member;
     const isSingleActive = view.settings.mode === 'single_active';
     if (isSingleActive && this.#request.member === undefined) throw memberRequired();
@@ -218,6 +221,7 @@ export class ReceivePlanner {
       leaseMs,
       partition: partition?.index ?? 0,
       ...(partition && { isAssigned: partition.isAssigned }),
+      ...(push && { push }),
     };
   }
 
@@ -372,9 +376,19 @@ export class ReceivePlanner {
     };
   }
 
-  received({ state, first }: GroupView, delivered?: Received['delivered']): Received {
+  /** The result of a receive that found nothing to claim. */
+  empty({ view, againMs, isFilling }: Extract<Outcome, { readonly kind: 'nothing' }>): Received {
+    const { push, ...received } = this.received(view);
+    if (push === undefined) return { ...received, againMs };
+    const waiting = isFinished(view) ? 'finished' : 'waiting';
+    return { ...received, againMs, push: { ...push, idle: isFilling ? 'filling' : waiting } };
+  }
+
+  received({ state, first, settings }: GroupView, delivered?: Received['delivered']): Received {
     const gap = this.#gap;
+    const hasClaims = state.claims.size > 0 || state.lanes !== undefined;
     return {
+      ...(this.#request.push && { push: { epoch: state.epoch, settings, hasClaims } }),
       ...(delivered && { delivered }),
       ...(gap && { gap }),
       member: this.#member,

@@ -1,10 +1,12 @@
 /** The request, result and errors of a receive (SPEC S2, S16). */
 
-import type { MemberName } from '../../../core/groups/group.ts';
+import type { GroupSettings, MemberName } from '../../../core/groups/group.ts';
 import type { ReceiveStep } from '../../../core/groups/plan-receive.ts';
 import type { Offset } from '../../../core/log/ids.ts';
 import type { Gap } from '../../../core/log/position.ts';
+import type { PushLimits } from '../../../core/push/plan-push.ts';
 import type { Horizon } from '../../../core/queues/plan-sweep.ts';
+import type { GroupEntry } from '../../../ports/groups.ts';
 import { invalid, LogError } from '../../shared/log-error.ts';
 import type { GroupReference } from '../load-group.ts';
 import type { SettlementRequest } from '../settlement-request.ts';
@@ -30,6 +32,8 @@ export interface ReceiveRequest extends GroupReference {
   sweep?(): Promise<Horizon>;
   /** Set for a super stream, where the first partition tracks membership. */
   readonly partition?: { readonly index: number; readonly isAssigned: boolean };
+  /** Set by a push runner, with the group as it knows it. The receive fails if that is out of date. */
+  readonly push?: PushLimits & Pick<GroupEntry, 'groupId' | 'revision'>;
 }
 
 export interface Received {
@@ -44,6 +48,28 @@ export interface Received {
   readonly isCut: boolean;
   /** For an empty result, the next time at which a lease or delay expires. */
   readonly againMs?: number | undefined;
+  /** Set for a push runner. */
+  readonly push?: PushReceipt;
+}
+
+export interface PushReceipt {
+  readonly epoch: number;
+  readonly settings: GroupSettings;
+  /** Why nothing was delivered: no message is unfinished, a batch is not full yet, or messages must wait. */
+  readonly idle?: 'finished' | 'filling' | 'waiting';
+  readonly hasClaims: boolean;
+}
+
+/** Only the runner receives from a group with a target (SPEC PU2). */
+export function requireReceiver(
+  { push: target, groupId, revision, settings }: GroupEntry,
+  { push }: Pick<ReceiveRequest, 'push'>,
+): void {
+  if (push ? push.groupId === groupId && push.revision === revision : !target) return;
+  throw new LogError(
+    `the ${settings.queue ? 'queue' : 'group'} delivers its messages by push; delete its push target to receive from it`,
+    { code: 'push_enabled' },
+  );
 }
 
 export function groupFull(

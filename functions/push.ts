@@ -1,0 +1,16 @@
+/** Runs the push runner of one stream. The API, `deliver` and a predecessor invoke it with the stream's id. */
+import { streamId } from '../lib/core/log/ids.ts';
+import { runInvocation } from '../lib/services/push/start-runners.ts';
+import type { RuntimeContext } from './runtime.ts';
+import { scheduled } from './scheduled.ts';
+
+/** Leaves the rest of the function's 15 minutes to calls, which can take five. */
+const CLAIMING_MS = 9 * 60_000;
+
+export function handler(event: { readonly stream_id: string }, context: RuntimeContext) {
+  const run = scheduled('pushed', async (dependencies, abandon) => {
+    const invocation = { streamId: streamId(event.stream_id), claimingMs: CLAIMING_MS, abandon };
+    return { done: await runInvocation(dependencies, invocation), failed: 0, overdue: {} };
+  });
+  return run(event, context);
+}

@@ -1,0 +1,118 @@
+/** The runner's half of the wake-up protocol, and the schedule that covers lost invokes (PROTOCOL R28). */
+import { type StreamId, streamId } from '../../core/log/ids.ts';
+import type { Push, Sleep, Survey, WakeUp } from '../../ports/push.ts';
+import type { AwsContext } from '../aws-context.ts';
+import { wakeForDeadlines } from '../delayed/wake-deliverer.ts';
+import { hexValue, numberOf, numberValue, textOf, textValue } from '../shared/attribute.ts';
+import type { Item, Table } from '../shared/table.ts';
+import { tailKey, WAKE_SHARDS, wakeKey, wakePartition } from '../shared/table-key.ts';
+import { queryAll } from '../shared/table-reads.ts';
+import { sameGeneration } from './wake-runner.ts';
+
+export async function leaseWakeItem(
+  { table, clock }: AwsContext,
+  id: StreamId,
+  { runner, untilMs }: Parameters<Push['lease']>[1],
+): Promise<boolean> {
+  const { kind } = await table.update(
+    {
+      key: wakeKey(id),
+      update: 'SET #r = :runner, #l = :until',
+      condition:
+        'attribute_exists(#g) AND (attribute_not_exists(#r) OR #r = :runner OR #l <= :now)',
+      values: {
+        ':runner': textValue(runner),
+        ':until': numberValue(untilMs),
+        ':now': numberValue(clock.nowMs()),
+      },
+    },
+    'harmless',
+  );
+  return kind === 'done';
+}
+
+/** Marks the tail first. A writer that has seen the mark has raised the item's generation, which keeps the item. */
+export async function sleepRunner(
+  context: AwsContext,
+  survey: Survey,
+  { runner, dueMs, awaitsAppend }: Sleep,
+): Promise<boolean> {
+  const { table } = context;
+  if (!(await markTail(table, survey, awaitsAppend))) return false;
+  const key = wakeKey(survey.streamId);
+  const condition = '#r = :runner AND #g <= :generation';
+  const values = { ':runner': textValue(runner), ':generation': numberValue(survey.generation) };
+  if (dueMs === undefined)
+    return (await table.delete({ key, condition, values }, 'harmless')).kind === 'done';
+  const update = 'SET #d = :due REMOVE #r, #l';
+  const request = { key, update, condition, values: { ...values, ':due': numberValue(dueMs) } };
+  if ((await table.update(request, 'harmless')).kind === 'conflict') return false;
+  await wakeForDeadlines(context, [{ id: survey.streamId, dueMs }]);
+  return true;
+}
+
+async function markTail(table: Table, survey: Survey, awaitsAppend: boolean): Promise<boolean> {
+  const { condition, values } = sameGeneration(survey);
+  const { kind } = await table.update(
+    {
+      key: tailKey(survey.stream),
+      update: awaitsAppend ? 'SET #o = :advanced, #q = :advanced' : 'SET #o = :advanced REMOVE #q',
+      condition: `#i = :id AND #n[0] = :next AND #j = :groups AND ${condition}`,
+      values: {
+        ...values,
+        ':advanced': numberValue(survey.generation + 1),
+        ':id': hexValue(survey.streamId),
+        ':next': numberValue(survey.next),
+        ':groups': numberValue(survey.revision),
+      },
+    },
+    'harmless',
+  );
+  return kind === 'done';
+}
+
+export async function resignWakeItem(
+  { table, clock }: AwsContext,
+  id: StreamId,
+  { runner, isGone }: Parameters<Push['resign']>[1],
+): Promise<void> {
+  const own = { key: wakeKey(id), condition: '#r = :runner' };
+  const values = { ':runner': textValue(runner) };
+  const due = { ...values, ':now': numberValue(clock.nowMs()) };
+  await (isGone
+    ? table.delete({ ...own, values }, 'harmless')
+    : table.update({ ...own, update: 'SET #d = :now REMOVE #r, #l', values: due }, 'harmless'));
+}
+
+/** A list stays in use for this long per item, which bounds the cost of polling at about 15 read units a second. */
+const REUSE_MS_PER_ITEM = 2;
+
+export function createWakeUpList({ table, clock }: AwsContext): Push['wakeUps'] {
+  let items: readonly Item[] = [];
+  let readMs = Number.NEGATIVE_INFINITY;
+  let leasesAtMs = 0;
+  return async (beforeMs) => {
+    if (clock.elapsedMs() - readMs >= items.length * REUSE_MS_PER_ITEM) {
+      leasesAtMs = clock.nowMs();
+      const shards = Array.from({ length: WAKE_SHARDS }, (_, shard) =>
+        Array.fromAsync(queryAll(table, { k: wakePartition(shard) })),
+      );
+      items = (await Promise.all(shards)).flat();
+      readMs = clock.elapsedMs();
+    }
+    return items
+      .filter((item) => leaseEndOf(item) <= leasesAtMs)
+      .map(decodeWakeUp)
+      .filter(({ dueMs }) => dueMs < beforeMs)
+      .sort((a, b) => a.dueMs - b.dueMs);
+  };
+}
+
+function leaseEndOf(item: Item): number {
+  return item['l'] === undefined ? 0 : numberOf(item, 'l');
+}
+
+/** A runner that lost its lease may have started before the due time, and left work behind. */
+function decodeWakeUp(item: Item): WakeUp {
+  return { streamId: streamId(textOf(item, 's')), dueMs: leaseEndOf(item) || numberOf(item, 'd') };
+}

@@ -1,0 +1,116 @@
+/**
+ * The writers' half of waking a push runner (PROTOCOL R28). A write that adds work either requires that the runner is
+ * awake, or follows the wake item and requires that the runner has not tried to sleep since. The invoke is only a hint.
+ *
+ * The tail has `o`, the generation, and `q` while the runner sleeps. The wake item has `g` a generation, `d` the due
+ * time, and `r` and `l` the id and lease of its runner.
+ */
+import type { StreamId } from '../../core/log/ids.ts';
+import { unavailableError } from '../../ports/store-error.ts';
+import type { AwsContext } from '../aws-context.ts';
+import { bumpGroupsVersion } from '../groups/group-step.ts';
+import { numberValue } from '../shared/attribute.ts';
+import type { Expression, Item, UpdateRequest } from '../shared/table.ts';
+import { wakeKey } from '../shared/table-key.ts';
+import { type CachedStream, streamIdOf } from '../streams/stream-loader.ts';
+import { decodeTail, type Tail } from '../streams/tail-item.ts';
+
+/** Where runners start: in a function, or in this process. */
+export interface RunnerStarter {
+  invoke?: ((streamId: StreamId) => Promise<void>) | undefined;
+  listener?: (streamId: StreamId) => void;
+}
+
+/** Best effort: the schedule finds the wake item anyway. */
+export async function startRunner({ runners, telemetry }: AwsContext, id: StreamId): Promise<void> {
+  if (runners.invoke === undefined) return runners.listener?.(id);
+  await runners.invoke(id).catch((error: unknown) => telemetry.error('waking_failed', { error }));
+}
+
+/** A copy that arrives late must not lower the generation, or a runner would delete the item of a later writer. */
+export async function raiseWakeItem(
+  { table, clock }: Pick<AwsContext, 'table' | 'clock'>,
+  { streamId, generation }: Pick<Tail, 'streamId' | 'generation'>,
+): Promise<void> {
+  await table.update(
+    {
+      key: wakeKey(streamId),
+      update: 'SET #g = :generation, #d = :now',
+      condition: 'attribute_not_exists(#g) OR #g <= :generation',
+      values: { ':generation': numberValue(generation), ':now': numberValue(clock.nowMs()) },
+    },
+    'harmless',
+  );
+}
+
+export function sameGeneration({
+  generation,
+}: Pick<Tail, 'generation'>): Required<Pick<Expression, 'condition' | 'values'>> {
+  return generation === 0
+    ? { condition: 'attribute_not_exists(#o)', values: {} }
+    : { condition: '#o = :generation', values: { ':generation': numberValue(generation) } };
+}
+
+const ATTEMPTS_MAX = 16;
+
+export interface WakingWrite<Result> {
+  /** The update of the tail. It must advance the groups counter, which stops a runner that is about to sleep. */
+  readonly anchor: UpdateRequest;
+  /** Whether the runner needs a wake item even if the tail does not say that it sleeps. */
+  readonly isForced: boolean;
+  /** Returns `tail` if the anchor's condition failed. */
+  write(
+    anchor: UpdateRequest,
+  ): Promise<{ readonly result: Result; readonly tail?: Item | undefined }>;
+}
+
+/** Runs a write, other than a commit, that may give the stream's targets work. */
+export async function writeWaking<Result>(
+  context: AwsContext,
+  stream: CachedStream,
+  { anchor, isForced, write }: WakingWrite<Result>,
+): Promise<Result> {
+  let { tail } = stream;
+  for (let attempts = 0; attempts < ATTEMPTS_MAX; attempts++) {
+    const wakes = isForced || tail.isAsleep;
+    if (wakes) await raiseWakeItem(context, tail);
+    const written = await write(wakes ? waking(anchor, tail) : whileAwake(anchor));
+    const now = currentTail(tail, written.tail);
+    const isFinal = wakes ? now.generation === tail.generation : !now.isAsleep;
+    if (isFinal && wakes) await startRunner(context, tail.streamId);
+    if (isFinal) return written.result;
+    tail = now;
+  }
+  throw unavailableError(
+    `the write conflicted with the push runner ${ATTEMPTS_MAX} times; retry the request`,
+  );
+}
+
+function currentTail(planned: Tail, item: Item | undefined): Tail {
+  return item && streamIdOf(item) === planned.streamId ? decodeTail(item) : planned;
+}
+
+function whileAwake(anchor: UpdateRequest): UpdateRequest {
+  return { ...anchor, condition: `${anchor.condition} AND attribute_not_exists(#q)` };
+}
+
+function waking(anchor: UpdateRequest, tail: Tail): UpdateRequest {
+  const { condition, values } = sameGeneration(tail);
+  return {
+    ...anchor,
+    update: `${anchor.update} REMOVE #q`,
+    condition: `${anchor.condition} AND ${condition}`,
+    values: { ...anchor.values, ...values },
+  };
+}
+
+export async function wakeRunner(context: AwsContext, stream: CachedStream): Promise<void> {
+  await writeWaking(context, stream, {
+    anchor: bumpGroupsVersion(stream),
+    isForced: true,
+    async write(anchor) {
+      const { kind, item } = await context.table.update(anchor, 'harmless');
+      return { result: undefined, tail: kind === 'conflict' ? item : undefined };
+    },
+  });
+}

@@ -1,0 +1,201 @@
+/** Parses and serializes push targets (SPEC PU1). No error repeats a secret or a URL. */
+
+import { formatDuration } from '../log/duration.ts';
+import type { DeclaredOf, Fields, FieldTable, RejectedSetting } from '../log/field-table.ts';
+import {
+  customType,
+  durationType,
+  enumType,
+  flagType,
+  integerType,
+  invalidSetting,
+  objectType,
+  parseDeclared,
+  tryParse,
+  withDefaults,
+} from '../log/field-table.ts';
+import { type CallRate, type Destination, PUSH_FORMATS, type PushTarget } from './target.ts';
+
+export const TARGETS_PER_STREAM_MAX = 16;
+export const URL_LENGTH_MAX = 2_048;
+const BATCH_SIZE_DEFAULT = 10;
+
+export const FUNCTION_PATTERN =
+  /^(arn:aws[a-z-]*:lambda:[a-z\d-]+:\d{12}:function:)?[\w-]{1,64}(:(\$LATEST|[\w-]{1,128}))?$/;
+/** 24 to 64 bytes in base64, as Standard Webhooks specifies. */
+export const SECRET_PATTERN =
+  /^whsec_([A-Za-z\d+/]{4}){8,21}([A-Za-z\d+/]{2}==|[A-Za-z\d+/]{3}=)?$/;
+export const AUTHORIZATION_PATTERN = /^[!-~]([ -~]{0,4094}[!-~])?$/;
+
+function patternType(pattern: RegExp, constraint: string) {
+  return customType((input, path): string => {
+    if (typeof input === 'string' && pattern.test(input)) return input;
+    throw invalidSetting(path, `must be ${constraint}`);
+  });
+}
+
+function parseUrl(input: unknown, path: string): string {
+  const url = typeof input === 'string' ? URL.parse(input) : null;
+  if (url === null || !['http:', 'https:'].includes(url.protocol))
+    throw invalidSetting(path, 'must be an absolute URL, such as https://shop.example/hook');
+  if (url.href.length > URL_LENGTH_MAX)
+    throw invalidSetting(path, `must have at most ${URL_LENGTH_MAX} characters`);
+  if (url.username !== '' || url.password !== '')
+    throw invalidSetting(path, 'must not contain a user name or password; use authorization');
+  return url.href;
+}
+
+const secretType = patternType(SECRET_PATTERN, '"whsec_" followed by 24 to 64 bytes in base64');
+
+export const RATE_FIELDS = {
+  calls: {
+    type: integerType({ min: 1, max: 1_000_000 }),
+    description: 'The number of calls. Required.',
+  },
+  per: {
+    type: durationType({ min: 1, max: 86_400_000 }),
+    default: 1_000,
+    description: 'The period.',
+  },
+} satisfies FieldTable;
+
+export const PUSH_FIELDS = {
+  function: {
+    type: patternType(FUNCTION_PATTERN, 'a Lambda function’s name or ARN, with an optional alias'),
+    description: 'The Lambda function to invoke: its name or ARN, with an optional alias.',
+  },
+  url: { type: customType(parseUrl), description: 'The URL to post to.' },
+  format: {
+    type: enumType(PUSH_FORMATS),
+    description:
+      '`sqs` is an SQS event, and the default for a function. `raw` is one message’s body, and the default for a URL. `batch` has the messages of a receive.',
+  },
+  batch_size: {
+    type: integerType({ min: 1, max: 1_000 }),
+    description:
+      'Maximum number of messages per call: 10 by default, and always 1 for `raw`. A batch also ends at 1 MiB.',
+  },
+  batch_window: {
+    type: durationType({ min: 0, max: 20_000 }),
+    default: 0,
+    description: 'How long to wait for a full batch, up to `20s`.',
+  },
+  concurrency: {
+    type: integerType({ min: 1, max: 100 }),
+    default: 10,
+    description: 'Maximum number of open calls. A single active consumer gets one at a time.',
+  },
+  rate: { type: objectType(RATE_FIELDS), description: 'Spaces the calls evenly.' },
+  timeout: {
+    type: durationType({ min: 1_000, max: 300_000 }),
+    default: 30_000,
+    description: 'A call fails after this long, from `1s` to `5m`. Set it above the handler’s own.',
+  },
+  secrets: {
+    type: customType((input, path): readonly string[] => {
+      if (!Array.isArray(input) || input.length < 1 || input.length > 2)
+        throw invalidSetting(path, 'must be an array of one or two keys; omit it to generate one');
+      return input.map((secret) => secretType.parse(secret, path));
+    }),
+    description:
+      'One or two Standard Webhooks keys that sign the calls to a URL. If omitted, the current keys stay, or one is generated. Null generates a new one.',
+  },
+  authorization: {
+    type: patternType(AUTHORIZATION_PATTERN, '1 to 4096 printable ASCII characters'),
+    description: 'The `Authorization` header of the calls to a URL. Never returned.',
+  },
+  paused: { type: flagType, default: false, description: 'Stops the calls. Messages accumulate.' },
+} satisfies FieldTable;
+
+type Declared = DeclaredOf<typeof PUSH_FIELDS>;
+export type ParsedTarget = { readonly kind: 'ok'; readonly target: PushTarget } | RejectedSetting;
+
+/** A URL's `secrets` are empty if the fields have none. */
+export function parseTarget(fields: Fields): ParsedTarget {
+  return tryParse(() => ({ target: targetOf(parseDeclared(PUSH_FIELDS, fields)) }));
+}
+
+/** Applies a partial update. Null restores a default. */
+export function patchTarget(before: PushTarget, changes: Fields): ParsedTarget {
+  return tryParse(() => {
+    const { format, batch_size, batch_window, ...rest } = storedFields(before);
+    // The batch settings of one format do not suit `raw`, and the reverse.
+    const isRaw = (changes['format'] ?? format) === 'raw' || changes['format'] === null;
+    const batching = isRaw || format === 'raw' ? {} : { batch_size, batch_window };
+    const declared = parseDeclared(PUSH_FIELDS, { ...rest, format, ...batching, ...changes });
+    for (const field of ['function', 'url'] as const)
+      if (declared[field] !== (rest[field] ?? undefined))
+        throw invalidSetting(field, 'cannot be changed by an update; set the target again');
+    return { target: targetOf(declared) };
+  });
+}
+
+function targetOf(declared: Declared): PushTarget {
+  const values = withDefaults(PUSH_FIELDS, declared);
+  const destination = destinationOf(declared);
+  const format = values.format ?? (destination.kind === 'url' ? 'raw' : 'sqs');
+  if (format === 'raw' && (values.batch_size ?? 1) > 1)
+    throw invalidSetting('batch_size', 'the raw format sends one message; set format to batch');
+  if (format === 'raw' && values.batch_window > 0)
+    throw invalidSetting('batch_window', 'the raw format sends one message; set format to batch');
+  return {
+    destination,
+    format,
+    batchSize: values.batch_size ?? (format === 'raw' ? 1 : BATCH_SIZE_DEFAULT),
+    batchWindowMs: values.batch_window,
+    concurrency: values.concurrency,
+    ...(declared.rate && { rate: rateOf(declared.rate) }),
+    timeoutMs: values.timeout,
+    secrets: values.secrets ?? [],
+    ...(values.authorization !== null && { authorization: values.authorization }),
+    paused: values.paused,
+  };
+}
+
+function destinationOf(declared: Declared): Destination {
+  const { function: name, url } = declared;
+  if (name === undefined && url !== undefined) return { kind: 'url', url };
+  if (name === undefined || url !== undefined)
+    throw invalidSetting('url', 'set exactly one of function and url');
+  for (const field of ['secrets', 'authorization'] as const)
+    if (declared[field] !== undefined)
+      throw invalidSetting(field, 'applies only to a URL; IAM authorizes calls to a function');
+  if (declared.format === 'raw')
+    throw invalidSetting('format', 'a function takes JSON; use sqs or batch');
+  return { kind: 'function', name };
+}
+
+function rateOf({ calls, per }: NonNullable<Declared['rate']>): CallRate {
+  if (calls === null)
+    throw invalidSetting('rate.calls', 'is required, as in {"calls": 10, "per": "1m"}');
+  return { calls, perMs: per };
+}
+
+/** The settings as response fields, without the secrets. */
+export function targetFields(target: PushTarget) {
+  const { destination, rate } = target;
+  return {
+    function: destination.kind === 'function' ? destination.name : null,
+    url: destination.kind === 'url' ? destination.url : null,
+    format: target.format,
+    batch_size: target.batchSize,
+    batch_window: formatDuration(target.batchWindowMs),
+    concurrency: target.concurrency,
+    rate: rate ? { calls: rate.calls, per: formatDuration(rate.perMs) } : null,
+    timeout: formatDuration(target.timeoutMs),
+    paused: target.paused,
+  };
+}
+
+function storedFields(target: PushTarget) {
+  const { secrets, authorization } = target;
+  return { ...targetFields(target), ...(secrets.length > 0 && { secrets }), authorization };
+}
+
+export function encodeTarget(target: PushTarget): string {
+  return JSON.stringify(storedFields(target));
+}
+
+export function decodeTarget(text: string): ParsedTarget {
+  return parseTarget(JSON.parse(text));
+}

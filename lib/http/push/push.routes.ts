@@ -1,0 +1,117 @@
+/** The push target of a group, a super stream's group or a queue (SPEC PU1). */
+import { queueReference } from '../../services/groups/load-group.ts';
+import {
+  changeTarget,
+  deleteTarget,
+  describeTarget,
+  setTarget,
+  type TargetOwner,
+  targetNotFound,
+} from '../../services/push/manage-target.ts';
+import type { ErrorCode } from '../../wire/error-codes.ts';
+import { SETTING_ERRORS, STORE_ERRORS, STREAM_ERRORS } from '../openapi/operation.ts';
+import { parsedBody, requireChanges } from '../shared/control-body.ts';
+import { deleteQuery } from '../shared/lists.ts';
+import type { PathParams } from '../shared/path-parameters.ts';
+import { defineRoute, json, noContent, type Route, upserted } from '../shared/route.ts';
+import { pushSettings, pushTarget, serializeTarget } from './push.schemas.ts';
+
+interface Owner {
+  readonly path: string;
+  /** In operation ids. */
+  readonly id: string;
+  readonly noun: string;
+  readonly errors: readonly ErrorCode[];
+  reference(params: PathParams): TargetOwner;
+}
+
+const OWNERS: readonly Owner[] = [
+  {
+    path: '/v1/streams/:stream/groups/:group/push',
+    id: 'Group',
+    noun: 'group',
+    errors: ['group_not_found', ...STREAM_ERRORS],
+    reference: ({ stream, group }) => ({ stream, group }),
+  },
+  {
+    path: '/v1/super-streams/:super_stream/groups/:group/push',
+    id: 'SuperGroup',
+    noun: 'super stream group',
+    errors: ['super_stream_not_found', 'group_not_found', ...STREAM_ERRORS],
+    reference: ({ super_stream, group }) => ({ superStream: super_stream, group }),
+  },
+  {
+    path: '/v1/queues/:queue/push',
+    id: 'Queue',
+    noun: 'queue',
+    errors: [...STORE_ERRORS, 'invalid_name', 'queue_not_found'],
+    reference: ({ queue }) => queueReference(queue),
+  },
+];
+
+const PERMISSION = 'Also needs `read` on the resource and the scope `tag:push`.';
+
+function bodyOf(example: object) {
+  return parsedBody(pushSettings, { example }, (body) => requireChanges(body).fields);
+}
+
+function routesOf({ path, id, noun, errors, reference }: Owner): readonly Route[] {
+  const shared = { path, tag: 'Push', permission: 'configure' } as const;
+  return [
+    defineRoute({
+      ...shared,
+      id: `set${id}Push`,
+      method: 'PUT',
+      summary: `Set a ${noun}’s push target`,
+      description: `Varve then calls the function or URL with the messages, and receives return 409 \`push_enabled\`. Replaces any earlier target, but keeps its \`secrets\`. ${PERMISSION}`,
+      body: bodyOf({ url: 'https://shop.example/hook', paused: true }),
+      response: upserted('target', pushTarget),
+      errors: [...errors, ...SETTING_ERRORS],
+      async handle({ components, params, principal, body: fields }) {
+        const set = await setTarget(components, reference(params), { principal, fields });
+        return { created: set.created, value: serializeTarget(set) };
+      },
+    }),
+    defineRoute({
+      ...shared,
+      id: `get${id}Push`,
+      method: 'GET',
+      permission: 'read',
+      summary: `Get a ${noun}’s push target`,
+      description: 'Returns the settings, without secrets, and the state.',
+      response: json('The target.', pushTarget),
+      errors: [...errors, 'push_not_found'],
+      handle: async ({ components, params, principal }) =>
+        serializeTarget(await describeTarget(components, reference(params), principal)),
+    }),
+    defineRoute({
+      ...shared,
+      id: `change${id}Push`,
+      method: 'PATCH',
+      summary: `Update a ${noun}’s push target`,
+      description: `Sets the given fields, such as \`paused\`; null restores a default. Ends a backoff. Open calls finish with the old settings. ${PERMISSION}`,
+      body: bodyOf({ concurrency: 2 }),
+      response: json('The updated target.', pushTarget),
+      errors: [...errors, 'push_not_found', ...SETTING_ERRORS],
+      handle: async ({ components, params, principal, body: fields }) =>
+        serializeTarget(await changeTarget(components, reference(params), { principal, fields })),
+    }),
+    defineRoute({
+      ...shared,
+      id: `delete${id}Push`,
+      method: 'DELETE',
+      summary: `Delete a ${noun}’s push target`,
+      description: `The messages stay, and can be received again. ${PERMISSION}`,
+      query: deleteQuery,
+      response: noContent('The target is deleted.'),
+      errors: [...errors, 'push_not_found'],
+      async handle({ components, params, principal, query }) {
+        const owner = reference(params);
+        if (!(await deleteTarget(components, owner, principal)) && !query.if_exists)
+          throw targetNotFound(owner);
+      },
+    }),
+  ];
+}
+
+export const pushRoutes: readonly Route[] = OWNERS.flatMap(routesOf);

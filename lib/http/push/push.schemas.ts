@@ -1,0 +1,102 @@
+/** The schemas and serializers of push targets. */
+import * as z from 'zod';
+import {
+  AUTHORIZATION_PATTERN,
+  FUNCTION_PATTERN,
+  PUSH_FIELDS,
+  RATE_FIELDS,
+  SECRET_PATTERN,
+  targetFields,
+  URL_LENGTH_MAX,
+} from '../../core/push/parse-target.ts';
+import { PUSH_FORMATS } from '../../core/push/target.ts';
+import type { TargetDescription } from '../../services/push/manage-target.ts';
+import { PUSH_STATES, type PushState } from '../../services/push/push-state.ts';
+import { type Json, lazy } from '../schemas/lazy.ts';
+import { timeValue } from '../schemas/log-values.ts';
+import { requestFields, requestSchema } from '../schemas/settings.ts';
+
+export const pushSettings = lazy(() =>
+  z
+    .strictObject(
+      requestFields(PUSH_FIELDS, {
+        function: z.string().regex(FUNCTION_PATTERN).nullish(),
+        url: z.string().max(URL_LENGTH_MAX).nullish(),
+        rate: z
+          .strictObject({ ...requestFields(RATE_FIELDS), calls: requestSchema(RATE_FIELDS.calls) })
+          .nullish(),
+        secrets: z.array(z.string().regex(SECRET_PATTERN)).min(1).max(2).nullish(),
+        authorization: z.string().regex(AUTHORIZATION_PATTERN).nullish(),
+      }),
+    )
+    .meta({ id: 'PushSettings', description: 'A push target: one of `function` and `url`.' }),
+);
+
+export const pushStatus = lazy(() =>
+  z
+    .object({
+      state: z
+        .enum(PUSH_STATES)
+        .describe('While a target is `unavailable` or `paused`, no attempt is counted.'),
+      retry_at: timeValue('When an unavailable target is called again').nullable(),
+      last_error: z
+        .object({
+          at: timeValue('When it happened, to within a minute'),
+          code: z.string().describe('Such as `http_503`, `timeout` or `function_error`.'),
+        })
+        .nullable(),
+    })
+    .meta({ id: 'PushStatus', description: 'The state of a push target.' }),
+);
+
+/** The field that the description of a group or queue has. */
+export function pushField() {
+  return { push: pushStatus().optional().describe('Present if there is a push target.') };
+}
+
+export const pushTarget = lazy(() =>
+  z
+    .object({
+      function: z.string().nullable(),
+      url: z.string().nullable().describe('Cut to its origin for a caller without `tag:push`.'),
+      format: z.enum(PUSH_FORMATS),
+      batch_size: z.int().min(1),
+      batch_window: z.string(),
+      concurrency: z.int().min(1),
+      rate: z.object({ calls: z.int().min(1), per: z.string() }).nullable(),
+      timeout: z.string(),
+      paused: z.boolean(),
+      has_authorization: z.boolean(),
+      secrets: z
+        .array(z.string())
+        .optional()
+        .describe('Only in the response to the request that generated the key.'),
+      status: pushStatus(),
+    })
+    .meta({ id: 'PushTarget', description: 'A push target and its state.' }),
+);
+
+function serializeStatus({ state, retryAtMs, lastError }: PushState): Json<typeof pushStatus> {
+  return {
+    state,
+    retry_at: retryAtMs ?? null,
+    last_error: lastError ? { at: lastError.atMs, code: lastError.code } : null,
+  };
+}
+
+export function serializePush({ push }: { readonly push?: PushState | undefined }) {
+  return push && { push: serializeStatus(push) };
+}
+
+export function serializeTarget({
+  target,
+  status,
+  hasNewSecret,
+}: TargetDescription): Json<typeof pushTarget> {
+  return {
+    ...targetFields(target),
+    has_authorization: target.authorization !== undefined,
+    ...(hasNewSecret && { secrets: [...target.secrets] }),
+    status: serializeStatus(status),
+  };
+}

@@ -1,0 +1,80 @@
+/**
+ * Stores push targets, and decides when the runner of a stream must run (PROTOCOL R28). While an unpaused target has
+ * unfinished messages, its stream has a wake-up. Failures are StoreErrors.
+ */
+import type { StreamId, StreamName } from '../core/log/ids.ts';
+import type { PushStatus } from '../core/push/pace.ts';
+import type { PushTarget } from '../core/push/target.ts';
+import type { GroupEntry, GroupKey } from './groups.ts';
+
+export interface TargetChange {
+  /** Undefined removes the target. */
+  readonly target: PushTarget | undefined;
+  readonly status: PushStatus;
+  /** The group's revision, which the change increments. */
+  readonly expected: number;
+}
+
+export interface StoredTarget {
+  readonly entry: GroupEntry & { readonly push: PushTarget };
+  readonly status: PushStatus;
+}
+
+/** A stream as its runner last saw it. Reads of its groups that begin later reflect at least this state. */
+export interface Survey {
+  readonly streamId: StreamId;
+  readonly stream: StreamName;
+  readonly next: number;
+  /** Changes when anything but an append may have added work. */
+  readonly revision: number;
+  /** Counts the runner's attempts to sleep. */
+  readonly generation: number;
+  readonly targets: readonly StoredTarget[];
+}
+
+export interface Sleep {
+  readonly runner: string;
+  /** When unfinished messages next need the runner. Undefined if there are none. */
+  readonly dueMs: number | undefined;
+  /** Whether an append must wake the runner. */
+  readonly awaitsAppend: boolean;
+}
+
+export interface WakeUp {
+  readonly streamId: StreamId;
+  readonly dueMs: number;
+}
+
+export interface Push {
+  /** Returns false, changing nothing, if the group is gone or has another revision. Wakes the runner. */
+  saveTarget(group: GroupKey, change: TargetChange): Promise<boolean>;
+
+  status(group: GroupKey): Promise<PushStatus>;
+
+  /** Does nothing if the group has another revision. */
+  saveStatus(group: GroupEntry, status: PushStatus): Promise<void>;
+
+  /** Undefined if the stream is gone. Reuses the targets of `previous` if the revision is the same. */
+  survey(streamId: StreamId, previous?: Survey): Promise<Survey | undefined>;
+
+  /** Makes the runner look at every target again, and starts it if needed. */
+  wake(streamId: StreamId): Promise<void>;
+
+  /** Acquires or renews the right to run. Returns false if there is no wake-up, or another runner has it. */
+  lease(streamId: StreamId, lease: { runner: string; untilMs: number }): Promise<boolean>;
+
+  /** Gives up the lease. Returns false, and keeps it, if work may have arrived since the survey. */
+  sleep(survey: Survey, sleep: Sleep): Promise<boolean>;
+
+  /** Gives up the lease and leaves the wake-up due, or removes it if the stream `isGone`. */
+  resign(streamId: StreamId, resignation: { runner: string; isGone: boolean }): Promise<void>;
+
+  /** The wake-ups before `beforeMs` that have no runner, earliest first. */
+  wakeUps(beforeMs: number): Promise<readonly WakeUp[]>;
+
+  /** Starts a runner, here or in a function. Only a hint: it may be lost, late or duplicated. */
+  start(streamId: StreamId): Promise<void>;
+
+  /** Sets what {@link start} calls if no function is configured. */
+  onStart(listener: (streamId: StreamId) => void): void;
+}

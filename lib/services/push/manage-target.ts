@@ -1,0 +1,225 @@
+/** Sets, changes, describes and deletes push targets (SPEC PU1, PU2). */
+import { randomBytes } from 'node:crypto';
+import { type Principal, permits } from '../../core/access/permission.ts';
+import { assert } from '../../core/assert.ts';
+import type { Fields } from '../../core/log/field-table.ts';
+import type { PushStatus } from '../../core/push/pace.ts';
+import {
+  type ParsedTarget,
+  parseTarget,
+  patchTarget,
+  TARGETS_PER_STREAM_MAX,
+} from '../../core/push/parse-target.ts';
+import type { PushTarget } from '../../core/push/target.ts';
+import { QUEUE_GROUP } from '../../core/queues/queue.ts';
+import { quote } from '../../core/quote.ts';
+import { authorize } from '../access/authorize.ts';
+import type { Components } from '../components.ts';
+import { type GroupReference, type LoadedGroup, loadGroup } from '../groups/load-group.ts';
+import {
+  requireWholeGroup,
+  type SuperGroupReference,
+} from '../groups/partitioned/partition-groups.ts';
+import { notifyChange } from '../groups/save-change.ts';
+import { enforceQueue, leaveToSchedule } from '../queues/enforce-queue.ts';
+import { inWaves } from '../shared/in-waves.ts';
+import { afterWrite, LogError } from '../shared/log-error.ts';
+import { requireLayout } from '../shared/require-layout.ts';
+import { retryOnConflict } from '../shared/retry-on-conflict.ts';
+import { type PushState, pushStateOf } from './push-state.ts';
+
+/** A group, a super stream's group, or the built-in group of a queue. */
+export type TargetOwner = GroupReference | SuperGroupReference;
+
+const SECRET_BYTES = 32;
+
+export interface TargetDescription {
+  readonly target: PushTarget;
+  readonly status: PushState;
+  /** Whether this request generated the secret, which only its response may show. */
+  readonly hasNewSecret?: boolean;
+}
+
+export interface TargetRequest {
+  readonly principal: Principal;
+  readonly fields: Fields;
+}
+
+/** A target sends the resource's messages elsewhere, on the service's own authority. */
+export function authorizeTarget(principal: Principal, owner: TargetOwner): void {
+  const name = 'superStream' in owner ? owner.superStream : owner.stream;
+  authorize(principal, 'configure', name);
+  authorize(principal, 'read', name);
+  authorize(principal, 'push');
+}
+
+/** Validates the fields and the destination, without reading or writing the store. */
+export async function checkTarget(
+  { pushCaller }: Pick<Components, 'pushCaller'>,
+  fields: Fields,
+): Promise<PushTarget> {
+  const target = accepted(parseTarget(fields));
+  const refusal = await pushCaller.refusal(target.destination);
+  if (refusal === undefined) return target;
+  throw new LogError(refusal, {
+    code: 'invalid_setting',
+    details: { field: target.destination.kind },
+  });
+}
+
+export async function setTarget(
+  components: Components,
+  owner: TargetOwner,
+  { principal, fields }: TargetRequest,
+): Promise<TargetDescription & { readonly created: boolean }> {
+  authorizeTarget(principal, owner);
+  const requested = await checkTarget(components, fields);
+  await requireLayout(components, 6, 'push');
+  const groups = await loadOwner(components, owner);
+  await inWaves(groups, (group) => requireRoom(components, group));
+  const keepsSecrets = fields['secrets'] === undefined && requested.destination.kind === 'url';
+  const saved = await save(components, groups, (before) =>
+    keepsSecrets ? { ...requested, secrets: before?.secrets ?? [] } : requested,
+  );
+  return { ...saved, created: targetOf(groups) === undefined };
+}
+
+export async function changeTarget(
+  components: Components,
+  owner: TargetOwner,
+  { principal, fields }: TargetRequest,
+): Promise<TargetDescription> {
+  authorizeTarget(principal, owner);
+  return await save(components, await loadOwner(components, owner), (before) => {
+    if (before === undefined) throw targetNotFound(owner);
+    return accepted(patchTarget(before, fields));
+  });
+}
+
+/** Returns false if there is no target. */
+export async function deleteTarget(
+  components: Components,
+  owner: TargetOwner,
+  principal: Principal,
+): Promise<boolean> {
+  authorizeTarget(principal, owner);
+  const groups = (await loadOwner(components, owner)).filter(({ entry }) => entry.push);
+  await inWaves(groups, (group) => saveInGroup(components, group, () => undefined));
+  return groups.length > 0;
+}
+
+/** A URL can be a credential, so a caller who may not set it sees only its origin. */
+export async function describeTarget(
+  components: Components,
+  owner: TargetOwner,
+  principal: Principal,
+): Promise<TargetDescription> {
+  const groups = await loadOwner(components, owner);
+  const target = targetOf(groups);
+  const status = await pushStateOf(components, groups);
+  if (target === undefined || status === undefined) throw targetNotFound(owner);
+  const { destination } = target;
+  if (destination.kind !== 'url' || permits(principal, 'push')) return { target, status };
+  const url = `${new URL(destination.url).origin}/…`;
+  return { target: { ...target, destination: { kind: 'url', url } }, status };
+}
+
+async function loadOwner(
+  components: Components,
+  owner: TargetOwner,
+): Promise<readonly LoadedGroup[]> {
+  if (!('superStream' in owner)) return [await loadGroup(components, owner)];
+  const { all } = await requireWholeGroup(components, owner);
+  return await inWaves(all, ({ reference }) => loadGroup(components, reference));
+}
+
+/** A 410 pauses the target of one partition, and shows as a pause of the whole. */
+function targetOf(groups: readonly Pick<LoadedGroup, 'entry'>[]): PushTarget | undefined {
+  const targets = groups.flatMap(({ entry }) => entry.push ?? []);
+  const [first] = targets;
+  return first && { ...first, paused: targets.some(({ paused }) => paused) };
+}
+
+async function requireRoom({ push }: Components, { entry, stream }: LoadedGroup): Promise<void> {
+  const gateway = stream.settings.queue?.gateway;
+  if (gateway?.['owner'] || gateway?.['auto_delete'])
+    throw notSupported('an exclusive or auto-delete queue ends with its AMQP consumers');
+  if (entry.push || stream.settings.queue) return;
+  const targets = (await push.survey(entry.streamId))?.targets ?? [];
+  if (targets.length >= TARGETS_PER_STREAM_MAX)
+    throw notSupported(`a stream can have at most ${TARGETS_PER_STREAM_MAX}; delete one first`);
+}
+
+function notSupported(reason: string): LogError {
+  return new LogError(`cannot set a push target: ${reason}`, {
+    code: 'setting_not_supported',
+    details: { field: 'push' },
+  });
+}
+
+/** Writes every partition, so that repeating an interrupted request completes it. */
+async function save(
+  components: Components,
+  groups: readonly LoadedGroup[],
+  change: (before: PushTarget | undefined) => PushTarget,
+): Promise<TargetDescription> {
+  const [first, ...others] = groups;
+  assert(first !== undefined, 'a target needs a group');
+  let hasNewSecret = false;
+  const target = await saveInGroup(components, first, ({ entry }) => {
+    const changed = change(targetOf([{ entry }, ...others]));
+    hasNewSecret = changed.destination.kind === 'url' && changed.secrets.length === 0;
+    const secret = `whsec_${randomBytes(SECRET_BYTES).toString('base64')}`;
+    return hasNewSecret ? { ...changed, secrets: [secret] } : changed;
+  });
+  try {
+    await inWaves(others, (group) => saveInGroup(components, group, () => target));
+    const saved = groups.map((group) => ({ ...group, entry: { ...group.entry, push: target } }));
+    const status = (await pushStateOf(components, saved)) ?? { state: 'idle' };
+    return { target, status, hasNewSecret };
+  } catch (error) {
+    return afterWrite(error);
+  }
+}
+
+/** Ends a backoff, so that a corrected target is called at once. */
+async function saveInGroup<Target extends PushTarget | undefined>(
+  components: Components,
+  read: LoadedGroup,
+  change: (group: LoadedGroup) => Target,
+): Promise<Target> {
+  const { push } = components;
+  const { reference } = read;
+  let cached: LoadedGroup | undefined = read;
+  const saved = await retryOnConflict('push target', async () => {
+    const group = cached ?? (await loadGroup(components, reference));
+    cached = undefined;
+    const { entry } = group;
+    const target = change(group);
+    const isSame = JSON.stringify(entry.push?.destination) === JSON.stringify(target?.destination);
+    const { outage: _, ...status } = isSame ? await push.status(entry) : ({} as PushStatus);
+    const isSaved = await push.saveTarget(entry, { target, status, expected: entry.revision });
+    return isSaved ? { target } : undefined;
+  });
+  notifyChange(components, reference);
+  // Stops or restarts the idle time of a queue with `expires`.
+  if (read.stream.settings.queue)
+    await enforceQueue(components, reference.stream).catch(leaveToSchedule);
+  return saved.target;
+}
+
+function accepted(parsed: ParsedTarget): PushTarget {
+  if (parsed.kind === 'ok') return parsed.target;
+  throw new LogError(parsed.reason, { code: parsed.code, details: { field: parsed.field } });
+}
+
+export function targetNotFound(owner: TargetOwner): LogError {
+  const subject =
+    'stream' in owner && owner.group === QUEUE_GROUP
+      ? `queue ${quote(owner.stream)}`
+      : `group ${quote(owner.group)}`;
+  return new LogError(`${subject} has no push target`, {
+    code: 'push_not_found',
+    hint: 'set one with PUT',
+  });
+}

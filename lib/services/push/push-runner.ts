@@ -1,0 +1,190 @@
+/**
+ * Serves all targets of one stream until they have nothing to do, and then sleeps (PROTOCOL R28). Several runners of
+ * one stream are safe. The lease only keeps the rate and the backoff in one place.
+ */
+import type { GroupId } from '../../core/groups/group.ts';
+import type { StreamId } from '../../core/log/ids.ts';
+import type { Survey } from '../../ports/push.ts';
+import { DueAlarm } from '../shared/due-alarm.ts';
+import { type PushDependencies, TargetPump } from './target-pump.ts';
+
+const LEASE_MS = 30_000;
+const RENEWAL_MS = 10_000;
+/** The interval at which a runner looks for appends by other processes. */
+const POLL_MS = 100;
+/** Also gives a writer whose wake-up started this runner the time to commit. */
+const QUIET_MS = 250;
+/** Sleeping for less would cost more than waiting. */
+const SLEEP_MS_MIN = 2_000;
+const AFTER_FAILURE_MS = 1_000;
+
+/** `stopped` leaves the wake-up due, for a successor. */
+export type RunEnd = 'slept' | 'stopped' | 'unleased';
+
+export class PushRunner {
+  /** The calls that this runner has made. */
+  calls = 0;
+  /** Whether {@link nudge} was called after the runner last looked at the stream. */
+  isNudged = false;
+  readonly #dependencies: PushDependencies;
+  readonly #streamId: StreamId;
+  readonly #id: string;
+  readonly #alarm: DueAlarm;
+  readonly #pumps = new Map<GroupId, TargetPump>();
+  /** Pumps of deleted targets, whose calls may be open. */
+  #retired: TargetPump[] = [];
+  #survey: Survey | undefined;
+  #isOutdated = false;
+  #renewalMs = 0;
+  #pollMs = 0;
+  #quietMs = 0;
+  #isSucceeded = false;
+
+  constructor(dependencies: PushDependencies, streamId: StreamId) {
+    const { random, clock } = dependencies.components;
+    this.#dependencies = dependencies;
+    this.#streamId = streamId;
+    this.#id = random.hex128();
+    this.#alarm = new DueAlarm(clock);
+  }
+
+  /** Makes the runner look at the stream without waiting for its next poll. */
+  nudge(): void {
+    this.isNudged = true;
+    this.#alarm.notice(0);
+  }
+
+  /** Claims until it sleeps or `stop` aborts. Calls may still be open afterwards. Never rejects. */
+  async run(stop: AbortSignal): Promise<RunEnd> {
+    const { components, telemetry } = this.#dependencies;
+    const { clock } = components;
+    const failed = (error: unknown) =>
+      telemetry.error('push_failed', { stream_id: this.#streamId, error });
+    this.#quietMs = clock.nowMs() + QUIET_MS;
+    while (!stop.aborted) {
+      try {
+        const next = await this.#step();
+        if (typeof next === 'string') return next;
+        await this.#alarm.until(next, stop);
+      } catch (error) {
+        failed(error);
+        this.#pollMs = 0;
+        await clock.wait(AFTER_FAILURE_MS, stop);
+      }
+    }
+    await this.#resign().catch(failed);
+    return 'stopped';
+  }
+
+  async callsEnded(): Promise<void> {
+    await Promise.all([...this.#pumps.values(), ...this.#retired].map((pump) => pump.ended()));
+  }
+
+  /** Returns the time of the next step. */
+  async #step(): Promise<RunEnd | number> {
+    const { clock, push } = this.#dependencies.components;
+    this.#isSucceeded = !(await this.#renew());
+    if (this.#isSucceeded) return 'unleased';
+    if (this.isNudged || this.#isOutdated || clock.nowMs() >= this.#pollMs) await this.#look();
+    const survey = this.#survey;
+    if (survey === undefined) {
+      await push.resign(this.#streamId, { runner: this.#id, isGone: true });
+      return 'slept';
+    }
+    const pumps = [...this.#pumps.values()];
+    for (const pump of pumps) pump.advance();
+    const nowMs = clock.nowMs();
+    const dueMs = Math.min(...pumps.map((pump) => pump.dueMs));
+    const quietMs = Math.max(this.#quietMs, ...pumps.map((pump) => pump.lingerMs));
+    const isBusy = [...pumps, ...this.#retired].some((pump) => pump.isBusy);
+    if (isBusy || nowMs < quietMs || dueMs < nowMs + SLEEP_MS_MIN) {
+      // A pump that is due but has no room gets its turn when one of its tasks ends.
+      const times = [quietMs, ...pumps.map((pump) => pump.dueMs)].filter((ms) => ms > nowMs);
+      const isStarting = pumps.some((pump) => !pump.isBusy && pump.dueMs <= nowMs);
+      return Math.min(isStarting ? nowMs : this.#renewalMs, this.#pollMs, ...times);
+    }
+    return (await this.#sleep(survey, dueMs)) ? 'slept' : nowMs;
+  }
+
+  async #renew(): Promise<boolean> {
+    const { clock, push } = this.#dependencies.components;
+    const nowMs = clock.nowMs();
+    if (nowMs < this.#renewalMs) return true;
+    const isHeld = await push.lease(this.#streamId, {
+      runner: this.#id,
+      untilMs: nowMs + LEASE_MS,
+    });
+    if (isHeld) this.#renewalMs = nowMs + RENEWAL_MS;
+    return isHeld;
+  }
+
+  async #look(): Promise<void> {
+    const { clock, push, waker } = this.#dependencies.components;
+    const before = this.#isOutdated ? undefined : this.#survey;
+    this.isNudged = false;
+    this.#isOutdated = false;
+    this.#pollMs = waker.polls ? clock.nowMs() + POLL_MS : Number.POSITIVE_INFINITY;
+    const survey = await push.survey(this.#streamId, before).catch((error: unknown) => {
+      this.#isOutdated ||= before === undefined;
+      throw error;
+    });
+    this.#survey = survey;
+    if (survey && (survey.next !== before?.next || survey.revision !== before.revision))
+      this.#refresh(survey);
+  }
+
+  #refresh({ stream, targets }: Survey): void {
+    this.#retired = this.#retired.filter((pump) => pump.isBusy);
+    for (const [id, pump] of this.#pumps) {
+      if (targets.some(({ entry }) => entry.groupId === id)) continue;
+      this.#pumps.delete(id);
+      this.#retired.push(pump);
+    }
+    for (const target of targets) {
+      const { groupId, name: group } = target.entry;
+      const pump = this.#pumps.get(groupId);
+      pump?.refresh(target);
+      if (pump) continue;
+      const source = { ...target, reference: { stream, group } };
+      this.#pumps.set(groupId, new TargetPump(this.#dependencies, source, this.#events));
+    }
+  }
+
+  readonly #events = {
+    progressed: (): void => this.#alarm.notice(0),
+    called: async (): Promise<void> => {
+      const { clock, push } = this.#dependencies.components;
+      this.calls++;
+      this.#quietMs = clock.nowMs() + QUIET_MS;
+      // The successor may be waiting for this claim to close.
+      if (this.#isSucceeded) await push.wake(this.#streamId);
+    },
+    outdated: (): void => {
+      this.#isOutdated = true;
+    },
+  };
+
+  async #sleep(survey: Survey, dueMs: number): Promise<boolean> {
+    const { clock, push, pushAlarm } = this.#dependencies.components;
+    // Whatever the outcome, a runner that goes on must first confirm its lease and look again.
+    this.#renewalMs = 0;
+    this.#pollMs = 0;
+    this.#quietMs = clock.nowMs() + QUIET_MS;
+    const isAsleep = await push.sleep(survey, {
+      runner: this.#id,
+      dueMs: Number.isFinite(dueMs) ? Math.ceil(dueMs) : undefined,
+      awaitsAppend: this.#pumps.values().some((pump) => pump.awaitsAppend),
+    });
+    if (isAsleep) pushAlarm.notice(dueMs);
+    return isAsleep;
+  }
+
+  async #resign(): Promise<void> {
+    const { components, abandon } = this.#dependencies;
+    const { clock, push } = components;
+    const spacedMs = Math.max(0, ...this.#pumps.values().map((pump) => pump.spacedMs));
+    if (spacedMs > clock.nowMs()) await clock.wait(spacedMs - clock.nowMs(), abandon);
+    this.#isSucceeded = true;
+    await push.resign(this.#streamId, { runner: this.#id, isGone: false });
+  }
+}

@@ -1,0 +1,39 @@
+/** The state of a push target, as the descriptions of groups, queues and targets show it. */
+import type { PushStatus } from '../../core/push/pace.ts';
+import { isActive } from '../../core/push/plan-push.ts';
+import type { Components } from '../components.ts';
+import type { LoadedGroup } from '../groups/load-group.ts';
+import { inWaves } from '../shared/in-waves.ts';
+
+/** From best to worst. */
+export const PUSH_STATES = ['idle', 'running', 'unavailable', 'paused'] as const;
+
+export interface PushState extends Pick<PushStatus, 'lastError'> {
+  readonly state: (typeof PUSH_STATES)[number];
+  readonly retryAtMs?: number;
+}
+
+/** The worst state of the groups, which are partitions of one. Undefined if none has a target. */
+export async function pushStateOf(
+  { push }: Pick<Components, 'push'>,
+  groups: readonly LoadedGroup[],
+): Promise<PushState | undefined> {
+  const pushed = groups.filter(({ entry }) => entry.push);
+  return joinPushStates(
+    await inWaves(pushed, async ({ entry, state, stream: { next } }): Promise<PushState> => {
+      const { lastError, outage } = await push.status(entry);
+      const known = lastError && { lastError };
+      if (entry.push?.paused) return { state: 'paused', ...known };
+      if (outage) return { state: 'unavailable', retryAtMs: outage.retryAtMs, ...known };
+      return { state: isActive({ state, next }) ? 'running' : 'idle', ...known };
+    }),
+  );
+}
+
+export function joinPushStates(all: readonly (PushState | undefined)[]): PushState | undefined {
+  const states = all.filter((one) => one !== undefined);
+  const rank = ({ state }: PushState) => PUSH_STATES.indexOf(state);
+  const [worst] = states.toSorted((a, b) => rank(b) - rank(a));
+  const [lastError] = states.flatMap((one) => one.lastError ?? []).sort((a, b) => b.atMs - a.atMs);
+  return worst && { ...worst, ...(lastError && { lastError }) };
+}
