@@ -4,25 +4,37 @@ import { Agent as HttpAgent } from 'node:http';
 import { Agent as HttpsAgent } from 'node:https';
 import { DynamoDBClient, type DynamoDBClientConfig } from '@aws-sdk/client-dynamodb';
 import { S3Client } from '@aws-sdk/client-s3';
+import { defaultProvider } from '@aws-sdk/credential-provider-node';
 import type { Clock } from '../../ports/clock.ts';
 
 type RequestHandler = DynamoDBClient['config']['requestHandler'];
 
-export interface AwsSettings {
-  readonly region: string;
-  /** A LocalStack-compatible emulator that serves both services, with path-style buckets. */
+export type AwsService = 's3' | 'dynamodb' | 'lambda';
+
+export interface ServiceSettings {
+  readonly region?: string;
+  /** An emulator, or another implementation of the service. Buckets are then addressed by path. */
   readonly endpoint?: string;
-  /** Overrides `endpoint` for DynamoDB. */
-  readonly dynamodbEndpoint?: string;
   /** Defaults to the SDK's provider chain. */
   readonly credentials?: NonNullable<DynamoDBClientConfig['credentials']>;
+}
+
+export interface AwsSettings extends ServiceSettings {
+  readonly region: string;
+  /** Overrides the other settings for one service. */
+  readonly services?: { readonly [Name in AwsService]?: ServiceSettings };
   /** Intercepts the clients' HTTP requests. */
   readonly wrapHandler?: (handler: RequestHandler) => RequestHandler;
+}
+
+export function settingsFor(settings: AwsSettings, service: AwsService): AwsSettings {
+  return { ...settings, ...settings.services?.[service] };
 }
 
 export interface AwsClients {
   dynamodb(): DynamoDBClient;
   s3(): S3Client;
+  /** Those of the account, even if the table has its own. */
   credentials(): ReturnType<DynamoDBClient['config']['credentials']>;
   close(): void;
 }
@@ -36,17 +48,20 @@ export function createAwsClients(settings: AwsSettings, clock: Pick<Clock, 'nowM
   const dynamodbClient = () => {
     if (dynamodb !== undefined) return dynamodb;
     const pool = createConnectionPool(clock);
-    dynamodb = wrapped(new DynamoDBClient(dynamodbConfig(settings, pool)), settings);
+    const config = clientConfig(settingsFor(settings, 'dynamodb'), pool);
+    dynamodb = wrapped(new DynamoDBClient(config), settings);
     dynamodb.middlewareStack.add(pool.middleware);
     return dynamodb;
   };
   return {
     dynamodb: dynamodbClient,
-    credentials: () => dynamodbClient().config.credentials(),
+    credentials: settings.services?.dynamodb?.credentials
+      ? defaultProvider()
+      : () => dynamodbClient().config.credentials(),
     s3() {
       if (s3 !== undefined) return s3;
       const pool = createConnectionPool(clock);
-      s3 = wrapped(new S3Client(s3Config(settings, pool)), settings);
+      s3 = wrapped(new S3Client(s3Config(settingsFor(settings, 's3'), pool)), settings);
       s3.middlewareStack.add(pool.middleware);
       return s3;
     },
@@ -65,12 +80,6 @@ function clientConfig({ region, endpoint, credentials }: AwsSettings, { agents }
     ...(endpoint === undefined ? {} : { endpoint }),
     ...(credentials === undefined ? {} : { credentials }),
   };
-}
-
-function dynamodbConfig(settings: AwsSettings, pool: ConnectionPool) {
-  const { dynamodbEndpoint } = settings;
-  const config = clientConfig(settings, pool);
-  return dynamodbEndpoint === undefined ? config : { ...config, endpoint: dynamodbEndpoint };
 }
 
 function s3Config(settings: AwsSettings, pool: ConnectionPool) {

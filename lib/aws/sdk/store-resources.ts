@@ -12,7 +12,7 @@ import {
 import type { Clock } from '../../ports/clock.ts';
 import { unavailableError } from '../../ports/store-error.ts';
 import type { AwsLocation, OpenedAws } from '../open-aws.ts';
-import { createAwsClients } from './aws-clients.ts';
+import { createAwsClients, settingsFor } from './aws-clients.ts';
 
 const NOT_FOUND = { bucket: 'NoSuchBucket', table: 'ResourceNotFoundException' };
 const CREATE_TIMEOUT_MS = 30_000;
@@ -27,11 +27,12 @@ export async function requireResources(
 ): Promise<void> {
   const clients = createAwsClients(config, clock);
   const create = {
-    bucket: () => createBucket(clients.s3(), config),
+    bucket: () => createBucket(clients.s3(), { ...config, ...config.services?.s3 }),
     table: () => createTable(clients.dynamodb(), config.table),
   };
   async function problemsOf(kind: 'bucket' | 'table'): Promise<string[]> {
-    const subject = `${kind} ${JSON.stringify(config[kind])} at ${config.endpoint ?? config.region}`;
+    const { endpoint, region } = settingsFor(config, kind === 'bucket' ? 's3' : 'dynamodb');
+    const subject = `${kind} ${JSON.stringify(config[kind])} at ${endpoint ?? region}`;
     try {
       if (!(await failsWith(NOT_FOUND[kind], probes[kind]()))) return [];
       if (!config.createStore) {

@@ -46,7 +46,8 @@ export async function createAwsStore(): Promise<AwsStore> {
     const meter = createPrometheusMeter();
     const [clock, random] = [createSystemClock(), createSystemRandom()];
     const resources = { bucket: name, table: name, meter, clock, random };
-    const aws = createAws({ ...settings, dynamodbEndpoint, ...resources, ...options });
+    const services = { dynamodb: { endpoint: dynamodbEndpoint } };
+    const aws = createAws({ ...settings, services, ...resources, ...options });
     open.push(aws);
     return aws;
   };
