@@ -1,0 +1,97 @@
+/**
+ * Starts LocalStack without Docker on a free loopback port. Its DynamoDB and Lambda need containers or downloads, so
+ * they stay off.
+ */
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { existsSync, rmSync, writeFileSync } from 'node:fs';
+import { type AddressInfo, createServer } from 'node:net';
+import { join } from 'node:path';
+import process from 'node:process';
+import { setTimeout as pause } from 'node:timers/promises';
+import { ROOT, run } from '../../../scripts/local/tools.ts';
+import { temporaryFolder } from '../../support/temporary-folder.ts';
+
+/** The last release that starts without an account. */
+const VERSION = '4.14.0';
+/** Each pin prevents a crash at start. */
+const PACKAGES = [
+  `localstack-core[runtime]==${VERSION}`,
+  'cbor2<6',
+  'pyOpenSSL==25.3.0',
+  'service-identity<25',
+];
+const SERVICES = 's3,sts,cloudformation,iam,logs,events,sns,cloudwatch';
+const START_MS_MAX = 120_000;
+
+async function install(): Promise<string> {
+  const folder = join(ROOT, 'node_modules', '.cache', `localstack-${VERSION}`);
+  const [python, complete] = [join(folder, 'bin', 'python'), join(folder, 'complete')];
+  if (existsSync(complete)) return python;
+  rmSync(folder, { recursive: true, force: true });
+  process.stderr.write(`installing LocalStack ${VERSION} into ${folder} ...\n`);
+  await run('python3.13', ['-m', 'venv', folder])
+    .catch(() =>
+      run('micromamba', ['create', '-y', '-p', folder, '-c', 'conda-forge', 'python=3.13', 'pip']),
+    )
+    .catch((cause) => {
+      throw new Error('LocalStack needs python3.13 or micromamba on PATH', { cause });
+    });
+  await run(python, ['-m', 'pip', 'install', '--quiet', '--no-compile', ...PACKAGES]);
+  writeFileSync(complete, '');
+  return python;
+}
+
+async function listening() {
+  const server = createServer((socket) => socket.destroy()).listen(0, '127.0.0.1');
+  await once(server, 'listening');
+  return { server, port: (server.address() as AddressInfo).port };
+}
+
+export async function startLocalStack(): Promise<{ url: string; stop(): Promise<void> }> {
+  const python = await install();
+  const [gateway, vendor] = [await listening(), await listening()];
+  gateway.server.close();
+  const folder = temporaryFolder();
+  const child = spawn(python, ['-m', 'localstack.runtime.main'], {
+    stdio: ['ignore', 'pipe', 'pipe'],
+    env: {
+      PATH: process.env['PATH'],
+      HOME: folder.path,
+      TMPDIR: folder.path,
+      FILESYSTEM_ROOT: folder.path,
+      OVERRIDE_IN_DOCKER: '0',
+      GATEWAY_LISTEN: `127.0.0.1:${gateway.port}`,
+      LOCALSTACK_HOST: `localhost:${gateway.port}`,
+      SERVICES,
+      DISABLE_EVENTS: '1',
+      DNS_ADDRESS: '0',
+      SKIP_SSL_CERT_DOWNLOAD: '1',
+      S3_SKIP_SIGNATURE_VALIDATION: '0',
+      AWS_EC2_METADATA_DISABLED: 'true',
+      // After a call to a missing service, LocalStack contacts its vendor even with events disabled.
+      API_ENDPOINT: `http://127.0.0.1:${vendor.port}`,
+      ANALYTICS_API: `http://127.0.0.1:${vendor.port}`,
+    },
+  });
+  let output = '';
+  for (const stream of [child.stdout, child.stderr])
+    stream.on('data', (data) => (output = (output + data).slice(-8_000)));
+  const closed = once(child, 'close');
+  const stop = async () => {
+    // It keeps no data that a clean shutdown would save.
+    child.kill('SIGKILL');
+    await closed;
+    vendor.server.close();
+    folder[Symbol.dispose]();
+  };
+
+  const url = `http://127.0.0.1:${gateway.port}`;
+  const lateMs = performance.now() + START_MS_MAX;
+  while (child.exitCode === null && performance.now() < lateMs) {
+    if (output.includes('Ready.')) return { url, stop };
+    await pause(100);
+  }
+  await stop();
+  throw new Error(`LocalStack did not start:\n${output}`);
+}

@@ -1,0 +1,12 @@
+import { defineConfig } from 'vitest/config';
+import { SHARED_OPTIONS } from '../../support/vitest-options.ts';
+
+export default defineConfig({
+  test: {
+    ...SHARED_OPTIONS,
+    include: ['test/e2e/localstack/*.test.ts', 'test/aws/emulator/objects.test.ts'],
+    globalSetup: 'test/e2e/localstack/setup.ts',
+    isolate: false,
+    testTimeout: 120_000,
+  },
+});
