@@ -96,9 +96,13 @@ class DeliveryRun {
     }
   }
 
-  async #isWorthWaiting(work: DueWork, { nextDueMs }: WorkPass, untilMs: number): Promise<boolean> {
+  async #isWorthWaiting(
+    work: DueWork,
+    { nextDueMs, isBehind }: WorkPass,
+    untilMs: number,
+  ): Promise<boolean> {
     if (nextDueMs === undefined || nextDueMs >= untilMs) return false;
-    if (work.isUrgent === undefined) return true;
+    if (isBehind || work.isUrgent === undefined) return true;
     // Asking costs reads, so it is put off while another kind keeps the run going.
     const isStaying = [...this.#waiting].some((other) => other.isUrgent === undefined);
     return isStaying || (await work.isUrgent(this.#components, untilMs));

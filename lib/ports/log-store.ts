@@ -49,6 +49,8 @@ export interface ChunkRange {
   readonly end: Offset;
   /** Stop after this many logical bytes, counted from `from`. At least one chunk is returned. */
   readonly bytesMax: number;
+  /** A store that needs a request for each chunk returns only what it can fetch at once. */
+  readonly isOneRound?: boolean;
 }
 
 export interface BlockRange extends ChunkRange {

@@ -1,4 +1,6 @@
 /** The dependencies of all services: store ports, per-process caches and queues, and metrics. */
+import type { LRUCache } from 'lru-cache';
+import type { ExpiryHints } from '../core/queues/expiry-hints.ts';
 import type { Clock } from '../ports/clock.ts';
 import type { DirectReads } from '../ports/direct-reads.ts';
 import type { PushCaller } from '../ports/push-caller.ts';
@@ -21,6 +23,8 @@ export interface Components extends StorePorts {
   readonly groupWatches: GroupWatches;
   readonly receiveBatchers: ReceiveBatchers;
   readonly sweeps: KeyedMutex;
+  /** By stream id and index key. */
+  readonly expiryHints: LRUCache<string, ExpiryHints>;
   readonly appends: AppendQueue;
   readonly delayedIds: DelayedIds;
   readonly dueAlarm: DueAlarm;

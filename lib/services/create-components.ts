@@ -1,4 +1,5 @@
 /** Builds the services' dependencies from a store's ports. */
+import { LRUCache } from 'lru-cache';
 import type { Clock } from '../ports/clock.ts';
 import type { Random } from '../ports/random.ts';
 import type { StorePorts } from '../ports/store-ports.ts';
@@ -21,6 +22,9 @@ export interface ComponentDependencies extends Pick<AppendQueueOptions, 'defer' 
   readonly random: Random;
   readonly metrics: LogMetrics;
 }
+
+/** Across queues. Covers about 25 million messages. */
+const EXPIRY_HINTS_MAX = 100_000;
 
 export function createComponents(dependencies: ComponentDependencies): Components {
   const { store, clock, random, metrics, defer, lanes = 'one' } = dependencies;
@@ -47,6 +51,10 @@ export function createComponents(dependencies: ComponentDependencies): Component
     receiveBatchers: new ReceiveBatchers({ log, groups, openRows, groupWatches, clock, metrics }),
     waker,
     sweeps: new KeyedMutex(),
+    expiryHints: new LRUCache({
+      maxSize: EXPIRY_HINTS_MAX,
+      sizeCalculation: ({ length }) => length + 4,
+    }),
     appends: createAppendQueue({ log, waker, defer, lanes }),
     delayedIds: createDelayedIds({ clock, random }),
     dueAlarm: new DueAlarm(clock),

@@ -40,6 +40,17 @@ export const SMALL_LIMITS: readonly Patch[] = [
   // Delayed messages with a value are then stored in objects, and a release needs several plans.
   limit('aws/delayed/delayed-bodies.ts', 'INLINE_BYTES_MAX', ['4_096', '20']),
   limit('aws/delayed/release-delayed.ts', 'BYTES_MAX', ['8 * 1024 * 1024', '80']),
+  // Processes then execute each other's plans at once.
+  limit('aws/delayed/release-delayed.ts', 'TAKEOVER_MS', ['1_500', '0']),
+  // A sweep then takes several steps, uses several hints, and often leaves work to the schedule.
+  limit('core/queues/expiry-hints.ts', 'HINT_MESSAGES', ['250', '2']),
+  limit('core/queues/plan-sweep.ts', 'SHORT_TASK', ['64', '1']),
+  limit('services/queues/sweep-queue.ts', 'SWEEP_MS', ['700', '40']),
+  limit('services/queues/queued-messages.ts', '[STEP_MESSAGES_MIN, STEP_READ_MS]', [
+    '[64, 300]',
+    '[2, 10]',
+  ]),
+  limit('aws/read/read-chunks.ts', 'ROUND_OBJECTS', ['64', '2']),
   // Three members with a few messages then use lanes, reservations, parking and merging.
   limit('core/groups/plan-lanes.ts', 'ROOT_SIZE', ['64', '2']),
   limit('core/groups/plan-lanes.ts', 'FIRST_RESERVATION', ['32', '2']),

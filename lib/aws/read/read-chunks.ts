@@ -39,6 +39,7 @@ const ATTEMPTS_MAX = 3;
 /** Each is one request of a few KiB. */
 const INDEXES_AHEAD = 8;
 const READ_CONCURRENCY = 16;
+const ROUND_OBJECTS = 64;
 
 export async function readChunks(
   context: AwsContext,
@@ -149,14 +150,16 @@ async function fillPage(
   tail: Tail,
   page: ChunkPage<BlockFilter>,
 ): Promise<Missing | undefined> {
+  const { isOneRound } = page.range;
   while (!page.isFull()) {
-    const source = await findSource(context, tail, page.rest());
+    const rest = { ...page.rest(), ...(isOneRound && { refsMax: ROUND_OBJECTS }) };
+    const source = await findSource(context, tail, rest);
     if (source === undefined) return undefined;
     const missing =
       source.kind === 'piece'
         ? await addPiece(context, page, source.piece)
         : await addObjects(context, page, source.refs);
-    if (missing !== undefined) return missing;
+    if (missing !== undefined || (isOneRound && source.kind === 'refs')) return missing;
   }
   return undefined;
 }
@@ -166,9 +169,10 @@ async function addObjects(
   page: ChunkPage<BlockFilter>,
   refs: readonly PlacedRef[],
 ): Promise<Missing | undefined> {
-  const { streamId } = page.range;
-  for (let at = 0; at < refs.length && !page.isFull(); at += READ_CONCURRENCY) {
-    const missing = await addBatch(context, page, refs.slice(at, at + READ_CONCURRENCY));
+  const { streamId, isOneRound } = page.range;
+  const concurrency = isOneRound ? ROUND_OBJECTS : READ_CONCURRENCY;
+  for (let at = 0; at < refs.length && !page.isFull(); at += concurrency) {
+    const missing = await addBatch(context, page, refs.slice(at, at + concurrency));
     if (missing === undefined) continue;
     context.refCache.evict(streamId);
     const { ulid, base, end, bundle } = missing;

@@ -29,50 +29,99 @@ export interface IndexPage {
   /** Every waiting or leased message in [first, end), ascending. */
   readonly messages: readonly MessageAttributes[];
   readonly parked: readonly DeliveryRow[];
+  /** The neighbouring ranges that needed no reading. */
+  readonly skipped: readonly [before: ExpiryRange, after?: ExpiryRange];
+}
+
+export interface PlannedIndex extends Pick<IndexPage, 'end' | 'messages'> {
+  readonly change: GroupChange;
 }
 
 /** Every claim rewrites the item that holds the ranges. */
 const EXPIRY_RANGES_MAX = 24;
 
-/** Covers as much of the page as fits in one write. */
-export function planIndex(view: QueueView, page: IndexPage): GroupChange {
-  const change = planPage(view, page);
+/** Covers as much of the page as fits in one write. Returns the messages that remain in that part. */
+export function planIndex(view: QueueView, page: IndexPage): PlannedIndex {
+  const planned = planPage(view, page);
   const half = Math.ceil(page.messages.length / 2);
   const end = page.messages[half]?.offset;
-  return end === undefined || fitsOneWrite(change)
-    ? change
-    : planIndex(view, { ...page, end, messages: page.messages.slice(0, half) });
+  if (end === undefined || fitsOneWrite(planned.change)) return planned;
+  const messages = page.messages.slice(0, half);
+  return planIndex(view, { ...page, end, messages, skipped: [page.skipped[0]] });
 }
 
-function planPage(view: QueueView, page: IndexPage): GroupChange {
+export function expiryOf(view: QueueView, message: MessageAttributes): number {
+  const ttlMs = view.rules.ttlMs ?? Number.POSITIVE_INFINITY;
+  return arrivalMs(view, message) + Math.min(message.expirationMs, ttlMs);
+}
+
+function planPage(view: QueueView, page: IndexPage): PlannedIndex {
   const { rules, queue, nowMs } = view;
-  const { first, end, messages, parked } = page;
+  const { first, end, messages, parked, skipped } = page;
   const leased = leasedRuns(view);
-  const expiryOf = (message: MessageAttributes) =>
-    arrivalMs(view, message) +
-    Math.min(message.expirationMs, rules.ttlMs ?? Number.POSITIVE_INFINITY);
   const {
     alive = [],
     overdue = [],
     expired = [],
   } = Object.groupBy(messages, (message) => {
-    if (expiryOf(message) > nowMs) return 'alive';
+    if (expiryOf(view, message) > nowMs) return 'alive';
     return hasOffset(leased, message.offset) ? 'overdue' : 'expired';
   });
   const added = first < queue.indexed ? 0 : bytesOf(messages);
-  const dueMs = Math.min(...alive.map(expiryOf));
+  const [before, after] = skipped;
+  const dueMs = Math.min(
+    ...alive.map((message) => expiryOf(view, message)),
+    before.dueMs,
+    after?.dueMs ?? before.dueMs,
+  );
+  const range = { first: before.first, end: after?.end ?? end, dueMs };
   const fields = {
     indexed: Math.max(queue.indexed, end),
     bytes: rules.maxBytes === null ? 0 : queue.bytes + added - bytesOf(expired),
-    expiries: withRange(queue.expiries, { first, end, dueMs }, nowMs),
+    expiries: withRange(queue.expiries, range, nowMs),
     overdue: unionOf(without(queue.overdue, runOf(first, end)), offsetsIn(overdue)),
   };
   const sorted = rules.maxPriority === 0 ? [] : rowsByPriority(view, alive);
-  return withQueueState(
-    view,
-    fields,
-    planRemoval(view, { runs: offsetsIn(expired), parked, reason: 'expired', sorted }),
-  );
+  const runs = offsetsIn(expired);
+  const removal = planRemoval(view, { runs, parked, reason: 'expired', sorted });
+  return {
+    change: withQueueState(view, fields, removal),
+    end,
+    messages: messages.filter(({ offset }) => !hasOffset(runs, offset)),
+  };
+}
+
+/** Whether, under a TTL, the timestamps alone suffice to index the live messages from `first` on. */
+export function isUniform({ rules, queue }: QueueView, first: number): boolean {
+  const isAccounted = first < queue.indexed || (rules.maxPriority === 0 && rules.maxBytes === null);
+  return !rules.hasExpirations && isAccounted;
+}
+
+export interface UniformExpiry {
+  readonly range: ExpiryRange;
+  /** The waiting and leased messages in the range whose time is up. */
+  readonly late: OffsetRuns;
+  readonly parked: readonly DeliveryRow[];
+}
+
+/** Keeps a dead row as small as one from a page. */
+const LATE_RUNS_MAX = 1_000;
+
+/** Undefined if the messages must be read after all, for their sizes or to divide the write. */
+export function planUniformExpiry(
+  view: QueueView,
+  { range, late, parked }: UniformExpiry,
+): GroupChange | undefined {
+  const { rules, queue, nowMs } = view;
+  const runs = without(late, leasedRuns(view));
+  if (late.length > LATE_RUNS_MAX || (rules.maxBytes !== null && late.length > 0)) return undefined;
+  const fields = {
+    indexed: Math.max(queue.indexed, range.end),
+    expiries: withRange(queue.expiries, range, nowMs),
+    overdue: unionOf(without(queue.overdue, runOf(range.first, range.end)), without(late, runs)),
+  };
+  const removal = planRemoval(view, { runs, parked, reason: 'expired' });
+  return fitsOneWrite(removal) ? withQueueState(view, fields, removal) : undefined;
 }
 
 /** Trailing messages without a priority stay fresh, which already puts them last. */

@@ -19,18 +19,22 @@ import {
   common,
   countOf,
   endOfRuns,
+  firstOf,
   type OffsetRuns,
+  runOf,
   unionOf,
   without,
 } from '../groups/offset-runs.ts';
 import { expireClaims, nextStructure } from '../groups/plan-maintenance.ts';
 import { parkNewRows } from '../groups/plan-parking.ts';
 import { type Offset, offset } from '../log/ids.ts';
-import { waitingRow } from './queue-order.ts';
+import { leadingRuns, waitingRow, waitingRuns } from './queue-order.ts';
 import {
+  countsBytes,
   EMPTY_INDEX,
   indexKey,
   isBounded,
+  isExpiring,
   isRegulated,
   NEW_QUEUE,
   type QueueRules,
@@ -46,6 +50,8 @@ export interface QueueView extends GroupView {
 export interface Horizon {
   readonly next: Offset;
   readonly nowMs: number;
+  /** Puts off long index tasks, unless they affect this many messages at the head of the queue. */
+  readonly enough?: number;
 }
 
 export function queueView(view: GroupView, horizon: Horizon = view): QueueView {
@@ -71,11 +77,18 @@ export function leasedRuns(view: GroupView): OffsetRuns {
   return unionOf(...allViews(view).map(inFlightRuns));
 }
 
+/** Account for the remaining messages in [first, end). */
+export interface IndexTask {
+  readonly kind: 'index';
+  readonly cause: 'fresh' | 'returned' | 'due';
+  readonly first: number;
+  readonly end: number;
+}
+
 export type SweepTask =
   | { readonly kind: 'write'; readonly change: GroupChange }
   | { readonly kind: 'over_limit'; readonly runs: OffsetRuns }
-  /** Read the remaining messages in [first, end) and pass them to `planIndex`. */
-  | { readonly kind: 'index'; readonly first: number; readonly end: number }
+  | IndexTask
   | { readonly kind: 'maxlen' | 'maxlenbytes'; readonly excess: number };
 
 export function nextSweepTask(view: QueueView, horizon: Horizon = view): SweepTask | undefined {
@@ -85,23 +98,64 @@ export function nextSweepTask(view: QueueView, horizon: Horizon = view): SweepTa
   const rows = view.rows.filter((row) => isOverLimit(row, view.settings));
   const [over] = idleRows({ ...view, rows });
   if (over) return { kind: 'over_limit', runs: over.runs };
-  return indexTask(view, horizon) ?? overflowTask(view);
+  const change = resetIndex(view, horizon);
+  if (change) return { kind: 'write', change };
+  const tasks = indexTasks(view, horizon);
+  // An incomplete index could make a limit remove too much.
+  if (tasks.length === 0) return overflowTask(view);
+  return horizon.enough === undefined ? tasks[0] : firstNeeded(view, tasks, horizon.enough);
 }
 
-function indexTask(view: QueueView, { nowMs }: Horizon): SweepTask | undefined {
-  const { queue, rules, next } = view;
+function resetIndex(view: QueueView, { nowMs }: Horizon): GroupChange | undefined {
+  const { queue, rules } = view;
   const key = indexKey(rules);
-  if (key !== queue.key)
-    return { kind: 'write', change: withQueueState(view, { ...EMPTY_INDEX, key }) };
-  if (key === '') return undefined;
+  if (key !== queue.key) {
+    // A new TTL leaves the priorities and sizes valid.
+    const isKept = key !== '' && queue.indexed > 0 && countsBytes(key) === countsBytes(queue.key);
+    const expiries = isExpiring(rules) ? [{ first: 0, end: queue.indexed, dueMs: nowMs }] : [];
+    return withQueueState(view, { ...(isKept ? { expiries, overdue: [] } : EMPTY_INDEX), key });
+  }
   // A lost message, or a settlement that raced with a new limit, leaves its size behind.
   if (queue.bytes !== 0 && depthOf({ ...view, next: offset(queue.indexed) }) === 0)
-    return { kind: 'write', change: withQueueState(view, { bytes: 0 }) };
-  if (queue.indexed < next) return { kind: 'index', first: queue.indexed, end: next };
+    return withQueueState(view, { bytes: 0 });
+  return undefined;
+}
+
+function indexTasks(view: QueueView, { nowMs }: Horizon): readonly IndexTask[] {
+  const { queue, next } = view;
+  if (queue.key === '') return [];
   const returned = queue.overdue.length === 0 ? [] : without(queue.overdue, leasedRuns(view));
-  if (returned[0]) return { kind: 'index', first: returned[0].first, end: endOfRuns(returned) };
-  const due = queue.expiries.find(({ dueMs }) => dueMs <= nowMs);
-  return due && { kind: 'index', first: due.first, end: due.end };
+  const task = (cause: IndexTask['cause'], first: number, end: number) =>
+    first < end ? [{ kind: 'index', cause, first, end } as const] : [];
+  return [
+    ...task('fresh', queue.indexed, next),
+    ...task('returned', firstOf(returned) ?? 0, endOfRuns(returned)),
+    ...queue.expiries.flatMap(({ first, end, dueMs }) =>
+      dueMs <= nowMs ? task('due', first, end) : [],
+    ),
+  ];
+}
+
+/** A task of up to this many offsets takes one step, and is never put off. */
+const SHORT_TASK = 64;
+
+function firstNeeded(
+  view: QueueView,
+  tasks: readonly IndexTask[],
+  enough: number,
+): IndexTask | undefined {
+  const { parked = [], rules } = view;
+  if (parked === 'stale') return tasks[0];
+  const head = unionOf(leadingRuns(waitingRuns(view, parked), enough));
+  for (const task of tasks) {
+    if (task.end - task.first <= SHORT_TASK) return task;
+    const needed = firstOf(common(head, runOf(task.first, task.end)));
+    // Any fresh message may belong at the head of a priority queue.
+    const mayOvertake = task.cause === 'fresh' && rules.maxPriority > 0 && enough > 0;
+    if (needed === undefined && !mayOvertake) continue;
+    return task.cause === 'fresh' ? task : { ...task, first: needed ?? task.first };
+  }
+  return undefined;
 }
 
 function overflowTask(view: QueueView): SweepTask | undefined {

@@ -76,6 +76,10 @@ export function indexKey({ maxPriority, maxBytes, ttlMs, hasExpirations }: Queue
   return `${maxBytes === null ? '' : 'b'}t${ttlMs ?? ''}`;
 }
 
+export function countsBytes(key: string): boolean {
+  return key.startsWith('b');
+}
+
 export function isExpiring({ ttlMs, hasExpirations }: QueueRules): boolean {
   return ttlMs !== null || hasExpirations;
 }

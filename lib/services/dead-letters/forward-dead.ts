@@ -53,7 +53,12 @@ import { rowPages } from '../groups/open-rows.ts';
 import { retryGroupUpdate, saveScheduled } from '../groups/save-change.ts';
 import { rejectionError } from '../publish/publish-messages.ts';
 import { appendToQueue, type QueueAppend } from '../queues/append-to-queue.ts';
-import { readStored, STEP_MESSAGES_MAX, type StoredMessage } from '../queues/queued-messages.ts';
+import {
+  readStored,
+  STEP_MESSAGES_MAX,
+  type StoredMessage,
+  stepTimer,
+} from '../queues/queued-messages.ts';
 import { encodeBatch } from '../shared/record-headers.ts';
 import { DeadLetterRouter, deadLetterOf } from './dead-letter.ts';
 
@@ -156,8 +161,9 @@ async function routeRows(
   const router = new DeadLetterRouter(components, loaded);
   const routed: (PlannedMessage & { readonly offset: number; readonly loss?: LossReason })[] = [];
   let [total, end] = [0, endOfRuns(runs)];
+  const isOver = stepTimer(components);
   for await (const messages of readStored(components.log, loaded, runs)) {
-    if (total >= REQUEST_BYTES_MAX && messages[0]) {
+    if ((total >= REQUEST_BYTES_MAX || isOver(routed.length)) && messages[0]) {
       end = messages[0].offset;
       break;
     }

@@ -18,7 +18,7 @@ import { hasDeadLetters } from '../dead-letters/forward-dead.ts';
 import { checkQueue } from '../queues/check-queue.ts';
 import { drainDeadLetters } from '../queues/enforce-queue.ts';
 import { inWaves } from '../shared/in-waves.ts';
-import { isGone, type LoadedGroup, loadGroup, viewWithoutRows } from './load-group.ts';
+import { ignoreGone, type LoadedGroup, loadGroup, viewWithoutRows } from './load-group.ts';
 import { maintainRows } from './maintain-rows.ts';
 import { retryGroupUpdate, saveChange } from './save-change.ts';
 
@@ -29,9 +29,14 @@ export interface LeaseReport {
   readonly overdueMs: number;
   /** The next deadline before `beforeMs`, if any. */
   readonly nextDueMs?: number;
+  /** A check ran out of time, and left the rest to one that is due at once. */
+  readonly isBehind?: true;
 }
 
-const GROUPS_PER_PAGE = 100;
+const GROUPS_PER_PAGE = 256;
+const CHECKS_AT_ONCE = 64;
+/** With this many groups in use, finding out whether to keep a function running costs more than running it. */
+const BUSY_GROUPS = 100;
 
 /** Expires all due leases. `beforeMs` bounds the lookahead for the next deadline. */
 export async function expireLeases(
@@ -40,28 +45,45 @@ export async function expireLeases(
   signal: AbortSignal,
 ): Promise<LeaseReport> {
   const { groups, clock } = components;
-  for (let done = 0, overdueMs = 0; ; ) {
-    const scheduled = await groups.dueLeases(beforeMs, GROUPS_PER_PAGE);
+  const tally: Tally = { done: 0, overdueMs: 0 };
+  for (let limit = CHECKS_AT_ONCE; ; limit = GROUPS_PER_PAGE) {
+    const scheduled = await groups.dueLeases(beforeMs, limit);
     const due = scheduled.filter(({ dueMs }) => dueMs <= clock.nowMs());
-    // One failing group must not hold up the others.
-    const failures: unknown[] = [];
-    // The checks of one group would conflict with each other.
-    await inWaves([...Map.groupBy(due, ({ groupId }) => groupId).values()], async (checks) => {
-      for (const one of checks) {
-        overdueMs = Math.max(overdueMs, clock.nowMs() - one.dueMs);
-        if (signal.aborted) break;
-        await expireGroup(components, one).catch((error: unknown) => failures.push(error));
-        done++;
-      }
-    });
-    if (failures.length > 0) throw failures[0];
-    // A queue's check schedules the next one.
-    const hasQueues = due.some(({ name }) => name === QUEUE_GROUP);
-    const next = hasQueues ? (await groups.dueLeases(beforeMs, 1))[0] : scheduled[due.length];
-
-    const isAll = due.length < scheduled.length || scheduled.length < GROUPS_PER_PAGE;
-    if (isAll || signal.aborted) return { done, overdueMs, ...(next && { nextDueMs: next.dueMs }) };
+    await checkAll(components, due, { tally, signal });
+    if (due.length === limit && !signal.aborted) continue;
+    // A check schedules the next one.
+    const [next] = due.length > 0 ? await groups.dueLeases(beforeMs, 1) : scheduled;
+    return { ...tally, ...(next && { nextDueMs: next.dueMs }) };
   }
+}
+
+interface Tally {
+  done: number;
+  overdueMs: number;
+  isBehind?: true;
+}
+
+async function checkAll(
+  components: Components,
+  due: readonly DueLease[],
+  { tally, signal }: { readonly tally: Tally; readonly signal: AbortSignal },
+): Promise<void> {
+  // The checks of one group would conflict with each other.
+  const byGroup = Map.groupBy(due, ({ groupId }) => groupId).values();
+  // One failing group must not hold up the others.
+  const failures: unknown[] = [];
+  const check = async (one: DueLease) => {
+    tally.overdueMs = Math.max(tally.overdueMs, components.clock.nowMs() - one.dueMs);
+    if (signal.aborted) return;
+    if (await expireGroup(components, one).catch((error: unknown) => void failures.push(error)))
+      tally.isBehind = true;
+    tally.done++;
+  };
+  const work = async () => {
+    for (const checks of byGroup) for (const one of checks) await check(one);
+  };
+  await Promise.all(Array.from({ length: Math.min(CHECKS_AT_ONCE, due.length) }, work));
+  if (failures.length > 0) throw failures[0];
 }
 
 /**
@@ -69,64 +91,51 @@ export async function expireLeases(
  * usually settled in time, and the next receive or scheduled run expires it otherwise.
  */
 export async function hasTimedCheck({ groups }: Components, beforeMs: number): Promise<boolean> {
-  const scheduled = await groups.dueLeases(beforeMs, GROUPS_PER_PAGE);
-  // With this many active groups, checking each costs more than staying.
-  if (scheduled.length === GROUPS_PER_PAGE) return true;
+  const scheduled = await groups.dueLeases(beforeMs, BUSY_GROUPS);
+  if (scheduled.length === BUSY_GROUPS) return true;
   const loaded = await inWaves(scheduled, ({ streamId, name }) => groups.load(streamId, name));
   return loaded.some((group) => group !== undefined && nextTimerMs(group.state) < beforeMs);
 }
 
-async function expireGroup(components: Components, due: DueLease): Promise<void> {
+/** Returns true if a backlog remains. */
+async function expireGroup(components: Components, due: DueLease): Promise<boolean> {
   const reference = { stream: due.stream, group: due.name };
-  try {
-    await retryGroupUpdate(components, async () => {
-      const loaded = await loadGroup(components, reference);
-      if (loaded.entry.groupId !== due.groupId) return true;
-      return (
-        (await (due.name === QUEUE_GROUP
-          ? expireQueue(components, loaded, due)
-          : expireOnce(components, loaded, due))) || undefined
-      );
-    });
-  } catch (error) {
-    if (!isGone(error)) throw error;
-  }
+  const outcome = await retryGroupUpdate(components, async () => {
+    const loaded = await loadGroup(components, reference);
+    if (loaded.entry.groupId !== due.groupId) return 'done';
+    return await (due.name === QUEUE_GROUP ? expireQueue : expireOnce)(components, loaded, due);
+  }).catch(ignoreGone);
   await components.groups.endDueLease(due);
+  return outcome === 'more';
 }
+
+/** Undefined on a conflict. */
+type Checked = Promise<'done' | 'more' | undefined>;
 
 /** A superseded schedule item must not schedule a successor, or the items of a busy queue would multiply. */
 async function expireQueue(
   components: Components,
   loaded: LoadedGroup,
   { dueMs }: DueLease,
-): Promise<boolean> {
+): Checked {
   const view = viewWithoutRows(components, loaded);
   if (!isLeaseCheckDue({ ...view, nowMs: dueMs }))
-    return (await saveChange(components, loaded, { structure: nextStructure(view) })) !== undefined;
-  await checkQueue(components, loaded.reference.stream);
-  return true;
+    return (await saveChange(components, loaded, { structure: nextStructure(view) })) && 'done';
+  return (await checkQueue(components, loaded.reference.stream)) ? 'more' : 'done';
 }
 
-/** Lets other groups run before the rest of a backlog of dead letters. Returns false on a conflict. */
-async function continueLater(components: Components, { reference }: LoadedGroup): Promise<boolean> {
+/** Lets other groups run before the rest of a backlog of dead letters. */
+async function continueLater(components: Components, { reference }: LoadedGroup): Checked {
   const loaded = await loadGroup(components, reference);
   const view = viewWithoutRows(components, loaded);
   components.leaseAlarm.notice(view.nowMs);
-  return (
-    (await saveChange(components, loaded, {
-      structure: { ...nextStructure(view), leaseDueMs: view.nowMs },
-    })) !== undefined
-  );
+  const structure = { ...nextStructure(view), leaseDueMs: view.nowMs };
+  return (await saveChange(components, loaded, { structure })) && 'more';
 }
 
-/** Returns false on a conflict. */
-async function expireOnce(
-  components: Components,
-  loaded: LoadedGroup,
-  due: DueLease,
-): Promise<boolean> {
+async function expireOnce(components: Components, loaded: LoadedGroup, due: DueLease): Checked {
   const view = await maintainRows(components, loaded);
-  if (view === undefined) return false;
+  if (view === undefined) return undefined;
   // Any write for dead letters makes the view stale, so the change below conflicts and the check starts again.
   const progress = hasDeadLetters({ ...loaded, state: view.state })
     ? await drainDeadLetters(components, loaded.reference)
@@ -143,7 +152,7 @@ async function expireOnce(
     ...nextStructure(view),
     ...(isDue && { leaseDueMs: scheduleTime(dueMs, view.nowMs) }),
   };
-  return (await saveChange(components, loaded, { structure })) !== undefined;
+  return (await saveChange(components, loaded, { structure })) && 'done';
 }
 
 function isLeaseCheckDue({ state, nowMs }: GroupView): boolean {

@@ -9,7 +9,7 @@ import { countOf } from '../../core/groups/offset-runs.ts';
 import { planExtension } from '../../core/groups/plan-settlement.ts';
 import type { Offset } from '../../core/log/ids.ts';
 import type { Components } from '../components.ts';
-import { drainDeadLetters, leaveToSchedule } from '../queues/enforce-queue.ts';
+import { forwardOrSchedule, leaveToSchedule } from '../queues/enforce-queue.ts';
 import { LogError } from '../shared/log-error.ts';
 import { claimLost, parseToken } from './claim-token.ts';
 import {
@@ -80,7 +80,7 @@ async function settle(
   const count = countOf(accepted.settled);
   countSettled(components, request, count);
   if (hasOutbox(view.settings) && state.totals.dead > view.state.totals.dead)
-    await drainDeadLetters(components, loaded.reference).catch(leaveToSchedule);
+    await forwardOrSchedule(components, loaded.reference).catch(leaveToSchedule);
   return { settled: count, committed: committedOf(state, view.first), already: false };
 }
 

@@ -13,6 +13,7 @@ import {
   isBounded,
   isExpiring,
   isRegulated,
+  NEW_QUEUE,
   type QueueRules,
 } from '../../core/queues/queue-state.ts';
 import type { Append, Batch } from '../../ports/log-store.ts';
@@ -58,10 +59,13 @@ export async function appendToQueue(
         ? { ...append, capacity: await capacityOf(components, name) }
         : append;
     const result = await submit(components, limited, options);
+    const { outcome } = result;
     const needsSweep =
-      result.outcome.kind === 'stored' &&
+      outcome.kind === 'stored' &&
       isRegulated(rules) &&
-      (await isSweepUrgent(components, name, { rules, expirationMs }).catch(() => true));
+      (await isSweepUrgent(components, name, { ...outcome, rules, expirationMs }).catch(
+        () => true,
+      ));
     return { ...result, needsSweep };
   } catch (error) {
     if (!isGone(error)) throw error;
@@ -131,23 +135,40 @@ async function capacityOf(components: Components, name: StreamName): Promise<Cap
   };
 }
 
+interface Appended {
+  readonly rules: QueueRules;
+  readonly expirationMs: number;
+  readonly start: number;
+  readonly end: number;
+}
+
+/** A watch counts only if it outlasts the skew between clocks. */
+const WATCH_LEFT_MS_MIN = 10_000;
+/** The schedule may run a minute after a check is due, and then has a backlog to index. */
+const WATCH_LATE_MS_MAX = 120_000;
+
 /** Most publishes can leave their messages to the next receive or scheduled check, which saves a write. */
 async function isSweepUrgent(
   components: Components,
   name: StreamName,
-  { rules, expirationMs }: { readonly rules: QueueRules; readonly expirationMs: number },
+  { rules, expirationMs, start, end }: Appended,
 ): Promise<boolean> {
   if (isBounded(rules) && rules.dropsHead) return true;
   if (indexKey(rules) === '') return false;
   const { state, stream } = await loadGroup(components, queueReference(name));
+  const { indexed, expiries, watchedUntilMs } = state.queue ?? NEW_QUEUE;
   const nowMs = components.clock.nowMs();
   if (isExpiring(rules) && isStampedAhead(stream.timeMs, nowMs)) return true;
-  const untilCheckMs = (state.leaseDueMs ?? 0) - nowMs;
-  const backlog = stream.next - (state.queue?.indexed ?? 0);
+  // Only one of many concurrent publishers starts on a backlog.
+  const isMilestone = Math.floor(start / STEP_MESSAGES_MAX) < Math.floor(end / STEP_MESSAGES_MAX);
+  if (isMilestone && end - indexed >= STEP_MESSAGES_MAX / 2) return true;
   const lifetimeMs = Math.min(expirationMs, rules.ttlMs ?? expirationMs);
-  const isCheckedInTime =
-    untilCheckMs > 0 && untilCheckMs <= lifetimeMs && Boolean(state.queue?.expiries.length);
-  return backlog >= STEP_MESSAGES_MAX || (Number.isFinite(lifetimeMs) && !isCheckedInTime);
+  if (!Number.isFinite(lifetimeMs)) return false;
+  const [untilCheckMs, untilWatchMs] = [(state.leaseDueMs ?? 0) - nowMs, watchedUntilMs - nowMs];
+  const isCheckedInTime = untilCheckMs > 0 && untilCheckMs <= lifetimeMs && expiries.length > 0;
+  const isWatchedInTime =
+    untilWatchMs >= WATCH_LEFT_MS_MIN && untilWatchMs + WATCH_LATE_MS_MAX <= lifetimeMs;
+  return !isCheckedInTime && !isWatchedInTime;
 }
 
 /** Records the exchange that routed the messages. */

@@ -13,25 +13,32 @@ import { hasDeadLetters } from '../dead-letters/forward-dead.ts';
 import { loadGroup, viewWithoutRows } from '../groups/load-group.ts';
 import { retryGroupUpdate, saveChange } from '../groups/save-change.ts';
 import { drainDeadLetters, sweepUnlessAbandoned } from './enforce-queue.ts';
-import { loadQueue, nextQueueCheckMs, type QueueSnapshot } from './sweep-queue.ts';
+import type { QueueSnapshot } from './queued-messages.ts';
+import { loadQueue, nextQueueCheckMs, sweepLimit } from './sweep-queue.ts';
 
 /** Batches the expiries of a steady flow of messages. */
 const CHECK_GAP_MS = 50;
 
-export async function checkQueue(components: Components, name: StreamName): Promise<void> {
-  const { loaded } = await sweepUnlessAbandoned(components, name);
+/** Takes a few seconds at most. Returns true if a backlog remains, for which the next check is due at once. */
+export async function checkQueue(components: Components, name: StreamName): Promise<boolean> {
+  const { loaded, isCut } = await sweepUnlessAbandoned(components, name, sweepLimit(components));
   const progress = hasDeadLetters(loaded)
     ? await drainDeadLetters(components, loaded.reference)
     : 'done';
   const reclaimed = await reclaimStorage(components, name);
-  await retryGroupUpdate(components, async () => {
+  return await retryGroupUpdate(components, async () => {
     const current = await loadGroup(components, loaded.reference);
     const view = withoutTrimmedExpiries(queueView(viewWithoutRows(components, current)));
     const { state, nowMs, queue } = view;
     const isUnswept = isRegulated(view.rules) && view.next > loaded.stream.next;
     const isUnchanged = reclaimed !== undefined && isSameContent(reclaimed.state, state);
-    const isUrgent =
-      isUnswept || progress === 'more' || (queue.key !== '' && queue.indexed < view.next);
+    // A request that ran out of time relies on this check, because it was due.
+    const hasNewDead =
+      progress === 'done' &&
+      hasDeadLetters(current) &&
+      state.rowsVersion !== loaded.state.rowsVersion;
+    const isBehind = isCut || progress === 'more' || hasNewDead;
+    const isUrgent = isBehind || isUnswept || (queue.key !== '' && queue.indexed < view.next);
     const followUpMs =
       isUnchanged && !hasDeadLetters(current) ? Number.POSITIVE_INFINITY : nowMs + FOLLOW_UP_MS;
     const dueMs = Math.max(
@@ -42,7 +49,7 @@ export async function checkQueue(components: Components, name: StreamName): Prom
     const change = {
       structure: { ...nextStructure(view), leaseDueMs: scheduleTime(dueMs, nowMs) },
     };
-    return await saveChange(
+    const saved = await saveChange(
       components,
       current,
       reclaimed
@@ -53,6 +60,7 @@ export async function checkQueue(components: Components, name: StreamName): Prom
           )
         : change,
     );
+    return saved && isBehind;
   });
 }
 

@@ -28,9 +28,9 @@ export function receiveFromQueue(
   signal: AbortSignal,
 ): Promise<Received> {
   const sweep = async () => {
-    const { view } = await enforceQueue(components, queue);
+    const { view } = await enforceQueue(components, queue, request.max);
     if (isUseUnrecorded(view, view.nowMs)) await touchQueue(components, queue);
-    return view;
+    return { next: view.next, nowMs: view.nowMs, enough: request.max };
   };
   return receiveClaim(components, { ...request, ...queueReference(queue), sweep }, signal);
 }

@@ -1,32 +1,45 @@
 /** Applies a queue's limits and follows the resulting dead letters from queue to queue. */
 
+import { FOLLOW_UP_MS } from '../../core/groups/next-check.ts';
+import { nextStructure } from '../../core/groups/plan-maintenance.ts';
 import type { StreamName } from '../../core/log/ids.ts';
 import { abandonedAtMs, depthOf } from '../../core/queues/plan-sweep.ts';
 import { StoreError } from '../../ports/store-error.ts';
 import type { Components } from '../components.ts';
 import type { Progress } from '../dead-letters/forward-dead.ts';
 import { forwardDead, hasDeadLetters } from '../dead-letters/forward-dead.ts';
-import type { GroupReference } from '../groups/load-group.ts';
+import { type GroupReference, loadGroup, viewWithoutRows } from '../groups/load-group.ts';
+import { retryGroupUpdate, saveChange } from '../groups/save-change.ts';
 import { LogError, queueNotFound } from '../shared/log-error.ts';
 import { deleteQueue } from './queue-catalog.ts';
-import { type QueueSnapshot, sweepQueue } from './sweep-queue.ts';
+import { type SweepLimit, type SweptQueue, sweepLimit, sweepQueue } from './sweep-queue.ts';
 
-/** Sweeps the queue and forwards its dead letters. Deletes it and throws `queue_not_found` if it has expired. */
+/**
+ * Sweeps the queue and forwards its dead letters. Deletes it and throws `queue_not_found` if it has expired. Leaves a
+ * long sweep to the schedule once `enough` messages at the head of the queue are ready for delivery.
+ */
 export async function enforceQueue(
   components: Components,
   name: StreamName,
-): Promise<QueueSnapshot> {
-  const snapshot = await sweepUnlessAbandoned(components, name);
-  if (!hasDeadLetters(snapshot.loaded)) return snapshot;
-  await drainDeadLetters(components, snapshot.loaded.reference).catch(leaveToSchedule);
-  return await sweepQueue(components, name);
+  enough: number | 'all' = 0,
+): Promise<SweptQueue> {
+  const limit = enough === 'all' ? undefined : sweepLimit(components, enough);
+  let swept = await sweepUnlessAbandoned(components, name, limit);
+  const { reference } = swept.loaded;
+  if (!swept.isCut && hasDeadLetters(swept.loaded)) {
+    await forwardOrSchedule(components, reference).catch(leaveToSchedule);
+    swept = await sweepQueue(components, name, limit);
+  }
+  if (swept.isCut) await checkNow(components, reference).catch(leaveToSchedule);
+  return swept;
 }
 
 export async function sweepUnlessAbandoned(
   components: Components,
   name: StreamName,
-): Promise<QueueSnapshot> {
-  const snapshot = await sweepQueue(components, name);
+  limit: SweepLimit | undefined,
+): Promise<SweptQueue> {
+  const snapshot = await sweepQueue(components, name, limit);
   if (abandonedAtMs(snapshot.view) > snapshot.view.nowMs) return snapshot;
   if (await deleteQueue(components, name, { streamId: snapshot.loaded.stream.streamId })) {
     const count = depthOf(snapshot.view);
@@ -35,8 +48,16 @@ export async function sweepUnlessAbandoned(
   throw queueNotFound(name);
 }
 
-/** After this long, a request leaves the remaining dead letters to the schedule. */
-const DRAIN_MS_MAX = 1_000;
+/** After this long, no further plan of dead letters is begun. */
+const DRAIN_MS_MAX = 500;
+
+/** {@link drainDeadLetters} for a request, which leaves the rest to the schedule. */
+export async function forwardOrSchedule(
+  components: Components,
+  source: GroupReference,
+): Promise<void> {
+  if ((await drainDeadLetters(components, source)) === 'more') await checkNow(components, source);
+}
 
 /** Forwards a source's dead letters, and those that they displace in turn (SPEC DL8). Returns the source's progress. */
 export async function drainDeadLetters(
@@ -52,15 +73,34 @@ export async function drainDeadLetters(
       progress = await forwardDead(components, reference, reached);
     return progress;
   };
+  const follow = async (name: StreamName) => {
+    const { loaded, isCut } = await sweepQueue(components, name, { endMs, enough: 0 });
+    const isLeft = hasDeadLetters(loaded) && (await drain(loaded.reference)) === 'more';
+    if (isCut || isLeft) await checkNow(components, loaded.reference);
+  };
   const progress = await drain(source);
   // Set iteration also visits names that are added during the loop.
   for (const name of reached) {
     reached.delete(name);
-    const swept = await sweepQueue(components, name).catch(leaveToSchedule);
-    if (swept && hasDeadLetters(swept.loaded))
-      await drain(swept.loaded.reference).catch(leaveToSchedule);
+    await follow(name).catch(leaveToSchedule);
   }
   return progress;
+}
+
+/** Hands unfinished work to the schedule, which would otherwise allow this process time to finish it. */
+function checkNow(components: Components, reference: GroupReference): Promise<unknown> {
+  return retryGroupUpdate(components, async () => {
+    const loaded = await loadGroup(components, reference);
+    const view = viewWithoutRows(components, loaded);
+    const { nowMs, state } = view;
+    const lateMs = nowMs - (state.leaseDueMs ?? Number.POSITIVE_INFINITY);
+    // A check that is long overdue is written again, because that wakes the deliverer.
+    if (lateMs >= 0 && lateMs < FOLLOW_UP_MS) return true;
+    const structure = { ...nextStructure(view), leaseDueMs: nowMs };
+    const saved = await saveChange(components, loaded, { structure });
+    if (saved) components.leaseAlarm.notice(nowMs);
+    return saved;
+  });
 }
 
 /** For work that follows a durable write. The schedule repeats it and reports failures, so the request succeeds. */

@@ -35,14 +35,8 @@ import { retryOnConflict } from '../shared/retry-on-conflict.ts';
 import { rejectReserved, scalarOf } from '../streams/declare-stream.ts';
 import { enforceQueue } from './enforce-queue.ts';
 import { findQueue, type QueueEntry, updateDefinition } from './queue-catalog.ts';
-import {
-  loadQueue,
-  type QueueSnapshot,
-  removalOf,
-  saveQueueChange,
-  touchQueue,
-  watchQueue,
-} from './sweep-queue.ts';
+import type { QueueSnapshot } from './queued-messages.ts';
+import { loadQueue, removalOf, saveQueueChange, touchQueue, watchQueue } from './sweep-queue.ts';
 
 export interface QueueDescription extends QueueEntry, QueueCounts {
   /** Set if damaged data kept the queue from applying its limits or forwarding its dead letters. */
@@ -169,12 +163,19 @@ export async function changeQueue(
       });
     return { ...before, declared };
   });
-  await applyQueueSettings(components, name).catch(afterWrite);
+  await applyDeliveryLimit(components, name).catch(afterWrite);
+  // The description sweeps the queue.
   return await describeQueue(components, name).catch(afterWrite);
 }
 
 /** Applies the effective settings to the waiting messages. Idempotent; call it after every change (SPEC Q4-Q6). */
 export async function applyQueueSettings(components: Components, name: StreamName): Promise<void> {
+  await applyDeliveryLimit(components, name);
+  await enforceQueue(components, name);
+}
+
+/** A sweep does not read parked rows for this. */
+async function applyDeliveryLimit(components: Components, name: StreamName): Promise<void> {
   let from = 0;
   await retryGroupUpdate(components, async () => {
     for (;;) {
@@ -195,7 +196,6 @@ export async function applyQueueSettings(components: Components, name: StreamNam
       from = Math.max(...page.map(rowOffset)) + 1;
     }
   });
-  await enforceQueue(components, name);
 }
 
 export async function describeQueue(

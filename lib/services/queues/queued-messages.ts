@@ -13,7 +13,8 @@ import {
 import { offset } from '../../core/log/ids.ts';
 import type { StreamState } from '../../core/log/stream-state.ts';
 import type { MessageAttributes } from '../../core/queues/plan-index.ts';
-import { queueView, withQueueState } from '../../core/queues/plan-sweep.ts';
+import { type QueueView, queueView, withQueueState } from '../../core/queues/plan-sweep.ts';
+import type { Clock } from '../../ports/clock.ts';
 import type { LogStore, StoredChunk } from '../../ports/log-store.ts';
 import { LostMessages, unavailableError } from '../../ports/store-error.ts';
 import { decodeRecord, recordBytes, skipRecord, type WireRecord } from '../../wire/record.ts';
@@ -30,6 +31,12 @@ import {
   withoutHeaders,
 } from '../shared/record-headers.ts';
 
+export interface QueueSnapshot {
+  readonly loaded: LoadedGroup;
+  /** Includes all lanes. */
+  readonly view: QueueView;
+}
+
 export interface StoredMessage {
   readonly offset: number;
   readonly timeMs: number;
@@ -41,6 +48,14 @@ export interface StoredMessage {
 /** Messages that one step of a sweep or one plan of dead letters covers. */
 export const STEP_MESSAGES_MAX = 1_000;
 const READ_BYTES = 1024 * 1024;
+/** Single publishes take a request each, so a step that has this many messages also ends after this time. */
+const [STEP_MESSAGES_MIN, STEP_READ_MS] = [64, 300];
+
+/** Starts a step. The result tells whether it should end, given the messages that it has. */
+export function stepTimer({ clock }: { readonly clock: Clock }): (count: number) => boolean {
+  const endMs = clock.elapsedMs() + STEP_READ_MS;
+  return (count) => count >= STEP_MESSAGES_MIN && clock.elapsedMs() >= endMs;
+}
 
 /** Yields the messages chunk by chunk, omitting lost and trimmed ones. */
 export async function* readStored(
@@ -51,7 +66,8 @@ export async function* readStored(
   for (let left = runs; left[0] !== undefined; ) {
     const from = left[0].first;
     const end = offset(endOfRuns(belowOffset(left, from + STEP_MESSAGES_MAX)));
-    const chunks = await readUnlessLost(log, { streamId, from, end, bytesMax: READ_BYTES });
+    const range = { streamId, from, end, bytesMax: READ_BYTES, isOneRound: true };
+    const chunks = await readUnlessLost(log, range);
     if (chunks instanceof LostMessages) {
       left = fromOffset(left, Math.max(chunks.end, from + 1));
       continue;
@@ -83,23 +99,6 @@ function messagesIn(
     else skipRecord(reader);
   }
   return messages;
-}
-
-export async function readAttributes(
-  log: LogStore,
-  loaded: LoadedGroup,
-  runs: OffsetRuns,
-): Promise<readonly MessageAttributes[]> {
-  const attributes: MessageAttributes[] = [];
-  for await (const messages of readStored(log, loaded, runs))
-    for (const { offset: at, timeMs, record } of messages)
-      attributes.push({
-        offset: at,
-        timeMs,
-        bytes: recordBytes(record),
-        ...deliveryProperties(record),
-      });
-  return attributes;
 }
 
 export function deliveryProperties({

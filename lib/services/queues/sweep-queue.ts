@@ -1,36 +1,20 @@
 /** Runs the sweep of `core/queues` and the other writes that need a consistent view of a queue (PROTOCOL R23). */
 
-import {
-  type DeliveryRow,
-  isDropped,
-  rowOffset,
-  runsOfRows,
-} from '../../core/groups/delivery-row.ts';
+import type { DeliveryRow } from '../../core/groups/delivery-row.ts';
 import type { GroupChange } from '../../core/groups/group-change.ts';
-import { ROW_SPAN } from '../../core/groups/group-state.ts';
-import { unscannedRuns, viewAfter } from '../../core/groups/group-view.ts';
+import { viewAfter } from '../../core/groups/group-view.ts';
 import { FOLLOW_UP_MS, nextCheckMs } from '../../core/groups/next-check.ts';
-import {
-  belowOffset,
-  common,
-  endOfRuns,
-  equalRuns,
-  runOf,
-  takeLowest,
-  unionOf,
-} from '../../core/groups/offset-runs.ts';
+import { belowOffset, unionOf } from '../../core/groups/offset-runs.ts';
 import { laneToReview, planReview } from '../../core/groups/plan-lanes.ts';
 import { nextStructure } from '../../core/groups/plan-maintenance.ts';
 import { PARKED_PAGE } from '../../core/groups/plan-parking.ts';
 import type { StreamName } from '../../core/log/ids.ts';
 import { planArrival } from '../../core/queues/arrivals.ts';
-import { type IndexPage, planIndex } from '../../core/queues/plan-index.ts';
 import {
   abandonedAtMs,
   depthOf,
   type Horizon,
   isUseUnrecorded,
-  leasedRuns,
   nextSweepTask,
   planRemoval,
   type QueueView,
@@ -44,22 +28,20 @@ import { LAST_RANK, type QueueState, rankOf } from '../../core/queues/queue-stat
 import { recordBytes } from '../../wire/record.ts';
 import type { Components } from '../components.ts';
 import {
-  type LoadedGroup,
   loadGroup,
   loadView,
   queueReference,
   viewWithoutRows,
   withLanes,
 } from '../groups/load-group.ts';
-import { rowPages } from '../groups/open-rows.ts';
 import { retryGroupUpdate, saveScheduled } from '../groups/save-change.ts';
-import { readAttributes, readStored, releaseBytes, STEP_MESSAGES_MAX } from './queued-messages.ts';
-
-export interface QueueSnapshot {
-  readonly loaded: LoadedGroup;
-  /** Includes all lanes. */
-  readonly view: QueueView;
-}
+import { planIndexStep, type SweepStep } from './index-queue.ts';
+import {
+  type QueueSnapshot,
+  readStored,
+  releaseBytes,
+  STEP_MESSAGES_MAX,
+} from './queued-messages.ts';
 
 export async function loadQueue(
   components: Components,
@@ -73,21 +55,52 @@ export async function loadQueue(
   };
 }
 
-/** Returns a snapshot in which all limits hold. Messages that died are left in dead rows. */
-export function sweepQueue(components: Components, name: StreamName): Promise<QueueSnapshot> {
+export interface SweptQueue extends QueueSnapshot {
+  /** The sweep left work to the schedule. */
+  readonly isCut: boolean;
+}
+
+/** Lets a sweep end early. */
+export interface SweepLimit {
+  /** On the elapsed clock. */
+  readonly endMs: number;
+  /** The number of messages at the head of the queue that must be ready for delivery all the same. */
+  readonly enough: number;
+}
+
+const SWEEP_MS = 700;
+
+export function sweepLimit({ clock }: Components, enough = 0): SweepLimit {
+  return { endMs: clock.elapsedMs() + SWEEP_MS, enough };
+}
+
+/** Returns a snapshot in which all limits hold, unless it is cut. Messages that died are left in dead rows. */
+export function sweepQueue(
+  components: Components,
+  name: StreamName,
+  limit?: SweepLimit,
+): Promise<SweptQueue> {
   let horizon: Horizon | undefined;
   return components.sweeps.run(name, () =>
     retryGroupUpdate(components, async () => {
       for (;;) {
         const snapshot = await loadQueue(components, name, horizon);
         horizon ??= snapshot.view;
-        const change = await planStep(components, snapshot, horizon);
-        if (change === undefined)
-          return { ...snapshot, view: { ...snapshot.view, nowMs: horizon.nowMs } };
-        if (!(await saveQueueChange(components, snapshot, change))) return undefined;
+        const step = await planStep(components, snapshot, hurried(components, horizon, limit));
+        if (step === undefined) {
+          const isCut = nextSweepTask(snapshot.view, horizon) !== undefined;
+          return { ...snapshot, view: { ...snapshot.view, nowMs: horizon.nowMs }, isCut };
+        }
+        if (!(await saveQueueChange(components, snapshot, step.change))) return undefined;
+        step.saved?.();
       }
     }),
   );
+}
+
+function hurried({ clock }: Components, horizon: Horizon, limit: SweepLimit | undefined): Horizon {
+  if (limit === undefined || clock.elapsedMs() < limit.endMs) return horizon;
+  return { next: horizon.next, nowMs: horizon.nowMs, enough: limit.enough };
 }
 
 /** Writes the change unless a row has changed, and schedules the work that follows from it. Returns false on a conflict. */
@@ -126,31 +139,30 @@ async function planStep(
   components: Components,
   snapshot: QueueSnapshot,
   horizon: Horizon,
+): Promise<SweepStep | undefined> {
+  const change = await planBookkeeping(components, snapshot);
+  if (change) return { change };
+  const task = nextSweepTask(snapshot.view, horizon);
+  if (task === undefined || task.kind === 'write') return task;
+  if (task.kind === 'index') return await planIndexStep(components, snapshot, task);
+  const removal: Removal =
+    task.kind === 'over_limit'
+      ? { runs: task.runs, parked: [], reason: 'delivery_limit' }
+      : await findOverflow(components, snapshot, task);
+  return { change: await removalOf(components, snapshot, removal) };
+}
+
+async function planBookkeeping(
+  { layout }: Components,
+  { loaded, view }: QueueSnapshot,
 ): Promise<GroupChange | undefined> {
-  const { view } = snapshot;
   const lane = laneToReview(view);
   if (lane !== undefined) return planReview(view, lane);
   // The idle time starts when `expires` takes effect.
   if ((view.rules.expiresMs === null) !== (view.queue.usedMs === 0))
     return withQueueState(view, { usedMs: view.queue.usedMs === 0 ? view.nowMs : 0 });
-  const arrival = planArrival(view, snapshot.loaded.stream.timeMs);
-  if (arrival && (await components.layout.writable(5))) return arrival;
-  const task = nextSweepTask(view, horizon);
-  if (task === undefined) return undefined;
-  switch (task.kind) {
-    case 'write':
-      return task.change;
-    case 'index':
-      return planIndex(view, await readIndexPage(components, snapshot, task));
-    case 'over_limit':
-      return await removalOf(components, snapshot, {
-        runs: task.runs,
-        parked: [],
-        reason: 'delivery_limit',
-      });
-    default:
-      return await removalOf(components, snapshot, await findOverflow(components, snapshot, task));
-  }
+  const arrival = planArrival(view, loaded.stream.timeMs);
+  return arrival && (await layout.writable(5)) ? arrival : undefined;
 }
 
 export function removalOf(
@@ -162,38 +174,6 @@ export function removalOf(
     change: planRemoval(snapshot.view, removal),
     runs: removal.runs,
   });
-}
-
-async function readIndexPage(
-  { log, groups }: Components,
-  { loaded, view }: QueueSnapshot,
-  { first, end }: Pick<IndexPage, 'first' | 'end'>,
-): Promise<IndexPage> {
-  const { totals, claimed } = view.state;
-  const parked: DeliveryRow[] = [];
-  let scannedEnd = end;
-  const from = totals.wideRows > 0 ? 0 : Math.max(first - ROW_SPAN, 0);
-  const hasParked = totals.parked > 0 && first < claimed;
-  for await (const page of hasParked
-    ? rowPages(groups, loaded.entry, { kind: 'parked', from, limit: PARKED_PAGE })
-    : []) {
-    parked.push(...page.filter((row) => !isDropped(row, first)));
-    const reached = Math.max(...page.map(rowOffset));
-    if (reached < Math.min(end, first + STEP_MESSAGES_MAX)) continue;
-    scannedEnd = Math.min(end, reached);
-    break;
-  }
-  const remaining = common(
-    runOf(first, scannedEnd),
-    unionOf(runsOfRows([...view.rows, ...parked]), leasedRuns(view), unscannedRuns(view)),
-  );
-  const runs = takeLowest(remaining, STEP_MESSAGES_MAX);
-  return {
-    first,
-    end: equalRuns(runs, remaining) ? scannedEnd : endOfRuns(runs),
-    parked,
-    messages: await readAttributes(log, loaded, runs),
-  };
 }
 
 /** The oldest waiting messages of the lowest priority (SPEC Q5). */

@@ -28,14 +28,9 @@ import { type DeliveredMessages, redeliveriesOf } from '../groups/receive/take-m
 import { retryGroupUpdate, saveChange } from '../groups/save-change.ts';
 import { afterWrite } from '../shared/log-error.ts';
 import { enforceQueue } from './enforce-queue.ts';
+import type { QueueSnapshot } from './queued-messages.ts';
 import { withDeliveryCounts } from './queued-messages.ts';
-import {
-  loadQueue,
-  type QueueSnapshot,
-  removalOf,
-  saveQueueChange,
-  touchQueue,
-} from './sweep-queue.ts';
+import { loadQueue, removalOf, saveQueueChange, touchQueue } from './sweep-queue.ts';
 
 export interface GetRequest extends Bounds {
   readonly mode: 'peek' | 'remove';
@@ -51,7 +46,7 @@ export async function getFromQueue(
   name: StreamName,
   { max, bytesMax, mode }: GetRequest,
 ): Promise<GetResult> {
-  const { view: before } = await enforceQueue(components, name);
+  const { view: before } = await enforceQueue(components, name, 'all');
   if (isUseUnrecorded(before, before.nowMs)) await touchQueue(components, name);
   return await retryGroupUpdate(components, async () => {
     const snapshot = await withoutReservations(
@@ -85,7 +80,7 @@ export async function getFromQueue(
 
 /** Discards the waiting messages without dead-lettering them, and returns their number. */
 export async function purgeQueue(components: Components, name: StreamName): Promise<number> {
-  const { view: before } = await enforceQueue(components, name);
+  const { view: before } = await enforceQueue(components, name, 'all');
   let purged = 0;
   return await retryGroupUpdate(components, async () => {
     for (;;) {

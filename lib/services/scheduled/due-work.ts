@@ -14,6 +14,8 @@ export interface WorkPass {
   readonly overdueMs: number;
   /** Absent if no deadline is known before `untilMs`. */
   readonly nextDueMs?: number;
+  /** The pass left a backlog to the next one. */
+  readonly isBehind?: true;
 }
 
 export interface DueWork {

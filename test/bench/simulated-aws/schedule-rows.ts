@@ -29,15 +29,21 @@ export const SCHEDULE_ROWS = rowsOf({
   'a 1 s delay after a release into a queue with a TTL': measureWakeUp,
   'an expiry beside a partly restored bulk': measurePartialRestore,
   'flushes of 1 000 express streams': (stage) => measureFlushes(stage, 1_000),
-  'setting a TTL on 6 000 publishes': (stage) => measureNewTtl(stage, 6_000),
+  'setting a TTL on 6 000 publishes': (stage) => measureNewTtl(stage, { publishes: 6_000 }),
+  'setting a TTL that 6 000 publishes have passed': (stage) =>
+    measureNewTtl(stage, { publishes: 6_000, settings: { message_ttl: MINUTE } }),
+  'setting a byte limit on 6 000 publishes': (stage) =>
+    measureNewTtl(stage, { publishes: 6_000, settings: { max_length_bytes: 1e9 } }),
   '8 publishers to a plain queue': (stage) => measureUnconsumed(stage, {}),
   '8 publishers to a queue with a TTL': (stage) => measureUnconsumed(stage, { message_ttl: DAY }),
+  '8 publishers to a priority queue': (stage) => measureUnconsumed(stage, { max_priority: 5 }),
   '3 workers that always hold a claim': measureOpenClaims,
 });
 
 /** These take most of a minute each, so a quick run leaves them out. */
 export const LONG_SCHEDULE_ROWS = rowsOf({
   'a 5 s delay beside 1 000 queues': (stage) => measureBesideQueues(stage, 1_000),
+  'setting a TTL on 60 000 publishes': (stage) => measureNewTtl(stage, { publishes: 60_000 }),
   'retention of 400 streams with hourly publishes': (stage) => measureRetention(stage, 400),
 });
 
@@ -182,10 +188,11 @@ async function measureRetention(stage: Stage, streams: number) {
 }
 
 /** A receive arrives every 10 s for a minute, beginning just after the change. */
-async function measureNewTtl(stage: Stage, publishes: number) {
+async function measureNewTtl(stage: Stage, { publishes, settings = { message_ttl: DAY } }) {
   await declare(stage, 'q');
   for (let at = 0; at < publishes; at++) await publish(stage.fastApi, 'q');
-  const change = (declared) => ({ ...declared, message_ttl: DAY });
+  await stage.sleep(MINUTE);
+  const change = (declared) => ({ ...declared, ...settings });
   const changing = stage.request((api) => changeQueue(api, 'q', { principal: ANYONE, change }));
   await stage.sleep(200);
   let empty = 0;

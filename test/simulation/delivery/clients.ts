@@ -96,7 +96,12 @@ async function receive(
   const { reference, ledger } = subject;
   const requestId = `r${stage.newNumber()}`;
   const request = { member, requestId, max, bytesMax: BYTES_MAX, waitMs: 0, leaseMs };
-  const begun = { moment: stage.visibleMoment, next: ledger.source.log.next, leaseMs };
+  const begun = {
+    moment: stage.visibleMoment,
+    next: ledger.source.log.next,
+    leaseMs,
+    nowMs: stage.nowMs(),
+  };
   const heard = await stage.call(async (instance) => {
     const { delivered } = await (isQueue(subject)
       ? receiveFromQueue(instance, { ...request, queue: reference.stream }, signal)

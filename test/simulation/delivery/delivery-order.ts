@@ -7,6 +7,8 @@ import type { Claim } from '../../../lib/core/groups/group-state.ts';
 import { equalRuns } from '../../../lib/core/groups/offset-runs.ts';
 import { isRegulated } from '../../../lib/core/queues/queue-state.ts';
 import { demand } from '../oracle/violation.ts';
+import { SKEW_MS_END } from '../simulated-clock.ts';
+import { expiryOf } from './check-queue.ts';
 import type { Source } from './ledger.ts';
 import type { Places } from './places.ts';
 
@@ -15,6 +17,8 @@ export interface ReceiveCall {
   readonly moment: number;
   readonly next: number;
   readonly leaseMs: number;
+  /** The true time when the call began. */
+  readonly nowMs: number;
 }
 
 interface Written {
@@ -55,6 +59,10 @@ export class DeliveryOrder {
     // A sweep cannot read the priority of a lost message, which another instance may still have cached.
     const offsets = delivered.filter((at) => this.#source.log.isStored(at));
     if (offsets.length === 0) return;
+    if (this.#source.settings.queue) {
+      const late = offsets.filter((at) => expiryOf(this.#source, at) + SKEW_MS_END < call.nowMs);
+      demand(late.length === 0, 'DELIVERED_EXPIRED', () => `${late} in claim ${n}`);
+    }
     const sorted = offsets.toSorted((a, b) => this.#compare(a, b));
     demand(`${sorted}` === `${offsets}`, 'DELIVERED_OUT_OF_ORDER', () => `${offsets}`);
     const written = this.#written.get(n);

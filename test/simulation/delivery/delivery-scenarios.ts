@@ -138,6 +138,20 @@ async function sweepDuringAck(stage: DeliveryStage): Promise<void> {
   stage.interruptions = [];
 }
 
+function sendMixed(stage: DeliveryStage): Promise<void> {
+  const { chance } = stage;
+  const properties = () => ({ priority: chance.below(2), expiration: chance.below(30_000) });
+  return send(stage, Array.from({ length: 8 }, properties));
+}
+
+/** Lets more time pass than the clocks differ by. */
+function paused(step: Work<DeliveryStage>): Work<DeliveryStage> {
+  return async (stage) => {
+    await stage.pause(stage.chance.below(15_000));
+    await step(stage);
+  };
+}
+
 const RACING = {
   faults: { ...CALM, split: 100 },
   waitsForResponses: true,
@@ -182,6 +196,27 @@ export const DELIVERY_SCENARIOS: readonly Scenario<DeliveryStage>[] = [
       { work: publish, clients: 2, rounds: 5 },
       { work: anyOutcome, clients: 3, rounds: 4 },
       { work: schedule, clients: 2, rounds: 5 },
+    ],
+  },
+  {
+    name: 'expiring-alike',
+    ...COMMON,
+    ...queue((chance) => ({ message_ttl: 500 + chance.below(8_000), ...somePriorities(chance) })),
+    cast: [
+      { work: (stage) => send(stage, [{}, { priority: 1 }]), clients: 2, rounds: 6 },
+      { work: anyOutcome, clients: 2, rounds: 4 },
+      { work: scheduleLater, clients: 1, rounds: 4 },
+    ],
+  },
+  {
+    name: 'backlogs',
+    ...COMMON,
+    ...queue((chance) => ({ message_ttl: 60_000, ...somePriorities(chance) })),
+    services: 2,
+    cast: [
+      { work: sendMixed, clients: 1, rounds: 3 },
+      { work: paused(anyOutcome), clients: 2, rounds: 4 },
+      { work: scheduleLater, clients: 1, rounds: 5 },
     ],
   },
   {

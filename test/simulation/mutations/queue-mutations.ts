@@ -4,6 +4,7 @@ import type { Mutation } from './mutation.ts';
 const APPEND = 'lib/services/queues/append-to-queue.ts';
 const CHECK = 'lib/services/queues/check-queue.ts';
 const SWEEP = 'lib/services/queues/sweep-queue.ts';
+const PLAN_INDEX = 'lib/core/queues/plan-index.ts';
 const FORWARD = 'lib/services/dead-letters/forward-dead.ts';
 const UPDATE = 'lib/aws/groups/group-update.ts';
 
@@ -20,6 +21,60 @@ export const QUEUE_MUTATIONS: readonly Mutation[] = [
         replace: '',
       },
     ],
+  },
+  {
+    name: 'ttl-despite-expirations',
+    what: 'expires by timestamps alone although messages have their own expirations',
+    scenario: 'expiring',
+    seedsMax: 500,
+    patches: [{ file: PLAN_INDEX, find: '!rules.hasExpirations && ', replace: '' }],
+  },
+  {
+    name: 'ttl-forgets-leased',
+    what: 'does not record the leased messages that a search by time finds expired',
+    scenario: 'expiring-alike',
+    seedsMax: 500,
+    patches: [{ file: PLAN_INDEX, find: ', without(late, runs))', replace: ')' }],
+  },
+  {
+    name: 'hint-before-write',
+    what: 'remembers the expiries of a page although its write may fail',
+    scenario: 'backlogs',
+    seedsMax: 500,
+    patches: [
+      {
+        file: SWEEP,
+        find: 'if (!(await saveQueueChange(components, snapshot, step.change)))',
+        replace: 'step.saved?.(); if (!(await saveQueueChange(components, snapshot, step.change)))',
+      },
+    ],
+  },
+  {
+    name: 'skipped-expiries-forgotten',
+    what: 'drops the expiries of the ranges that its hints let it skip',
+    scenario: 'backlogs',
+    seedsMax: 500,
+    patches: [{ file: PLAN_INDEX, find: '    before.dueMs,\n', replace: '' }],
+  },
+  {
+    name: 'head-unswept',
+    what: 'puts off the expiries at the head of the queue when a receive runs out of time',
+    scenario: 'backlogs',
+    seedsMax: 500,
+    patches: [
+      {
+        file: 'lib/core/queues/plan-sweep.ts',
+        find: 'needed === undefined && !mayOvertake',
+        replace: "task.cause !== 'fresh'",
+      },
+    ],
+  },
+  {
+    name: 'priorities-unswept',
+    what: 'delivers from a priority queue whose fresh messages are not all indexed',
+    scenario: 'expiring-alike',
+    seedsMax: 500,
+    patches: [{ file: 'lib/core/queues/plan-sweep.ts', find: ' && !mayOvertake', replace: '' }],
   },
   {
     name: 'reclaim-despite-row-change',

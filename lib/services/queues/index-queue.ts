@@ -1,0 +1,170 @@
+/** Reads what one step of a queue's index needs, which is often much less than its messages (PROTOCOL R23). */
+
+import {
+  type DeliveryRow,
+  isDropped,
+  rowOffset,
+  runsOfRows,
+} from '../../core/groups/delivery-row.ts';
+import type { GroupChange } from '../../core/groups/group-change.ts';
+import { ROW_SPAN } from '../../core/groups/group-state.ts';
+import { unscannedRuns } from '../../core/groups/group-view.ts';
+import {
+  belowOffset,
+  common,
+  endOfRuns,
+  equalRuns,
+  firstOf,
+  fromOffset,
+  type OffsetRuns,
+  runOf,
+  takeLowest,
+  unionOf,
+} from '../../core/groups/offset-runs.ts';
+import { PARKED_PAGE } from '../../core/groups/plan-parking.ts';
+import { offset } from '../../core/log/ids.ts';
+import { leadingDue, leadingNotDue, withHints } from '../../core/queues/expiry-hints.ts';
+import {
+  expiryOf,
+  isUniform,
+  type MessageAttributes,
+  planIndex,
+  planUniformExpiry,
+} from '../../core/queues/plan-index.ts';
+import { type IndexTask, leasedRuns } from '../../core/queues/plan-sweep.ts';
+import { recordBytes } from '../../wire/record.ts';
+import type { Components } from '../components.ts';
+import { timeOf } from '../groups/describe-group.ts';
+import { rowPages } from '../groups/open-rows.ts';
+import {
+  deliveryProperties,
+  type QueueSnapshot,
+  readStored,
+  STEP_MESSAGES_MAX,
+  stepTimer,
+} from './queued-messages.ts';
+
+export interface SweepStep {
+  readonly change: GroupChange;
+  /** Call once the change is written, which proves that no row moved during the reads. */
+  readonly saved?: () => void;
+}
+
+export async function planIndexStep(
+  components: Components,
+  snapshot: QueueSnapshot,
+  task: IndexTask,
+): Promise<SweepStep> {
+  const { expiryHints } = components;
+  const { loaded, view } = snapshot;
+  const { queue, nowMs } = view;
+  const key = `${loaded.stream.streamId} ${queue.key}`;
+  // An expiry that counts from an arrival changes with the clock.
+  const isStable = queue.arrivals.length === 0;
+  const hints = (task.cause === 'due' && isStable && expiryHints.get(key)) || [];
+  const before = leadingNotDue(hints, task, nowMs);
+  const span = leadingDue(hints, { first: before.end, end: task.end }, nowMs);
+  const listed = await listRemaining(components, snapshot, span);
+  const uniform = before.end === task.first && (await planByTime(components, snapshot, listed));
+  if (uniform) return { change: uniform };
+  const page = { ...listed, ...(await readPage(components, snapshot, listed)) };
+  const after = leadingNotDue(hints, { first: page.end, end: task.end }, nowMs);
+  const { change, end, messages } = planIndex(view, { ...page, skipped: [before, after] });
+  const saved = () => {
+    const retained = (expiryHints.get(key) ?? []).filter((hint) => hint.end > view.first);
+    const remaining = messages.map((one) => ({ offset: one.offset, dueMs: expiryOf(view, one) }));
+    expiryHints.set(key, withHints(retained, { first: page.first, end }, remaining));
+  };
+  return { change, ...(isStable && view.rules.hasExpirations && { saved }) };
+}
+
+interface Listed {
+  readonly first: number;
+  /** The rows were read up to here. */
+  readonly end: number;
+  /** The end that was asked for. */
+  readonly spanEnd: number;
+  /** The waiting and leased messages in [first, end). */
+  readonly remaining: OffsetRuns;
+  readonly parked: readonly DeliveryRow[];
+}
+
+async function listRemaining(
+  { groups }: Components,
+  { loaded, view }: QueueSnapshot,
+  { first, end: spanEnd }: Pick<IndexTask, 'first' | 'end'>,
+): Promise<Listed> {
+  const { totals, claimed } = view.state;
+  const parked: DeliveryRow[] = [];
+  let end = spanEnd;
+  const from = totals.wideRows > 0 ? 0 : Math.max(first - ROW_SPAN, 0);
+  const hasParked = totals.parked > 0 && first < Math.min(claimed, end);
+  for await (const page of hasParked
+    ? rowPages(groups, loaded.entry, { kind: 'parked', from, limit: PARKED_PAGE })
+    : []) {
+    parked.push(...page.filter((row) => !isDropped(row, first)));
+    const reached = Math.max(...page.map(rowOffset));
+    if (reached < Math.min(end, first + STEP_MESSAGES_MAX)) continue;
+    end = Math.min(end, reached);
+    break;
+  }
+  const remaining = common(
+    runOf(first, end),
+    unionOf(runsOfRows([...view.rows, ...parked]), leasedRuns(view), unscannedRuns(view)),
+  );
+  return { first, end, spanEnd, remaining, parked };
+}
+
+/** Messages pass the queue's TTL in offset order, so a search by time finds them. Undefined if they must be read. */
+async function planByTime(
+  components: Components,
+  { loaded, view }: QueueSnapshot,
+  { first, end, spanEnd, remaining, parked }: Listed,
+): Promise<GroupChange | undefined> {
+  const { ttlMs } = view.rules;
+  if (ttlMs === null || view.queue.arrivals.length > 0) return undefined;
+  const dueFrom = async (from: number) => {
+    const at = firstOf(fromOffset(remaining, from));
+    if (at === undefined) return Number.POSITIVE_INFINITY;
+    const timeMs = await timeOf(components, loaded, at);
+    return timeMs === undefined ? undefined : timeMs + ttlMs;
+  };
+  let [boundary, dueMs] = [first, await dueFrom(first)];
+  if (dueMs !== undefined && dueMs <= view.nowMs) {
+    boundary = await components.log.findTime({
+      streamId: loaded.stream.streamId,
+      first: firstOf(remaining) ?? offset(first),
+      next: offset(end),
+      timeMs: view.nowMs - ttlMs + 1,
+    });
+    dueMs = await dueFrom(boundary);
+  }
+  // Lost or damaged messages hide their timestamps.
+  if (dueMs === undefined || dueMs <= view.nowMs) return undefined;
+  const range = isUniform(view, first)
+    ? { first, end: Number.isFinite(dueMs) ? spanEnd : end, dueMs }
+    : { first, end: boundary, dueMs: Number.POSITIVE_INFINITY };
+  if (range.end === first) return undefined;
+  return planUniformExpiry(view, { range, late: belowOffset(remaining, boundary), parked });
+}
+
+async function readPage(
+  components: Components,
+  { loaded }: QueueSnapshot,
+  { remaining, end }: Listed,
+): Promise<{ readonly end: number; readonly messages: readonly MessageAttributes[] }> {
+  const runs = takeLowest(remaining, STEP_MESSAGES_MAX);
+  const isOver = stepTimer(components);
+  const messages: MessageAttributes[] = [];
+  for await (const stored of readStored(components.log, loaded, runs)) {
+    if (stored[0] && isOver(messages.length)) return { messages, end: stored[0].offset };
+    for (const { offset: at, timeMs, record } of stored)
+      messages.push({
+        offset: at,
+        timeMs,
+        bytes: recordBytes(record),
+        ...deliveryProperties(record),
+      });
+  }
+  return { messages, end: equalRuns(runs, remaining) ? end : endOfRuns(runs) };
+}
