@@ -5,11 +5,12 @@ import { cancelDelayed } from './cancel-delayed.ts';
 import { withRecord } from './delayed-bodies.ts';
 import { dropOrphans } from './drop-orphans.ts';
 import { countDelayed, findTimer, hasTarget, listDelayed } from './list-delayed.ts';
-import { releaseDelayed } from './release-delayed.ts';
+import { type ReleaseDependencies, releaseDelayed } from './release-delayed.ts';
 import type { WakeFlags } from './wake-deliverer.ts';
 
 export function createAwsTimers(context: AwsContext, flags: WakeFlags): Timers {
   const { table } = context;
+  const plans: ReleaseDependencies['plans'] = new Map();
   return {
     async load(id) {
       const timer = await findTimer(table, id);
@@ -20,6 +21,6 @@ export function createAwsTimers(context: AwsContext, flags: WakeFlags): Timers {
     count: (target) => countDelayed(table, target),
     cancel: (id) => cancelDelayed(context, id),
     dropOrphans: (options) => dropOrphans(context, options),
-    release: (options) => releaseDelayed({ context, flags }, options),
+    release: (options) => releaseDelayed({ context, flags, plans }, options),
   };
 }

@@ -34,7 +34,14 @@ const STALLED_BATCHES_MAX = 10;
 export interface ReleaseDependencies {
   readonly context: AwsContext;
   readonly flags: WakeFlags;
+  /** By shard, the last plan that this process wrote or found open, and when it may execute it on the elapsed clock. */
+  readonly plans: Map<number, { readonly seq: number; readonly fromMs: number }>;
 }
+
+/** Executing another process's plan only repeats its writes, unless it has stopped. So processes divide the shards. */
+const TAKEOVER_MS = 1_500;
+/** How soon a shard that another process is working on is read again. */
+const YIELD_MS = 250;
 
 /** How often an idle shard is read again while another is busy. */
 const REVISIT_MS = 500;
@@ -72,7 +79,8 @@ export async function releaseDelayed(
 }
 
 interface ShardSummary {
-  readonly hasPlan: boolean;
+  /** The number of the open plan. */
+  readonly plan?: number;
   readonly firstDueMs: number | undefined;
   readonly first?: Item | undefined;
   /** Changes whenever any process makes progress on the shard. */
@@ -82,19 +90,25 @@ interface ShardSummary {
 class ShardRun {
   readonly #context: AwsContext;
   readonly #flags: WakeFlags;
+  readonly #plans: ReleaseDependencies['plans'];
   readonly #shard: number;
   readonly #options: ReleaseOptions;
   #released = 0;
 
-  constructor({ context, flags }: ReleaseDependencies, shard: number, options: ReleaseOptions) {
+  constructor(
+    { context, flags, plans }: ReleaseDependencies,
+    shard: number,
+    options: ReleaseOptions,
+  ) {
     this.#context = context;
     this.#flags = flags;
+    this.#plans = plans;
     this.#shard = shard;
     this.#options = options;
   }
 
   async run(beforeBatch: () => void): Promise<ReleaseReport> {
-    let summary: ShardSummary = { hasPlan: false, firstDueMs: undefined };
+    let summary: ShardSummary = { firstDueMs: undefined };
     try {
       for (let stalled = 0; ; ) {
         const { position } = summary;
@@ -102,7 +116,9 @@ class ShardRun {
         if (!this.#hasWork(summary) || this.#options.signal.aborted) break;
         beforeBatch();
         stalled = summary.position === position ? stalled + 1 : 0;
-        await (stalled < STALLED_BATCHES_MAX ? this.#releaseBatch() : this.#unblock(summary));
+        if (stalled >= STALLED_BATCHES_MAX) await this.#unblock(summary);
+        if (this.#isOthers(summary.plan) || (await this.#releaseBatch()) === 'taken')
+          return { ...this.#report(summary, 0), nextDueMs: this.#options.nowMs() + YIELD_MS };
       }
       return this.#report(summary, 0);
     } catch (error) {
@@ -121,8 +137,18 @@ class ShardRun {
     );
   }
 
-  #hasWork({ hasPlan, firstDueMs }: ShardSummary): boolean {
-    return hasPlan || (firstDueMs !== undefined && firstDueMs <= this.#options.nowMs());
+  /** Whether another process is probably still executing the plan. */
+  #isOthers(seq: number | undefined): boolean {
+    if (seq === undefined) return false;
+    const nowMs = this.#context.clock.elapsedMs();
+    const known = this.#plans.get(this.#shard);
+    const fromMs = known?.seq === seq ? known.fromMs : nowMs + TAKEOVER_MS;
+    this.#plans.set(this.#shard, { seq, fromMs });
+    return nowMs < fromMs;
+  }
+
+  #hasWork({ plan, firstDueMs }: ShardSummary): boolean {
+    return plan !== undefined || (firstDueMs !== undefined && firstDueMs <= this.#options.nowMs());
   }
 
   #report({ firstDueMs }: ShardSummary, failed: number): ReleaseReport {
@@ -147,7 +173,7 @@ class ShardRun {
     const first = items.find((item) => item['v'] === undefined);
     this.#flags.seen(this.#shard, own !== undefined && numberOf(own, 'w') > 0);
     return {
-      hasPlan: own?.['p'] !== undefined,
+      ...(own?.['p'] && { plan: numberOf(own, 'q') }),
       firstDueMs: first && dueMsOf(storedDelayedId(textOf(first, 's'))),
       first,
       position: `version ${own ? numberOf(own, 'v') : 0}, message ${first && textOf(first, 's')}`,
@@ -155,11 +181,12 @@ class ShardRun {
   }
 
   /** Reads the shard before the messages, or a plan completed in between would be repeated. */
-  async #releaseBatch(): Promise<void> {
+  async #releaseBatch(): Promise<'taken' | undefined> {
     const { table } = this.#context;
     const item = await table.get(shardKey(this.#shard));
     const state = decodeShard(item);
-    if (state.plan !== undefined) return await this.#execute(state.plan);
+    if (state.plan !== undefined)
+      return this.#isOthers(state.seq) ? 'taken' : await this.#execute(state.plan);
 
     await awaitTracked(this.#context, item);
     const listed = await this.#listDue();
@@ -172,11 +199,16 @@ class ShardRun {
     const bulks = [...new Set(covered.flatMap(({ timer }) => timer.bulk ?? []))];
     const plan = { seq: state.seq + 1, ids, bulks, sendings, dropped };
     if (item === undefined) await table.put(newShard(this.#shard, false), 'harmless');
+    // Before the write, whose response may be lost.
+    this.#plans.set(this.#shard, { seq: plan.seq, fromMs: 0 });
     const written = await table.update(planUpdate(this.#shard, state, plan), 'harmless');
-    if (written.kind === 'done') await this.#execute(plan, covered);
+    if (written.kind === 'done') return await this.#execute(plan, covered);
+    // The next summary shows whether it lost to a plan or to a cancellation.
+    this.#plans.delete(this.#shard);
+    return undefined;
   }
 
-  async #execute(plan: OpenPlan, covered?: readonly LoadedTimer[]): Promise<void> {
+  async #execute(plan: OpenPlan, covered?: readonly LoadedTimer[]): Promise<undefined> {
     const released = await executePlan(this.#context, {
       shard: this.#shard,
       plan,

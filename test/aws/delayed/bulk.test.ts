@@ -2,6 +2,7 @@
 
 import { expect, test } from 'vitest';
 import { dueMsOf } from '../../../lib/core/delayed/delayed-id.ts';
+import { unavailableError } from '../../../lib/ports/store-error.ts';
 import { releaseDue } from '../../../lib/services/delayed/release-due.ts';
 import { publishMessages } from '../../../lib/services/publish/publish-messages.ts';
 import { decodeRecord } from '../../../lib/wire/record.ts';
@@ -92,10 +93,27 @@ test.each(range(0, 20))(
     );
     await fleet.run(fleet.sleep(2_500));
     await fleet.run(release(fleet.setUp));
+    await fleet.run(fleet.sleep(1_500));
+    await fleet.run(release(fleet.setUp));
 
     expect(await released(fleet)).toEqual(ids.map(textOf));
   },
 );
+
+test("L11: a release leaves another process's plan alone for 1.5 s, and then takes it over", async () => {
+  const { fleet } = await withRequests(1, [5]);
+  await fleet.run(fleet.sleep(2_500));
+  const table = { ...fleet.table, deleteMany: () => Promise.reject(unavailableError('down')) };
+  await fleet.run(release(fleet.instance({ objects: fleet.objects, table })));
+
+  for (const waitMs of [0, 1_499]) {
+    await fleet.run(fleet.sleep(waitMs));
+    const nextDueMs = fleet.clock.nowMs() + 250;
+    expect(await release(fleet.setUp)).toMatchObject({ released: 0, failed: 0, nextDueMs });
+  }
+  await fleet.run(fleet.sleep(1));
+  expect(await release(fleet.setUp)).toMatchObject({ released: 5 });
+});
 
 test.each(['state', 'index'])(
   'L5: a bulk that a restore left without its %s fails one release, and blocks no other message',

@@ -12,6 +12,8 @@ const DELETE = '  await removeMessages(context, execution);\n';
 const LATE_READ = 'decodeShard(await table.get(shardKey(this.#shard)))';
 const ONE = "':one': numberValue(1), ':id'";
 const PUT_ONCE = "await context.table.put({ item: encodeTimer(timer) }, 'once');";
+const WAKE = 'lib/aws/delayed/wake-deliverer.ts';
+const DELIVER = 'functions/deliver-messages.ts';
 const ORPHANS = 'lib/aws/delayed/drop-orphans.ts';
 
 export const DELAY_MUTATIONS: readonly Mutation[] = [
@@ -32,6 +34,53 @@ export const DELAY_MUTATIONS: readonly Mutation[] = [
         replace: 'planUpdate(this.#shard, late, plan)',
       },
     ],
+  },
+  {
+    name: 'exit-without-polling',
+    what: 'exits after clearing the wake flags without looking for messages again',
+    scenario: 'waking',
+    seedsMax: 2000,
+    patches: [
+      {
+        file: DELIVER,
+        find: 'if (!(await store.wakeFlags.clear()) && run.summary.done === doneBefore) break;',
+        replace: 'await store.wakeFlags.clear(); break;',
+      },
+    ],
+  },
+  {
+    name: 'wake-flag-kept',
+    what: 'exits without clearing the wake flags',
+    scenario: 'waking',
+    seedsMax: 500,
+    patches: [
+      {
+        file: WAKE,
+        find: 'for (const shard of shards) await clearWakeFlag(this.#table, shard);',
+        replace: 'return false;',
+      },
+    ],
+  },
+  {
+    name: 'failed-wake-keeps-flag',
+    what: 'leaves the wake flag set after an invocation failed',
+    scenario: 'waking',
+    seedsMax: 500,
+    patches: [{ file: WAKE, find: 'await clearWakeFlag(table, shard);', replace: '' }],
+  },
+  {
+    name: 'stall-unnoticed',
+    what: 'keeps releasing a shard on which it makes no progress',
+    scenario: 'waking',
+    seedsMax: 50,
+    patches: [{ file: RELEASE, find: 'stalled >= STALLED_BATCHES_MAX', replace: 'false' }],
+  },
+  {
+    name: 'plan-never-taken-over',
+    what: "leaves another process's open plan to it for ever",
+    scenario: 'waking',
+    seedsMax: 50,
+    patches: [{ file: RELEASE, find: 'return nowMs < fromMs;', replace: 'return fromMs > 0;' }],
   },
   {
     name: 'plan-any-version',

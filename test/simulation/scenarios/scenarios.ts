@@ -36,6 +36,7 @@ import { named, type Scenario } from './scenario.ts';
 import { SEGMENT_SCENARIOS } from './segment-scenarios.ts';
 import { beginUpgrade } from './upgrade-scenario.ts';
 import { VISIBILITY_SCENARIOS } from './visibility-scenarios.ts';
+import { WAKE_SCENARIO } from './wake-scenario.ts';
 import { writeRivals } from './write-rivals.ts';
 import { writeUnnamed as unnamed } from './write-unnamed.ts';
 import { changeCache, someCache, writeValues } from './write-values.ts';
@@ -183,6 +184,7 @@ export const SCENARIOS: readonly Scenario[] = [
     ],
   },
   ...DELAY_SCENARIOS,
+  WAKE_SCENARIO,
   ...GROUP_SCENARIOS,
   ...PARTITION_SCENARIOS,
   ...VISIBILITY_SCENARIOS,
