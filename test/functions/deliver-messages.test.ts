@@ -16,7 +16,7 @@ import { settle } from '../support/manual-clock.ts';
 const RAISES = 'SET #w = :one';
 const TAKES_DOWN = 'SET #w = :zero';
 
-const ON_TIME = { overdue_ms: 0, checks_overdue_ms: 0 };
+const ON_TIME = { overdue_ms: 0, checks_overdue_ms: 0, push_overdue_ms: 0 };
 
 let store: MemoryAws;
 let meanwhile:
