@@ -21,6 +21,9 @@ const USAGE = `Usage: varve cost [flags], or npm run cost -- [flags]. Defaults a
   --deliver-hours N         hours a day with a delayed message or expiry due within a minute (${FLAG_DEFAULTS['deliver-hours']})
   --long-poll               readers wait in the function instead of sleeping between polls (off)
   --queue                   queues: readers share the messages; set --retention to their wait (off)
+  --push                    readers are push targets; their own functions are not included (off)
+  --push-batch N            batch_size of a target (${FLAG_DEFAULTS['push-batch']})
+  --handler DURATION        how long a target takes for a call (${FLAG_DEFAULTS.handler})
   --express                 storage_class express, for publishes of up to about 4 KB (off)
   --dashboard               the stage has the CloudWatch dashboard (off)
   --json                    print JSON
@@ -47,6 +50,9 @@ function main(): void {
       'deliver-hours': flag,
       'long-poll': { type: 'boolean' },
       queue: { type: 'boolean' },
+      push: { type: 'boolean' },
+      'push-batch': flag,
+      handler: flag,
       express: { type: 'boolean' },
       dashboard: { type: 'boolean' },
       json: { type: 'boolean' },

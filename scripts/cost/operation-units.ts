@@ -127,6 +127,14 @@ export const OPERATION_UNITS = {
   expiringReceive: units({ gets: 1, writeUnits: 2, readUnits: 8 }),
   /** A nack that copies up to 1,000 messages to one queue. */
   deadLetter: units({ puts: 1, writeUnits: 14, readUnits: 16 }),
+  /** Added to a publish that finds the push runner asleep: the rejected commit and the wake item. */
+  pushWakeUp: units({ writeUnits: 2 }),
+  /** A runner from its lease until it sleeps, with one call that returns at once. */
+  pushRun: units({ gets: 1, writeUnits: 5, readUnits: 10 }),
+  /** The claim and the acknowledgement of a further call. Add a GET per chunk. */
+  pushCall: units({ writeUnits: 2, readUnits: 2 }),
+  /** A runner that is awake polls the tail and renews its lease. */
+  pushTenSeconds: units({ writeUnits: 1, readUnits: 102 }),
   /** Beyond the consumer limit: the rejected transaction, and the retry that schedules eviction. */
   storeBeyondLimit: units({ writeUnits: 11 }),
   /** Once per settings change, in addition to the segment check. Later checks pay only for the read. */

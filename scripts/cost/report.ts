@@ -37,11 +37,15 @@ export function costReport(workload: Workload): string {
 function heading(workload: Workload): string {
   const { messagesPerSecond, messageBytes, batch, streams, readers, publishers } = workload;
   const every = formatDuration(workload.readEveryMs);
+  const { push, longPoll } = workload;
+  const reading = push
+    ? `take ${formatDuration(push.handlerMs)} for a push of up to ${push.batchSize}`
+    : `${longPoll ? 'long-poll' : 'poll'} every ${every}`;
   const kept = formatDuration(workload.retentionMs);
   return wrapped(
     `A month of ${messagesPerSecond} messages/s of ${messageBytes} bytes, ${batch} per publish: ` +
       `${formatQuantity(volumeOf(workload).gibIn)} GiB, kept ${kept}. ${workload.queue ? 'Queues' : 'Streams'}: ${streams}. On each of them ` +
-      `readers: ${readers}, which ${workload.longPoll ? 'long-poll' : 'poll'} every ${every}; named publishers: ${publishers}. ` +
+      `readers: ${readers}, which ${reading}; named publishers: ${publishers}. ` +
       `Functions of ${workload.memoryMb} MB. Deleted objects stay ${workload.undeleteDays} days.`,
     '',
   );

@@ -24,7 +24,9 @@ export function shortcomings(
     ...singleMessages(workload),
     ...(isExpress(workload) ? [] : [latency()]),
     ...tooFast(workload),
-    'Polling adds up to one interval of latency. Long polls and event streams avoid that, but a function is billed while it waits (--long-poll).',
+    workload.push
+      ? 'The push runner is billed while a target works, unlike an SQS event source mapping. The targets themselves and their retries are not in the bill.'
+      : 'Polling adds up to one interval of latency. Long polls and event streams avoid that, but a function is billed while it waits (--long-poll).',
     'Not in the bill: writes for stored offsets, groups and delayed messages, pages of history (at most two GETs each once packed), transfer out of the region, logs, and any item without a listed price.',
   ];
 }

@@ -16,6 +16,7 @@ import {
   type Units,
 } from './operation-units.ts';
 import { AWS_OPERATING_PRICES, AWS_PRICES } from './prices.ts';
+import { pushUsage } from './push-usage.ts';
 import { meanMs, STORE_LATENCY } from './store-latency.ts';
 import {
   copiesOf,
@@ -44,10 +45,10 @@ const GET_CONCURRENCY = 16;
 const PACKED_RETENTION_MS_MIN = 3_600_000;
 /** The packer's read-ahead. */
 const PACK_CONCURRENCY = 32;
-/** As in infra/alarms.yml and infra/functions.yml. The metric of dropped messages normally has no data and is free. */
-export const STAGE = { alarms: 10, metrics: 6, deliverMemoryMb: 512 } as const;
-/** `deliver` queries the delayed messages and the leases, each with the units of `pollDue`. */
-const LOOKUPS_PER_DELIVER_PASS = 2;
+/** As in infra/alarms.yml and infra/functions.yml. The metrics of drops and late pushes normally have no data and are free. */
+export const STAGE = { alarms: 11, metrics: 6, deliverMemoryMb: 512, pushMemoryMb: 512 } as const;
+/** `deliver` queries the delayed messages, the leases and the push runners, each with the units of `pollDue`. */
+const LOOKUPS_PER_DELIVER_PASS = 3;
 const BUSY_DELIVER_PASSES_PER_SECOND = 2;
 const IDLE_DELIVER_RUN_SECONDS = 0.02;
 /** With this many checks scheduled, `deliver` keeps running (lib/services/groups/expire-leases.ts). */
@@ -58,10 +59,12 @@ const QUEUE_CHECK_SECONDS = 30;
 const WAITING_READS_PER_SECOND = 1;
 
 export function varveBill(workload: Workload): Bill {
-  const volume = volumeOf(workload);
+  const push = pushUsage(workload);
+  // Targets send no requests, so the rest of the bill has no readers.
+  const volume = workload.push ? { ...volumeOf(workload), polls: 0, finds: 0 } : volumeOf(workload);
   const { puts, gets, writeUnits, readUnits } = monthlyUnits(workload, volume);
   const requests =
-    volume.publishes + volume.polls + claimRequests(workload, volume) + SCHEDULED_RUNS;
+    volume.publishes + volume.polls + claimRequests(workload, volume) + SCHEDULED_RUNS + push.runs;
   const indexGib =
     ((volume.gibStored / volume.gibIn) * indexItems(volume) * INDEX_ITEM_BYTES) / GIB;
   const { source, backupGib, alarm, metric, dashboard } = AWS_OPERATING_PRICES;
@@ -86,6 +89,11 @@ export function varveBill(workload: Workload): Bill {
         AWS_PRICES.lambdaGibSecond,
       ),
       line('Deliver GiB-seconds', deliverGibSeconds(workload), AWS_PRICES.lambdaGibSecond),
+      line(
+        'Push GiB-seconds',
+        (push.runnerSeconds * STAGE.pushMemoryMb + push.apiSeconds * workload.memoryMb) / 1_024,
+        AWS_PRICES.lambdaGibSecond,
+      ),
       line('CloudWatch alarms', STAGE.alarms, alarm),
       line('CloudWatch metrics', STAGE.metrics, metric),
       line('CloudWatch dashboard', Number(workload.dashboard), dashboard),
@@ -114,10 +122,16 @@ export function monthlyUnits(workload: Workload, volume: Volume): Units {
     ],
     workload.queue
       ? [queueUnits(workload, volume), 1]
-      : [OPERATION_UNITS.newChunk, publishes * workload.readers],
+      : [OPERATION_UNITS.newChunk, publishes * readingInstances(workload)],
+    [pushUsage(workload).units, 1],
     [OPERATION_UNITS.maintenancePass, SCHEDULED_RUNS / 2],
     [OPERATION_UNITS.pollDue, deliverPasses * LOOKUPS_PER_DELIVER_PASS],
   ]);
+}
+
+/** How many instances fetch each chunk. One runner serves all targets of a stream. */
+function readingInstances(workload: Workload): number {
+  return workload.push ? Math.min(workload.readers, 1) : copiesOf(workload);
 }
 
 /** An estimate with the framing of the records and the object. */
@@ -144,7 +158,7 @@ function expressUnits(workload: Workload, { publishes }: Volume): Units {
     [spill, extraSpills],
     [removeIndexItem, extraSpills],
     // Readers get items instead of objects, and the packer gets bundles.
-    [{ ...newChunk, gets: -1, readUnits: 1 }, publishes * copiesOf(workload)],
+    [{ ...newChunk, gets: -1, readUnits: 1 }, publishes * readingInstances(workload)],
     [newChunk, isPacked(workload) ? bundles - publishes : 0],
   ]);
 }
@@ -154,7 +168,9 @@ function claimRequests({ queue }: Workload, { finds }: Volume): number {
   return queue ? 2 * finds : 0;
 }
 
-function queueChecks({ queue, streams }: Workload, { finds }: Volume): number {
+function queueChecks(workload: Workload): number {
+  const { queue, streams } = workload;
+  const { finds } = volumeOf(workload);
   return queue ? Math.min(finds, (streams * SECONDS_PER_MONTH) / QUEUE_CHECK_SECONDS) : 0;
 }
 
@@ -167,7 +183,8 @@ function queueUnits(workload: Workload, volume: Volume): Units {
     [queuePublish, publishes],
     [queueReceive, finds],
     [queueAck, finds],
-    [queueCheck, queueChecks(workload, volume)],
+    [queueCheck, queueChecks(workload)],
+    [OPERATION_UNITS.newChunk, workload.push ? publishes * readingInstances(workload) : 0],
   ]);
 }
 
@@ -269,7 +286,7 @@ function waitingSeconds(workload: Workload, volume: Volume): number {
 }
 
 function busyDeliverSeconds(workload: Workload): number {
-  const checks = queueChecks(workload, volumeOf(workload));
+  const checks = queueChecks(workload);
   const scheduled = (checks * QUEUE_CHECK_SECONDS) / SECONDS_PER_MONTH;
   const hours = scheduled >= CHECKS_THAT_KEEP_DELIVER ? 24 : workload.deliverHours;
   return (SECONDS_PER_MONTH * hours) / 24;

@@ -31,6 +31,8 @@ export interface Workload {
   /** The streams are plain queues, whose readers share the messages and receive one publish at a time. */
   readonly queue?: true;
   readonly express?: true;
+  /** The readers are push targets with the default concurrency. */
+  readonly push?: { readonly batchSize: number; readonly handlerMs: number };
 }
 
 export type ParsedWorkload =
@@ -49,6 +51,8 @@ export const FLAG_DEFAULTS = {
   memory: '1024',
   'undelete-days': '35',
   'deliver-hours': '0',
+  'push-batch': '10',
+  handler: '100ms',
 } as const;
 
 type FlagName = keyof typeof FLAG_DEFAULTS;
@@ -56,6 +60,7 @@ export type Flags = { readonly [Name in FlagName]?: string | undefined } & {
   readonly 'long-poll'?: boolean | undefined;
   readonly queue?: boolean | undefined;
   readonly express?: boolean | undefined;
+  readonly push?: boolean | undefined;
   readonly dashboard?: boolean | undefined;
 };
 
@@ -67,13 +72,14 @@ const UNIT_BYTES: { readonly [unit: string]: number } = {
 };
 /** Larger values are assumed to be typos. */
 const COUNT_MAX = 1e9;
+const PUSH_BATCH_MAX = 1_000;
 const MEMORY_MB = { min: 128, max: 10_240 };
 /** A reader that needs lower latency would use an event stream. */
 const READ_EVERY_MS_MIN = 10;
 
 export function parseWorkload(flags: Flags): ParsedWorkload {
   try {
-    return { kind: 'ok', workload: checkRequest(readFlags(flags)) };
+    return { kind: 'ok', workload: checkRequest(readFlags(checkPush(flags))) };
   } catch (error) {
     if (!(error instanceof FlagError)) throw error;
     return { kind: 'reject', reason: error.message };
@@ -100,7 +106,22 @@ function readFlags(flags: Flags): Workload {
     dashboard: flags.dashboard ?? false,
     ...(flags.queue && { queue: true }),
     ...(flags.express && { express: true }),
+    ...(flags.push && {
+      push: {
+        batchSize: whole('push-batch', 1, PUSH_BATCH_MAX),
+        handlerMs: duration('handler', text('handler'), 0),
+      },
+    }),
   };
+}
+
+function checkPush(flags: Flags): Flags {
+  const others = flags.push
+    ? (['long-poll', 'read-every'] as const)
+    : (['push-batch', 'handler'] as const);
+  const unused = others.find((name) => flags[name] !== undefined);
+  if (unused === undefined) return flags;
+  throw new FlagError(`--${unused} ${flags.push ? 'has no effect with' : 'needs'} --push`);
 }
 
 function checkRequest(workload: Workload): Workload {

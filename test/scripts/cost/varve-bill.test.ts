@@ -48,6 +48,7 @@ test("the bill's lines are the units of all operations at AWS prices", () => {
     'Backup GiB-months': 0,
     'Waiting GiB-seconds': 0,
     'Deliver GiB-seconds': 0,
+    'Push GiB-seconds': 0,
     'CloudWatch alarms': 1,
     'CloudWatch metrics': 2,
     'CloudWatch dashboard': 0,
@@ -122,8 +123,8 @@ test('retained data is billed at the S3 storage price', () => {
 test.each([
   // 3 readers of 0.5 GiB wait 95 % of 2.628 million seconds ($50.00), with a read unit a second ($0.94).
   [{ longPoll: true }, 50.9],
-  // 0.5 GiB all month ($17.52) and 16 read units a second ($5.26).
-  [{ deliverHours: 24 }, 22.8],
+  // 0.5 GiB all month ($17.52) and 24 read units a second ($7.88).
+  [{ deliverHours: 24 }, 25.4],
   // 8.24 GiB a day, as chunks and as pieces, for 35 days at $0.023.
   [{ undeleteDays: 35 }, 13.3],
   [{ dashboard: true }, 3],
@@ -144,7 +145,8 @@ test('the model matches the deployment templates', () => {
 
   expect(STAGE).toEqual({
     alarms: alarms.match(/AWS::CloudWatch::Alarm/g).length,
-    metrics: new Set(alarms.match(/(?<=^ {10}MetricName: )(?!Dropped)\w+/gm)).size,
+    metrics: new Set(alarms.match(/(?<=^ {10}MetricName: )(?!Dropped|Push)\w+/gm)).size,
+    pushMemoryMb: Number(setting('functions.yml', /^push:.*?memorySize: ([0-9]+)/ms)),
     deliverMemoryMb: Number(setting('functions.yml', /^deliver:.*?memorySize: ([0-9]+)/ms)),
   });
   expect(FLAG_DEFAULTS['undelete-days']).toBe(setting('stages.yml', /undelete_days: ([0-9]+)/));
@@ -170,4 +172,25 @@ test.each([
   const { quantity } = lines.find(({ label }) => label === 'Deliver GiB-seconds');
 
   expect((60 * quantity) / 0.5 / SECONDS_PER_MONTH).toBeCloseTo(seconds, 1);
+});
+
+test.each([
+  // 26,280 messages, each with 7 write units, 11 read units, a GET, an invocation, 0.4 s of runner and 41 ms of the API.
+  [{ messagesPerSecond: 0.01, batch: 1 }, 0.25],
+  // Half a GiB all month ($17.52), its polls ($3.51), 262.8 million calls ($394.20) and 26.28 million GETs ($10.51).
+  [{ messagesPerSecond: 1_000, batch: 100, push: { batchSize: 10, handlerMs: 10 } }, 425.7],
+  // Ten calls of 10 s are always open, so batches grow instead: only 2.6 million calls ($3.93).
+  [{ messagesPerSecond: 10, batch: 1, push: { batchSize: 100, handlerMs: 10_000 } }, 35.5],
+  [{ readers: 0 }, 0],
+])('push with %j adds %f dollars a month', (change, usd) => {
+  const workload = {
+    ...tracked(1),
+    readers: 1,
+    push: { batchSize: 10, handlerMs: 100 },
+    ...change,
+  };
+  const added =
+    varveBill(workload).usd - varveBill({ ...workload, push: undefined, readers: 0 }).usd;
+
+  expect(Math.abs(added - usd)).toBeLessThanOrEqual(usd / 50);
 });

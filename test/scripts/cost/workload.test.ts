@@ -87,3 +87,11 @@ test.each([
 ])('--%s %j is rejected by name', (name, text) => {
   expect(parseWorkload({ [name]: text }).reason).toContain(`--${name} must be`);
 });
+
+test.each([
+  [{ handler: '1s' }, '--handler needs --push'],
+  [{ push: true, 'long-poll': true }, '--long-poll has no effect with --push'],
+  [{ push: true, 'push-batch': '1001' }, '--push-batch must be a whole number from 1 to 1000'],
+])('rejects the push flags %j', (flags, reason) => {
+  expect(parseWorkload(flags)).toEqual({ kind: 'reject', reason: expect.stringContaining(reason) });
+});

@@ -1,0 +1,58 @@
+/** What the push runners of a workload use in a month. Publishes are assumed to arrive at random times. */
+import { OPERATION_UNITS, sumUnits, type Units } from './operation-units.ts';
+import { meanMs, STORE_LATENCY } from './store-latency.ts';
+import { copiesOf, SECONDS_PER_MONTH, volumeOf } from './volume.ts';
+import type { Workload } from './workload.ts';
+
+export interface PushUsage {
+  /** Excludes reading the chunks. */
+  readonly units: Units;
+  readonly runs: number;
+  readonly runnerSeconds: number;
+  /** What publishes spend on waking a runner. */
+  readonly apiSeconds: number;
+}
+
+/** A target's default. */
+const CONCURRENCY = 10;
+/** As in lib/services/push/push-runner.ts and functions/push.ts. */
+const QUIET_SECONDS = 0.25;
+const CLAIMING_SECONDS = 9 * 60;
+/** Assumed, for an asynchronous invocation. */
+const INVOKE_MS = 30;
+
+export function pushUsage(workload: Workload): PushUsage {
+  const { push, streams, batch } = workload;
+  const targets = copiesOf(workload);
+  if (push === undefined || targets === 0) {
+    return { units: sumUnits([]), runs: 0, runnerSeconds: 0, apiSeconds: 0 };
+  }
+  const { messages, publishes } = volumeOf(workload);
+  const writeMs = meanMs(STORE_LATENCY.dynamodbWrite);
+  const callSeconds = (push.handlerMs + 2 * (writeMs + meanMs(STORE_LATENCY.dynamodbRead))) / 1_000;
+  const callsPerPublish = Math.ceil(batch / push.batchSize);
+  // While every call is open, later publishes share a batch.
+  const callsMax = (streams * SECONDS_PER_MONTH * CONCURRENCY) / callSeconds;
+  const calls = Math.min(
+    publishes * callsPerPublish,
+    Math.max(callsMax, messages / push.batchSize),
+  );
+
+  const busySeconds =
+    meanMs(STORE_LATENCY.s3Get) / 1_000 + Math.ceil(callsPerPublish / CONCURRENCY) * callSeconds;
+  const publishesPerSecond = publishes / streams / SECONDS_PER_MONTH;
+  const isSaturated = calls >= callsMax;
+  const asleep = isSaturated ? 0 : Math.exp(-publishesPerSecond * (busySeconds + QUIET_SECONDS));
+  const wakeUps = publishes * asleep;
+  const runnerSeconds = streams * SECONDS_PER_MONTH * (1 - asleep);
+  const runs = wakeUps + runnerSeconds / CLAIMING_SECONDS;
+  const { pushWakeUp, pushRun, pushCall, pushTenSeconds } = OPERATION_UNITS;
+  const units = sumUnits([
+    [pushWakeUp, wakeUps],
+    // A run includes one call and the polls of its quiet time.
+    [{ ...pushRun, gets: 0 }, runs],
+    [pushCall, calls * targets - runs],
+    [pushTenSeconds, (runnerSeconds - runs * QUIET_SECONDS) / 10],
+  ]);
+  return { units, runs, runnerSeconds, apiSeconds: (wakeUps * (2 * writeMs + INVOKE_MS)) / 1_000 };
+}

@@ -1,0 +1,90 @@
+/** The units of push delivery, on warm instances of the API and of the runner. */
+
+import { expect, test } from 'vitest';
+import { ANYONE } from '../../../lib/core/access/permission.ts';
+import { createPrometheusMeter } from '../../../lib/http/system/prometheus-meter.ts';
+import { createLocalWaker } from '../../../lib/process/local-waker.ts';
+import { createSystemRandom } from '../../../lib/process/system-random.ts';
+import { createComponents } from '../../../lib/services/create-components.ts';
+import { declareGroup } from '../../../lib/services/groups/declare-group.ts';
+import { publishMessages } from '../../../lib/services/publish/publish-messages.ts';
+import { setTarget } from '../../../lib/services/push/manage-target.ts';
+import { runInvocation } from '../../../lib/services/push/start-runners.ts';
+import { createLogMetrics } from '../../../lib/services/shared/log-metrics.ts';
+import { OPERATION_UNITS, sumUnits } from '../../../scripts/cost/operation-units.ts';
+import { batchOf } from '../../support/batches.ts';
+import { openStream, STREAM, STREAM_ID } from './counted-store.ts';
+
+const { signal } = new AbortController();
+const difference = (more, less, times = 1) =>
+  sumUnits([
+    [more, 1 / times],
+    [less, -1 / times],
+  ]);
+
+test('PU14 PU16 PU17: a wake-up, a run, and each further call and second', async () => {
+  const store = await openStream();
+  const { clock } = store;
+  let handlerMs = 0;
+  const [api, runner] = [store, store.another()].map((one) =>
+    createComponents({
+      store: { ...one, waker: { ...createLocalWaker(), polls: true } },
+      clock,
+      random: createSystemRandom(),
+      metrics: createLogMetrics(createPrometheusMeter()),
+      defer: queueMicrotask,
+      pushCaller: {
+        refusal: async () => undefined,
+        call: () => clock.wait(handlerMs, signal).then(() => ({ kind: 'done', failures: [] })),
+      },
+    }),
+  );
+  const group = { stream: STREAM, group: 'g' };
+  await declareGroup(api, group, {
+    principal: ANYONE,
+    settings: undefined,
+    start: { position: { kind: 'first' } },
+  });
+  await setTarget(api, group, { principal: ANYONE, fields: { function: 'f', concurrency: 1 } });
+  const publish = (count) =>
+    store.costOf(() =>
+      publishMessages(api, {
+        principal: ANYONE,
+        stream: STREAM,
+        batch: batchOf(...'m'.repeat(count)),
+      }),
+    );
+  const run = () =>
+    store.costOf(async () => {
+      const invocation = { streamId: STREAM_ID, claimingMs: 600_000, abandon: signal };
+      let isRunning = true;
+      const running = runInvocation({ components: runner, telemetry: console }, invocation).finally(
+        () => {
+          isRunning = false;
+        },
+      );
+      while (isRunning) await clock.advance(10);
+      await running;
+      await clock.advance(60_000);
+    });
+  await publish(1);
+  await run();
+
+  const waking = await publish(1);
+  const single = await run();
+  await publish(20);
+  const awake = await publish(30);
+  const fiveCalls = await run();
+  await publish(1);
+  handlerMs = 10_000;
+  const slow = await run();
+
+  expect(awake).toEqual(OPERATION_UNITS.publish);
+  expect(OPERATION_UNITS).toMatchObject({
+    pushWakeUp: difference(waking, awake),
+    pushRun: single,
+    pushCall: { ...difference(fiveCalls, single, 4), gets: 0 },
+    pushTenSeconds: difference(slow, single),
+  });
+  expect(fiveCalls.gets).toBe(2);
+});
