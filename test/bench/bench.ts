@@ -18,6 +18,7 @@ import { measureAmqp } from './rows/amqp.ts';
 import { CROWD_ROWS } from './rows/crowds.ts';
 import { measureFunctionStart } from './rows/function-start.ts';
 import { measurePackageMemory } from './rows/package-memory.ts';
+import { measurePush } from './rows/push.ts';
 import { measureQueues } from './rows/queues.ts';
 import { runRows } from './run-rows.ts';
 import { describeInjected, runSimulated, SIMULATED_SEED } from './simulated-aws/run-simulated.ts';
@@ -126,6 +127,7 @@ async function measure(values: Wanted & { readonly peers: boolean }): Promise<vo
     for (const [name, measureRows] of Object.entries({
       amqp: measureAmqp,
       queues: measureQueues,
+      push: measurePush,
     })) {
       if (!name.includes(values.only)) continue;
       for await (const result of measureRows({ folder, under: pinning.under }, values)) {
