@@ -5,6 +5,7 @@ import type { AddressInfo } from 'node:net';
 import process from 'node:process';
 import { parseArgs } from 'node:util';
 import { buildInClone, IS_CLONE } from '../../lib/cli/shared/stack.ts';
+import { printableLines } from '../../lib/core/quote.ts';
 import { LOCAL_FLAGS, LOCAL_USAGE } from '../../lib/flags.ts';
 import { describeError, interruptSignal } from '../command.ts';
 import { findStack, osls, REGION, removeStage, STACK, stackOutput } from './deploy.ts';
@@ -155,7 +156,7 @@ if (process.env['VARVE_SUPERVISED'])
   process.once('disconnect', () => process.emit('SIGTERM', 'SIGTERM'));
 await main(signal).catch((error: unknown) => {
   if (signal.aborted && error === signal.reason) return;
-  console.error(`local: ${describeError(error)}`);
+  console.error(printableLines(`local: ${describeError(error)}`));
   process.exitCode = 1;
 });
 // The loaded bundle keeps connections open.

@@ -42,6 +42,8 @@ const OWN_ARGUMENTS = {
   cost: () => [`--${TEXT}`],
   smoke: () => [`--${TEXT}`],
   deploy: () => ['--stage=a', '--region=a', `--${TEXT}`],
+  template: () => [`--param=${TEXT}=1`],
+  local: () => [`--${TEXT}`],
   console: () => [`--${TEXT}`],
   token: (path) => ['keygen', '--keys', `${path}-${TEXT}`, '--json'],
   users: (path) => ['list', '--users', path, '--json'],
