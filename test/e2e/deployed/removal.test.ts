@@ -37,7 +37,7 @@ test('removing the stage deletes all its resources', async () => {
     functions: expect.arrayContaining(FUNCTIONS.map((name) => `${STACK}-${name}`)),
     buckets: expect.arrayContaining([bucket]),
     tables: [table],
-    roles: { length: 3 },
+    roles: { length: 4 },
   });
 
   await removeStage(endpoint);

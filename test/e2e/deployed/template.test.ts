@@ -13,6 +13,7 @@ import { signedFetch } from '../../../lib/client/aws.ts';
 import { connect } from '../../../lib/client/connect.ts';
 import { osls, ownerOf, REGION } from '../../../scripts/local/deploy.ts';
 import { pythonTool, run } from '../../../scripts/local/tools.ts';
+import { IS_FULL } from '../../support/full-run.ts';
 import { runScript } from '../../support/run-script.ts';
 import { temporaryFolder } from '../../support/temporary-folder.ts';
 import { createUser } from './account.ts';
@@ -20,6 +21,7 @@ import { functionUrlOn, stageOfRun } from './stage.ts';
 
 /** Stage settings become constant conditions (W1028, W8003), and osls adds redundant DependsOn (W3005). */
 const IGNORED = ['W1028', 'W3005', 'W8003'];
+const REGIONS = IS_FULL ? ['us-east-1', 'eu-west-1'] : ['eu-west-1'];
 const cfnLint = await pythonTool({ name: 'cfn-lint', version: '1.64.0' });
 
 /** Packages the stage and returns its resources. Throws if cfn-lint reports anything. */
@@ -29,7 +31,7 @@ async function lintedResources(...flags: string[]) {
     stage: 'prod',
   });
   const file = join(folder.path, 'cloudformation-template-update-stack.json');
-  await run(cfnLint, [file, '--regions', 'us-east-1', 'eu-west-1', '--ignore-checks', ...IGNORED]);
+  await run(cfnLint, [file, '--regions', ...REGIONS, '--ignore-checks', ...IGNORED]);
   return JSON.parse(readFileSync(file, 'utf8')).Resources;
 }
 
@@ -43,6 +45,7 @@ test('by default it retains data, expires throttled runs and has no dashboard', 
   expect(resources).toMatchObject({ Bucket: retained, Table: retained });
   const expires = { MaximumEventAgeInSeconds: 60 };
   expect(propertiesOf(resources, 'AWS::Lambda::EventInvokeConfig')).toMatchObject([
+    expires,
     expires,
     expires,
   ]);
@@ -112,7 +115,7 @@ test('varve template passes cfn-lint, and deploys in one step under any stage na
   const flags = ['--stage=local', '--param=dashboard=true', `--out=${folder.path}`, '--json'];
   const { output } = await runScript(['lib/cli/varve.ts', 'template', ...flags]).result;
   const file = join(folder.path, 'template.json');
-  await run(cfnLint, [file, '--regions', 'us-east-1', 'eu-west-1', '--ignore-checks', 'W3005']);
+  await run(cfnLint, [file, '--regions', ...REGIONS, '--ignore-checks', 'W3005']);
   const TemplateBody = readFileSync(file, 'utf8');
   expect(TemplateBody).not.toMatch(/xx[a-z]+xx|varve-local/i);
   expect(Buffer.byteLength(TemplateBody)).toBeLessThan(51_200);

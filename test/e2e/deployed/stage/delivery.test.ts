@@ -7,6 +7,7 @@ import {
   ack,
   attemptsIn,
   declareGroup,
+  GROUP,
   LOST,
   nack,
   receive,
@@ -28,6 +29,7 @@ import {
   readTexts,
   STREAM,
 } from '../../../support/publish/publish-steps.ts';
+import { endpoint } from '../../../support/push/calls.ts';
 import { publishEach } from '../../../support/read/read-steps.ts';
 import { openBucket } from '../bucket.ts';
 import { functionUrlApi, httpApi } from '../stage-api.ts';
@@ -82,4 +84,23 @@ test('L10: cancelling a delayed message deletes its object', async () => {
   expect(await objects()).toHaveLength(1);
   expect((await api.call(`DELETE /v1/delayed/${held?.id}`)).status).toBe(204);
   expect(await objects()).toEqual([]);
+});
+
+test('PU8 PU14: a publish wakes the push function, which calls a URL and retries', async () => {
+  const api = functionUrlApi();
+  const { url, received } = await endpoint((response) =>
+    response.writeHead(received.length === 1 ? 500 : 204).end(),
+  );
+  await createStream(api);
+  await declareGroup(api, { backoff: { base: 0 } });
+  expect((await api.call(`PUT ${GROUP}/push`, { body: { url } })).status).toBe(201);
+  await publish(api, [{ text: 'an order' }]);
+
+  await expect
+    .poll(() => shown(api), { timeout: 45_000, interval: 250 })
+    .toMatchObject({ committed: 1, push: { state: 'idle' } });
+  expect(received.map(({ headers, body }) => `${headers['varve-attempt']} ${body}`)).toEqual([
+    '1 an order',
+    '2 an order',
+  ]);
 });

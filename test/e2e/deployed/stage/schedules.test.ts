@@ -96,6 +96,7 @@ test('the deliver function succeeds when nothing is due', async () => {
         failed: 0,
         overdue_ms: 0,
         checks_overdue_ms: expect.any(Number),
+        push_overdue_ms: expect.any(Number),
         took_ms: expect.any(Number),
       },
     ],
