@@ -33,6 +33,7 @@ import {
 import { type ParsedName, parseName, parseStreamName, type StreamName } from '../log/ids.ts';
 import { CONTROL_BODY_BYTES_MAX } from '../log/limits.ts';
 import { parseSettings, type StreamSettings } from '../log/settings.ts';
+import { QUEUE_GROUP } from '../queues/queue.ts';
 import { parseQueueSettings, type QueueSettings } from '../queues/queue-settings.ts';
 import { quote } from '../quote.ts';
 import { parseSuperStream } from '../super-streams/parse-super-stream.ts';
@@ -53,6 +54,7 @@ import {
 import { type GroupDefinition, parseStart } from './group-definition.ts';
 import { PATTERN_COST_MAX, patternCost, TOTAL_COST_MAX } from './pattern-cost.ts';
 import { type Policy, type PolicyKind, parsePolicy } from './policy.ts';
+import { parsePush, type TargetDefinition } from './target-definition.ts';
 
 interface Entry<Name, Settings> {
   readonly path: string;
@@ -75,6 +77,7 @@ export interface Definitions {
   readonly groups: GroupDefinition[];
   readonly exchanges: Entry<ExchangeName, ExchangeSettings>[];
   readonly bindings: BindingDefinition[];
+  readonly targets: TargetDefinition[];
   readonly policies: Policy[];
   readonly unsupported: Unsupported[];
   readonly isFromBroker?: true;
@@ -92,6 +95,9 @@ export const SECTIONS = [
   'operator_policies',
 ] as const;
 export type Section = (typeof SECTIONS)[number];
+
+/** An export can have warnings, like any response. */
+const KNOWN_KEYS: ReadonlySet<string> = new Set([...SECTIONS, 'warnings']);
 
 /** More than the valid entries that fit into a request. Also limits the partitions of an import. */
 export const ENTRIES_MAX = 300_000;
@@ -113,7 +119,7 @@ export function* parseDefinitions(
   vhost: string | undefined,
 ): Generator<void, Definitions> {
   const parser = new DefinitionsParser();
-  const others = document.keys.filter((key) => !SECTIONS.some((section) => section === key));
+  const others = document.keys.filter((key) => !KNOWN_KEYS.has(key));
   if (document.hasVhosts || others.some((key) => BROKER_SECTIONS.includes(key))) {
     const chosen = vhost ?? (yield* defaultVhost(brokerEntries(document, others)));
     for (const entry of brokerEntries(document, others)) yield parser.addFromBroker(entry, chosen);
@@ -201,6 +207,7 @@ class DefinitionsParser {
     groups: [],
     exchanges: [],
     bindings: [],
+    targets: [],
     policies: [],
     unsupported: [],
   };
@@ -304,7 +311,7 @@ class DefinitionsParser {
     if (earlier !== undefined)
       throw invalidSetting('name', `is already defined at ${earlier}; remove one entry`);
     this.#paths.set(key, path);
-    const { streams, superStreams, queues, exchanges, policies } = this.result;
+    const { streams, superStreams, exchanges, policies } = this.result;
     if (section === 'streams')
       streams.push({
         path,
@@ -317,12 +324,7 @@ class DefinitionsParser {
         name: nameOf(name, parseSuperStreamName),
         settings: this.#countPartitions(unwrap(parseSuperStream(fields)).declaration),
       });
-    else if (section === 'queues')
-      queues.push({
-        path,
-        name: nameOf(name, parseStreamName),
-        settings: unwrap(parseQueueSettings(fields)).settings,
-      });
+    else if (section === 'queues') this.#addQueue({ path, fields }, nameOf(name, parseStreamName));
     else if (section === 'exchanges')
       exchanges.push({
         path,
@@ -335,14 +337,25 @@ class DefinitionsParser {
     }
   }
 
+  #addQueue({ path, fields: { push, ...fields } }: RawEntry, name: StreamName): void {
+    this.result.queues.push({ path, name, settings: unwrap(parseQueueSettings(fields)).settings });
+    this.#addTarget({ path, source: { kind: 'queue', name }, name: QUEUE_GROUP }, push);
+  }
+
+  #addTarget(owner: Pick<TargetDefinition, 'path' | 'source' | 'name'>, push: unknown): void {
+    const { path, source, name } = owner;
+    if (push !== undefined && push !== null)
+      this.result.targets.push({ path, source, name, ...parsePush(push) });
+  }
+
   #addGroup({ path, fields }: RawEntry, name: unknown): void {
-    const { stream = null, super_stream: superStream = null, start, ...settings } = fields;
+    const { stream = null, super_stream: superStream = null, start, push, ...settings } = fields;
     if ((stream === null) === (superStream === null))
       throw invalidSetting('stream', 'or super_stream is required; set exactly one of them');
     const { filter } = settings;
     if (typeof filter === 'string' && filter.length > CONTROL_BODY_BYTES_MAX)
       throw invalidSetting('filter', `must have at most ${CONTROL_BODY_BYTES_MAX} bytes`);
-    this.result.groups.push({
+    const group: GroupDefinition = {
       path,
       source:
         stream === null
@@ -355,7 +368,9 @@ class DefinitionsParser {
       settings: unwrap(parseGroup(settings, typeof filter === 'string' ? filter : undefined))
         .settings,
       start: parseStart(start),
-    });
+    };
+    this.result.groups.push(group);
+    this.#addTarget(group, push);
   }
 
   #addBinding(path: string, fields: Fields): void {

@@ -3,6 +3,8 @@ import { createHash } from 'node:crypto';
 import * as z from 'zod';
 import { FieldError } from '../../core/log/field-table.ts';
 import { parseDefinitions, SECTIONS } from '../../core/policies/parse-definitions.ts';
+import { chosenTargetFields } from '../../core/policies/target-definition.ts';
+import type { PushTarget } from '../../core/push/target.ts';
 import { exportDefinitions } from '../../services/policies/export-definitions.ts';
 import { importDefinitions } from '../../services/policies/import-definitions.ts';
 import { invalid, LogError } from '../../services/shared/log-error.ts';
@@ -15,7 +17,7 @@ import { deleteQuery } from '../shared/lists.ts';
 import type { RouteRequest } from '../shared/request.ts';
 import { RawJson } from '../shared/response.ts';
 import { defineRoute, json, type Route } from '../shared/route.ts';
-import { warningsOf } from '../shared/warnings.ts';
+import { type Warnings, warningsOf } from '../shared/warnings.ts';
 import { definitionsDocument } from './definitions-body.ts';
 
 const PATH = '/v1/definitions';
@@ -30,7 +32,7 @@ const definitions = lazy(() =>
     .meta({
       id: 'Definitions',
       description:
-        'Each entry has a `name` and the fields that declare the resource. A binding has a `source` instead. A group also has a `stream` or `super_stream`.',
+        'Each entry has a `name` and the fields that declare the resource. A binding has a `source` instead. A group also has a `stream` or `super_stream`. A group or queue can have a target in `push`.',
     }),
 );
 
@@ -63,7 +65,7 @@ const importResult = lazy(() =>
       dry_run: z.boolean(),
       changes: z.array(
         z.object({
-          section: z.enum(SECTIONS),
+          section: z.enum([...SECTIONS, 'push']),
           name: z.string(),
           action: z.enum(['create', 'update']),
           before: object().nullable(),
@@ -95,16 +97,20 @@ export const definitionRoutes: readonly Route[] = [
     tag: 'Policies',
     summary: 'Export definitions',
     description:
-      'Returns streams, queues, groups, exchanges, bindings and policies, without messages or positions.',
+      'Returns streams, queues, groups, exchanges, bindings and policies, without messages or positions, and push targets without their secrets.',
     response: json('The definitions.', definitions),
     errors: STORE_ERRORS,
-    async handle({ components }) {
+    async handle({ components, request }) {
       const exported = await exportDefinitions(components);
+      const push = (target: PushTarget | undefined) =>
+        target && pushField(target, warningsOf(request));
       return {
         ...exported,
-        groups: exported.groups.map(({ filter, ...group }) => ({
-          ...group,
+        queues: exported.queues.map(({ fields, target }) => ({ ...fields, ...push(target) })),
+        groups: exported.groups.map(({ fields, filter, target }) => ({
+          ...fields,
           ...(filter !== undefined && { filter: new RawJson(filter) }),
+          ...push(target),
         })),
         bindings: exported.bindings.map((binding) => ({
           ...binding,
@@ -121,7 +127,7 @@ export const definitionRoutes: readonly Route[] = [
     tag: 'Policies',
     summary: 'Import definitions',
     description:
-      'Takes an export of Varve, RabbitMQ or LavinMQ of up to 4 MiB. Validates everything first, creates and updates resources, and deletes none. Repeat an interrupted import to complete it. Without `partial=true`, an import that runs out of time is 503 with its progress.',
+      'Takes an export of Varve, RabbitMQ or LavinMQ of up to 4 MiB. Validates everything first, creates and updates resources, and deletes none. A push target needs the permissions for setting it, and its change shows a generated key in `after.secrets`. Repeat an interrupted import to complete it. Without `partial=true`, an import that runs out of time is 503 with its progress.',
     query: importQuery,
     body: {
       described: {
@@ -131,10 +137,18 @@ export const definitionRoutes: readonly Route[] = [
       read: (request) => readJsonBytes(request, REQUEST_BYTES_MAX, (bytes) => bytes),
     },
     response: json('The changes.', importResult),
-    errors: [...STORE_ERRORS, 'invalid_name', 'invalid_setting', 'name_taken', 'settings_mismatch'],
+    errors: [
+      ...STORE_ERRORS,
+      'invalid_name',
+      'invalid_setting',
+      'setting_not_supported',
+      'name_taken',
+      'settings_mismatch',
+    ],
     example: { query: 'dry_run=true', body: JSON.stringify(EXAMPLE) },
     async handle({
       components,
+      principal,
       request,
       query: { dry_run = false, vhost, partial, resume },
       body,
@@ -148,6 +162,7 @@ export const definitionRoutes: readonly Route[] = [
       const parsed = await paced(components.clock, parseDefinitions(document, vhost)).catch(reject);
       const digest = digestOf(body, vhost);
       const { done, total, ...result } = await importDefinitions(components, parsed, {
+        principal,
         dryRun: dry_run,
         resumeAt: resume === undefined ? undefined : parseResume(resume, digest),
         endMs,
@@ -164,6 +179,16 @@ export const definitionRoutes: readonly Route[] = [
     },
   }),
 ];
+
+function pushField(target: PushTarget, warnings: Warnings) {
+  if (target.authorization !== undefined)
+    warnings.add(
+      'secret_omitted',
+      'push.authorization',
+      'the authorization of push targets is left out; add it before you import them elsewhere',
+    );
+  return { push: chosenTargetFields(target) };
+}
 
 function applyMs({ ingress }: RouteRequest, partial: boolean | undefined): number {
   if (partial) return APPLY_MS.partial;

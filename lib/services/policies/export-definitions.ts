@@ -5,16 +5,15 @@ import { exchangeFields } from '../../core/exchanges/parse-exchange.ts';
 import { type Fields, type FieldTable, formatFields } from '../../core/log/field-table.ts';
 import { PRESENCE_STREAM, type StreamId } from '../../core/log/ids.ts';
 import { STREAM_FIELDS } from '../../core/log/settings.ts';
-import { chosenGroupFields, isSameGroup } from '../../core/policies/group-definition.ts';
 import type { Policy } from '../../core/policies/policy.ts';
 import { publicKind } from '../../core/queues/queue.ts';
 import { QUEUE_FIELDS } from '../../core/queues/queue-settings.ts';
 import { superStreamFields } from '../../core/super-streams/parse-super-stream.ts';
-import { partitionName } from '../../core/super-streams/super-stream.ts';
 import type { GroupEntry } from '../../ports/groups.ts';
 import type { ListQuery } from '../../ports/log-store.ts';
 import type { Components } from '../components.ts';
 import { inWaves } from '../shared/in-waves.ts';
+import { exportGroups } from './export-groups.ts';
 
 const PAGE = 1_000;
 
@@ -73,47 +72,8 @@ export function policyFields({ kind: _, ...fields }: Policy): Omit<Policy, 'kind
   return fields;
 }
 
-/** A group that is the same on every partition belongs to the super stream. `filter` is JSON text. */
-async function exportGroups(
-  components: Components,
-  { streams, superStreams }: Awaited<ReturnType<typeof loadInventory>>,
-) {
-  const lists = await inWaves(
-    streams.filter(({ settings }) => !settings.queue),
-    async ({ name, streamId }) => {
-      const all = await listGroups(components, streamId);
-      return [name, new Map(all.map((group) => [group.name, group]))] as const;
-    },
-  );
-  const byStream = new Map(lists);
-  const fields = ({ name, settings }: GroupEntry) => ({
-    name,
-    ...chosenGroupFields(settings),
-    filter: settings.filter.text,
-  });
-  const shared = superStreams.flatMap(({ name, layout }) => {
-    const partitions = Array.from({ length: layout.partitions }, (_, number) =>
-      byStream.get(partitionName(name, number)),
-    );
-    const isOn = (groups: (typeof partitions)[number], group: GroupEntry) => {
-      const other = groups?.get(group.name);
-      return other !== undefined && isSameGroup(other.settings, group.settings);
-    };
-    const whole = [...(partitions[0]?.values() ?? [])].filter((group) =>
-      partitions.every((groups) => isOn(groups, group)),
-    );
-    for (const groups of partitions) for (const group of whole) groups?.delete(group.name);
-    return whole.map((group) => ({ super_stream: name, ...fields(group) }));
-  });
-  const own = lists.flatMap(([stream, groups]) =>
-    [...groups.values()].map((group) => ({ stream, ...fields(group) })),
-  );
-  return [...own, ...shared];
-}
-
 export async function exportDefinitions(components: Components) {
-  const inventory = await loadInventory(components);
-  const { streams, superStreams, exchanges, policies } = inventory;
+  const { streams, superStreams, exchanges, policies } = await loadInventory(components);
   // These queues end with an AMQP connection or consumer.
   const temporary = new Set<string>(
     streams
@@ -126,6 +86,14 @@ export async function exportDefinitions(components: Components) {
   const own = streams.filter(
     ({ streamId, superStream }) => superStream === undefined && !temporary.has(streamId),
   );
+  const groupsOf = (areQueues: boolean) =>
+    inWaves(
+      streams.filter(
+        ({ settings, streamId }) => !settings.queue !== areQueues && !temporary.has(streamId),
+      ),
+      async ({ name, streamId }) => [name, await listGroups(components, streamId)] as const,
+    );
+  const ofQueues = new Map(await groupsOf(true));
   const bindings = await inWaves(exchanges, async (source) =>
     (await listAll((query) => components.exchanges.bindings(source, query)))
       .filter(({ destination }) => !temporary.has(destination.id))
@@ -147,9 +115,14 @@ export async function exportDefinitions(components: Components) {
       ...declaredFields(STREAM_FIELDS, entry.settings),
     })),
     queues: own.flatMap(({ name, settings: { queue } }) =>
-      queue ? { name, ...declaredFields(QUEUE_FIELDS, queue.declared) } : [],
+      queue
+        ? {
+            fields: { name, ...declaredFields(QUEUE_FIELDS, queue.declared) },
+            target: ofQueues.get(name)?.[0]?.push,
+          }
+        : [],
     ),
-    groups: await exportGroups(components, inventory),
+    groups: exportGroups(await groupsOf(false), superStreams),
     exchanges: exchanges
       .filter(({ name }) => !STANDARD_EXCHANGES.has(name))
       .map(({ name, settings }) => ({ name, ...exchangeFields(settings) })),

@@ -6,11 +6,14 @@
  * (SPEC POL11).
  */
 
+import type { Principal } from '../../core/access/permission.ts';
 import type { Unsupported } from '../../core/policies/broker-definitions.ts';
 import type { GroupDefinition } from '../../core/policies/group-definition.ts';
 import type { BindingDefinition, Definitions } from '../../core/policies/parse-definitions.ts';
+import type { TargetDefinition } from '../../core/policies/target-definition.ts';
 import { partitionRef, partitionsOf } from '../../core/super-streams/super-stream.ts';
 import type { Components } from '../components.ts';
+import { authorizeTarget } from '../push/manage-target.ts';
 import { inWaves } from '../shared/in-waves.ts';
 import { afterWrite, LogError } from '../shared/log-error.ts';
 import { paced } from '../shared/paced.ts';
@@ -23,8 +26,11 @@ import {
   namedBinding,
 } from './import-plan.ts';
 import type { DefinitionChange, Step } from './import-step.ts';
+import { ownerOf } from './import-targets.ts';
 
 export interface ImportOptions {
+  /** Needs the permissions of each push target. Everything else applies to every name (SPEC A4). */
+  readonly principal: Principal;
   readonly dryRun: boolean;
   /** The `done` of an earlier call with the same definitions. That call has compared them with the store. */
   readonly resumeAt: number | undefined;
@@ -47,14 +53,16 @@ const WAVE_SIZE = 32;
 export async function importDefinitions(
   components: Components,
   definitions: Definitions,
-  { dryRun, resumeAt, endMs }: ImportOptions,
+  { principal, dryRun, resumeAt, endMs }: ImportOptions,
 ): Promise<ImportOutcome> {
   const { clock } = components;
-  const items = await paced(clock, itemsOf(definitions));
+  const items = await paced(clock, itemsOf(definitions, principal));
   const planFor = (inventory: Inventory) =>
     new ImportPlan(components, inventory, { isFromBroker: definitions.isFromBroker, endMs });
   const whole = resumeAt === undefined ? planFor(await loadAll(components, items)) : undefined;
   if (whole) await paced(clock, whole.add(items));
+  const checks = [...(whole?.steps.values() ?? [])].flatMap(({ check }) => check ?? []);
+  await inWaves(checks, (check) => check());
   const unsupported = whole ? [...definitions.unsupported, ...whole.dangling] : [];
   const applied = new Map<Item, Step>();
   const apply = async (wave: readonly Item[]) => {
@@ -96,7 +104,7 @@ function partlyApplied(cause: unknown): never {
 }
 
 /** Each item comes after those that it depends on. */
-function* itemsOf(definitions: Definitions): Generator<void, Item[]> {
+function* itemsOf(definitions: Definitions, principal: Principal): Generator<void, Item[]> {
   const { policies, exchanges, streams, queues, superStreams, groups } = definitions;
   const items: Item[] = [
     ...(policies.length > 0 ? [{ kind: 'policies', entry: policies } as const] : []),
@@ -109,6 +117,12 @@ function* itemsOf(definitions: Definitions): Generator<void, Item[]> {
   ];
   for (const binding of definitions.bindings) {
     items.push({ kind: 'binding', entry: namedBinding(binding) });
+    yield;
+  }
+  // Last, so that the routes of dead letters exist before the first call.
+  for (const target of definitions.targets) {
+    authorizeTarget(principal, ownerOf(target));
+    items.push({ kind: 'target', entry: target });
     yield;
   }
   return items;
@@ -140,11 +154,13 @@ function* wavesOf(items: readonly Item[]): Generator<readonly Item[]> {
 /** The document need not say how many partitions a group has. */
 function sizeOf({ kind, entry }: Item): number {
   if (kind === 'superStream') return entry.settings.layout.partitions;
-  return kind === 'group' && entry.source.kind === 'super_stream' ? WAVE_SIZE : 1;
+  return (kind === 'group' || kind === 'target') && entry.source.kind === 'super_stream'
+    ? WAVE_SIZE
+    : 1;
 }
 
-function groupsIn(items: readonly Item[]): GroupDefinition[] {
-  return items.flatMap(({ kind, entry }) => (kind === 'group' ? entry : []));
+function groupsIn(items: readonly Item[]): (GroupDefinition | TargetDefinition)[] {
+  return items.flatMap(({ kind, entry }) => (kind === 'group' || kind === 'target' ? entry : []));
 }
 
 /** The groups of each stream and partition that the items name. With `isNamedOnly`, only those of the items. */
@@ -153,7 +169,10 @@ function loadGroups(
   { streams, superStreams }: Pick<Inventory, 'streams' | 'superStreams'>,
   { items, isNamedOnly }: { readonly items: readonly Item[]; readonly isNamedOnly: boolean },
 ): Promise<Inventory['groups']> {
-  const wanted = Map.groupBy(groupsIn(items), ({ source }) => `${source.kind} ${source.name}`);
+  const wanted = Map.groupBy(
+    groupsIn(items),
+    ({ source: { kind, name } }) => `${kind === 'queue' ? 'stream' : kind} ${name}`,
+  );
   const sources = [
     ...streams.filter(({ name }) => wanted.has(`stream ${name}`)),
     ...superStreams
@@ -189,7 +208,7 @@ async function loadAll(components: Components, items: readonly Item[]): Promise<
 
 function resourcesOf({ kind, entry }: Item): readonly { kind: string; name: string }[] {
   if (kind === 'policies') return [];
-  if (kind === 'group') return [entry.source];
+  if (kind === 'group' || kind === 'target') return [entry.source];
   if (kind === 'binding') return [{ kind: 'exchange', name: entry.source }, entry.destination];
   return [{ kind, name: entry.name }];
 }

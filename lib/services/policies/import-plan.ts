@@ -14,6 +14,8 @@ import {
   ENTRIES_MAX,
 } from '../../core/policies/parse-definitions.ts';
 import type { Policy } from '../../core/policies/policy.ts';
+import type { TargetDefinition } from '../../core/policies/target-definition.ts';
+import { TARGETS_PER_STREAM_MAX } from '../../core/push/parse-target.ts';
 import { QUEUE_FIELDS } from '../../core/queues/queue-settings.ts';
 import { quote } from '../../core/quote.ts';
 import { superStreamFields } from '../../core/super-streams/parse-super-stream.ts';
@@ -37,6 +39,7 @@ import { changePolicies, isPolicy, withPolicies } from './change-policies.ts';
 import { declaredFields, type loadInventory, policyFields } from './export-definitions.ts';
 import { groupStep } from './import-groups.ts';
 import { difference, type Step } from './import-step.ts';
+import { targetStep } from './import-targets.ts';
 
 export interface NamedBinding extends BindingDefinition {
   readonly name: BindingName;
@@ -57,6 +60,7 @@ export type Item =
   | { readonly kind: 'queue'; readonly entry: Definitions['queues'][number] }
   | { readonly kind: 'superStream'; readonly entry: Definitions['superStreams'][number] }
   | { readonly kind: 'group'; readonly entry: GroupDefinition }
+  | { readonly kind: 'target'; readonly entry: TargetDefinition }
   | { readonly kind: 'binding'; readonly entry: NamedBinding };
 
 export interface Inventory extends Awaited<ReturnType<typeof loadInventory>> {
@@ -89,6 +93,8 @@ export class ImportPlan {
   readonly #groups: ReadonlyMap<string, ReadonlyMap<string, GroupEntry>>;
   /** The path of each planned group, by stream and name. */
   readonly #groupPaths = new Map<string, string>();
+  /** By stream, including those that the import adds. */
+  readonly #targetCounts = new Map<string, number>();
 
   constructor(
     components: Components,
@@ -125,6 +131,7 @@ export class ImportPlan {
     if (kind === 'exchange') return this.#exchange(entry);
     if (kind === 'stream') return this.#stream(entry);
     if (kind === 'queue') return this.#queue(entry);
+    if (kind === 'target') return this.#target(entry);
     if (kind === 'group') return this.#group(entry);
     return kind === 'binding' ? this.#binding(entry) : this.#superStream(entry);
   }
@@ -238,9 +245,31 @@ export class ImportPlan {
     return groupStep(this.#components, group, existing);
   }
 
-  #streamsOf({ path, source: { kind, name } }: GroupDefinition): readonly string[] {
+  #target(definition: TargetDefinition): Step | undefined {
+    const { path, name } = definition;
+    const existing = this.#streamsOf(definition).map((stream) => {
+      const groups = this.#groups.get(stream);
+      const target = groups?.get(name)?.push;
+      if (target) return target;
+      const count =
+        this.#targetCounts.get(stream) ??
+        [...(groups?.values() ?? [])].filter(({ push }) => push).length;
+      this.#targetCounts.set(stream, count + 1);
+      if (count < TARGETS_PER_STREAM_MAX) return undefined;
+      throw invalid(
+        `${path}.push`,
+        `${path}: ${quote(stream)} would have more than ${TARGETS_PER_STREAM_MAX} push targets; remove one`,
+      );
+    });
+    return targetStep(this.#components, definition, existing);
+  }
+
+  #streamsOf({
+    path,
+    source: { kind, name },
+  }: GroupDefinition | TargetDefinition): readonly string[] {
     const partitions = this.#partitions.get(name);
-    if (kind === 'stream' && this.#kinds.get(name) === 'stream') return [name];
+    if (this.#kinds.get(name) === kind) return [name];
     if (kind === 'super_stream' && partitions !== undefined)
       return Array.from({ length: partitions }, (_, number) => partitionName(name, number));
     const remedy =

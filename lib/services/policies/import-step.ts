@@ -4,7 +4,7 @@ import { compareFields, type Fields } from '../../core/log/field-table.ts';
 import type { Section } from '../../core/policies/parse-definitions.ts';
 
 export interface DefinitionChange {
-  readonly section: Section;
+  readonly section: Section | 'push';
   readonly name: string;
   readonly action: 'create' | 'update';
   readonly before: Fields | null;
@@ -13,11 +13,13 @@ export interface DefinitionChange {
 
 export interface Step {
   readonly changes: readonly DefinitionChange[];
+  /** Throws if the step is impossible. Runs before the import changes anything. */
+  check?(): Promise<void>;
   run(): Promise<unknown>;
 }
 
 export function change(
-  section: Section,
+  section: DefinitionChange['section'],
   name: string,
   [before, after]: readonly [Fields | undefined, Fields],
 ): DefinitionChange {

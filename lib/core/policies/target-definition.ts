@@ -1,0 +1,86 @@
+/** A push target in a definitions document: the field `push` of a group or queue (SPEC POL12). */
+
+import type { GroupName } from '../groups/group.ts';
+import {
+  compareFields,
+  FieldError,
+  type Fields,
+  invalidSetting,
+  isFields,
+} from '../log/field-table.ts';
+import type { StreamName } from '../log/ids.ts';
+import { parseTarget, targetFields } from '../push/parse-target.ts';
+import type { PushTarget } from '../push/target.ts';
+import type { GroupSource } from './group-definition.ts';
+
+export interface TargetDefinition {
+  readonly path: string;
+  readonly source: GroupSource | { readonly kind: 'queue'; readonly name: StreamName };
+  /** The group's name, or that of the queue's built-in group. */
+  readonly name: GroupName;
+  readonly fields: Fields;
+  readonly target: PushTarget;
+}
+
+export function parsePush(input: unknown): Pick<TargetDefinition, 'fields' | 'target'> {
+  if (!isFields(input))
+    throw invalidSetting('push', 'must be an object, such as {"url": "https://shop.example/hook"}');
+  const parsed = parseTarget(input);
+  if (parsed.kind === 'ok') return { fields: input, target: parsed.target };
+  throw new FieldError(parsed.code, `push.${parsed.field}`, `push: ${parsed.reason}`);
+}
+
+/**
+ * The fields that the document does not mention and an export omits stay as they are. So does a pause, which an
+ * operator or a 410 may have caused. The authorization never moves to another URL.
+ */
+export function importedTarget(
+  { fields, target }: TargetDefinition,
+  before: PushTarget | undefined,
+): PushTarget {
+  if (before === undefined) return target;
+  const isSamePlace = compareFields(target.destination, before.destination) === undefined;
+  const { authorization } = isSamePlace && !('authorization' in fields) ? before : target;
+  const keepsSecrets = target.destination.kind === 'url' && target.secrets.length === 0;
+  return {
+    ...target,
+    secrets: keepsSecrets ? before.secrets : target.secrets,
+    ...(authorization !== undefined && { authorization }),
+    paused: (fields['paused'] ?? null) === null ? before.paused : target.paused,
+  };
+}
+
+/** The body of the request that sets exactly this target. */
+export function fieldsWithSecrets(target: PushTarget): Fields {
+  const { secrets, authorization } = target;
+  return { ...targetFields(target), ...(secrets.length > 0 && { secrets }), authorization };
+}
+
+/** The fields that differ from their defaults, without secrets. */
+export function chosenTargetFields(target: PushTarget): Fields {
+  const { function: name, url, format, ...rest } = targetFields(target);
+  const destination = name === null ? { url } : { function: name };
+  const defaultsOf = (fields: Fields): Fields => {
+    const parsed = parseTarget(fields);
+    return parsed.kind === 'ok' ? targetFields(parsed.target) : {};
+  };
+  const defaults: Fields = {
+    ...defaultsOf({ ...destination, format }),
+    format: defaultsOf(destination)['format'],
+  };
+  const chosen = Object.entries({ format, ...rest }).filter(([field, value]) =>
+    compareFields({ value }, { value: defaults[field] }),
+  );
+  return { ...destination, ...Object.fromEntries(chosen) };
+}
+
+/** A 410 pauses the target of one partition, which counts as a pause of all. Undefined unless all have one target. */
+export function commonTarget(targets: readonly (PushTarget | undefined)[]): PushTarget | undefined {
+  const paused = targets.some((target) => target?.paused);
+  const [first, ...others] = targets.map((target) => target && { ...target, paused });
+  return first && others.every((other) => other && isSameTarget(first, other)) ? first : undefined;
+}
+
+export function isSameTarget(one: PushTarget, other: PushTarget): boolean {
+  return compareFields(fieldsWithSecrets(one), fieldsWithSecrets(other)) === undefined;
+}

@@ -1,0 +1,75 @@
+/** Plans the step that sets a push target of an import (SPEC POL12). */
+
+import { ANYONE } from '../../core/access/permission.ts';
+import type { Fields } from '../../core/log/field-table.ts';
+import {
+  chosenTargetFields,
+  commonTarget,
+  fieldsWithSecrets,
+  importedTarget,
+  isSameTarget,
+  type TargetDefinition,
+} from '../../core/policies/target-definition.ts';
+import { targetFields } from '../../core/push/parse-target.ts';
+import type { PushTarget } from '../../core/push/target.ts';
+import type { Components } from '../components.ts';
+import { queueReference } from '../groups/load-group.ts';
+import { checkTarget, setTarget, type TargetOwner } from '../push/manage-target.ts';
+import { LogError } from '../shared/log-error.ts';
+import { requireLayout } from '../shared/require-layout.ts';
+import { change, type Step } from './import-step.ts';
+
+export function ownerOf({ source, name: group }: TargetDefinition): TargetOwner {
+  if (source.kind === 'queue') return queueReference(source.name);
+  return source.kind === 'stream'
+    ? { stream: source.name, group }
+    : { superStream: source.name, group };
+}
+
+/** `existing` has an element for the stream or queue, or one for each partition. */
+export function targetStep(
+  components: Components,
+  definition: TargetDefinition,
+  existing: readonly (PushTarget | undefined)[],
+): Step | undefined {
+  const common = commonTarget(existing);
+  const before = common ?? existing.find(Boolean);
+  const target = importedTarget(definition, before);
+  if (common && isSameTarget(common, target)) return undefined;
+
+  const { path, source } = definition;
+  const name = source.kind === 'queue' ? source.name : `${source.name}/${definition.name}`;
+  const fields = fieldsWithSecrets(target);
+  const after: Record<string, unknown> = {
+    ...(before ? targetFields(target) : chosenTargetFields(target)),
+    ...hiddenFields(target, before),
+  };
+  const shownBefore = before && { ...targetFields(before), ...hiddenFields(before, before) };
+  return {
+    changes: [change('push', name, [shownBefore, after])],
+    async check() {
+      await requireLayout(components, 6, 'push');
+      await checkTarget(components, fields).catch((cause: unknown) => {
+        if (!(cause instanceof LogError)) throw cause;
+        const details = { field: `${path}.push.${target.destination.kind}` };
+        throw new LogError(`${path}: ${cause.message}`, { code: cause.code, details, cause });
+      });
+    },
+    async run() {
+      const set = await setTarget(components, ownerOf(definition), { principal: ANYONE, fields });
+      // No other response can show a generated key.
+      if (set.hasNewSecret) after['secrets'] = set.target.secrets;
+    },
+  };
+}
+
+/** Shows whether a secret is set and whether it changes, but not its value. */
+function hiddenFields(target: PushTarget, before: PushTarget | undefined): Fields {
+  const shown = (value: unknown, old: unknown) =>
+    `${value}` === `${old}` ? '(hidden)' : '(new, hidden)';
+  const { secrets, authorization } = target;
+  return {
+    ...(secrets.length > 0 && { secrets: shown(secrets, before?.secrets) }),
+    ...(authorization && { authorization: shown(authorization, before?.authorization) }),
+  };
+}
