@@ -12,6 +12,7 @@ import { addGroups } from './commands/groups.ts';
 import { addDefinitions, addPolicies } from './commands/policies.ts';
 import { addPrograms } from './commands/programs.ts';
 import { addPublish } from './commands/publish.ts';
+import { addPush } from './commands/push.ts';
 import { addQueues } from './commands/queues.ts';
 import { addRead } from './commands/read.ts';
 import { addStreams } from './commands/streams.ts';
@@ -27,6 +28,7 @@ const COMMAND_GROUPS = [
   addConsumers,
   addGroups,
   addQueues,
+  addPush,
   addExchanges,
   addDelayed,
   addPolicies,

@@ -13,6 +13,7 @@ import {
   writeSettings,
 } from './group-settings.ts';
 import { reportWarning } from './options.ts';
+import { Push, type PushStatus } from './push.ts';
 import { Receiver } from './receiver.ts';
 import { type DeleteOptions, type ListOptions, Resource } from './resource.ts';
 import { streamPath, superStreamPath } from './transport.ts';
@@ -45,11 +46,15 @@ export interface GroupInfo extends GroupEntry, GroupDescription {
   readonly committed?: number;
   /** The oldest unfinished message. Set for plain streams. */
   readonly oldest?: { readonly offset: number; readonly timestamp: number | null } | null;
+  /** Set if the group has a push target. */
+  readonly push?: PushStatus;
   /** Set for super streams. */
   readonly partitions?: readonly { readonly partition: number; readonly stream: string }[];
 }
 
 export class Group extends Receiver {
+  /** The function or URL that Varve calls with the messages, instead of workers. */
+  readonly push: Push;
   readonly #context: GroupPlace;
   readonly #resource: Resource;
 
@@ -61,6 +66,7 @@ export class Group extends Receiver {
     super({ ...tools, path });
     this.#resource = new Resource(tools, path());
     this.#context = { ...tools, path };
+    this.push = new Push(this.#resource.at('push'));
   }
 
   /** Creates the group idempotently. Rejects with `settings_mismatch` if it exists with other settings. */

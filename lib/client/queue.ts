@@ -4,6 +4,7 @@ import type { Duration } from './group-settings.ts';
 import { membersOf } from './message-object.ts';
 import { normalize, rejectNull } from './options.ts';
 import { type BatchOptions, type OutgoingMessages, publishRequest } from './publish-request.ts';
+import { Push, type PushStatus } from './push.ts';
 import { type DeliveredMessage, deliveredIn } from './received.ts';
 import { Receiver } from './receiver.ts';
 import type { DeleteOptions, Resource } from './resource.ts';
@@ -54,15 +55,20 @@ export interface QueueInfo extends QueueEntry {
   readonly oldest_age_ms: number;
   /** Includes settled messages that an older one keeps in storage. */
   readonly retained_bytes: number;
+  /** Set if the queue has a push target. */
+  readonly push?: PushStatus;
 }
 
 /** A failed message is requeued immediately. A terminal nack dead-letters it. */
 export class Queue extends Receiver {
+  /** The function or URL that Varve calls with the messages, instead of workers. */
+  readonly push: Push;
   readonly #resource: Resource;
 
   constructor(resource: Resource) {
     super({ ...resource.tools, isQueue: true, path: (...steps) => resource.at(...steps).path });
     this.#resource = resource;
+    this.push = new Push(resource.at('push'));
   }
 
   /** Creates the queue idempotently. Rejects with `settings_mismatch` if it exists with other settings. */

@@ -10,6 +10,7 @@ import { usePoll } from '../shared/polling.ts';
 import { client } from '../shared/session.ts';
 import { diagnoseGroup } from '../streams/stream-status.ts';
 import { Deliveries } from './deliveries.tsx';
+import { PushCard } from './push.tsx';
 
 type Parent = readonly [kind: 'streams' | 'super-streams', name: string];
 
@@ -71,6 +72,7 @@ export function GroupView({ parent, name }: { parent: Parent; name: string }): V
                 Dropped: count(info.dropped),
               }}
             />
+            {info.push && <PushCard push={group.push} />}
             <Deliveries
               group={group}
               streamOf={({ partition }) =>
@@ -82,7 +84,7 @@ export function GroupView({ parent, name }: { parent: Parent; name: string }): V
                 <Table
                   rows={info.members}
                   id={({ member }) => member ?? ''}
-                  empty="No worker is connected."
+                  empty={info.push ? 'No call is open.' : 'No worker is connected.'}
                   columns={[
                     ['Name', ({ member }) => member ?? '(unnamed)'],
                     [

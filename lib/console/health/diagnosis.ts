@@ -8,6 +8,8 @@ export interface Vitals {
   readonly unfinished: number;
   readonly members: number;
   readonly oldestMs: number;
+  /** Set if there is a push target. */
+  readonly push?: { readonly state: string } | undefined;
 }
 
 export interface Finding {
@@ -18,12 +20,14 @@ export interface Finding {
 /** Longer than the default lease, so that a restarting worker raises no alarm. */
 const STUCK_MS = 60_000;
 
-export function diagnose({ dead, unfinished, members, oldestMs }: Vitals): Finding[] {
+export function diagnose({ dead, unfinished, members, oldestMs, push }: Vitals): Finding[] {
   const findings: Finding[] = [];
   if (dead > 0) findings.push({ tone: 'bad', text: plural(dead, 'dead message') });
   if (unfinished > 0 && oldestMs >= STUCK_MS)
     findings.push({ tone: 'bad', text: `${duration(oldestMs)} behind` });
-  if (unfinished > 0 && members === 0) findings.push({ tone: 'warn', text: 'no workers' });
+  if (push?.state === 'unavailable') findings.push({ tone: 'bad', text: 'target unavailable' });
+  if (push?.state === 'paused') findings.push({ tone: 'warn', text: 'target paused' });
+  if (unfinished > 0 && members === 0 && !push) findings.push({ tone: 'warn', text: 'no workers' });
   return findings;
 }
 

@@ -11,7 +11,13 @@ export async function loadQueue(
   const { depth, members, oldest_age_ms: oldestMs } = info;
   return {
     info,
-    findings: diagnose({ dead: info.dead_lettering, unfinished: depth, members, oldestMs }),
+    findings: diagnose({
+      dead: info.dead_lettering,
+      unfinished: depth,
+      members,
+      oldestMs,
+      push: info.push,
+    }),
     samples: record(info.queue_id, { total: depth, size: depth, lag: oldestMs / 1_000 }),
   };
 }

@@ -1,5 +1,6 @@
 /** One queue: its counts, its next messages and its settings. */
 import type { VNode } from 'preact';
+import { PushCard } from '../groups/push.tsx';
 import { Findings } from '../health/findings.tsx';
 import { Plots } from '../health/plots.tsx';
 import { DestinationActions } from '../shared/destination-actions.tsx';
@@ -57,6 +58,7 @@ export function QueueView({
               <Peek name={name} />
             ) : (
               <>
+                {info.push && <PushCard push={client.queue(name).push} />}
                 <Plots kind="queues" samples={samples} />
                 <EffectiveSettings settings={info.effective_settings} />
               </>

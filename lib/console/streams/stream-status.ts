@@ -26,7 +26,13 @@ export async function loadStream(stream: string, signal: AbortSignal): Promise<S
   return { info, groups, consumers, samples };
 }
 
-export function diagnoseGroup({ dead, lag, ready, members, oldest }: GroupInfo): Finding[] {
+export function diagnoseGroup({ dead, lag, ready, members, oldest, push }: GroupInfo): Finding[] {
   const oldestMs = oldest?.timestamp ? Date.now() - oldest.timestamp : lag.ms;
-  return diagnose({ dead, unfinished: lag.messages + ready, members: members.length, oldestMs });
+  return diagnose({
+    dead,
+    unfinished: lag.messages + ready,
+    members: members.length,
+    oldestMs,
+    push,
+  });
 }

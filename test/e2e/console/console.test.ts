@@ -1,6 +1,7 @@
 /** The console's tasks, in Chromium against a real server. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
+import { createServer } from 'node:http';
 import { expect, onTestFinished } from 'vitest';
 import { startServer } from '../../../lib/cli/start-server.ts';
 import { runCli } from '../../support/cli.ts';
@@ -346,4 +347,39 @@ test('signs in with a token, or gets it from varve console', async ({ page }) =>
   await press(page, 'Back');
   await press(page, 'Sign out');
   await page.getByLabel('Token').waitFor();
+});
+
+test('why is nothing pushed: the state and last error of a target, with pause and resume', async ({
+  page,
+  url,
+  varve,
+}) => {
+  let status = 503;
+  await using receiver = createServer((_, response) =>
+    response.writeHead(status, { 'retry-after': '600' }).end(),
+  ).listen(0, '127.0.0.1');
+  await once(receiver, 'listening');
+  const hook = `http://127.0.0.1:${receiver.address().port}/hook`;
+  await varve.stream('orders').publish(orders(3), { create: true });
+  const group = varve.group({ stream: 'orders', name: 'billing' });
+  await group.declare();
+  await group.push.set({ url: `${hook}?token=hush`, rate: { calls: 100 } });
+  await varve.queue('emails').declare();
+  await varve.queue('emails').push.set({ url: hook, format: 'batch', paused: true });
+  const card = region(page, 'Push');
+
+  await page.goto(url);
+  await textOf(region(page, 'Needs attention')).toMatch(/orders \/ billing\s+target unavailable\n/);
+  await follow(page, 'orders / billing');
+  await textOf(card).toMatch(/unavailable.*hook\?….*http_503 at .*Next attempt/s);
+  await audit(page, 'push-group');
+  await act(page, 'Pause');
+  await textOf(card).toContain('paused');
+  status = 200;
+  await act(page, 'Resume');
+  await expect.poll(async () => (await group.info()).committed).toBe(3);
+
+  await page.goto(`${url}/#/queues/emails`);
+  await textOf(card).toMatch(/paused.*up to 10 messages per call/s);
+  await audit(page, 'push-queue');
 });

@@ -1,0 +1,88 @@
+/** The push target of a group or queue: the function or URL that Varve calls with its messages (SPEC PU1). */
+import type { Duration } from './group-settings.ts';
+import type { DeleteOptions, Resource } from './resource.ts';
+
+/** `null` restores a setting's default. */
+export interface PushOptions {
+  /** `sqs` by default for a function, and `raw`, one message's body, for a URL. */
+  readonly format?: 'sqs' | 'batch' | 'raw' | null;
+  /** Messages per call: 10 by default, and always 1 for `raw`. */
+  readonly batchSize?: number | null;
+  /** How long to wait for a full batch, up to 20 s. */
+  readonly batchWindow?: Duration | null;
+  /** Open calls, 10 by default. */
+  readonly concurrency?: number | null;
+  /** Spaces the calls evenly. `per` is one second by default. */
+  readonly rate?: { readonly calls: number; readonly per?: Duration } | null;
+  /** 30 s by default. Set it above the handler's own timeout. */
+  readonly timeout?: Duration | null;
+  /** One or two `whsec_…` keys that sign calls to a URL. If omitted, the keys stay or one is generated. */
+  readonly secrets?: readonly string[] | null;
+  /** The `Authorization` header of calls to a URL. */
+  readonly authorization?: string | null;
+  readonly paused?: boolean | null;
+}
+
+/** `function` is a Lambda function's name or ARN, with an optional alias. */
+export type PushSettings = PushOptions & ({ readonly function: string } | { readonly url: string });
+
+export interface PushStatus {
+  readonly state: 'idle' | 'running' | 'unavailable' | 'paused';
+  /** When an unavailable target is called again, in epoch milliseconds. */
+  readonly retry_at: number | null;
+  readonly last_error: { readonly at: number; readonly code: string } | null;
+}
+
+export interface PushInfo {
+  readonly function: string | null;
+  /** Cut to its origin for a caller without `tag:push`. */
+  readonly url: string | null;
+  readonly format: 'sqs' | 'batch' | 'raw';
+  readonly batch_size: number;
+  readonly batch_window: string;
+  readonly concurrency: number;
+  readonly rate: { readonly calls: number; readonly per: string } | null;
+  readonly timeout: string;
+  readonly paused: boolean;
+  readonly has_authorization: boolean;
+  /** Only in the result of the call that generated the key. */
+  readonly secrets?: readonly string[];
+  readonly status: PushStatus;
+}
+
+export class Push {
+  readonly #resource: Resource;
+
+  constructor(resource: Resource) {
+    this.#resource = resource;
+  }
+
+  /** Creates or replaces the target. If a generated key is lost, `update({ secrets: null })` makes another. */
+  set(settings: PushSettings): Promise<PushInfo> {
+    return this.#resource.call('PUT', { body: settings });
+  }
+
+  /** Changes only the given settings. `secrets: null` generates a new key. */
+  update(settings: PushOptions): Promise<PushInfo> {
+    return this.#resource.call('PATCH', { body: settings });
+  }
+
+  describe(): Promise<PushInfo> {
+    return this.#resource.call('GET');
+  }
+
+  /** Open calls finish, and messages accumulate. */
+  pause(): Promise<PushInfo> {
+    return this.update({ paused: true });
+  }
+
+  /** Also ends the backoff of an unavailable target. */
+  resume(): Promise<PushInfo> {
+    return this.update({ paused: false });
+  }
+
+  /** The messages stay, and can be received again. */
+  delete(options?: DeleteOptions): Promise<void> {
+    return this.#resource.delete(options);
+  }
+}

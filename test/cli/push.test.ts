@@ -1,0 +1,63 @@
+/** `varve push`, and the client methods behind it, against a server and a receiver. */
+import { once } from 'node:events';
+import { createServer } from 'node:http';
+import { text } from 'node:stream/consumers';
+import { Webhook } from 'standardwebhooks';
+import { beforeAll, expect, test } from 'vitest';
+import { startServer } from '../../lib/cli/start-server.ts';
+import { connect } from '../../lib/client/connect.ts';
+import { runCli } from '../support/cli.ts';
+
+let url: string;
+beforeAll(async () => {
+  const server = await startServer();
+  url = server.url;
+  return server.close;
+});
+
+const varve = (command: string) => runCli(command, { env: { VARVE_URL: url } });
+
+test.for([
+  ['s g', 's', (client) => client.group({ stream: 's', name: 'g' })],
+  ['p g --super-stream', 'p-0', (client) => client.group({ superStream: 'p', name: 'g' })],
+  ['--queue q', undefined, (client) => client.queue('q')],
+] as const)('PU1 PU2: varve push manages the target of %s', async ([owner, stream, receiverOf]) => {
+  await using hook = createServer().listen(0, '127.0.0.1');
+  await once(hook, 'listening');
+  const client = connect({ url });
+  await client.stream('s').declare();
+  await client.superStream('p').declare({ partitions: 1 });
+  await receiverOf(client).declare();
+  const to = `http://127.0.0.1:${hook.address().port}/hook`;
+
+  const set = await varve(`push set ${owner} --to ${to}?token=hush --rate 600/m --paused`);
+  const [, secret] = /is pushed to \S+\/hook\nsigning secret, shown only now: (\S+)$/.exec(set.out);
+  await (stream ? client.stream(stream) : client.queue('q')).publish({ json: { id: 1 } });
+  expect((await varve(`push show ${owner}`)).out).toMatch(
+    /^state +paused.*rate.calls +600\nrate.per +1m/s,
+  );
+  await expect(receiverOf(client).work(() => {})).rejects.toMatchObject({ code: 'push_enabled' });
+
+  const called = once(hook, 'request');
+  await varve(`push resume ${owner}`);
+  const [request, response] = await called;
+  expect(new Webhook(secret).verify(await text(request), request.headers)).toEqual({ id: 1 });
+  response.setHeader('connection', 'close').end();
+
+  expect((await varve(`push update ${owner} --new-secret`)).out).toMatch(/only now: whsec_/);
+  expect(JSON.parse((await varve(`push pause ${owner} --json`)).out)).toMatchObject({
+    paused: true,
+  });
+  expect(await varve(`push delete ${owner}`)).toMatchObject({ code: 0 });
+  expect(await varve(`push show ${owner}`)).toMatchObject({ code: 3 });
+});
+
+test.each([
+  ['push show s', 'name either a stream and its group, or a queue'],
+  ['push show s g --queue q', 'name either a stream and its group, or a queue'],
+  ['push set s g', '--to'],
+  ['push set s g --to f --rate fast', 'Expected a rate'],
+  ['push update s g --new-secret --secret a', 'use either'],
+])('varve %s is a usage error', async (command, reason) => {
+  expect(await varve(command)).toMatchObject({ code: 2, err: expect.stringContaining(reason) });
+});
