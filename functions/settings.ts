@@ -5,13 +5,12 @@ import type { AccessConfig } from '../lib/access-config.ts';
 import { parseAccessConfig, parseOrigins } from '../lib/access-config.ts';
 import { parseDuration } from '../lib/core/log/duration.ts';
 import { type PushConfig, parsePushConfig } from '../lib/push-config.ts';
+import { type Endpoints, parseEndpoints } from '../lib/service-config.ts';
 
-export interface FunctionSettings {
+export interface FunctionSettings extends Endpoints {
   readonly bucket: string;
   readonly table: string;
   readonly region: string;
-  /** Set for an emulator. */
-  readonly endpoint?: string;
   /** The function to invoke when a delayed message is due soon. */
   readonly deliverFunction?: string;
   /** The function that runs push runners. */
@@ -41,7 +40,8 @@ export interface Environment {
 
 /** Throws with one line that names the variable. */
 export function parseFunctionSettings(environment: Environment): FunctionSettings {
-  const endpoint = environment['AWS_ENDPOINT_URL'] ?? '';
+  const endpoints = parseEndpoints(environment);
+  if (typeof endpoints === 'string') throw new Error(endpoints);
   const deliverFunction = environment['VARVE_DELIVER_FUNCTION'] ?? '';
   const pushFunction = environment['VARVE_PUSH_FUNCTION'] ?? '';
   const push = parsePushConfig({ flags: {}, environment }, { runsOn: 'stage' });
@@ -54,7 +54,7 @@ export function parseFunctionSettings(environment: Environment): FunctionSetting
     bucket: text('VARVE_BUCKET', environment),
     table: text('VARVE_TABLE', environment),
     region: text('AWS_REGION', environment),
-    ...(endpoint !== '' && { endpoint }),
+    ...endpoints,
     ...(deliverFunction !== '' && { deliverFunction }),
     ...(pushFunction !== '' && { pushFunction }),
     push: push.config,

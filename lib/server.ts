@@ -36,6 +36,7 @@ import {
   registerProcessMetrics,
 } from './process-metrics.ts';
 import { createPushCaller } from './push-config.ts';
+import { describeAwsStore } from './service-config.ts';
 import { createRateLimiter } from './services/access/rate-limiter.ts';
 import type { Components } from './services/components.ts';
 import { createComponents } from './services/create-components.ts';
@@ -284,9 +285,7 @@ ${broker}${tokens}${users}${warning}
 }
 
 function placeOf({ store }: ServerConfig): string {
-  return store.kind === 'aws'
-    ? `bucket ${store.bucket} and table ${store.table} of ${store.endpoint ?? store.region}`
-    : resolve(store.data);
+  return store.kind === 'aws' ? describeAwsStore(store) : resolve(store.data);
 }
 
 function endOnSignal(end: () => Promise<void>): void {

@@ -1,5 +1,6 @@
 /** Store settings: a local folder, or an S3 bucket and a DynamoDB table. */
 import { parseDuration } from './core/log/duration.ts';
+import { type Endpoints, parseEndpoints } from './service-config.ts';
 
 export type StoreConfig =
   | {
@@ -7,18 +8,16 @@ export type StoreConfig =
       /** The data folder. */
       readonly data: string;
     }
-  | {
+  | (Endpoints & {
       readonly kind: 'aws';
       readonly bucket: string;
       readonly table: string;
       readonly region: string;
-      /** Overrides the S3 and DynamoDB endpoints, for an emulator. */
-      readonly endpoint?: string;
       /** Runs push runners in this Lambda function instead of the server. */
       readonly pushFunction?: string;
       /** Creates the bucket and the table if they are missing. */
       readonly createStore?: boolean;
-    };
+    });
 
 export interface SettingSource {
   /** Arguments by name, without their dashes. */
@@ -55,16 +54,15 @@ export function parseStore(
 }
 
 function parseAws(source: SettingSource) {
-  const { AWS_REGION: region, AWS_ENDPOINT_URL: endpoint } = source.environment;
+  const { AWS_REGION: region } = source.environment;
   const [bucket, table] = [setting(source, 'bucket'), setting(source, 'table')];
   if (!bucket) return reject('--store aws needs --bucket: the S3 bucket of the stage');
   if (!table) return reject('--store aws needs --table: the DynamoDB table of the stage');
   if (!region) return reject('--store aws needs AWS_REGION in the environment');
-  if (endpoint && !URL.canParse(endpoint)) {
-    return reject(`AWS_ENDPOINT_URL is not a URL: ${show(endpoint)}`);
-  }
+  const endpoints = parseEndpoints(source.environment);
+  if (typeof endpoints === 'string') return reject(endpoints);
   const pushFunction = source.environment['VARVE_PUSH_FUNCTION'];
-  const optional = { ...(endpoint && { endpoint }), ...(pushFunction && { pushFunction }) };
+  const optional = { ...endpoints, ...(pushFunction && { pushFunction }) };
   const store = { kind: 'aws' as const, bucket, table, region, ...optional };
   const createStore = source.flags['create-store'] === true;
   return { kind: 'ok' as const, store: { ...store, ...(createStore && { createStore }) } };

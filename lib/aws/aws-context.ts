@@ -1,11 +1,11 @@
 /** The dependencies and caches shared by all modules of the AWS store. */
 
 import type { LRUCache } from 'lru-cache';
+import type { StreamId } from '../core/log/ids.ts';
 import type { Clock } from '../ports/clock.ts';
 import type { Layout } from '../ports/layout.ts';
 import type { Random } from '../ports/random.ts';
 import type { Telemetry } from '../ports/telemetry.ts';
-import type { RunnerStarter } from './push/wake-runner.ts';
 import type { ChunkReader } from './read/chunk-reader.ts';
 import type { RefCache } from './read/ref-cache.ts';
 import type { SegmentCache } from './segments/segment-cache.ts';
@@ -20,6 +20,14 @@ import type { SuperStreamCache } from './super-streams/super-stream-cache.ts';
 export interface PackingLimits {
   readonly pieceBytes: number;
   readonly pieceObjectsMax: number;
+}
+
+/** Where push runners start: in a function, or in this process. */
+export interface RunnerStarter {
+  invoke?: ((streamId: StreamId) => Promise<void>) | undefined;
+  listener?: (streamId: StreamId) => void;
+  /** By stream name, the time of this process's last commit if that woke a runner. */
+  readonly wokenMs: LRUCache<string, number>;
 }
 
 export interface AwsContext {

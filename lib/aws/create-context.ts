@@ -5,9 +5,8 @@ import { type Layout, UNSHARED_LAYOUT } from '../ports/layout.ts';
 import type { Meter } from '../ports/meter.ts';
 import type { Random } from '../ports/random.ts';
 import type { Telemetry } from '../ports/telemetry.ts';
-import type { AwsContext, PackingLimits } from './aws-context.ts';
+import type { AwsContext, PackingLimits, RunnerStarter } from './aws-context.ts';
 import { scheduleSegments } from './maintenance/due-work.ts';
-import type { RunnerStarter } from './push/wake-runner.ts';
 import { ChunkReader } from './read/chunk-reader.ts';
 import { RefCache } from './read/ref-cache.ts';
 import { PACKING_LIMITS } from './segments/pack-segment.ts';
@@ -54,7 +53,7 @@ export function createAwsContext({
     ...options,
     layout,
     packing,
-    runners: { invoke: invokeRunner },
+    runners: { invoke: invokeRunner, wokenMs: recentEntries(1_000) },
     metrics: createStoreMetrics(meter),
     superStreams,
     streams: new StreamLoader({ table: options.table, superStreams, scheduleWork }),

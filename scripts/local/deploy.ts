@@ -82,7 +82,10 @@ export async function removeStage(endpoint: string): Promise<void> {
   const bucket = stackOutput(stack, 'BucketName');
   // CloudFormation cannot delete a bucket that has objects.
   if (bucket !== undefined) await emptyBucket(endpoint, bucket);
-  await osls(['remove'], endpoint);
+  await osls(['remove'], endpoint).catch(async (error) => {
+    // After deleting the stack, osls looks for an ECR repository, and LocalStack has no ECR.
+    if ((await findStack(endpoint)) !== undefined) throw error;
+  });
 }
 
 async function emptyBucket(endpoint: string, Bucket: string): Promise<void> {

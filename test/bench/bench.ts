@@ -16,6 +16,7 @@ import { pinSides } from './pinning.ts';
 import { describeRun, formatResult, loadReport, type Result, saveReport } from './results.ts';
 import { measureAmqp } from './rows/amqp.ts';
 import { CROWD_ROWS } from './rows/crowds.ts';
+import { measureExpiries } from './rows/expiries.ts';
 import { measureFunctionStart } from './rows/function-start.ts';
 import { measurePackageMemory } from './rows/package-memory.ts';
 import { measurePush } from './rows/push.ts';
@@ -127,14 +128,17 @@ async function measure(values: Wanted & { readonly peers: boolean }): Promise<vo
     for (const [name, measureRows] of Object.entries({
       amqp: measureAmqp,
       queues: measureQueues,
+<<<<<<< ours
+      expiries: measureExpiries,
+=======
       push: measurePush,
-    })) {
+>>>>>>> theirs
+    })) 
       if (!name.includes(values.only)) continue;
       for await (const result of measureRows({ folder, under: pinning.under }, values)) {
         results.push(result);
         tell(result);
       }
-    }
     if (values.json !== undefined) await saveReport(values.json, { ...run, results });
   } finally {
     await field.end();

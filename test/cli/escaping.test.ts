@@ -55,6 +55,10 @@ const REQUIRED = {
   'streams update': ['--max-length', '1'],
   'queues update': ['--max-length', '1'],
   'groups update': ['--lease', '1s'],
+  'push set': ['--queue', 'q', '--to', 'f'],
+  ...Object.fromEntries(
+    ['update', 'show', 'pause', 'resume', 'delete'].map((name) => [`push ${name}`, ['s', 'g']]),
+  ),
 };
 
 const server = createServer((request, response) => {

@@ -118,6 +118,8 @@ def filter_case(_context, case):
 def before_call(_context, case, _kwargs):
     claim = use_known_names(case)
     end_what_follows(case)
+    if case.path.endswith("/push"):
+        keep_target_unused(case)
     if case.operation.label in (PUBLISH, ROUTE, DIVIDE, ENQUEUE):
         # With raw=true any body is right, so nothing that is described of one holds.
         case.query.pop("raw", None)
@@ -136,6 +138,18 @@ def after_call(_context, case, response):
     """What is refused changes nothing, and most of it is: then nothing has to be restored either."""
     if case.method != "GET" and not 400 <= response.status_code < 500:
         UNCHANGED.clear()
+
+
+def keep_target_unused(case):
+    """A valid target is paused, and the server may call only itself in any case. A schema cannot say
+    which fields belong together."""
+    if not case.meta.generation.mode.is_positive or not isinstance(case.body, dict):
+        return
+    case.body.pop("function", None)
+    case.body |= {"url": f"{ORIGIN}/health/live", "format": "batch", "paused": True}
+    for place, member in ((case.body, "timeout"), (case.body, "batch_window"), (case.body.get("rate"), "per")):
+        if isinstance((place or {}).get(member), str):
+            place[member] = "10s"
 
 
 def use_known_names(case):

@@ -46,7 +46,9 @@ function run(command: string, args: readonly string[]): void {
 async function fuzz(command: string): Promise<Report> {
   using folder = temporaryFolder();
   const report = join(folder.path, 'report.json');
-  const server = await startServerProcess({ data: join(folder.path, 'data') });
+  // A generated URL must never be resolved or called.
+  const flags = ['--push-hosts', '127.0.0.1'];
+  const server = await startServerProcess({ data: join(folder.path, 'data'), flags });
   try {
     const args = [
       '--config-file',

@@ -266,6 +266,17 @@ describe.each(FIXTURES)('$name', (fixture) => {
     expect(gap).toMatchObject({ requested: 0, missing: 1 });
     expect(messages.map(({ text, attempt }) => [text, attempt])).toEqual([['released', undefined]]);
   });
+
+  if (format < 9) return;
+
+  test('keeps a push target with its secrets', async () => {
+    const { queue_id } = await call('GET queues/pushed');
+    const { targets } = await api.components.push.survey(queue_id);
+
+    expect(targets.map(({ entry }) => entry.push)).toMatchObject([
+      { secrets: [`whsec_${'A'.repeat(32)}`], authorization: 'Bearer fixture', paused: true },
+    ]);
+  });
 });
 
 describe('the embedded schema', () => {

@@ -195,6 +195,20 @@ async function writeDrops(call) {
   return [group];
 }
 
+/** Leaves a paused target with a message to deliver. */
+async function writePush(call) {
+  await call('PUT queues/pushed');
+  await call('POST queues/pushed/messages', texts('waiting'));
+  await call('PUT queues/pushed/push', {
+    url: 'http://127.0.0.1/hook',
+    rate: { calls: 5, per: '1m' },
+    secrets: [`whsec_${'A'.repeat(32)}`],
+    authorization: 'Bearer fixture',
+    paused: true,
+  });
+  return ['queues/pushed/push'];
+}
+
 /** The features that each folder format added, from format 1 on. Each returns the paths to record. */
 export const FEATURES = [
   writeLog,
@@ -205,4 +219,5 @@ export const FEATURES = [
   async (call, claims) => [...(await writeQueues(call, claims)), ...(await writeExpress(call))],
   () => [],
   writeDrops,
+  writePush,
 ];

@@ -50,8 +50,8 @@ export function createAwsGroups(context: AwsContext): Groups {
       if (stream === undefined) return { kind: 'gone' };
       const written = await forLayout(context, change);
       const outcome = await changeGroup(context, { group, stream }, written);
-      if (outcome.kind === 'done' && change.structure?.queue)
-        await wakeForExpiry(context, group.streamId, change.structure);
+      if (outcome.kind === 'done' && change.structure)
+        await wakeForCheck(context, group.streamId, change.structure);
       return outcome;
     },
     async seek(group, request) {
@@ -99,12 +99,17 @@ async function memberNames(
   return new Map(items.map((item) => [textOf(item, 's'), textOf(item, 'n') as MemberName]));
 }
 
-/** Starts the deliverer for a queue's first expiry, or one before the scheduled check (PROTOCOL R12a). */
-async function wakeForExpiry(
+/**
+ * Starts the deliverer for a check that is due at once, for a queue's first expiry, or for one before the scheduled check
+ * (PROTOCOL R12a).
+ */
+async function wakeForCheck(
   context: AwsContext,
   id: StreamId,
   { queue, leaseDueMs }: Structure,
 ): Promise<void> {
+  if (leaseDueMs && leaseDueMs <= context.clock.nowMs())
+    return await wakeForDeadlines(context, [{ id, dueMs: leaseDueMs }]);
   if (queue === undefined || (queue.expiries.length > 1 && leaseDueMs === undefined)) return;
   await wakeForDeadlines(
     context,

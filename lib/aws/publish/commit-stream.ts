@@ -14,7 +14,7 @@ import { delayMessages, isSinglePut } from '../delayed/delay-messages.ts';
 import { wakeForDelayed } from '../delayed/wake-deliverer.ts';
 import { markDuplicatesDelivered } from '../exchanges/record-item.ts';
 import { scheduleSegments } from '../maintenance/due-work.ts';
-import { raiseWakeItem, startRunner } from '../push/wake-runner.ts';
+import { expectsSleep, raiseWakeItem, wakeAfterCommit, wakeEarly } from '../push/wake-runner.ts';
 import type { RetentionPoint } from '../segments/retain-stream.ts';
 import { jittered } from '../shared/jitter.ts';
 import { publisherHash } from '../shared/table-key.ts';
@@ -63,7 +63,11 @@ interface Snapshot {
   readonly isFresh: boolean;
 }
 
-type Attempt = PlannedCommit & { readonly object: PutObject };
+interface Attempt extends PlannedCommit {
+  readonly object: PutObject;
+  /** The push runner sleeps, and was not woken during the upload. */
+  readonly mustWake: boolean;
+}
 
 type AttemptResult =
   | { readonly kind: 'done'; readonly outcomes: readonly CommitOutcome[] }
@@ -81,10 +85,14 @@ async function commitRun(
   name: StreamName,
   appends: readonly Append[],
 ): Promise<readonly CommitOutcome[]> {
+  const wakesEarly = expectsSleep(context, name);
   let run: Run = {
     name,
     appends,
-    snapshot: { stream: context.streams.cached(name), isFresh: false },
+    wakesEarly,
+    snapshot: wakesEarly
+      ? await loaded(context, name)
+      : { stream: context.streams.cached(name), isFresh: false },
     object: undefined,
     mayApply: false,
     changed: [],
@@ -116,6 +124,8 @@ interface Run {
   readonly appends: readonly Append[];
   readonly snapshot: Snapshot;
   readonly object: PutObject | undefined;
+  /** Starts a sleeping push runner during the upload. */
+  readonly wakesEarly: boolean;
   /** A named publisher's commit got no response and can apply until a later one supersedes it. */
   readonly mayApply: boolean;
   /** Claims whose exchange records have changed. */
@@ -166,8 +176,13 @@ async function tryRun(context: AwsContext, run: Run): Promise<AttemptResult> {
   if (plan.parts.length + plan.timers.length === 0) {
     return await tryAdvancing(context, planned, run.object);
   }
-  const object = await putCommitObject(context, stream, { plan, earlier: run.object });
-  const attempt = { ...planned, ulid: object.ulid, isExpress: object.isExpress, object };
+  const needsRunner = stream.tail.isAsleep && plan.parts.length > 0;
+  const [object] = await Promise.all([
+    putCommitObject(context, stream, { plan, earlier: run.object }),
+    needsRunner && run.wakesEarly && wakeEarly(context, stream.tail),
+  ]);
+  const mustWake = needsRunner && !run.wakesEarly;
+  const attempt = { ...planned, ulid: object.ulid, isExpress: object.isExpress, object, mustWake };
   return await (plan.parts.length === 0
     ? tryDelaying(context, attempt)
     : tryCommit(context, attempt));
@@ -267,8 +282,8 @@ async function tryCommit(context: AwsContext, attempt: Attempt): Promise<Attempt
   await Promise.all([
     storeNewNames(context, attempt),
     scheduleClosingSegment(context, stream, plan),
-    stream.tail.isAsleep && raiseWakeItem(context, stream.tail),
   ]);
+  if (attempt.mustWake) await raiseWakeItem(context, stream.tail);
   try {
     const sent = await sendCommit(context, attempt);
     if (sent.kind === 'conflict') return await afterConflict(context, attempt, sent);
@@ -281,15 +296,16 @@ async function tryCommit(context: AwsContext, attempt: Attempt): Promise<Attempt
 
 async function committed(
   context: AwsContext,
-  { plan, stream: { tail } }: Attempt,
+  attempt: Attempt,
   { stream, ref }: Extract<Sent, { kind: 'stored' }>,
 ): Promise<AttemptResult> {
+  const { plan } = attempt;
   context.chunks.keep(
     stream.tail.streamId,
     ref,
     plan.parts.map(({ part }) => part),
   );
-  if (tail.isAsleep) await startRunner(context, tail.streamId);
+  await wakeAfterCommit(context, attempt);
   await maintainAfterCommit(context, stream, openedSegment(stream, plan, ref));
   await removeEvictedValues(context, stream, plan.recorded);
   await wakeForDelayed(context, plan.timers);
@@ -319,15 +335,13 @@ async function afterConflict(
   };
 }
 
-async function afterLostResponse(
-  context: AwsContext,
-  { stream, plan, object: { ulid } }: Attempt,
-): Promise<AttemptResult> {
+async function afterLostResponse(context: AwsContext, attempt: Attempt): Promise<AttemptResult> {
+  const { stream, plan, ulid } = attempt;
   const { isNamed } = plan;
   const recovered = await recoverCommit(context, { stream, ulid, isNamed });
   if (recovered.kind === 'stored') {
     const { placement } = recovered;
-    if (stream.tail.isAsleep) await startRunner(context, stream.tail.streamId);
+    await wakeAfterCommit(context, attempt);
     await maintainAfterCommit(
       context,
       recovered.stream,

@@ -5,7 +5,7 @@ import type { Random } from '../../ports/random.ts';
 import type { Objects } from '../shared/objects.ts';
 import type { Table } from '../shared/table.ts';
 import { createAwsCalls } from './aws-call.ts';
-import { type AwsSettings, createAwsClients } from './aws-clients.ts';
+import { type AwsSettings, createAwsClients, settingsFor } from './aws-clients.ts';
 import { createAwsMetrics } from './aws-metrics.ts';
 import { createDynamoTable } from './dynamo-table.ts';
 import { createInvoke } from './invoke-function.ts';
@@ -30,7 +30,8 @@ export interface Aws {
 }
 
 export function createAws(options: AwsOptions): Aws {
-  const { bucket, table, region, endpoint, meter, clock, random } = options;
+  const { bucket, table, meter, clock, random } = options;
+  const { region, endpoint } = settingsFor(options, 'lambda');
   const clients = createAwsClients(options, clock);
   const metrics = createAwsMetrics(meter);
   const calls = createAwsCalls({ clock, random, metrics });

@@ -234,3 +234,12 @@ export function openRowsAfter(
   const kept = rows.filter((row) => !replaced.has(rowOffset(row)));
   return [...kept, ...created].sort((a, b) => rowOffset(a) - rowOffset(b));
 }
+
+export type Returned =
+  | { readonly kind: 'expired'; readonly claim: Claim; readonly candidates: OffsetRuns }
+  | { readonly kind: 'rows'; readonly candidates: OffsetRuns };
+
+/** The messages that a claim is taken from. */
+export type Source =
+  | Returned
+  | { readonly kind: 'fresh'; readonly from: Offset; readonly end: Offset };

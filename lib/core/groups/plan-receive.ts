@@ -2,7 +2,6 @@
  * Plans the next step of a receive: replay the claim of a retried request, run maintenance, or select the messages to
  * scan for plan-claim.ts (SPEC S2, S5, S15, S16, PROTOCOL R15).
  */
-import type { Offset } from '../log/ids.ts';
 import { offset } from '../log/ids.ts';
 import { isAtCallLimit, isPartialBatch, mustGoAlone, type PushLimits } from '../push/plan-push.ts';
 import { nextFromRows, planQueueRows } from '../queues/queue-order.ts';
@@ -30,6 +29,7 @@ import {
   inLane,
   laneView,
   retainedRuns,
+  type Source,
   unloadedLanes,
   unscannedRuns,
 } from './group-view.ts';
@@ -52,7 +52,7 @@ import {
   planGroupMaintenance,
 } from './plan-maintenance.ts';
 import { planRowPreparation } from './plan-parking.ts';
-import { earliestReturned, isOffsetOrdered, type Returned } from './single-active.ts';
+import { earliestReturned, isOffsetOrdered } from './single-active.ts';
 
 export interface Receiver extends LaneRequest {
   readonly request: string;
@@ -64,10 +64,6 @@ export interface Receiver extends LaneRequest {
   /** Set for a push runner. */
   readonly push?: PushLimits;
 }
-
-export type Source =
-  | Returned
-  | { readonly kind: 'fresh'; readonly from: Offset; readonly end: Offset };
 
 export type ReceiveStep =
   /** A retry of the request that created this claim. */

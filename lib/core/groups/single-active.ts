@@ -2,9 +2,14 @@
 
 import { type DeliveryRow, isIsolated, runsOfRows } from './delivery-row.ts';
 import { backOffMs, type GroupSettings } from './group.ts';
-import type { Claim } from './group-state.ts';
-import { expiredClaims, type GroupView, idleRows, retainedRuns } from './group-view.ts';
-import { belowOffset, firstOf, type OffsetRuns, takeLowest } from './offset-runs.ts';
+import {
+  expiredClaims,
+  type GroupView,
+  idleRows,
+  type Returned,
+  retainedRuns,
+} from './group-view.ts';
+import { belowOffset, firstOf, takeLowest } from './offset-runs.ts';
 
 /** A queue orders its rows by rank instead. */
 export function isOffsetOrdered({ mode, ordering, queue }: GroupSettings): boolean {
@@ -26,10 +31,6 @@ export function keepsPlace(row: DeliveryRow, settings: GroupSettings): boolean {
 export function isDue(row: DeliveryRow, { settings, nowMs }: GroupView): boolean {
   return row.dueMs <= nowMs || keepsPlace(row, settings);
 }
-
-export type Returned =
-  | { readonly kind: 'expired'; readonly claim: Claim; readonly candidates: OffsetRuns }
-  | { readonly kind: 'rows'; readonly candidates: OffsetRuns };
 
 /** The source of the earliest returned message, up to the first message of another source. */
 export function earliestReturned(view: GroupView): Returned | undefined {

@@ -14,6 +14,7 @@ import { parsedBody, requireChanges } from '../shared/control-body.ts';
 import { deleteQuery } from '../shared/lists.ts';
 import type { PathParams } from '../shared/path-parameters.ts';
 import { defineRoute, json, noContent, type Route, upserted } from '../shared/route.ts';
+import { warningsOf } from '../shared/warnings.ts';
 import { pushSettings, pushTarget, serializeTarget } from './push.schemas.ts';
 
 interface Owner {
@@ -51,8 +52,12 @@ const OWNERS: readonly Owner[] = [
 
 const PERMISSION = 'Also needs `read` on the resource and the scope `tag:push`.';
 
-function bodyOf(example: object) {
-  return parsedBody(pushSettings, { example }, (body) => requireChanges(body).fields);
+const SECRET_IN_USE =
+  'waiting messages are being sent with a key that the receiver cannot have yet, and each rejection counts as an attempt; pause the target until it has the key';
+
+function withBody(example: object) {
+  const body = parsedBody(pushSettings, { example }, (read) => requireChanges(read).fields);
+  return { body, example: { contentType: 'application/json', body: JSON.stringify(example) } };
 }
 
 function routesOf({ path, id, noun, errors, reference }: Owner): readonly Route[] {
@@ -64,11 +69,13 @@ function routesOf({ path, id, noun, errors, reference }: Owner): readonly Route[
       method: 'PUT',
       summary: `Set a ${noun}’s push target`,
       description: `Varve then calls the function or URL with the messages, and receives return 409 \`push_enabled\`. Replaces any earlier target, but keeps its \`secrets\`. ${PERMISSION}`,
-      body: bodyOf({ url: 'https://shop.example/hook', paused: true }),
+      ...withBody({ url: 'https://shop.example/hook' }),
       response: upserted('target', pushTarget),
       errors: [...errors, ...SETTING_ERRORS],
-      async handle({ components, params, principal, body: fields }) {
+      async handle({ components, params, principal, request, body: fields }) {
         const set = await setTarget(components, reference(params), { principal, fields });
+        if (set.hasNewSecret && set.status.state === 'running')
+          warningsOf(request).add('secret_in_use', 'secrets', SECRET_IN_USE);
         return { created: set.created, value: serializeTarget(set) };
       },
     }),
@@ -90,7 +97,7 @@ function routesOf({ path, id, noun, errors, reference }: Owner): readonly Route[
       method: 'PATCH',
       summary: `Update a ${noun}’s push target`,
       description: `Sets the given fields, such as \`paused\`; null restores a default. Ends a backoff. Open calls finish with the old settings. ${PERMISSION}`,
-      body: bodyOf({ concurrency: 2 }),
+      ...withBody({ concurrency: 2 }),
       response: json('The updated target.', pushTarget),
       errors: [...errors, 'push_not_found', ...SETTING_ERRORS],
       handle: async ({ components, params, principal, body: fields }) =>

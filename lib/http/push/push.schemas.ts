@@ -15,6 +15,7 @@ import { PUSH_STATES, type PushState } from '../../services/push/push-state.ts';
 import { type Json, lazy } from '../schemas/lazy.ts';
 import { timeValue } from '../schemas/log-values.ts';
 import { requestFields, requestSchema } from '../schemas/settings.ts';
+import { warningList } from '../shared/warnings.ts';
 
 export const pushSettings = lazy(() =>
   z
@@ -72,6 +73,7 @@ export const pushTarget = lazy(() =>
         .optional()
         .describe('Only in the response to the request that generated the key.'),
       status: pushStatus(),
+      warnings: warningList(),
     })
     .meta({ id: 'PushTarget', description: 'A push target and its state.' }),
 );

@@ -35,7 +35,10 @@ export const problem = lazy(() =>
         .array(z.string())
         .optional()
         .describe('The partitions that are not deleted yet.'),
-      lacking: z.array(z.string()).optional().describe('The partitions that have no such group.'),
+      lacking: z
+        .array(z.string())
+        .optional()
+        .describe('The partitions that have no such group or target.'),
       routing_key: z.string().optional().describe('The key that matches no partition.'),
       publisher: z.string().optional().describe('The unknown publisher.'),
       group: z.string().optional().describe('The group that does not exist.'),

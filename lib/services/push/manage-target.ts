@@ -1,5 +1,4 @@
 /** Sets, changes, describes and deletes push targets (SPEC PU1, PU2). */
-import { randomBytes } from 'node:crypto';
 import { type Principal, permits } from '../../core/access/permission.ts';
 import { assert } from '../../core/assert.ts';
 import type { Fields } from '../../core/log/field-table.ts';
@@ -30,8 +29,6 @@ import { type PushState, pushStateOf } from './push-state.ts';
 
 /** A group, a super stream's group, or the built-in group of a queue. */
 export type TargetOwner = GroupReference | SuperGroupReference;
-
-const SECRET_BYTES = 32;
 
 export interface TargetDescription {
   readonly target: PushTarget;
@@ -118,6 +115,14 @@ export async function describeTarget(
   const target = targetOf(groups);
   const status = await pushStateOf(components, groups);
   if (target === undefined || status === undefined) throw targetNotFound(owner);
+  const lacking = groups
+    .filter(({ entry }) => !entry.push)
+    .map(({ reference }) => reference.stream);
+  if (lacking.length > 0)
+    throw new LogError(
+      `the push target is missing on ${lacking.length} of the partitions; set it again or delete it`,
+      { code: 'push_not_found', details: { lacking } },
+    );
   const { destination } = target;
   if (destination.kind !== 'url' || permits(principal, 'push')) return { target, status };
   const url = `${new URL(destination.url).origin}/…`;
@@ -169,8 +174,7 @@ async function save(
   const target = await saveInGroup(components, first, ({ entry }) => {
     const changed = change(targetOf([{ entry }, ...others]));
     hasNewSecret = changed.destination.kind === 'url' && changed.secrets.length === 0;
-    const secret = `whsec_${randomBytes(SECRET_BYTES).toString('base64')}`;
-    return hasNewSecret ? { ...changed, secrets: [secret] } : changed;
+    return hasNewSecret ? { ...changed, secrets: [newSecret(components)] } : changed;
   });
   try {
     await inWaves(others, (group) => saveInGroup(components, group, () => target));
@@ -180,6 +184,10 @@ async function save(
   } catch (error) {
     return afterWrite(error);
   }
+}
+
+function newSecret({ random }: Components): string {
+  return `whsec_${Buffer.from(random.hex128() + random.hex128(), 'hex').toString('base64')}`;
 }
 
 /** Ends a backoff, so that a corrected target is called at once. */

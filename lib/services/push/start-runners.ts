@@ -4,7 +4,6 @@ import type { StreamId } from '../../core/log/ids.ts';
 import type { Push, WakeUp } from '../../ports/push.ts';
 import { linkAbort } from '../../wire/linked-abort.ts';
 import type { Components } from '../components.ts';
-import type { WorkPass } from '../scheduled/due-work.ts';
 import { inWaves } from '../shared/in-waves.ts';
 import { PushRunner } from './push-runner.ts';
 import type { PushDependencies } from './target-pump.ts';
@@ -19,7 +18,17 @@ const RECHECK_MS = 1_000;
 /** When each wake-up was last started, per store. */
 const starts = new WeakMap<Push, LRUCache<string, number>>();
 
-export async function startDueRunners(components: Components, untilMs: number): Promise<WorkPass> {
+export interface StartReport {
+  readonly done: number;
+  /** How long the oldest wake-up has been waiting for its runner. */
+  readonly overdueMs: number;
+  readonly nextDueMs?: number;
+}
+
+export async function startDueRunners(
+  components: Components,
+  untilMs: number,
+): Promise<StartReport> {
   const { push, clock } = components;
   const wakeUps = await push.wakeUps(untilMs);
   const nowMs = clock.nowMs();

@@ -4,7 +4,7 @@ import { parse } from 'yaml';
 import type { Objects } from '../../../lib/aws/shared/objects.ts';
 import type { Table } from '../../../lib/aws/shared/table.ts';
 
-export type FunctionName = 'api' | 'deliver' | 'maintain';
+export type FunctionName = 'api' | 'deliver' | 'maintain' | 'push';
 
 export interface DeployedFunction {
   readonly timeoutMs: number;
@@ -31,10 +31,11 @@ const STEP_ACTIONS = {
   check: 'ConditionCheckItem',
 };
 
-export const INVOKE_DELIVER: Call = [
+export const invokeOf = (name: FunctionName): Call => [
   'lambda:InvokeFunction',
-  'arn:AWS::Partition:lambda:AWS::Region:AWS::AccountId:function:varve-sls:stage-deliver',
+  `arn:AWS::Partition:lambda:AWS::Region:AWS::AccountId:function:varve-sls:stage-${name}`,
 ];
+export const INVOKE_DELIVER = invokeOf('deliver');
 
 const onTable = (action: string): Call[] => [[`dynamodb:${action}`, TABLE]];
 const onObject = (action: string, name: string): Call => [`s3:${action}`, `${BUCKET}/${name}`];
@@ -68,6 +69,8 @@ export function deployedFunction(name: FunctionName): DeployedFunction {
   const minutes = /^rate\((\d+) minutes?\)$/.exec(events[0]?.schedule.rate)?.[1];
   const grants = read('infra/permissions.yml')
     .Resources[role].Properties.Policies.flatMap((policy) => policy.PolicyDocument.Statement)
+    // An `!If`, which grants the push function its targets.
+    .filter((statement) => !Array.isArray(statement))
     .map(({ Effect, Action, Resource, Condition }) => {
       if (Effect !== 'Allow' || Condition)
         throw new Error(`${role}: only plain grants are modelled`);

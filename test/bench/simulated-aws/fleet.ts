@@ -69,6 +69,7 @@ export function createFleet(seed: number) {
       clock,
       random,
       metrics: createLogMetrics(meter),
+      pushCaller: options.pushCaller,
       defer: queueMicrotask,
       lanes: 'stream',
     });

@@ -9,6 +9,7 @@ import { measureBare } from './bare-rows.ts';
 import { FLEET_ROWS, LONG_FLEET_ROWS } from './fleet-rows.ts';
 import { measureBacklog, measureGroupTurns } from './group-rows.ts';
 import { batchRequest, measurePublishes, type RowOptions, SINGLE } from './publish-rows.ts';
+import { PUSH_ROWS } from './push-rows.ts';
 import { measureDelivery, measurePages } from './read-rows.ts';
 import { LONG_SCHEDULE_ROWS, SCHEDULE_ROWS } from './schedule-rows.ts';
 
@@ -89,6 +90,7 @@ function* steps(options: RowOptions): Generator<Step> {
   const fleetRows = {
     ...FLEET_ROWS,
     ...SCHEDULE_ROWS,
+    ...PUSH_ROWS,
     ...(options.seconds >= FLEET_SECONDS && { ...LONG_FLEET_ROWS, ...LONG_SCHEDULE_ROWS }),
   };
   // Their latencies cannot be scaled.

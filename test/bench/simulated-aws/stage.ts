@@ -7,12 +7,14 @@ import { StoreError } from '../../../lib/ports/store-error.ts';
 import type { Components } from '../../../lib/services/components.ts';
 import { withOrphanRemoval } from '../../../lib/services/delayed/drop-orphans.ts';
 import { withPolicyRollout } from '../../../lib/services/policies/change-policies.ts';
+import { runInvocation } from '../../../lib/services/push/start-runners.ts';
 import {
   type Call,
   deployedFunction,
   type FunctionName,
   guardStores,
   INVOKE_DELIVER,
+  invokeOf,
 } from './deployment.ts';
 import { createFleet } from './fleet.ts';
 
@@ -25,6 +27,8 @@ const FIRST_RUN_MS = { deliver: 500, maintain: 35_000 };
 
 const WORK = {
   deliver: deliverMessages,
+  push: (instance, abandon, streamId) =>
+    runInvocation(instance, { streamId, claimingMs: 540_000, abandon }).then(() => ({})),
   maintain: ({ store, components }, signal) =>
     withPolicyRollout(withOrphanRemoval(store.maintenance, components), components).run(signal),
 };
@@ -33,13 +37,15 @@ export function createStage(seed: number) {
   const fleet = createFleet(seed);
   const { clock } = fleet;
   const functions = Object.fromEntries(
-    (['api', 'deliver', 'maintain'] as const).map((name) => [
+    (['api', 'deliver', 'maintain', 'push'] as const).map((name) => [
       name,
       { ...deployedFunction(name), idle: [], running: new Set(), endedMs: 0, overdueMs: 0 },
     ]),
   );
   const counts = { 'wake-ups': 0, 'denied calls': 0, 'logged errors': 0, timeouts: 0 };
   const bugs: unknown[] = [];
+  /** Rows with push targets set `call`. */
+  const push = { call: undefined, invocations: 0, refusal: async () => undefined };
   const logError = (error: unknown) => {
     counts['logged errors']++;
     if (!isUnavailable(error)) bugs.push(error);
@@ -64,7 +70,15 @@ export function createStage(seed: number) {
       counts['wake-ups']++;
       clock.alarm(INVOKE.startMs, () => invoke('deliver'));
     };
+    const invokeRunner = async (streamId) => {
+      await admit([invokeOf('push')]);
+      await fleet.sleep(INVOKE.callMs);
+      push.invocations++;
+      clock.alarm(INVOKE.startMs, () => invoke('push', streamId));
+    };
     const instance = fleet.open({
+      invokeRunner,
+      pushCaller: push,
       ...guardStores(stores, admit),
       telemetry: { error: (_, { error }) => logError(error), warn: () => {} },
       ...(wakes && { wakeDeliverer }),
@@ -72,7 +86,7 @@ export function createStage(seed: number) {
     return instance;
   }
 
-  async function invoke(name: keyof typeof WORK): Promise<void> {
+  async function invoke(name: keyof typeof WORK, event?: string): Promise<void> {
     const deployed = functions[name];
     const instance = deployed.idle.pop() ?? start(name);
     const run = { beganMs: clock.elapsedMs() };
@@ -89,7 +103,7 @@ export function createStage(seed: number) {
         end();
       }),
     ];
-    await WORK[name](instance, stop.signal).then(({ overdueMs = 0, overdue = {} }) => {
+    await WORK[name](instance, stop.signal, event).then(({ overdueMs = 0, overdue = {} }) => {
       deployed.overdueMs = Math.max(deployed.overdueMs, overdueMs, ...Object.values(overdue));
     }, logError);
     for (const cancel of cancels) cancel();
@@ -113,6 +127,8 @@ export function createStage(seed: number) {
 
   return {
     ...fleet,
+    push,
+    busySeconds,
     /** An API instance without latency or limits, for background load. It wakes `deliver` like any other. */
     fastApi: start('api', { table: fleet.table, objects: fleet.objects }).components,
     /** Serves one request on an idle API instance, or on a new one. Returns undefined for a 503. */

@@ -218,6 +218,8 @@ async function preparedApi(line = '') {
     if (line.includes(SUPER)) await claimSuperExample(api, { superStream: 'o', ...who });
     else await claimExample(api, { stream: 's', ...who });
   }
+  if (line.includes('/push') && !line.includes('?#'))
+    await api.call(`PUT ${/ ([^?]*)/.exec(line)[1]}`, TARGET);
   const policies = /\/v1\/[\w-]*policies/.exec(line);
   if (policies) await api.call(`PUT ${policies[0]}/p`, POLICY);
   return api;
@@ -247,7 +249,32 @@ const POLICY_REQUESTS: readonly Request[] = [
   ].map((call) => ({ line: 'POST /v1/definitions', call })),
 ];
 
-const ALL_REQUESTS: readonly Request[] = [...POLICY_REQUESTS, ...REQUESTS, ...OF_EVERY_GET];
+const TARGET = { body: { url: 'https://shop.example/hook', rate: { calls: 1 } } };
+const PUSH_REQUESTS: readonly Request[] = [
+  `${STREAM}/groups/g`,
+  `${SUPER}/groups/g`,
+  '/v1/queues/jobs',
+].flatMap((owner) => [
+  ...['PUT', 'PATCH'].flatMap((method) =>
+    [TARGET, XML, { body: { timeout: 1 } }, { body: TOO_LONG }].map((call) => ({
+      line: `${method} ${owner}/push`,
+      call,
+    })),
+  ),
+  // The fragment tells `preparedApi` to set no target.
+  { line: `PUT ${owner}/push?#`, call: TARGET },
+  ...['PUT', 'PATCH'].map((method) => ({ line: `${method} ${owner}x/push`, call: TARGET })),
+  ...['GET', 'DELETE'].flatMap((method) =>
+    ['/push', '/push?a=1', 'x/push'].map((end) => ({ line: `${method} ${owner}${end}` })),
+  ),
+]);
+
+const ALL_REQUESTS: readonly Request[] = [
+  ...POLICY_REQUESTS,
+  ...PUSH_REQUESTS,
+  ...REQUESTS,
+  ...OF_EVERY_GET,
+];
 /** Each request needs its own store, so its result is cached for the whole file. */
 const responses = new Map<Request, Described>();
 

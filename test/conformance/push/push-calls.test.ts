@@ -264,7 +264,7 @@ describe.each(STORES)('%s', (store) => {
     await push.pass(1_000);
     await push.request(`POST ${GROUP}/seek`, { from: 'first' });
     await push.pass(1_000);
-    await push.request(`POST ${STREAM}/messages?delay=1s`, { messages: [{ text: 'b' }] });
+    await push.request(`POST ${STREAM}/messages`, { messages: [{ text: 'b', delay_ms: 1_000 }] });
     await push.pass(1_100);
 
     expect(push.texts()).toEqual(['a', 'a', 'a', 'b']);

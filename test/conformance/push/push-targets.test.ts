@@ -112,6 +112,28 @@ describe.each(STORES)('%s', (store) => {
     expect(answer.json()).toMatchObject({ code: 'invalid_setting', field: 'url' });
   });
 
+  test('PU1: a generated key comes with a warning if messages are waiting', async () => {
+    const { request, publish } = await owner(GROUP);
+    await publish(GROUP, 'a');
+
+    expect((await request(`PUT ${GROUP}/push`, HOOK)).warnings).toMatchObject([
+      { code: 'secret_in_use' },
+    ]);
+  });
+
+  test('PU1: a target that a partition lacks is reported, and an update completes it', async () => {
+    const { api, request } = await owner(SUPER_GROUP);
+    await request(`PUT ${SUPER_GROUP}/push`, HOOK);
+    await request('DELETE /v1/streams/o-0/groups/g/push');
+
+    expect((await api.call(`GET ${SUPER_GROUP}/push`)).json()).toMatchObject({
+      code: 'push_not_found',
+      lacking: ['o-0'],
+    });
+    await request(`PATCH ${SUPER_GROUP}/push`, {});
+    expect(await request(`GET ${SUPER_GROUP}/push`)).toMatchObject({ url: HOOK.url });
+  });
+
   test('PU1: a stream has at most 16 targets', async () => {
     const { api, request, declare } = await owner(GROUP);
     for (let n = 0; n < 16; n++) {

@@ -100,6 +100,26 @@ describe('from a tarball', () => {
 
   test('serves and imports', () => checkInstallation('tarball'));
 
+  test('the client installs alone, with its types and its signer', async () => {
+    const pack = '"$ROOT"/node_modules/.bin/node "$ROOT"/scripts/pack-client.ts';
+    await sh('.', `mkdir light; ${pack} light tarball/node_modules/varve/build`);
+    await install('client', at('light', `varve-client-${VERSION}.tgz`));
+    writeFileSync(
+      at('client/app.ts'),
+      `import { connect } from 'varve-client';
+      import { signedFetch } from 'varve-client/lambda';
+      const credentials = { accessKeyId: 'test', secretAccessKey: 'test' };
+      const fetch = signedFetch({ region: 'eu-west-1', credentials });
+      const varve = connect({ url: '${(await serve('tarball')).url}', fetch });
+      console.log((await varve.stream('light').publish({ text: '' }, { create: true })).stored);`,
+    );
+    const tsc = '"$ROOT"/node_modules/.bin/tsc --strict --module nodenext --target es2022';
+
+    expect(await sh('client', `${tsc} app.ts; node app.js; ls node_modules`)).toBe(
+      '1\nvarve-client',
+    );
+  });
+
   test('is clean under publint and attw', async () => {
     const bin = '"$ROOT"/node_modules/.bin';
     expect(await sh('.', `${bin}/publint run --strict varve-*.tgz`)).toContain('All good');

@@ -14,6 +14,7 @@ const RULES = [
   [/v1\/policies/, ['tag:policymaker']],
   [/v1\/(operator-policies|definitions)/, ['tag:administrator']],
   [/^GET /, ['read']],
+  [/\/push$/, ['configure', 'read', 'tag:push']],
   [/\/bindings/, ['read', 'write']],
   [/\/messages$|:delayed$/, ['write']],
   [/:consumer|:member$|\/(read|read-plan|receive|ack|nack|release|extend)$/, ['read']],
@@ -21,7 +22,7 @@ const RULES = [
   [/./, ['configure']],
 ];
 const ALTERNATIVES = { purgeQueue: 'configure' };
-const GRANTS = ['configure', 'write', 'read', 'tag:monitoring', 'tag:policymaker'];
+const GRANTS = ['configure', 'write', 'read', 'tag:monitoring', 'tag:policymaker', 'tag:push'];
 const scopes = (grants, ...names) =>
   grants
     .flatMap((grant) => names.map((name) => (grant.includes(':') ? grant : `${grant}:*/${name}`)))
@@ -87,3 +88,14 @@ test.each(ROUTES.flatMap((route) => MODES.map((mode) => ({ route, ...mode }))))(
     expect((await call('')).status).toBe(needed.length === 0 ? 200 : 429);
   },
 );
+
+test('PU1: a caller who may not set a target sees only the origin of its URL', async () => {
+  const route = ROUTES.find(({ operation }) => operation.id === 'getQueuePush');
+  const api = await createExampleApi(route);
+  await requireTokens(api);
+  const urlFor = async (scope) =>
+    (await api.call('GET /v1/queues/jobs/push', { headers: await bearer(scope) })).json().url;
+
+  expect(await urlFor('read:*/jobs')).toBe('https://shop.example/…');
+  expect(await urlFor('read:*/jobs tag:push')).toBe('https://shop.example/hook');
+});

@@ -50,7 +50,7 @@ async function send({ route, part, context }, defaults) {
     (key, field) => (key === 'source' || key === 'url' ? undefined : field),
   );
   // A stream echoes which settings were declared; only the effective values must agree.
-  return { status: response.status, ...value, ...(value.effective_settings && { settings: null }) };
+  return { ...value, status: response.status, ...(value.effective_settings && { settings: null }) };
 }
 
 test.each(cases)(

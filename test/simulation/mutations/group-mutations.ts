@@ -57,9 +57,9 @@ export const GROUP_MUTATIONS: readonly Mutation[] = [
     patches: [
       {
         file: CHANGE,
-        find: '  const result = await transactTracked',
+        find: '  const written = await transactTracked',
         replace:
-          "  if (update) { const one = outcomeOfUpdate(await context.table.update(update, 'once')); if (one.kind === 'done') await context.table.transact(steps, context.random.hex128()); return one; }\n  const result = await transactTracked",
+          "  if (update) { const one = outcomeOfUpdate(await context.table.update(update, 'once')); if (one.kind === 'done') await context.table.transact(steps, context.random.hex128()); return { result: one }; }\n  const written = await transactTracked",
       },
     ],
   },

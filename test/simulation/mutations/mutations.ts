@@ -12,6 +12,7 @@ import { ORDER_MUTATIONS } from './order-mutations.ts';
 import { PACKING_MUTATIONS } from './packing-mutations.ts';
 import { PARTITION_MUTATIONS } from './partition-mutations.ts';
 import { PUBLISHER_MUTATIONS } from './publisher-mutations.ts';
+import { PUSH_MUTATIONS } from './push-mutations.ts';
 import { QUEUE_MUTATIONS } from './queue-mutations.ts';
 import { RECOVERY_MUTATIONS } from './recovery-mutations.ts';
 import { ROUTING_MUTATIONS } from './routing-mutations.ts';
@@ -39,6 +40,7 @@ export const MUTATIONS: readonly Mutation[] = [
   ...GROUP_MUTATIONS,
   ...ROW_MUTATIONS,
   ...QUEUE_MUTATIONS,
+  ...PUSH_MUTATIONS,
   ...ORDER_MUTATIONS,
   ...DROP_MUTATIONS,
   ...PARTITION_MUTATIONS,

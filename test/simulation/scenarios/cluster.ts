@@ -22,6 +22,8 @@ export interface ClusterOptions {
   readonly seed: number;
   readonly services: number;
   readonly waitsForResponses: boolean;
+  /** Starts each service on its first call, for a stage that must exist before its services. */
+  readonly startsLazily?: boolean;
 }
 
 export class Cluster<Service extends { readonly process: Process }> {
@@ -38,7 +40,7 @@ export class Cluster<Service extends { readonly process: Process }> {
 
   constructor(
     world: World,
-    { seed, services, waitsForResponses }: ClusterOptions,
+    { seed, services, waitsForResponses, startsLazily }: ClusterOptions,
     create: (process: Process) => Service,
   ) {
     this.world = world;
@@ -46,7 +48,8 @@ export class Cluster<Service extends { readonly process: Process }> {
     this.#create = create;
     this.#waitsForResponses = waitsForResponses;
     this.#outside = world.process('clients', { faults: CALM, skewMs: 0 });
-    for (let count = 0; count < services; count++) this.#services.push(this.#start());
+    for (let count = 0; count < services; count++)
+      this.#services.push(startsLazily ? undefined : this.#start());
   }
 
   nowMs(): number {
@@ -69,7 +72,7 @@ export class Cluster<Service extends { readonly process: Process }> {
   /** Crashes all clients and services. Their in-flight requests may still arrive. */
   end(): void {
     this.#outside.crash();
-    for (const { process } of this.#services) process.crash();
+    for (const service of this.#services) service?.process.crash();
     this.#slow?.process.crash();
   }
 

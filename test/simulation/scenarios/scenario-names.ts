@@ -60,6 +60,11 @@ export const SCENARIO_NAMES = [
   'single-group',
   'handing-over',
   'single-queue',
+  'pushing',
+  'push-waking',
+  'reviving',
+  'retargeting',
+  'pushing-calmly',
   'upgrading',
   'everything',
 ] as const;

@@ -2,6 +2,7 @@
 
 import { DELIVERY_SCENARIOS } from '../delivery/delivery-scenarios.ts';
 import { STORM } from '../faults.ts';
+import { PUSH_SCENARIOS } from '../push/push-scenarios.ts';
 import {
   changeLimits,
   changeSettings,
@@ -190,6 +191,7 @@ export const SCENARIOS: readonly Scenario[] = [
   ...VISIBILITY_SCENARIOS,
   ...RACE_SCENARIOS,
   ...DELIVERY_SCENARIOS,
+  ...PUSH_SCENARIOS,
   { name: 'upgrading', begin: beginUpgrade, cast: [], finish: async () => {} },
   {
     name: 'everything',

@@ -1,4 +1,5 @@
 /** The fixture that the examples in the OpenAPI document assume. */
+import { examplePath } from '../../../lib/http/openapi/curl-sample.ts';
 import { holdExample } from '../delayed-steps.ts';
 import { createApiOn, storeFor } from '../faulty-api.ts';
 import { claimExample } from '../groups/group-steps.ts';
@@ -26,5 +27,9 @@ export async function createExampleApi(route, options = {}) {
     await claimSuperExample(api, { superStream: 'clicks', ...who });
   } else await claimExample(api, { stream: 'orders', ...who });
   if (route.path.includes('queues')) await claimQueueExample(api);
+  if (route.path.endsWith('/push'))
+    await api.call(`PUT ${examplePath(route.path)}`, {
+      body: { url: 'https://shop.example/hook' },
+    });
   return api;
 }

@@ -3,7 +3,12 @@ import { attemptOf, type DeliveryHistory, FRESH } from '../../../core/groups/del
 import type { GroupChange } from '../../../core/groups/group-change.ts';
 import type { Claim } from '../../../core/groups/group-state.ts';
 import { laneOfClaim } from '../../../core/groups/group-state.ts';
-import { type GroupView, laneView, retainedRuns } from '../../../core/groups/group-view.ts';
+import {
+  type GroupView,
+  laneView,
+  retainedRuns,
+  type Source,
+} from '../../../core/groups/group-view.ts';
 import type { KeyOf } from '../../../core/groups/key-order.ts';
 import {
   belowOffset,
@@ -29,7 +34,7 @@ import {
   planTakeover,
 } from '../../../core/groups/plan-claim.ts';
 import { withGap } from '../../../core/groups/plan-drops.ts';
-import type { Receiver, ReceiveStep, Source } from '../../../core/groups/plan-receive.ts';
+import type { Receiver, ReceiveStep } from '../../../core/groups/plan-receive.ts';
 import { offset } from '../../../core/log/ids.ts';
 import type { Gap } from '../../../core/log/position.ts';
 import { inDeliveryOrder } from '../../../core/queues/queue-order.ts';

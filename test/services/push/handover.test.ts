@@ -1,0 +1,134 @@
+/** Runners in functions, each of which stops claiming after a time and invokes its successor. */
+import { expect, test } from 'vitest';
+import { createAwsStore } from '../../../lib/aws/aws-store.ts';
+import { createPrometheusMeter } from '../../../lib/http/system/prometheus-meter.ts';
+import { createLocalWaker } from '../../../lib/process/local-waker.ts';
+import { createSystemRandom } from '../../../lib/process/system-random.ts';
+import { createComponents } from '../../../lib/services/create-components.ts';
+import { runInvocation, startDueRunners } from '../../../lib/services/push/start-runners.ts';
+import { createLogMetrics } from '../../../lib/services/shared/log-metrics.ts';
+import { createMemoryObjects } from '../../simulation/memory-objects.ts';
+import { createMemoryTable } from '../../simulation/memory-table.ts';
+import { interceptTable } from '../../simulation/scenarios/intercept.ts';
+import { createApi } from '../../support/api.ts';
+import { DONE, GROUP, HOOK, messagesOf, STREAM } from '../../support/push/pushing.ts';
+import { ok } from '../../support/queues/queue-steps.ts';
+
+const { signal } = new AbortController();
+
+/** Every invocation and every API instance has its own caches. */
+async function stage(fields: object, { callMs = 0, claimingMs = 540_000 } = {}) {
+  const api = createApi({ store: 'aws' });
+  const { clock } = api;
+  const { telemetry } = api.http;
+  const seen = { requests: 0, invokes: 0, open: 0, openMax: 0, dropsInvokes: false };
+  const calls: { texts: string[]; atMs: number }[] = [];
+  const objects = createMemoryObjects();
+  const table = interceptTable(createMemoryTable(), (_, send) => {
+    seen.requests++;
+    return send();
+  });
+  const pushCaller = {
+    refusal: async () => undefined,
+    async call(call) {
+      calls.push({ ...messagesOf(call), atMs: clock.nowMs() });
+      seen.openMax = Math.max(seen.openMax, ++seen.open);
+      await clock.wait(callMs, signal);
+      seen.open--;
+      return DONE;
+    },
+  };
+  const invokeRunner = async (streamId) => {
+    seen.invokes++;
+    if (seen.dropsInvokes) return;
+    const host = { components: instance(), telemetry };
+    void runInvocation(host, { streamId, claimingMs, abandon: signal });
+  };
+  function instance() {
+    const parts = { clock, random: createSystemRandom(), meter: createPrometheusMeter() };
+    const store = createAwsStore({ ...parts, table, objects, telemetry, invokeRunner });
+    return createComponents({
+      ...parts,
+      store: { ...store, waker: { ...createLocalWaker(), polls: true } },
+      metrics: createLogMetrics(parts.meter),
+      pushCaller,
+      defer: setImmediate,
+    });
+  }
+  Object.assign(api.components, instance());
+  const pass = async (ms: number) => {
+    for (let left = ms; left >= 0; left -= 50) await clock.advance(50);
+  };
+  const publish = (count: number) =>
+    ok(api, `POST ${STREAM}/messages?create=true`, { messages: Array(count).fill({ text: 'm' }) });
+  await ok(api, `PUT ${STREAM}`);
+  await ok(api, `PUT ${GROUP}`);
+  await ok(api, `PUT ${GROUP}/push`, { ...HOOK, batch_size: 1, ...fields });
+  await pass(500);
+  Object.assign(seen, { requests: 0, invokes: 0 });
+  return { api, seen, calls, pass, publish, instance };
+}
+
+test('PU14: concurrency holds across successors, which go on as soon as a call ends', async () => {
+  const { seen, calls, pass, publish } = await stage(
+    { concurrency: 2 },
+    { callMs: 1_500, claimingMs: 1_000 },
+  );
+
+  await publish(8);
+  await pass(6_000);
+
+  expect(calls).toHaveLength(8);
+  expect(seen.openMax).toBe(2);
+  expect(seen.invokes).toBeGreaterThan(4);
+});
+
+test('PU14: a rate holds across successors', async () => {
+  const { calls, pass, publish } = await stage(
+    { rate: { calls: 1, per: '700ms' } },
+    { claimingMs: 1_000 },
+  );
+
+  await publish(6);
+  await pass(5_000);
+
+  expect(calls).toHaveLength(6);
+  for (const [at, { atMs }] of calls.slice(1).entries())
+    expect(atMs - calls[at].atMs).toBeGreaterThanOrEqual(700);
+});
+
+test('PU14: an idle target makes no request, and a hundred instances wake its runner once', async () => {
+  const { api, seen, calls, pass, publish, instance } = await stage({ batch_size: 100 });
+  await api.clock.advance(3_600_000);
+  expect(seen.requests).toBe(0);
+  const instances = Array.from({ length: 100 }, instance);
+  for (const one of instances) await one.log.tail('s');
+
+  for (const one of instances) {
+    Object.assign(api.components, one);
+    await publish(1);
+  }
+  await pass(500);
+
+  expect(seen.invokes).toBe(1);
+  expect(calls.flatMap(({ texts }) => texts)).toHaveLength(100);
+});
+
+test('PU14: the schedule repeats a lost invoke, at most every ten seconds, and reports the delay', async () => {
+  const { api, seen, calls, pass, publish } = await stage({});
+  const schedule = () => startDueRunners(api.components, api.clock.nowMs() + 60_000);
+  seen.dropsInvokes = true;
+  await publish(1);
+  await api.clock.advance(30_000);
+
+  expect(await schedule()).toMatchObject({ done: 1, overdueMs: 30_000 });
+  await api.clock.advance(9_000);
+  expect(await schedule()).toMatchObject({ done: 0, overdueMs: 39_000 });
+  seen.dropsInvokes = false;
+  await api.clock.advance(1_000);
+  await schedule();
+  await pass(500);
+
+  expect(calls).toHaveLength(1);
+  expect(await schedule()).toEqual({ done: 0, overdueMs: 0 });
+});

@@ -1,0 +1,129 @@
+/** Breaks the wake-up protocol of push runners (PROTOCOL R28). */
+import { always, type Mutation } from './mutation.ts';
+
+const COMMIT = 'lib/aws/publish/commit-stream.ts';
+const UPDATE = 'lib/aws/publish/commit-update.ts';
+const WRITER = 'lib/aws/push/wake-runner.ts';
+const RUNNER = 'lib/aws/push/wake-item.ts';
+
+export const PUSH_MUTATIONS: readonly Mutation[] = [
+  {
+    name: 'wake-item-after-commit',
+    what: 'writes the wake item after the commit',
+    scenario: 'push-waking',
+    seedsMax: 50,
+    patches: [
+      {
+        file: COMMIT,
+        find: 'if (attempt.mustWake) await raiseWakeItem(context, stream.tail);',
+        replace: '',
+      },
+      {
+        file: WRITER,
+        find: 'if (mustWake) await startRunner(',
+        replace: 'if (mustWake) await raiseWakeItem(context, tail); await startRunner(',
+      },
+    ],
+  },
+  {
+    name: 'wake-item-lowered',
+    what: 'lets a late write lower the generation of the wake item',
+    scenario: 'push-waking',
+    seedsMax: 1_000,
+    patches: [always(WRITER, '#g <= :generation')],
+  },
+  {
+    name: 'commit-while-asleep',
+    what: 'commits without checking that the runner is awake',
+    scenario: 'push-waking',
+    seedsMax: 50,
+    patches: [always(UPDATE, 'attribute_not_exists(#q)')],
+  },
+  {
+    name: 'commit-in-any-generation',
+    what: 'commits although the runner has slept again since the wake item was written',
+    scenario: 'push-waking',
+    seedsMax: 1_000,
+    patches: [always(UPDATE, '#q = :generation')],
+  },
+  {
+    name: 'sleep-despite-append',
+    what: 'sleeps without checking for an append',
+    scenario: 'push-waking',
+    seedsMax: 500,
+    patches: [always(RUNNER, '#n[0] = :next')],
+  },
+  {
+    name: 'sleep-despite-revival',
+    what: 'sleeps without checking for a redrive, a seek or a new target',
+    scenario: 'reviving',
+    seedsMax: 1_000,
+    patches: [always(RUNNER, '#j = :groups')],
+  },
+  {
+    name: 'survey-with-plain-reads',
+    what: 'reads a group without waiting for a redrive that the tail already shows',
+    scenario: 'reviving',
+    seedsMax: 2_000,
+    patches: [
+      {
+        file: 'lib/aws/push/aws-push.ts',
+        find: "await getAll(table, hotKeys, 'transactGet');",
+        replace: '',
+      },
+    ],
+  },
+  {
+    name: 'wake-item-deleted-blindly',
+    what: 'deletes the wake item without checking its generation',
+    scenario: 'push-waking',
+    seedsMax: 500,
+    patches: [always(RUNNER, '#g <= :generation')],
+  },
+  {
+    name: 'revival-while-asleep',
+    what: 'seeks or redrives without checking that the runner is awake',
+    scenario: 'reviving',
+    seedsMax: 1_000,
+    patches: [always(WRITER, 'attribute_not_exists(#q)')],
+  },
+  {
+    name: 'revival-in-any-generation',
+    what: 'seeks, redrives or sets a target although the runner has slept again since the wake item was written',
+    scenario: 'reviving',
+    seedsMax: 1_000,
+    patches: [
+      {
+        file: WRITER,
+        find: 'const { condition, values } = sameGeneration(tail);',
+        replace: "const [condition, values] = ['attribute_exists(#k)', {}];",
+      },
+    ],
+  },
+  {
+    name: 'redrive-despite-new-target',
+    what: 'redrives without a wake-up although the group has been given a target since it was read',
+    scenario: 'retargeting',
+    seedsMax: 2_000,
+    patches: [
+      {
+        file: 'lib/aws/groups/group-update.ts',
+        find: 'if (change.revival)',
+        replace: 'if (false)',
+      },
+    ],
+  },
+  {
+    name: 'commit-without-invoke',
+    what: 'leaves the start of a runner to the schedule',
+    scenario: 'pushing-calmly',
+    seedsMax: 50,
+    patches: [
+      {
+        file: WRITER,
+        find: 'if (mustWake) await startRunner(',
+        replace: 'if (false) await startRunner(',
+      },
+    ],
+  },
+];

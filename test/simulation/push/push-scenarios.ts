@@ -1,0 +1,229 @@
+/** Push targets under publishes, redrives, seeks and pauses (PROTOCOL R28). */
+import { ANYONE } from '../../../lib/core/access/permission.ts';
+import type { CallResult } from '../../../lib/core/push/target.ts';
+import { declareGroup } from '../../../lib/services/groups/declare-group.ts';
+import { expireLeases } from '../../../lib/services/groups/expire-leases.ts';
+import { queueReference } from '../../../lib/services/groups/load-group.ts';
+import { redriveGroup } from '../../../lib/services/groups/redrive-group.ts';
+import { seekGroup } from '../../../lib/services/groups/seek-group.ts';
+import { changeTarget, deleteTarget, setTarget } from '../../../lib/services/push/manage-target.ts';
+import { startDueRunners } from '../../../lib/services/push/start-runners.ts';
+import { declareQueue } from '../../../lib/services/queues/manage-queue.ts';
+import { publishToQueue } from '../../../lib/services/queues/publish-to-queue.ts';
+import { encodeBatch } from '../../../lib/services/shared/record-headers.ts';
+import { declareStream } from '../../../lib/services/streams/declare-stream.ts';
+import { groupSettings } from '../../support/groups/stored-groups.ts';
+import type { Instance } from '../delivery/delivery-stage.ts';
+import { isAlive } from '../delivery/places.ts';
+import { CALM, STORM } from '../faults.ts';
+import { demand } from '../oracle/violation.ts';
+import type { Scenario, Work } from '../scenarios/scenario.ts';
+import { PushStage, STREAM } from './push-stage.ts';
+
+const { signal } = new AbortController();
+const DONE: CallResult = { kind: 'done', failures: [] };
+const ROUNDS_MAX = 60;
+const principal = ANYONE;
+const GROUP = { stream: STREAM, group: 'a' };
+
+const isQueue = (stage: PushStage) => stage.entries.has('varve.queue');
+const ownersOf = (stage: PushStage) =>
+  [...stage.entries.keys()].map((group) => ({ stream: STREAM, group }));
+const anyOwner = (stage: PushStage) => ownersOf(stage)[stage.chance.below(stage.entries.size)];
+
+function someTarget({ chance }: PushStage) {
+  return { function: 'f', batch_size: 1 + chance.below(3), concurrency: 1 + chance.below(3) };
+}
+
+const publish: Work<PushStage> = async (stage) => {
+  const records = Array.from({ length: 1 + stage.chance.below(3) }, () => ({
+    body: Buffer.from('m'),
+    contentType: 'text/plain',
+    key: Buffer.from(`k${stage.chance.below(2)}`),
+  }));
+  const batch = encodeBatch(records, false);
+  await stage.call((instance) =>
+    isQueue(stage)
+      ? publishToQueue(instance, { principal, queue: STREAM, batch })
+      : instance.appends.submit({ stream: STREAM, batch, timeMs: instance.clock.nowMs() }),
+  );
+};
+
+const redrive: Work<PushStage> = async (stage) => {
+  await stage.call((instance) => redriveGroup(instance, GROUP, {}));
+};
+
+const seek: Work<PushStage> = async (stage) => {
+  await stage.call((instance) => seekGroup(instance, GROUP, { position: { kind: 'first' } }));
+};
+
+const toggle: Work<PushStage> = async (stage) => {
+  const fields = { paused: stage.chance.percent(40) };
+  const owner = anyOwner(stage);
+  await stage.call((instance) => changeTarget(instance, owner, { principal, fields }));
+};
+
+const replace: Work<PushStage> = async (stage) => {
+  await stage.call((instance) => deleteTarget(instance, GROUP, principal));
+  await stage.pause(stage.chance.below(1_500));
+  const fields = someTarget(stage);
+  await stage.call((instance) => setTarget(instance, GROUP, { principal, fields }));
+};
+
+const schedule: Work<PushStage> = async (stage) => {
+  await stage.call((instance) => startDueRunners(instance, instance.clock.nowMs() + 1));
+};
+
+function anyResult(stage: PushStage, offsets: readonly number[]): CallResult {
+  const { chance } = stage;
+  const failures = offsets.filter(() => chance.percent(30)).map((offset) => ({ offset }));
+  const results: readonly CallResult[] = [
+    { kind: 'done', failures },
+    { kind: 'failed', code: 'http_500' },
+    { kind: 'unavailable', code: 'http_503', retryAfterMs: chance.below(8_000) },
+    chance.percent(20) ? { kind: 'gone' } : DONE,
+  ];
+  return results[chance.below(10)] ?? DONE;
+}
+
+interface Setup {
+  readonly isUnreliable: boolean;
+  /** The settings of each group. Without any, the stream is a queue. */
+  groups(stage: PushStage): readonly object[];
+  result(stage: PushStage, offsets: readonly number[]): CallResult;
+}
+
+function pushing({
+  isUnreliable,
+  groups,
+  result,
+}: Setup): Pick<Scenario<PushStage>, 'begin' | 'finish'> {
+  return {
+    async begin(world, options) {
+      const stage = new PushStage(world, { ...options, isUnreliable });
+      stage.handler = (_, offsets) => result(stage, offsets);
+      await stage.calmly(async (instance) => {
+        for (const owner of await declare(instance, groups(stage)))
+          await setTarget(instance, owner, { principal, fields: someTarget(stage) });
+      });
+      return stage;
+    },
+    finish,
+  };
+}
+
+async function declare(instance: Instance, groups: readonly object[]) {
+  if (groups.length === 0) {
+    await declareQueue(instance, STREAM, { principal, settings: {} });
+    return [queueReference(STREAM)];
+  }
+  await declareStream(instance, STREAM, {});
+  const owners = groups.map((_, at) => ({ stream: STREAM, group: 'ab'[at] }));
+  for (const [at, owner] of owners.entries())
+    await declareGroup(instance, owner, {
+      principal,
+      settings: groupSettings(groups[at]),
+      start: { position: { kind: 'first' } },
+    });
+  return owners;
+}
+
+function unfinished(stage: PushStage): readonly string[] {
+  return stage
+    .consumers()
+    .filter(({ entry, places }) => entry.push?.paused === false && places.values().some(isAlive))
+    .map(({ entry }) => entry.name);
+}
+
+/** The schedule alone must finish every message, and then have nothing left. */
+async function finish(stage: PushStage): Promise<void> {
+  if (!stage.isUnreliable)
+    demand(unfinished(stage).length === 0, 'LEFT_TO_THE_SCHEDULE', () => `${unfinished(stage)}`);
+  stage.handler = () => DONE;
+  for (let round = 0; stage.wakeItem !== undefined; round++) {
+    demand(round < ROUNDS_MAX, 'WOKEN_FOREVER', () => `${unfinished(stage)}`);
+    await stage.calmly(async (instance) => {
+      await instance.clock.wait(60_000, signal);
+      await expireLeases(instance, instance.clock.nowMs(), signal);
+      await startDueRunners(instance, instance.clock.nowMs() + 1);
+    });
+  }
+  demand(unfinished(stage).length === 0, 'NEVER_FINISHED', () => `${unfinished(stage)}`);
+  if (!isQueue(stage)) return;
+  const [{ entry, next, places }] = stage.consumers();
+  for (let at = 0; at < next; at++)
+    demand(
+      places.has(at) || stage.handled.has(`${entry.groupId} ${at}`),
+      'ACKNOWLEDGED_UNHANDLED',
+      () => `${at}`,
+    );
+}
+
+function someGroups({ chance }: PushStage): readonly object[] {
+  return Array.from({ length: chance.below(3) }, () => ({
+    max_attempts: 1 + chance.below(3),
+    backoff: { base: chance.below(4_000) },
+    ordering: chance.percent(40) ? 'key' : 'none',
+  }));
+}
+
+/** Messages are finished after one call, so that the runner sleeps often. */
+const DYING: Omit<Setup, 'isUnreliable'> = {
+  groups: () => [{ max_attempts: 1 }],
+  result: ({ chance }) => (chance.percent(60) ? { kind: 'failed', code: 'http_500' } : DONE),
+};
+const LATE = { ...CALM, late: 2, lateTwin: 3, repeated: 3, lostAnswer: 2 };
+
+export const PUSH_SCENARIOS: readonly Scenario<PushStage>[] = [
+  {
+    name: 'pushing',
+    ...pushing({ isUnreliable: true, groups: someGroups, result: anyResult }),
+    cast: [
+      { work: publish, clients: 2, rounds: 3 },
+      { work: toggle, clients: 1, rounds: 2 },
+      { work: schedule, clients: 1, rounds: 4 },
+    ],
+  },
+  {
+    name: 'push-waking',
+    ...pushing({ isUnreliable: true, groups: () => [{}], result: () => DONE }),
+    faults: LATE,
+    cast: [
+      { work: publish, clients: 3, rounds: 4 },
+      { work: schedule, clients: 1, rounds: 8 },
+    ],
+  },
+  {
+    name: 'reviving',
+    ...pushing({ isUnreliable: true, ...DYING }),
+    faults: { ...LATE, shortPage: STORM.shortPage },
+    pauseMsEnd: 3_000,
+    cast: [
+      { work: publish, clients: 1, rounds: 2 },
+      { work: redrive, clients: 2, rounds: 4 },
+      { work: seek, clients: 1, rounds: 2 },
+      { work: schedule, clients: 1, rounds: 6 },
+    ],
+  },
+  {
+    name: 'retargeting',
+    ...pushing({ isUnreliable: true, ...DYING }),
+    faults: CALM,
+    cast: [
+      { work: publish, clients: 1, rounds: 2 },
+      { work: replace, clients: 1, rounds: 4 },
+      { work: redrive, clients: 2, rounds: 6 },
+    ],
+  },
+  {
+    name: 'pushing-calmly',
+    ...pushing({ isUnreliable: false, ...DYING }),
+    faults: CALM,
+    waitsForResponses: true,
+    cast: [
+      { work: publish, clients: 3, rounds: 3 },
+      { work: redrive, clients: 1, rounds: 3 },
+      { work: toggle, clients: 1, rounds: 2 },
+    ],
+  },
+];

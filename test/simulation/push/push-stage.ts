@@ -1,0 +1,193 @@
+/** A cluster whose stream has push targets. Each invoke starts a process that runs the real runner. */
+import { createAwsStore } from '../../../lib/aws/aws-store.ts';
+import { decodeGroupItem } from '../../../lib/aws/groups/group-item.ts';
+import type { Item } from '../../../lib/aws/shared/table.ts';
+import { decodeTail } from '../../../lib/aws/streams/tail-item.ts';
+import type { CallResult } from '../../../lib/core/push/target.ts';
+import { createPrometheusMeter } from '../../../lib/http/system/prometheus-meter.ts';
+import type { PushCall } from '../../../lib/ports/push-caller.ts';
+import type { Telemetry } from '../../../lib/ports/telemetry.ts';
+import { createLocalWaker } from '../../../lib/process/local-waker.ts';
+import { createComponents } from '../../../lib/services/create-components.ts';
+import { runInvocation } from '../../../lib/services/push/start-runners.ts';
+import { LogError } from '../../../lib/services/shared/log-error.ts';
+import { createLogMetrics } from '../../../lib/services/shared/log-metrics.ts';
+import type { Instance } from '../delivery/delivery-stage.ts';
+import { GroupItems, isAlive } from '../delivery/places.ts';
+import { CALM } from '../faults.ts';
+import { demand } from '../oracle/violation.ts';
+import { Cluster, type ClusterOptions } from '../scenarios/cluster.ts';
+import { interceptTable, type TableCall } from '../scenarios/intercept.ts';
+import { runOut } from '../scenarios/run-out.ts';
+import { telemetry as strictTelemetry } from '../scenarios/service.ts';
+import type { ItemChange } from '../stored-items.ts';
+import type { Process, World } from '../world.ts';
+
+export const STREAM = 'jobs';
+const { signal } = new AbortController();
+const HESITATION_MS_END = 1_200;
+/** Bounds a chain of runners that each hand over before they can sleep. */
+const HANDOVERS_MAX = 3;
+
+const telemetry: Telemetry = {
+  error(event, details) {
+    const isExpected = event === 'push_paused' || details.error instanceof LogError;
+    if (!isExpected) strictTelemetry.error(event, details);
+  },
+  warn: () => {},
+};
+
+export interface PushOptions extends ClusterOptions {
+  /** Invokes are lost, late and repeated, and writes of the wake-up protocol are delayed and replayed. */
+  readonly isUnreliable: boolean;
+}
+
+export class PushStage extends Cluster<Instance> {
+  readonly oracle = { check: () => this.#check() };
+  /** The messages that a handler has processed, as `<group id> <offset>`. */
+  readonly handled = new Set<string>();
+  handler: (call: PushCall, offsets: readonly number[]) => CallResult;
+  isUnreliable: boolean;
+  tail: Item | undefined;
+  wakeItem: Item | undefined;
+  readonly entries = new Map<string, Item>();
+  readonly groups = new Map<string, GroupItems>();
+  readonly #raises: TableCall[] = [];
+  #processes = 0;
+  #handovers = 0;
+  #isCalm = true;
+  #hasChanged = false;
+
+  constructor(world: World, { isUnreliable, ...options }: PushOptions) {
+    super(world, { ...options, startsLazily: true }, (process) => this.#instance(process));
+    this.isUnreliable = isUnreliable;
+    world.table.watch((change) => this.#apply(change));
+  }
+
+  #apply(change: ItemChange): void {
+    const { key, after } = change;
+    this.#hasChanged = true;
+    if (key.k === `T=${STREAM}`) this.tail = after;
+    if (/^W\d$/.test(key.k)) this.wakeItem = after;
+    if (key.k.startsWith('U')) this.entries.set(key.s, after);
+    const [, id] = /^H([0-9a-f]{32})(?:\.\d+)?$/.exec(key.k) ?? [];
+    if (id === undefined) return;
+    if (!this.groups.has(id)) this.groups.set(id, new GroupItems());
+    this.groups.get(id).apply(change);
+  }
+
+  /** Runs the work, and the runners that it starts, without faults. */
+  async calmly(work: (instance: Instance) => Promise<void>): Promise<void> {
+    this.#isCalm = true;
+    const process = this.#process('calm');
+    process.run(() => work(this.#instance(process)));
+    await runOut(this);
+    this.#isCalm = false;
+  }
+
+  /** Each group with the place of every message that it has not acknowledged. */
+  consumers() {
+    const { streamId, next } = decodeTail(this.tail);
+    return [...this.entries.values()].map((item) => {
+      const entry = decodeGroupItem(item, streamId);
+      const items = this.groups.get(entry.groupId);
+      // Every seek goes to the first message.
+      const isSeeking = items.root.seeking !== undefined;
+      const all = Array.from({ length: next }, (_, at) => [at, { kind: 'waiting' }] as const);
+      return { entry, next, places: isSeeking ? new Map(all) : items.places(next) };
+    });
+  }
+
+  #process(name: string): Process {
+    const options = this.#isCalm ? { faults: CALM, skewMs: 0 } : {};
+    return this.world.process(`${name} ${++this.#processes}`, options);
+  }
+
+  #instance(process: Process): Instance {
+    const { clock, random } = process;
+    const meter = createPrometheusMeter();
+    const table = interceptTable(process.table, async (call, send) => {
+      await this.#interfere(process, call);
+      return await send();
+    });
+    const invokeRunner = async (id) => this.#invoke(id);
+    const store = createAwsStore({ ...process, table, meter, telemetry, invokeRunner });
+    const components = createComponents({
+      // Simulated time is in whole milliseconds.
+      clock: { ...clock, wait: (ms, until) => clock.wait(Math.ceil(ms), until) },
+      random,
+      store: { ...store, waker: { ...createLocalWaker(), polls: true } },
+      metrics: createLogMetrics(meter),
+      pushCaller: { refusal: async () => undefined, call: (call) => this.#handle(process, call) },
+      defer: queueMicrotask,
+      lanes: 'stream',
+    });
+    return { ...components, process };
+  }
+
+  /** Widens the gaps between the steps of the protocol, and lets an old write to the wake item arrive in one. */
+  async #interfere({ clock, table }: Process, call: TableCall): Promise<void> {
+    const [request] = call.args;
+    const isWrite = ['update', 'delete', 'transact'].includes(call.method);
+    const keys = [request].flat().map((one) => one.key?.k ?? '');
+    if (this.#isCalm || !this.isUnreliable || !isWrite) return;
+    if (request.update?.includes('#g = :generation')) return void this.#raises.push(call);
+    const isOfProtocol = keys.some((k) => /^(T=|W\d$)/.test(k));
+    if (!isOfProtocol && call.method !== 'transact') return;
+    // A redrive without a target must outlast the setting of one and a whole run.
+    const endMs = isOfProtocol ? HESITATION_MS_END : 4 * HESITATION_MS_END;
+    if (this.chance.percent(35)) await clock.wait(this.chance.below(endMs), signal);
+    if (call.method !== 'delete' || this.#raises.length === 0 || this.chance.percent(50)) return;
+    await table.update(...this.#raises[this.chance.below(this.#raises.length)].args);
+  }
+
+  #invoke(streamId): void {
+    const isFaulty = this.isUnreliable && !this.#isCalm;
+    const copies = isFaulty ? [0, 1, 1, 1, 1, 1, 2][this.chance.below(7)] : 1;
+    for (let copy = 0; copy < copies; copy++) {
+      const process = this.#process('runner');
+      const handsOver = this.chance.percent(20) && this.#handovers++ < HANDOVERS_MAX;
+      const claimingMs = handsOver ? this.chance.below(600) : 540_000;
+      const delayMs = isFaulty && this.chance.percent(20) ? this.chance.delayMs() : 0;
+      process.run(async () => {
+        await process.clock.wait(delayMs, signal);
+        const host = { components: this.#instance(process), telemetry };
+        await runInvocation(host, { streamId, claimingMs, abandon: signal });
+      });
+    }
+  }
+
+  async #handle({ clock }: Process, call: PushCall): Promise<CallResult> {
+    const offsets = call.chunks.flatMap(({ base, count }) =>
+      Array.from({ length: count }, (_, at) => base + at),
+    );
+    const isRetry = offsets.some((at) => call.again.get(at)?.attempt > 1);
+    demand(!isRetry || offsets.length === 1, 'RETRIED_IN_A_BATCH', () => `${offsets}`);
+    const result = this.handler(call, offsets);
+    if (result.kind === 'done')
+      for (const at of offsets)
+        if (!result.failures.some(({ offset }) => offset === at))
+          this.handled.add(`${call.idPrefix.slice(0, 32)} ${at}`);
+    await clock.wait(this.chance.below(200), signal);
+    return result;
+  }
+
+  /** PROTOCOL R28, on the decided state of the table. */
+  #check(): void {
+    if (!this.#hasChanged || this.tail === undefined) return;
+    this.#hasChanged = false;
+    for (const { entry, next, places } of this.consumers()) {
+      if (entry.push === undefined) continue;
+      const isWaiting = !entry.push.paused && places.values().some(isAlive);
+      demand(!isWaiting || this.wakeItem !== undefined, 'WAKE_UP_LOST', () => entry.name);
+      // A queue keeps no record of its dead messages.
+      if (entry.name === 'varve.queue') continue;
+      for (let at = 0; at < next; at++)
+        demand(
+          places.has(at) || this.handled.has(`${entry.groupId} ${at}`),
+          'ACKNOWLEDGED_UNHANDLED',
+          () => `${at} of ${entry.name}`,
+        );
+    }
+  }
+}
