@@ -128,17 +128,15 @@ async function measure(values: Wanted & { readonly peers: boolean }): Promise<vo
     for (const [name, measureRows] of Object.entries({
       amqp: measureAmqp,
       queues: measureQueues,
-<<<<<<< ours
       expiries: measureExpiries,
-=======
       push: measurePush,
->>>>>>> theirs
-    })) 
+    })) {
       if (!name.includes(values.only)) continue;
       for await (const result of measureRows({ folder, under: pinning.under }, values)) {
         results.push(result);
         tell(result);
       }
+    }
     if (values.json !== undefined) await saveReport(values.json, { ...run, results });
   } finally {
     await field.end();

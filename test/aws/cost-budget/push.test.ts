@@ -22,7 +22,7 @@ const difference = (more, less, times = 1) =>
     [less, -1 / times],
   ]);
 
-test('PU14 PU16 PU17: a wake-up, a run, and each further call and second', async () => {
+test('PU14: a wake-up, a run, and each further call and second', async () => {
   const store = await openStream();
   const { clock } = store;
   let handlerMs = 0;

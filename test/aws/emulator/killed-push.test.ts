@@ -5,7 +5,7 @@ import { IS_FULL } from '../../support/full-run.ts';
 import { expectPushUnderKills } from '../../support/push/push-under-kills.ts';
 
 test.runIf(IS_FULL)(
-  'PU16 PU20: the messages of interrupted calls are delivered again',
+  'PU7 PU14: the messages of interrupted calls are delivered again',
   {
     timeout: 400_000,
   },

@@ -4,7 +4,7 @@ import { IS_FULL } from '../../support/full-run.ts';
 import { expectPushUnderKills } from '../../support/push/push-under-kills.ts';
 import { temporaryFolder } from '../../support/temporary-folder.ts';
 
-test('PU7 PU20: the messages of interrupted calls are delivered again', {
+test('PU7: the messages of interrupted calls are delivered again', {
   timeout: 300_000,
 }, async () => {
   using folder = temporaryFolder();
