@@ -49,7 +49,10 @@ test.for([
     paused: true,
   });
   expect(await varve(`push delete ${owner}`)).toMatchObject({ code: 0 });
-  expect(await varve(`push show ${owner}`)).toMatchObject({ code: 3 });
+  expect(await varve(`push show ${owner}`)).toMatchObject({
+    code: 3,
+    err: expect.stringContaining('with "varve push set"'),
+  });
 });
 
 test.each([

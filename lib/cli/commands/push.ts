@@ -45,7 +45,7 @@ export function addPush(program: Command, context: Context): void {
   const add: AddAction = (command, act) =>
     command.arguments('[stream] [group]').action((stream, group, flags) => {
       const { target, name } = ownerOf(context, { ...push.opts(), stream, group });
-      return act(target, flags, name);
+      return act(target, flags, name).catch(withOwnHint);
     });
 
   add(
@@ -112,6 +112,22 @@ function addControls(push: Command, context: Context, add: AddAction): void {
       await context.print({ deleted: name }, `deleted the target of ${name}`);
     },
   );
+}
+
+const CREATED_BY: Readonly<Record<string, string>> = {
+  push_not_found: 'push set',
+  group_not_found: 'groups create',
+  queue_not_found: 'queues create',
+  stream_not_found: 'streams create',
+  super_stream_not_found: 'super-streams create',
+};
+
+/** The service's hint names an HTTP method. */
+function withOwnHint(cause: unknown): never {
+  const { code, message } = Object(cause);
+  const command = CREATED_BY[code];
+  if (command === undefined) throw cause;
+  throw new Error(message.replace(/with PUT.*$/, `with "varve ${command}"`), { cause });
 }
 
 interface OwnerArguments {
