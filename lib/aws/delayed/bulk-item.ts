@@ -7,7 +7,13 @@
 import { assert } from '../../core/assert.ts';
 import { type DelayedId, storedDelayedId } from '../../core/delayed/delayed-id.ts';
 import { DELAYED_ITEMS_MAX, type DelayTarget } from '../../core/delayed/delayed-message.ts';
-import { hasOffset, type OffsetRuns, runOf, runsOf } from '../../core/groups/offset-runs.ts';
+import {
+  countOf,
+  hasOffset,
+  type OffsetRuns,
+  runOf,
+  runsOf,
+} from '../../core/groups/offset-runs.ts';
 import { streamId } from '../../core/log/ids.ts';
 import { decodeBulkIndex, encodeBulkIndex } from '../../format/delayed-object.ts';
 import { delayedObjectName } from '../../format/object-key.ts';
@@ -26,6 +32,7 @@ import {
   textValue,
 } from '../shared/attribute.ts';
 import type { Item, ItemKey, Table, TransactionStep, UpdateRequest } from '../shared/table.ts';
+import { TIMER_SHARDS, timerPartition } from '../shared/table-key.ts';
 import { queryAll } from '../shared/table-reads.ts';
 import { getConfirmed, transactTracked } from '../shared/transaction-visibility.ts';
 import {
@@ -153,16 +160,56 @@ export async function pendingTimers(
 
 /**
  * Deletes a pointer whose bulk is confirmed to lack its state or index, which only a restore in the middle of a
- * transaction causes. Returns whether it did.
+ * transaction causes. Returns how many messages were pending at most, or undefined if the bulk is whole.
  */
-export async function removeDanglingPointer(table: Table, item: Item): Promise<boolean> {
+export async function removeDanglingPointer(table: Table, item: Item): Promise<number | undefined> {
   const key = pointedBulk(item);
-  if (key === undefined || (await pendingTimers(table, await loadBulk(table, key))).length > 0)
-    return false;
-  for (const rest of [bulkStateKey(key), indexKey(key)])
+  if (key === undefined) return undefined;
+  const [bulk, index] = [await loadBulk(table, key), await getConfirmed(table, indexKey(key))];
+  if (bulk !== undefined && index !== undefined) return undefined;
+  const entries = index === undefined ? [] : decodeBulkIndex(bytesOf(index, 'c'), key);
+  const count = bulk
+    ? countOf(bulk.pending)
+    : entries.filter(([id]) => id >= textOf(item, 's')).length;
+  for (const rest of [bulkStateKey(key), indexKey(key), keyOf(item)])
     await table.delete({ key: rest }, 'harmless');
-  await table.delete({ key: { k: textOf(item, 'k'), s: textOf(item, 's') } }, 'harmless');
-  return true;
+  // The pointer itself stands for one message.
+  return Math.max(count, 1);
+}
+
+export function describeRemains(item: Item, count: number): string {
+  return `removed the remains of the partly restored bulk ${pointedBulk(item)}, which lost up to ${count} delayed messages`;
+}
+
+/** Gives each bulk one pointer, at its first pending message. No other process may write meanwhile. */
+export async function* repairBulks(table: Table): AsyncGenerator<string> {
+  const heads = new Map<string, DelayedId>();
+  for (const bulk of await listBulks(table)) {
+    const item = pointer(bulk, bulk.head);
+    heads.set(bulk.key, bulk.head);
+    const written = await table.put({ item, condition: 'attribute_not_exists(#k)' }, 'harmless');
+    if (written.kind === 'done') yield `scheduled the delayed messages of bulk ${bulk.key} again`;
+  }
+  for (let shard = 0; shard < TIMER_SHARDS; shard++)
+    for await (const item of queryAll(table, { k: timerPartition(shard) }))
+      yield* repairPointer(table, item, heads);
+}
+
+async function* repairPointer(
+  table: Table,
+  item: Item,
+  heads: ReadonlyMap<string, DelayedId>,
+): AsyncGenerator<string> {
+  // The shard's own item uses the same attribute for its plan.
+  const key = item['v'] ? undefined : pointedBulk(item);
+  if (key === undefined) return;
+  if (heads.has(key) && heads.get(key) !== textOf(item, 's')) {
+    await table.delete({ key: keyOf(item) }, 'harmless');
+    yield `removed an outdated pointer to bulk ${key}`;
+    return;
+  }
+  const count = await removeDanglingPointer(table, item);
+  if (count !== undefined) yield describeRemains(item, count);
 }
 
 /** Each conflict means that another process removed a message of the bulk. */
@@ -253,6 +300,10 @@ function indexKey(key: string): ItemKey {
 
 function objectIdOf(key: string): Ulid {
   return ulidOf(Buffer.from(key.slice(-2 * ULID_BYTES), 'hex'));
+}
+
+function keyOf(item: Item): ItemKey {
+  return { k: textOf(item, 'k'), s: textOf(item, 's') };
 }
 
 function keyItem({ k, s }: ItemKey): Item {

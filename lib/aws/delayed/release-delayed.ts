@@ -14,7 +14,13 @@ import type { Item } from '../shared/table.ts';
 import { shardKey, TIMER_SHARDS, timerKey, timerPartition } from '../shared/table-key.ts';
 import { getAll, queryAll, queryPages } from '../shared/table-reads.ts';
 import { awaitTracked } from '../shared/transaction-visibility.ts';
-import { loadBulk, pendingTimers, pointedBulk, removeDanglingPointer } from './bulk-item.ts';
+import {
+  describeRemains,
+  loadBulk,
+  pendingTimers,
+  pointedBulk,
+  removeDanglingPointer,
+} from './bulk-item.ts';
 import { type LoadedTimer, loadRecords } from './due-messages.ts';
 import { executePlan } from './execute-plan.ts';
 import { BEYOND_IDS, FIRST_ID } from './list-delayed.ts';
@@ -128,13 +134,13 @@ class ShardRun {
   }
 
   /** Always fails, so that the fault is logged and the next attempt waits. */
-  async #unblock({ first, position }: ShardSummary): Promise<never> {
-    const isRemoved = first && (await removeDanglingPointer(this.#context.table, first));
-    throw unavailableError(
-      isRemoved
-        ? `removed the remains of the partly restored bulk ${pointedBulk(first)}`
-        : `the release of delayed messages makes no progress at ${position}`,
-    );
+  async #unblock({ first, firstDueMs = 0, position }: ShardSummary): Promise<never> {
+    const lost = first && (await removeDanglingPointer(this.#context.table, first));
+    if (first === undefined || lost === undefined)
+      throw unavailableError(`the release of delayed messages makes no progress at ${position}`);
+    const dropped = { unroutable: 0, target_deleted: 0 };
+    this.#options.released({ messages: lost, lost, oldestDueMs: firstDueMs, dropped, stored: [] });
+    throw unavailableError(describeRemains(first, lost));
   }
 
   /** Whether another process is probably still executing the plan. */

@@ -1,9 +1,11 @@
 /**
- * A restored table may contain only part of a recent transaction. This repairs the stream metadata that would block
- * sealing, retention or a stream's name, and deletes no messages. No other process may write to the table meanwhile.
+ * A restored table may contain only part of a recent transaction. This repairs the metadata that would block
+ * sealing, retention, delivery or a stream's name, and deletes no readable messages. No other process may write to the
+ * table meanwhile.
  */
 
 import type { AwsContext } from '../aws-context.ts';
+import { repairBulks } from '../delayed/bulk-item.ts';
 import { withRef } from '../segments/seal-segments.ts';
 import { encodeSegment, type SegmentSpan } from '../segments/segment-item.ts';
 import { segmentHolding } from '../segments/stream-segments.ts';
@@ -23,6 +25,7 @@ import { decodeRegistryEntry, listedSteps, type RegistryEntry } from '../streams
 import { indexRefs } from '../streams/stream-index.ts';
 import { streamIdOf } from '../streams/stream-loader.ts';
 import { decodeTail, type Tail } from '../streams/tail-item.ts';
+import { repairGroups } from './repair-groups.ts';
 import { decodeTombstone } from './sweep-streams.ts';
 
 /** Yields a description of each repair. */
@@ -40,6 +43,7 @@ export async function* repairTable({ table, streams }: AwsContext): AsyncGenerat
     await table.delete({ key: tombstoneKey(streamId) }, 'harmless');
     yield `stream ${JSON.stringify(stream.name)}: removed its tombstone; delete the stream again if that was intended`;
   }
+  yield* repairBulks(table);
 }
 
 async function* repairStream(table: Table, entry: RegistryEntry): AsyncGenerator<string> {
@@ -51,7 +55,10 @@ async function* repairStream(table: Table, entry: RegistryEntry): AsyncGenerator
   } else if ((await table.getMany([controlKey(streamId), settingsKey(streamId)])).length < 2) {
     await putMissingItems(table, entry);
     yield 'completed its creation; check its settings';
-  } else yield* repairSealing(table, decodeTail(tail));
+  } else {
+    yield* repairSealing(table, decodeTail(tail));
+    yield* repairGroups(table, streamId);
+  }
 }
 
 async function putMissingItems(table: Table, entry: RegistryEntry): Promise<void> {

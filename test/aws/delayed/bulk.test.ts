@@ -1,7 +1,10 @@
 /** Large requests of delayed messages, released by instances that race and crash. */
 
 import { expect, test } from 'vitest';
+import { createAwsContext } from '../../../lib/aws/create-context.ts';
+import { repairTable } from '../../../lib/aws/maintenance/repair-table.ts';
 import { dueMsOf } from '../../../lib/core/delayed/delayed-id.ts';
+import { createPrometheusMeter } from '../../../lib/http/system/prometheus-meter.ts';
 import { unavailableError } from '../../../lib/ports/store-error.ts';
 import { releaseDue } from '../../../lib/services/delayed/release-due.ts';
 import { publishMessages } from '../../../lib/services/publish/publish-messages.ts';
@@ -133,11 +136,29 @@ test.each(['state', 'index'])(
     const run = () => fleet.run(releaseDue(instance.components, stop.signal));
 
     expect(await run()).toMatchObject({ released: 5, failed: 1 });
-    expect(errors).toEqual([expect.stringContaining('partly restored bulk')]);
+    expect(errors).toEqual([expect.stringMatching(/partly restored bulk .* up to 100 delayed/)]);
+    expect(instance.components.metrics.dropped.lost.value()).toBe(100);
     expect(await run()).toEqual({ released: 0, failed: 0, overdueMs: 0 });
     expect(await released(fleet)).toHaveLength(5);
   },
 );
+
+test.each(['missing', 'outdated'])('L5: repair restores a pointer that is %s', async (fault) => {
+  const { fleet, ids, textOf } = await withRequests(1, [100]);
+  const { table, clock, objects, setUp } = fleet;
+  const pointer = table.items().find(({ k, u }) => k.S.startsWith('M') && u);
+  if (fault === 'outdated') await setUp.timers.cancel(ids.shift());
+  const current = table.items().find(({ k, u }) => k.S.startsWith('M') && u?.S);
+  await table.deleteMany([{ k: current.k.S, s: current.s.S }]);
+  if (fault === 'outdated') await table.put({ item: pointer }, 'harmless');
+  const context = createAwsContext({ table, objects, clock, meter: createPrometheusMeter() });
+
+  expect(await Array.fromAsync(repairTable(context))).toHaveLength(fault === 'missing' ? 1 : 2);
+  expect(await Array.fromAsync(repairTable(context))).toEqual([]);
+  await fleet.run(fleet.sleep(2_500));
+  expect(await release(setUp)).toMatchObject({ failed: 0 });
+  expect(await released(fleet)).toEqual(ids.map(textOf));
+});
 
 test('L11: a shard with a backlog does not keep an idle one from being read again', async () => {
   const { fleet } = await withRequests(1, Array(6).fill(1_000));

@@ -5,6 +5,7 @@ import { createAwsAudit } from '../../../lib/aws/maintenance/audit-store.ts';
 import { segmentKey } from '../../../lib/aws/segments/segment-item.ts';
 import {
   controlKey,
+  hotKey,
   indexPartition,
   offsetSortKey,
   settingsKey,
@@ -14,8 +15,10 @@ import { createPrometheusMeter } from '../../../lib/http/system/prometheus-meter
 import { createSystemRandom } from '../../../lib/process/system-random.ts';
 import { append, createStream, publish, STREAM, STREAM_ID } from '../../contract/contract-steps.ts';
 import { holding } from '../../contract/delayed/timer-steps.ts';
+import { createGroupSteps } from '../../contract/groups/group-steps.ts';
 import { openMemoryAws } from '../../support/aws/memory-aws.ts';
 import { idOf } from '../../support/batches.ts';
+import { rowOf } from '../../support/groups/stored-groups.ts';
 import {
   collectAll,
   objectsOf,
@@ -122,6 +125,33 @@ test('repair completes a stream that lacks its settings', async () => {
   await repair(store);
 
   expect(await walk(store.another(), 1_000)).toEqual([0]);
+});
+
+test("repair recounts a group's rows and rebuilds their index", async () => {
+  const store = openMemoryAws();
+  await createStream(store);
+  const steps = createGroupSteps({ ports: () => store });
+  const group = await steps.create('g');
+  const rows = [0, 1].map((at) => ({ after: { ...rowOf([at, at + 1]), isParked: true } }));
+  await store.groups.change(group, { rows });
+  const stored = async () => [
+    (await store.another().groups.load(STREAM_ID, 'g')).state.totals,
+    await store.groups.dueRows(group, 10),
+  ];
+  const whole = await stored();
+  expect(await repair(store)).toEqual([]);
+  const copy = store.table.items().find(({ k, s }) => k.S.startsWith('H') && s.S.startsWith('d'));
+  await store.table.deleteMany([{ k: copy.k.S, s: copy.s.S }]);
+  await store.table.put({ item: { ...copy, s: { S: `${copy.s.S}0` } } }, 'harmless');
+  await store.table.update(
+    { key: hotKey(group.groupId), update: 'SET #tp = :none', values: { ':none': { N: '0' } } },
+    'harmless',
+  );
+
+  expect(await repair(store)).toHaveLength(2);
+  expect(await stored()).toEqual(whole);
+  expect(whole[0]).toMatchObject({ parked: 2 });
+  expect(await repair(store)).toEqual([]);
 });
 
 test('the audit does not report the body of a delayed message as an orphan', async () => {
