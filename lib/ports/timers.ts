@@ -59,6 +59,8 @@ export interface ReleaseReport {
 }
 
 export interface OrphanOptions {
+  /** The maintenance just before had nothing to do. */
+  readonly isIdle?: boolean;
   /** Called for each removal that this process commits. */
   dropped(count: number): void;
   readonly signal: AbortSignal;

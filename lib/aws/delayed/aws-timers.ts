@@ -3,7 +3,7 @@ import type { Timers } from '../../ports/timers.ts';
 import type { AwsContext } from '../aws-context.ts';
 import { cancelDelayed } from './cancel-delayed.ts';
 import { withRecord } from './delayed-bodies.ts';
-import { dropOrphans } from './drop-orphans.ts';
+import { orphanDropper } from './drop-orphans.ts';
 import { countDelayed, findTimer, hasTarget, listDelayed } from './list-delayed.ts';
 import { type ReleaseDependencies, releaseDelayed } from './release-delayed.ts';
 import type { WakeFlags } from './wake-deliverer.ts';
@@ -20,7 +20,7 @@ export function createAwsTimers(context: AwsContext, flags: WakeFlags): Timers {
     list: (query) => listDelayed(table, query),
     count: (target) => countDelayed(table, target),
     cancel: (id) => cancelDelayed(context, id),
-    dropOrphans: (options) => dropOrphans(context, options),
+    dropOrphans: orphanDropper(context),
     release: (options) => releaseDelayed({ context, flags, plans }, options),
   };
 }

@@ -53,7 +53,22 @@ export async function requestOrphanScan(table: Table, target: StreamId): Promise
   );
 }
 
-export async function dropOrphans(context: AwsContext, options: OrphanOptions): Promise<void> {
+/** Bounds how long a scan waits that another process asked for and then left. */
+const IDLE_LOOK_MS = 3_600_000;
+
+/** Only maintenance asks for scans, so while it has nothing to do, the shards are rarely read. */
+export function orphanDropper(context: AwsContext): (options: OrphanOptions) => Promise<void> {
+  let quietUntilMs = 0;
+  return async (options) => {
+    if (options.isIdle && context.clock.elapsedMs() < quietUntilMs) return;
+    quietUntilMs = 0;
+    if (!(await dropOrphans(context, options)))
+      quietUntilMs = context.clock.elapsedMs() + IDLE_LOOK_MS;
+  };
+}
+
+/** Returns whether any scan was wanted. */
+async function dropOrphans(context: AwsContext, options: OrphanOptions): Promise<boolean> {
   const shards = Array.from({ length: TIMER_SHARDS }, (_, shard) => shard);
   const items = await context.table.getMany(shards.map(shardKey));
   const wanted = new Set(
@@ -65,6 +80,7 @@ export async function dropOrphans(context: AwsContext, options: OrphanOptions): 
   // A function must not return while a scan is still running.
   await Promise.allSettled(scans);
   await Promise.all(scans);
+  return scans.length > 0;
 }
 
 async function scanShard(

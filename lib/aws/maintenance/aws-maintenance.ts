@@ -57,6 +57,8 @@ const LANES = {
 
 type Lane = keyof typeof LANES;
 
+const LANE_NAMES: readonly Lane[] = ['flushes', 'segments', 'cleanup'];
+
 interface DueTask {
   readonly id: string;
   readonly kind: DueKind | 'tombstone';
@@ -66,12 +68,13 @@ interface DueTask {
 }
 
 /** Tasks that share a stream's work version would undo each other's completion, so they form one sequence. */
-function sequencesByLane(tasks: readonly DueTask[]): ReadonlyMap<Lane, readonly DueTask[][]> {
-  const sequences = Map.groupBy(tasks, ({ kind, streamId }) => `${kind === 'express'} ${streamId}`);
-  return Map.groupBy(sequences.values(), (sequence) => {
-    if (sequence.some(({ kind }) => kind === 'express')) return 'flushes';
-    return sequence.some(({ kind }) => kind === 'segments') ? 'segments' : 'cleanup';
-  });
+function sequenceOf({ kind, streamId }: DueTask): string {
+  return `${kind === 'express'} ${streamId}`;
+}
+
+function laneOf(sequence: readonly DueTask[]): Lane {
+  if (sequence.some(({ kind }) => kind === 'express')) return 'flushes';
+  return sequence.some(({ kind }) => kind === 'segments') ? 'segments' : 'cleanup';
 }
 
 class DueRun {
@@ -80,6 +83,10 @@ class DueRun {
   /** Due times of failed tasks, by id. They stay due but are not retried in this run. */
   readonly #failed = new Map<string, number>();
   readonly #trimmed = new Set<StreamId>();
+  /** The unfinished tasks of the latest listing, by id and oldest first. */
+  #left = new Map<string, DueTask>();
+  /** The sequences that a lane has taken. */
+  readonly #taken = new Set<string>();
   #done = 0;
 
   constructor(context: AwsContext, signal: AbortSignal) {
@@ -92,29 +99,34 @@ class DueRun {
   }
 
   async run(): Promise<WorkReport> {
-    let left: readonly DueTask[] = [];
-    while (!this.#signal.aborted) {
-      left = await this.#round();
-      if (left.length === 0) break;
+    if (!this.#signal.aborted) await this.#list(true);
+    while (this.#left.size > 0 && !this.#signal.aborted) {
+      const lanes = LANE_NAMES.map((lane) => this.#runLane(lane));
+      // A function must not return while a lane is still running.
+      await Promise.allSettled(lanes);
+      await Promise.all(lanes);
     }
-    return this.#report(left);
+    return this.#report();
   }
 
-  /** Returns the tasks that were due, or the unfinished ones if time ran out. */
-  async #round(): Promise<readonly DueTask[]> {
-    const due = await this.#due();
-    const unfinished = new Set(due);
-    const work = async (sequences: Iterable<readonly DueTask[]>) => {
-      for (const sequence of sequences)
-        for (const task of sequence) if (await this.#attempt(task)) unfinished.delete(task);
-    };
-    await Promise.all(
-      [...sequencesByLane(due)].flatMap(([lane, sequences]) => {
-        const shared = sequences.values();
-        return Array.from({ length: LANES[lane] }, () => work(shared));
-      }),
-    );
-    return this.#signal.aborted ? [...unfinished] : due;
+  /** Reads the schedule again when it has done its tasks, without waiting for the other lanes. */
+  async #runLane(lane: Lane): Promise<void> {
+    for (;;) {
+      const own = [...Map.groupBy(this.#left.values(), sequenceOf)].filter(
+        ([name, sequence]) => !this.#taken.has(name) && laneOf(sequence) === lane,
+      );
+      if (own.length === 0) return;
+      for (const [name] of own) this.#taken.add(name);
+      const shared = own.values();
+      const work = async () => {
+        for (const [, sequence] of shared)
+          for (const task of sequence) if (await this.#attempt(task)) this.#left.delete(task.id);
+      };
+      await Promise.all(Array.from({ length: LANES[lane] }, work));
+      if (this.#signal.aborted) return;
+      await this.#list(own.some(([, tasks]) => tasks.some(({ kind }) => kind === 'tombstone')));
+      for (const [name] of own) this.#taken.delete(name);
+    }
   }
 
   /** Returns false if time ran out. */
@@ -131,20 +143,36 @@ class DueRun {
     return true;
   }
 
-  async #due(): Promise<readonly DueTask[]> {
+  async #list(withTombstones: boolean): Promise<void> {
+    try {
+      const due = await this.#due(withTombstones);
+      const kept = [...this.#left.values()].filter(
+        ({ kind }) => kind === 'tombstone' && !withTombstones,
+      );
+      const tasks = [...due, ...kept].filter(({ id }) => !this.#failed.has(id));
+      this.#left = new Map(tasks.sort((a, b) => a.dueMs - b.dueMs).map((task) => [task.id, task]));
+    } catch (error) {
+      if (!this.#signal.aborted) throw error;
+    }
+  }
+
+  /** Tombstones are not sorted by due time, so finding the due ones reads all of them. */
+  async #due(withTombstones: boolean): Promise<readonly DueTask[]> {
     const { table, clock } = this.#context;
     const nowMs = clock.nowMs();
-    const tombstones = (await dueTombstones(table, nowMs)).map((tombstone) => ({
-      id: tombstone.streamId,
-      kind: 'tombstone' as const,
-      streamId: tombstone.streamId,
-      dueMs: tombstone.dueMs,
-      perform: async () => {
-        if (await this.#context.layout.writable(5))
-          await requestOrphanScan(table, tombstone.streamId);
-        await sweepTombstone(this.#context, tombstone);
-      },
-    }));
+    const tombstones = (withTombstones ? await dueTombstones(table, nowMs) : []).map(
+      (tombstone) => ({
+        id: tombstone.streamId,
+        kind: 'tombstone' as const,
+        streamId: tombstone.streamId,
+        dueMs: tombstone.dueMs,
+        perform: async () => {
+          if (await this.#context.layout.writable(5))
+            await requestOrphanScan(table, tombstone.streamId);
+          await sweepTombstone(this.#context, tombstone);
+        },
+      }),
+    );
     const items = (await findDue(table, nowMs)).map((item) => ({
       id: `${item.key.k} ${item.key.s}`,
       kind: item.kind,
@@ -152,9 +180,7 @@ class DueRun {
       dueMs: item.dueMs,
       perform: () => this.#perform(item),
     }));
-    return [...tombstones, ...items]
-      .filter(({ id }) => !this.#failed.has(id))
-      .sort((a, b) => a.dueMs - b.dueMs);
+    return [...tombstones, ...items];
   }
 
   /** Order matters: reschedule, bump the work version, then delete the task (PROTOCOL R14). */
@@ -192,9 +218,10 @@ class DueRun {
     if (isKept) await deleteDue(this.#context.table, item);
   }
 
-  #report(left: readonly DueTask[]): WorkReport {
+  #report(): WorkReport {
     const nowMs = this.#context.clock.nowMs();
-    const oldestMs = Math.min(nowMs, ...left.map(({ dueMs }) => dueMs), ...this.#failed.values());
+    const [oldest] = this.#left.values();
+    const oldestMs = Math.min(nowMs, oldest?.dueMs ?? nowMs, ...this.#failed.values());
     return {
       done: this.#done,
       failed: this.#failed.size,

@@ -9,6 +9,7 @@ import type { AwsContext } from '../aws-context.ts';
 import { mintUlid } from '../publish/mint-ulid.ts';
 import { bytesOf, bytesValue, textOf, textValue } from '../shared/attribute.ts';
 import type { Item, ItemKey, Table, TransactionStep } from '../shared/table.ts';
+import { queryPages } from '../shared/table-reads.ts';
 import { GRACE_MS } from '../streams/horizon.ts';
 
 /** Each shard costs one query per minute when idle. Eight are enough not to limit writes. */
@@ -76,7 +77,9 @@ function dueItem(context: DueContext, work: DueWork): Item {
 }
 
 export async function scheduleRemoval(context: DueContext, id: StreamId): Promise<void> {
-  const dueMs = laterMs(context.clock.nowMs());
+  // Each stream has its own point in the hour, or all removals would be due together.
+  const phaseMs = Number.parseInt(id.slice(-9, -1), 16) % GRACE_MS;
+  const dueMs = laterMs(context.clock.nowMs() - phaseMs) + phaseMs;
   await putDue(context, { kind: 'removal', streamId: id, dueMs });
 }
 
@@ -86,12 +89,29 @@ export async function scheduleSegments(context: DueContext, id: StreamId): Promi
   await putDue(context, { kind: 'segments', streamId: id, dueMs });
 }
 
-/** Returns at most one page per shard, oldest first. */
+/** Each holds about 14,000 tasks. */
+const PAGES_MAX = 8;
+/** More than one run can do. */
+const TASKS_PER_KIND_MAX = 2_000;
+
+/** The oldest tasks of each kind in each shard. Reads past a backlog of one kind, so that it hides no other. */
 export async function findDue(table: Table, nowMs: number): Promise<readonly DueItem[]> {
   const to = `${timeText(nowMs)}~`;
-  const shards = Array.from({ length: SHARDS }, (_, shard) => shard);
-  const pages = await Promise.all(shards.map((shard) => table.query({ k: `D${shard}`, to })));
-  return pages.flatMap(({ items }) => items.flatMap((item) => decodeDue(item) ?? []));
+  const readShard = async (shard: number) => {
+    const found: DueItem[] = [];
+    const counts = new Map<DueKind, number>();
+    let pages = 0;
+    for await (const items of queryPages(table, { k: `D${shard}`, to })) {
+      for (const due of items.flatMap((item) => decodeDue(item) ?? [])) {
+        const count = counts.get(due.kind) ?? 0;
+        counts.set(due.kind, count + 1);
+        if (count < TASKS_PER_KIND_MAX) found.push(due);
+      }
+      if (++pages === PAGES_MAX) break;
+    }
+    return found;
+  };
+  return (await Promise.all(Array.from({ length: SHARDS }, (_, shard) => readShard(shard)))).flat();
 }
 
 /** Keeps a task that was rewritten since it was read. */

@@ -14,7 +14,8 @@ export function withOrphanRemoval(
     ...(maintenance.onRequest && { onRequest: maintenance.onRequest.bind(maintenance) }),
     async run(signal) {
       const report = await maintenance.run(signal);
-      if (!signal.aborted) await timers.dropOrphans({ dropped, signal });
+      const isIdle = report.done + report.failed === 0;
+      if (!signal.aborted) await timers.dropOrphans({ dropped, signal, isIdle });
       return report;
     },
   };

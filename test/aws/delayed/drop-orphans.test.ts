@@ -1,6 +1,7 @@
 /** The scan for delayed messages of deleted targets (PROTOCOL R12c). */
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { registryKey } from '../../../lib/aws/shared/table-key.ts';
+import { withOrphanRemoval } from '../../../lib/services/delayed/drop-orphans.ts';
 import { publishMessages } from '../../../lib/services/publish/publish-messages.ts';
 import { createFleet } from '../../bench/simulated-aws/fleet.ts';
 import { batchOf, idOf } from '../../support/batches.ts';
@@ -44,6 +45,23 @@ test('L12: a run reads a bounded number of messages, and the next one continues'
   expect([await drop(), await drop(), await drop()]).toEqual([[], [2], []]);
   expect(stored()).toHaveLength(5_400);
   expect((await fleet.objects.list({ prefix: '' })).names).toEqual([]);
+});
+
+test('L12: idle maintenance finishes a scan, and then reads the shards only once an hour', async () => {
+  const { fleet, stored } = await withOrphans(60);
+  const maintenance = withOrphanRemoval(fleet.maintenance(), fleet.setUp);
+  const reads = vi.spyOn(fleet.table, 'getMany');
+  const runTimes = async (count: number) => {
+    reads.mockClear();
+    for (const _ of range(0, count)) await fleet.run(maintenance.run(signal));
+    return reads.mock.calls.length;
+  };
+
+  await runTimes(3);
+  expect(stored()).toHaveLength(5_400);
+  expect(await runTimes(3)).toBe(0);
+  await fleet.run(fleet.sleep(3_600_000));
+  expect(await runTimes(3)).toBe(1);
 });
 
 test('L12: keeps the messages of a stream that only lacks its registry entry', async () => {

@@ -44,6 +44,7 @@ export const SCHEDULE_ROWS = rowsOf({
 export const LONG_SCHEDULE_ROWS = rowsOf({
   'a 5 s delay beside 1 000 queues': (stage) => measureBesideQueues(stage, 1_000),
   'setting a TTL on 60 000 publishes': (stage) => measureNewTtl(stage, { publishes: 60_000 }),
+  'checks of 2 000 queues that are due together': (stage) => measureCheckRate(stage, 2_000),
   'retention of 400 streams with hourly publishes': (stage) => measureRetention(stage, 400),
 });
 
@@ -152,8 +153,8 @@ async function measureFlushes(stage: Stage, streams: number) {
 }
 
 /**
- * All streams get their publish at once, which keeps every lane of `maintain` full, so its time grows in proportion to
- * the streams. The last six hours are measured: by then segments are sealed, packed, dropped and removed.
+ * After a day, segments are sealed, packed, dropped and removed. Lateness is measured for three hours. Then `maintain` runs
+ * only hourly, which fills all its lanes at once as a large stage would, so its time grows in proportion to the streams.
  */
 async function measureRetention(stage: Stage, streams: number) {
   const { clock, table } = stage;
@@ -177,14 +178,35 @@ async function measureRetention(stage: Stage, streams: number) {
   };
   await publishFor(27);
   late.length = 0;
+  await publishFor(3);
+  const backlog = [...tasks.values()].filter((dueMs) => dueMs < clock.nowMs() - 2 * MINUTE);
+  const figures = { ...spread('task late', late), backlog: backlog.length };
+  stage.maintainEvery(HOUR);
+  await publishFor(1);
   const before = busySeconds();
   await publishFor(6);
-  const backlog = [...tasks.values()].filter((dueMs) => dueMs < clock.nowMs() - 2 * MINUTE);
-  return {
-    'steady maintain s/h': (busySeconds() - before) / 6,
-    ...spread('task late', late),
-    backlog: backlog.length,
-  };
+  return { 'steady maintain s/h': (busySeconds() - before) / 6, ...figures };
+}
+
+/**
+ * Checks that are all due at once, of queues that each had a message. A queue with a message a minute needs one or two
+ * checks a minute.
+ */
+async function measureCheckRate(stage: Stage, queues: number) {
+  const { setUp, clock, table } = stage;
+  // Just after a scheduled run, so that the next one finds them all.
+  await stage.sleep(SECOND);
+  for (const at of range(0, queues)) {
+    await declare(stage, `q${at}`);
+    await publish(setUp, `q${at}`);
+    await acknowledge(setUp, `q${at}`, await receive(setUp, `q${at}`));
+  }
+  const endedMs = [];
+  table.watch(
+    ({ key, after }) => /^L\d+$/.test(key.k) && !after && endedMs.push(clock.elapsedMs()),
+  );
+  await waitFor(stage, () => endedMs.length >= queues, 3 * MINUTE);
+  return { 'checks/s': (SECOND * queues) / (endedMs[queues - 1] - endedMs[0]) };
 }
 
 /** A receive arrives every 10 s for a minute, beginning just after the change. */

@@ -129,6 +129,10 @@ export function createStage(seed: number) {
     ...fleet,
     push,
     busySeconds,
+    /** Takes effect after the next run. */
+    maintainEvery(ms: number) {
+      functions.maintain.everyMs = ms;
+    },
     /** An API instance without latency or limits, for background load. It wakes `deliver` like any other. */
     fastApi: start('api', { table: fleet.table, objects: fleet.objects }).components,
     /** Serves one request on an idle API instance, or on a new one. Returns undefined for a 503. */
