@@ -7,7 +7,7 @@
 import { type GroupName, groupId } from '../../core/groups/group.ts';
 import type { StreamName } from '../../core/log/ids.ts';
 import type { DueLease } from '../../ports/groups.ts';
-import { type DueContext, TIME_DIGITS, timeText } from '../maintenance/due-work.ts';
+import { type DueContext, putTask, TIME_DIGITS, timeText } from '../maintenance/due-work.ts';
 import { mintUlid } from '../publish/mint-ulid.ts';
 import { bytesValue, hexOf, hexValue, textOf, textValue } from '../shared/attribute.ts';
 import type { Item, ItemKey, Table } from '../shared/table.ts';
@@ -18,15 +18,14 @@ type ScheduledLease = Omit<DueLease, 'version'>;
 
 export async function putLease(context: DueContext, lease: ScheduledLease): Promise<void> {
   const { k, s } = leaseKey(lease);
-  const item = {
+  await putTask(context.table, () => ({
     k: textValue(k),
     s: textValue(s),
     i: hexValue(lease.streamId),
     t: textValue(lease.stream),
     n: textValue(lease.name),
     v: bytesValue(mintUlid(context)),
-  };
-  await context.table.put({ item }, 'harmless');
+  }));
 }
 
 export async function findDueLeases(

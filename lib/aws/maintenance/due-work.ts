@@ -5,6 +5,7 @@
  * unique to each put, m a name.
  */
 import { type StreamId, streamId } from '../../core/log/ids.ts';
+import { StoreError } from '../../ports/store-error.ts';
 import type { AwsContext } from '../aws-context.ts';
 import { mintUlid } from '../publish/mint-ulid.ts';
 import { bytesOf, bytesValue, textOf, textValue } from '../shared/attribute.ts';
@@ -58,7 +59,25 @@ export function laterMs(nowMs: number): number {
 export type DueContext = Pick<AwsContext, 'table' | 'clock' | 'random'>;
 
 export async function putDue(context: DueContext, work: DueWork): Promise<void> {
-  await context.table.put({ item: dueItem(context, work) }, 'harmless');
+  await putTask(context.table, () => dueItem(context, work));
+}
+
+const PUTS_MAX = 3;
+
+/**
+ * Each call of `newItem` has a new id, and is sent once. A late copy could restore an id that a worker has read, and the
+ * worker would then delete a newer task (PROTOCOL R14).
+ */
+export async function putTask(table: Table, newItem: () => Item): Promise<void> {
+  for (let attempt = 1; ; attempt++) {
+    try {
+      await table.put({ item: newItem() }, 'once');
+      return;
+    } catch (error) {
+      const isUnanswered = error instanceof StoreError && error.sideEffects === 'possible';
+      if (!isUnanswered || attempt === PUTS_MAX) throw error;
+    }
+  }
 }
 
 export function dueStep(context: DueContext, work: DueWork): TransactionStep {
