@@ -6,6 +6,8 @@
 
 import type { AwsContext } from '../aws-context.ts';
 import { repairBulks } from '../delayed/bulk-item.ts';
+import { createAwsPush } from '../push/aws-push.ts';
+import { wakeRunner } from '../push/wake-runner.ts';
 import { withRef } from '../segments/seal-segments.ts';
 import { encodeSegment, type SegmentSpan } from '../segments/segment-item.ts';
 import { segmentHolding } from '../segments/stream-segments.ts';
@@ -29,11 +31,13 @@ import { repairGroups } from './repair-groups.ts';
 import { decodeTombstone } from './sweep-streams.ts';
 
 /** Yields a description of each repair. */
-export async function* repairTable({ table, streams }: AwsContext): AsyncGenerator<string> {
+export async function* repairTable(context: AwsContext): AsyncGenerator<string> {
+  const { table, streams } = context;
   for await (const item of queryAll(table, { k: REGISTRY })) {
     const entry = decodeRegistryEntry(item);
     for await (const repair of repairStream(table, entry))
       yield `stream ${JSON.stringify(entry.name)}: ${repair}`;
+    await wakeTargets(context, entry);
   }
   for await (const item of queryAll(table, { k: TOMBSTONES })) {
     const { streamId, deletedMs } = decodeTombstone(item);
@@ -59,6 +63,14 @@ async function* repairStream(table: Table, entry: RegistryEntry): AsyncGenerator
     yield* repairSealing(table, decodeTail(tail));
     yield* repairGroups(table, streamId);
   }
+}
+
+/** The table may hold messages without their wake item (PROTOCOL R28). A spare one is harmless, so this is not reported. */
+async function wakeTargets(context: AwsContext, { streamId }: RegistryEntry): Promise<void> {
+  const stream = await context.streams.loadById(streamId);
+  if (stream === undefined || stream.tail.groups === 0) return;
+  const survey = await createAwsPush(context).survey(streamId, undefined);
+  if (survey?.targets.length) await wakeRunner(context, stream);
 }
 
 async function putMissingItems(table: Table, entry: RegistryEntry): Promise<void> {

@@ -10,7 +10,9 @@ import {
   offsetSortKey,
   settingsKey,
   tailKey,
+  wakeKey,
 } from '../../../lib/aws/shared/table-key.ts';
+import { parseTarget } from '../../../lib/core/push/parse-target.ts';
 import { createPrometheusMeter } from '../../../lib/http/system/prometheus-meter.ts';
 import { createSystemRandom } from '../../../lib/process/system-random.ts';
 import { append, createStream, publish, STREAM, STREAM_ID } from '../../contract/contract-steps.ts';
@@ -153,6 +155,27 @@ test("repair recounts a group's rows and rebuilds their index", async () => {
   expect(whole[0]).toMatchObject({ parked: 2 });
   expect(await repair(store)).toEqual([]);
 });
+
+test.each([true, false])(
+  'PU14: repair restores the wake item of a stream only if it has a target: %s',
+  async (hasTarget) => {
+    const store = openMemoryAws();
+    await createStream(store);
+    const group = await createGroupSteps({ ports: () => store }).create('g');
+    const { target } = parseTarget({ function: 'f' });
+    const change = {
+      target,
+      status: {},
+      expected: (await store.groups.load(STREAM_ID, 'g')).entry.revision,
+    };
+    if (hasTarget) expect(await store.push.saveTarget(group, change)).toBe(true);
+    await store.table.deleteMany([wakeKey(STREAM_ID)]);
+
+    await repair(store);
+
+    expect((await store.table.get(wakeKey(STREAM_ID))) !== undefined).toBe(hasTarget);
+  },
+);
 
 test('the audit does not report the body of a delayed message as an orphan', async () => {
   const store = openMemoryAws();
