@@ -52,7 +52,7 @@ const LANES = {
   flushes: 32,
   /** Each may build a piece in memory, with 32 reads in flight. */
   segments: 8,
-  cleanup: 16,
+  cleanup: 32,
 } as const;
 
 type Lane = keyof typeof LANES;

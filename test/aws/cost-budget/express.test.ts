@@ -41,7 +41,9 @@ test('a minute of publishes costs what the model says', async () => {
       [units.expressBundle, 2],
       [units.spill, 2],
       [units.expressFlush, 1],
-      [units.maintenancePass, 2],
+      [units.maintenancePass, 1],
+      // The second pass does not read the tombstones.
+      [{ ...units.maintenancePass, readUnits: units.maintenancePass.readUnits - 1 }, 1],
     ]),
   );
 });

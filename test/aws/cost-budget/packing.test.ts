@@ -23,8 +23,11 @@ const [FIVE_SECONDS_MS, HOUR_MS] = [5_000, 3_600_000];
 const MIB = 1024 * 1024;
 
 const run = (store: CountedStore) => store.maintenance.run(new AbortController().signal);
-/** A pass that finds work queries once more after it. */
-const MAINTENANCE_PASSES = [maintenancePass, 2] as const;
+/** A pass that finds work reads the schedule once more after it, but not the tombstones. */
+const MAINTENANCE_PASSES = [
+  { ...maintenancePass, readUnits: 2 * maintenancePass.readUnits - 1 },
+  1,
+] as const;
 
 /** Fills `segments` segments with `publishes` publishes each, plus one that opens the next segment. */
 async function openSegments({

@@ -8,13 +8,13 @@ import { publishToQueue } from '../../../lib/services/queues/publish-to-queue.ts
 import { loadQueue } from '../../../lib/services/queues/sweep-queue.ts';
 import { encodeBatch } from '../../../lib/services/shared/record-headers.ts';
 import { createFleet } from '../../bench/simulated-aws/fleet.ts';
+import { createStage } from '../../bench/simulated-aws/stage.ts';
 import { deadTo } from '../../support/queues/queue-steps.ts';
 import { range } from '../../support/read/read-steps.ts';
 
 const { signal } = new AbortController();
 
-function setUp() {
-  const fleet = createFleet(1);
+function setUp(fleet = createFleet(1)) {
   const { clock, run, setUp: fast } = fleet;
   const declare = (name, settings = {}) =>
     declareQueue(fast, name, { principal: ANYONE, settings });
@@ -88,6 +88,20 @@ test('Q5 Q6: a request leaves a long sweep to the schedule, and a receive gets t
   expect(await receive()).toBe(1);
   const last = await view();
   expect(last.queue.expiries.some(({ dueMs }) => dueMs <= last.nowMs)).toBe(true);
+});
+
+test('Q5 L11: a request wakes the deliver function for the rest of a sweep, and it stays to the end', async () => {
+  const stage = createStage(1);
+  const { declare, fill, pass, view } = setUp(stage);
+  await declare('q');
+  await fill(1_500);
+  await pass(5_000);
+  const change = () => ({ max_length_bytes: 1e6 });
+  await stage.run(stage.request((api) => changeQueue(api, 'q', { principal: ANYONE, change })));
+  await pass(10_000);
+
+  expect((await view()).queue).toMatchObject({ indexed: 1_500 });
+  expect(stage.figures()).toMatchObject({ 'wake-ups': 1 });
 });
 
 test('Q6: messages that have passed a new TTL are found by time, although others have expirations', async () => {
