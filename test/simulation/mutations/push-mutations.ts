@@ -114,6 +114,13 @@ export const PUSH_MUTATIONS: readonly Mutation[] = [
     ],
   },
   {
+    name: 'seek-despite-row-change',
+    what: 'completes a seek although a redrive moved a row during its scan',
+    scenario: 'reviving',
+    seedsMax: 2_000,
+    patches: [always('lib/aws/groups/seek-rows.ts', '#w = :rows')],
+  },
+  {
     name: 'commit-without-invoke',
     what: 'leaves the start of a runner to the schedule',
     scenario: 'pushing-calmly',
