@@ -17,9 +17,10 @@ const QUIET_MS = 250;
 /** Sleeping for less would cost more than waiting. */
 const SLEEP_MS_MIN = 2_000;
 const AFTER_FAILURE_MS = 1_000;
+const FAILURES_MAX = 10;
 
-/** `stopped` leaves the wake-up due, for a successor. */
-export type RunEnd = 'slept' | 'stopped' | 'unleased';
+/** The wake-up stays due after `stopped`, for a successor, and after `failed`, for the schedule. */
+export type RunEnd = 'slept' | 'stopped' | 'failed' | 'unleased';
 
 export class PushRunner {
   /** The calls that this runner has made. */
@@ -61,19 +62,21 @@ export class PushRunner {
     const failed = (error: unknown) =>
       telemetry.error('push_failed', { stream_id: this.#streamId, error });
     this.#quietMs = clock.nowMs() + QUIET_MS;
-    while (!stop.aborted) {
+    for (let failures = 0; !stop.aborted && failures < FAILURES_MAX; ) {
       try {
         const next = await this.#step();
         if (typeof next === 'string') return next;
+        failures = 0;
         await this.#alarm.until(next, stop);
       } catch (error) {
         failed(error);
+        failures++;
         this.#pollMs = 0;
         await clock.wait(AFTER_FAILURE_MS, stop);
       }
     }
     await this.#resign().catch(failed);
-    return 'stopped';
+    return stop.aborted ? 'stopped' : 'failed';
   }
 
   async callsEnded(): Promise<void> {

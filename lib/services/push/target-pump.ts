@@ -9,6 +9,7 @@ import {
 import type { CallResult } from '../../core/push/target.ts';
 import { QUEUE_GROUP } from '../../core/queues/queue.ts';
 import type { StoredTarget } from '../../ports/push.ts';
+import { isCorrupt } from '../../ports/store-error.ts';
 import type { Telemetry } from '../../ports/telemetry.ts';
 import type { Components } from '../components.ts';
 import { type GroupReference, isGone } from '../groups/load-group.ts';
@@ -42,6 +43,7 @@ const CLAIM_LEAD_MS = 100;
 const AFTER_FAILURE_MS = 1_000;
 /** Another member can settle its claim at any time, and wakes no runner. */
 const CLAIM_RECHECK_MS = 60_000;
+const CLOCK_ERROR_MS = 60_000;
 const NEVER_MS = Number.POSITIVE_INFINITY;
 
 export class TargetPump {
@@ -90,7 +92,10 @@ export class TargetPump {
     this.#entry = entry;
     this.#status = status;
     this.#failedUntilMs = 0;
-    this.#lastCallMs = Math.max(this.#lastCallMs, status.lastCallMs ?? this.#lastCallMs);
+    const { lastCallMs = NEVER_MS } = status;
+    // A time far ahead came from a wrong clock.
+    if (lastCallMs < this.#dependencies.components.clock.nowMs() + CLOCK_ERROR_MS)
+      this.#lastCallMs = Math.max(this.#lastCallMs, lastCallMs);
     if (status.outage) this.#recovered = 1;
   }
 
@@ -144,6 +149,7 @@ export class TargetPump {
     while (this.#hasRoom(nowMs)) {
       const task = this.#serve()
         .catch((error: unknown) => this.#failed(error))
+        .then(() => this.#saving)
         .then(() => {
           this.#tasks.delete(task);
           this.#events.progressed();
@@ -210,6 +216,9 @@ export class TargetPump {
       push?.idle === 'filling'
         ? (this.#windowEndMs ?? nowMs + this.#entry.push.batchWindowMs)
         : undefined;
+    // The messages that were waiting for the target are gone.
+    const { outage, ...rest } = this.#status;
+    if (outage && push?.idle === 'finished') void this.#saveStatus(rest);
     const isUncertain = push?.hasClaims || againMs === NEVER_MS;
     this.#againMs =
       push?.idle === 'finished'
@@ -240,7 +249,7 @@ export class TargetPump {
       // Before the messages return, or they would be sent again.
       if (result.kind === 'gone') await this.#pause(batch);
     } finally {
-      await Promise.all([settleBatch(components, batch, result), this.#saving]);
+      await settleBatch(components, batch, result);
     }
   }
 
@@ -256,7 +265,7 @@ export class TargetPump {
     if (leftMs > 0) await components.clock.wait(leftMs, abandon);
   }
 
-  #record(result: CallResult, { entry }: Batch): void {
+  #record(result: CallResult, { entry }: Pick<Batch, 'entry'>): void {
     // The result says nothing about a target that has been replaced since.
     if (entry.revision !== this.#entry.revision) return;
     const { components, telemetry } = this.#dependencies;
@@ -301,6 +310,9 @@ export class TargetPump {
     const { components, telemetry } = this.#dependencies;
     const code = error instanceof LogError ? error.code : undefined;
     this.#failedUntilMs = components.clock.nowMs() + AFTER_FAILURE_MS;
+    // Damage lasts until an operator acts, so it gets the backoff and the status of an outage.
+    if (isCorrupt(error))
+      this.#record({ kind: 'unavailable', code: 'corrupt_data' }, { entry: this.#entry });
     if (code === 'push_enabled' || isGone(error)) this.#events.outdated();
     else if (code !== 'too_many_claims') telemetry.error('push_failed', { ...this.#names, error });
   }

@@ -1,5 +1,6 @@
 /** What a push runner calls its target with, and when. */
 import { describe, expect, test } from 'vitest';
+import { corruptError } from '../../../lib/ports/store-error.ts';
 import { STORES } from '../../support/groups/group-test.ts';
 import {
   BUSY,
@@ -198,6 +199,22 @@ describe.each(STORES)('%s', (store) => {
     await push.pass(200);
 
     expect(push.calls).toHaveLength(3);
+  });
+
+  test('PU11: damaged messages make the target unavailable until they are gone', async () => {
+    const damaged = () => Promise.reject(corruptError('bad checksum'));
+    const push = pushing({ store, wrapLog: (log) => ({ ...log, readChunks: damaged }) });
+    await push.declare(GROUP, { ordering: 'key' });
+    await push.request(`PUT ${GROUP}/push`, HOOK);
+    await push.publish(GROUP, 'a');
+    await push.pass(120_000, 1_000);
+
+    const { status } = await push.request(`GET ${GROUP}/push`);
+    expect(status).toMatchObject({ state: 'unavailable', last_error: { code: 'corrupt_data' } });
+    expect(push.api.errors.length).toBeLessThan(10);
+    await push.request(`POST ${STREAM}/trim`, { before: 1 });
+    await push.pass(300_000, 10_000);
+    expect((await push.request(`GET ${GROUP}/push`)).status.state).toBe('idle');
   });
 
   test('PU10: after a failure, later messages of its key return without an attempt', async () => {

@@ -2,6 +2,7 @@
 import { expect, test } from 'vitest';
 import { createAwsStore } from '../../../lib/aws/aws-store.ts';
 import { createPrometheusMeter } from '../../../lib/http/system/prometheus-meter.ts';
+import { unavailableError } from '../../../lib/ports/store-error.ts';
 import { createLocalWaker } from '../../../lib/process/local-waker.ts';
 import { createSystemRandom } from '../../../lib/process/system-random.ts';
 import { createComponents } from '../../../lib/services/create-components.ts';
@@ -21,12 +22,12 @@ async function stage(fields: object, { callMs = 0, claimingMs = 540_000 } = {}) 
   const api = createApi({ store: 'aws' });
   const { clock } = api;
   const { telemetry } = api.http;
-  const seen = { requests: 0, invokes: 0, open: 0, openMax: 0, dropsInvokes: false };
+  const seen = { requests: 0, invokes: 0, open: 0, openMax: 0, dropsInvokes: false, isDown: false };
   const calls: { texts: string[]; atMs: number }[] = [];
   const objects = createMemoryObjects();
   const table = interceptTable(createMemoryTable(), (_, send) => {
     seen.requests++;
-    return send();
+    return seen.isDown ? Promise.reject(unavailableError('down')) : send();
   });
   const pushCaller = {
     refusal: async () => undefined,
@@ -131,4 +132,15 @@ test('PU14: the schedule repeats a lost invoke, at most every ten seconds, and r
 
   expect(calls).toHaveLength(1);
   expect(await schedule()).toEqual({ done: 0, overdueMs: 0 });
+});
+
+test('PU14: a runner that cannot reach the table gives up without a successor', async () => {
+  const { api, seen, pass, publish } = await stage({}, { claimingMs: 20_000 });
+  await publish(1);
+  seen.isDown = true;
+
+  await pass(25_000);
+
+  expect(api.clock.waiting()).toBe(0);
+  expect(seen.invokes).toBe(1);
 });
