@@ -8,6 +8,7 @@ services:
     ports:
       - '127.0.0.1:4566:4566'
     environment:
+      DISABLE_EVENTS: '1'
       # The functions are declared as arm64, but they are plain JavaScript.
       LAMBDA_IGNORE_ARCHITECTURE: '1'
     volumes:
