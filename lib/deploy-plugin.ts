@@ -10,9 +10,9 @@ import {
   type LayoutClient,
 } from './aws/sdk/layout-client.ts';
 import { LAYOUT_MIN } from './aws/shared/table-layout.ts';
+import { parseList } from './http/push/allowed-targets.ts';
 import { createPrometheusMeter } from './http/system/prometheus-meter.ts';
 import type { LayoutState } from './ports/layout.ts';
-import { parsePushConfig } from './push-config.ts';
 
 interface Settings {
   readonly push_functions: unknown;
@@ -28,7 +28,6 @@ interface Serverless {
   readonly service: { readonly custom: { readonly settings: Settings } };
   getProvider(name: 'aws'): {
     getStage(): string;
-    getRegion(): string;
     getAwsSdkV3Config(): Promise<Parameters<typeof createLayoutClient>[1]>;
   };
 }
@@ -67,20 +66,15 @@ export class DeployPlugin {
 
   /** The functions would not start with an invalid setting. */
   #checkPush(): void {
-    const { push_functions, push_allow, push_hosts } = this.#serverless.service.custom.settings;
-    const environment = {
-      VARVE_PUSH_FUNCTIONS: String(push_functions),
-      VARVE_PUSH_ALLOW: String(push_allow),
-      VARVE_PUSH_HOSTS: String(push_hosts),
-      AWS_REGION: this.#serverless.getProvider('aws').getRegion(),
-    };
-    const parsed = parsePushConfig({ flags: {}, environment }, { runsOn: 'stage' });
-    if (parsed.kind === 'reject') throw this.#error(parsed.reason);
-    // CloudFormation splits the list at its commas for the IAM policy.
-    if (parsed.config.functions.join() !== push_functions)
-      throw this.#error(
-        'the stage setting push_functions must be separated by commas, without spaces',
-      );
+    for (const setting of ['functions', 'allow', 'hosts'] as const) {
+      const name = `the stage setting push_${setting}`;
+      const text = this.#serverless.service.custom.settings[`push_${setting}`];
+      const parsed = parseList(setting, String(text), name);
+      if (parsed.kind === 'reject') throw this.#error(parsed.reason);
+      // CloudFormation splits the list at its commas for the IAM policy.
+      if (setting === 'functions' && parsed.entries.join() !== text)
+        throw this.#error(`${name} must be one string, separated by commas without spaces`);
+    }
   }
 
   async #prepare(): Promise<void> {

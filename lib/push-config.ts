@@ -1,8 +1,7 @@
 /** Parses the operator's limits on push targets, and creates the caller that enforces them (SPEC PU3, PU4). */
 
 import type { InvokeSigner } from './aws/sdk/invoke-function.ts';
-import { quote } from './core/quote.ts';
-import { FUNCTION_PATTERN, LOOPBACK_RANGES, parseRange } from './http/push/allowed-targets.ts';
+import { LOOPBACK_RANGES, type PushSetting, parseList } from './http/push/allowed-targets.ts';
 import { type CallerOptions, createTargetCaller } from './http/push/call-targets.ts';
 import type { PushCaller } from './ports/push-caller.ts';
 import type { SettingSource } from './store-config.ts';
@@ -19,24 +18,7 @@ export type ParsedPushConfig =
   | { readonly kind: 'ok'; readonly config: PushConfig }
   | { readonly kind: 'reject'; readonly reason: string };
 
-type Setting = Parameters<CallerOptions['settingName']>[0];
-
-const FORMS = {
-  functions: {
-    isValid: (text: string) => FUNCTION_PATTERN.test(text),
-    expected: 'function ARNs, such as arn:aws:lambda:eu-west-1:123456789012:function:shop-*',
-  },
-  allow: {
-    isValid: (text: string) => parseRange(text) !== undefined,
-    expected: 'CIDR ranges, such as 10.0.0.0/8',
-  },
-  hosts: {
-    isValid: (text: string) => /^(?:\*\.)?[\w-]+(?:\.[\w-]+)*$/.test(text),
-    expected: 'host names in ASCII, such as shop.example or *.shop.example',
-  },
-};
-
-function settingName(runsOn: PushConfig['runsOn'], setting: Setting): string {
+function settingName(runsOn: PushConfig['runsOn'], setting: PushSetting): string {
   return runsOn === 'server' ? `--push-${setting}` : `the stage setting push_${setting}`;
 }
 
@@ -48,15 +30,9 @@ export function parsePushConfig(
   const lists = { functions: [] as string[], allow: [] as string[], hosts: [] as string[] };
   for (const setting of ['functions', 'allow', 'hosts'] as const) {
     const written = flags[`push-${setting}`] ?? environment[`VARVE_PUSH_${setting.toUpperCase()}`];
-    lists[setting] = String(written ?? '')
-      .split(/[,\s]+/)
-      .filter(Boolean);
-    const { isValid, expected } = FORMS[setting];
-    const wrong = lists[setting].find((text) => !isValid(text));
-    if (wrong !== undefined) {
-      const reason = `${settingName(runsOn, setting)} must list ${expected}, not ${quote(wrong)}`;
-      return { kind: 'reject', reason };
-    }
+    const parsed = parseList(setting, String(written ?? ''), settingName(runsOn, setting));
+    if (parsed.kind === 'reject') return parsed;
+    lists[setting] = parsed.entries;
   }
   const region = environment['AWS_REGION'];
   const endpoint = environment['AWS_ENDPOINT_URL_LAMBDA'] || environment['AWS_ENDPOINT_URL'];

@@ -1,14 +1,47 @@
 /** The operator's limits on push targets: which functions (SPEC PU3) and which addresses (SPEC PU4) may be called. */
 
 import { BlockList, isIP } from 'node:net';
+import { quote } from '../../core/quote.ts';
 
 /** The groups are the partition, the region, the account, and the name with its alias. */
-export const FUNCTION_PATTERN =
+const FUNCTION_PATTERN =
   /^arn:(aws[a-z-]*):lambda:([a-z0-9*-]+):([0-9]{12}|\*):function:([\w*$:-]+)$/;
 const FUNCTION_NAME =
   /^(?:arn:aws[a-z-]*:lambda:([a-z0-9-]+):([0-9]{12}):function:)?([\w-]{1,64})(:[\w$-]{1,128})?$/;
 /** Of any stage, because a function that invokes another stage's runner can also form a loop. */
 const OWN_FUNCTION = /^varve-.+-(?:api|deliver|gateway|maintain|push)$/;
+
+const FORMS = {
+  functions: {
+    isValid: (text: string) => FUNCTION_PATTERN.test(text),
+    expected: 'function ARNs, such as arn:aws:lambda:eu-west-1:123456789012:function:shop-*',
+  },
+  allow: {
+    isValid: (text: string) => parseRange(text) !== undefined,
+    expected: 'CIDR ranges, such as 10.0.0.0/8',
+  },
+  hosts: {
+    isValid: (text: string) => /^(?:\*\.)?[\w-]+(?:\.[\w-]+)*$/.test(text),
+    expected: 'host names in ASCII, such as shop.example or *.shop.example',
+  },
+};
+
+export type PushSetting = keyof typeof FORMS;
+
+/** `name` is what the operator calls the setting. A deployment runs this on Node 20. */
+export function parseList(
+  setting: PushSetting,
+  text: string,
+  name: string,
+):
+  | { readonly kind: 'ok'; readonly entries: string[] }
+  | { readonly kind: 'reject'; readonly reason: string } {
+  const entries = text.split(/[,\s]+/).filter(Boolean);
+  const { isValid, expected } = FORMS[setting];
+  const wrong = entries.find((entry) => !isValid(entry));
+  if (wrong === undefined) return { kind: 'ok', entries };
+  return { kind: 'reject', reason: `${name} must list ${expected}, not ${quote(wrong)}` };
+}
 
 export type FunctionCheck =
   /** `name` is what to invoke. */
@@ -119,7 +152,7 @@ function canonical(ipv6: string): string {
 }
 
 /** Parses a CIDR range, or a single address. */
-export function parseRange(range: string) {
+function parseRange(range: string) {
   const [, network = '', length] = /^([0-9a-f.:]+)(?:\/([0-9]{1,3}))?$/i.exec(range) ?? [];
   const bits = isIP(network) === 4 ? 32 : 128;
   const prefix = Number(length ?? bits);
