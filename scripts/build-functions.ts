@@ -20,10 +20,20 @@ export interface BuildOptions {
   readonly store?: string;
 }
 
-export async function buildFunctions({ outdir, store }: BuildOptions): Promise<Metafile> {
+export function buildFunctions(options: BuildOptions): Promise<Metafile> {
+  return bundleForLambda(
+    FUNCTIONS.map((name) => `functions/${name}.ts`),
+    options,
+  );
+}
+
+export async function bundleForLambda(
+  entryPoints: string[],
+  { outdir, store }: BuildOptions,
+): Promise<Metafile> {
   const { metafile } = await build({
     absWorkingDir: ROOT,
-    entryPoints: FUNCTIONS.map((name) => `functions/${name}.ts`),
+    entryPoints,
     outdir,
     bundle: true,
     minify: true,

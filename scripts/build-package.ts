@@ -1,17 +1,18 @@
 /** Builds the npm package into build/, which mirrors the repository so that relative paths keep working. */
+import { execFileSync } from 'node:child_process';
 import { globSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { build } from 'esbuild';
+import { build, type Plugin } from 'esbuild';
 import ts from 'typescript';
 import { prebuiltConsole } from './build-console.ts';
-import { buildFunctions } from './build-functions.ts';
+import { buildFunctions, bundleForLambda } from './build-functions.ts';
 
 const ROOT = fileURLToPath(new URL('..', import.meta.url));
 const OUT = join(ROOT, 'build');
 
 const SOURCES = ['lib/**/*.ts', 'scripts/{cost,smoke}/*.ts', 'scripts/command.ts'];
-const TYPED_ENTRIES = ['lib/client/*.ts', 'lib/cli/start-server.ts'];
+const TYPED_ENTRIES = ['lib/client/*.ts', 'lib/cli/start-server.ts', 'lib/cdk/varve.ts'];
 const ASSETS = ['serverless.yml', 'infra/*.{yml,mjs}', 'scripts/local/*.mjs'];
 
 const STEPS = [
@@ -20,6 +21,7 @@ const STEPS = [
   emitTypes,
   copyAssets,
   () => buildFunctions({ outdir: join(OUT, 'dist') }),
+  buildForCdk,
 ];
 
 async function compile(): Promise<void> {
@@ -35,6 +37,14 @@ async function compile(): Promise<void> {
   for (const { path, text } of outputFiles) write(path, text);
 }
 
+/** Files of lib/ find others by their own location, so they must stay where they are. */
+const compiledLibrary: Plugin = {
+  name: 'compiled-library',
+  setup({ onResolve }) {
+    onResolve({ filter: /^\.\.\/\.\.\/lib\/.*\.ts$/ }, ({ path }) => ({ path, external: true }));
+  },
+};
+
 /** Includes the SDK clients that only `varve local` needs, so that they are no dependencies of the package. */
 async function bundleLocal(): Promise<void> {
   const { outputFiles } = await build({
@@ -43,16 +53,22 @@ async function bundleLocal(): Promise<void> {
     outdir: join(OUT, 'scripts/local'),
     bundle: true,
     minify: true,
-    external: ['./lib/*', '@aws-sdk/client-s3', '@aws-sdk/credential-provider-node'],
+    plugins: [compiledLibrary],
+    external: ['@aws-sdk/client-s3', '@aws-sdk/credential-provider-node'],
     platform: 'node',
     format: 'esm',
     target: 'node24',
     mainFields: ['module', 'main'],
     write: false,
   });
-  // esbuild makes external paths relative to the output, which leads back to the sources.
-  for (const { path, text } of outputFiles)
-    write(path, text.replaceAll('../../../lib/', '../../lib/'));
+  for (const { path, text } of outputFiles) write(path, text);
+}
+
+/** The construct cannot run osls or a bundler while a stack is synthesized. */
+async function buildForCdk(): Promise<void> {
+  await bundleForLambda(['lib/cdk/apply-definitions.ts'], { outdir: join(OUT, 'cdk') });
+  const command = [join(OUT, 'lib/cli/varve.js'), 'template', `--out=${join(OUT, 'template')}`];
+  execFileSync(process.execPath, command);
 }
 
 function emitTypes(): void {

@@ -22,6 +22,15 @@ const ALLOWED = {
   'lib/wire/': [],
   'lib/client/aws.ts': ['lib/client/', '@aws-sdk/credential-provider-node', '@smithy/'],
   'lib/client/': ['lib/wire/'],
+  'lib/cdk/': [
+    'lib/client/',
+    'aws-cdk-lib',
+    'aws-cdk-lib/',
+    'constructs',
+    'yaml',
+    'node:*',
+    'node:*/*',
+  ],
   'lib/console/': ['lib/client/connect.ts', 'preact', 'preact/hooks', 'uplot'],
   'lib/console-page.ts': ['scripts/build-console.ts'],
   'lib/cli/': [

@@ -72,7 +72,7 @@ describe('nothing in the repository', () => {
 describe('determinism', () => {
   const elsewhere = code.filter(
     (file) =>
-      !/^(?:lib\/(?:cli|embedded|http|process)\/|lib\/server\.ts$|functions\/)/.test(file.path),
+      !/^(?:lib\/(?:cdk|cli|embedded|http|process)\/|lib\/server\.ts$|functions\/)/.test(file.path),
   );
 
   test.each([
@@ -131,9 +131,8 @@ function importFindings(file: SourceFile): string[] {
   );
 }
 
-const dependencies: readonly string[] = Object.keys(
-  JSON.parse(readSource('package.json').text).dependencies,
-);
+const manifest = JSON.parse(readSource('package.json').text);
+const dependencies = Object.keys({ ...manifest.dependencies, ...manifest.peerDependencies });
 
 function isImportable(source: string): boolean {
   if (source.startsWith('.')) return source.endsWith('.ts');

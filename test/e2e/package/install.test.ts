@@ -1,14 +1,25 @@
 /** Installs the package outside the clone, as a user on Node 20 would. */
 import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import {
+  cpSync,
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { createServer } from 'node:http';
 import { delimiter, join } from 'node:path';
 import { promisify } from 'node:util';
+import { InvokeCommand, LambdaClient } from '@aws-sdk/client-lambda';
 import { chromium } from 'playwright-core';
-import { beforeAll, describe, expect, onTestFinished, test } from 'vitest';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
+import { signedFetch } from '../../../lib/client/aws.ts';
+import { connect } from '../../../lib/client/connect.ts';
 import { VERSION } from '../../../lib/version.ts';
-import { ownerEnvironment } from '../../../scripts/local/deploy.ts';
+import { OWNER, ownerEnvironment, ownerOf, REGION } from '../../../scripts/local/deploy.ts';
 import { ROOT } from '../../../scripts/local/tools.ts';
 import { temporaryFolder } from '../../support/temporary-folder.ts';
 
@@ -231,6 +242,152 @@ describe('from a tarball', () => {
 
     await page.goto(`${url}/#/streams/web`);
     expect(await page.locator('tbody').textContent()).toContain('stored');
+  });
+});
+
+describe('the serverless guides', () => {
+  /** Inside the project that has the package, so the folder itself starts empty. */
+  const project = 'tarball/shop';
+  const CDK = { CDK_DISABLE_CLI_TELEMETRY: 'true', CDK_DISABLE_VERSION_CHECK: 'true' };
+  let [url, emulator, stop] = ['', '', () => undefined];
+  const run = (command, more) =>
+    sh(project, command, { VARVE_URL: url, AWS_EC2_METADATA_DISABLED: 'true', ...more });
+
+  /** Writes the guide's files, and returns its other blocks, with the ports of this run. */
+  function follow(guide) {
+    const text = readFileSync(join(ROOT, 'docs', guide), 'utf8')
+      .replaceAll('http://127.0.0.1:4600', url)
+      .replaceAll('http://127.0.0.1:4566', emulator);
+    const blocks = [...text.matchAll(/^```(\w*)(?: title="(.+)")?\n([\s\S]*?)^```/gm)];
+    for (const [, , name, code] of blocks) if (name) writeFileSync(at(project, name), code);
+    return (language) =>
+      blocks.filter((block) => block[1] === language).map((block) => block[3].trim());
+  }
+
+  beforeAll(async () => {
+    mkdirSync(at(project));
+    await sh('tarball', 'npm install aws-cdk@2.1149.0');
+    // The clone's copies save their installation.
+    for (const name of [
+      'osls',
+      'esbuild',
+      'aws-cdk-lib',
+      'constructs',
+      '.bin/osls',
+      '.bin/esbuild',
+    ])
+      symlinkSync(join(ROOT, 'node_modules', name), at('tarball/node_modules', name));
+    const child = spawn(at('tarball/node_modules/.bin/varve'), ['local', '--port=0'], {
+      cwd: at(project),
+      env,
+    });
+    let output = '';
+    for (const stream of [child.stdout, child.stderr])
+      stream.on('data', (data) => (output += data));
+    const closed = once(child, 'close');
+    stop = () => child.kill('SIGINT') && closed;
+    while (!output.includes('Ctrl-C') && child.exitCode === null)
+      await Promise.race([once(child.stdout, 'data'), closed]);
+    expect(output).toContain('Ctrl-C');
+    [, url, emulator] = /listens on (\S+)\s+emulator +(\S+)/.exec(output);
+  });
+  afterAll(() => stop());
+
+  test('PU8 PU14: a second stack gets each order by push, with one retry and one dead letter', async () => {
+    const blocks = follow('serverless.md');
+    const [deploy, read] = blocks('sh');
+    await run(deploy, {
+      SLS_AWS_MONITORING_FREQUENCY: '200',
+      SLS_TELEMETRY_DISABLED: '1',
+      SLS_NOTIFICATIONS_MODE: 'off',
+    });
+
+    const timeless = (text) => text.replace(/\d{4}-\S+Z/, '');
+    await expect
+      .poll(() => run(read).then(timeless), { timeout: 100_000, interval: 500 })
+      .toBe(timeless(blocks('text')[0]));
+    const group = await (await fetch(`${url}/v1/streams/orders/groups/billing`)).json();
+    expect(group).toMatchObject({ committed: 3, inflight: 0, members: [{ member: 'varve.push' }] });
+  });
+
+  test('the CDK example processes an order, and keeps its data when its definitions are removed', async () => {
+    follow('serverless.md');
+    follow('own-stack.md');
+    const account = { ...ownerEnvironment(emulator), ...CDK };
+    const deploy = async () => {
+      await run(
+        "npx cdk deploy --app 'node app.mjs' --strict --no-notices --require-approval never --method direct -O outputs.json",
+        account,
+      );
+      return JSON.parse(readFileSync(at(project, 'outputs.json'))).shop;
+    };
+    await run('npx esbuild shop.js --bundle --platform=node --outdir=dist');
+    await run('npx cdk bootstrap aws://000000000000/us-east-1 --no-notices', account);
+    const outputs = await deploy();
+    const [, address] = Object.entries(outputs).find(([name]) => /^Varve.*Url/.test(name));
+    const varve = connect({
+      url: address,
+      fetch: signedFetch({ region: REGION, credentials: OWNER }),
+    });
+    const billing = varve.group({ stream: 'orders', name: 'billing' });
+    const Payload = '{"id": 1, "card": "valid"}';
+    await new LambdaClient(ownerOf(emulator)).send(
+      new InvokeCommand({ FunctionName: outputs.CheckoutName, Payload }),
+    );
+    const receipts = () => Array.fromAsync(varve.read({ stream: 'receipts' }), (one) => one.text());
+    await expect
+      .poll(receipts, { timeout: 60_000, interval: 250 })
+      .toEqual(['charged order 1 on attempt 1']);
+
+    await run("sed -i -e '/^varve.push/d' -e '/^  definitions/,/^  },/d' app.mjs");
+    await deploy();
+    await expect(billing.push.describe()).rejects.toMatchObject({ status: 404 });
+    expect(await receipts()).toHaveLength(1);
+  });
+
+  test('the construct explains wrong properties, and keeps the data of a production stack', async () => {
+    writeFileSync(
+      at(project, 'props.mjs'),
+      `import { App, Stack, assertions } from 'aws-cdk-lib';
+      import { Varve } from 'varve/cdk';
+      const add = (props) => new Varve(new Stack(new App(), 's'), 'Varve', { stage: 'prod', ...props });
+      const errors = [
+        () => add({ stage: 'Prod' }),
+        () => add({ parameters: { Memory: 1 } }),
+        () => add({ parameters: { TlsOnly: 'yes' } }),
+        () => add().push({ queue: 'emails' }, {}),
+      ].map((use) => { try { use(); } catch ({ message }) { return message; } });
+      const template = assertions.Template.fromStack(Stack.of(add({ parameters: { MemoryMb: 2048 } })));
+      console.log(JSON.stringify({ errors, ...template.toJSON() }));`,
+    );
+    const { errors, Parameters, Resources } = JSON.parse(await run('node props.mjs'));
+
+    expect(errors).toEqual(
+      [
+        'stage must match',
+        'parameters.Memory is not',
+        'parameters.TlsOnly must',
+        'to definitions.queues',
+      ].map((text) => expect.stringContaining(text)),
+    );
+    expect(Object.keys(Parameters)).toEqual(['BootstrapVersion']);
+    expect(Object.values(Resources)).toEqual(
+      expect.arrayContaining([
+        expect.objectContaining({ Type: 'AWS::S3::BucketPolicy' }),
+        expect.objectContaining({
+          Type: 'AWS::S3::Bucket',
+          Properties: expect.objectContaining({ VersioningConfiguration: { Status: 'Enabled' } }),
+          DeletionPolicy: 'RetainExceptOnCreate',
+        }),
+        expect.objectContaining({
+          Type: 'AWS::DynamoDB::Table',
+          DeletionPolicy: 'RetainExceptOnCreate',
+        }),
+        expect.objectContaining({
+          Properties: expect.objectContaining({ MemorySize: 2048, Handler: 'dist/api.handler' }),
+        }),
+      ]),
+    );
   });
 });
 
