@@ -80,6 +80,7 @@ function storedOutbox({ sent, dropped, plan }: Outbox) {
           plan.target?.exchange ?? null,
           plan.target?.routingKey ?? null,
           copies,
+          ...(plan.errors ?? []).map(({ text, runs }) => [text, storedRuns(runs)] as const),
         ] as const)
       : null,
   ] as const;
@@ -92,13 +93,18 @@ export function encodeOutbox(outbox: Outbox): string {
 export function decodeOutbox(text: string): Outbox {
   const [sent, dropped, plan]: ReturnType<typeof storedOutbox> = JSON.parse(text);
   if (plan === null) return { sent, dropped };
-  const [reason, atMs, exchange, key, stored] = plan;
+  const [reason, atMs, exchange, key, stored, ...stated] = plan;
   const target = deadLetterTarget({
     dead_letter_exchange: exchange,
     dead_letter_routing_key: key,
   }).deadLetter;
   const copies = stored.map(([name, id, runs]) => ({ name, id, runs: readRuns(runs) }));
-  return { sent, dropped, plan: { reason, atMs, target, copies } };
+  const errors = stated.map(([error, runs]) => ({ text: error, runs: readRuns(runs) }));
+  return {
+    sent,
+    dropped,
+    plan: { reason, atMs, target, copies, ...(errors.length > 0 && { errors }) },
+  };
 }
 
 export function encodeGap({ requested, firstAvailable, missing }: Gap): string {

@@ -4,7 +4,7 @@
  *   varint epoch | varint state: 0 ready, 1 deferred, 2 dead | varint due in ms | varint failures | varint expiries
  *   | varint delays | reason | varint entries | of each: varint ms, reason | set of offsets, from 0 on
  *   | unless all are empty: varint 2 × lane + 1 if parked | key hash as a reason | varint merged parts
- *   | of each: reason, entries and set of offsets as above
+ *   | of each: reason, entries and set of offsets as above | optional varint rank
  *   reason: varint bytes | UTF-8
  */
 import { assert } from '../core/assert.ts';
@@ -32,6 +32,7 @@ export function encodeRow(row: DeliveryRow): Uint8Array {
         ...encodeText(key),
         encodeVarints([merged.length]),
         ...merged.flatMap(encodePart),
+        encodeVarints(row.rank === undefined ? [] : [row.rank]),
       ]
     : [];
   return joinBytes([encodeVarints(numbers), ...encodePart(row), ...extension]);
@@ -69,6 +70,8 @@ function decode(reader: VarintReader): DeliveryRow {
   const key = readText(reader);
   const merged: RowPart[] = [];
   for (let left = reader.next('parts'); left > 0; left--) merged.push(readPart(reader));
+  const isRetry = place === 1 && reader.position < reader.source.length;
+  const rank = isRetry && { rank: reader.next('rank') };
   if (reader.position !== reader.source.length || place + key.length + merged.length === 0)
     throw new CorruptChunk('trailing bytes after the row');
   return {
@@ -77,6 +80,7 @@ function decode(reader: VarintReader): DeliveryRow {
     ...(place > 1 && { lane: Math.floor(place / 2) }),
     ...(key !== '' && { key }),
     ...(merged.length > 0 && { merged }),
+    ...rank,
   };
 }
 

@@ -298,3 +298,17 @@ base('AM13: acks share a write, which starts after 20 ms or with the next method
   await until(async () => expect((await api.call('GET /v1/queues/q')).json().depth).toBe(0));
   expect(writes).toHaveBeenCalledTimes(2);
 });
+
+test('Q12: a requeued message waits for the backoff of its queue', async ({ api, ch }) => {
+  await api.call('PUT /v1/queues/slow', { body: { backoff: { base: '5s' } } });
+  await send(ch, 'slow', 'ab');
+  await ch.prefetch(1);
+  const consumer = await consume(ch, 'slow');
+
+  ch.nack((await consumer.take(1))[0]);
+  const [second] = await consumer.take(1);
+  ch.ack(second);
+  await passSeconds(api, 5);
+
+  expect(String(second.content) + (await consumer.text(1))).toBe('ba');
+});

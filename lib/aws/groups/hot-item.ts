@@ -49,6 +49,7 @@ export const TOTAL_ATTRIBUTES = [
   ['tp', 'parked'],
   ['td', 'dead'],
   ['tw', 'wideRows'],
+  ['tr', 'retrying'],
 ] as const;
 
 /** The first item of a root or a lane. */

@@ -2,17 +2,20 @@
 
 import type { RoutedHeaders } from '../exchanges/headers-matcher.ts';
 import type { RawNumber } from '../filter/raw-json.ts';
-import { type DeliveryRow, REASONS } from '../groups/delivery-row.ts';
+import { type DeliveryRow, partsOfRow, REASONS, runsOfRows } from '../groups/delivery-row.ts';
 import { isOverLimit } from '../groups/fail-delivery.ts';
 import type { RetryPolicy } from '../groups/group.ts';
+import { common, type OffsetRuns } from '../groups/offset-runs.ts';
 import type { Fields } from '../log/field-table.ts';
-import { DEATH_REASONS, type DeathReason } from './outbox.ts';
+import { type CopyPlan, DEATH_REASONS, type DeathReason } from './outbox.ts';
 
 export interface Death {
   readonly queue: string;
   /** Set if the message died in a group of the stream named by `queue`. */
   readonly group?: string;
   readonly reason: DeathReason;
+  /** The reason that the last nack stated. */
+  readonly error?: string;
   readonly count: number;
   readonly exchange: string;
   readonly 'routing-keys': readonly string[];
@@ -71,4 +74,21 @@ export function deathReasonOf(row: DeliveryRow, policy: RetryPolicy): DeathReaso
     row.reason === REASONS.delayLimit ||
     (row.reason !== REASONS.rejected && isOverLimit(row, policy));
   return isLimit ? 'delivery_limit' : 'rejected';
+}
+
+const DEFAULT_REASONS: readonly string[] = ['', REASONS.rejected, REASONS.deliveryLimit];
+
+/** The stated reasons of the rows' messages, within `runs`. */
+export function errorsOf(rows: readonly DeliveryRow[], runs: OffsetRuns): Pick<CopyPlan, 'errors'> {
+  const stated = Map.groupBy(
+    rows.flatMap(partsOfRow),
+    ({ history }) => history.at(-1)?.reason ?? '',
+  );
+  const errors = [...stated]
+    .filter(([text]) => !DEFAULT_REASONS.includes(text))
+    .map(([text, parts]) => ({ text, runs: common(runsOfRows(parts), runs) }))
+    .filter((error) => error.runs.length > 0)
+    // Only rows that were merged before a lowered limit ended them can have more.
+    .slice(0, rows.length);
+  return errors.length > 0 ? { errors } : {};
 }

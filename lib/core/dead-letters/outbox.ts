@@ -29,6 +29,8 @@ export interface CopyPlan {
   readonly atMs: number;
   /** Undefined if only the messages name a target. */
   readonly target: DeadLetterTarget | undefined;
+  /** The reasons of the last nacks, for the messages that had one. */
+  readonly errors?: readonly { readonly text: string; readonly runs: OffsetRuns }[];
   readonly copies: readonly Copy[];
 }
 

@@ -48,6 +48,8 @@ export interface DeliveryRow {
   readonly merged?: readonly RowPart[];
   /** Set on a ready row that is indexed by due time. It must be unparked before it is claimed. */
   readonly isParked?: true;
+  /** Set on a queue's parked row that waits until `dueMs` for a retry: the rank that it then has again. */
+  readonly rank?: number;
   /** The lane whose claim has these messages in flight. */
   readonly lane?: number;
   /** Hash of the key, on a deferred row whose messages all have that key. On a dead row, {@link UNROUTABLE}. */
@@ -78,7 +80,8 @@ export const FRESH = { failures: 0, expiries: 0, delays: 0, reason: '', history:
 export type DeliveryHistory = Pick<
   DeliveryRow,
   'failures' | 'expiries' | 'delays' | 'reason' | 'history'
-> & { readonly dueMs?: number };
+> &
+  Partial<Pick<DeliveryRow, 'dueMs'>>;
 
 export function isIsolated({ expiries }: Pick<DeliveryRow, 'expiries'>): boolean {
   return expiries >= BATCH_EXPIRIES_MAX;

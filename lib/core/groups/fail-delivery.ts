@@ -15,7 +15,7 @@ export interface FailureContext {
 export interface Rejection {
   /** `released` returns messages that no handler has started. */
   readonly kind: 'failed' | 'delayed' | 'terminal' | 'released';
-  /** Only for `delayed`. */
+  /** For `delayed`. In a queue, it also replaces the backoff of a `failed` delivery. */
   readonly delayMs?: number;
   /** Supplied by the client; may be empty. */
   readonly reason: string;
@@ -109,26 +109,39 @@ function appendHistory({ history }: DeliveryHistory, latest: Failure): readonly 
   return [...history, latest].slice(-HISTORY_MAX);
 }
 
-/** Every return to a queue counts as a delivery, except a release (SPEC Q2, Q4). */
+/** Every return to a queue counts as a delivery, except a release and a delay (SPEC Q2, Q4, Q12). */
 function rejectInQueue(
   past: DeliveryHistory,
-  { kind }: Rejection,
+  { kind, delayMs, reason }: Rejection,
   { policy, nowMs }: FailureContext,
 ): Moved {
-  const requeued = requeueInPlace(past, kind === 'released' ? 0 : 1);
-  if (kind !== 'terminal' && !isOverLimit(requeued, policy)) return requeued;
-  return {
-    ...FRESH,
-    state: 'dead',
-    dueMs: nowMs,
-    reason: kind === 'terminal' ? REASONS.rejected : REASONS.deliveryLimit,
+  if (kind === 'released') return requeueInPlace(past, 0);
+  const requeued = {
+    ...requeueInPlace(past, kind === 'delayed' ? 0 : 1),
+    delays: past.delays + (kind === 'delayed' ? 1 : 0),
+    reason: reason || past.reason,
   };
+  if (kind === 'terminal') return deadInQueue(requeued, REASONS.rejected, nowMs);
+  if (isOverLimit(requeued, policy)) return deadInQueue(requeued, REASONS.deliveryLimit, nowMs);
+  const waitMs = delayMs ?? backOffMs(policy.backOff, requeued.failures);
+  if (waitMs === 0) return requeued;
+  return { ...requeued, dueMs: nowMs + waitMs, rank: requeued.dueMs, isParked: true };
 }
 
-/** Keeps the message's rank. A queue records no history, so its rows merge freely. */
+/** The row's reason becomes the cause of death, and the reason of its last nack moves to the history. */
+export function deadInQueue(
+  { reason: stated }: Pick<DeliveryHistory, 'reason'>,
+  reason: string,
+  nowMs: number,
+): Moved {
+  const history = stated === '' ? [] : [{ atMs: nowMs, reason: stated }];
+  return { ...FRESH, state: 'dead', dueMs: nowMs, reason, history };
+}
+
+/** Keeps the message's rank. A queue records only the last reason, so that its rows merge. */
 export function requeueInPlace(
-  { failures, dueMs = LAST_RANK }: DeliveryHistory,
+  { failures, delays, reason, dueMs = LAST_RANK }: DeliveryHistory,
   deliveries: 0 | 1,
 ): Moved {
-  return { ...FRESH, state: 'ready', dueMs, failures: failures + deliveries };
+  return { ...FRESH, state: 'ready', dueMs, failures: failures + deliveries, delays, reason };
 }

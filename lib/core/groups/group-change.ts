@@ -148,6 +148,7 @@ export function totalsAfter(totals: RowTotals, changes: readonly RowChange[]): R
     if (kind === 'open') sum.openRows += sign;
     const isCold = kind === 'parked' || kind === 'dead';
     sum[isCold ? kind : 'open'] += sign * countOf(row.runs);
+    if (row.rank !== undefined) sum.retrying += sign * countOf(row.runs);
     if (isCold && endOfRuns(row.runs) - rowOffset(row) > ROW_SPAN) sum.wideRows += sign;
   };
   for (const { before, after } of changes) {
@@ -363,6 +364,7 @@ export function equalRows(a: DeliveryRow | undefined, b: DeliveryRow): boolean {
     a.delays === b.delays &&
     a.reason === b.reason &&
     a.key === b.key &&
+    a.rank === b.rank &&
     equalParts(a.merged ?? [], b.merged ?? []) &&
     equalRuns(a.runs, b.runs) &&
     equalHistories(a.history, b.history)

@@ -106,6 +106,8 @@ export interface RowTotals {
   readonly open: number;
   /** Messages in parked rows. */
   readonly parked: number;
+  /** Of those, the messages of a queue that were returned with a backoff or delay. */
+  readonly retrying: number;
   /** Messages in dead rows. */
   readonly dead: number;
   /** Parked and dead rows that span more than {@link ROW_SPAN} offsets. */
@@ -114,7 +116,14 @@ export interface RowTotals {
 
 /** Unless a row is wide, the row of an offset starts at most this far below it. */
 export const ROW_SPAN = 1_024;
-export const NO_TOTALS: RowTotals = { openRows: 0, open: 0, parked: 0, dead: 0, wideRows: 0 };
+export const NO_TOTALS: RowTotals = {
+  openRows: 0,
+  open: 0,
+  parked: 0,
+  retrying: 0,
+  dead: 0,
+  wideRows: 0,
+};
 
 /** Slots for settlement hashes, which let a retried settlement be recognized. */
 export const SETTLED_MAX = 32;

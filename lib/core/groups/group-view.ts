@@ -5,6 +5,7 @@ import type { Offset } from '../log/ids.ts';
 import { offset } from '../log/ids.ts';
 import {
   classOf,
+  countOfRows,
   type DeliveryRow,
   keptRow,
   type RowClass,
@@ -213,7 +214,14 @@ function parkedAfter(
     changes.flatMap(({ before }) => (before?.isParked ? rowOffset(before) : [])),
   );
   const left = parked.filter((row) => !removed.has(rowOffset(row)));
-  return left.length > 0 || totalsAfter(state.totals, changes).parked === 0 ? left : 'stale';
+  const { parked: all, retrying } = totalsAfter(state.totals, changes);
+  const retries = left.filter(({ rank }) => rank !== undefined).length;
+  const hasRanks = left.length > retries || all === retrying;
+  // A full page of retries may hide further ones that are due.
+  const hasRetries =
+    retrying === state.totals.retrying ||
+    retrying === countOfRows(left.slice(left.length - retries));
+  return hasRanks && hasRetries ? left : 'stale';
 }
 
 export function touchesParked(rows: readonly RowChange[]): boolean {

@@ -80,7 +80,7 @@ export interface RetryPolicy {
   /** A message delayed more often than this is dead. Unlimited when undefined (SPEC S7). */
   readonly maxDelays?: number;
   readonly backOff: BackOff;
-  /** Set for the built-in group of a queue, which requeues in place and without back-off. */
+  /** Set for the built-in group of a queue, which requeues in place. */
   readonly queue?: QueueRules;
 }
 

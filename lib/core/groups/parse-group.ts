@@ -29,6 +29,7 @@ import {
 } from '../log/field-table.ts';
 import {
   BACK_OFF_DEFAULT,
+  type BackOff,
   GROUP_MODES,
   type GroupFilter,
   type GroupSettings,
@@ -157,7 +158,6 @@ export function parseGroup(
 function settingsOf(fields: Fields, filterText: string | undefined): GroupSettings {
   const values = parseFields(GROUP_FIELDS, fields);
   checkDeadLetterFields(values);
-  const { base, factor, cap } = values.backoff;
   return {
     mode: values.mode,
     ordering: values.ordering,
@@ -165,13 +165,17 @@ function settingsOf(fields: Fields, filterText: string | undefined): GroupSettin
     maxInFlight: values.max_in_flight,
     maxAttempts: values.max_attempts,
     ...(values.max_delays !== null && { maxDelays: values.max_delays }),
-    backOff: { baseMs: base, factor, capMs: cap },
+    backOff: backOffOf(values.backoff),
     filter: filterOf(values, filterText),
     ...deadLetterTarget(values),
     routingKeyGlobs: values.routing_key_globs,
     ...(values.inactive_after !== null && { inactiveAfterMs: values.inactive_after }),
     ...(values.retain_retries && { retainRetries: true }),
   };
+}
+
+export function backOffOf({ base, factor, cap }: ValuesOf<typeof BACK_OFF_FIELDS>): BackOff {
+  return { baseMs: base, factor, capMs: cap };
 }
 
 function filterOf(

@@ -33,11 +33,26 @@ export interface Policy {
   readonly definition: Fields;
 }
 
-const { max_length, max_length_bytes, message_ttl, expires, overflow, delivery_limit } =
-  QUEUE_FIELDS;
+const {
+  max_length,
+  max_length_bytes,
+  message_ttl,
+  expires,
+  overflow,
+  delivery_limit,
+  backoff,
+  lease,
+} = QUEUE_FIELDS;
 const { max_age, segment_max_bytes, segment_max_age } = STREAM_FIELDS;
 const OPERATOR_KEYS = { max_length, max_length_bytes, message_ttl, expires };
-const QUEUE_KEYS = { ...OPERATOR_KEYS, overflow, delivery_limit, ...DEAD_LETTER_FIELDS };
+const QUEUE_KEYS = {
+  ...OPERATOR_KEYS,
+  overflow,
+  delivery_limit,
+  backoff,
+  lease,
+  ...DEAD_LETTER_FIELDS,
+};
 const KEYS_BY_RESOURCE: Record<ResourceKind, FieldTable> = {
   streams: { max_length, max_length_bytes, max_age, segment_max_bytes, segment_max_age },
   standard_queues: QUEUE_KEYS,

@@ -1,7 +1,12 @@
 /** What a push runner may claim, and how the result of a call settles the claim (SPEC PU7-PU10). */
 import { countOfRows, runsOfRows } from '../groups/delivery-row.ts';
 import { RELEASE, type Rejection } from '../groups/fail-delivery.ts';
-import type { GroupSettings, MemberName } from '../groups/group.ts';
+import {
+  BACK_OFF_DEFAULT,
+  backOffMs,
+  type GroupSettings,
+  type MemberName,
+} from '../groups/group.ts';
 import { type Claim, expiriesAfter, isExpired } from '../groups/group-state.ts';
 import type { GroupView, Source } from '../groups/group-view.ts';
 import { common, countOf } from '../groups/offset-runs.ts';
@@ -28,18 +33,14 @@ export function isActive({ state, next }: Pick<GroupView, 'state' | 'next'>): bo
   return claimed < next || claims.size > 0 || totals.open > 0 || !!lanes || !!reserved?.length;
 }
 
-/**
- * Counting claims keeps the limit across runners. A queue's failed messages stay in their claim, which is then revised;
- * it holds up a single active consumer only, to keep the order.
- */
+/** Counting claims keeps the limit across runners. */
 export function isAtCallLimit(
   { settings, nowMs }: GroupView,
   held: readonly Claim[],
   { callsMax }: PushLimits,
 ): boolean {
   const open = held.filter((claim) => !isExpired(claim, nowMs));
-  if (settings.mode === 'single_active') return open.length > 0;
-  return open.filter(({ revision }) => revision === 0).length >= callsMax;
+  return open.length >= (settings.mode === 'single_active' ? 1 : callsMax);
 }
 
 /** A message goes alone if it has failed, or if one failure would end it (SPEC PU9). */
@@ -75,7 +76,7 @@ export interface PushSettlement {
 const REJECTIONS_MAX = 16;
 const ALL: Selection = { kind: 'all' };
 
-/** In the order to apply them. A queue's failed messages are in none, so that their lease delays the retry. */
+/** In the order to apply them. Messages that are in none stay leased. */
 export function planSettlements(
   settings: GroupSettings,
   sent: readonly SentMessage[],
@@ -113,14 +114,18 @@ function failuresOf(sent: readonly SentMessage[], result: CallResult): readonly 
   return sent.map(({ offset }) => ({ offset, reason, terminal }));
 }
 
+/** A queue without a backoff gets a group's, because an immediate retry would repeat the call in a tight loop. */
 function rejectionOf(
-  { queue, maxAttempts }: GroupSettings,
+  { queue, mode, maxAttempts, backOff }: GroupSettings,
   { attempt }: SentMessage,
   { reason = '', terminal, delayMs }: ItemFailure,
 ): Rejection | undefined {
-  if (terminal) return { kind: 'terminal', reason: queue ? '' : reason };
-  if (queue) return attempt < maxAttempts ? undefined : { kind: 'failed', reason: '' };
-  return delayMs === undefined ? { kind: 'failed', reason } : { kind: 'delayed', delayMs, reason };
+  if (terminal) return { kind: 'terminal', reason };
+  if (delayMs !== undefined) return { kind: 'delayed', delayMs, reason };
+  if (!queue || backOff.baseMs > 0 || attempt >= maxAttempts) return { kind: 'failed', reason };
+  // Waiting in the claim holds up the later messages, and so keeps the order.
+  if (mode === 'single_active') return undefined;
+  return { kind: 'failed', delayMs: backOffMs(BACK_OFF_DEFAULT, attempt), reason };
 }
 
 interface Rejected {

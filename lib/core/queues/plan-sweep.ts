@@ -3,7 +3,7 @@
 import { assert } from '../assert.ts';
 import type { DeathReason } from '../dead-letters/outbox.ts';
 import { type DeliveryRow, runsOfRows } from '../groups/delivery-row.ts';
-import { isOverLimit } from '../groups/fail-delivery.ts';
+import { deadInQueue, isOverLimit } from '../groups/fail-delivery.ts';
 import { type GroupChange, planWhatFits, rowChanges } from '../groups/group-change.ts';
 import {
   allViews,
@@ -210,10 +210,13 @@ export function planRemoval(
       runs: left.slice(at * ROW_RUNS_MAX, (at + 1) * ROW_RUNS_MAX),
     }));
   });
-  const dead: DeliveryRow[] =
-    reason && runs.length > 0
-      ? [{ ...waitingRow(view, runs), state: 'dead', dueMs: view.nowMs, reason }]
-      : [];
+  const explained = touched.filter((row) => row.reason !== '');
+  const parts = [...explained, { runs: without(runs, runsOfRows(explained)), reason: '' }];
+  const dead = [...Map.groupBy(parts, (part) => part.reason)].flatMap(([stated, alike]) => {
+    const own = common(runsOfRows(alike), runs);
+    if (!reason || own.length === 0) return [];
+    return { ...waitingRow(view, own), ...deadInQueue({ reason: stated }, reason, view.nowMs) };
+  });
   return {
     structure: { ...nextStructure(view), ...scannedTo(view.state, end) },
     rows: parkNewRows(view, rowChanges(touched, [...after, ...dead]), fresh),

@@ -26,15 +26,17 @@ export const ROWS_MAX = 16;
 /** Messages to unpark at a time, so that small claims share the write. */
 const UNPARKED_MIN = 256;
 
-/** The waiting messages of the view and of `parked`, in delivery order. */
+/** The waiting messages of the view and of `parked`, in delivery order. Omits the retries that are due after `untilMs`. */
 export function waitingRuns(
   view: GroupView,
   parked: readonly DeliveryRow[] = [],
+  untilMs = view.nowMs,
 ): readonly WaitingRun[] {
-  const rows = [...idleRows(view), ...parked.map((row) => ({ row, runs: row.runs }))];
+  const due = parked.filter(({ rank, dueMs }) => rank === undefined || dueMs <= untilMs);
+  const rows = [...idleRows(view), ...due.map((row) => ({ row, runs: row.runs }))];
   return [
     ...rows.flatMap(({ row, runs }) =>
-      runs.map(({ first, count }) => ({ first, count, rank: row.dueMs, row })),
+      runs.map(({ first, count }) => ({ first, count, rank: row.rank ?? row.dueMs, row })),
     ),
     ...unscannedRuns(view).map((run) => ({ ...run, rank: LAST_RANK })),
   ].sort((a, b) => a.rank - b.rank || a.first - b.first);
@@ -68,6 +70,12 @@ export function nextFromRows(view: GroupView, max: number): readonly Run[] {
 export function planQueueRows(view: GroupView, max: number): GroupChange | undefined {
   const { parked = [], rows } = view;
   if (parked === 'stale' || parked.length + rows.length === 0) return undefined;
+  const due = parked.filter(({ rank, dueMs }) => rank !== undefined && dueMs <= view.nowMs);
+  // A retry beyond a full page of due ones may have a higher priority.
+  if (due.length >= PARKED_PAGE && view.settings.queue?.maxPriority) {
+    const page = due.slice(0, PARKED_PAGE);
+    return { structure: nextStructure(view), rows: rowChanges(page, page.map(ranked)) };
+  }
   const waiting = waitingRuns(view, parked);
   const next = leadingRuns(waiting, max);
   if (next.some(({ row }) => row?.isParked)) {
@@ -75,7 +83,9 @@ export function planQueueRows(view: GroupView, max: number): GroupChange | undef
       leadingRuns(waiting, Math.max(max, UNPARKED_MIN), PARKED_PAGE - 1).map(({ row }) => row),
     );
     const before = parked.filter((row) => needed.has(row));
-    const alike = Map.groupBy(before, ({ dueMs, failures }) => `${dueMs} ${failures}`);
+    const alike = Map.groupBy(before.map(ranked), ({ dueMs, failures, delays, reason }) =>
+      [dueMs, failures, delays, reason].join(),
+    );
     const after = [...alike.values()].flatMap((some) =>
       some.slice(0, 1).map((row) => ({ ...asOpenRow(row), runs: runsOfRows(some) })),
     );
@@ -87,6 +97,11 @@ export function planQueueRows(view: GroupView, max: number): GroupChange | undef
     structure: { ...nextStructure(view), ...scannedTo(view.state, endOfRuns(fresh)) },
     rows: [{ after: waitingRow(view, unionOf(fresh)) }],
   };
+}
+
+/** Ends the row's wait for a retry. */
+function ranked({ rank, ...row }: DeliveryRow): DeliveryRow {
+  return { ...row, dueMs: rank ?? row.dueMs };
 }
 
 export function waitingRow({ state }: GroupView, runs: OffsetRuns, rank = LAST_RANK): DeliveryRow {

@@ -5,7 +5,7 @@ import {
   deadLetterTarget,
 } from '../dead-letters/target.ts';
 import type { GroupSettings } from '../groups/group.ts';
-import { GROUP_DEFAULTS } from '../groups/parse-group.ts';
+import { backOffOf, GROUP_DEFAULTS, GROUP_FIELDS } from '../groups/parse-group.ts';
 import {
   compareFields,
   type DeclaredOf,
@@ -70,6 +70,15 @@ export const QUEUE_FIELDS = {
     type: count,
     description: 'Maximum number of redeliveries. The next requeue dead-letters the message.',
   },
+  backoff: {
+    type: GROUP_FIELDS.backoff.type,
+    description:
+      'The exponential delay before a nacked message is delivered again. Without it, there is none.',
+  },
+  lease: {
+    ...GROUP_FIELDS.lease,
+    description: 'The lease of a receive that names none, from `1s` to `12h`.',
+  },
   ...DEAD_LETTER_FIELDS,
   deduplication: STREAM_FIELDS.deduplication,
   storage_class: STREAM_FIELDS.storage_class,
@@ -79,6 +88,9 @@ export const QUEUE_FIELDS = {
     description: 'Delivers only to the longest-standing member.',
   },
 } satisfies FieldTable;
+
+/** These need table layout 6. */
+export const RETRY_SETTINGS = ['backoff', 'lease'] as const;
 
 export type QueueSettings = DeclaredOf<typeof QUEUE_FIELDS>;
 export type EffectiveQueueSettings = ValuesOf<typeof QUEUE_FIELDS>;
@@ -163,6 +175,8 @@ export function groupSettingsOf(queue: QueueDefinition, target?: PushTarget): Gr
     ...GROUP_DEFAULTS,
     ...deadLetterTarget(settings),
     mode: settings.single_active_consumer ? 'single_active' : 'shared',
+    leaseMs: settings.lease,
+    backOff: backOffOf(settings.backoff ?? { base: 0, factor: 1, cap: 0 }),
     maxInFlight: Number.POSITIVE_INFINITY,
     maxAttempts: (settings.delivery_limit ?? Number.POSITIVE_INFINITY) + 1,
     queue: { ...queueRulesOf(queue), ...(target && { expiresMs: null }) },

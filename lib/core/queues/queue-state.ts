@@ -4,14 +4,16 @@ import type { OffsetRuns } from '../groups/offset-runs.ts';
 export const PRIORITY_MAX = 255;
 
 /**
- * A queue has no back-off, so a ready row's `dueMs` holds its rank instead. Such a row is always due, and the index of
- * parked rows is in delivery order.
+ * A ready row's `dueMs` holds its rank, unless the row waits for a retry. It is thus always due, and the index of parked
+ * rows is in delivery order, followed by the retries in order of time.
  */
 export function rankOf(priority: number): number {
   return PRIORITY_MAX - priority;
 }
 
 export const LAST_RANK = rankOf(0);
+/** Where the retries begin in the index of parked rows. */
+export const RETRIES_FROM = LAST_RANK + 1;
 
 /** Null means no limit. */
 export interface QueueRules {

@@ -49,6 +49,7 @@ function storedState(state: GroupState) {
       state.totals.wideRows,
       state.totals.open,
     ] as const,
+    retrying: state.totals.retrying || undefined,
     queue: state.queue && encodeQueueState(state.queue),
     outbox: state.outbox && encodeOutbox(state.outbox),
     gap: state.gap && encodeGap(state.gap),
@@ -92,7 +93,7 @@ export function decodeState(text: string): GroupState {
     ...(stored.queue && { queue: decodeQueueState(stored.queue) }),
     ...(stored.outbox && { outbox: decodeOutbox(stored.outbox) }),
     ...(stored.gap && { gap: decodeGap(stored.gap) }),
-    totals: { openRows, open, parked, dead, wideRows },
+    totals: { openRows, open, parked, dead, wideRows, retrying: stored.retrying ?? 0 },
     ...(!stored.isCounted && { needsRecount: true }),
   };
 }
@@ -150,6 +151,7 @@ function storedRow(row: DeliveryRow) {
     isParked: row.isParked,
     lane: row.lane,
     key: row.key,
+    rank: row.rank,
   };
 }
 
@@ -175,6 +177,7 @@ export function decodeRow(text: string): DeliveryRow {
     ...(stored.isParked && { isParked: true }),
     ...(stored.lane !== undefined && { lane: stored.lane }),
     ...(stored.key !== undefined && { key: stored.key }),
+    ...(stored.rank !== undefined && { rank: stored.rank }),
   };
 }
 

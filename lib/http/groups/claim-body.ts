@@ -7,7 +7,6 @@ import { LEASE_MS_MAX, LEASE_MS_MIN } from '../../core/groups/parse-group.ts';
 import type { Selection } from '../../core/groups/plan-settlement.ts';
 import { describeDuration, formatDuration, parseDuration } from '../../core/log/duration.ts';
 import type { SettlementRequest } from '../../services/groups/settlement-request.ts';
-import { QUEUE_REJECTIONS } from '../../services/queues/consume-queue.ts';
 import { invalid } from '../../services/shared/log-error.ts';
 import { waitMs } from '../schemas/wait.ts';
 import { validName } from '../shared/path-parameters.ts';
@@ -65,10 +64,9 @@ export function requeueOf({
   requeue = true,
   ...body
 }: z.output<typeof requeueSchema>): SettlementRequest {
-  return {
-    ...acknowledgementOf(body),
-    rejection: QUEUE_REJECTIONS[requeue ? 'requeue' : 'deadLetter'],
-  };
+  if (body.delay !== undefined && !requeue)
+    throw invalid('delay', 'a message that is not requeued cannot be delayed; remove one of them');
+  return rejectionOf({ ...body, terminal: !requeue });
 }
 
 function kindOf(delay: string | number | undefined, terminal: boolean): Omit<Rejection, 'reason'> {

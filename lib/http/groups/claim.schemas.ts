@@ -55,6 +55,16 @@ export const acknowledgeClaimSchema = z
   .strictObject({ claim: claim(), ...SELECTION })
   .meta({ not: { anyOf: SELECTED_TWICE } });
 
+const delay = () =>
+  durationField({ min: 0, max: DELAY_MS_MAX })
+    .optional()
+    .describe('Redelivers after this duration, at most `30D`, without counting a failure.');
+
+const DELAY_WITHOUT_REQUEUE = {
+  required: ['delay', 'requeue'],
+  properties: { requeue: { const: false } },
+} as const;
+
 export const requeueSchema = z
   .strictObject({
     claim: claim(),
@@ -63,8 +73,15 @@ export const requeueSchema = z
       description: 'If false, the messages are dead-lettered, or dropped if there is no target.',
       default: true,
     }),
+    delay: delay(),
+    reason: z
+      .string()
+      .optional()
+      .describe(
+        'The last one becomes `error` in the dead letter’s `x-death`. Truncated to 255 bytes.',
+      ),
   })
-  .meta({ not: { anyOf: SELECTED_TWICE } });
+  .meta({ not: { anyOf: [...SELECTED_TWICE, DELAY_WITHOUT_REQUEUE] } });
 
 const DELAY_WITH_TERMINAL = {
   required: ['delay', 'terminal'],
@@ -75,9 +92,7 @@ export const rejectClaimSchema = z
   .strictObject({
     claim: claim(),
     ...SELECTION,
-    delay: durationField({ min: 0, max: DELAY_MS_MAX })
-      .optional()
-      .describe('Redelivers after this duration, at most `30D`, without counting a failure.'),
+    delay: delay(),
     terminal: z.boolean().optional().meta({
       description: 'Marks the messages dead without retrying.',
       default: false,
@@ -91,7 +106,7 @@ export const rejectClaimSchema = z
   })
   .meta({ not: { anyOf: [...SELECTED_TWICE, DELAY_WITH_TERMINAL] } });
 
-const LEASE = `From ${formatDuration(LEASE_MS_MIN)} to ${formatDuration(LEASE_MS_MAX)}. Defaults to the group’s lease.`;
+const LEASE = `From ${formatDuration(LEASE_MS_MIN)} to ${formatDuration(LEASE_MS_MAX)}. Defaults to the lease of the group or queue.`;
 
 export const extendClaimSchema = z.strictObject({
   claim: claim(),

@@ -192,7 +192,7 @@ function nackRoute<Reference>(target: ClaimTarget<Reference>): Route {
       ...operationOf(
         target,
         'nack',
-        `Returns messages to their place in the queue, or dead-letters them. ${RETRIES}`,
+        `Returns messages to their place in the queue, after its \`backoff\` or a \`delay\`, or dead-letters them. ${RETRIES}`,
       ),
       ...shared,
       path: subpath(target, 'nack'),

@@ -65,7 +65,7 @@ function listedFailures(entries: readonly unknown[], call: PushCall): CallResult
   for (const entry of entries) {
     const offset = offsets.get(Object(entry).itemIdentifier);
     if (offset === undefined) return { kind: 'failed', code: 'unknown_item_identifier' };
-    const fields = nackFields(Object(entry), call.group !== undefined);
+    const fields = nackFields(Object(entry));
     if (fields === undefined) return INVALID;
     if (!failures.has(offset)) failures.set(offset, { offset, ...fields });
   }
@@ -75,7 +75,6 @@ function listedFailures(entries: readonly unknown[], call: PushCall): CallResult
 /** Returns undefined if a field is invalid. Null means absent, as many serializers write it. */
 function nackFields(
   entry: Readonly<Record<string, unknown>>,
-  isGroup: boolean,
 ): Omit<ItemFailure, 'offset'> | undefined {
   const [reason, terminal] = [entry['reason'] ?? '', entry['terminal'] ?? false];
   if (typeof reason !== 'string' || typeof terminal !== 'boolean') return undefined;
@@ -83,7 +82,7 @@ function nackFields(
     ...(reason && { reason: truncatedReason(reason) }),
     ...(terminal && { terminal }),
   };
-  const delay = (isGroup ? entry['delay'] : null) ?? null;
+  const delay = entry['delay'] ?? null;
   if (delay === null) return fields;
   if (terminal || (typeof delay !== 'string' && typeof delay !== 'number')) return undefined;
   const parsed = parseDuration(delay);

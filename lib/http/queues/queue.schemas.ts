@@ -57,6 +57,7 @@ export const queueDescription = lazy(() =>
       ...entryFields(),
       depth: depth(),
       ready: count('Messages waiting for delivery.'),
+      retrying: count('Of the ready messages, those that were returned with a backoff or delay.'),
       unacknowledged: count('Leased messages.'),
       dead_lettering: count('Dead messages that are kept until their target accepts them.'),
       dropped: count('Messages that died without a dead-letter copy, or that storage lost.'),
@@ -74,7 +75,6 @@ export const queueDescription = lazy(() =>
 
 const queueMessage = lazy(() =>
   delivered()
-    .omit({ delays: true })
     .extend({ redelivered: z.boolean().describe('Whether the message was delivered before.') })
     .meta({ id: 'QueueMessage', ...ONE_BODY }),
 );
@@ -137,6 +137,7 @@ export function serializeQueue(queue: QueueDescription): Json<typeof queueDescri
     ...serializeQueueEntry(queue),
     depth: queue.depth,
     ready,
+    retrying: queue.retrying,
     unacknowledged,
     dead_lettering: queue.deadLettering,
     dropped,

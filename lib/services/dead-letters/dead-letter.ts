@@ -36,7 +36,7 @@ function ownKey({ reference }: LoadedGroup, { routingKey, exchange }: WireRecord
 export function deadLetterOf(
   source: LoadedGroup,
   record: WireRecord,
-  plan: Omit<CopyPlan, 'copies'>,
+  plan: Omit<CopyPlan, 'copies'> & { readonly error?: string | undefined },
 ): WireRecord {
   const { headers, keysIn, redirect } = inspect(source, record);
   const { stream, group } = source.reference;
@@ -46,6 +46,7 @@ export function deadLetterOf(
     queue: stream,
     ...(group !== QUEUE_GROUP && { group }),
     reason: plan.reason,
+    ...(plan.error && { error: plan.error }),
     exchange: decoder.decode(exchange),
     'routing-keys': routingKeys(ownKey(source, record), keysIn('CC')),
     time: plan.atMs,

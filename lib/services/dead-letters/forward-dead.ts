@@ -3,7 +3,7 @@
  * stored plan. Any process can then append the copies as the source's named publisher and clear the plan.
  */
 
-import { deathReasonOf } from '../../core/dead-letters/deaths.ts';
+import { deathReasonOf, errorsOf } from '../../core/dead-letters/deaths.ts';
 import {
   type Copy,
   type CopyPlan,
@@ -39,7 +39,7 @@ import { nextStructure } from '../../core/groups/plan-maintenance.ts';
 import { PARKED_PAGE } from '../../core/groups/plan-parking.ts';
 import type { StreamName } from '../../core/log/ids.ts';
 import { REQUEST_BYTES_MAX } from '../../core/log/limits.ts';
-import { isQueueId } from '../../core/queues/queue.ts';
+import { isQueueId, QUEUE_GROUP } from '../../core/queues/queue.ts';
 import type { StoredGroup } from '../../ports/groups.ts';
 import { recordBytes } from '../../wire/record.ts';
 import type { Components } from '../components.ts';
@@ -110,7 +110,7 @@ async function openPlan(
     target: settings.deadLetter,
   };
   const { covered, unread, copies, losses } = await routeRows(components, loaded, { rows, death });
-  const plan = { ...death, copies };
+  const plan = { ...death, copies, ...errorsOf(rows, covered) };
   // A group keeps what a queue drops.
   const [dropped, kept] = settings.queue
     ? [[...losses.values()], []]
@@ -132,7 +132,7 @@ async function openPlan(
   };
   if (!(await saveOutbox(components, current, { outbox, rows: rowChanges(rows, left), unread })))
     return undefined;
-  for (const reason of dropped) components.metrics.dropped[reason].add(1);
+  reportLosses(components, reference, dropped);
   return outbox.plan ? { ...current, outbox, plan } : 'more';
 }
 
@@ -220,7 +220,10 @@ async function sendCopies(
   const messages = (await Array.fromAsync(readStored(components.log, source, runs))).flat();
   const letters = messages.map((one) => ({
     ...one,
-    record: deadLetterOf(source, one.record, plan),
+    record: deadLetterOf(source, one.record, {
+      ...plan,
+      error: plan.errors?.find((error) => hasOffset(error.runs, one.offset))?.text,
+    }),
     publishingId: ids.get(one.offset) ?? 0,
   }));
   const missed = new Set(letters);
@@ -301,7 +304,17 @@ async function closePlan(
   });
   if (!hasClosed) return;
   components.metrics.deadLetters.add(count - losses.length - countOf(unread));
-  for (const reason of losses) components.metrics.dropped[reason].add(1);
+  reportLosses(components, reference, losses);
+}
+
+function reportLosses(
+  { metrics, clock }: Components,
+  { stream, group }: GroupReference,
+  losses: readonly LossReason[],
+): void {
+  const source = group === QUEUE_GROUP ? { queue: stream } : { stream, group };
+  for (const [reason, { length: count }] of Map.groupBy(losses, (one) => one))
+    metrics.reportLostDeadLetters({ ...source, reason, count }, clock.nowMs());
 }
 
 function saveOutbox(

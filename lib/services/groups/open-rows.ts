@@ -7,6 +7,7 @@ import type { GroupChange } from '../../core/groups/group-change.ts';
 import type { GroupState } from '../../core/groups/group-state.ts';
 import { openRowsAfter, touchesParked } from '../../core/groups/group-view.ts';
 import { PARKED_PAGE } from '../../core/groups/plan-parking.ts';
+import { RETRIES_FROM } from '../../core/queues/queue-state.ts';
 import type { ChangeOutcome, GroupKey, Groups, RowQuery, StoredGroup } from '../../ports/groups.ts';
 
 /** The rows are at least as new as this epoch and version. */
@@ -54,8 +55,8 @@ export class OpenRows {
     if (state.totals.parked === 0) return [];
     const cached = this.#cached.get(entry.groupId);
     if (cached?.epoch !== state.epoch || cached.rowsVersion !== state.rowsVersion)
-      return await this.#groups.dueRows(entry, PARKED_PAGE);
-    cached.parked ??= await this.#groups.dueRows(entry, PARKED_PAGE);
+      return await firstParked(this.#groups, { entry, state });
+    cached.parked ??= await firstParked(this.#groups, { entry, state });
     return cached.parked;
   }
 
@@ -89,6 +90,19 @@ export class OpenRows {
     });
     return outcome;
   }
+}
+
+/** The parked rows that are due first. In a queue, these are the first in rank, followed by the earliest retries. */
+export async function firstParked(
+  groups: Groups,
+  { entry, state: { totals } }: StoredGroup,
+  limit = PARKED_PAGE,
+): Promise<readonly DeliveryRow[]> {
+  const [ranked, retries] = await Promise.all([
+    totals.parked > totals.retrying ? groups.dueRows(entry, limit) : [],
+    totals.retrying > 0 ? groups.dueRows(entry, limit, RETRIES_FROM) : [],
+  ]);
+  return [...ranked.filter(({ rank }) => rank === undefined), ...retries];
 }
 
 /** Almost every group fits in one page. */

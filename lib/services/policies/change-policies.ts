@@ -16,6 +16,7 @@ import { applyQueueSettings } from '../queues/manage-queue.ts';
 import { watchQueue } from '../queues/sweep-queue.ts';
 import { inWaves } from '../shared/in-waves.ts';
 import { afterWrite, LogError } from '../shared/log-error.ts';
+import { requireRetryLayout } from '../shared/require-layout.ts';
 import { retryOnConflict } from '../shared/retry-on-conflict.ts';
 import { isSamePolicy, loadMatcher, matchedSettings } from './match-policies.ts';
 
@@ -82,6 +83,7 @@ export async function changePolicies(
     async () => {
       const stored = await store.load();
       const policies = change(stored.policies);
+      for (const { definition } of policies) await requireRetryLayout(components, definition);
       // A retry continues the rollout instead of restarting it.
       const isRetry =
         !progressOf(stored).complete &&

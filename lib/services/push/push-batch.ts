@@ -19,7 +19,7 @@ import type { Components } from '../components.ts';
 import { type GroupReference, isGone } from '../groups/load-group.ts';
 import { receiveClaim } from '../groups/receive/receive-claim.ts';
 import type { Received } from '../groups/receive/receive-request.ts';
-import { extendClaim, settleClaim } from '../groups/settle-claim.ts';
+import { settleClaim } from '../groups/settle-claim.ts';
 import { receiveFromQueue, settleInQueue } from '../queues/consume-queue.ts';
 import { LogError } from '../shared/log-error.ts';
 
@@ -87,9 +87,6 @@ export async function settleBatch(
         ? settleInQueue(components, reference.stream, { claim, ...settlement })
         : settleClaim(components, reference, { claim, ...settlement }),
     );
-  // Revising the claim marks its call as ended.
-  if (settlements.length === 0)
-    await retrying(components, () => extendClaim(components, reference, { claim, leaseMs: 0 }));
 }
 
 async function retrying({ clock }: Components, settle: () => Promise<unknown>): Promise<void> {

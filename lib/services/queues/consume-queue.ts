@@ -13,6 +13,7 @@ import type { Received, ReceiveRequest } from '../groups/receive/receive-request
 import { retryGroupUpdate, saveChange } from '../groups/save-change.ts';
 import { extendClaim, type Settled, settleClaim } from '../groups/settle-claim.ts';
 import type { SettlementRequest } from '../groups/settlement-request.ts';
+import { requireLayout } from '../shared/require-layout.ts';
 import { enforceQueue, leaveToSchedule } from './enforce-queue.ts';
 import { loadQueue, touchQueue } from './sweep-queue.ts';
 
@@ -48,6 +49,7 @@ export async function settleInQueue(
   queue: StreamName,
   request: SettlementRequest,
 ): Promise<Settled> {
+  if (request.rejection?.delayMs) await requireLayout(components, 6, 'delay');
   const settled = await settleClaim(components, queueReference(queue), request);
   // A requeued message may have expired while it was leased.
   if (request.rejection) await enforceQueue(components, queue).catch(leaveToSchedule);

@@ -31,6 +31,7 @@ import { retryGroupUpdate } from '../groups/save-change.ts';
 import { createWithPolicy } from '../policies/match-policies.ts';
 import { type PushState, pushStateOf } from '../push/push-state.ts';
 import { afterWrite, LogError, queueNotFound, wrongKind } from '../shared/log-error.ts';
+import { requireRetryLayout } from '../shared/require-layout.ts';
 import { retryOnConflict } from '../shared/retry-on-conflict.ts';
 import { rejectReserved, scalarOf } from '../streams/declare-stream.ts';
 import { enforceQueue } from './enforce-queue.ts';
@@ -48,6 +49,8 @@ export interface QueueCounts {
   /** Ready and unacknowledged messages. */
   readonly depth: number;
   readonly ready: number;
+  /** Of the ready messages, those that were returned with a backoff or delay. */
+  readonly retrying: number;
   readonly unacknowledged: number;
   /** Dead messages whose copies are not stored yet. */
   readonly deadLettering: number;
@@ -76,6 +79,7 @@ export async function declareQueue(
 ): Promise<{ readonly created: boolean; readonly description: QueueDescription }> {
   const { catalog, clock, random } = components;
   authorizeDeadLetters(principal, name, targetOf(settings ?? {}));
+  await requireRetryLayout(components, settings ?? {});
   return await retryOnConflict('queue', async () => {
     const existing = await catalog.load(name);
     const definition = { declared: settings ?? {}, ...(gateway && { gateway }) };
@@ -109,6 +113,7 @@ function targetOf(declared: Fields): DeadLetterTarget | undefined {
 const NO_MESSAGES = {
   depth: 0,
   ready: 0,
+  retrying: 0,
   unacknowledged: 0,
   deadLettering: 0,
   dropped: 0,
@@ -152,6 +157,10 @@ export async function changeQueue(
   { principal, change }: QueueChange,
 ): Promise<QueueDescription> {
   await watchQueue(components, name);
+  if (!(await components.layout.writable(6))) {
+    const before = await findQueue(components, name);
+    await requireRetryLayout(components, before ? change(before.definition.declared) : {});
+  }
   await updateDefinition(components, name, (before) => {
     const declared = change(before.declared);
     authorizeNewDeadLetters(principal, name, [targetOf(before.declared), targetOf(declared)]);
@@ -236,6 +245,7 @@ export async function countQueue(
   return {
     depth,
     ready: depth - inflight,
+    retrying: totals.retrying,
     unacknowledged: inflight,
     deadLettering: totals.dead + countOf(plannedRuns(outbox)),
     dropped: outbox?.dropped ?? 0,

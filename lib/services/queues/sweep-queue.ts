@@ -24,7 +24,7 @@ import {
   withQueueState,
 } from '../../core/queues/plan-sweep.ts';
 import { leadingRuns, waitingRuns } from '../../core/queues/queue-order.ts';
-import { LAST_RANK, type QueueState, rankOf } from '../../core/queues/queue-state.ts';
+import { LAST_RANK, type QueueState, RETRIES_FROM, rankOf } from '../../core/queues/queue-state.ts';
 import { recordBytes } from '../../wire/record.ts';
 import type { Components } from '../components.ts';
 import {
@@ -182,8 +182,13 @@ async function findOverflow(
   snapshot: QueueSnapshot,
   { kind: reason, excess }: Extract<SweepTask, { readonly excess: number }>,
 ): Promise<Removal> {
-  const parked = await lowestParked(components, snapshot);
-  const waiting = waitingRuns(snapshot.view, parked);
+  const { view, loaded } = snapshot;
+  const retries =
+    view.state.totals.retrying > 0
+      ? await components.groups.dueRows(loaded.entry, PARKED_PAGE, RETRIES_FROM)
+      : [];
+  const parked = [...(await lowestParked(components, snapshot)), ...retries];
+  const waiting = waitingRuns(view, parked, Number.POSITIVE_INFINITY);
   const lowest = waiting.filter(({ rank }) => rank === waiting.at(-1)?.rank);
   const runs = unionOf(leadingRuns(lowest, reason === 'maxlen' ? excess : STEP_MESSAGES_MAX));
   if (reason === 'maxlen') return { runs, parked, reason };
@@ -204,9 +209,11 @@ async function lowestParked(
 ): Promise<readonly DeliveryRow[]> {
   let found: readonly DeliveryRow[] = [];
   let [low, high] = [rankOf(view.rules.maxPriority), LAST_RANK];
-  while (view.state.totals.parked > 0 && low <= high) {
+  const { parked, retrying } = view.state.totals;
+  while (parked > retrying && low <= high) {
     const rank = Math.ceil((low + high) / 2);
-    const rows = await groups.dueRows(loaded.entry, PARKED_PAGE, rank);
+    const page = await groups.dueRows(loaded.entry, PARKED_PAGE, rank);
+    const rows = page.filter((row) => row.rank === undefined);
     if (rows[0] === undefined) high = rank - 1;
     else [found, low] = [rows, rows[0].dueMs + 1];
   }

@@ -1,6 +1,6 @@
 /** Shows or removes waiting messages without a lease. Leased messages are never affected (SPEC Q2). */
 
-import { type DeliveryRow, runsOfRows } from '../../core/groups/delivery-row.ts';
+import { runsOfRows } from '../../core/groups/delivery-row.ts';
 import { idleRows, unscannedRuns, viewAfter } from '../../core/groups/group-view.ts';
 import {
   belowOffset,
@@ -23,6 +23,7 @@ import {
 import { leadingRuns, waitingRuns } from '../../core/queues/queue-order.ts';
 import { EMPTY_INDEX } from '../../core/queues/queue-state.ts';
 import type { Components } from '../components.ts';
+import { firstParked } from '../groups/open-rows.ts';
 import { type Bounds, collectRuns } from '../groups/receive/collect-messages.ts';
 import { type DeliveredMessages, redeliveriesOf } from '../groups/receive/take-messages.ts';
 import { retryGroupUpdate, saveChange } from '../groups/save-change.ts';
@@ -56,7 +57,7 @@ export async function getFromQueue(
     if (snapshot === undefined) return undefined;
     const { loaded, view } = snapshot;
     const rowsMax = mode === 'peek' ? max : undefined;
-    const parked = await firstParked(components, snapshot, rowsMax);
+    const parked = await firstParked(components.groups, loaded, rowsMax);
     const candidates = leadingRuns(waitingRuns(view, parked), max, rowsMax);
     const found = await collectRuns(components, loaded.stream.streamId, { candidates, bytesMax });
     if (found === undefined) return undefined;
@@ -107,14 +108,6 @@ export async function purgeQueue(components: Components, name: StreamName): Prom
 
 function startsBelow({ runs }: { readonly runs: OffsetRuns }, end: number): boolean {
   return (firstOf(runs) ?? end) < end;
-}
-
-async function firstParked(
-  { groups }: Components,
-  { loaded }: QueueSnapshot,
-  limit = PARKED_PAGE,
-): Promise<readonly DeliveryRow[]> {
-  return loaded.state.totals.parked === 0 ? [] : await groups.dueRows(loaded.entry, limit);
 }
 
 /** Returns the messages that lanes have reserved to the root. Undefined on a conflict. */

@@ -1,5 +1,6 @@
 /** Protocol-independent metrics for commits, reads, delayed messages and groups. */
 
+import { LRUCache } from 'lru-cache';
 import type { LossReason } from '../../core/dead-letters/outbox.ts';
 import type { DropReason } from '../../core/delayed/release-plan.ts';
 import type { Rejection } from '../../core/groups/fail-delivery.ts';
@@ -48,6 +49,8 @@ export interface LogMetrics {
     readonly count: number;
     readonly [detail: string]: unknown;
   }): void;
+  /** Like {@link reportDrop} for dead messages without a copy, but logs each source and reason at most every 10 s. */
+  reportLostDeadLetters(drop: Parameters<LogMetrics['reportDrop']>[0], nowMs: number): void;
   /** Logs that a stream's timestamps are ahead of this instance's clock (SPEC O18). */
   reportTimestampAhead(details: { readonly stream: string; readonly ahead_ms: number }): void;
 }
@@ -86,10 +89,14 @@ export function createLogMetrics(meter: Meter, telemetry?: Telemetry): LogMetric
   };
 }
 
+const LOG_EVERY_MS = 10_000;
+/** A TTL or a length limit asks for these removals, so they raise no alarm. */
+const ASKED_FOR: readonly DroppedAs[] = ['expired', 'maxlen', 'maxlenbytes'];
+
 function dropMetrics(
   meter: Meter,
   telemetry: Telemetry | undefined,
-): Pick<LogMetrics, 'dropped' | 'reportDrop'> {
+): Pick<LogMetrics, 'dropped' | 'reportDrop' | 'reportLostDeadLetters'> {
   const counters = meter.counters({
     name: 'varve_dropped_total',
     help: 'Messages dropped by a routing, queue, dead-letter or retention rule, or lost by storage.',
@@ -110,8 +117,22 @@ function dropMetrics(
     queue_expired: counters.with({ reason: 'queue_expired' }),
     queue_full: counters.with({ reason: 'queue_full' }),
   };
+  const unlogged = new LRUCache<string, { loggedMs: number; count: number }>({
+    maxSize: 1_000,
+    sizeCalculation: () => 1,
+  });
   return {
     dropped,
+    reportLostDeadLetters({ count, ...source }, nowMs) {
+      dropped[source.reason].add(count);
+      const key = JSON.stringify(source);
+      const before = unlogged.get(key) ?? { loggedMs: Number.NEGATIVE_INFINITY, count: 0 };
+      const total = before.count + count;
+      const isDue = Math.abs(nowMs - before.loggedMs) >= LOG_EVERY_MS;
+      unlogged.set(key, isDue ? { loggedMs: nowMs, count: 0 } : { ...before, count: total });
+      const event = ASKED_FOR.includes(source.reason) ? 'messages_discarded' : 'messages_dropped';
+      if (isDue) telemetry?.warn(event, { ...source, count: total });
+    },
     reportDrop(drop) {
       if (drop.count === 0) return;
       dropped[drop.reason].add(drop.count);

@@ -1,4 +1,6 @@
 /** Refuses a feature whose stored structures an older build on the same table would misread (PROTOCOL R27). */
+import type { Fields } from '../../core/log/field-table.ts';
+import { RETRY_SETTINGS } from '../../core/queues/queue-settings.ts';
 import type { StorePorts } from '../../ports/store-ports.ts';
 import { LogError } from './log-error.ts';
 
@@ -23,4 +25,13 @@ export async function requireLayout(
     code: 'setting_not_supported',
     details: { field, ...(at !== undefined && { available_at: at }) },
   });
+}
+
+/** For the settings of a queue, or the definition of a policy. */
+export async function requireRetryLayout(
+  ports: Pick<StorePorts, 'layout'>,
+  settings: Fields,
+): Promise<void> {
+  const field = RETRY_SETTINGS.find((name) => (settings[name] ?? undefined) !== undefined);
+  if (field !== undefined) await requireLayout(ports, 6, field);
 }

@@ -13,7 +13,7 @@ import {
   QUEUE,
   STREAM,
 } from '../../support/push/pushing.ts';
-import { deadTo, textsIn, urgent } from '../../support/queues/queue-steps.ts';
+import { deadTo, urgent } from '../../support/queues/queue-steps.ts';
 
 const numbers = (count: number) => Array.from({ length: count }, (_, n) => String(n));
 const gaps = (calls) => calls.slice(1).map(({ atMs }, at) => atMs - calls[at].atMs);
@@ -70,12 +70,17 @@ describe.each(STORES)('%s', (store) => {
       await push.pass(15_000, 250);
 
       expect(push.texts()).toEqual(['a bad c', 'a', 'bad', 'c']);
-      expect(push.calls[1].atMs - push.calls[0].atMs).toBe(path === QUEUE ? 11_000 : 5_000);
+      expect(push.calls[1].atMs - push.calls[0].atMs).toBe(5_000);
       expect(await unfinished(push)).toBe(0);
       if (path === QUEUE)
-        expect(textsIn(await push.request('POST /v1/queues/dead/get', { max: 9 }))).toEqual([
-          'bad',
-        ]);
+        expect((await push.request('POST /v1/queues/dead/get', { max: 9 })).messages).toMatchObject(
+          [
+            {
+              text: 'bad',
+              headers: { 'x-death': [{ reason: 'delivery_limit', error: 'http_500' }] },
+            },
+          ],
+        );
       else
         expect((await push.request(`GET ${GROUP}/deliveries`)).items).toMatchObject([
           { offset: 1, status: 'dead', reason: 'http_500' },

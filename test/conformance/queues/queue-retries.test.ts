@@ -1,0 +1,227 @@
+/** Backoff, delayed nacks, the default lease, and the reasons that travel with dead letters. */
+import fc from 'fast-check';
+import { describe, expect, onTestFinished, test } from 'vitest';
+import { type ApiOptions, createApi } from '../../support/api.ts';
+import { STORES } from '../../support/groups/group-test.ts';
+import { deadTo, elapse, newQueue, ok, textsIn, urgent } from '../../support/queues/queue-steps.ts';
+
+const BACKOFF = { backoff: { base: '10s', factor: 2, cap: '30s' } };
+
+async function queueWith(options: ApiOptions, settings: object) {
+  const api = createApi(options);
+  onTestFinished(() => api.close());
+  const dead = await newQueue(api, 'dead');
+  const queue = await newQueue(api, 'q', settings);
+  /** Nacks the next message. Returns its text. */
+  const fail = async (fields: object = {}) => {
+    const received = await queue.receive({ max: 1 });
+    if (received.claim) await queue.post('nack', { claim: received.claim, ...fields });
+    return textsIn(received)[0];
+  };
+  return { api, queue, dead, fail };
+}
+
+/** Publishes, compares a receive with the model, and acknowledges or delays each message. */
+async function checkReceive(queue, model, { priorities, max, delaysS, nowMs }) {
+  const { waiting } = model;
+  if (priorities.length > 0) await queue.publish(...priorities.map((one) => urgent('m', one)));
+  for (const priority of priorities) waiting.set(model.next++, { priority, dueMs: 0 });
+  const due = [...waiting].filter(([, { dueMs }]) => dueMs <= nowMs);
+  due.sort(([a, x], [b, y]) => y.priority - x.priority || a - b);
+  const { claim, messages } = await queue.receive({ max });
+  expect(messages.map(({ offset }) => offset)).toEqual(due.slice(0, max).map(([at]) => at));
+  for (const [at, { offset }] of messages.entries()) {
+    const [settlement, delay] = [{ claim, offsets: [offset] }, 3_000 * (delaysS[at] - 1)];
+    waiting.get(offset).dueMs = nowMs + delay;
+    if (delay < 0) waiting.delete(offset);
+    await (delay < 0
+      ? queue.post('ack', settlement)
+      : queue.post('nack', { ...settlement, delay }));
+  }
+}
+
+describe.each(STORES)('%s', (store) => {
+  test('Q12: a nacked message waits for its backoff, while later ones are delivered', async () => {
+    const { api, queue, fail } = await queueWith({ store }, BACKOFF);
+    await queue.publish('a', 'b');
+    await fail();
+
+    expect(await queue.describe()).toMatchObject({ depth: 2, ready: 2, retrying: 1 });
+    expect(await queue.texts()).toEqual(['b']);
+    await queue.post('ack', { claim: (await queue.receive()).claim });
+    for (const waitMs of [10_000, 20_000, 30_000, 30_000]) {
+      await elapse(api, waitMs - 1);
+      expect(await fail()).toBeUndefined();
+      await elapse(api, 1);
+      expect(await fail()).toBe('a');
+    }
+  });
+
+  test('Q12: a delay needs no backoff and counts no delivery, and the message returns to its place', async () => {
+    const { api, queue, fail } = await queueWith({ store }, { delivery_limit: 0 });
+    await queue.publish('a', 'b');
+
+    await fail({ delay: '1h' });
+    await elapse(api, 3_600_000);
+
+    const { messages } = await queue.receive();
+    expect(messages).toMatchObject([{ text: 'a', redelivered: true, delays: 1 }, { text: 'b' }]);
+    expect(await queue.describe()).toMatchObject({ retrying: 0, unacknowledged: 2 });
+  });
+
+  test('Q12: a waiting receive gets a retry when it is due', async () => {
+    const { api, queue, fail } = await queueWith({ store }, BACKOFF);
+    await queue.publish('a');
+    await fail();
+
+    const waiting = queue.receive({ wait: 20 });
+    await api.clock.advance(0);
+    await api.clock.advance(10_000);
+
+    expect(textsIn(await waiting)).toEqual(['a']);
+  });
+
+  test('Q12: a retry keeps its priority, behind any number of earlier retries', async () => {
+    const { api, queue, fail } = await queueWith({ store }, { max_priority: 9 });
+    await queue.publish(...Array(70).fill(urgent('low', 1)));
+    for (let at = 0; at < 70; at++) await fail({ delay: 1_000 + at });
+    await queue.publish(urgent('high', 9), urgent('mid', 5));
+    await fail({ delay: '2s' });
+
+    await elapse(api, 2_000);
+
+    expect(textsIn(await queue.receive({ max: 3 }))).toEqual(['high', 'mid', 'low']);
+  });
+
+  test.each([
+    ['expired', { message_ttl: '5s' }],
+    ['maxlen', { max_length: 0 }],
+    ['maxlenbytes', { max_length_bytes: 0 }],
+    ['delivery_limit', { delivery_limit: 0 }],
+  ])('Q12 DL10: a waiting retry dies as %s, with its reason', async (reason, limit) => {
+    const { api, queue, dead, fail } = await queueWith(
+      { store },
+      { ...BACKOFF, ...deadTo('dead') },
+    );
+    await queue.publish('a', 'b');
+    await fail({ reason: 'first' });
+    await fail({ reason: 'second' });
+
+    await queue.change(limit);
+    await elapse(api, 5_000);
+
+    expect(await dead.deaths()).toMatchObject([
+      [{ reason, error: 'first' }],
+      [{ reason, error: 'second' }],
+    ]);
+    expect(await queue.describe()).toMatchObject({ depth: 0, retrying: 0 });
+  });
+
+  test('Q12: a purge removes waiting retries', async () => {
+    const { queue, fail } = await queueWith({ store }, BACKOFF);
+    await queue.publish('a');
+    await fail();
+
+    expect(await queue.post('purge')).toEqual({ purged: 1 });
+    expect(await queue.describe()).toMatchObject({ depth: 0, retrying: 0 });
+  });
+
+  test('Q12: a policy sets the backoff and the lease, and an expired lease causes no wait', async () => {
+    const { api, queue, fail } = await queueWith({ store }, {});
+    await ok(api, 'PUT /v1/policies/p', {
+      pattern: '^q$',
+      definition: { ...BACKOFF, lease: '2m' },
+    });
+    await queue.publish('a');
+
+    expect((await queue.receive()).deadline).toBe(api.clock.nowMs() + 120_000);
+    await elapse(api, 120_000);
+    expect([await fail(), await fail()]).toEqual(['a', undefined]);
+    expect((await queue.describe()).effective_settings.backoff).toEqual({
+      value: BACKOFF.backoff,
+      source: 'policy:p',
+    });
+  });
+
+  test('Q12: receives follow priority and offset among the messages that are due', async () => {
+    const step = fc.record({
+      priorities: fc.array(fc.nat(2), { maxLength: 12 }),
+      max: fc.integer({ min: 1, max: 4 }),
+      delaysS: fc.array(fc.nat(6), { minLength: 4, maxLength: 4 }),
+      passS: fc.nat(1),
+    });
+    const property = fc.asyncProperty(
+      fc.array(step, { minLength: 40, maxLength: 40 }),
+      async (steps) => {
+        const { api, queue } = await queueWith({ store }, { max_priority: 2 });
+        const model = { waiting: new Map(), next: 0 };
+        for (const one of steps) {
+          await checkReceive(queue, model, { ...one, nowMs: api.clock.nowMs() });
+          await elapse(api, 1_000 * one.passS);
+        }
+        expect((await queue.describe()).depth).toBe(model.waiting.size);
+      },
+    );
+    await fc.assert(property, { seed: 12, numRuns: 3, endOnFailure: true });
+  });
+
+  test('DL10: a dead letter has the last stated reason, from a queue and from a group', async () => {
+    const { api, queue, dead, fail } = await queueWith(
+      { store },
+      { delivery_limit: 2, ...deadTo('dead') },
+    );
+    await queue.publish('a', 'b', 'c');
+    for (const reason of ['first', 'last', '']) await fail({ reason });
+    await fail({ requeue: false, reason: 'é'.repeat(200) });
+    await fail({ requeue: false });
+    const group = '/v1/streams/s/groups/g';
+    await ok(api, 'POST /v1/streams/s/messages?create=true', { messages: [{ text: 'd' }] });
+    await ok(api, `PUT ${group}`, deadTo('dead'));
+    const { claim } = await ok(api, `POST ${group}/receive`, {});
+    await ok(api, `POST ${group}/nack`, { claim, terminal: true, reason: 'of a group' });
+
+    expect((await dead.deaths()).map(([{ reason, error }]) => [reason, error])).toEqual([
+      ['delivery_limit', 'last'],
+      ['rejected', 'é'.repeat(127)],
+      ['rejected', undefined],
+      ['rejected', 'of a group'],
+    ]);
+  });
+
+  test('DL10: drops for want of an exchange are logged at most every ten seconds', async () => {
+    const { api, queue, fail } = await queueWith({ store }, { message_ttl: '1m' });
+    await queue.publish('a', 'b', 'c', 'd');
+
+    await fail({ requeue: false });
+    await fail({ requeue: false });
+    await elapse(api, 10_000);
+    await fail({ requeue: false });
+    await elapse(api, 50_000);
+
+    expect(api.warnings).toEqual([
+      { event: 'messages_dropped', queue: 'q', reason: 'rejected', count: 1 },
+      { event: 'messages_dropped', queue: 'q', reason: 'rejected', count: 2 },
+      { event: 'messages_discarded', queue: 'q', reason: 'expired', count: 1 },
+    ]);
+  });
+});
+
+test('Q12: retries need table layout 6, and a refused nack keeps its claim', async () => {
+  const state = { version: 5, writable: 5, supported: 6 };
+  const layout = { writable: async (needed) => needed <= 5, state: async () => state };
+  const { api, queue } = await queueWith({ store: 'aws', layout }, {});
+  await queue.publish('a');
+  const { claim } = await queue.receive();
+
+  const answers = [
+    await api.call('PUT /v1/queues/new', { body: BACKOFF }),
+    await api.call('PATCH /v1/queues/q', { body: { lease: '1m' } }),
+    await api.call('PUT /v1/policies/p', { body: { pattern: '', definition: BACKOFF } }),
+    await queue.call('nack', { claim, delay: '1s' }),
+  ];
+
+  expect(answers.map((answer) => [answer.json().code, answer.json().field])).toEqual(
+    ['backoff', 'lease', 'backoff', 'delay'].map((field) => ['setting_not_supported', field]),
+  );
+  expect(await queue.post('nack', { claim, reason: 'r' })).toMatchObject({ settled: 1 });
+});
