@@ -48,8 +48,10 @@ export function groupUpdate(key: ItemKey, change: GroupChange): UpdateRequest | 
     builder.set(builder.path('#d', settledPath(n)), settledValue(hash));
   }
   if (rows.length > 0) builder.add('#w', numberValue(1));
-  if (change.revival)
+  if (change.revival) {
+    builder.condition(`#e = ${builder.value(numberValue(change.revival.epoch))}`);
     builder.condition(`#r = ${builder.value(numberValue(change.revival.revision))}`);
+  }
   addTotals(builder, change);
   return builder.isEmpty ? undefined : builder.request(key);
 }

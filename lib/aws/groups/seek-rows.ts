@@ -6,7 +6,6 @@
 
 import { type DeliveryRow, type RowClass, rowOffset } from '../../core/groups/delivery-row.ts';
 import type { GroupId } from '../../core/groups/group.ts';
-import type { GroupState } from '../../core/groups/group-state.ts';
 import { endOfRuns } from '../../core/groups/offset-runs.ts';
 import { PARKED_PAGE } from '../../core/groups/plan-parking.ts';
 import { planCut } from '../../core/groups/row-moves.ts';
@@ -17,7 +16,7 @@ import type { TableContext } from '../shared/transaction-visibility.ts';
 import { transactTracked } from '../shared/transaction-visibility.ts';
 import { isAbsent } from './group-step.ts';
 import { totalsUpdate } from './group-update.ts';
-import { decodeHot, type HotGroup } from './hot-item.ts';
+import type { HotGroup } from './hot-item.ts';
 import { loadRows, rowSteps } from './row-item.ts';
 
 const ROWS_PER_READ = 1_000;
@@ -25,39 +24,29 @@ const ROWS_PER_READ = 1_000;
 const PASSES_MAX = 8;
 
 export async function endSeek(context: TableContext, { groupId, state }: HotGroup): Promise<void> {
+  const { table } = context;
   const { epoch, seeking } = state;
   if (seeking === undefined) return;
   const cut = { ...context, groupId, epoch, target: seeking };
-  let { rowsVersion } = state;
-  for (let passes = 0; passes <= PASSES_MAX; passes++) {
-    if (!(await cutRows(cut))) continue;
-    const now = await moveCursor(cut, rowsVersion);
-    if (now?.epoch !== epoch || now.seeking === undefined) return;
-    ({ rowsVersion } = now);
-  }
-  throw new StoreError(
-    `concurrent updates interrupted the seek ${PASSES_MAX} times; retry the request`,
-    { kind: 'unavailable', sideEffects: 'possible' },
-  );
-}
-
-/** A pass can miss a row that a redrive was moving (PROTOCOL R20), so it counts only if no row has changed. */
-async function moveCursor(cut: Cut, rowsVersion: number): Promise<GroupState | undefined> {
-  const sameRows = rowsVersion === 0 ? 'attribute_not_exists(#w)' : '#w = :rows';
-  const { item } = await cut.table.update(
-    {
-      key: hotKey(cut.groupId),
-      update: 'SET #n = :target REMOVE #q',
-      condition: `#e = :epoch AND #q = :target AND ${sameRows}`,
-      values: {
-        ':epoch': numberValue(cut.epoch),
-        ':target': numberValue(cut.target),
-        ...(rowsVersion > 0 && { ':rows': numberValue(rowsVersion) }),
+  for (let passes = 0; !(await cutRows(cut)); passes++) {
+    if (passes < PASSES_MAX) continue;
+    throw new StoreError(
+      `concurrent updates interrupted the seek ${PASSES_MAX} times; retry the request`,
+      {
+        kind: 'unavailable',
+        sideEffects: 'possible',
       },
+    );
+  }
+  await table.update(
+    {
+      key: hotKey(groupId),
+      update: 'SET #n = :target REMOVE #q',
+      condition: '#e = :epoch AND #q = :target',
+      values: { ':epoch': numberValue(epoch), ':target': numberValue(seeking) },
     },
     'harmless',
   );
-  return item && decodeHot(item).state;
 }
 
 interface Cut extends TableContext {

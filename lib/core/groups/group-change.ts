@@ -90,10 +90,15 @@ export interface GroupChange extends StateChange {
   /** Replaces the totals if no row changed since they were counted. Never combined with other changes. */
   readonly recount?: Pick<GroupState, 'epoch' | 'rowsVersion' | 'totals'>;
   /**
-   * Set when finished messages become unfinished, which must wake a push runner (PROTOCOL R28). `hasTarget` holds at
-   * the group's `revision`; a store that relies on it reports a conflict at another. Never combined with other changes.
+   * Set for a redrive, which is unversioned. It conflicts at another `epoch`, because a seek would cut or miss its rows.
+   * It must wake the push runner if the group `hasTarget` at `revision` (PROTOCOL R28); a store that relies on that
+   * reports a conflict at another revision. Never combined with other changes.
    */
-  readonly revival?: { readonly revision: number; readonly hasTarget: boolean };
+  readonly revival?: {
+    readonly epoch: number;
+    readonly revision: number;
+    readonly hasTarget: boolean;
+  };
   /** To report once the change is written. Stores ignore it. */
   readonly drops?: readonly Drop[];
 }
@@ -226,8 +231,9 @@ export function changedLanes(
 /** Whether the state meets the change's preconditions. */
 export function preconditionsHold(
   state: GroupState,
-  { structure, members, claims = [], recount }: GroupChange,
+  { structure, members, claims = [], recount, revival }: GroupChange,
 ): boolean {
+  if (revival !== undefined && revival.epoch !== state.epoch) return false;
   if (recount !== undefined)
     return recount.epoch === state.epoch && recount.rowsVersion === state.rowsVersion;
   if (structure !== undefined && !matchesVersion(state, structure)) return false;

@@ -36,12 +36,14 @@ export async function redriveGroup(
     const retained = fromOffset(selection.runs ?? runsOfRows(dead), loaded.stream.first);
     const left = { ...selection, runs: without(retained, unionOf(done.flat())) };
     const moment = { epoch: loaded.state.epoch, nowMs: components.clock.nowMs() };
+    const { revision, push } = loaded.entry;
+    const revival = { epoch: moment.epoch, revision, hasTarget: push !== undefined };
     for (let at = 0; at < dead.length; at += REDRIVEN_ROWS_MAX) {
       const { rows, runs } = planRedrive(dead.slice(at, at + REDRIVEN_ROWS_MAX), left, moment);
       if (rows.length === 0) continue;
       const saved = await saveChange(components, loaded, {
         rows: parkNewRows({ ...view, state }, rows, runs),
-        revival: { revision: loaded.entry.revision, hasTarget: loaded.entry.push !== undefined },
+        revival,
       });
       if (saved === undefined) return undefined;
       state = saved;

@@ -1,5 +1,6 @@
 /** Redriving dead messages. */
-import { describe, expect } from 'vitest';
+import { test as base, describe, expect } from 'vitest';
+import { createApi } from '../../support/api.ts';
 import {
   ack,
   attemptsIn,
@@ -11,6 +12,7 @@ import {
 } from '../../support/groups/group-steps.ts';
 import { groupTest, STORES } from '../../support/groups/group-test.ts';
 import { createStream } from '../../support/publish/publish-steps.ts';
+import { withBackOff } from '../../support/queues/queue-steps.ts';
 import { publishEach } from '../../support/read/read-steps.ts';
 
 describe.each(STORES)('dead messages, in %s', (store) => {
@@ -40,3 +42,36 @@ describe.each(STORES)('dead messages, in %s', (store) => {
     expect(await redrive(api)).toMatchObject({ redriven: 0 });
   });
 });
+
+base.each(STORES)(
+  'S12: on %s, a redrive that began before a seek is planned again',
+  async (store) => {
+    const api = createApi({ store });
+    const call = async (line, body) => (await api.call(line, { body })).json();
+    const kill = async () => {
+      const { claim } = await call('POST /v1/streams/s/groups/g/receive', {});
+      await call('POST /v1/streams/s/groups/g/nack', { claim, terminal: true });
+    };
+    await call('POST /v1/streams/s/messages?create=true', 'a');
+    await call('PUT /v1/streams/s/groups/g', {});
+    await kill();
+    const { groups } = api.components;
+    const { rows } = groups;
+    groups.rows = async (group, query) => {
+      if (query.kind !== 'dead') return await rows(group, query);
+      groups.rows = rows;
+      await call('POST /v1/streams/s/groups/g/seek', { from: 'first' });
+      await kill();
+      return await rows(group, query);
+    };
+
+    await withBackOff(api, call('POST /v1/streams/s/groups/g/redrive', {}));
+
+    // A stalled helper of the seek would delete a row of the earlier epoch.
+    const { entry, state } = await groups.load((await api.components.log.tail('s')).streamId, 'g');
+    expect(await rows(entry, { kind: 'open', from: 0, limit: 9 })).toMatchObject([
+      { epoch: state.epoch },
+    ]);
+    await api.close();
+  },
+);

@@ -6,6 +6,11 @@ const UPDATE = 'lib/aws/publish/commit-update.ts';
 const WRITER = 'lib/aws/push/wake-runner.ts';
 const RUNNER = 'lib/aws/push/wake-item.ts';
 
+function withoutRevival(attribute: string, field: string) {
+  const find = `builder.condition(\`#${attribute} = \${builder.value(numberValue(change.revival.${field}))}\`);`;
+  return { file: 'lib/aws/groups/group-update.ts', find, replace: '' };
+}
+
 export const PUSH_MUTATIONS: readonly Mutation[] = [
   {
     name: 'wake-item-after-commit',
@@ -105,20 +110,14 @@ export const PUSH_MUTATIONS: readonly Mutation[] = [
     what: 'redrives without a wake-up although the group has been given a target since it was read',
     scenario: 'retargeting',
     seedsMax: 2_000,
-    patches: [
-      {
-        file: 'lib/aws/groups/group-update.ts',
-        find: 'if (change.revival)',
-        replace: 'if (false)',
-      },
-    ],
+    patches: [withoutRevival('r', 'revision')],
   },
   {
-    name: 'seek-despite-row-change',
-    what: 'completes a seek although a redrive moved a row during its scan',
+    name: 'redrive-despite-seek',
+    what: 'redrives although a seek has begun since it read the group',
     scenario: 'reviving',
     seedsMax: 2_000,
-    patches: [always('lib/aws/groups/seek-rows.ts', '#w = :rows')],
+    patches: [withoutRevival('e', 'epoch')],
   },
   {
     name: 'commit-without-invoke',
