@@ -39,7 +39,7 @@ test.each([
 test.each([
   ['', []],
   ['tag:invalid tag:management', ['management']],
-  ['tag:administrator', ['monitoring', 'management', 'policymaker', 'administrator']],
+  ['tag:administrator', ['monitoring', 'management', 'policymaker', 'push', 'administrator']],
 ])('A4: %j grants %j', (scopes, grants) => {
   expect(grantsOf(token(scopes))).toEqual(grants);
 });

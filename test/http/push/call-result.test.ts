@@ -65,11 +65,11 @@ describe('a URL', () => {
     expect(received).toHaveLength(1);
   });
 
-  test('PU8: a queue ignores delay', async () => {
+  test('PU8: a queue takes a delay too', async () => {
     const { url } = await endpoint((response) => response.end(second({ delay: '2s' })));
     const { group: _, ...call } = callOf({ url }, TWO);
 
-    expect(await callerOf().call(call, NEVER)).toEqual(done({ offset: 41 }));
+    expect(await callerOf().call(call, NEVER)).toEqual(done({ offset: 41, delayMs: 2_000 }));
   });
 
   test.each([

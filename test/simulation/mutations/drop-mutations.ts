@@ -14,8 +14,8 @@ export const DROP_MUTATIONS: readonly Mutation[] = [
     patches: [
       {
         file: 'lib/core/groups/fail-delivery.ts',
-        find: "kind === 'released' ? 0 : 1",
-        replace: '1',
+        find: 'return requeueInPlace(past, 0);',
+        replace: 'return requeueInPlace(past, 1);',
       },
     ],
   },
