@@ -81,6 +81,8 @@ export class DeliveryOrder {
   #wasAvailable(at: number, { claim, places, waitingSince }: Written, call: ReceiveCall): boolean {
     if (!this.#source.log.isStored(at)) return false;
     const { mode, queue } = this.#source.settings;
+    const { row } = places.get(at);
+    if (row?.rank !== undefined && row.dueMs + SKEW_MS_END > call.nowMs) return false;
     if (mode !== 'single_active') return isRegulated(queue) && waitingSince.get(at) <= call.moment;
     const { kind, claim: other } = places.get(at);
     if (kind !== 'leased' || other.n === claim.n) return kind === 'waiting';

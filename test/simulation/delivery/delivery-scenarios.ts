@@ -186,6 +186,23 @@ export const DELIVERY_SCENARIOS: readonly Scenario<DeliveryStage>[] = [
     ],
   },
   {
+    name: 'backing-off',
+    ...COMMON,
+    ...queue((chance) => ({
+      backoff: { base: 1 + chance.below(4_000), factor: 1, cap: 4_000 },
+      delivery_limit: 3,
+      ...[{}, { message_ttl: 8_000 }, { max_length: 3 }][chance.below(3)],
+      ...somePriorities(chance),
+    })),
+    cast: [
+      { work: publish, clients: 2, rounds: 4 },
+      { work: anyOutcome, clients: 2, rounds: 4 },
+      { work: paused(anyOutcome), clients: 1, rounds: 3 },
+      { work: take, clients: 1, rounds: 2 },
+      { work: schedule, clients: 1, rounds: 4 },
+    ],
+  },
+  {
     name: 'expiring',
     ...COMMON,
     ...queue((chance) => ({

@@ -44,6 +44,7 @@ export const SCENARIO_NAMES = [
   'race-eviction',
   'race-pruning',
   'queueing',
+  'backing-off',
   'expiring',
   'expiring-alike',
   'backlogs',
