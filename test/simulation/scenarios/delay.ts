@@ -117,6 +117,13 @@ export async function releaseSlowly(stage: Stage): Promise<void> {
   await stage.callSlow((service) => releaseBy(stage, service));
 }
 
+/** Like {@link releaseBy}, but waits to take over a plan that another process left open (PROTOCOL R12). */
+export async function releaseAll(stage: Stage, service: Service): Promise<boolean> {
+  if (await releaseBy(stage, service)) return true;
+  await service.process.clock.wait(1_500, new AbortController().signal);
+  return await releaseBy(stage, service);
+}
+
 /** True when nothing is left to do. */
 export async function releaseBy(stage: Stage, service: Service): Promise<boolean> {
   const { clock } = service.process;

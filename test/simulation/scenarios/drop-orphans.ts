@@ -1,7 +1,7 @@
 /** Maintenance drops the delayed messages of deleted streams long before they are due (SPEC L12, PROTOCOL R12c). */
 import { CALM } from '../faults.ts';
 import { demand } from '../oracle/violation.ts';
-import { LONG_MS_END, releaseBy } from './delay.ts';
+import { LONG_MS_END, releaseAll } from './delay.ts';
 import { finish } from './finish.ts';
 import { runOut } from './run-out.ts';
 import { createService } from './service.ts';
@@ -21,7 +21,7 @@ export async function finishOrphans(stage: Stage): Promise<void> {
   service.process.run(async ({ clock }) => {
     await clock.wait(NEXT_SWEEP_MS, OPTIONS.signal);
     // Completes a plan that a crash left open.
-    await releaseBy(stage, service);
+    await releaseAll(stage, service);
     await service.maintenance.run(OPTIONS.signal);
     await service.timers.dropOrphans(OPTIONS);
     const [left] = oracle.held.orphans();

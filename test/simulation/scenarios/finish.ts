@@ -18,7 +18,7 @@ import { checkLeft, checkMaintained } from '../oracle/check-left.ts';
 import { publish } from '../oracle/check-outcomes.ts';
 import type { Incarnation } from '../oracle/incarnation.ts';
 import { demand } from '../oracle/violation.ts';
-import { releaseBy } from './delay.ts';
+import { releaseAll } from './delay.ts';
 import { deleteGroups } from './group-owners.ts';
 import { newStreamId } from './new-stream-id.ts';
 import { runOut } from './run-out.ts';
@@ -66,7 +66,7 @@ export async function finish(stage: Stage): Promise<void> {
 /** Once all of them are due. */
 async function releaseRest(stage: Stage, service: Service): Promise<void> {
   await service.process.clock.wait(HOUR_MS, new AbortController().signal);
-  demand(await releaseBy(stage, service), 'HELD_FOREVER', () => 'a release left something');
+  demand(await releaseAll(stage, service), 'HELD_FOREVER', () => 'a release left something');
   const [left] = stage.oracle.held.there();
   demand(left === undefined, 'HELD_FOREVER', () => `${left?.delay.id}`);
 }
