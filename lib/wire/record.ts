@@ -229,6 +229,17 @@ function readHeaders(bits: number, reader: VarintReader): Uint8Array {
   return part(reader);
 }
 
+/** Like {@link recordHeaders}, for the key. */
+export function recordKey(reader: VarintReader): Uint8Array | undefined {
+  const start = reader.position;
+  reader.next('record length');
+  const bits = reader.byte('record form');
+  if ((bits & TYPE_BITS) === NAMED_TYPE) reader.skip(reader.next('part length'), 'part');
+  const key = optionalPart(bits & KEY, reader);
+  reader.position = start;
+  return key;
+}
+
 /** Like {@link recordHeaders}, for the routing key. */
 export function recordRoutingKey(reader: VarintReader): Uint8Array | undefined {
   const start = reader.position;

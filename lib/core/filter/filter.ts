@@ -29,4 +29,6 @@ export interface MessageFilter {
   readonly parts: readonly FilterPart[];
   /** Messages without a filter value header always match (SPEC F5). */
   readonly matchUnfiltered: boolean;
+  /** A message must also have this key, whatever the other fields say (SPEC F10). */
+  readonly key?: string;
 }

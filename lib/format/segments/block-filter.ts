@@ -3,7 +3,12 @@
  * F7).
  */
 import type { FilterPart, GeoBox, GeoPoint, MessageFilter } from '../../core/filter/filter.ts';
-import { type BlockSummary, mayContainHeader, mayContainValue } from './block-summary.ts';
+import {
+  type BlockSummary,
+  mayContainHeader,
+  mayContainKey,
+  mayContainValue,
+} from './block-summary.ts';
 
 /** False only when no message in the block can match. */
 export type BlockFilter = (summary: BlockSummary) => boolean;
@@ -18,7 +23,9 @@ const TURN = 360;
 export function createBlockFilter(filter: MessageFilter): BlockFilter {
   const parts = filter.parts.map(partFilter);
   const isAny = filter.match === 'any' && parts.length > 0;
+  const key = filter.key === undefined ? undefined : new TextEncoder().encode(filter.key);
   return (summary) => {
+    if (key !== undefined && !mayContainKey(summary, key)) return false;
     if (filter.matchUnfiltered && summary.hasUnfiltered) return true;
     const holds = (part: BlockFilter) => part(summary);
     return isAny ? parts.some(holds) : parts.every(holds);

@@ -77,6 +77,10 @@ export const readSchema = z.strictObject({
       examples: ['2026-11-30T00:00:00Z'],
     }),
   wait: waitField(),
+  key: z
+    .string()
+    .optional()
+    .describe('Returns only messages with this key. A `filter` must match as well.'),
   filter: z
     .string()
     .optional()

@@ -134,7 +134,7 @@ async function read(
   stream: StreamName,
   { parameters, source }: ReadInput,
 ): Promise<Response> {
-  const filter = readFilter(parameters, source);
+  const filter = withKey(readFilter(parameters, source), parameters.key);
   // A round of scanning costs as much as a large page.
   const filtering = filter && { filter, takeTurn: () => request.turns.pages.take() };
   const start = { stream, ...startRequest(parameters), ...(filtering && { filtering }) };
@@ -205,6 +205,17 @@ function rejectFollow(format: ReadFormat, { follow }: ReadParameters): void {
     code: 'invalid_request',
     details: { field: 'follow' },
   });
+}
+
+function withKey(
+  filter: MessageFilter | undefined,
+  key: string | undefined,
+): MessageFilter | undefined {
+  if (key === undefined) return filter;
+  // UTF-8 would turn an unpaired surrogate into U+FFFD, which is another key.
+  if (!key.isWellFormed())
+    throw invalid('key', 'key contains an unpaired surrogate; send valid Unicode');
+  return { match: 'all', parts: [], matchUnfiltered: false, ...filter, key };
 }
 
 type FilterSource = Pick<RawFilter, 'kind' | 'text'>;

@@ -8,7 +8,7 @@ import { type Offset, offset } from '../../core/log/ids.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { ChunkRange, LogStore, ScannedChunks } from '../../ports/log-store.ts';
 import { LostMessages } from '../../ports/store-error.ts';
-import { recordHeaders } from '../../wire/record.ts';
+import { recordHeaders, recordKey } from '../../wire/record.ts';
 import { withoutBlindCopies } from '../exchanges/blind-copies.ts';
 import { MatchCollector, type RecordMatcher } from './page-matches.ts';
 import type { Slices } from './page-slices.ts';
@@ -47,7 +47,10 @@ export interface Scan extends Filtering {
 export function createScan(filtering: Filtering, clock: Clock, signal: AbortSignal): Scan {
   const { filter } = filtering;
   const isWanted = createMatcher(filter);
-  const matches: RecordMatcher = (reader) => isWanted(recordHeaders(reader));
+  const key = filter.key === undefined ? undefined : Buffer.from(filter.key);
+  const hasKey = (own: Uint8Array | undefined) => own !== undefined && key?.equals(own) === true;
+  const matches: RecordMatcher = (reader) =>
+    (key === undefined || hasKey(recordKey(reader))) && isWanted(recordHeaders(reader));
   return { filter, matches, takeTurn: () => filtering.takeTurn(), clock, signal };
 }
 
