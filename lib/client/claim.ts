@@ -7,15 +7,15 @@ import { ClientError, invalid } from './client-error.ts';
 import { askGroup, type GroupPlace, ignored } from './group-request.ts';
 import type { Duration, Terms } from './group-settings.ts';
 import { type Rejection, writeRejection, writeRequeue } from './nack.ts';
-import { normalize, rejectNull } from './options.ts';
+import { normalize, rejectNull, warnOnConsole, warnOnce } from './options.ts';
 import type { DeliveredMessage, Received } from './received.ts';
 
 type Messages = readonly DeliveredMessage[];
 
 /** Each method resolves to false, with no effect, if the claim has been lost. */
-export interface Claim {
+export interface Claim<Payload = unknown> {
   /** In offset order, or by priority in a queue. For a super stream, all come from one partition. */
-  readonly messages: Messages;
+  readonly messages: readonly DeliveredMessage<Payload>[];
   /** Aborts when another member may have taken over the claim. */
   readonly signal: AbortSignal;
   /** Acknowledges the given messages, by default all that are still open. */
@@ -73,23 +73,37 @@ export class HeldClaim implements Claim {
 
   ack(messages = this.messages): Promise<boolean> {
     return this.#enqueue(() =>
-      this.#settle('ack', requireMessages(messages).filter(this.#isOpen), {}),
+      this.#settle('ack', requireMessages(messages).filter(this.isOpen), {}),
     );
   }
 
   nack(messages: Messages, rejection: Rejection = {}): Promise<boolean> {
-    rejectNull(rejection);
-    return this.#return('nack', requireMessages(messages).filter(this.#isOpen), () =>
-      (this.#context.isQueue ? writeRequeue : writeRejection)(
-        normalize.nack(rejection, this.#context.warn),
-      ),
-    );
+    return this.#nack(requireMessages(messages), [rejectNull(rejection)]);
+  }
+
+  /** Nacks for a handler. If the server refuses its options, a plainer nack follows, so that the worker continues. */
+  fail(messages: Messages, rejection: Rejection): Promise<boolean> {
+    const { delay, terminal, reason } = rejection;
+    const plain = { reason, terminal: terminal === true };
+    const isPlain = delay === undefined && typeof (terminal ?? false) === 'boolean';
+    return this.#nack(messages, isPlain ? [rejection] : [rejection, plain]);
+  }
+
+  #nack(messages: Messages, rejections: readonly Rejection[]): Promise<boolean> {
+    const { isQueue, warn } = this.#context;
+    return this.#return('nack', messages.filter(this.isOpen), () => {
+      const write = isQueue ? writeRequeue : writeRejection;
+      const bodies = rejections.map((rejection) => write(normalize.nack(rejection, warn)));
+      const { reason, ...withoutReason } = Object(bodies.at(-1));
+      // The queues of an older server refuse a reason.
+      return isQueue && reason !== undefined ? [...bodies, withoutReason] : bodies;
+    });
   }
 
   release(messages = this.messages): Promise<boolean> {
     const isReleasable = (message: DeliveredMessage) =>
-      this.#isOpen(message) || this.#states.get(message.offset) === 'unstarted';
-    return this.#return('release', requireMessages(messages).filter(isReleasable), () => ({}));
+      this.isOpen(message) || this.#states.get(message.offset) === 'unstarted';
+    return this.#return('release', requireMessages(messages).filter(isReleasable), () => [{}]);
   }
 
   async extend(lease?: Duration, signal?: AbortSignal): Promise<boolean> {
@@ -102,7 +116,7 @@ export class HeldClaim implements Claim {
   /** Excludes the messages and their successors by key from acknowledgement. Returns the successors. */
   keep(messages: Messages, state: 'kept' | 'unstarted' = 'kept'): Messages {
     const successors = this.#successorsOf(messages);
-    for (const { offset } of [...messages, ...successors].filter(this.#isOpen))
+    for (const { offset } of [...messages, ...successors].filter(this.isOpen))
       this.#states.set(offset, state);
     return successors;
   }
@@ -110,13 +124,13 @@ export class HeldClaim implements Claim {
   /** Waits for pending settlements, then builds an ack for all open messages. */
   async rest(): Promise<Settlement | undefined> {
     await this.#settling;
-    const open = this.messages.filter(this.#isOpen);
+    const open = this.messages.filter(this.isOpen);
     return this.#isLost || open.length === 0 ? undefined : this.#settlementOf(open);
   }
 
   /** Records that the ack from {@link rest} succeeded. */
   restIsSettled(): void {
-    this.#markSettled(this.messages.filter(this.#isOpen));
+    this.#markSettled(this.messages.filter(this.isOpen));
   }
 
   lose(): void {
@@ -124,7 +138,7 @@ export class HeldClaim implements Claim {
     this.#lost.abort();
   }
 
-  readonly #isOpen = ({ offset }: DeliveredMessage) => !this.#states.has(offset);
+  readonly isOpen = ({ offset }: DeliveredMessage): boolean => !this.#states.has(offset);
 
   #markSettled(settled: Messages): void {
     for (const { offset } of settled) this.#states.set(offset, 'settled');
@@ -139,7 +153,7 @@ export class HeldClaim implements Claim {
     }
     const isSuccessor = ({ key, offset }: DeliveredMessage) =>
       key !== undefined && offset > (firstOfKey.get(key) ?? offset);
-    return this.messages.filter(this.#isOpen).filter(isSuccessor);
+    return this.messages.filter(this.isOpen).filter(isSuccessor);
   }
 
   #enqueue<Result>(work: () => Promise<Result>): Promise<Result> {
@@ -148,14 +162,34 @@ export class HeldClaim implements Claim {
     return result;
   }
 
-  #return(what: 'nack' | 'release', messages: Messages, fields: () => object): Promise<boolean> {
+  #return(
+    what: 'nack' | 'release',
+    messages: Messages,
+    bodies: () => readonly object[],
+  ): Promise<boolean> {
     // Mark them now so that they are never acknowledged, even if the request fails.
     const successors = this.keep(messages);
     return this.#enqueue(async () => {
-      const isSettled = await this.#settle(what, messages, fields());
+      const isSettled = await this.#settleByAny(what, messages, bodies());
       if (isSettled) this.#markSettled(successors);
       return isSettled;
     });
+  }
+
+  /** Tries the next body after the server refuses one. */
+  async #settleByAny(
+    what: 'nack' | 'release',
+    messages: Messages,
+    [body = {}, ...others]: readonly object[],
+  ): Promise<boolean> {
+    try {
+      return await this.#settle(what, messages, body);
+    } catch (error) {
+      if (others.length === 0 || !isRefusal(error)) throw error;
+      const { warn = warnOnConsole, path } = this.#context;
+      warnOnce(warn, `sending a plainer nack to ${path()}, which refused one: ${error.message}`);
+      return await this.#settleByAny(what, messages, others);
+    }
   }
 
   async #settle(
@@ -196,4 +230,10 @@ function requireMessages(messages: Messages): Messages {
 
 export function isLost(error: unknown): boolean {
   return error instanceof ClientError && error.code === 'claim_lost';
+}
+
+function isRefusal(error: unknown): error is ClientError {
+  return (
+    error instanceof ClientError && (error.status === 400 || error.code === 'setting_not_supported')
+  );
 }

@@ -30,8 +30,9 @@ import {
   type RetryPolicy,
   retried,
 } from './retry.ts';
+import type { SchemaOptions } from './schema.ts';
 import { Service } from './service.ts';
-import { Stream, type StreamEntry } from './stream.ts';
+import { Stream, type StreamEntry, type StreamMethods } from './stream.ts';
 import { SuperStream, type SuperStreamEntry } from './super-stream.ts';
 import { systemTimer, type Timer } from './timer.ts';
 import { loginOf, type TokenSource, withLogin, withToken } from './token.ts';
@@ -57,13 +58,14 @@ export type { Push, PushInfo, PushOptions, PushSettings, PushStatus } from './pu
 export type { Queue, QueueInfo, QueueSettings } from './queue.ts';
 export type { ReadOptions } from './read.ts';
 export type { DeliveredMessage } from './received.ts';
+export type { Schema } from './schema.ts';
 export type { SegmentInfo, Stream, StreamInfo, StreamSettings } from './stream.ts';
 export type { SuperStream, SuperStreamSettings } from './super-stream.ts';
 export type { Handler } from './work.ts';
 
 export interface ConnectOptions {
-  /** The base URL without `/v1`, such as `http://127.0.0.1:4600`. */
-  readonly url: string;
+  /** The base URL without `/v1`, such as `http://127.0.0.1:4600`. Default: the variable `VARVE_URL`. */
+  readonly url?: string | undefined;
   /** A bearer token, or a function that is called at first use and again after each 401. */
   readonly token?: TokenSource | undefined;
   /** A user of the server. `url` can carry both instead: `https://name:password@host`. */
@@ -88,9 +90,12 @@ export interface ConnectOptions {
 }
 
 export interface Client {
-  stream(name: string): Stream;
+  stream<Payload = unknown>(name: string): Stream<Payload>;
   streams(options?: ListOptions): Listing<StreamEntry>;
-  queue(name: string): Queue;
+  queue<Payload = unknown, Input = Payload>(
+    name: string,
+    options?: SchemaOptions<Payload, Input>,
+  ): Queue<Payload, Input>;
   queues(options?: ListOptions): Listing<QueueEntry>;
   exchange(name: string): Exchange;
   exchanges(options?: ListOptions): Listing<ExchangeInfo>;
@@ -103,15 +108,17 @@ export interface Client {
   readonly definitions: Definitions;
   readonly service: Service;
   /** Batches a continuous flow of messages to one stream. */
-  publisher(options: PublisherOptions): Publisher;
+  publisher<Input = unknown>(
+    options: PublisherOptions & SchemaOptions<unknown, Input>,
+  ): Publisher<Input>;
   /** Publishes to a partitioned stream. Read each partition as an ordinary stream. */
   superStream(name: string): SuperStream;
   /** Reads from a position to the tail. Throws the signal's reason on abort. */
-  read(options: ReadOptions): Reading<Message>;
+  read<Payload = unknown>(options: ReadOptions): Reading<Message<Payload>>;
   /** Like `read`, but yields pages, which decode their messages lazily. */
   pages(options: ReadOptions): Reading<Page>;
   /** Reads from a position and waits for new messages. Ends without an error on abort. */
-  follow(options: FollowOptions): Reading<Message>;
+  follow<Payload = unknown>(options: FollowOptions): Reading<Message<Payload>>;
   /** A named offset stored on the server. */
   consumer(options: ConsumerOptions): Consumer;
   /**
@@ -120,7 +127,7 @@ export interface Client {
    */
   consume(options: ConsumerOptions & ConsumeOptions): Reading<Page>;
   /** Members that share the work of a stream or super stream, with leases and retries. */
-  group(options: GroupOptions): Group;
+  group<Payload = unknown>(options: GroupOptions & SchemaOptions<Payload, unknown>): Group<Payload>;
 }
 
 const TIMEOUT_MS_DEFAULT = 30_000;
@@ -133,17 +140,22 @@ const NEVER_ABORTED: AbortSignal = Object.assign(new AbortController().signal, {
   addEventListener() {},
 });
 
-export function connect(options: ConnectOptions): Client {
-  requireObject(options, 'options', "connect({ url: 'http://127.0.0.1:4600' })");
-  const tools = createTools(normalize.connect(options, options.onWarning));
+const urlVariable = (): string => Object(globalThis).process?.env?.VARVE_URL;
+
+export function connect(given?: ConnectOptions): Client {
+  const options = (given === undefined && urlVariable() ? {} : given) as ConnectOptions;
+  requireObject(options, 'options', "connect({ url: 'http://127.0.0.1:4600' }), or set VARVE_URL");
+  const url = options.url ?? urlVariable();
+  const tools = createTools({ ...normalize.connect(options, options.onWarning), url });
   const { load, warn } = tools;
   const api = new Resource(tools, '/v1');
   const readOptions = (settings: ReadOptions) =>
     requiring(normalize.read(settings, warn), 'stream');
-  return {
-    stream: (name) => new Stream(api.at('streams', name)),
+  const client: Client = {
+    stream: (name) => new Stream(api.at('streams', name), methodsOf(client, name)),
     streams: (list = {}) => api.at('streams').list(list),
-    queue: (name) => new Queue(api.at('queues', name)),
+    queue: (name, settings = {}) =>
+      new Queue(api.at('queues', name), normalize.queue(settings, warn).schema),
     queues: (list = {}) => api.at('queues').list(list),
     exchange: (name) => new Exchange(api.at('exchanges', name)),
     exchanges: (list = {}) => api.at('exchanges').list(list),
@@ -158,11 +170,13 @@ export function connect(options: ConnectOptions): Client {
     service: new Service(new Resource(tools, '')),
     publisher: (settings) =>
       new Publisher(tools, requiring(normalize.publisher(settings, warn), 'stream')),
-    read: (settings) => reading(readOptions(settings), (bound) => readMessages(load, bound)),
+    read: (settings) => typed(reading(readOptions(settings), (bound) => readMessages(load, bound))),
     pages: (settings) => reading(readOptions(settings), (bound) => readPages(load, bound)),
     follow: (settings) =>
-      reading(requiring(normalize.follow(settings, warn), 'stream'), (bound) =>
-        followMessages(tools, bound),
+      typed(
+        reading(requiring(normalize.follow(settings, warn), 'stream'), (bound) =>
+          followMessages(tools, bound),
+        ),
       ),
     consumer: (settings) =>
       new Consumer(tools, requiring(normalize.consumer(settings, warn), 'stream', 'name')),
@@ -177,9 +191,26 @@ export function connect(options: ConnectOptions): Client {
       return new Group(tools, requiring(settings, source, 'name'));
     },
   };
+  return client;
 }
 
-function createTools(options: ConnectOptions): ConsumerTools & FollowTools {
+function methodsOf<Payload>(client: Client, stream: string): StreamMethods<Payload> {
+  return {
+    read: (options) => client.read({ ...options, stream }),
+    follow: (options) => client.follow({ ...options, stream }),
+    group: (name, options) => client.group({ ...options, stream, name }),
+    publisher: (options) => client.publisher({ ...options, stream }),
+  };
+}
+
+/** The payload's type is the caller's claim, which nothing checks. */
+function typed<Payload>(messages: Reading<Message>): Reading<Message<Payload>> {
+  return messages as Reading<Message<Payload>>;
+}
+
+type Located = ConnectOptions & { readonly url: string };
+
+function createTools(options: Located): ConsumerTools & FollowTools {
   const { headers = {}, timer = systemTimer, onWarning: warn = warnOnConsole } = options;
   const url = baseUrl(options.url);
   const transport = createTransport({
@@ -208,7 +239,7 @@ function createTools(options: ConnectOptions): ConsumerTools & FollowTools {
   return { transport, retrying, polling, timer, load, warn, signal: NEVER_ABORTED };
 }
 
-function authenticatedFetch(options: ConnectOptions): typeof fetch {
+function authenticatedFetch(options: Located): typeof fetch {
   const { url, token, username } = options;
   const send: typeof fetch = (input, init) => (options.fetch ?? fetch)(input, init);
   if (token !== undefined && username !== undefined)
@@ -232,7 +263,7 @@ function baseUrl(url: string): string {
   // "localhost:4600" parses, with "localhost" as its scheme and no origin.
   if (!URL.canParse(url) || new URL(url).origin === 'null') {
     throw new TypeError(
-      "url must be a valid URL that starts with http:// or https://, as in connect({ url: 'http://127.0.0.1:4600' })",
+      "url must be a valid URL that starts with http:// or https://, as in connect({ url: 'http://127.0.0.1:4600' }), or set VARVE_URL",
     );
   }
   const { origin, pathname } = new URL(url);

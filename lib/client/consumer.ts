@@ -3,7 +3,7 @@
  * unfinished page is redelivered after a restart.
  */
 import { ClientError, invalid } from './client-error.ts';
-import type { FilterOptions } from './filter.ts';
+import type { ReadFilterOptions } from './filter.ts';
 import { type Warn, warnOnConsole } from './options.ts';
 import { integer, loadPage, type Page, type PageQuery } from './page.ts';
 import { Poller, type Polling } from './polling.ts';
@@ -20,7 +20,7 @@ export interface ConsumerOptions {
 
 /** Read options without `from`, because reading starts at the stored offset. */
 export interface ConsumeOptions
-  extends FilterOptions,
+  extends ReadFilterOptions,
     Pick<StartOptions, 'onGap' | 'pageBytes' | 'signal' | 'fromDefault'> {
   /** Maximum messages per page. */
   readonly pageMessages?: number;

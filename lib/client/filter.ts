@@ -13,6 +13,15 @@ export interface FilterOptions {
   readonly matchUnfiltered?: boolean | undefined;
 }
 
+export interface ReadFilterOptions extends FilterOptions {
+  /** Only messages with this key. A `filter` must match as well. */
+  readonly key?: string | undefined;
+}
+
+export function isFiltering({ filter, key }: ReadFilterOptions): boolean {
+  return filter !== undefined || key !== undefined;
+}
+
 /** Half the request line limit of some proxies. */
 const QUERY_CHARS_MAX = 4_096;
 
@@ -25,12 +34,12 @@ export interface ReadPlace {
 
 export function readRequest(
   { stream, accept }: ReadPlace,
-  { filter, match, matchUnfiltered }: FilterOptions,
+  { filter, match, matchUnfiltered, key }: ReadFilterOptions,
   parameters: Parameters,
 ): Omit<ClientRequest, 'signal' | 'waitMs'> {
-  const requested = { ...parameters, match, match_unfiltered: matchUnfiltered };
+  const requested = { ...parameters, key, match, match_unfiltered: matchUnfiltered };
   const text = filter === undefined ? undefined : queryText(filter);
-  if (text === undefined || encodeURIComponent(text).length <= QUERY_CHARS_MAX) {
+  if (encodeURIComponent(`${text ?? ''}${key ?? ''}`).length <= QUERY_CHARS_MAX) {
     const path = streamPath(stream, 'messages');
     return { method: 'GET', path, query: { ...requested, filter: text }, headers: { accept } };
   }

@@ -2,7 +2,9 @@
  * Follows a stream: catches up by pages, then switches to an event stream, or to polling behind functions and buffering
  * proxies. Reconnects after the last message yielded.
  */
+
 import { badAnswer, ClientError } from './client-error.ts';
+import { isFiltering } from './filter.ts';
 import { type LiveEvent, type LiveTools, liveEvents } from './live-events.ts';
 import type { Message } from './message.ts';
 import { loadPage, type Page } from './page.ts';
@@ -120,7 +122,7 @@ function* eventMessages(follower: Follower, event: LiveEvent): Generator<Message
 
 /** Offsets never decrease, and only a filter may skip any. */
 function goTo({ cursor, options }: Follower, offset: number): void {
-  const isPassing = options.filter !== undefined && offset > Number(cursor.from);
+  const isPassing = isFiltering(options) && offset > Number(cursor.from);
   if (offset !== cursor.from && !isPassing) {
     throw badAnswer(`an event continues at offset ${offset}, expected ${cursor.from}`);
   }

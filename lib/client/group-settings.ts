@@ -1,12 +1,12 @@
 /** Group settings and status, converted to and from the API's JSON (SPEC S1, S7-S10, S13, S14, S16). */
 import { badAnswer, invalid } from './client-error.ts';
+import { type Duration, millisecondsOf } from './duration.ts';
 import type { FilterOptions } from './filter.ts';
 import { parseText } from './group-request.ts';
 import type { JsonMembers } from './message.ts';
 import { apiFields } from './options.ts';
 
-/** `'1m'`, `'500ms'`, or milliseconds. */
-export type Duration = string | number;
+export type { Duration };
 
 /** Omitted settings take their defaults. */
 export interface GroupSettings extends FilterOptions {
@@ -90,25 +90,8 @@ export interface Terms {
   readonly isOrdered: boolean;
   /** Set for super streams. */
   readonly partitions?: number;
-}
-
-const UNITS_MS: ReadonlyMap<string | undefined, number> = new Map([
-  ['ms', 1],
-  ['s', 1_000],
-  ['m', 60_000],
-  ['h', 3_600_000],
-]);
-
-/** NaN unless the duration consists of the units that a lease can have, as in `1m30s`, `1.5h` or `PT5M`. */
-export function millisecondsOf(duration: Duration): number {
-  if (typeof duration !== 'string') return duration;
-  const text = duration.startsWith('PT') ? duration.slice(2).toLowerCase() : duration;
-  let ms = 0;
-  const rest = text.replaceAll('H', 'h').replace(/([0-9.]+)([a-z]+)/g, (_, count, unit) => {
-    ms += Number(count) * (UNITS_MS.get(unit) ?? Number.NaN);
-    return '';
-  });
-  return rest === '' ? Math.round(ms) : Number.NaN;
+  /** Set for a queue without a backoff. */
+  readonly retriesAtOnce?: boolean;
 }
 
 /** The terms with a member's own lease. The server checks its range. */
@@ -119,19 +102,27 @@ export function withLease(terms: Terms, lease: Duration | null | undefined): Ter
   throw invalid('lease', "lease must be milliseconds or a duration such as '90s', '5m' or '1h30m'");
 }
 
-const QUEUE_TERMS: Terms = { leaseMs: 30_000, isOrdered: false };
+type Effective = { readonly [name: string]: { readonly value: Duration | null } | undefined };
+
+/** An older server has neither setting. */
+function queueTerms({ lease, backoff }: Effective = {}): Terms {
+  const leaseMs = millisecondsOf(lease?.value ?? 30_000);
+  return { leaseMs, isOrdered: false, retriesAtOnce: !backoff?.value };
+}
 
 export function parseTerms(bytes: Uint8Array): Terms {
   const {
     settings,
     queue_id,
+    effective_settings,
     partitions,
   }: {
     queue_id?: string;
+    effective_settings?: Effective;
     partitions?: readonly unknown[];
     settings?: { readonly lease: string; readonly ordering: string };
   } = parseText(bytes);
-  if (queue_id !== undefined) return QUEUE_TERMS;
+  if (queue_id !== undefined) return queueTerms(effective_settings);
   const leaseMs = millisecondsOf(settings?.lease ?? '');
   if (!(leaseMs > 0)) throw badAnswer('settings.lease is missing or invalid');
   return {

@@ -16,6 +16,7 @@ import { reportWarning } from './options.ts';
 import { Push, type PushStatus } from './push.ts';
 import { Receiver } from './receiver.ts';
 import { type DeleteOptions, type ListOptions, Resource } from './resource.ts';
+import type { SchemaOptions } from './schema.ts';
 import { streamPath, superStreamPath } from './transport.ts';
 
 export type GroupOptions = { readonly name: string } & (
@@ -52,18 +53,18 @@ export interface GroupInfo extends GroupEntry, GroupDescription {
   readonly partitions?: readonly { readonly partition: number; readonly stream: string }[];
 }
 
-export class Group extends Receiver {
+export class Group<Payload = unknown> extends Receiver<Payload> {
   /** The function or URL that Varve calls with the messages, instead of workers. */
   readonly push: Push;
   readonly #context: GroupPlace;
   readonly #resource: Resource;
 
-  constructor(tools: Omit<GroupPlace, 'path'>, options: GroupOptions) {
+  constructor(tools: Omit<GroupPlace, 'path'>, options: GroupOptions & SchemaOptions) {
     const path = (...steps: readonly string[]) =>
       'stream' in options
         ? streamPath(options.stream, 'groups', options.name, ...steps)
         : superStreamPath(options.superStream, 'groups', options.name, ...steps);
-    super({ ...tools, path });
+    super({ ...tools, path }, options.schema);
     this.#resource = new Resource(tools, path());
     this.#context = { ...tools, path };
     this.push = new Push(this.#resource.at('push'));

@@ -9,8 +9,8 @@ import { askGroup, type GroupPlace, ignored } from './group-request.ts';
 import { type Duration, parseTerms, type Terms, withLease } from './group-settings.ts';
 import { keepLease } from './keep-lease.ts';
 import { type LinkedAbort, linkAbort } from './linked-abort.ts';
-import { Nack } from './nack.ts';
-import { warnOnConsole } from './options.ts';
+import { Nack, rejectionOf } from './nack.ts';
+import { warnOnConsole, warnOnce } from './options.ts';
 import type { Gap } from './page.ts';
 import { Poller } from './polling.ts';
 import { drawName, type ReceiveRequest, receive, warnOfGap } from './receive.ts';
@@ -26,7 +26,7 @@ export interface MemberOptions {
   readonly member?: string;
   /** Messages per claim. By default, `work` adapts it to the handler's speed, and other calls use 100. */
   readonly max?: number;
-  /** The time to settle a claim or extend it. By default the group's lease, or 30 s for a queue. */
+  /** The time to settle a claim or extend it. By default the `lease` of the group or queue. */
   readonly lease?: Duration;
   /** Called with messages whose lease expired before they were settled. By default, they cause a warning. */
   readonly onLost?: (messages: readonly DeliveredMessage[]) => void;
@@ -37,6 +37,9 @@ export interface MemberOptions {
 
 /** In a batch, acknowledgements wait this long to share a request. */
 const BATCH_ACK_DELAY_MS = 100;
+
+/** From this attempt on, immediate redelivery looks like a loop. */
+const LOOP_ATTEMPTS = 3;
 
 /** A stopping member leaves and then waits this long for its last receive to end, once for each entry. */
 const LAST_RECEIVE_WAITS_MS = [100, 400, 2_500];
@@ -181,13 +184,26 @@ export class Member {
       await workOff(claim, handler, {
         ...options,
         signal,
-        onFailure: options.onFailure ?? warnOfFailure,
+        onFailure: (error, message) => {
+          this.#warnOfLoop(error, message);
+          (options.onFailure ?? warnOfFailure)(error, message);
+        },
         onSuccess: (message) => acks.add(message),
         onFinished: this.#claimSize.measure(),
       });
     } finally {
       acks.stop();
     }
+  }
+
+  #warnOfLoop(error: unknown, { attempt }: DeliveredMessage): void {
+    const { delay, terminal } = rejectionOf(error);
+    if (!this.#terms?.retriesAtOnce || attempt < LOOP_ATTEMPTS || delay || terminal) return;
+    const { warn = warnOnConsole, path } = this.#context;
+    warnOnce(
+      warn,
+      `${path()} redelivers a failing message without a pause; set its backoff, as in queue.update({ backoff: { base: '5s' } })`,
+    );
   }
 
   #keepLease(claim: HeldClaim, { leaseMs }: Terms): () => void {

@@ -13,7 +13,7 @@ export interface JsonMembers {
   readonly [name: string]: unknown;
 }
 
-export class Message {
+export class Message<Payload = unknown> {
   readonly offset: number;
   /** When the service accepted the message, in epoch milliseconds. */
   readonly timestamp: number;
@@ -38,7 +38,9 @@ export class Message {
     this.#properties = properties;
   }
 
-  /** Parses the body regardless of its content type. Throws SyntaxError on invalid JSON. */
+  /** Parses the body regardless of its content type. Throws SyntaxError on invalid JSON. Only a schema checks the type. */
+  json(): Payload;
+  json<Value>(): Value;
   json(): unknown {
     return JSON.parse(this.text());
   }

@@ -1,21 +1,20 @@
 /** Nack options, and the error that a handler throws to set them (SPEC S7). */
 
-import { invalid } from './client-error.ts';
 import type { Duration } from './group-settings.ts';
 
 export interface NackOptions {
-  /** Redelivers after this delay (at most 30 days) without counting a failure. Default: the group's back-off. */
+  /** Redelivers after this delay (at most 30 days) without counting a failure. Default: the `backoff` setting. */
   readonly delay?: Duration | undefined;
   /** Marks the message dead immediately. */
   readonly terminal?: boolean | undefined;
 }
 
 export interface Rejection extends NackOptions {
-  /** Shown in the group's deliveries. Truncated to 255 bytes. */
+  /** Shown in the group's deliveries and in the dead letter. Truncated to 255 bytes. */
   readonly reason?: string | undefined;
 }
 
-/** Throw this from a handler to override the group's retry policy for one message. */
+/** Throw this from a handler to override the retry policy for one message. */
 export class Nack extends Error {
   override readonly name = 'Nack';
   readonly options: NackOptions;
@@ -26,9 +25,14 @@ export class Nack extends Error {
   }
 }
 
+/** Never throws, whatever a handler threw. */
 export function rejectionOf(thrown: unknown): Rejection {
-  const reason = thrown instanceof Error ? thrown.message || thrown.name : String(thrown);
-  return thrown instanceof Nack ? { ...thrown.options, reason } : { reason };
+  try {
+    const reason = String(thrown instanceof Error ? thrown.message || thrown.name : thrown);
+    return JSON.parse(JSON.stringify({ ...(thrown instanceof Nack && thrown.options), reason }));
+  } catch {
+    return { reason: 'the handler threw a value that cannot be described' };
+  }
 }
 
 const REASON_BYTES_MAX = 255;
@@ -39,11 +43,7 @@ export function writeRejection({ delay, terminal, reason = '' }: Rejection): obj
   return { delay, terminal, reason: text.slice(0, read) };
 }
 
-export function writeRequeue({ delay, terminal }: Rejection): object {
-  if (delay !== undefined)
-    throw invalid(
-      'delay',
-      'a queue cannot delay a nack; dead-letter to a queue with a message TTL, or use a group',
-    );
-  return { requeue: !terminal };
+export function writeRequeue({ terminal, ...rejection }: Rejection): object {
+  const { delay, reason } = Object(writeRejection(rejection));
+  return { requeue: !terminal, delay, reason: reason || undefined };
 }

@@ -12,7 +12,7 @@ export const warnOnConsole: Warn = (message, error) => {
 const WARNINGS_MAX = 100;
 const warned = new WeakMap<Warn, Set<string>>();
 
-function warnOnce(warn: Warn, message: string): void {
+export function warnOnce(warn: Warn, message: string): void {
   const messages = warned.get(warn) ?? new Set();
   if (messages.has(message) || messages.size >= WARNINGS_MAX) return;
   warned.set(warn, messages.add(message));
@@ -74,7 +74,8 @@ function converted(name: string, value: unknown): unknown {
   return value === 'continue' ? () => {} : undefined;
 }
 
-const PAGES = 'stream filter match matchUnfiltered fromDefault onGap pageBytes=max_bytes signal';
+const PAGES =
+  'stream key filter match matchUnfiltered fromDefault onGap pageBytes=max_bytes signal';
 const START = `${PAGES} from consumer commit track onFuture ifStreamId`;
 const MEMBER = 'member max lease onLost onGap signal';
 const BATCH = 'publisher firstId=publishing_id epoch';
@@ -88,11 +89,11 @@ export const normalize = {
   polling: accepting('polling', 'mode maxIntervalMs'),
   publisher: accepting(
     'publisher',
-    'stream name=publisher epoch firstId=publishing_id fencingToken create lingerMs maxBatch bufferBytes requestsInFlight',
+    'stream name=publisher epoch firstId=publishing_id fencingToken create lingerMs maxBatch bufferBytes requestsInFlight schema',
   ),
   message: accepting(
     'message',
-    'json text body base64 contentType key routingKey headers properties publishingId delayMs deliverAt',
+    'json text body base64 contentType key routingKey headers properties publishingId delay delayMs deliverAt',
     "{ text: 'hello' } or { json: value }",
   ),
   routedBatch: accepting('publish', BATCH),
@@ -101,7 +102,8 @@ export const normalize = {
   follow: accepting('follow', START),
   consumer: accepting('consumer', 'stream name=consumer'),
   consume: accepting('consume', `${PAGES} name=consumer pageMessages=limit`),
-  group: accepting('group', 'stream superStream name=group'),
+  group: accepting('group', 'stream superStream name=group schema'),
+  queue: accepting('queue', 'schema'),
   claims: accepting('claims', MEMBER),
   work: accepting('work', `${MEMBER} concurrency onFailure stopAfter stopWhenIdle`),
   receive: accepting('receive', 'member max waitSeconds=wait lease requestId onGap signal'),

@@ -1,8 +1,11 @@
 /** Validates a message's delay before it is sent (SPEC L2, L3). */
 import { invalid } from './client-error.ts';
+import { type Duration, millisecondsOf } from './duration.ts';
 
 /** Set at most one. */
 export interface OutgoingDelay {
+  /** Like `delayMs`, but also takes a duration such as `'10m'`. */
+  readonly delay?: Duration;
   /** Counts from when the service accepts the message. At most 10 years; 0 or less means no delay. */
   readonly delayMs?: number;
   /** Epoch milliseconds, RFC 3339 or a Date. A past time means no delay. */
@@ -19,7 +22,20 @@ export type WrittenDelay = { readonly delay_ms: number } | { readonly deliver_at
 
 const DELAY_MS_MAX = 315_360_000_000;
 
-export function writeDelay({ delayMs, deliverAt }: OutgoingDelay): WrittenDelay | undefined {
+export function writeDelay(message: OutgoingDelay): WrittenDelay | undefined {
+  const { delay, delayMs, deliverAt } = message;
+  if (delay === undefined) return writeExact(message);
+  if (delayMs !== undefined || deliverAt !== undefined)
+    throw invalid('delay', 'set only one of delay, delayMs and deliverAt');
+  const ms = millisecondsOf(delay);
+  if (Number.isInteger(ms) && ms <= DELAY_MS_MAX) return { delay_ms: Math.max(ms, 0) };
+  throw invalid(
+    'delay',
+    "delay must be milliseconds or a duration such as '10m' or '2d', of at most 10 years",
+  );
+}
+
+function writeExact({ delayMs, deliverAt }: OutgoingDelay): WrittenDelay | undefined {
   if (delayMs !== undefined && deliverAt !== undefined) {
     throw invalid('deliverAt', 'delayMs and deliverAt are mutually exclusive');
   }

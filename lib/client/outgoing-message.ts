@@ -7,8 +7,8 @@ import { decodeBase64 } from './message-object.ts';
 import type { OutgoingDelay } from './outgoing-delay.ts';
 
 /** Set exactly one. It determines the default content type. */
-export type OutgoingBody =
-  | { readonly json: unknown }
+export type OutgoingBody<Payload = unknown> =
+  | { readonly json: Payload }
   | { readonly text: string }
   | { readonly body: Uint8Array }
   | { readonly base64: string };
@@ -29,7 +29,7 @@ export interface OutgoingProperties {
   readonly amqp?: { readonly [field: string]: unknown };
 }
 
-export type OutgoingMessage = OutgoingBody &
+export type OutgoingMessage<Payload = unknown> = OutgoingBody<Payload> &
   OutgoingDelay & {
     readonly contentType?: string;
     readonly key?: string;

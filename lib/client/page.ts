@@ -8,7 +8,7 @@ import { decodeRecord } from '../wire/record.ts';
 import { Malformed, VarintReader } from '../wire/varint.ts';
 import { canDecompress } from '../wire/zstd.ts';
 import { badAnswer } from './client-error.ts';
-import { type FilterOptions, readRequest } from './filter.ts';
+import { isFiltering, type ReadFilterOptions, readRequest } from './filter.ts';
 import { Message } from './message.ts';
 import type { Transport, WholeAnswer } from './transport.ts';
 
@@ -36,7 +36,7 @@ export interface Page {
   readonly gap?: Gap;
 }
 
-export interface PageQuery extends FilterOptions {
+export interface PageQuery extends ReadFilterOptions {
   readonly stream: string;
   /** Undefined to start at the consumer's stored offset. */
   readonly from: number | string | undefined;
@@ -87,7 +87,8 @@ export function startQuery({ from, streamId, onGap, onFuture, ...query }: PageQu
   };
 }
 
-function decodePage({ headers, bytes }: WholeAnswer, { from, track, filter }: PageQuery): Page {
+function decodePage({ headers, bytes }: WholeAnswer, query: PageQuery): Page {
+  const { from, track } = query;
   const gap = headers.has('varve-gap') ? parseGap(headers.get('varve-gap') ?? '') : undefined;
   const next = integer(headers.get('varve-next'), 'Varve-Next');
   const streamId = headers.get('varve-stream-id');
@@ -98,7 +99,7 @@ function decodePage({ headers, bytes }: WholeAnswer, { from, track, filter }: Pa
   const requested = gap?.requested ?? start;
   const isOffset = typeof from === 'number' && from >= 0 && !track;
   const isExact = isOffset && !headers.has('varve-clamped');
-  const isFiltered = filter !== undefined;
+  const isFiltered = isFiltering(query);
   // A filtered long poll may hit a gap after skipping some messages.
   if (isExact && (isFiltered ? requested < from : requested !== from)) {
     throw badAnswer(`the page starts at offset ${requested}, expected ${from}`);

@@ -12,7 +12,9 @@ import type { Resource } from './resource.ts';
 import { pauseBeforeRetry } from './retry.ts';
 import type { ClientRequest } from './transport.ts';
 
-export type OutgoingMessages = OutgoingMessage | readonly OutgoingMessage[];
+export type OutgoingMessages<Payload = unknown> =
+  | OutgoingMessage<Payload>
+  | readonly OutgoingMessage<Payload>[];
 
 export interface BatchOptions {
   /** Enables deduplication, so a retry stores only the missing messages. */

@@ -16,6 +16,7 @@ import {
   deliverBatch,
 } from './publish-delivery.ts';
 import { PublishingSequence } from './publishing-sequence.ts';
+import { checkOutgoing, requireSchema, type Schema, type SchemaOptions } from './schema.ts';
 
 export interface PublisherOptions extends DeliveryTarget {
   /** Enables deduplication, which makes every retry safe. */
@@ -42,7 +43,7 @@ type State =
   | { readonly kind: 'open' | 'closed' }
   | { readonly kind: 'failed'; readonly error: ClientError };
 
-export class Publisher implements AsyncDisposable {
+export class Publisher<Input = unknown> implements AsyncDisposable {
   readonly #tools: DeliveryTools;
   readonly #options: PublisherOptions;
   readonly #sequence: PublishingSequence | undefined;
@@ -56,8 +57,12 @@ export class Publisher implements AsyncDisposable {
   #isDue = false;
   #stopLinger: (() => void) | undefined;
   #state: State = { kind: 'open' };
+  readonly #schema: Schema | undefined;
+  /** Ends when the messages that wait for an asynchronous validator have entered the buffer, in order. */
+  #validating: Promise<unknown> | undefined;
 
-  constructor(tools: DeliveryTools, options: PublisherOptions) {
+  constructor(tools: DeliveryTools, options: PublisherOptions & SchemaOptions) {
+    this.#schema = requireSchema(options.schema);
     if (options.name !== undefined && (options.requestsInFlight ?? 1) !== 1) {
       throw invalid('requestsInFlight', 'requestsInFlight must be 1 for a named publisher');
     }
@@ -73,7 +78,20 @@ export class Publisher implements AsyncDisposable {
   }
 
   /** Resolves when the message is durable, even if it is delayed. Rejects with {@link ClientError}. */
-  publish(message: OutgoingMessage): Promise<Published> {
+  publish(message: OutgoingMessage<Input>): Promise<Published> {
+    return this.#schema ? this.#addIfValid(this.#schema, message) : this.#add(message);
+  }
+
+  async #addIfValid(schema: Schema, message: OutgoingMessage): Promise<Published> {
+    const checked = checkOutgoing(schema, message);
+    const before = this.#validating;
+    if (checked === undefined && before === undefined) return await this.#add(message);
+    const added = Promise.all([checked, before]).then(() => ({ published: this.#add(message) }));
+    this.#validating = Promise.allSettled([before, added]).then(() => undefined);
+    return await (await added).published;
+  }
+
+  #add(message: OutgoingMessage): Promise<Published> {
     return new Promise((resolve, reject) => {
       const { record, id, delay } = this.#admit(normalize.message(message, this.#tools.warn));
       this.#buffer.add({ record, id, delay, resolve, reject });
@@ -89,6 +107,7 @@ export class Publisher implements AsyncDisposable {
 
   /** Sends queued messages and waits until every earlier publish has succeeded or failed. */
   async flush(): Promise<void> {
+    if (this.#validating !== undefined) await this.#validating;
     const added = this.#added;
     this.#isDue = true;
     this.#pump();
@@ -98,6 +117,7 @@ export class Publisher implements AsyncDisposable {
 
   /** Rejects new messages and flushes the pending ones. */
   async close(): Promise<void> {
+    if (this.#validating !== undefined) await this.#validating;
     if (this.#state.kind === 'open') this.#state = { kind: 'closed' };
     await this.flush();
   }

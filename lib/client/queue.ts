@@ -1,6 +1,6 @@
 /** Declares a queue, publishes to it and consumes it (SPEC Q). */
 
-import type { Duration } from './group-settings.ts';
+import type { Duration, GroupSettings } from './group-settings.ts';
 import { membersOf } from './message-object.ts';
 import { normalize, rejectNull } from './options.ts';
 import { type BatchOptions, type OutgoingMessages, publishRequest } from './publish-request.ts';
@@ -8,6 +8,7 @@ import { Push, type PushStatus } from './push.ts';
 import { type DeliveredMessage, deliveredIn } from './received.ts';
 import { Receiver } from './receiver.ts';
 import type { DeleteOptions, Resource } from './resource.ts';
+import { checkOutgoing, type Schema } from './schema.ts';
 import {
   checkStored,
   type Deduplication,
@@ -26,6 +27,10 @@ export interface QueueSettings {
   readonly messageTtl?: Duration | null;
   /** Deletes the queue after this long without use. */
   readonly expires?: Duration | null;
+  /** The delay before a failed message is delivered again. None by default; `{}` is 5 s, doubling up to 5 min. */
+  readonly backoff?: GroupSettings['backoff'] | null;
+  /** How long a worker keeps a message without extending the lease; 30 s by default. */
+  readonly lease?: Duration | null;
   /** Redeliveries before a message is dead-lettered. Unlimited by default. */
   readonly deliveryLimit?: number | null;
   /** An empty string is the default exchange, which routes by queue name. */
@@ -46,6 +51,8 @@ export interface QueueInfo extends QueueEntry {
   /** Ready and unacknowledged messages. */
   readonly depth: number;
   readonly ready: number;
+  /** The ready messages that were returned with a backoff or delay. */
+  readonly retrying: number;
   readonly unacknowledged: number;
   readonly dead_lettering: number;
   readonly dropped: number;
@@ -59,14 +66,19 @@ export interface QueueInfo extends QueueEntry {
   readonly push?: PushStatus;
 }
 
-/** A failed message is requeued immediately. A terminal nack dead-letters it. */
-export class Queue extends Receiver {
+/** A failed message is requeued after the queue's `backoff`, if it has one. A terminal nack dead-letters it. */
+export class Queue<Payload = unknown, Input = Payload> extends Receiver<Payload> {
   /** The function or URL that Varve calls with the messages, instead of workers. */
   readonly push: Push;
   readonly #resource: Resource;
+  readonly #schema: Schema | undefined;
 
-  constructor(resource: Resource) {
-    super({ ...resource.tools, isQueue: true, path: (...steps) => resource.at(...steps).path });
+  constructor(resource: Resource, schema?: Schema) {
+    super(
+      { ...resource.tools, isQueue: true, path: (...steps) => resource.at(...steps).path },
+      schema,
+    );
+    this.#schema = schema;
     this.#resource = resource;
     this.push = new Push(resource.at('push'));
   }
@@ -77,8 +89,10 @@ export class Queue extends Receiver {
   }
 
   /** Changes only the given settings. */
-  update(settings: QueueSettings): Promise<QueueInfo> {
-    return this.#resource.call('PATCH', { body: settings });
+  async update(settings: QueueSettings): Promise<QueueInfo> {
+    const info = await this.#resource.call<QueueInfo>('PATCH', { body: settings });
+    this.terms = undefined;
+    return info;
   }
 
   describe(): Promise<QueueInfo> {
@@ -90,9 +104,14 @@ export class Queue extends Receiver {
   }
 
   /** Stores all of the messages or none. A full queue is retried under the client's retry policy. */
-  publish(messages: OutgoingMessages, batch: BatchOptions = {}): Promise<StreamPublished> {
+  async publish(
+    messages: OutgoingMessages<Input>,
+    batch: BatchOptions = {},
+  ): Promise<StreamPublished> {
     const options = normalize.routedBatch(batch, this.#resource.tools.warn);
-    return publishRequest(this.#resource, { messages, options, check: checkStored });
+    const schema = this.#schema;
+    if (schema) await Promise.all([messages].flat().map(async (one) => checkOutgoing(schema, one)));
+    return await publishRequest(this.#resource, { messages, options, check: checkStored });
   }
 
   /** Returns the next waiting messages without a lease. With `remove`, a lost response loses them. */

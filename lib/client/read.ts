@@ -3,13 +3,13 @@
  * or skipping messages.
  */
 import { READ_LIMIT_MAX } from '../wire/request-limits.ts';
-import type { FilterOptions } from './filter.ts';
+import type { ReadFilterOptions } from './filter.ts';
 import { linkAbort } from './linked-abort.ts';
 import type { Message } from './message.ts';
 import type { Gap, Page, PageQuery } from './page.ts';
 import { letRequestsLeave } from './timer.ts';
 
-export interface StartOptions extends FilterOptions {
+export interface StartOptions extends ReadFilterOptions {
   readonly stream: string;
   /** A position of the API: an offset, `first` (the default), `last`, `next`, -100, `ts:…`, `1h`. */
   readonly from?: number | string;
@@ -57,12 +57,13 @@ export function startOf({ from, consumer }: StartOptions): ReadCursor {
 export function pageQuery(options: ReadOptions, cursor: ReadCursor): PageQuery {
   const { from, streamId } = cursor;
   const { stream, onGap, onFuture = 'clamp', until, pageBytes } = options;
-  const { filter, match, matchUnfiltered } = options;
+  const { filter, match, matchUnfiltered, key } = options;
   return {
     stream,
     filter,
     match,
     matchUnfiltered,
+    key,
     from,
     streamId: streamId ?? options.ifStreamId,
     onGap: onGap === undefined ? 'error' : 'continue',

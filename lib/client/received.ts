@@ -13,7 +13,7 @@ import {
 } from './message-object.ts';
 import { type Gap, integer, parseGap } from './page.ts';
 
-export class DeliveredMessage extends Message {
+export class DeliveredMessage<Payload = unknown> extends Message<Payload> {
   /** The delivery attempt, from 1. */
   readonly attempt: number;
   /** How often the message was nacked with a delay, which is not a failure. */

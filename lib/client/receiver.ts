@@ -4,10 +4,13 @@ import { invalid } from './client-error.ts';
 import { askGroup, type GroupPlace } from './group-request.ts';
 import { parseTerms, type Terms } from './group-settings.ts';
 import { leave, Member, type MemberOptions } from './member.ts';
-import { normalize, rejectNull } from './options.ts';
+import type { Nack } from './nack.ts';
+import { normalize, rejectNull, warnOnConsole } from './options.ts';
 import type { Gap } from './page.ts';
 import { type Reading, reading } from './reading.ts';
 import { drawName, receive, warnOfGap } from './receive.ts';
+import type { DeliveredMessage } from './received.ts';
+import { requireSchema, type Schema, validate, validMessages } from './schema.ts';
 import type { Handler, HandlerOptions } from './work.ts';
 import { type StopOptions, WorkStop } from './work-stop.ts';
 
@@ -20,12 +23,14 @@ export interface ReceiveOptions extends Pick<MemberOptions, 'max' | 'lease' | 'o
   readonly requestId?: string;
 }
 
-export class Receiver {
+export class Receiver<Payload = unknown> {
   readonly #context: GroupPlace;
+  readonly #schema: Schema | undefined;
   /** Cached by `receive`. */
   protected terms: Terms | undefined;
 
-  constructor(context: GroupPlace) {
+  constructor(context: GroupPlace, schema?: Schema) {
+    this.#schema = requireSchema(schema);
     this.#context = context;
   }
 
@@ -34,7 +39,7 @@ export class Receiver {
    * started messages, and releases the rest with their delivery counts unchanged.
    */
   async work(
-    handler: Handler,
+    handler: Handler<Payload>,
     options: MemberOptions & HandlerOptions & StopOptions = {},
   ): Promise<void> {
     if (typeof handler !== 'function')
@@ -48,7 +53,11 @@ export class Receiver {
         ? { ...this.#context, polling: { ...polling, isShort: () => true } }
         : this.#context;
     try {
-      await new Member(place, { ...settings, signal: stop.signal }).work(handler, settings, stop);
+      await new Member(place, { ...settings, signal: stop.signal }).work(
+        this.#validating(handler),
+        settings,
+        stop,
+      );
     } finally {
       stop.now();
     }
@@ -58,14 +67,14 @@ export class Receiver {
    * Yields claims until the signal aborts. Requesting the next claim acknowledges the previous one, except for nacked
    * messages; breaking out of the loop does not.
    */
-  claims(options: MemberOptions = {}): Reading<Claim> {
+  claims(options: MemberOptions = {}): Reading<Claim<Payload>> {
     return reading(normalize.claims(options, this.#context.warn), (bound) =>
-      new Member(this.#context, bound).claims(),
+      this.#validClaims(new Member(this.#context, bound).claims()),
     );
   }
 
-  /** Receives one claim, which must be settled before its lease expires. Undefined if no message is available. */
-  async receive(options: ReceiveOptions = {}): Promise<Claim | undefined> {
+  /** Receives one claim, which must be settled before its lease expires. Undefined if no message is available. With a schema, it omits the invalid messages. */
+  async receive(options: ReceiveOptions = {}): Promise<Claim<Payload> | undefined> {
     this.terms ??= await askGroup(
       this.#context,
       { method: 'GET', signal: rejectNull(options).signal },
@@ -94,11 +103,44 @@ export class Receiver {
     if (gap !== undefined) onGap(gap);
     return token === undefined
       ? undefined
-      : new HeldClaim(this.#context, { token, messages }, terms);
+      : await this.#valid(new HeldClaim(this.#context, { token, messages }, terms));
   }
 
   /** Releases the member's messages for immediate redelivery. A group does not count that as a failure. */
   leave(member: string): Promise<void> {
     return leave(this.#context, member);
+  }
+
+  /** A terminal nack is otherwise silent, and a queue without a dead-letter exchange drops the message. */
+  async #check(schema: Schema, message: DeliveredMessage): Promise<Nack | undefined> {
+    const nack = await validate(schema, message);
+    const { warn = warnOnConsole, path } = this.#context;
+    if (nack) warn(`the message at offset ${message.offset} of ${path()} is dead: ${nack.message}`);
+    return nack;
+  }
+
+  #validating(typed: Handler<Payload>): Handler {
+    const [schema, handler] = [this.#schema, typed as Handler];
+    if (schema === undefined) return handler;
+    return async (message, context) => {
+      const nack = await this.#check(schema, message);
+      if (nack) throw nack;
+      return handler(message, context);
+    };
+  }
+
+  async #valid(claim: HeldClaim): Promise<Claim<Payload>> {
+    const schema = this.#schema;
+    const valid = schema ? await validMessages(claim, (one) => this.#check(schema, one)) : claim;
+    return valid as Claim<Payload>;
+  }
+
+  async *#validClaims(
+    claims: AsyncIterable<HeldClaim>,
+  ): AsyncGenerator<Claim<Payload>, void, void> {
+    for await (const claim of claims) {
+      const valid = await this.#valid(claim);
+      if (valid.messages.length > 0) yield valid;
+    }
   }
 }

@@ -1,8 +1,10 @@
 /** Declares, inspects and maintains one stream, and publishes atomic batches to it. */
 import { badAnswer } from './client-error.ts';
 import type { ConsumerInfo } from './consumer.ts';
+import type { FollowOptions } from './follow.ts';
+import type { Group } from './group.ts';
 import type { Duration, GroupEntry } from './group-settings.ts';
-import type { JsonMembers } from './message.ts';
+import type { JsonMembers, Message } from './message.ts';
 import { normalize } from './options.ts';
 import {
   type BatchOptions,
@@ -10,7 +12,11 @@ import {
   type OutgoingMessages,
   publishRequest,
 } from './publish-request.ts';
+import type { Publisher, PublisherOptions } from './publisher.ts';
+import type { ReadOptions } from './read.ts';
+import type { Reading } from './reading.ts';
 import type { DeleteOptions, Listing, ListOptions, Resource } from './resource.ts';
+import type { SchemaOptions } from './schema.ts';
 
 export interface Deduplication {
   readonly header?: string;
@@ -97,11 +103,33 @@ export interface ReadPlan {
   readonly expires_at: number;
 }
 
-export class Stream {
+type Own<Options> = Omit<Options, 'stream'>;
+
+/** The client's methods, applied to one stream. */
+export interface StreamMethods<Payload = unknown> {
+  /** Reads from a position to the tail. */
+  read(options?: Own<ReadOptions>): Reading<Message<Payload>>;
+  /** Reads from a position and waits for new messages. */
+  follow(options?: Own<FollowOptions>): Reading<Message<Payload>>;
+  group<Output = Payload>(name: string, options?: SchemaOptions<Output, unknown>): Group<Output>;
+  publisher<Input = Payload>(
+    options?: Own<PublisherOptions> & SchemaOptions<unknown, Input>,
+  ): Publisher<Input>;
+}
+
+export class Stream<Payload = unknown> {
+  readonly read: StreamMethods<Payload>['read'];
+  readonly follow: StreamMethods<Payload>['follow'];
+  readonly group: StreamMethods<Payload>['group'];
+  readonly publisher: StreamMethods<Payload>['publisher'];
   readonly #resource: Resource;
 
-  constructor(resource: Resource) {
+  constructor(resource: Resource, { read, follow, group, publisher }: StreamMethods<Payload>) {
     this.#resource = resource;
+    this.read = read;
+    this.follow = follow;
+    this.group = group;
+    this.publisher = publisher;
   }
 
   /** Creates the stream idempotently. Rejects with `settings_mismatch` if it exists with other settings. */
@@ -123,7 +151,10 @@ export class Stream {
   }
 
   /** Stores all of the messages or none. For a continuous flow, use `publisher()` of the client. */
-  publish(messages: OutgoingMessages, batch: StreamPublishOptions = {}): Promise<StreamPublished> {
+  publish(
+    messages: OutgoingMessages<Payload>,
+    batch: StreamPublishOptions = {},
+  ): Promise<StreamPublished> {
     const options = normalize.streamBatch(batch, this.#resource.tools.warn);
     const { expectedOffset, fencingToken, create } = options;
     return publishRequest<StreamPublished>(this.#resource, {

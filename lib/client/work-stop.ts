@@ -1,6 +1,6 @@
 /** Decides when `work` ends: on its signal, after a time, or when it is idle (SPEC LR11). */
 import { invalid } from './client-error.ts';
-import { type Duration, millisecondsOf } from './group-settings.ts';
+import { type Duration, millisecondsOf } from './duration.ts';
 import { type LinkedAbort, linkAbort } from './linked-abort.ts';
 import type { Timer } from './timer.ts';
 
@@ -16,7 +16,7 @@ export interface StopOptions {
 const TIMER_MS_MAX = 24 * 86_400_000;
 
 function parseMs(field: string, duration: Duration): number {
-  const ms = duration === '' ? Number.NaN : millisecondsOf(duration);
+  const ms = millisecondsOf(duration);
   if (typeof ms === 'number' && ms <= TIMER_MS_MAX) return ms;
   throw invalid(
     field,

@@ -12,8 +12,8 @@ import { Slots } from './slots.ts';
  * Resolving acknowledges the message and throwing nacks it. The signal aborts when the claim may be lost, after which
  * another member may process the same message.
  */
-export type Handler = (
-  message: DeliveredMessage,
+export type Handler<Payload = unknown> = (
+  message: DeliveredMessage<Payload>,
   context: { readonly signal: AbortSignal },
 ) => unknown;
 
@@ -154,7 +154,7 @@ class NackBatcher {
       const isAlike = (one: Failure) => sameText(one.rejection, rejection);
       const alike = this.#waiting.filter(isAlike);
       this.#waiting = this.#waiting.filter((one) => !isAlike(one));
-      await this.#claim.nack(
+      await this.#claim.fail(
         alike.map(({ message }) => message),
         rejection,
       );

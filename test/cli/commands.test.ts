@@ -281,6 +281,23 @@ test('queues: create, publish, inspect and remove', async () => {
   });
   expect(await ok('queues list')).toMatch(/tasks +priority/);
   expect(await json('queues purge tasks')).toEqual({ purged: 1 });
+  await ok('queues create dead');
+  await ok(
+    'queues update tasks --backoff 1h --lease 2m --set dead_letter_exchange="" --dead-letter-routing-key dead',
+  );
+  expect(await json('queues info tasks')).toMatchObject({
+    settings: { backoff: { base: '1h', cap: '1h' }, lease: '2m' },
+  });
+  await ok('publish tasks --queue job');
+  const claim = await connect({ url }).queue('tasks').receive();
+  await claim.nack(claim.messages, { terminal: true, reason: 'no\u001b' });
+  expect(await ok('queues get dead')).toMatch(/job {2}\(rejected in tasks: no\\u001b\)$/);
   await ok('queues delete tasks');
   expect(await varve('queues info tasks')).toMatchObject({ code: 3 });
+});
+
+test('F10: read --key prints only that key', async () => {
+  for (const key of ['a', 'b']) await ok(`publish keyed --create --key ${key} of-${key}`);
+
+  expect(await ok('read keyed --key b --raw')).toBe('of-b');
 });

@@ -22,6 +22,13 @@ async function usePolicies(varve) {
   ).toMatchObject({ dry_run: true, changes: [] });
 }
 
+async function usePush({ push }) {
+  await push.set({ url: 'https://shop.example/hook', format: 'batch', batchSize: 5, paused: true });
+  await push.update({ rate: { calls: 1 } });
+  expect(await push.describe()).toMatchObject({ batch_size: 5, status: { state: 'paused' } });
+  await push.delete();
+}
+
 async function useQueues(varve) {
   const queue = varve.queue('a/q');
   await queue.declare({ maxLength: 5 });
@@ -40,6 +47,7 @@ async function useQueues(varve) {
   await queue.leave('ada');
   expect(await queue.get()).toMatchObject([{ offset: 1, redelivered: true }]);
   expect(await queue.purge()).toEqual({ purged: 2 });
+  await usePush(queue);
   await queue.delete();
 }
 
@@ -103,6 +111,7 @@ async function useGroup(group, source) {
   await group.leave('m');
   await group.seek('first');
   expect(await group.info()).toMatchObject({ name: 'g', lag: { messages: 2 } });
+  await usePush(group);
   await group.delete();
   expect(await names(source.groups())).toEqual([]);
 }
@@ -208,14 +217,14 @@ test('HTTP spellings are honoured, and an unknown option warns once', async ({ a
     publishingId: 5,
   });
   for (const _ of [1, 2])
-    await publisher.publish({ base64: 'AQ==', routing_key: 'r', content_type: 'a/b', delay: 1 });
+    await publisher.publish({ base64: 'AQ==', routing_key: 'r', content_type: 'a/b', later: 1 });
   await varve.stream('s').trim(1);
 
   expect(await all(varve.read({ stream: 's', from: 0, on_gap: 'continue' }))).toMatchObject([
     { body: Uint8Array.of(1), routingKey: 'r', contentType: 'a/b' },
   ]);
   expect(onWarning.mock.calls).toEqual([
-    [expect.stringMatching(/unknown message option "delay".*delayMs/)],
+    [expect.stringMatching(/unknown message option "later".*delayMs/)],
   ]);
 });
 

@@ -1,11 +1,13 @@
 /** `varve queues`: settings, depth and waiting messages of queues. */
 import type { Command } from 'commander';
+import { BACK_OFF_DEFAULT } from '../../core/groups/group.ts';
 import {
   byteSize,
   commandGroup,
   deleteCommand,
   integer,
   listCommand,
+  milliseconds,
   numberOrText,
   settingsOf,
   withDeadLetters,
@@ -16,7 +18,7 @@ import type { Context } from '../shared/context.ts';
 import { messageLines } from './read.ts';
 
 const EXAMPLES = [
-  "create jobs --delivery-limit 5 --dead-letter-exchange '' --dead-letter-routing-key failed",
+  "create jobs --backoff 10s --delivery-limit 5 --dead-letter-exchange '' --dead-letter-routing-key failed",
   'update jobs --max-length 10000 --overflow reject-publish',
   'info jobs',
   'get failed --max 10',
@@ -85,6 +87,12 @@ function addRemovals(queues: Command, context: Context): void {
     });
 }
 
+/** A base above the default cap raises the cap. `--set backoff=…` reaches the other fields. */
+function backoff(text: string): object {
+  const base = milliseconds(text);
+  return { base, ...(base > BACK_OFF_DEFAULT.capMs && { cap: base }) };
+}
+
 function withSettings(command: Command): Command {
   return withSet(
     withDeadLetters(command)
@@ -97,6 +105,8 @@ function withSettings(command: Command): Command {
         numberOrText,
       )
       .option('--expires <duration>', 'delete the queue after this long without use', numberOrText)
+      .option('--backoff <duration>', 'wait this long before a retry, doubling up to 5m', backoff)
+      .option('--lease <duration>', 'time to process a message, such as 30s', numberOrText)
       .option('--delivery-limit <count>', 'redeliveries before a message is dead', integer)
       .option('--single-active-consumer', 'deliver to one member at a time'),
   );

@@ -36,6 +36,7 @@ export function addRead(program: Command, context: Context): void {
       .command(`${name} <stream>`)
       .option('--from <position>', 'an offset, first, last, next, -100, 1h or a time', position)
       .option('-f, --follow', 'wait for new messages')
+      .option('-k, --key <key>', 'only messages with this key')
       .option('--filter <filter>', 'comma-separated filter values, or a JSON filter', filter)
       .option('-H, --header <name=value>', 'only messages with this header; repeatable', pairs)
       .option('--match <mode>', 'whether all conditions must match (default), or any')
@@ -50,6 +51,7 @@ export function addRead(program: Command, context: Context): void {
       'after',
       examples(
         'read orders --from 1h',
+        'read orders --key customer-7',
         'read orders --filter north,south --match any',
         'read orders --json | jq .json.total',
       ),
@@ -157,5 +159,15 @@ function textLine(message: Message): string {
   const [kind, text] = bodyOf(message);
   const shown = kind === 'base64' ? `(${body.length} bytes of ${contentType})` : text;
   const content = printable(key === undefined ? shown : `[${key}]  ${shown}`);
-  return `${String(offset).padStart(6)}  ${new Date(timestamp).toISOString()}  ${content}\n`;
+  return `${String(offset).padStart(6)}  ${new Date(timestamp).toISOString()}  ${content}${deathOf(message)}\n`;
+}
+
+/** Where and why a dead letter last died. */
+function deathOf(message: Message): string {
+  if (!message.headersText.includes('"x-death"')) return '';
+  const { queue, group, reason, error } = Object(Object(message.headers['x-death'])[0]);
+  if (typeof reason !== 'string') return '';
+  return printable(
+    `  (${reason} in ${group ? `${queue}/${group}` : queue}${error ? `: ${error}` : ''})`,
+  );
 }

@@ -41,6 +41,7 @@ export function QueueView({
               style="stats"
               values={{
                 Ready: count(info.ready),
+                Retrying: count(info.retrying),
                 'In flight': count(info.unacknowledged),
                 Members: count(info.members),
                 'Dead-lettering': count(info.dead_lettering),

@@ -13,7 +13,7 @@ export function DestinationActions({
   kind: 'stream' | 'queue';
   name: string;
 }): VNode {
-  const destination = client[kind](name);
+  const destination = kind === 'stream' ? client.stream(name) : client.queue(name);
   return (
     <>
       <Publish

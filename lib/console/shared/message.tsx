@@ -61,6 +61,8 @@ interface Death {
   readonly queue: string;
   readonly group?: string;
   readonly reason: string;
+  /** The reason of the last nack. */
+  readonly error?: string;
   readonly count: number;
   readonly time: number;
 }
@@ -88,7 +90,10 @@ function deathsOf({ headers }: Pick<Message, 'headers'>) {
   return deaths.toReversed().map((death) => {
     const place = death.group ? `${death.queue} / ${death.group}` : death.queue;
     const times = death.count > 1 ? `, ${count(death.count)} times` : '';
-    return { at: death.time, reason: `${death.reason} in ${place}${times}` };
+    return {
+      at: death.time,
+      reason: `${death.reason} in ${place}${times}${death.error ? `: ${death.error}` : ''}`,
+    };
   });
 }
 

@@ -31,7 +31,7 @@ export function Messages({ info }: { info: StreamInfo }): VNode {
           label="Filter"
           name="filter"
           initial={filter}
-          placeholder="header=value, filter values or JSON"
+          placeholder="key=value, header=value, filter values or JSON"
         />
         <button type="submit">Apply</button>
       </Form>
@@ -51,10 +51,14 @@ export function Messages({ info }: { info: StreamInfo }): VNode {
   );
 }
 
-function parseFilter(text: string): Filter | undefined {
-  if (/^\s*[[{]/.test(text)) return parseJson('The filter', text);
+/** A header that is named `key` takes the JSON form. */
+function parseFilter(text: string): { filter?: Filter | undefined; key?: string } {
+  if (/^\s*[[{]/.test(text)) return { filter: parseJson('The filter', text) };
   const [, name, value = ''] = /^([^=]+)=(.*)$/.exec(text) ?? [];
-  return name === undefined ? text.trim() || undefined : { [name.trim()]: value.trim() };
+  if (name === undefined) return { filter: text.trim() || undefined };
+  return name.trim() === 'key'
+    ? { key: value.trim() }
+    : { filter: { [name.trim()]: value.trim() } };
 }
 
 /** Disconnects while inactive, and starts again from the latest messages. */
@@ -75,7 +79,7 @@ function useTail(stream: string, filter: string, isActive: boolean): Loaded<Mess
       for await (const message of client.follow({
         stream,
         from,
-        filter: parseFilter(filter),
+        ...parseFilter(filter),
         signal: abort.signal,
         onGap() {},
       })) {
@@ -145,7 +149,7 @@ function History({
         client.read({
           stream: info.name,
           from: position(from),
-          filter: parseFilter(filter),
+          ...parseFilter(filter),
           limit: ROWS,
           signal,
           onGap(gap) {

@@ -114,6 +114,7 @@ test('what is in this stream: tail, pause, jump, filter and publish', async ({
     ['2020-01-31 09:00', '', '0'],
     ['first', 'region=eu', '3'],
     ['', 'region=eu', '8'],
+    ['first', 'key=customer-2', '2'],
   ]) {
     await page.getByLabel('Jump to').fill(from);
     await page.getByLabel('Filter').fill(filter);

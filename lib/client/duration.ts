@@ -1,0 +1,27 @@
+/** Durations that the client evaluates itself. */
+
+/** `'1m'`, `'500ms'`, or milliseconds. */
+export type Duration = string | number;
+
+const UNITS_MS: ReadonlyMap<string | undefined, number> = new Map([
+  ['ms', 1],
+  ['s', 1_000],
+  ['m', 60_000],
+  ['h', 3_600_000],
+  ['d', 86_400_000],
+  ['w', 604_800_000],
+]);
+
+/** NaN unless the duration consists of units up to weeks, as in `1m30s`, `1.5h`, `7D` or `PT5M`. */
+export function millisecondsOf(duration: Duration): number {
+  if (typeof duration !== 'string') return duration;
+  const text = duration.startsWith('PT') ? duration.slice(2).toLowerCase() : duration;
+  let ms = 0;
+  const rest = text
+    .replace(/[HD]/g, (unit) => unit.toLowerCase())
+    .replace(/([0-9.]+)([a-z]+)/g, (_, count, unit) => {
+      ms += Number(count) * (UNITS_MS.get(unit) ?? Number.NaN);
+      return '';
+    });
+  return rest === '' && text !== '' ? Math.round(ms) : Number.NaN;
+}

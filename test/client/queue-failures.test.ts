@@ -1,0 +1,100 @@
+/** What a worker does with a handler's errors. */
+import { expect, vi } from 'vitest';
+import { Nack } from '../../lib/client/connect.ts';
+import { clientOf, fetchOf } from '../support/client/client-api.ts';
+import { groupTest } from '../support/groups/group-test.ts';
+
+const test = groupTest('embedded');
+const IDLE = { stopWhenIdle: true, onFailure() {} };
+const TO_FAILED = { deadLetterExchange: '', deadLetterRoutingKey: 'failed' };
+
+async function queueOf(api, settings = {}, options = {}) {
+  const onWarning = vi.fn();
+  const client = clientOf(api, { onWarning, ...options });
+  await client.queue('failed').declare();
+  const queue = client.queue('q');
+  await queue.declare({ ...TO_FAILED, ...settings });
+  await queue.publish({ text: 'job' });
+  const warnings = () => onWarning.mock.calls.map(([text]) => text);
+  return { client, queue, warnings, failed: client.queue('failed') };
+}
+
+const throwing = (thrown: unknown) => () => {
+  throw thrown;
+};
+
+test('Q2: a Nack delays a job, and the last error travels with its dead letter', async ({
+  api,
+}) => {
+  const { queue, failed, warnings } = await queueOf(api, { deliveryLimit: 0, lease: '2m' });
+
+  await queue.work(throwing(new Nack('later', { delay: '1h' })), IDLE);
+  expect(await queue.describe()).toMatchObject({ retrying: 1 });
+  await api.clock.advance(3_600_000);
+  await queue.work(throwing(new Error('mailbox is full')), IDLE);
+
+  expect(await failed.get()).toMatchObject([
+    { headers: { 'x-death': [{ error: 'mailbox is full' }] } },
+  ]);
+  expect(warnings()).toEqual([]);
+});
+
+test('Q2: a worker takes the queue’s lease', async ({ api }) => {
+  const { queue } = await queueOf(api, { lease: '2m' });
+  await queue.receive();
+
+  await api.clock.advance(119_000);
+
+  expect(await queue.receive({ requestId: 'second' })).toBeUndefined();
+});
+
+test.for([
+  ['an invalid delay', new Nack('no', { delay: 'soon' })],
+  ['a delay with terminal', new Nack('no', { delay: '1h', terminal: true })],
+  ['a delay that is no JSON', new Nack('no', { delay: 1n })],
+  ['options that are null', new Nack('no', null)],
+  ['an object without a text', Object.create(null)],
+  ['an error whose message is a number', Object.assign(new Error('no'), { message: 7 })],
+])('S7: %s stops no worker', async ([, thrown], { api }) => {
+  const { client, queue, failed } = await queueOf(api, { deliveryLimit: 0 });
+  await client.stream('s').publish({ text: 'job' }, { create: true });
+  const group = client.stream('s').group('g');
+  await group.declare({ maxAttempts: 1, lease: '2m' });
+
+  for (const receiver of [queue, group]) await receiver.work(throwing(thrown), IDLE);
+
+  expect(await failed.get()).toHaveLength(1);
+  expect(await group.describe()).toMatchObject({ dead: 1 });
+});
+
+test('Q2: a server that refuses delay and reason gets a plain nack', async ({ api }) => {
+  // Renames the fields, so that this server does not know them either.
+  const fetch = (url, init) => {
+    const text = new TextDecoder().decode(init.body).replace(/"(delay|reason)":/g, '"_$1":');
+    return fetchOf(api)(url, url.endsWith('/nack') ? { ...init, body: Buffer.from(text) } : init);
+  };
+  const { queue, failed, warnings } = await queueOf(
+    api,
+    { deliveryLimit: 0, lease: '2m' },
+    { fetch },
+  );
+
+  await queue.work(throwing(new Nack('later', { delay: '1h' })), IDLE);
+
+  expect(await failed.get()).toHaveLength(1);
+  expect(warnings()[0]).toContain('plainer nack');
+});
+
+test.for([
+  [{}, 1],
+  [{ backoff: { base: 0 } }, 0],
+] as const)(
+  'Q2: redelivery with %j warns %i times of a loop',
+  async ([settings, count], { api }) => {
+    const { queue, warnings } = await queueOf(api, { deliveryLimit: 5, lease: '2m', ...settings });
+
+    await queue.work(throwing(new Error('no')), IDLE);
+
+    expect(warnings().filter((text) => text.includes('set its backoff'))).toHaveLength(count);
+  },
+);

@@ -1,0 +1,96 @@
+import { expect, vi } from 'vitest';
+import * as z from 'zod';
+import { clientOf } from '../support/client/client-api.ts';
+import { QUIET } from '../support/client/client-group-steps.ts';
+import { groupTest } from '../support/groups/group-test.ts';
+import { settle } from '../support/manual-clock.ts';
+
+const test = groupTest('embedded');
+const schema = z.object({ id: z.string().transform(Number) });
+const MIXED = [{ json: { id: '1' } }, { json: { id: 2 } }, { text: '{' }, { json: { id: '4' } }];
+
+const WAYS = {
+  work: (group, seen) => group.work((one) => seen.push(one.json()), { stopWhenIdle: true }),
+  async claims(group, seen) {
+    for await (const claim of group.claims({ max: 1 })) {
+      await claim.ack();
+      if (seen.push(claim.messages[0].json()) === 2) break;
+    }
+  },
+  async receive(group, seen) {
+    for (let claim = await group.receive(); claim; claim = await group.receive()) {
+      seen.push(...claim.messages.map((one) => one.json()));
+      await claim.ack();
+    }
+  },
+};
+
+test.for(Object.entries(WAYS))(
+  'LR12: %s gives the schema’s output, and an invalid message is dead with its issues',
+  async ([, consume], { api }) => {
+    const onWarning = vi.fn();
+    const stream = clientOf(api, { onWarning }).stream('s');
+    await stream.publish(
+      MIXED.map((one) => ({ ...one, key: 'k' })),
+      { create: true },
+    );
+    const group = stream.group('g', { schema });
+    await group.declare({ ...QUIET, ordering: 'key' });
+    const seen: unknown[] = [];
+
+    await consume(group, seen);
+
+    expect(seen).toEqual([{ id: 1 }, { id: 4 }]);
+    expect(await Array.fromAsync(group.deliveries())).toMatchObject([
+      {
+        offset: 1,
+        status: 'dead',
+        reason: expect.stringMatching(/^invalid payload: id: .*string/),
+      },
+      { offset: 2, status: 'dead', reason: 'invalid payload: the body is not JSON' },
+    ]);
+    expect(onWarning).toHaveBeenCalledTimes(2);
+  },
+);
+
+test('LR12: a publish is validated, in order even if the validator is asynchronous', async ({
+  api,
+}) => {
+  const client = clientOf(api);
+  const slow = z.number().refine(async (n) => {
+    if (n === 1) await settle();
+    return n !== 2;
+  });
+  const publisher = client.stream('s').publisher({ create: true, schema: slow });
+  const results = Promise.allSettled([1, 2, 3].map((json) => publisher.publish({ json })));
+  await publisher.close();
+
+  expect((await Array.fromAsync(client.stream('s').read())).map((one) => one.json())).toEqual([
+    1, 3,
+  ]);
+  expect((await results)[1]).toMatchObject({ reason: { code: 'invalid_request' } });
+
+  const queue = client.queue('q', { schema });
+  await queue.declare();
+  await expect(queue.publish(MIXED)).rejects.toThrow(/invalid payload: id/);
+  await queue.publish(MIXED[0]);
+  expect((await queue.get({ max: 9 })).map((one) => one.json())).toEqual([{ id: '1' }]);
+  expect(() => client.queue('q', { schema: {} })).toThrow('Standard Schema');
+});
+
+test('L2: a message’s delay can be a duration', async ({ api }) => {
+  const stream = clientOf(api).stream('s');
+  const delays = ['10m', '2D', '1h30m', 500];
+  const { held } = await stream.publish(
+    delays.map((delay) => ({ text: '', delay })),
+    { create: true },
+  );
+
+  expect(held.map(({ due }) => due - api.clock.nowMs())).toEqual([
+    600_000, 172_800_000, 5_400_000, 500,
+  ]);
+  for (const wrong of [{ delay: 'soon' }, { delay: '' }, { delay: 1, delayMs: 1 }])
+    await expect(stream.publish({ text: '', ...wrong })).rejects.toMatchObject({
+      details: { field: 'delay' },
+    });
+});
