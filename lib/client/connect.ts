@@ -90,7 +90,7 @@ export interface ConnectOptions {
 }
 
 export interface Client {
-  stream<Payload = unknown>(name: string): Stream<Payload>;
+  stream<Payload = unknown, Input = Payload>(name: string): Stream<Payload, Input>;
   streams(options?: ListOptions): Listing<StreamEntry>;
   queue<Payload = unknown, Input = Payload>(
     name: string,

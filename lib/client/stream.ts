@@ -117,7 +117,7 @@ export interface StreamMethods<Payload = unknown> {
   ): Publisher<Input>;
 }
 
-export class Stream<Payload = unknown> {
+export class Stream<Payload = unknown, Input = Payload> {
   readonly read: StreamMethods<Payload>['read'];
   readonly follow: StreamMethods<Payload>['follow'];
   readonly group: StreamMethods<Payload>['group'];
@@ -152,7 +152,7 @@ export class Stream<Payload = unknown> {
 
   /** Stores all of the messages or none. For a continuous flow, use `publisher()` of the client. */
   publish(
-    messages: OutgoingMessages<Payload>,
+    messages: OutgoingMessages<Input>,
     batch: StreamPublishOptions = {},
   ): Promise<StreamPublished> {
     const options = normalize.streamBatch(batch, this.#resource.tools.warn);

@@ -13,7 +13,7 @@ export function DestinationActions({
   kind: 'stream' | 'queue';
   name: string;
 }): VNode {
-  const destination = kind === 'stream' ? client.stream(name) : client.queue(name);
+  const destination = client[kind](name);
   return (
     <>
       <Publish
