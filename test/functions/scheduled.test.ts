@@ -11,7 +11,11 @@ beforeAll(() => {
 
 test.each([
   ['maintain', 'maintained', { done: 3, failed: 1, overdue_ms: 250 }],
-  ['deliver', 'delivered', { done: 0, failed: 0, overdue_ms: 0, checks_overdue_ms: 0 }],
+  [
+    'deliver',
+    'delivered',
+    { done: 0, failed: 0, overdue_ms: 0, checks_overdue_ms: 0, push_overdue_ms: 0 },
+  ],
 ] as const)('%s logs its report', async (name, event, report) => {
   const written = vi.spyOn(process.stdout, 'write').mockReturnValue(true);
   const handler = (await builtFunctions()).load(name)['handler'] as Handler;

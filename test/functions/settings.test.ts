@@ -12,6 +12,7 @@ test('unset variables get their defaults', () => {
     waitMsMax: 5_000,
     followMsMax: 55_000,
     insecure: false,
+    push: { runsOn: 'stage', region: 'eu-west-1', functions: [], allow: [], hosts: [] },
   });
 });
 

@@ -238,13 +238,15 @@ test.each(OCCURRENCES)(
 
 /**
  * Oversized headers are rejected before they reach the application. The group errors need several requests to set
- * up: see group-responses, group-members and group-settling.
+ * up: see group-responses, group-members, group-settling and push-targets.
  */
 const ELSEWHERE: readonly ErrorCode[] = [
   'headers_too_large',
   'claim_lost',
   'member_not_found',
   'too_many_claims',
+  'push_enabled',
+  'push_not_found',
 ];
 const NOT_BUILT: readonly ErrorCode[] = [
   'invalid_filter',

@@ -55,8 +55,9 @@ export function describeRows({ ports, restart }: Subject): void {
       parked: 4,
       dead: 2_000,
       wideRows: 1,
+      retrying: 0,
     });
-    const totals = { openRows: 1, open: 5, parked: 2, dead: 3, wideRows: 4 };
+    const totals = { openRows: 1, open: 5, parked: 2, retrying: 1, dead: 3, wideRows: 4 };
     expect(await change(key, { recount: { epoch: 1, rowsVersion: 1, totals } })).toEqual(REFUSED);
     expect(await change(key, { recount: { epoch: 1, rowsVersion: 2, totals } })).toMatchObject({
       state: { totals },
@@ -173,7 +174,7 @@ export function describeSeeks({ ports, restart }: Subject): void {
       epoch: 2,
       version: 3,
       rowsVersion: 1,
-      totals: { openRows: 2, open: 3, parked: 0, dead: 1, wideRows: 0 },
+      totals: { openRows: 2, open: 3, parked: 0, retrying: 0, dead: 1, wideRows: 0 },
       claimed: 10,
       members: [memberOf(1)],
       claims: new Map(),
