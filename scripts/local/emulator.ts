@@ -37,13 +37,18 @@ export interface Emulator {
   stop(): Promise<void>;
 }
 
+/** Returns the path of its program. */
+export function installEmulator(signal?: AbortSignal): Promise<string> {
+  const venv = process.env['MINISTACK_VENV'];
+  return pythonTool({ name: 'ministack', version: VERSION, venv, signal });
+}
+
 export async function startEmulator({
   auth = false,
   port: wanted = 0,
   signal,
 }: EmulatorOptions = {}): Promise<Emulator> {
-  const venv = process.env['MINISTACK_VENV'];
-  const command = await pythonTool({ name: 'ministack', version: VERSION, venv, signal });
+  const command = await installEmulator(signal);
   const port = await freePort(wanted);
   const folder = mkdtempSync(join(tmpdir(), 'varve-emulator-'));
   const child = spawn(command, [], {

@@ -20,7 +20,9 @@ import { signedFetch } from '../../../lib/client/aws.ts';
 import { connect } from '../../../lib/client/connect.ts';
 import { VERSION } from '../../../lib/version.ts';
 import { OWNER, ownerEnvironment, ownerOf, REGION } from '../../../scripts/local/deploy.ts';
+import { installEmulator } from '../../../scripts/local/emulator.ts';
 import { ROOT } from '../../../scripts/local/tools.ts';
+import { IS_FULL } from '../../support/full-run.ts';
 import { temporaryFolder } from '../../support/temporary-folder.ts';
 
 const folder = temporaryFolder();
@@ -277,9 +279,11 @@ describe('the serverless guides', () => {
       '.bin/esbuild',
     ])
       symlinkSync(join(ROOT, 'node_modules', name), at('tarball/node_modules', name));
+    // Only the full run installs the emulator again.
+    const MINISTACK_VENV = IS_FULL ? '' : join(await installEmulator(), '../..');
     const child = spawn(at('tarball/node_modules/.bin/varve'), ['local', '--port=0'], {
       cwd: at(project),
-      env,
+      env: { ...env, MINISTACK_VENV },
     });
     let output = '';
     for (const stream of [child.stdout, child.stderr])
