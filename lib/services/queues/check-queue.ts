@@ -21,7 +21,8 @@ const CHECK_GAP_MS = 50;
 
 /** Takes a few seconds at most. Returns true if a backlog remains, for which the next check is due at once. */
 export async function checkQueue(components: Components, name: StreamName): Promise<boolean> {
-  const { loaded, isCut } = await sweepUnlessAbandoned(components, name, sweepLimit(components));
+  const limit = { ...sweepLimit(components), mustStep: true } as const;
+  const { loaded, isCut } = await sweepUnlessAbandoned(components, name, limit);
   const progress = hasDeadLetters(loaded)
     ? await drainDeadLetters(components, loaded.reference)
     : 'done';

@@ -66,6 +66,8 @@ export interface SweepLimit {
   readonly endMs: number;
   /** The number of messages at the head of the queue that must be ready for delivery all the same. */
   readonly enough: number;
+  /** Applies only after one step, so that the sweep makes progress however slow the store is. */
+  readonly mustStep?: true;
 }
 
 const SWEEP_MS = 700;
@@ -81,18 +83,20 @@ export function sweepQueue(
   limit?: SweepLimit,
 ): Promise<SweptQueue> {
   let horizon: Horizon | undefined;
+  let inForce = limit?.mustStep ? undefined : limit;
   return components.sweeps.run(name, () =>
     retryGroupUpdate(components, async () => {
       for (;;) {
         const snapshot = await loadQueue(components, name, horizon);
         horizon ??= snapshot.view;
-        const step = await planStep(components, snapshot, hurried(components, horizon, limit));
+        const step = await planStep(components, snapshot, hurried(components, horizon, inForce));
         if (step === undefined) {
           const isCut = nextSweepTask(snapshot.view, horizon) !== undefined;
           return { ...snapshot, view: { ...snapshot.view, nowMs: horizon.nowMs }, isCut };
         }
         if (!(await saveQueueChange(components, snapshot, step.change))) return undefined;
         step.saved?.();
+        inForce = limit;
       }
     }),
   );

@@ -104,6 +104,18 @@ test('Q5 L11: a request wakes the deliver function for the rest of a sweep, and 
   expect(stage.figures()).toMatchObject({ 'wake-ups': 1 });
 });
 
+test('Q5: a check makes progress although loading the queue uses up its time', async () => {
+  const { declare, publish, pass, check, view, sleep, setUp: fast } = setUp();
+  await declare('q', { max_priority: 1 });
+  await publish(Array(100).fill({}));
+  await pass(60_000);
+  const load = (...given) => sleep(1_000).then(() => fast.groups.load(...given));
+  const slow = { ...fast, groups: { ...fast.groups, load } };
+  for (const _ of range(0, 2)) await check(slow);
+
+  expect((await view()).queue).toMatchObject({ indexed: 100 });
+});
+
 test('Q6: messages that have passed a new TTL are found by time, although others have expirations', async () => {
   const { declare, fill, publish, change, pass, view } = setUp();
   await declare('q');
