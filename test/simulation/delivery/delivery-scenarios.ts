@@ -152,6 +152,13 @@ function paused(step: Work<DeliveryStage>): Work<DeliveryStage> {
   };
 }
 
+/** No earlier check remains to reclaim what the get removes. */
+async function scheduleThenTake(stage: DeliveryStage): Promise<void> {
+  await stage.pause(90_000);
+  await schedule(stage);
+  await take(stage);
+}
+
 const RACING = {
   faults: { ...CALM, split: 100 },
   waitsForResponses: true,
@@ -234,6 +241,16 @@ export const DELIVERY_SCENARIOS: readonly Scenario<DeliveryStage>[] = [
       { work: sendMixed, clients: 1, rounds: 3 },
       { work: paused(anyOutcome), clients: 2, rounds: 4 },
       { work: scheduleLater, clients: 1, rounds: 5 },
+    ],
+  },
+  {
+    name: 'taking',
+    ...COMMON,
+    ...queue((chance) => ({ ...somePriorities(chance) })),
+    cast: [
+      { work: publish, clients: 2, rounds: 6 },
+      { work: work(['ack']), clients: 1, rounds: 5 },
+      { work: scheduleThenTake, clients: 1, rounds: 2 },
     ],
   },
   {

@@ -72,9 +72,13 @@ export const QUEUE_MUTATIONS: readonly Mutation[] = [
   {
     name: 'priorities-unswept',
     what: 'delivers from a priority queue whose fresh messages are not all indexed',
-    scenario: 'expiring-alike',
+    scenario: 'taking',
     seedsMax: 500,
-    patches: [{ file: 'lib/core/queues/plan-sweep.ts', find: ' && !mayOvertake', replace: '' }],
+    patches: [
+      { file: 'lib/core/queues/plan-sweep.ts', find: ' && !mayOvertake', replace: '' },
+      // Harmless by itself.
+      { file: SWEEP, find: ' || clock.elapsedMs() < limit.endMs', replace: '' },
+    ],
   },
   {
     name: 'reclaim-despite-row-change',
@@ -131,7 +135,7 @@ export const QUEUE_MUTATIONS: readonly Mutation[] = [
   {
     name: 'removal-unscheduled',
     what: 'schedules no check after it removes waiting messages',
-    scenario: 'queueing',
+    scenario: 'taking',
     seedsMax: 1_000,
     patches: [{ file: SWEEP, find: 'depthOf(after) < depthOf(view)', replace: 'false' }],
   },

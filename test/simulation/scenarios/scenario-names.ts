@@ -48,6 +48,7 @@ export const SCENARIO_NAMES = [
   'expiring',
   'expiring-alike',
   'backlogs',
+  'taking',
   'overflowing',
   'rejecting',
   'dead-lettering',
