@@ -55,7 +55,7 @@ export type { ImportResult, PolicyDeclaration, PolicyEntry } from './policies.ts
 export type { Published } from './publish-batch.ts';
 export type { Publisher, PublisherOptions } from './publisher.ts';
 export type { Push, PushInfo, PushOptions, PushSettings, PushStatus } from './push.ts';
-export type { Queue, QueueInfo, QueueSettings } from './queue.ts';
+export type { Queue, QueueInfo, QueueSettings, Redriven, RedriveOptions } from './queue.ts';
 export type { ReadOptions } from './read.ts';
 export type { DeliveredMessage } from './received.ts';
 export type { Schema } from './schema.ts';

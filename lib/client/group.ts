@@ -119,6 +119,15 @@ export class Group<Payload = unknown> extends Receiver<Payload> {
     );
   }
 
+  /** Finishes dead messages without delivering them. Selects like {@link redrive}, and returns the count. */
+  discard(
+    which: { readonly reason?: string; readonly offsets?: readonly number[] } = {},
+  ): Promise<number> {
+    return askGroup(this.#context, { method: 'POST', steps: ['discard'], body: which }, (bytes) =>
+      Number(parseText(bytes).discarded),
+    );
+  }
+
   /** Sorted by partition, then offset. */
   deliveries(
     options: { readonly status?: Delivery['status'] } & Omit<ListOptions, 'prefix'> = {},

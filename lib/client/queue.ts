@@ -42,6 +42,22 @@ export interface QueueSettings {
   readonly storageClass?: 'standard' | 'express' | null;
 }
 
+export interface Redriven {
+  readonly redriven: number;
+  /** Selected messages that stay, because they have no queue to return to. */
+  readonly skipped: number;
+}
+
+export interface RedriveOptions {
+  /** The destination queue for all messages. */
+  readonly to?: string;
+  readonly offsets?: readonly number[];
+  /** Selects the messages whose last death has this reason or error. */
+  readonly reason?: string;
+  /** Called with the totals about once a second. */
+  readonly onProgress?: (total: Redriven) => void;
+}
+
 export interface QueueEntry extends Omit<StreamEntry, 'stream_id'> {
   readonly queue_id: string;
   readonly type: 'standard' | 'priority';
@@ -123,6 +139,22 @@ export class Queue<Payload = unknown, Input = Payload> extends Receiver<Payload>
       once: rejectNull(options).mode === 'remove',
       decode: (bytes) => deliveredIn(bytes, membersOf(bytes, 0), 'depth'),
     });
+  }
+
+  /** Moves waiting dead letters back to the queues that they died in. After a failure, call it again. */
+  async redrive({ onProgress, ...selection }: RedriveOptions = {}): Promise<Redriven> {
+    const total = { redriven: 0, skipped: 0 };
+    let cursor: string | undefined;
+    do {
+      const step = await this.#resource
+        .at('redrive')
+        .call<Redriven & { cursor?: string }>('POST', { body: { ...selection, cursor } });
+      total.redriven += step.redriven;
+      total.skipped += step.skipped;
+      cursor = step.cursor;
+      onProgress?.({ ...total });
+    } while (cursor !== undefined);
+    return total;
   }
 
   /** Discards the waiting messages. */

@@ -170,6 +170,7 @@ test.for([
     { name: 'g', lag: { messages: 2 }, dead: 1 },
   ]);
   expect(await ok(`groups dead ${target} g`)).toMatch(/0 +1 +broken$/);
+  expect(await json(`groups discard ${target} g --reason other`)).toEqual({ discarded: 0 });
   expect(await json(`groups redrive ${target} g --reason broken`)).toEqual({ redriven: 1 });
   expect(await ok(`groups seek ${target} g 0`)).toContain('lag is now 3');
 });

@@ -46,6 +46,7 @@ async function useQueues(varve) {
   ]).toEqual([true, true, true, true]);
   await queue.leave('ada');
   expect(await queue.get()).toMatchObject([{ offset: 1, redelivered: true }]);
+  expect(await queue.redrive()).toEqual({ redriven: 0, skipped: 2 });
   expect(await queue.purge()).toEqual({ purged: 2 });
   await usePush(queue);
   await queue.delete();
@@ -107,6 +108,7 @@ async function useGroup(group, source) {
   await claim.ack();
   expect(await group.members()).toMatchObject([{ member: 'm' }]);
   expect(await all(group.deliveries())).toMatchObject([{ offset: 1, status: 'dead' }]);
+  expect(await group.discard({ reason: 'another' })).toBe(0);
   expect(await group.redrive()).toBe(1);
   await group.leave('m');
   await group.seek('first');

@@ -10,7 +10,9 @@ import {
   position,
   settingsOf,
   withDeadLetters,
+  withDeadSelection,
   withSet,
+  withYes,
 } from '../shared/arguments.ts';
 import type { Context } from '../shared/context.ts';
 
@@ -101,16 +103,17 @@ function addRecovery(groups: Command, context: Context, group: GroupOf): void {
         `${groups.getOptionValue('superStream') ? 'partition ' : ''}offset attempt reason`,
       ),
     );
-  groups
-    .command('redrive <stream> <group>')
+  withDeadSelection(groups.command('redrive <stream> <group>'))
     .description('deliver dead messages again, by default all')
-    .option('--offsets <list>', 'only these comma-separated offsets', (text) =>
-      text.split(/ *, */).map(integer),
-    )
-    .option('--reason <text>', 'only those that failed for this reason')
     .action(async (stream, name, options) =>
       context.print({ redriven: await group(stream, name).redrive(options) }),
     );
+  withYes(withDeadSelection(groups.command('discard <stream> <group>')))
+    .description('finish dead messages without delivering them, by default all')
+    .action(async (stream, name, { yes, ...options }) => {
+      await context.confirm(`Discard dead messages of ${name}?`, yes);
+      await context.print({ discarded: await group(stream, name).discard(options) });
+    });
   groups
     .command('seek <stream> <group> <position>')
     .description('move a group, ending its open claims')

@@ -11,6 +11,7 @@ import {
   numberOrText,
   settingsOf,
   withDeadLetters,
+  withDeadSelection,
   withSet,
   withYes,
 } from '../shared/arguments.ts';
@@ -22,6 +23,7 @@ const EXAMPLES = [
   'update jobs --max-length 10000 --overflow reject-publish',
   'info jobs',
   'get failed --max 10',
+  'redrive failed --reason delivery_limit',
 ];
 
 export function addQueues(program: Command, context: Context): void {
@@ -70,6 +72,19 @@ function addRemovals(queues: Command, context: Context): void {
         .queue(name)
         .get({ max, mode: remove ? 'remove' : 'peek' });
       await context.write(messageLines(context, messages));
+    });
+  withDeadSelection(queues.command('redrive <queue>'))
+    .description('move dead letters back to the queues they died in, by default all')
+    .option('--to <queue>', 'move them to this queue instead')
+    .action(async (name, options) => {
+      let requests = 0;
+      const total = await context.client.queue(name).redrive({
+        ...options,
+        onProgress({ redriven }) {
+          if (++requests > 1) context.host.stderr.write(`${redriven} redriven so far\n`);
+        },
+      });
+      await context.print(total);
     });
   withYes(queues.command('purge <queue>'))
     .description('discard the waiting messages')

@@ -100,6 +100,14 @@ function jsonOrText(text: string): unknown {
   }
 }
 
+export function withDeadSelection(command: Command): Command {
+  return command
+    .option('--offsets <list>', 'only these comma-separated offsets', (text) =>
+      text.split(/ *, */).map(integer),
+    )
+    .option('--reason <text>', 'only those that failed for this reason');
+}
+
 export function withYes(command: Command): Command {
   return command.option('-y, --yes', 'do not ask for confirmation on a terminal');
 }

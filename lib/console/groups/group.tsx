@@ -126,6 +126,19 @@ function Actions({ group, info }: { group: Group; info: GroupInfo }): VNode {
           <Input label="Only with this reason" name="reason" placeholder="Any reason" />
         </Action>
       )}
+      {info.dead > 0 && (
+        <Action
+          label="Discard"
+          tone="danger"
+          title="Discard dead messages?"
+          run={async ({ reason }) =>
+            `Discarded ${plural(await group.discard(reason ? { reason } : {}), 'message')}.`
+          }
+        >
+          <p>The group will not receive them again. They stay in the stream.</p>
+          <Input label="Only with this reason" name="reason" placeholder="Any reason" />
+        </Action>
+      )}
       <Action
         label="Seek"
         tone="danger"

@@ -4,7 +4,8 @@ import { PushCard } from '../groups/push.tsx';
 import { Findings } from '../health/findings.tsx';
 import { Plots } from '../health/plots.tsx';
 import { DestinationActions } from '../shared/destination-actions.tsx';
-import { bytes, count, duration } from '../shared/format.ts';
+import { bytes, count, duration, plural } from '../shared/format.ts';
+import { Action, Input } from '../shared/forms.tsx';
 import { Await, Card, Fields, Heading, Tabs } from '../shared/layout.tsx';
 import { currentQuery, href, withQuery } from '../shared/location.ts';
 import { MessageContent } from '../shared/message.tsx';
@@ -30,6 +31,7 @@ export function QueueView({
         {loaded.data && (
           <>
             <Findings findings={loaded.data.findings} />
+            {loaded.data.info.ready > 0 && <Redrive name={name} />}
             <DestinationActions kind="queue" name={name} />
           </>
         )}
@@ -68,6 +70,26 @@ export function QueueView({
         )}
       </Await>
     </>
+  );
+}
+
+function Redrive({ name }: { name: string }): VNode {
+  return (
+    <Action
+      label="Redrive"
+      title={`Redrive the dead letters in ${name}?`}
+      run={async ({ reason, to }) => {
+        const { redriven, skipped } = await client
+          .queue(name)
+          .redrive({ ...(reason && { reason }), ...(to && { to }) });
+        const left = skipped > 0 ? ` Left ${count(skipped)} without a queue to return to.` : '';
+        return `Moved ${plural(redriven, 'message')}.${left}`;
+      }}
+    >
+      <p>Waiting messages leave this queue and are delivered again.</p>
+      <Input label="Only with this reason" name="reason" placeholder="Any reason" />
+      <Input label="To this queue" name="to" placeholder="The queue that each died in" />
+    </Action>
   );
 }
 

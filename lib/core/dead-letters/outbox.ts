@@ -25,13 +25,19 @@ export interface Copy {
 
 /** Fixes the content and destinations of the copies, so that any process can repeat them. */
 export interface CopyPlan {
-  readonly reason: DeathReason;
+  /** A redrive returns dead letters instead of creating them (SPEC DL11). */
+  readonly reason: DeathReason | 'redrive';
   readonly atMs: number;
   /** Undefined if only the messages name a target. */
   readonly target: DeadLetterTarget | undefined;
   /** The reasons of the last nacks, for the messages that had one. */
   readonly errors?: readonly { readonly text: string; readonly runs: OffsetRuns }[];
   readonly copies: readonly Copy[];
+}
+
+/** The part of a plan that describes how its messages died. */
+export interface PlannedDeath extends Pick<CopyPlan, 'atMs' | 'target'> {
+  readonly reason: DeathReason;
 }
 
 export interface Outbox {

@@ -1,4 +1,4 @@
-/** Plans a redrive: dead messages become ready with their attempt counts reset (SPEC S12). */
+/** Plans a redrive, which makes dead messages ready with their attempt counts reset, or a discard (SPEC S12). */
 import { type DeliveryRow, partsOfRow, runsOfRows } from './delivery-row.ts';
 import { ROW_CHANGES_MAX, type RowChange } from './group-change.ts';
 import { common, type OffsetRuns } from './offset-runs.ts';
@@ -8,6 +8,8 @@ import { planMoves, type RowMove } from './row-moves.ts';
 export interface RedriveSelection {
   readonly runs?: OffsetRuns;
   readonly reason?: string;
+  /** Finishes the messages instead. */
+  readonly discards?: boolean;
 }
 
 export interface PlannedRedrive {
@@ -22,7 +24,7 @@ export const REDRIVEN_ROWS_MAX = Math.floor(ROW_CHANGES_MAX / 4);
 /** `dead` has at most {@link REDRIVEN_ROWS_MAX} rows. */
 export function planRedrive(
   dead: readonly DeliveryRow[],
-  { runs, reason }: RedriveSelection,
+  { runs, reason, discards }: RedriveSelection,
   { epoch, nowMs }: { readonly epoch: number; readonly nowMs: number },
 ): PlannedRedrive {
   const matching = runsOfRows(
@@ -30,7 +32,7 @@ export function planRedrive(
   );
   const move: RowMove = {
     runs: runs === undefined ? matching : common(matching, runs),
-    becomes: (past) => redrivenState(past.history, nowMs),
+    ...(!discards && { becomes: (past) => redrivenState(past.history, nowMs) }),
   };
   return { rows: planMoves(dead, [move], epoch), runs: move.runs };
 }

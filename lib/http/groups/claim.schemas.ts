@@ -242,13 +242,17 @@ export const seekResult = lazy(() =>
 
 export const redriveSchema = z
   .strictObject({
-    offsets: offsetList('Redrives only these offsets.'),
-    reason: z.string().optional().describe('Redrives only messages with this reason.'),
+    offsets: offsetList('Selects these offsets.'),
+    reason: z.string().optional().describe('Selects the messages with this reason.'),
   })
   .meta({ not: { required: ['offsets', 'reason'] } });
 
 export const redriven = lazy(() =>
   z.object({ redriven: z.int().min(0).describe('Number of messages made ready.') }),
+);
+
+export const discarded = lazy(() =>
+  z.object({ discarded: z.int().min(0).describe('Number of messages that are no longer dead.') }),
 );
 
 export const deliveriesQuerySchema = z.strictObject({

@@ -16,7 +16,6 @@ import type { LogError } from '../../services/shared/log-error.ts';
 import { hideSettings } from '../access/hide-settings.ts';
 import { isObject } from '../body/json-body.ts';
 import { SETTING_ERRORS } from '../openapi/operation.ts';
-import type { Json } from '../schemas/lazy.ts';
 import type { BodyDefinition } from '../shared/control-body.ts';
 import { jsonBody, parsedBody } from '../shared/control-body.ts';
 import { deleteQuery, listOptions, listQuery } from '../shared/lists.ts';
@@ -24,7 +23,7 @@ import type { PathParams } from '../shared/path-parameters.ts';
 import type { Route } from '../shared/route.ts';
 import { cacheableJson, defineRoute, json, noContent, upserted } from '../shared/route.ts';
 import { type Warnings, warningsOf } from '../shared/warnings.ts';
-import { redriven, seekSchema } from './claim.schemas.ts';
+import { discarded, redriven, seekSchema } from './claim.schemas.ts';
 import { groupChange, groupDeclaration } from './group.schemas.ts';
 import { changeOf, declarationOf, positionOf } from './group-body.ts';
 import type { Action, JsonAction, Target } from './group-target.ts';
@@ -41,10 +40,14 @@ export interface GroupTarget<Reference>
 }
 
 export interface DeliveryTarget<Reference, Redrive, Query extends z.ZodObject>
-  extends Target<Reference, 'seek' | 'redrive' | 'deliveries' | 'members'> {
+  extends Target<Reference, 'seek' | 'redrive' | 'discard' | 'deliveries' | 'members'> {
   readonly seek: JsonAction<Reference, GroupStart>;
   readonly redriveBody: BodyDefinition<Redrive>;
-  readonly redrive: Action<Reference, Redrive, Json<typeof redriven>>;
+  readonly redrive: Action<
+    Reference,
+    Redrive & { readonly discards: boolean },
+    { readonly count: number }
+  >;
   readonly deliveriesQuery: () => Query;
   readonly deliveries: JsonAction<Reference, z.output<Query>>;
   readonly members: JsonAction<Reference>;
@@ -176,20 +179,7 @@ export function deliveryRoutes<Reference, Redrive, Query extends z.ZodObject>(
         return result;
       },
     }),
-    defineRoute({
-      ...operationOf(
-        target,
-        'redrive',
-        'Makes all or selected dead messages ready again and resets their attempts. A failed request may have redriven some of them.',
-      ),
-      method: 'POST',
-      path: subpath(target, 'redrive'),
-      permission: 'configure',
-      body: target.redriveBody,
-      response: json('The number of messages redriven.', redriven),
-      handle: ({ components, params, body }) =>
-        target.redrive(components, target.reference(params), body),
-    }),
+    ...deadMessageRoutes(target),
     defineRoute({
       ...operationOf(target, 'deliveries', 'Lists in-flight, waiting and dead messages.'),
       method: 'GET',
@@ -208,6 +198,50 @@ export function deliveryRoutes<Reference, Redrive, Query extends z.ZodObject>(
       permission: 'read',
       response: json('All current members.', target.members.schema),
       handle: ({ components, params }) => target.members.run(components, target.reference(params)),
+    }),
+  ];
+}
+
+function deadMessageRoutes<Reference, Redrive, Query extends z.ZodObject>(
+  target: DeliveryTarget<Reference, Redrive, Query>,
+): Route[] {
+  return [
+    defineRoute({
+      ...operationOf(
+        target,
+        'redrive',
+        'Makes all or selected dead messages ready again and resets their attempts. A failed request may have redriven some of them.',
+      ),
+      method: 'POST',
+      path: subpath(target, 'redrive'),
+      permission: 'configure',
+      body: target.redriveBody,
+      response: json('The number of messages redriven.', redriven),
+      async handle({ components, params, body }) {
+        const selection = { ...body, discards: false };
+        return {
+          redriven: (await target.redrive(components, target.reference(params), selection)).count,
+        };
+      },
+    }),
+    defineRoute({
+      ...operationOf(
+        target,
+        'discard',
+        'Finishes all or selected dead messages without delivering them. They stay in the stream. A failed request may have discarded some of them.',
+      ),
+      method: 'POST',
+      path: subpath(target, 'discard'),
+      permission: 'configure',
+      administrative: true,
+      body: target.redriveBody,
+      response: json('The number of messages discarded.', discarded),
+      async handle({ components, params, body }) {
+        const selection = { ...body, discards: true };
+        return {
+          discarded: (await target.redrive(components, target.reference(params), selection)).count,
+        };
+      },
     }),
   ];
 }

@@ -61,6 +61,7 @@ const target = {
     leave: ['leaveGroup', 'Leave a group'],
     seek: ['seekGroup', 'Seek to a position'],
     redrive: ['redriveGroup', 'Redrive dead messages'],
+    discard: ['discardInGroup', 'Discard dead messages'],
     deliveries: ['listDeliveries', 'List deliveries'],
     members: ['listMembers', 'List members'],
   },
@@ -112,11 +113,12 @@ export const streamGroupRoutes: readonly Route[] = [
       example: { reason: 'rejected' },
       bytesMax: SETTLEMENT_BODY_BYTES_MAX,
     }),
-    redrive(components, reference, { offsets, reason }) {
+    redrive(components, reference, { offsets, reason, discards }) {
       if (offsets !== undefined && reason !== undefined) {
         throw invalid('reason', 'reason and offsets are mutually exclusive');
       }
       return redriveGroup(components, reference, {
+        discards,
         ...(offsets && { runs: runsOf(offsets) }),
         ...(reason !== undefined && { reason }),
       });

@@ -105,6 +105,7 @@ const target = {
     leave: ['leaveSuperGroup', 'Leave a super stream group'],
     seek: ['seekSuperGroup', 'Seek a super stream group', PARTIAL],
     redrive: ['redriveSuperGroup', 'Redrive dead super stream messages'],
+    discard: ['discardInSuperGroup', 'Discard dead super stream messages'],
     deliveries: ['listSuperDeliveries', 'List super stream deliveries'],
     members: ['listSuperMembers', 'List super stream group members'],
   },
@@ -159,8 +160,11 @@ export const superGroupRoutes: readonly Route[] = [
       optional: true,
       example: { reason: 'rejected' },
     }),
-    redrive: (components, reference, { reason }) =>
-      redriveSuperGroup(components, reference, reason === undefined ? {} : { reason }),
+    redrive: (components, reference, { reason, discards }) =>
+      redriveSuperGroup(components, reference, {
+        discards,
+        ...(reason !== undefined && { reason }),
+      }),
     deliveriesQuery: () => superDeliveriesQuerySchema,
     deliveries: returning(superDeliveryList, async (components, reference, query) => {
       const { status, start_after, limit = LIST_LIMIT_DEFAULT } = query;

@@ -2,6 +2,7 @@
 import * as z from 'zod';
 import { formatValue, mapFields } from '../../core/log/field-table.ts';
 import { settingSource } from '../../core/policies/applied-policy.ts';
+import { CURSOR_PATTERN } from '../../core/queues/plan-redrive.ts';
 import {
   effectiveQueueSettings,
   FIXED_FLAGS,
@@ -9,7 +10,7 @@ import {
 } from '../../core/queues/queue-settings.ts';
 import type { QueueDescription } from '../../services/queues/manage-queue.ts';
 import type { QueueEntry } from '../../services/queues/queue-catalog.ts';
-import { delivered, ONE_BODY, received } from '../groups/claim.schemas.ts';
+import { delivered, ONE_BODY, received, redriveSchema } from '../groups/claim.schemas.ts';
 import { pushField, serializePush } from '../push/push.schemas.ts';
 import { type Json, lazy } from '../schemas/lazy.ts';
 import { streamIdValue, timeValue } from '../schemas/log-values.ts';
@@ -106,6 +107,35 @@ export const getResult = lazy(() =>
 );
 
 export const purgeResult = lazy(() => z.object({ purged: count('Number of messages discarded.') }));
+
+const cursor = () => z.string().regex(CURSOR_PATTERN, 'must be the cursor of an earlier redrive');
+
+export const redriveRequest = lazy(() =>
+  z
+    .strictObject({
+      offsets: redriveSchema.shape.offsets,
+      reason: z
+        .string()
+        .optional()
+        .describe('Selects the messages whose last `x-death` entry has this `reason` or `error`.'),
+      to: z
+        .string()
+        .optional()
+        .describe(
+          'The destination queue. By default, each message returns to the queue it died in.',
+        ),
+      cursor: cursor().optional().describe('Continues a redrive. Send the same selection with it.'),
+    })
+    .meta({ not: { required: ['offsets', 'reason'] } }),
+);
+
+export const redriveResult = lazy(() =>
+  z.object({
+    redriven: count('Number of messages that this request moved.'),
+    skipped: count('Selected messages that stay, because they have no queue to return to.'),
+    cursor: cursor().optional().describe('Present until the redrive is complete.'),
+  }),
+);
 
 export function serializeQueueEntry({
   name,

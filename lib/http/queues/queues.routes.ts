@@ -1,9 +1,13 @@
 /** Routes that manage, fill and consume queues (SPEC Q1-Q9). */
 
 import { permits } from '../../core/access/permission.ts';
-import { parseStreamName, type StreamName } from '../../core/log/ids.ts';
+import { runsOf } from '../../core/groups/offset-runs.ts';
+import { parseQueueName, parseStreamName, type StreamName } from '../../core/log/ids.ts';
+import { SETTLEMENT_BODY_BYTES_MAX } from '../../core/log/limits.ts';
+import { formatCursor, parseCursor } from '../../core/queues/plan-redrive.ts';
 import { parseQueueSettings } from '../../core/queues/queue-settings.ts';
 import { listReadableQueues } from '../../services/access/readable-lists.ts';
+import { redriveQueue } from '../../services/dead-letters/redrive-queue.ts';
 import {
   extendInQueue,
   leaveQueue,
@@ -14,7 +18,7 @@ import { changeQueue, declareQueue, describeQueue } from '../../services/queues/
 import { publishToQueue } from '../../services/queues/publish-to-queue.ts';
 import { deleteQueue } from '../../services/queues/queue-catalog.ts';
 import { getFromQueue, purgeQueue } from '../../services/queues/take-waiting.ts';
-import { queueNotFound } from '../../services/shared/log-error.ts';
+import { invalid, queueNotFound } from '../../services/shared/log-error.ts';
 import { hideSettings } from '../access/hide-settings.ts';
 import { checkUnusedDelay } from '../body/publish-builder.ts';
 import { publishExchangeQuerySchema } from '../body/publish-options.ts';
@@ -53,6 +57,8 @@ import {
   queueEntry,
   queueReceived,
   queueSettings,
+  redriveRequest,
+  redriveResult,
   serializeQueue,
   serializeQueueEntry,
 } from './queue.schemas.ts';
@@ -247,6 +253,36 @@ export const queueRoutes: readonly Route[] = [
       return new Response(fits ? bytes : render(true), {
         headers: responseHeaders(request, JSON_HEADERS),
       });
+    },
+  }),
+  defineRoute({
+    id: 'redriveQueue',
+    method: 'POST',
+    path: `${PATH}/redrive`,
+    permission: 'read',
+    administrative: true,
+    tag,
+    summary: 'Redrive dead letters',
+    description:
+      'Moves all or selected waiting messages to the queues that they died in, or to `to`, exactly once. Also needs `write` on every destination. A request works for about a second; repeat it with the `cursor` of its response until there is none.',
+    body: jsonBody(redriveRequest, {
+      optional: true,
+      example: { reason: 'delivery_limit' },
+      bytesMax: SETTLEMENT_BODY_BYTES_MAX,
+    }),
+    response: json('The progress of the redrive.', redriveResult),
+    errors: [...errors, 'queue_full', 'setting_not_supported'],
+    async handle({ principal, components, params, body: { offsets, reason, to, cursor } }) {
+      if (offsets !== undefined && reason !== undefined)
+        throw invalid('reason', 'reason and offsets are mutually exclusive');
+      const { cursor: next, ...counts } = await redriveQueue(components, params.queue, {
+        principal,
+        reason,
+        selected: offsets && runsOf(offsets),
+        to: to === undefined ? undefined : validName(parseQueueName(to), 'to'),
+        cursor: cursor === undefined ? undefined : parseCursor(cursor),
+      });
+      return { ...counts, ...(next && { cursor: formatCursor(next) }) };
     },
   }),
   defineRoute({

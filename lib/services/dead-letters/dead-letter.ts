@@ -1,7 +1,12 @@
 /** Routes a dead message and builds its copy (SPEC DL1-DL5). */
 
-import { cyclicDestinations, deathHeaders, deathsIn } from '../../core/dead-letters/deaths.ts';
-import type { CopyPlan, LossReason } from '../../core/dead-letters/outbox.ts';
+import {
+  cyclicDestinations,
+  type Death,
+  deathHeaders,
+  deathsIn,
+} from '../../core/dead-letters/deaths.ts';
+import type { LossReason, PlannedDeath } from '../../core/dead-letters/outbox.ts';
 import { isDefaultExchange, REDIRECT_HEADERS, redirectOf } from '../../core/dead-letters/target.ts';
 import { routingKeyError } from '../../core/exchanges/binding.ts';
 import { NOT_DELAYED, type RoutedMessage } from '../../core/exchanges/compiled-exchange.ts';
@@ -36,7 +41,7 @@ function ownKey({ reference }: LoadedGroup, { routingKey, exchange }: WireRecord
 export function deadLetterOf(
   source: LoadedGroup,
   record: WireRecord,
-  plan: Omit<CopyPlan, 'copies'> & { readonly error?: string | undefined },
+  plan: PlannedDeath & { readonly error?: string | undefined },
 ): WireRecord {
   const { headers, keysIn, redirect } = inspect(source, record);
   const { stream, group } = source.reference;
@@ -63,6 +68,33 @@ export function deadLetterOf(
   };
 }
 
+export function lastDeathOf({ headers }: WireRecord): Death | undefined {
+  return deathsIn(new RoutedHeaders(headers && decoder.decode(headers)))[0];
+}
+
+/** A redirect was authorized only for its own queue, and an old history would trigger the cycle rule. */
+const HEADERS_OF_A_DEATH: ReadonlySet<string> = new Set([
+  ...REMOVED_HEADERS,
+  'x-death',
+  'x-first-death-queue',
+  'x-first-death-reason',
+  'x-first-death-exchange',
+]);
+
+/** The message as it was before its last death, without its history (SPEC DL11). */
+export function revivedCopyOf(record: WireRecord): WireRecord {
+  const death = lastDeathOf(record);
+  const plain = withoutHeaders(record, HEADERS_OF_A_DEATH);
+  if (death === undefined) return plain;
+  const { exchange: _, routingKey: __, ...rest } = plain;
+  const [key] = death['routing-keys'];
+  return {
+    ...rest,
+    ...(key && { routingKey: Buffer.from(key) }),
+    ...(death.exchange && { exchange: Buffer.from(death.exchange) }),
+  };
+}
+
 /** Routes the messages of one plan, reading each exchange and destination once. */
 export class DeadLetterRouter {
   readonly #components: Components;
@@ -78,7 +110,7 @@ export class DeadLetterRouter {
 
   async route(
     record: WireRecord,
-    plan: Omit<CopyPlan, 'copies'>,
+    plan: PlannedDeath,
   ): Promise<readonly StreamDestination[] | LossReason> {
     const source = this.#source;
     const { headers, keysIn, redirect } = inspect(source, record);

@@ -13,7 +13,6 @@ import {
   type Outbox,
   plannedRuns,
 } from '../../core/dead-letters/outbox.ts';
-import { type PlannedMessage, planRelease } from '../../core/delayed/release-plan.ts';
 import {
   type DeliveryRow,
   runsOfRows,
@@ -23,10 +22,8 @@ import {
 import { type RowChange, rowChanges } from '../../core/groups/group-change.ts';
 import { FOLLOW_UP_MS, hasOutbox } from '../../core/groups/next-check.ts';
 import {
-  belowOffset,
   common,
   countOf,
-  endOfRuns,
   hasOffset,
   type OffsetRuns,
   offsetsOf,
@@ -38,10 +35,8 @@ import { withDrop } from '../../core/groups/plan-drops.ts';
 import { nextStructure } from '../../core/groups/plan-maintenance.ts';
 import { PARKED_PAGE } from '../../core/groups/plan-parking.ts';
 import type { StreamName } from '../../core/log/ids.ts';
-import { REQUEST_BYTES_MAX } from '../../core/log/limits.ts';
 import { isQueueId, QUEUE_GROUP } from '../../core/queues/queue.ts';
 import type { StoredGroup } from '../../ports/groups.ts';
-import { recordBytes } from '../../wire/record.ts';
 import type { Components } from '../components.ts';
 import {
   type GroupReference,
@@ -53,14 +48,10 @@ import { rowPages } from '../groups/open-rows.ts';
 import { retryGroupUpdate, saveScheduled } from '../groups/save-change.ts';
 import { rejectionError } from '../publish/publish-messages.ts';
 import { appendToQueue, type QueueAppend } from '../queues/append-to-queue.ts';
-import {
-  readStored,
-  STEP_MESSAGES_MAX,
-  type StoredMessage,
-  stepTimer,
-} from '../queues/queued-messages.ts';
+import { readStored, STEP_MESSAGES_MAX, type StoredMessage } from '../queues/queued-messages.ts';
 import { encodeBatch } from '../shared/record-headers.ts';
-import { DeadLetterRouter, deadLetterOf } from './dead-letter.ts';
+import { DeadLetterRouter, deadLetterOf, revivedCopyOf } from './dead-letter.ts';
+import { planCopies } from './plan-copies.ts';
 
 /** `blocked`: a destination is full. `more`: call again. */
 export type Progress = 'done' | 'more' | 'blocked';
@@ -109,7 +100,16 @@ async function openPlan(
     atMs: components.clock.nowMs(),
     target: settings.deadLetter,
   };
-  const { covered, unread, copies, losses } = await routeRows(components, loaded, { rows, death });
+  const router = new DeadLetterRouter(components, loaded);
+  const {
+    covered,
+    unread,
+    copies,
+    unrouted: losses,
+  } = await planCopies(components, loaded, {
+    runs: takeLowest(runsOfRows(rows), STEP_MESSAGES_MAX),
+    route: (record) => router.route(record, death),
+  });
   const plan = { ...death, copies, ...errorsOf(rows, covered) };
   // A group keeps what a queue drops.
   const [dropped, kept] = settings.queue
@@ -149,53 +149,6 @@ async function nextDeadRows(
   return [];
 }
 
-async function routeRows(
-  components: Components,
-  loaded: LoadedGroup,
-  {
-    rows,
-    death,
-  }: { readonly rows: readonly DeliveryRow[]; readonly death: Omit<CopyPlan, 'copies'> },
-) {
-  const runs = takeLowest(runsOfRows(rows), STEP_MESSAGES_MAX);
-  const router = new DeadLetterRouter(components, loaded);
-  const routed: (PlannedMessage & { readonly offset: number; readonly loss?: LossReason })[] = [];
-  let [total, end] = [0, endOfRuns(runs)];
-  const isOver = stepTimer(components);
-  for await (const messages of readStored(components.log, loaded, runs)) {
-    if ((total >= REQUEST_BYTES_MAX || isOver(routed.length)) && messages[0]) {
-      end = messages[0].offset;
-      break;
-    }
-    for (const { offset, record } of messages) {
-      const found = await router.route(record, death);
-      const [destinations, bytes] = [typeof found === 'string' ? [] : found, recordBytes(record)];
-      routed.push({
-        offset,
-        bytes,
-        routing: { kind: 'to', destinations, isDirect: false },
-        ...(typeof found === 'string' && { loss: found }),
-      });
-      total += bytes;
-    }
-  }
-  const { count, sendings } =
-    routed.length === 0 ? { count: 0, sendings: [] } : planRelease(routed);
-  const covered = belowOffset(runs, routed[count]?.offset ?? end);
-  return {
-    covered,
-    unread: without(covered, runsOf(routed.map(({ offset }) => offset))),
-    copies: sendings.map(({ destination: { name, id }, indexes }) => ({
-      name,
-      id,
-      runs: runsOf(indexes.flatMap((index) => routed[index]?.offset ?? [])),
-    })),
-    losses: new Map(
-      routed.slice(0, count).flatMap(({ offset, loss }) => (loss ? [[offset, loss] as const] : [])),
-    ),
-  };
-}
-
 interface Letter extends StoredMessage {
   readonly publishingId: number;
 }
@@ -213,6 +166,7 @@ async function sendCopies(
   reached: Set<StreamName>,
 ): Promise<Unsent | 'blocked'> {
   const { plan, outbox } = source;
+  const { reason } = plan;
   const runs = plannedRuns(outbox);
   const ids = new Map<number, number>(
     offsetsOf(runs).map((at, index) => [at, outbox.sent + index]),
@@ -220,10 +174,14 @@ async function sendCopies(
   const messages = (await Array.fromAsync(readStored(components.log, source, runs))).flat();
   const letters = messages.map((one) => ({
     ...one,
-    record: deadLetterOf(source, one.record, {
-      ...plan,
-      error: plan.errors?.find((error) => hasOffset(error.runs, one.offset))?.text,
-    }),
+    record:
+      reason === 'redrive'
+        ? revivedCopyOf(one.record)
+        : deadLetterOf(source, one.record, {
+            ...plan,
+            reason,
+            error: plan.errors?.find((error) => hasOffset(error.runs, one.offset))?.text,
+          }),
     publishingId: ids.get(one.offset) ?? 0,
   }));
   const missed = new Set(letters);
@@ -239,17 +197,32 @@ async function sendCopies(
     for (const letter of own.slice(0, count)) missed.delete(letter);
   }
   // Keeping messages that overflowed would defeat the source's own limit.
-  if (isFull && plan.reason !== 'maxlen' && plan.reason !== 'maxlenbytes') return 'blocked';
-  return {
-    losses: [...missed].map(() => (isFull ? plan.reason : 'no_dead_letter_target')),
-    unread: without(runs, runsOf(messages.map(({ offset }) => offset))),
-  };
+  if (isFull && reason !== 'maxlen' && reason !== 'maxlenbytes') return 'blocked';
+  const unread = without(runs, runsOf(messages.map(({ offset }) => offset)));
+  if (reason !== 'redrive')
+    return { losses: [...missed].map(() => (isFull ? reason : 'no_dead_letter_target')), unread };
+  const left = letters.flatMap((one, at) => (missed.has(one) ? { ...one, ...messages[at] } : []));
+  return (await returnToSource(components, source, { letters: left, reached }))
+    ? { losses: [], unread }
+    : 'blocked';
+}
+
+/** For redriven messages whose destination was deleted after the plan was made. Returns false if the source is full. */
+async function returnToSource(
+  components: Components,
+  source: Source,
+  { letters, reached }: { readonly letters: readonly Letter[]; readonly reached: Set<StreamName> },
+): Promise<boolean> {
+  if (letters.length === 0) return true;
+  const copy = { name: source.reference.stream, id: source.stream.streamId };
+  const append = appendOf(components, source, { copy, letters });
+  return (await sendCopy(components, append, reached)) === letters.length;
 }
 
 function appendOf(
   { clock }: Components,
   { entry }: Source,
-  { copy, letters }: { readonly copy: Copy; readonly letters: readonly Letter[] },
+  { copy, letters }: { readonly copy: Omit<Copy, 'runs'>; readonly letters: readonly Letter[] },
 ): QueueAppend {
   const records = letters.map(({ record }) => record);
   return {
@@ -303,7 +276,10 @@ async function closePlan(
     return (await saveOutbox(components, loaded, { outbox, rows: [], unread })) || undefined;
   });
   if (!hasClosed) return;
-  components.metrics.deadLetters.add(count - losses.length - countOf(unread));
+  const { deadLetters, redrivenMessages } = components.metrics;
+  (open.plan?.reason === 'redrive' ? redrivenMessages : deadLetters).add(
+    count - losses.length - countOf(unread),
+  );
   reportLosses(components, reference, losses);
 }
 

@@ -1,4 +1,4 @@
-/** Makes dead messages ready again (SPEC S12). */
+/** Makes dead messages ready again, or discards them (SPEC S12). */
 import { runsOfRows } from '../../core/groups/delivery-row.ts';
 import {
   countOf,
@@ -19,14 +19,15 @@ import { maintainRows } from './maintain-rows.ts';
 import { allRows } from './open-rows.ts';
 import { retryGroupUpdate, saveChange } from './save-change.ts';
 
-/** Returns the number of redriven messages. A failure may leave some of them redriven. */
+/** Returns the number of affected messages. A failure may leave some of them changed. */
 export async function redriveGroup(
   components: Components,
   reference: GroupReference,
   selection: RedriveSelection,
-): Promise<{ readonly redriven: number }> {
+): Promise<{ readonly count: number }> {
   // Kept across attempts, so that a message that dies again is not redriven twice.
   const done: OffsetRuns[] = [];
+  const counter = components.metrics[selection.discards ? 'discardedDead' : 'redrivenMessages'];
   return await retryGroupUpdate(components, async () => {
     const loaded = await loadGroup(components, reference);
     const view = await maintainRows(components, loaded);
@@ -48,7 +49,8 @@ export async function redriveGroup(
       if (saved === undefined) return undefined;
       state = saved;
       done.push(runs);
+      counter.add(countOf(runs));
     }
-    return { redriven: countOf(done.flat()) };
+    return { count: countOf(done.flat()) };
   });
 }

@@ -111,7 +111,7 @@ function startsBelow({ runs }: { readonly runs: OffsetRuns }, end: number): bool
 }
 
 /** Returns the messages that lanes have reserved to the root. Undefined on a conflict. */
-async function withoutReservations(
+export async function withoutReservations(
   components: Components,
   snapshot: QueueSnapshot,
 ): Promise<QueueSnapshot | undefined> {

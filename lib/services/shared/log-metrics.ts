@@ -39,6 +39,8 @@ export interface LogMetrics {
   readonly settledMessages: { readonly [Outcome in Rejection['kind'] | 'acknowledged']: Counter };
   readonly deadMessages: Counter;
   readonly deadLetters: Counter;
+  readonly redrivenMessages: Counter;
+  readonly discardedDead: Counter;
   readonly pushCalls: { readonly [Result in CallResult['kind']]: Counter };
   readonly pushCallSeconds: Histogram;
   readonly pushRunners: Gauge;
@@ -68,6 +70,14 @@ export function createLogMetrics(meter: Meter, telemetry?: Telemetry): LogMetric
     deadLetters: meter.counter({
       name: 'varve_dead_lettered_total',
       help: 'Dead messages copied to at least one destination.',
+    }),
+    redrivenMessages: meter.counter({
+      name: 'varve_redriven_messages_total',
+      help: 'Dead messages of groups, and dead letters in queues, that were redriven.',
+    }),
+    discardedDead: meter.counter({
+      name: 'varve_dead_discarded_total',
+      help: 'Dead messages of groups that were discarded on request.',
     }),
     waitingReaders: meter.gauge({
       name: 'varve_waiting_readers',

@@ -5,6 +5,7 @@ import {
   ack,
   attemptsIn,
   declareGroup,
+  GROUP,
   nack,
   receive,
   redrive,
@@ -12,11 +13,30 @@ import {
 } from '../../support/groups/group-steps.ts';
 import { groupTest, STORES } from '../../support/groups/group-test.ts';
 import { createStream } from '../../support/publish/publish-steps.ts';
-import { withBackOff } from '../../support/queues/queue-steps.ts';
+import { ok, withBackOff } from '../../support/queues/queue-steps.ts';
 import { publishEach } from '../../support/read/read-steps.ts';
 
 describe.each(STORES)('dead messages, in %s', (store) => {
   const test = groupTest(store);
+
+  test('S12: are discarded by reason, by offset or all together, and never return', async ({
+    api,
+  }) => {
+    const discard = (body) => ok(api, `POST ${GROUP}/discard`, body);
+    await createStream(api);
+    await publishEach(api, 6);
+    await declareGroup(api);
+    const claim = await receive(api);
+    await nack(api, claim, { offsets: [0, 1, 2], terminal: true, reason: 'timeout' });
+    await nack(api, claim, { offsets: [3, 4], terminal: true, reason: 'bad schema' });
+    await nack(api, claim);
+    expect(await discard({ offsets: [0, 5] })).toEqual({ discarded: 1 });
+    expect(await discard({ reason: 'bad schema' })).toEqual({ discarded: 2 });
+    expect(await statuses(api)).toEqual({ 1: 'dead', 2: 'dead', 5: 'ready' });
+    expect(await discard({})).toEqual({ discarded: 2 });
+    expect(await redrive(api)).toMatchObject({ redriven: 0 });
+    expect(await ok(api, `GET ${GROUP}`)).toMatchObject({ dead: 0, ready: 1, dropped: 0 });
+  });
 
   test('S12: are redriven by reason, by offset or all together, with their attempts reset', async ({
     api,

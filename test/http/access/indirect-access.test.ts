@@ -40,6 +40,21 @@ test('A5 P11: a malformed path does not reveal existence without a token', async
     expect((await api.call(`GET /v1/streams/${name}/consumers/%FF`)).status).toBe(400);
 });
 
+test('DL11: a redrive needs write on every destination', async () => {
+  const { json, status } = await setUp();
+  await status(ALL, 'PUT /v1/queues/dead');
+  await status(ALL, 'PUT /v1/queues/q', {
+    max_length: 1,
+    dead_letter_exchange: '',
+    dead_letter_routing_key: 'dead',
+  });
+  for (const text of 'xy') await status(ALL, 'POST /v1/queues/q/messages', text);
+  const line = 'POST /v1/queues/dead/redrive';
+  expect(await status('read:*/dead write:*/dead', line)).toBe(403);
+  expect(await status('read:*/dead write:*/q', line, { to: 'missing' })).toBe(403);
+  expect(await json('read:*/dead write:*/q', line)).toMatchObject({ redriven: 1 });
+});
+
 test('A5: create=true needs configure only for a missing stream', async () => {
   const { status } = await setUp();
   expect(await status('write:*/*', 'POST /v1/streams/a/messages?create=true', 'x')).toBe(200);

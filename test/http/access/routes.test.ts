@@ -18,7 +18,7 @@ const RULES = [
   [/\/bindings/, ['read', 'write']],
   [/\/messages$|:delayed$/, ['write']],
   [/:consumer|:member$|\/(read|read-plan|receive|ack|nack|release|extend)$/, ['read']],
-  [/:queue\/(get|purge)$/, ['read']],
+  [/:queue\/(get|purge|redrive)$/, ['read']],
   [/./, ['configure']],
 ];
 const ALTERNATIVES = { purgeQueue: 'configure' };

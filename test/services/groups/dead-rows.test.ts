@@ -53,7 +53,7 @@ describe.each(STORES)('dead rows, in %s', (store) => {
         return rows;
       },
     });
-    expect(await redriveGroup(counting, REFERENCE, {})).toEqual({ redriven: 2 * ROWS });
+    expect(await redriveGroup(counting, REFERENCE, {})).toEqual({ count: 2 * ROWS });
     expect(read).toBe(ROWS);
   });
 
@@ -66,14 +66,14 @@ describe.each(STORES)('dead rows, in %s', (store) => {
       },
     });
     const all = whileTimePasses(api, redriveGroup(overtaken, REFERENCE, {}));
-    expect(await all).toEqual({ redriven: 2 * ROWS - 1 });
+    expect(await all).toEqual({ count: 2 * ROWS - 1 });
     expect(await shown(api)).toMatchObject({ dead: 0, ready: 2 * ROWS });
   });
 
   test('T10 S12: do not restore dropped messages in a redrive', async ({ api }) => {
     await killAll(api);
     await trim(api, 2 * ROWS - 3);
-    expect(await redrive(api)).toMatchObject({ redriven: 3 });
+    expect(await redrive(api)).toMatchObject({ count: 3 });
   });
 
   test('T10: of dropped messages are removed when the group is described', async ({ api }) => {

@@ -2,6 +2,7 @@
 
 import { ANYONE } from '../../../lib/core/access/permission.ts';
 import type { StoredChunk } from '../../../lib/ports/log-store.ts';
+import { redriveQueue } from '../../../lib/services/dead-letters/redrive-queue.ts';
 import { parseToken } from '../../../lib/services/groups/claim-token.ts';
 import { describeGroup } from '../../../lib/services/groups/describe-group.ts';
 import { expireLeases } from '../../../lib/services/groups/expire-leases.ts';
@@ -266,6 +267,18 @@ export async function purge(stage: DeliveryStage): Promise<void> {
     ledger.removable -= ALL - purged;
     demand(ledger.removable >= 0, 'LOST', () => `a purge removed more than ${purged}`);
   });
+}
+
+/** Moves all waiting messages, or some, to the queue that also receives the dead letters. */
+export async function redrive(stage: DeliveryStage): Promise<void> {
+  const first = stage.chance.below(8);
+  const selected = stage.chance.percent(50) ? [{ first, count: 3 }] : undefined;
+  const request = { principal: ANYONE, to: 'dead', selected };
+  await stage.call((instance) =>
+    redriveQueue(instance, stage.subject.reference.stream, request).catch((error) => {
+      if (error.code !== 'queue_full') throw error;
+    }),
+  );
 }
 
 export function runSchedule(instance: Instance): Promise<unknown> {

@@ -20,6 +20,7 @@ import {
   leaveUnstarted,
   publish,
   purge,
+  redrive,
   schedule,
   scheduleLater,
   send,
@@ -36,8 +37,8 @@ type Parts = Pick<Scenario<DeliveryStage>, 'begin' | 'finish'>;
 type SettingsOf = (chance: Chance) => object;
 
 /** Dead letters go nowhere, to a queue, to a queue that is soon full, or to a queue and a stream. */
-async function declareTargets(stage: DeliveryStage, instance: Instance) {
-  const kind = stage.chance.below(4);
+async function declareTargets(stage: DeliveryStage, instance: Instance, kinds = [0, 1, 2, 3]) {
+  const kind = kinds[stage.chance.below(kinds.length)];
   if (kind === 0) return { names: [], settings: {} };
   const settings = kind === 2 ? { max_length: 2, overflow: 'reject-publish' } : {};
   await declareQueue(instance, 'dead', { principal: ANYONE, settings });
@@ -65,12 +66,13 @@ async function declareTargets(stage: DeliveryStage, instance: Instance) {
 function declaring(
   declare: (instance: Instance, settings: object) => Promise<GroupReference>,
   settingsOfSubject: SettingsOf,
+  targetKinds?: number[],
 ): Parts {
   return {
     async begin(world, options) {
       const stage = new DeliveryStage(world, options);
       await stage.calmly(async (instance) => {
-        const { names, settings } = await declareTargets(stage, instance);
+        const { names, settings } = await declareTargets(stage, instance, targetKinds);
         await stage.track(
           await declare(instance, { ...settingsOfSubject(stage.chance), ...settings }),
           names,
@@ -83,11 +85,15 @@ function declaring(
   };
 }
 
-function queue(settingsOfQueue: SettingsOf): Parts {
-  return declaring(async (instance, settings) => {
-    await declareQueue(instance, 'jobs', { principal: ANYONE, settings });
-    return queueReference('jobs');
-  }, settingsOfQueue);
+function queue(settingsOfQueue: SettingsOf, targetKinds?: number[]): Parts {
+  return declaring(
+    async (instance, settings) => {
+      await declareQueue(instance, 'jobs', { principal: ANYONE, settings });
+      return queueReference('jobs');
+    },
+    settingsOfQueue,
+    targetKinds,
+  );
 }
 
 function group(settingsOfGroup: SettingsOf): Parts {
@@ -207,6 +213,26 @@ export const DELIVERY_SCENARIOS: readonly Scenario<DeliveryStage>[] = [
       { work: paused(anyOutcome), clients: 1, rounds: 3 },
       { work: take, clients: 1, rounds: 2 },
       { work: schedule, clients: 1, rounds: 4 },
+    ],
+  },
+  {
+    name: 'redriving',
+    ...COMMON,
+    ...queue(
+      (chance) => ({
+        ...[{}, { max_length_bytes: 200 }, { backoff: { base: 2_000, factor: 1, cap: 2_000 } }][
+          chance.below(3)
+        ],
+        ...somePriorities(chance),
+      }),
+      [1, 2],
+    ),
+    cast: [
+      { work: publish, clients: 2, rounds: 5 },
+      { work: anyOutcome, clients: 2, rounds: 3 },
+      { work: redrive, clients: 2, rounds: 3 },
+      { work: take, clients: 1, rounds: 2 },
+      { work: schedule, clients: 1, rounds: 3 },
     ],
   },
   {

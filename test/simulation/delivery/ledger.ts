@@ -99,6 +99,7 @@ export class Ledger {
       demand(this.#mayCount(at, was, nowMs), 'RELEASE_COUNTED', what);
     if (place.kind === 'leased' && place.claim.n !== was.claim?.n)
       this.deliveries.set(at, (this.deliveries.get(at) ?? 0) + 1);
+    demand(was.kind !== 'leased' || place.kind !== 'copying', 'MOVED_WHILE_LEASED', what);
     if (place.kind === 'copying') this.#planned.add(log.messages[at].text);
     if (settings.queue && place.kind === 'dead' && isAlive(was))
       checkDeath(this, at, { before, reason: place.row.reason, nowMs });

@@ -6,6 +6,7 @@ const CHECK = 'lib/services/queues/check-queue.ts';
 const SWEEP = 'lib/services/queues/sweep-queue.ts';
 const PLAN_INDEX = 'lib/core/queues/plan-index.ts';
 const FORWARD = 'lib/services/dead-letters/forward-dead.ts';
+const REDRIVE = 'lib/services/dead-letters/redrive-queue.ts';
 const UPDATE = 'lib/aws/groups/group-update.ts';
 
 export const QUEUE_MUTATIONS: readonly Mutation[] = [
@@ -20,6 +21,22 @@ export const QUEUE_MUTATIONS: readonly Mutation[] = [
         find: '...(!isFreshOnly && { rowsVersion: view.state.rowsVersion }),',
         replace: '',
       },
+    ],
+  },
+  {
+    name: 'redrive-replaces-plan',
+    what: 'stores the plan of a redrive although the outbox has one',
+    scenario: 'redriving',
+    seedsMax: 500,
+    patches: [{ file: REDRIVE, find: 'if (outbox.plan) return', replace: 'if (false) return' }],
+  },
+  {
+    name: 'redrive-reuses-ids',
+    what: 'numbers the copies of each redrive from zero',
+    scenario: 'redriving',
+    seedsMax: 500,
+    patches: [
+      { file: REDRIVE, find: '{ ...outbox, plan }', replace: '{ ...outbox, sent: 0, plan }' },
     ],
   },
   {

@@ -53,7 +53,7 @@ export function groupRequests({
       [`POST ${group}/${what}`, { body: TOO_LONG }],
       [`POST ${group}/${what}`, XML],
     ]),
-    ...['seek', 'redrive'].flatMap((what): readonly [string, CallOptions][] => [
+    ...['seek', 'redrive', 'discard'].flatMap((what): readonly [string, CallOptions][] => [
       [`POST ${group}/${what}`, { body: what === 'seek' ? { from: 0 } : { reason: 'a' } }],
       [`POST ${group}/${what}`, { body: what === 'seek' ? { from: 'x' } : { reason: 1 } }],
       [`POST ${parent}/groups/h/${what}`, { body: { from: 0 } }],

@@ -25,6 +25,7 @@ const VALID = [
   [`POST ${JOBS}/receive`, {}],
   [`POST ${JOBS}/get`, {}],
   [`POST ${JOBS}/purge`],
+  [`POST ${JOBS}/redrive`, {}],
   [`DELETE ${JOBS}/members/ada`],
   ...SETTLEMENTS.map((line) => [line, { claim }]),
 ];

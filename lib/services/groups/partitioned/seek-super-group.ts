@@ -1,4 +1,5 @@
 /** Seek, redrive and leave across all partitions of a group (SPEC S12, S16). */
+import type { RedriveSelection } from '../../../core/groups/plan-redrive.ts';
 import type { Components } from '../../components.ts';
 import type { StartRequest } from '../../read/locate-start.ts';
 import { inWaves } from '../../shared/in-waves.ts';
@@ -32,11 +33,11 @@ export async function seekSuperGroup(
 export async function redriveSuperGroup(
   components: Components,
   reference: SuperGroupReference,
-  selection: { readonly reason?: string },
-): Promise<{ readonly redriven: number }> {
+  selection: Omit<RedriveSelection, 'runs'>,
+): Promise<{ readonly count: number }> {
   const { all } = await requireWholeGroup(components, reference);
   const counts = await inWaves(all, (one) => redriveGroup(components, one.reference, selection));
-  return { redriven: counts.reduce((sum, { redriven }) => sum + redriven, 0) };
+  return { count: counts.reduce((sum, { count }) => sum + count, 0) };
 }
 
 /** Returns false if the member is not registered in any partition. */
