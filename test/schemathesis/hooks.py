@@ -415,6 +415,11 @@ def keep_together(case):
             case.query = {"key": "ada"}
         case operation if operation in (f"PUT {QUEUE_PATH}", f"PATCH {QUEUE_PATH}"):
             align_queue_settings(case)
+        case operation if operation == f"POST {QUEUE_PATH}/redrive":
+            # A destination must be another queue that exists.
+            if isinstance(case.body, dict) and case.body.get("to") is not None:
+                ask("PUT", "/v1/queues/retried", {})
+                case.body["to"] = "retried"
         case operation if operation in DECLARE_GROUP + CHANGE_GROUP:
             align_dead_letters(case.body)
             order_bounds(case.body.get("filter") if isinstance(case.body, dict) else None)

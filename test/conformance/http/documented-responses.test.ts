@@ -321,6 +321,17 @@ test('a publish with too many destinations matches the OpenAPI document', async 
   expect([response.status, ...describeAnswer(line, response).faults]).toEqual([409]);
 });
 
+test('a redrive to a full queue gets the documented response', async () => {
+  const line = 'POST /v1/queues/jobs/redrive';
+  const api = await preparedApi(line);
+  await api.call('PUT /v1/queues/full', { body: { max_length: 1, overflow: 'reject-publish' } });
+  await api.call('POST /v1/queues/full/messages', { body: 'a' });
+  await api.call(line, { body: { to: 'full' } });
+  const response = await api.call(line, { body: { to: 'full' } });
+
+  expect([response.status, ...describeAnswer(line, response).faults]).toEqual([409]);
+});
+
 /** Covered for every operation by documented-errors.test.ts, test/http/access or the server tests. */
 const OF_ALL = ['401', '403', '429', '405', '408', '414', '431', '500', '503'];
 /** These paths accept any parameter, because probes add their own. Only a dot segment makes them return 400. */
@@ -332,6 +343,7 @@ const SEEN = [
   'PUT /v1/streams/{stream}/fencing-token 200 application/json',
   'PUT /v1/streams/{stream} 404 application/problem+json',
   'PUT /v1/super-streams/{super_stream} 404 application/problem+json',
+  'POST /v1/queues/{queue}/redrive 409 application/problem+json',
   'POST /v1/exchanges/{exchange}/messages 409 application/problem+json',
   'POST /v1/streams/{stream}/groups/{group}/receive 406 application/problem+json',
   'POST /v1/streams/{stream}/groups/{group}/receive 429 application/problem+json',

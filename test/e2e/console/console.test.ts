@@ -166,11 +166,32 @@ test('why did this message fail: history, redrive and seek', async ({ page, url,
 
   await act(page, 'Redrive message');
   await expect.poll(() => group.describe()).toMatchObject({ dead: 2, ready: 1 });
+  await act(page, 'Discard', { 'Only with this reason': 'another' });
+  await textOf(page.getByRole('status')).toContain('Discarded 0');
   await act(page, 'Redrive');
   await follow(page, 'Retrying');
   await expect.poll(() => rows(region(page, 'Messages')).count()).toBe(3);
   await act(page, 'Seek', { 'Offset or time': '2' });
   await expect.poll(() => group.info()).toMatchObject({ committed: 2 });
+});
+
+test('why did this job fail: a dead letter with its error, and its way back', async ({
+  page,
+  url,
+  varve,
+}) => {
+  const [jobs, failed] = [varve.queue('resize'), varve.queue('failed')];
+  await failed.declare();
+  await jobs.declare({ deadLetterExchange: '', deadLetterRoutingKey: 'failed' });
+  await jobs.publish([{ text: 'a.png' }]);
+  const claim = await jobs.receive();
+  await claim.nack(claim.messages, { terminal: true, reason: 'not an image' });
+
+  await page.goto(`${url}/#/queues/failed/messages?at=0`);
+  await textOf(region(page, 'Message 0')).toContain('not an image');
+  await audit(page, 'dead-letter');
+  await act(page, 'Redrive');
+  await expect.poll(async () => (await jobs.get())[0]?.text()).toBe('a.png');
 });
 
 test('why did this message fail: in a partition of a super stream', async ({

@@ -73,7 +73,7 @@ describe.each(STORES)('dead rows, in %s', (store) => {
   test('T10 S12: do not restore dropped messages in a redrive', async ({ api }) => {
     await killAll(api);
     await trim(api, 2 * ROWS - 3);
-    expect(await redrive(api)).toMatchObject({ count: 3 });
+    expect(await redrive(api)).toMatchObject({ redriven: 3 });
   });
 
   test('T10: of dropped messages are removed when the group is described', async ({ api }) => {

@@ -143,6 +143,11 @@ export const DELAY_MUTATIONS: readonly Mutation[] = [
       },
       {
         file: 'lib/aws/publish/publisher-side.ts',
+        find: 'Number(isReleasePublisher(other)) - Number(isReleasePublisher(one))',
+        replace: 'Number(isReleasePublisher(one)) - Number(isReleasePublisher(other))',
+      },
+      {
+        file: 'lib/aws/publish/publisher-side.ts',
         find: 'const kept = mergePublishers(leaving, side.entries);',
         replace:
           'const kept = new Map([...mergePublishers(leaving, side.entries)].filter(([key]) => !isReleasePublisher(key)));',

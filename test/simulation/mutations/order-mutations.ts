@@ -41,6 +41,12 @@ export const ORDER_MUTATIONS: readonly Mutation[] = [
         find: 'startOf(a) - startOf(b)',
         replace: 'a.kind.localeCompare(b.kind)',
       },
+      // Otherwise the claim would be empty, and the receive would retry forever.
+      {
+        file: 'lib/core/groups/single-active.ts',
+        find: 'belowOffset(first.candidates, startOf(second))',
+        replace: 'first.candidates',
+      },
     ],
   },
   {
