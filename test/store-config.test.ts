@@ -39,7 +39,11 @@ test.each([
     '--store aws needs --table: the DynamoDB table of the stage',
   ],
   [AWS, {}, '--store aws needs AWS_REGION in the environment'],
-  [AWS, { ...REGION, AWS_ENDPOINT_URL: 'here' }, 'AWS_ENDPOINT_URL is not a URL: "here"'],
+  [
+    AWS,
+    { ...REGION, AWS_ENDPOINT_URL: 'here' },
+    'AWS_ENDPOINT_URL is not a URL: "here"; start it with http:// or https://',
+  ],
 ])('what is missing or wrong is named: %j %j', (flags, environment, reason) => {
   expect(store(flags, environment)).toEqual({ kind: 'reject', reason });
 });

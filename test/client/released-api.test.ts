@@ -59,7 +59,7 @@ const RELEASED = {
 
 test.for(Object.entries(RELEASED))('%s keeps its released values and types', ([file, names]) => {
   const source = readFileSync(new URL(`../../lib/client/${file}`, import.meta.url), 'utf8');
-  const exported = [...source.matchAll(/^export (?:async )?\w+\*? (\w+)/gm)].map(
+  const exported = [...source.matchAll(/^export (?:async )?\w+\*? (?:\{ )?(\w+)/gm)].map(
     ([, name]) => name,
   );
 

@@ -377,7 +377,7 @@ def keep_policy_valid(policy):
             continue
         if key.endswith(("-exchange", "-key")):
             definition[key] = EXCHANGE
-        elif key.endswith(("-age", "-ttl", "expires")) and isinstance(value, str):
+        elif key.endswith(("-age", "-ttl", "expires", "lease")) and isinstance(value, str):
             definition[key] = "1h"
 
 

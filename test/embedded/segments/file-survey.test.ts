@@ -157,7 +157,7 @@ test.each([
     const store = openDatabase(database(folder));
     store
       .prepare(
-        "INSERT INTO consumer_group VALUES (1, 1, 'g', 'id', 0, '{}', 1, '{}', ?, 0, NULL, NULL)",
+        "INSERT INTO consumer_group VALUES (1, 1, 'g', 'id', 0, '{}', 1, '{}', ?, 0, NULL, NULL, NULL, NULL)",
       )
       .run(committed);
     store.close();

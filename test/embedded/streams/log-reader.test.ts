@@ -71,6 +71,7 @@ test('P8: a commit on the writer thread is visible after an inline one', async (
     writer: { call: async (_method, appends) => sides.shift().commit(appends) },
     closing: new AbortController().signal,
     segmentOpened() {},
+    wakeUps: { changed() {} },
   });
   createLogWriter(other).commit([append(batchOfSize(1, 10), { createAs: STREAM_ID })]);
 

@@ -45,6 +45,7 @@ export const SCENARIO_NAMES = [
   'race-pruning',
   'queueing',
   'backing-off',
+  'redriving',
   'expiring',
   'expiring-alike',
   'backlogs',

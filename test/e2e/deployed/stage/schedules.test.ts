@@ -86,19 +86,22 @@ test('T11: maintenance deletes trimmed segments and their objects', async () => 
 });
 
 test('the deliver function succeeds when nothing is due', async () => {
-  expect(await invoke('deliver')).toEqual({
-    error: undefined,
-    lines: [
-      {
-        level: 'info',
-        event: 'delivered',
-        done: 0,
-        failed: 0,
-        overdue_ms: 0,
-        checks_overdue_ms: expect.any(Number),
-        push_overdue_ms: expect.any(Number),
-        took_ms: expect.any(Number),
-      },
-    ],
-  });
+  // Other tests share the stage and can leave a check behind.
+  await expect
+    .poll(() => invoke('deliver'), { timeout: 20_000 })
+    .toEqual({
+      error: undefined,
+      lines: [
+        {
+          level: 'info',
+          event: 'delivered',
+          done: 0,
+          failed: 0,
+          overdue_ms: 0,
+          checks_overdue_ms: expect.any(Number),
+          push_overdue_ms: expect.any(Number),
+          took_ms: expect.any(Number),
+        },
+      ],
+    });
 });
