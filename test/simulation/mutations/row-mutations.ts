@@ -52,7 +52,7 @@ export const ROW_MUTATIONS: readonly Mutation[] = [
     name: 'rows-noted-anyway',
     what: 'revalidates cached rows after its own change despite intervening changes',
     scenario: 'grouping',
-    seedsMax: 300,
+    seedsMax: 1_000,
     patches: [
       {
         file: OPEN_ROWS,
