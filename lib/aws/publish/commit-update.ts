@@ -125,7 +125,7 @@ function commitUpdate(write: CommitWrite): UpdateRequest {
   return finish(draft, write);
 }
 
-/** Of the commits that find the push runner asleep, one wakes it and the others plan again (PROTOCOL R28). */
+/** When several commits find the push runner asleep, one wakes it and the others plan again (PROTOCOL R28). */
 function requireRunner(draft: Draft, { isAsleep, generation }: Tail): void {
   if (isAsleep) {
     draft.remove?.push('#q');

@@ -106,7 +106,7 @@ export interface RowTotals {
   readonly open: number;
   /** Messages in parked rows. */
   readonly parked: number;
-  /** Of those, the messages of a queue that were returned with a backoff or delay. */
+  /** The parked messages of a queue that were returned with a backoff or delay. */
   readonly retrying: number;
   /** Messages in dead rows. */
   readonly dead: number;

@@ -1,4 +1,4 @@
-/** What a push runner may claim, and how the result of a call settles the claim (SPEC PU7-PU10). */
+/** Sizes a push runner's claims and settles them from the result of each call (SPEC PU7-PU10). */
 import { countOfRows, runsOfRows } from '../groups/delivery-row.ts';
 import { RELEASE, type Rejection } from '../groups/fail-delivery.ts';
 import {

@@ -19,7 +19,7 @@ export interface CallerOptions {
   /** Host name patterns. Empty allows any host. */
   readonly hosts: readonly string[];
   readonly region: string;
-  /** What the operator calls a setting: a flag, or a stage setting. */
+  /** The name of a setting for the operator: a flag or a stage setting. */
   settingName(setting: 'functions' | 'allow' | 'hosts'): string;
   /** Returns the request that invokes a function and waits for its result. */
   signInvoke(name: string, body: Uint8Array): Promise<SignedRequest>;

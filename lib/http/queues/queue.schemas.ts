@@ -58,7 +58,7 @@ export const queueDescription = lazy(() =>
       ...entryFields(),
       depth: depth(),
       ready: count('Messages waiting for delivery.'),
-      retrying: count('Of the ready messages, those that were returned with a backoff or delay.'),
+      retrying: count('The ready messages that were returned with a backoff or delay.'),
       unacknowledged: count('Leased messages.'),
       dead_lettering: count('Dead messages that are kept until their target accepts them.'),
       dropped: count('Messages that died without a dead-letter copy, or that storage lost.'),

@@ -49,7 +49,7 @@ export interface QueueCounts {
   /** Ready and unacknowledged messages. */
   readonly depth: number;
   readonly ready: number;
-  /** Of the ready messages, those that were returned with a backoff or delay. */
+  /** The ready messages that were returned with a backoff or delay. */
   readonly retrying: number;
   readonly unacknowledged: number;
   /** Dead messages whose copies are not stored yet. */
