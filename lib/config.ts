@@ -3,6 +3,8 @@
 import * as z from 'zod';
 import type { AccessConfig, UsersConfig } from './access-config.ts';
 import { AccessConfigError, parseAccessConfig, parseOrigins, vhostOf } from './access-config.ts';
+import { DIALECTS, type Dialect } from './core/amqp/dialect.ts';
+import { LARGE_BODY_BYTES_MAX, MESSAGE_BYTES_MAX } from './core/log/limits.ts';
 import { type PushConfig, parsePushConfig } from './push-config.ts';
 import {
   parseLinger,
@@ -16,6 +18,9 @@ export interface ServerConfig {
   readonly port: number;
   /** AMQP is off unless this is set (SPEC AM1). */
   readonly amqpPort?: number;
+  readonly amqpDialect?: Dialect;
+  /** Raises the size limit of AMQP messages to queues (SPEC AM18). */
+  readonly amqpBodyBytesMax?: number;
   readonly host: string;
   readonly store: StoreConfig;
   /** How long the first publish waits for others to share its commit (SPEC P1). */
@@ -47,9 +52,22 @@ const portSchema = z
   .transform(Number)
   .refine((port) => port <= 65_535, 'must be a number from 0 to 65535 (0 takes a free one)');
 
+const SIZE_SYNTAX = /^([0-9]{1,9}) ?(?:([km])i?)?b?$/i;
+const SIZE_RULE = 'must be from 1MiB to 16MiB, such as 4MiB or 4194304';
+
+const messageSizeSchema = z
+  .string()
+  .transform((text) => {
+    const [, count, unit = ''] = SIZE_SYNTAX.exec(text) ?? [];
+    return Number(count) * 1024 ** ['', 'k', 'm'].indexOf(unit.toLowerCase());
+  })
+  .refine((bytes) => bytes >= MESSAGE_BYTES_MAX && bytes <= LARGE_BODY_BYTES_MAX, SIZE_RULE);
+
 const schema = z.object({
   port: portSchema,
   'amqp-port': portSchema.optional(),
+  'amqp-dialect': z.enum(DIALECTS, `must be ${DIALECTS.join(' or ')}`).optional(),
+  'amqp-max-message-size': messageSizeSchema.optional(),
   host: z.string().min(1, 'must be an address to listen on'),
   insecure: z.boolean(),
 });
@@ -63,6 +81,9 @@ export function parseConfig(source: SettingSource): ParsedConfig {
   const result = schema.safeParse({
     port: flags['port'] ?? environment['VARVE_PORT'] ?? PORT_DEFAULT,
     'amqp-port': flags['amqp-port'] ?? (environment['VARVE_AMQP_PORT'] || undefined),
+    'amqp-dialect': flags['amqp-dialect'] ?? (environment['VARVE_AMQP_DIALECT'] || undefined),
+    'amqp-max-message-size':
+      flags['amqp-max-message-size'] ?? (environment['VARVE_AMQP_MAX_MESSAGE_SIZE'] || undefined),
     host: flags['host'] ?? environment['VARVE_HOST'] ?? HOST_DEFAULT,
     insecure: flags['insecure'] ?? false,
   });
@@ -70,7 +91,7 @@ export function parseConfig(source: SettingSource): ParsedConfig {
     const issue = result.error.issues[0];
     return { kind: 'reject', reason: `--${issue?.path.join('.')} ${issue?.message}` };
   }
-  const { port, host, insecure, 'amqp-port': amqpPort } = result.data;
+  const { port, host, insecure } = result.data;
   const security = parseSecurity(source);
   if (security.kind === 'reject') return security;
   const isOpen = !security.config.access && !security.config.users;
@@ -93,12 +114,24 @@ export function parseConfig(source: SettingSource): ParsedConfig {
           port,
           host,
           insecure,
-          ...(amqpPort !== undefined && { amqpPort }),
+          ...amqpSettings(result.data),
           ...security.config,
           ...parts.config,
           push: push.config,
         },
       };
+}
+
+function amqpSettings({
+  'amqp-port': amqpPort,
+  'amqp-dialect': amqpDialect,
+  'amqp-max-message-size': size = amqpDialect === 'rabbitmq' ? LARGE_BODY_BYTES_MAX : undefined,
+}: z.infer<typeof schema>): Pick<ServerConfig, 'amqpPort' | 'amqpDialect' | 'amqpBodyBytesMax'> {
+  return {
+    ...(amqpPort !== undefined && { amqpPort }),
+    ...(amqpDialect && { amqpDialect }),
+    ...(size && { amqpBodyBytesMax: size }),
+  };
 }
 
 type ParsedOptions = Pick<ServerConfig, 'store' | 'lingerMs' | 'maintainEveryMs'>;

@@ -25,6 +25,8 @@ export const SERVER_FLAGS = {
   port: text('number', 'port, or 0 for a free one (VARVE_PORT, default 4600)'),
   host: text('address', 'address to listen on (VARVE_HOST, default 127.0.0.1)'),
   'amqp-port': text('number', 'also serve AMQP 0-9-1, usually on 5672 (VARVE_AMQP_PORT)'),
+  'amqp-dialect': text('name', 'lavinmq or rabbitmq (VARVE_AMQP_DIALECT, default lavinmq)'),
+  'amqp-max-message-size': text('size', 'for queues, up to 16MiB (VARVE_AMQP_MAX_MESSAGE_SIZE)'),
   ...STORE_FLAGS,
   'create-store': toggle('create a missing bucket or table'),
   linger: text('duration', 'how long a publish waits to share a commit (VARVE_LINGER)'),

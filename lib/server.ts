@@ -131,6 +131,7 @@ async function serveAmqp(
       port,
       version: VERSION,
       vhost: config.vhost,
+      bodyBytesMax: config.amqpBodyBytesMax,
       ownsStore: config.store.kind === 'embedded',
       takeTurn: createTurns({ batchSizeMax: 256 }).take,
     });
@@ -175,14 +176,15 @@ interface ServerParts extends StoreDependencies {
 }
 
 function assemble(
-  { lingerMs, push }: ServerConfig,
+  { lingerMs, push, amqpDialect: dialect }: ServerConfig,
   store: OpenedStore,
   { clock, random, meter, telemetry }: ServerParts,
 ): Components {
   const metrics = createLogMetrics(meter, telemetry);
   const defer = lingerMs === 0 ? setImmediate : (run: () => void) => clock.alarm(lingerMs, run);
   const pushCaller = createPushCaller(push, { clock });
-  return createComponents({ store, clock, random, metrics, pushCaller, defer, lanes: store.lanes });
+  const { lanes } = store;
+  return createComponents({ store, clock, random, metrics, pushCaller, dialect, defer, lanes });
 }
 
 function countProcess(meter: Meter, startedMs: number): void {

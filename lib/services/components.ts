@@ -1,5 +1,6 @@
 /** The dependencies of all services: store ports, per-process caches and queues, and metrics. */
 import type { LRUCache } from 'lru-cache';
+import type { Dialect } from '../core/amqp/dialect.ts';
 import type { ExpiryHints } from '../core/queues/expiry-hints.ts';
 import type { Clock } from '../ports/clock.ts';
 import type { DirectReads } from '../ports/direct-reads.ts';
@@ -31,6 +32,8 @@ export interface Components extends StorePorts {
   readonly leaseAlarm: DueAlarm;
   readonly pushAlarm: DueAlarm;
   readonly pushCaller: PushCaller;
+  /** Applies to AMQP consumers, and to the resources that AMQP and imports create. */
+  readonly dialect: Dialect;
   readonly clock: Clock;
   readonly random: Random;
   readonly waker: Waker;

@@ -18,6 +18,7 @@ import { createMeteredLog } from './shared/metered-log.ts';
 export interface ComponentDependencies extends Pick<AppendQueueOptions, 'defer' | 'lanes'> {
   readonly store: StorePorts & Pick<Components, 'waker' | 'directReads'>;
   readonly pushCaller: Components['pushCaller'];
+  readonly dialect?: Components['dialect'] | undefined;
   readonly clock: Clock;
   readonly random: Random;
   readonly metrics: LogMetrics;
@@ -59,6 +60,7 @@ export function createComponents(dependencies: ComponentDependencies): Component
     delayedIds: createDelayedIds({ clock, random }),
     dueAlarm: new DueAlarm(clock),
     leaseAlarm: new DueAlarm(clock),
+    dialect: dependencies.dialect ?? 'lavinmq',
     clock,
     random,
     metrics,

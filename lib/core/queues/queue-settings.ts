@@ -45,17 +45,23 @@ export const QUEUE_FIELDS = {
   },
   max_length: {
     type: count,
-    description: 'Maximum number of messages, including unacknowledged ones.',
+    description: 'Maximum number of messages. `limits_apply_to` says which ones count.',
   },
   max_length_bytes: {
     type: count,
-    description: 'Maximum logical bytes of all messages, including unacknowledged ones.',
+    description: 'Maximum bytes of messages. `limits_apply_to` says which ones count.',
   },
   overflow: {
-    type: enumType(['drop-head', 'reject-publish']),
+    type: enumType(['drop-head', 'reject-publish', 'reject-publish-dlx']),
     default: 'drop-head',
     description:
-      'Whether a full queue dead-letters its oldest waiting message of the lowest priority, or rejects the publish.',
+      'Whether a full queue dead-letters its oldest waiting message of the lowest priority, rejects the publish, or rejects it and dead-letters the new message.',
+  },
+  limits_apply_to: {
+    type: enumType(['all', 'waiting']),
+    default: 'all',
+    description:
+      'With `waiting`, length limits count neither unacknowledged messages nor headers and properties, and a message that a waiting consumer can take is neither dropped nor expired. Queues declared over AMQP or imported have it.',
   },
   message_ttl: {
     type: durationType({ min: 0 }, { caseSensitive: true }),
@@ -69,6 +75,17 @@ export const QUEUE_FIELDS = {
   delivery_limit: {
     type: count,
     description: 'Maximum number of redeliveries. The next requeue dead-letters the message.',
+  },
+  count_deliveries: {
+    type: flagType,
+    default: false,
+    description:
+      'Adds `x-delivery-count` to redeliveries even without a `delivery_limit`. Queues declared as `quorum` have it.',
+  },
+  consumer_timeout: {
+    type: durationType({ min: 1 }, { caseSensitive: true }),
+    description:
+      'Closes the channel of an AMQP consumer that holds a message this long, which returns its messages.',
   },
   backoff: {
     type: GROUP_FIELDS.backoff.type,
@@ -91,6 +108,9 @@ export const QUEUE_FIELDS = {
 
 /** These need table layout 6. */
 export const RETRY_SETTINGS = ['backoff', 'lease'] as const;
+
+/** AMQP and imports set these on the queues that they create, without being asked. */
+export const IMPLIED_SETTINGS = ['limits_apply_to', 'count_deliveries'] as const;
 
 export type QueueSettings = DeclaredOf<typeof QUEUE_FIELDS>;
 export type EffectiveQueueSettings = ValuesOf<typeof QUEUE_FIELDS>;
@@ -136,14 +156,15 @@ export function effectiveQueueSettings({
   return withDefaults(QUEUE_FIELDS, withPolicy(declared, policy));
 }
 
-/** An explicit default equals an omitted field (SPEC T17). */
+/** An explicit default equals an omitted field, and an omitted implied setting equals any value (SPEC T17). */
 export function queueDifference(
   requested: Fields,
   existing: Fields,
 ): SettingDifference | undefined {
   const format = (declared: Fields) =>
     formatFields(QUEUE_FIELDS, withDefaults(QUEUE_FIELDS, declared));
-  return compareFields(format(requested), format(existing));
+  const implied = Object.fromEntries(IMPLIED_SETTINGS.map((name) => [name, existing[name]]));
+  return compareFields(format({ ...implied, ...requested }), format(existing));
 }
 
 export function streamSettingsOf(queue: QueueDefinition): StreamSettings {

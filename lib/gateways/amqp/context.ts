@@ -12,6 +12,8 @@ export interface GatewayDependencies extends IdentityDependencies {
   readonly version: string;
   /** Accepted in addition to `/`. */
   readonly vhost?: string | undefined;
+  /** For messages to queues. The default is the limit of every other publish. */
+  readonly bodyBytesMax?: number | undefined;
   /** Yields to the event loop. */
   takeTurn(): Promise<void>;
 }
