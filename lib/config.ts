@@ -19,7 +19,7 @@ export interface ServerConfig {
   /** AMQP is off unless this is set (SPEC AM1). */
   readonly amqpPort?: number;
   readonly amqpDialect?: Dialect;
-  /** Raises the size limit of AMQP messages to queues (SPEC AM18). */
+  /** Raises the size limit of AMQP messages to queues (SPEC AM19). */
   readonly amqpBodyBytesMax?: number;
   readonly host: string;
   readonly store: StoreConfig;
@@ -78,12 +78,13 @@ export type ParsedConfig =
 
 export function parseConfig(source: SettingSource): ParsedConfig {
   const { flags, environment } = source;
+  const optional = (flag: string) =>
+    flags[flag] ?? (environment[`VARVE_${flag.toUpperCase().replaceAll('-', '_')}`] || undefined);
   const result = schema.safeParse({
     port: flags['port'] ?? environment['VARVE_PORT'] ?? PORT_DEFAULT,
-    'amqp-port': flags['amqp-port'] ?? (environment['VARVE_AMQP_PORT'] || undefined),
-    'amqp-dialect': flags['amqp-dialect'] ?? (environment['VARVE_AMQP_DIALECT'] || undefined),
-    'amqp-max-message-size':
-      flags['amqp-max-message-size'] ?? (environment['VARVE_AMQP_MAX_MESSAGE_SIZE'] || undefined),
+    'amqp-port': optional('amqp-port'),
+    'amqp-dialect': optional('amqp-dialect'),
+    'amqp-max-message-size': optional('amqp-max-message-size'),
     host: flags['host'] ?? environment['VARVE_HOST'] ?? HOST_DEFAULT,
     insecure: flags['insecure'] ?? false,
   });
