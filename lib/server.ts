@@ -15,7 +15,7 @@ import { printableLines } from './core/quote.ts';
 import { startGarbageCollection } from './embedded/shared/garbage-collection.ts';
 import { FolderError } from './embedded/sqlite/folder-error.ts';
 import { SERVER_FLAGS, SERVER_USAGE } from './flags.ts';
-import type { AmqpListener } from './gateways/amqp/listener.ts';
+import type { Listener, ListenerOptions } from './gateways/shared/listener.ts';
 import { type RunningServer, type ServeOptions, startServing } from './http/server/serve.ts';
 import { createBodyBudget } from './http/shared/body-budget.ts';
 import { createCrossOrigin } from './http/shared/cross-origin.ts';
@@ -47,10 +47,27 @@ import { hostRunners } from './services/push/start-runners.ts';
 import { runDeadlineLoop } from './services/scheduled/deadline-loop.ts';
 import { DUE_WORK } from './services/scheduled/due-work.ts';
 import { createLogMetrics } from './services/shared/log-metrics.ts';
+import { Presence } from './services/subscriptions/presence.ts';
 import { VERSION } from './version.ts';
 
 /** Polling interval for delayed messages and leases created by other processes. */
 const POLL_MS = 60_000;
+
+/** Each is loaded only if its port is set. */
+const GATEWAYS = [
+  {
+    title: 'AMQP 0-9-1',
+    scheme: 'amqp',
+    port: 'amqpPort',
+    listen: async (options: ListenerOptions, config: ServerConfig) =>
+      (await import('./gateways/amqp/listener.ts')).listenAmqp({
+        ...options,
+        version: VERSION,
+        vhost: config.vhost,
+        bodyBytesMax: config.amqpBodyBytesMax,
+      }),
+  },
+] as const;
 
 async function main(): Promise<void> {
   const config = readConfig();
@@ -67,9 +84,9 @@ async function main(): Promise<void> {
     maintainEveryMs: config.maintainEveryMs,
   });
   const components = assemble(config, store, parts);
-  const amqp = await serveAmqp(config, { store, components, security }, parts);
+  const gateways = await serveGateways(config, { store, components, security }, parts);
   const server = await serve(config, { store, components, security }, parts);
-  process.stdout.write(printableLines(greeting(config, server.address, amqp)));
+  process.stdout.write(printableLines(greeting(config, server.address, gateways)));
   const ending = new AbortController();
   const maintenance = { ...parts, waker: store.waker, everyMs: config.maintainEveryMs };
   const maintained = runMaintenanceLoop(
@@ -82,7 +99,7 @@ async function main(): Promise<void> {
   const loops = DUE_WORK.map((work) => runDeadlineLoop(timed, work, ending.signal));
   endOnSignal(async () => {
     ending.abort();
-    await Promise.all([server.close(), amqp?.close()]);
+    await Promise.all([server.close(), gateways?.close()]);
     await Promise.all([maintained, runners, ...loops]);
     await store.close();
   });
@@ -113,32 +130,51 @@ interface Served {
   readonly components: Components;
 }
 
-async function serveAmqp(
+interface Gateways {
+  readonly listeners: readonly { title: string; scheme: string; listener: Listener }[];
+  close(): Promise<void>;
+}
+
+/** Starts the protocols that have a port. They share one presence record, which outlasts their connections. */
+async function serveGateways(
   config: ServerConfig,
   { store, components, security }: Served,
   { meter, telemetry }: ServerParts,
-): Promise<AmqpListener | undefined> {
-  const { host, amqpPort: port } = config;
-  if (port === undefined) return undefined;
-  const { listenAmqp } = await import('./gateways/amqp/listener.ts');
-  try {
-    return await listenAmqp({
-      ...security,
-      components,
-      meter,
-      telemetry,
-      host,
-      port,
-      version: VERSION,
-      vhost: config.vhost,
-      bodyBytesMax: config.amqpBodyBytesMax,
-      ownsStore: config.store.kind === 'embedded',
-      takeTurn: createTurns({ batchSizeMax: 256 }).take,
-    });
-  } catch (cause) {
-    await store.close();
-    throw new StartupError(listenError(cause, { ...config, port }, '--amqp-port'), { cause });
+): Promise<Gateways | undefined> {
+  const wanted = GATEWAYS.filter(({ port }) => config[port] !== undefined);
+  if (wanted.length === 0) return undefined;
+  const presence = new Presence({
+    components,
+    telemetry,
+    ownsStore: config.store.kind === 'embedded',
+  });
+  const shared = {
+    ...security,
+    components,
+    presence,
+    meter,
+    telemetry,
+    host: config.host,
+    takeTurn: createTurns({ batchSizeMax: 256 }).take,
+  };
+  const listeners: Gateways['listeners'][number][] = [];
+  const close = async () => {
+    await Promise.all(listeners.map(({ listener }) => listener.close()));
+    await presence.stop();
+  };
+  await presence.start();
+  for (const gateway of wanted) {
+    const port = config[gateway.port] ?? 0;
+    try {
+      listeners.push({ ...gateway, listener: await gateway.listen({ ...shared, port }, config) });
+    } catch (cause) {
+      await close();
+      await store.close();
+      const flag = `--${gateway.scheme}-port`;
+      throw new StartupError(listenError(cause, { ...config, port }, flag), { cause });
+    }
   }
+  return { listeners, close };
 }
 
 async function serve(
@@ -255,11 +291,14 @@ function urlOf({ tls }: ServerConfig, { family, address, port }: RunningServer['
 function greeting(
   config: ServerConfig,
   address: RunningServer['address'],
-  amqp: AmqpListener | undefined,
+  gateways: Gateways | undefined,
 ): string {
-  const broker = amqp
-    ? `  AMQP 0-9-1       ${urlOf(config, amqp.address).replace('http', 'amqp')}\n`
-    : '';
+  const broker = (gateways?.listeners ?? [])
+    .map(
+      ({ title, scheme, listener }) =>
+        `  ${title.padEnd(17)}${urlOf(config, listener.address).replace('http', scheme)}\n`,
+    )
+    .join('');
   const url = urlOf(config, address);
   const stream = `${url}/v1/streams/hello`;
   const bearer = config.access ? ' --oauth2-bearer "$VARVE_TOKEN"' : '';

@@ -3,6 +3,7 @@ import { setImmediate } from 'node:timers/promises';
 import amqp from 'amqplib';
 import { test as base, expect, onTestFinished, vi } from 'vitest';
 import { listenAmqp } from '../../lib/gateways/amqp/listener.ts';
+import { Presence } from '../../lib/services/subscriptions/presence.ts';
 import { createApi } from '../support/api.ts';
 
 /** The manual clock also runs by itself, because retries wait on it. */
@@ -17,19 +18,23 @@ export function runningApi(options) {
 }
 
 export async function startBroker(api, options = {}) {
+  const presence = new Presence({ ...api.http, ownsStore: true, ...options });
+  await presence.start();
   const listener = await listenAmqp({
     ...api.http,
+    presence,
     host: '127.0.0.1',
     port: 0,
     version: '1.2.3',
-    ownsStore: true,
     takeTurn: setImmediate,
     ...options,
   });
-  onTestFinished(() => listener.close());
+  const close = () => listener.close().then(() => presence.stop());
+  onTestFinished(close);
   const { port } = listener.address;
   return {
     ...listener,
+    close,
     port,
     open: (login) => openChannel({ hostname: '127.0.0.1', port, ...login }),
   };

@@ -1,6 +1,7 @@
 /** The state machine of a connection: handshake, channels, loss of access and closing (SPEC AM1, AM2). */
 import type { Socket } from 'node:net';
 import { quote } from '../../core/quote.ts';
+import { HANDSHAKE_MS_MAX } from '../shared/listener.ts';
 import { Channel } from './channel.ts';
 import { AmqpError } from './codec/amqp-error.ts';
 import { decodeTable, encodeObject } from './codec/field-table.ts';
@@ -16,7 +17,6 @@ import type { ConnectionContext, Gateway } from './context.ts';
 import { clientError, Identity } from './identity.ts';
 import { Transport } from './transport.ts';
 
-export const HANDSHAKE_MS_MAX = 10_000;
 const CHANNELS_MAX = 2_047;
 const HEARTBEAT_SECONDS = 60;
 

@@ -1,14 +1,20 @@
 /** The state shared by the connections of a server, by the channels of a connection, and by the parts of a channel. */
 import type { Components } from '../../services/components.ts';
+import type * as subscriptions from '../../services/subscriptions/consumer.ts';
+import type { Presence } from '../../services/subscriptions/presence.ts';
+import type { Dispatchers } from '../../services/subscriptions/queue-dispatcher.ts';
 import type { Content } from './codec/frames.ts';
 import type { MethodName, OutgoingMethod } from './codec/methods.ts';
 import type { Identity, IdentityDependencies } from './identity.ts';
-import type { Presence } from './presence.ts';
-import type { Dispatchers } from './queue-dispatcher.ts';
+import type { OutgoingMessage } from './message-mapping.ts';
 import type { Transport } from './transport.ts';
+
+export type Consumer = subscriptions.Consumer<OutgoingMessage>;
+export type Delivery = subscriptions.Delivery<OutgoingMessage>;
 
 export interface GatewayDependencies extends IdentityDependencies {
   readonly components: Components;
+  readonly presence: Presence;
   readonly version: string;
   /** Accepted in addition to `/`. */
   readonly vhost?: string | undefined;
@@ -19,8 +25,7 @@ export interface GatewayDependencies extends IdentityDependencies {
 }
 
 export interface Gateway extends GatewayDependencies {
-  readonly presence: Presence;
-  readonly dispatchers: Dispatchers;
+  readonly dispatchers: Dispatchers<OutgoingMessage>;
 }
 
 export interface ConnectionContext extends Gateway {

@@ -1,11 +1,16 @@
 /** The consumers of one channel, their prefetch credit, and their unacknowledged deliveries (SPEC AM12, AM13). */
 import { quote } from '../../core/quote.ts';
 import { authorize } from '../../services/access/authorize.ts';
+import { isMissing } from '../../services/shared/log-error.ts';
+import type {
+  Outcome,
+  Receipt,
+  Subscription,
+  Write,
+} from '../../services/subscriptions/consumer.ts';
 import { AmqpError, preconditionFailed } from './codec/amqp-error.ts';
 import type { Method } from './codec/methods.ts';
-import type { Consumer, Delivery, Outcome, Receipt, Subscription, Write } from './consumer.ts';
-import type { ChannelContext } from './context.ts';
-import { isMissing } from './identity.ts';
+import type { ChannelContext, Consumer, Delivery } from './context.ts';
 
 /** Applies when the client sets no limit. */
 const PREFETCH_MAX = 65_535;

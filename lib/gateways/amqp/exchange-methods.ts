@@ -17,13 +17,12 @@ import {
   loadExchange,
   rejectDefault,
 } from '../../services/exchanges/exchanges.ts';
-import { exchangeNotFound } from '../../services/shared/log-error.ts';
+import { exchangeNotFound, ignoreMissing } from '../../services/shared/log-error.ts';
 import { exchangeSettings, newName } from './arguments.ts';
 import { preconditionFailed } from './codec/amqp-error.ts';
 import { decodeTable } from './codec/field-table.ts';
 import type { Method } from './codec/methods.ts';
 import type { ConnectionContext } from './context.ts';
-import { ignoreMissing } from './identity.ts';
 
 /** The name to use in scopes and services. */
 export function exchangeName(text: string): string {

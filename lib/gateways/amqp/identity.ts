@@ -105,11 +105,3 @@ export function clientError(error: unknown): AmqpError | undefined {
   if (status === 404) return new AmqpError('NOT_FOUND', detail);
   return status < 500 ? preconditionFailed(detail) : undefined;
 }
-
-export function isMissing(error: unknown): boolean {
-  return clientError(error)?.code === 404;
-}
-
-export function ignoreMissing(error: unknown): undefined {
-  if (!isMissing(error)) throw error;
-}

@@ -10,10 +10,16 @@ import { declareQueue, describeQueue } from '../../services/queues/manage-queue.
 import type { QueueEntry } from '../../services/queues/queue-catalog.ts';
 import { touchQueue } from '../../services/queues/sweep-queue.ts';
 import { purgeQueue } from '../../services/queues/take-waiting.ts';
-import { queueNotFound } from '../../services/shared/log-error.ts';
+import { ignoreMissing, queueNotFound } from '../../services/shared/log-error.ts';
 import { deleteStream } from '../../services/streams/change-stream.ts';
 import { declareStream } from '../../services/streams/declare-stream.ts';
 import { loadStream } from '../../services/streams/load-stream.ts';
+import type { Subscription } from '../../services/subscriptions/consumer.ts';
+import {
+  attributesOf,
+  consumerCount,
+  type QueueAttributes,
+} from '../../services/subscriptions/presence.ts';
 import {
   argumentsOf,
   consumerPriority,
@@ -23,12 +29,9 @@ import {
 } from './arguments.ts';
 import { AmqpError, preconditionFailed } from './codec/amqp-error.ts';
 import type { Method } from './codec/methods.ts';
-import type { Consumer, Subscription } from './consumer.ts';
-import type { ChannelContext } from './context.ts';
+import type { ChannelContext, Consumer } from './context.ts';
 import type { Deliveries } from './deliveries.ts';
 import { changeBinding, exchangeName } from './exchange-methods.ts';
-import { ignoreMissing } from './identity.ts';
-import { attributesOf, consumerCount, type QueueAttributes } from './presence.ts';
 import { DIRECT_REPLY_TO } from './publisher.ts';
 import { consumeStream } from './stream-consumer.ts';
 

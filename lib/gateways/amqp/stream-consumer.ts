@@ -5,20 +5,19 @@ import type { StreamState } from '../../core/log/stream-state.ts';
 import { storeOffset } from '../../services/consumers/stored-offsets.ts';
 import { type Following, followStream } from '../../services/read/follow-stream.ts';
 import { readPage } from '../../services/read/read-page.ts';
+import { ignoreMissing } from '../../services/shared/log-error.ts';
 import { loadStream } from '../../services/streams/load-stream.ts';
-import type { WireRecord } from '../../wire/record.ts';
-import { streamOptions } from './arguments.ts';
-import type { Method } from './codec/methods.ts';
 import {
-  type Consumer,
   coalesce,
   type Outcome,
   recordsOf,
   type Subscription,
   type Write,
-} from './consumer.ts';
-import type { GatewayDependencies } from './context.ts';
-import { ignoreMissing } from './identity.ts';
+} from '../../services/subscriptions/consumer.ts';
+import type { WireRecord } from '../../wire/record.ts';
+import { streamOptions } from './arguments.ts';
+import type { Method } from './codec/methods.ts';
+import type { Consumer, GatewayDependencies } from './context.ts';
 import { toOutgoing } from './message-mapping.ts';
 
 interface Source {

@@ -4,7 +4,7 @@
  */
 
 import { withPossibleEffects } from '../../ports/store-error.ts';
-import type { ErrorCode, SideEffects } from '../../wire/error-codes.ts';
+import { ERROR_CODES, type ErrorCode, type SideEffects } from '../../wire/error-codes.ts';
 
 export interface ErrorDetails {
   readonly [member: string]: number | string | boolean | null | readonly string[];
@@ -38,6 +38,14 @@ export class LogError extends Error {
   get messageWithHint(): string {
     return this.hint === undefined ? this.message : `${this.message}; ${this.hint}`;
   }
+}
+
+export function isMissing(error: unknown): boolean {
+  return error instanceof LogError && ERROR_CODES[error.code].status === 404;
+}
+
+export function ignoreMissing(error: unknown): undefined {
+  if (!isMissing(error)) throw error;
 }
 
 /** A 400 error that names the invalid field, parameter or message. */

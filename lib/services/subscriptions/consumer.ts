@@ -1,8 +1,7 @@
-/** The contract between a channel's consumers and the queues and streams that feed them. */
+/** The contract between a gateway's consumers and the queues and streams that feed them. */
 import type { StoredChunk } from '../../ports/log-store.ts';
 import { decodeRecord, type WireRecord } from '../../wire/record.ts';
 import { VarintReader } from '../../wire/varint.ts';
-import type { OutgoingMessage } from './message-mapping.ts';
 
 export type Outcome = 'ack' | 'requeue' | 'reject';
 
@@ -21,16 +20,16 @@ export interface Receipt {
   onLost?: (error: unknown) => void;
 }
 
-export interface Delivery {
-  readonly message: OutgoingMessage;
+export interface Delivery<Message> {
+  readonly message: Message;
   readonly redelivered: boolean;
   readonly receipt: Receipt;
 }
 
-export interface Consumer {
+export interface Consumer<Message> {
   /** The number of messages that the consumer accepts now. */
   credit(): number;
-  deliver(delivery: Delivery): void;
+  deliver(delivery: Delivery<Message>): void;
   /** Cancels the consumer if its queue is gone, and otherwise closes its channel. */
   fail(error: unknown): void;
 }

@@ -9,7 +9,10 @@ const LOG_EVERY_MS = 10_000;
 type Reason = (typeof REASONS)[number];
 type Details = Parameters<Telemetry['warn']>[1];
 
+export type Protocol = 'amqp' | 'mqtt';
+
 interface Dependencies {
+  readonly protocol: Protocol;
   readonly clock: Clock;
   readonly telemetry: Telemetry;
   readonly meter: Meter | undefined;
@@ -24,8 +27,8 @@ export class Refusals {
 
   constructor(dependencies: Dependencies) {
     const counters = dependencies.meter?.counters({
-      name: 'varve_amqp_refused_connections_total',
-      help: 'AMQP connections refused, by reason.',
+      name: `varve_${dependencies.protocol}_refused_connections_total`,
+      help: `${dependencies.protocol.toUpperCase()} connections refused, by reason.`,
       labels: ['reason'],
     });
     this.#dependencies = dependencies;
@@ -53,7 +56,10 @@ export class Refusals {
 
   #log(): void {
     for (const [reason, details] of this.#pending)
-      this.#dependencies.telemetry.warn('amqp_connections_refused', { reason, ...details });
+      this.#dependencies.telemetry.warn(`${this.#dependencies.protocol}_connections_refused`, {
+        reason,
+        ...details,
+      });
     this.#pending.clear();
   }
 }

@@ -15,21 +15,19 @@ import { LIST_LIMIT_MAX } from '../../core/log/limits.ts';
 import { quote } from '../../core/quote.ts';
 import { isDiskFull } from '../../ports/store-error.ts';
 import type { Telemetry } from '../../ports/telemetry.ts';
-import type { Components } from '../../services/components.ts';
-import { retryGroupUpdate } from '../../services/groups/save-change.ts';
-import { leaveQueue } from '../../services/queues/consume-queue.ts';
+import type { Components } from '../components.ts';
+import { retryGroupUpdate } from '../groups/save-change.ts';
+import { leaveQueue } from '../queues/consume-queue.ts';
 import {
   deleteQueue,
   findQueue,
   listQueues,
   type QueueEntry,
   saveDefinition,
-} from '../../services/queues/queue-catalog.ts';
-import { queueNotFound } from '../../services/shared/log-error.ts';
-import { declareStream } from '../../services/streams/declare-stream.ts';
-import { loadStream } from '../../services/streams/load-stream.ts';
-import { AmqpError } from './codec/amqp-error.ts';
-import { ignoreMissing } from './identity.ts';
+} from '../queues/queue-catalog.ts';
+import { ignoreMissing, LogError, queueNotFound } from '../shared/log-error.ts';
+import { declareStream } from '../streams/declare-stream.ts';
+import { loadStream } from '../streams/load-stream.ts';
 
 const RENEW_EVERY_MS = 5_000;
 /** A run that cannot renew disconnects its clients before others may act, with a margin for clock skew. */
@@ -63,16 +61,17 @@ export function consumerCount(queue: QueueEntry): number {
   );
 }
 
-export function exclusiveUse(name: string): AmqpError {
-  return new AmqpError(
-    'ACCESS_REFUSED',
+export function exclusiveUse(name: string): LogError {
+  return new LogError(
     `an exclusive consumer cannot share queue ${quote(name)} with other consumers`,
+    { code: 'forbidden' },
   );
 }
 
 interface PresenceDependencies {
   readonly components: Components;
   readonly telemetry: Telemetry;
+  /** No other process can open the store, so all earlier runs have ended. */
   readonly ownsStore: boolean;
 }
 
@@ -83,7 +82,7 @@ export class Presence {
   isValid = false;
   readonly #dependencies: PresenceDependencies;
   readonly #components: Components;
-  readonly #onLost: () => void;
+  readonly #lossHandlers: (() => void)[] = [];
   /** Exclusive queues by connection id. */
   readonly #owned = new Map<string, Set<StreamName>>();
   readonly #stopping = new AbortController();
@@ -93,11 +92,15 @@ export class Presence {
   #isRegistered = false;
   #cancelDeadline = () => {};
 
-  constructor(dependencies: PresenceDependencies, onLost: () => void) {
+  constructor(dependencies: PresenceDependencies) {
     this.#dependencies = dependencies;
     this.#components = dependencies.components;
-    this.#onLost = onLost;
     this.run = this.#newRun();
+  }
+
+  /** Calls `handle` whenever the record may have expired. It must close the run's connections. */
+  onLost(handle: () => void): void {
+    this.#lossHandlers.push(handle);
   }
 
   async start(): Promise<void> {
@@ -237,7 +240,7 @@ export class Presence {
     this.#cancelDeadline = clock.alarm(Math.max(nowMs + GIVE_UP_MS - clock.nowMs(), 0), () => {
       this.isValid = false;
       this.run = this.#newRun();
-      this.#onLost();
+      for (const handle of this.#lossHandlers) handle();
     });
   }
 

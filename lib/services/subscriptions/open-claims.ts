@@ -1,17 +1,16 @@
 /** The claims that this server holds in one queue. Batches their settlements, merges them and extends their leases (SPEC AM13). */
 import { StoreError } from '../../ports/store-error.ts';
-import type { Components } from '../../services/components.ts';
-import { queueReference } from '../../services/groups/load-group.ts';
-import { extendClaims } from '../../services/groups/settle-claim.ts';
+import type { Components } from '../components.ts';
+import { queueReference } from '../groups/load-group.ts';
+import { extendClaims } from '../groups/settle-claim.ts';
 import {
   mergeClaims,
   QUEUE_REJECTIONS,
   requeueInQueue,
   settleInQueue,
-} from '../../services/queues/consume-queue.ts';
-import { findQueue, type QueueEntry } from '../../services/queues/queue-catalog.ts';
-import { LogError } from '../../services/shared/log-error.ts';
-import { preconditionFailed } from './codec/amqp-error.ts';
+} from '../queues/consume-queue.ts';
+import { findQueue, type QueueEntry } from '../queues/queue-catalog.ts';
+import { LogError } from '../shared/log-error.ts';
 import { coalesce, type Outcome, type Receipt, type Write } from './consumer.ts';
 
 export const LEASE_MS = 30_000;
@@ -133,7 +132,9 @@ export class OpenClaims {
     if (expired.length > 0)
       await this.#lose(
         expired,
-        preconditionFailed('the lease on unacknowledged messages expired, and they were requeued'),
+        new LogError('the lease on unacknowledged messages expired, and they were requeued', {
+          code: 'claim_lost',
+        }),
       );
   }
 

@@ -7,17 +7,18 @@ import type { StreamId } from '../../core/log/ids.ts';
 import { queueGroupId } from '../../core/queues/queue.ts';
 import { effectiveQueueSettings } from '../../core/queues/queue-settings.ts';
 import type { Telemetry } from '../../ports/telemetry.ts';
-import type { Components } from '../../services/components.ts';
-import { parseToken } from '../../services/groups/claim-token.ts';
+import type { WireRecord } from '../../wire/record.ts';
+import type { Components } from '../components.ts';
+import { parseToken } from '../groups/claim-token.ts';
 import {
   leaveQueue,
   QUEUE_REJECTIONS,
   receiveFromQueue,
   settleInQueue,
-} from '../../services/queues/consume-queue.ts';
-import { findQueue, type QueueEntry } from '../../services/queues/queue-catalog.ts';
-import { touchQueue } from '../../services/queues/sweep-queue.ts';
-import { LogError, queueNotFound } from '../../services/shared/log-error.ts';
+} from '../queues/consume-queue.ts';
+import { findQueue, type QueueEntry } from '../queues/queue-catalog.ts';
+import { touchQueue } from '../queues/sweep-queue.ts';
+import { isMissing, LogError, queueNotFound } from '../shared/log-error.ts';
 import {
   type Consumer,
   coalesce,
@@ -25,8 +26,6 @@ import {
   recordsOf,
   type Subscription,
 } from './consumer.ts';
-import { isMissing } from './identity.ts';
-import { OutgoingMapper } from './message-mapping.ts';
 import { LEASE_MS, OpenClaims, type QueueReceipt } from './open-claims.ts';
 import { exclusiveUse, type Presence } from './presence.ts';
 
@@ -36,30 +35,32 @@ const RECEIVE_BYTES_MAX = 512 * 1024;
 const TICK_MS = LEASE_MS / 3;
 const TICK_MS_MIN = 20;
 
-interface Dependencies {
+interface Dependencies<Message> {
   readonly components: Components;
   readonly telemetry: Telemetry;
   readonly presence: Presence;
   takeTurn(): Promise<void>;
+  /** Called for each batch, whose records it converts to the gateway's messages. */
+  createMapper(): { map(record: WireRecord): Message };
 }
 
-export interface QueueConsumer extends Consumer {
+export interface QueueConsumer<Message> extends Consumer<Message> {
   readonly priority: number;
   readonly exclusive: boolean;
 }
 
-type QueueDelivery = Delivery & { readonly receipt: QueueReceipt };
+type QueueDelivery<Message> = Delivery<Message> & { readonly receipt: QueueReceipt };
 
-export class Dispatchers {
-  readonly #dependencies: Dependencies;
-  readonly #byQueue = new Map<StreamId, QueueDispatcher>();
+export class Dispatchers<Message> {
+  readonly #dependencies: Dependencies<Message>;
+  readonly #byQueue = new Map<StreamId, QueueDispatcher<Message>>();
 
-  constructor(dependencies: Dependencies) {
+  constructor(dependencies: Dependencies<Message>) {
     this.#dependencies = dependencies;
   }
 
   /** Use the result immediately: an idle dispatcher retires. */
-  of(queue: QueueEntry): QueueDispatcher {
+  of(queue: QueueEntry): QueueDispatcher<Message> {
     const { streamId } = queue;
     const dispatcher =
       this.#byQueue.get(streamId) ??
@@ -77,8 +78,8 @@ export class Dispatchers {
   }
 }
 
-class QueueDispatcher {
-  readonly #dependencies: Dependencies;
+class QueueDispatcher<Message> {
+  readonly #dependencies: Dependencies<Message>;
   readonly #member: MemberName;
   readonly #claims: OpenClaims;
   readonly #stopping = new AbortController();
@@ -86,9 +87,9 @@ class QueueDispatcher {
   readonly #saveConsumers = coalesce(() => this.#writeConsumers());
   #queue: QueueEntry;
   /** In order of arrival. */
-  #consumers: QueueConsumer[] = [];
+  #consumers: QueueConsumer<Message>[] = [];
   /** The consumers of each priority, and whose turn is next. */
-  #tiers: { readonly consumers: readonly QueueConsumer[]; turn: number }[] = [];
+  #tiers: { readonly consumers: readonly QueueConsumer<Message>[]; turn: number }[] = [];
   #poll: AbortController | undefined;
   #round: Promise<void> | undefined;
   #leaving: Promise<unknown> | undefined;
@@ -96,7 +97,7 @@ class QueueDispatcher {
   #isRunning = false;
   #isCountStale = false;
 
-  constructor(dependencies: Dependencies, queue: QueueEntry, retire: () => void) {
+  constructor(dependencies: Dependencies<Message>, queue: QueueEntry, retire: () => void) {
     this.#dependencies = dependencies;
     this.#queue = queue;
     this.#member = dependencies.presence.run as MemberName;
@@ -110,7 +111,7 @@ class QueueDispatcher {
     this.#maintained = this.#maintain(retire);
   }
 
-  async subscribe(consumer: QueueConsumer): Promise<Subscription> {
+  async subscribe(consumer: QueueConsumer<Message>): Promise<Subscription> {
     const [first] = this.#consumers;
     if (first && (first.exclusive || consumer.exclusive)) throw exclusiveUse(this.#queue.name);
     try {
@@ -122,7 +123,7 @@ class QueueDispatcher {
     return { wake: () => this.#wake(), cancel: () => this.#cancel(consumer) };
   }
 
-  async get(): Promise<QueueDelivery | undefined> {
+  async get(): Promise<QueueDelivery<Message> | undefined> {
     const [delivery] = await this.#receive({ max: 1, waitMs: 0 }, this.#stopping.signal);
     await this.#leaveIfIdle();
     return delivery;
@@ -147,7 +148,7 @@ class QueueDispatcher {
     return this.#consumers.length + this.#claims.size + this.#receiving === 0;
   }
 
-  #setConsumers(consumers: QueueConsumer[]): Promise<void> {
+  #setConsumers(consumers: QueueConsumer<Message>[]): Promise<void> {
     this.#consumers = consumers;
     this.#rank();
     this.#isCountStale = true;
@@ -173,7 +174,7 @@ class QueueDispatcher {
   }
 
   /** Waits for a receive in flight, so that no message stays claimed for the consumer. */
-  async #cancel(consumer: QueueConsumer): Promise<void> {
+  async #cancel(consumer: QueueConsumer<Message>): Promise<void> {
     const round = this.#round;
     this.#poll?.abort();
     const saved = this.#setConsumers(this.#consumers.filter((other) => other !== consumer));
@@ -219,14 +220,16 @@ class QueueDispatcher {
     this.#poll = new AbortController();
     let hasCredit = true;
     for (const delivery of await this.#receive({ max, waitMs: TICK_MS }, this.#poll.signal)) {
-      const consumer: QueueConsumer | undefined = hasCredit ? this.#nextConsumer() : undefined;
+      const consumer: QueueConsumer<Message> | undefined = hasCredit
+        ? this.#nextConsumer()
+        : undefined;
       hasCredit = consumer !== undefined;
       if (consumer) consumer.deliver(delivery);
       else delivery.receipt.settle('unsent');
     }
   }
 
-  #nextConsumer(): QueueConsumer | undefined {
+  #nextConsumer(): QueueConsumer<Message> | undefined {
     for (const tier of this.#tiers) {
       for (let left = tier.consumers.length; left > 0; left--) {
         const consumer = tier.consumers[tier.turn++ % tier.consumers.length];
@@ -239,7 +242,7 @@ class QueueDispatcher {
   async #receive(
     bounds: { readonly max: number; readonly waitMs: number },
     signal: AbortSignal,
-  ): Promise<QueueDelivery[]> {
+  ): Promise<QueueDelivery<Message>[]> {
     const { components, takeTurn } = this.#dependencies;
     const { name: queue, streamId } = this.#queue;
     this.#receiving++;
@@ -267,7 +270,7 @@ class QueueDispatcher {
         });
         throw queueNotFound(queue);
       }
-      const mapper = new OutgoingMapper();
+      const mapper = this.#dependencies.createMapper();
       const messages = Array.from(recordsOf(delivered.chunks), ([at, record]) => ({
         at,
         message: mapper.map(record),
