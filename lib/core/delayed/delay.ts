@@ -34,6 +34,11 @@ export function parseDelayHeader(value: unknown): ParsedDelay {
   return parseDelayMs(number >= 0 ? number : value);
 }
 
+/** As RabbitMQ's plugin reads the header: a fraction is cut off, and null is no delay. */
+export function truncatedDelay(value: unknown): unknown {
+  return value instanceof RawNumber ? Math.trunc(Number(value.text)) : (value ?? 0);
+}
+
 export function parseDelayMs(value: unknown): ParsedDelay {
   return typeof value === 'number' && Number.isInteger(value)
     ? after(value)

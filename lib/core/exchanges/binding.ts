@@ -8,7 +8,6 @@ import { NAME_BYTES_MAX } from '../log/limits.ts';
 import { quote } from '../quote.ts';
 import { canonicalFields } from './canonical-json.ts';
 import type { ExchangeId, ExchangeName, ExchangeSettings } from './exchange.ts';
-import { isHeadersMatch } from './parse-exchange.ts';
 
 export type DestinationName =
   | { readonly kind: 'stream' | 'queue'; readonly name: StreamName }
@@ -40,6 +39,7 @@ export const NO_ARGUMENTS = '{}' as BindingArguments;
 
 /** The largest weight of a consistent hash binding (SPEC X1). */
 export const WEIGHT_MAX = 1_000;
+const DIALECT_WEIGHT_MAX = 999_999_999;
 
 /** The AMQP 0.9.1 limit, which also bounds the cost of a topic match. */
 export const ROUTING_KEY_BYTES_MAX = NAME_BYTES_MAX;
@@ -99,24 +99,30 @@ export function bindingName(
 
 /** Validates a binding against the exchange type. Undefined when it is valid (SPEC X1). */
 export function bindingError(
-  { type }: ExchangeSettings,
+  { type, dialect }: ExchangeSettings,
   { routingKey, arguments: args }: Pick<Binding, 'routingKey' | 'arguments'>,
 ): { readonly field: string; readonly reason: string } | undefined {
-  if (type === 'x-consistent-hash' && parseWeight(routingKey) === undefined) {
+  const weightMax = dialect ? DIALECT_WEIGHT_MAX : WEIGHT_MAX;
+  if (type === 'x-consistent-hash' && parseWeight(routingKey, weightMax) === undefined) {
     const reason =
       'routing_key is the weight on an x-consistent-hash exchange ' +
-      `and must be an integer from 1 to ${WEIGHT_MAX}, not ${quote(routingKey)}`;
+      `and must be an integer from 1 to ${weightMax}, not ${quote(routingKey)}`;
     return { field: 'routing_key', reason };
   }
   const match = type === 'headers' ? canonicalFields(args)?.get('x-match') : undefined;
-  if (match === undefined || isHeadersMatch(JSON.parse(match))) return undefined;
-  return { field: 'arguments.x-match', reason: 'arguments.x-match: must be all or any' };
+  if (match === undefined || /^"(?:all|any)"$/.test(match)) return undefined;
+  const isWithX = /^"(?:all|any)-with-x"$/.test(match);
+  if (isWithX && dialect) return undefined;
+  const plain = isWithX
+    ? 'all or any on an exchange without a dialect; delete the exchange, and declare it over AMQP or with arguments.dialect'
+    : 'all or any';
+  const valid = dialect ? 'all, any, all-with-x or any-with-x' : plain;
+  return { field: 'arguments.x-match', reason: `arguments.x-match: must be ${valid}` };
 }
 
-export function parseWeight(routingKey: string): number | undefined {
-  if (!/^[1-9][0-9]{0,3}$/.test(routingKey)) return undefined;
+export function parseWeight(routingKey: string, max = WEIGHT_MAX): number | undefined {
   const weight = Number(routingKey);
-  return weight <= WEIGHT_MAX ? weight : undefined;
+  return /^[1-9][0-9]*$/.test(routingKey) && weight <= max ? weight : undefined;
 }
 
 export function routingKeyError(key: string): string | undefined {

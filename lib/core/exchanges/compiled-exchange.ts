@@ -18,7 +18,9 @@ export interface RoutedMessage {
   /** The routing key, `CC` and `BCC`: each once. */
   readonly keys: readonly string[];
   readonly headers: RoutedHeaders;
-  /** A dead letter reaches every destination of a consistent hash exchange (SPEC DL1). */
+  /** The stored JSON. */
+  readonly properties?: Uint8Array | undefined;
+  /** A dead letter reaches every destination of a consistent hash exchange, except in the `rabbitmq` dialect (SPEC DL1, X12). */
   readonly skipsHashing?: true;
   /** Whether to delay the message. Only delayed exchanges call this; the others ignore `x-delay`. */
   hold(): DelayVerdict;
@@ -140,7 +142,7 @@ function topicMatch(bindings: readonly RoutedBinding[]): Match {
 
 function headersMatch(settings: ExchangeSettings, bindings: readonly RoutedBinding[]): Match {
   const tests = bindings.map(({ arguments: args, destination }): [HeadersTest, Destination] => [
-    headersTest(args, settings.match ?? 'all'),
+    headersTest(args, settings),
     destination,
   ]);
   return ({ headers }, { found }) => {
@@ -151,31 +153,47 @@ function headersMatch(settings: ExchangeSettings, bindings: readonly RoutedBindi
   };
 }
 
-/** Hashing on a header ignores `CC` and `BCC`. */
-function hashMatch({ hashOn }: ExchangeSettings, bindings: readonly RoutedBinding[]): Match {
+/** Hashing on a header or property ignores `CC` and `BCC`. */
+function hashMatch(settings: ExchangeSettings, bindings: readonly RoutedBinding[]): Match {
   // Hashes by name so that a rebound destination gets the same keys.
   const destinations = distinct(bindings).map(({ destination, weight }) => {
     return { id: `${destination.kind}=${destination.name}`, weight, value: destination };
   });
   const hash = new ConsistentHash(destinations);
   const fanout = fanoutMatch(bindings);
-  return (message, sink) => (message.skipsHashing ? fanout : pick)(message, sink);
+  const { hashOn, dialect } = settings;
+  return (message, sink) =>
+    (message.skipsHashing && dialect !== 'rabbitmq' ? fanout : pick)(message, sink);
 
-  function pick(
-    { keys, headers }: RoutedMessage,
-    { found, exists }: MatchSink,
-  ): MatchError | undefined {
-    const value = hashOn === undefined || !headers.has(hashOn) ? '' : headers.valueOf(hashOn);
-    if (typeof value !== 'string') {
+  function pick(message: RoutedMessage, { found, exists }: MatchSink): MatchError | undefined {
+    const keys = hashedValues(settings, message);
+    if (keys === undefined) {
       const reason = `header ${hashOn} must be a string: the exchange hashes it`;
       return { field: `headers.${hashOn}`, reason };
     }
-    for (const key of hashOn === undefined ? keys : [value]) {
+    for (const key of keys) {
       const destination = hash.pick(key, exists);
       if (destination !== undefined) found(destination);
     }
     return undefined;
   }
+}
+
+const decoder = new TextDecoder();
+
+/** An absent value counts as the empty string. Undefined if the value cannot be hashed. */
+function hashedValues(
+  { hashOn, hashProperty, dialect }: ExchangeSettings,
+  { keys, headers, properties }: RoutedMessage,
+): readonly string[] | undefined {
+  if (hashProperty) {
+    const all = properties && JSON.parse(decoder.decode(properties));
+    return [String(all?.[hashProperty] ?? all?.amqp?.base64?.[hashProperty] ?? '')];
+  }
+  if (hashOn === undefined) return keys;
+  const value = headers.has(hashOn) ? headers.valueOf(hashOn) : '';
+  if (typeof value === 'string') return [value];
+  return dialect && [headers.textOf(hashOn) ?? ''];
 }
 
 /** Groups by id, because a deleted incarnation of the same name may still be bound. */
@@ -184,7 +202,8 @@ function distinct(
 ): readonly { readonly destination: Destination; readonly weight: number }[] {
   const byId = new Map<string, { readonly destination: Destination; readonly weight: number }>();
   for (const { destination, routingKey } of bindings) {
-    const weight = (byId.get(destination.id)?.weight ?? 0) + (parseWeight(routingKey) ?? 0);
+    const weight =
+      (byId.get(destination.id)?.weight ?? 0) + (parseWeight(routingKey, Infinity) ?? 0);
     byId.set(destination.id, { destination, weight });
   }
   return [...byId.values()];

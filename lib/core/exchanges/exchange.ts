@@ -1,4 +1,5 @@
 /** Exchange names, ids, types and settings. Exchanges and streams have separate namespaces (SPEC X1, X9, X10). */
+import type { Dialect } from '../amqp/dialect.ts';
 import { assert } from '../assert.ts';
 import type { Deduplication } from '../log/deduplication.ts';
 import { type ParsedName, parseName } from '../log/ids.ts';
@@ -27,6 +28,8 @@ export const DELAYED_TYPE = 'x-delayed-message' as const;
 
 export type HeadersMatch = 'all' | 'any';
 
+export const HASH_PROPERTIES = ['message_id', 'correlation_id', 'timestamp'] as const;
+
 export interface ExchangeSettings {
   readonly type: ExchangeType;
   /** Receives messages that match no binding. It need not exist (SPEC X3). */
@@ -41,11 +44,20 @@ export interface ExchangeSettings {
   readonly match?: HeadersMatch;
   /** The header that a consistent hash exchange hashes instead of the routing key (SPEC X1). */
   readonly hashOn?: string;
+  /** The property that it hashes instead. */
+  readonly hashProperty?: (typeof HASH_PROPERTIES)[number];
+  /** A headers or consistent hash exchange with a dialect follows the brokers' rules (SPEC X12). */
+  readonly dialect?: Dialect;
   /** Messages with a cached value are not routed again (SPEC M1). */
   readonly deduplication?: Deduplication;
   /** Set once a policy has applied, even if it no longer does. The fields above are then the effective values. */
   readonly policy?: AppliedPolicy;
   readonly declared?: ExchangeSettings;
+}
+
+/** Whether the brokers' rules differ from those of an exchange of this type without a dialect. */
+export function takesDialect(type: ExchangeType): boolean {
+  return type === 'headers' || type === 'x-consistent-hash';
 }
 
 export function withExchangePolicy(

@@ -1,12 +1,12 @@
 /**
  * Matches message headers against the bindings of a headers exchange. Values are compared as canonical JSON, so 1
- * equals neither "1" nor true (SPEC X1).
+ * equals neither "1" nor true (SPEC X1, X12).
  */
 import { isRawObject, parseRawJson } from '../filter/raw-json.ts';
 import { addedTraceHeaders, storedName } from '../log/http-headers.ts';
 import type { BindingArguments } from './binding.ts';
 import { canonicalFields, canonicalText } from './canonical-json.ts';
-import type { HeadersMatch } from './exchange.ts';
+import type { ExchangeSettings, HeadersMatch } from './exchange.ts';
 
 /** Arguments with this prefix are options or extensions and are not compared with headers. */
 const NOT_COMPARED = 'x-';
@@ -14,25 +14,39 @@ const MATCH = 'x-match';
 
 export interface HeadersTest {
   readonly match: HeadersMatch;
-  readonly compared: readonly (readonly [name: string, text: string])[];
-  /** The binding has no arguments, not even `x-` ones, and matches only messages without headers. */
-  readonly isEmpty: boolean;
+  /** Without a text, the header only has to be present. */
+  readonly compared: readonly (readonly [name: string, text: string | undefined])[];
+  /** The results if nothing is compared. */
+  readonly unconditional: { readonly withHeaders: boolean; readonly withoutHeaders: boolean };
 }
 
-export function headersTest(args: BindingArguments, defaultMatch: HeadersMatch): HeadersTest {
+export function headersTest(
+  args: BindingArguments,
+  { match: defaultMatch = 'all', dialect }: Pick<ExchangeSettings, 'match' | 'dialect'>,
+): HeadersTest {
   const fields = canonicalFields(args) ?? new Map<string, string>();
-  const own = fields.get(MATCH);
-  return {
-    match: own === undefined ? defaultMatch : own === '"any"' ? 'any' : 'all',
-    compared: [...fields].filter(([name]) => !name.startsWith(NOT_COMPARED)),
-    isEmpty: fields.size === 0,
+  const mode = fields.get(MATCH) ?? defaultMatch;
+  const match = mode.includes('any') ? 'any' : 'all';
+  const compared = [...fields]
+    .filter(([name]) =>
+      mode.includes('-with-x') ? name !== MATCH : !name.startsWith(NOT_COMPARED),
+    )
+    .map(([name, text]) => [name, dialect && text === 'null' ? undefined : text] as const);
+  const isEmpty = fields.size === 0;
+  const unconditional = {
+    withHeaders: dialect ? match === 'all' && (dialect === 'rabbitmq' || !isEmpty) : !isEmpty,
+    withoutHeaders: dialect === 'rabbitmq' ? match === 'all' : isEmpty,
   };
+  return { match, compared, unconditional };
 }
 
 export function matchesHeaders(test: HeadersTest, headers: RoutedHeaders): boolean {
-  if (test.compared.length === 0) return test.isEmpty === headers.isEmpty;
-  const equals = ([name, text]: readonly [string, string]) => headers.textOf(name) === text;
-  return test.match === 'all' ? test.compared.every(equals) : test.compared.some(equals);
+  const { match, compared, unconditional } = test;
+  if (compared.length === 0)
+    return headers.isEmpty ? unconditional.withoutHeaders : unconditional.withHeaders;
+  const equals = ([name, text]: (typeof compared)[number]) =>
+    text === undefined ? headers.has(name) : headers.textOf(name) === text;
+  return match === 'all' ? compared.every(equals) : compared.some(equals);
 }
 
 /** A message's headers, parsed on first use. */

@@ -1,5 +1,6 @@
 /** Parses, serializes and compares exchange declarations (SPEC X1, X9, X10). */
 
+import { DIALECTS } from '../amqp/dialect.ts';
 import type {
   Fields,
   FieldTable,
@@ -20,8 +21,15 @@ import {
   tryParse,
 } from '../log/field-table.ts';
 import { DEDUPLICATION_FIELDS } from '../log/settings.ts';
-import type { ExchangeName, ExchangeSettings, HeadersMatch } from './exchange.ts';
-import { DELAYED_TYPE, EXCHANGE_TYPES, parseExchangeName, withExchangePolicy } from './exchange.ts';
+import type { ExchangeName, ExchangeSettings, ExchangeType } from './exchange.ts';
+import {
+  DELAYED_TYPE,
+  EXCHANGE_TYPES,
+  HASH_PROPERTIES,
+  parseExchangeName,
+  takesDialect,
+  withExchangePolicy,
+} from './exchange.ts';
 export const ARGUMENT_FIELDS = {
   'x-match': {
     type: enumType(['all', 'any']),
@@ -33,6 +41,15 @@ export const ARGUMENT_FIELDS = {
       throw invalidSetting(path, 'must be a header name');
     }),
     description: 'For `x-consistent-hash`: the header to hash instead of the routing key.',
+  },
+  hash_property: {
+    type: enumType(HASH_PROPERTIES),
+    description: 'For `x-consistent-hash`: the property to hash instead of the routing key.',
+  },
+  dialect: {
+    type: enumType(DIALECTS),
+    description:
+      'For `headers` and `x-consistent-hash`: routes by the rules of that broker. Exchanges declared over AMQP or imported have it.',
   },
 } satisfies FieldTable;
 
@@ -78,16 +95,7 @@ export function parseExchange(
 function settingsOf(values: Values): ExchangeSettings {
   const routing = routingOf(values);
   const { alternate_exchange: alternateExchange, deduplication } = values;
-  const { 'x-match': match, hash_on: hashOn } = values.arguments ?? {};
-  if (match && routing.type !== 'headers') {
-    throw invalidSetting('arguments.x-match', 'applies only to an exchange of type headers');
-  }
-  if (hashOn && routing.type !== 'x-consistent-hash') {
-    throw invalidSetting(
-      'arguments.hash_on',
-      'applies only to an exchange of type x-consistent-hash',
-    );
-  }
+  const options = argumentsOf(routing.type, values);
   if (deduplication && values.internal) {
     throw invalidSetting(
       'deduplication',
@@ -99,9 +107,42 @@ function settingsOf(values: Values): ExchangeSettings {
     ...(alternateExchange && { alternateExchange }),
     internal: values.internal ?? false,
     autoDelete: values.auto_delete ?? false,
+    ...options,
+    ...(deduplication && { deduplication }),
+  };
+}
+
+function argumentsOf(type: ExchangeType, values: Values): Partial<ExchangeSettings> {
+  const {
+    'x-match': match,
+    hash_on: hashOn,
+    hash_property: hashProperty,
+    dialect,
+  } = values.arguments ?? {};
+  if (match && type !== 'headers') {
+    throw invalidSetting('arguments.x-match', 'applies only to an exchange of type headers');
+  }
+  if (hashOn && type !== 'x-consistent-hash') {
+    throw invalidSetting(
+      'arguments.hash_on',
+      'applies only to an exchange of type x-consistent-hash',
+    );
+  }
+  if (hashProperty && (hashOn || type !== 'x-consistent-hash'))
+    throw invalidSetting(
+      'arguments.hash_property',
+      'applies only to an exchange of type x-consistent-hash that hashes no header',
+    );
+  if (dialect && !takesDialect(type))
+    throw invalidSetting(
+      'arguments.dialect',
+      'applies only to an exchange of type headers or x-consistent-hash',
+    );
+  return {
     ...(match && { match }),
     ...(hashOn && { hashOn }),
-    ...(deduplication && { deduplication }),
+    ...(hashProperty && { hashProperty }),
+    ...(dialect && { dialect }),
   };
 }
 
@@ -151,7 +192,7 @@ export function decodeExchangeSettings(text: string): ReturnType<typeof parseExc
 export function exchangeFields(effective: ExchangeSettings) {
   const settings = effective.declared ?? effective;
   const { alternateExchange = null, internal, autoDelete, match, hashOn } = settings;
-  const { deduplication } = settings;
+  const { hashProperty, dialect, deduplication } = settings;
   return {
     ...declaredType(settings),
     alternate_exchange: alternateExchange,
@@ -160,6 +201,8 @@ export function exchangeFields(effective: ExchangeSettings) {
     arguments: {
       ...(match !== undefined && { 'x-match': match }),
       ...(hashOn !== undefined && { hash_on: hashOn }),
+      ...(hashProperty !== undefined && { hash_property: hashProperty }),
+      ...(dialect !== undefined && { dialect }),
     },
     deduplication:
       deduplication === undefined ? null : formatFields(DEDUPLICATION_FIELDS, deduplication),
@@ -175,14 +218,14 @@ function declaredType({ type, delayed }: ExchangeSettings) {
   };
 }
 
-/** The first differing field. An object that only one side has is reported as "set" (SPEC X10). */
+/** The first differing field. An object that only one side has is reported as "set", and an omitted dialect equals any (SPEC X10). */
 export function exchangeDifference(requested: ExchangeSettings, existing: ExchangeSettings) {
-  const found = compareFields(exchangeFields(requested), exchangeFields(existing));
+  const { dialect } = existing;
+  const found = compareFields(
+    exchangeFields({ ...(dialect && { dialect }), ...requested }),
+    exchangeFields(existing),
+  );
   const brief = (value: FormattedSetting) =>
     typeof value === 'object' && value !== null ? 'set' : value;
   return found && { ...found, expected: brief(found.expected), actual: brief(found.actual) };
-}
-
-export function isHeadersMatch(value: unknown): value is HeadersMatch {
-  return value === 'all' || value === 'any';
 }

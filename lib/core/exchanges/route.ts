@@ -47,6 +47,7 @@ export type Routed =
 export interface RouteOptions {
   /** Ids of streams and delayed exchanges found to be deleted (SPEC T13). */
   readonly gone: ReadonlySet<string>;
+  readonly destinationsMax?: number;
 }
 
 const NOTHING_GONE: RouteOptions = { gone: new Set() };
@@ -54,7 +55,7 @@ const NOTHING_GONE: RouteOptions = { gone: new Set() };
 export function routeMessage(
   graph: RoutingGraph,
   message: RoutedMessage,
-  { gone }: RouteOptions = NOTHING_GONE,
+  { gone, destinationsMax = DESTINATIONS_MAX }: RouteOptions = NOTHING_GONE,
 ): Routed {
   const streams = new Map<StreamId, StreamDestination>();
   const preconditionsHold: ExchangeDestination[] = [];
@@ -70,7 +71,7 @@ export function routeMessage(
     const error = match(exchange);
     if (error !== undefined) return { kind: 'reject', ...error };
   }
-  if (streams.size + preconditionsHold.length > DESTINATIONS_MAX) return { kind: 'too_many' };
+  if (streams.size + preconditionsHold.length > destinationsMax) return { kind: 'too_many' };
   return { kind: 'ok', destinations: [...streams.values()], holds: preconditionsHold };
 
   function match(exchange: CompiledExchange): MatchError | undefined {

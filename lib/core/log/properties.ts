@@ -44,6 +44,8 @@ function propertyError(name: string, value: unknown): string | undefined {
 export interface AmqpProperties {
   readonly delivery_mode?: number;
   readonly cluster_id?: string;
+  /** The exchange that routed the message to a stream. */
+  readonly exchange?: string;
   /** The original content type if it was not a media type, or null if there was none. */
   readonly content_type?: string | null;
   /** Header field types by JSON pointer. Present if the message had a header table. */
@@ -63,6 +65,7 @@ const AMQP_FIELDS = new Map<string, [constraint: string, (value: unknown) => boo
     ['an integer from 0 to 255', (value) => typeof value === 'number' && value === (value & 0xff)],
   ],
   ['cluster_id', ['a string', isText]],
+  ['exchange', ['a string', isText]],
   ['content_type', ['a string or null', (value) => value === null || isText(value)]],
   ['types', ['an object of strings', isTextMap]],
   ['base64', ['an object of strings', isTextMap]],

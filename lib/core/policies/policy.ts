@@ -40,6 +40,7 @@ const {
   expires,
   overflow,
   delivery_limit,
+  consumer_timeout,
   backoff,
   lease,
 } = QUEUE_FIELDS;
@@ -49,6 +50,7 @@ const QUEUE_KEYS = {
   ...OPERATOR_KEYS,
   overflow,
   delivery_limit,
+  consumer_timeout,
   backoff,
   lease,
   ...DEAD_LETTER_FIELDS,

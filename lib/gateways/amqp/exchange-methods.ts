@@ -41,15 +41,20 @@ export async function exchangeDeclare(
   method: Method<'exchange.declare'>,
 ): Promise<void> {
   const name = exchangeName(method.exchange);
+  const { dialect } = components;
   if (method.passive) {
     if (!hasScopeOn(principal, name)) authorize(principal, 'read', name);
     const reference = exchangeReference(name);
-    if (reference !== DEFAULT_EXCHANGE) await loadExchange(components, reference);
+    if (reference !== DEFAULT_EXCHANGE) await loadExchange(components, reference, dialect);
     return;
   }
   authorize(principal, 'configure', name);
   const valid = newName(name, parseExchangeName);
-  await declareExchange(components, valid, { principal, settings: exchangeSettings(method) });
+  await declareExchange(components, valid, {
+    principal,
+    settings: exchangeSettings(method),
+    dialect,
+  });
 }
 
 export async function exchangeDelete(
@@ -100,7 +105,8 @@ export async function changeBinding(
   try {
     const source = rejectDefault(exchangeReference(method.source));
     const ends = { principal, source, destination: await findDestination() };
-    if (isBind) await bindExchange(components, { ...ends, ...binding });
+    if (isBind)
+      await bindExchange(components, { ...ends, ...binding, dialect: components.dialect });
     else await unbindExchange(components, { ...ends, propertiesKey: propertiesKeyOf(binding) });
   } catch (error) {
     if (isBind) throw error;

@@ -1,8 +1,9 @@
 /** The methods of a channel that name a queue, which may be a stream (SPEC AM3, AM5-AM7). */
 
-import { permits, type ResourceGrant } from '../../core/access/permission.ts';
+import { hasScopeOn, permits, type ResourceGrant } from '../../core/access/permission.ts';
 import { compareFields } from '../../core/log/field-table.ts';
 import { parseQueueName, parseStreamName, type StreamName } from '../../core/log/ids.ts';
+import type { StreamSettings } from '../../core/log/settings.ts';
 import { quote } from '../../core/quote.ts';
 import { authorize, authorizeBinding } from '../../services/access/authorize.ts';
 import { callerOf } from '../../services/access/exclusive-queues.ts';
@@ -23,6 +24,7 @@ import {
 import {
   argumentsOf,
   consumerPriority,
+  isDirectReplyTo,
   newName,
   queueSettings,
   streamSettings,
@@ -36,6 +38,7 @@ import { DIRECT_REPLY_TO } from './publisher.ts';
 import { consumeStream } from './stream-consumer.ts';
 
 const COUNT_MAX = 2 ** 32 - 1;
+const GENERATED_PREFIX = 'amq.gen-';
 
 interface Target {
   readonly name: StreamName;
@@ -62,8 +65,8 @@ export class QueueMethods {
   }
 
   async declare(method: Method<'queue.declare'>): Promise<Status> {
-    if (method.queue === DIRECT_REPLY_TO)
-      return { queue: DIRECT_REPLY_TO, messageCount: 0, consumerCount: 1 };
+    if (isDirectReplyTo(method.queue) || (await this.#isReplyQueue(method.queue)))
+      return { queue: method.queue, messageCount: 0, consumerCount: 1 };
     const status = await (method.passive
       ? this.#inspect(method.queue || this.#lastDeclared)
       : this.#create(method));
@@ -113,7 +116,7 @@ export class QueueMethods {
       requested.consumerTag || `amq.ctag-${this.#context.components.random.hex128()}`;
     const method = { ...requested, consumerTag, queue: requested.queue || this.#lastDeclared };
     await this.#deliveries.consume(method, (consumer) =>
-      method.queue === DIRECT_REPLY_TO
+      isDirectReplyTo(method.queue)
         ? this.#subscribeToReplies(method, consumer)
         : this.#subscribe(method, consumer),
     );
@@ -173,7 +176,7 @@ export class QueueMethods {
         `a channel can have one consumer of ${DIRECT_REPLY_TO}, which must use no-ack`,
       );
     const name = this.#generateName();
-    const gateway = { durable: false, auto_delete: true, owner: this.#own(name) };
+    const gateway = { durable: false, auto_delete: true, owner: this.#own(name), is_reply: true };
     const declaration = { principal: identity.principal, settings: {}, gateway };
     const { description } = await declareQueue(components, name, declaration);
     const { wake, cancel } = await dispatchers
@@ -189,8 +192,17 @@ export class QueueMethods {
     };
   }
 
+  /** A responder can check that its caller is still there, although the queue is exclusive (SPEC AM6). */
+  async #isReplyQueue(text: string): Promise<boolean> {
+    const { identity, presence } = this.#context;
+    if (!text.startsWith(GENERATED_PREFIX) || !hasScopeOn(identity.principal, text)) return false;
+    const parsed = parseQueueName(text);
+    const queue = parsed.kind === 'ok' ? await presence.findQueue(parsed.name) : undefined;
+    return queue?.definition.gateway?.['is_reply'] === true;
+  }
+
   #generateName(): StreamName {
-    return newName(`amq.gen-${this.#context.components.random.hex128()}`, parseQueueName);
+    return newName(GENERATED_PREFIX + this.#context.components.random.hex128(), parseQueueName);
   }
 
   async #inspect(text: string): Promise<Status> {
@@ -213,19 +225,32 @@ export class QueueMethods {
     else if (method.queue) newName(name, parseStreamName);
     const args = argumentsOf(method);
     if (args['x-queue-type'] === 'stream') {
-      await declareStream(components, name, streamSettings(method, args));
+      await this.#declareStream(name, streamSettings(method, args), args['x-max-age']);
       return await this.#status({ name });
     }
-    const settings = queueSettings(args);
+    const declaration = { principal, ...queueSettings(args) };
     const gateway = {
       durable: method.durable,
       auto_delete: method.autoDelete,
       ...(method.exclusive && { owner: this.#own(name) }),
     };
-    const { description } = await declareQueue(components, name, { principal, settings, gateway });
+    const { description } = await declareQueue(components, name, { ...declaration, gateway });
     // A concurrent declaration may have created the queue.
     this.#requireSameFlags(description, method);
     return queueStatus(description);
+  }
+
+  /** Brokers reject a number, and whoever sends one may mean seconds (SPEC AM18). */
+  async #declareStream(name: StreamName, settings: StreamSettings, maxAge: unknown): Promise<void> {
+    const { components, telemetry } = this.#context;
+    if (typeof maxAge === 'number' && !(await components.catalog.load(name))) {
+      const fix = 'add a unit, such as "7D" or "3600s"';
+      if (components.dialect === 'rabbitmq')
+        throw preconditionFailed(`x-max-age must be a string, not ${maxAge}; ${fix}`);
+      const message = `x-max-age ${maxAge} means ${maxAge} milliseconds; ${fix}`;
+      telemetry.warn('duration_in_milliseconds', { stream: name, message });
+    }
+    await declareStream(components, name, settings);
   }
 
   #requireSameFlags(queue: QueueEntry, method: Method<'queue.declare'>): void {

@@ -6,6 +6,7 @@ import { storeOffset } from '../../services/consumers/stored-offsets.ts';
 import { type Following, followStream } from '../../services/read/follow-stream.ts';
 import { readPage } from '../../services/read/read-page.ts';
 import { ignoreMissing } from '../../services/shared/log-error.ts';
+import { parsePart } from '../../services/shared/record-headers.ts';
 import { loadStream } from '../../services/streams/load-stream.ts';
 import {
   coalesce,
@@ -16,6 +17,7 @@ import {
 } from '../../services/subscriptions/consumer.ts';
 import type { WireRecord } from '../../wire/record.ts';
 import { streamOptions } from './arguments.ts';
+import { asBuffer, SHORT_STRING_BYTES_MAX } from './codec/bytes.ts';
 import type { Method } from './codec/methods.ts';
 import type { Consumer, GatewayDependencies } from './context.ts';
 import { toOutgoing } from './message-mapping.ts';
@@ -33,7 +35,7 @@ export async function consumeStream(
   consumer: Consumer,
 ): Promise<Subscription> {
   const { components, takeTurn } = gateway;
-  const { position, trackedAs, filter } = streamOptions(method);
+  const { position, trackedAs, filter } = streamOptions(method, components.dialect);
   const state = await loadStream(components, stream);
   const following = await followStream(components, {
     stream,
@@ -45,6 +47,13 @@ export async function consumeStream(
     ...(filter && { filtering: { filter, takeTurn } }),
   });
   return new StreamSubscription(gateway, { stream, state, trackedAs, following }, consumer);
+}
+
+function exchangeOf({ properties }: WireRecord): string {
+  const hasOne = properties && asBuffer(properties).includes('"exchange"');
+  const { exchange = '' } = hasOne ? Object(parsePart(properties)['amqp']) : {};
+  // A message that was republished over HTTP can name anything.
+  return Buffer.byteLength(exchange) <= SHORT_STRING_BYTES_MAX ? exchange : '';
 }
 
 class StreamSubscription implements Subscription {
@@ -155,7 +164,7 @@ class StreamSubscription implements Subscription {
     const redelivered = this.#open.has(at);
     this.#open.add(at);
     this.#consumer.deliver({
-      message: toOutgoing(record, { 'x-stream-offset': at }),
+      message: { ...toOutgoing(record, { 'x-stream-offset': at }), exchange: exchangeOf(record) },
       redelivered,
       receipt: { settle: (outcome) => this.#settle(at, outcome) },
     });

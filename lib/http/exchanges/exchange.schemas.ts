@@ -17,12 +17,15 @@ import { listOf } from '../shared/lists.ts';
 import { warningList } from '../shared/warnings.ts';
 import { effective } from '../streams/stream.schemas.ts';
 
+const option = (name: keyof typeof ARGUMENT_FIELDS) =>
+  requestSchema(ARGUMENT_FIELDS[name]).optional().describe(ARGUMENT_FIELDS[name].description);
+
 const args = () =>
   z.strictObject({
-    'x-match': requestSchema(ARGUMENT_FIELDS['x-match'])
-      .optional()
-      .describe(ARGUMENT_FIELDS['x-match'].description),
+    'x-match': option('x-match'),
     hash_on: z.string().min(1).optional().describe(ARGUMENT_FIELDS.hash_on.description),
+    hash_property: option('hash_property'),
+    dialect: option('dialect'),
   });
 
 export const exchangeDeclaration = lazy(() =>

@@ -42,6 +42,7 @@ const properties = lazy(() => {
       amqp: z
         .strictObject({
           delivery_mode: z.int().min(0).max(255),
+          exchange: z.string().describe('The exchange that routed the message to a stream.'),
           cluster_id: z.string(),
           content_type: z
             .string()

@@ -3,7 +3,12 @@
  * which only applies if the message passes a delayed exchange (SPEC L2, L3).
  */
 
-import { DELAY_HEADER, parseDelayHeader, planDue } from '../../core/delayed/delay.ts';
+import {
+  DELAY_HEADER,
+  parseDelayHeader,
+  planDue,
+  truncatedDelay,
+} from '../../core/delayed/delay.ts';
 import type { DelayVerdict } from '../../core/exchanges/compiled-exchange.ts';
 import { NOT_DELAYED } from '../../core/exchanges/compiled-exchange.ts';
 import type { RoutedHeaders } from '../../core/exchanges/headers-matcher.ts';
@@ -14,8 +19,10 @@ export class RequestedDelays {
   readonly #byField: ReadonlyMap<number, DelayRequest>;
   readonly #nowMs: number;
   readonly #dueMs = new Map<number, number>();
+  readonly #truncates: boolean;
 
-  constructor(delayed: readonly DelayRequest[], nowMs: number) {
+  constructor(delayed: readonly DelayRequest[], nowMs: number, truncates = false) {
+    this.#truncates = truncates;
     this.#byField = new Map(delayed.map((requested) => [requested.index, requested]));
     this.#nowMs = nowMs;
   }
@@ -48,9 +55,10 @@ export class RequestedDelays {
         reason: `${field} and ${requested.field} are mutually exclusive`,
       };
     }
+    const header = headers.valueOf(DELAY_HEADER);
     const parsed =
       requested === undefined
-        ? parseDelayHeader(headers.valueOf(DELAY_HEADER))
+        ? parseDelayHeader(this.#truncates ? truncatedDelay(header) : header)
         : { kind: 'ok' as const, delay: requested.delay };
     const at = requested === undefined ? field : (requested.field.split('.').at(-1) ?? field);
     if (parsed.kind === 'reject') return rejected(at, parsed.reason);

@@ -2,6 +2,7 @@
 
 import { createHash } from 'node:crypto';
 import type { Principal } from '../../core/access/permission.ts';
+import type { Dialect } from '../../core/amqp/dialect.ts';
 import {
   ARGUMENTS_HASH_CHARS,
   type Binding,
@@ -29,6 +30,8 @@ export interface BindingEnds {
   readonly principal: Principal;
   readonly source: ExchangeReference;
   readonly destination: DestinationName;
+  /** For a standard exchange that the request creates. */
+  readonly dialect?: Dialect | undefined;
 }
 
 export interface BindRequest extends BindingEnds, Pick<Binding, 'routingKey' | 'arguments'> {}
@@ -92,11 +95,11 @@ export async function listBindings(
 
 async function loadAuthorizedSource(
   components: Components,
-  { principal, source, destination }: BindingEnds,
+  { principal, source, destination, dialect }: BindingEnds,
   key: string,
 ): Promise<ExchangeEntry> {
   authorizeBinding(principal, source, destination.name);
-  const entry = await loadExchange(components, rejectDefault(source));
+  const entry = await loadExchange(components, rejectDefault(source), dialect);
   const { type } = entry.settings;
   authorizeKeys(principal, { grant: 'read', exchange: source, type, keys: [key] });
   return entry;

@@ -1,12 +1,14 @@
 /** Declares, shows, lists and deletes exchanges (SPEC X5, X9, X10). */
 import { HIDDEN_NAME, hiddenSettings } from '../../core/access/hidden-names.ts';
 import { ANYONE, type Principal } from '../../core/access/permission.ts';
+import type { Dialect } from '../../core/amqp/dialect.ts';
 import {
   DEFAULT_EXCHANGE,
   type ExchangeName,
   type ExchangeSettings,
   exchangeId,
   STANDARD_EXCHANGES,
+  takesDialect,
   withExchangePolicy,
 } from '../../core/exchanges/exchange.ts';
 import { exchangeDifference, exchangeFields } from '../../core/exchanges/parse-exchange.ts';
@@ -17,6 +19,7 @@ import type { Components } from '../components.ts';
 import { loadMatcher } from '../policies/match-policies.ts';
 import { type ListPage, listPage } from '../shared/list-page.ts';
 import { exchangeNotFound, LogError } from '../shared/log-error.ts';
+import { requireLayout } from '../shared/require-layout.ts';
 import { retryOnConflict } from '../shared/retry-on-conflict.ts';
 
 /** The default exchange always exists and is not stored. */
@@ -31,21 +34,27 @@ export interface ExchangeRequest {
   /** The caller has authorized it for the exchange itself. */
   readonly principal: Principal;
   readonly settings: ExchangeSettings;
+  /** Set by AMQP and imports. A new exchange gets it if the table can store it (SPEC X12). */
+  readonly dialect?: Dialect | undefined;
 }
 
 export async function declareExchange(
   components: Components,
   name: ExchangeReference,
-  { principal, settings }: ExchangeRequest,
+  request: ExchangeRequest,
 ): Promise<ExchangeDeclaration> {
   const { exchanges } = components;
+  const { principal, settings } = request;
   if (settings.alternateExchange) authorizeForwarding(principal, name, settings.alternateExchange);
   const own = rejectDefault(name);
-  requireSameSettings({ principal, settings }, standardSettings(own) ?? settings);
+  requireSameSettings(request, {
+    ...(standardSettings(own) ?? settings),
+    ...(settings.dialect && { dialect: settings.dialect }),
+  });
   return await retryOnConflict('exchange', async () => {
     const existing = await exchanges.load(own);
     if (existing !== undefined) {
-      requireSameSettings({ principal, settings }, existing.settings);
+      requireSameSettings(request, existing.settings);
       return { created: false, entry: existing };
     }
     const { random, clock } = components;
@@ -54,7 +63,7 @@ export async function declareExchange(
     const entry = {
       name: own,
       exchangeId: id,
-      settings: withExchangePolicy(settings, policy),
+      settings: withExchangePolicy(await newSettings(components, request), policy),
       createdMs: clock.nowMs(),
     };
     if (await exchanges.create(entry)) return { created: true, entry };
@@ -62,15 +71,31 @@ export async function declareExchange(
   });
 }
 
+/** The settings with which the request would create an exchange. */
+export async function newSettings(
+  components: Components,
+  { settings, dialect }: Omit<ExchangeRequest, 'principal'>,
+): Promise<ExchangeSettings> {
+  if (settings.dialect) await requireLayout(components, 7, 'arguments.dialect');
+  if (settings.hashProperty && !dialect)
+    await requireLayout(components, 7, 'arguments.hash_property');
+  if (!dialect || !takesDialect(settings.type)) return settings;
+  if (await components.layout.writable(7)) return { dialect, ...settings };
+  const { hashProperty: _, ...storable } = settings;
+  return storable;
+}
+
+/** A standard exchange is created if necessary, with the dialect. */
 export async function loadExchange(
   components: Components,
   name: ExchangeName,
+  dialect: Dialect | undefined = components.dialect === 'rabbitmq' ? 'rabbitmq' : undefined,
 ): Promise<ExchangeEntry> {
   const entry = await components.exchanges.load(name);
   if (entry !== undefined) return entry;
   const settings = standardSettings(name);
   if (settings === undefined) throw exchangeNotFound(name);
-  return (await declareExchange(components, name, { principal: ANYONE, settings })).entry;
+  return (await declareExchange(components, name, { principal: ANYONE, settings, dialect })).entry;
 }
 
 export function standardSettings(name: ExchangeName): ExchangeSettings | undefined {
@@ -107,11 +132,23 @@ export function rejectDefault(name: ExchangeReference): ExchangeName {
   );
 }
 
+/** An exchange without a dialect may have been declared over AMQP with a `hash-property` that was not stored. */
+export function comparedWith(
+  requested: ExchangeSettings,
+  existing: ExchangeSettings,
+): ExchangeSettings {
+  const { hashProperty: _, ...rest } = requested;
+  return existing.dialect || existing.hashProperty ? requested : rest;
+}
+
 function requireSameSettings(
-  { principal, settings }: ExchangeRequest,
+  { principal, settings, dialect }: ExchangeRequest,
   existing: ExchangeSettings,
 ): void {
-  const difference = exchangeDifference(settings, existing);
+  const difference = exchangeDifference(
+    dialect ? comparedWith(settings, existing) : settings,
+    existing,
+  );
   if (difference === undefined) return;
   const { field, expected } = difference;
   const isHidden = hiddenSettings(principal, exchangeFields(existing)).includes(field);

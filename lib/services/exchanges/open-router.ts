@@ -31,6 +31,8 @@ export interface Router {
 
 export interface OpenRouter extends Router, Pick<ExchangeSettings, 'type'> {
   readonly name: ExchangeReference;
+  /** The limits on destinations do not apply (SPEC X11). */
+  readonly isUnlimited: boolean;
   /** Set if the exchange deduplicates by value (SPEC M1). */
   readonly deduplicating?: DeduplicatingExchange;
   /** Set if the exchange is delayed (SPEC L1). */
@@ -42,9 +44,16 @@ export interface OpenRouter extends Router, Pick<ExchangeSettings, 'type'> {
 export async function openRouter(
   components: Components,
   name: ExchangeReference,
+  isUnlimited = false,
 ): Promise<OpenRouter> {
   if (name === DEFAULT_EXCHANGE)
-    return { name, type: 'direct', route: nameRouter(components), pruneBindings: async () => {} };
+    return {
+      name,
+      type: 'direct',
+      isUnlimited,
+      route: nameRouter(components, limitOf(isUnlimited)),
+      pruneBindings: async () => {},
+    };
   let graph = await components.exchanges.routes(name);
   if (graph === undefined && STANDARD_EXCHANGES.has(name)) {
     await loadExchange(components, name);
@@ -54,18 +63,28 @@ export async function openRouter(
   const { id: exchangeId, settings } = graph.start;
   if (settings.internal) throw internalExchange(name);
   const { type, deduplication, delayed } = settings;
+  // A routing record lists the destinations in one table item.
+  const destinationsMax = limitOf(isUnlimited && !deduplication);
   return {
     name,
     type,
-    route: (message, gone) => routeMessage(graph, message, { gone }),
+    isUnlimited: destinationsMax > DESTINATIONS_MAX,
+    route: (message, gone) => routeMessage(graph, message, { gone, destinationsMax }),
     pruneBindings: (gone) => graph.pruneBindings(gone),
     ...(deduplication && { deduplicating: { exchangeId, deduplication } }),
     ...(delayed && { holding: { name, id: exchangeId } }),
   };
 }
 
+function limitOf(isUnlimited: boolean): number {
+  return isUnlimited ? Number.POSITIVE_INFINITY : DESTINATIONS_MAX;
+}
+
 /** Looks each name up once per request. */
-export function nameRouter({ log }: Components): Router['route'] {
+export function nameRouter(
+  { log }: Components,
+  destinationsMax = DESTINATIONS_MAX,
+): Router['route'] {
   const cache = new Map<string, StreamDestination | undefined>();
   const lookUp = async (key: string) => {
     const parsed = parseQueueName(key);
@@ -81,7 +100,7 @@ export function nameRouter({ log }: Components): Router['route'] {
       const found = cache.has(key) ? cache.get(key) : await lookUp(key);
       if (found !== undefined && !gone.has(found.id)) destinations.push(found);
     }
-    return destinations.length > DESTINATIONS_MAX
+    return destinations.length > destinationsMax
       ? { kind: 'too_many' }
       : { kind: 'ok', destinations, holds: [] };
   };

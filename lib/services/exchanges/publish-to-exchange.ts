@@ -43,6 +43,11 @@ export interface ExchangePublish {
   readonly delayed?: readonly DelayRequest[];
   /** A full queue stores the leading messages that fit, instead of rejecting all of them. */
   readonly storesPrefix?: boolean;
+  /**
+   * For gateways: a message can have any number of destinations, its copies in streams record the exchange, and its
+   * `x-delay` can be fractional or void (SPEC X11, AM8, L2).
+   */
+  readonly followsBrokers?: boolean;
   /** Yields to other requests during routing. */
   takeTurn(): Promise<void>;
 }
@@ -85,7 +90,7 @@ export async function publishToExchange(
     ? requestValues(components, batch, deduplicating.deduplication)
     : NO_REQUEST_VALUES;
   const nowMs = components.clock.nowMs();
-  const holds = new RequestedDelays(request.delayed ?? [], nowMs);
+  const holds = new RequestedDelays(request.delayed ?? [], nowMs, request.followsBrokers);
   if (router.holding === undefined) holds.rejectDelayFields(request.exchange);
   const routing = { router, batch, values, holds, takeTurn: () => takeTurn() };
   const sending = {
@@ -95,6 +100,7 @@ export async function publishToExchange(
     dueMs: holds.dueMs,
     exchange: request.exchange,
     storesPrefix: request.storesPrefix,
+    namesExchangeInStreams: request.followsBrokers,
   };
   const gone = new Set<string>();
   const lost: SendTarget[] = [];
@@ -222,11 +228,11 @@ function hideDestination(routed: RoutedOutcome, principal: Principal): RoutedOut
 
 async function openAuthorizedRouter(
   components: Components,
-  { principal, exchange, batch }: ExchangePublish,
+  { principal, exchange, batch, followsBrokers }: ExchangePublish,
 ): Promise<OpenRouter> {
   authorizeExchange(principal, 'write', exchange);
   authorizeRedirects(principal, batch);
-  const router = await openRouter(components, exchange);
+  const router = await openRouter(components, exchange, followsBrokers);
   authorizeKeys(principal, { grant: 'write', exchange, type: router.type, keys: keysOf(batch) });
   return guardDefaultExchange(router, principal);
 }

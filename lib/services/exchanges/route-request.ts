@@ -87,7 +87,7 @@ export async function routeRequest(
   const recorded = deduplicating && (await recordLeads(components, deduplicating, leads));
   if (deduplicating && recorded === undefined) throw exchangeNotFound(name);
   for (const lead of recorded ?? []) routed.addLead(lead, { ...soFar, deduplicating });
-  return routed.finish();
+  return routed.finish(request.router);
 }
 
 async function eachRouted(
@@ -162,8 +162,8 @@ class Routed {
     }
   }
 
-  finish(): RoutedRequest {
-    if (this.#sendings.size > REQUEST_DESTINATIONS_MAX) {
+  finish({ isUnlimited }: OpenRouter): RoutedRequest {
+    if (!isUnlimited && this.#sendings.size > REQUEST_DESTINATIONS_MAX) {
       throw tooMany('the request', REQUEST_DESTINATIONS_MAX);
     }
     for (const { indexes, records } of this.#sendings.values()) {

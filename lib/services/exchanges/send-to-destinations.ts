@@ -4,8 +4,13 @@
  */
 
 import { assert } from '../../core/assert.ts';
+import { isDefaultExchange } from '../../core/dead-letters/target.ts';
 import { delayScope } from '../../core/delayed/delayed-message.ts';
-import type { ExchangeDestination, StreamDestination } from '../../core/exchanges/route.ts';
+import {
+  DESTINATIONS_MAX,
+  type ExchangeDestination,
+  type StreamDestination,
+} from '../../core/exchanges/route.ts';
 import type { RecordClaim } from '../../core/exchanges/routing-record.ts';
 import type { Delay } from '../../core/log/append.ts';
 import type { CommitOutcome } from '../../core/log/commit-batch.ts';
@@ -29,10 +34,13 @@ import {
 } from '../queues/append-to-queue.ts';
 import { enforceQueue, leaveToSchedule } from '../queues/enforce-queue.ts';
 import type { LogError } from '../shared/log-error.ts';
+import { decodeBatch, encodeBatch, parsePart } from '../shared/record-headers.ts';
 import type { BatchCutter } from './routed-batch.ts';
 
 /** Bounds the memory copied for concurrent appends. At least one append always runs. */
 const COPIED_BYTES_MAX = 16 * 1024 * 1024;
+/** The most destinations of an HTTP request. */
+const WAVE_SIZE_MAX = 2 * DESTINATIONS_MAX;
 
 export type SendTarget =
   | ({ readonly kind: 'stream' } & StreamDestination)
@@ -73,6 +81,8 @@ export interface SendOptions {
   readonly delaysStreams?: boolean;
   /** Recorded in the copies for queues. */
   readonly exchange?: string;
+  /** Also records it in the other copies of AMQP messages. */
+  readonly namesExchangeInStreams?: boolean | undefined;
   readonly storesPrefix?: boolean | undefined;
 }
 
@@ -97,7 +107,7 @@ function wavesOf(
   let bytes = Number.POSITIVE_INFINITY;
   for (const sending of sendings) {
     bytes += cutter.copiedBytes(sending.indexes);
-    if (bytes > COPIED_BYTES_MAX) {
+    if (bytes > COPIED_BYTES_MAX || waves.at(-1)?.length === WAVE_SIZE_MAX) {
       waves.push([]);
       bytes = cutter.copiedBytes(sending.indexes);
     }
@@ -115,18 +125,18 @@ async function send(
   const { indexes, records } = sending;
   const { batch, delays, target } = prepared(components, sending, options);
   const own = publisher && { ...publisher, ids: idsOf(publisher, indexes) };
+  const kind = publicKind(sending.destination);
   try {
     const append = {
       ...target,
-      batch,
+      batch: routedBatch(batch, kind === 'queue', options),
       timeMs: nowMs,
       ...(delays.length > 0 && { delays }),
       ...(own && { publisher: own }),
       ...(records.length > 0 && { records: reindexed(indexes, records) }),
     };
-    const { destination } = sending;
     const { outcome, count } =
-      publicKind(destination) === 'queue'
+      kind === 'queue'
         ? await sendToQueue(components, append, options)
         : { outcome: await components.appends.submit(append), count: batch.count };
     if (options.storesPrefix && outcome.kind === 'reject' && outcome.code === 'too_many_messages')
@@ -163,18 +173,37 @@ async function sendInHalves(
     : second;
 }
 
-/** The destinations that get a whole batch share one copy of it. */
-const routedBatches = new WeakMap<SendOptions, WeakMap<Batch, Batch>>();
+/** The destinations of one kind that get a whole batch share one copy of it. */
+const queueBatches = new WeakMap<SendOptions, WeakMap<Batch, Batch>>();
+const streamBatches = new WeakMap<SendOptions, WeakMap<Batch, Batch>>();
+
+function routedBatch(batch: Batch, isQueue: boolean, options: SendOptions): Batch {
+  const { exchange = '', namesExchangeInStreams } = options;
+  if (isDefaultExchange(exchange) || !(isQueue || namesExchangeInStreams)) return batch;
+  const cache = isQueue ? queueBatches : streamBatches;
+  const batches = cache.get(options) ?? new WeakMap<Batch, Batch>();
+  const routed = batches.get(batch) ?? (isQueue ? withExchange : withAmqpExchange)(batch, exchange);
+  cache.set(options, batches.set(batch, routed));
+  return routed;
+}
+
+/** Binary readers of a stream do not know a record's own `exchange` (SPEC AM8). */
+function withAmqpExchange(batch: Batch, exchange: string): Batch {
+  const records = decodeBatch(batch).map((record) => {
+    const { amqp, ...rest } = parsePart(record.properties);
+    if (amqp === undefined) return record;
+    const properties = Buffer.from(JSON.stringify({ ...rest, amqp: { ...amqp, exchange } }));
+    return { ...record, properties };
+  });
+  return encodeBatch(records, batch.jsonChecked);
+}
 
 async function sendToQueue(
   components: Components,
   append: QueueAppend,
   options: SendOptions,
 ): Promise<QueueAppendResult> {
-  const batches = routedBatches.get(options) ?? new WeakMap<Batch, Batch>();
-  const batch = batches.get(append.batch) ?? withExchange(append.batch, options.exchange);
-  routedBatches.set(options, batches.set(append.batch, batch));
-  const result = await appendToQueue(components, { ...append, batch }, options);
+  const result = await appendToQueue(components, append, options);
   if (result.needsSweep) await enforceQueue(components, append.stream).catch(leaveToSchedule);
   return result;
 }

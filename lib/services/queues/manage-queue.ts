@@ -68,6 +68,8 @@ export interface QueueDeclaration {
   readonly principal: Principal;
   /** If undefined, an existing queue is accepted with any settings. */
   readonly settings: QueueSettings | undefined;
+  /** Parsed settings for a new queue, if the table can store them. An existing queue can differ in any of these fields. */
+  readonly implied?: Fields;
   /** Stored only if the queue is created. */
   readonly gateway?: Fields;
 }
@@ -75,15 +77,16 @@ export interface QueueDeclaration {
 export async function declareQueue(
   components: Components,
   name: StreamName,
-  { principal, settings, gateway }: QueueDeclaration,
+  { principal, settings, implied, gateway }: QueueDeclaration,
 ): Promise<{ readonly created: boolean; readonly description: QueueDescription }> {
   const { catalog, clock, random } = components;
   authorizeDeadLetters(principal, name, targetOf(settings ?? {}));
   await requireRetryLayout(components, settings ?? {});
+  const added = await storableSettings(components, implied);
   return await retryOnConflict('queue', async () => {
     const existing = await catalog.load(name);
-    const definition = { declared: settings ?? {}, ...(gateway && { gateway }) };
-    if (existing) requireSameQueue(existing, { principal, settings });
+    const definition = { declared: { ...added, ...settings }, ...(gateway && { gateway }) };
+    if (existing) requireSameQueue(existing, { principal, settings, ...(implied && { implied }) });
     else if (
       !(await createWithPolicy(components, {
         name,
@@ -106,6 +109,14 @@ export async function declareQueue(
   });
 }
 
+export async function storableSettings(
+  { layout }: Components,
+  implied: Fields | undefined,
+): Promise<Fields> {
+  if (implied === undefined || !(await layout.writable(7))) return {};
+  return Object.fromEntries(Object.entries(implied).filter(([, value]) => value !== undefined));
+}
+
 function targetOf(declared: Fields): DeadLetterTarget | undefined {
   return groupSettingsOf({ declared }).deadLetter;
 }
@@ -125,11 +136,12 @@ const NO_MESSAGES = {
 
 function requireSameQueue(
   { name, settings: { queue } }: StreamEntry,
-  { principal, settings: requested }: QueueDeclaration,
+  { principal, settings: requested, implied = {} }: QueueDeclaration,
 ): void {
   if (queue?.is_deleted) return;
   if (queue === undefined) throw wrongKind(name, 'stream', 'name_taken');
-  const difference = requested && queueDifference(requested, queue.declared);
+  const kept = Object.fromEntries(Object.keys(implied).map((one) => [one, queue.declared[one]]));
+  const difference = requested && queueDifference({ ...kept, ...requested }, queue.declared);
   if (difference === undefined) return;
   const { field } = difference;
   const expected = scalarOf(difference.expected);

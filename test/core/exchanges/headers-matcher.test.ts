@@ -9,7 +9,7 @@ import {
 function isMatch(args: string, headers: string | undefined, match: 'all' | 'any' = 'all'): boolean {
   const parsed = parseArguments(args);
   if (parsed === undefined) throw new Error('arguments that are no object');
-  return matchesHeaders(headersTest(parsed, match), new RoutedHeaders(headers));
+  return matchesHeaders(headersTest(parsed, { match }), new RoutedHeaders(headers));
 }
 
 const deep = (depth: number) => `{"a":${'['.repeat(depth)}${']'.repeat(depth)}}`;

@@ -1,0 +1,127 @@
+/**
+ * Translates the arguments of a declaration into the fields that `core` validates. AMQP and imports share it, so an
+ * application's declaration equals the imported one (SPEC AM5, POL9). Every function can throw a `FieldError`.
+ */
+import { DELAYED_TYPE } from '../exchanges/exchange.ts';
+import { FieldError, type Fields } from '../log/field-table.ts';
+import type { QueueSettings } from '../queues/queue-settings.ts';
+
+/** The argument for `message_ttl` is `x-message-ttl`, and so on. */
+const LIMITS = ['max_length', 'max_length_bytes'];
+const QUEUE_ONLY = [
+  'overflow',
+  'message_ttl',
+  'expires',
+  'delivery_limit',
+  'dead_letter_exchange',
+  'dead_letter_routing_key',
+  'single_active_consumer',
+  'max_priority',
+];
+
+export function argumentName(setting: string): string {
+  return `x-${setting.replaceAll('_', '-')}`;
+}
+
+/** These are an error on a stream. */
+export const QUEUE_ONLY_ARGUMENTS = QUEUE_ONLY.map(argumentName);
+
+/** Remembers which arguments were read, because the others have no effect. */
+export class Arguments {
+  readonly #values: Fields;
+  readonly #read = new Set<string>();
+
+  constructor(values: Fields) {
+    this.#values = values;
+  }
+
+  get ignored(): readonly string[] {
+    return Object.keys(this.#values).filter((name) => !this.#read.has(name));
+  }
+
+  /** A void argument is absent. */
+  get(name: string): unknown {
+    this.#read.add(name);
+    return this.#values[name] ?? undefined;
+  }
+
+  flag(name: string): boolean {
+    const value = this.get(name) ?? false;
+    if (value === true || value === 'true') return true;
+    if (value === false || value === 'false') return false;
+    throw new FieldError('invalid_setting', `arguments.${name}`, `${name} must be true or false`);
+  }
+
+  settings(names: readonly string[]): Fields {
+    const entries = names.map((name) => [name, this.get(argumentName(name))] as const);
+    return Object.fromEntries(
+      entries.filter(([name, value]) => value !== undefined && !meansNone(name, value)),
+    );
+  }
+}
+
+/** Whether brokers take this value of an argument or policy key to turn the setting off. */
+export function meansNone(setting: string, value: unknown): boolean {
+  if (typeof value !== 'number') return false;
+  if (setting === 'delivery_limit') return value < 0;
+  if (setting === 'max_priority') return value === 0;
+  return LIMITS.includes(setting) && value > Number.MAX_SAFE_INTEGER;
+}
+
+function deduplication(args: Arguments): Fields | undefined {
+  if (!args.flag('x-message-deduplication')) return undefined;
+  return {
+    deduplication: {
+      ...args.settings(['cache_size', 'cache_ttl']),
+      header: args.get('x-deduplication-header'),
+    },
+  };
+}
+
+export function streamFields(args: Arguments): Fields {
+  args.get('x-queue-type');
+  return {
+    ...args.settings([...LIMITS, ...QUEUE_ONLY, 'max_age']),
+    segment_max_bytes: args.get('x-stream-max-segment-size-bytes'),
+    ...deduplication(args),
+  };
+}
+
+export function queueFields(args: Arguments): Fields {
+  const type = args.get('x-queue-type');
+  return {
+    ...(type !== 'classic' && type !== 'quorum' && { type }),
+    ...args.settings([...LIMITS, ...QUEUE_ONLY]),
+    ...deduplication(args),
+  };
+}
+
+/** For a queue that the declaration creates. An existing queue can lack them, so even the unset ones are not compared. */
+export function impliedQueueFields(args: Arguments): Partial<Record<keyof QueueSettings, unknown>> {
+  return {
+    limits_apply_to: 'waiting',
+    count_deliveries: args.get('x-queue-type') === 'quorum' || undefined,
+    consumer_timeout: args.get('x-consumer-timeout'),
+  };
+}
+
+export function declaredExchangeFields(declared: unknown, args: Arguments): Fields {
+  const type = declared === DELAYED_TYPE ? args.get('x-delayed-type') : declared;
+  const [alternate, xAlternate] = ['alternate-exchange', 'x-alternate-exchange'].map((name) =>
+    args.get(name),
+  );
+  return {
+    type: declared,
+    ...(declared === DELAYED_TYPE && { delayed_type: type }),
+    delayed: args.flag('x-delayed-exchange'),
+    alternate_exchange: (alternate ?? xAlternate) || null,
+    arguments: {
+      ...(type === 'headers' && { 'x-match': args.get('x-match') }),
+      ...(type === 'x-consistent-hash' && {
+        hash_on: args.get('x-hash-on') ?? args.get('hash-header'),
+        hash_property: args.get('hash-property'),
+      }),
+    },
+    ...deduplication(args),
+  };
+}

@@ -1,0 +1,241 @@
+import { test as base, expect } from 'vitest';
+import {
+  codeOf,
+  consume,
+  drain,
+  numbers,
+  passSeconds,
+  runningApi,
+  send,
+  startBroker,
+  test,
+} from './broker.ts';
+
+const LAYOUT_6 = {
+  writable: async (needed) => needed <= 6,
+  state: async () => ({ version: 6, writable: 6, supported: 7 }),
+};
+const QUORUM = { arguments: { 'x-queue-type': 'quorum', 'x-consumer-timeout': 60_000 } };
+const STREAM = { arguments: { 'x-queue-type': 'stream' } };
+
+const settingsOf = async (api, name) => (await api.call(`GET /v1/queues/${name}`)).json().settings;
+
+async function start(dialect, overrides = {}) {
+  const api = runningApi();
+  Object.assign(api.components, { dialect, ...overrides });
+  const broker = await startBroker(api);
+  return { api, broker, ch: await broker.open() };
+}
+
+async function bindQueues(ch, exchange, names) {
+  for (const name of names) {
+    await ch.assertQueue(name);
+    await ch.bindQueue(name, exchange, '5000');
+  }
+}
+
+const drainAll = (ch, names) => Promise.all([...names].map((name) => drain(ch, name)));
+
+test('AM5: a new queue gets the implied settings, and an existing one stays as it is', async ({
+  api,
+  ch,
+}) => {
+  await ch.assertQueue('classic');
+  await ch.assertQueue('quorum', QUORUM);
+  await api.call('PUT /v1/queues/older');
+  const older = await settingsOf(api, 'older');
+  await ch.assertQueue('older', QUORUM);
+  await ch.assertQueue('quorum');
+
+  expect(await settingsOf(api, 'classic')).toEqual({ ...older, limits_apply_to: 'waiting' });
+  expect(await settingsOf(api, 'quorum')).toMatchObject({
+    limits_apply_to: 'waiting',
+    count_deliveries: true,
+    consumer_timeout: '1m',
+  });
+  expect(await settingsOf(api, 'older')).toEqual(older);
+});
+
+base('AM5: on table layout 6, declarations succeed without the implied settings', async () => {
+  const { api, ch } = await start('rabbitmq', { layout: LAYOUT_6 });
+  await api.call('PUT /v1/queues/plain');
+  for (const _ of [1, 2]) {
+    await ch.assertQueue('q', QUORUM);
+    await ch.assertExchange('h', 'x-consistent-hash', {
+      arguments: { 'hash-property': 'message_id' },
+    });
+  }
+  expect(await settingsOf(api, 'q')).toEqual(await settingsOf(api, 'plain'));
+  expect((await api.call('GET /v1/exchanges/h')).json().arguments).toEqual({});
+  const body = { type: 'headers', arguments: { dialect: 'rabbitmq' } };
+  expect((await api.call('PUT /v1/exchanges/x', { body })).json()).toMatchObject({
+    code: 'setting_not_supported',
+    field: 'arguments.dialect',
+  });
+});
+
+test('AM5: a negative delivery limit and the largest length mean no limit', async ({ api, ch }) => {
+  const largest = { '!': 'long', value: 2n ** 63n - 1n };
+  await ch.assertQueue('q', { arguments: { 'x-delivery-limit': -1, 'x-max-length': largest } });
+  await ch.assertQueue('plain');
+  expect(await settingsOf(api, 'q')).toEqual(await settingsOf(api, 'plain'));
+});
+
+base.each([
+  ['lavinmq', ['n', 'abc', '', 'ab', 'c', 'ac']],
+  ['rabbitmq', ['abcn', 'abcn', '', 'ab', 'c', 'ac']],
+])('X12: headers bindings in the %s dialect', async (dialect, expected) => {
+  const { ch } = await start(dialect);
+  const bindings = [
+    {},
+    { 'x-match': 'all' },
+    { 'x-match': 'any' },
+    { tenant: null },
+    { 'x-match': 'all-with-x', 'x-a': 1 },
+    { 'x-match': 'any-with-x', 'x-a': 1, tenant: 'a' },
+  ];
+  const names = numbers(bindings.length);
+  await ch.assertExchange('h', 'headers');
+  for (const exchange of ['h', 'amq.headers']) {
+    for (const name of names) {
+      await ch.assertQueue(name);
+      await ch.bindQueue(name, exchange, '', bindings[name]);
+    }
+    const headers = { a: { tenant: 'a' }, b: { tenant: 'b' }, c: { 'x-a': 1 }, n: undefined };
+    for (const body of 'abcn') await send(ch, { exchange, headers: headers[body] }, body);
+    expect(await drainAll(ch, names)).toEqual(expected);
+  }
+});
+
+test('X12: an exchange without a dialect can be redeclared, and keeps its rules', async ({
+  api,
+  broker,
+  ch,
+}) => {
+  await api.call('PUT /v1/exchanges/h', { body: { type: 'headers' } });
+  await ch.assertExchange('h', 'headers');
+  await ch.assertQueue('q');
+  await ch.bindQueue('q', 'h', '', { tenant: null });
+  await send(ch, { exchange: 'h', headers: { tenant: 'a' } }, 'a');
+  await send(ch, { exchange: 'h', headers: { tenant: null } }, 'n');
+  expect(await drain(ch, 'q')).toBe('n');
+  const bind = (other) => other.bindQueue('q', 'h', '', { 'x-match': 'all-with-x' });
+  expect(await codeOf(broker.open(), bind)).toBe(406);
+
+  await ch.assertExchange('new', 'headers');
+  const again = await api.call('PUT /v1/exchanges/new', { body: { type: 'headers' } });
+  expect(again.json().arguments).toEqual({ dialect: 'lavinmq' });
+});
+
+base.each([
+  [{ 'hash-property': 'message_id' }, (id) => ({ messageId: `m${id}` })],
+  [{ 'hash-property': 'correlation_id' }, (id) => ({ correlationId: `c${id}` })],
+  [{ 'hash-property': 'timestamp' }, (id) => ({ timestamp: id })],
+  [{ 'hash-header': 'user' }, (id) => ({ headers: { user: id } })],
+])('X12: a hash exchange with %j spreads values and keeps each together', async (args, options) => {
+  const { ch } = await start('lavinmq');
+  await ch.assertExchange('h', 'x-consistent-hash', { arguments: args });
+  await bindQueues(ch, 'h', 'ab');
+  const letters = [...'abcdefghijklmnop'];
+  await Promise.all(
+    letters.map((one, id) => send(ch, { exchange: 'h', ...options(id) }, one + one)),
+  );
+  const shards = await drainAll(ch, 'ab');
+  for (const shard of shards) expect(shard).toMatch(/^(?:(.)\1)+$/);
+  expect(shards.join('')).toHaveLength(32);
+});
+
+base.each([
+  ['lavinmq', 'mm'],
+  ['rabbitmq', 'm'],
+])('X12: a dead letter into a hash exchange in the %s dialect', async (dialect, expected) => {
+  const { ch } = await start(dialect);
+  await ch.assertExchange('h', 'x-consistent-hash');
+  await bindQueues(ch, 'h', 'ab');
+  await ch.assertQueue('q', { deadLetterExchange: 'h' });
+  await send(ch, 'q', 'm');
+  ch.reject(await ch.get('q'), false);
+  await ch.checkQueue('q');
+  expect((await drainAll(ch, 'ab')).join('')).toBe(expected);
+});
+
+test('L2: over AMQP, a fractional x-delay is truncated and a void one is no delay', async ({
+  api,
+  ch,
+}) => {
+  await ch.assertExchange('d', 'x-delayed-message', { arguments: { 'x-delayed-type': 'fanout' } });
+  await bindQueues(ch, 'd', 'q');
+  await send(ch, { exchange: 'd', headers: { 'x-delay': 4_000.5 } }, 'l');
+  await send(ch, { exchange: 'd', headers: { 'x-delay': null } }, 'n');
+  expect(await drain(ch, 'q')).toBe('n');
+  await passSeconds(api, 5);
+  await api.release();
+  expect(await drain(ch, 'q')).toBe('l');
+});
+
+test('X11: an AMQP message can have more than 500 destinations', async ({ ch }) => {
+  const names = numbers(501);
+  await ch.assertExchange('all', 'fanout');
+  await bindQueues(ch, 'all', names);
+  expect(await send(ch, { exchange: 'all' }, 'm')).toEqual([true]);
+  expect(await drainAll(ch, names)).toEqual(names.map(() => 'm'));
+});
+
+base.each(['amq.rabbitmq.reply-to', 'amq.direct.reply-to'])(
+  'AM6: a responder can check the caller behind %s',
+  async (replyTo) => {
+    const { broker, ch } = await start('lavinmq');
+    const responder = await broker.open();
+    await ch.assertQueue('rpc');
+    const replies = await consume(ch, replyTo, { noAck: true });
+    await send(ch, { key: 'rpc', replyTo }, 'q');
+    const queue = (await responder.get('rpc')).properties.replyTo;
+    expect(await responder.checkQueue(queue)).toEqual({ queue, messageCount: 0, consumerCount: 1 });
+    await send(responder, queue, 'a');
+    expect(await replies.text(1)).toBe('a');
+    await replies.cancel();
+    expect(await codeOf(responder, () => responder.checkQueue(queue))).toBe(404);
+  },
+);
+
+base(
+  'AM18: a numeric x-max-age is refused by the rabbitmq dialect, and otherwise logged',
+  async () => {
+    const declare = (ch, name = 's') =>
+      ch.assertQueue(name, { arguments: { ...STREAM.arguments, 'x-max-age': 604_800 } });
+    const { api, ch } = await start('lavinmq');
+    await declare(ch);
+    expect(api.warnings).toMatchObject([{ event: 'duration_in_milliseconds', stream: 's' }]);
+    const strict = await startBroker(api, {
+      components: { ...api.components, dialect: 'rabbitmq' },
+    });
+    expect(await codeOf(strict.open(), declare)).toBe(200);
+    expect(await codeOf(strict.open(), (other) => declare(other, 'new'))).toBe(406);
+  },
+);
+
+base.each([
+  ['lavinmq', 'old', 'c'],
+  ['rabbitmq', 'new', 'a'],
+])('AM18: the defaults of a stream consumer in the %s dialect', async (dialect, first, match) => {
+  const { ch } = await start(dialect);
+  await ch.assertQueue('s', STREAM);
+  await ch.prefetch(10);
+  await send(ch, 's', ['old']);
+  const plain = await consume(ch, 's');
+  const filtered = await consume(ch, 's', { arguments: { 'x-stream-filter': ['a', 'b'] } });
+  await send(ch, 's', ['new']);
+  await send(ch, { key: 's', headers: { 'x-stream-filter-value': 'a' } }, 'a');
+  await send(ch, { key: 's', headers: { 'x-stream-filter-value': 'a,b' } }, 'c');
+  expect([await plain.text(1), await filtered.text(1)]).toEqual([first, match]);
+});
+
+test('AM8: a stream delivery names the exchange that routed it', async ({ ch }) => {
+  await ch.assertQueue('s', STREAM);
+  await ch.bindQueue('s', 'amq.topic', '#');
+  await send(ch, { exchange: 'amq.topic', key: 'k' }, 'a');
+  await send(ch, 's', 'b');
+  await ch.prefetch(10);
+  const messages = await (await consume(ch, 's')).take(2);
+  expect(messages.map(({ fields }) => fields.exchange)).toEqual(['amq.topic', '']);
+});
