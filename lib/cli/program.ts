@@ -15,13 +15,16 @@ import { addPublish } from './commands/publish.ts';
 import { addPush } from './commands/push.ts';
 import { addQueues } from './commands/queues.ts';
 import { addRead } from './commands/read.ts';
+import { addStatus } from './commands/status.ts';
 import { addStreams } from './commands/streams.ts';
 import { addToken } from './commands/token.ts';
 import { addUsers } from './commands/users.ts';
+import { advise } from './shared/advice.ts';
 import { examples, UsageError } from './shared/arguments.ts';
 import { Context, type Host } from './shared/context.ts';
 
 const COMMAND_GROUPS = [
+  addStatus,
   addPublish,
   addRead,
   addStreams,
@@ -70,20 +73,35 @@ export async function run(args: readonly string[], host: Host): Promise<number> 
     );
   const context = new Context(host, program.opts());
   for (const add of COMMAND_GROUPS) add(program, context);
+  let running = program;
+  program.hook('preAction', (_, command) => {
+    running = command;
+  });
   try {
     await program.parseAsync(args, { from: 'user' });
     return 0;
   } catch (error) {
-    return report(error, context);
+    return await report(error, context, running);
   }
 }
 
-function report(error: unknown, context: Context): number {
+async function report(error: unknown, context: Context, command: Command): Promise<number> {
   if (error instanceof CommanderError) return error.exitCode === 0 ? 0 : EXIT.usage;
-  context.warn(error instanceof Error ? error.message : String(error));
+  const message = error instanceof Error ? error.message : String(error);
   const cause = error instanceof ClientError ? error : Object(error).cause;
-  if (!(cause instanceof ClientError))
+  if (!(cause instanceof ClientError)) {
+    context.warn(message);
     return error instanceof UsageError ? EXIT.usage : EXIT.failed;
+  }
+  const advice = await advise(cause, {
+    context,
+    path: [...(command.parent?.parent ? [command.parent.name()] : []), command.name()],
+    args: command.args,
+    flags: command.options.flatMap((option) =>
+      command.getOptionValueSource(option.attributeName()) === 'cli' ? (option.long ?? []) : [],
+    ),
+  });
+  context.warn(message.replace(cause.message, () => advice));
   if (cause.status === 401)
     context.warn(
       'pass a valid token with --token or VARVE_TOKEN, or set VARVE_USERNAME and VARVE_PASSWORD',

@@ -50,7 +50,10 @@ export interface GroupInfo extends GroupEntry, GroupDescription {
   /** Set if the group has a push target. */
   readonly push?: PushStatus;
   /** Set for super streams. */
-  readonly partitions?: readonly { readonly partition: number; readonly stream: string }[];
+  readonly partitions?: readonly ({ readonly partition: number; readonly stream: string } & Pick<
+    GroupInfo,
+    'committed' | 'oldest'
+  >)[];
 }
 
 export class Group<Payload = unknown> extends Receiver<Payload> {

@@ -64,6 +64,8 @@ export interface QueueEntry extends Omit<StreamEntry, 'stream_id'> {
 }
 
 export interface QueueInfo extends QueueEntry {
+  /** Messages stored since the queue was created. An older server omits it. */
+  readonly published?: number;
   /** Ready and unacknowledged messages. */
   readonly depth: number;
   readonly ready: number;

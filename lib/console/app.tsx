@@ -1,13 +1,15 @@
 /** The console's entry point: sign-in, navigation and the choice of view. */
 import { render, type VNode } from 'preact';
 import { useErrorBoundary, useLayoutEffect, useRef } from 'preact/hooks';
+import { optional } from '../health/loading.ts';
+import { duration } from '../health/units.ts';
 import { GroupView } from './groups/group.tsx';
 import { Overview } from './health/overview.tsx';
 import { QueueView } from './queues/queue.tsx';
 import { Delayed } from './routing/delayed.tsx';
 import { Exchanges, ExchangeView } from './routing/exchanges.tsx';
 import { Policies } from './routing/policies.tsx';
-import { duration, time } from './shared/format.ts';
+import { time } from './shared/format.ts';
 import { Form, Toast } from './shared/forms.tsx';
 import { Await, Heading, Problem, Tabs } from './shared/layout.tsx';
 import { currentPath, href } from './shared/location.ts';
@@ -18,7 +20,6 @@ import {
   credentials,
   events,
   loginMethods,
-  optional,
   refresh,
   signIn,
   signOut,

@@ -47,6 +47,14 @@ test('expands any number of YAML aliases and merges', async () => {
   expect(queues[500]).toEqual({ name: 'q499', max_length: 5, message_ttl: '1h', expires: '1h' });
 });
 
+test('adds up the documents of a file, and keeps a numeric routing key as written', async () => {
+  expect(
+    await fromYaml(
+      'queues: [{ name: a }]\n---\nqueues: [{ name: b }]\nbindings: [{ routing_key: 1.10 }]\n---\n',
+    ),
+  ).toEqual({ queues: [{ name: 'a' }, { name: 'b' }], bindings: [{ routing_key: '1.10' }] });
+});
+
 const doubling = (first, next) =>
   [
     `a0: &a0 ${first}`,
@@ -57,6 +65,10 @@ test.each([
   ['nested aliases', doubling('[]', (a) => `[${a}, ${a}]`), /exceed the 4 MiB/],
   ['nested merges', doubling('{}', (a) => `{ <<: [${a}, ${a}] }`), /exceed the 4 MiB/],
   ['a long scalar', `a: [&a ${'x'.repeat(50_000)}${', *a'.repeat(90)}]`, /exceed the 4 MiB/],
+  ['a key of #', 'bindings:\n - routing_key: #\n   source: a', /line 2: .*routing_key: '#'/],
+  ['a key of #.error', 'bindings:\n - routing_key: #.error', /line 2: .*routing_key: '#.error'/],
+  ['a key of *.error', 'bindings:\n - routing_key: *.error', /line 2: .*routing_key: '\*.error'/],
+  ['a key of *', 'bindings:\n - routing_key: *', /line 2: .*routing_key: '\*'/],
   ['a cycle', 'queues: &a [*a]', /alias \*a must come after/],
   ['an unknown alias', 'queues: *b', /alias \*b must come after/],
   ['a merged scalar', 'a: &a 1\nb: { <<: *a }', /Merge sources/],

@@ -85,6 +85,50 @@ describe('publish', () => {
     );
   });
 
+  test('keeps the default format, names a better one, and resumes it by record', async () => {
+    const path = file('a.json', '[{"u":{"id":1}},\n {"u":{"id":2}}]');
+    const records = 'publish items --format records --key-field u.id --publisher p';
+
+    expect(await varve(`publish items --create -f ${path}`)).toEqual({
+      code: 0,
+      out: '1 stored',
+      err: expect.stringContaining('add --format records'),
+    });
+    expect((await varve(records, { input: ['[{"u":{"id":1}},\n {"u":NaN}]'] })).err).toMatch(
+      /record 2: .* line 2, column 7.*1 stored/,
+    );
+    expect(await ok(`${records} -f ${path}`)).toBe('1 stored, 1 duplicates');
+    await ok('publish items --format csv --key-field u', { input: ['u;v\n3;x\n'] });
+    expect(await ok('read items --from 1')).toMatch(
+      /\[1\].*\n.*\[2\].*\n.*\[3\] +\{"u":"3","v":"x"\}$/,
+    );
+  });
+
+  test('publishes its own --json output as the same messages', async () => {
+    await connect({ url })
+      .stream('original')
+      .publish(
+        [
+          {
+            json: { a: 1 },
+            key: 'k',
+            routingKey: 'r',
+            headers: { h: 1 },
+            properties: { type: 't' },
+          },
+          { body: Buffer.of(0xff), contentType: 'image/png' },
+          { text: '' },
+        ],
+        { create: true },
+      );
+    const read = async (name) =>
+      (await ok(`read ${name} --json`)).replace(/"timestamp":\d+/g, '"timestamp":0');
+
+    await ok('publish copy --create --format messages', { input: [await read('original')] });
+
+    expect(await read('copy')).toBe(await read('original'));
+  });
+
   test('D14: warns once about lines whose numbers the publisher has passed', async () => {
     const stream = connect({ url }).stream('passed');
     await stream.publish({ text: 'x' }, { publisher: 'p', firstId: 9, create: true });
@@ -144,7 +188,9 @@ test('streams and consumers', async () => {
     max_length_bytes: 2 ** 30,
   });
   await ok('publish s1 a b c');
-  expect(await ok('streams ls --prefix s1')).toMatch(/^NAME +CREATED +SETTINGS\ns1 /);
+  expect(await ok('streams ls --prefix s1')).toMatch(
+    /^NAME +CREATED +SETTINGS +MESSAGES +BYTES +GROUPS\ns1 .* 3 +3 +0$/,
+  );
   expect(await ok('streams info s1')).toMatch(/^messages +3$/m);
   await ok('consumers seek s1 audit -1');
   expect(await ok('consumers list s1')).toMatch(/audit +2 +1 /);
@@ -156,6 +202,7 @@ test('streams and consumers', async () => {
 
 test.for([
   ['jobs', 'streams create jobs', { stream: 'jobs' }],
+  ['found', 'super-streams create found --partitions 2', { superStream: 'found' }],
   ['parts --super-stream', 'super-streams create parts --partitions 2', { superStream: 'parts' }],
 ])('groups of %s', async ([target, create, source]) => {
   await ok(create);
@@ -169,10 +216,85 @@ test.for([
   expect(await json(`groups lag ${target}`)).toMatchObject([
     { name: 'g', lag: { messages: 2 }, dead: 1 },
   ]);
-  expect(await ok(`groups dead ${target} g`)).toMatch(/0 +1 +broken$/);
+  expect(await ok(`groups dead ${target} g`)).toMatch(/0 +1 +broken +\S+Z +k +a$/);
   expect(await json(`groups discard ${target} g --reason other`)).toEqual({ discarded: 0 });
   expect(await json(`groups redrive ${target} g --reason broken`)).toEqual({ redriven: 1 });
   expect(await ok(`groups seek ${target} g 0`)).toContain('lag is now 3');
+  expect((await varve(`groups receive ${target} g`)).out).toMatch(/ a$/);
+  expect(await ok(`groups receive ${target} g --ack`)).toMatch(/ a$/);
+  expect(await json(`groups list ${target}`)).toMatchObject([{ lag: { messages: 2 }, dead: 0 }]);
+});
+
+test('read --consumer continues where it stopped', async () => {
+  await ok('publish diary --create a b c');
+  const next = () => ok('read diary --consumer me -n 2 --raw');
+
+  expect([await next(), await next(), await next()]).toEqual(['a\nb', 'c', '']);
+  await ok('publish diary d');
+  expect(await ok('read diary --consumer me -f -n 1 --raw')).toBe('d');
+  expect(await json('consumers info diary me')).toMatchObject({ next: 4 });
+});
+
+test('a seek asks first on a terminal', async () => {
+  await ok('publish asked --create a');
+  await ok('groups create asked g');
+  const seek = (reply) =>
+    varve('groups seek asked g next', { isTTY: true, isInputTTY: true, input: [reply] });
+
+  expect(await seek('n\n')).toMatchObject({ code: 1, err: expect.stringContaining('lag of 1') });
+  expect(await json('groups lag asked')).toMatchObject([{ lag: { messages: 1 } }]);
+  expect((await seek('y\n')).out).toContain('lag is now 0');
+});
+
+test('finds out that a name is a queue, and explains errors with commands', async () => {
+  await ok('queues create emails');
+  await ok('streams create flights --max-age 30D');
+  await ok('exchanges create shop');
+  await ok('exchanges bind shop emails');
+  expect(await ok('exchanges ls --prefix shop')).toMatch(/ 1$/);
+  await ok('exchanges unbind shop emails');
+  await ok('publish emails a');
+  await ok('publish emails --create b');
+  expect(await ok('queues receive emails --ack')).toMatch(/ a$/);
+  expect(await json('queues ls --prefix emails')).toMatchObject([{ ready: 1 }]);
+
+  for (const [command, advice] of [
+    ['read flihgts', 'does not exist (did you mean "flights"?)'],
+    ['read emails', '"varve queues get emails"'],
+    ['publish shop x', 'add --exchange'],
+    ['streams rm zzzzzz', 'see "varve streams list"'],
+    ['groups info flights g', '"varve groups create"'],
+    ['push show emails', '"varve push set"'],
+    [
+      'streams create flights --max-age 7D',
+      '30D, not 7D; change it with "varve streams update flights"',
+    ],
+    ['read flights --until 103', 'use --limit'],
+  ]) {
+    const { err } = await varve(command);
+    expect(err).toContain(advice);
+    expect(err).not.toMatch(/PUT|PATCH|\/v1/);
+  }
+});
+
+test('status merges partitions, labels dead-letter queues and checks for stuck work', async () => {
+  await ok('super-streams create st-clicks --partitions 3');
+  await ok('groups create st-clicks count');
+  await ok('publish st-clicks -k a x y');
+  await ok('queues create st-failed');
+  await ok('queues create st-jobs --dead-letter-exchange= --dead-letter-routing-key st-failed');
+  await ok('publish st-failed x');
+
+  expect((await ok('status --prefix st- --check')).split('\n').slice(4)).toEqual([
+    expect.stringMatching(/^st-clicks\/count +group +waiting +2 .* no workers$/),
+    expect.stringMatching(/^st-failed +dead-letter queue +waiting +1 .* 1 dead letter$/),
+    expect.stringMatching(/^st-jobs +queue +healthy +0 /),
+  ]);
+  using _ = vi.spyOn(Date, 'now').mockReturnValue(Date.now() + 120_000);
+  expect(await varve('status --prefix st- --check')).toMatchObject({
+    code: 1,
+    err: 'varve: stuck: st-clicks/count\n',
+  });
 });
 
 test('exchanges', async () => {
@@ -194,7 +316,7 @@ test.for([
   ['read s --filter {', 2, '--filter is not valid JSON'],
   ['publish s -f missing.txt', 2, 'missing.txt is not a file'],
   ['publish nope x', 3, 'add --create'],
-  ['streams create s --max-age soon', 1, 'max_age'],
+  ['streams create s --max-age soon', 1, '--max-age: "soon"'],
 ])('%s exits with %i', async ([command, code, text]) => {
   expect(await varve(command)).toEqual({ code, out: '', err: expect.stringContaining(text) });
 });

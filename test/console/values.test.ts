@@ -1,7 +1,7 @@
 /** The console's pure functions. */
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { troubledNames } from '../../lib/console/health/diagnosis.ts';
+import { troubledNames } from '../../lib/console/health/survey.ts';
 import { indentJson, position, time } from '../../lib/console/shared/format.ts';
 
 test('indents JSON like JSON.stringify', () => {
@@ -28,6 +28,6 @@ varve_group_oldest_seconds{stream="retrying",group="g"} 60
 varve_queue_ready{queue="idle"} 0
 varve_queue_dead_lettering{queue="blocked"} 2`;
 
-  expect(troubledNames('streams', metrics)).toEqual(['a"} \\', 'retrying', 'unattended']);
+  expect(troubledNames('streams', metrics)).toEqual(['retrying', 'unattended', 'a"} \\']);
   expect(troubledNames('queues', metrics)).toEqual(['blocked']);
 });

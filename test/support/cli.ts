@@ -6,14 +6,15 @@ import { run } from '../../lib/cli/program.ts';
 /** `command` is an array, or a string that is split at spaces. `input` is a list of chunks. */
 export async function runCli(
   command,
-  { env = {}, input = [], isTTY = false, isOutputTTY = false } = {},
+  { env = {}, input = [], isTTY = false, isOutputTTY = false, isInputTTY = false } = {},
 ) {
   const [stdout, stderr] = [isOutputTTY, isTTY].map((is) =>
     Object.assign(new PassThrough(), { isTTY: is }),
   );
   const output = Promise.all([text(stdout), text(stderr)]);
   const args = Array.isArray(command) ? command : command.split(' ');
-  const code = await run(args, { stdin: Readable.from(input), stdout, stderr, env, on() {} });
+  const stdin = Object.assign(Readable.from(input), { isTTY: isInputTTY });
+  const code = await run(args, { stdin, stdout, stderr, env, on() {} });
   stdout.end();
   stderr.end();
   const [out, err] = await output;

@@ -1,6 +1,12 @@
 /** `varve consumers`: stored offsets. */
 import type { Command } from 'commander';
-import { commandGroup, deleteCommand, listCommand, position } from '../shared/arguments.ts';
+import {
+  commandGroup,
+  deleteCommand,
+  listCommand,
+  position,
+  withYes,
+} from '../shared/arguments.ts';
 import type { Context } from '../shared/context.ts';
 
 export function addConsumers(program: Command, context: Context): void {
@@ -26,17 +32,17 @@ export function addConsumers(program: Command, context: Context): void {
     .command('info <stream> <consumer>')
     .description('show the offset and lag')
     .action(async (stream, name) => context.print(await consumer(stream, name).describe()));
-  consumers
-    .command('seek <stream> <consumer> <position>')
+  withYes(consumers.command('seek <stream> <consumer> <position>'))
     .alias('set')
     .description('store the next offset to read')
-    .action(async (stream, name, text) => {
+    .action(async (...[stream, name, text, { yes }]) => {
       const from = position(text);
       // Resolving would silently clamp an offset past the tail.
       const next =
         typeof from === 'number' && from >= 0
           ? from
           : await context.client.stream(stream).resolve(from);
+      await context.confirm(`Move consumer ${name} to offset ${next}?`, yes);
       await context.print({ next: await consumer(stream, name).set(next) });
     });
   deleteCommand(consumers)

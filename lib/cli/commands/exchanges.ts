@@ -3,10 +3,12 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { Command } from 'commander';
 import { ClientError } from '../../client/client-error.ts';
+import { collect } from '../../health/loading.ts';
+import { actualKind } from '../shared/advice.ts';
 import {
   commandGroup,
+  countedListCommand,
   deleteCommand,
-  listCommand,
   pairs,
   settingsOf,
   withSet,
@@ -24,10 +26,17 @@ export function addExchanges(program: Command, context: Context): void {
     .description('manage exchanges and bindings');
   const exchange = (name: string) => context.client.exchange(name);
 
-  listCommand(exchanges)
+  countedListCommand(exchanges)
     .description('list exchanges')
-    .action((options) =>
-      context.list(context.client.exchanges(options), 'name type delayed alternate_exchange'),
+    .action(({ counts, ...options }) =>
+      context.listCounted(
+        context.client.exchanges(options),
+        'name type delayed alternate_exchange bindings=binding_count',
+        counts &&
+          (async ({ name }) => ({
+            binding_count: (await collect(exchange(name).bindings())).length,
+          })),
+      ),
     );
   withSet(exchanges.command('create <exchange>'))
     .description('create an exchange unless it exists')
@@ -65,15 +74,23 @@ function addBinding(exchanges: Command, context: Context): void {
     exchanges
       .command(`${name} <exchange> <destination>`)
       .option('--routing-key <key>', 'the key or pattern to match', '')
-      .option('--destination-type <type>', 'stream, queue or exchange', 'stream')
+      .option(
+        '--destination-type <type>',
+        'stream, queue or exchange (default: the stream or queue of that name)',
+      )
       .option('--arg <name=value>', 'a binding argument; repeatable', pairs);
 
   command('bind')
     .description('route matching messages to a destination')
     .action(async (name, destination, { arg, ...options }) => {
-      const binding = await context.client
-        .exchange(name)
-        .bind({ ...options, destination, arguments: arg });
+      const bind = (destinationType: 'stream' | 'queue') =>
+        context.client
+          .exchange(name)
+          .bind({ destinationType, ...options, destination, arguments: arg });
+      const binding = await bind('stream').catch((error) => {
+        if (options.destinationType || actualKind(error) !== 'queue') throw error;
+        return bind('queue');
+      });
       await context.print(binding, `bound ${destination} to ${name}`);
     });
   command('unbind')
@@ -87,8 +104,9 @@ function addBinding(exchanges: Command, context: Context): void {
             typeof value === 'string' ? value : JSON.stringify(value),
           ]),
         );
+        const type = destinationType ?? (binding.destination_type === 'queue' ? 'queue' : 'stream');
         const found = [binding.destination, binding.destination_type, binding.routing_key, args];
-        if (!isDeepStrictEqual(found, [destination, destinationType, routingKey, arg])) continue;
+        if (!isDeepStrictEqual(found, [destination, type, routingKey, arg])) continue;
         await exchange.unbind(binding);
         return await context.print(binding, `unbound ${destination} from ${name}`);
       }

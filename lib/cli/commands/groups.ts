@@ -1,12 +1,14 @@
 /** `varve groups`: settings, lag, dead messages and positions of consumer groups. */
 import type { Command } from 'commander';
 import type { Group } from '../../client/group.ts';
+import { collect, loadEach } from '../../health/loading.ts';
+import { kindOf } from '../shared/advice.ts';
 import {
   commandGroup,
+  countedListCommand,
   deleteCommand,
   filter,
   integer,
-  listCommand,
   position,
   settingsOf,
   withDeadLetters,
@@ -15,13 +17,15 @@ import {
   withYes,
 } from '../shared/arguments.ts';
 import type { Context } from '../shared/context.ts';
+import { bodyPreview } from './read.ts';
+import { receive, withReceive } from './receive.ts';
 
 type GroupOf = (stream: string, name: string) => Group;
 
 const EXAMPLES = [
   'create orders billing --ordering key --max-attempts 5',
   'lag orders',
-  'lag clicks --super-stream',
+  'receive orders billing --max 10 --ack',
   'dead orders billing',
   'redrive orders billing --offsets 17,42',
   'seek orders billing 1h',
@@ -31,7 +35,11 @@ export function addGroups(program: Command, context: Context): void {
   const groups = commandGroup(program, 'groups', EXAMPLES)
     .alias('group')
     .description('manage consumer groups')
-    .option('--super-stream', '<stream> names a super stream');
+    .option('--super-stream', '<stream> names a super stream')
+    .hook('preAction', async (_, { args: [stream = ''] }) => {
+      if (!isSuper() && (await kindOf(context.client, stream)) === 'super stream')
+        groups.setOptionValue('superStream', true);
+    });
   const isSuper = (): boolean => groups.getOptionValue('superStream');
   const group: GroupOf = (stream, name) =>
     context.client.group(isSuper() ? { superStream: stream, name } : { stream, name });
@@ -44,15 +52,19 @@ export function addGroups(program: Command, context: Context): void {
       yield await group(stream, name).info();
   }
 
-  listCommand(groups)
+  countedListCommand(groups)
     .argument('<stream>')
     .description('list groups')
-    .action((stream, options) =>
-      context.list(
+    .action((stream, { counts, ...options }) =>
+      context.listCounted(
         list(stream, options),
-        'name mode=settings.mode ordering=settings.ordering lag=lag.messages inflight',
+        'name mode=settings.mode ordering=settings.ordering lag=lag.messages inflight ready dead members=members.length',
+        counts && (({ name }) => group(stream, name).info()),
       ),
     );
+  withReceive(groups.command('receive <stream> <group>')).action((stream, name, options) =>
+    receive(context, group(stream, name), options),
+  );
   groups
     .command('lag <stream> [group]')
     .description('show the backlog of one group or all')
@@ -97,12 +109,21 @@ function addRecovery(groups: Command, context: Context, group: GroupOf): void {
     .command('dead <stream> <group>')
     .description('list dead messages and why they failed')
     .option('--limit <count>', 'list at most this many', integer)
-    .action((stream, name, options) =>
-      context.list(
-        group(stream, name).deliveries({ ...options, status: 'dead' }),
-        `${groups.getOptionValue('superStream') ? 'partition ' : ''}offset attempt reason`,
-      ),
-    );
+    .option('--no-bodies', 'omit keys and bodies, which take a request for each')
+    .action(async (stream, name, { bodies, ...options }) => {
+      const dead = await collect(group(stream, name).deliveries({ ...options, status: 'dead' }));
+      const { partitions } = await group(stream, name).info();
+      const rows = await loadEach(dead, undefined, async (delivery) => {
+        const source =
+          partitions?.find((one) => one.partition === delivery.partition)?.stream ?? stream;
+        const content = bodies && (await bodyPreview(context, source, delivery.offset));
+        return { ...delivery, failed_at: delivery.history.at(-1)?.at, ...content };
+      });
+      await context.list(
+        rows,
+        `${partitions ? 'partition ' : ''}offset attempt reason failed=failed_at key body=preview`,
+      );
+    });
   withDeadSelection(groups.command('redrive <stream> <group>'))
     .description('deliver dead messages again, by default all')
     .action(async (stream, name, options) =>
@@ -114,10 +135,14 @@ function addRecovery(groups: Command, context: Context, group: GroupOf): void {
       await context.confirm(`Discard dead messages of ${name}?`, yes);
       await context.print({ discarded: await group(stream, name).discard(options) });
     });
-  groups
-    .command('seek <stream> <group> <position>')
+  withYes(groups.command('seek <stream> <group> <position>'))
     .description('move a group, ending its open claims')
-    .action(async (stream, name, from) => {
+    .action(async (...[stream, name, from, { yes }]) => {
+      const { lag } = await group(stream, name).info();
+      await context.confirm(
+        `Group ${name} has a lag of ${lag.messages}. Skip its messages before ${from}, and deliver all later ones again?`,
+        yes,
+      );
       await group(stream, name).seek(position(from));
       const info = await group(stream, name).info();
       await context.print(info, `moved group ${name}; its lag is now ${info.lag.messages}`);

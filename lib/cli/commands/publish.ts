@@ -2,17 +2,18 @@
 
 import { Buffer, isUtf8 } from 'node:buffer';
 import { randomUUID } from 'node:crypto';
-import { createReadStream, statSync } from 'node:fs';
-import { addAbortSignal, PassThrough, pipeline } from 'node:stream';
-import { createGunzip } from 'node:zlib';
 import type { Command } from 'commander';
 import { Option } from 'commander';
 import type { Client } from '../../client/connect.ts';
 import { HELD_PER_REQUEST_MAX } from '../../client/message-lines.ts';
-import { membersOf, stringOf, textOf } from '../../client/message-object.ts';
 import type { OutgoingMessage } from '../../client/outgoing-message.ts';
-import { isJsonText } from '../../wire/json-grammar.ts';
+import { jsonValueEnd } from '../../wire/json-grammar.ts';
 import { MESSAGE_BYTES_MAX, MESSAGES_PER_REQUEST_MAX } from '../../wire/request-limits.ts';
+import { syntaxError, tooLarge } from '../input/json-records.ts';
+import { firstCharacter, looksLikeJson, withoutBom } from '../input/lines.ts';
+import { keyOf, printedMessage } from '../input/records.ts';
+import { type Format, formatOf, type Input, open, withSource } from '../input/source.ts';
+import { actualKind } from '../shared/advice.ts';
 import {
   examples,
   integer,
@@ -22,14 +23,8 @@ import {
   UsageError,
 } from '../shared/arguments.ts';
 import type { Context } from '../shared/context.ts';
-import { firstCharacter, lines, looksLikeJson, whole, withoutBom } from '../shared/input.ts';
 import { type Line, LineError, type Send, type Totals, Upload } from '../shared/upload.ts';
 
-const FORMATS = ['auto', 'text', 'jsonl', 'json', 'raw'] as const;
-type Format = (typeof FORMATS)[number];
-
-/** One read usually becomes one request. */
-const CHUNK_BYTES = 1024 * 1024;
 const BAR_WIDTH = 24;
 
 interface Options {
@@ -52,25 +47,10 @@ interface Options {
   readonly publisher?: string;
 }
 
-interface Input {
-  readonly unit: 'line' | 'argument' | 'message';
-  readonly bodies: AsyncIterable<Buffer[]> | Buffer[][];
-  /** The share that has been read, if the size is known. */
-  progress?(): number;
-}
-
 export function addPublish(program: Command, context: Context): void {
-  const command = program
-    .command('publish <stream> [messages...]')
+  const command = withSource(program.command('publish <stream> [messages...]'))
     .alias('pub')
-    .description('publish arguments, or each line of a file or standard input')
-    .option('-f, --file <path>', 'read this file, which may be gzipped')
-    .addOption(
-      new Option(
-        '--format <format>',
-        'json and raw send the whole input as one message (default: by file extension)',
-      ).choices(FORMATS),
-    )
+    .description('publish arguments, a file or standard input to a stream, queue or super stream')
     .addOption(
       new Option('--create', 'create the stream if it is missing').conflicts([
         'exchange',
@@ -96,6 +76,8 @@ export function addPublish(program: Command, context: Context): void {
       examples(
         'publish orders --create \'{"total": 12}\'',
         'publish orders --file orders.jsonl --key-field customer',
+        'publish cars --file cars.json --format records --key-field maker.name',
+        'publish sales --file sales.csv --format csv --numbers amount',
         'publish logs < app.log',
         'publish events --exchange --routing-key order.paid hello',
       ),
@@ -103,12 +85,14 @@ export function addPublish(program: Command, context: Context): void {
     .action((target, messages: string[], flags) => {
       const isArguments = messages.length > 0 && messages.join() !== '-';
       if (isArguments && flags.file) throw new UsageError('pass either messages or --file');
-      const options = { target, format: formatOf(flags.file), ...flags };
+      const options = { target, ...flags, format: formatOf(flags) };
+      if (isArguments && /^(?:records|csv|tsv)$/.test(options.format))
+        throw new UsageError(`--format ${options.format} reads --file or standard input`);
       const input: Input = isArguments
         ? { unit: 'argument', bodies: [messages.map((text) => Buffer.from(text))] }
-        : open(context, options);
+        : open(context, flags);
       // A stream tracks only 255 publishers, so one-off messages must not use up names.
-      if (input.unit === 'line') options.publisher ??= `cli-${randomUUID()}`;
+      if (!isArguments && input.unit !== 'message') options.publisher ??= `cli-${randomUUID()}`;
       return publish(context, options, input);
     });
 }
@@ -117,9 +101,10 @@ function withMessageOptions(command: Command): Command {
   return command
     .option('-k, --key <key>', 'the key of every message')
     .addOption(
-      new Option('--key-field <name>', 'take each key from this top-level JSON field').conflicts(
-        'key',
-      ),
+      new Option(
+        '--key-field <path>',
+        'take each key from this column or JSON field, such as user.id',
+      ).conflicts('key'),
     )
     .option('--routing-key <key>', 'the routing key of every message')
     .option('-H, --header <name=value>', 'a message header; repeatable', pairs)
@@ -132,31 +117,6 @@ function withMessageOptions(command: Command): Command {
     )
     .option('--priority <number>', 'the priority in a priority queue', integer)
     .option('--expiration <duration>', 'how long a message may wait in a queue', milliseconds);
-}
-
-function formatOf(file = ''): Format {
-  if (/\.(?:jsonl|ndjson)(?:\.gz)?$/i.test(file)) return 'jsonl';
-  return /\.json(?:\.gz)?$/i.test(file) ? 'json' : 'auto';
-}
-
-function open(context: Context, { file = '-', format }: Options): Input {
-  const stat = file === '-' ? undefined : statSync(file, { throwIfNoEntry: false });
-  if (file !== '-' && (stat === undefined || stat.isDirectory()))
-    throw new UsageError(`--file ${file} is not a file`);
-  const source = stat ? createReadStream(file, { highWaterMark: CHUNK_BYTES }) : context.host.stdin;
-  if (!stat && context.host.stdin.isTTY)
-    context.warn('type one message per line, and end with Ctrl-D');
-  const chunks = /\.gz$/i.test(file)
-    ? createGunzip({ chunkSize: CHUNK_BYTES })
-    : new PassThrough({ highWaterMark: CHUNK_BYTES });
-  // Errors and interrupts surface when the chunks are read.
-  pipeline(source, addAbortSignal(context.interrupt(), chunks), () => {});
-  if (format === 'json' || format === 'raw') return { unit: 'message', bodies: whole(chunks) };
-  return {
-    unit: 'line',
-    bodies: lines(chunks),
-    ...(stat?.size && { progress: () => source.bytesRead / stat.size }),
-  };
 }
 
 async function publish(context: Context, options: Options, input: Input): Promise<void> {
@@ -195,10 +155,9 @@ function failure(
   { totals, through }: Upload,
   { unit, publisher }: Options & Input,
 ): Error {
-  const { name, code, message, sideEffects } = Object(error);
+  const { name, message, sideEffects } = Object(error);
   const where = error instanceof LineError ? `${unit} ${error.line}: ` : '';
   const parts = [name === 'AbortError' ? 'interrupted' : `${where}${message}`];
-  if (code === 'stream_not_found') parts.push('With this command, add --create');
   parts.push(`So far: ${summary(totals)}${through > 0 ? `, through ${unit} ${through}` : ''}`);
   if (sideEffects === 'possible') parts.push('The last request may have stored more');
   if (publisher && (through > 0 || sideEffects === 'possible'))
@@ -215,10 +174,6 @@ async function* batches({ bodies, unit }: Input, options: Options): AsyncGenerat
       for (const bytes of chunk) {
         number++;
         const body = options.format === 'raw' ? bytes : withoutBom(bytes);
-        if (body.length > MESSAGE_BYTES_MAX)
-          throw new Error(
-            `a message can have at most ${MESSAGE_BYTES_MAX} bytes${hint(options.format)}`,
-          );
         if (!isSkipped(body, unit, options.format))
           batch.push({ number, message: messageOf(body, number, options) });
       }
@@ -231,56 +186,67 @@ async function* batches({ bodies, unit }: Input, options: Options): AsyncGenerat
 }
 
 function isSkipped(body: Buffer, unit: Input['unit'], format: Format): boolean {
-  return unit === 'line' && format !== 'text' && firstCharacter(body) === '';
+  const isBlank = body.length <= MESSAGE_BYTES_MAX && firstCharacter(body) === '';
+  return (unit === 'line' || unit === 'row') && format !== 'text' && isBlank;
 }
 
-function hint(format: Format): string {
-  return format === 'json' ? '; for one message per line, add --format jsonl' : '';
-}
-
-function messageOf(body: Buffer, number: number, options: Options): OutgoingMessage {
+function messageOf(record: Buffer, number: number, options: Options): OutgoingMessage {
   const { keyField, routingKey, header, delay, deliverAt, publisher } = options;
   const { priority, expiration } = options;
+  const base = contentOf(record, options.format);
   const properties = {
+    ...base.properties,
     ...(priority !== undefined && { priority }),
     ...(expiration !== undefined && { expiration: String(expiration) }),
   };
-  const detected = contentTypeOf(body, options.format);
-  const key = keyField === undefined ? options.key : keyOf(body, keyField);
+  const key = keyField === undefined ? options.key : keyOf(base.body, keyField);
   return {
-    body,
-    contentType: options.contentType ?? detected,
+    ...base,
+    ...(options.contentType !== undefined && { contentType: options.contentType }),
     ...(key !== undefined && { key }),
     ...(routingKey !== undefined && { routingKey }),
     ...((priority ?? expiration) !== undefined && { properties }),
-    ...(header && { headers: header }),
+    ...(header && { headers: { ...base.headers, ...header } }),
     ...(delay !== undefined && { delayMs: delay }),
     ...(deliverAt !== undefined && { deliverAt }),
     ...(publisher !== undefined && { publishingId: number }),
   };
 }
 
+function contentOf(body: Buffer, format: Format): OutgoingMessage & { readonly body: Buffer } {
+  if (format !== 'messages' && body.length > MESSAGE_BYTES_MAX) throw new Error(tooLarge(format));
+  const contentType = contentTypeOf(body, format);
+  return format === 'messages' ? printedMessage(body) : { body, contentType };
+}
+
 function contentTypeOf(body: Buffer, format: Format): string {
   if (format === 'raw') return 'application/octet-stream';
   if (!isUtf8(body))
-    throw new Error('not valid UTF-8; convert the input, or use --format raw for binary data');
+    throw new Error('not valid UTF-8; name its --encoding, or use --format raw for binary data');
   if (format === 'text' || (format === 'auto' && !looksLikeJson(body)))
     return 'text/plain; charset=utf-8';
-  if (format === 'auto' || isJsonText(body)) return 'application/json';
-  throw new Error(`not valid JSON (${body.toString().slice(0, 60)})${hint(format)}`);
+  const end = format === 'auto' ? body.length : jsonValueEnd(body, 0);
+  if (end === body.length) return 'application/json';
+  const hasMore = end >= 0 && /[[{]/.test(firstCharacter(body.subarray(end)));
+  throw new Error(
+    syntaxError(body, end < 0 ? ~end : end) +
+      (hasMore ? '; for one message per value, add --format records' : ''),
+  );
 }
 
-/** Uses the field's source text, so a large numeric id is not rounded. */
-function keyOf(body: Buffer, field: string): string | undefined {
-  const isObject = firstCharacter(body) === '{' && isJsonText(body);
-  const piece = isObject ? membersOf(body, body.indexOf('{')).get(field) : undefined;
-  const text = textOf(body, piece) ?? '';
-  if (text.startsWith('"')) return stringOf(body, piece);
-  if (/^[-0-9]/.test(text)) return text;
-  throw new Error(`--key-field needs a JSON object whose field "${field}" is a string or number`);
+/** A name is taken for a stream until the service says what else it is. */
+function sender(client: Client, options: Options): Send {
+  let send = senderTo(client, options);
+  return (batch) =>
+    send(batch).catch((error) => {
+      const kind = actualKind(error);
+      if (!kind || options.queue || options.exchange || options.superStream) throw error;
+      send = senderTo(client, { ...options, [kind === 'queue' ? kind : 'superStream']: true });
+      return send(batch);
+    });
 }
 
-function sender(
+function senderTo(
   client: Client,
   { target, queue, exchange, superStream, publisher, create = false }: Options,
 ): Send {

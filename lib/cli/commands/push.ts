@@ -1,6 +1,7 @@
 /** `varve push`: the function or URL that Varve calls with the messages of a group or queue. */
 import { type Command, InvalidArgumentError } from 'commander';
 import type { Push, PushInfo, PushSettings } from '../../client/push.ts';
+import { kindOf } from '../shared/advice.ts';
 import {
   commandGroup,
   deleteCommand,
@@ -43,9 +44,16 @@ export function addPush(program: Command, context: Context): void {
     .option('--queue <name>', 'a queue, instead of [stream] [group]')
     .option('--super-stream', '[stream] names a super stream');
   const add: AddAction = (command, act) =>
-    command.arguments('[stream] [group]').action((stream, group, flags) => {
-      const { target, name } = ownerOf(context, { ...push.opts(), stream, group });
-      return act(target, flags, name).catch(withOwnHint);
+    command.arguments('[stream] [group]').action(async (stream, group, flags) => {
+      const given: OwnerArguments = { ...push.opts(), stream, group };
+      const isOpen = stream !== undefined && given.queue === undefined && !given.superStream;
+      const kind = isOpen && (await kindOf(context.client, stream));
+      const { target, name } = ownerOf(context, {
+        ...given,
+        ...(kind === 'super stream' && { superStream: true }),
+        ...(kind === 'queue' && group === undefined && { queue: stream, stream: undefined }),
+      });
+      return act(target, flags, name);
     });
 
   add(
@@ -114,22 +122,6 @@ function addControls(push: Command, context: Context, add: AddAction): void {
   );
 }
 
-const CREATED_BY: Readonly<Record<string, string>> = {
-  push_not_found: 'push set',
-  group_not_found: 'groups create',
-  queue_not_found: 'queues create',
-  stream_not_found: 'streams create',
-  super_stream_not_found: 'super-streams create',
-};
-
-/** The service's hint names an HTTP method. */
-function withOwnHint(cause: unknown): never {
-  const { code, message } = Object(cause);
-  const command = CREATED_BY[code];
-  if (command === undefined) throw cause;
-  throw new Error(message.replace(/with PUT.*$/, `with "varve ${command}"`), { cause });
-}
-
 interface OwnerArguments {
   readonly queue?: string;
   readonly superStream?: boolean;
@@ -141,7 +133,7 @@ function ownerOf(context: Context, { queue, superStream, stream, group: name }: 
   if (queue !== undefined && stream === undefined && !superStream)
     return { target: context.client.queue(queue).push, name: `queue ${queue}` };
   if (queue !== undefined || stream === undefined || name === undefined)
-    throw new UsageError('name either a stream and its group, or a queue with --queue <name>');
+    throw new UsageError('name either a stream and its group, or a queue, as in --queue <name>');
   const source = superStream ? { superStream: stream } : { stream };
   return { target: context.client.group({ ...source, name }).push, name: `group ${name}` };
 }

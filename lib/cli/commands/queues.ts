@@ -4,9 +4,9 @@ import { BACK_OFF_DEFAULT } from '../../core/groups/group.ts';
 import {
   byteSize,
   commandGroup,
+  countedListCommand,
   deleteCommand,
   integer,
-  listCommand,
   milliseconds,
   numberOrText,
   settingsOf,
@@ -17,11 +17,13 @@ import {
 } from '../shared/arguments.ts';
 import type { Context } from '../shared/context.ts';
 import { messageLines } from './read.ts';
+import { receive, withReceive } from './receive.ts';
 
 const EXAMPLES = [
   "create jobs --backoff 10s --delivery-limit 5 --dead-letter-exchange '' --dead-letter-routing-key failed",
   'update jobs --max-length 10000 --overflow reject-publish',
   'info jobs',
+  'receive jobs --max 10 --ack',
   'get failed --max 10',
   'redrive failed --reason delivery_limit',
 ];
@@ -31,10 +33,14 @@ export function addQueues(program: Command, context: Context): void {
     .alias('queue')
     .description('manage queues');
   const queue = (name: string) => context.client.queue(name);
-  listCommand(queues)
+  countedListCommand(queues)
     .description('list queues')
-    .action((options) =>
-      context.list(context.client.queues(options), 'name type created=created_at settings'),
+    .action(({ counts, ...options }) =>
+      context.listCounted(
+        context.client.queues(options),
+        'name type created=created_at settings ready unacknowledged members',
+        counts && (({ name }) => queue(name).describe()),
+      ),
     );
   withSettings(queues.command('create <queue>'))
     .description('create a queue unless it exists')
@@ -58,6 +64,9 @@ export function addQueues(program: Command, context: Context): void {
       );
       await context.print(context.options.json ? info : { ...rest, settings });
     });
+  withReceive(queues.command('receive <queue>')).action((name, options) =>
+    receive(context, queue(name), options),
+  );
   addRemovals(queues, context);
 }
 

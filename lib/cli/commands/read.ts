@@ -7,9 +7,11 @@ import type { Gap } from '../../client/page.ts';
 import type { ReadOptions } from '../../client/read.ts';
 import { isJsonType, isTextType } from '../../core/log/message.ts';
 import { printable, printableLines } from '../../core/quote.ts';
+import { collect, optional } from '../../health/loading.ts';
 import { jsonToUtf8, toUtf8 } from '../../wire/charset.ts';
 import { isJsonText } from '../../wire/json-grammar.ts';
 import { compactJson } from '../../wire/json-text.ts';
+import { looksLikeJson } from '../input/lines.ts';
 import {
   examples,
   filter,
@@ -20,11 +22,11 @@ import {
   UsageError,
 } from '../shared/arguments.ts';
 import type { Context } from '../shared/context.ts';
-import { looksLikeJson } from '../shared/input.ts';
 
 interface Options extends ReadOptions {
   readonly follow?: boolean;
   readonly raw?: boolean;
+  readonly consumer?: string;
   readonly header?: Record<string, string>;
 }
 
@@ -46,11 +48,16 @@ export function addRead(program: Command, context: Context): void {
   command('read')
     .description('print messages, by default all')
     .option('-n, --limit <count>', 'stop after this many', integer)
+    .option(
+      '--consumer <name>',
+      'continue from this stored offset, and advance it; --from applies to a new name',
+    )
     .option('--until <time>', 'stop before this RFC 3339 time', numberOrText)
     .addHelpText(
       'after',
       examples(
         'read orders --from 1h',
+        'read orders --consumer export --limit 100',
         'read orders --key customer-7',
         'read orders --filter north,south --match any',
         'read orders --json | jq .json.total',
@@ -74,7 +81,7 @@ export function addRead(program: Command, context: Context): void {
 
 async function read(
   context: Context,
-  { follow, raw, header, limit = Number.POSITIVE_INFINITY, ...flags }: Options,
+  { follow, raw, header, consumer: name, limit = Number.POSITIVE_INFINITY, ...flags }: Options,
 ): Promise<void> {
   if (raw && context.options.json) throw new UsageError('use either --raw or --json');
   if (follow && flags.until !== undefined) throw new UsageError('use either --follow or --until');
@@ -88,26 +95,33 @@ async function read(
       `offsets ${gap.requested} to ${gap.firstAvailable - 1} ${gap.lost ? 'are lost' : 'are no longer retained'}`,
     );
   };
+  const consumer =
+    name === undefined ? undefined : context.client.consumer({ stream: flags.stream, name });
+  const from = await consumer?.get();
   const options = {
     ...flags,
+    ...(from !== undefined && { from }),
     ...(header && { filter: [flags.filter ?? [], header].flat() }),
     onGap,
   };
-  const batches =
+  const batches: AsyncIterable<{ messages: Iterable<Message>; next: number }> =
     follow && limit > 0
       ? singly(context.client.follow(options), limit)
       : context.client.pages({ ...options, limit });
-  for await (const { messages } of batches) await context.write(render([...messages]));
+  for await (const { messages, next } of batches) {
+    await context.write(render([...messages]), consumer !== undefined);
+    await (next > 0 ? consumer?.ack(next - 1) : consumer?.set(0));
+  }
   if (lost > 0) throw new Error(`${lost} messages are missing from storage; run "varve audit"`);
 }
 
 async function* singly(
   live: AsyncIterable<Message>,
   limit: number,
-): AsyncGenerator<{ messages: Message[] }> {
+): AsyncGenerator<{ messages: Message[]; next: number }> {
   let count = 0;
   for await (const message of live) {
-    yield { messages: [message] };
+    yield { messages: [message], next: message.offset + 1 };
     if (++count === limit) return;
   }
 }
@@ -126,6 +140,19 @@ function bodyOf(message: Message): ['json' | 'text' | 'base64', string] {
   return isJson
     ? ['json', Buffer.from(compactJson(body)).toString()]
     : ['text', Buffer.from(body).toString()];
+}
+
+/** The key and the start of the body, if the message is still stored and the caller may read it. */
+export async function bodyPreview(
+  { client }: Context,
+  stream: string,
+  offset: number,
+): Promise<object> {
+  const [message] =
+    (await optional(collect(client.read({ stream, from: offset, limit: 1, onGap() {} })))) ?? [];
+  if (message?.offset !== offset) return {};
+  const [, text] = bodyOf(message);
+  return { key: message.key, preview: text.length > 60 ? `${text.slice(0, 59)}…` : text };
 }
 
 /** A pipe or file gets the exact bytes. */

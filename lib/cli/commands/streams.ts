@@ -3,9 +3,9 @@ import type { Command } from 'commander';
 import {
   byteSize,
   commandGroup,
+  countedListCommand,
   deleteCommand,
   integer,
-  listCommand,
   settingsOf,
   withSet,
   withYes,
@@ -24,10 +24,14 @@ export function addStreams(program: Command, context: Context): void {
     .description('manage streams');
   const stream = (name: string) => context.client.stream(name);
 
-  listCommand(streams)
+  countedListCommand(streams)
     .description('list streams')
-    .action((options) =>
-      context.list(context.client.streams(options), 'name created=created_at settings'),
+    .action(({ counts, ...options }) =>
+      context.listCounted(
+        context.client.streams(options),
+        'name created=created_at settings messages bytes groups=groups.length',
+        counts && (({ name }) => stream(name).describe()),
+      ),
     );
   withSettings(streams.command('create <stream>'))
     .description('create a stream unless it exists')
@@ -99,12 +103,17 @@ function addSuperStreams(program: Command, context: Context): void {
     .description('manage partitioned streams');
   const superStream = (name: string) => context.client.superStream(name);
 
-  listCommand(group)
+  countedListCommand(group)
     .description('list super streams')
-    .action((options) =>
-      context.list(
+    .action(({ counts, ...options }) =>
+      context.listCounted(
         context.client.superStreams(options),
-        'name partitions=partition_count created=created_at',
+        'name partitions=partition_count created=created_at messages',
+        counts &&
+          (async ({ name }) => {
+            const { partitions = [] } = await superStream(name).describe();
+            return { messages: partitions.reduce((sum, { first, next }) => sum + next - first, 0) };
+          }),
       ),
     );
   withSettings(group.command('create <name>'))

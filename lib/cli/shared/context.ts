@@ -3,6 +3,7 @@ import { once } from 'node:events';
 import { createInterface } from 'node:readline/promises';
 import { type Client, connect } from '../../client/connect.ts';
 import { printable, printableLines } from '../../core/quote.ts';
+import { collect, loadEach, optional } from '../../health/loading.ts';
 import { type Address, parseAddress } from './address.ts';
 import { UsageError } from './arguments.ts';
 import { fields, table } from './format.ts';
@@ -57,10 +58,18 @@ export class Context {
     return (await this.#signedFetch)(...request);
   }
 
-  /** Escapes text, but not bytes. Waits while the reader of the output is behind. */
-  async write(data: string | Uint8Array): Promise<void> {
+  /**
+   * Escapes text, but not bytes. Waits while the reader of the output is behind, or with `flush` until the system has
+   * the data, so that a message is acknowledged only after it was written.
+   */
+  async write(data: string | Uint8Array, flush = false): Promise<void> {
+    const { stdout } = this.host;
     const output = typeof data === 'string' ? printableLines(data) : data;
-    if (!this.host.stdout.write(output)) await once(this.host.stdout, 'drain');
+    if (flush)
+      await new Promise<void>((done, fail) =>
+        stdout.write(output, (error) => (error ? fail(error) : done())),
+      );
+    else if (!stdout.write(output)) await once(stdout, 'drain');
   }
 
   warn(message: string): void {
@@ -74,11 +83,25 @@ export class Context {
   }
 
   async list(listing: AsyncIterable<object> | Iterable<object>, columns: string): Promise<void> {
-    const items: object[] = [];
-    for await (const item of listing) items.push(item);
+    const items = await collect(listing);
     await this.write(
       `${this.options.json ? JSON.stringify(items) : table(items, columns.split(' '))}\n`,
     );
+  }
+
+  /** Like {@link list}, with the fields that `describe` adds to each item. */
+  async listCounted<Item extends { name: string }>(
+    listing: AsyncIterable<Item>,
+    columns: string,
+    describe: false | ((item: Item) => Promise<object>),
+  ): Promise<void> {
+    const items = await collect(listing);
+    if (!describe) return this.list(items, columns);
+    const counted = await loadEach(items, undefined, async (item) => ({
+      ...item,
+      ...(await optional(describe(item))),
+    }));
+    return this.list(counted, columns);
   }
 
   /** Asks only on a terminal, so scripts are never blocked. */

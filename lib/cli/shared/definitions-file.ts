@@ -1,4 +1,6 @@
 /** Converts a JSON or YAML file of definitions to the body of an import. */
+import { isUtf8 } from 'node:buffer';
+import { isDeepStrictEqual } from 'node:util';
 import type * as Yaml from 'yaml';
 import { REQUEST_BYTES_MAX } from '../../wire/request-limits.ts';
 import { UsageError } from './arguments.ts';
@@ -8,7 +10,9 @@ const TOO_LARGE = `the definitions exceed the ${REQUEST_BYTES_MAX / 2 ** 20} MiB
 export async function definitionsJson(bytes: Buffer, file: string): Promise<string> {
   try {
     // PowerShell redirects output as UTF-16.
-    const encoding = bytes[0] === 0xff ? 'utf-16le' : 'utf-8';
+    const encoding = { 255: 'utf-16le', 254: 'utf-16be' }[bytes[0] ?? 0] ?? 'utf-8';
+    if (encoding === 'utf-8' && !isUtf8(bytes))
+      throw new Error('not valid UTF-8; save it as UTF-8');
     const text = new TextDecoder(encoding, { fatal: true }).decode(bytes);
     const json = /^\s*\{\s*["}]/.test(text) ? text : fromYaml(await import('yaml'), text);
     if (Buffer.byteLength(json) > REQUEST_BYTES_MAX) throw new Error(TOO_LARGE);
@@ -19,11 +23,65 @@ export async function definitionsJson(bytes: Buffer, file: string): Promise<stri
 }
 
 function fromYaml(yaml: typeof Yaml, text: string): string {
-  const document = yaml.parseDocument(text, { merge: true });
-  const [error] = document.errors;
+  const lineOf = (node: Yaml.Node) => `line ${text.slice(0, node.range?.[0]).split('\n').length}`;
+  const documents = yaml.parseAllDocuments(text, { merge: true });
+  const [error] = documents.flatMap(({ errors }) => errors);
+  for (const document of documents) requireQuotes(yaml, document, lineOf);
   if (error) throw error;
-  inlineAliases(yaml, document.contents);
-  return JSON.stringify(document.toJS());
+  const values = documents.map((document) => {
+    inlineAliases(yaml, document.contents, lineOf);
+    return document.toJS();
+  });
+  return JSON.stringify(values.filter((value) => value !== null).reduce(merged, null));
+}
+
+type LineOf = (node: Yaml.Node) => string;
+
+/** The documents of one file add up, section by section. */
+function merged(before: unknown, next: unknown): unknown {
+  if (before === null) return next;
+  if ([before, next].some((one) => Object(one).constructor !== Object))
+    throw new Error('each document must have sections, such as "queues:"');
+  const all = new Map(Object.entries(Object(before)));
+  for (const [name, value] of Object.entries(Object(next))) {
+    const earlier = all.get(name) ?? value;
+    if (all.has(name) && Array.isArray(earlier)) all.set(name, earlier.concat(value ?? []));
+    else if (isDeepStrictEqual(earlier, value)) all.set(name, value);
+    else throw new Error(`two documents set "${name}"; keep one`);
+  }
+  return Object.fromEntries(all);
+}
+
+/** In YAML, `#` starts a comment and `*` an alias, but in a routing key both are wildcards. */
+function requireQuotes(
+  { visit, isScalar, isAlias }: typeof Yaml,
+  document: Yaml.Document,
+  lineOf: LineOf,
+): void {
+  const anchors = new Set<string | undefined>();
+  visit(document, {
+    Node: (_, node) => void anchors.add(node.anchor),
+    Pair(_, { key, value }) {
+      if (!isScalar(key) || !/^(?:(?:dead.letter.)?routing.key|pattern)$/.test(String(key.value)))
+        return;
+      const fail = (problem: string, text: string) => {
+        throw new Error(
+          `${lineOf(key)}: ${key.value} ${problem}; quote it, as in ${key.value}: '${text}'`,
+        );
+      };
+      if (isAlias(value) && !anchors.has(value.source))
+        fail('starts with *, which marks an alias', `*${value.source}`);
+      if (!isScalar(value)) return;
+      if (value.source === '' && value.value === null && key.value === 'routing_key')
+        fail(
+          'has no value, and # starts a comment',
+          `#${value.comment?.split('\n')[0]?.trimEnd() ?? ''}`,
+        );
+      // Such a key is text, so 1.10 must not become 1.1.
+      if (typeof value.value === 'number' || typeof value.value === 'boolean')
+        value.value = value.source;
+    },
+  });
 }
 
 /**
@@ -33,13 +91,17 @@ function fromYaml(yaml: typeof Yaml, text: string): string {
 function inlineAliases(
   { isAlias, isNode, isPair, isCollection }: typeof Yaml,
   root: unknown,
+  lineOf: LineOf,
 ): void {
   const anchors = new Map<string, { readonly node: unknown; size?: number }>();
   let size = 0;
-  const resolve = ({ source }: Yaml.Alias): unknown => {
+  const resolve = (alias: Yaml.Alias): unknown => {
+    const { source } = alias;
     const anchor = anchors.get(source);
     if (anchor?.size === undefined)
-      throw new Error(`the alias *${source} must come after the whole value of its anchor`);
+      throw new Error(
+        `the alias *${source} must come after the whole value of its anchor; if it is text, quote it (${lineOf(alias)})`,
+      );
     size += anchor.size;
     // Leaves room for merged keys that are overridden. The exact size is checked afterwards.
     if (size > 2 * REQUEST_BYTES_MAX) throw new Error(TOO_LARGE);

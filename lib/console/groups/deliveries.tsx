@@ -1,7 +1,8 @@
 /** A group's unfinished messages, and the failure history of one. */
 import type { VNode } from 'preact';
 import type { Delivery, Group } from '../../client/connect.ts';
-import { plural, time } from '../shared/format.ts';
+import { plural } from '../../health/units.ts';
+import { time } from '../shared/format.ts';
 import { Action } from '../shared/forms.tsx';
 import { Await, Card, Table, Tabs } from '../shared/layout.tsx';
 import { currentQuery, withQuery } from '../shared/location.ts';

@@ -1,14 +1,15 @@
 /** A group's progress, members and failed messages. */
 import type { VNode } from 'preact';
 import type { Group, GroupInfo } from '../../client/connect.ts';
+import { diagnoseGroup } from '../../health/diagnosis.ts';
+import { count, plural } from '../../health/units.ts';
 import { Findings } from '../health/findings.tsx';
-import { count, plural, position } from '../shared/format.ts';
+import { position } from '../shared/format.ts';
 import { Action, Input } from '../shared/forms.tsx';
 import { Await, Badge, Card, Fields, Heading, Table } from '../shared/layout.tsx';
 import { href } from '../shared/location.ts';
 import { usePoll } from '../shared/polling.ts';
 import { client } from '../shared/session.ts';
-import { diagnoseGroup } from '../streams/stream-status.ts';
 import { Deliveries } from './deliveries.tsx';
 import { PushCard } from './push.tsx';
 
@@ -29,7 +30,7 @@ export function GroupTable({
         empty="No group reads these messages."
         columns={[
           ['Name', ({ name }) => <a href={href([...parent, 'groups', name])}>{name}</a>],
-          ['Status', (group) => <Findings findings={diagnoseGroup(group)} />],
+          ['Status', (group) => <Findings findings={diagnoseGroup(group, Date.now())} />],
           ['Members', ({ members }) => count(members.length), 'number'],
           ['Lag', ({ lag }) => count(lag.messages), 'number'],
           ['In flight', ({ inflight }) => count(inflight), 'number'],

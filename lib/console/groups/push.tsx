@@ -1,7 +1,8 @@
 /** The push target of a group or queue: its state, its last error and its settings. */
 import type { VNode } from 'preact';
 import type { Push, PushInfo } from '../../client/connect.ts';
-import { count, plural, time } from '../shared/format.ts';
+import { count, plural } from '../../health/units.ts';
+import { time } from '../shared/format.ts';
 import { Action } from '../shared/forms.tsx';
 import { Await, Badge, Card, Fields } from '../shared/layout.tsx';
 import { usePoll } from '../shared/polling.ts';

@@ -1,7 +1,7 @@
 /** Shows a diagnosis. */
 import type { VNode } from 'preact';
+import type { Finding } from '../../health/diagnosis.ts';
 import { Badge } from '../shared/layout.tsx';
-import type { Finding } from './diagnosis.ts';
 
 export function Findings({ findings }: { findings: readonly Finding[] }): VNode {
   if (findings.length === 0) return <Badge tone="good">healthy</Badge>;

@@ -1,6 +1,7 @@
 /** The start page: problems first, then the traffic of each resource. */
 import type { VNode } from 'preact';
 import { useContext, useEffect } from 'preact/hooks';
+import { severity } from '../../health/diagnosis.ts';
 import { Input } from '../shared/forms.tsx';
 import { Await, Badge, Card, Heading, Table } from '../shared/layout.tsx';
 import { currentQuery, href, navigate } from '../shared/location.ts';
@@ -9,10 +10,10 @@ import { PAGE_SIZE, Pager, Search } from '../shared/paging.tsx';
 import { Session, usePoll } from '../shared/polling.ts';
 import { Publish } from '../shared/publish.tsx';
 import { BASE_URL, client, credentials, refresh } from '../shared/session.ts';
-import { type Kind, severity, troubledNames } from './diagnosis.ts';
 import { Findings } from './findings.tsx';
 import { MEASURE_NAMES, MEASURES, Plots, Trend } from './plots.tsx';
 import { loadSection, type Row, rank, type Section } from './resources.ts';
+import { type Kind, troubledNames } from './survey.ts';
 
 /** Metrics make the service visit every stream, so they are polled less often. */
 const SURVEY_EVERY = 5;

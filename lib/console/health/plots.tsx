@@ -2,10 +2,11 @@
 import type { VNode } from 'preact';
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import UPlot from 'uplot';
-import { bytes, count, time } from '../shared/format.ts';
+import { bytes, count } from '../../health/units.ts';
+import { time } from '../shared/format.ts';
 import { useEvent } from '../shared/polling.ts';
-import type { Kind } from './diagnosis.ts';
 import type { Sample } from './history.ts';
+import type { Kind } from './survey.ts';
 
 export const MEASURES = {
   streams: {

@@ -1,13 +1,14 @@
 /** Loads the rows of the overview. */
 
+import { diagnoseGroup, type Finding, severity } from '../../health/diagnosis.ts';
+import { loadEach, optional } from '../../health/loading.ts';
 import { loadQueue } from '../queues/queue-status.ts';
 import { href } from '../shared/location.ts';
 import { loadPage } from '../shared/paging.tsx';
-import { loadEach } from '../shared/polling.ts';
-import { client, optional } from '../shared/session.ts';
-import { diagnoseGroup, loadStream } from '../streams/stream-status.ts';
-import { type Finding, type Kind, severity } from './diagnosis.ts';
+import { client } from '../shared/session.ts';
+import { loadStream } from '../streams/stream-status.ts';
 import { record, type Sample } from './history.ts';
+import type { Kind } from './survey.ts';
 
 export interface Row {
   readonly id: string;
@@ -60,7 +61,7 @@ async function streamRow(name: string, signal: AbortSignal): Promise<Row> {
     .map((group) => ({
       name: `${name} / ${group.name}`,
       link: href(['streams', name, 'groups', group.name]),
-      findings: diagnoseGroup(group),
+      findings: diagnoseGroup(group, Date.now()),
     }))
     .filter(({ findings }) => findings.length > 0);
   return { id: info.stream_id, name, samples, problems };

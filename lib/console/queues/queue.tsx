@@ -1,10 +1,10 @@
 /** One queue: its counts, its next messages and its settings. */
 import type { VNode } from 'preact';
+import { bytes, count, duration, plural } from '../../health/units.ts';
 import { PushCard } from '../groups/push.tsx';
 import { Findings } from '../health/findings.tsx';
 import { Plots } from '../health/plots.tsx';
 import { DestinationActions } from '../shared/destination-actions.tsx';
-import { bytes, count, duration, plural } from '../shared/format.ts';
 import { Action, Input } from '../shared/forms.tsx';
 import { Await, Card, Fields, Heading, Tabs } from '../shared/layout.tsx';
 import { currentQuery, href, withQuery } from '../shared/location.ts';

@@ -1,7 +1,8 @@
 /** Messages that are not due yet, on a time axis. */
 import type { VNode } from 'preact';
 import type { DelayedEntry } from '../../client/connect.ts';
-import { bytes, duration, time } from '../shared/format.ts';
+import { bytes, duration } from '../../health/units.ts';
+import { time } from '../shared/format.ts';
 import { Action, Form, Input } from '../shared/forms.tsx';
 import { Await, Card, Heading, Table } from '../shared/layout.tsx';
 import { currentQuery, href, navigate, withQuery } from '../shared/location.ts';

@@ -1,12 +1,13 @@
 /** Draws the routes from exchanges to their destinations. It is a nested list, so it also works without sight or a mouse. */
 import type { VNode } from 'preact';
 import type { Binding, ExchangeInfo } from '../../client/connect.ts';
+import { optional } from '../../health/loading.ts';
 import { valueText } from '../shared/format.ts';
 import { Await, Card, Scroll } from '../shared/layout.tsx';
 import { href } from '../shared/location.ts';
 import { PAGE_SIZE } from '../shared/paging.tsx';
 import { usePoll } from '../shared/polling.ts';
-import { client, optional } from '../shared/session.ts';
+import { client } from '../shared/session.ts';
 
 interface GraphNode {
   readonly kind: string;

@@ -1,6 +1,7 @@
 /** Publish, purge and delete, for a stream or a queue. */
 import type { VNode } from 'preact';
-import { plural, time } from './format.ts';
+import { plural } from '../../health/units.ts';
+import { time } from './format.ts';
 import { Action } from './forms.tsx';
 import { href, navigate } from './location.ts';
 import { Publish } from './publish.tsx';

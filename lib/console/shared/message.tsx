@@ -2,7 +2,8 @@
 import type { VNode } from 'preact';
 import { useMemo } from 'preact/hooks';
 import type { Message } from '../../client/connect.ts';
-import { bytes, count, indentJson, time } from './format.ts';
+import { bytes, count } from '../../health/units.ts';
+import { indentJson, time } from './format.ts';
 import { Await, Fields, Scroll } from './layout.tsx';
 import { usePoll } from './polling.ts';
 import { client } from './session.ts';

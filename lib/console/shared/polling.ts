@@ -69,21 +69,3 @@ export function usePoll<Data>(
   }, [key, isActive, changes, delayMs]);
   return state.key === key ? state : {};
 }
-
-/** Few at a time, so that one tab neither starts dozens of functions nor fills the browser's connections. */
-export async function loadEach<Item, Result>(
-  items: readonly Item[],
-  signal: AbortSignal,
-  load: (item: Item) => Promise<Result | undefined>,
-): Promise<Result[]> {
-  const results: (Result | undefined)[] = [];
-  const pending = items.entries();
-  const work = async () => {
-    for (const [index, item] of pending) {
-      signal.throwIfAborted();
-      results[index] = await load(item);
-    }
-  };
-  await Promise.all(Array.from({ length: 3 }, work));
-  return results.filter((result) => result !== undefined);
-}

@@ -46,11 +46,3 @@ export function signOut(): void {
   sessionStorage.removeItem(STORAGE_KEY);
   location.reload();
 }
-
-/** Undefined if the resource is gone or the caller may not read it. */
-export function optional<Value>(request: Promise<Value>): Promise<Value | undefined> {
-  return request.catch((error) => {
-    if (error.status === 403 || error.status === 404) return undefined;
-    throw error;
-  });
-}

@@ -1,7 +1,8 @@
 /** The settings in effect on a resource, and where each comes from. */
 import type { VNode } from 'preact';
 import type { StreamInfo } from '../../client/connect.ts';
-import { bytes, valueText } from './format.ts';
+import { bytes } from '../../health/units.ts';
+import { valueText } from './format.ts';
 import { Badge, Card, Table } from './layout.tsx';
 import { href } from './location.ts';
 

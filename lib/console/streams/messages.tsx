@@ -2,7 +2,8 @@
 import type { VNode } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
 import type { Filter, Message, StreamInfo } from '../../client/connect.ts';
-import { count, parseJson, position, time } from '../shared/format.ts';
+import { count } from '../../health/units.ts';
+import { parseJson, position, time } from '../shared/format.ts';
 import { Form, Input } from '../shared/forms.tsx';
 import { Await, Badge, Card, Problem, Table } from '../shared/layout.tsx';
 import { currentQuery, navigate, withQuery } from '../shared/location.ts';

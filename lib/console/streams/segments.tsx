@@ -1,7 +1,8 @@
 /** Segments and reader positions on one offset axis, with the reason that retention keeps the oldest. */
 import type { VNode } from 'preact';
 import type { SegmentInfo } from '../../client/connect.ts';
-import { bytes, count, plural, time } from '../shared/format.ts';
+import { bytes, count, plural } from '../../health/units.ts';
+import { time } from '../shared/format.ts';
 import { Await, Badge, Card, Table } from '../shared/layout.tsx';
 import { href } from '../shared/location.ts';
 import { usePoll } from '../shared/polling.ts';

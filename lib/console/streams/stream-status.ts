@@ -1,9 +1,8 @@
 /** Loads a stream with its readers, and records a sample for the plots. */
 import type { ConsumerInfo, GroupInfo, StreamInfo } from '../../client/connect.ts';
-import { diagnose, type Finding } from '../health/diagnosis.ts';
+import { loadEach, optional } from '../../health/loading.ts';
 import { record, type Sample } from '../health/history.ts';
-import { loadEach } from '../shared/polling.ts';
-import { client, optional } from '../shared/session.ts';
+import { client } from '../shared/session.ts';
 
 export const READERS_MAX = 100;
 
@@ -24,15 +23,4 @@ export async function loadStream(stream: string, signal: AbortSignal): Promise<S
   const lag = Math.max(0, ...[...groups, ...consumers].map((reader) => reader.lag.messages));
   const samples = record(info.stream_id, { total: info.next, size: info.bytes, lag });
   return { info, groups, consumers, samples };
-}
-
-export function diagnoseGroup({ dead, lag, ready, members, oldest, push }: GroupInfo): Finding[] {
-  const oldestMs = oldest?.timestamp ? Date.now() - oldest.timestamp : lag.ms;
-  return diagnose({
-    dead,
-    unfinished: lag.messages + ready,
-    members: members.length,
-    oldestMs,
-    push,
-  });
 }

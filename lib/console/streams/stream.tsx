@@ -1,9 +1,10 @@
 /** One stream, with tabs for its messages, readers, storage and settings. */
 import type { VNode } from 'preact';
+import { bytes, count } from '../../health/units.ts';
 import { GroupTable } from '../groups/group.tsx';
 import { Plots } from '../health/plots.tsx';
 import { DestinationActions } from '../shared/destination-actions.tsx';
-import { bytes, count, time } from '../shared/format.ts';
+import { time } from '../shared/format.ts';
 import { Await, Card, Fields, Heading, Table, Tabs } from '../shared/layout.tsx';
 import { href } from '../shared/location.ts';
 import { usePoll } from '../shared/polling.ts';

@@ -1,12 +1,14 @@
 /** Super streams, their partitions and their groups. */
 import type { VNode } from 'preact';
+import { loadEach, optional } from '../../health/loading.ts';
+import { count } from '../../health/units.ts';
 import { GroupTable } from '../groups/group.tsx';
-import { count, time } from '../shared/format.ts';
+import { time } from '../shared/format.ts';
 import { Await, Card, Heading, Table } from '../shared/layout.tsx';
 import { href } from '../shared/location.ts';
 import { loadPage, Pager, Search, usePage } from '../shared/paging.tsx';
-import { loadEach, usePoll } from '../shared/polling.ts';
-import { client, optional } from '../shared/session.ts';
+import { usePoll } from '../shared/polling.ts';
+import { client } from '../shared/session.ts';
 
 export function SuperStreams(): VNode {
   const page = usePage(client.superStreams);

@@ -1,0 +1,117 @@
+/** `varve status`: the health of every group and queue, worst first. */
+import type { Command } from 'commander';
+import type { Client, GroupInfo } from '../../client/connect.ts';
+import {
+  diagnoseGroup,
+  diagnoseQueue,
+  type Finding,
+  STATES,
+  severity,
+} from '../../health/diagnosis.ts';
+import { collect, loadEach, optional } from '../../health/loading.ts';
+import { deadLetterQueues, partitionOwners } from '../../health/topology.ts';
+import { bytes, plural } from '../../health/units.ts';
+import { examples } from '../shared/arguments.ts';
+import type { Context } from '../shared/context.ts';
+import { table } from '../shared/format.ts';
+
+export function addStatus(program: Command, context: Context): void {
+  program
+    .command('status')
+    .description('show the service, your identity and the health of each group and queue')
+    .option('--prefix <text>', 'only streams and queues whose names start with this')
+    .option('--check', 'exit with 1 if anything is stuck')
+    .addHelpText('after', examples('status', 'status --prefix orders --check'))
+    .action(async ({ check, ...selection }) => {
+      const { client, address } = context;
+      const identity = await client.service.whoami();
+      const service = await optional(client.service.overview());
+      const { totals, work } = await survey(client, selection);
+      const result = { url: address.url, service, identity, ...totals, work };
+      const about = service ? `Varve ${service.version}, ${service.store} store,` : 'Varve';
+      await context.print(
+        result,
+        `${about} at ${address.url}, as ${identity.subject ?? identity.principal}`,
+      );
+      if (!context.options.json) {
+        const rows = work.map((row) => ({
+          ...row,
+          problems: row.problems.join(', ') || undefined,
+        }));
+        const summary = `${plural(totals.streams, 'stream')} with ${plural(totals.messages, 'message')} (${bytes(totals.bytes)}), ${plural(totals.queues, 'queue')}`;
+        const columns = 'name kind state backlog inflight dead members problems'.split(' ');
+        await context.write(`${summary}\n${rows.length > 0 ? `\n${table(rows, columns)}\n` : ''}`);
+      }
+      const stuck = work.filter(({ state }) => state === 'stuck');
+      if (check && stuck.length > 0)
+        throw new Error(`stuck: ${stuck.map(({ name }) => name).join(', ')}`);
+    });
+}
+
+function verdict(findings: readonly Finding[]) {
+  return { state: STATES[severity(findings)], problems: findings.map(({ text }) => text) };
+}
+
+function groupRow(source: string, group: GroupInfo) {
+  const { name, lag, ready, inflight, dead, members } = group;
+  const counts = { backlog: lag.messages + ready, inflight, dead, members: members.length };
+  return {
+    name: `${source}/${name}`,
+    kind: 'group',
+    ...counts,
+    ...verdict(diagnoseGroup(group, Date.now())),
+  };
+}
+
+async function survey(client: Client, selection: { readonly prefix?: string }) {
+  const owners = await partitionOwners(client);
+  const streams = await loadEach(await collect(client.streams(selection)), undefined, ({ name }) =>
+    optional(client.stream(name).describe()),
+  );
+  const all = await collect(client.queues());
+  const selected = all.filter(({ name }) => name.startsWith(selection.prefix ?? ''));
+  const queues = await loadEach(selected, undefined, ({ name }) =>
+    optional(client.queue(name).describe()),
+  );
+  const groups = new Map<string, { source: string; info: GroupInfo }>();
+  const pairs = streams.flatMap(({ name: stream, groups: names }) =>
+    names.map((name) => ({ stream, name })),
+  );
+  await loadEach(pairs, undefined, async ({ stream, name }) => {
+    const superStream = owners.get(stream);
+    if (superStream && groups.has(JSON.stringify([superStream, name]))) return;
+    // A partition can also have a group of its own.
+    const shared = superStream && (await optional(client.group({ superStream, name }).info()));
+    const info = shared || (await optional(client.group({ stream, name }).info()));
+    const source = shared ? superStream : stream;
+    if (info) groups.set(JSON.stringify([source, name]), { source, info });
+  });
+  const parked = await deadLetterQueues(
+    client,
+    all,
+    [...groups.values()].map(({ info }) => info),
+  );
+  const work = [
+    ...[...groups.values()].map(({ source, info }) => groupRow(source, info)),
+    ...queues.map((queue) => ({
+      name: queue.name,
+      kind: parked.has(queue.name) ? 'dead-letter queue' : 'queue',
+      backlog: queue.ready,
+      inflight: queue.unacknowledged,
+      dead: queue.dead_lettering,
+      members: queue.members,
+      ...verdict(diagnoseQueue(queue, parked.has(queue.name))),
+    })),
+  ].sort(
+    (a, b) => STATES.indexOf(b.state) - STATES.indexOf(a.state) || a.name.localeCompare(b.name),
+  );
+  const sum = (field: 'messages' | 'bytes') =>
+    streams.reduce((total, one) => total + one[field], 0);
+  const totals = {
+    streams: streams.length,
+    messages: sum('messages'),
+    bytes: sum('bytes'),
+    queues: queues.length,
+  };
+  return { totals, work };
+}

@@ -1,0 +1,121 @@
+/** Takes keys and whole messages from JSON records, and recognizes input that its default format would misread. */
+import { Buffer } from 'node:buffer';
+import { membersOf, recordOf, stringOf, textOf } from '../../client/message-object.ts';
+import type { OutgoingMessage } from '../../client/outgoing-message.ts';
+import { isJsonText, jsonValueEnd } from '../../wire/json-grammar.ts';
+import { type JsonPiece, scanElements } from '../../wire/json-text.ts';
+import { firstCharacter } from './lines.ts';
+
+function fieldsOf(body: Buffer): ReadonlyMap<string, JsonPiece> {
+  return firstCharacter(body) === '{' && isJsonText(body) ? membersOf(body, 0) : new Map();
+}
+
+/** A field whose own name has dots takes precedence over a nested one. */
+function find(body: Buffer, start: number, path: string): JsonPiece | undefined {
+  const kind = firstCharacter(body.subarray(start));
+  if (kind !== '{' && kind !== '[') return undefined;
+  const fields =
+    kind === '{'
+      ? membersOf(body, start)
+      : new Map(scanElements(body, start).map((item, at) => [`${at}`, item]));
+  if (fields.has(path)) return fields.get(path);
+  for (const [name, value] of fields) {
+    const found =
+      path.startsWith(`${name}.`) && find(body, value.start, path.slice(name.length + 1));
+    if (found) return found;
+  }
+  return undefined;
+}
+
+/** Uses the field's source text, so a large numeric id is not rounded. */
+export function keyOf(body: Buffer, path: string): string | undefined {
+  const piece = isJsonText(body) ? find(body, 0, path) : undefined;
+  const text = textOf(body, piece) ?? '';
+  if (text.startsWith('"')) return stringOf(body, piece);
+  if (/^[-0-9]/.test(text)) return text;
+  const names = [...fieldsOf(body).keys()].slice(0, 20).join(', ');
+  throw new Error(
+    `--key-field needs a JSON object whose field "${path}" is a string or number${names && !piece ? `; this one has ${names}` : ''}`,
+  );
+}
+
+function bodyField(fields: ReadonlyMap<string, unknown>): string | undefined {
+  return ['json', 'text', 'base64'].find((name) => fields.has(name));
+}
+
+/** The message that a line of `--json` output describes. */
+export function printedMessage(line: Buffer): OutgoingMessage & { readonly body: Buffer } {
+  const fields = fieldsOf(line);
+  const kind = bodyField(fields);
+  if (!kind)
+    throw new Error(
+      '--format messages needs objects with a json, text or base64 field, as varve read --json prints',
+    );
+  const { body, contentType, key, routingKey, headers, properties } = recordOf(line, fields);
+  const text = (bytes: Uint8Array) => Buffer.from(bytes).toString();
+  return {
+    body: Buffer.from(body),
+    // The output has converted text to UTF-8.
+    contentType:
+      kind === 'base64'
+        ? contentType
+        : contentType.replace(/(; *charset=)(?!"?utf-8)[^;]*/i, '$1utf-8'),
+    ...(key && { key: text(key) }),
+    ...(routingKey && { routingKey: text(routingKey) }),
+    ...(headers && { headers: JSON.parse(text(headers), exactNumber) }),
+    ...(properties && { properties: JSON.parse(text(properties), exactNumber) }),
+  };
+}
+
+function exactNumber(name: string, value: unknown, context?: { source: string }): unknown {
+  if (typeof value !== 'number' || Math.abs(value) <= Number.MAX_SAFE_INTEGER) return value;
+  if (context) return Object(JSON).rawJSON(context.source);
+  throw new Error(`the number in "${name}" would be rounded; run varve with Node 22 or later`);
+}
+
+/** Advice for input that probably needs another format. `bodies` are its first lines, or the whole of a JSON file. */
+export function formatAdvice(bodies: readonly Buffer[], file = ''): string | undefined {
+  const lines = bodies.slice(0, 20).filter((line) => firstCharacter(line) !== '');
+  const [first] = lines;
+  if (!first) return undefined;
+  const fields = fieldsOf(first);
+  if (fields.has('offset') && fields.has('timestamp') && bodyField(fields))
+    return 'the input looks like the output of --json; to publish the messages that it describes, add --format messages';
+  if (hasRecords(lines))
+    return 'the input looks like a JSON array or JSON that is not one value per line; for one message per record, add --format records';
+  if (isJsonText(first) && /[[{]/.test(firstCharacter(first))) return undefined;
+  const table = /\.(csv|tsv)(?:\.gz)?$/i.exec(file)?.[1]?.toLowerCase() ?? tableFormat(lines);
+  if (table)
+    return `the input looks like ${table.toUpperCase()}; for one JSON message per row, add --format ${table}`;
+  return /\r./.test(first.toString()) && lines.length === 1
+    ? "the lines end in a carriage return, so they are one message; convert them with tr '\\r' '\\n'"
+    : undefined;
+}
+
+function hasRecords([first = Buffer.alloc(0), ...rest]: readonly Buffer[]): boolean {
+  const end = jsonValueEnd(first, 0);
+  if (end === first.length) return rest.length === 0 && firstCharacter(first) === '[';
+  if (end >= 0)
+    return (
+      /^\s*[[{].*[\]}]\s*[[{]$/s.test(first.toString('latin1', 0, end + 1)) &&
+      jsonValueEnd(first, end) >= 0
+    );
+  // Valid until the line ends, unlike "[INFO] started". A line that is too long can end inside a token.
+  return /[[{]/.test(firstCharacter(first)) && ~end >= first.length - (first.length > 100 ? 6 : 0);
+}
+
+/** A row of short names, and rows with as many values. */
+function tableFormat(lines: readonly Buffer[]): string | undefined {
+  const rows = lines
+    .join('\n')
+    .replace(/"[^"]*"/g, 'q')
+    .split('\n')
+    .slice(0, 5);
+  const delimiter = ['\t', ';', ','].find((one) => {
+    const [names = [], ...values] = rows.map((row) => row.split(one));
+    const isHeader =
+      names.length > 1 && names.every((name) => /^[\p{L}_][^:=!?]{0,40}$/u.test(name));
+    return isHeader && values.length > 0 && values.every(({ length }) => length === names.length);
+  });
+  return delimiter && (delimiter === '\t' ? 'tsv' : 'csv');
+}

@@ -1,0 +1,154 @@
+/** Opens a file or standard input as a sequence of message bodies. */
+import type { Buffer } from 'node:buffer';
+import { createReadStream, statSync } from 'node:fs';
+import { addAbortSignal, PassThrough, pipeline } from 'node:stream';
+import { createGunzip } from 'node:zlib';
+import { type Command, InvalidArgumentError, Option } from 'commander';
+import { integer, UsageError } from '../shared/arguments.ts';
+import type { Context } from '../shared/context.ts';
+import type { CsvOptions } from './csv.ts';
+import { orWindows1252, utf8 } from './encoding.ts';
+import { jsonRecords } from './json-records.ts';
+import { lines, whole } from './lines.ts';
+import { formatAdvice } from './records.ts';
+
+/** What each format counts, in errors and as publishing ids. */
+const UNITS = {
+  auto: 'line',
+  text: 'line',
+  jsonl: 'line',
+  records: 'record',
+  messages: 'record',
+  csv: 'row',
+  tsv: 'row',
+  json: 'message',
+  raw: 'message',
+} as const;
+export type Format = keyof typeof UNITS;
+
+const CSV_FLAGS = ['delimiter', 'headerRow', 'columns', 'numbers', 'decimalComma'] as const;
+
+/** One read usually becomes one request. */
+const CHUNK_BYTES = 1024 * 1024;
+
+export interface SourceOptions extends CsvOptions {
+  readonly file?: string;
+  readonly format?: Format;
+  readonly encoding?: string;
+}
+
+export interface Input {
+  readonly unit: (typeof UNITS)[Format] | 'argument';
+  readonly bodies: AsyncIterable<Buffer[]> | Buffer[][];
+  /** The share that has been read, if the size is known. */
+  progress?(): number;
+}
+
+export function withSource(command: Command): Command {
+  const names = (text: string) => text.split(',').map((name) => name.trim());
+  return command
+    .option('-f, --file <path>', 'read this file, which may be gzipped')
+    .addOption(
+      new Option(
+        '--format <format>',
+        'records: each JSON value or array item; messages: the output of --json; json, raw: the whole input (default: jsonl or json by file extension, or else auto)',
+      ).choices(Object.keys(UNITS)),
+    )
+    .option(
+      '--encoding <name>',
+      'the encoding of text, such as windows-1252 or shift_jis',
+      encoding,
+    )
+    .option('--delimiter <character>', 'CSV: separates values (default: detected)', delimiter)
+    .option('--header-row <number>', 'CSV: the row of column names (default: detected)', integer)
+    .option('--columns <names>', 'CSV: comma-separated names, for a file without a header', names)
+    .option('--numbers <columns>', 'CSV: store these comma-separated columns as numbers', names)
+    .option('--decimal-comma', 'CSV: those numbers are written as 1,5');
+}
+
+function encoding(name: string): string {
+  try {
+    return new TextDecoder(name).encoding;
+  } catch (cause) {
+    throw new UsageError(
+      `--encoding ${name} is unknown; use a name such as utf-8, windows-1252 or utf-16le`,
+      { cause },
+    );
+  }
+}
+
+function delimiter(text: string): string {
+  if (/^(?:\\t|tab)$/.test(text)) return '\t';
+  if (/^[\t -!#-~]$/.test(text)) return text;
+  throw new InvalidArgumentError("Expected one ASCII character, such as ';', or tab.");
+}
+
+export function formatOf(options: SourceOptions): Format {
+  const { file = '' } = options;
+  const extension = /\.(?:(jsonl|ndjson)|json)(?:\.gz)?$/i.exec(file);
+  const format = options.format ?? (extension ? (extension[1] ? 'jsonl' : 'json') : 'auto');
+  const flag = CSV_FLAGS.find((name) => options[name] !== undefined);
+  if (flag && UNITS[format] !== 'row')
+    throw new UsageError(
+      `--${flag.replace(/[A-Z]/, '-$&').toLowerCase()} needs --format csv or tsv`,
+    );
+  if (options.headerRow === 0)
+    throw new UsageError('--header-row counts from 1; without a header, use --columns');
+  return format;
+}
+
+export function open(context: Context, options: SourceOptions): Input {
+  const { file = '-' } = options;
+  const stat = file === '-' ? undefined : statSync(file, { throwIfNoEntry: false });
+  if (file !== '-' && (stat === undefined || stat.isDirectory()))
+    throw new UsageError(`--file ${file} is not a file`);
+  const source = stat ? createReadStream(file, { highWaterMark: CHUNK_BYTES }) : context.host.stdin;
+  if (!stat && context.host.stdin.isTTY)
+    context.warn('type one message per line, and end with Ctrl-D');
+  const chunks = /\.gz$/i.test(file)
+    ? createGunzip({ chunkSize: CHUNK_BYTES })
+    : new PassThrough({ highWaterMark: CHUNK_BYTES });
+  // Errors and interrupts surface when the chunks are read.
+  pipeline(source, addAbortSignal(context.interrupt(), chunks), () => {});
+  const warn = (message: string) => context.warn(`warning: ${message}`);
+  const bodies = split(chunks, options, warn);
+  return {
+    unit: UNITS[formatOf(options)],
+    bodies: options.format ? bodies : advised(bodies, file, warn),
+    ...(stat?.size && { progress: () => source.bytesRead / stat.size }),
+  };
+}
+
+type Warn = (message: string) => void;
+
+async function* split(
+  chunks: AsyncIterable<Buffer>,
+  options: SourceOptions,
+  warn: Warn,
+): AsyncGenerator<Buffer[]> {
+  const format = formatOf(options);
+  if (format === 'raw') return yield* whole(chunks);
+  const text = utf8(chunks, options.encoding);
+  if (UNITS[format] !== 'row')
+    return yield* { line: lines, record: jsonRecords, message: whole }[UNITS[format]](text);
+  const { csvRecords } = await import('./csv.ts');
+  yield* csvRecords(
+    options.encoding ? text : orWindows1252(text, warn),
+    { ...(format === 'tsv' && { delimiter: '\t' }), ...options },
+    warn,
+  );
+}
+
+async function* advised(
+  bodies: AsyncIterable<Buffer[]>,
+  file: string,
+  warn: Warn,
+): AsyncGenerator<Buffer[]> {
+  let isFirst = true;
+  for await (const batch of bodies) {
+    const advice = isFirst && formatAdvice(batch, file);
+    if (advice) warn(advice);
+    isFirst &&= batch.length === 0;
+    yield batch;
+  }
+}

@@ -1,0 +1,154 @@
+/** Replaces the API's advice in an error by commands and flags, and suggests similar names. */
+import { ClientError } from '../../client/client-error.ts';
+import type { Client } from '../../client/connect.ts';
+import type { Context } from './context.ts';
+
+type Kind = 'stream' | 'queue' | 'super stream';
+
+/** One page of each list. */
+const CANDIDATES_MAX = 1_000;
+
+/** What a name turned out to be, if a request took it for something else. */
+export function actualKind(error: unknown): Kind | undefined {
+  if (!(error instanceof ClientError) || error.sideEffects !== 'none') return undefined;
+  return /"(?:[^"\\]|\\.)*" is a (queue|stream|super stream)[,;]/.exec(error.message)?.[1] as
+    | Kind
+    | undefined;
+}
+
+/** Any other failure is left to the command's own request. */
+export function kindOf(client: Client, name: string): Promise<Kind> {
+  return client
+    .stream(name)
+    .describe()
+    .then(
+      () => 'stream',
+      (error) => {
+        if (error.code === 'connection_failed') throw error;
+        return actualKind(error) ?? 'stream';
+      },
+    );
+}
+
+function shellWord(text: unknown): string {
+  return /^[\w./:@-]+$/.test(`${text}`) ? `${text}` : `'${`${text}`.replaceAll("'", "'\\''")}'`;
+}
+
+export interface Invocation {
+  readonly context: Context;
+  /** Such as `['streams', 'create']`. */
+  readonly path: readonly string[];
+  readonly args: readonly string[];
+  readonly flags: readonly string[];
+}
+
+export async function advise(error: ClientError, invocation: Invocation): Promise<string> {
+  const { path, args, flags } = invocation;
+  const problem = error.message.replace(
+    /(?:; (?:(?:create|change|read) it|set one) with |; use (?=\/v1|POST)|, or (?=\/v1))(?:PUT|PATCH|POST|GET|\/v1).*/,
+    '',
+  );
+  const kind = actualKind(error);
+  if (kind && error.code !== 'name_taken') return `${problem}; ${commandFor(kind, invocation)}`;
+  if (error.code === 'settings_mismatch' && problem !== error.message)
+    return `${problem.replace(/ (\d+)M, not (?=\d+D$)/, (_, months) => ` ${months * 30}D, not `)}; change it with "varve ${path[0]} update ${args.map(shellWord).join(' ')}"`;
+  if (problem !== error.message && error.message.includes('set one'))
+    return `${problem}; set one with "varve push set"`;
+  if (error.details['field'] === 'until' && problem.includes('before 1990'))
+    return '--until takes a time, such as 2026-01-31T09:00:00Z; to stop after some offsets, use --limit';
+  if (error.code.endsWith('_not_found')) return problem + (await alternatives(error, invocation));
+  const flag = `--${String(error.details['field']).replaceAll('_', '-')}`;
+  return flags.includes(flag) && !problem.includes(flag)
+    ? `${flag}: ${problem.replace(`${error.details['field']}: `, '')}`
+    : problem;
+}
+
+function commandFor(kind: Kind, { path, args }: Invocation): string {
+  const name = shellWord(args[0]);
+  if (kind === 'queue' && /^(?:read|tail)$/.test(path.join()))
+    return `show its messages with "varve queues get ${name}"`;
+  if (kind === 'stream' && path.join(' ') === 'queues get') return `use "varve read ${name}"`;
+  return `see "varve ${kind.replace(' ', '-')}s --help"`;
+}
+
+async function alternatives(
+  { code, details }: ClientError,
+  { context: { client }, path }: Invocation,
+): Promise<string> {
+  const noun = code.replace(/_not_found$/, '');
+  const name = details[noun];
+  const page = { limit: CANDIDATES_MAX };
+  const parent = details['super_stream']
+    ? client.superStream(`${details['super_stream']}`)
+    : client.stream(`${details['stream'] ?? '-'}`);
+  const isPublish = path[0] === 'publish';
+  const lists: Record<string, () => AsyncIterable<{ name: string }>[]> = {
+    stream: () => [client.streams(page), client.queues(page), client.superStreams(page)],
+    queue: () => [client.queues(page)],
+    super_stream: () => [client.superStreams(page)],
+    exchange: () => [client.exchanges(page)],
+    group: () => [parent.groups(page)],
+  };
+  if (typeof name !== 'string' || !lists[noun]) return '';
+  const isExchange = () =>
+    client
+      .exchange(name)
+      .describe()
+      .then(Boolean, () => false);
+  if (isPublish && noun === 'stream' && (await isExchange()))
+    return '; for the exchange of that name, add --exchange';
+  const close = similar(name, await namesIn(lists[noun]()));
+  const guess =
+    close.length > 0
+      ? ` (did you mean ${close.map((one) => JSON.stringify(one)).join(' or ')}?)`
+      : '';
+  if (isPublish && noun === 'stream') return `${guess}; to create it, add --create`;
+  const group = `varve ${noun.replace('_', '-')}s`;
+  return guess || `; see "${group} list"${path[1] === 'delete' ? '' : ` or "${group} create"`}`;
+}
+
+async function namesIn(lists: readonly AsyncIterable<{ name: string }>[]): Promise<string[]> {
+  const names: string[] = [];
+  try {
+    for (const list of lists) for await (const { name } of list) names.push(name);
+  } catch {
+    // The original error matters more than a suggestion.
+  }
+  return names;
+}
+
+function similar(name: string, candidates: readonly string[]): string[] {
+  const limit = Math.min(Math.ceil(name.length / 4), 3);
+  return candidates
+    .filter((one) => one !== name && Math.abs(one.length - name.length) <= limit)
+    .map((one) => ({ one, edits: distance(name.toLowerCase(), one.toLowerCase()) }))
+    .filter(({ edits }) => edits <= limit)
+    .sort((a, b) => a.edits - b.edits)
+    .slice(0, 3)
+    .map(({ one }) => one);
+}
+
+/** Edits between two texts, where swapping neighbours is one. */
+function distance(a: string, b: string): number {
+  const rows: number[][] = [];
+  const at = (i: number, j: number) => (i < 0 || j < 0 ? Math.max(i, j) + 1 : (rows[i]?.[j] ?? 0));
+  for (let i = 0; i < a.length; i++) {
+    const row: number[] = [];
+    rows.push(row);
+    for (let j = 0; j < b.length; j++) {
+      const swap =
+        i > 0 && j > 0 && a[i] === b[j - 1] && a[i - 1] === b[j]
+          ? at(i - 2, j - 2) + 1
+          : a.length + b.length;
+      row.push(
+        Math.min(
+          at(i - 1, j) + 1,
+          at(i, j - 1) + 1,
+          at(i - 1, j - 1) + Number(a[i] !== b[j]),
+          swap,
+        ),
+      );
+    }
+  }
+  return at(a.length - 1, b.length - 1);
+}

@@ -1,0 +1,86 @@
+/** Decides which groups and queues need attention. A finding is `bad` only if work is not progressing. */
+import type { GroupInfo, QueueInfo } from '../client/connect.ts';
+import { count, duration, plural } from './units.ts';
+
+export interface Vitals {
+  readonly dead: number;
+  readonly unfinished: number;
+  /** Positive if any worker is present or holds messages. */
+  readonly members: number;
+  readonly oldestMs: number;
+  /** How long the caller has watched messages wait without one being finished. */
+  readonly stalledMs?: number;
+  /** Set if there is a push target. */
+  readonly push?: { readonly state: string } | undefined;
+}
+
+export interface Finding {
+  readonly tone: 'bad' | 'warn';
+  readonly text: string;
+}
+
+/** By {@link severity}. */
+export const STATES = ['healthy', 'waiting', 'stuck'] as const;
+
+/** Longer than the default lease, so that a restarting worker raises no alarm. */
+const STUCK_MS = 60_000;
+
+export function diagnose(vitals: Vitals): Finding[] {
+  const { dead, unfinished, members, oldestMs, stalledMs = 0, push } = vitals;
+  const isUnattended = unfinished > 0 && members === 0 && !push;
+  const isLate = unfinished > 0 && oldestMs >= STUCK_MS;
+  const isStalled = isLate && !isUnattended && push?.state !== 'paused' && stalledMs >= STUCK_MS;
+  const findings: (Finding | false)[] = [
+    isUnattended && { tone: isLate ? 'bad' : 'warn', text: 'no workers' },
+    isStalled && { tone: 'bad', text: `no progress for ${duration(stalledMs)}` },
+    push?.state === 'unavailable' && { tone: 'bad', text: 'target unavailable' },
+    push?.state === 'paused' && { tone: 'warn', text: 'target paused' },
+    isLate && { tone: 'warn', text: `${duration(oldestMs)} behind` },
+    dead > 0 && { tone: 'warn', text: plural(dead, 'dead message') },
+  ];
+  return findings.filter((finding) => finding !== false);
+}
+
+export function severity(findings: readonly Finding[]): 0 | 1 | 2 {
+  if (findings.length === 0) return 0;
+  return findings.some(({ tone }) => tone === 'bad') ? 2 : 1;
+}
+
+export function diagnoseGroup(group: GroupInfo, now: number, stalledMs = 0): Finding[] {
+  const { dead, lag, ready, inflight, members, push } = group;
+  const oldest = Math.min(
+    ...(group.partitions ?? [group]).map((one) => one.oldest?.timestamp ?? now),
+  );
+  return diagnose({
+    dead,
+    unfinished: lag.messages + ready,
+    members: members.length + inflight,
+    oldestMs: Math.max(now - oldest, lag.ms),
+    // A retry that waits for its backoff is no stall.
+    stalledMs: lag.messages > 0 ? stalledMs : 0,
+    push,
+  });
+}
+
+export function diagnoseQueue(
+  queue: QueueInfo,
+  isDeadLetterQueue: boolean,
+  stalledMs = 0,
+): Finding[] {
+  const { depth, retrying, push } = queue;
+  const members = queue.members + queue.unacknowledged;
+  // Dead letters wait for a person, not for a worker.
+  if (isDeadLetterQueue && members === 0 && !push)
+    return depth > 0 ? [{ tone: 'warn', text: plural(depth, 'dead letter') }] : [];
+  // An MQTT session keeps messages while its client is offline.
+  if (`${queue.type}` === 'mqtt' && members === 0)
+    return depth > 0 ? [{ tone: 'warn', text: `${count(depth)} kept for an offline client` }] : [];
+  return diagnose({
+    dead: queue.dead_lettering,
+    unfinished: depth,
+    members,
+    oldestMs: queue.oldest_age_ms,
+    stalledMs: depth > retrying ? stalledMs : 0,
+    push,
+  });
+}

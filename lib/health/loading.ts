@@ -1,0 +1,34 @@
+/** Loads the descriptions of many resources. */
+
+/** `Array.fromAsync`, which Node 20 lacks. */
+export async function collect<Item>(items: AsyncIterable<Item> | Iterable<Item>): Promise<Item[]> {
+  const all: Item[] = [];
+  for await (const item of items) all.push(item);
+  return all;
+}
+
+/** Undefined if the resource is gone or the caller may not read it. */
+export function optional<Value>(request: Promise<Value>): Promise<Value | undefined> {
+  return request.catch((error) => {
+    if (error.status === 403 || error.status === 404) return undefined;
+    throw error;
+  });
+}
+
+/** Few at a time, so that one caller neither starts dozens of functions nor fills a browser's connections. */
+export async function loadEach<Item, Result>(
+  items: readonly Item[],
+  signal: AbortSignal | undefined,
+  load: (item: Item) => Promise<Result | undefined>,
+): Promise<Result[]> {
+  const results: (Result | undefined)[] = [];
+  const pending = items.entries();
+  const work = async () => {
+    for (const [index, item] of pending) {
+      signal?.throwIfAborted();
+      results[index] = await load(item);
+    }
+  };
+  await Promise.all(Array.from({ length: 3 }, work));
+  return results.filter((result) => result !== undefined);
+}

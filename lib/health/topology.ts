@@ -1,0 +1,53 @@
+/** Recognizes partitions and dead-letter queues, which the API lists as ordinary streams and queues. */
+import type { Client, GroupInfo, QueueInfo } from '../client/connect.ts';
+import { collect, loadEach, optional } from './loading.ts';
+
+/** One page of a list. */
+export const LISTED_MAX = 1_000;
+
+/** The super stream of each partition. */
+export async function partitionOwners(client: Client): Promise<Map<string, string>> {
+  const all = (await optional(collect(client.superStreams({ limit: LISTED_MAX })))) ?? [];
+  return new Map(
+    all.flatMap(({ name, binding_keys, partition_count: length }) =>
+      (binding_keys ?? Array.from({ length }, (_, at) => at)).map(
+        (key) => [`${name}-${key}`, name] as const,
+      ),
+    ),
+  );
+}
+
+/**
+ * The queues that receive the dead letters of these queues and groups. A queue that dead-letters in turn is part of
+ * a retry loop instead.
+ */
+export async function deadLetterQueues(
+  client: Client,
+  queues: readonly Pick<QueueInfo, 'name' | 'effective_settings'>[],
+  groups: readonly Pick<GroupInfo, 'settings'>[],
+): Promise<Set<string>> {
+  const routes = [
+    ...queues.map(({ effective_settings: all }) => [
+      all['dead_letter_exchange']?.value,
+      all['dead_letter_routing_key']?.value,
+    ]),
+    ...groups.map(({ settings }) => [
+      settings['dead_letter_exchange'],
+      settings['dead_letter_routing_key'],
+    ]),
+  ];
+  const exchanges = new Set(routes.flatMap(([name]) => (name ? `${name}` : [])));
+  const bound = await loadEach([...exchanges], undefined, (name) =>
+    optional(collect(client.exchange(name).bindings({ limit: LISTED_MAX }))),
+  );
+  const names = new Set(routes.flatMap(([name, key]) => (name === '' && key ? `${key}` : [])));
+  for (const { destination, destination_type, routing_key, source } of bound.flat()) {
+    // An exchange can also carry ordinary traffic, under other keys.
+    const matches = ([name, key]: unknown[]) =>
+      name === source && (!key || key === routing_key || /^$|[#*]/.test(routing_key));
+    if (destination_type === 'queue' && routes.some(matches)) names.add(destination);
+  }
+  for (const [at, { name }] of queues.entries())
+    if (typeof routes[at]?.[0] === 'string') names.delete(name);
+  return names;
+}

@@ -1,0 +1,163 @@
+/** How `varve publish` splits files into records, however they were saved and however they are chunked. */
+import fc from 'fast-check';
+import { describe, expect, test } from 'vitest';
+import { csvRecords } from '../../lib/cli/input/csv.ts';
+import { orWindows1252, utf8 } from '../../lib/cli/input/encoding.ts';
+import { jsonRecords } from '../../lib/cli/input/json-records.ts';
+import { formatAdvice, keyOf } from '../../lib/cli/input/records.ts';
+
+async function* chunked(content, size) {
+  const bytes = Buffer.from(content);
+  for (let at = 0; at < bytes.length; at += size) yield bytes.subarray(at, at + size);
+}
+
+/** Reads the content whole and byte by byte, which must agree. */
+async function read(content, split) {
+  const results = [];
+  for (const size of [1e6, 1]) {
+    const result = { records: [], warnings: [] };
+    try {
+      for await (const batch of split(chunked(content, size), (text) => result.warnings.push(text)))
+        result.records.push(...batch.map(String).filter(Boolean));
+    } catch (error) {
+      // The quoted text ends where the chunk does.
+      result.error = `${error.line}: ${error.message.replace(/'(.).*' at/, '$1 at')}`;
+    }
+    results.push(result);
+  }
+  expect(results[1]).toEqual(results[0]);
+  return results[0];
+}
+
+const json = (content) => read(content, (chunks) => jsonRecords(utf8(chunks)));
+const csv = (content, options = {}) =>
+  read(content, (chunks, warn) => csvRecords(orWindows1252(utf8(chunks), warn), options, warn));
+
+describe('JSON records', () => {
+  test('are the items of an array, at any indentation', () =>
+    fc.assert(
+      fc.asyncProperty(
+        fc.array(fc.jsonValue({ maxDepth: 2 }), { maxLength: 4 }),
+        fc.nat(2),
+        async (items, indent) => {
+          const { records } = await json(JSON.stringify(items, null, indent));
+          expect(records).toEqual(items.map((item) => JSON.stringify(item)));
+        },
+      ),
+      { seed: 1, numRuns: 30 },
+    ));
+
+  test.for([
+    '{"a":1.0}{"a":12345678901234567890}',
+    '\ufeff{\r\n "a": 1.0\r\n}\r\n[{"a": 12345678901234567890}][]',
+    Buffer.from('\ufeff{"a":1.0}\r{"a":12345678901234567890}', 'utf16le'),
+  ])('keep their digits: %#', async (content) => {
+    expect(await json(content)).toEqual({
+      records: ['{"a":1.0}', '{"a":12345678901234567890}'],
+      warnings: [],
+    });
+  });
+
+  test.for([
+    ['[{},\n {"a": NaN}]', '2: not valid JSON: unexpected N at line 2, column 8'],
+    ['[{},\n]', '2: not valid JSON: unexpected ] at line 2, column 1'],
+    ['[{} {}]', '2: not valid JSON: unexpected { at line 1, column 5'],
+    ['[{}', '2: not valid JSON: unexpected end at line 1, column 4'],
+    ['{} 2026-01-31', '2: not valid JSON: unexpected - at line 1, column 8'],
+  ])('end at a syntax error: %j', async ([content, error]) => {
+    expect(await json(content)).toMatchObject({ records: ['{}'], error });
+  });
+
+  test('are yielded before the input ends', async () => {
+    async function* endless() {
+      yield Buffer.from('[');
+      for (;;) yield Buffer.from('{"a":1},');
+    }
+    for await (const batch of jsonRecords(endless()))
+      if (batch.length > 0) return expect(String(batch)).toBe('{"a":1}');
+  });
+});
+
+describe('CSV rows', () => {
+  const ROWS = ['{"id":"007","note":"é, ü"}', '{"id":"2","note":"1,5"}'];
+  const semicolons = 'id;note\r\n007;é, ü\r\n2;1,5\r\n';
+
+  test.for([
+    ['commas', 'id,note\n007,"é, ü"\n2,"1,5"'],
+    ['semicolons', semicolons],
+    ['tabs in UTF-16', Buffer.from(`\ufeff${semicolons.replaceAll(';', '\t')}`, 'utf16le')],
+    ['a byte order mark', `\ufeff${semicolons.replace('id', '"id"')}`],
+    ['carriage returns', semicolons.replaceAll('\n', '')],
+    ['empty rows and columns', '\n;;\nid ;note;\n007;é, ü;\n;;\n\n2;1,5;\n;;'],
+    ['a sep line', `sep=;\n${semicolons}`],
+    ['windows-1252', Buffer.from(semicolons, 'latin1'), /windows-1252/],
+    ['a title', `Sales, 2026\n\n${semicolons}`, /skipped row 1 .* header in row 3/],
+    ['a padded title', `Sales;\n;\n${semicolons}`, /skipped row 1/],
+    ['a repeated header', `${semicolons}id;note\n`, /row 4, which repeats/],
+  ])('with %s', async ([, content, warning]) => {
+    expect(await csv(content)).toEqual({
+      records: ROWS,
+      warnings: warning ? [expect.stringMatching(warning)] : [],
+    });
+  });
+
+  test.for([
+    ['a,b\n"x\r\n""y""",5" disk', {}, { a: 'x\r\n"y"', b: '5" disk' }],
+    ['a,a,\n1,2,3', {}, { a: '1', a_2: '2', column_3: '3' }],
+    ['1,2', { columns: ['a', 'b'] }, { a: '1', b: '2' }],
+    ['x,y\na,b\n1,2', { headerRow: 2 }, { a: '1', b: '2' }],
+    [
+      'a;b;c\n-1,50;;07',
+      { numbers: ['a', 'b'], decimalComma: true },
+      { a: -1.5, b: null, c: '07' },
+    ],
+    [Buffer.from('a\n\x80', 'latin1'), {}, { a: '€' }],
+  ])('%j with %j', async ([content, options, record]) => {
+    expect((await csv(content, options)).records.map((text) => JSON.parse(text))).toEqual([record]);
+  });
+
+  test.for([
+    ['a,b\n1,2\n1,2,3\n1,2', {}, /^3: 3 values, but 2 columns/],
+    ['a,b\n1,2\n1,"x\n2,y', {}, /^3: .*no closing quote/],
+    ['a,b\n1,2\n1,"x\n2,"y"', {}, /^3: .*no closing quote/],
+    ['a;b\n1;2\n1,234;2', { numbers: ['a'] }, /^3: "1,234" in column a .*--decimal-comma/],
+    [Buffer.from('a,b\n\xc3\xa9,2\n\xe9,2', 'latin1'), {}, /^3: not valid UTF-8/],
+  ])('end at a bad one: %j', async ([content, options, error]) => {
+    expect(await csv(content, options)).toMatchObject({
+      records: [expect.any(String)],
+      error: expect.stringMatching(error),
+    });
+  });
+
+  test('are not guessed to be Western if they are Cyrillic', async () => {
+    expect((await csv(Buffer.from('a\n\xcc\xee\xf1\xea\xe2\xe0', 'latin1'))).error).toContain(
+      '--encoding',
+    );
+  });
+});
+
+test.for([
+  ['{\n  "id": 1\n}', '--format records'],
+  ['[{"id":1},{"id":2}]', '--format records'],
+  ['{"id":1}{"id":2}', '--format records'],
+  ['id,note\n1,"two\nlines"', '--format csv'],
+  ['id\tnote\n1\tx', '--format tsv'],
+  ['one\rtwo\r', 'carriage return'],
+  ['{"offset":0,"timestamp":1,"text":"a"}', '--format messages'],
+  ['[INFO] up\n[INFO] down'],
+  ['[1] started\n[2] ended'],
+  ['[1,2]\n[3,4]'],
+  ['{"a":1,"b":2}\n{"a":1,"b":2}'],
+  ['2026-01-31 09:00:00,123 up\n2026-01-31 09:00:01,123 down'],
+])('lines of %j get the advice %s', ([text, advice]) => {
+  const lines = text.split('\n').map((line) => Buffer.from(line));
+
+  expect(formatAdvice(lines)).toEqual(advice && expect.stringContaining(advice));
+});
+
+test('a key field is a path, unless a field has that name', () => {
+  const body = Buffer.from('{"a":{"b":"nested","c":[1,20]},"a.b":"own"}');
+
+  expect(['a.b', 'a.c.1'].map((path) => keyOf(body, path))).toEqual(['own', '20']);
+  expect(() => keyOf(body, 'b')).toThrow('this one has a, a.b');
+});
