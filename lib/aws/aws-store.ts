@@ -12,6 +12,7 @@ import { WakeFlags } from './delayed/wake-deliverer.ts';
 import { createAwsExchanges } from './exchanges/aws-exchanges.ts';
 import { createAwsGroups } from './groups/aws-groups.ts';
 import { createAwsMaintenance } from './maintenance/aws-maintenance.ts';
+import { createAwsMqttItems } from './mqtt/aws-mqtt-items.ts';
 import { createAwsPolicies } from './policies/aws-policies.ts';
 import { createAwsPush } from './push/aws-push.ts';
 import { createDirectReads } from './read/plan-direct-reads.ts';
@@ -41,6 +42,7 @@ export function createAwsStore(options: AwsStoreOptions): AwsStore {
     groups: createAwsGroups(context),
     push: createAwsPush(context),
     policies: createAwsPolicies(context.table),
+    mqtt: createAwsMqttItems(context.table),
     layout: context.layout,
     timers: createAwsTimers(context, wakeFlags),
     wakeFlags,

@@ -16,6 +16,7 @@ import { HistorySample } from './maintenance/history-sample.ts';
 import { LeftoverFiles } from './maintenance/leftover-files.ts';
 import { createMaintenance, type PackingDependencies } from './maintenance/store-maintenance.ts';
 import { Sweeper } from './maintenance/sweeper.ts';
+import { MqttTable } from './mqtt/mqtt-table.ts';
 import { loadPolicies } from './policies/policy-table.ts';
 import { PushTable, WakeUps } from './push/embedded-push.ts';
 import { LatestCommit } from './read/latest-commit.ts';
@@ -243,6 +244,7 @@ function assemble(
       exchanges: new ExchangeReader(reading),
       superStreams: new SuperStreamTable(reading),
       loadPolicies: () => loadPolicies(reading),
+      mqtt: new MqttTable(reading),
       delayed: new DelayedTable(reading),
       groups: new GroupTable(reading),
       holders: new GroupHolders(reading),

@@ -6,6 +6,7 @@ import type { Consumers } from '../ports/consumers.ts';
 import type { Exchanges } from '../ports/exchanges.ts';
 import { UNSHARED_LAYOUT } from '../ports/layout.ts';
 import type { Append, LogStore } from '../ports/log-store.ts';
+import type { ItemSwap, MqttItems } from '../ports/mqtt-items.ts';
 import type { StoredPolicies } from '../ports/policies.ts';
 import type { StorePorts } from '../ports/store-ports.ts';
 import type { SuperStreams } from '../ports/super-streams.ts';
@@ -16,6 +17,7 @@ import { type ReleaseDependencies, releaseDelayed } from './delayed/release-dela
 import type { ExchangeReader } from './exchanges/exchange-reader.ts';
 import type { GroupHolders, GroupTable } from './groups/group-table.ts';
 import { createGroups } from './groups/groups.ts';
+import type { MqttTable } from './mqtt/mqtt-table.ts';
 import { createPush, type PushDependencies } from './push/embedded-push.ts';
 import { Guard } from './shared/guard.ts';
 import { SaveQueue } from './shared/save-queue.ts';
@@ -30,6 +32,7 @@ export interface StorePortsDependencies extends PushDependencies {
   readonly delayed: DelayedTable;
   readonly groups: GroupTable;
   readonly holders: GroupHolders;
+  readonly mqtt: MqttTable;
   readonly writer: StoreWriter;
   readonly clock: Pick<Clock, 'nowMs'>;
   readonly closing: AbortSignal;
@@ -50,6 +53,7 @@ export function createStorePorts(dependencies: StorePortsDependencies): StorePor
     timers: timersOf(dependencies, guard),
     groups: createGroups(dependencies, guard),
     push: createPush(dependencies, guard),
+    mqtt: mqttOf(dependencies, guard),
     layout: UNSHARED_LAYOUT,
     policies: {
       load: () => guard.read(dependencies.loadPolicies),
@@ -140,6 +144,17 @@ function consumersOf({ reader, writer }: StorePortsDependencies, guard: Guard): 
     save: (streamId, name, change) => saves.submit({ streamId, name, change }),
     remove: (streamId, name) => guard.write(() => writer.call('removeOffset', streamId, name)),
     list: (streamId, query) => guard.read(() => reader.listConsumers(streamId, query)),
+  };
+}
+
+function mqttOf({ mqtt, writer }: StorePortsDependencies, guard: Guard): MqttItems {
+  const swaps = new SaveQueue<ItemSwap, boolean>((some) =>
+    guard.write(() => writer.call('swapMqttItems', some)),
+  );
+  return {
+    load: (kind, key) => guard.read(() => mqtt.load(kind, key)),
+    swap: (swap) => swaps.submit(swap),
+    list: (kind, query) => guard.read(() => mqtt.list(kind, query)),
   };
 }
 

@@ -7,6 +7,7 @@ import type { Groups } from './groups.ts';
 import type { Layout } from './layout.ts';
 import type { LogStore } from './log-store.ts';
 import type { Meter } from './meter.ts';
+import type { MqttItems } from './mqtt-items.ts';
 import type { Policies } from './policies.ts';
 import type { Push } from './push.ts';
 import type { Random } from './random.ts';
@@ -24,6 +25,7 @@ export interface StorePorts {
   readonly groups: Groups;
   readonly push: Push;
   readonly policies: Policies;
+  readonly mqtt: MqttItems;
   readonly layout: Layout;
 }
 

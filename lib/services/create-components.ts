@@ -47,6 +47,7 @@ export function createComponents(dependencies: ComponentDependencies): Component
     pushCaller: dependencies.pushCaller,
     pushAlarm: new DueAlarm(clock),
     policies: store.policies,
+    mqtt: store.mqtt,
     layout: store.layout,
     groupWatches,
     receiveBatchers: new ReceiveBatchers({ log, groups, openRows, groupWatches, clock, metrics }),

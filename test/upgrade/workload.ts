@@ -209,6 +209,12 @@ async function writePush(call) {
   return ['queues/pushed/push'];
 }
 
+async function writeQueueSettings(call) {
+  const settings = { limits_apply_to: 'waiting', count_deliveries: true, consumer_timeout: '30m' };
+  await call('PUT queues/brokered', settings);
+  return ['queues/brokered'];
+}
+
 /** The features that each folder format added, from format 1 on. Each returns the paths to record. */
 export const FEATURES = [
   writeLog,
@@ -220,4 +226,5 @@ export const FEATURES = [
   () => [],
   writeDrops,
   writePush,
+  writeQueueSettings,
 ];

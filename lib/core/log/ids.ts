@@ -26,6 +26,13 @@ const RESERVED_PREFIXES = ['amq.', 'varve.'];
 /** A hidden, empty stream whose stored offsets are the presence records of AMQP servers (SPEC AM7). */
 export const PRESENCE_STREAM = 'varve.presence' as StreamName;
 
+/** A hidden stream with the messages for MQTT subscribers (SPEC MT2). */
+export const MQTT_STREAM = 'varve.mqtt' as StreamName;
+
+export function isHiddenStream(name: string): name is StreamName {
+  return name === PRESENCE_STREAM || name === MQTT_STREAM;
+}
+
 const TAG_PREFIX = 'amq.ctag-';
 
 /** For computed or stored offsets, not client input. Throws AssertionFailed if the number is invalid. */

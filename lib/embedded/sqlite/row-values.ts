@@ -6,7 +6,7 @@ import type { SQLOutputValue } from 'node:sqlite';
 import { isDelayScope } from '../../core/delayed/delayed-message.ts';
 import { type ExchangeName, parseExchangeName } from '../../core/exchanges/exchange.ts';
 import { type GroupName, parseGroupName } from '../../core/groups/group.ts';
-import { PRESENCE_STREAM, parseQueueName, type StreamName } from '../../core/log/ids.ts';
+import { isHiddenStream, parseQueueName, type StreamName } from '../../core/log/ids.ts';
 import { QUEUE_GROUP } from '../../core/queues/queue.ts';
 
 export type Row = Readonly<Record<string, SQLOutputValue>>;
@@ -38,8 +38,7 @@ export function isNull(row: Row, column: string): boolean {
 }
 
 export function storedStreamName(text: string): StreamName {
-  if (isDelayScope(text)) return text;
-  if (text === PRESENCE_STREAM) return PRESENCE_STREAM;
+  if (isDelayScope(text) || isHiddenStream(text)) return text;
   const parsed = parseQueueName(text);
   if (parsed.kind === 'reject') throw new CorruptRow(`stream name: ${parsed.reason}`);
   return parsed.name;

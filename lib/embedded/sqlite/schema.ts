@@ -9,7 +9,18 @@
 export const APPLICATION_ID = 0x56_41_52_56;
 
 /** Increment when an older version could not read what this one writes. */
-export const FORMAT_VERSION = 9;
+export const FORMAT_VERSION = 10;
+
+/** The client records and retained messages of MQTT. */
+export const FORMAT_10_TABLES = `
+  CREATE TABLE mqtt_item (
+    kind TEXT NOT NULL,
+    key TEXT NOT NULL,
+    tag TEXT NOT NULL,
+    value BLOB NOT NULL,
+    PRIMARY KEY (kind, key)
+  ) STRICT;
+`;
 
 /** Push targets and their status, both as JSON. */
 export const FORMAT_9_COLUMNS = `
@@ -276,4 +287,5 @@ export const SCHEMA = `
   ${FORMAT_6_TABLES}
   ${FORMAT_8_TABLES}
   ${FORMAT_9_COLUMNS}
+  ${FORMAT_10_TABLES}
 `;

@@ -11,6 +11,7 @@ import {
   FORMAT_6_TABLES,
   FORMAT_8_TABLES,
   FORMAT_9_COLUMNS,
+  FORMAT_10_TABLES,
   FORMAT_VERSION,
   GROUP_TABLES,
   RETENTION_TABLES,
@@ -69,6 +70,7 @@ const STEPS = [
   FROM_6,
   FORMAT_8_TABLES,
   FORMAT_9_COLUMNS,
+  FORMAT_10_TABLES,
 ];
 
 export function upgradeFormat(database: DatabaseSync, version: number): void {

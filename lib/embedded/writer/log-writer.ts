@@ -11,6 +11,7 @@ import { ExchangeWriter } from '../exchanges/exchange-writer.ts';
 import { RecordWriter } from '../exchanges/record-writer.ts';
 import { GroupWriter } from '../groups/group-writer.ts';
 import { type RemovalOptions, RemovalQueue } from '../maintenance/removal-queue.ts';
+import { MqttTable } from '../mqtt/mqtt-table.ts';
 import { savePolicies } from '../policies/policy-table.ts';
 import { CommitWriter, type CommitWriterDependencies } from '../publish/commit-writer.ts';
 import { PackedSegments } from '../segments/packed-segment.ts';
@@ -58,6 +59,7 @@ export function createLogWriter(database: DatabaseSync, options: LogWriterOption
     new ExchangeWriter(database, { removals, removeStream }),
   );
   const delayed = new DelayedRows(database);
+  const mqtt = new MqttTable(database);
   return {
     ...commits,
     ...streams,
@@ -68,6 +70,7 @@ export function createLogWriter(database: DatabaseSync, options: LogWriterOption
     ...methodsOf(new GroupWriter(database, removals)),
     ...methodsOf(new SuperStreamWriter(database, { removeStream })),
     savePolicies: savePolicies.bind(undefined, database),
+    swapMqttItems: mqtt.swap.bind(mqtt),
     cancelDelayed: (id: DelayedId) => transact(database, () => delayed.cancel(id)),
     dropOrphans: (): number => {
       const count = transact(database, () => delayed.deleteOrphans());

@@ -1,6 +1,6 @@
 /** Fetches a page plus one item, to determine whether more exist. */
 
-import { PRESENCE_STREAM } from '../../core/log/ids.ts';
+import { isHiddenStream } from '../../core/log/ids.ts';
 import { LIST_LIMIT_MAX } from '../../core/log/limits.ts';
 import type { Catalog, StreamEntry } from '../../ports/catalog.ts';
 import type { ListQuery } from '../../ports/log-store.ts';
@@ -31,7 +31,7 @@ export function listCatalog(
       found.push(
         ...entries.filter(
           ({ name, settings }) =>
-            name !== PRESENCE_STREAM && (settings.queue ? 'queue' : 'stream') === kind,
+            !isHiddenStream(name) && (settings.queue ? 'queue' : 'stream') === kind,
         ),
       );
       const last = entries[page.limit - 1];

@@ -1,0 +1,43 @@
+/** Stores the client records and retained messages of MQTT, with optimistic locking. Failures are StoreErrors. */
+
+export type ItemKind = 'client' | 'retained';
+
+export interface ItemVersion {
+  /** Unique to one write. */
+  readonly tag: string;
+  readonly value: Uint8Array;
+}
+
+export interface MqttItem extends ItemVersion {
+  readonly key: string;
+}
+
+export interface ItemSwap {
+  readonly kind: ItemKind;
+  readonly key: string;
+  /** Undefined if the item must not exist. */
+  readonly expected: string | undefined;
+  /** Undefined deletes the item. */
+  readonly next: ItemVersion | undefined;
+}
+
+export interface ItemQuery {
+  /** Inclusive bounds on the key, in UTF-8 order. */
+  readonly range?: { readonly from: string; readonly to: string } | undefined;
+  /** The previous page's `next`. */
+  readonly page?: string | undefined;
+}
+
+export interface ItemPage {
+  /** About 1 MiB at most. Can be empty although more follow. */
+  readonly items: readonly MqttItem[];
+  readonly next?: string;
+}
+
+export interface MqttItems {
+  load(kind: ItemKind, key: string): Promise<MqttItem | undefined>;
+  /** Returns whether the item is now `next`, so a swap with an unknown outcome can be repeated. */
+  swap(swap: ItemSwap): Promise<boolean>;
+  /** In no particular order. */
+  list(kind: ItemKind, query: ItemQuery): Promise<ItemPage>;
+}
