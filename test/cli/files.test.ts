@@ -89,6 +89,7 @@ describe('CSV rows', () => {
     ['a byte order mark', `\ufeff${semicolons.replace('id', '"id"')}`],
     ['carriage returns', semicolons.replaceAll('\n', '')],
     ['empty rows and columns', '\n;;\nid ;note;\n007;é, ü;\n;;\n\n2;1,5;\n;;'],
+    ['spaces after commas', 'id, note\n007, "é, ü"\n2, "1,5"'],
     ['a sep line', `sep=;\n${semicolons}`],
     ['windows-1252', Buffer.from(semicolons, 'latin1'), /windows-1252/],
     ['a title', `Sales, 2026\n\n${semicolons}`, /skipped row 1 .* header in row 3/],
@@ -127,6 +128,15 @@ describe('CSV rows', () => {
       records: [expect.any(String)],
       error: expect.stringMatching(error),
     });
+  });
+
+  test.for([
+    ['a,b\n1,2\nTotal,2', /row 3 looks like a total/],
+    ['Who,,Sum\nid,name,amount\n1,a,2', /column 2, which has no name.*--header-row/],
+    ['a,b\n1,2\n1\n2', /row 3 has only 1 of 2/],
+    ['1,2\n3,4', /--columns/],
+  ])('that may be no records get one warning: %j', async ([content, warning]) => {
+    expect((await csv(content)).warnings).toEqual([expect.stringMatching(warning)]);
   });
 
   test('are not guessed to be Western if they are Cyrillic', async () => {

@@ -39,7 +39,9 @@ export function addStatus(program: Command, context: Context): void {
           problems: row.problems.join(', ') || undefined,
         }));
         const summary = `${plural(totals.streams, 'stream')} with ${plural(totals.messages, 'message')} (${bytes(totals.bytes)}), ${plural(totals.queues, 'queue')}`;
-        const columns = 'name kind state backlog inflight dead members problems'.split(' ');
+        const columns = 'name kind state backlog inflight retrying dead members problems'.split(
+          ' ',
+        );
         await context.write(`${summary}\n${rows.length > 0 ? `\n${table(rows, columns)}\n` : ''}`);
       }
       const stuck = work.filter(({ state }) => state === 'stuck');
@@ -54,7 +56,13 @@ function verdict(findings: readonly Finding[]) {
 
 function groupRow(source: string, group: GroupInfo) {
   const { name, lag, ready, inflight, dead, members } = group;
-  const counts = { backlog: lag.messages + ready, inflight, dead, members: members.length };
+  const counts = {
+    backlog: lag.messages,
+    retrying: ready,
+    inflight,
+    dead,
+    members: members.length,
+  };
   return {
     name: `${source}/${name}`,
     kind: 'group',
@@ -96,7 +104,8 @@ async function survey(client: Client, selection: { readonly prefix?: string }) {
     ...queues.map((queue) => ({
       name: queue.name,
       kind: parked.has(queue.name) ? 'dead-letter queue' : 'queue',
-      backlog: queue.ready,
+      backlog: queue.depth,
+      retrying: queue.retrying,
       inflight: queue.unacknowledged,
       dead: queue.dead_lettering,
       members: queue.members,

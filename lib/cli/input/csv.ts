@@ -47,6 +47,7 @@ export async function* csvRecords(
   const parser = parse({
     ...DIALECT,
     delimiter: layout.delimiter,
+    ltrim: layout.isSpaced,
     max_record_size: MESSAGE_BYTES_MAX,
     raw: true,
     on_record(parsed: unknown) {
@@ -118,7 +119,10 @@ function mode(values: readonly number[]): { value: number; count: number } {
 }
 
 /** The delimiter is the one that gives most rows the same length. Titles are much narrower than the table. */
-function layoutOf(sample: string, options: CsvOptions): { delimiter: string; headerRow: number } {
+function layoutOf(
+  sample: string,
+  options: CsvOptions,
+): { delimiter: string; headerRow: number; isSpaced: boolean } {
   const declared = options.delimiter ?? /^"?sep=(.)"?[\r\n]/i.exec(sample)?.[1];
   const candidates = (declared ? [declared] : DELIMITERS).map((delimiter) => {
     const rows: Row[] = parseAll(Buffer.from(sample, 'latin1'), {
@@ -133,14 +137,20 @@ function layoutOf(sample: string, options: CsvOptions): { delimiter: string; hea
       2 * count > lengths.length || lengths.slice(-2).every((length) => length === value);
     return { delimiter, rows, value, count: isTable ? count : 0 };
   });
-  const [best] = candidates.sort((a, b) => b.count - a.count || (a.count && b.value - a.value));
+  const [likeliest] = candidates.toSorted((a, b) => b.count - a.count || b.value - a.value);
+  const best = likeliest?.count
+    ? likeliest
+    : (candidates.find(({ rows }) => Number(rows[0]?.length) > 1) ??
+      candidates.find((one) => one.delimiter === (declared ?? ',')));
   const { delimiter = ',', rows = [] } = best ?? {};
   const width = mode(rows.map(widthOf).filter((one) => one > Math.min(best?.count ?? 0, 1))).value;
   const isHeader = (row: Row) => 2 * widthOf(row) > width && !/^sep=.?$/i.test(row[0] ?? '');
-  return {
-    delimiter,
-    headerRow: options.headerRow ?? (options.columns ? 0 : rows.findIndex(isHeader) + 1 || 1),
-  };
+  const headerRow = options.headerRow ?? (options.columns ? 0 : rows.findIndex(isHeader) + 1 || 1);
+  // As in "id, name".
+  const later = rows[headerRow - 1]?.slice(1) ?? [];
+  const isSpaced =
+    delimiter !== '\t' && later.length > 0 && later.every((name) => name.startsWith(' '));
+  return { delimiter, headerRow, isSpaced };
 }
 
 class Table {
@@ -149,7 +159,7 @@ class Table {
   readonly #warn: Warn;
   #header: Row = [];
   #names: Row = [];
-  #hasShortRow = false;
+  readonly #doubts = new Set<string>();
 
   constructor(options: CsvOptions & { readonly headerRow: number }, warn: Warn) {
     this.#options = options;
@@ -211,12 +221,7 @@ class Table {
       throw new Error(
         `${widthOf(row)} values, but ${names.length} columns; quote values that contain the delimiter, or set --delimiter or --header-row`,
       );
-    if (row.length < widthOf(this.#header) && !this.#hasShortRow) {
-      this.#hasShortRow = true;
-      this.#warn(
-        `row ${number} has only ${row.length} of ${names.length} values; such rows lack the last fields`,
-      );
-    }
+    this.#review(row, number);
     const fields = names.flatMap((name, at) => {
       const cell = row[at];
       if (cell === undefined || (cell === '' && this.#header[at] === '')) return [];
@@ -226,6 +231,27 @@ class Table {
       return `${JSON.stringify(name)}:${value}`;
     });
     return Buffer.from(`{${fields.join()}}`);
+  }
+
+  /** Warns once about each kind of row that is published but may be no record. */
+  #review(row: Row, number: number): void {
+    const unnamed = row.findIndex((cell, at) => at > 0 && cell !== '' && this.#header[at] === '');
+    const doubts = {
+      short:
+        row.length < widthOf(this.#header) &&
+        `has only ${row.length} of ${this.#names.length} values; such rows lack the last fields`,
+      unnamed:
+        unnamed > 0 &&
+        `has a value in column ${unnamed + 1}, which has no name; if the names are in another row, add --header-row`,
+      total:
+        /^(?:(?:grand |sub)?total|sum)\W*$/i.test(row[0] ?? '') &&
+        'looks like a total, and is published like any other',
+    };
+    for (const [kind, doubt] of Object.entries(doubts)) {
+      if (!doubt || this.#doubts.has(kind)) continue;
+      this.#doubts.add(kind);
+      this.#warn(`row ${number} ${doubt}`);
+    }
   }
 
   /** Keeps the digits. Grouped digits are refused, because 1,234 is ambiguous. */

@@ -1,6 +1,8 @@
 /** Replaces the API's advice in an error by commands and flags, and suggests similar names. */
+
 import { ClientError } from '../../client/client-error.ts';
 import type { Client } from '../../client/connect.ts';
+import { withoutHttpAdvice } from '../../health/loading.ts';
 import type { Context } from './context.ts';
 
 type Kind = 'stream' | 'queue' | 'super stream';
@@ -44,10 +46,7 @@ export interface Invocation {
 
 export async function advise(error: ClientError, invocation: Invocation): Promise<string> {
   const { path, args, flags } = invocation;
-  const problem = error.message.replace(
-    /(?:; (?:(?:create|change|read) it|set one) with |; use (?=\/v1|POST)|, or (?=\/v1))(?:PUT|PATCH|POST|GET|\/v1).*/,
-    '',
-  );
+  const problem = withoutHttpAdvice(error.message);
   const kind = actualKind(error);
   if (kind && error.code !== 'name_taken') return `${problem}; ${commandFor(kind, invocation)}`;
   if (error.code === 'settings_mismatch' && problem !== error.message)

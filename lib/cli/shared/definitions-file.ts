@@ -14,7 +14,10 @@ export async function definitionsJson(bytes: Buffer, file: string): Promise<stri
     if (encoding === 'utf-8' && !isUtf8(bytes))
       throw new Error('not valid UTF-8; save it as UTF-8');
     const text = new TextDecoder(encoding, { fatal: true }).decode(bytes);
-    const json = /^\s*\{\s*["}]/.test(text) ? text : fromYaml(await import('yaml'), text);
+    const json = /^\s*\{\s*["}]/.test(text)
+      ? text
+      : fromYaml(await import('yaml'), text.replace(/\r(?!\n)/g, '\n'));
+    if (json === 'null') throw new Error('there are no definitions in it');
     if (Buffer.byteLength(json) > REQUEST_BYTES_MAX) throw new Error(TOO_LARGE);
     return json;
   } catch (error) {
