@@ -45,6 +45,8 @@ export interface Delivery {
 export interface GroupInfo extends GroupEntry, GroupDescription {
   /** Set for plain streams. */
   readonly committed?: number;
+  /** The first offset that was never delivered. Set for plain streams. */
+  readonly claimed?: number;
   /** The oldest unfinished message. Set for plain streams. */
   readonly oldest?: { readonly offset: number; readonly timestamp: number | null } | null;
   /** Set if the group has a push target. */
@@ -52,7 +54,7 @@ export interface GroupInfo extends GroupEntry, GroupDescription {
   /** Set for super streams. */
   readonly partitions?: readonly ({ readonly partition: number; readonly stream: string } & Pick<
     GroupInfo,
-    'committed' | 'oldest'
+    'claimed' | 'oldest'
   >)[];
 }
 

@@ -45,6 +45,11 @@ export class Service {
     return this.#root.at('v1', 'whoami').call('GET');
   }
 
+  /** The OpenAPI document of this service's version. */
+  openApi(): Promise<object> {
+    return this.#root.at('v1', 'openapi.json').call('GET');
+  }
+
   /** In the Prometheus text format. */
   metrics(): Promise<string> {
     return this.#root.at('metrics').text();

@@ -32,3 +32,11 @@ export async function loadEach<Item, Result>(
   await Promise.all(Array.from({ length: 3 }, work));
   return results.filter((result) => result !== undefined);
 }
+
+/** An error's message without the fix that applies only to callers of the HTTP API. */
+export function withoutHttpAdvice(message: string): string {
+  return message.replace(
+    /(?:; (?:(?:create|change|read) it|set one) with |; use |, or )(?:PUT|PATCH|POST|GET|\/v1).*/,
+    '',
+  );
+}

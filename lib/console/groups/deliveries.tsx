@@ -101,6 +101,18 @@ function Failure({
               <p>A worker will receive it again.</p>
             </Action>
           )}
+          {status === 'dead' && partition === undefined && (
+            <Action
+              label="Discard message"
+              tone="danger"
+              title={`Discard message ${offset}?`}
+              run={async () =>
+                `Discarded ${plural(await group.discard({ offsets: [offset] }), 'message')}.`
+              }
+            >
+              <p>The group will not receive it again. It stays in the stream.</p>
+            </Action>
+          )}
           <a href={withQuery({ at: '' })}>Close</a>
         </>
       }

@@ -1,36 +1,36 @@
 /** A group's progress, members and failed messages. */
+
 import type { VNode } from 'preact';
 import type { Group, GroupInfo } from '../../client/connect.ts';
-import { diagnoseGroup } from '../../health/diagnosis.ts';
 import { count, plural } from '../../health/units.ts';
+import { Delete } from '../editing/editor.tsx';
+import { CreateGroup, EditGroup, groupOf, type Parent } from '../editing/resources.tsx';
 import { Findings } from '../health/findings.tsx';
 import { position } from '../shared/format.ts';
 import { Action, Input } from '../shared/forms.tsx';
 import { Await, Badge, Card, Fields, Heading, Table } from '../shared/layout.tsx';
 import { href } from '../shared/location.ts';
 import { usePoll } from '../shared/polling.ts';
-import { client } from '../shared/session.ts';
+import type { GroupStatus } from '../streams/stream-status.ts';
 import { Deliveries } from './deliveries.tsx';
 import { PushCard } from './push.tsx';
-
-type Parent = readonly [kind: 'streams' | 'super-streams', name: string];
 
 export function GroupTable({
   parent,
   groups,
 }: {
   parent: Parent;
-  groups: readonly GroupInfo[];
+  groups: readonly GroupStatus[];
 }): VNode {
   return (
-    <Card title="Groups">
+    <Card title="Groups" tools={<CreateGroup parent={parent} />}>
       <Table
         rows={groups}
         id={({ name }) => name}
         empty="No group reads these messages."
         columns={[
           ['Name', ({ name }) => <a href={href([...parent, 'groups', name])}>{name}</a>],
-          ['Status', (group) => <Findings findings={diagnoseGroup(group, Date.now())} />],
+          ['Status', (group) => <Findings findings={group.findings} />],
           ['Members', ({ members }) => count(members.length), 'number'],
           ['Lag', ({ lag }) => count(lag.messages), 'number'],
           ['In flight', ({ inflight }) => count(inflight), 'number'],
@@ -42,10 +42,8 @@ export function GroupTable({
 }
 
 export function GroupView({ parent, name }: { parent: Parent; name: string }): VNode {
-  const [kind, source] = parent;
-  const group = client.group(
-    kind === 'streams' ? { stream: source, name } : { superStream: source, name },
-  );
+  const [, source] = parent;
+  const group = groupOf(parent, name);
   const loaded = usePoll(() => group.info());
   return (
     <>
@@ -58,6 +56,12 @@ export function GroupView({ parent, name }: { parent: Parent; name: string }): V
         }
       >
         {loaded.data && <Actions group={group} info={loaded.data} />}
+        {loaded.data && (
+          <Delete name={name} resource={group} next={href(parent)}>
+            This permanently deletes the group’s position and failures. The messages stay in the
+            stream.
+          </Delete>
+        )}
       </Heading>
       <Await value={loaded}>
         {(info) => (
@@ -73,7 +77,7 @@ export function GroupView({ parent, name }: { parent: Parent; name: string }): V
                 Dropped: count(info.dropped),
               }}
             />
-            {info.push && <PushCard push={group.push} />}
+            <PushCard push={group.push} isSet={info.push !== undefined} />
             <Deliveries
               group={group}
               streamOf={({ partition }) =>
@@ -100,7 +104,7 @@ export function GroupView({ parent, name }: { parent: Parent; name: string }): V
                   ]}
                 />
               </Card>
-              <Card title="Settings">
+              <Card title="Settings" tools={<EditGroup group={group} settings={info.settings} />}>
                 <Fields values={info.settings} />
               </Card>
             </div>

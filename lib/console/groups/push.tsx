@@ -1,7 +1,10 @@
 /** The push target of a group or queue: its state, its last error and its settings. */
+
 import type { VNode } from 'preact';
+import { useState } from 'preact/hooks';
 import type { Push, PushInfo } from '../../client/connect.ts';
 import { count, plural } from '../../health/units.ts';
+import { Delete, Editor } from '../editing/editor.tsx';
 import { time } from '../shared/format.ts';
 import { Action } from '../shared/forms.tsx';
 import { Await, Badge, Card, Fields } from '../shared/layout.tsx';
@@ -9,11 +12,55 @@ import { usePoll } from '../shared/polling.ts';
 
 const TONES = { idle: 'good', running: 'good', paused: 'warn', unavailable: 'bad' } as const;
 
-export function PushCard({ push }: { push: Push }): VNode {
-  const loaded = usePoll(() => push.describe());
+const EDITOR = { title: 'Push target', main: ['url', 'function', 'concurrency', 'timeout'] };
+const PATH = 'queues/{queue}/push';
+
+export function PushCard({ push, isSet }: { push: Push; isSet: boolean }): VNode {
+  const loaded = usePoll(async () => (isSet ? push.describe() : null), [isSet]);
+  const [secret, setSecret] = useState<string>();
+  const saved = ({ secrets }: PushInfo) => {
+    setSecret(secrets?.[0]);
+    return 'Saved the target.';
+  };
+  const tools = loaded.data ? (
+    <>
+      <Controls push={push} info={loaded.data} />
+      <Editor
+        {...EDITOR}
+        label="Edit target"
+        operation={`patch ${PATH}`}
+        omit={['paused']}
+        current={loaded.data}
+        save={(body) => push.update(body).then(saved)}
+      />
+      <Delete label="Delete target" name="the target" resource={push}>
+        Calls stop. The messages stay, and workers can receive them.
+      </Delete>
+    </>
+  ) : (
+    !isSet && (
+      <Editor
+        {...EDITOR}
+        label="Add target"
+        operation={`put ${PATH}`}
+        save={(body) => push.set(body).then(saved)}
+      />
+    )
+  );
   return (
-    <Card title="Push" tools={loaded.data && <Controls push={push} info={loaded.data} />}>
-      <Await value={loaded}>{(info) => <Fields values={fieldsOf(info)} />}</Await>
+    <Card title="Push" tools={tools}>
+      {isSet && secret && (
+        <p class="notice warn">
+          The signing secret is shown only now: <code>{secret}</code>
+        </p>
+      )}
+      {isSet ? (
+        <Await value={loaded}>{(info) => info && <Fields values={fieldsOf(info)} />}</Await>
+      ) : (
+        <p class="muted">
+          Workers receive the messages. With a target, Varve calls a URL or function instead.
+        </p>
+      )}
     </Card>
   );
 }

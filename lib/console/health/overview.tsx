@@ -1,7 +1,9 @@
 /** The start page: problems first, then the traffic of each resource. */
+
 import type { VNode } from 'preact';
 import { useContext, useEffect } from 'preact/hooks';
-import { severity } from '../../health/diagnosis.ts';
+import { STATES, severity } from '../../health/diagnosis.ts';
+import { Create } from '../editing/resources.tsx';
 import { Input } from '../shared/forms.tsx';
 import { Await, Badge, Card, Heading, Table } from '../shared/layout.tsx';
 import { currentQuery, href, navigate } from '../shared/location.ts';
@@ -68,6 +70,8 @@ export function Overview({ only }: { only?: Kind }): VNode {
     <>
       <Heading title={only ? TITLES[only] : 'Overview'}>
         <Search />
+        {only !== 'queues' && <Create kind="stream" />}
+        {only !== 'streams' && <Create kind="queue" />}
       </Heading>
       <Await value={loaded}>
         {({ sections, isComplete }) =>
@@ -114,11 +118,7 @@ function Attention({ rows, isComplete }: { rows: readonly Row[]; isComplete: boo
   );
 }
 
-const STATUS = [
-  ['good', 'healthy'],
-  ['warn', 'waiting'],
-  ['bad', 'stuck'],
-] as const;
+const TONES = ['good', 'warn', 'bad'] as const;
 
 function Resources({ kind, rows, totals, next }: Section): VNode {
   return (
@@ -129,16 +129,17 @@ function Resources({ kind, rows, totals, next }: Section): VNode {
       <Plots kind={kind} samples={totals} />
       <Table
         rows={rows.toSorted((a, b) => rank(b) - rank(a))}
-        id={({ name }) => name}
+        id={({ link }) => link}
         columns={[
-          ['Name', ({ name }) => <a href={href([kind, name])}>{name}</a>],
           [
-            'Status',
-            (row) => {
-              const [tone, text] = STATUS[rank(row)] ?? STATUS[0];
-              return <Badge tone={tone}>{text}</Badge>;
-            },
+            'Name',
+            ({ name, link, label }) => (
+              <>
+                <a href={link}>{name}</a> {label && <Badge>{label}</Badge>}
+              </>
+            ),
           ],
+          ['Status', (row) => <Badge tone={TONES[rank(row)]}>{STATES[rank(row)]}</Badge>],
           ...MEASURE_NAMES.map(
             (measure) =>
               [

@@ -2,7 +2,7 @@
 import type { VNode } from 'preact';
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import UPlot from 'uplot';
-import { bytes, count } from '../../health/units.ts';
+import { bytes, count, duration } from '../../health/units.ts';
 import { time } from '../shared/format.ts';
 import { useEvent } from '../shared/polling.ts';
 import type { Sample } from './history.ts';
@@ -10,17 +10,22 @@ import type { Kind } from './survey.ts';
 
 export const MEASURES = {
   streams: {
-    rate: { title: 'Messages per second', format: count },
+    rate: { title: 'Published per second', format: count },
+    acks: { title: 'Acked per second', format: count },
     size: { title: 'Size', format: bytes },
     lag: { title: 'Lag in messages', format: count },
   },
   queues: {
-    rate: { title: 'Growth per second', format: count },
+    rate: { title: 'Published per second', format: count },
+    acks: { title: 'Acked or removed per second', format: count },
     size: { title: 'Depth', format: count },
-    lag: { title: 'Lag in seconds', format: count },
+    lag: {
+      title: 'Oldest message',
+      format: (ms: number | null | undefined) => (typeof ms === 'number' ? duration(ms) : '–'),
+    },
   },
 };
-export const MEASURE_NAMES = ['rate', 'size', 'lag'] as const;
+export const MEASURE_NAMES = ['rate', 'acks', 'size', 'lag'] as const;
 const DARK = matchMedia('(prefers-color-scheme: dark)');
 const HEIGHT = 120;
 
@@ -100,7 +105,12 @@ function plotOptions(element: HTMLElement, format: (value: number) => string): U
           times[times.length - 1] ?? 0,
         ],
       },
-      y: { range: (_plot, min, max) => [Math.min(min * 1.15, 0), Math.max(max * 1.15, 2)] },
+      y: {
+        range: (_plot, min, max) => [
+          Math.min(min * 1.15, 0),
+          Math.max(max * 1.15, format === MEASURES.queues.lag.format ? 4_000 : 2),
+        ],
+      },
     },
     axes: [
       {
@@ -142,9 +152,9 @@ export function Trend({ samples, kind, measure }: Props): VNode {
   );
   return (
     <span class={`trend ${measure}`}>
-      {MEASURES[kind][measure].format(values.at(-1))}
+      {MEASURES[kind][measure].format(samples.at(-1)?.[measure])}
       <svg viewBox="0 0 60 18" aria-hidden="true">
-        <polyline points={points.join(' ')} />
+        {new Set(values).size > 1 && <polyline points={points.join(' ')} />}
       </svg>
     </span>
   );

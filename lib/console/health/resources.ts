@@ -1,25 +1,30 @@
-/** Loads the rows of the overview. */
+/** Loads the rows of the overview. The partitions of a super stream share one row. */
 
-import { diagnoseGroup, type Finding, severity } from '../../health/diagnosis.ts';
+import { type Finding, severity } from '../../health/diagnosis.ts';
 import { loadEach, optional } from '../../health/loading.ts';
+import { partitionOwners } from '../../health/topology.ts';
 import { loadQueue } from '../queues/queue-status.ts';
 import { href } from '../shared/location.ts';
 import { loadPage } from '../shared/paging.tsx';
+import { cached } from '../shared/polling.ts';
 import { client } from '../shared/session.ts';
-import { loadStream } from '../streams/stream-status.ts';
-import { record, type Sample } from './history.ts';
+import { type GroupStatus, loadStream, loadSuperStream } from '../streams/stream-status.ts';
+import { digest, record, type Sample } from './history.ts';
 import type { Kind } from './survey.ts';
+
+interface Problem {
+  readonly name: string;
+  readonly link: string;
+  readonly findings: readonly Finding[];
+}
 
 export interface Row {
   readonly id: string;
   readonly name: string;
-
+  readonly link: string;
+  readonly label?: string;
   readonly samples: readonly Sample[];
-  readonly problems: readonly {
-    readonly name: string;
-    readonly link: string;
-    readonly findings: readonly Finding[];
-  }[];
+  readonly problems: readonly Problem[];
 }
 
 export interface Section {
@@ -29,7 +34,7 @@ export interface Section {
   readonly next: string | undefined;
 }
 
-export function rank({ problems }: Row): number {
+export function rank({ problems }: Row): 0 | 1 | 2 {
   return severity(problems.flatMap(({ findings }) => findings));
 }
 
@@ -39,36 +44,107 @@ export async function loadSection(
   troubled: readonly string[],
   signal: AbortSignal,
 ): Promise<Section> {
-  const { items, next } = await loadPage<{ name: string }>(client[kind]);
+  const owners =
+    kind === 'streams'
+      ? await cached('partitions', () => partitionOwners(client))
+      : new Map<string, string>();
+  const { items, next } = await loadPage<{ name: string }>(async function* ({ limit, ...range }) {
+    const shown = new Set(
+      [...owners].flatMap(([name, owner]) => (name <= (range.startAfter ?? '') ? owner : [])),
+    );
+    let left = limit;
+    for await (const item of client[kind]({ ...range, limit: limit + owners.size })) {
+      const owner = owners.get(item.name);
+      if (owner !== undefined && shown.has(owner)) continue;
+      if (owner !== undefined) shown.add(owner);
+      yield item;
+      if (--left === 0) return;
+    }
+  });
   const names = [...new Set([...troubled, ...items.map(({ name }) => name)])].sort();
-  const rows = await loadEach(names, signal, (name) =>
-    optional(kind === 'streams' ? streamRow(name, signal) : queueRow(name)),
+  const merged = Map.groupBy(names, (name) =>
+    owners.has(name) ? `super ${owners.get(name)}` : `own ${name}`,
   );
-  const latest = (field: keyof Sample) => rows.map(({ samples }) => samples.at(-1)?.[field] ?? 0);
-  const sum = (field: keyof Sample) => latest(field).reduce((total, value) => total + value, 0);
+  const rows = await loadEach([...merged.values()], signal, async (members) => {
+    const [name = ''] = members;
+    const owner = owners.get(name);
+    const suspects = members.filter((one) => troubled.includes(one));
+    const row =
+      owner === undefined ? undefined : await optional(superStreamRow(owner, suspects, signal));
+    return row ?? optional(kind === 'streams' ? streamRow(name, signal) : queueRow(name));
+  });
+  const latest = rows.flatMap(({ samples }) => samples.at(-1) ?? []);
+  const sum = (field: 'published' | 'finished' | 'size') =>
+    latest.reduce((total, one) => total + (one[field] ?? 0), 0);
   // A different set of rows starts a new series, because its sums are not comparable.
-  const totals = record(rows.map(({ id }) => id).join(), {
-    total: sum('total'),
+  const totals = record(digest(rows.map(({ id }) => id)), {
+    published: sum('published'),
+    finished: sum('finished'),
+    readers: digest(latest.map(({ readers = '' }) => readers)),
     size: sum('size'),
-    lag: Math.max(...latest('lag'), 0),
+    lag: Math.max(...latest.map(({ lag }) => lag ?? 0), 0),
   });
   return { kind, rows, totals, next };
 }
 
+function problemsOf(parent: readonly [string, string], groups: readonly GroupStatus[]): Problem[] {
+  return groups
+    .filter(({ findings }) => findings.length > 0)
+    .map(({ name, findings }) => ({
+      name: `${parent[1]} / ${name}`,
+      link: href([...parent, 'groups', name]),
+      findings,
+    }));
+}
+
 async function streamRow(name: string, signal: AbortSignal): Promise<Row> {
   const { info, groups, samples } = await loadStream(name, signal);
-  const problems = groups
-    .map((group) => ({
-      name: `${name} / ${group.name}`,
-      link: href(['streams', name, 'groups', group.name]),
-      findings: diagnoseGroup(group, Date.now()),
-    }))
-    .filter(({ findings }) => findings.length > 0);
-  return { id: info.stream_id, name, samples, problems };
+  const path = ['streams', name] as const;
+  return {
+    id: info.stream_id,
+    name,
+    link: href(path),
+    samples,
+    problems: problemsOf(path, groups),
+  };
+}
+
+/** A partition can also have groups of its own, which are checked on the `suspects`. */
+async function superStreamRow(
+  name: string,
+  suspects: readonly string[],
+  signal: AbortSignal,
+): Promise<Row> {
+  const { info, groups, samples } = await loadSuperStream(name, signal);
+  const path = ['super-streams', name] as const;
+  const own = await loadEach(suspects, signal, async (stream) => {
+    const status = await optional(loadStream(stream, signal));
+    return problemsOf(
+      ['streams', stream],
+      status?.groups.filter((one) => !groups.some((shared) => shared.name === one.name)) ?? [],
+    );
+  });
+  const problems = [...problemsOf(path, groups), ...own.flat()];
+  return {
+    id: info.super_stream_id,
+    name,
+    link: href(path),
+    label: 'super stream',
+    samples,
+    problems,
+  };
 }
 
 async function queueRow(name: string): Promise<Row> {
-  const { info, findings, samples } = await loadQueue(name);
-  const problems = findings.length > 0 ? [{ name, link: href(['queues', name]), findings }] : [];
-  return { id: info.queue_id, name, samples, problems };
+  const { info, isDeadLetterQueue, findings, samples } = await loadQueue(name);
+  const link = href(['queues', name]);
+  const problems = findings.length > 0 ? [{ name, link, findings }] : [];
+  return {
+    id: info.queue_id,
+    name,
+    link,
+    ...(isDeadLetterQueue && { label: 'dead letters' }),
+    samples,
+    problems,
+  };
 }

@@ -1,17 +1,50 @@
 /** Loads a queue, and records a sample for the plots. */
 import type { QueueInfo } from '../../client/connect.ts';
 import { diagnoseQueue, type Finding } from '../../health/diagnosis.ts';
-import { record, type Sample } from '../health/history.ts';
+import { collect, optional } from '../../health/loading.ts';
+import { deadLetterQueues, LISTED_MAX } from '../../health/topology.ts';
+import { record, type Sample, stalledMs } from '../health/history.ts';
+import { cached } from '../shared/polling.ts';
 import { client } from '../shared/session.ts';
 
-export async function loadQueue(
-  name: string,
-): Promise<{ info: QueueInfo; findings: Finding[]; samples: readonly Sample[] }> {
+export interface QueueStatus {
+  readonly info: QueueInfo;
+  readonly isDeadLetterQueue: boolean;
+  readonly findings: Finding[];
+  readonly samples: readonly Sample[];
+}
+
+export async function loadQueue(name: string): Promise<QueueStatus> {
   const info = await client.queue(name).describe();
-  const { depth, oldest_age_ms: oldestMs } = info;
+  const { queue_id: id, depth, published = null, oldest_age_ms: lag } = info;
+  const finished = published === null ? null : published - depth;
+  const isDeadLetterQueue = await holdsDeadLetters(info);
   return {
     info,
-    findings: diagnoseQueue(info, false),
-    samples: record(info.queue_id, { total: depth, size: depth, lag: oldestMs / 1_000 }),
+    isDeadLetterQueue,
+    findings: diagnoseQueue(info, isDeadLetterQueue, stalledMs(id, finished, depth)),
+    samples: record(id, { published, finished, size: depth, lag }),
   };
+}
+
+async function holdsDeadLetters({
+  name,
+  ready,
+  members,
+  effective_settings: settings,
+}: QueueInfo): Promise<boolean> {
+  const targets = await cached('dead-letter queues', async () =>
+    deadLetterQueues(
+      client,
+      (await optional(collect(client.queues({ limit: LISTED_MAX })))) ?? [],
+      [],
+    ),
+  );
+  if (targets.has(name)) return true;
+  // Listing every group costs too much, so their targets are known by their first message. A peek would postpone `expires`.
+  const isSet = (setting: string) => (settings[setting]?.value ?? null) !== null;
+  if (ready === 0 || members > 0 || isSet('expires') || isSet('dead_letter_exchange')) return false;
+  return cached(`first of ${name}`, async () =>
+    Boolean((await optional(client.queue(name).get()))?.[0]?.headers['x-death']),
+  );
 }

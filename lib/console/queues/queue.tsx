@@ -1,19 +1,19 @@
 /** One queue: its counts, its next messages and its settings. */
+
 import type { VNode } from 'preact';
 import { bytes, count, duration, plural } from '../../health/units.ts';
+import { Edit } from '../editing/resources.tsx';
 import { PushCard } from '../groups/push.tsx';
 import { Findings } from '../health/findings.tsx';
 import { Plots } from '../health/plots.tsx';
 import { DestinationActions } from '../shared/destination-actions.tsx';
 import { Action, Input } from '../shared/forms.tsx';
-import { Await, Card, Fields, Heading, Tabs } from '../shared/layout.tsx';
-import { currentQuery, href, withQuery } from '../shared/location.ts';
-import { MessageContent } from '../shared/message.tsx';
-import { PAGE_SIZE } from '../shared/paging.tsx';
+import { Await, Fields, Heading, Tabs } from '../shared/layout.tsx';
+import { href } from '../shared/location.ts';
 import { usePoll } from '../shared/polling.ts';
 import { client } from '../shared/session.ts';
 import { EffectiveSettings } from '../shared/settings.tsx';
-import { MessageTable } from '../streams/messages.tsx';
+import { Peek } from './peek.tsx';
 import { loadQueue } from './queue-status.ts';
 
 export function QueueView({
@@ -27,12 +27,16 @@ export function QueueView({
   const link = (to: string) => href(['queues', name, to]);
   return (
     <>
-      <Heading kind="Queue" title={name}>
+      <Heading kind={loaded.data?.isDeadLetterQueue ? 'Dead-letter queue' : 'Queue'} title={name}>
         {loaded.data && (
           <>
             <Findings findings={loaded.data.findings} />
             {loaded.data.info.ready > 0 && <Redrive name={name} />}
-            <DestinationActions kind="queue" name={name} />
+            <DestinationActions
+              kind="queue"
+              name={name}
+              hasPriorities={loaded.data.info.type === 'priority'}
+            />
           </>
         )}
       </Heading>
@@ -58,12 +62,14 @@ export function QueueView({
               links={{ Status: link('status'), Messages: link('messages') }}
             />
             {tab === 'messages' ? (
-              <Peek name={name} />
+              <Peek name={name} ready={info.ready} />
             ) : (
               <>
-                {info.push && <PushCard push={client.queue(name).push} />}
                 <Plots kind="queues" samples={samples} />
-                <EffectiveSettings settings={info.effective_settings} />
+                <PushCard push={client.queue(name).push} isSet={info.push !== undefined} />
+                <EffectiveSettings settings={info.effective_settings}>
+                  <Edit kind="queue" name={name} settings={info.settings} />
+                </EffectiveSettings>
               </>
             )}
           </>
@@ -90,31 +96,5 @@ function Redrive({ name }: { name: string }): VNode {
       <Input label="Only with this reason" name="reason" placeholder="Any reason" />
       <Input label="To this queue" name="to" placeholder="The queue that each died in" />
     </Action>
-  );
-}
-
-/** Does not poll, because each peek postpones the queue's expiry (SPEC Q7). */
-function Peek({ name }: { name: string }): VNode {
-  const loaded = usePoll(() => client.queue(name).get({ max: PAGE_SIZE, mode: 'peek' }), [], 0);
-  const selected = loaded.data?.find(({ offset }) => String(offset) === currentQuery()['at']);
-  return (
-    <div class="split">
-      <Card
-        title="Next messages"
-        tools={<span class="muted">A snapshot. They stay in the queue.</span>}
-      >
-        <Await value={loaded}>
-          {(messages) => <MessageTable messages={messages} empty="No messages are waiting." />}
-        </Await>
-      </Card>
-      {selected && (
-        <Card
-          title={`Message ${selected.offset}`}
-          tools={<a href={withQuery({ at: '' })}>Close</a>}
-        >
-          <MessageContent message={selected} />
-        </Card>
-      )}
-    </div>
   );
 }

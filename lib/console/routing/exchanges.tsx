@@ -1,6 +1,9 @@
 /** The list of exchanges, and one exchange with its bindings. */
+
 import type { VNode } from 'preact';
-import type { Exchange, OutgoingMessage } from '../../client/connect.ts';
+import type { Binding, Exchange, OutgoingMessage } from '../../client/connect.ts';
+import { Delete, Editor } from '../editing/editor.tsx';
+import { Create } from '../editing/resources.tsx';
 import { time } from '../shared/format.ts';
 import { Action } from '../shared/forms.tsx';
 import { Await, Badge, Card, Heading, Table } from '../shared/layout.tsx';
@@ -20,6 +23,7 @@ export function Exchanges(): VNode {
     <>
       <Heading title="Exchanges">
         <Search />
+        <Create kind="exchange" />
       </Heading>
       <Await value={page}>
         {({ items, next }) => (
@@ -64,6 +68,11 @@ export function ExchangeView({ name }: { name: string }): VNode {
         {loaded.data?.internal === false && (
           <Publish send={(message) => route(exchange, message)} />
         )}
+        {loaded.data && !name.startsWith('amq.') && (
+          <Delete name={name} resource={exchange} next={href(['exchanges'])}>
+            This deletes the exchange and its bindings. Its destinations keep their messages.
+          </Delete>
+        )}
       </Heading>
       <Await value={loaded}>
         {(info) =>
@@ -101,7 +110,24 @@ async function route(exchange: Exchange, message: OutgoingMessage): Promise<stri
 function Bindings({ exchange }: { exchange: Exchange }): VNode {
   const page = usePage((options) => exchange.bindings(options));
   return (
-    <Card title="Bindings">
+    <Card
+      title="Bindings"
+      tools={
+        <Editor
+          label="Bind"
+          title="New binding"
+          operation="post exchanges/{exchange}/bindings"
+          main={['destination_type', 'destination', 'routing_key', 'arguments']}
+          save={({
+            destination_type: destinationType,
+            routing_key: routingKey = '',
+            ...rest
+          }: Binding) =>
+            exchange.bind({ ...rest, destinationType, routingKey }).then(() => 'Added the binding.')
+          }
+        />
+      }
+    >
       <Await value={page}>
         {({ items, next }) => (
           <>

@@ -1,5 +1,9 @@
 /** Policies and operator policies. Each resource's own view shows their effect. */
+
 import type { VNode } from 'preact';
+import type { PolicyEntry } from '../../client/connect.ts';
+import { optional } from '../../health/loading.ts';
+import { Delete, Editor } from '../editing/editor.tsx';
 import { valueText } from '../shared/format.ts';
 import { Await, Heading, Table, Tabs } from '../shared/layout.tsx';
 import { Pager, Search, usePage } from '../shared/paging.tsx';
@@ -14,6 +18,7 @@ export function Policies({ isOperator }: { isOperator: boolean }): VNode {
     <>
       <Heading title={title}>
         <Search />
+        <PolicyEditor isOperator={isOperator} />
       </Heading>
       <Tabs label="Kind of policy" links={LINKS} current={LINKS[title]} />
       <Await value={page}>
@@ -39,6 +44,18 @@ export function Policies({ isOperator }: { isOperator: boolean }): VNode {
                     )),
                 ],
                 ['Priority', ({ priority }) => priority, 'number'],
+                [
+                  'Action',
+                  (policy) => (
+                    <span class="row end tools">
+                      <PolicyEditor isOperator={isOperator} current={policy} />
+                      <Delete name={policy.name} resource={policyOf(isOperator, policy.name)}>
+                        Its settings stop applying to the resources that it matches.
+                      </Delete>
+                    </span>
+                  ),
+                  'number',
+                ],
               ]}
             />
             <Pager next={next} />
@@ -46,5 +63,37 @@ export function Policies({ isOperator }: { isOperator: boolean }): VNode {
         )}
       </Await>
     </>
+  );
+}
+
+function policyOf(isOperator: boolean, name: string) {
+  return isOperator ? client.operatorPolicy(name) : client.policy(name);
+}
+
+function PolicyEditor({
+  isOperator,
+  current,
+}: {
+  isOperator: boolean;
+  current?: PolicyEntry;
+}): VNode {
+  const save = async ({ definition = {}, ...body }: PolicyEntry, name: string) => {
+    const policy = policyOf(isOperator, current?.name ?? name);
+    if (!current && (await optional(policy.describe())))
+      throw Object.assign(new Error('This policy exists. Edit it, or choose another name.'), {
+        code: 'name_taken',
+      });
+    await policy.set({ ...body, definition });
+    return 'Saved the policy.';
+  };
+  return (
+    <Editor
+      {...(current
+        ? { current, label: 'Edit', title: `Policy ${current.name}` }
+        : { isNew: true, label: 'Create policy', title: 'New policy' })}
+      operation={`put ${isOperator ? 'operator-' : ''}policies/{policy}`}
+      main={['pattern', 'apply_to', 'definition.max-length', 'definition.max-age']}
+      save={save}
+    />
   );
 }

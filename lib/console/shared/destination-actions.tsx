@@ -1,16 +1,20 @@
 /** Publish, purge and delete, for a stream or a queue. */
+
 import type { VNode } from 'preact';
 import { plural } from '../../health/units.ts';
+import { Delete } from '../editing/editor.tsx';
 import { time } from './format.ts';
-import { Action } from './forms.tsx';
-import { href, navigate } from './location.ts';
+import { Action, Input } from './forms.tsx';
+import { href } from './location.ts';
 import { Publish } from './publish.tsx';
 import { client } from './session.ts';
 
 export function DestinationActions({
   kind,
   name,
+  hasPriorities = false,
 }: {
+  hasPriorities?: boolean;
   kind: 'stream' | 'queue';
   name: string;
 }): VNode {
@@ -26,7 +30,9 @@ export function DestinationActions({
           if (delayed) return `Delayed until ${time(delayed.due)}.`;
           return start === null ? 'Skipped as a duplicate.' : `Stored at offset ${start}.`;
         }}
-      />
+      >
+        {hasPriorities && <Input label="Priority" name="priority" placeholder="0" />}
+      </Publish>
       <Action
         label="Purge"
         tone="danger"
@@ -38,18 +44,9 @@ export function DestinationActions({
           {kind === 'queue' ? 'its waiting messages' : 'all of its messages, read or not'}.
         </p>
       </Action>
-      <Action
-        label="Delete"
-        tone="danger"
-        title={`Delete ${name}?`}
-        run={async () => {
-          await destination.delete();
-          navigate(href([]));
-          return `Deleted ${name}.`;
-        }}
-      >
-        <p>This permanently deletes the {kind}, its messages and the progress of its readers.</p>
-      </Action>
+      <Delete name={name} resource={destination} next={href([])}>
+        This permanently deletes the {kind}, its messages and the progress of its readers.
+      </Delete>
     </>
   );
 }

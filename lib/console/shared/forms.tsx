@@ -1,10 +1,26 @@
 /** Forms, and the dialog that every change goes through. */
-import type { ComponentChildren as Children, VNode } from 'preact';
-import { useLayoutEffect, useRef, useState } from 'preact/hooks';
+import { type ComponentChildren as Children, createContext, type VNode } from 'preact';
+import { useContext, useId, useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { Problem } from './layout.tsx';
 import { events, refresh } from './session.ts';
 
 export type Values = Record<string, string>;
+
+/** The latest failure of a form, and the input that it concerns. */
+const Failure = createContext<{ error?: unknown; input?: string | undefined }>({});
+
+function inputOf(form: HTMLFormElement, error: unknown): HTMLInputElement | undefined {
+  const { code, details } = Object(error);
+  const inputs = [...form.querySelectorAll<HTMLInputElement>('input, select')];
+  const field = String(details?.field).replace(/\[.*/, '');
+  const byCode = /^(?:invalid_name|name_taken)$/.test(code)
+    ? 'name'
+    : /^(?:stream|queue|exchange)_not_found$/.test(code) && 'destination';
+  return (
+    inputs.find(({ name }) => `${name}.`.startsWith(`${field}.`) || field.startsWith(`${name}.`)) ??
+    inputs.find(({ name }) => name === byCode)
+  );
+}
 
 export function Form({
   submit,
@@ -15,15 +31,19 @@ export function Form({
   style?: 'stack' | 'row';
   children: Children;
 }): VNode {
-  const [error, setError] = useState<unknown>();
+  const [failure, setFailure] = useState<{ error?: unknown; input?: string | undefined }>({});
   const [isBusy, setBusy] = useState(false);
   const run = async (form: HTMLFormElement) => {
     setBusy(true);
-    setError(undefined);
+    setFailure({});
     try {
       await submit(Object.fromEntries(new FormData(form)) as Values);
-    } catch (cause) {
-      setError(cause);
+    } catch (error) {
+      const input = inputOf(form, error);
+      input?.closest('details')?.setAttribute('open', '');
+      input?.focus();
+      if (!input) form.closest('dialog')?.scrollTo(0, 0);
+      setFailure({ error, input: input?.name });
     }
     setBusy(false);
   };
@@ -36,8 +56,8 @@ export function Form({
         if (!isBusy) void run(event.currentTarget);
       }}
     >
-      <Problem error={error} />
-      {children}
+      {failure.input === undefined && <Problem error={failure.error} />}
+      <Failure.Provider value={failure}>{children}</Failure.Provider>
     </form>
   );
 }
@@ -48,19 +68,57 @@ interface InputProps {
   initial?: string | undefined;
   placeholder?: string;
   required?: boolean;
+  choices?: readonly string[] | undefined;
+  /** Backticks mark code. */
+  hint?: string;
 }
 
-export function Input({ label, initial = '', ...attributes }: InputProps): VNode {
-  const input = useRef<HTMLInputElement>(null);
+export function Input({
+  label,
+  initial = '',
+  choices,
+  hint,
+  placeholder,
+  ...given
+}: InputProps): VNode {
+  const input = useRef<HTMLInputElement & HTMLSelectElement>(null);
   // Follows the URL without replacing the element, which would lose focus.
   useLayoutEffect(() => {
     if (input.current) input.current.value = initial;
   }, [initial]);
+  const id = useId();
+  const failure = useContext(Failure);
+  const isInvalid = failure.input === given.name;
+  const attributes = {
+    ...given,
+    id,
+    ref: input,
+    'aria-invalid': isInvalid,
+    'aria-describedby': `${id}-note`,
+  };
   return (
-    <label>
-      {label}
-      <input ref={input} autocomplete="off" spellcheck={false} {...attributes} />
-    </label>
+    <div class="field">
+      <label for={id}>{label}</label>
+      {choices ? (
+        <select {...attributes}>
+          <option value="">{placeholder && `Default: ${placeholder}`}</option>
+          {choices.map((choice) => (
+            <option key={choice}>{choice}</option>
+          ))}
+        </select>
+      ) : (
+        <input autocomplete="off" spellcheck={false} placeholder={placeholder} {...attributes} />
+      )}
+      <div id={`${id}-note`} class="muted">
+        {isInvalid ? (
+          <Problem
+            error={{ message: Object(failure.error).message.replace(`${given.name}: `, '') }}
+          />
+        ) : (
+          hint?.split('`').map((part, at) => (at % 2 === 1 ? <code key={at}>{part}</code> : part))
+        )}
+      </div>
+    </div>
   );
 }
 
@@ -108,7 +166,7 @@ function Dialog({
       <h2>{title}</h2>
       <Form submit={submit}>
         {children}
-        <div class="row end">
+        <div class="row end buttons">
           <button type="button" onClick={close}>
             Back
           </button>

@@ -1,6 +1,8 @@
 /** The building blocks of every view. */
+
 import type { ComponentChildren as Children, VNode } from 'preact';
 import { useEffect } from 'preact/hooks';
+import { withoutHttpAdvice } from '../../health/loading.ts';
 import { valueText } from './format.ts';
 import type { Loaded } from './polling.ts';
 
@@ -53,7 +55,7 @@ export function Problem({ error }: { error: unknown }): VNode | null {
   return (
     <p role="alert" class="notice bad">
       {code === 'connection_failed' && 'The service is unreachable: '}
-      {message}
+      {withoutHttpAdvice(String(message))}
     </p>
   );
 }
@@ -166,7 +168,7 @@ export function Table<Row>({ rows, id, columns, empty, selected }: TableProps<Ro
           {rows.map((row) => (
             <tr key={id(row)} aria-current={String(id(row)) === selected}>
               {columns.map(([heading, cell, style]) => (
-                <td key={heading} class={style}>
+                <td key={heading} class={style} data-label={heading}>
                   {cell(row)}
                 </td>
               ))}

@@ -17,18 +17,39 @@ export function bodyText(
 ): string {
   const start = body.subarray(0, limit);
   const isCut = body.length > limit;
-  const charset = /; *charset="?([\w.:-]+)/i.exec(contentType)?.[1];
-  let text: string;
-  try {
-    text = new TextDecoder(charset, { fatal: true }).decode(start, { stream: isCut });
-  } catch {
-    text = `hex ${Array.from(start, (byte) => byte.toString(16).padStart(2, '0')).join(' ')}`;
-  }
+  const text =
+    decode({ contentType }, start, isCut) ??
+    `hex ${Array.from(start, (byte) => byte.toString(16).padStart(2, '0')).join(' ')}`;
   return isCut ? `${text}…` : text;
 }
 
+function decode(
+  { contentType }: Pick<Message, 'contentType'>,
+  part: Uint8Array,
+  isCut: boolean,
+): string | undefined {
+  const charset = /; *charset="?([\w.:-]+)/i.exec(contentType)?.[1];
+  try {
+    return new TextDecoder(charset, { fatal: true }).decode(part, { stream: isCut });
+  } catch {
+    return undefined;
+  }
+}
+
+/** Marks the field names of indented JSON. */
+function highlighted(text: string): (VNode | string)[] {
+  const parts = /^[[{]\n/.test(text) ? text.split(/(?<= {2})("[^"\n]*")(?=: )/) : [text];
+  return parts.map((part, at) => (at % 2 === 1 ? <b key={at}>{part}</b> : part));
+}
+
+/** Ignores case. Searches the key, the headers and the whole body. */
+export function contains(message: Message, text: string): boolean {
+  const parts = [message.key ?? '', message.headersText, decode(message, message.body, false)];
+  return parts.some((part) => part?.toLowerCase().includes(text.toLowerCase()));
+}
+
 export function Code({ title, text }: { title: string; text: string }): VNode {
-  const formatted = useMemo(() => indentJson(text), [text]);
+  const formatted = useMemo(() => highlighted(indentJson(text)), [text]);
   return (
     <>
       <h3>{title}</h3>
@@ -119,7 +140,15 @@ export function MessageContent({ message }: { message: Omit<Message, 'offset'> }
         title={body.length > SHOWN_BYTES_MAX ? `Body (first ${bytes(SHOWN_BYTES_MAX)})` : 'Body'}
         text={bodyText(message, SHOWN_BYTES_MAX)}
       />
-      <div>
+      <div class="row">
+        {isSecureContext && (
+          <button
+            type="button"
+            onClick={() => navigator.clipboard.writeText(bodyText(message, body.length))}
+          >
+            Copy body
+          </button>
+        )}
         <button type="button" onClick={() => download(message)}>
           Download body
         </button>

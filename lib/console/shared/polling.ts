@@ -69,3 +69,17 @@ export function usePoll<Data>(
   }, [key, isActive, changes, delayMs]);
   return state.key === key ? state : {};
 }
+
+const CACHE_MS = 60_000;
+const cache = new Map<string, { value: Promise<unknown>; until: number }>();
+events.addEventListener('change', () => cache.clear());
+
+/** For facts that rarely change. An action or a refresh loads them again. */
+export function cached<Value>(key: string, load: () => Promise<Value>): Promise<Value> {
+  const found = cache.get(key);
+  if (found && found.until > Date.now()) return found.value as Promise<Value>;
+  const value = load();
+  cache.set(key, { value, until: Date.now() + CACHE_MS });
+  value.catch(() => cache.delete(key));
+  return value;
+}

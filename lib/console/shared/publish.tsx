@@ -35,7 +35,9 @@ export function Publish({
 }
 
 /** Sends the body as typed, so that numbers keep their precision. */
-function messageOf({ body = '', type, key, routingKey, headers, delay }: Values): OutgoingMessage {
+function messageOf(values: Values): OutgoingMessage {
+  const { body = '', type, key, routingKey, headers, delay, priority } = values;
+  if (priority && !/^\d+$/.test(priority)) throw new Error('The priority must be a whole number.');
   if (delay && !(Number(delay) >= 0))
     throw new Error('The delay must be a number of seconds, such as 90.');
   const isJson = !type && /^\s*[[{]/.test(body);
@@ -48,6 +50,7 @@ function messageOf({ body = '', type, key, routingKey, headers, delay }: Values)
     ...(key && { key }),
     ...(routingKey && { routingKey }),
     ...(headers && { headers: parseJson<Values>('Headers', headers) }),
+    ...(priority && { properties: { priority: Number(priority) } }),
     ...(delay && { delayMs: Math.round(Number(delay) * 1_000) }),
   };
 }

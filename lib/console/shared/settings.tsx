@@ -8,11 +8,13 @@ import { href } from './location.ts';
 
 export function EffectiveSettings({
   settings,
+  children,
 }: {
+  children?: VNode;
   settings: StreamInfo['effective_settings'];
 }): VNode {
   return (
-    <Card title="Effective settings">
+    <Card title="Effective settings" tools={children}>
       <Table
         rows={Object.entries(settings)}
         id={([name]) => name}

@@ -7,18 +7,20 @@ import { parseJson, position, time } from '../shared/format.ts';
 import { Form, Input } from '../shared/forms.tsx';
 import { Await, Badge, Card, Problem, Table } from '../shared/layout.tsx';
 import { currentQuery, navigate, withQuery } from '../shared/location.ts';
-import { bodyText, StoredMessage } from '../shared/message.tsx';
+import { bodyText, contains, StoredMessage } from '../shared/message.tsx';
 import { type Loaded, useEvent, usePoll, useVisible } from '../shared/polling.ts';
 import { client, events } from '../shared/session.ts';
 
 const ROWS = 50;
-/** How far back a filtered tail starts. */
+/** How far back a filtered tail starts, and how many messages one search for text downloads. */
 const FILTER_WINDOW = 10_000;
+const SEARCH_BYTES_MAX = 32 * 2 ** 20;
+const FILTER_NOTE = 'A filter matches the key or headers; to find part of a body, search for text.';
 /** Rendering is limited to this interval, whatever the message rate. */
 const RENDER_EVERY_MS = 250;
 
 export function Messages({ info }: { info: StreamInfo }): VNode {
-  const { from, filter = '', at } = currentQuery();
+  const { from, filter = '', text = '', at } = currentQuery();
   return (
     <>
       <Form style="row" submit={(values) => navigate(withQuery({ ...values, at: '' }))}>
@@ -34,11 +36,12 @@ export function Messages({ info }: { info: StreamInfo }): VNode {
           initial={filter}
           placeholder="key=value, header=value, filter values or JSON"
         />
+        <Input label="Text in key, headers or body" name="text" initial={text} />
         <button type="submit">Apply</button>
       </Form>
       <div class="split">
-        {from ? (
-          <History info={info} from={from} filter={filter} />
+        {from || text ? (
+          <History info={info} from={from || `-${FILTER_WINDOW}`} filter={filter} text={text} />
         ) : (
           <Tail key={filter} info={info} filter={filter} />
         )}
@@ -123,7 +126,7 @@ function Tail({ info, filter }: { info: StreamInfo; filter: string }): VNode {
         onSelect={() => setPaused(true)}
         empty={
           filter
-            ? `Waiting for a match, from the last ${count(FILTER_WINDOW)} messages on.`
+            ? `Waiting for a match, from the last ${count(FILTER_WINDOW)} messages on. ${FILTER_NOTE}`
             : 'Waiting for messages.'
         }
       />
@@ -134,56 +137,81 @@ function Tail({ info, filter }: { info: StreamInfo; filter: string }): VNode {
   );
 }
 
-function History({
-  info,
-  from,
-  filter,
-}: {
+interface Selection {
   info: StreamInfo;
   from: string;
   filter: string;
-}): VNode {
-  const loaded = usePoll(
-    async (signal) => {
-      let missing = 0;
-      const messages = await Array.fromAsync(
-        client.read({
-          stream: info.name,
-          from: position(from),
-          ...parseFilter(filter),
-          limit: ROWS,
-          signal,
-          onGap(gap) {
-            missing += gap.missing;
-          },
-        }),
-      );
-      return { messages, missing, last: messages[ROWS - 1] };
-    },
-    [from, filter],
-    0,
-  );
+  text: string;
+}
+
+async function find({ info, from, filter, text }: Selection, signal: AbortSignal) {
+  const result = {
+    messages: [] as Message[],
+    missing: 0,
+    seen: 0,
+    next: undefined as number | undefined,
+  };
+  const limit = text ? FILTER_WINDOW : ROWS;
+  const onGap = (gap: { missing: number }) => {
+    result.missing += gap.missing;
+  };
+  let size = 0;
+  for await (const message of client.read({
+    stream: info.name,
+    from: position(from),
+    ...parseFilter(filter),
+    limit,
+    signal,
+    onGap,
+  })) {
+    if (!text || contains(message, text)) result.messages.push(message);
+    size += message.body.length;
+    if (++result.seen === limit || result.messages.length === ROWS || size >= SEARCH_BYTES_MAX)
+      return { ...result, next: message.offset + 1 };
+  }
+  return result;
+}
+
+function History(selection: Selection): VNode {
+  const { info, from, filter, text } = selection;
+  const loaded = usePoll((signal) => find(selection, signal), [from, filter, text], 0);
+  const isLatest = from === `-${FILTER_WINDOW}`;
   return (
     <Card
-      title={`Messages from ${from}`}
+      title={isLatest ? `In the last ${count(FILTER_WINDOW)} messages` : `Messages from ${from}`}
       tools={
-        <a class="button" href={withQuery({ from: '', at: '' })}>
+        <a class="button" href={withQuery({ from: '', text: '', at: '' })}>
           Go live
         </a>
       }
     >
       <Await value={loaded}>
-        {({ messages, missing, last }) => (
+        {({ messages, missing, seen, next }) => (
           <>
             {missing > 0 && (
               <p class="notice warn">Messages that are no longer stored: {count(missing)}.</p>
             )}
-            <MessageTable messages={messages} empty="No messages match from this position." />
+            <MessageTable
+              messages={messages}
+              empty={`No messages match from this position. ${filter && !text ? FILTER_NOTE : ''}`}
+            />
             <div class="row end">
-              {!filter && <Older first={info.first} before={messages[0]?.offset ?? info.next} />}
-              {last && (
-                <a class="button" href={withQuery({ from: last.offset + 1 })}>
-                  Newer
+              {text && (
+                <span class="muted">
+                  Searched {count(seen)} of {count(info.messages)} messages.
+                </span>
+              )}
+              {text && isLatest && info.messages > FILTER_WINDOW && (
+                <a class="button" href={withQuery({ from: 'first' })}>
+                  Search from the first
+                </a>
+              )}
+              {!filter && !text && (
+                <Older first={info.first} before={messages[0]?.offset ?? info.next} />
+              )}
+              {next !== undefined && next < info.next && (
+                <a class="button" href={withQuery({ from: next })}>
+                  {text ? 'Search further' : 'Newer'}
                 </a>
               )}
             </div>

@@ -1,16 +1,56 @@
-/** Loads a stream with its readers, and records a sample for the plots. */
+/** Loads a stream or super stream with its readers, and records a sample for the plots. */
 import type { ConsumerInfo, GroupInfo, StreamInfo } from '../../client/connect.ts';
+import { diagnoseGroup, type Finding } from '../../health/diagnosis.ts';
 import { loadEach, optional } from '../../health/loading.ts';
-import { record, type Sample } from '../health/history.ts';
+import { digest, extended, record, type Sample, stalledMs } from '../health/history.ts';
 import { client } from '../shared/session.ts';
 
 export const READERS_MAX = 100;
+const PAST_MINUTES = 10;
+
+export type GroupStatus = GroupInfo & { readonly findings: readonly Finding[] };
 
 export interface StreamStatus {
   readonly info: StreamInfo;
-  readonly groups: readonly GroupInfo[];
+  readonly groups: readonly GroupStatus[];
   readonly consumers: readonly ConsumerInfo[];
   readonly samples: readonly Sample[];
+}
+
+/** Unlike the committed offset, this advances while one slow message stays in flight. */
+function finishedBy(group: GroupInfo): number {
+  const delivered = (group.partitions ?? [group]).reduce(
+    (sum, { claimed = 0 }) => sum + claimed,
+    0,
+  );
+  return delivered - group.inflight - group.ready - group.deferred;
+}
+
+function observe(
+  { id, published, size }: { id: string; published: number; size: number | null },
+  infos: readonly GroupInfo[],
+  consumers: readonly ConsumerInfo[] = [],
+): Pick<StreamStatus, 'groups' | 'samples'> {
+  const groups = infos.map((group) => ({
+    ...group,
+    findings: diagnoseGroup(
+      group,
+      Date.now(),
+      stalledMs(`${id} ${group.name}`, finishedBy(group), group.lag.messages),
+    ),
+  }));
+  const readers = [...groups, ...consumers];
+  const samples = record(id, {
+    published,
+    finished: [...groups.map(finishedBy), ...consumers.map(({ next }) => next)].reduce(
+      (a, b) => a + b,
+      0,
+    ),
+    readers: digest(readers.map(({ name }) => name)),
+    size,
+    lag: Math.max(0, ...readers.map(({ lag }) => lag.messages)),
+  });
+  return { groups, samples };
 }
 
 export async function loadStream(stream: string, signal: AbortSignal): Promise<StreamStatus> {
@@ -20,7 +60,43 @@ export async function loadStream(stream: string, signal: AbortSignal): Promise<S
   );
   signal.throwIfAborted();
   const consumers = await Array.fromAsync(client.stream(stream).consumers({ limit: READERS_MAX }));
-  const lag = Math.max(0, ...[...groups, ...consumers].map((reader) => reader.lag.messages));
-  const samples = record(info.stream_id, { total: info.next, size: info.bytes, lag });
-  return { info, groups, consumers, samples };
+  const source = { id: info.stream_id, published: info.next, size: info.bytes };
+  return { info, consumers, ...observe(source, groups, consumers) };
+}
+
+export async function loadSuperStream(superStream: string, signal: AbortSignal) {
+  const source = client.superStream(superStream);
+  const info = await source.describe();
+  const entries = await Array.fromAsync(source.groups({ limit: READERS_MAX }));
+  const groups = await loadEach(entries, signal, ({ name }) =>
+    optional(client.group({ superStream, name }).info()),
+  );
+  const published = info.partitions.reduce((sum, { next }) => sum + next, 0);
+  return { info, ...observe({ id: info.super_stream_id, published, size: null }, groups) };
+}
+
+/** A stream is its own history: the offset at the start of each past minute gives the publish rate. */
+export async function loadPast(
+  { name, first }: StreamInfo,
+  signal: AbortSignal,
+): Promise<Sample[]> {
+  const now = Date.now() / 1_000;
+  const minutes = Array.from({ length: PAST_MINUTES }, (_, at) => PAST_MINUTES - at);
+  const offsets = await loadEach(minutes, signal, (ago) => client.stream(name).resolve(`${ago}m`));
+  return offsets.reduce<Sample[]>((samples, offset, at) => {
+    // Retention may have dropped the messages of that time.
+    const published = first > 0 && offset <= first ? null : offset;
+    return extended(
+      samples,
+      { published, finished: null, size: null, lag: null },
+      now - 60 * (PAST_MINUTES - at),
+    );
+  }, []);
+}
+
+/** The past up to the first sample that this tab took, and then the samples. */
+export function withPast(past: readonly Sample[], [first, ...rest]: readonly Sample[]): Sample[] {
+  if (!first) return [];
+  const earlier = past.filter(({ seconds }) => seconds < first.seconds - 1);
+  return [...extended(earlier, first, first.seconds), ...rest];
 }

@@ -1,6 +1,8 @@
 /** One stream, with tabs for its messages, readers, storage and settings. */
+
 import type { VNode } from 'preact';
 import { bytes, count } from '../../health/units.ts';
+import { Edit } from '../editing/resources.tsx';
 import { GroupTable } from '../groups/group.tsx';
 import { Plots } from '../health/plots.tsx';
 import { DestinationActions } from '../shared/destination-actions.tsx';
@@ -11,7 +13,7 @@ import { usePoll } from '../shared/polling.ts';
 import { EffectiveSettings } from '../shared/settings.tsx';
 import { Messages } from './messages.tsx';
 import { Segments } from './segments.tsx';
-import { loadStream, READERS_MAX, type StreamStatus } from './stream-status.ts';
+import { loadPast, loadStream, READERS_MAX, type StreamStatus, withPast } from './stream-status.ts';
 
 export function StreamView({
   name,
@@ -55,7 +57,11 @@ export function StreamView({
               {tab === 'messages' && <Messages key={info.stream_id} info={info} />}
               {tab === 'readers' && <Readers {...status} />}
               {tab === 'storage' && <Segments {...status} />}
-              {tab === 'settings' && <EffectiveSettings settings={info.effective_settings} />}
+              {tab === 'settings' && (
+                <EffectiveSettings settings={info.effective_settings}>
+                  <Edit kind="stream" name={name} settings={info.settings} />
+                </EffectiveSettings>
+              )}
             </>
           );
         }}
@@ -65,9 +71,10 @@ export function StreamView({
 }
 
 function Readers({ info, groups, consumers, samples }: StreamStatus): VNode {
+  const { data: past = [] } = usePoll((signal) => loadPast(info, signal), [info.stream_id], 0);
   return (
     <>
-      <Plots kind="streams" samples={samples} />
+      <Plots kind="streams" samples={withPast(past, samples)} />
       <GroupTable parent={['streams', info.name]} groups={groups} />
       <Card title="Consumers">
         <Table

@@ -1,14 +1,17 @@
 /** Super streams, their partitions and their groups. */
+
 import type { VNode } from 'preact';
-import { loadEach, optional } from '../../health/loading.ts';
 import { count } from '../../health/units.ts';
+import { Delete } from '../editing/editor.tsx';
+import { Create } from '../editing/resources.tsx';
 import { GroupTable } from '../groups/group.tsx';
 import { time } from '../shared/format.ts';
 import { Await, Card, Heading, Table } from '../shared/layout.tsx';
 import { href } from '../shared/location.ts';
-import { loadPage, Pager, Search, usePage } from '../shared/paging.tsx';
+import { Pager, Search, usePage } from '../shared/paging.tsx';
 import { usePoll } from '../shared/polling.ts';
 import { client } from '../shared/session.ts';
+import { loadSuperStream, READERS_MAX } from './stream-status.ts';
 
 export function SuperStreams(): VNode {
   const page = usePage(client.superStreams);
@@ -16,6 +19,7 @@ export function SuperStreams(): VNode {
     <>
       <Heading title="Super streams">
         <Search />
+        <Create kind="super stream" />
       </Heading>
       <Await value={page}>
         {({ items, next }) => (
@@ -39,26 +43,27 @@ export function SuperStreams(): VNode {
 }
 
 export function SuperStreamView({ name: superStream }: { name: string }): VNode {
-  const loaded = usePoll(
-    async (signal) => {
-      const source = client.superStream(superStream);
-      const { partitions } = await source.describe();
-      const { items, next } = await loadPage((options) => source.groups(options));
-      const groups = await loadEach(items, signal, ({ name }) =>
-        optional(client.group({ superStream, name }).info()),
-      );
-      return { partitions, groups, next };
-    },
-    [location.hash],
-  );
+  const loaded = usePoll((signal) => loadSuperStream(superStream, signal));
   return (
     <>
-      <Heading kind="Super stream" title={superStream} />
+      <Heading kind="Super stream" title={superStream}>
+        {loaded.data && (
+          <Delete
+            name={superStream}
+            resource={client.superStream(superStream)}
+            next={href(['super-streams'])}
+          >
+            This permanently deletes all partitions, their messages and their groups.
+          </Delete>
+        )}
+      </Heading>
       <Await value={loaded}>
-        {({ partitions, groups, next }) => (
+        {({ info: { partitions }, groups }) => (
           <>
             <GroupTable parent={['super-streams', superStream]} groups={groups} />
-            <Pager next={next} />
+            {groups.length === READERS_MAX && (
+              <p class="muted">These are the first {READERS_MAX} groups.</p>
+            )}
             <Card title="Partitions">
               <Table
                 rows={partitions}

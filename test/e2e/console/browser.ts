@@ -55,8 +55,14 @@ export const textOf = (locator) => expect.poll(() => locator.innerText());
 export async function act(page, name, fields = {}) {
   await press(page, name);
   const dialog = page.getByRole('dialog');
-  for (const [label, value] of Object.entries(fields))
-    await dialog.getByLabel(label, { exact: true }).fill(value);
+  await dialog.waitFor();
+  await expect.poll(() => dialog.getByText('Loading…').count()).toBe(0);
+  for (const [label, value] of Object.entries(fields)) {
+    const input = dialog.getByLabel(label, { exact: true });
+    if (!(await input.isVisible())) await dialog.getByText('More settings').click();
+    const isSelect = await input.evaluate((element) => element.tagName === 'SELECT');
+    await (isSelect ? input.selectOption(value) : input.fill(value));
+  }
   await press(dialog, name);
 }
 
@@ -76,6 +82,9 @@ export async function audit(page, name) {
       violations.map(({ id, nodes }) => id + ': ' + nodes[0].html))`);
     expect.soft(violations, `${name}, ${colorScheme}`).toEqual([]);
     expect.soft(await page.evaluate('document.documentElement.scrollWidth'), name).toBe(size.width);
+    const hidden = await page.evaluate(`[...document.querySelectorAll('button')]
+      .filter((one) => one.getBoundingClientRect().right > innerWidth).map((one) => one.textContent)`);
+    expect.soft(hidden, `buttons off screen in ${name}`).toEqual([]);
     const folder = process.env.SCREENSHOTS;
     if (folder) await page.screenshot({ path: `${folder}/${name}-${colorScheme}.png` });
   }

@@ -59,7 +59,7 @@ test('an empty server shows how to publish, and names and content stay text', as
   await region(page, 'Publish your first message').waitFor();
 });
 
-test('is it healthy: a stuck stream comes first, even from another page', async ({
+test('is it healthy: a stream with failures comes first, even from another page', async ({
   page,
   url,
   varve,
@@ -70,7 +70,7 @@ test('is it healthy: a stuck stream comes first, even from another page', async 
 
   await page.goto(url);
   await textOf(region(page, 'Needs attention')).toMatch(/orders \/ billing\s+3 dead messages/);
-  await textOf(rows(region(page, 'Streams')).first()).toMatch(/^orders\s+stuck/);
+  await textOf(rows(region(page, 'Streams')).first()).toMatch(/^orders\s+waiting/);
   await varve.stream('orders').publish(orders(40));
   await textOf(page.locator('figure.lag strong')).toBe('40');
   await audit(page, 'overview');
@@ -100,7 +100,7 @@ test('what is in this stream: tail, pause, jump, filter and publish', async ({
   await act(page, 'Publish', { Body: '{"id":' });
   await textOf(page.getByRole('alert')).toContain('not valid JSON');
   await audit(page, 'publish');
-  await page.getByLabel('Body').fill('{"id":12345678901234567890}');
+  await page.getByLabel('Body', { exact: true }).fill('{"id":12345678901234567890}');
   await press(page.getByRole('dialog'), 'Publish');
   await textOf(page.locator('.stats')).toContain('5,006');
   await textOf(top).toBe('5004');
@@ -166,11 +166,14 @@ test('why did this message fail: history, redrive and seek', async ({ page, url,
 
   await act(page, 'Redrive message');
   await expect.poll(() => group.describe()).toMatchObject({ dead: 2, ready: 1 });
+  await follow(page, '0');
+  await act(page, 'Discard message');
+  await expect.poll(() => group.describe()).toMatchObject({ dead: 1, ready: 1 });
   await act(page, 'Discard', { 'Only with this reason': 'another' });
   await textOf(page.getByRole('status')).toContain('Discarded 0');
   await act(page, 'Redrive');
   await follow(page, 'Retrying');
-  await expect.poll(() => rows(region(page, 'Messages')).count()).toBe(3);
+  await expect.poll(() => rows(region(page, 'Messages')).count()).toBe(2);
   await act(page, 'Seek', { 'Offset or time': '2' });
   await expect.poll(() => group.info()).toMatchObject({ committed: 2 });
 });
@@ -190,6 +193,10 @@ test('why did this job fail: a dead letter with its error, and its way back', as
   await page.goto(`${url}/#/queues/failed/messages?at=0`);
   await textOf(region(page, 'Message 0')).toContain('not an image');
   await audit(page, 'dead-letter');
+  await act(page, 'Redrive message');
+  await textOf(page.getByRole('status')).toBe('Moved 1 message.');
+  const again = await jobs.receive();
+  await again.nack(again.messages, { terminal: true });
   await act(page, 'Redrive');
   await expect.poll(async () => (await jobs.get())[0]?.text()).toBe('a.png');
 });

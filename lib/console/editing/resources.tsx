@@ -1,0 +1,100 @@
+/** The editors of streams, queues, super streams, exchanges and groups. */
+import type { VNode } from 'preact';
+import type { Group } from '../../client/connect.ts';
+import { href, navigate } from '../shared/location.ts';
+import { client } from '../shared/session.ts';
+import { Editor } from './editor.tsx';
+
+const DEAD_LETTERS = ['dead_letter_exchange', 'dead_letter_routing_key'];
+
+const KINDS = {
+  stream: { open: client.stream, main: ['max_age', 'max_length_bytes'] },
+  queue: { open: client.queue, main: ['delivery_limit', 'backoff.base', ...DEAD_LETTERS] },
+  'super stream': { open: client.superStream, main: ['partitions', 'max_age'] },
+  exchange: { open: client.exchange, main: ['type', 'alternate_exchange'] },
+};
+
+export function Create({ kind }: { kind: keyof typeof KINDS }): VNode {
+  const section = `${kind.replace(' ', '-')}s`;
+  return (
+    <Editor
+      isNew
+      label={`Create ${kind}`}
+      title={`New ${kind}`}
+      operation={`put ${section}/{${kind.replace(' ', '_')}}`}
+      main={KINDS[kind].main}
+      save={async (body, name) => {
+        await KINDS[kind].open(name).declare(body);
+        navigate(href([section, name]));
+        return `Created ${name}.`;
+      }}
+    />
+  );
+}
+
+export function Edit({
+  kind,
+  name,
+  settings,
+}: {
+  kind: 'stream' | 'queue';
+  name: string;
+  settings: object;
+}): VNode {
+  return (
+    <Editor
+      label="Edit settings"
+      title={`Settings of ${name}`}
+      operation={`patch ${kind}s/{${kind}}`}
+      main={KINDS[kind].main}
+      omit={['type', 'max_priority']}
+      current={settings}
+      save={(body) =>
+        client[kind](name)
+          .update(body)
+          .then(() => 'Saved the settings.')
+      }
+    />
+  );
+}
+
+export type Parent = readonly [kind: 'streams' | 'super-streams', name: string];
+
+export function groupOf([kind, source]: Parent, name: string): Group {
+  return client.group(
+    kind === 'streams' ? { stream: source, name } : { superStream: source, name },
+  );
+}
+
+const GROUP_PATH = 'streams/{stream}/groups/{group}';
+const GROUP_MAIN = ['start', 'ordering', 'max_attempts', 'lease'];
+
+export function CreateGroup({ parent }: { parent: Parent }): VNode {
+  return (
+    <Editor
+      isNew
+      label="Create group"
+      title={`New group of ${parent[1]}`}
+      operation={`put ${GROUP_PATH}`}
+      main={GROUP_MAIN}
+      save={async (body, name) => {
+        await groupOf(parent, name).declare(body);
+        navigate(href([...parent, 'groups', name]));
+        return `Created ${name}.`;
+      }}
+    />
+  );
+}
+
+export function EditGroup({ group, settings }: { group: Group; settings: object }): VNode {
+  return (
+    <Editor
+      label="Edit settings"
+      title="Settings of the group"
+      operation={`patch ${GROUP_PATH}`}
+      main={GROUP_MAIN}
+      current={settings}
+      save={(body) => group.update(body).then(() => 'Saved the settings.')}
+    />
+  );
+}

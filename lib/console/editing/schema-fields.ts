@@ -1,0 +1,122 @@
+/** Converts a JSON Schema of the API to form fields, and their texts back to a request body. The service validates it. */
+import { parseJson } from '../shared/format.ts';
+
+export interface Schema {
+  readonly $ref?: string;
+  readonly type?: string | readonly string[];
+  readonly anyOf?: readonly Schema[];
+  readonly enum?: readonly string[];
+  readonly const?: unknown;
+  readonly default?: unknown;
+  readonly description?: string;
+  readonly minLength?: number;
+  readonly properties?: Readonly<Record<string, Schema>>;
+  readonly additionalProperties?: unknown;
+  readonly required?: readonly string[];
+}
+
+export interface Field {
+  /** Nested fields are joined by dots, as in the API's errors. */
+  readonly name: string;
+  readonly description: string;
+  readonly types: readonly string[];
+  readonly choices: readonly string[] | undefined;
+  readonly fallback: string;
+  readonly isRequired: boolean;
+}
+
+type Texts = Readonly<Record<string, string>>;
+
+/** An empty input means "not set". */
+const EMPTY_TEXT = '""';
+
+function variants(schema: Schema): Schema[] {
+  const each =
+    schema.anyOf?.flatMap(variants) ??
+    [schema.type ?? 'string'].flat().map((type) => ({ ...schema, type }));
+  return each.filter(({ type }) => type !== 'null');
+}
+
+function choicesOf(forms: readonly Schema[]): string[] | undefined {
+  const each = forms.map((form) => (form.type === 'boolean' ? ['true', 'false'] : form.enum));
+  return each.every((one) => one !== undefined) ? each.flat() : undefined;
+}
+
+export function fieldsOf({ properties = {}, required = [] }: Schema, prefix = ''): Field[] {
+  return Object.entries(properties).flatMap(([key, schema]) => {
+    const forms = variants(schema);
+    const [first = {}] = forms;
+    if (first.const !== undefined) return [];
+    if (forms.length === 1 && first.properties && first.additionalProperties === false)
+      return fieldsOf(first, `${prefix}${key}.`);
+    const types = forms.map(({ type }) => `${type}`);
+    const notes = [
+      schema.description?.replace(/ Replaced whole.*/, ''),
+      first.minLength === 0 && `Type ${EMPTY_TEXT} for an empty string.`,
+      first.type === 'array' && 'Separate values with commas.',
+      first.type === 'object' && 'A JSON object.',
+    ];
+    return {
+      name: prefix + key,
+      description: notes.filter(Boolean).join(' '),
+      types,
+      choices: choicesOf(forms),
+      fallback: schema.default === '' ? '' : textOf(schema.default),
+      isRequired: prefix === '' && required.includes(key),
+    };
+  });
+}
+
+function textOf(value: unknown): string {
+  if (value === undefined || value === null) return '';
+  if (typeof value !== 'object') return String(value) || EMPTY_TEXT;
+  if (Object.keys(value).length === 0) return '';
+  const isPlain = (item: unknown) => typeof item === 'string' && /^[^\s,[{][^\s,]*$/.test(item);
+  return Array.isArray(value) && value.every(isPlain) ? value.join(', ') : JSON.stringify(value);
+}
+
+export function textsOf(fields: readonly Field[], settings: object): Texts {
+  const at = (name: string) => name.split('.').reduce((value, key) => Object(value)[key], settings);
+  return Object.fromEntries(fields.map(({ name }) => [name, textOf(at(name))]));
+}
+
+function parsed({ name, types }: Field, input: string): unknown {
+  const text = input.trim();
+  const allows = (...names: string[]) => names.some((one) => types.includes(one));
+  if (allows('boolean')) return text === 'true';
+  if (allows('integer', 'number') && /^-?\d{1,15}(?:\.\d+)?$/.test(text)) return Number(text);
+  if (allows('object', 'array') && /^[[{]/.test(text)) {
+    try {
+      return parseJson('This', text);
+    } catch (error) {
+      throw Object.assign(Object(error), { details: { field: name } });
+    }
+  }
+  if (types[0] === 'array') return text.split(',').map((item) => item.trim());
+  return text === EMPTY_TEXT ? '' : text;
+}
+
+/** With `before`, it has only the settings that changed, and null for those that were cleared. */
+export function bodyOf(
+  fields: readonly Field[],
+  texts: Texts,
+  before?: Texts,
+): Record<string, unknown> {
+  const body: Record<string, unknown> = {};
+  const settingOf = ({ name }: Field) => name.replace(/\..*/, '');
+  const changed = new Set(
+    fields.filter(({ name }) => texts[name] !== before?.[name]).map(settingOf),
+  );
+  if (before) for (const setting of changed) body[setting] = null;
+  for (const field of fields) {
+    const text = texts[field.name] ?? '';
+    if (text.trim() === '' || !changed.has(settingOf(field))) continue;
+    const path = field.name.split('.');
+    const parent = path.slice(0, -1).reduce((object, key) => {
+      object[key] ??= {};
+      return Object(object[key]);
+    }, body);
+    parent[path.at(-1) ?? ''] = parsed(field, text);
+  }
+  return body;
+}
