@@ -16,37 +16,38 @@ const EDITOR = { title: 'Push target', main: ['url', 'function', 'concurrency', 
 const PATH = 'queues/{queue}/push';
 
 export function PushCard({ push, isSet }: { push: Push; isSet: boolean }): VNode {
-  const loaded = usePoll(async () => (isSet ? push.describe() : null), [isSet]);
+  const loaded = usePoll<PushInfo | null>(async () => (isSet ? push.describe() : null), [isSet]);
   const [secret, setSecret] = useState<string>();
   const saved = ({ secrets }: PushInfo) => {
     setSecret(secrets?.[0]);
     return 'Saved the target.';
   };
-  const tools = loaded.data ? (
-    <>
-      <Controls push={push} info={loaded.data} />
-      <Editor
-        {...EDITOR}
-        label="Edit target"
-        operation={`patch ${PATH}`}
-        omit={['paused']}
-        current={loaded.data}
-        save={(body) => push.update(body).then(saved)}
-      />
-      <Delete label="Delete target" name="the target" resource={push}>
-        Calls stop. The messages stay, and workers can receive them.
-      </Delete>
-    </>
-  ) : (
-    !isSet && (
-      <Editor
-        {...EDITOR}
-        label="Add target"
-        operation={`put ${PATH}`}
-        save={(body) => push.set(body).then(saved)}
-      />
-    )
-  );
+  const tools =
+    loaded.data !== undefined && loaded.data !== null ? (
+      <>
+        <Controls push={push} info={loaded.data} />
+        <Editor
+          {...EDITOR}
+          label="Edit target"
+          operation={`patch ${PATH}`}
+          omit={['paused']}
+          current={loaded.data}
+          save={(body) => push.update(body).then(saved)}
+        />
+        <Delete label="Delete target" name="the target" resource={push}>
+          Calls stop. The messages stay, and workers can receive them.
+        </Delete>
+      </>
+    ) : (
+      !isSet && (
+        <Editor
+          {...EDITOR}
+          label="Add target"
+          operation={`put ${PATH}`}
+          save={(body) => push.set(body).then(saved)}
+        />
+      )
+    );
   return (
     <Card title="Push" tools={tools}>
       {isSet && secret && (
