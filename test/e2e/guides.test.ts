@@ -31,7 +31,12 @@ async function run(language, code) {
   const [command, ...flags] =
     language === 'sh'
       ? ['bash', '-c', `${CURL}\n${code}`]
-      : [process.execPath, '--input-type=module-typescript', '-e', code];
+      : [
+          process.execPath,
+          '--input-type=module-typescript',
+          '-e',
+          code.replace('varve/client', './lib/client/connect.ts'),
+        ];
   const { stdout } = await promisify(execFile)(command, flags);
   return stdout.split('\r').at(-1);
 }
