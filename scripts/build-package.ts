@@ -11,7 +11,7 @@ import { buildFunctions, bundleForLambda } from './build-functions.ts';
 const ROOT = fileURLToPath(new URL('..', import.meta.url));
 const OUT = join(ROOT, 'build');
 
-const SOURCES = ['lib/**/*.ts', 'scripts/{cost,smoke}/*.ts', 'scripts/command.ts'];
+const SOURCES = ['lib/**/*.ts'];
 const TYPED_ENTRIES = ['lib/client/*.ts', 'lib/cli/start-server.ts', 'lib/cdk/varve.ts'];
 const ASSETS = ['serverless.yml', 'infra/*.{yml,mjs}', 'scripts/local/*.mjs'];
 

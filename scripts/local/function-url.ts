@@ -21,7 +21,7 @@ import type { BufferedResponse } from '../../lib/http/lambda/buffered-response.t
 import type { HttpEvent } from '../../lib/http/lambda/http-event.ts';
 import { createCrossOrigin } from '../../lib/http/shared/cross-origin.ts';
 import { rejectForeign } from '../../lib/http/shared/request.ts';
-import { describeError } from '../command.ts';
+import { describeError } from '../../lib/programs/command.ts';
 import { ownerEnvironment, ownerOf, STACK } from './deploy.ts';
 import { ROOT } from './tools.ts';
 

@@ -7,7 +7,7 @@ import { parseArgs } from 'node:util';
 import { buildInClone, IS_CLONE } from '../../lib/cli/shared/stack.ts';
 import { printableLines } from '../../lib/core/quote.ts';
 import { LOCAL_FLAGS, LOCAL_USAGE } from '../../lib/flags.ts';
-import { describeError, interruptSignal } from '../command.ts';
+import { describeError, interruptSignal } from '../../lib/programs/command.ts';
 import { findStack, osls, REGION, removeStage, STACK, stackOutput } from './deploy.ts';
 import { freePort, startEmulator } from './emulator.ts';
 import { createFunctionUrl, reject } from './function-url.ts';

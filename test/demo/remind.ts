@@ -4,7 +4,7 @@
  */
 import { setTimeout as wait } from 'node:timers/promises';
 import type { Client } from '../../lib/client/connect.ts';
-import type { Target } from '../../scripts/smoke/target.ts';
+import type { Target } from '../../lib/programs/smoke/target.ts';
 import { parseQuake, type Quakes } from './quakes.ts';
 
 const STRONG = 4.8;

@@ -8,7 +8,7 @@ import { createInterface } from 'node:readline';
 import { setTimeout as wait } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import type { Client } from '../../lib/client/connect.ts';
-import type { Target } from '../../scripts/smoke/target.ts';
+import type { Target } from '../../lib/programs/smoke/target.ts';
 import { distanceKm, parseQuake, type Quakes } from './quakes.ts';
 import { magnitudeValues, WATCH } from './watch.ts';
 

@@ -6,8 +6,8 @@ import process from 'node:process';
 import { setTimeout as handle } from 'node:timers/promises';
 import { parseAddress } from '../../lib/cli/shared/address.ts';
 import { connect } from '../../lib/client/connect.ts';
-import { describeError } from '../../scripts/command.ts';
-import { fetchFor } from '../../scripts/smoke/target.ts';
+import { describeError } from '../../lib/programs/command.ts';
+import { fetchFor } from '../../lib/programs/smoke/target.ts';
 import { distanceKm, parseQuake } from './quakes.ts';
 import { WATCH, WATCHED } from './watch.ts';
 

@@ -48,6 +48,8 @@ const ALLOWED = {
     'node:*',
     'node:*/*',
   ],
+  'lib/programs/cost/': ['lib/core/', 'lib/aws/{express,segments}/*', 'node:{process,util}'],
+  'lib/programs/': ['lib/core/', 'lib/client/', 'lib/cli/shared/address.ts', 'node:*', 'node:*/*'],
   'lib/format/': [...PURE, 'node:zlib'],
   'lib/ports/': PURE,
   'lib/process/': ['lib/core/', 'lib/ports/', 'node:{crypto,fs/promises}'],
@@ -90,7 +92,7 @@ function violations(file) {
   const layer = Object.keys(ALLOWED).find((pattern) => matches(file.path, pattern));
   if (layer === undefined) return [`${file.path} belongs to no layer`];
   const isAllowed = (target) =>
-    (target !== OPTIONAL_ENTRY || layer === 'lib/cli/') &&
+    (target !== OPTIONAL_ENTRY || ['lib/cli/', 'lib/programs/'].includes(layer)) &&
     [layer, ...ALLOWED[layer]].some((one) => matches(target, one));
   return importsOf(file)
     .filter((target) => !isAllowed(target))

@@ -72,7 +72,9 @@ describe('nothing in the repository', () => {
 describe('determinism', () => {
   const elsewhere = code.filter(
     (file) =>
-      !/^(?:lib\/(?:cdk|cli|embedded|http|process)\/|lib\/server\.ts$|functions\/)/.test(file.path),
+      !/^(?:lib\/(?:cdk|cli|embedded|http|process|programs)\/|lib\/server\.ts$|functions\/)/.test(
+        file.path,
+      ),
   );
 
   test.each([

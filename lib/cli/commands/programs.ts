@@ -71,9 +71,7 @@ export function addPrograms(program: Command, context: Context): void {
 
   add('cost', 'estimate the monthly AWS bill of a workload')
     .helpOption(false)
-    .action((_, { args }: Command) =>
-      runHere('../../../scripts/cost/cost.ts', [...json(), ...args]),
-    );
+    .action((_, { args }: Command) => runHere('../../programs/cost/cost.ts', [...json(), ...args]));
 
   add('smoke', 'check a running service end to end')
     .helpOption(false)
@@ -87,7 +85,7 @@ export function addPrograms(program: Command, context: Context): void {
           VARVE_PASSWORD: login.password,
         });
       if (context.token) process.env['VARVE_TOKEN'] = context.token;
-      return runHere('../../../scripts/smoke/smoke.ts', [
+      return runHere('../../programs/smoke/smoke.ts', [
         ...json(),
         ...(sign ? [`--sign=${service}`] : []),
         ...args,

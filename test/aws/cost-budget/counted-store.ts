@@ -9,7 +9,7 @@ import type { StreamEntry } from '../../../lib/ports/catalog.ts';
 import type { Append } from '../../../lib/ports/log-store.ts';
 import type { Random } from '../../../lib/ports/random.ts';
 import { createSystemRandom } from '../../../lib/process/system-random.ts';
-import type { Units } from '../../../scripts/cost/operation-units.ts';
+import type { Units } from '../../../lib/programs/cost/operation-units.ts';
 import { createMemoryObjects, type MemoryObjects } from '../../simulation/memory-objects.ts';
 import { createMemoryTable, type MemoryTable } from '../../simulation/memory-table.ts';
 import { START_MS } from '../../support/api.ts';

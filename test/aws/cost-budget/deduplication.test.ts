@@ -1,6 +1,6 @@
 /** The cost of message deduplication: nothing when it is off, else a ring in the tail or separate items. */
 import { describe, expect, test } from 'vitest';
-import { OPERATION_UNITS } from '../../../scripts/cost/operation-units.ts';
+import { OPERATION_UNITS } from '../../../lib/programs/cost/operation-units.ts';
 import { batchWith } from '../../support/batches.ts';
 import {
   appendTo,

@@ -1,8 +1,8 @@
 /** The cost of delaying, releasing and cancelling messages, and of polling when none is due. */
 import { describe, expect, test } from 'vitest';
 import { type DelayedId, delayedId } from '../../../lib/core/delayed/delayed-id.ts';
+import { OPERATION_UNITS, type Units } from '../../../lib/programs/cost/operation-units.ts';
 import { planDueMessages } from '../../../lib/services/delayed/release-due.ts';
-import { OPERATION_UNITS, type Units } from '../../../scripts/cost/operation-units.ts';
 import { heldIdOf } from '../../contract/delayed/timer-steps.ts';
 import { batchOf, publisherName } from '../../support/batches.ts';
 import { appendTo, type CountedStore, openStream, publishEach } from './counted-store.ts';

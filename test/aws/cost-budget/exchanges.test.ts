@@ -1,7 +1,7 @@
 /** The cost of binding, unbinding and routing. None of these touches S3 or the tails of streams. */
 import { expect, test } from 'vitest';
 import { bindingPartition } from '../../../lib/aws/shared/table-key.ts';
-import { OPERATION_UNITS } from '../../../scripts/cost/operation-units.ts';
+import { OPERATION_UNITS } from '../../../lib/programs/cost/operation-units.ts';
 import {
   binding,
   exchangeIdOf,

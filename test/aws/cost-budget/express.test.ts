@@ -1,7 +1,7 @@
 /** The requests and capacity units of express storage. */
 
 import { expect, test } from 'vitest';
-import { OPERATION_UNITS, sumUnits } from '../../../scripts/cost/operation-units.ts';
+import { OPERATION_UNITS, sumUnits } from '../../../lib/programs/cost/operation-units.ts';
 import { openMemoryAws } from '../../support/aws/memory-aws.ts';
 import { batchOf, idOf } from '../../support/batches.ts';
 

@@ -1,7 +1,7 @@
 /** Filtered readers cost no more than unfiltered ones, and each page's cost is bounded. */
 import { beforeEach, expect, test } from 'vitest';
+import { OPERATION_UNITS, sumUnits } from '../../../lib/programs/cost/operation-units.ts';
 import { createScan, readMatchingPage } from '../../../lib/services/read/scan-page.ts';
-import { OPERATION_UNITS, sumUnits } from '../../../scripts/cost/operation-units.ts';
 import { at } from '../../support/batches.ts';
 import { createManualClock } from '../../support/manual-clock.ts';
 import { type CountedStore, openStream, publishTimes, STREAM, STREAM_ID } from './counted-store.ts';

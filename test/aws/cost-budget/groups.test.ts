@@ -3,7 +3,7 @@ import { describe, expect, test } from 'vitest';
 import { hotKey } from '../../../lib/aws/shared/table-key.ts';
 import type { Claim } from '../../../lib/core/groups/group-state.ts';
 import { runsOf } from '../../../lib/core/groups/offset-runs.ts';
-import { OPERATION_UNITS } from '../../../scripts/cost/operation-units.ts';
+import { OPERATION_UNITS } from '../../../lib/programs/cost/operation-units.ts';
 import { createGroupSteps } from '../../contract/groups/group-steps.ts';
 import { itemBytes } from '../../simulation/expressions/item-size.ts';
 import { at } from '../../support/batches.ts';

@@ -2,8 +2,8 @@
 import { randomBytes } from 'node:crypto';
 import { describe, expect, test } from 'vitest';
 import type { StreamSettings } from '../../../lib/core/log/settings.ts';
+import { OPERATION_UNITS, sumUnits } from '../../../lib/programs/cost/operation-units.ts';
 import { readPage } from '../../../lib/services/read/read-page.ts';
-import { OPERATION_UNITS, sumUnits } from '../../../scripts/cost/operation-units.ts';
 import { at, batchOf } from '../../support/batches.ts';
 import { type CountedStore, openStream, publishEach, STREAM, STREAM_ID } from './counted-store.ts';
 

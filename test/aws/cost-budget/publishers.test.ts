@@ -9,7 +9,7 @@ import {
   PUBLISHES_PER_SPILL,
   publishWriteUnits,
   sumUnits,
-} from '../../../scripts/cost/operation-units.ts';
+} from '../../../lib/programs/cost/operation-units.ts';
 import { type OperationCost, total } from '../../simulation/consumed-units.ts';
 import { publisherName } from '../../support/batches.ts';
 import {

@@ -5,6 +5,7 @@ import { ANYONE } from '../../../lib/core/access/permission.ts';
 import { createPrometheusMeter } from '../../../lib/http/system/prometheus-meter.ts';
 import { createLocalWaker } from '../../../lib/process/local-waker.ts';
 import { createSystemRandom } from '../../../lib/process/system-random.ts';
+import { OPERATION_UNITS } from '../../../lib/programs/cost/operation-units.ts';
 import { createComponents } from '../../../lib/services/create-components.ts';
 import { expireLeases } from '../../../lib/services/groups/expire-leases.ts';
 import {
@@ -15,7 +16,6 @@ import {
 import { declareQueue } from '../../../lib/services/queues/manage-queue.ts';
 import { publishToQueue } from '../../../lib/services/queues/publish-to-queue.ts';
 import { createLogMetrics } from '../../../lib/services/shared/log-metrics.ts';
-import { OPERATION_UNITS } from '../../../scripts/cost/operation-units.ts';
 import { batchOf } from '../../support/batches.ts';
 import { openCountedStore } from './counted-store.ts';
 

@@ -3,11 +3,15 @@ import { beforeEach, describe, expect, test } from 'vitest';
 import { createPrometheusMeter } from '../../../lib/http/system/prometheus-meter.ts';
 import { createLocalWaker } from '../../../lib/process/local-waker.ts';
 import { createSystemRandom } from '../../../lib/process/system-random.ts';
+import {
+  OPERATION_UNITS,
+  sumUnits,
+  type Units,
+} from '../../../lib/programs/cost/operation-units.ts';
 import { createComponents } from '../../../lib/services/create-components.ts';
 import { readMessages } from '../../../lib/services/read/read-messages.ts';
 import { type PageRequest, readPage } from '../../../lib/services/read/read-page.ts';
 import { createLogMetrics } from '../../../lib/services/shared/log-metrics.ts';
-import { OPERATION_UNITS, sumUnits, type Units } from '../../../scripts/cost/operation-units.ts';
 import { at, batchOfSize } from '../../support/batches.ts';
 import {
   type CountedStore,

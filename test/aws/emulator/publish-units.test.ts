@@ -8,7 +8,7 @@ import {
   OPERATION_UNITS,
   PUBLISHES_PER_SPILL,
   publishWriteUnits,
-} from '../../../scripts/cost/operation-units.ts';
+} from '../../../lib/programs/cost/operation-units.ts';
 import { START_MS } from '../../support/api.ts';
 import { type AwsStore, createAwsStore } from '../../support/aws/aws-store.ts';
 import { idOf, publisherName } from '../../support/batches.ts';

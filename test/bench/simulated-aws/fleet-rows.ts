@@ -3,6 +3,8 @@
 import { ANYONE } from '../../../lib/core/access/permission.ts';
 import { parseSettings } from '../../../lib/core/log/settings.ts';
 import { StoreError } from '../../../lib/ports/store-error.ts';
+import { AWS_PRICES } from '../../../lib/programs/cost/prices.ts';
+import { COMPUTING_MS } from '../../../lib/programs/cost/varve-bill.ts';
 import { declareGroup } from '../../../lib/services/groups/declare-group.ts';
 import { describeGroup } from '../../../lib/services/groups/describe-group.ts';
 import { listDeliveries } from '../../../lib/services/groups/list-deliveries.ts';
@@ -14,8 +16,6 @@ import { settleClaim } from '../../../lib/services/groups/settle-claim.ts';
 import { publishMessages } from '../../../lib/services/publish/publish-messages.ts';
 import { declareStream } from '../../../lib/services/streams/declare-stream.ts';
 import { declareSuperStream } from '../../../lib/services/super-streams/super-streams.ts';
-import { AWS_PRICES } from '../../../scripts/cost/prices.ts';
-import { COMPUTING_MS } from '../../../scripts/cost/varve-bill.ts';
 import { batchOf, batchWith } from '../../support/batches.ts';
 import { groupSettings } from '../../support/groups/stored-groups.ts';
 import { SMALL } from '../messages.ts';

@@ -3,7 +3,7 @@
  * measures the overhead that the service adds. Overlapping store calls of one request count once, and the linger
  * counts as store time. The AWS SDK and the network are not included.
  */
-import { STORE_LATENCY } from '../../../scripts/cost/store-latency.ts';
+import { STORE_LATENCY } from '../../../lib/programs/cost/store-latency.ts';
 import type { Result } from '../results.ts';
 import { measureBare } from './bare-rows.ts';
 import { FLEET_ROWS, LONG_FLEET_ROWS } from './fleet-rows.ts';

@@ -54,7 +54,7 @@ describe('the local stack', () => {
   });
 
   test('passes the smoke test', async () => {
-    const { output } = await runScript(['scripts/smoke/smoke.ts', url]).result;
+    const { output } = await runScript(['lib/programs/smoke/smoke.ts', url]).result;
 
     expect(output).toContain('6 passed, 0 failed, 0 skipped');
   });

@@ -1,10 +1,10 @@
 /** The output of `npm run cost`. */
 import { expect, test } from 'vitest';
-import { peerBills } from '../../../scripts/cost/peer-bills.ts';
-import { costReport } from '../../../scripts/cost/report.ts';
-import { kinesisBreakEven } from '../../../scripts/cost/shortcomings.ts';
-import { varveBill } from '../../../scripts/cost/varve-bill.ts';
-import { SECONDS_PER_MONTH } from '../../../scripts/cost/volume.ts';
+import { peerBills } from '../../../lib/programs/cost/peer-bills.ts';
+import { costReport } from '../../../lib/programs/cost/report.ts';
+import { kinesisBreakEven } from '../../../lib/programs/cost/shortcomings.ts';
+import { varveBill } from '../../../lib/programs/cost/varve-bill.ts';
+import { SECONDS_PER_MONTH } from '../../../lib/programs/cost/volume.ts';
 import { tracked } from './workloads.ts';
 
 /** Collapses whitespace, so that line wrapping does not matter. */

@@ -1,9 +1,9 @@
 /** Varve's bill, checked against explicit calculations. */
 import { expect, test } from 'vitest';
-import { OPERATION_UNITS } from '../../../scripts/cost/operation-units.ts';
-import { monthlyUnits, STAGE, varveBill } from '../../../scripts/cost/varve-bill.ts';
-import { SECONDS_PER_MONTH, volumeOf } from '../../../scripts/cost/volume.ts';
-import { FLAG_DEFAULTS } from '../../../scripts/cost/workload.ts';
+import { OPERATION_UNITS } from '../../../lib/programs/cost/operation-units.ts';
+import { monthlyUnits, STAGE, varveBill } from '../../../lib/programs/cost/varve-bill.ts';
+import { SECONDS_PER_MONTH, volumeOf } from '../../../lib/programs/cost/volume.ts';
+import { FLAG_DEFAULTS } from '../../../lib/programs/cost/workload.ts';
 import { readSource } from '../../tidy/source-files.ts';
 import { tracked } from './workloads.ts';
 

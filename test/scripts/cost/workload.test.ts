@@ -1,6 +1,6 @@
 /** Parsing and validating the flags of `npm run cost`. */
 import { expect, test } from 'vitest';
-import { FLAG_DEFAULTS, type Flags, parseWorkload } from '../../../scripts/cost/workload.ts';
+import { FLAG_DEFAULTS, type Flags, parseWorkload } from '../../../lib/programs/cost/workload.ts';
 import { readSource } from '../../tidy/source-files.ts';
 
 test('the default workload is a hundred messages a second in batches of a hundred', () => {

@@ -1,10 +1,10 @@
 /** The workload to price: publish rate, readers and retention. */
-import { parseDuration } from '../../lib/core/log/duration.ts';
+import { parseDuration } from '../../core/log/duration.ts';
 import {
   MESSAGE_BYTES_MAX,
   MESSAGES_PER_REQUEST_MAX,
   REQUEST_BYTES_MAX,
-} from '../../lib/core/log/limits.ts';
+} from '../../core/log/limits.ts';
 
 export interface Workload {
   /** Total across streams. */

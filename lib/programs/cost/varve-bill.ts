@@ -1,9 +1,9 @@
 /** Computes Varve's AWS bill from monthly operation counts and their unit costs (operation-units.ts). */
 
-import { BUNDLES_PER_BATCH } from '../../lib/aws/express/bundle.ts';
-import { EXPRESS_BYTES_MAX } from '../../lib/aws/express/put-express.ts';
-import { PACKING_LIMITS } from '../../lib/aws/segments/pack-segment.ts';
-import { SEGMENT_BYTES_DEFAULT } from '../../lib/core/log/limits.ts';
+import { BUNDLES_PER_BATCH } from '../../aws/express/bundle.ts';
+import { EXPRESS_BYTES_MAX } from '../../aws/express/put-express.ts';
+import { PACKING_LIMITS } from '../../aws/segments/pack-segment.ts';
+import { SEGMENT_BYTES_DEFAULT } from '../../core/log/limits.ts';
 import { type Bill, billOf, line } from './bill.ts';
 import {
   OPERATION_UNITS,

@@ -1,8 +1,8 @@
 /** `npm run smoke -- URL`: a short check of a running deployment that deletes the streams it creates. */
 import process from 'node:process';
 import { parseArgs } from 'node:util';
-import { parseAddress } from '../../lib/cli/shared/address.ts';
-import { printableLines } from '../../lib/core/quote.ts';
+import { parseAddress } from '../../cli/shared/address.ts';
+import { printableLines } from '../../core/quote.ts';
 import { describeError, interruptSignal, untilAborted } from '../command.ts';
 import { CHECKS, type Check, Skipped } from './checks.ts';
 import { Target } from './target.ts';

@@ -1,7 +1,7 @@
 /** `npm run cost`: estimates a workload's monthly cost on Varve and other services, at published prices. */
 import process from 'node:process';
 import { parseArgs } from 'node:util';
-import { printableLines } from '../../lib/core/quote.ts';
+import { printableLines } from '../../core/quote.ts';
 import { peerBills } from './peer-bills.ts';
 import { costReport } from './report.ts';
 import { varveBill } from './varve-bill.ts';

@@ -1,8 +1,8 @@
 /** A running Varve that may hold real data. Creates resources under unique names and deletes only those. */
 import { randomBytes } from 'node:crypto';
-import type { Address } from '../../lib/cli/shared/address.ts';
-import { signedFetch } from '../../lib/client/aws.ts';
-import { withLogin, withToken } from '../../lib/client/token.ts';
+import type { Address } from '../../cli/shared/address.ts';
+import { signedFetch } from '../../client/aws.ts';
+import { withLogin, withToken } from '../../client/token.ts';
 import { describeError } from '../command.ts';
 
 const TIMEOUT_MS = 30_000;

@@ -1,5 +1,5 @@
 /** The text that `npm run cost` prints. */
-import { formatDuration } from '../../lib/core/log/duration.ts';
+import { formatDuration } from '../../core/log/duration.ts';
 import type { Bill } from './bill.ts';
 import { formatQuantity, formatUsd } from './format-number.ts';
 import { peerBills } from './peer-bills.ts';

@@ -1,7 +1,7 @@
 /** The smoke checks. Most cover behaviour that depends on AWS itself and that an emulator cannot confirm. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { inspect, isDeepStrictEqual } from 'node:util';
-import { EventParser } from '../../lib/client/event-parser.ts';
+import { EventParser } from '../../client/event-parser.ts';
 import { StatusError, type Target } from './target.ts';
 
 export interface CheckContext {
