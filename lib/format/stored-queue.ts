@@ -20,6 +20,12 @@ function readRuns(text: string): OffsetRuns {
   return readOffsetSet(new VarintReader(Buffer.from(text, 'base64')), 0);
 }
 
+/** Older builds read only the first set, and their queues have no others. */
+function storedSets({ overdue, offered, uncounted }: QueueState): string {
+  const sets = offered.length + uncounted.length > 0 ? [overdue, offered, uncounted] : [overdue];
+  return sets.map(storedRuns).join(' ');
+}
+
 function storedQueue(state: QueueState) {
   const expiries = state.expiries.map(
     ({ first, end, dueMs }) => [first, end - first, dueMs] as const,
@@ -29,7 +35,7 @@ function storedQueue(state: QueueState) {
     state.indexed,
     state.bytes,
     expiries,
-    storedRuns(state.overdue),
+    storedSets(state),
     state.usedMs,
     state.watchedUntilMs,
     state.reclaimedMs,
@@ -47,19 +53,22 @@ export function decodeQueueState(text: string): QueueState {
     indexed,
     bytes,
     ranges,
-    overdue,
+    sets,
     usedMs,
     watchedUntilMs,
     reclaimedMs,
     ...arrivals
   ]: ReturnType<typeof storedQueue> = JSON.parse(text);
+  const [overdue = [], offered = [], uncounted = []] = sets.split(' ').map(readRuns);
   const expiries = ranges.map(([first, count, dueMs]) => ({ first, end: first + count, dueMs }));
   return {
     key,
     indexed,
     bytes,
     expiries,
-    overdue: readRuns(overdue),
+    overdue,
+    offered,
+    uncounted,
     usedMs,
     watchedUntilMs,
     reclaimedMs,

@@ -131,6 +131,8 @@ export const SETTLED_MAX = 32;
 export const CLAIMS_MAX = 2_048;
 export const MEMBERS_MAX = 2_048;
 export const IN_FLIGHT_RUNS_MAX = 8_192;
+/** A queue can have more runs while they take less than this. It fits the largest prefetch at three bytes each. */
+export const QUEUE_IN_FLIGHT_BYTES_MAX = 196 * 1024;
 /** Bounds a new claim of fresh messages. */
 export const CLAIM_RUNS_MAX = 90;
 export const NO_REQUEST = '0'.repeat(16);

@@ -5,6 +5,7 @@
 import { assert } from '../assert.ts';
 import { type Offset, offset } from '../log/ids.ts';
 import { nextFromRows } from '../queues/queue-order.ts';
+import { withoutOffers } from '../queues/queue-state.ts';
 import { type DeliveryRow, FRESH, runsOfRows } from './delivery-row.ts';
 import type { GroupChange } from './group-change.ts';
 import { type RowChange, rowChanges } from './group-change.ts';
@@ -217,6 +218,7 @@ function claimChange(
   const structure = {
     ...nextStructure(view),
     ...root.structure,
+    ...withoutOffers(view.state, claim.runs),
     ...(checkMs < leaseDueMs && { leaseDueMs: checkMs }),
   };
   return {

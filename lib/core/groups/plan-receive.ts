@@ -20,6 +20,7 @@ import {
   NO_REQUEST,
   nextOrder,
   presentMembers,
+  QUEUE_IN_FLIGHT_BYTES_MAX,
   REVOKED_MS,
 } from './group-state.ts';
 import {
@@ -33,7 +34,7 @@ import {
   unloadedLanes,
   unscannedRuns,
 } from './group-view.ts';
-import { endOf, type OffsetRuns, takeLowest, unionOf } from './offset-runs.ts';
+import { endOf, firstOf, type OffsetRuns, takeLowest, unionOf } from './offset-runs.ts';
 import {
   hasReservation,
   type LaneRequest,
@@ -314,10 +315,29 @@ function takeMessages(view: GroupView, { receiver, member, source }: Taking): Re
   const others = [...laneView(view, laneFor(view, receiver)).state.claims.values()].filter(
     (claim) => claim !== replaced,
   );
-  const isFragmented = replaced === undefined && runCountOf(others) >= IN_FLIGHT_RUNS_MAX;
-  if (others.length >= CLAIMS_MAX || isFragmented)
+  if (others.length >= CLAIMS_MAX || (replaced === undefined && isFragmented(view, others)))
     return { kind: 'full', limit: 'claims', againMs: nextMs(view) };
   return { kind: 'take', source, max, member };
+}
+
+function isFragmented({ settings, state }: GroupView, claims: readonly Claim[]): boolean {
+  if (runCountOf(claims) < IN_FLIGHT_RUNS_MAX) return false;
+  if (!settings.queue) return true;
+  // A queue with an index can repeat the offsets in two more sets.
+  const bytesMax = QUEUE_IN_FLIGHT_BYTES_MAX / (state.queue?.key ? 3 : 1);
+  return claims.reduce((sum, { runs }) => sum + storedBytesOf(runs), 0) >= bytesMax;
+}
+
+/** As varints or as a bitmap, whichever is shorter. */
+function storedBytesOf(runs: OffsetRuns): number {
+  const varintBytes = (value: number) => Math.max(Math.ceil(Math.log2(value + 1) / 7), 1);
+  const start = firstOf(runs) ?? 0;
+  let [bytes, end]: [number, number] = [0, start];
+  for (const run of runs) {
+    bytes += varintBytes(run.first - end) + varintBytes(run.count);
+    end = endOf(run);
+  }
+  return Math.min(bytes, (end - start) / 8);
 }
 
 /** Expired claims first, then rows that are due, then fresh messages (SPEC S2). */

@@ -122,7 +122,7 @@ export interface QueueDefinition {
   readonly has_expirations?: true;
   /** Set by a deletion that is conditional on the revision. The next lookup completes it. */
   readonly is_deleted?: true;
-  /** Owned by a protocol gateway and opaque to the services. */
+  /** Written by a protocol gateway: its flags, owner and consumers (SPEC AM7). */
   readonly gateway?: Fields;
 }
 

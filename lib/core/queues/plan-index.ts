@@ -10,7 +10,7 @@ import {
   without,
 } from '../groups/offset-runs.ts';
 import { arrivalMs } from './arrivals.ts';
-import { leasedRuns, planRemoval, type QueueView, withQueueState } from './plan-sweep.ts';
+import { heldRuns, planRemoval, type QueueView, withQueueState } from './plan-sweep.ts';
 import { waitingRow } from './queue-order.ts';
 import { type ExpiryRange, rankOf } from './queue-state.ts';
 
@@ -58,14 +58,14 @@ export function expiryOf(view: QueueView, message: MessageAttributes): number {
 function planPage(view: QueueView, page: IndexPage): PlannedIndex {
   const { rules, queue, nowMs } = view;
   const { first, end, messages, parked, skipped } = page;
-  const leased = leasedRuns(view);
+  const held = heldRuns(view);
   const {
     alive = [],
     overdue = [],
     expired = [],
   } = Object.groupBy(messages, (message) => {
     if (expiryOf(view, message) > nowMs) return 'alive';
-    return hasOffset(leased, message.offset) ? 'overdue' : 'expired';
+    return hasOffset(held, message.offset) ? 'overdue' : 'expired';
   });
   const added = first < queue.indexed ? 0 : bytesOf(messages);
   const [before, after] = skipped;
@@ -81,7 +81,7 @@ function planPage(view: QueueView, page: IndexPage): PlannedIndex {
     expiries: withRange(queue.expiries, range, nowMs),
     overdue: unionOf(without(queue.overdue, runOf(first, end)), offsetsIn(overdue)),
   };
-  const sorted = rules.maxPriority === 0 ? [] : rowsByPriority(view, alive);
+  const sorted = rules.maxPriority === 0 ? [] : rowsByPriority(view, [...alive, ...overdue]);
   const runs = offsetsIn(expired);
   const removal = planRemoval(view, { runs, parked, reason: 'expired', sorted });
   return {
@@ -113,7 +113,7 @@ export function planUniformExpiry(
   { range, late, parked }: UniformExpiry,
 ): GroupChange | undefined {
   const { rules, queue, nowMs } = view;
-  const runs = without(late, leasedRuns(view));
+  const runs = without(late, heldRuns(view));
   if (late.length > LATE_RUNS_MAX || (rules.maxBytes !== null && late.length > 0)) return undefined;
   const fields = {
     indexed: Math.max(queue.indexed, range.end),

@@ -19,18 +19,22 @@ import {
   common,
   countOf,
   endOfRuns,
+  equalRuns,
   firstOf,
+  fromOffset,
   type OffsetRuns,
   runOf,
+  takeLowest,
   unionOf,
   without,
 } from '../groups/offset-runs.ts';
 import { expireClaims, nextStructure } from '../groups/plan-maintenance.ts';
 import { parkNewRows } from '../groups/plan-parking.ts';
 import { type Offset, offset } from '../log/ids.ts';
-import { leadingRuns, waitingRow, waitingRuns } from './queue-order.ts';
+import { creditOf } from './credit.ts';
+import { leadingRuns, type WaitingRun, waitingRow, waitingRuns } from './queue-order.ts';
 import {
-  countsBytes,
+  dependsOnCredit,
   EMPTY_INDEX,
   indexKey,
   isBounded,
@@ -39,6 +43,8 @@ import {
   NEW_QUEUE,
   type QueueRules,
   type QueueState,
+  sizeKey,
+  withoutOffers,
 } from './queue-state.ts';
 
 export interface QueueView extends GroupView {
@@ -77,6 +83,37 @@ export function leasedRuns(view: GroupView): OffsetRuns {
   return unionOf(...allViews(view).map(inFlightRuns));
 }
 
+/** The messages that expiry leaves alone for now. */
+export function heldRuns(view: QueueView): OffsetRuns {
+  const { offered } = view.queue;
+  return offered.length === 0 ? leasedRuns(view) : unionOf(leasedRuns(view), offered);
+}
+
+function readyCount(view: GroupView): number {
+  return depthOf(view) - countOf(leasedRuns(view));
+}
+
+/** The credit that is left once the consumers have taken what is ready. Negative if messages have to wait. */
+export function spareCredit(view: GroupView): number {
+  return creditOf(view) - readyCount(view) + view.state.totals.retrying;
+}
+
+/** The number of messages that `max_length` counts. */
+export function lengthOf(view: QueueView): number {
+  if (!view.rules.sparesConsumers) return depthOf(view);
+  return Math.max(-spareCredit(view), 0) + view.state.totals.retrying;
+}
+
+/** Offers the messages that are about to be indexed, as far as credit is left for them. */
+export function withOffers(view: QueueView): QueueView {
+  const { rules, queue, state } = view;
+  if (!dependsOnCredit(rules)) return view;
+  const fresh = fromOffset(unscannedRuns(view), queue.indexed);
+  const taken = takeLowest(fresh, Math.max(spareCredit(view) + countOf(fresh), 0));
+  const after = { ...queue, offered: unionOf(queue.offered, taken) };
+  return { ...view, queue: after, state: { ...state, queue: after } };
+}
+
 /** Account for the remaining messages in [first, end). */
 export interface IndexTask {
   readonly kind: 'index';
@@ -88,6 +125,8 @@ export interface IndexTask {
 export type SweepTask =
   | { readonly kind: 'write'; readonly change: GroupChange }
   | { readonly kind: 'over_limit'; readonly runs: OffsetRuns }
+  /** Take exactly these messages out of the queue's bytes. */
+  | { readonly kind: 'uncount'; readonly runs: OffsetRuns }
   | IndexTask
   | { readonly kind: 'maxlen' | 'maxlenbytes'; readonly excess: number };
 
@@ -98,8 +137,10 @@ export function nextSweepTask(view: QueueView, horizon: Horizon = view): SweepTa
   const rows = view.rows.filter((row) => isOverLimit(row, view.settings));
   const [over] = idleRows({ ...view, rows });
   if (over) return { kind: 'over_limit', runs: over.runs };
-  const change = resetIndex(view, horizon);
+  const change = resetIndex(view, horizon) ?? withdrawOffers(view);
   if (change) return { kind: 'write', change };
+  const uncounted = uncountedRuns(view);
+  if (!equalRuns(uncounted, view.queue.uncounted)) return { kind: 'uncount', runs: uncounted };
   const tasks = indexTasks(view, horizon);
   // An incomplete index could make a limit remove too much.
   if (tasks.length === 0) return overflowTask(view);
@@ -111,7 +152,7 @@ function resetIndex(view: QueueView, { nowMs }: Horizon): GroupChange | undefine
   const key = indexKey(rules);
   if (key !== queue.key) {
     // A new TTL leaves the priorities and sizes valid.
-    const isKept = key !== '' && queue.indexed > 0 && countsBytes(key) === countsBytes(queue.key);
+    const isKept = key !== '' && queue.indexed > 0 && sizeKey(key) === sizeKey(queue.key);
     const expiries = isExpiring(rules) ? [{ first: 0, end: queue.indexed, dueMs: nowMs }] : [];
     return withQueueState(view, { ...(isKept ? { expiries, overdue: [] } : EMPTY_INDEX), key });
   }
@@ -121,10 +162,24 @@ function resetIndex(view: QueueView, { nowMs }: Horizon): GroupChange | undefine
   return undefined;
 }
 
+function withdrawOffers(view: QueueView): GroupChange | undefined {
+  const { offered } = view.queue;
+  const kept = offered.length === 0 ? offered : takeLowest(offered, creditOf(view));
+  return equalRuns(kept, offered) ? undefined : withQueueState(view, { offered: kept });
+}
+
+/** Finding the size of held messages takes a read, so they count until the queue seems to be over its limit. */
+function uncountedRuns(view: QueueView): OffsetRuns {
+  const { rules, queue } = view;
+  if (rules.sparesConsumers && queue.bytes > (rules.maxBytes ?? Number.POSITIVE_INFINITY))
+    return belowOffset(heldRuns(view), queue.indexed);
+  return queue.uncounted.length === 0 ? [] : common(queue.uncounted, heldRuns(view));
+}
+
 function indexTasks(view: QueueView, { nowMs }: Horizon): readonly IndexTask[] {
   const { queue, next } = view;
   if (queue.key === '') return [];
-  const returned = queue.overdue.length === 0 ? [] : without(queue.overdue, leasedRuns(view));
+  const returned = queue.overdue.length === 0 ? [] : without(queue.overdue, heldRuns(view));
   const task = (cause: IndexTask['cause'], first: number, end: number) =>
     first < end ? [{ kind: 'index', cause, first, end } as const] : [];
   return [
@@ -161,13 +216,30 @@ function firstNeeded(
 function overflowTask(view: QueueView): SweepTask | undefined {
   const { rules, queue } = view;
   if (!rules.dropsHead || !isBounded(rules)) return undefined;
-  const depth = depthOf(view);
-  if (depth <= countOf(leasedRuns(view))) return undefined;
-  if (rules.maxLength !== null && depth > rules.maxLength)
-    return { kind: 'maxlen', excess: depth - rules.maxLength };
+  if (readyCount(view) <= 0) return undefined;
+  const excess = lengthOf(view) - (rules.maxLength ?? Number.POSITIVE_INFINITY);
+  if (excess > 0) return { kind: 'maxlen', excess };
   if (rules.maxBytes !== null && queue.bytes > rules.maxBytes)
     return { kind: 'maxlenbytes', excess: queue.bytes - rules.maxBytes };
   return undefined;
+}
+
+/** The messages that overflow first: the oldest of the lowest priority that no consumer is about to take (SPEC Q5). */
+export function overflowOrder(
+  view: QueueView,
+  parked: readonly DeliveryRow[],
+  reason: 'maxlen' | 'maxlenbytes',
+): readonly WaitingRun[] {
+  const waiting = waitingRuns(view, parked, Number.POSITIVE_INFINITY);
+  const lowest = waiting.filter(({ rank }) => rank === waiting.at(-1)?.rank);
+  if (!view.rules.sparesConsumers) return lowest;
+  // Consumers take the higher priorities first.
+  const takers = Math.max(countOf(lowest) - lengthOf(view), 0);
+  const spared = reason === 'maxlen' ? takeLowest(unionOf(lowest), takers) : view.queue.offered;
+  const others = lowest.flatMap((run) =>
+    without([run], spared).map((part) => ({ ...run, ...part })),
+  );
+  return others.length > 0 ? others : lowest;
 }
 
 export function withQueueState(
@@ -218,7 +290,11 @@ export function planRemoval(
     return { ...waitingRow(view, own), ...deadInQueue({ reason: stated }, reason, view.nowMs) };
   });
   return {
-    structure: { ...nextStructure(view), ...scannedTo(view.state, end) },
+    structure: {
+      ...nextStructure(view),
+      ...scannedTo(view.state, end),
+      ...withoutOffers(view.state, runs),
+    },
     rows: parkNewRows(view, rowChanges(touched, [...after, ...dead]), fresh),
   };
 }

@@ -27,7 +27,7 @@ import {
 import { type QueueDefinition, STREAM_FIELDS, type StreamSettings } from '../log/settings.ts';
 import { withPolicy } from '../policies/applied-policy.ts';
 import type { PushTarget } from '../push/target.ts';
-import { PRIORITY_MAX, type QueueRules } from './queue-state.ts';
+import { type ConsumerCapacity, PRIORITY_MAX, type QueueRules } from './queue-state.ts';
 
 const count = integerType({ min: 0 });
 
@@ -106,8 +106,23 @@ export const QUEUE_FIELDS = {
   },
 } satisfies FieldTable;
 
-/** These need table layout 6. */
-export const RETRY_SETTINGS = ['backoff', 'lease'] as const;
+/** The first setting that a table layout below `layout` cannot hold, and the layout that it needs. */
+export function settingBeyond(
+  layout: number,
+  settings: Fields,
+): { readonly field: string; readonly needed: number } | undefined {
+  const has = (field: string) => (settings[field] ?? undefined) !== undefined;
+  const needs = {
+    backoff: has('backoff') && 6,
+    lease: has('lease') && 6,
+    limits_apply_to: settings['limits_apply_to'] === 'waiting' && 7,
+    count_deliveries: settings['count_deliveries'] === true && 7,
+    consumer_timeout: has('consumer_timeout') && 7,
+    overflow: settings['overflow'] === 'reject-publish-dlx' && 7,
+  };
+  const [field, needed] = Object.entries(needs).find(([, one]) => one && one > layout) ?? [];
+  return field && needed ? { field, needed } : undefined;
+}
 
 /** AMQP and imports set these on the queues that they create, without being asked. */
 export const IMPLIED_SETTINGS = ['limits_apply_to', 'count_deliveries'] as const;
@@ -178,15 +193,32 @@ export function streamSettingsOf(queue: QueueDefinition): StreamSettings {
 
 export function queueRulesOf(queue: QueueDefinition): QueueRules {
   const settings = effectiveQueueSettings(queue);
+  const sparesConsumers = settings.limits_apply_to === 'waiting';
   return {
     maxPriority: settings.max_priority ?? 0,
     maxLength: settings.max_length,
     maxBytes: settings.max_length_bytes,
     dropsHead: settings.overflow === 'drop-head',
+    deadLettersRejected: settings.overflow === 'reject-publish-dlx',
+    sparesConsumers,
+    consumers: sparesConsumers ? capacitiesOf(queue) : [],
+    countsDeliveries: settings.count_deliveries || settings.delivery_limit !== null,
     ttlMs: settings.message_ttl,
     expiresMs: settings.expires,
     hasExpirations: queue.has_expirations === true,
   };
+}
+
+/** What a server stores about its consumers of a queue, under its member name (SPEC AM7). */
+export interface StatedCapacity {
+  readonly capacity?: number;
+  readonly stated_ms?: number;
+}
+
+function capacitiesOf({ gateway }: QueueDefinition): readonly ConsumerCapacity[] {
+  return Object.entries<StatedCapacity>(Object(gateway?.['consumers'])).map(
+    ([member, { capacity = 0, stated_ms: atMs = 0 }]) => ({ member, capacity, atMs }),
+  );
 }
 
 /** Derived on every load, so a settings change is one write. A queue with a push target does not expire (SPEC PU2). */

@@ -1,5 +1,5 @@
 /** The rules and the bookkeeping that a queue adds to its group (PROTOCOL R23). */
-import type { OffsetRuns } from '../groups/offset-runs.ts';
+import { type OffsetRuns, without } from '../groups/offset-runs.ts';
 
 export const PRIORITY_MAX = 255;
 
@@ -22,9 +22,22 @@ export interface QueueRules {
   readonly maxLength: number | null;
   readonly maxBytes: number | null;
   readonly dropsHead: boolean;
+  readonly deadLettersRejected: boolean;
+  /** Limits and expiry spare the messages that consumers have or can take now (SPEC Q13). */
+  readonly sparesConsumers: boolean;
+  /** Empty unless the queue spares consumers. */
+  readonly consumers: readonly ConsumerCapacity[];
+  readonly countsDeliveries: boolean;
   readonly ttlMs: number | null;
   readonly expiresMs: number | null;
   readonly hasExpirations: boolean;
+}
+
+/** How many messages a member can hold at once, as it stated at `atMs`. */
+export interface ConsumerCapacity {
+  readonly member: string;
+  readonly capacity: number;
+  readonly atMs: number;
 }
 
 /** No waiting message in [first, end) expires before `dueMs`. */
@@ -41,16 +54,20 @@ export interface Arrival {
 }
 
 export interface QueueState {
-  /** The {@link indexKey} under which the next four fields were computed. */
+  /** The {@link indexKey} under which the next six fields were computed. */
   readonly key: string;
   /** The priority, size and expiry of the messages below this offset are accounted for. */
   readonly indexed: number;
-  /** Logical bytes of the remaining indexed messages, if the queue limits them. */
+  /** The size of the remaining indexed messages, if the queue limits it. */
   readonly bytes: number;
   /** Disjoint and ascending. */
   readonly expiries: readonly ExpiryRange[];
-  /** Messages that expired while leased. They die if they are requeued. */
+  /** Messages that expired while leased or offered. They die once they are neither. */
   readonly overdue: OffsetRuns;
+  /** Unclaimed messages that arrived while a consumer had credit for them. */
+  readonly offered: OffsetRuns;
+  /** Messages that were taken out of `bytes` because they were leased or offered. */
+  readonly uncounted: OffsetRuns;
   /** The last use, or 0 if the queue does not expire. */
   readonly usedMs: number;
   /** A check is scheduled for this time, in case a publisher crashes after its append. */
@@ -61,7 +78,14 @@ export interface QueueState {
   readonly arrivals: readonly Arrival[];
 }
 
-export const EMPTY_INDEX = { indexed: 0, bytes: 0, expiries: [], overdue: [] } as const;
+export const EMPTY_INDEX = {
+  indexed: 0,
+  bytes: 0,
+  expiries: [],
+  overdue: [],
+  offered: [],
+  uncounted: [],
+} as const;
 
 export const NEW_QUEUE: QueueState = {
   ...EMPTY_INDEX,
@@ -73,13 +97,16 @@ export const NEW_QUEUE: QueueState = {
 };
 
 /** Changes when the index must be rebuilt. Empty if the queue needs none. */
-export function indexKey({ maxPriority, maxBytes, ttlMs, hasExpirations }: QueueRules): string {
+export function indexKey(rules: QueueRules): string {
+  const { maxPriority, maxBytes, ttlMs, hasExpirations, sparesConsumers } = rules;
   if (maxPriority === 0 && maxBytes === null && ttlMs === null && !hasExpirations) return '';
-  return `${maxBytes === null ? '' : 'b'}t${ttlMs ?? ''}`;
+  const sizes = sparesConsumers ? 'w' : 'b';
+  return `${maxBytes === null ? '' : sizes}t${ttlMs ?? ''}`;
 }
 
-export function countsBytes(key: string): boolean {
-  return key.startsWith('b');
+/** The part of an index key that says how sizes are counted. */
+export function sizeKey(key: string): string {
+  return key.slice(0, Math.max(key.indexOf('t'), 0));
 }
 
 export function isExpiring({ ttlMs, hasExpirations }: QueueRules): boolean {
@@ -93,4 +120,18 @@ export function isBounded({ maxLength, maxBytes }: QueueRules): boolean {
 /** Whether a publish can affect other messages or the schedule. Such a queue uses no lanes and no cached snapshots. */
 export function isRegulated(rules: QueueRules | undefined): boolean {
   return rules !== undefined && (isBounded(rules) || indexKey(rules) !== '');
+}
+
+/** Whether the credit of consumers decides if a message is dropped or expires. */
+export function dependsOnCredit(rules: QueueRules): boolean {
+  return rules.sparesConsumers && (isBounded(rules) || isExpiring(rules));
+}
+
+/** The change to a group's structure when these messages are claimed or removed. */
+export function withoutOffers(
+  { queue }: { readonly queue?: QueueState },
+  runs: OffsetRuns,
+): { readonly queue?: QueueState } {
+  if (queue === undefined || queue.offered.length === 0) return {};
+  return { queue: { ...queue, offered: without(queue.offered, runs) } };
 }

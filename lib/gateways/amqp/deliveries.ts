@@ -8,6 +8,7 @@ import type {
   Subscription,
   Write,
 } from '../../services/subscriptions/consumer.ts';
+import { argumentsOf } from './arguments.ts';
 import { AmqpError, preconditionFailed } from './codec/amqp-error.ts';
 import type { Method } from './codec/methods.ts';
 import type { ChannelContext, Consumer, Delivery } from './context.ts';
@@ -17,12 +18,17 @@ const PREFETCH_MAX = 65_535;
 /** Per connection. */
 const CONSUMERS_MAX = 4_096;
 
+/** A check visits every unacknowledged delivery, and a timer cannot span more than 24 days. */
+const [TIMEOUT_CHECK_MS_MIN, TIMEOUT_CHECK_MS_MAX] = [100, 86_400_000];
+
 interface ConsumerState {
   readonly queue: string;
   subscription?: Subscription;
   /** False until consume-ok is sent, and after a cancel. */
   isActive: boolean;
   unacked: number;
+  /** Overrides the queue's. */
+  readonly timeoutMs: number | undefined;
 }
 
 interface Unacked {
@@ -30,6 +36,8 @@ interface Unacked {
   readonly receipt: Receipt;
   /** Absent for basic.get. */
   readonly consumer: ConsumerState | undefined;
+  /** When the consumer timeout ends, on the elapsed clock. */
+  readonly dueMs: number;
 }
 
 export class Deliveries {
@@ -38,6 +46,9 @@ export class Deliveries {
   readonly #context: ChannelContext;
   readonly #consumers = new Map<string, ConsumerState>();
   readonly #writes = new Map<Promise<void>, Write>();
+  /** Consumers that lost the channel's credit to others. They get it next, in this order. */
+  readonly #passedOver = new Set<ConsumerState>();
+  #timeout: { readonly dueMs: number; cancel(): void } | undefined;
   /** In tag order. */
   #unacked = new Map<number, Unacked>();
   #uncommitted: Map<Unacked, Outcome> | undefined;
@@ -53,9 +64,10 @@ export class Deliveries {
 
   /** The consumer has no credit until {@link activate} is called. */
   async consume(
-    { queue, consumerTag, noAck }: Method<'basic.consume'>,
+    method: Method<'basic.consume'>,
     subscribe: (consumer: Consumer) => Promise<Subscription>,
   ): Promise<void> {
+    const { queue, consumerTag, noAck } = method;
     const { client, send } = this.#context;
     if (this.#consumers.has(consumerTag))
       throw new AmqpError('NOT_ALLOWED', `consumer tag ${quote(consumerTag)} is already in use`);
@@ -64,13 +76,23 @@ export class Deliveries {
         'RESOURCE_ERROR',
         `a connection can have at most ${CONSUMERS_MAX} consumers`,
       );
-    const state: ConsumerState = { queue, isActive: false, unacked: 0 };
+    const state: ConsumerState = {
+      queue,
+      isActive: false,
+      unacked: 0,
+      timeoutMs: timeoutOf(method),
+    };
     client.consumers++;
     this.#consumers.set(consumerTag, state);
     state.subscription = await subscribe({
-      credit: () => this.#credit(state, noAck),
-      deliver: ({ message, redelivered, receipt }) => {
-        const deliveryTag = this.#register(receipt, state, noAck);
+      credit: () => (state.isActive ? this.#credit(state, noAck) : 0),
+      expectedCredit: () => this.#credit(state, noAck),
+      isPassedOver: () => this.#passedOver.has(state),
+      endRound: (isPassedOver) => this.#endRound(state, isPassedOver && !noAck),
+      deliver: (delivery) => {
+        const { message, redelivered } = delivery;
+        const deliveryTag = this.#register(delivery, state, noAck);
+        this.#endRound(state, false);
         const { exchange, routingKey } = message;
         send(
           { name: 'basic.deliver', consumerTag, deliveryTag, redelivered, exchange, routingKey },
@@ -90,18 +112,16 @@ export class Deliveries {
     if (state) {
       state.isActive = false;
       this.#consumers.delete(consumerTag);
+      this.#endRound(state, false);
       this.#context.client.consumers--;
       await state.subscription?.cancel();
     }
     return { consumerTag };
   }
 
-  sendGetOk(
-    { message, redelivered, receipt }: Delivery,
-    noAck: boolean,
-    messageCount: number,
-  ): void {
-    const deliveryTag = this.#register(receipt, undefined, noAck);
+  sendGetOk(delivery: Delivery, noAck: boolean, messageCount: number): void {
+    const { message, redelivered } = delivery;
+    const deliveryTag = this.#register(delivery, undefined, noAck);
     const { exchange, routingKey } = message;
     this.#context.send(
       { name: 'basic.get-ok', deliveryTag, redelivered, exchange, routingKey, messageCount },
@@ -186,6 +206,7 @@ export class Deliveries {
   /** Ends deliveries immediately. Acks that were already received still apply. */
   stop(): void {
     this.#isStopped = true;
+    this.#timeout?.cancel();
   }
 
   async close(): Promise<void> {
@@ -196,24 +217,72 @@ export class Deliveries {
     );
   }
 
-  #credit({ isActive, unacked }: ConsumerState, noAck: boolean): number {
-    if (!isActive || this.#isStopped || !this.#isFlowing || !this.#context.transport.canDeliver)
-      return 0;
+  #credit(state: ConsumerState, noAck: boolean): number {
+    if (this.#isStopped || !this.#isFlowing || !this.#context.transport.canDeliver) return 0;
     if (noAck) return PREFETCH_MAX;
-    const { consumer, channel } = this.prefetch;
-    const shared = channel > 0 ? channel - this.#prefetched : PREFETCH_MAX;
-    return Math.max(Math.min((consumer || PREFETCH_MAX) - unacked, shared), 0);
+    const { channel } = this.prefetch;
+    const shared = channel > 0 ? channel - this.#prefetched - this.#ahead(state) : PREFETCH_MAX;
+    return Math.max(Math.min(this.#ownCredit(state), shared), 0);
   }
 
-  #register(receipt: Receipt, consumer: ConsumerState | undefined, noAck: boolean): number {
+  #ownCredit({ unacked }: ConsumerState): number {
+    return (this.prefetch.consumer || PREFETCH_MAX) - unacked;
+  }
+
+  /** The number of consumers whose turn comes before this one's. */
+  #ahead(state: ConsumerState): number {
+    let count = 0;
+    for (const other of this.#passedOver) {
+      if (other === state) break;
+      if (this.#ownCredit(other) > 0) count++;
+    }
+    return count;
+  }
+
+  #endRound(state: ConsumerState, isPassedOver: boolean): void {
+    if (isPassedOver && state.isActive && this.prefetch.channel > 0) this.#passedOver.add(state);
+    else if (this.#passedOver.delete(state)) this.wake();
+  }
+
+  #register(delivery: Delivery, consumer: ConsumerState | undefined, noAck: boolean): number {
+    const { receipt } = delivery;
     const tag = ++this.#lastTag;
     receipt.onLost = this.#context.fail;
     if (noAck) this.#track(receipt.settle('ack'));
     else {
-      this.#unacked.set(tag, { tag, receipt, consumer });
+      const timeoutMs = consumer?.timeoutMs ?? delivery.timeoutMs;
+      const { clock } = this.#context.components;
+      const dueMs = timeoutMs ? clock.elapsedMs() + timeoutMs : Number.POSITIVE_INFINITY;
+      this.#unacked.set(tag, { tag, receipt, consumer, dueMs });
       this.#count(consumer, 1);
+      if (dueMs < (this.#timeout?.dueMs ?? Number.POSITIVE_INFINITY)) this.#checkTimeoutAt(dueMs);
     }
     return tag;
+  }
+
+  #checkTimeoutAt(dueMs: number): void {
+    const { clock } = this.#context.components;
+    const waitMs = Math.min(
+      Math.max(dueMs - clock.elapsedMs(), TIMEOUT_CHECK_MS_MIN),
+      TIMEOUT_CHECK_MS_MAX,
+    );
+    this.#timeout?.cancel();
+    this.#timeout = { dueMs, cancel: clock.alarm(waitMs, () => this.#checkTimeout()) };
+  }
+
+  /** Closing the channel returns all its messages (SPEC AM13). */
+  #checkTimeout(): void {
+    this.#timeout = undefined;
+    let dueMs = Number.POSITIVE_INFINITY;
+    for (const entry of this.#unacked.values()) dueMs = Math.min(dueMs, entry.dueMs);
+    if (this.#isStopped || !Number.isFinite(dueMs)) return;
+    if (dueMs > this.#context.components.clock.elapsedMs()) this.#checkTimeoutAt(dueMs);
+    else
+      this.#context.fail(
+        preconditionFailed(
+          'a delivery was not acknowledged within the consumer timeout, so the messages of this channel were requeued; acknowledge sooner or raise x-consumer-timeout',
+        ),
+      );
   }
 
   #count(consumer: ConsumerState | undefined, change: number): void {
@@ -259,4 +328,11 @@ export class Deliveries {
       });
     } else fail(error, 'basic.consume');
   }
+}
+
+function timeoutOf(method: Method<'basic.consume'>): number | undefined {
+  const timeout = argumentsOf(method)['x-consumer-timeout'] ?? undefined;
+  if (timeout === undefined) return undefined;
+  if (Number.isInteger(timeout) && Number(timeout) > 0) return Number(timeout);
+  throw preconditionFailed('x-consumer-timeout must be a positive integer of milliseconds');
 }

@@ -1,12 +1,9 @@
 /** Appends to a queue within its limits. Every route into a queue goes through here (SPEC Q5, Q6). */
 
 import { isDefaultExchange } from '../../core/dead-letters/target.ts';
-import { runOf } from '../../core/groups/offset-runs.ts';
-import type { Capacity } from '../../core/log/append.ts';
 import type { CommitOutcome } from '../../core/log/commit-batch.ts';
 import type { StreamId, StreamName } from '../../core/log/ids.ts';
 import { isStampedAhead } from '../../core/queues/arrivals.ts';
-import { depthOf } from '../../core/queues/plan-sweep.ts';
 import { queueRulesOf } from '../../core/queues/queue-settings.ts';
 import {
   indexKey,
@@ -21,9 +18,10 @@ import type { Components } from '../components.ts';
 import { isGone, loadGroup, queueReference } from '../groups/load-group.ts';
 import { decodeBatch, encodeBatch, mentions } from '../shared/record-headers.ts';
 import { loadQueueStream, type QueueStream } from '../streams/load-stream.ts';
+import { capacityOf } from './queue-capacity.ts';
 import { updateDefinition } from './queue-catalog.ts';
-import { deliveryProperties, readSize, STEP_MESSAGES_MAX } from './queued-messages.ts';
-import { sweepQueue, watchQueue } from './sweep-queue.ts';
+import { deliveryProperties, STEP_MESSAGES_MAX } from './queued-messages.ts';
+import { watchQueue } from './sweep-queue.ts';
 
 export interface QueueAppend extends Append {
   readonly ifStreamId: StreamId;
@@ -56,7 +54,7 @@ export async function appendToQueue(
     const rules = await prepareQueue(components, name, { stream, expirationMs });
     const limited =
       isBounded(rules) && !rules.dropsHead
-        ? { ...append, capacity: await capacityOf(components, name) }
+        ? { ...append, capacity: await capacityOf(components, name, batch) }
         : append;
     const result = await submit(components, limited, options);
     const { outcome } = result;
@@ -119,20 +117,6 @@ export async function prepareQueue(
   );
   if (isRegulated(rules)) await watchQueue(components, name);
   return rules;
-}
-
-/** Removals only grow, so a capacity computed from any earlier snapshot never exceeds the limits. */
-async function capacityOf(components: Components, name: StreamName): Promise<Capacity> {
-  const { loaded, view } = await sweepQueue(components, name);
-  const { maxLength, maxBytes } = view.rules;
-  const { next, bytes } = loaded.stream;
-  const unindexed =
-    maxBytes === null ? 0 : await readSize(components.log, loaded, runOf(view.queue.indexed, next));
-  return {
-    next: maxLength === null ? Number.MAX_SAFE_INTEGER : view.next - depthOf(view) + maxLength,
-    bytes:
-      maxBytes === null ? Number.MAX_SAFE_INTEGER : bytes - unindexed - view.queue.bytes + maxBytes,
-  };
 }
 
 interface Appended {

@@ -31,8 +31,7 @@ import {
   planIndex,
   planUniformExpiry,
 } from '../../core/queues/plan-index.ts';
-import { type IndexTask, leasedRuns } from '../../core/queues/plan-sweep.ts';
-import { recordBytes } from '../../wire/record.ts';
+import { type IndexTask, leasedRuns, withOffers } from '../../core/queues/plan-sweep.ts';
 import type { Components } from '../components.ts';
 import { timeOf } from '../groups/describe-group.ts';
 import { rowPages } from '../groups/open-rows.ts';
@@ -41,6 +40,7 @@ import {
   type QueueSnapshot,
   readStored,
   STEP_MESSAGES_MAX,
+  sizeOf,
   stepTimer,
 } from './queued-messages.ts';
 
@@ -52,11 +52,12 @@ export interface SweepStep {
 
 export async function planIndexStep(
   components: Components,
-  snapshot: QueueSnapshot,
+  { loaded, view: unoffered }: QueueSnapshot,
   task: IndexTask,
 ): Promise<SweepStep> {
   const { expiryHints } = components;
-  const { loaded, view } = snapshot;
+  const view = task.cause === 'fresh' ? withOffers(unoffered) : unoffered;
+  const snapshot = { loaded, view };
   const { queue, nowMs } = view;
   const key = `${loaded.stream.streamId} ${queue.key}`;
   // An expiry that counts from an arrival changes with the clock.
@@ -150,7 +151,7 @@ async function planByTime(
 
 async function readPage(
   components: Components,
-  { loaded }: QueueSnapshot,
+  { loaded, view }: QueueSnapshot,
   { remaining, end }: Listed,
 ): Promise<{ readonly end: number; readonly messages: readonly MessageAttributes[] }> {
   const runs = takeLowest(remaining, STEP_MESSAGES_MAX);
@@ -162,7 +163,7 @@ async function readPage(
       messages.push({
         offset: at,
         timeMs,
-        bytes: recordBytes(record),
+        bytes: sizeOf(view.rules, record),
         ...deliveryProperties(record),
       });
   }

@@ -9,11 +9,13 @@ import {
   fromOffset,
   hasOffset,
   type OffsetRuns,
+  without,
 } from '../../core/groups/offset-runs.ts';
 import { offset } from '../../core/log/ids.ts';
 import type { StreamState } from '../../core/log/stream-state.ts';
 import type { MessageAttributes } from '../../core/queues/plan-index.ts';
 import { type QueueView, queueView, withQueueState } from '../../core/queues/plan-sweep.ts';
+import type { QueueRules } from '../../core/queues/queue-state.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { LogStore, StoredChunk } from '../../ports/log-store.ts';
 import { LostMessages, unavailableError } from '../../ports/store-error.ts';
@@ -108,40 +110,59 @@ export function deliveryProperties({
   return { priority: Number(priority), expirationMs: Number(expiration) };
 }
 
+/** What a message counts towards `max_length_bytes`. */
+export function sizeOf({ sparesConsumers }: QueueRules, record: WireRecord): number {
+  return sparesConsumers ? record.body.length : recordBytes(record);
+}
+
 export async function readSize(
   log: LogStore,
-  loaded: LoadedGroup,
+  { loaded, view }: QueueSnapshot,
   runs: OffsetRuns,
 ): Promise<number> {
   let bytes = 0;
   for await (const messages of readStored(log, loaded, runs))
-    for (const { record } of messages) bytes += recordBytes(record);
+    for (const { record } of messages) bytes += sizeOf(view.rules, record);
   return bytes;
 }
 
 /** If the queue limits its bytes, subtracts those of the messages that `change` removes, in the same write. */
 export async function releaseBytes(
   log: LogStore,
-  { loaded, view }: { readonly loaded: LoadedGroup; readonly view: GroupView },
+  { loaded, view: group }: { readonly loaded: LoadedGroup; readonly view: GroupView },
   { change, runs }: { readonly change: GroupChange; readonly runs: OffsetRuns },
 ): Promise<GroupChange> {
-  const { rules, queue } = queueView(view);
-  if (rules.maxBytes === null || runs.length === 0) return change;
-  return withQueueState(
-    view,
-    { bytes: queue.bytes - (await readSize(log, loaded, belowOffset(runs, queue.indexed))) },
-    change,
+  const view = queueView(group);
+  const { indexed, bytes, uncounted } = view.queue;
+  if (view.rules.maxBytes === null || runs.length === 0) return change;
+  const size = await readSize(
+    log,
+    { loaded, view },
+    without(belowOffset(runs, indexed), uncounted),
   );
+  return withQueueState(view, { bytes: bytes - size, uncounted: without(uncounted, runs) }, change);
+}
+
+/** Takes exactly `runs` out of the queue's bytes, and counts the messages that were left out before. */
+export async function planUncounted(
+  log: LogStore,
+  snapshot: QueueSnapshot,
+  runs: OffsetRuns,
+): Promise<GroupChange> {
+  const { bytes, uncounted } = snapshot.view.queue;
+  const returned = await readSize(log, snapshot, without(uncounted, runs));
+  const taken = await readSize(log, snapshot, without(runs, uncounted));
+  return withQueueState(snapshot.view, { bytes: bytes + returned - taken, uncounted: runs });
 }
 
 const DELIVERY_COUNT = 'x-delivery-count';
 
-/** A queue with a delivery limit reports earlier deliveries in a header, replacing any published value (SPEC Q4). */
+/** A queue that counts deliveries reports earlier deliveries in a header, replacing any published value (SPEC Q4). */
 export function withDeliveryCounts(
-  { queue, maxAttempts }: GroupSettings,
+  { queue }: GroupSettings,
   { chunks, again }: Pick<DeliveredMessages, 'chunks' | 'again'>,
 ): readonly StoredChunk[] {
-  if (!queue || !Number.isFinite(maxAttempts)) return chunks;
+  if (!queue?.countsDeliveries) return chunks;
   return chunks.map((chunk) => {
     if (again.size === 0 && !mentions(chunk, DELIVERY_COUNT)) return chunk;
     const records = decodeBatch(chunk).map((record, index) => {

@@ -16,6 +16,7 @@ import {
   type Horizon,
   isUseUnrecorded,
   nextSweepTask,
+  overflowOrder,
   planRemoval,
   type QueueView,
   queueView,
@@ -23,9 +24,8 @@ import {
   type SweepTask,
   withQueueState,
 } from '../../core/queues/plan-sweep.ts';
-import { leadingRuns, waitingRuns } from '../../core/queues/queue-order.ts';
+import { leadingRuns } from '../../core/queues/queue-order.ts';
 import { LAST_RANK, type QueueState, RETRIES_FROM, rankOf } from '../../core/queues/queue-state.ts';
-import { recordBytes } from '../../wire/record.ts';
 import type { Components } from '../components.ts';
 import {
   loadGroup,
@@ -37,10 +37,12 @@ import {
 import { retryGroupUpdate, saveScheduled } from '../groups/save-change.ts';
 import { planIndexStep, type SweepStep } from './index-queue.ts';
 import {
+  planUncounted,
   type QueueSnapshot,
   readStored,
   releaseBytes,
   STEP_MESSAGES_MAX,
+  sizeOf,
 } from './queued-messages.ts';
 
 export async function loadQueue(
@@ -131,8 +133,10 @@ export async function saveQueueChange(
 }
 
 export function nextQueueCheckMs(view: QueueView): number {
-  const { watchedUntilMs } = view.queue;
+  const { watchedUntilMs, offered } = view.queue;
   return Math.min(
+    // Offers end with the membership of their consumer, which no write marks.
+    offered.length > 0 ? view.nowMs + FOLLOW_UP_MS : Number.POSITIVE_INFINITY,
     nextCheckMs(view),
     abandonedAtMs(view),
     watchedUntilMs > view.nowMs ? watchedUntilMs : Number.POSITIVE_INFINITY,
@@ -149,6 +153,8 @@ async function planStep(
   const task = nextSweepTask(snapshot.view, horizon);
   if (task === undefined || task.kind === 'write') return task;
   if (task.kind === 'index') return await planIndexStep(components, snapshot, task);
+  if (task.kind === 'uncount')
+    return { change: await planUncounted(components.log, snapshot, task.runs) };
   const removal: Removal =
     task.kind === 'over_limit'
       ? { runs: task.runs, parked: [], reason: 'delivery_limit' }
@@ -180,7 +186,6 @@ export function removalOf(
   });
 }
 
-/** The oldest waiting messages of the lowest priority (SPEC Q5). */
 async function findOverflow(
   components: Components,
   snapshot: QueueSnapshot,
@@ -192,14 +197,13 @@ async function findOverflow(
       ? await components.groups.dueRows(loaded.entry, PARKED_PAGE, RETRIES_FROM)
       : [];
   const parked = [...(await lowestParked(components, snapshot)), ...retries];
-  const waiting = waitingRuns(view, parked, Number.POSITIVE_INFINITY);
-  const lowest = waiting.filter(({ rank }) => rank === waiting.at(-1)?.rank);
+  const lowest = overflowOrder(view, parked, reason);
   const runs = unionOf(leadingRuns(lowest, reason === 'maxlen' ? excess : STEP_MESSAGES_MAX));
   if (reason === 'maxlen') return { runs, parked, reason };
   let left = excess;
   for await (const messages of readStored(components.log, snapshot.loaded, runs)) {
     for (const { offset, record } of messages) {
-      left -= recordBytes(record);
+      left -= sizeOf(view.rules, record);
       if (left <= 0) return { runs: belowOffset(runs, offset + 1), parked, reason };
     }
   }

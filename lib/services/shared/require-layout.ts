@@ -1,6 +1,6 @@
 /** Refuses a feature whose stored structures an older build on the same table would misread (PROTOCOL R27). */
 import type { Fields } from '../../core/log/field-table.ts';
-import { RETRY_SETTINGS } from '../../core/queues/queue-settings.ts';
+import { settingBeyond } from '../../core/queues/queue-settings.ts';
 import type { StorePorts } from '../../ports/store-ports.ts';
 import { LogError } from './log-error.ts';
 
@@ -32,6 +32,8 @@ export async function requireRetryLayout(
   ports: Pick<StorePorts, 'layout'>,
   settings: Fields,
 ): Promise<void> {
-  const field = RETRY_SETTINGS.find((name) => (settings[name] ?? undefined) !== undefined);
-  if (field !== undefined) await requireLayout(ports, 6, field);
+  for (const layout of [6, 5]) {
+    const found = settingBeyond(layout, settings);
+    if (found) return await requireLayout(ports, found.needed, found.field);
+  }
 }

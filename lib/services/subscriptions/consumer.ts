@@ -24,11 +24,19 @@ export interface Delivery<Message> {
   readonly message: Message;
   readonly redelivered: boolean;
   readonly receipt: Receipt;
+  /** The queue's `consumer_timeout`. */
+  readonly timeoutMs?: number | undefined;
 }
 
 export interface Consumer<Message> {
   /** The number of messages that the consumer accepts now. */
   credit(): number;
+  /** Its credit once it has started. Limits and expiry spare that many messages (SPEC Q13). */
+  expectedCredit?(): number;
+  /** For a consumer that shares its credit: messages were there, but others used the credit first. */
+  isPassedOver?(): boolean;
+  /** Ends a round that began while the consumer had credit. */
+  endRound?(isPassedOver: boolean): void;
   deliver(delivery: Delivery<Message>): void;
   /** Cancels the consumer if its queue is gone, and otherwise closes its channel. */
   fail(error: unknown): void;

@@ -52,6 +52,8 @@ type Settlements = Map<OpenClaim, ClaimReceipt[]>;
 
 export interface ClaimEvents {
   settling(outcome: Outcome | 'unsent'): void;
+  /** Other instances act on the credit that an ack frees, so it must not wait. */
+  isAckUrgent(): boolean;
   /** The last claim has closed. Must not reject. */
   emptied(): Promise<void>;
 }
@@ -78,6 +80,13 @@ export class OpenClaims {
 
   get size(): number {
     return this.#claims.size;
+  }
+
+  /** The number of messages that consumers hold. */
+  get unsettled(): number {
+    let count = 0;
+    for (const { receipts, settling } of this.#claims) count += receipts.size - settling;
+    return count;
   }
 
   /** A receive now would overtake requeued messages, or outrun the store. */
@@ -144,7 +153,7 @@ export class OpenClaims {
     receipt.claim.settling++;
     this.#unwritten[outcome]++;
     this.#events.settling(outcome);
-    if (outcome !== 'ack') return { done: this.flush() };
+    if (outcome !== 'ack' || this.#events.isAckUrgent()) return { done: this.flush() };
     this.#delayedWrite ??= this.#delayWrite();
     return this.#delayedWrite;
   }

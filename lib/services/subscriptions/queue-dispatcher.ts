@@ -5,7 +5,12 @@
 import type { MemberName } from '../../core/groups/group.ts';
 import type { StreamId } from '../../core/log/ids.ts';
 import { queueGroupId } from '../../core/queues/queue.ts';
-import { effectiveQueueSettings } from '../../core/queues/queue-settings.ts';
+import {
+  effectiveQueueSettings,
+  queueRulesOf,
+  type StatedCapacity,
+} from '../../core/queues/queue-settings.ts';
+import { dependsOnCredit } from '../../core/queues/queue-state.ts';
 import type { Telemetry } from '../../ports/telemetry.ts';
 import type { WireRecord } from '../../wire/record.ts';
 import type { Components } from '../components.ts';
@@ -16,6 +21,7 @@ import {
   receiveFromQueue,
   settleInQueue,
 } from '../queues/consume-queue.ts';
+import { enforceQueue } from '../queues/enforce-queue.ts';
 import { findQueue, type QueueEntry } from '../queues/queue-catalog.ts';
 import { touchQueue } from '../queues/sweep-queue.ts';
 import { isMissing, LogError, queueNotFound } from '../shared/log-error.ts';
@@ -96,16 +102,21 @@ class QueueDispatcher<Message> {
   #receiving = 0;
   #isRunning = false;
   #isCountStale = false;
+  #dependsOnCredit = false;
+  #timeoutMs: number | undefined;
+  #statedCapacity = 0;
 
   constructor(dependencies: Dependencies<Message>, queue: QueueEntry, retire: () => void) {
     this.#dependencies = dependencies;
     this.#queue = queue;
+    this.#adopt(queue);
     this.#member = dependencies.presence.run as MemberName;
     this.#claims = new OpenClaims(dependencies.components, queue, {
       settling: (outcome) => {
         if (outcome === 'requeue') this.#poll?.abort();
         this.#wake();
       },
+      isAckUrgent: () => this.#dependsOnCredit,
       emptied: () => this.#leaveIfIdle(),
     });
     this.#maintained = this.#maintain(retire);
@@ -120,11 +131,16 @@ class QueueDispatcher<Message> {
       await this.#cancel(consumer);
       throw error;
     }
-    return { wake: () => this.#wake(), cancel: () => this.#cancel(consumer) };
+    const wake = () => {
+      this.#wake();
+      this.#raiseCapacity();
+    };
+    return { wake, cancel: () => this.#cancel(consumer) };
   }
 
   async get(): Promise<QueueDelivery<Message> | undefined> {
     const [delivery] = await this.#receive({ max: 1, waitMs: 0 }, this.#stopping.signal);
+    this.#raiseCapacity();
     await this.#leaveIfIdle();
     return delivery;
   }
@@ -142,6 +158,12 @@ class QueueDispatcher<Message> {
 
   get #settings() {
     return effectiveQueueSettings(this.#queue.definition);
+  }
+
+  #adopt(queue: QueueEntry): void {
+    this.#queue = queue;
+    this.#dependsOnCredit = dependsOnCredit(queueRulesOf(queue.definition));
+    this.#timeoutMs = this.#settings.consumer_timeout ?? undefined;
   }
 
   get #isIdle(): boolean {
@@ -165,12 +187,35 @@ class QueueDispatcher<Message> {
   }
 
   async #writeConsumers(): Promise<void> {
-    const consumers = this.#consumers;
-    await this.#dependencies.presence.setConsumers(this.#queue, {
+    const { components, presence } = this.#dependencies;
+    // New credit must not save a message that has already expired.
+    if (this.#dependsOnCredit && this.#capacity() > this.#statedCapacity)
+      await enforceQueue(components, this.#queue.name);
+    const [consumers, capacity] = [this.#consumers, this.#capacity()];
+    const stated: StatedCapacity =
+      this.#settings.limits_apply_to === 'waiting'
+        ? { capacity, stated_ms: components.clock.nowMs() }
+        : {};
+    await presence.setConsumers(this.#queue, {
       count: consumers.length,
       exclusive: consumers[0]?.exclusive ?? false,
+      ...stated,
     });
+    this.#statedCapacity = capacity;
     this.#isCountStale = consumers !== this.#consumers;
+  }
+
+  /** Deliveries and acks leave it unchanged, so a busy queue does not write it. */
+  #capacity(): number {
+    const consumers = this.#tiers.flatMap((tier) => tier.consumers);
+    const credit = consumers.reduce((sum, one) => sum + (one.expectedCredit?.() ?? 0), 0);
+    return consumers.length === 0 ? 0 : this.#claims.unsettled + credit;
+  }
+
+  /** A lower capacity waits for the next tick, because until then it only spares too many messages. */
+  #raiseCapacity(): void {
+    if (this.#dependsOnCredit && this.#capacity() > this.#statedCapacity)
+      this.#saveConsumers().catch((error) => this.#log(error));
   }
 
   /** Waits for a receive in flight, so that no message stays claimed for the consumer. */
@@ -218,15 +263,23 @@ class QueueDispatcher<Message> {
 
   async #distribute(max: number): Promise<void> {
     this.#poll = new AbortController();
+    const unserved = new Set(
+      this.#tiers.flatMap(({ consumers }) => consumers.filter((one) => one.credit() > 0)),
+    );
+    // A consumer that was passed over has credit reserved, which must not wait for a publish.
+    const waitMs = [...unserved].some((one) => one.isPassedOver?.()) ? 0 : TICK_MS;
     let hasCredit = true;
-    for (const delivery of await this.#receive({ max, waitMs: TICK_MS }, this.#poll.signal)) {
+    for (const delivery of await this.#receive({ max, waitMs }, this.#poll.signal)) {
       const consumer: QueueConsumer<Message> | undefined = hasCredit
         ? this.#nextConsumer()
         : undefined;
       hasCredit = consumer !== undefined;
-      if (consumer) consumer.deliver(delivery);
-      else delivery.receipt.settle('unsent');
+      if (consumer) {
+        unserved.delete(consumer);
+        consumer.deliver(delivery);
+      } else delivery.receipt.settle('unsent');
     }
+    for (const consumer of unserved) consumer.endRound?.(!hasCredit);
   }
 
   #nextConsumer(): QueueConsumer<Message> | undefined {
@@ -277,10 +330,12 @@ class QueueDispatcher<Message> {
       }));
       if (messages.length === 0) return [];
       const receiptOf = this.#claims.open(delivered.token);
+      const timeoutMs = this.#timeoutMs;
       return messages.map(({ at, message }) => ({
         message,
         redelivered: delivered.again.has(at),
         receipt: receiptOf(at),
+        timeoutMs,
       }));
     } finally {
       this.#receiving--;
@@ -322,12 +377,13 @@ class QueueDispatcher<Message> {
       this.#isCountStale = false;
       return;
     }
-    this.#queue = queue;
+    this.#adopt(queue);
     this.#rank();
     this.#wake();
     await this.#claims.extend();
     if (this.#consumers.length > 0) await this.#touch();
-    if (this.#isCountStale) await this.#saveConsumers();
+    const isCapacityStale = this.#dependsOnCredit && this.#capacity() !== this.#statedCapacity;
+    if (this.#isCountStale || isCapacityStale) await this.#saveConsumers();
   }
 
   async #touch(): Promise<void> {
