@@ -1,6 +1,6 @@
 /** The stored form of a queue's bookkeeping, a dead-letter outbox and an unreported gap: JSON arrays, in both stores. */
 
-import type { Outbox } from '../core/dead-letters/outbox.ts';
+import type { CopyPlan, Outbox } from '../core/dead-letters/outbox.ts';
 import { deadLetterTarget } from '../core/dead-letters/target.ts';
 import type { DelayTarget } from '../core/delayed/delayed-message.ts';
 import type { OffsetRuns } from '../core/groups/offset-runs.ts';
@@ -76,22 +76,34 @@ export function decodeQueueState(text: string): QueueState {
   };
 }
 
-function storedOutbox({ sent, dropped, plan }: Outbox) {
-  const copies =
-    plan?.copies.map(({ name, id, runs }) => [name, id, storedRuns(runs)] as const) ?? [];
+function storedPlan({ reason, atMs, target, copies, errors = [] }: CopyPlan) {
+  return [
+    reason,
+    atMs,
+    target?.exchange ?? null,
+    target?.routingKey ?? null,
+    copies.map(({ name, id, runs }) => [name, id, storedRuns(runs)] as const),
+    ...errors.map(({ text, runs }) => [text, storedRuns(runs)] as const),
+  ] as const;
+}
+
+function readPlan(plan: ReturnType<typeof storedPlan>): CopyPlan {
+  const [reason, atMs, exchange, key, stored, ...stated] = plan;
+  const target = deadLetterTarget({
+    dead_letter_exchange: exchange,
+    dead_letter_routing_key: key,
+  }).deadLetter;
+  const copies = stored.map(([name, id, runs]) => ({ name, id, runs: readRuns(runs) }));
+  const errors = stated.map(([error, runs]) => ({ text: error, runs: readRuns(runs) }));
+  return { reason, atMs, target, copies, ...(errors.length > 0 && { errors }) };
+}
+
+function storedOutbox({ sent, dropped, plan, stalled = [] }: Outbox) {
   return [
     sent,
     dropped,
-    plan
-      ? ([
-          plan.reason,
-          plan.atMs,
-          plan.target?.exchange ?? null,
-          plan.target?.routingKey ?? null,
-          copies,
-          ...(plan.errors ?? []).map(({ text, runs }) => [text, storedRuns(runs)] as const),
-        ] as const)
-      : null,
+    plan ? storedPlan(plan) : null,
+    ...stalled.map((one) => [storedPlan(one.plan), one.firstId, one.full] as const),
   ] as const;
 }
 
@@ -100,19 +112,13 @@ export function encodeOutbox(outbox: Outbox): string {
 }
 
 export function decodeOutbox(text: string): Outbox {
-  const [sent, dropped, plan]: ReturnType<typeof storedOutbox> = JSON.parse(text);
-  if (plan === null) return { sent, dropped };
-  const [reason, atMs, exchange, key, stored, ...stated] = plan;
-  const target = deadLetterTarget({
-    dead_letter_exchange: exchange,
-    dead_letter_routing_key: key,
-  }).deadLetter;
-  const copies = stored.map(([name, id, runs]) => ({ name, id, runs: readRuns(runs) }));
-  const errors = stated.map(([error, runs]) => ({ text: error, runs: readRuns(runs) }));
+  const [sent, dropped, plan, ...rest]: ReturnType<typeof storedOutbox> = JSON.parse(text);
+  const stalled = rest.map(([one, firstId, full]) => ({ plan: readPlan(one), firstId, full }));
   return {
     sent,
     dropped,
-    plan: { reason, atMs, target, copies, ...(errors.length > 0 && { errors }) },
+    ...(plan && { plan: readPlan(plan) }),
+    ...(stalled.length > 0 && { stalled }),
   };
 }
 

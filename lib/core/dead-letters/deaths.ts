@@ -21,9 +21,47 @@ export interface Death {
   readonly 'routing-keys': readonly string[];
   readonly time: number;
   readonly 'original-expiration'?: string;
+  /** The entry came with an AMQP publish. */
+  readonly republished?: true;
 }
 
-/** Publishers cannot set the header, so its content is trusted (SPEC DL7). */
+/** The well-formed entries of a published `x-death`, whose times are in seconds. Repeats are added up (SPEC DL7). */
+export function republishedDeaths(published: unknown, nowMs: number): readonly Death[] {
+  const deaths = new Map<string, Death>();
+  for (const entry of Array.isArray(published) ? published : []) {
+    const death = republishedDeath(Object(entry), nowMs);
+    if (death === undefined) continue;
+    const key = JSON.stringify([death.queue, death.group, death.reason]);
+    const same = deaths.get(key);
+    deaths.set(key, same ? { ...same, count: same.count + death.count } : death);
+  }
+  return [...deaths.values()];
+}
+
+/** Keeps sums of counts, and times in milliseconds, exact. */
+const NUMBER_MAX = 2 ** 36;
+
+function republishedDeath(entry: Fields, nowMs: number): Death | undefined {
+  const { queue, count, exchange, time, 'routing-keys': keys } = entry;
+  const isText = (value: unknown) => typeof value === 'string';
+  const isCount = (value: unknown): value is number =>
+    Number.isInteger(value) && Number(value) > 0 && Number(value) < NUMBER_MAX;
+  const reason = DEATH_REASONS.find((one) => one === entry['reason']);
+  if (!isText(queue) || reason === undefined) return undefined;
+  const optional = ['group', 'error', 'original-expiration'].filter((name) => isText(entry[name]));
+  return {
+    queue,
+    reason,
+    ...Object.fromEntries(optional.map((name) => [name, entry[name]])),
+    exchange: isText(exchange) ? exchange : '',
+    'routing-keys': Array.isArray(keys) ? keys.filter(isText) : [],
+    time: isCount(time) ? time * 1_000 : nowMs,
+    count: isCount(count) ? count : 1,
+    republished: true,
+  };
+}
+
+/** A publish drops or normalizes the header, so its form is trusted (SPEC DL7). */
 export function deathsIn(headers: RoutedHeaders): readonly Death[] {
   const deaths = headers.valueOf('x-death');
   const plain = ({ text }: RawNumber) => Number(text);
@@ -51,7 +89,7 @@ export function deathHeaders(earlier: readonly Death[], death: Omit<Death, 'coun
 }
 
 /**
- * The destinations that would close a loop without a rejection in it: those where the message died for this reason.
+ * The destinations that would close a loop without a rejection or a publish in it: those where the message died for this reason.
  * If this death is itself a repeat, any reason counts, which also ends loops of alternating reasons.
  */
 export function cyclicDestinations(
@@ -59,7 +97,7 @@ export function cyclicDestinations(
   { queue, reason }: Pick<Death, 'queue' | 'reason'>,
 ): ReadonlySet<string> {
   if (reason === 'rejected') return new Set();
-  const end = earlier.findIndex((one) => one.reason === 'rejected');
+  const end = earlier.findIndex((one) => one.reason === 'rejected' || one.republished);
   const since = end < 0 ? earlier : earlier.slice(0, end);
   const alike = since.filter((one) => one.reason === reason);
   const hasDiedHere = alike.some((one) => one.queue === queue);

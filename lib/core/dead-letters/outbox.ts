@@ -1,7 +1,7 @@
 /** The dead letters that a queue or group is copying (PROTOCOL R24). */
 
 import type { GroupId } from '../groups/group.ts';
-import { type OffsetRuns, unionOf } from '../groups/offset-runs.ts';
+import { countOf, type OffsetRuns, unionOf } from '../groups/offset-runs.ts';
 import type { PublisherName, StreamId, StreamName } from '../log/ids.ts';
 import type { DeadLetterTarget } from './target.ts';
 
@@ -40,18 +40,68 @@ export interface PlannedDeath extends Pick<CopyPlan, 'atMs' | 'target'> {
   readonly reason: DeathReason;
 }
 
+/** A plan that was set aside, so that a full destination holds up no other. It keeps its publishing ids. */
+export interface StalledPlan {
+  readonly plan: CopyPlan;
+  readonly firstId: number;
+  /** The destinations that lack copies. No other plan may have them, because a higher id would overtake those copies. */
+  readonly full: readonly StreamId[];
+}
+
 export interface Outbox {
-  /** Messages in completed plans, which is also the first publishing id of the next plan. */
+  /** Messages in completed and stalled plans, which is also the first publishing id of the next plan. */
   readonly sent: number;
   /** Messages that died without a copy, or were removed or lost before they were finished. */
   readonly dropped: number;
   readonly plan?: CopyPlan;
+  readonly stalled?: readonly StalledPlan[];
 }
 
 export const EMPTY_OUTBOX: Outbox = { sent: 0, dropped: 0 };
 
+export function runsOfPlan({ copies }: CopyPlan): OffsetRuns {
+  return unionOf(copies.flatMap(({ runs }) => runs));
+}
+
+export function plansOf({ plan, stalled = [] }: Outbox = EMPTY_OUTBOX): readonly CopyPlan[] {
+  return [...(plan ? [plan] : []), ...stalled.map((one) => one.plan)];
+}
+
 export function plannedRuns(outbox: Outbox | undefined): OffsetRuns {
-  return unionOf(outbox?.plan?.copies.flatMap(({ runs }) => runs) ?? []);
+  return unionOf(plansOf(outbox).flatMap(runsOfPlan));
+}
+
+export function fullDestinations({ stalled = [] }: Outbox = EMPTY_OUTBOX): ReadonlySet<string> {
+  return new Set(stalled.flatMap(({ full }) => full));
+}
+
+/** Every claim rewrites the item that holds the plans. Beyond these limits, a full destination holds up the others. */
+const [STALLED_MAX, STALLED_COPIES_MAX, STALLED_ERRORS_MAX] = [32, 64, 64];
+
+/** Sets the current plan aside. Undefined if it has to stay. */
+export function stallPlan(outbox: Outbox, full: readonly StreamId[]): Outbox | undefined {
+  const { plan, sent, dropped, stalled = [] } = outbox;
+  const plans = plansOf(outbox);
+  const fits =
+    plans.length <= STALLED_MAX &&
+    plans.flatMap(({ copies }) => copies).length <= STALLED_COPIES_MAX &&
+    plans.flatMap(({ errors = [] }) => errors).length <= STALLED_ERRORS_MAX;
+  if (plan === undefined || plan.reason === 'redrive' || !fits) return undefined;
+  const count = countOf(runsOfPlan(plan));
+  return { sent: sent + count, dropped, stalled: [...stalled, { plan, firstId: sent, full }] };
+}
+
+/** Records which destinations a stalled plan still waits for, and ends it if there are none. */
+export function withStalled(
+  { stalled = [], ...outbox }: Outbox,
+  { firstId, full }: Omit<StalledPlan, 'plan'>,
+): Outbox {
+  const left = stalled
+    .map((one) =>
+      one.firstId === firstId ? { ...one, full: one.full.filter((id) => full.includes(id)) } : one,
+    )
+    .filter((one) => one.full.length > 0);
+  return left.length > 0 ? { ...outbox, stalled: left } : outbox;
 }
 
 /** Reserved, so clients cannot publish under such a name. */

@@ -52,7 +52,10 @@ export interface DeliveryRow {
   readonly rank?: number;
   /** The lane whose claim has these messages in flight. */
   readonly lane?: number;
-  /** Hash of the key, on a deferred row whose messages all have that key. On a dead row, {@link UNROUTABLE}. */
+  /**
+   * Hash of the key, on a deferred row whose messages all have that key. On a dead row, {@link UNROUTABLE} or the id of
+   * the full destination that it waits for.
+   */
   readonly key?: string;
 }
 

@@ -22,9 +22,13 @@ const ROUTING_LISTS = ['CC', 'BCC'];
 const DEATH = 'x-death';
 const FIRST_DEATH = 'x-first-death-';
 
-export function planHeaders(headers: Readonly<Record<string, unknown>>): HeadersPlan {
+/** AMQP has the brokers' rules: any filter value, and a history of deaths that its gateway has normalized. */
+export function planHeaders(
+  headers: Readonly<Record<string, unknown>>,
+  isAmqp = false,
+): HeadersPlan {
   const filterValue = headers[FILTER_VALUE];
-  if (Object.hasOwn(headers, FILTER_VALUE) && typeof filterValue !== 'string') {
+  if (!isAmqp && Object.hasOwn(headers, FILTER_VALUE) && typeof filterValue !== 'string') {
     return rejectHeader(FILTER_VALUE, 'must be a string');
   }
   const list = ROUTING_LISTS.find(
@@ -32,6 +36,8 @@ export function planHeaders(headers: Readonly<Record<string, unknown>>): Headers
   );
   if (list !== undefined) return rejectHeader(list, 'must be an array of strings');
 
+  if (isAmqp && Array.isArray(headers[DEATH]) && headers[DEATH].length > 0)
+    return { kind: 'ok', dropped: [] };
   const dropped = Object.keys(headers).filter(
     (name) => name === DEATH || name.startsWith(FIRST_DEATH),
   );
@@ -58,6 +64,15 @@ export function checkSizes(sizes: {
   }
   if (messageBytes <= MESSAGE_BYTES_MAX) return undefined;
   return tooLarge('message', { limit: MESSAGE_BYTES_MAX, actual: messageBytes });
+}
+
+/** AMQP bounds the headers by its frame size. `bodyBytesMax` is set if the server accepts large messages (SPEC AM19). */
+export function checkAmqpSizes(
+  { messageBytes, bodyBytes }: { readonly messageBytes: number; readonly bodyBytes: number },
+  bodyBytesMax: number | undefined,
+): RejectedMessage | undefined {
+  const limit = MESSAGE_BYTES_MAX + (bodyBytesMax === undefined ? 0 : bodyBytes);
+  return messageBytes <= limit ? undefined : tooLarge('message', { limit, actual: messageBytes });
 }
 
 function tooLarge(

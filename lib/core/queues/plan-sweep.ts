@@ -1,7 +1,7 @@
 /** A sweep applies a queue's leases, limits and expiry, one bounded write at a time (SPEC Q4-Q6, PROTOCOL R23). */
 
 import { assert } from '../assert.ts';
-import type { DeathReason } from '../dead-letters/outbox.ts';
+import { type DeathReason, plansOf } from '../dead-letters/outbox.ts';
 import { type DeliveryRow, runsOfRows } from '../groups/delivery-row.ts';
 import { deadInQueue, isOverLimit } from '../groups/fail-delivery.ts';
 import { type GroupChange, planWhatFits, rowChanges } from '../groups/group-change.ts';
@@ -321,7 +321,7 @@ export function abandonedAtMs({ settings, state }: Pick<GroupView, 'settings' | 
     state.claims.size === 0 &&
     !state.lanes &&
     state.totals.dead === 0 &&
-    !state.outbox?.plan
+    plansOf(state.outbox).length === 0
     ? usedMs + expiresMs
     : Number.POSITIVE_INFINITY;
 }

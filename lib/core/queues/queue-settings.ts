@@ -117,7 +117,7 @@ export function settingBeyond(
     lease: has('lease') && 6,
     limits_apply_to: settings['limits_apply_to'] === 'waiting' && 7,
     count_deliveries: settings['count_deliveries'] === true && 7,
-    consumer_timeout: has('consumer_timeout') && 7,
+    consumer_timeout: (has('consumer_timeout') || has('consumer-timeout')) && 7,
     overflow: settings['overflow'] === 'reject-publish-dlx' && 7,
   };
   const [field, needed] = Object.entries(needs).find(([, one]) => one && one > layout) ?? [];

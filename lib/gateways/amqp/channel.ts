@@ -65,7 +65,7 @@ export class Channel {
       responsesSent: async () => await this.#running,
       fail: (error, cause) => this.#fail(error, cause),
     };
-    this.#assembler = new ContentAssembler(connection.transport);
+    this.#assembler = new ContentAssembler(connection, () => this.#transaction !== undefined);
     this.deliveries = new Deliveries(this.#context);
     this.#queues = new QueueMethods(this.#context, this.deliveries);
     this.#publisher = new Publisher(this.#context, () => this.#queues.replyQueue);
@@ -95,10 +95,10 @@ export class Channel {
   /** Finishes the received commands, then requeues unacknowledged deliveries. Never rejects. */
   release(): Promise<void> {
     this.#released ??= (async () => {
-      this.#assembler.reset();
+      this.#assembler.discard();
       this.deliveries.stop();
       await this.#running;
-      this.#takeTransaction();
+      for (const { release } of this.#takeTransaction()) release?.();
       await this.#publisher.flush();
       await this.deliveries.close();
     })().catch((error) => this.#events.failConnection(error));
@@ -153,7 +153,7 @@ export class Channel {
   }
 
   #execute(command: Command): Promise<void> | undefined {
-    if (this.#failure !== undefined) return undefined;
+    if (this.#failure !== undefined) return void (command.content && command.release?.());
     if (command.content) this.#publish(command);
     else if (
       command.method.name === 'basic.ack' ||
@@ -265,6 +265,7 @@ export class Channel {
       throw preconditionFailed('the channel is not transactional; send tx.select first');
     const publishes = this.#takeTransaction();
     if (commits) await this.#publisher.commit(publishes);
+    else for (const { release } of publishes) release?.();
     if (commits && !this.#failure) await this.deliveries.commit();
     else this.deliveries.rollBack();
   }

@@ -49,14 +49,18 @@ export class Connection {
 
   constructor(socket: Socket, gateway: Gateway) {
     const { clock, random } = gateway.components;
-    const transport = new Transport(socket, clock, {
-      start: () => this.#start(),
-      frame: (frame) => this.#onFrame(frame),
-      error: (error) => this.fail(error),
-      drain: () => {
-        for (const channel of this.#channels.values()) channel.deliveries.wake();
+    const transport = new Transport(
+      socket,
+      { clock, uploads: gateway.uploads },
+      {
+        start: () => this.#start(),
+        frame: (frame) => this.#onFrame(frame),
+        error: (error) => this.fail(error),
+        drain: () => {
+          for (const channel of this.#channels.values()) channel.deliveries.wake();
+        },
       },
-    });
+    );
     this.#context = {
       ...gateway,
       transport,

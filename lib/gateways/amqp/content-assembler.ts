@@ -1,8 +1,9 @@
 /** Joins the frames of one channel into commands, and checks sizes before buffering (SPEC AM16). */
-import { MESSAGE_BYTES_MAX } from '../../core/log/limits.ts';
+import { LARGE_BODY_BYTES_MAX, MESSAGE_BYTES_MAX } from '../../core/log/limits.ts';
 import { AmqpError, preconditionFailed } from './codec/amqp-error.ts';
 import { type Content, decodeContentHeader, FRAME, type Frame } from './codec/frames.ts';
 import { decodeMethod, type Method, type MethodName } from './codec/methods.ts';
+import type { ConnectionContext } from './context.ts';
 import type { Transport } from './transport.ts';
 
 /** Approximates the memory of a command's objects, so that empty messages count too. */
@@ -12,6 +13,8 @@ export interface Publish {
   readonly method: Method<'basic.publish'>;
   readonly content: Content;
   readonly bytes: number;
+  /** Set on a large message. Call it once the message is stored or discarded. */
+  readonly release?: (() => void) | undefined;
 }
 
 export type PlainMethod = Method<Exclude<MethodName, 'basic.publish'>>;
@@ -21,12 +24,16 @@ export type Command =
 
 export class ContentAssembler {
   readonly #transport: Transport;
+  readonly #bodyBytesMax: number;
+  readonly #isTransactional: () => boolean;
   #method: Method<'basic.publish'> | undefined;
   #publish: Publish | undefined;
   #filled = 0;
 
-  constructor(transport: Transport) {
+  constructor({ transport, bodyBytesMax }: ConnectionContext, isTransactional: () => boolean) {
     this.#transport = transport;
+    this.#bodyBytesMax = bodyBytesMax ?? MESSAGE_BYTES_MAX;
+    this.#isTransactional = isTransactional;
   }
 
   /** Returns the command that this frame completes, if any. */
@@ -44,11 +51,16 @@ export class ContentAssembler {
     }
     const publish = this.#publish;
     if (publish?.content.body.length !== this.#filled) return undefined;
-    this.reset();
+    this.#reset();
     return publish;
   }
 
-  reset(): void {
+  discard(): void {
+    this.#publish?.release?.();
+    this.#reset();
+  }
+
+  #reset(): void {
     this.#transport.addIncomplete(-(this.#publish?.bytes ?? 0));
     this.#method = undefined;
     this.#publish = undefined;
@@ -57,13 +69,21 @@ export class ContentAssembler {
 
   #addHeader(method: Method<'basic.publish'>, payload: Buffer): void {
     const { bodySize, properties } = decodeContentHeader(payload);
-    if (bodySize > MESSAGE_BYTES_MAX)
+    const limit = this.#bodyBytesMax;
+    if (bodySize > limit) {
+      const fix = limit < LARGE_BODY_BYTES_MAX ? ', which --amqp-max-message-size raises' : '';
       throw preconditionFailed(
-        `message size is ${bodySize} bytes; the limit is ${MESSAGE_BYTES_MAX} bytes`,
+        `message size is ${bodySize} bytes; the limit is ${limit} bytes${fix}`,
       );
+    }
     const bytes = bodySize + properties.length + OVERHEAD_BYTES;
+    const release =
+      bodySize > MESSAGE_BYTES_MAX
+        ? this.#transport.admitLarge(this.#isTransactional())
+        : undefined;
     this.#transport.addIncomplete(bytes);
-    this.#publish = { method, bytes, content: { properties, body: Buffer.allocUnsafe(bodySize) } };
+    const content = { properties, body: Buffer.allocUnsafe(bodySize) };
+    this.#publish = { method, bytes, content, release };
   }
 
   #addBody(body: Uint8Array, payload: Buffer): void {

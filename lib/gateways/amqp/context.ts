@@ -8,6 +8,7 @@ import type { MethodName, OutgoingMethod } from './codec/methods.ts';
 import type { Identity, IdentityDependencies } from './identity.ts';
 import type { OutgoingMessage } from './message-mapping.ts';
 import type { Transport } from './transport.ts';
+import type { UploadTurns } from './upload-turns.ts';
 
 export type Consumer = subscriptions.Consumer<OutgoingMessage>;
 export type Delivery = subscriptions.Delivery<OutgoingMessage>;
@@ -26,6 +27,7 @@ export interface GatewayDependencies extends IdentityDependencies {
 
 export interface Gateway extends GatewayDependencies {
   readonly dispatchers: Dispatchers<OutgoingMessage>;
+  readonly uploads: UploadTurns;
 }
 
 export interface ConnectionContext extends Gateway {

@@ -5,6 +5,7 @@ import { AmqpError } from './codec/amqp-error.ts';
 import { Connection } from './connection.ts';
 import type { GatewayDependencies } from './context.ts';
 import { OutgoingMapper } from './message-mapping.ts';
+import { UploadTurns } from './upload-turns.ts';
 
 const CONNECTIONS_MAX = 4_096;
 
@@ -12,7 +13,7 @@ export async function listenAmqp(
   options: ListenerOptions & GatewayDependencies,
 ): Promise<Listener> {
   const dispatchers = new Dispatchers({ ...options, createMapper: () => new OutgoingMapper() });
-  const gateway = { ...options, dispatchers };
+  const gateway = { ...options, dispatchers, uploads: new UploadTurns() };
   const { address, close } = await listen(options, {
     protocol: 'amqp',
     connectionsMax: CONNECTIONS_MAX,

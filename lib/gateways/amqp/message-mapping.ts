@@ -1,10 +1,11 @@
 /** Maps AMQP content to stored messages and back. `properties.amqp` keeps what has no other field (SPEC AM8, AM9). */
 
-import type { Death } from '../../core/dead-letters/deaths.ts';
+import { type Death, republishedDeaths } from '../../core/dead-letters/deaths.ts';
 import type { Fields } from '../../core/log/field-table.ts';
 import { checkContentType } from '../../core/log/message.ts';
 import type { AmqpProperties } from '../../core/log/properties.ts';
 import type { MessageInput } from '../../services/publish/batch-builder.ts';
+import { withHeaders } from '../../services/shared/record-headers.ts';
 import { dropFields } from '../../wire/json-text.ts';
 import type { WireRecord } from '../../wire/record.ts';
 import { preconditionFailed } from './codec/amqp-error.ts';
@@ -35,7 +36,7 @@ export interface OutgoingMessage extends Content {
   readonly routingKey: string;
 }
 
-export function toMetadata(values: Properties): Metadata {
+export function toMetadata(values: Properties, nowMs: number): Metadata {
   const table = values.headers;
   const amqp: Record<string, unknown> = {};
   const properties: Record<string, unknown> = {};
@@ -57,18 +58,30 @@ export function toMetadata(values: Properties): Metadata {
     contentType: isValidType ? type : BINARY_TYPE,
     isJson: false,
     properties,
-    ...(Buffer.isBuffer(table) && storedHeaders(table, amqp)),
+    ...(Buffer.isBuffer(table) && storedHeaders(table, amqp, nowMs)),
   };
 }
 
 /** `types` is set even if empty, which distinguishes an empty table from none. */
-function storedHeaders(table: Buffer, amqp: Record<string, unknown>): Partial<Metadata> {
+function storedHeaders(
+  table: Buffer,
+  amqp: Record<string, unknown>,
+  nowMs: number,
+): Partial<Metadata> {
   const { json, types } = decodeTable(table);
   amqp['types'] = types;
   if (table.length === 0) return {};
   const parsed = JSON.parse(json);
   const key = parsed[KEY_HEADER];
-  return { headers: { text: Buffer.from(json), parsed }, ...(typeof key === 'string' && { key }) };
+  let text: Uint8Array = Buffer.from(json);
+  if (Object.hasOwn(parsed, DEATH_HEADER)) {
+    parsed[DEATH_HEADER] = republishedDeaths(parsed[DEATH_HEADER], nowMs);
+    const record = { body: NO_BYTES, contentType: BINARY_TYPE, headers: text };
+    text = withHeaders(record, { [DEATH_HEADER]: parsed[DEATH_HEADER] }).headers ?? text;
+    const others = Object.entries(types).filter(([at]) => !at.startsWith(`/${DEATH_HEADER}/`));
+    amqp['types'] = Object.fromEntries(others);
+  }
+  return { headers: { text, parsed }, ...(typeof key === 'string' && { key }) };
 }
 
 /** `added` headers replace stored ones of the same name. */
@@ -145,7 +158,10 @@ function outgoingHeaders(
 function deathsInSeconds(headers: Uint8Array): Death[] | undefined {
   if (!asBuffer(headers).includes(DEATH_HEADER)) return undefined;
   const deaths: readonly Death[] | undefined = JSON.parse(text(headers))[DEATH_HEADER];
-  return deaths?.map((death) => ({ ...death, time: Math.floor(death.time / 1_000) }));
+  return deaths?.map(({ republished: _, ...death }) => ({
+    ...death,
+    time: Math.floor(death.time / 1_000),
+  }));
 }
 
 function text(bytes: Uint8Array | undefined): string {

@@ -12,6 +12,8 @@ import {
 } from '../../services/exchanges/publish-to-exchange.ts';
 import { BatchBuilder } from '../../services/publish/batch-builder.ts';
 import { LogError } from '../../services/shared/log-error.ts';
+import { requireLayout } from '../../services/shared/require-layout.ts';
+import { isDirectReplyTo } from './arguments.ts';
 import { preconditionFailed } from './codec/amqp-error.ts';
 import { decodeProperties } from './codec/frames.ts';
 import type { Publish } from './content-assembler.ts';
@@ -65,6 +67,7 @@ export class Publisher {
         this.#hasFailed = true;
         fail(error, 'basic.publish');
       }
+      for (const { release } of batch) release?.();
       transport.addBacklog(-batch.reduce((sum, { bytes }) => sum + bytes, 0));
     }
     this.#running = undefined;
@@ -80,7 +83,7 @@ export class Publisher {
         index === MESSAGES_PER_REQUEST_MAX
       );
     });
-    return this.#waiting.splice(0, end < 0 ? this.#waiting.length : end);
+    return this.#waiting.splice(0, end < 0 ? this.#waiting.length : Math.max(end, 1));
   }
 
   /** Halves a rejected batch. This satisfies per-request limits, and stores the messages before an invalid one. */
@@ -110,7 +113,9 @@ export class Publisher {
       identity: { principal },
     } = this.#context;
     authorizeExchange(principal, 'write', exchangeName(exchange));
-    const builder = new LimitedBuilder();
+    if (publishes.some(({ release }) => release))
+      await requireLayout(components, 7, 'a message over 1 MiB');
+    const builder = publishes.length > 1 ? new LimitedBuilder() : new BatchBuilder();
     let last: { readonly encoded: Buffer; readonly metadata: Metadata } | undefined;
     for (const {
       method,
@@ -127,6 +132,7 @@ export class Publisher {
       batch,
       takeTurn,
       storesPrefix: true,
+      followsBrokers: true,
     });
   }
 
@@ -135,7 +141,7 @@ export class Publisher {
     const { user } = this.#context.identity;
     if ((properties.user_id ?? user) !== user)
       throw preconditionFailed(`user_id must be the authenticated user, ${quote(user)}`);
-    if (properties.reply_to === DIRECT_REPLY_TO) {
+    if (isDirectReplyTo(properties.reply_to)) {
       const queue = this.#replyQueue();
       if (!queue)
         throw preconditionFailed(
@@ -143,7 +149,8 @@ export class Publisher {
         );
       properties.reply_to = queue;
     }
-    return toMetadata(properties);
+    const { components, bodyBytesMax } = this.#context;
+    return { ...toMetadata(properties, components.clock.nowMs()), amqp: { bodyBytesMax } };
   }
 
   #respond(batch: readonly Publish[], { destinations, undelivered }: ExchangeResult): void {

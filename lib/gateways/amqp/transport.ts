@@ -12,12 +12,17 @@ import {
   PROTOCOL_HEADER,
 } from './codec/frames.ts';
 import type { OutgoingMethod } from './codec/methods.ts';
+import type { Turn, UploadTurns } from './upload-turns.ts';
 
 const MIB = 1024 * 1024;
 /** Reading pauses at this much unprocessed input. */
 const BACKLOG_BYTES_MAX = 8 * MIB;
 /** Incomplete messages and open transactions need more input to finish, so pausing cannot bound them. */
 const INCOMPLETE_BYTES_MAX = 16 * MIB;
+/** For a connection that is uploading large messages, which clients interleave on several channels. */
+const LARGE_INCOMPLETE_BYTES_MAX = 68 * MIB;
+/** While others wait for a turn, an upload must send at least 1 MiB in this time. */
+const UPLOAD_CHECK_MS = 20_000;
 /** Deliveries pause at this much unsent output. */
 const DELIVERY_BYTES_MAX = MIB;
 /** Reading pauses much later, because a blocking client may publish without reading its deliveries. */
@@ -33,11 +38,19 @@ export interface TransportEvents {
   drain(): void;
 }
 
+interface Shared {
+  readonly clock: Clock;
+  readonly uploads: UploadTurns;
+}
+
 export class Transport {
   readonly closed: Promise<void>;
   readonly #socket: Socket;
   readonly #clock: Clock;
   readonly #events: TransportEvents;
+  readonly #uploads: UploadTurns;
+  /** In order of arrival. */
+  readonly #turns = new Map<Turn, () => void>();
   readonly #input = new FrameReader();
   readonly #output = new FrameWriter();
   #header = NO_BYTES;
@@ -48,7 +61,8 @@ export class Transport {
   #cancelTimer = () => {};
   #drained: PromiseWithResolvers<void> | undefined;
 
-  constructor(socket: Socket, clock: Clock, events: TransportEvents) {
+  constructor(socket: Socket, { clock, uploads }: Shared, events: TransportEvents) {
+    this.#uploads = uploads;
     this.#socket = socket;
     this.#clock = clock;
     this.#events = events;
@@ -59,6 +73,7 @@ export class Transport {
       socket.once('close', () => {
         this.#cancelTimer();
         this.#drained?.resolve();
+        for (const turn of this.#turns.keys()) this.#endTurn(turn);
         resolve();
       });
     });
@@ -93,12 +108,57 @@ export class Transport {
   /** A negative number releases bytes. */
   addIncomplete(bytes: number): void {
     this.#incomplete += bytes;
-    if (bytes > 0 && this.#incomplete > INCOMPLETE_BYTES_MAX) {
+    const limit = this.#turns.size > 0 ? LARGE_INCOMPLETE_BYTES_MAX : INCOMPLETE_BYTES_MAX;
+    if (bytes > 0 && this.#incomplete > limit) {
       throw new AmqpError(
         'RESOURCE_ERROR',
-        'incomplete messages and open transactions exceed 16 MiB',
+        `incomplete messages and open transactions exceed ${limit / MIB} MiB`,
       );
     }
+  }
+
+  /** Pauses reading until the connection may upload a large message. Returns the function that releases it. */
+  admitLarge(isTransactional: boolean): () => void {
+    // A turn whose messages need more input must not wait for another.
+    const current =
+      isTransactional || this.#incomplete > 0 ? [...this.#turns.keys()].at(-1) : undefined;
+    const turn = current ?? this.#uploads.take(() => this.#regulate());
+    if (turn !== current) this.#watchUpload(turn, 0);
+    turn.messages++;
+    this.#regulate();
+    return () => {
+      if (--turn.messages === 0) this.#endTurn(turn);
+    };
+  }
+
+  #endTurn(turn: Turn): void {
+    this.#turns.get(turn)?.();
+    this.#turns.delete(turn);
+    turn.end();
+    this.#regulate();
+  }
+
+  /** `bytesMin` is the input that the socket must have read by the next check. */
+  #watchUpload(turn: Turn, bytesMin: number): void {
+    const check = () => {
+      const { bytesRead } = this.#socket;
+      const isUploading = turn.isGranted && !this.#isInputHeld;
+      if (isUploading && bytesRead < bytesMin && this.#incomplete > 0 && this.#uploads.hasWaiting)
+        this.#events.error(
+          new AmqpError(
+            'RESOURCE_ERROR',
+            'a large message or its transaction stalled while others were waiting',
+          ),
+        );
+      else this.#watchUpload(turn, isUploading ? bytesRead + MIB : 0);
+    };
+    this.#turns.set(turn, this.#clock.alarm(UPLOAD_CHECK_MS, check));
+  }
+
+  /** The server, not the client, keeps the socket from being read. */
+  get #isInputHeld(): boolean {
+    if (this.#backlog >= BACKLOG_BYTES_MAX) return true;
+    return this.#turns.size > 0 && this.#turns.keys().some(({ isGranted }) => !isGranted);
   }
 
   tune(frameMax: number, heartbeatSeconds: number): void {
@@ -181,8 +241,7 @@ export class Transport {
   }
 
   #regulate(): void {
-    if (this.#backlog >= BACKLOG_BYTES_MAX || this.#socket.writableLength >= OUTPUT_BYTES_MAX)
-      this.#socket.pause();
+    if (this.#isInputHeld || this.#socket.writableLength >= OUTPUT_BYTES_MAX) this.#socket.pause();
     else if (this.#socket.isPaused()) this.#socket.resume();
   }
 }

@@ -247,7 +247,8 @@ async function receiveAndYield(
   const takeTurn = () => request.turns.pages.take();
   try {
     if (lifetime.signal.aborted) throw cancelled();
-    const requested = { ...boundedWait(request, input), bytesMax, takeTurn };
+    const skipsLarge = request.ingress !== undefined;
+    const requested = { ...boundedWait(request, input), bytesMax, skipsLarge, takeTurn };
     const received = await receive(requested, lifetime.signal);
     const chunks = received.delivered?.chunks ?? [];
     const bytes = chunks.reduce((sum, chunk) => sum + chunk.bytes, 0);

@@ -233,13 +233,14 @@ export const queueRoutes: readonly Route[] = [
     query: () => receiveQuerySchema,
     body: jsonBody(getRequest, { optional: true, example: { max: 10, mode: 'peek' } }),
     response: rawResponse({ 200: describeJson('The messages, in delivery order.', getResult) }),
-    errors,
+    errors: [...errors, 'message_too_large'],
     example: { body: '{"max":10,"mode":"peek"}' },
     async handle({ components, params, query, body: { max = 1, mode = 'peek' }, request }) {
       const result = await getFromQueue(components, params.queue, {
         max,
         mode,
         bytesMax: batchBytesMax(request),
+        skipsLarge: request.ingress !== undefined,
       });
       const render = (base64: boolean) => {
         const writer = new ByteWriter();

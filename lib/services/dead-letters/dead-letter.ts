@@ -19,6 +19,7 @@ import type { Components } from '../components.ts';
 import { nameRouter, type Router } from '../exchanges/open-router.ts';
 import { ROUTING_KEYS_MAX } from '../exchanges/routed-batch.ts';
 import type { LoadedGroup } from '../groups/load-group.ts';
+import { isLarge, withoutStreams } from '../queues/large-messages.ts';
 import { inWaves } from '../shared/in-waves.ts';
 import { parsePart, withHeaders, withoutHeaders } from '../shared/record-headers.ts';
 
@@ -120,13 +121,15 @@ export class DeadLetterRouter {
       routingKey === undefined
         ? routingKeys(ownKey(source, record), [...keysIn('CC'), ...keysIn('BCC')])
         : [routingKey];
-    const found = await this.#destinations(exchange, {
+    const bound = await this.#destinations(exchange, {
       keys: keys.filter((key) => routingKeyError(key) === undefined).slice(0, ROUTING_KEYS_MAX),
       headers: new RoutedHeaders(decoder.decode(deadLetterOf(source, record, plan).headers)),
+      properties: record.properties,
       skipsHashing: true,
       hold: () => NOT_DELAYED,
     });
-    if (found.length === 0) return 'no_dead_letter_target';
+    if (bound.length === 0) return 'no_dead_letter_target';
+    const found = isLarge(record) ? await withoutStreams(this.#components, bound) : bound;
     const cyclic = cyclicDestinations(deathsIn(headers), {
       queue: source.reference.stream,
       reason: plan.reason,

@@ -5,37 +5,25 @@
 
 import { deathReasonOf, errorsOf } from '../../core/dead-letters/deaths.ts';
 import {
-  type Copy,
-  type CopyPlan,
-  deadLetterPublisher,
   EMPTY_OUTBOX,
+  fullDestinations,
   type LossReason,
   type Outbox,
-  plannedRuns,
+  plansOf,
+  runsOfPlan,
+  stallPlan,
+  withStalled,
 } from '../../core/dead-letters/outbox.ts';
-import {
-  type DeliveryRow,
-  runsOfRows,
-  UNROUTABLE,
-  withRuns,
-} from '../../core/groups/delivery-row.ts';
-import { type RowChange, rowChanges } from '../../core/groups/group-change.ts';
+import { planDeadRows } from '../../core/dead-letters/plan-dead-rows.ts';
+import { type DeliveryRow, runsOfRows, UNROUTABLE } from '../../core/groups/delivery-row.ts';
+import type { RowChange } from '../../core/groups/group-change.ts';
 import { FOLLOW_UP_MS, hasOutbox } from '../../core/groups/next-check.ts';
-import {
-  common,
-  countOf,
-  hasOffset,
-  type OffsetRuns,
-  offsetsOf,
-  runsOf,
-  takeLowest,
-  without,
-} from '../../core/groups/offset-runs.ts';
+import { countOf, type OffsetRuns, takeLowest } from '../../core/groups/offset-runs.ts';
 import { withDrop } from '../../core/groups/plan-drops.ts';
 import { nextStructure } from '../../core/groups/plan-maintenance.ts';
 import { PARKED_PAGE } from '../../core/groups/plan-parking.ts';
 import type { StreamName } from '../../core/log/ids.ts';
-import { isQueueId, QUEUE_GROUP } from '../../core/queues/queue.ts';
+import { QUEUE_GROUP } from '../../core/queues/queue.ts';
 import type { StoredGroup } from '../../ports/groups.ts';
 import type { Components } from '../components.ts';
 import {
@@ -46,12 +34,10 @@ import {
 } from '../groups/load-group.ts';
 import { rowPages } from '../groups/open-rows.ts';
 import { retryGroupUpdate, saveScheduled } from '../groups/save-change.ts';
-import { rejectionError } from '../publish/publish-messages.ts';
-import { appendToQueue, type QueueAppend } from '../queues/append-to-queue.ts';
-import { readStored, STEP_MESSAGES_MAX, type StoredMessage } from '../queues/queued-messages.ts';
-import { encodeBatch } from '../shared/record-headers.ts';
-import { DeadLetterRouter, deadLetterOf, revivedCopyOf } from './dead-letter.ts';
+import { STEP_MESSAGES_MAX } from '../queues/queued-messages.ts';
+import { DeadLetterRouter } from './dead-letter.ts';
 import { planCopies } from './plan-copies.ts';
+import { type Source, sendCopies, type Unsent } from './send-copies.ts';
 
 /** `blocked`: a destination is full. `more`: call again. */
 export type Progress = 'done' | 'more' | 'blocked';
@@ -63,37 +49,76 @@ export function forwardDead(
   reached: Set<StreamName>,
 ): Promise<Progress> {
   return components.sweeps.run(`${reference.stream}\n${reference.group}`, async () => {
-    const source = await retryGroupUpdate(components, () => openPlan(components, reference));
-    if (typeof source === 'string') return source;
-    const unsent = await sendCopies(components, source, reached);
-    if (unsent === 'blocked') return unsent;
-    await closePlan(components, source, unsent);
-    return 'more';
+    const opened = await retryGroupUpdate(components, () => openPlan(components, reference));
+    if (opened === 'more') return opened;
+    const progress = 'plan' in opened ? await sendPlan(components, opened, reached) : 'done';
+    if (progress === 'more') return progress;
+    return (await sendStalled(components, opened, reached)) ?? progress;
   });
 }
 
 export function hasDeadLetters({ entry, state }: StoredGroup): boolean {
   return (
-    state.outbox?.plan !== undefined ||
+    plansOf(state.outbox).length > 0 ||
     (hasOutbox(entry.settings) && (state.totals.dead > 0 || state.needsRecount === true))
   );
 }
 
-interface Source extends LoadedGroup {
-  readonly outbox: Outbox;
-  readonly plan: CopyPlan;
+async function sendPlan(
+  components: Components,
+  source: Source,
+  reached: Set<StreamName>,
+): Promise<Progress> {
+  const sent = await sendCopies(components, source, reached);
+  if (!('full' in sent)) {
+    const count = countOf(runsOfPlan(source.plan));
+    await closePlan(components, source, {
+      ...sent,
+      close: ({ plan: _, ...current }) =>
+        current.sent === source.firstId ? { ...current, sent: current.sent + count } : undefined,
+    });
+    return 'more';
+  }
+  if (!(await components.layout.writable(7))) return 'blocked';
+  const isStalled = await changeOutbox(components, source, {
+    change: (open) => (open.sent === source.firstId ? stallPlan(open, sent.full) : undefined),
+  });
+  return isStalled ? 'more' : 'blocked';
 }
 
-/** Returns undefined on a conflict. */
+/** Undefined if there is no stalled plan. */
+async function sendStalled(
+  components: Components,
+  loaded: LoadedGroup,
+  reached: Set<StreamName>,
+): Promise<Progress | undefined> {
+  let progress: Progress | undefined;
+  for (const { plan, firstId, full } of loaded.state.outbox?.stalled ?? []) {
+    const source = { ...loaded, plan, firstId };
+    const sent = await sendCopies(components, source, reached);
+    const left = 'full' in sent ? sent.full : [];
+    const change = (current: Outbox) =>
+      current.stalled?.some((one) => one.firstId === firstId)
+        ? withStalled(current, { firstId, full: left })
+        : undefined;
+    if (!('full' in sent)) await closePlan(components, source, { ...sent, close: change });
+    else if (left.length < full.length) await changeOutbox(components, source, { change });
+    progress = left.length < full.length ? 'more' : (progress ?? 'blocked');
+  }
+  return progress;
+}
+
+/** Returns the group alone if it has nothing to plan, and undefined on a conflict. */
 async function openPlan(
   components: Components,
   reference: GroupReference,
-): Promise<Source | Progress | undefined> {
+): Promise<Source | LoadedGroup | 'more' | undefined> {
   const loaded = await loadGroup(components, reference);
-  const { outbox: existing } = loaded.state;
-  if (existing?.plan) return { ...loaded, outbox: existing, plan: existing.plan };
-  const rows = hasDeadLetters(loaded) ? await nextDeadRows(components, loaded) : [];
-  if (rows[0] === undefined) return 'done';
+  const { outbox: existing = EMPTY_OUTBOX } = loaded.state;
+  if (existing.plan) return { ...loaded, plan: existing.plan, firstId: existing.sent };
+  const full = fullDestinations(existing);
+  const { rows, skipped } = await nextDeadRows(components, loaded, full);
+  if (rows[0] === undefined) return loaded;
   const { settings } = loaded.entry;
   const death = {
     reason: deathReasonOf(rows[0], settings),
@@ -101,189 +126,86 @@ async function openPlan(
     target: settings.deadLetter,
   };
   const router = new DeadLetterRouter(components, loaded);
-  const {
-    covered,
-    unread,
-    copies,
-    unrouted: losses,
-  } = await planCopies(components, loaded, {
+  const { covered, unread, copies, unrouted } = await planCopies(components, loaded, {
     runs: takeLowest(runsOfRows(rows), STEP_MESSAGES_MAX),
-    route: (record) => router.route(record, death),
+    async route(record) {
+      const found = await router.route(record, death);
+      return (typeof found !== 'string' && found.find(({ id }) => full.has(id))?.id) || found;
+    },
   });
   const plan = { ...death, copies, ...errorsOf(rows, covered) };
-  // A group keeps what a queue drops.
-  const [dropped, kept] = settings.queue
-    ? [[...losses.values()], []]
-    : [[], runsOf([...losses.keys()])];
-  const left = rows.flatMap((row) =>
-    [
-      withRuns(row, without(row.runs, covered)) ?? [],
-      withRuns({ ...row, key: UNROUTABLE }, common(row.runs, kept)) ?? [],
-    ].flat(),
-  );
+  const planned = planDeadRows(settings, { rows, skipped, covered, unrouted, full });
+  const { dropped } = planned;
   // Routing is slow and depends only on the rows, which the write checks. Reloading avoids most conflicts with claims.
   const current = await loadGroup(components, reference);
   const before = current.state.outbox ?? EMPTY_OUTBOX;
   if (before.plan || current.entry.groupId !== loaded.entry.groupId) return undefined;
+  if (copies.some(({ id }) => fullDestinations(before).has(id))) return undefined;
   const outbox = {
-    sent: before.sent,
+    ...before,
     dropped: before.dropped + dropped.length,
     ...(copies.length > 0 && { plan }),
   };
-  if (!(await saveOutbox(components, current, { outbox, rows: rowChanges(rows, left), unread })))
+  if (!(await saveOutbox(components, current, { outbox, rows: planned.rows, unread })))
     return undefined;
   reportLosses(components, reference, dropped);
-  return outbox.plan ? { ...current, outbox, plan } : 'more';
+  return outbox.plan ? { ...current, plan, firstId: outbox.sent } : 'more';
 }
 
-/** The leading dead rows that have the same reason. */
+/** The leading dead rows that have the same reason, and the last row before them that waits for a full destination. */
 async function nextDeadRows(
   { groups }: Components,
-  { entry }: LoadedGroup,
-): Promise<readonly DeliveryRow[]> {
-  for await (const page of rowPages(groups, entry, { kind: 'dead', from: 0, limit: PARKED_PAGE })) {
-    const rows = page.filter(({ key }) => key !== UNROUTABLE).slice(0, PARKED_PAGE);
+  loaded: LoadedGroup,
+  full: ReadonlySet<string>,
+): Promise<{ readonly rows: readonly DeliveryRow[]; readonly skipped: readonly DeliveryRow[] }> {
+  const { entry } = loaded;
+  let skipped: readonly DeliveryRow[] = [];
+  const query = { kind: 'dead', from: 0, limit: PARKED_PAGE } as const;
+  for await (const page of hasDeadLetters(loaded) ? rowPages(groups, entry, query) : []) {
+    const isWaiting = ({ key = '' }: DeliveryRow) => full.has(key);
+    skipped = [...skipped, ...page.filter(isWaiting)].slice(-1);
+    const rows = page
+      .filter((row) => row.key !== UNROUTABLE && !isWaiting(row))
+      .slice(0, PARKED_PAGE);
     const [alike] = Map.groupBy(rows, (row) => deathReasonOf(row, entry.settings)).values();
-    if (alike) return alike;
+    if (alike) return { rows: alike, skipped };
   }
-  return [];
+  return { rows: [], skipped };
 }
 
-interface Letter extends StoredMessage {
-  readonly publishingId: number;
-}
-
-interface Unsent {
-  /** One reason for each message that no destination stored. */
-  readonly losses: readonly LossReason[];
-  /** Messages that are no longer stored. */
-  readonly unread: OffsetRuns;
-}
-
-async function sendCopies(
-  components: Components,
-  source: Source,
-  reached: Set<StreamName>,
-): Promise<Unsent | 'blocked'> {
-  const { plan, outbox } = source;
-  const { reason } = plan;
-  const runs = plannedRuns(outbox);
-  const ids = new Map<number, number>(
-    offsetsOf(runs).map((at, index) => [at, outbox.sent + index]),
-  );
-  const messages = (await Array.fromAsync(readStored(components.log, source, runs))).flat();
-  const letters = messages.map((one) => ({
-    ...one,
-    record:
-      reason === 'redrive'
-        ? revivedCopyOf(one.record)
-        : deadLetterOf(source, one.record, {
-            ...plan,
-            reason,
-            error: plan.errors?.find((error) => hasOffset(error.runs, one.offset))?.text,
-          }),
-    publishingId: ids.get(one.offset) ?? 0,
-  }));
-  const missed = new Set(letters);
-  let isFull = false;
-  for (const copy of plan.copies) {
-    const own = letters.filter(({ offset }) => hasOffset(copy.runs, offset));
-    const count =
-      own.length === 0
-        ? 0
-        : await sendCopy(components, appendOf(components, source, { copy, letters: own }), reached);
-    if (count === 'gone') continue;
-    isFull ||= count < own.length;
-    for (const letter of own.slice(0, count)) missed.delete(letter);
-  }
-  // Keeping messages that overflowed would defeat the source's own limit.
-  if (isFull && reason !== 'maxlen' && reason !== 'maxlenbytes') return 'blocked';
-  const unread = without(runs, runsOf(messages.map(({ offset }) => offset)));
-  if (reason !== 'redrive')
-    return { losses: [...missed].map(() => (isFull ? reason : 'no_dead_letter_target')), unread };
-  const left = letters.flatMap((one, at) => (missed.has(one) ? { ...one, ...messages[at] } : []));
-  return (await returnToSource(components, source, { letters: left, reached }))
-    ? { losses: [], unread }
-    : 'blocked';
-}
-
-/** For redriven messages whose destination was deleted after the plan was made. Returns false if the source is full. */
-async function returnToSource(
-  components: Components,
-  source: Source,
-  { letters, reached }: { readonly letters: readonly Letter[]; readonly reached: Set<StreamName> },
-): Promise<boolean> {
-  if (letters.length === 0) return true;
-  const copy = { name: source.reference.stream, id: source.stream.streamId };
-  const append = appendOf(components, source, { copy, letters });
-  return (await sendCopy(components, append, reached)) === letters.length;
-}
-
-function appendOf(
-  { clock }: Components,
-  { entry }: Source,
-  { copy, letters }: { readonly copy: Omit<Copy, 'runs'>; readonly letters: readonly Letter[] },
-): QueueAppend {
-  const records = letters.map(({ record }) => record);
-  return {
-    stream: copy.name,
-    ifStreamId: copy.id,
-    timeMs: clock.nowMs(),
-    batch: encodeBatch(
-      isQueueId(copy.id) ? records : records.map(({ exchange: _, ...record }) => record),
-      letters.every(({ jsonChecked }) => jsonChecked),
-    ),
-    publisher: {
-      name: deadLetterPublisher(entry.groupId),
-      ids: letters.map(({ publishingId }) => publishingId),
-    },
-    // A message that returns to a deduplicating queue for a retry is not a duplicate.
-    recordedBefore: [...letters.keys()],
-  };
-}
-
-/** Returns how many leading messages the destination has now. */
-async function sendCopy(
-  components: Components,
-  append: QueueAppend,
-  reached: Set<StreamName>,
-): Promise<number | 'gone'> {
-  const { outcome, count, needsSweep } = isQueueId(append.ifStreamId)
-    ? await appendToQueue(components, append, { storesPrefix: true })
-    : {
-        outcome: await components.appends.submit(append),
-        count: append.batch.count,
-        needsSweep: false,
-      };
-  if (needsSweep) reached.add(append.stream);
-  if (outcome.kind !== 'reject') return count;
-  if (outcome.code === 'queue_full') return 0;
-  if (outcome.code === 'stream_not_found') return 'gone';
-  throw rejectionError(outcome, append);
-}
+/** Returns undefined if another process has already made the change. */
+type OutboxChange = (current: Outbox) => Outbox | undefined;
 
 async function closePlan(
   components: Components,
-  { reference, entry, outbox: open }: Source,
-  { losses, unread }: Unsent,
+  source: Source,
+  { losses, unread, close }: Unsent & { readonly close: OutboxChange },
 ): Promise<void> {
-  const count = countOf(plannedRuns(open));
-  const hasClosed = await retryGroupUpdate(components, async () => {
-    const loaded = await loadGroup(components, reference);
-    const { outbox: current } = loaded.state;
-    if (loaded.entry.groupId !== entry.groupId || current?.sent !== open.sent) return false;
-    const outbox = { sent: open.sent + count, dropped: current.dropped + losses.length };
-    return (await saveOutbox(components, loaded, { outbox, rows: [], unread })) || undefined;
-  });
-  if (!hasClosed) return;
+  const change = (current: Outbox) =>
+    close({ ...current, dropped: current.dropped + losses.length });
+  if (!(await changeOutbox(components, source, { change, unread }))) return;
   const { deadLetters, redrivenMessages } = components.metrics;
-  (open.plan?.reason === 'redrive' ? redrivenMessages : deadLetters).add(
-    count - losses.length - countOf(unread),
+  (source.plan.reason === 'redrive' ? redrivenMessages : deadLetters).add(
+    countOf(runsOfPlan(source.plan)) - losses.length - countOf(unread),
   );
-  reportLosses(components, reference, losses);
+  reportLosses(components, source.reference, losses);
 }
 
-function reportLosses(
+function changeOutbox(
+  components: Components,
+  { reference, entry }: LoadedGroup,
+  { change, unread = [] }: { readonly change: OutboxChange; readonly unread?: OffsetRuns },
+): Promise<boolean> {
+  return retryGroupUpdate(components, async () => {
+    const loaded = await loadGroup(components, reference);
+    const { outbox: current } = loaded.state;
+    const outbox = loaded.entry.groupId === entry.groupId && current && change(current);
+    if (!outbox) return false;
+    return (await saveOutbox(components, loaded, { outbox, rows: [], unread })) || undefined;
+  });
+}
+
+export function reportLosses(
   { metrics, clock }: Components,
   { stream, group }: GroupReference,
   losses: readonly LossReason[],

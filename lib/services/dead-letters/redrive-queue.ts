@@ -146,6 +146,7 @@ async function openRedrive(
   const { view } = snapshot;
   const outbox = view.state.outbox ?? EMPTY_OUTBOX;
   if (outbox.plan) return { cursor, redriven: 0, skipped: 0, hasPlan: true };
+  if (outbox.stalled) return { cursor, redriven: 0, skipped: 0, hasPlan: true };
   const until = Math.min(cursor.from + STEP_MESSAGES_MAX, cursor.end);
   const parked = await parkedRows(components, snapshot, { cursor, until });
   const window = { cursor, until, parked, selected };

@@ -13,6 +13,7 @@ import {
 import type { RoutingGraph } from '../../core/exchanges/route.ts';
 import { routeMessage, type StreamDestination } from '../../core/exchanges/route.ts';
 import type { StreamName } from '../../core/log/ids.ts';
+import { MESSAGE_BYTES_MAX } from '../../core/log/limits.ts';
 import { isQueueId } from '../../core/queues/queue.ts';
 import { isRegulated } from '../../core/queues/queue-state.ts';
 import type { DueMessage, Released, ReleaseReport } from '../../ports/timers.ts';
@@ -21,7 +22,9 @@ import { NEVER_DELAY, routedMessages } from '../exchanges/routed-batch.ts';
 import { isGone } from '../groups/load-group.ts';
 import { prepareQueue, shortestExpiration } from '../queues/append-to-queue.ts';
 import { enforceQueue, leaveToSchedule } from '../queues/enforce-queue.ts';
+import { isLarge, withoutStreams } from '../queues/large-messages.ts';
 import { inWaves } from '../shared/in-waves.ts';
+import { decodeBatch } from '../shared/record-headers.ts';
 import { loadQueueStream } from '../streams/load-stream.ts';
 
 export async function releaseDue(
@@ -81,11 +84,26 @@ async function prepareRelease(
 }
 
 export async function planDueMessages(
-  components: Pick<Components, 'exchanges'>,
+  components: Components,
   due: readonly DueMessage[],
 ): Promise<ReleasePlan> {
   const graphs = await graphsOf(components, due);
-  return planRelease(planned(due, graphs));
+  const [first] = due;
+  const largeAt = due.findIndex(isLargeMessage);
+  if (first === undefined || largeAt !== 0)
+    return planRelease(planned(largeAt < 0 ? due : due.slice(0, largeAt), graphs));
+  // A large message has a release of its own, because finding its destinations can take a write.
+  const routing = routeDue(first, graphs.get(first.target.id));
+  const queues = routing.kind === 'to' && {
+    destinations: await withoutStreams(components, routing.destinations),
+  };
+  return planRelease([{ bytes: first.bytes, routing: { ...routing, ...queues } }]);
+}
+
+function isLargeMessage({ record }: DueMessage): boolean {
+  return (
+    record.length > MESSAGE_BYTES_MAX && decodeBatch({ records: record, count: 1 }).some(isLarge)
+  );
 }
 
 /** Loads the routing graph of each target exchange. The entry is undefined if that incarnation was deleted. */

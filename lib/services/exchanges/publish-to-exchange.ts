@@ -7,6 +7,7 @@ import { HIDDEN_NAME } from '../../core/access/hidden-names.ts';
 import { hasScopeOn, type Principal } from '../../core/access/permission.ts';
 import { DEFAULT_EXCHANGE } from '../../core/exchanges/exchange.ts';
 import type { PublisherClaim } from '../../core/log/publisher.ts';
+import { publicKind } from '../../core/queues/queue.ts';
 import type { Batch } from '../../ports/log-store.ts';
 import { unavailableError } from '../../ports/store-error.ts';
 import {
@@ -18,6 +19,7 @@ import {
 import type { Components } from '../components.ts';
 import { checkDelayedCount, type DelayRequest } from '../delayed/delay-messages.ts';
 import { RequestedDelays } from '../delayed/requested-delays.ts';
+import { refuseInStream } from '../queues/large-messages.ts';
 import { LogError } from '../shared/log-error.ts';
 import type { ExchangeReference } from './exchanges.ts';
 import type { OpenRouter } from './open-router.ts';
@@ -26,6 +28,7 @@ import { type DuplicateCount, type RoutedRequest, routeRequest } from './route-r
 import { BatchCutter, NEVER_DELAY, routedMessages } from './routed-batch.ts';
 import { NO_REQUEST_VALUES, type RequestValues, requestValues } from './routed-values.ts';
 import {
+  type DestinationBatch,
   type DestinationOutcome,
   type SendTarget,
   sendAll,
@@ -111,6 +114,7 @@ export async function publishToExchange(
     const untried = [...routed.sendings.values()].filter(
       ({ destination: { id } }) => !outcomes.has(id),
     );
+    checkLargeMessages(request, untried, outcomes.size > 0);
     const sent = await sendAll(components, untried, sending);
     const isDone = untried.map(({ destination, indexes }, index) => {
       const outcome = sent[index];
@@ -146,6 +150,17 @@ function checkTransactionSize({ sendings }: RoutedRequest): void {
     if (destination.kind === 'exchange' && records.length > 0)
       checkDelayedCount(indexes.length + records.length);
   }
+}
+
+/** Only AMQP can publish a message that is too large for a stream. */
+function checkLargeMessages(
+  { batch, followsBrokers }: ExchangePublish,
+  sendings: readonly DestinationBatch[],
+  hasWritten: boolean,
+): void {
+  if (!followsBrokers) return;
+  const streams = sendings.filter(({ destination }) => publicKind(destination) === 'stream');
+  if (streams.length > 0) refuseInStream(batch, streams, hasWritten);
 }
 
 const CHANGED = {

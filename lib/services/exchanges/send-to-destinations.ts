@@ -26,13 +26,8 @@ import {
   publishResultOf,
   rejectionError,
 } from '../publish/publish-messages.ts';
-import {
-  appendToQueue,
-  type QueueAppend,
-  type QueueAppendResult,
-  withExchange,
-} from '../queues/append-to-queue.ts';
-import { enforceQueue, leaveToSchedule } from '../queues/enforce-queue.ts';
+import { type QueueAppend, withExchange } from '../queues/append-to-queue.ts';
+import { appendPublished } from '../queues/publish-to-queue.ts';
 import type { LogError } from '../shared/log-error.ts';
 import { decodeBatch, encodeBatch, parsePart } from '../shared/record-headers.ts';
 import type { BatchCutter } from './routed-batch.ts';
@@ -137,7 +132,7 @@ async function send(
     };
     const { outcome, count } =
       kind === 'queue'
-        ? await sendToQueue(components, append, options)
+        ? await appendPublished(components, append, options)
         : { outcome: await components.appends.submit(append), count: batch.count };
     if (options.storesPrefix && outcome.kind === 'reject' && outcome.code === 'too_many_messages')
       return await sendInHalves(components, sending, options);
@@ -196,16 +191,6 @@ function withAmqpExchange(batch: Batch, exchange: string): Batch {
     return { ...record, properties };
   });
   return encodeBatch(records, batch.jsonChecked);
-}
-
-async function sendToQueue(
-  components: Components,
-  append: QueueAppend,
-  options: SendOptions,
-): Promise<QueueAppendResult> {
-  const result = await appendToQueue(components, append, options);
-  if (result.needsSweep) await enforceQueue(components, append.stream).catch(leaveToSchedule);
-  return result;
 }
 
 interface Prepared extends DelayedBatch {

@@ -7,6 +7,7 @@ import type { RequestedDelay } from '../../core/delayed/delay.ts';
 import { markedText } from '../../core/log/http-headers.ts';
 import { MESSAGES_PER_REQUEST_MAX } from '../../core/log/limits.ts';
 import {
+  checkAmqpSizes,
   checkContentType,
   checkSizes,
   isJsonType,
@@ -35,6 +36,8 @@ export interface MessageInput {
   readonly headers?: { readonly text: Uint8Array; readonly parsed: JsonObject };
   readonly properties?: JsonObject;
   readonly publishingId?: number;
+  /** Set for an AMQP publish, which has the brokers' rules for headers and sizes. */
+  readonly amqp?: { readonly bodyBytesMax: number | undefined };
   /** The requested delay and its field path, for error messages. */
   readonly delay?: { readonly requested: RequestedDelay; readonly field: string };
 }
@@ -79,7 +82,13 @@ export class BatchBuilder {
     const bytes = recordBytes(record);
     const headersBytes = record.headers?.length ?? 0;
     const error =
-      checkContentType(input.contentType) ?? checkSizes({ messageBytes: bytes, headersBytes });
+      checkContentType(input.contentType) ??
+      (input.amqp
+        ? checkAmqpSizes(
+            { messageBytes: bytes, bodyBytes: input.body.length },
+            input.amqp.bodyBytesMax,
+          )
+        : checkSizes({ messageBytes: bytes, headersBytes }));
     if (error !== undefined) throw messageError(error, path);
 
     const { delay } = input;
@@ -123,7 +132,7 @@ export function bodyBatch(body: Uint8Array, contentType: string): Batch {
 }
 
 function buildRecord(input: MessageInput, path: string): WireRecord {
-  const headers = input.headers && storedHeaders(input.headers, path);
+  const headers = input.headers && storedHeaders(input.headers, path, input.amqp !== undefined);
   const properties = input.properties && storedProperties(input.properties, path);
   return {
     body: input.body,
@@ -150,9 +159,10 @@ export function encodeText(text: string, field: string): Uint8Array {
 function storedHeaders(
   { text, parsed }: NonNullable<MessageInput['headers']>,
   path: string,
+  isAmqp: boolean,
 ): Uint8Array | undefined {
   const named = text.includes(BACKSLASH) ? namedBySource(text) : parsed;
-  const plan = planHeaders(named);
+  const plan = planHeaders(named, isAmqp);
   if (plan.kind === 'reject') throw messageError(plan, path);
   if (Object.keys(parsed).length === 0) return undefined;
   const kept = Object.hasOwn(named, 'BCC') ? withPlainName(text, named['BCC']) : text;

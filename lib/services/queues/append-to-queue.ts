@@ -33,9 +33,11 @@ export interface QueueAppendResult {
   readonly count: number;
   /** The caller must run `enforceQueue`. */
   readonly needsSweep: boolean;
+  /** The queue dead-letters the messages that it has no room for. */
+  readonly deadLettersRejected?: boolean;
 }
 
-interface AppendOptions {
+export interface AppendOptions {
   /** Stores the leading messages that fit, instead of all or none. */
   readonly storesPrefix?: boolean | undefined;
   /** Saves a read if the caller has just loaded the stream. */
@@ -64,7 +66,7 @@ export async function appendToQueue(
       (await isSweepUrgent(components, name, { ...outcome, rules, expirationMs }).catch(
         () => true,
       ));
-    return { ...result, needsSweep };
+    return { ...result, needsSweep, deadLettersRejected: rules.deadLettersRejected };
   } catch (error) {
     if (!isGone(error)) throw error;
     return {

@@ -1,6 +1,8 @@
 /** Receives and settles the messages of a queue through its built-in group (SPEC Q2). */
 
 import { RELEASE, type Rejection } from '../../core/groups/fail-delivery.ts';
+import { backOffMs } from '../../core/groups/group.ts';
+import { countOf } from '../../core/groups/offset-runs.ts';
 import type { StreamName } from '../../core/log/ids.ts';
 import { planMerge } from '../../core/queues/plan-merge.ts';
 import { isUseUnrecorded } from '../../core/queues/plan-sweep.ts';
@@ -15,6 +17,7 @@ import { extendClaim, type Settled, settleClaim } from '../groups/settle-claim.t
 import type { SettlementRequest } from '../groups/settlement-request.ts';
 import { requireLayout } from '../shared/require-layout.ts';
 import { enforceQueue, leaveToSchedule } from './enforce-queue.ts';
+import { largeOffsets } from './large-messages.ts';
 import { loadQueue, touchQueue } from './sweep-queue.ts';
 
 export interface QueueReceive
@@ -22,8 +25,61 @@ export interface QueueReceive
   readonly queue: StreamName;
 }
 
+/** The wait of a skipped message doubles each time. */
+const SKIPPED = { baseMs: 10_000, factor: 2, capMs: 3_600_000 };
+/** Each skip reads a large message, so a request ends after this many. */
+const SKIPS_MAX = 4;
+
 /** The chunks are in delivery order. A message is redelivered if `again` has its offset. */
-export function receiveFromQueue(
+export async function receiveFromQueue(
+  components: Components,
+  request: QueueReceive,
+  signal: AbortSignal,
+): Promise<Received> {
+  const { settle: _, ...again } = request;
+  const endMs = components.clock.elapsedMs() + request.waitMs;
+  let received = await receiveAny(components, request, signal);
+  for (let skips = 1; await skipLarge(components, request, received); skips++) {
+    const { delivered: __, ...empty } = received;
+    if (skips === SKIPS_MAX && !request.push) return { ...empty, isCut: true };
+    const waitMs = Math.max(endMs - components.clock.elapsedMs(), 0);
+    const { gap } = received;
+    received = {
+      ...(gap && { gap }),
+      ...(await receiveAny(components, { ...again, waitMs }, signal)),
+    };
+  }
+  return received;
+}
+
+/** Returns the whole claim if it has large messages that the receiver cannot take. Those wait for another (SPEC AM19). */
+async function skipLarge(
+  components: Components,
+  { queue, push, skipsLarge }: QueueReceive,
+  { delivered }: Received,
+): Promise<boolean> {
+  const offsets = delivered && (push || skipsLarge) ? largeOffsets(delivered.chunks) : [];
+  if (delivered === undefined || offsets.length === 0) return false;
+  const claim = delivered.token;
+  const delayMs = backOffMs(SKIPPED, (delivered.again.get(offsets[0] ?? 0)?.delays ?? 0) + 1);
+  const rejection = { kind: 'delayed', delayMs, reason: 'message_too_large' } as const;
+  await settleInQueue(components, queue, {
+    claim,
+    selection: { kind: 'offsets', offsets },
+    rejection,
+  });
+  for (const offset of offsets)
+    components.metrics.reportOversized({ reason: push ? 'push' : 'function', queue, offset });
+  if (countOf(delivered.claim.runs) > offsets.length)
+    await settleInQueue(components, queue, {
+      claim,
+      selection: { kind: 'all' },
+      rejection: RELEASE,
+    });
+  return true;
+}
+
+function receiveAny(
   components: Components,
   { queue, ...request }: QueueReceive,
   signal: AbortSignal,

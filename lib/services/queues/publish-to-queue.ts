@@ -4,6 +4,7 @@ import type { Principal } from '../../core/access/permission.ts';
 import type { StreamName } from '../../core/log/ids.ts';
 import { authorizeRedirects } from '../access/authorize.ts';
 import type { Components } from '../components.ts';
+import { forwardRejected } from '../dead-letters/forward-rejected.ts';
 import { delayMessages, planDelays } from '../delayed/delay-messages.ts';
 import {
   notifyDelayed,
@@ -13,8 +14,14 @@ import {
   rejectionError,
 } from '../publish/publish-messages.ts';
 import { queueNotFound } from '../shared/log-error.ts';
+import { decodeBatch } from '../shared/record-headers.ts';
 import { loadQueueStream } from '../streams/load-stream.ts';
-import { appendToQueue } from './append-to-queue.ts';
+import {
+  type AppendOptions,
+  appendToQueue,
+  type QueueAppend,
+  type QueueAppendResult,
+} from './append-to-queue.ts';
 import { enforceQueue, leaveToSchedule } from './enforce-queue.ts';
 
 export interface QueuePublish extends Pick<PublishRequest, 'batch' | 'publisher' | 'delayed'> {
@@ -46,13 +53,31 @@ export async function publishToQueue(
     ...(publisher && { publisher }),
     ...(delays.length > 0 && { delays }),
   };
-  const { outcome, needsSweep } = await appendToQueue(components, append, { stream });
+  const { outcome } = await appendPublished(components, append, { stream });
   if (outcome.kind === 'reject')
     throw outcome.code === 'stream_not_found'
       ? queueNotFound(queue)
       : rejectionError(outcome, append);
-  if (needsSweep) await enforceQueue(components, queue).catch(leaveToSchedule);
   const result = publishResultOf(outcome, delays);
   notifyDelayed(components, result);
+  return result;
+}
+
+/** Appends a publisher's messages, and applies the queue's limits to them. */
+export async function appendPublished(
+  components: Components,
+  append: QueueAppend,
+  options: AppendOptions,
+): Promise<QueueAppendResult> {
+  const { stream: name, batch } = append;
+  const result = await appendToQueue(components, append, options);
+  const { outcome, count } = result;
+  const stored = outcome.kind === 'reject' && outcome.code === 'queue_full' ? 0 : count;
+  if (result.deadLettersRejected && stored < batch.count) {
+    const { jsonChecked } = batch;
+    const letters = decodeBatch(batch).map((record) => ({ record, jsonChecked }));
+    await forwardRejected(components, name, letters.slice(stored)).catch(leaveToSchedule);
+  }
+  if (result.needsSweep) await enforceQueue(components, name).catch(leaveToSchedule);
   return result;
 }

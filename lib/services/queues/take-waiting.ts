@@ -7,7 +7,9 @@ import {
   countOf,
   firstOf,
   type OffsetRuns,
+  runsOf,
   unionOf,
+  without,
 } from '../../core/groups/offset-runs.ts';
 import { withDrop } from '../../core/groups/plan-drops.ts';
 import { planReview } from '../../core/groups/plan-lanes.ts';
@@ -24,17 +26,20 @@ import { leadingRuns, waitingRuns } from '../../core/queues/queue-order.ts';
 import { EMPTY_INDEX } from '../../core/queues/queue-state.ts';
 import type { Components } from '../components.ts';
 import { firstParked } from '../groups/open-rows.ts';
-import { type Bounds, collectRuns } from '../groups/receive/collect-messages.ts';
+import { type Bounds, collectRuns, type RunMessages } from '../groups/receive/collect-messages.ts';
 import { type DeliveredMessages, redeliveriesOf } from '../groups/receive/take-messages.ts';
 import { retryGroupUpdate, saveChange } from '../groups/save-change.ts';
 import { afterWrite } from '../shared/log-error.ts';
 import { enforceQueue } from './enforce-queue.ts';
+import { largeAtHead, largeOffsets } from './large-messages.ts';
 import type { QueueSnapshot } from './queued-messages.ts';
 import { withDeliveryCounts } from './queued-messages.ts';
 import { loadQueue, removalOf, saveQueueChange, touchQueue } from './sweep-queue.ts';
 
 export interface GetRequest extends Bounds {
   readonly mode: 'peek' | 'remove';
+  /** Leaves out the messages with a body over 1 MiB. */
+  readonly skipsLarge?: boolean;
 }
 
 export interface GetResult extends Pick<DeliveredMessages, 'chunks' | 'again'> {
@@ -45,7 +50,7 @@ export interface GetResult extends Pick<DeliveredMessages, 'chunks' | 'again'> {
 export async function getFromQueue(
   components: Components,
   name: StreamName,
-  { max, bytesMax, mode }: GetRequest,
+  { max, bytesMax, mode, skipsLarge }: GetRequest,
 ): Promise<GetResult> {
   const { view: before } = await enforceQueue(components, name, 'all');
   if (isUseUnrecorded(before, before.nowMs)) await touchQueue(components, name);
@@ -58,8 +63,14 @@ export async function getFromQueue(
     const { loaded, view } = snapshot;
     const rowsMax = mode === 'peek' ? max : undefined;
     const parked = await firstParked(components.groups, loaded, rowsMax);
-    const candidates = leadingRuns(waitingRuns(view, parked), max, rowsMax);
-    const found = await collectRuns(components, loaded.stream.streamId, { candidates, bytesMax });
+    const collect = (skipped: OffsetRuns) => {
+      const waiting = waitingRuns(view, parked).flatMap((run) =>
+        without([run], skipped).map((part) => ({ ...run, ...part })),
+      );
+      const candidates = leadingRuns(waiting, max, rowsMax);
+      return collectRuns(components, loaded.stream.streamId, { candidates, bytesMax });
+    };
+    const found = await (skipsLarge ? collectSmall(name, collect) : collect([]));
     if (found === undefined) return undefined;
     const runs = mode === 'remove' ? unionOf(found.runs, found.lost) : [];
     if (runs.length > 0) {
@@ -77,6 +88,23 @@ export async function getFromQueue(
       depth: depthOf(view) - countOf(runs),
     };
   });
+}
+
+const SKIPS_MAX = 4;
+
+async function collectSmall(
+  name: StreamName,
+  collect: (skipped: OffsetRuns) => Promise<RunMessages | undefined>,
+): Promise<RunMessages | undefined> {
+  const skipped: number[] = [];
+  for (let round = 0; round <= SKIPS_MAX; round++) {
+    const found = await collect(runsOf(skipped));
+    const large = largeOffsets(found?.chunks ?? []);
+    if (skipped.length > 0 && found?.runs.length === 0) break;
+    if (large.length === 0) return found;
+    skipped.push(...large);
+  }
+  throw largeAtHead(name);
 }
 
 /** Discards the waiting messages without dead-lettering them, and returns their number. */

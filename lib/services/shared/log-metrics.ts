@@ -53,6 +53,12 @@ export interface LogMetrics {
   }): void;
   /** Like {@link reportDrop} for dead messages without a copy, but logs each source and reason at most every 10 s. */
   reportLostDeadLetters(drop: Parameters<LogMetrics['reportDrop']>[0], nowMs: number): void;
+  /** Counts and logs that a large message stays in a queue, because it cannot go where it was meant to (SPEC AM19). */
+  reportOversized(details: {
+    readonly reason: 'function' | 'push' | 'stream';
+    readonly queue: string;
+    readonly [detail: string]: unknown;
+  }): void;
   /** Logs that a stream's timestamps are ahead of this instance's clock (SPEC O18). */
   reportTimestampAhead(details: { readonly stream: string; readonly ahead_ms: number }): void;
 }
@@ -64,7 +70,15 @@ const SECONDS_BOUNDS = [0.0005, 0.001, 0.002, 0.005, 0.01, 0.02, 0.05, 0.1, 0.2,
 
 /** Call once per meter. */
 export function createLogMetrics(meter: Meter, telemetry?: Telemetry): LogMetrics {
+  const oversized = meter.counter({
+    name: 'varve_oversized_messages_total',
+    help: 'Times that a message over 1 MiB was kept from a function, a push target or a stream.',
+  });
   return {
+    reportOversized(details) {
+      oversized.add(1);
+      telemetry?.warn('message_oversized', details);
+    },
     ...publishMetrics(meter),
     ...commitMetrics(meter),
     deadLetters: meter.counter({

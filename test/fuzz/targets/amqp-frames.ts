@@ -43,7 +43,7 @@ export const amqpFrames = plainTarget('amqp-frames', 2_000, (chance) => {
   const content = { properties: randomProperties(chance, table), body: chance.bytes(20) };
   const builder = new BatchBuilder();
   builder.add(
-    { ...toMetadata(decodeProperties(content.properties)), body: content.body },
+    { ...toMetadata(decodeProperties(content.properties), 0), body: content.body },
     'message',
   );
   const record = decodeRecord(new VarintReader(builder.finish().batch.records));
@@ -73,7 +73,7 @@ function decodeAll(source, step) {
       reader.read(source.subarray(start, start + step), ({ type, payload }) => {
         if (type === FRAME.header)
           seen.push(
-            toMetadata(decodeProperties(decodeContentHeader(payload).properties)).properties,
+            toMetadata(decodeProperties(decodeContentHeader(payload).properties), 0).properties,
           );
         else seen.push(type === FRAME.method ? decodeMethod(payload) : payload);
       });

@@ -6,6 +6,7 @@ const CHECK = 'lib/services/queues/check-queue.ts';
 const SWEEP = 'lib/services/queues/sweep-queue.ts';
 const PLAN_INDEX = 'lib/core/queues/plan-index.ts';
 const FORWARD = 'lib/services/dead-letters/forward-dead.ts';
+const SEND = 'lib/services/dead-letters/send-copies.ts';
 const REDRIVE = 'lib/services/dead-letters/redrive-queue.ts';
 const UPDATE = 'lib/aws/groups/group-update.ts';
 
@@ -182,21 +183,21 @@ export const QUEUE_MUTATIONS: readonly Mutation[] = [
     what: 'appends dead letters without publishing ids',
     scenario: 'queueing',
     seedsMax: 100,
-    patches: [{ file: FORWARD, find: '    publisher: {', replace: '    unused: {' }],
+    patches: [{ file: SEND, find: '    publisher: {', replace: '    unused: {' }],
   },
   {
     name: 'copy-ids-reused',
     what: 'starts the publishing ids of every plan at the same number',
     scenario: 'queueing',
     seedsMax: 100,
-    patches: [{ file: FORWARD, find: 'outbox.sent + index', replace: 'index' }],
+    patches: [{ file: SEND, find: 'firstId + index', replace: 'index' }],
   },
   {
     name: 'closes-any-plan',
     what: 'clears the plan of the outbox without checking that it is the one that it sent',
     scenario: 'race-outbox',
     seedsMax: 1_000,
-    patches: [{ file: FORWARD, find: ' || current?.sent !== open.sent', replace: '' }],
+    patches: [{ file: FORWARD, find: 'current.sent === source.firstId ?', replace: 'true ?' }],
   },
   {
     name: 'plan-holds-nothing',

@@ -17,6 +17,8 @@ export interface ReceiveRequest extends GroupReference {
   readonly member?: MemberName;
   readonly max: number;
   readonly bytesMax: number;
+  /** The receiver cannot take a body over 1 MiB, which only a queue can have. */
+  readonly skipsLarge?: boolean;
   readonly waitMs: number;
   /** Defaults to the group's lease. */
   readonly leaseMs?: number;

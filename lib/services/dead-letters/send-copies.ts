@@ -1,0 +1,158 @@
+/** Appends the copies of one plan as the source's named publisher, so that repeating it adds nothing (PROTOCOL R24). */
+
+import {
+  type Copy,
+  type CopyPlan,
+  deadLetterPublisher,
+  type LossReason,
+  runsOfPlan,
+} from '../../core/dead-letters/outbox.ts';
+import {
+  hasOffset,
+  type OffsetRuns,
+  offsetsOf,
+  runsOf,
+  without,
+} from '../../core/groups/offset-runs.ts';
+import type { StreamId, StreamName } from '../../core/log/ids.ts';
+import { isQueueId } from '../../core/queues/queue.ts';
+import type { Components } from '../components.ts';
+import type { LoadedGroup } from '../groups/load-group.ts';
+import { rejectionError } from '../publish/publish-messages.ts';
+import { appendToQueue, type QueueAppend } from '../queues/append-to-queue.ts';
+import { readStored, type StoredMessage } from '../queues/queued-messages.ts';
+import { encodeBatch } from '../shared/record-headers.ts';
+import { deadLetterOf, revivedCopyOf } from './dead-letter.ts';
+
+export interface Source extends LoadedGroup {
+  readonly plan: CopyPlan;
+  /** The publishing id of the plan's first message. */
+  readonly firstId: number;
+}
+
+interface Letter extends StoredMessage {
+  readonly publishingId: number;
+}
+
+export interface Unsent {
+  /** One reason for each message that no destination stored. */
+  readonly losses: readonly LossReason[];
+  /** Messages that are no longer stored. */
+  readonly unread: OffsetRuns;
+}
+
+/** The destinations that have no room for their copies yet. */
+interface Blocked {
+  readonly full: readonly StreamId[];
+}
+
+export async function sendCopies(
+  components: Components,
+  source: Source,
+  reached: Set<StreamName>,
+): Promise<Unsent | Blocked> {
+  const { plan, firstId } = source;
+  const { reason } = plan;
+  const runs = runsOfPlan(plan);
+  const ids = new Map<number, number>(offsetsOf(runs).map((at, index) => [at, firstId + index]));
+  const messages = (await Array.fromAsync(readStored(components.log, source, runs))).flat();
+  const letters = messages.map((one) => ({
+    ...one,
+    record:
+      reason === 'redrive'
+        ? revivedCopyOf(one.record)
+        : deadLetterOf(source, one.record, {
+            ...plan,
+            reason,
+            error: plan.errors?.find((error) => hasOffset(error.runs, one.offset))?.text,
+          }),
+    publishingId: ids.get(one.offset) ?? 0,
+  }));
+  const missed = new Set(letters);
+  const full: StreamId[] = [];
+  for (const copy of plan.copies) {
+    const own = letters.filter(({ offset }) => hasOffset(copy.runs, offset));
+    const count =
+      own.length === 0
+        ? 0
+        : await sendCopy(components, appendOf(components, source, { copy, letters: own }), reached);
+    if (count === 'gone') continue;
+    if (count < own.length) full.push(copy.id);
+    for (const letter of own.slice(0, count)) missed.delete(letter);
+  }
+  const isFull = full.length > 0;
+  // Keeping messages that overflowed would defeat the source's own limit.
+  if (isFull && reason !== 'maxlen' && reason !== 'maxlenbytes') return { full };
+  const unread = without(runs, runsOf(messages.map(({ offset }) => offset)));
+  if (reason !== 'redrive')
+    return { losses: [...missed].map(() => (isFull ? reason : 'no_dead_letter_target')), unread };
+  const left = letters.flatMap((one, at) => (missed.has(one) ? { ...one, ...messages[at] } : []));
+  return (await returnToSource(components, source, { letters: left, reached }))
+    ? { losses: [], unread }
+    : { full: [source.stream.streamId] };
+}
+
+/** For redriven messages whose destination was deleted after the plan was made. Returns false if the source is full. */
+async function returnToSource(
+  components: Components,
+  source: Source,
+  { letters, reached }: { readonly letters: readonly Letter[]; readonly reached: Set<StreamName> },
+): Promise<boolean> {
+  if (letters.length === 0) return true;
+  const copy = { name: source.reference.stream, id: source.stream.streamId };
+  const append = appendOf(components, source, { copy, letters });
+  return (await sendCopy(components, append, reached)) === letters.length;
+}
+
+function appendOf(
+  { clock }: Components,
+  { entry }: Source,
+  { copy, letters }: { readonly copy: Omit<Copy, 'runs'>; readonly letters: readonly Letter[] },
+): QueueAppend {
+  return {
+    ...unnamedAppend(copy, letters, clock.nowMs()),
+    publisher: {
+      name: deadLetterPublisher(entry.groupId),
+      ids: letters.map(({ publishingId }) => publishingId),
+    },
+  };
+}
+
+export function unnamedAppend(
+  { name, id }: Omit<Copy, 'runs'>,
+  letters: readonly Pick<Letter, 'record' | 'jsonChecked'>[],
+  timeMs: number,
+): QueueAppend {
+  const records = letters.map(({ record }) => record);
+  return {
+    stream: name,
+    ifStreamId: id,
+    timeMs,
+    batch: encodeBatch(
+      isQueueId(id) ? records : records.map(({ exchange: _, ...record }) => record),
+      letters.every(({ jsonChecked }) => jsonChecked),
+    ),
+    // A message that returns to a deduplicating queue for a retry is not a duplicate.
+    recordedBefore: [...letters.keys()],
+  };
+}
+
+/** Returns how many leading messages the destination has now. */
+export async function sendCopy(
+  components: Components,
+  append: QueueAppend,
+  reached: Set<StreamName>,
+): Promise<number | 'gone'> {
+  const { outcome, count, needsSweep } = isQueueId(append.ifStreamId)
+    ? await appendToQueue(components, append, { storesPrefix: true })
+    : {
+        outcome: await components.appends.submit(append),
+        count: append.batch.count,
+        needsSweep: false,
+      };
+  if (needsSweep) reached.add(append.stream);
+  if (outcome.kind !== 'reject') return count;
+  if (outcome.code === 'queue_full') return 0;
+  if (outcome.code === 'stream_not_found') return 'gone';
+  throw rejectionError(outcome, append);
+}
