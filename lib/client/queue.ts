@@ -60,7 +60,7 @@ export interface RedriveOptions {
 
 export interface QueueEntry extends Omit<StreamEntry, 'stream_id'> {
   readonly queue_id: string;
-  readonly type: 'standard' | 'priority';
+  readonly type: 'standard' | 'priority' | 'mqtt';
 }
 
 export interface QueueInfo extends QueueEntry {

@@ -65,6 +65,15 @@ const ALLOWED = {
     'node:{buffer,crypto,http,https,net,stream,util,zlib}',
     'node:dns/promises',
   ],
+  'lib/gateways/mqtt/': [
+    ...PURE,
+    'lib/ports/',
+    'lib/services/',
+    'lib/gateways/shared/',
+    'mqtt-packet',
+    'ws',
+    'node:{buffer,http,net,stream}',
+  ],
   'lib/gateways/': [...PURE, 'lib/ports/', 'lib/services/', 'node:{buffer,crypto,events,net,tls}'],
   'lib/embedded/': [
     ...STORE,

@@ -29,7 +29,7 @@ export const PRESENCE_STREAM = 'varve.presence' as StreamName;
 /** A hidden stream with the messages for MQTT subscribers (SPEC MT2). */
 export const MQTT_STREAM = 'varve.mqtt' as StreamName;
 
-export function isHiddenStream(name: string): name is StreamName {
+export function isHiddenStream(name: string): boolean {
   return name === PRESENCE_STREAM || name === MQTT_STREAM;
 }
 

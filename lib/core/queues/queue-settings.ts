@@ -33,10 +33,10 @@ const count = integerType({ min: 0 });
 
 export const QUEUE_FIELDS = {
   type: {
-    type: enumType(['standard', 'priority']),
+    type: enumType(['standard', 'priority', 'mqtt']),
     default: 'standard',
     description:
-      'A `priority` queue delivers higher `properties.priority` first. Implied by `max_priority`. Cannot be changed.',
+      'A `priority` queue delivers higher `properties.priority` first. Implied by `max_priority`. An `mqtt` queue is created by an MQTT session. Cannot be changed.',
   },
   max_priority: {
     type: integerType({ min: 1, max: PRIORITY_MAX }),
@@ -182,6 +182,11 @@ export function queueDifference(
   return compareFields(format({ ...implied, ...requested }), format(existing));
 }
 
+/** Holds the backlog of an MQTT session, which alone fills and drains it (SPEC MT13). */
+export function isSessionQueue(queue: QueueDefinition | undefined): boolean {
+  return queue?.declared['type'] === 'mqtt';
+}
+
 export function streamSettingsOf(queue: QueueDefinition): StreamSettings {
   const { deduplication, storage_class } = effectiveQueueSettings(queue);
   return {
@@ -204,7 +209,8 @@ export function queueRulesOf(queue: QueueDefinition): QueueRules {
     consumers: sparesConsumers ? capacitiesOf(queue) : [],
     countsDeliveries: settings.count_deliveries || settings.delivery_limit !== null,
     ttlMs: settings.message_ttl,
-    expiresMs: settings.expires,
+    expiresMs: isSessionQueue(queue) ? null : settings.expires,
+    ...(isSessionQueue(queue) && { isSession: true }),
     hasExpirations: queue.has_expirations === true,
   };
 }

@@ -17,6 +17,7 @@ export const RETRIES_FROM = LAST_RANK + 1;
 
 /** Null means no limit. */
 export interface QueueRules {
+  readonly isSession?: true;
   /** 0 for a standard queue. */
   readonly maxPriority: number;
   readonly maxLength: number | null;

@@ -1,9 +1,12 @@
 /** A queue is a stream of the same name, marked in its settings, with one built-in group (SPEC Q1). */
-import { type GroupId, type GroupName, groupId } from '../groups/group.ts';
+import { type GroupId, type GroupName, groupId, type MemberName } from '../groups/group.ts';
 import { type StreamId, streamId } from '../log/ids.ts';
 
 /** Reserved, so no group route can address it. */
 export const QUEUE_GROUP = 'varve.queue' as GroupName;
+
+/** Reserved, and the only member that may receive from a queue of type `mqtt`. */
+export const SESSION_MEMBER = 'varve.mqtt' as MemberName;
 
 const ID_MARK = '717565756573';
 const ID_MARK_AT = 10;

@@ -38,7 +38,7 @@ export function isNull(row: Row, column: string): boolean {
 }
 
 export function storedStreamName(text: string): StreamName {
-  if (isDelayScope(text) || isHiddenStream(text)) return text;
+  if (isDelayScope(text) || isHiddenStream(text)) return text as StreamName;
   const parsed = parseQueueName(text);
   if (parsed.kind === 'reject') throw new CorruptRow(`stream name: ${parsed.reason}`);
   return parsed.name;

@@ -35,7 +35,7 @@ function entryFields() {
     name: z.string(),
     queue_id: streamIdValue('Changes if the queue is recreated.'),
     created_at: timeValue('Creation time'),
-    type: z.enum(['standard', 'priority']),
+    type: z.enum(['standard', 'priority', 'mqtt']),
     settings: z
       .object(mapFields(QUEUE_FIELDS, (field) => responseSchema(field).optional()))
       .describe('The declared settings.'),
@@ -56,6 +56,7 @@ export const queueDescription = lazy(() =>
   z
     .object({
       ...entryFields(),
+      published: count('Messages stored since the queue was created.'),
       depth: depth(),
       ready: count('Messages waiting for delivery.'),
       retrying: count('The ready messages that were returned with a backoff or delay.'),
@@ -174,6 +175,7 @@ export function serializeQueue(queue: QueueDescription): Json<typeof queueDescri
     members,
     oldest: queue.oldestMs,
     oldest_age_ms: queue.oldestAgeMs,
+    published: queue.published,
     retained_bytes: queue.retainedBytes,
     ...serializePush(queue),
     ...(queue.damage && { warnings: [damageWarning(queue.damage)] }),

@@ -15,13 +15,14 @@ import {
   routingKeyError,
   routingKeyOf,
 } from '../../core/exchanges/binding.ts';
+import { isSessionQueue } from '../../core/queues/queue-settings.ts';
 import { quote } from '../../core/quote.ts';
 import type { ExchangeEntry } from '../../ports/exchanges.ts';
 import type { ListQuery } from '../../ports/log-store.ts';
 import { authorizeBinding, authorizeKeys } from '../access/authorize.ts';
 import type { Components } from '../components.ts';
 import { type ListPage, listPage } from '../shared/list-page.ts';
-import { exchangeNotFound, invalid } from '../shared/log-error.ts';
+import { exchangeNotFound, invalid, sessionOnly } from '../shared/log-error.ts';
 import { retryOnConflict } from '../shared/retry-on-conflict.ts';
 import { loadQueueStream, loadStream } from '../streams/load-stream.ts';
 import { type ExchangeReference, loadExchange, rejectDefault } from './exchanges.ts';
@@ -118,9 +119,10 @@ async function loadDestination(
     const { exchangeId: id } = await loadExchange(components, name);
     return { kind, name, id };
   }
-  const { streamId: id } = await (kind === 'queue' ? loadQueueStream : loadStream)(
+  const { streamId: id, settings } = await (kind === 'queue' ? loadQueueStream : loadStream)(
     components,
     name,
   );
+  if (isSessionQueue(settings.queue)) throw sessionOnly('bind');
   return { kind: 'stream', name, id };
 }

@@ -18,6 +18,7 @@ import {
   type StreamDestination,
 } from '../../core/exchanges/route.ts';
 import { parseQueueName } from '../../core/log/ids.ts';
+import { isSessionQueue } from '../../core/queues/queue-settings.ts';
 import type { DeduplicatingExchange } from '../../ports/exchanges.ts';
 import type { Components } from '../components.ts';
 import { exchangeNotFound, LogError } from '../shared/log-error.ts';
@@ -90,7 +91,9 @@ export function nameRouter(
     const parsed = parseQueueName(key);
     const state = parsed.kind === 'ok' ? await log.tail(parsed.name) : undefined;
     const found =
-      parsed.kind === 'ok' && state ? { name: parsed.name, id: state.streamId } : undefined;
+      parsed.kind === 'ok' && state && !isSessionQueue(state.settings.queue)
+        ? { name: parsed.name, id: state.streamId }
+        : undefined;
     cache.set(key, found);
     return found;
   };

@@ -3,11 +3,11 @@
 import { STANDARD_EXCHANGES } from '../../core/exchanges/exchange.ts';
 import { exchangeFields } from '../../core/exchanges/parse-exchange.ts';
 import { type Fields, type FieldTable, formatFields } from '../../core/log/field-table.ts';
-import { PRESENCE_STREAM, type StreamId } from '../../core/log/ids.ts';
+import { isHiddenStream, type StreamId } from '../../core/log/ids.ts';
 import { STREAM_FIELDS } from '../../core/log/settings.ts';
 import type { Policy } from '../../core/policies/policy.ts';
 import { publicKind } from '../../core/queues/queue.ts';
-import { QUEUE_FIELDS } from '../../core/queues/queue-settings.ts';
+import { isSessionQueue, QUEUE_FIELDS } from '../../core/queues/queue-settings.ts';
 import { superStreamFields } from '../../core/super-streams/parse-super-stream.ts';
 import type { GroupEntry } from '../../ports/groups.ts';
 import type { ListQuery } from '../../ports/log-store.ts';
@@ -53,7 +53,8 @@ export async function loadInventory(
 ) {
   return {
     streams: (await listAll((query) => catalog.list(query), only?.streams)).filter(
-      ({ name, settings }) => name !== PRESENCE_STREAM && !settings.queue?.is_deleted,
+      ({ name, settings }) =>
+        !isHiddenStream(name) && !isSessionQueue(settings.queue) && !settings.queue?.is_deleted,
     ),
     superStreams: await listAll((query) => superStreams.list(query), only?.superStreams),
     exchanges: await listAll((query) => exchanges.list(query), only?.exchanges),
@@ -96,7 +97,9 @@ export async function exportDefinitions(components: Components) {
   const ofQueues = new Map(await groupsOf(true));
   const bindings = await inWaves(exchanges, async (source) =>
     (await listAll((query) => components.exchanges.bindings(source, query)))
-      .filter(({ destination }) => !temporary.has(destination.id))
+      .filter(
+        ({ destination }) => !temporary.has(destination.id) && !isHiddenStream(destination.name),
+      )
       .map(({ destination, routingKey, arguments: text }) => ({
         source: source.name,
         destination_type: publicKind(destination),

@@ -1,6 +1,6 @@
 /** Gives new streams, queues and exchanges the policies that match them (SPEC POL6). */
 import { LRUCache } from 'lru-cache';
-import type { StreamName } from '../../core/log/ids.ts';
+import { isHiddenStream, type StreamName } from '../../core/log/ids.ts';
 import type { StreamSettings } from '../../core/log/settings.ts';
 import type { AppliedPolicy } from '../../core/policies/applied-policy.ts';
 import { compilePolicies, type PolicyMatcher } from '../../core/policies/policy.ts';
@@ -30,6 +30,7 @@ export function matchedSettings(
   match: PolicyMatcher,
   { name, settings }: Pick<StreamEntry, 'name' | 'settings'>,
 ): StreamSettings {
+  if (isHiddenStream(name)) return settings;
   const { queue } = settings;
   const queueKind = queue?.declared['type'] === 'priority' ? 'priority_queues' : 'standard_queues';
   const policy = match(queue ? queueKind : 'streams', name) ?? {};

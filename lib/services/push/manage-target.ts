@@ -149,6 +149,8 @@ async function requireRoom({ push }: Components, { entry, stream }: LoadedGroup)
   const gateway = stream.settings.queue?.gateway;
   if (gateway?.['owner'] || gateway?.['auto_delete'])
     throw notSupported('an exclusive or auto-delete queue ends with its AMQP consumers');
+  if (entry.settings.queue?.isSession)
+    throw notSupported('a queue of type mqtt delivers to its MQTT session');
   if (entry.push || stream.settings.queue) return;
   const targets = (await push.survey(entry.streamId))?.targets ?? [];
   if (targets.length >= TARGETS_PER_STREAM_MAX)

@@ -30,7 +30,13 @@ import { ignoreGone } from '../groups/load-group.ts';
 import { retryGroupUpdate } from '../groups/save-change.ts';
 import { createWithPolicy } from '../policies/match-policies.ts';
 import { type PushState, pushStateOf } from '../push/push-state.ts';
-import { afterWrite, LogError, queueNotFound, wrongKind } from '../shared/log-error.ts';
+import {
+  afterWrite,
+  LogError,
+  queueNotFound,
+  sessionOnly,
+  wrongKind,
+} from '../shared/log-error.ts';
 import { requireRetryLayout } from '../shared/require-layout.ts';
 import { retryOnConflict } from '../shared/retry-on-conflict.ts';
 import { rejectReserved, scalarOf } from '../streams/declare-stream.ts';
@@ -46,6 +52,7 @@ export interface QueueDescription extends QueueEntry, QueueCounts {
 }
 
 export interface QueueCounts {
+  readonly published: number;
   /** Ready and unacknowledged messages. */
   readonly depth: number;
   readonly ready: number;
@@ -81,6 +88,7 @@ export async function declareQueue(
 ): Promise<{ readonly created: boolean; readonly description: QueueDescription }> {
   const { catalog, clock, random } = components;
   authorizeDeadLetters(principal, name, targetOf(settings ?? {}));
+  if (settings?.type === 'mqtt') throw sessionOnly('declare');
   await requireRetryLayout(components, settings ?? {});
   const added = await storableSettings(components, implied);
   return await retryOnConflict('queue', async () => {
@@ -122,6 +130,7 @@ function targetOf(declared: Fields): DeadLetterTarget | undefined {
 }
 
 const NO_MESSAGES = {
+  published: 0,
   depth: 0,
   ready: 0,
   retrying: 0,
@@ -255,6 +264,7 @@ export async function countQueue(
   const usage =
     view.first < view.next ? await components.log.usage(loaded.stream.streamId) : undefined;
   return {
+    published: view.next,
     depth,
     ready: depth - inflight,
     retrying: totals.retrying,

@@ -2,6 +2,7 @@
 
 import type { Principal } from '../../core/access/permission.ts';
 import type { StreamName } from '../../core/log/ids.ts';
+import { isSessionQueue } from '../../core/queues/queue-settings.ts';
 import { authorizeRedirects } from '../access/authorize.ts';
 import type { Components } from '../components.ts';
 import { forwardRejected } from '../dead-letters/forward-rejected.ts';
@@ -13,7 +14,7 @@ import {
   publishResultOf,
   rejectionError,
 } from '../publish/publish-messages.ts';
-import { queueNotFound } from '../shared/log-error.ts';
+import { queueNotFound, sessionOnly } from '../shared/log-error.ts';
 import { decodeBatch } from '../shared/record-headers.ts';
 import { loadQueueStream } from '../streams/load-stream.ts';
 import {
@@ -36,6 +37,7 @@ export async function publishToQueue(
 ): Promise<PublishResult> {
   authorizeRedirects(principal, submitted);
   const stream = await loadQueueStream(components, queue);
+  if (isSessionQueue(stream.definition)) throw sessionOnly('publish to');
   const { streamId, next } = stream;
   if (submitted.count === 0)
     return publishResultOf({ kind: 'duplicate', duplicates: 0, next, streamId }, []);

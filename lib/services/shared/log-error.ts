@@ -40,6 +40,13 @@ export class LogError extends Error {
   }
 }
 
+export function sessionOnly(action: string): LogError {
+  return invalid(
+    'type',
+    `cannot ${action} a queue of type mqtt, which belongs to an MQTT session; publish to or bind from the exchange mqtt.default`,
+  );
+}
+
 export function isMissing(error: unknown): boolean {
   return error instanceof LogError && ERROR_CODES[error.code].status === 404;
 }

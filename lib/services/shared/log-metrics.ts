@@ -13,7 +13,14 @@ import type { Telemetry } from '../../ports/telemetry.ts';
 
 type SourceKind = Extract<ReceiveStep, { readonly kind: 'take' }>['source']['kind'];
 type RejectionCode = Extract<CommitOutcome, { kind: 'reject' }>['code'];
-type DroppedAs = DropReason | LossReason | Drop['reason'] | 'queue_expired' | 'queue_full';
+type DroppedAs =
+  | DropReason
+  | LossReason
+  | Drop['reason']
+  | 'queue_expired'
+  | 'queue_full'
+  | 'slow_subscriber'
+  | 'access_revoked';
 
 export interface LogMetrics {
   readonly publishedMessages: Counter;
@@ -140,6 +147,8 @@ function dropMetrics(
     lost: counters.with({ reason: 'lost' }),
     queue_expired: counters.with({ reason: 'queue_expired' }),
     queue_full: counters.with({ reason: 'queue_full' }),
+    slow_subscriber: counters.with({ reason: 'slow_subscriber' }),
+    access_revoked: counters.with({ reason: 'access_revoked' }),
   };
   const unlogged = new LRUCache<string, { loggedMs: number; count: number }>({
     maxSize: 1_000,

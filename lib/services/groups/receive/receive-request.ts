@@ -6,8 +6,9 @@ import type { Offset } from '../../../core/log/ids.ts';
 import type { Gap } from '../../../core/log/position.ts';
 import type { PushLimits } from '../../../core/push/plan-push.ts';
 import type { Horizon } from '../../../core/queues/plan-sweep.ts';
+import { SESSION_MEMBER } from '../../../core/queues/queue.ts';
 import type { GroupEntry } from '../../../ports/groups.ts';
-import { invalid, LogError } from '../../shared/log-error.ts';
+import { invalid, LogError, sessionOnly } from '../../shared/log-error.ts';
 import type { GroupReference } from '../load-group.ts';
 import type { SettlementRequest } from '../settlement-request.ts';
 import type { DeliveredMessages } from './take-messages.ts';
@@ -65,8 +66,9 @@ export interface PushReceipt {
 /** Only the runner receives from a group with a target (SPEC PU2). */
 export function requireReceiver(
   { push: target, groupId, revision, settings }: GroupEntry,
-  { push }: Pick<ReceiveRequest, 'push'>,
+  { push, member }: Pick<ReceiveRequest, 'push' | 'member'>,
 ): void {
+  if (settings.queue?.isSession && member !== SESSION_MEMBER) throw sessionOnly('receive from');
   if (push ? push.groupId === groupId && push.revision === revision : !target) return;
   throw new LogError(
     `the ${settings.queue ? 'queue' : 'group'} delivers its messages by push; delete its push target to receive from it`,
