@@ -28,7 +28,7 @@ async function start(api) {
 
 describe.each(['embedded', 'aws'])('%s', (store) => {
   test('AM19: the largest message is delayed, packed, received and dead-lettered', async () => {
-    const { api, ch, isNext } = await start(runningApi({ store }));
+    const { api, ch } = await start(runningApi({ store }));
     const largest = randomBytes(16 * MIB);
     await ch.assertQueue('dead');
     await ch.bindQueue('dead', 'dlx', '');
