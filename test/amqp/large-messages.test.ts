@@ -127,9 +127,15 @@ test('AM19: the limit is refused by name, and an older table takes no large mess
     406,
   );
 
-  const { ch } = await start(runningApi({ store: 'aws', layout: 6 }));
+  const state = async () => ({ version: 6, writable: 6, supported: 7 });
+  const older = runningApi({
+    store: 'aws',
+    layout: { state, writable: async (layout) => layout <= 6 },
+  });
+  const ch = await (await startBroker(older, { bodyBytesMax: 16 * MIB })).open();
+  await ch.assertQueue('q');
   await send(ch, 'q', [LARGE]);
-  expect((await ch.failure).message).toContain('varve upgrade');
+  expect((await ch.failure).message).toContain('needs table layout 7');
 });
 
 test('AM19: connections take turns at uploading, also with interleaved channels and transactions', async () => {

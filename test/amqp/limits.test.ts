@@ -1,5 +1,5 @@
 /** Length limits, expiry and timeouts of queues that are declared over AMQP. */
-import { test as base, expect } from 'vitest';
+import { test as base, expect, onTestFinished } from 'vitest';
 import {
   bodies,
   codeOf,
@@ -122,9 +122,11 @@ base(
     await send(ch, 'q', 'a');
     ch.ack((await consumer.take(1))[0]);
     await ch.checkQueue('q');
-    const batcher = api.components.receiveBatchers.of({ stream: 'q', group: 'varve.queue' });
-    batcher.submit = () => new Promise(() => {});
-    ch.client.connection.stream.pause();
+    const { receiveBatchers } = api.components;
+    const batcher = receiveBatchers.of({ stream: 'q', group: 'varve.queue' });
+    const [submit, resumed] = [batcher.submit.bind(batcher), Promise.withResolvers()];
+    batcher.submit = (plan) => resumed.promise.then(() => submit(plan));
+    onTestFinished(resumed.resolve);
 
     await api.call('POST /v1/queues/q/messages', { body: 'b' });
     expect(await described(api, 'q')).toMatchObject({ ready: 1, dropped: 0 });
@@ -132,7 +134,6 @@ base(
     await api.expire();
 
     expect(api.components.metrics.dropped.expired.value()).toBe(1);
-    delete batcher.submit;
   },
 );
 
@@ -229,7 +230,7 @@ test('AM12: the consumers of a channel take turns at a global prefetch', async (
 
   const served = Object.groupBy(bodies(messages), String);
   expect(served.c).toHaveLength(2);
-  expect(Math.abs(served.a.length - served.b.length)).toBeLessThanOrEqual(4);
+  expect(Math.abs(served.a.length - served.b.length)).toBeLessThanOrEqual(2);
 });
 
 for (const place of ['queue', 'consumer'])
@@ -276,9 +277,10 @@ for (const store of ['embedded', 'aws'])
       );
       await ch.bindQueue(name, 'dlx', name);
     }
+    await ch.bindQueue('q', 'amq.fanout', '');
     const texts = ['a1', 'a2', 'b1', 'c1', 'a3', 'c2', 'c3', 'b2', 'a4', 'a5', 'b3'];
     for (const text of texts) {
-      await send(ch, { key: 'q', CC: text[0] }, [text]);
+      await send(ch, { exchange: 'amq.fanout', key: text[0] }, [text]);
       ch.reject(await ch.get('q'), false);
     }
 

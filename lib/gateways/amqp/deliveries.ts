@@ -46,8 +46,8 @@ export class Deliveries {
   readonly #context: ChannelContext;
   readonly #consumers = new Map<string, ConsumerState>();
   readonly #writes = new Map<Promise<void>, Write>();
-  /** Consumers that lost the channel's credit to others. They get it next, in this order. */
-  readonly #passedOver = new Set<ConsumerState>();
+  /** The consumers that wait for the channel's credit, in the order in which they get it. */
+  readonly #line = new Set<ConsumerState>();
   #timeout: { readonly dueMs: number; cancel(): void } | undefined;
   /** In tag order. */
   #unacked = new Map<number, Unacked>();
@@ -87,12 +87,21 @@ export class Deliveries {
     state.subscription = await subscribe({
       credit: () => (state.isActive ? this.#credit(state, noAck) : 0),
       expectedCredit: () => this.#credit(state, noAck),
-      isPassedOver: () => this.#passedOver.has(state),
-      endRound: (isPassedOver) => this.#endRound(state, isPassedOver && !noAck),
+      ...(!noAck && {
+        turns: {
+          isInLine: () => this.#line.has(state),
+          mayLineUp: () =>
+            this.#sharesCredit(state) && !this.#line.has(state) && this.#ownCredit(state) > 0,
+          missed: (hasMessages) => (hasMessages ? this.#lineUp(state) : this.#leaveLine(state)),
+        },
+      }),
       deliver: (delivery) => {
         const { message, redelivered } = delivery;
         const deliveryTag = this.#register(delivery, state, noAck);
-        this.#endRound(state, false);
+        if (!noAck) {
+          this.#leaveLine(state);
+          this.#lineUp(state);
+        }
         const { exchange, routingKey } = message;
         send(
           { name: 'basic.deliver', consumerTag, deliveryTag, redelivered, exchange, routingKey },
@@ -112,7 +121,7 @@ export class Deliveries {
     if (state) {
       state.isActive = false;
       this.#consumers.delete(consumerTag);
-      this.#endRound(state, false);
+      this.#leaveLine(state);
       this.#context.client.consumers--;
       await state.subscription?.cancel();
     }
@@ -217,8 +226,12 @@ export class Deliveries {
     );
   }
 
+  get #isOpen(): boolean {
+    return !this.#isStopped && this.#isFlowing && this.#context.transport.canDeliver;
+  }
+
   #credit(state: ConsumerState, noAck: boolean): number {
-    if (this.#isStopped || !this.#isFlowing || !this.#context.transport.canDeliver) return 0;
+    if (!this.#isOpen) return 0;
     if (noAck) return PREFETCH_MAX;
     const { channel } = this.prefetch;
     const shared = channel > 0 ? channel - this.#prefetched - this.#ahead(state) : PREFETCH_MAX;
@@ -232,16 +245,23 @@ export class Deliveries {
   /** The number of consumers whose turn comes before this one's. */
   #ahead(state: ConsumerState): number {
     let count = 0;
-    for (const other of this.#passedOver) {
+    for (const other of this.#line) {
       if (other === state) break;
       if (this.#ownCredit(other) > 0) count++;
     }
     return count;
   }
 
-  #endRound(state: ConsumerState, isPassedOver: boolean): void {
-    if (isPassedOver && state.isActive && this.prefetch.channel > 0) this.#passedOver.add(state);
-    else if (this.#passedOver.delete(state)) this.wake();
+  #sharesCredit({ isActive }: ConsumerState): boolean {
+    return isActive && this.prefetch.channel > 0 && this.#isOpen;
+  }
+
+  #lineUp(state: ConsumerState): void {
+    if (this.#sharesCredit(state)) this.#line.add(state);
+  }
+
+  #leaveLine(state: ConsumerState): void {
+    if (this.#line.delete(state) && this.#consumers.size > 1) this.wake();
   }
 
   #register(delivery: Delivery, consumer: ConsumerState | undefined, noAck: boolean): number {

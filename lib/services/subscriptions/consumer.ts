@@ -28,15 +28,23 @@ export interface Delivery<Message> {
   readonly timeoutMs?: number | undefined;
 }
 
+/** Consumers whose queues have messages line up for their shared credit (SPEC AM12). */
+export interface Turns {
+  /** Others wait for it, so it must not wait for a publish. */
+  isInLine(): boolean;
+  /** It lacks only shared credit, and needs a receive to learn whether to line up. */
+  mayLineUp(): boolean;
+  /** Reports a receive that gave it nothing. It lines up if messages were left. */
+  missed(hasMessages: boolean): void;
+}
+
 export interface Consumer<Message> {
   /** The number of messages that the consumer accepts now. */
   credit(): number;
   /** Its credit once it has started. Limits and expiry spare that many messages (SPEC Q13). */
   expectedCredit?(): number;
-  /** For a consumer that shares its credit: messages were there, but others used the credit first. */
-  isPassedOver?(): boolean;
-  /** Ends a round that began while the consumer had credit. */
-  endRound?(isPassedOver: boolean): void;
+  /** Set if the consumer shares its credit with those of other queues. */
+  readonly turns?: Turns;
   deliver(delivery: Delivery<Message>): void;
   /** Cancels the consumer if its queue is gone, and otherwise closes its channel. */
   fail(error: unknown): void;

@@ -94,6 +94,7 @@ class QueueDispatcher<Message> {
   #queue: QueueEntry;
   /** In order of arrival. */
   #consumers: QueueConsumer<Message>[] = [];
+  #eligible: readonly QueueConsumer<Message>[] = [];
   /** The consumers of each priority, and whose turn is next. */
   #tiers: { readonly consumers: readonly QueueConsumer<Message>[]; turn: number }[] = [];
   #poll: AbortController | undefined;
@@ -178,10 +179,10 @@ class QueueDispatcher<Message> {
   }
 
   #rank(): void {
-    const eligible = this.#settings.single_active_consumer
+    this.#eligible = this.#settings.single_active_consumer
       ? this.#consumers.slice(0, 1)
       : this.#consumers.toSorted((a, b) => b.priority - a.priority);
-    this.#tiers = [...Map.groupBy(eligible, ({ priority }) => priority).values()].map(
+    this.#tiers = [...Map.groupBy(this.#eligible, ({ priority }) => priority).values()].map(
       (consumers, index) => ({ consumers, turn: this.#tiers[index]?.turn ?? 0 }),
     );
   }
@@ -207,7 +208,7 @@ class QueueDispatcher<Message> {
 
   /** Deliveries and acks leave it unchanged, so a busy queue does not write it. */
   #capacity(): number {
-    const consumers = this.#tiers.flatMap((tier) => tier.consumers);
+    const consumers = this.#eligible;
     const credit = consumers.reduce((sum, one) => sum + (one.expectedCredit?.() ?? 0), 0);
     return consumers.length === 0 ? 0 : this.#claims.unsettled + credit;
   }
@@ -256,30 +257,32 @@ class QueueDispatcher<Message> {
 
   #credit(): number {
     let credit = 0;
-    for (const { consumers } of this.#tiers)
-      for (const consumer of consumers) credit += consumer.credit();
-    return Math.min(credit, RECEIVE_MESSAGES_MAX);
+    for (const consumer of this.#eligible) credit += consumer.credit();
+    if (credit > 0) return Math.min(credit, RECEIVE_MESSAGES_MAX);
+    return this.#eligible.some(({ turns }) => turns?.mayLineUp()) ? 1 : 0;
   }
 
   async #distribute(max: number): Promise<void> {
     this.#poll = new AbortController();
     const unserved = new Set(
-      this.#tiers.flatMap(({ consumers }) => consumers.filter((one) => one.credit() > 0)),
+      this.#eligible.filter((one) => one.turns && (one.credit() > 0 || one.turns.mayLineUp())),
     );
-    // A consumer that was passed over has credit reserved, which must not wait for a publish.
-    const waitMs = [...unserved].some((one) => one.isPassedOver?.()) ? 0 : TICK_MS;
+    const waitMs = unserved.values().some(({ turns }) => turns?.isInLine()) ? 0 : TICK_MS;
     let hasCredit = true;
-    for (const delivery of await this.#receive({ max, waitMs }, this.#poll.signal)) {
-      const consumer: QueueConsumer<Message> | undefined = hasCredit
-        ? this.#nextConsumer()
-        : undefined;
-      hasCredit = consumer !== undefined;
-      if (consumer) {
-        unserved.delete(consumer);
-        consumer.deliver(delivery);
-      } else delivery.receipt.settle('unsent');
+    try {
+      for (const delivery of await this.#receive({ max, waitMs }, this.#poll.signal)) {
+        const consumer: QueueConsumer<Message> | undefined = hasCredit
+          ? this.#nextConsumer()
+          : undefined;
+        hasCredit = consumer !== undefined;
+        if (consumer) {
+          unserved.delete(consumer);
+          consumer.deliver(delivery);
+        } else delivery.receipt.settle('unsent');
+      }
+    } finally {
+      for (const { turns } of unserved) turns?.missed(!hasCredit);
     }
-    for (const consumer of unserved) consumer.endRound?.(!hasCredit);
   }
 
   #nextConsumer(): QueueConsumer<Message> | undefined {
