@@ -9,13 +9,17 @@ export interface PolicyDeclaration {
   readonly pattern: string;
   /** Keys as in the API, such as `max-length`. */
   readonly definition: Settings;
+  /** One kind, or several separated by commas. */
   readonly applyTo?:
     | 'all'
     | 'streams'
     | 'queues'
     | 'standard_queues'
     | 'priority_queues'
-    | 'exchanges';
+    | 'classic_queues'
+    | 'quorum_queues'
+    | 'exchanges'
+    | `${string},${string}`;
   readonly priority?: number;
 }
 
@@ -68,6 +72,8 @@ export interface ImportResult {
 interface ImportOptions {
   readonly dryRun?: boolean;
   readonly vhost?: string;
+  /** Whose rules the exchanges that a broker's export creates follow. By default the server's. */
+  readonly dialect?: 'lavinmq' | 'rabbitmq';
   /** Called between the requests of a long import, with counts of entries. */
   readonly onProgress?: (progress: { readonly done: number; readonly total: number }) => void;
 }

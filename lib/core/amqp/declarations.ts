@@ -19,7 +19,7 @@ const QUEUE_ONLY = [
   'max_priority',
 ];
 
-export function argumentName(setting: string): string {
+function argumentName(setting: string): string {
   return `x-${setting.replaceAll('_', '-')}`;
 }
 
@@ -105,7 +105,9 @@ export function impliedQueueFields(args: Arguments): Partial<Record<keyof QueueS
   };
 }
 
-export function declaredExchangeFields(declared: unknown, args: Arguments): Fields {
+export function declaredExchangeFields(given: unknown, args: Arguments): Fields {
+  // LavinMQ has a second name for the type.
+  const declared = given === 'x-delayed-exchange' ? DELAYED_TYPE : given;
   const type = declared === DELAYED_TYPE ? args.get('x-delayed-type') : declared;
   const [alternate, xAlternate] = ['alternate-exchange', 'x-alternate-exchange'].map((name) =>
     args.get(name),

@@ -12,7 +12,6 @@ import {
   type ExchangeName,
   type ExchangeSettings,
   parseExchangeName,
-  STANDARD_EXCHANGES,
 } from '../exchanges/exchange.ts';
 import { parseExchange } from '../exchanges/parse-exchange.ts';
 import { parseGroupName } from '../groups/group.ts';
@@ -43,17 +42,16 @@ import {
   type SuperStreamName,
 } from '../super-streams/super-stream.ts';
 import {
-  BROKER_SECTIONS,
-  brokerExchange,
-  brokerPolicy,
-  brokerQueue,
-  isStreamQueue,
-  type Skip,
+  type Broker,
+  BrokerTranslator,
+  brokerOf,
+  type QueueExtras,
   type Unsupported,
 } from './broker-definitions.ts';
+import { rankedPolicies } from './broker-policies.ts';
 import { type GroupDefinition, parseStart } from './group-definition.ts';
 import { PATTERN_COST_MAX, patternCost, TOTAL_COST_MAX } from './pattern-cost.ts';
-import { type Policy, type PolicyKind, parsePolicy } from './policy.ts';
+import { type Policy, parsePolicy } from './policy.ts';
 import { parsePush, type TargetDefinition } from './target-definition.ts';
 
 interface Entry<Name, Settings> {
@@ -73,14 +71,15 @@ export interface BindingDefinition {
 export interface Definitions {
   readonly streams: Entry<StreamName, StreamSettings>[];
   readonly superStreams: Entry<SuperStreamName, SuperStreamDeclaration>[];
-  readonly queues: Entry<StreamName, QueueSettings>[];
+  readonly queues: (Entry<StreamName, QueueSettings> & Partial<QueueExtras>)[];
   readonly groups: GroupDefinition[];
   readonly exchanges: Entry<ExchangeName, ExchangeSettings>[];
   readonly bindings: BindingDefinition[];
   readonly targets: TargetDefinition[];
   readonly policies: Policy[];
   readonly unsupported: Unsupported[];
-  readonly isFromBroker?: true;
+  /** Set for a broker's export. */
+  readonly broker?: Broker;
 }
 
 /** Groups and bindings come after the resources that they name. */
@@ -104,8 +103,10 @@ export const ENTRIES_MAX = 300_000;
 
 export interface DefinitionsDocument {
   readonly keys: readonly string[];
-  /** Whether any entry has a `vhost`, which Varve's own documents never do. */
-  readonly hasVhosts: boolean;
+  /** Whether any entry, or any entry of that section, has the field. Parses nothing. */
+  hasField(name: string, section?: Section): boolean;
+  /** The value of a key, if it is a short string. */
+  text(key: string): string | undefined;
   /** Parses the entries on demand. Empty for a missing section, and undefined if it is not an array. A group's `filter` is its source text. */
   list(key: string): Iterable<unknown> | undefined;
 }
@@ -118,14 +119,10 @@ export function* parseDefinitions(
   document: DefinitionsDocument,
   vhost: string | undefined,
 ): Generator<void, Definitions> {
+  const broker = yield* brokerOf(document);
+  if (broker) return yield* parseExport(document, { broker, vhost });
   const parser = new DefinitionsParser();
-  const others = document.keys.filter((key) => !KNOWN_KEYS.has(key));
-  if (document.hasVhosts || others.some((key) => BROKER_SECTIONS.includes(key))) {
-    const chosen = vhost ?? (yield* defaultVhost(brokerEntries(document, others)));
-    for (const entry of brokerEntries(document, others)) yield parser.addFromBroker(entry, chosen);
-    return { ...parser.result, isFromBroker: true };
-  }
-  const unknown = others[0]?.slice(0, 64);
+  const unknown = document.keys.find((key) => !KNOWN_KEYS.has(key))?.slice(0, 64);
   if (unknown !== undefined)
     throw new FieldError(
       'invalid_request',
@@ -133,17 +130,17 @@ export function* parseDefinitions(
       `unknown section ${JSON.stringify(unknown)}; valid sections are ${SECTIONS.join(', ')}`,
     );
   for (const section of SECTIONS)
-    for (const { path, fields } of entriesOf(document, section))
-      yield parser.add(section, path, fields);
+    for (const entry of entriesOf(document, section)) yield parser.add(section, entry);
   return parser.result;
 }
 
 interface RawEntry {
   readonly path: string;
   readonly fields: Fields;
+  readonly extras?: QueueExtras;
 }
 
-interface BrokerEntry extends RawEntry {
+export interface BrokerEntry extends RawEntry {
   /** Absent if Varve has no such section. */
   readonly section?: Section;
 }
@@ -159,10 +156,8 @@ function* entriesOf(document: DefinitionsDocument, key: string): Generator<RawEn
   }
 }
 
-function* brokerEntries(
-  document: DefinitionsDocument,
-  others: readonly string[],
-): Generator<BrokerEntry> {
+function* brokerEntries(document: DefinitionsDocument): Generator<BrokerEntry> {
+  const others = document.keys.filter((key) => !KNOWN_KEYS.has(key));
   for (const key of others.filter((one) => one !== 'vhosts' && document.list(one)))
     for (const { path, fields } of entriesOf(document, key)) {
       // RabbitMQ exports operator policies as parameters.
@@ -174,13 +169,53 @@ function* brokerEntries(
     for (const entry of entriesOf(document, section)) yield { section, ...entry };
 }
 
-function* defaultVhost(entries: Iterable<BrokerEntry>): Generator<void, unknown> {
+/** The virtual host to import. Throws if every entry belongs to another one. */
+function* chooseVhost(
+  entries: Iterable<BrokerEntry>,
+  requested: string | undefined,
+): Generator<void, unknown> {
   const hosts = new Set<unknown>();
   for (const { section, fields } of entries) {
-    if (section && hosts.add(fields['vhost']).size > 1) return '/';
+    if (section) hosts.add(fields['vhost'] ?? undefined);
     yield;
   }
-  return [...hosts][0];
+  const chosen = requested ?? (hosts.size > 1 ? '/' : [...hosts][0]);
+  if (hosts.size === 0 || hosts.has(chosen) || hosts.has(undefined)) return chosen;
+  const names = [...hosts].slice(0, 20).map((one) => quote(String(one)));
+  throw new FieldError(
+    'invalid_request',
+    'vhost',
+    `the export has nothing in the virtual host ${quote(String(chosen))}; set vhost to one of ${names.join(', ')}${hosts.size > names.length ? ', …' : ''}`,
+  );
+}
+
+function* parseExport(
+  document: DefinitionsDocument,
+  { broker, vhost }: { readonly broker: Broker; readonly vhost: string | undefined },
+): Generator<void, Definitions> {
+  const parser = new DefinitionsParser();
+  const { result } = parser;
+  const chosen = yield* chooseVhost(brokerEntries(document), vhost);
+  const translator = new BrokerTranslator(broker, chosen, result.unsupported);
+  for (const entry of brokerEntries(document)) {
+    const { path, fields } = entry;
+    const translated = withPath(entry, () => translator.translate(entry));
+    if (translated === 'left out') parser.countPattern(fields, `${path}.pattern`);
+    else if (translated) parser.add(translated.section, { ...translated, path });
+    yield;
+  }
+  return { ...result, policies: rankedPolicies(result, translator.policies), broker };
+}
+
+/** Prefixes an error with the entry that caused it. */
+function withPath<Value>({ path, fields: { name } }: RawEntry, parse: () => Value): Value {
+  const parsed = tryParse(() => ({ value: parse() }));
+  if (parsed.kind === 'ok') return parsed.value;
+  throw new FieldError(
+    parsed.code,
+    `${path}.${parsed.field}`,
+    `${path}${typeof name === 'string' ? ` (${quote(name)})` : ''}: ${parsed.reason}`,
+  );
 }
 
 const NAME = { type: customType((input) => input), description: 'A resource name.' };
@@ -213,51 +248,20 @@ class DefinitionsParser {
   };
   /** The path of each entry, by namespace and name. */
   readonly #paths = new Map<string, string>();
-  /** A broker's queues that became streams, and its entries that were skipped, by section and name. */
-  readonly #changed = new Map<string, 'stream' | 'skipped'>();
   #partitions = 0;
   #patternCost = 0;
 
-  add(section: Section, path: string, { name, ...fields }: Fields): void {
-    const parsed = tryParse(() => {
-      if (section === 'bindings') this.#addBinding(path, fields);
-      else if (section === 'groups') this.#addGroup({ path, fields }, name);
-      else this.#addResource(section, { path, fields }, name);
-      return {};
+  add(section: Section, entry: RawEntry): void {
+    const { name, ...fields } = entry.fields;
+    withPath(entry, () => {
+      if (section === 'bindings') this.#addBinding(entry.path, fields);
+      else if (section === 'groups') this.#addGroup({ ...entry, fields }, name);
+      else this.#addResource(section, { ...entry, fields }, name);
     });
-    if (parsed.kind === 'reject')
-      throw new FieldError(
-        parsed.code,
-        `${path}.${parsed.field}`,
-        `${path}${typeof name === 'string' ? ` (${quote(name)})` : ''}: ${parsed.reason}`,
-      );
-  }
-
-  addFromBroker({ section, path, fields }: BrokerEntry, vhost: unknown): void {
-    const skip: Skip = (field, reason) =>
-      this.result.unsupported.push({ path: path + field, reason });
-    if (section === undefined || section === 'groups')
-      skip('', 'only queues, exchanges, bindings and policies are imported');
-    else if ((fields['vhost'] ?? vhost) !== vhost)
-      skip('', 'it belongs to another virtual host; select one with vhost');
-    else this.#addTranslated(section, { path, fields }, skip);
-  }
-
-  #addTranslated(section: Section, { path, fields }: RawEntry, skip: Skip): void {
-    const name = String(fields['name']);
-    if (section === 'exchanges' && (name === '' || STANDARD_EXCHANGES.has(name))) return;
-    const isReserved = name.startsWith('amq.');
-    if (isReserved) skip('', 'names that start with amq. are reserved');
-    const translated = isReserved ? undefined : this.#translate(section, fields, skip);
-    const isStream = section === 'queues' && isStreamQueue(fields);
-    if (translated === undefined || isStream)
-      this.#changed.set(`${section} ${name}`, translated ? 'stream' : 'skipped');
-    if (translated) this.add(isStream ? 'streams' : section, path, translated);
-    else this.#countPattern(fields, `${path}.pattern`);
   }
 
   /** A pattern above its own limit is refused without compiling it. */
-  #countPattern({ pattern }: Fields, field: string): void {
+  countPattern({ pattern }: Fields, field: string): void {
     const cost = typeof pattern === 'string' ? patternCost(pattern) : 0;
     if (cost <= PATTERN_COST_MAX) this.#patternCost += cost;
     if (this.#patternCost > TOTAL_COST_MAX)
@@ -276,31 +280,8 @@ class DefinitionsParser {
     );
   }
 
-  #translate(section: Section, fields: Fields, skip: Skip): Fields | undefined {
-    if (section === 'queues') return brokerQueue(fields, skip);
-    if (section === 'exchanges') return brokerExchange(fields, skip);
-    if (section !== 'bindings') return brokerPolicy(policyKindOf(section), fields, skip);
-    const { source, destination, destination_type, routing_key } = fields;
-    // The default exchange reaches every queue without a binding.
-    if (source === '') return undefined;
-    const changed = this.#changed.get(`${destination_type}s ${destination}`);
-    if (
-      changed !== 'skipped' &&
-      !this.#changed.has(`exchanges ${source}`) &&
-      parseExchangeName(String(source)).kind === 'ok'
-    )
-      return {
-        source,
-        destination,
-        destination_type: changed ?? destination_type,
-        routing_key,
-        arguments: { ...Object(fields['arguments']) },
-      };
-    skip('', 'its source or destination is not imported');
-    return undefined;
-  }
-
-  #addResource(section: Section, { path, fields }: RawEntry, name: unknown): void {
+  #addResource(section: Section, entry: RawEntry, name: unknown): void {
+    const { path, fields } = entry;
     if (section.endsWith('streams') && Object.hasOwn(fields, 'groups'))
       throw invalidSetting(
         'groups',
@@ -324,7 +305,7 @@ class DefinitionsParser {
         name: nameOf(name, parseSuperStreamName),
         settings: this.#countPartitions(unwrap(parseSuperStream(fields)).declaration),
       });
-    else if (section === 'queues') this.#addQueue({ path, fields }, nameOf(name, parseStreamName));
+    else if (section === 'queues') this.#addQueue(entry, nameOf(name, parseStreamName));
     else if (section === 'exchanges')
       exchanges.push({
         path,
@@ -332,13 +313,16 @@ class DefinitionsParser {
         settings: unwrap(parseExchange(fields)).settings,
       });
     else {
-      this.#countPattern(fields, 'pattern');
-      policies.push(parsePolicy(policyKindOf(section), nameOf(name, parseName), fields));
+      this.countPattern(fields, 'pattern');
+      const kind = section === 'operator_policies' ? 'operator' : 'policy';
+      policies.push(parsePolicy(kind, nameOf(name, parseName), fields));
     }
   }
 
-  #addQueue({ path, fields: { push, ...fields } }: RawEntry, name: StreamName): void {
-    this.result.queues.push({ path, name, settings: unwrap(parseQueueSettings(fields)).settings });
+  #addQueue({ path, fields: { push, ...fields }, extras }: RawEntry, name: StreamName): void {
+    const parse = (input: Fields) => unwrap(parseQueueSettings(input)).settings;
+    const implied = extras && { implied: { ...extras.implied, ...parse(extras.implied) } };
+    this.result.queues.push({ path, name, settings: parse(fields), ...extras, ...implied });
     this.#addTarget({ path, source: { kind: 'queue', name }, name: QUEUE_GROUP }, push);
   }
 
@@ -380,7 +364,7 @@ class DefinitionsParser {
       destination_type: kind,
       routing_key: routingKey,
       arguments: input,
-    } = parseFields(BINDING_FIELDS, fields);
+    } = parseFields(BINDING_FIELDS, withTextKey(fields));
     if (kind === null)
       throw invalidSetting('destination_type', 'is required; use stream, queue or exchange');
     const keyError = routingKeyError(routingKey);
@@ -408,8 +392,22 @@ class DefinitionsParser {
   }
 }
 
-function policyKindOf(section: Section): PolicyKind {
-  return section === 'operator_policies' ? 'operator' : 'policy';
+/** YAML reads an unquoted weight as a number, and an unquoted `#` as a comment, which leaves null. */
+function withTextKey(fields: Fields): Fields {
+  const key = fields['routing_key'];
+  if (key === null)
+    throw invalidSetting(
+      'routing_key',
+      'has no value; in YAML, quote a key that starts with #, such as "#.error". For the empty key, write ""',
+    );
+  if (typeof key === 'string' || key === undefined || Array.isArray(key)) return fields;
+  const text = JSON.stringify(key);
+  if (/^[1-9]\d*$/.test(text)) return { ...fields, routing_key: text };
+  if (text.startsWith('{')) return fields;
+  throw invalidSetting(
+    'routing_key',
+    `must be a string, not the ${typeof key === 'boolean' ? 'boolean' : 'number'} ${text.slice(0, 64)}; quote it`,
+  );
 }
 
 function nameOf<Name extends string>(

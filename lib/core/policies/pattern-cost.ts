@@ -15,7 +15,7 @@ const FOLDS_PER_UNIT = 50;
 const FOLD_MAX = 0x1e943;
 
 /** Flags, quoted text, a class, a count, an escape or one character. */
-const TOKEN =
+export const TOKEN =
   /\(\?[\w-]*\)|\\Q.*?(?:\\E|$)|\[\^?\]?(?:\[:\^?\w+:\]|\\.|[^\]])*\]?|\{\d+(?:,\d*)?\}|\\[pPx]\{[^}]*\}?|\\[pP].|\\?./gsu;
 const UNICODE_CLASS = /\\p/gi;
 const RANGE_END = /-(?=\\x\{([\da-f]+)|(.))/gisu;

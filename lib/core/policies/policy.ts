@@ -1,5 +1,4 @@
 /** Parses policies and selects the ones that apply to a resource (SPEC POL1, POL2, POL4, POL7). */
-import { RE2JS } from 're2js';
 import { DEAD_LETTER_FIELDS } from '../dead-letters/target.ts';
 import { EXCHANGE_FIELDS } from '../exchanges/parse-exchange.ts';
 import {
@@ -17,17 +16,35 @@ import {
 import { STREAM_FIELDS } from '../log/settings.ts';
 import { QUEUE_FIELDS } from '../queues/queue-settings.ts';
 import { type AppliedPolicy, overrides } from './applied-policy.ts';
-import { PATTERN_COST_MAX, patternCost } from './pattern-cost.ts';
+import { compilePattern, hasExclusion, patternError } from './pattern.ts';
 
 export type PolicyKind = 'policy' | 'operator';
-export type ResourceKind = 'streams' | 'standard_queues' | 'priority_queues' | 'exchanges';
+type QueueKind = `${'standard' | 'priority'}_${'classic' | 'quorum'}_queues`;
+export type ResourceKind = 'streams' | 'exchanges' | QueueKind;
+
+export const POLICY_TARGETS = [
+  'all',
+  'queues',
+  'streams',
+  'exchanges',
+  'standard_queues',
+  'priority_queues',
+  'classic_queues',
+  'quorum_queues',
+];
+
+/** Takes the declared settings. */
+export function queueKind({ type, count_deliveries }: Fields): QueueKind {
+  return `${type === 'priority' ? type : 'standard'}_${count_deliveries ? 'quorum' : 'classic'}_queues`;
+}
 
 /** Stored as JSON under these field names. */
 export interface Policy {
   readonly kind: PolicyKind;
   readonly name: string;
   readonly pattern: string;
-  readonly apply_to: ResourceKind | 'queues' | 'all';
+  /** Some of {@link POLICY_TARGETS}, separated by commas. */
+  readonly apply_to: string;
   readonly priority: number;
   /** As the user wrote it. */
   readonly definition: Fields;
@@ -55,10 +72,9 @@ const QUEUE_KEYS = {
   lease,
   ...DEAD_LETTER_FIELDS,
 };
-const KEYS_BY_RESOURCE: Record<ResourceKind, FieldTable> = {
+const KEYS_BY_RESOURCE: Record<'streams' | 'queues' | 'exchanges', FieldTable> = {
   streams: { max_length, max_length_bytes, max_age, segment_max_bytes, segment_max_age },
-  standard_queues: QUEUE_KEYS,
-  priority_queues: QUEUE_KEYS,
+  queues: QUEUE_KEYS,
   exchanges: {
     alternate_exchange: EXCHANGE_FIELDS.alternate_exchange,
     delayed_message: EXCHANGE_FIELDS.delayed,
@@ -69,30 +85,37 @@ export const POLICY_KEYS: Record<PolicyKind, FieldTable> = {
   operator: OPERATOR_KEYS,
 };
 
+export const PRIORITIES = { min: -128, max: 127 };
+
 export const POLICY_FIELDS = {
   pattern: {
     type: textType({ min: 0, max: 255 }),
-    description: 'A regular expression in RE2 syntax, searched for in each resource name.',
+    description:
+      'A regular expression in RE2 syntax, searched for in each resource name. It can start with `^(?!…)` to exclude names.',
   },
   definition: {
     type: customType((input) => input),
     description: 'The settings to apply. Keys can have hyphens or underscores.',
   },
   apply_to: {
-    type: enumType(['all', 'queues', 'streams', 'exchanges', 'standard_queues', 'priority_queues']),
+    type: customType((input, path) => {
+      const { parse } = enumType(POLICY_TARGETS);
+      const parts =
+        typeof input === 'string' ? input.split(',', POLICY_TARGETS.length + 1) : [input];
+      if (parts.length > POLICY_TARGETS.length) throw invalidSetting(path, 'names a kind twice');
+      return parts.map((part) => parse(part, path)).join(',');
+    }),
     default: 'all',
-    description: 'The kinds of resources to match.',
+    description:
+      'The kinds of resources to match, separated by commas. `quorum_queues` are those with `count_deliveries`, and `classic_queues` the others.',
   },
   priority: {
-    type: integerType({ min: -128, max: 127 }),
+    type: integerType(PRIORITIES),
     default: 0,
     description:
       'Of the matching policies, only the one with the highest priority applies; on a tie, the first by name.',
   },
 } satisfies FieldTable;
-
-/** Matching is linear in the name, times the size of the compiled pattern. */
-const PROGRAM_SIZE_MAX = 2_000;
 
 /** Throws {@link FieldError}. */
 export function parsePolicy(kind: PolicyKind, name: string, fields: Fields): Policy {
@@ -116,16 +139,10 @@ export function parsePolicy(kind: PolicyKind, name: string, fields: Fields): Pol
   return policy;
 }
 
-export function patternError(pattern: string): string | undefined {
-  if (patternCost(pattern) > PATTERN_COST_MAX)
-    return 'is too complex; use smaller repetition counts, and with (?i) fewer ranges beyond ASCII';
-  try {
-    return RE2JS.compile(pattern).programSize() > PROGRAM_SIZE_MAX
-      ? 'is too complex; use smaller repetition counts'
-      : undefined;
-  } catch (error) {
-    return `${Object(error).message}; use RE2 syntax, which has no lookaround or backreferences`;
-  }
+/** The field of a policy that needs table layout 7, if any. */
+export function newerField({ apply_to, pattern }: Policy): string | undefined {
+  if (/,|classic|quorum/.test(apply_to)) return 'apply_to';
+  return hasExclusion(pattern) ? 'pattern' : undefined;
 }
 
 export function settingName(key: string): string {
@@ -147,7 +164,7 @@ function withUnderscores(fields: Fields, prefix: string): Fields {
 }
 
 /** The parsed definition, by setting name. Errors name a key as it was written. */
-export function policyValues({ kind, definition }: Policy): Fields {
+function policyValues({ kind, definition }: Policy): Fields {
   const table = POLICY_KEYS[kind];
   const entries = Object.entries(definition).map(([key, value]) => {
     const path = `definition.${key.slice(0, 64)}`;
@@ -165,21 +182,37 @@ export function policyValues({ kind, definition }: Policy): Fields {
 export type PolicyMatcher = (resource: ResourceKind, name: string) => AppliedPolicy | undefined;
 
 /** Yields after each pattern. Applies no limit, because stored policies can predate it. */
-export function* compilePolicies(policies: readonly Policy[]): Generator<void, PolicyMatcher> {
-  const ranked: (Policy & { readonly regex: RE2JS; readonly values: Fields })[] = [];
+export function* compilePolicies(
+  policies: readonly Policy[],
+  tieWinner: 'first' | 'last' = 'first',
+): Generator<void, PolicyMatcher> {
+  const ranked: (Policy & {
+    readonly test: (name: string) => boolean;
+    readonly targets: readonly string[];
+    readonly values: Fields;
+  })[] = [];
   for (const policy of policies) {
-    ranked.push({ ...policy, regex: RE2JS.compile(policy.pattern), values: policyValues(policy) });
+    ranked.push({
+      ...policy,
+      test: compilePattern(policy.pattern).test,
+      targets: policy.apply_to.split(','),
+      values: policyValues(policy),
+    });
     yield;
   }
-  ranked.sort((a, b) => b.priority - a.priority || (a.name < b.name ? -1 : 1));
+  ranked.sort(
+    (a, b) => b.priority - a.priority || (a.name < b.name === (tieWinner === 'first') ? -1 : 1),
+  );
   return (resource, name) => {
-    const matches = ({ apply_to, regex }: (typeof ranked)[number]) =>
-      (apply_to === 'all' || resource.endsWith(apply_to)) && regex.matcher(name).find();
+    const broad = resource === 'streams' || resource === 'exchanges' ? resource : 'queues';
+    const names = ['all', broad, ...resource.split('_').map((word) => `${word}_queues`)];
+    const matches = ({ targets, test }: (typeof ranked)[number]) =>
+      targets.some((target) => names.includes(target)) && test(name);
     const winners = ['policy', 'operator'].flatMap(
       (kind) => ranked.find((one) => one.kind === kind && matches(one)) ?? [],
     );
     const applied: Record<string, AppliedPolicy[string]> = {};
-    for (const key of Object.keys(KEYS_BY_RESOURCE[resource])) {
+    for (const key of Object.keys(KEYS_BY_RESOURCE[broad])) {
       for (const {
         kind,
         name: source,

@@ -22,12 +22,13 @@ import type { Warnings } from '../shared/warnings.ts';
 /** Fits a super stream with the most and the longest binding keys. */
 const ENTRY_BYTES_MAX = 300_000;
 const SECTIONS_MAX = 100;
+const SCALAR_BYTES_MAX = 100;
 
 export function definitionsDocument(bytes: Uint8Array, warnings: Warnings): DefinitionsDocument {
   requireJson(bytes, 'the body');
   if (!isObjectAt(bytes, pieceOf(bytes)))
     throw invalid('the body', 'the body must be a JSON object');
-  const sections = scanSections(bytes);
+  const { sections, scalars } = scanSections(bytes);
   function* parse(key: string, entries: readonly JsonPiece[]): Generator<unknown> {
     for (const [at, { start, end }] of entries.entries()) {
       const [path, text] = [`${key}[${at}]`, bytes.subarray(start, end)];
@@ -40,7 +41,14 @@ export function definitionsDocument(bytes: Uint8Array, warnings: Warnings): Defi
   }
   return {
     keys: [...sections.keys()],
-    hasVhosts: hasVhosts(bytes, [...sections.values()]),
+    hasField: (name, section) =>
+      hasField(bytes, name, section ? [sections.get(section)] : [...sections.values()]),
+    text(key) {
+      const piece = scalars.get(key);
+      if (!piece || piece.end - piece.start > SCALAR_BYTES_MAX) return undefined;
+      const value = parseExactJson(bytes.subarray(piece.start, piece.end), key);
+      return typeof value === 'string' ? value : undefined;
+    },
     list(key) {
       const entries = sections.has(key) ? sections.get(key) : [];
       return entries && parse(key, entries);
@@ -51,14 +59,17 @@ export function definitionsDocument(bytes: Uint8Array, warnings: Warnings): Defi
 type Entries = readonly JsonPiece[] | undefined;
 
 /** A section that is neither an array nor null has no entries. */
-function scanSections(bytes: Uint8Array): ReadonlyMap<string, Entries> {
+function scanSections(bytes: Uint8Array) {
   const sections = new Map<string, Entries>();
+  const scalars = new Map<string, JsonPiece>();
   let [sectionCount, entryCount] = [0, 0];
   visitFields(bytes, 0, ({ name, value }) => {
     if (++sectionCount > SECTIONS_MAX)
       throw invalid('the body', `the body has more than ${SECTIONS_MAX} sections`);
-    if (!isArrayAt(bytes, value))
+    if (!isArrayAt(bytes, value)) {
+      scalars.set(name, value);
       return void sections.set(name, isNullAt(bytes, value) ? [] : undefined);
+    }
     const { elements, count } = scanFirstElements(bytes, value.start, ENTRIES_MAX - entryCount);
     entryCount += count;
     if (entryCount > ENTRIES_MAX)
@@ -70,7 +81,7 @@ function scanSections(bytes: Uint8Array): ReadonlyMap<string, Entries> {
       if (end - start > ENTRY_BYTES_MAX) throw entryTooLarge(name, at, end - start);
     sections.set(name, elements);
   });
-  return sections;
+  return { sections, scalars };
 }
 
 function entryTooLarge(section: string, at: number, actual: number): LogError {
@@ -81,17 +92,17 @@ function entryTooLarge(section: string, at: number, actual: number): LogError {
   });
 }
 
-function hasVhosts(bytes: Uint8Array, sections: readonly Entries[]): boolean {
-  if (!['vhost', '\\u00'].some((text) => bufferOf(bytes).includes(text))) return false;
+function hasField(bytes: Uint8Array, field: string, sections: readonly Entries[]): boolean {
+  if (![field, '\\u00'].some((text) => bufferOf(bytes).includes(text))) return false;
   let isFound = false;
-  const hasVhost = (entry: JsonPiece) => {
+  const hasIt = (entry: JsonPiece) => {
     if (isObjectAt(bytes, entry))
       visitFields(bytes, entry.start, ({ name }) => {
-        isFound ||= name === 'vhost';
+        isFound ||= name === field;
       });
     return isFound;
   };
-  return sections.some((entries) => entries?.some(hasVhost));
+  return sections.some((entries) => entries?.some(hasIt));
 }
 
 /** Binding arguments match by the digits that they were written with (SPEC X1). */

@@ -1,8 +1,13 @@
 /** Routes that export and import the declarations of all resources (SPEC POL7-POL11). */
 import { createHash } from 'node:crypto';
 import * as z from 'zod';
+import { DIALECTS } from '../../core/amqp/dialect.ts';
 import { FieldError } from '../../core/log/field-table.ts';
-import { parseDefinitions, SECTIONS } from '../../core/policies/parse-definitions.ts';
+import {
+  type Definitions,
+  parseDefinitions,
+  SECTIONS,
+} from '../../core/policies/parse-definitions.ts';
 import { chosenTargetFields } from '../../core/policies/target-definition.ts';
 import type { PushTarget } from '../../core/push/target.ts';
 import { exportDefinitions } from '../../services/policies/export-definitions.ts';
@@ -47,6 +52,12 @@ const importQuery = lazy(() =>
       .describe(
         'The virtual host to take from a broker’s export. By default its only one, or `/`.',
       ),
+    dialect: z
+      .enum(DIALECTS)
+      .optional()
+      .describe(
+        'Whose rules the exchanges that a broker’s export creates follow. By default the server’s `--amqp-dialect`, or `lavinmq`.',
+      ),
     partial: deleteQuery().shape.if_exists.describe(
       'Responds after about 10 seconds, even if `progress.complete` is still false.',
     ),
@@ -54,7 +65,7 @@ const importQuery = lazy(() =>
       .string()
       .optional()
       .describe(
-        'Continues an import. Pass the `resume` of its last response, with the same body and `vhost`.',
+        'Continues an import. Pass the `resume` of its last response, with the same body, `vhost` and `dialect`.',
       ),
   }),
 );
@@ -74,7 +85,7 @@ const importResult = lazy(() =>
       ),
       unsupported: z
         .array(z.object({ path: z.string(), reason: z.string() }))
-        .describe('The parts of a broker’s export that were left out.'),
+        .describe('The parts of a broker’s export that were left out or behave differently.'),
       progress: z
         .object({
           complete: z.boolean(),
@@ -150,7 +161,7 @@ export const definitionRoutes: readonly Route[] = [
       components,
       principal,
       request,
-      query: { dry_run = false, vhost, partial, resume },
+      query: { dry_run = false, vhost, dialect, partial, resume },
       body,
     }) {
       if (body === undefined)
@@ -160,10 +171,12 @@ export const definitionRoutes: readonly Route[] = [
       const endMs = components.clock.elapsedMs() + applyMs(request, partial);
       const document = definitionsDocument(body, warningsOf(request));
       const parsed = await paced(components.clock, parseDefinitions(document, vhost)).catch(reject);
-      const digest = digestOf(body, vhost);
+      checkDialect(parsed, request);
+      const digest = digestOf(body, dialect ? [vhost, dialect] : [vhost]);
       const { done, total, ...result } = await importDefinitions(components, parsed, {
         principal,
         dryRun: dry_run,
+        dialect: dialect ?? components.dialect,
         resumeAt: resume === undefined ? undefined : parseResume(resume, digest),
         endMs,
       });
@@ -179,6 +192,16 @@ export const definitionRoutes: readonly Route[] = [
     },
   }),
 ];
+
+/** The defaults of stream consumers belong to the server that they connect to (SPEC AM18). */
+function checkDialect({ broker, streams }: Definitions, request: RouteRequest): void {
+  if (!broker || streams.length === 0 || broker.name === request.components.dialect) return;
+  warningsOf(request).add(
+    'dialect_differs',
+    streams[0]?.path ?? '',
+    `AMQP consumers of the streams get the broker's default offset and filter matching only from a server with --amqp-dialect ${broker.name}`,
+  );
+}
 
 function pushField(target: PushTarget, warnings: Warnings) {
   if (target.authorization !== undefined)
@@ -200,9 +223,9 @@ function reject(error: unknown): never {
   throw error;
 }
 
-function digestOf(body: Uint8Array, vhost: string | undefined): string {
+function digestOf(body: Uint8Array, options: readonly unknown[]): string {
   return createHash('sha256')
-    .update(JSON.stringify([vhost]))
+    .update(JSON.stringify(options))
     .update(body)
     .digest('hex')
     .slice(0, 16);
@@ -214,6 +237,6 @@ function parseResume(text: string, digest: string): number {
   if (given === digest) return Number(done);
   throw invalid(
     'resume',
-    'resume does not belong to this body and vhost; send both unchanged, or start again without resume',
+    'resume does not belong to this body, vhost and dialect; send them unchanged, or start again without resume',
   );
 }

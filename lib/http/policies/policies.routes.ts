@@ -4,6 +4,7 @@ import { tryParse } from '../../core/log/field-table.ts';
 import {
   POLICY_FIELDS,
   POLICY_KEYS,
+  POLICY_TARGETS,
   type PolicyKind,
   parsePolicy,
 } from '../../core/policies/policy.ts';
@@ -23,6 +24,8 @@ import { deleteQuery, listOf, listOptions, listQuery, serializePage } from '../s
 import { cacheableJson, defineRoute, noContent, type Route, upserted } from '../shared/route.ts';
 
 const EXAMPLE = { pattern: '^logs', definition: { 'max-length': 100_000 } };
+const TARGET = `(?:${POLICY_TARGETS.join('|')})`;
+const APPLY_TO = new RegExp(`^${TARGET}(?:,${TARGET}){0,${POLICY_TARGETS.length - 1}}$`);
 
 const progress = lazy(() =>
   z
@@ -49,6 +52,7 @@ const policy = lazy(() =>
     name: z.string(),
     ...responseFields(POLICY_FIELDS, {
       pattern: z.string(),
+      apply_to: z.string(),
       definition: z.record(z.string(), z.unknown()),
     }),
   }),
@@ -73,7 +77,10 @@ function declaration(kind: PolicyKind) {
       return [[name.replaceAll('_', '-'), schema]] as const;
     });
     return z.strictObject({
-      ...requestFields(POLICY_FIELDS, { definition: z.unknown() }),
+      ...requestFields(POLICY_FIELDS, {
+        definition: z.unknown(),
+        apply_to: z.string().regex(APPLY_TO).nullish(),
+      }),
       pattern: requestSchema(POLICY_FIELDS.pattern).describe(POLICY_FIELDS.pattern.description),
       definition: z
         .strictObject(Object.fromEntries(keys))

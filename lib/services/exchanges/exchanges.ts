@@ -72,17 +72,24 @@ export async function declareExchange(
 }
 
 /** The settings with which the request would create an exchange. */
-export async function newSettings(
+async function newSettings(
   components: Components,
   { settings, dialect }: Omit<ExchangeRequest, 'principal'>,
 ): Promise<ExchangeSettings> {
   if (settings.dialect) await requireLayout(components, 7, 'arguments.dialect');
   if (settings.hashProperty && !dialect)
     await requireLayout(components, 7, 'arguments.hash_property');
-  if (!dialect || !takesDialect(settings.type)) return settings;
-  if (await components.layout.writable(7)) return { dialect, ...settings };
+  if (!dialect) return settings;
+  return withDialect(settings, { dialect, hasLayout7: await components.layout.writable(7) });
+}
+
+export function withDialect(
+  settings: ExchangeSettings,
+  { dialect, hasLayout7 }: { readonly dialect: Dialect; readonly hasLayout7: boolean },
+): ExchangeSettings {
   const { hashProperty: _, ...storable } = settings;
-  return storable;
+  if (!hasLayout7) return storable;
+  return takesDialect(settings.type) ? { dialect, ...settings } : settings;
 }
 
 /** A standard exchange is created if necessary, with the dialect. */

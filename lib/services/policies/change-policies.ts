@@ -4,7 +4,7 @@
  */
 
 import { patternCost, TOTAL_COST_MAX } from '../../core/policies/pattern-cost.ts';
-import type { Policy, PolicyMatcher } from '../../core/policies/policy.ts';
+import { newerField, type Policy, type PolicyMatcher } from '../../core/policies/policy.ts';
 import type { StreamEntry } from '../../ports/catalog.ts';
 import type { ExchangeEntry } from '../../ports/exchanges.ts';
 import type { Maintenance } from '../../ports/maintenance.ts';
@@ -16,7 +16,7 @@ import { applyQueueSettings } from '../queues/manage-queue.ts';
 import { watchQueue } from '../queues/sweep-queue.ts';
 import { inWaves } from '../shared/in-waves.ts';
 import { afterWrite, LogError } from '../shared/log-error.ts';
-import { requireRetryLayout } from '../shared/require-layout.ts';
+import { requireLayout, requireRetryLayout } from '../shared/require-layout.ts';
 import { retryOnConflict } from '../shared/retry-on-conflict.ts';
 import { isSamePolicy, loadMatcher, matchedSettings } from './match-policies.ts';
 
@@ -71,6 +71,17 @@ function costOf(policies: readonly Policy[]): number {
   return policies.reduce((sum, { pattern }) => sum + patternCost(pattern), 0);
 }
 
+export async function requirePolicyLayout(
+  components: Components,
+  policies: readonly Policy[],
+): Promise<void> {
+  for (const policy of policies) {
+    await requireRetryLayout(components, policy.definition);
+    const field = newerField(policy);
+    if (field) await requireLayout(components, 7, field);
+  }
+}
+
 /** Returns the policies as they were before. At the elapsed time `endMs`, the rollout is left to maintenance. */
 export async function changePolicies(
   components: Components,
@@ -83,7 +94,7 @@ export async function changePolicies(
     async () => {
       const stored = await store.load();
       const policies = change(stored.policies);
-      for (const { definition } of policies) await requireRetryLayout(components, definition);
+      await requirePolicyLayout(components, policies);
       // A retry continues the rollout instead of restarting it.
       const isRetry =
         !progressOf(stored).complete &&

@@ -7,7 +7,10 @@
  */
 
 import type { Principal } from '../../core/access/permission.ts';
+import type { Dialect } from '../../core/amqp/dialect.ts';
 import type { Unsupported } from '../../core/policies/broker-definitions.ts';
+import { originOf } from '../../core/policies/broker-differences.ts';
+import { policyDifferences } from '../../core/policies/broker-policies.ts';
 import type { GroupDefinition } from '../../core/policies/group-definition.ts';
 import type { BindingDefinition, Definitions } from '../../core/policies/parse-definitions.ts';
 import type { TargetDefinition } from '../../core/policies/target-definition.ts';
@@ -32,6 +35,8 @@ export interface ImportOptions {
   /** Needs the permissions of each push target. Everything else applies to every name (SPEC A4). */
   readonly principal: Principal;
   readonly dryRun: boolean;
+  /** For the exchanges that a broker's export creates. */
+  readonly dialect: Dialect;
   /** The `done` of an earlier call with the same definitions. That call has compared them with the store. */
   readonly resumeAt: number | undefined;
   /** No wave starts after this elapsed time, once the call has made progress. */
@@ -53,17 +58,27 @@ const WAVE_SIZE = 32;
 export async function importDefinitions(
   components: Components,
   definitions: Definitions,
-  { principal, dryRun, resumeAt, endMs }: ImportOptions,
+  { principal, dryRun, dialect, resumeAt, endMs }: ImportOptions,
 ): Promise<ImportOutcome> {
   const { clock } = components;
   const items = await paced(clock, itemsOf(definitions, principal));
+  const origin = originOf(definitions, {
+    dialect,
+    hasLayout7: await components.layout.writable(7),
+  });
   const planFor = (inventory: Inventory) =>
-    new ImportPlan(components, inventory, { isFromBroker: definitions.isFromBroker, endMs });
+    new ImportPlan(components, inventory, { origin, endMs });
   const whole = resumeAt === undefined ? planFor(await loadAll(components, items)) : undefined;
   if (whole) await paced(clock, whole.add(items));
   const checks = [...(whole?.steps.values() ?? [])].flatMap(({ check }) => check ?? []);
   await inWaves(checks, (check) => check());
-  const unsupported = whole ? [...definitions.unsupported, ...whole.dangling] : [];
+  const unsupported = whole
+    ? [
+        ...definitions.unsupported,
+        ...(await paced(clock, policyDifferences(definitions))),
+        ...whole.differences,
+      ]
+    : [];
   const applied = new Map<Item, Step>();
   const apply = async (wave: readonly Item[]) => {
     const plan = whole ?? planFor(await loadNamed(components, wave));

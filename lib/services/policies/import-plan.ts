@@ -7,6 +7,12 @@ import { exchangeDifference, exchangeFields } from '../../core/exchanges/parse-e
 import { compareFields, type SettingDifference } from '../../core/log/field-table.ts';
 import { firstDifference, SETTING_NAMES, STREAM_FIELDS } from '../../core/log/settings.ts';
 import type { Unsupported } from '../../core/policies/broker-definitions.ts';
+import {
+  bindingDifference,
+  exchangeDifferences,
+  type Origin,
+  queueDifferences,
+} from '../../core/policies/broker-differences.ts';
 import type { GroupDefinition } from '../../core/policies/group-definition.ts';
 import {
   type BindingDefinition,
@@ -16,7 +22,7 @@ import {
 import type { Policy } from '../../core/policies/policy.ts';
 import type { TargetDefinition } from '../../core/policies/target-definition.ts';
 import { TARGETS_PER_STREAM_MAX } from '../../core/push/parse-target.ts';
-import { QUEUE_FIELDS } from '../../core/queues/queue-settings.ts';
+import { IMPLIED_SETTINGS, QUEUE_FIELDS } from '../../core/queues/queue-settings.ts';
 import { quote } from '../../core/quote.ts';
 import { superStreamFields } from '../../core/super-streams/parse-super-stream.ts';
 import {
@@ -29,13 +35,18 @@ import type { GroupEntry } from '../../ports/groups.ts';
 import type { SuperStreamEntry } from '../../ports/super-streams.ts';
 import type { Components } from '../components.ts';
 import { bindExchange, propertiesKeyOf } from '../exchanges/bindings.ts';
-import { declareExchange, standardSettings } from '../exchanges/exchanges.ts';
+import {
+  comparedWith,
+  declareExchange,
+  standardSettings,
+  withDialect,
+} from '../exchanges/exchanges.ts';
 import { changeQueue, declareQueue } from '../queues/manage-queue.ts';
 import { invalid, LogError } from '../shared/log-error.ts';
 import { changeStream } from '../streams/change-stream.ts';
 import { declareStream, scalarOf } from '../streams/declare-stream.ts';
 import { declareSuperStream } from '../super-streams/super-streams.ts';
-import { changePolicies, isPolicy, withPolicies } from './change-policies.ts';
+import { changePolicies, isPolicy, requirePolicyLayout, withPolicies } from './change-policies.ts';
 import { declaredFields, type loadInventory, policyFields } from './export-definitions.ts';
 import { groupStep } from './import-groups.ts';
 import { difference, type Step } from './import-step.ts';
@@ -71,7 +82,8 @@ export interface Inventory extends Awaited<ReturnType<typeof loadInventory>> {
 }
 
 interface PlanOptions {
-  readonly isFromBroker: boolean | undefined;
+  /** Set for a broker's export. */
+  readonly origin: Origin | undefined;
   /** The elapsed time at which a rollout is left to maintenance. */
   readonly endMs: number;
 }
@@ -79,7 +91,8 @@ interface PlanOptions {
 export class ImportPlan {
   /** Only for the items that differ. */
   readonly steps = new Map<Item, Step>();
-  readonly dangling: Unsupported[] = [];
+  /** The entries of a broker's export that are left out or behave differently because of the store or the dialect. */
+  readonly differences: Unsupported[] = [];
   readonly #components: Components;
   readonly #options: PlanOptions;
   readonly #policies: readonly Policy[];
@@ -148,6 +161,7 @@ export class ImportPlan {
     const changed = requested.filter((_, at) => changes[at]?.length);
     return {
       changes: changes.flat(),
+      check: () => requirePolicyLayout(this.#components, changed),
       run: () =>
         changePolicies(
           this.#components,
@@ -159,11 +173,19 @@ export class ImportPlan {
 
   #exchange({ path, name, settings }: Definitions['exchanges'][number]): Step | undefined {
     const before = this.#settingsOf(name);
-    if (before) return requireSame(path, exchangeDifference(settings, before));
-    this.#exchangeSettings.set(name, settings);
+    const { origin } = this.#options;
+    const planned = before ?? this.#asCreated(settings);
+    for (const reason of exchangeDifferences(settings, planned, origin)) this.#list(path, reason);
+    if (before)
+      return requireSame(
+        path,
+        exchangeDifference(origin ? comparedWith(settings, before) : settings, before),
+      );
+    this.#exchangeSettings.set(name, planned);
     return {
-      changes: difference('exchanges', name, [undefined, exchangeFields(settings)]),
-      run: () => declareExchange(this.#components, name, { principal, settings }),
+      changes: difference('exchanges', name, [undefined, exchangeFields(planned)]),
+      run: () =>
+        declareExchange(this.#components, name, { principal, settings, dialect: origin?.dialect }),
     };
   }
 
@@ -184,9 +206,27 @@ export class ImportPlan {
     };
   }
 
-  #queue({ path, name, settings }: Definitions['queues'][number]): Step {
+  #queue(entry: Definitions['queues'][number]): Step {
+    const { path, name, implied, gateway } = entry;
+    const { origin } = this.#options;
     this.#reserve(path, name, 'queue');
-    const before = this.#streams.get(name)?.settings.queue?.declared;
+    const existing = this.#streams.get(name)?.settings.queue;
+    const before = existing?.declared;
+    const source = before ?? (origin?.hasLayout7 ? implied : undefined);
+    const kept = (implied ? Object.keys(implied) : IMPLIED_SETTINGS).map((one) => [
+      one,
+      source?.[one],
+    ]);
+    const settings = {
+      ...Object.fromEntries(kept.filter(([, value]) => value !== undefined)),
+      ...entry.settings,
+    };
+    for (const reason of queueDifferences(
+      entry,
+      { ...existing, declared: settings },
+      existing !== undefined,
+    ))
+      this.#list(path, reason);
     if (before)
       requireSame(
         path,
@@ -203,7 +243,11 @@ export class ImportPlan {
       run: () =>
         before
           ? changeQueue(this.#components, name, { principal, change: () => settings })
-          : declareQueue(this.#components, name, { principal, settings }),
+          : declareQueue(this.#components, name, {
+              principal,
+              settings,
+              ...(gateway && { gateway }),
+            }),
     };
   }
 
@@ -279,14 +323,12 @@ export class ImportPlan {
 
   #binding(binding: NamedBinding): Step | undefined {
     const { path, name, source, destination: to } = binding;
-    const lacksExchange =
-      !this.#settingsOf(source) || (to.kind === 'exchange' && !this.#settingsOf(to.name));
-    // RabbitMQ's export omits internal exchanges but keeps their bindings.
-    if (lacksExchange && this.#options.isFromBroker) {
-      const reason = 'one of its exchanges is missing from the export; declare it and import again';
-      return void this.dangling.push({ path, reason });
-    }
-    this.#checkBinding(binding);
+    const { origin } = this.#options;
+    const problem = this.#bindingProblem(binding);
+    // RabbitMQ's export omits internal exchanges and exclusive queues, but keeps their bindings.
+    if (problem && origin) return this.#list(path, `it is left out: ${problem.reason}`);
+    if (problem) throw invalid(`${path}.${problem.field}`, `${path}: ${problem.reason}`);
+    this.#list(path, origin && bindingDifference(binding, this.#settingsOf(source), origin.broker));
     const names = this.#bindings.get(source) ?? new Set();
     if (names.has(name)) return undefined;
     this.#bindings.set(source, names.add(name));
@@ -295,27 +337,36 @@ export class ImportPlan {
         undefined,
         { routing_key: binding.routingKey, arguments: JSON.parse(binding.arguments) },
       ]),
-      run: () => bindExchange(this.#components, { ...binding, principal }),
+      run: () =>
+        bindExchange(this.#components, { ...binding, principal, dialect: origin?.dialect }),
     };
   }
 
-  #checkBinding(binding: BindingDefinition): void {
-    const { path, source, destination: to } = binding;
-    const missing = (field: string, kind: string, name: string) =>
-      invalid(
-        `${path}.${field}`,
-        `${path}: ${kind} ${quote(name)} does not exist; add it to the definitions`,
-      );
+  #bindingProblem(binding: BindingDefinition): ReturnType<typeof bindingError> {
+    const { source, destination: to } = binding;
+    const missing = (field: string, kind: string, name: string) => ({
+      field,
+      reason: `${kind} ${quote(name)} does not exist; add it to the definitions`,
+    });
     const settings = this.#settingsOf(source);
-    if (settings === undefined) throw missing('source', 'exchange', source);
+    if (settings === undefined) return missing('source', 'exchange', source);
     if (to.kind === 'exchange' ? !this.#settingsOf(to.name) : this.#kinds.get(to.name) !== to.kind)
-      throw missing('destination', to.kind, to.name);
-    const error = bindingError(settings, binding);
-    if (error !== undefined) throw invalid(`${path}.${error.field}`, `${path}: ${error.reason}`);
+      return missing('destination', to.kind, to.name);
+    return bindingError(settings, binding);
   }
 
   #settingsOf(name: ExchangeName): ExchangeSettings | undefined {
-    return this.#exchangeSettings.get(name) ?? standardSettings(name);
+    const standard = standardSettings(name);
+    return this.#exchangeSettings.get(name) ?? (standard && this.#asCreated(standard));
+  }
+
+  #asCreated(settings: ExchangeSettings): ExchangeSettings {
+    const { origin } = this.#options;
+    return origin ? withDialect(settings, origin) : settings;
+  }
+
+  #list(path: string, reason: string | undefined): undefined {
+    if (reason !== undefined) this.differences.push({ path, reason });
   }
 
   #reserve(path: string, name: string, kind: 'stream' | 'queue'): void {

@@ -3,7 +3,7 @@ import { LRUCache } from 'lru-cache';
 import { isHiddenStream, type StreamName } from '../../core/log/ids.ts';
 import type { StreamSettings } from '../../core/log/settings.ts';
 import type { AppliedPolicy } from '../../core/policies/applied-policy.ts';
-import { compilePolicies, type PolicyMatcher } from '../../core/policies/policy.ts';
+import { compilePolicies, type PolicyMatcher, queueKind } from '../../core/policies/policy.ts';
 import { streamSettingsOf } from '../../core/queues/queue-settings.ts';
 import type { NewStreamEntry, StreamEntry } from '../../ports/catalog.ts';
 import type { Components } from '../components.ts';
@@ -32,8 +32,7 @@ export function matchedSettings(
 ): StreamSettings {
   if (isHiddenStream(name)) return settings;
   const { queue } = settings;
-  const queueKind = queue?.declared['type'] === 'priority' ? 'priority_queues' : 'standard_queues';
-  const policy = match(queue ? queueKind : 'streams', name) ?? {};
+  const policy = match(queue ? queueKind(queue.declared) : 'streams', name) ?? {};
   if (isSamePolicy(policy, (queue ?? settings).policy)) return settings;
   return queue ? streamSettingsOf({ ...queue, policy }) : { ...settings, policy };
 }

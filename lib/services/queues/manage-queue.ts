@@ -13,6 +13,7 @@ import { countOf } from '../../core/groups/offset-runs.ts';
 import { PARKED_PAGE } from '../../core/groups/plan-parking.ts';
 import type { Fields } from '../../core/log/field-table.ts';
 import type { StreamName } from '../../core/log/ids.ts';
+import { queueKind } from '../../core/policies/policy.ts';
 import { depthOf } from '../../core/queues/plan-sweep.ts';
 import { queueId } from '../../core/queues/queue.ts';
 import {
@@ -28,7 +29,7 @@ import type { Components } from '../components.ts';
 import { timeOf } from '../groups/describe-group.ts';
 import { ignoreGone } from '../groups/load-group.ts';
 import { retryGroupUpdate } from '../groups/save-change.ts';
-import { createWithPolicy } from '../policies/match-policies.ts';
+import { createWithPolicy, loadMatcher } from '../policies/match-policies.ts';
 import { type PushState, pushStateOf } from '../push/push-state.ts';
 import {
   afterWrite,
@@ -117,7 +118,7 @@ export async function declareQueue(
   });
 }
 
-export async function storableSettings(
+async function storableSettings(
   { layout }: Components,
   implied: Fields | undefined,
 ): Promise<Fields> {
@@ -178,10 +179,11 @@ export async function changeQueue(
   { principal, change }: QueueChange,
 ): Promise<QueueDescription> {
   await watchQueue(components, name);
-  if (!(await components.layout.writable(6))) {
+  if (!(await components.layout.writable(7))) {
     const before = await findQueue(components, name);
     await requireRetryLayout(components, before ? change(before.definition.declared) : {});
   }
+  const match = await loadMatcher(components);
   await updateDefinition(components, name, (before) => {
     const declared = change(before.declared);
     authorizeNewDeadLetters(principal, name, [targetOf(before.declared), targetOf(declared)]);
@@ -191,7 +193,8 @@ export async function changeQueue(
         code: 'invalid_setting',
         details: { field },
       });
-    return { ...before, declared };
+    if (queueKind(declared) === queueKind(before.declared)) return { ...before, declared };
+    return { ...before, declared, policy: match(queueKind(declared), name) ?? {} };
   });
   await applyDeliveryLimit(components, name).catch(afterWrite);
   // The description sweeps the queue.

@@ -5,14 +5,22 @@ import { freePort, startPeer } from './peer-process.ts';
 const SERVER = '/usr/lib/rabbitmq/bin/rabbitmq-server';
 const hint = 'needs apt-get install rabbitmq-server';
 
-export async function startRabbitmq({ folder, under }) {
-  const [port, epmdPort, distributionPort] = await Promise.all([
+export async function startRabbitmq({ folder, under, hasManagement = false }) {
+  const [port, epmdPort, distributionPort, httpPort] = await Promise.all([
+    freePort(),
     freePort(),
     freePort(),
     freePort(),
   ]);
   await mkdir(folder, { recursive: true });
-  await writeFile(`${folder}/rabbitmq.conf`, `listeners.tcp.default = 127.0.0.1:${port}\n`);
+  const management = hasManagement
+    ? `management.tcp.ip = 127.0.0.1\nmanagement.tcp.port = ${httpPort}\n`
+    : '';
+  await writeFile(
+    `${folder}/rabbitmq.conf`,
+    `listeners.tcp.default = 127.0.0.1:${port}\n${management}`,
+  );
+  if (hasManagement) await writeFile(`${folder}/plugins`, '[rabbitmq_management].\n');
   const settings = {
     HOME: folder,
     ERL_EPMD_ADDRESS: '127.0.0.1',
@@ -32,7 +40,14 @@ export async function startRabbitmq({ folder, under }) {
   const epmd = await startPeer([...env, 'epmd'], { port: epmdPort, hint });
   try {
     const { pid, end } = await startPeer([...under, ...env, SERVER], { port, hint });
-    return { pid, amqpUrl: `amqp://127.0.0.1:${port}`, end: () => end().then(epmd.end) };
+    return {
+      pid,
+      amqpUrl: `amqp://127.0.0.1:${port}`,
+      /** Runs a command with the settings that find this server. */
+      env,
+      managementUrl: `http://127.0.0.1:${httpPort}`,
+      end: () => end().then(epmd.end),
+    };
   } catch (error) {
     await epmd.end();
     throw error;

@@ -113,7 +113,7 @@ describe.each(STORES)('definitions, in %s', (store) => {
         { destination: 'orders' },
         { destination_type: 'stream' },
       ],
-      policies: [{ apply_to: 'queues', priority: 2 }],
+      policies: [{ apply_to: 'classic_queues', priority: 2 }],
       operator_policies: [{ definition: { max_length: 50 } }],
     });
   });
