@@ -11,6 +11,7 @@ import { exchangePublishRoute } from './exchanges/exchange-publish.routes.ts';
 import { exchangeRoutes } from './exchanges/exchanges.routes.ts';
 import { streamGroupRoutes } from './groups/stream-groups.routes.ts';
 import { superGroupRoutes } from './groups/super-groups.routes.ts';
+import { MANAGEMENT_PATH, managementResponse } from './management/management-api.ts';
 import { pathTemplate } from './openapi/parameters.ts';
 import { definitionRoutes } from './policies/definitions.routes.ts';
 import { policyRoutes } from './policies/policies.routes.ts';
@@ -110,6 +111,8 @@ function createRouter(): Hono<AppEnv> {
       counted(pathTemplate(path), (request) => otherMethod(request, allow)),
     );
   }
+  // Another product's API, so the OpenAPI document leaves it out.
+  hono.all(MANAGEMENT_PATH, counted(MANAGEMENT_PATH, managementResponse));
   // The console is not part of the API: to programs, `/` is an unknown route.
   hono.get(
     '/',

@@ -3,7 +3,8 @@
  * application's declaration equals the imported one (SPEC AM5, POL9). Every function can throw a `FieldError`.
  */
 import { DELAYED_TYPE } from '../exchanges/exchange.ts';
-import { FieldError, type Fields } from '../log/field-table.ts';
+import { formatDuration } from '../log/duration.ts';
+import { FieldError, type Fields, isFields } from '../log/field-table.ts';
 import type { QueueSettings } from '../queues/queue-settings.ts';
 
 /** The argument for `message_ttl` is `x-message-ttl`, and so on. */
@@ -126,4 +127,46 @@ export function declaredExchangeFields(given: unknown, args: Arguments): Fields 
     },
     ...deduplication(args),
   };
+}
+
+/** The inverse of {@link queueFields} and {@link streamFields}. Takes parsed settings. */
+export function queueArguments(settings: Fields): Fields {
+  const { max_age, segment_max_bytes } = settings;
+  return withoutUnset({
+    ...argumentsFor([...LIMITS, ...QUEUE_ONLY, 'consumer_timeout'], settings),
+    'x-max-age': typeof max_age === 'number' ? formatDuration(max_age) : null,
+    'x-stream-max-segment-size-bytes': segment_max_bytes,
+    ...deduplicationArguments(settings),
+  });
+}
+
+/** The inverse of {@link declaredExchangeFields}. */
+export function exchangeArguments(fields: Fields): Fields {
+  const { 'x-match': match, hash_on, hash_property } = Object(fields['arguments']);
+  return withoutUnset({
+    'alternate-exchange': fields['alternate_exchange'],
+    'x-delayed-type': fields['delayed_type'],
+    'x-delayed-exchange': (fields['delayed'] && fields['type'] !== DELAYED_TYPE) || null,
+    'x-match': match,
+    'hash-header': hash_on,
+    'hash-property': hash_property,
+    ...deduplicationArguments(fields),
+  });
+}
+
+function argumentsFor(names: readonly string[], settings: Fields): Fields {
+  return Object.fromEntries(names.map((name) => [argumentName(name), settings[name]]));
+}
+
+function deduplicationArguments({ deduplication: given }: Fields): Fields {
+  if (!isFields(given)) return {};
+  return {
+    'x-message-deduplication': true,
+    'x-deduplication-header': given['header'],
+    ...argumentsFor(['cache_size', 'cache_ttl'], given),
+  };
+}
+
+function withoutUnset(fields: Fields): Fields {
+  return Object.fromEntries(Object.entries(fields).filter(([, value]) => (value ?? null) !== null));
 }

@@ -34,6 +34,8 @@ export interface HttpOptions {
   readonly bodies: BodyBudget;
   readonly metrics: HttpMetrics;
   readonly about: About;
+  /** The management API accepts it in addition to `/`. */
+  readonly vhost?: string;
   /** Serves any host and origin (SPEC A6). */
   readonly insecure: boolean;
   readonly crossOrigin: CrossOrigin;
