@@ -9,32 +9,18 @@ import {
   queueFields,
   streamFields,
 } from '../amqp/declarations.ts';
-import type { Dialect } from '../amqp/dialect.ts';
 import { DELAYED_TYPE, EXCHANGE_TYPES, STANDARD_EXCHANGES } from '../exchanges/exchange.ts';
 import { type Fields, isFields } from '../log/field-table.ts';
 import { type BrokerPolicy, brokerPolicy } from './broker-policies.ts';
-import type { BrokerEntry, DefinitionsDocument, Section } from './parse-definitions.ts';
-
-export interface Unsupported {
-  readonly path: string;
-  readonly reason: string;
-}
-
-export type Skip = (field: string, reason: string) => void;
-
-export interface Broker {
-  readonly name: Dialect;
-  /** Absent if the export does not name its version. */
-  readonly major?: number;
-}
-
-/** What a declaration over AMQP would add to a new queue. */
-export interface QueueExtras {
-  readonly implied: Fields;
-  readonly gateway: Fields;
-  /** The queue turns off the broker's default delivery limit. */
-  readonly isUnlimited: boolean;
-}
+import type {
+  Broker,
+  BrokerEntry,
+  DefinitionsDocument,
+  QueueExtras,
+  Section,
+  Skip,
+  Unsupported,
+} from './definitions.ts';
 
 interface Translated {
   readonly section: Section;

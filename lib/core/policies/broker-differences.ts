@@ -1,11 +1,11 @@
 /** Explains where a resource, as an import leaves it, behaves differently than on the broker (SPEC POL9). */
+
 import type { Dialect } from '../amqp/dialect.ts';
 import type { ExchangeSettings } from '../exchanges/exchange.ts';
 import { headersTest } from '../exchanges/headers-matcher.ts';
 import { compareFields } from '../log/field-table.ts';
 import type { QueueDefinition } from '../log/settings.ts';
-import type { Broker } from './broker-definitions.ts';
-import type { BindingDefinition, Definitions } from './parse-definitions.ts';
+import type { BindingDefinition, Broker, Definitions } from './definitions.ts';
 
 interface Target {
   /** For new exchanges. */

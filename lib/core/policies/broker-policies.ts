@@ -1,8 +1,8 @@
 /** Gives a broker's policies the reach that they had there, and finds the results that still differ (SPEC POL13). */
+
 import { meansNone } from '../amqp/declarations.ts';
 import { compareFields, type Fields, invalidSetting, isFields } from '../log/field-table.ts';
-import type { Broker, Skip, Unsupported } from './broker-definitions.ts';
-import type { Definitions } from './parse-definitions.ts';
+import type { Broker, Definitions, Skip, Unsupported } from './definitions.ts';
 import { patternError } from './pattern.ts';
 import {
   compilePolicies,

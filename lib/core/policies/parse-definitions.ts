@@ -1,18 +1,8 @@
 /** Parses a whole definitions document before anything is changed. Errors name the entry by its path (SPEC POL7). */
 
-import {
-  type BindingArguments,
-  type DestinationName,
-  parseArguments,
-  ROUTING_KEY_BYTES_MAX,
-  routingKeyError,
-} from '../exchanges/binding.ts';
+import { parseArguments, ROUTING_KEY_BYTES_MAX, routingKeyError } from '../exchanges/binding.ts';
 import { CANONICAL_DEPTH_MAX } from '../exchanges/canonical-json.ts';
-import {
-  type ExchangeName,
-  type ExchangeSettings,
-  parseExchangeName,
-} from '../exchanges/exchange.ts';
+import { parseExchangeName } from '../exchanges/exchange.ts';
 import { parseExchange } from '../exchanges/parse-exchange.ts';
 import { parseGroupName } from '../groups/group.ts';
 import { parseGroup } from '../groups/parse-group.ts';
@@ -31,85 +21,36 @@ import {
 } from '../log/field-table.ts';
 import { type ParsedName, parseName, parseStreamName, type StreamName } from '../log/ids.ts';
 import { CONTROL_BODY_BYTES_MAX } from '../log/limits.ts';
-import { parseSettings, type StreamSettings } from '../log/settings.ts';
+import { parseSettings } from '../log/settings.ts';
 import { QUEUE_GROUP } from '../queues/queue.ts';
-import { parseQueueSettings, type QueueSettings } from '../queues/queue-settings.ts';
+import { parseQueueSettings } from '../queues/queue-settings.ts';
 import { quote } from '../quote.ts';
 import { parseSuperStream } from '../super-streams/parse-super-stream.ts';
 import {
   parseSuperStreamName,
   type SuperStreamDeclaration,
-  type SuperStreamName,
 } from '../super-streams/super-stream.ts';
+import { BrokerTranslator, brokerOf } from './broker-definitions.ts';
+import { rankedPolicies } from './broker-policies.ts';
 import {
   type Broker,
-  BrokerTranslator,
-  brokerOf,
-  type QueueExtras,
-  type Unsupported,
-} from './broker-definitions.ts';
-import { rankedPolicies } from './broker-policies.ts';
+  type BrokerEntry,
+  type Definitions,
+  type DefinitionsDocument,
+  type RawEntry,
+  SECTIONS,
+  type Section,
+} from './definitions.ts';
 import { type GroupDefinition, parseStart } from './group-definition.ts';
 import { PATTERN_COST_MAX, patternCost, TOTAL_COST_MAX } from './pattern-cost.ts';
-import { type Policy, parsePolicy } from './policy.ts';
+import { parsePolicy } from './policy.ts';
 import { parsePush, type TargetDefinition } from './target-definition.ts';
-
-interface Entry<Name, Settings> {
-  readonly path: string;
-  readonly name: Name;
-  readonly settings: Settings;
-}
-
-export interface BindingDefinition {
-  readonly path: string;
-  readonly source: ExchangeName;
-  readonly destination: DestinationName;
-  readonly routingKey: string;
-  readonly arguments: BindingArguments;
-}
-
-export interface Definitions {
-  readonly streams: Entry<StreamName, StreamSettings>[];
-  readonly superStreams: Entry<SuperStreamName, SuperStreamDeclaration>[];
-  readonly queues: (Entry<StreamName, QueueSettings> & Partial<QueueExtras>)[];
-  readonly groups: GroupDefinition[];
-  readonly exchanges: Entry<ExchangeName, ExchangeSettings>[];
-  readonly bindings: BindingDefinition[];
-  readonly targets: TargetDefinition[];
-  readonly policies: Policy[];
-  readonly unsupported: Unsupported[];
-  /** Set for a broker's export. */
-  readonly broker?: Broker;
-}
-
-/** Groups and bindings come after the resources that they name. */
-export const SECTIONS = [
-  'streams',
-  'super_streams',
-  'queues',
-  'groups',
-  'exchanges',
-  'bindings',
-  'policies',
-  'operator_policies',
-] as const;
-export type Section = (typeof SECTIONS)[number];
 
 /** An export can have warnings, like any response. */
 const KNOWN_KEYS: ReadonlySet<string> = new Set([...SECTIONS, 'warnings']);
 
 /** More than the valid entries that fit into a request. Also limits the partitions of an import. */
 export const ENTRIES_MAX = 300_000;
-
-export interface DefinitionsDocument {
-  readonly keys: readonly string[];
-  /** Whether any entry, or any entry of that section, has the field. Parses nothing. */
-  hasField(name: string, section?: Section): boolean;
-  /** The value of a key, if it is a short string. */
-  text(key: string): string | undefined;
-  /** Parses the entries on demand. Empty for a missing section, and undefined if it is not an array. A group's `filter` is its source text. */
-  list(key: string): Iterable<unknown> | undefined;
-}
 
 /**
  * Yields after each entry, and throws {@link FieldError} at the first invalid one. `vhost` selects from a broker's
@@ -132,17 +73,6 @@ export function* parseDefinitions(
   for (const section of SECTIONS)
     for (const entry of entriesOf(document, section)) yield parser.add(section, entry);
   return parser.result;
-}
-
-interface RawEntry {
-  readonly path: string;
-  readonly fields: Fields;
-  readonly extras?: QueueExtras;
-}
-
-export interface BrokerEntry extends RawEntry {
-  /** Absent if Varve has no such section. */
-  readonly section?: Section;
 }
 
 function* entriesOf(document: DefinitionsDocument, key: string): Generator<RawEntry> {

@@ -2,7 +2,8 @@
  * Reads the body of an import. Its entries are counted and measured as bytes, and then parsed one at a time, because
  * a parsed document can take hundreds of times its size (SPEC POL10).
  */
-import { type DefinitionsDocument, ENTRIES_MAX } from '../../core/policies/parse-definitions.ts';
+import type { DefinitionsDocument } from '../../core/policies/definitions.ts';
+import { ENTRIES_MAX } from '../../core/policies/parse-definitions.ts';
 import { quote } from '../../core/quote.ts';
 import { invalid, LogError } from '../../services/shared/log-error.ts';
 import { headerTexts } from '../../wire/header-texts.ts';

@@ -1,13 +1,11 @@
 /** Routes that export and import the declarations of all resources (SPEC POL7-POL11). */
+
 import { createHash } from 'node:crypto';
 import * as z from 'zod';
 import { DIALECTS } from '../../core/amqp/dialect.ts';
 import { FieldError } from '../../core/log/field-table.ts';
-import {
-  type Definitions,
-  parseDefinitions,
-  SECTIONS,
-} from '../../core/policies/parse-definitions.ts';
+import { type Definitions, SECTIONS } from '../../core/policies/definitions.ts';
+import { parseDefinitions } from '../../core/policies/parse-definitions.ts';
 import { chosenTargetFields } from '../../core/policies/target-definition.ts';
 import type { PushTarget } from '../../core/push/target.ts';
 import { exportDefinitions } from '../../services/policies/export-definitions.ts';

@@ -8,11 +8,14 @@
 
 import type { Principal } from '../../core/access/permission.ts';
 import type { Dialect } from '../../core/amqp/dialect.ts';
-import type { Unsupported } from '../../core/policies/broker-definitions.ts';
 import { originOf } from '../../core/policies/broker-differences.ts';
 import { policyDifferences } from '../../core/policies/broker-policies.ts';
+import type {
+  BindingDefinition,
+  Definitions,
+  Unsupported,
+} from '../../core/policies/definitions.ts';
 import type { GroupDefinition } from '../../core/policies/group-definition.ts';
-import type { BindingDefinition, Definitions } from '../../core/policies/parse-definitions.ts';
 import type { TargetDefinition } from '../../core/policies/target-definition.ts';
 import { partitionRef, partitionsOf } from '../../core/super-streams/super-stream.ts';
 import type { Components } from '../components.ts';

@@ -6,19 +6,19 @@ import type { ExchangeName, ExchangeSettings } from '../../core/exchanges/exchan
 import { exchangeDifference, exchangeFields } from '../../core/exchanges/parse-exchange.ts';
 import { compareFields, type SettingDifference } from '../../core/log/field-table.ts';
 import { firstDifference, SETTING_NAMES, STREAM_FIELDS } from '../../core/log/settings.ts';
-import type { Unsupported } from '../../core/policies/broker-definitions.ts';
 import {
   bindingDifference,
   exchangeDifferences,
   type Origin,
   queueDifferences,
 } from '../../core/policies/broker-differences.ts';
+import type {
+  BindingDefinition,
+  Definitions,
+  Unsupported,
+} from '../../core/policies/definitions.ts';
 import type { GroupDefinition } from '../../core/policies/group-definition.ts';
-import {
-  type BindingDefinition,
-  type Definitions,
-  ENTRIES_MAX,
-} from '../../core/policies/parse-definitions.ts';
+import { ENTRIES_MAX } from '../../core/policies/parse-definitions.ts';
 import type { Policy } from '../../core/policies/policy.ts';
 import type { TargetDefinition } from '../../core/policies/target-definition.ts';
 import { TARGETS_PER_STREAM_MAX } from '../../core/push/parse-target.ts';

@@ -1,7 +1,7 @@
 /** The work that an import does for one entry, and how it is reported (SPEC POL7). */
 
 import { compareFields, type Fields } from '../../core/log/field-table.ts';
-import type { Section } from '../../core/policies/parse-definitions.ts';
+import type { Section } from '../../core/policies/definitions.ts';
 
 export interface DefinitionChange {
   readonly section: Section | 'push';
