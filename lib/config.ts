@@ -4,6 +4,7 @@ import * as z from 'zod';
 import type { AccessConfig, UsersConfig } from './access-config.ts';
 import { AccessConfigError, parseAccessConfig, parseOrigins, vhostOf } from './access-config.ts';
 import { DIALECTS, type Dialect } from './core/amqp/dialect.ts';
+import { parseDuration } from './core/log/duration.ts';
 import { LARGE_BODY_BYTES_MAX, MESSAGE_BYTES_MAX } from './core/log/limits.ts';
 import { type PushConfig, parsePushConfig } from './push-config.ts';
 import {
@@ -21,6 +22,9 @@ export interface ServerConfig {
   readonly amqpDialect?: Dialect;
   /** Raises the size limit of AMQP messages to queues (SPEC AM19). */
   readonly amqpBodyBytesMax?: number;
+  /** MQTT is off unless this is set (SPEC MT1). */
+  readonly mqttPort?: number;
+  readonly mqttExpiryMs?: number;
   readonly host: string;
   readonly store: StoreConfig;
   /** How long the first publish waits for others to share its commit (SPEC P1). */
@@ -63,11 +67,21 @@ const messageSizeSchema = z
   })
   .refine((bytes) => bytes >= MESSAGE_BYTES_MAX && bytes <= LARGE_BODY_BYTES_MAX, SIZE_RULE);
 
+const expirySchema = z
+  .string()
+  .transform((text) => {
+    const parsed = parseDuration(text);
+    return parsed.kind === 'ok' ? parsed.ms : 0;
+  })
+  .refine((ms) => ms >= 1_000, 'must be a duration of at least 1s, such as 12h or 7D');
+
 const schema = z.object({
   port: portSchema,
   'amqp-port': portSchema.optional(),
   'amqp-dialect': z.enum(DIALECTS, `must be ${DIALECTS.join(' or ')}`).optional(),
   'amqp-max-message-size': messageSizeSchema.optional(),
+  'mqtt-port': portSchema.optional(),
+  'mqtt-session-expiry': expirySchema.optional(),
   host: z.string().min(1, 'must be an address to listen on'),
   insecure: z.boolean(),
 });
@@ -85,6 +99,8 @@ export function parseConfig(source: SettingSource): ParsedConfig {
     'amqp-port': optional('amqp-port'),
     'amqp-dialect': optional('amqp-dialect'),
     'amqp-max-message-size': optional('amqp-max-message-size'),
+    'mqtt-port': optional('mqtt-port'),
+    'mqtt-session-expiry': optional('mqtt-session-expiry'),
     host: flags['host'] ?? environment['VARVE_HOST'] ?? HOST_DEFAULT,
     insecure: flags['insecure'] ?? false,
   });
@@ -115,7 +131,7 @@ export function parseConfig(source: SettingSource): ParsedConfig {
           port,
           host,
           insecure,
-          ...amqpSettings(result.data),
+          ...gatewaySettings(result.data),
           ...security.config,
           ...parts.config,
           push: push.config,
@@ -123,15 +139,19 @@ export function parseConfig(source: SettingSource): ParsedConfig {
       };
 }
 
-function amqpSettings({
+function gatewaySettings({
+  'mqtt-port': mqttPort,
+  'mqtt-session-expiry': mqttExpiryMs,
   'amqp-port': amqpPort,
   'amqp-dialect': amqpDialect,
   'amqp-max-message-size': size = amqpDialect === 'rabbitmq' ? LARGE_BODY_BYTES_MAX : undefined,
-}: z.infer<typeof schema>): Pick<ServerConfig, 'amqpPort' | 'amqpDialect' | 'amqpBodyBytesMax'> {
+}: z.infer<typeof schema>): Partial<ServerConfig> {
   return {
     ...(amqpPort !== undefined && { amqpPort }),
     ...(amqpDialect && { amqpDialect }),
     ...(size && { amqpBodyBytesMax: size }),
+    ...(mqttPort !== undefined && { mqttPort }),
+    ...(mqttExpiryMs && { mqttExpiryMs }),
   };
 }
 

@@ -19,6 +19,7 @@ import type { Listener, ListenerOptions } from './gateways/shared/listener.ts';
 import { type RunningServer, type ServeOptions, startServing } from './http/server/serve.ts';
 import { createBodyBudget } from './http/shared/body-budget.ts';
 import { createCrossOrigin } from './http/shared/cross-origin.ts';
+import { rejectForeign } from './http/shared/request.ts';
 import { createTurns } from './http/shared/turns.ts';
 import { createHttpMetrics } from './http/system/http-metrics.ts';
 import { createPrometheusMeter, type PrometheusMeter } from './http/system/prometheus-meter.ts';
@@ -65,6 +66,21 @@ const GATEWAYS = [
         version: VERSION,
         vhost: config.vhost,
         bodyBytesMax: config.amqpBodyBytesMax,
+      }),
+  },
+  {
+    title: 'MQTT 3.1.1',
+    scheme: 'mqtt',
+    port: 'mqttPort',
+    listen: async (options: ListenerOptions, config: ServerConfig) =>
+      (await import('./gateways/mqtt/listener.ts')).listenMqtt({
+        ...options,
+        expiryMs: config.mqttExpiryMs,
+        // A page cannot borrow the browser's credentials, because MQTT sends its own.
+        checkOrigin: (headers) => {
+          if (!config.insecure && !options.access)
+            rejectForeign(headers, createCrossOrigin(config.corsOrigins), config.tls && 'https');
+        },
       }),
   },
 ] as const;

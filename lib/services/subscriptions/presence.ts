@@ -193,14 +193,12 @@ export class Presence {
     const runs = Object.entries(consumers ?? {});
     const isOrphaned =
       owner &&
-      !(owner.run === this.run
-        ? this.#owned.has(owner.connection)
-        : await this.#isAlive(owner.run));
+      !(owner.run === this.run ? this.#owned.has(owner.connection) : await this.isAlive(owner.run));
     if (isOrphaned || (auto_delete && consumers && runs.length === 0)) {
       await this.deleteQueue(queue);
       return true;
     }
-    const alive = await Promise.all(runs.map(([run]) => this.#isAlive(run)));
+    const alive = await Promise.all(runs.map(([run]) => this.isAlive(run)));
     if (alive.every(Boolean)) return false;
     await this.#saveConsumers(queue, Object.fromEntries(runs.filter((_, index) => alive[index])));
     return true;
@@ -213,7 +211,7 @@ export class Presence {
     });
   }
 
-  async #isAlive(run: string): Promise<boolean> {
+  async isAlive(run: string): Promise<boolean> {
     if (run === this.run) return true;
     if (this.#dependencies.ownsStore) return false;
     const nowMs = this.#components.clock.nowMs();
@@ -249,7 +247,7 @@ export class Presence {
     const { consumers } = this.#components;
     const ended: ConsumerName[] = [];
     for (const { name } of await consumers.list(this.#streamId, FIRST_PAGE))
-      if (!(await this.#isAlive(name))) ended.push(name);
+      if (!(await this.isAlive(name))) ended.push(name);
     if (ended.length === 0 && !this.#hasLeftovers) return;
     this.#hasLeftovers = false;
     await this.#sweepQueues(ended).catch((error) => {

@@ -7,6 +7,7 @@ import { EXPRESS_MUTATIONS } from './express-mutations.ts';
 import { GROUP_MUTATIONS } from './group-mutations.ts';
 import { INCARNATION_MUTATIONS } from './incarnation-mutations.ts';
 import { KEEPING_MUTATIONS } from './keeping-mutations.ts';
+import { MQTT_MUTATIONS } from './mqtt-mutations.ts';
 import type { Mutation } from './mutation.ts';
 import { ORDER_MUTATIONS } from './order-mutations.ts';
 import { PACKING_MUTATIONS } from './packing-mutations.ts';
@@ -41,6 +42,7 @@ export const MUTATIONS: readonly Mutation[] = [
   ...ROW_MUTATIONS,
   ...QUEUE_MUTATIONS,
   ...PUSH_MUTATIONS,
+  ...MQTT_MUTATIONS,
   ...ORDER_MUTATIONS,
   ...DROP_MUTATIONS,
   ...PARTITION_MUTATIONS,

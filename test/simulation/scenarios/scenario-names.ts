@@ -68,6 +68,8 @@ export const SCENARIO_NAMES = [
   'reviving',
   'retargeting',
   'pushing-calmly',
+  'mqtt-sessions',
+  'mqtt-retained',
   'upgrading',
   'everything',
 ] as const;

@@ -2,6 +2,7 @@
 
 import { DELIVERY_SCENARIOS } from '../delivery/delivery-scenarios.ts';
 import { STORM } from '../faults.ts';
+import { MQTT_SCENARIOS } from '../mqtt/mqtt-scenarios.ts';
 import { PUSH_SCENARIOS } from '../push/push-scenarios.ts';
 import {
   changeLimits,
@@ -192,6 +193,7 @@ export const SCENARIOS: readonly Scenario[] = [
   ...RACE_SCENARIOS,
   ...DELIVERY_SCENARIOS,
   ...PUSH_SCENARIOS,
+  ...MQTT_SCENARIOS,
   { name: 'upgrading', begin: beginUpgrade, cast: [], finish: async () => {} },
   {
     name: 'everything',

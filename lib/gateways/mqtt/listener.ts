@@ -1,0 +1,76 @@
+/** The MQTT 3.1.1 listener (SPEC MT1). */
+import { startHub } from '../../services/mqtt/hub.ts';
+import { openLog } from '../../services/mqtt/shared-log.ts';
+import { type Listener, type ListenerOptions, listen } from '../shared/listener.ts';
+import { Connection, type Gateway } from './connection.ts';
+import { type CheckOrigin, createOpener } from './websocket.ts';
+
+const CONNECTIONS_MAX = 20_000;
+/** As in RabbitMQ. */
+const SESSION_EXPIRY_MS = 86_400_000;
+/** After this, the sessions that are not stored yet are left to the next server. */
+const SHUTDOWN_MS_MAX = 20_000;
+/** Clients reconnect in a loop, so most of their failures go unlogged. */
+const LOG = { everyMs: 10_000, linesMax: 10 };
+
+export interface MqttOptions extends ListenerOptions {
+  /** How long a persistent session outlives its connection. */
+  readonly expiryMs?: number | undefined;
+  readonly checkOrigin: CheckOrigin;
+}
+
+export async function listenMqtt(options: MqttOptions): Promise<Listener> {
+  const { components, meter, expiryMs = SESSION_EXPIRY_MS } = options;
+  const log = await openLog(options, expiryMs);
+  const hub = await startHub({ ...options, log, expiryMs });
+  meter?.reading(
+    {
+      kind: 'gauge',
+      name: 'varve_mqtt_sessions',
+      help: 'MQTT sessions of this server, connected or not.',
+    },
+    () => hub.current.sessions.size,
+  );
+  const gateway: Gateway = {
+    ...options,
+    log,
+    open: createOpener(options.checkOrigin),
+    delivered: meter?.counter({
+      name: 'varve_mqtt_deliveries_total',
+      help: 'Messages sent to MQTT subscribers, including redeliveries.',
+    }),
+    closed: reportClosures(options),
+  };
+  const { address, close } = await listen(options, {
+    protocol: 'mqtt',
+    connectionsMax: CONNECTIONS_MAX,
+    connect: (socket) => new Connection(socket, gateway, hub.current.sessions),
+    disconnect: (connection) => connection.stop(),
+  }).catch(async (error) => {
+    await hub.current.stop();
+    throw error;
+  });
+  return {
+    address,
+    async close() {
+      const cancel = components.clock.alarm(SHUTDOWN_MS_MAX, () => hub.current.abandon());
+      await close();
+      await hub.current.stop();
+      cancel();
+    },
+  };
+}
+
+function reportClosures({ components, telemetry, meter }: MqttOptions): Gateway['closed'] {
+  const counter = meter?.counter({
+    name: 'varve_mqtt_closed_connections_total',
+    help: 'MQTT connections that the server closed for a protocol error, silence, a takeover or a rejected publish.',
+  });
+  let period = { endMs: Number.NEGATIVE_INFINITY, lines: 0 };
+  return (details) => {
+    counter?.add(1);
+    const nowMs = components.clock.elapsedMs();
+    if (nowMs >= period.endMs) period = { endMs: nowMs + LOG.everyMs, lines: 0 };
+    if (period.lines++ < LOG.linesMax) telemetry.warn('mqtt_connection_closed', details);
+  };
+}

@@ -1,0 +1,180 @@
+/** Reads the log for the sessions of one server run: once for all live messages, and again for sessions that it takes over. */
+import { MQTT_STREAM } from '../../core/log/ids.ts';
+import type { Gap } from '../../core/log/position.ts';
+import { forEachSubscriber, type Subscription } from '../../core/mqtt/client-record.ts';
+import { FilterTrie } from '../../core/mqtt/topics.ts';
+import type { Components } from '../components.ts';
+import type { ReadPage } from '../read/read-page.ts';
+import { inWaves } from '../shared/in-waves.ts';
+import { coalesce, recordsOf } from '../subscriptions/consumer.ts';
+import { type LoggedMessage, toMessage, topicOf } from './messages.ts';
+import type { Outbox } from './outbox.ts';
+import { type SharedLog, TAKEOVER_TYPE } from './shared-log.ts';
+
+/** Each message of a live page can go to every connection, without a pause. */
+const LIVE_PAGE = { limit: 256, bytesMax: 256 * 1024 };
+/** Each page costs a read of the store, which a server that is behind must use better. */
+const PAGE = { limit: 10_000, bytesMax: 1024 * 1024 };
+
+export interface Reader {
+  readonly outbox: Outbox;
+  /** The first offset that it gets live. */
+  readonly liveFrom: number;
+}
+
+export interface Replay {
+  readonly subscriptions: readonly Subscription[];
+  readonly from: number;
+  readonly to: number;
+  /** Gets the matching QoS 1 messages, a page at a time. */
+  store(messages: readonly LoggedMessage[]): Promise<unknown>;
+}
+
+export interface FollowerEvents<Session> {
+  takeTurn(): Promise<void>;
+  /** The client may have moved to another server. */
+  moved(clientId: string): void;
+  /** Holds back the log until the session has emptied its outbox. */
+  spill(session: Session): Promise<void>;
+}
+
+export class Follower<Session extends Reader> {
+  /** Every message below it has reached its outboxes. */
+  cursor: number;
+  readonly filters = new FilterTrie<Session, Subscription>();
+  readonly #components: Components;
+  readonly #log: SharedLog;
+  readonly #events: FollowerEvents<Session>;
+  readonly #full = new Set<Session>();
+  readonly #replayAll = coalesce(() => this.#scan(this.#replays.splice(0)));
+  readonly #replays: Replay[] = [];
+  readonly #failures = new WeakMap<Replay, unknown>();
+
+  constructor(
+    { components, log, cursor }: { components: Components; log: SharedLog; cursor: number },
+    events: FollowerEvents<Session>,
+  ) {
+    this.#components = components;
+    this.#log = log;
+    this.cursor = cursor;
+    this.#events = events;
+  }
+
+  /** Reads one page, and returns whether it was the last. */
+  async advance(): Promise<boolean> {
+    await this.#spillFull();
+    const page = await this.#log.read(this.cursor, PAGE);
+    this.#reportGap(page.gap);
+    const nowMs = this.#components.clock.elapsedMs();
+    const touched = new Set<Session>();
+    let [count, bytes] = [0, 0];
+    for (const [at, record] of recordsOf(page.chunks)) {
+      const topic = topicOf(record);
+      if (topic !== undefined) this.#offer({ at, record, topic, nowMs }, touched);
+      else if (record.contentType === TAKEOVER_TYPE)
+        this.#events.moved(Buffer.from(record.body).toString());
+      this.cursor = at + 1;
+      bytes += record.body.length;
+      if (++count < LIVE_PAGE.limit && bytes < LIVE_PAGE.bytesMax) continue;
+      [count, bytes] = [0, 0];
+      await this.#send(touched);
+    }
+    this.cursor = page.next;
+    await this.#send(touched);
+    return page.next >= page.state.next;
+  }
+
+  /** Concurrent replays share one pass over the log. */
+  async replay(replay: Replay): Promise<void> {
+    if (replay.from >= replay.to || !replay.subscriptions.some(({ qos }) => qos > 0)) return;
+    this.#replays.push(replay);
+    await this.#replayAll();
+    if (this.#failures.has(replay)) throw this.#failures.get(replay);
+  }
+
+  #offer(
+    {
+      at,
+      record,
+      topic,
+      nowMs,
+    }: { at: number; record: LoggedMessage['record']; topic: string; nowMs: number },
+    touched: Set<Session>,
+  ): void {
+    const matches = this.filters.match(topic);
+    if (matches.length === 0) return;
+    const message = toMessage(at, record, topic);
+    forEachSubscriber(matches, at, (session, qos) => {
+      if (at < session.liveFrom) return;
+      session.outbox.offer(message, message.qos && qos, nowMs);
+      touched.add(session);
+    });
+  }
+
+  async #send(touched: Set<Session>): Promise<void> {
+    if (touched.size === 0) return;
+    for (const session of touched) {
+      session.outbox.send();
+      if (session.outbox.mustSpill) this.#full.add(session);
+    }
+    touched.clear();
+    await this.#events.takeTurn();
+    await this.#spillFull();
+  }
+
+  async #spillFull(): Promise<void> {
+    await inWaves([...this.#full], async (session) => {
+      if (session.outbox.mustSpill) await this.#events.spill(session);
+      this.#full.delete(session);
+    });
+  }
+
+  async #scan(replays: readonly Replay[]): Promise<void> {
+    const filters = new FilterTrie<Replay, Subscription>();
+    for (const replay of replays)
+      for (const one of replay.subscriptions) if (one.qos > 0) filters.set(one.filter, replay, one);
+    const end = Math.max(...replays.map(({ to }) => to));
+    for (let at = Math.min(...replays.map(({ from }) => from)); at < end; ) {
+      const page = await this.#log.read(at, PAGE);
+      this.#reportGap(page.gap);
+      await inWaves([...matchPage(page, filters)], async ([replay, messages]) => {
+        if (!this.#failures.has(replay))
+          await replay.store(messages).catch((error) => this.#failures.set(replay, error));
+      });
+      if (page.next >= page.state.next) return;
+      at = page.next;
+      await this.#events.takeTurn();
+    }
+  }
+
+  /** Which sessions the messages were for is unknown. */
+  #reportGap(gap: Gap | undefined): void {
+    if (gap === undefined) return;
+    const { lost, missing, requested } = gap;
+    this.#components.metrics.reportDrop({
+      reason: lost ? 'lost' : 'retention',
+      count: missing,
+      stream: MQTT_STREAM,
+      offsets: [requested, requested + missing - 1],
+    });
+  }
+}
+
+function matchPage(
+  { chunks }: ReadPage,
+  filters: FilterTrie<Replay, Subscription>,
+): Map<Replay, LoggedMessage[]> {
+  const matched = new Map<Replay, LoggedMessage[]>();
+  for (const [at, record] of recordsOf(chunks)) {
+    const topic = topicOf(record);
+    const matches = topic === undefined ? [] : filters.match(topic);
+    if (topic === undefined || matches.length === 0) continue;
+    const message = toMessage(at, record, topic);
+    forEachSubscriber(matches, at, (replay) => {
+      if (message.qos === 0 || at < replay.from || at >= replay.to) return;
+      const messages = matched.get(replay) ?? [];
+      if (messages.push(message) === 1) matched.set(replay, messages);
+    });
+  }
+  return matched;
+}

@@ -1,0 +1,295 @@
+/**
+ * The messages on their way to one client. Retained messages go first, then those in the session's queue, then live
+ * ones. A live message that is acknowledged promptly is never written (SPEC MT7).
+ */
+import type { Principal } from '../../core/access/permission.ts';
+import type { Qos } from '../../core/mqtt/client-record.ts';
+import { permitsTopic } from '../../core/mqtt/topics.ts';
+import { recordBytes } from '../../wire/record.ts';
+import type { Components } from '../components.ts';
+import { type LoggedMessage, type Message, readRetained } from './messages.ts';
+import type { SessionQueue } from './session-queue.ts';
+
+const MIB = 1024 * 1024;
+/** Deliveries pause at this many unacknowledged messages, or bytes. */
+const WINDOW = { messages: 64, bytes: MIB };
+/** Beyond this, a persistent session moves its waiting messages to its queue. */
+const SPILL_BYTES = MIB;
+/** Beyond this, QoS 0 is dropped, and QoS 1 disconnects a clean session. */
+const WAITING_BYTES_MAX = 8 * MIB;
+/** The memory of a waiting message besides its record. */
+const ENTRY_BYTES = 256;
+const RETRY_MS = 1_000;
+
+/** A client's connection. */
+export interface Link {
+  readonly principal: Principal;
+  /** The client sent DISCONNECT. */
+  readonly isGraceful: boolean;
+  readonly canSend: boolean;
+  /** Without a packet id, the QoS is 0. */
+  send(message: Message, packetId: number | undefined, isRepeat: boolean): void;
+  /** `reason` is a text or an error. */
+  close(reason: unknown): void;
+}
+
+/** Outlives its message's payload. */
+interface Flight {
+  readonly packetId: number;
+  isAcknowledged: boolean;
+}
+
+interface Entry<Sent extends Message = Message> {
+  readonly message: Sent;
+  readonly qos: Qos;
+  readonly isRepeat?: boolean;
+  flight?: Flight | undefined;
+}
+
+interface LiveEntry extends Entry<LoggedMessage> {
+  readonly arrivedMs: number;
+}
+
+function sizeOf({ message }: LiveEntry): number {
+  return recordBytes(message.record) + ENTRY_BYTES;
+}
+
+export class Outbox {
+  link: Link | undefined;
+  /** Set for a persistent session that has subscribed. */
+  queue: SessionQueue | undefined;
+  /** Below this offset of the queue, messages may have been sent. */
+  sentBelow = 0;
+  /** The filters whose retained messages are not acknowledged yet. */
+  readonly owed = new Map<string, { readonly qos: Qos }>();
+  /** Resolves when no stored messages are being sent or settled. */
+  fed: Promise<void> = Promise.resolve();
+  readonly #components: Components;
+  readonly #clientId: string;
+  /** The live QoS 1 messages of a persistent session that are neither acknowledged nor in its queue, in log order. */
+  readonly #unsafe = new Set<LiveEntry>();
+  readonly #inFlight = new Map<number, Entry>();
+  /** The queued messages that were sent, by their offset in the queue. */
+  readonly #copies = new Map<number, Flight>();
+  #waiting: LiveEntry[] = [];
+  /** The unsent rest of a page of stored messages. */
+  #stored: Entry[] = [];
+  #waitingBytes = 0;
+  #inFlightBytes = 0;
+  #lastPacketId = 0;
+  #hasBacklog = false;
+  #isSpilling = false;
+  /** Set while stored messages go ahead of live ones. */
+  #feeding: AbortController | undefined;
+  #onDrained: (() => void) | undefined;
+
+  constructor(components: Components, clientId: string) {
+    this.#components = components;
+    this.#clientId = clientId;
+  }
+
+  get oldestUnsafe(): LiveEntry | undefined {
+    return this.#unsafe.size > 0 ? this.#unsafe.values().next().value : undefined;
+  }
+
+  get unsafeCount(): number {
+    return this.#unsafe.size;
+  }
+
+  get mustSpill(): boolean {
+    return this.#unsafe.size > 0 && this.#waitingBytes > SPILL_BYTES;
+  }
+
+  /** Call after {@link spill}. */
+  attach(link: Link, hasBacklog: boolean): void {
+    this.link = link;
+    this.#hasBacklog ||= hasBacklog && this.queue !== undefined;
+    this.send();
+  }
+
+  detach(): void {
+    this.link = undefined;
+    this.#feeding?.abort();
+    this.#feeding = undefined;
+    this.#inFlight.clear();
+    this.#inFlightBytes = 0;
+    this.#stored = [];
+    this.#onDrained?.();
+    this.#setWaiting([...this.#unsafe]);
+  }
+
+  /** Call {@link send} afterwards. */
+  offer(message: LoggedMessage, qos: Qos, arrivedMs: number): void {
+    const entry = { message, qos, arrivedMs };
+    if (qos > 0 && this.queue) this.#unsafe.add(entry);
+    else if (!this.link) return;
+    else if (this.#waitingBytes > WAITING_BYTES_MAX) return void this.#overflow(qos);
+    this.#waiting.push(entry);
+    this.#waitingBytes += sizeOf(entry);
+  }
+
+  acknowledge(packetId: number): void {
+    const entry = this.#inFlight.get(packetId);
+    if (!entry?.flight) return;
+    entry.flight.isAcknowledged = true;
+    this.#inFlight.delete(packetId);
+    this.#inFlightBytes -= entry.message.payload.length;
+    this.#unsafe.delete(entry as LiveEntry);
+    this.send();
+  }
+
+  /** Sends what the window and the connection accept. */
+  send(): void {
+    const { link } = this;
+    if (!link) return;
+    if (!this.#feeding && (this.#hasBacklog || this.owed.size > 0)) this.#startFeeding(link);
+    if (this.#feeding) {
+      this.#sendFrom(this.#stored, link);
+      if (this.#stored.length + this.#inFlight.size === 0) this.#onDrained?.();
+    } else if (!this.#isSpilling)
+      for (const entry of this.#sendFrom(this.#waiting, link)) this.#waitingBytes -= sizeOf(entry);
+  }
+
+  /** Moves the unsafe messages to the queue. Calls must not overlap. */
+  async spill(generation: number): Promise<void> {
+    const entries = [...this.#unsafe];
+    if (!this.queue || entries.length === 0) return;
+    this.#isSpilling = true;
+    try {
+      const offsets = await this.queue.append(
+        entries.map(({ message }) => message),
+        generation,
+      );
+      for (const entry of entries) {
+        this.#unsafe.delete(entry);
+        this.#noteCopy(offsets.get(entry.message), entry);
+      }
+      this.#setWaiting(this.#waiting.filter((entry) => entry.qos === 0 || this.#unsafe.has(entry)));
+      this.#hasBacklog = true;
+    } finally {
+      this.#isSpilling = false;
+      this.send();
+    }
+  }
+
+  #noteCopy(offset: number | undefined, { flight }: Entry): void {
+    if (offset === undefined || flight === undefined) return;
+    this.#copies.set(offset, flight);
+    this.sentBelow = Math.max(this.sentBelow, offset + 1);
+  }
+
+  #setWaiting(entries: LiveEntry[]): void {
+    this.#waiting = entries;
+    this.#waitingBytes = entries.reduce((sum, entry) => sum + sizeOf(entry), 0);
+  }
+
+  #overflow(qos: Qos): void {
+    const { metrics } = this.#components;
+    if (qos === 0) return void metrics.dropped.slow_subscriber.add(1);
+    const count = this.#waiting.length + 1;
+    metrics.reportDrop({ reason: 'slow_subscriber', count, client: this.#clientId });
+    const { link } = this;
+    this.detach();
+    link?.close('the client does not keep up with its subscriptions; use a persistent session');
+  }
+
+  /** Removes and returns the entries that it sent. */
+  #sendFrom<Sent extends Entry>(entries: Sent[], link: Link): Sent[] {
+    let count = 0;
+    for (const entry of entries) {
+      const isFull = this.#inFlight.size >= WINDOW.messages || this.#inFlightBytes >= WINDOW.bytes;
+      if (!link.canSend || (entry.qos > 0 && isFull)) break;
+      const isRepeat = entry.isRepeat || entry.flight !== undefined;
+      link.send(entry.message, entry.qos > 0 ? this.#launch(entry) : undefined, isRepeat);
+      count++;
+    }
+    return entries.splice(0, count);
+  }
+
+  /** A redelivery keeps its packet id. */
+  #launch(entry: Entry): number {
+    let packetId = entry.flight?.packetId;
+    while (packetId === undefined || this.#inFlight.has(packetId)) {
+      this.#lastPacketId = (this.#lastPacketId % 0xffff) + 1;
+      packetId = this.#lastPacketId;
+    }
+    entry.flight = { packetId, isAcknowledged: false };
+    this.#inFlight.set(packetId, entry);
+    this.#inFlightBytes += entry.message.payload.length;
+    return packetId;
+  }
+
+  #startFeeding(link: Link): void {
+    const feeding = new AbortController();
+    const { signal } = feeding;
+    this.#feeding = feeding;
+    this.fed = this.fed
+      .then(async () => {
+        while (!signal.aborted && (this.#hasBacklog || this.owed.size > 0))
+          await (this.owed.size > 0 ? this.#sendRetained(signal) : this.#sendQueued(link, signal));
+        if (signal.aborted) return;
+        this.#feeding = undefined;
+        this.send();
+      })
+      .catch((error) => link.close(error));
+  }
+
+  /** Resolves when nothing is unsent or unacknowledged, or the client is gone. */
+  async #sendAll(entries: readonly Entry[], signal: AbortSignal): Promise<void> {
+    if (signal.aborted) return;
+    await new Promise<void>((resolve) => {
+      this.#stored = [...entries];
+      this.#onDrained = resolve;
+      this.send();
+    });
+  }
+
+  async #sendRetained(signal: AbortSignal): Promise<void> {
+    for (const [filter, owed] of this.owed) {
+      for await (const messages of readRetained(this.#components, filter)) {
+        if (this.owed.get(filter) !== owed) break;
+        const entries = messages.map((message) => ({ message, qos: message.qos && owed.qos }));
+        if (entries.length > 0) await this.#sendAll(entries, signal);
+        if (signal.aborted) return;
+      }
+      if (this.owed.get(filter) === owed) this.owed.delete(filter);
+    }
+  }
+
+  async #sendQueued({ principal }: Link, signal: AbortSignal): Promise<void> {
+    const { queue } = this;
+    const { clock, metrics } = this.#components;
+    // Spilled messages may be in flight, and are not sent again if they are acknowledged.
+    await this.#sendAll([], signal);
+    if (signal.aborted) return;
+    this.#hasBacklog = false;
+    const claimed = await queue?.take(signal);
+    if (!queue || claimed === undefined || claimed === 'empty') {
+      if (!this.#hasBacklog) this.#copies.clear();
+      return;
+    }
+    this.#hasBacklog = true;
+    if (claimed === 'later') return await clock.wait(RETRY_MS, signal);
+    const entries = claimed.messages.map((message) => ({
+      message,
+      qos: 1 as const,
+      isRepeat: message.offset < this.sentBelow || claimed.again.has(message.offset),
+      flight: this.#copies.get(message.offset),
+    }));
+    // `a/#` also matches `a`.
+    const isAllowed = ({ message: { topic } }: Entry) =>
+      permitsTopic(principal, 'read', topic) || permitsTopic(principal, 'read', `${topic}/#`);
+    const denied = new Set(entries.filter((entry) => !isAllowed(entry)));
+    const isDone = (entry: (typeof entries)[number]) =>
+      denied.has(entry) || entry.flight?.isAcknowledged;
+    await this.#sendAll(
+      entries.filter((entry) => !isDone(entry)),
+      signal,
+    );
+    for (const entry of entries) this.#noteCopy(entry.message.offset, entry);
+    const done = entries.filter(isDone).map(({ message }) => message.offset);
+    metrics.reportDrop({ reason: 'access_revoked', count: denied.size, queue: queue.name });
+    await queue.settle(claimed, done);
+    for (const offset of done) this.#copies.delete(offset);
+  }
+}

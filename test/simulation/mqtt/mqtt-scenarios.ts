@@ -1,0 +1,199 @@
+/** MQTT sessions that move between servers which crash and stall (PROTOCOL R29). */
+import { readRetained } from '../../../lib/services/mqtt/messages.ts';
+import { recordsOf } from '../../../lib/services/subscriptions/consumer.ts';
+import { CALM, STORM } from '../faults.ts';
+import { demand } from '../oracle/violation.ts';
+import { runOut } from '../scenarios/run-out.ts';
+import type { Scenario } from '../scenarios/scenario.ts';
+import { MqttStage } from './mqtt-stage.ts';
+
+const TOPICS = ['a', 'b'];
+const CALMLY = { faults: CALM, skewMs: 0 };
+const LONG_MS = 120_000;
+
+/** What one persistent client was promised, and what it has acknowledged. */
+class Device {
+  readonly id: string;
+  readonly topics = new Set<string>();
+  readonly owed = new Set<string>();
+  readonly handled = new Set<string>();
+
+  constructor(id: string) {
+    this.id = id;
+  }
+
+  /** A connection takes a share of its messages, until it falls silent. */
+  async connect(stage: MqttStage, server, percent: number, patienceMs?: number) {
+    const hadSession = this.topics.size > 0;
+    const receive = ({ payload }, link) => {
+      const isTaken = !link.isSilent && stage.chance.percent(percent);
+      if (isTaken) this.handled.add(`${payload}`);
+      return isTaken;
+    };
+    const link = await stage.connect(server, { clientId: this.id, receive }, patienceMs);
+    demand(!link || link.isResumed || !hadSession, 'SESSION_LOST', () => this.id);
+    return link;
+  }
+
+  get missing(): string[] {
+    return [...this.owed.difference(this.handled)];
+  }
+}
+
+async function visit(stage: MqttStage, device: Device): Promise<void> {
+  const { chance } = stage;
+  const server = stage.anyServer();
+  const link = server && (await device.connect(stage, server, [0, 60, 100][chance.below(3)]));
+  if (!link) return;
+  for (let count = chance.below(3); count > 0; count--) {
+    const topic = TOPICS[chance.below(TOPICS.length)];
+    if (await stage.subscribe(link, topic)) device.topics.add(topic);
+    await stage.pause(chance.below(4_000));
+  }
+  link.isSilent = true;
+  // Otherwise the server does not notice that the client is gone.
+  if (chance.percent(60)) link[chance.percent(50) ? 'leave' : 'close']();
+}
+
+async function publish(stage: MqttStage): Promise<void> {
+  const topic = TOPICS[stage.chance.below(TOPICS.length)];
+  const text = `${topic} ${stage.newNumber()}`;
+  const subscribers = stage.devices.filter(({ topics }) => topics.has(topic));
+  if (await stage.publish(topic, text)) for (const { owed } of subscribers) owed.add(text);
+}
+
+async function replaceServer(stage: MqttStage): Promise<void> {
+  const process = stage.anyServer()?.process;
+  if (process && stage.chance.percent(40)) return process.stall(stage.chance.below(45_000));
+  process?.crash();
+  await stage.startServer();
+}
+
+/** A subscription that races a retained publish gets the message, as retained or live. */
+async function raceRetained(stage: MqttStage): Promise<void> {
+  const topic = `r/${stage.newNumber()}`;
+  const server = stage.anyServer();
+  let isSeen = false;
+  const receive = () => {
+    isSeen = true;
+    return true;
+  };
+  const link = server && (await stage.connect(server, { clientId: topic, isClean: true, receive }));
+  if (!link) return;
+  const [isStored, isGranted] = await Promise.all([
+    stage.publish(topic, 'x', true),
+    stage.pause(stage.chance.below(600)).then(() => stage.subscribe(link, topic)),
+  ]);
+  if (isStored) stage.retained.add(topic);
+  const end = await stage.on(server, () => server.log.end());
+  await stage.pause(2_000);
+  const { outbox } = link.session;
+  const isUpToDate =
+    outbox.link === link &&
+    link.canSend &&
+    outbox.owed.size === 0 &&
+    link.sessions.follower.cursor >= end;
+  demand(isSeen || !(isStored && isGranted && isUpToDate), 'RETAINED_MISSED', () => topic);
+  link.leave();
+}
+
+/** Servers never fall idle, so one client runs all the work and then ends them. */
+function story(
+  parts: readonly (readonly [
+    work: (stage: MqttStage) => Promise<void>,
+    rounds: number,
+    pauseMsEnd: number,
+  ])[],
+) {
+  const work = async (stage: MqttStage) => {
+    await Promise.all([stage.startServer(), stage.startServer()]);
+    await Promise.all(
+      parts.map(async ([step, rounds, pauseMsEnd]) => {
+        for (let round = 0; round < rounds; round++) {
+          await stage.pause(stage.chance.below(pauseMsEnd));
+          await step(stage);
+        }
+      }),
+    );
+    stage.crashAll();
+  };
+  return [{ work, clients: 1, rounds: 1 }];
+}
+
+async function begin(world, { seed }): Promise<MqttStage> {
+  const stage = Object.assign(new MqttStage(world, seed), {
+    devices: ['x', 'y'].map((id) => new Device(id)),
+  });
+  stage.client(() => stage.startServer(CALMLY).then(() => stage.crashAll()));
+  await runOut(stage);
+  return stage;
+}
+
+async function loggedTexts({ log }): Promise<Set<string>> {
+  const texts = new Set<string>();
+  for (let at = 0, end = await log.end(); at < end; ) {
+    const { chunks, next } = await log.read(at, { limit: 1_000, bytesMax: 100_000 });
+    for (const [, { body }] of recordsOf(chunks)) texts.add(`${Buffer.from(body)}`);
+    at = next;
+  }
+  return texts;
+}
+
+/** A new server must publish every will without any client's help, and then deliver everything. */
+async function finish(stage: MqttStage): Promise<void> {
+  stage.client(async () => {
+    await stage.pause(40_000);
+    const server = await stage.startServer(CALMLY);
+    const logged = await stage.on(server, () => loggedTexts(server), LONG_MS);
+    demand(
+      stage.wills.isSubsetOf(logged),
+      'WILL_LOST',
+      () => `${[...stage.wills.difference(logged)]}`,
+    );
+    const pages = await stage.on(
+      server,
+      () => Array.fromAsync(readRetained(server.components, 'r/+')),
+      LONG_MS,
+    );
+    const topics = new Set(pages.flat().map(({ topic }) => topic));
+    demand(stage.retained.isSubsetOf(topics), 'RETAINED_LOST', () => `${[...topics]}`);
+    for (const device of stage.devices) {
+      await device.connect(stage, server, 100, LONG_MS);
+      for (let round = 0; round < 60 && device.missing.length > 0; round++) await stage.pause(500);
+      demand(device.missing.length === 0, 'MESSAGE_LOST', () => `${device.id}: ${device.missing}`);
+    }
+    stage.crashAll();
+  });
+  await runOut(stage);
+}
+
+const visits = (at: number) => (stage: MqttStage) => visit(stage, stage.devices[at]);
+/** A stall of a process that polls is drawn so often that these are rare. */
+const ROUGH = { ...STORM, stall: 0.1, crash: 0.05 };
+
+export const MQTT_SCENARIOS: readonly Scenario<MqttStage>[] = [
+  {
+    name: 'mqtt-sessions',
+    begin,
+    finish,
+    faults: ROUGH,
+    // Two clients with one id take it over from each other.
+    cast: story([
+      [visits(0), 4, 3_000],
+      [visits(0), 3, 6_000],
+      [visits(1), 2, 6_000],
+      [publish, 30, 1_500],
+      [replaceServer, 2, 20_000],
+    ]),
+  },
+  {
+    name: 'mqtt-retained',
+    begin,
+    finish,
+    faults: ROUGH,
+    cast: story([
+      [raceRetained, 3, 500],
+      [raceRetained, 3, 500],
+    ]),
+  },
+];

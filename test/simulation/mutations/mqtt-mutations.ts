@@ -1,0 +1,76 @@
+/** Breaks the ownership of MQTT sessions, their queues, wills and retained messages (PROTOCOL R29). */
+import { always, type Mutation } from './mutation.ts';
+
+const SESSIONS = 'lib/services/mqtt/sessions.ts';
+const QUEUE = 'lib/services/mqtt/session-queue.ts';
+const LOG = 'lib/services/mqtt/shared-log.ts';
+
+function ofSessions(name: string, what: string, ...patches: Mutation['patches']): Mutation {
+  return { name, what, scenario: 'mqtt-sessions', seedsMax: 1_000, patches };
+}
+
+export const MQTT_MUTATIONS: readonly Mutation[] = [
+  ofSessions('watermark-at-cursor', 'lets its watermark pass unacknowledged messages', {
+    file: SESSIONS,
+    find: 'outbox.oldestUnsafe?.message.offset ?? lowest',
+    replace: 'lowest',
+  }),
+  ofSessions('position-at-cursor', "stores a session's position beyond unacknowledged messages", {
+    file: SESSIONS,
+    find: 'outbox.oldestUnsafe?.message.offset ?? this.follower.cursor',
+    replace: 'this.follower.cursor',
+  }),
+  ofSessions('takeover-without-replay', 'takes over a session without reading the log again', {
+    file: SESSIONS,
+    find: 'await this.follower.replay(',
+    replace: 'void (',
+  }),
+  ofSessions(
+    'client-record-overwritten',
+    "writes a client's record whoever has changed it",
+    always('lib/aws/mqtt/aws-mqtt-items.ts', '#g = :read'),
+  ),
+  ofSessions(
+    'takeover-in-doubt-forgotten',
+    'forgets a session whose takeover has an unknown outcome',
+    {
+      file: SESSIONS,
+      find: "!isInDoubt && error instanceof StoreError && error.sideEffects === 'none'",
+      replace: 'error',
+    },
+  ),
+  ofSessions('earlier-claims-kept', "leaves an earlier connection's claims open", {
+    file: QUEUE,
+    find: 'state.claims.length > 0',
+    replace: 'false',
+  }),
+  ofSessions(
+    'whole-claim-acknowledged',
+    'removes queued messages that the client did not acknowledge',
+    {
+      file: QUEUE,
+      find: 'offsets.length === messages.length',
+      replace: 'true',
+    },
+  ),
+  ofSessions('will-replaced', 'replaces the will of a connection that it takes over', {
+    file: SESSIONS,
+    find: '{ record: stored?.record, isWillDone: false }',
+    replace: '{ isWillDone: true }',
+  }),
+  {
+    name: 'retained-after-log',
+    what: 'stores a retained message after it is in the log',
+    scenario: 'mqtt-retained',
+    seedsMax: 300,
+    patches: [
+      { file: LOG, find: 'messages.some(({ retain }) => retain)', replace: 'false' },
+      {
+        file: LOG,
+        find: 'await request.promise;',
+        replace:
+          'await request.promise; await saveRetained(this.#dependencies.components, messages, this.#topics);',
+      },
+    ],
+  },
+];
