@@ -18,6 +18,7 @@ import { measureAmqp } from './rows/amqp.ts';
 import { CROWD_ROWS } from './rows/crowds.ts';
 import { measureExpiries } from './rows/expiries.ts';
 import { measureFunctionStart } from './rows/function-start.ts';
+import { measureMqtt } from './rows/mqtt.ts';
 import { measurePackageMemory } from './rows/package-memory.ts';
 import { measurePush } from './rows/push.ts';
 import { measureQueues } from './rows/queues.ts';
@@ -127,6 +128,7 @@ async function measure(values: Wanted & { readonly peers: boolean }): Promise<vo
     const results = [...compared, ...(await runStandalone(values.only))];
     for (const [name, measureRows] of Object.entries({
       amqp: measureAmqp,
+      mqtt: measureMqtt,
       queues: measureQueues,
       expiries: measureExpiries,
       push: measurePush,

@@ -5,6 +5,7 @@ import { eventPieces } from './targets/event-pieces.ts';
 import { filters } from './targets/filters.ts';
 import { httpRequests } from './targets/http-requests.ts';
 import { jsonTexts } from './targets/json-texts.ts';
+import { mqttPackets } from './targets/mqtt-packets.ts';
 import { producerBodies } from './targets/producer-bodies.ts';
 import { publishBodies } from './targets/publish-bodies.ts';
 import { storedChunks } from './targets/stored-chunks.ts';
@@ -24,4 +25,5 @@ export const FUZZ_TARGETS: readonly FuzzTarget[] = [
   eventPieces,
   httpRequests,
   amqpFrames,
+  mqttPackets,
 ];

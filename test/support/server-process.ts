@@ -11,6 +11,8 @@ export interface ServerProcess {
   readonly port: number;
   /** Set with `--amqp-port`. */
   readonly amqpUrl: string | undefined;
+  /** Set with `--mqtt-port`. */
+  readonly mqttUrl: string | undefined;
   readonly pid: number;
   /** Its standard error so far. */
   errors(): string;
@@ -52,14 +54,17 @@ export async function startServerProcess(options: ServerProcessOptions): Promise
   });
   const gone = new Promise<void>((resolve) => child.once('exit', () => resolve()));
   let amqpUrl: string | undefined;
+  let mqttUrl: string | undefined;
   child.stdout.on('data', (data) => {
     amqpUrl ??= /amqps?:\/\/\S+/.exec(data)?.[0];
+    mqttUrl ??= /mqtts?:\/\/\S+/.exec(data)?.[0];
   });
   const url = await announcedUrl(child, () => errors);
   return {
     url,
     port: Number(new URL(url).port),
     amqpUrl,
+    mqttUrl,
     pid: child.pid ?? 0,
     errors: () => errors,
     ended: () => gone,

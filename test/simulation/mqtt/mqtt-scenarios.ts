@@ -23,7 +23,7 @@ class Device {
   }
 
   /** A connection takes a share of its messages, until it falls silent. */
-  async connect(stage: MqttStage, server, percent: number, patienceMs?: number) {
+  async connect(stage: MqttStage, server, { percent, patienceMs = undefined }) {
     const hadSession = this.topics.size > 0;
     const receive = ({ payload }, link) => {
       const isTaken = !link.isSilent && stage.chance.percent(percent);
@@ -43,7 +43,8 @@ class Device {
 async function visit(stage: MqttStage, device: Device): Promise<void> {
   const { chance } = stage;
   const server = stage.anyServer();
-  const link = server && (await device.connect(stage, server, [0, 60, 100][chance.below(3)]));
+  const link =
+    server && (await device.connect(stage, server, { percent: [0, 60, 100][chance.below(3)] }));
   if (!link) return;
   for (let count = chance.below(3); count > 0; count--) {
     const topic = TOPICS[chance.below(TOPICS.length)];
@@ -158,7 +159,7 @@ async function finish(stage: MqttStage): Promise<void> {
     const topics = new Set(pages.flat().map(({ topic }) => topic));
     demand(stage.retained.isSubsetOf(topics), 'RETAINED_LOST', () => `${[...topics]}`);
     for (const device of stage.devices) {
-      await device.connect(stage, server, 100, LONG_MS);
+      await device.connect(stage, server, { percent: 100, patienceMs: LONG_MS });
       for (let round = 0; round < 60 && device.missing.length > 0; round++) await stage.pause(500);
       demand(device.missing.length === 0, 'MESSAGE_LOST', () => `${device.id}: ${device.missing}`);
     }

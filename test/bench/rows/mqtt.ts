@@ -1,0 +1,160 @@
+/**
+ * MQTT.js against Varve, mosquitto and RabbitMQ's plugin. Varve syncs every publish before its PUBACK, RabbitMQ
+ * those that reach a persistent subscriber, and mosquitto none.
+ */
+import { randomBytes } from 'node:crypto';
+import { setTimeout } from 'node:timers/promises';
+import { connectAsync } from 'mqtt';
+import { startServerProcess } from '../../support/server-process.ts';
+import { Missing } from '../contender.ts';
+import { startMosquitto } from '../contenders/mosquitto-process.ts';
+import { freePort } from '../contenders/peer-process.ts';
+import { startRabbitmq } from '../contenders/rabbitmq-process.ts';
+import { timeOf } from '../cpu-time.ts';
+import { median } from '../load.ts';
+import { memoryOf } from '../memory.ts';
+
+const BODY = randomBytes(256);
+const FULL = { runs: 3, messages: 50_000, broadcasts: 500, idle: 10_000, filters: 10_000 };
+const QUICK = { runs: 1, messages: 10_000, broadcasts: 100, idle: 1_000, filters: 1_000 };
+
+export async function* measureMqtt({ folder, under }, { quick, peers }) {
+  const starts = {
+    varve: (at) => startServerProcess({ data: at, under, flags: ['--mqtt-port=0'] }),
+    ...(peers && {
+      mosquitto: (at) => startMosquitto({ folder: at, under }),
+      rabbitmq: async (at) => {
+        const mqttPort = await freePort();
+        const server = await startRabbitmq({ folder: at, under, mqttPort });
+        return { ...server, mqttUrl: `mqtt://127.0.0.1:${mqttPort}` };
+      },
+    }),
+  };
+  const size = quick ? QUICK : FULL;
+  const rows = {
+    [`mqtt ${size.idle.toLocaleString('en')} idle connections`]: measureIdle,
+    'mqtt QoS 1, 100 publishers to 1 session': measureFanIn,
+    'mqtt QoS 0, 1 publisher to 1,000 clients': (server) => measureFanOut(server, size, 0),
+    'mqtt QoS 1, 1 publisher to 1,000 clients': (server) => measureFanOut(server, size, 1),
+    'mqtt ten times the other filters': measureMatching,
+  };
+  for (const [contender, start] of Object.entries(starts)) {
+    for (const [index, [row, measure]] of Object.entries(rows).entries()) {
+      try {
+        const server = await start(`${folder}/mqtt-${contender}-${index}`);
+        yield {
+          row,
+          contender,
+          figures: await measureRow({ ...server, clients: [] }, measure, size),
+        };
+      } catch (error) {
+        if (contender === 'varve' && !(error instanceof Missing)) throw error;
+        yield { row, contender, figures: {}, missing: error.message };
+      }
+    }
+  }
+}
+
+async function measureRow(server, measure, size) {
+  const finished = new AbortController();
+  const late = setTimeout(300_000, undefined, finished).then(() =>
+    Promise.reject(new Error('no result in 5 minutes')),
+  );
+  try {
+    return await Promise.race([measure(server, size), late]);
+  } finally {
+    finished.abort();
+    for (const client of server.clients) client.end(true);
+    await server.end();
+  }
+}
+
+async function open(server, count, { subscribe, qos = 1, clean = true } = {}) {
+  const start = server.clients.length;
+  const openOne = async (number) => {
+    const options = { clientId: `c${number}`, clean, keepalive: 600, reconnectPeriod: 0 };
+    const client = await connectAsync(server.mqttUrl, options);
+    client.on('error', () => {}).stream.setNoDelay(true);
+    if (subscribe) await client.subscribeAsync(subscribe(number), { qos });
+    return client;
+  };
+  while (server.clients.length < start + count) {
+    const at = server.clients.length;
+    const length = Math.min(50, start + count - at);
+    server.clients.push(...(await Promise.all(Array.from({ length }, (_, n) => openOne(at + n)))));
+  }
+  return server.clients.slice(start);
+}
+
+/** The time until the subscribers have `deliveries` messages, after one run that warms up. */
+async function timeRuns(server, { subscribers, deliveries, runs }, publish) {
+  let [left, finish] = [0, () => {}];
+  for (const subscriber of subscribers)
+    subscriber.removeAllListeners('message').on('message', () => --left === 0 && finish());
+  const times = [];
+  while (times.length <= runs) {
+    const delivered = Promise.withResolvers();
+    [left, finish] = [deliveries, delivered.resolve];
+    times.push(await timeOf(server.pid, () => Promise.all([publish(), delivered.promise])));
+  }
+  return {
+    'deliveries/s': deliveries / median(times.slice(1).map(({ seconds }) => seconds)),
+    'server CPU µs a delivery':
+      median(times.slice(1).map(({ cpuMicroseconds }) => cpuMicroseconds)) / deliveries,
+  };
+}
+
+/** Each lane has one publish in flight. */
+async function publishAll(lanes, count, qos = 1) {
+  let sent = 0;
+  await Promise.all(
+    lanes.map(async (client, lane) => {
+      while (sent++ < count) await client.publishAsync(`in/${lane}`, BODY, { qos });
+    }),
+  );
+}
+
+async function measureFanIn(server, { messages, runs }) {
+  const subscribers = await open(server, 1, { subscribe: () => 'in/+', clean: false });
+  const publishers = await open(server, 100);
+  return await timeRuns(server, { subscribers, deliveries: messages, runs }, () =>
+    publishAll(publishers, messages),
+  );
+}
+
+async function measureFanOut(server, { broadcasts, runs }, qos) {
+  const subscribers = await open(server, 1_000, { subscribe: () => 'in/+', qos });
+  const lanes = new Array(20).fill((await open(server, 1))[0]);
+  return await timeRuns(server, { subscribers, deliveries: broadcasts * 1_000, runs }, () =>
+    publishAll(lanes, broadcasts, qos),
+  );
+}
+
+async function measureIdle(server, { idle }) {
+  const clients = await open(server, idle, { subscribe: (number) => `device/${number}/#` });
+  await setTimeout(2_000);
+  if (!clients.every(({ connected }) => connected)) throw new Error('it dropped connections');
+  const { residentMib, peakMib } = await memoryOf(server.pid);
+  return { 'resident MiB': residentMib, 'peak MiB': peakMib };
+}
+
+/** The filters share their first level with the topics, and half of them have a wildcard there. */
+async function measureMatching(server, { messages, runs, filters }) {
+  const subscribers = await open(server, 1, { subscribe: () => 'in/+' });
+  const publishers = await open(server, 100);
+  const subscribe = (number) =>
+    Array.from({ length: 100 }, (_, n) => `${n % 2 ? 'in' : '+'}/other-${number}-${n}/#`);
+  const costWith = async (added) => {
+    await open(server, added / 100, { subscribe, qos: 0 });
+    const figures = await timeRuns(server, { subscribers, deliveries: messages, runs }, () =>
+      publishAll(publishers, messages),
+    );
+    return figures['server CPU µs a delivery'];
+  };
+  const [few, many] = [await costWith(filters), await costWith(9 * filters)];
+  return {
+    [`CPU µs with ${filters}`]: few,
+    [`CPU µs with ${10 * filters}`]: many,
+    times: many / few,
+  };
+}
