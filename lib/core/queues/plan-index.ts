@@ -2,6 +2,7 @@
 import type { DeliveryRow } from '../groups/delivery-row.ts';
 import { fitsOneWrite, type GroupChange } from '../groups/group-change.ts';
 import {
+  common,
   hasOffset,
   type OffsetRuns,
   runOf,
@@ -107,7 +108,7 @@ export interface UniformExpiry {
 /** Keeps a dead row as small as one from a page. */
 const LATE_RUNS_MAX = 1_000;
 
-/** Undefined if the messages must be read after all, for their sizes or to divide the write. */
+/** Undefined if the messages must be read after all: for their sizes or priorities, or to divide the write. */
 export function planUniformExpiry(
   view: QueueView,
   { range, late, parked }: UniformExpiry,
@@ -115,6 +116,7 @@ export function planUniformExpiry(
   const { rules, queue, nowMs } = view;
   const runs = without(late, heldRuns(view));
   if (late.length > LATE_RUNS_MAX || (rules.maxBytes !== null && late.length > 0)) return undefined;
+  if (rules.maxPriority > 0 && common(late, queue.offered).length > 0) return undefined;
   const fields = {
     indexed: Math.max(queue.indexed, range.end),
     expiries: withRange(queue.expiries, range, nowMs),

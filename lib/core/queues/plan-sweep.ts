@@ -104,6 +104,13 @@ export function lengthOf(view: QueueView): number {
   return Math.max(-spareCredit(view), 0) + view.state.totals.retrying;
 }
 
+/** Whether the queue has messages that only the credit of consumers keeps from being removed. */
+export function reliesOnCredit(view: QueueView): boolean {
+  const { sparesConsumers, dropsHead, maxLength } = view.rules;
+  if (view.queue.offered.length > 0) return true;
+  return sparesConsumers && dropsHead && maxLength !== null && readyCount(view) > maxLength;
+}
+
 /** Offers the messages that are about to be indexed, as far as credit is left for them. */
 export function withOffers(view: QueueView): QueueView {
   const { rules, queue, state } = view;

@@ -89,19 +89,16 @@ export class Deliveries {
       expectedCredit: () => this.#credit(state, noAck),
       ...(!noAck && {
         turns: {
+          isShared: () => this.#sharesCredit(state),
           isInLine: () => this.#line.has(state),
           mayLineUp: () =>
             this.#sharesCredit(state) && !this.#line.has(state) && this.#ownCredit(state) > 0,
-          missed: (hasMessages) => (hasMessages ? this.#lineUp(state) : this.#leaveLine(state)),
+          end: (hadMessages) => this.#endTurn(state, hadMessages),
         },
       }),
       deliver: (delivery) => {
         const { message, redelivered } = delivery;
         const deliveryTag = this.#register(delivery, state, noAck);
-        if (!noAck) {
-          this.#leaveLine(state);
-          this.#lineUp(state);
-        }
         const { exchange, routingKey } = message;
         send(
           { name: 'basic.deliver', consumerTag, deliveryTag, redelivered, exchange, routingKey },
@@ -121,7 +118,7 @@ export class Deliveries {
     if (state) {
       state.isActive = false;
       this.#consumers.delete(consumerTag);
-      this.#leaveLine(state);
+      this.#endTurn(state, false);
       this.#context.client.consumers--;
       await state.subscription?.cancel();
     }
@@ -256,12 +253,10 @@ export class Deliveries {
     return isActive && this.prefetch.channel > 0 && this.#isOpen;
   }
 
-  #lineUp(state: ConsumerState): void {
-    if (this.#sharesCredit(state)) this.#line.add(state);
-  }
-
-  #leaveLine(state: ConsumerState): void {
-    if (this.#line.delete(state) && this.#consumers.size > 1) this.wake();
+  #endTurn(state: ConsumerState, linesUp: boolean): void {
+    const wasInLine = this.#line.delete(state);
+    if (linesUp && this.#sharesCredit(state)) this.#line.add(state);
+    if (wasInLine && this.#consumers.size > 1) this.wake();
   }
 
   #register(delivery: Delivery, consumer: ConsumerState | undefined, noAck: boolean): number {

@@ -21,6 +21,7 @@ import {
   type QueueView,
   queueView,
   type Removal,
+  reliesOnCredit,
   type SweepTask,
   withQueueState,
 } from '../../core/queues/plan-sweep.ts';
@@ -133,10 +134,10 @@ export async function saveQueueChange(
 }
 
 export function nextQueueCheckMs(view: QueueView): number {
-  const { watchedUntilMs, offered } = view.queue;
+  const { watchedUntilMs } = view.queue;
   return Math.min(
-    // Offers end with the membership of their consumer, which no write marks.
-    offered.length > 0 ? view.nowMs + FOLLOW_UP_MS : Number.POSITIVE_INFINITY,
+    // Credit ends with a membership, which no write marks.
+    reliesOnCredit(view) ? view.nowMs + FOLLOW_UP_MS : Number.POSITIVE_INFINITY,
     nextCheckMs(view),
     abandonedAtMs(view),
     watchedUntilMs > view.nowMs ? watchedUntilMs : Number.POSITIVE_INFINITY,

@@ -30,12 +30,13 @@ export interface Delivery<Message> {
 
 /** Consumers whose queues have messages line up for their shared credit (SPEC AM12). */
 export interface Turns {
+  isShared(): boolean;
   /** Others wait for it, so it must not wait for a publish. */
   isInLine(): boolean;
-  /** It lacks only shared credit, and needs a receive to learn whether to line up. */
+  /** It is not in line, and needs a receive to learn whether to line up. */
   mayLineUp(): boolean;
-  /** Reports a receive that gave it nothing. It lines up if messages were left. */
-  missed(hasMessages: boolean): void;
+  /** After a receive it leaves the line, and joins its end if the queue had messages. */
+  end(hadMessages: boolean): void;
 }
 
 export interface Consumer<Message> {
@@ -43,7 +44,7 @@ export interface Consumer<Message> {
   credit(): number;
   /** Its credit once it has started. Limits and expiry spare that many messages (SPEC Q13). */
   expectedCredit?(): number;
-  /** Set if the consumer shares its credit with those of other queues. */
+  /** Set if the consumer can share its credit with those of other queues. */
   readonly turns?: Turns;
   deliver(delivery: Delivery<Message>): void;
   /** Cancels the consumer if its queue is gone, and otherwise closes its channel. */

@@ -264,24 +264,25 @@ class QueueDispatcher<Message> {
 
   async #distribute(max: number): Promise<void> {
     this.#poll = new AbortController();
-    const unserved = new Set(
-      this.#eligible.filter((one) => one.turns && (one.credit() > 0 || one.turns.mayLineUp())),
+    const sharing = this.#eligible.filter(
+      (one) => one.turns?.isShared() && (one.credit() > 0 || one.turns.mayLineUp()),
     );
-    const waitMs = unserved.values().some(({ turns }) => turns?.isInLine()) ? 0 : TICK_MS;
-    let hasCredit = true;
+    const waitMs = sharing.some(({ turns }) => turns?.isInLine()) ? 0 : TICK_MS;
+    // Undefined stands for the messages that found no consumer, after which none is tried.
+    const served = new Set<QueueConsumer<Message> | undefined>();
     try {
       for (const delivery of await this.#receive({ max, waitMs }, this.#poll.signal)) {
-        const consumer: QueueConsumer<Message> | undefined = hasCredit
-          ? this.#nextConsumer()
-          : undefined;
-        hasCredit = consumer !== undefined;
-        if (consumer) {
-          unserved.delete(consumer);
-          consumer.deliver(delivery);
-        } else delivery.receipt.settle('unsent');
+        const consumer = served.has(undefined) ? undefined : this.#nextConsumer();
+        served.add(consumer);
+        if (consumer) consumer.deliver(delivery);
+        else delivery.receipt.settle('unsent');
       }
     } finally {
-      for (const { turns } of unserved) turns?.missed(!hasCredit);
+      const joined = this.#eligible.filter(({ turns }) => turns?.mayLineUp());
+      const order = [...new Set([...sharing, ...joined])].sort(
+        (a, b) => Number(served.has(a)) - Number(served.has(b)),
+      );
+      for (const { turns } of order) turns?.end(served.size > 0);
     }
   }
 

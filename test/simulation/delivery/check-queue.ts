@@ -1,5 +1,5 @@
 /** The limits and the index of a queue, and the reasons for which its messages die (SPEC Q4-Q6, PROTOCOL R23). */
-import { hasOffset } from '../../../lib/core/groups/offset-runs.ts';
+import { hasOffset, offsetsOf } from '../../../lib/core/groups/offset-runs.ts';
 import { demand } from '../oracle/violation.ts';
 import { SKEW_MS_END } from '../simulated-clock.ts';
 import type { Ledger, Source } from './ledger.ts';
@@ -9,8 +9,9 @@ function aliveIn(places: Places): readonly number[] {
   return [...places].flatMap(([at, place]) => (isAlive(place) ? at : []));
 }
 
-function bytesOf({ log }: Source, offsets: readonly number[]): number {
-  return offsets.reduce((sum, at) => sum + log.messages[at].bytes, 0);
+function bytesOf({ log, settings }: Source, offsets: readonly number[]): number {
+  const sizeOf = ({ text, bytes }) => (settings.queue.sparesConsumers ? text.length : bytes);
+  return offsets.reduce((sum, at) => sum + sizeOf(log.messages[at]), 0);
 }
 
 /** Infinity if the message never expires. */
@@ -30,8 +31,9 @@ export function excessOf(
   source: Source,
   places: Places,
 ): { maxlen: boolean; maxlenbytes: boolean } {
-  const { maxLength, maxBytes } = source.settings.queue;
-  const alive = aliveIn(places);
+  const { maxLength, maxBytes, sparesConsumers } = source.settings.queue;
+  const isCounted = (at: number) => !sparesConsumers || places.get(at).kind === 'waiting';
+  const alive = aliveIn(places).filter(isCounted);
   return {
     maxlen: maxLength !== null && alive.length > maxLength,
     maxlenbytes: maxBytes !== null && bytesOf(source, alive) > maxBytes,
@@ -56,7 +58,10 @@ export function checkIndex(source: Source, places: Places): void {
   const { queue } = source.items.root;
   if (queue === undefined) return;
   const indexed = aliveIn(places).filter((at) => at < queue.indexed);
-  const bytes = source.settings.queue.maxBytes === null ? 0 : bytesOf(source, indexed);
+  const counted = indexed.filter((at) => !hasOffset(queue.uncounted, at));
+  const bytes = source.settings.queue.maxBytes === null ? 0 : bytesOf(source, counted);
+  for (const at of offsetsOf(queue.offered))
+    demand(places.get(at)?.kind === 'waiting', 'OFFERED_BUT_GONE', () => `offset ${at}`);
   demand(queue.bytes === bytes, 'WRONG_BYTES_INDEXED', () => `${queue.bytes}, not ${bytes}`);
   for (const at of indexed.filter((one) => source.log.isStored(one))) {
     const range = queue.expiries.find(({ first, end }) => first <= at && at < end);
@@ -74,10 +79,11 @@ export function checkDeath(
 ): void {
   const { source, requested, deliveries, overflowed } = ledger;
   const isWaiting = before.get(at).kind === 'waiting';
+  const isOffered = hasOffset(ledger.offered, at);
   const isJustified = {
     rejected: requested.has(`deadLetter ${at}`),
     delivery_limit: deliveries.get(at) >= source.settings.maxAttempts,
-    expired: isWaiting && earliestExpiryOf(source, at) <= nowMs + SKEW_MS_END,
+    expired: isWaiting && !isOffered && earliestExpiryOf(source, at) <= nowMs + SKEW_MS_END,
     maxlen: isWaiting && overflowed.has(`maxlen ${at}`),
     maxlenbytes: isWaiting && overflowed.has(`maxlenbytes ${at}`),
   };

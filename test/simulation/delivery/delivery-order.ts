@@ -4,7 +4,7 @@
  */
 
 import type { Claim } from '../../../lib/core/groups/group-state.ts';
-import { equalRuns } from '../../../lib/core/groups/offset-runs.ts';
+import { equalRuns, hasOffset, type OffsetRuns } from '../../../lib/core/groups/offset-runs.ts';
 import { isRegulated } from '../../../lib/core/queues/queue-state.ts';
 import { demand } from '../oracle/violation.ts';
 import { SKEW_MS_END } from '../simulated-clock.ts';
@@ -23,6 +23,8 @@ export interface ReceiveCall {
 
 interface Written {
   readonly claim: Claim;
+  /** The messages that were offered just before. */
+  readonly offered: OffsetRuns;
   readonly places: Places;
   readonly waitingSince: ReadonlyMap<number, number>;
 }
@@ -34,6 +36,7 @@ export class DeliveryOrder {
   readonly #revoked = new Set<number>();
   #waitingSince: ReadonlyMap<number, number> = new Map();
   #claims: readonly Claim[] = [];
+  #offered: OffsetRuns = [];
 
   constructor(source: Source) {
     this.#source = source;
@@ -45,13 +48,14 @@ export class DeliveryOrder {
     const { claims } = this.#source.items;
     for (const claim of claims) {
       if (this.#written.has(claim.n)) continue;
-      this.#written.set(claim.n, { claim, places, waitingSince });
+      this.#written.set(claim.n, { claim, offered: this.#offered, places, waitingSince });
       const isRenumbered = this.#claims.some(
         ({ runs, request }) => request === claim.request && equalRuns(runs, claim.runs),
       );
       if (isRenumbered) this.#revoked.add(claim.n);
     }
     this.#claims = claims;
+    this.#offered = this.#source.items.root.queue?.offered ?? [];
     this.#waitingSince = waitingSince;
   }
 
@@ -60,7 +64,10 @@ export class DeliveryOrder {
     const offsets = delivered.filter((at) => this.#source.log.isStored(at));
     if (offsets.length === 0) return;
     if (this.#source.settings.queue) {
-      const late = offsets.filter((at) => expiryOf(this.#source, at) + SKEW_MS_END < call.nowMs);
+      const { offered = [] } = this.#written.get(n) ?? {};
+      const late = offsets.filter(
+        (at) => !hasOffset(offered, at) && expiryOf(this.#source, at) + SKEW_MS_END < call.nowMs,
+      );
       demand(late.length === 0, 'DELIVERED_EXPIRED', () => `${late} in claim ${n}`);
     }
     const sorted = offsets.toSorted((a, b) => this.#compare(a, b));

@@ -5,6 +5,7 @@ import { declareExchange } from '../../../lib/services/exchanges/exchanges.ts';
 import { declareGroup } from '../../../lib/services/groups/declare-group.ts';
 import { type GroupReference, queueReference } from '../../../lib/services/groups/load-group.ts';
 import { declareQueue } from '../../../lib/services/queues/manage-queue.ts';
+import { updateDefinition } from '../../../lib/services/queues/queue-catalog.ts';
 import { declareStream } from '../../../lib/services/streams/declare-stream.ts';
 import { settingsOf } from '../../support/exchanges/exchange-steps.ts';
 import { groupSettings } from '../../support/groups/stored-groups.ts';
@@ -21,6 +22,7 @@ import {
   publish,
   purge,
   redrive,
+  removeWaiting,
   schedule,
   scheduleLater,
   send,
@@ -36,11 +38,11 @@ import { loseObject, retain, trim } from './removals.ts';
 type Parts = Pick<Scenario<DeliveryStage>, 'begin' | 'finish'>;
 type SettingsOf = (chance: Chance) => object;
 
-/** Dead letters go nowhere, to a queue, to a queue that is soon full, or to a queue and a stream. */
+/** Dead letters go nowhere, to a queue, to a queue that is soon full, or to a queue of either kind and a stream. */
 async function declareTargets(stage: DeliveryStage, instance: Instance, kinds = [0, 1, 2, 3]) {
   const kind = kinds[stage.chance.below(kinds.length)];
   if (kind === 0) return { names: [], settings: {} };
-  const settings = kind === 2 ? { max_length: 2, overflow: 'reject-publish' } : {};
+  const settings = kind === 2 || kind === 4 ? { max_length: 2, overflow: 'reject-publish' } : {};
   await declareQueue(instance, 'dead', { principal: ANYONE, settings });
   if (kind < 3)
     return {
@@ -163,6 +165,19 @@ async function scheduleThenTake(stage: DeliveryStage): Promise<void> {
   await stage.pause(90_000);
   await schedule(stage);
   await take(stage);
+}
+
+/** As a server does for its consumers. */
+async function stateCapacity(stage: DeliveryStage): Promise<void> {
+  const capacity = 1 + stage.chance.below(5);
+  await stage.call((instance) => {
+    const consumers = { a: { capacity, stated_ms: instance.clock.nowMs() } };
+    return updateDefinition(instance, 'jobs', (before) => ({ ...before, gateway: { consumers } }));
+  });
+}
+
+async function makeRoom(stage: DeliveryStage): Promise<void> {
+  await stage.call((instance) => removeWaiting(instance, stage.subjects[1]));
 }
 
 const RACING = {
@@ -293,6 +308,35 @@ export const DELIVERY_SCENARIOS: readonly Scenario<DeliveryStage>[] = [
       { work: purge, clients: 1, rounds: 1 },
       { work: take, clients: 1, rounds: 2 },
       { work: schedule, clients: 1, rounds: 4 },
+    ],
+  },
+  {
+    name: 'sparing',
+    ...COMMON,
+    ...queue((chance) => ({
+      limits_apply_to: 'waiting',
+      ...[{ max_length: 1 }, { max_length_bytes: 5 }, { message_ttl: chance.below(2_000) }][
+        chance.below(3)
+      ],
+      ...somePriorities(chance),
+    })),
+    cast: [
+      { work: stateCapacity, clients: 1, rounds: 4 },
+      { work: publish, clients: 2, rounds: 5 },
+      { work: work(['ack', 'requeue', 'unsent'], ['a']), clients: 2, rounds: 4 },
+      { work: take, clients: 1, rounds: 2 },
+      { work: schedule, clients: 1, rounds: 4 },
+    ],
+  },
+  {
+    name: 'stalling',
+    ...COMMON,
+    ...queue(() => ({}), [2, 4]),
+    cast: [
+      { work: publish, clients: 2, rounds: 5 },
+      { work: work(['deadLetter']), clients: 3, rounds: 6 },
+      { work: makeRoom, clients: 1, rounds: 5 },
+      { work: schedule, clients: 2, rounds: 6 },
     ],
   },
   {

@@ -82,6 +82,11 @@ export class Ledger {
     demand(left === undefined, 'SAID_SETTLED_BUT_WAS_NOT', () => this.describe(left));
   }
 
+  /** The messages that were offered to consumers before this step. */
+  get offered() {
+    return this.#state.queue?.offered ?? [];
+  }
+
   describe(at: number): string {
     return `offset ${at} of ${this.source.log.name}`;
   }

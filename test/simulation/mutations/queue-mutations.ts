@@ -222,6 +222,65 @@ export const QUEUE_MUTATIONS: readonly Mutation[] = [
     ],
   },
   {
+    name: 'stalled-overtaken',
+    what: 'plans copies for a destination that a stalled plan still waits for',
+    scenario: 'stalling',
+    seedsMax: 200,
+    patches: [
+      {
+        file: 'lib/core/dead-letters/outbox.ts',
+        find: 'stalled.flatMap(({ full }) => full)',
+        replace: '[]',
+      },
+    ],
+  },
+  {
+    name: 'stalled-unscheduled',
+    what: 'ends the checks of a queue that has only stalled plans',
+    scenario: 'stalling',
+    seedsMax: 200,
+    patches: [
+      {
+        file: FORWARD,
+        find: 'plansOf(state.outbox).length > 0',
+        replace: 'state.outbox?.plan !== undefined',
+      },
+    ],
+  },
+  {
+    name: 'offers-unscheduled',
+    what: 'schedules no check for the messages that it spares',
+    scenario: 'sparing',
+    seedsMax: 500,
+    patches: [{ file: SWEEP, find: 'reliesOnCredit(view) ?', replace: 'false ?' }],
+  },
+  {
+    name: 'offers-outlive-claim',
+    what: 'leaves a claimed message offered, so that a requeue does not expire it',
+    scenario: 'sparing',
+    seedsMax: 200,
+    patches: [
+      {
+        file: 'lib/core/groups/plan-claim.ts',
+        find: '...withoutOffers(view.state, claim.runs),',
+        replace: '',
+      },
+    ],
+  },
+  {
+    name: 'uncounted-subtracted-twice',
+    what: 'subtracts the bytes of a settled message that were already left out',
+    scenario: 'sparing',
+    seedsMax: 500,
+    patches: [
+      {
+        file: 'lib/services/queues/queued-messages.ts',
+        find: 'without(belowOffset(runs, indexed), uncounted)',
+        replace: 'belowOffset(runs, indexed)',
+      },
+    ],
+  },
+  {
     name: 'overflow-uncounted',
     what: 'drops messages that overflow into a full destination without counting them',
     scenario: 'overflowing',

@@ -51,6 +51,8 @@ export const SCENARIO_NAMES = [
   'backlogs',
   'taking',
   'overflowing',
+  'sparing',
+  'stalling',
   'rejecting',
   'dead-lettering',
   'stepping-clocks',
