@@ -211,6 +211,7 @@ async function serve(
       bodies,
       metrics: createHttpMetrics(meter, bodies),
       about: { version: VERSION, store: config.store.kind, startedMs },
+      vhost: config.vhost,
       insecure,
       crossOrigin: createCrossOrigin(corsOrigins),
       collectBuffers: startGarbageCollection(() => process.memoryUsage.rss()),

@@ -23,7 +23,9 @@ export interface QueueSettings {
   readonly maxPriority?: number;
   readonly maxLength?: number | null;
   readonly maxLengthBytes?: number | null;
-  readonly overflow?: 'drop-head' | 'reject-publish' | null;
+  readonly overflow?: 'drop-head' | 'reject-publish' | 'reject-publish-dlx' | null;
+  /** `waiting` spares the messages that are unacknowledged, or that an AMQP consumer can take at once. */
+  readonly limitsApplyTo?: 'all' | 'waiting' | null;
   readonly messageTtl?: Duration | null;
   /** Deletes the queue after this long without use. */
   readonly expires?: Duration | null;
@@ -33,6 +35,10 @@ export interface QueueSettings {
   readonly lease?: Duration | null;
   /** Redeliveries before a message is dead-lettered. Unlimited by default. */
   readonly deliveryLimit?: number | null;
+  /** Sets `x-delivery-count` on redeliveries even without a limit. */
+  readonly countDeliveries?: boolean | null;
+  /** How long an AMQP consumer may hold a message before its channel is closed. */
+  readonly consumerTimeout?: Duration | null;
   /** An empty string is the default exchange, which routes by queue name. */
   readonly deadLetterExchange?: string | null;
   readonly deadLetterRoutingKey?: string | null;
