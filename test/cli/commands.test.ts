@@ -256,7 +256,7 @@ test('finds out that a name is a queue, and explains errors with commands', asyn
   await ok('publish emails a');
   await ok('publish emails --create b');
   expect(await ok('queues receive emails --ack')).toMatch(/ a$/);
-  expect(await json('queues ls --prefix emails')).toMatchObject([{ ready: 1 }]);
+  expect(await json('queues ls --prefix emails')).toMatchObject([{ ready: 1, members: 0 }]);
 
   for (const [command, advice] of [
     ['read flihgts', 'does not exist (did you mean "flights"?)'],

@@ -30,7 +30,7 @@ export function addPolicies(program: Command, context: Context): void {
     .description('create or replace a policy')
     .option(
       '--apply-to <kind>',
-      'all, streams, queues, standard_queues, priority_queues or exchanges',
+      'all, streams, queues, standard_queues, priority_queues, classic_queues, quorum_queues or exchanges; separate several with commas',
     )
     .option('--priority <number>', 'the highest matching priority wins', scalar)
     .action(async (...[name, pattern, settings, { operator, ...options }]) =>
@@ -86,6 +86,10 @@ export function addDefinitions(program: Command, context: Context): void {
       'definitions, or a RabbitMQ or LavinMQ export; - for stdin',
     )
     .option('--dry-run', 'show the changes without making them')
+    .option(
+      '--dialect <name>',
+      'lavinmq or rabbitmq: the rules of the exchanges that a broker export creates',
+    )
     .option('--vhost <name>', 'the virtual host to take from a broker export')
     .addHelpText(
       'after',

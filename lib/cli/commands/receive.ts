@@ -1,4 +1,5 @@
 /** `varve groups receive` and `varve queues receive`. */
+import { randomUUID } from 'node:crypto';
 import type { Command } from 'commander';
 import type { Receiver } from '../../client/receiver.ts';
 import { integer, milliseconds } from '../shared/arguments.ts';
@@ -24,15 +25,16 @@ export async function receive(
   source: Receiver,
   { max, wait = 0, ack }: Options,
 ): Promise<void> {
-  const claim = await source.receive({ max, waitSeconds: Math.ceil(wait / 1_000) });
-  if (claim === undefined) return context.warn('no messages are available');
-  await context.write(messageLines(context, claim.messages), true);
-  if (!ack) {
-    await claim.release();
-    context.warn('the messages were given back; add --ack to finish them');
-  } else if (!(await claim.ack())) {
+  const member = `cli-${randomUUID()}`;
+  const claim = await source.receive({ member, max, waitSeconds: Math.ceil(wait / 1_000) });
+  if (claim) await context.write(messageLines(context, claim.messages), true);
+  const isSettled = await (ack ? claim?.ack() : claim?.release());
+  // A member that stayed would keep a single active worker waiting for a whole lease.
+  await source.leave(member);
+  if (!claim) context.warn('no messages are available');
+  else if (!ack) context.warn('the messages were given back; add --ack to finish them');
+  else if (!isSettled)
     throw new Error(
       'the lease ended before the messages were printed, so they will be delivered again',
     );
-  }
 }

@@ -31,7 +31,10 @@ export function Policies({ isOperator }: { isOperator: boolean }): VNode {
               columns={[
                 ['Name', ({ name }) => name],
                 ['Pattern', ({ pattern }) => <code>{pattern}</code>],
-                ['Applies to', ({ apply_to }) => apply_to.replace('_', ' ')],
+                [
+                  'Applies to',
+                  ({ apply_to }) => apply_to.replaceAll('_', ' ').replaceAll(',', ', '),
+                ],
                 [
                   'Settings',
                   ({ definition }) =>

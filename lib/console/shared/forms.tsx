@@ -102,7 +102,7 @@ export function Input({
       {choices ? (
         <select {...attributes}>
           <option value="">{placeholder && `Default: ${placeholder}`}</option>
-          {choices.map((choice) => (
+          {[...new Set([...choices, initial])].filter(Boolean).map((choice) => (
             <option key={choice}>{choice}</option>
           ))}
         </select>
