@@ -95,7 +95,7 @@ export function brokerPolicy(
       Object.hasOwn(POLICY_KEYS[kind], setting) &&
       !(setting === 'alternate_exchange' && value === '');
     if (!isKnown) skip(`.definition.${key}`, 'Varve has no equivalent');
-    return isKnown && !meansNone(setting, value) ? [[setting, value]] : [];
+    return isKnown ? [[setting, meansNone(setting, value) ? null : value]] : [];
   });
   const translated = { apply_to: applyToOf(targets), definition: Object.fromEntries(settings) };
   return {
@@ -156,7 +156,13 @@ function valuesOf(applied: Applied): Fields {
 
 /** The resources of a broker's export whose settings in force are not those on the broker. Yields after each. */
 export function* policyDifferences(definitions: Definitions): Generator<void, Unsupported[]> {
-  const { broker, policies, queues, streams, exchanges } = definitions;
+  const { broker, queues, streams, exchanges } = definitions;
+  // Turning the delivery limit off differs from not setting it.
+  const policies = definitions.policies.map((one) =>
+    one.definition['delivery_limit'] === null
+      ? { ...one, definition: { ...one.definition, delivery_limit: Number.MAX_SAFE_INTEGER } }
+      : one,
+  );
   const found: Unsupported[] = [];
   if (broker === undefined) return found;
   const match = yield* compilePolicies(policies);

@@ -26,9 +26,10 @@ function hidden(principal: Principal, settings: Fields): Fields {
   return { ...settings, ...Object.fromEntries(names) };
 }
 
-function policyName(applied: AppliedPolicy | undefined, kind: string): string | null {
+/** Omitted rather than null, which `rabbitmqadmin` cannot print. */
+function policyName(applied: AppliedPolicy | undefined, kind: string): string | undefined {
   const { source } = Object.values(applied ?? {}).find((one) => one.source.startsWith(kind)) ?? {};
-  return source?.slice(kind.length + 1) ?? null;
+  return source?.slice(kind.length + 1);
 }
 
 export function consumersOf(entry: StreamEntry): number {

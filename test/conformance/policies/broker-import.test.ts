@@ -97,10 +97,12 @@ test('POL13: ties, precedence on streams and the default delivery limit are list
       queue('stream', 'stream', { 'x-max-age': '1D' }),
       queue('quorum', 'quorum'),
       queue('unlimited', 'quorum', { 'x-delivery-limit': -1 }),
+      queue('freed', 'quorum'),
     ],
     policies: [
       policy('a', 'tie', { 'max-length': 1 }),
       policy('b', 'tie', { 'max-length': 2 }),
+      policy('d', 'freed', { 'delivery-limit': -1 }),
       policy('c', 'stream', { 'max-age': '7D' }),
     ],
   });

@@ -25,8 +25,8 @@ test('MG2: rabbitmqadmin lists what AMQP clients declared and hold', async () =>
     return stdout.split('\n').slice(1, -1);
   };
 
-  expect(await admin('list queues name durable consumers messages_ready messages')).toEqual([
-    'jobs\tFalse\t1\t2\t3',
+  expect(await admin('list queues name durable consumers policy messages_ready messages')).toEqual([
+    'jobs\tFalse\t1\t\t2\t3',
   ]);
   expect(await admin('--vhost / list bindings source routing_key')).toEqual([
     '\tjobs',
