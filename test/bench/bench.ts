@@ -18,6 +18,7 @@ import { measureAmqp } from './rows/amqp.ts';
 import { CROWD_ROWS } from './rows/crowds.ts';
 import { measureExpiries } from './rows/expiries.ts';
 import { measureFunctionStart } from './rows/function-start.ts';
+import { measureJobs } from './rows/jobs.ts';
 import { measureMqtt } from './rows/mqtt.ts';
 import { measurePackageMemory } from './rows/package-memory.ts';
 import { measurePush } from './rows/push.ts';
@@ -129,11 +130,12 @@ async function measure(values: Wanted & { readonly peers: boolean }): Promise<vo
     for (const [name, measureRows] of Object.entries({
       amqp: measureAmqp,
       mqtt: measureMqtt,
+      jobs: measureJobs,
       queues: measureQueues,
       expiries: measureExpiries,
       push: measurePush,
     })) {
-      if (!name.includes(values.only)) continue;
+      if (!name.includes(values.only) && !values.only.startsWith(`${name} `)) continue;
       for await (const result of measureRows({ folder, under: pinning.under }, values)) {
         results.push(result);
         tell(result);

@@ -10,6 +10,8 @@ export interface Result {
   /** Empty if `missing` has a reason. Each name ends in its unit. */
   readonly figures: { readonly [name: string]: number };
   readonly missing?: string;
+  /** By contender, Varve's rate divided by that one's in the same round. */
+  readonly ratios?: { readonly [contender: string]: { lowest: number; median: number; highest: number } };
 }
 
 export interface Report {
@@ -46,8 +48,10 @@ function currentCommit(): string {
   }
 }
 
-export function formatResult({ row, contender, figures, missing }: Result): string {
+export function formatResult({ row, contender, figures, missing, ratios = {} }: Result): string {
   const text = Object.entries(figures).map(([name, value]) => `${name} ${formatFigure(value)}`);
+  for (const [other, { lowest, median, highest }] of Object.entries(ratios))
+    text.push(`${formatFigure(median)} of ${other} (${formatFigure(lowest)} to ${formatFigure(highest)})`);
   return `${row.padEnd(44)} ${contender.padEnd(16)} ${missing ?? text.join('   ')}`;
 }
 

@@ -10,6 +10,8 @@ import type { Result } from './results.ts';
 
 /** One contender, ready to be measured repeatedly. */
 export interface Trial {
+  /** Runs before each round, and is not measured. */
+  prepare?(): Promise<void>;
   round(): Promise<{ readonly perSecond: number; readonly latencies?: readonly number[] }>;
   close?(): unknown;
 }
@@ -53,6 +55,7 @@ export async function runRounds(entries: readonly Entry[], { rounds, warmUps }: 
     });
     for (let round = -warmUps; round < rounds; round++) {
       await forEach(async ({ entry, trial, samples }) => {
+        await trial.prepare?.().then(() => settle(entry.pid));
         const sample = await measureRound(trial, entry.pid);
         if (round >= 0) samples.push(sample);
         await settle(entry.pid);
@@ -62,8 +65,18 @@ export async function runRounds(entries: readonly Entry[], { rounds, warmUps }: 
     for (const { trial } of runs) await trial?.close?.();
   }
   return runs.map(({ entry: { row, contender }, samples, missing }): Result => {
-    return { row, contender, ...(missing ? { figures: {}, missing } : summarize(samples)) };
+    if (missing) return { row, contender, figures: {}, missing };
+    const others = runs.filter((run) => !run.missing && !run.entry.contender.startsWith('varve'));
+    const ratios = (contender.startsWith('varve') ? others : []).map((other) => [
+      other.entry.contender,
+      spreadOf(samples.map(({ perSecond }, round) => perSecond / other.samples[round].perSecond)),
+    ]);
+    return { row, contender, ...summarize(samples), ...(ratios.length > 0 && { ratios: Object.fromEntries(ratios) }) };
   });
+}
+
+function spreadOf(ratios: readonly number[]) {
+  return { lowest: Math.min(...ratios), median: median(ratios), highest: Math.max(...ratios) };
 }
 
 /** The text that a report shows in place of figures. Rethrows a failure that must end the run. */
