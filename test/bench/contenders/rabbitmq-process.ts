@@ -5,7 +5,7 @@ import { freePort, startPeer } from './peer-process.ts';
 const SERVER = '/usr/lib/rabbitmq/bin/rabbitmq-server';
 const hint = 'needs apt-get install rabbitmq-server';
 
-export async function startRabbitmq({ folder, under, hasManagement = false }) {
+export async function startRabbitmq({ folder, under, hasManagement = false, mqttPort = 0 }) {
   const [port, epmdPort, distributionPort, httpPort] = await Promise.all([
     freePort(),
     freePort(),
@@ -16,11 +16,13 @@ export async function startRabbitmq({ folder, under, hasManagement = false }) {
   const management = hasManagement
     ? `management.tcp.ip = 127.0.0.1\nmanagement.tcp.port = ${httpPort}\n`
     : '';
+  const mqtt = mqttPort ? `mqtt.listeners.tcp.default = 127.0.0.1:${mqttPort}\n` : '';
   await writeFile(
     `${folder}/rabbitmq.conf`,
-    `listeners.tcp.default = 127.0.0.1:${port}\n${management}`,
+    `listeners.tcp.default = 127.0.0.1:${port}\n${management}${mqtt}`,
   );
   if (hasManagement) await writeFile(`${folder}/plugins`, '[rabbitmq_management].\n');
+  else if (mqttPort) await writeFile(`${folder}/plugins`, '[rabbitmq_mqtt].\n');
   const settings = {
     HOME: folder,
     ERL_EPMD_ADDRESS: '127.0.0.1',
@@ -39,7 +41,10 @@ export async function startRabbitmq({ folder, under, hasManagement = false }) {
   const env = ['env', ...Object.entries(settings).map((pair) => pair.join('='))];
   const epmd = await startPeer([...env, 'epmd'], { port: epmdPort, hint });
   try {
-    const { pid, end } = await startPeer([...under, ...env, SERVER], { port, hint });
+    const { pid, end } = await startPeer([...under, ...env, SERVER], {
+      port: mqttPort || port,
+      hint,
+    });
     return {
       pid,
       amqpUrl: `amqp://127.0.0.1:${port}`,
