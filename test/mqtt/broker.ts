@@ -40,7 +40,10 @@ export async function startServer(api, options = {}) {
     presence,
     ...shared,
   }).catch((error) => presence.stop().then(() => Promise.reject(error)));
-  const close = () => listener.close().then(() => presence.stop());
+  const close = () => {
+    state.closed ??= listener.close().then(() => presence.stop());
+    return state.closed;
+  };
   onTestFinished(close);
   const { port } = listener.address;
   return {

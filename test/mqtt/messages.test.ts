@@ -149,7 +149,7 @@ describe.each(STORES)('%s', (store) => {
     const first = await server.resume('c');
     first.acknowledges = false;
     await first.subscribe('r/+');
-    await first.take(64);
+    await first.take(256);
     await server.close();
     const second = await (await startServer(api)).resume('c');
     expect(new Set((await second.take(count)).map(({ topic }) => topic)).size).toBe(count);

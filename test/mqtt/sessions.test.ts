@@ -51,15 +51,15 @@ describe.each(STORES)('%s', (store) => {
     expect(server.calls.filter((call) => call === 'log.commit')).toHaveLength(1);
 
     device.acknowledges = false;
-    await app.publish('t', numbers(100));
-    const window = await device.take(64);
+    await app.publish('t', numbers(300));
+    const window = await device.take(256);
     await passSeconds(api, 7);
-    await reaches(api, 100);
+    await reaches(api, 300);
     expect(device.messages).toEqual([]);
     await app.publish('t', 'z');
     device.acknowledges = true;
     for (const message of window) device.acknowledge(message);
-    expect(await device.text(37)).toBe(`${numbers(100).slice(64).join('')}z`);
+    expect(await device.text(45)).toBe(`${numbers(300).slice(256).join('')}z`);
     await reaches(api, 0);
   });
 

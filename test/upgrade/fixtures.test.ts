@@ -12,6 +12,7 @@ import { openDatabase } from '../../lib/embedded/sqlite/database.ts';
 import { FORMAT_VERSION } from '../../lib/embedded/sqlite/schema.ts';
 import { createPrometheusMeter } from '../../lib/http/system/prometheus-meter.ts';
 import { createLocalWaker } from '../../lib/process/local-waker.ts';
+import { startServer } from '../mqtt/broker.ts';
 import { createApi } from '../support/api.ts';
 import { openStoreInMemory } from '../support/memory-store.ts';
 import { temporaryFolder } from '../support/temporary-folder.ts';
@@ -83,6 +84,11 @@ describe.each(FIXTURES)('$name', (fixture) => {
     const response = await api.call(request.replace(' ', ' /v1/'), { body });
     if (response.status >= 300) throw new Error(`${request}: ${response.text}`);
     return response.text && response.json();
+  }
+  /** The checks of two queues can conflict, and a retry waits on the clock. */
+  function expire() {
+    const timer = setInterval(() => api.clock.advance(2), 2);
+    return api.expire().finally(() => clearInterval(timer));
   }
   const read = async (stream, query = 'from=first') =>
     (await call(`GET streams/${stream}/messages?${query}`)).messages.map(({ text }) => text);
@@ -204,7 +210,7 @@ describe.each(FIXTURES)('$name', (fixture) => {
     await api.clock.advance(HOUR_MS / 4);
     expect(await drain()).toEqual(['job 3']);
     await api.clock.advance(HOUR_MS);
-    await api.expire();
+    await expire();
     await api.clock.advance(HOUR_MS);
     expect(await drain()).toEqual(['job 5']);
     await expect(call(`POST ${group}/ack`, { claim: claims.crashed })).rejects.toThrow(
@@ -246,7 +252,7 @@ describe.each(FIXTURES)('$name', (fixture) => {
     await call('POST queues/tasks/ack', { claim: claims.tasks });
     await call('PATCH queues/failed', { max_length: null });
     await api.clock.advance(HOUR_MS);
-    await api.expire();
+    await expire();
     expect((await call('POST queues/failed/get', { max: 9 })).messages).toMatchObject([
       { text: 'earlier' },
       { text: 'rejected', headers: { 'x-first-death-exchange': 'tasks' } },
@@ -276,6 +282,24 @@ describe.each(FIXTURES)('$name', (fixture) => {
     expect(targets.map(({ entry }) => entry.push)).toMatchObject([
       { secrets: [`whsec_${'A'.repeat(32)}`], authorization: 'Bearer fixture', paused: true },
     ]);
+  });
+
+  if (format < 10) return;
+
+  test('forwards a stalled dead letter once there is room', async () => {
+    await call('POST queues/full/purge');
+    await api.clock.advance(HOUR_MS);
+    await expire();
+    expect((await call('POST queues/full/get')).messages).toMatchObject([{ text: 'stalled' }]);
+  });
+
+  test('resumes an MQTT session, and keeps a retained message', async () => {
+    const server = await startServer(api, { ownsStore: true });
+    const device = await server.resume('device');
+    expect(await device.take(1)).toMatchObject([{ topic: 'commands/v1.2', retain: false }]);
+    await device.subscribe('+/+');
+    expect(await device.take(1)).toMatchObject([{ text: 'queued', retain: true }]);
+    await server.close();
   });
 });
 

@@ -1,4 +1,5 @@
 /** The requests that fill a fixture. `call` takes a path below /v1 and returns the parsed response. */
+import { connectAsync } from 'mqtt';
 
 export const LARGE_TEXT = 'large '.repeat(1_000);
 export const HOUR_MS = 3_600_000;
@@ -209,10 +210,43 @@ async function writePush(call) {
   return ['queues/pushed/push'];
 }
 
-async function writeQueueSettings(call) {
-  const settings = { limits_apply_to: 'waiting', count_deliveries: true, consumer_timeout: '30m' };
-  await call('PUT queues/brokered', settings);
-  return ['queues/brokered'];
+/** Leaves a dead letter that waits for a full queue. */
+async function writeBrokerSettings(call) {
+  await call('PUT queues/full', { max_length: 1, overflow: 'reject-publish' });
+  await call('POST queues/full/messages', texts('blocking'));
+  await call('PUT queues/brokered', {
+    limits_apply_to: 'waiting',
+    count_deliveries: true,
+    consumer_timeout: '30m',
+    overflow: 'reject-publish-dlx',
+    dead_letter_exchange: '',
+    dead_letter_routing_key: 'full',
+  });
+  await call('POST queues/brokered/messages', texts('stalled'));
+  const { claim } = await call('POST queues/brokered/receive');
+  await call('POST queues/brokered/nack', { claim, requeue: false });
+  await call('PUT exchanges/matching', { type: 'headers', arguments: { dialect: 'rabbitmq' } });
+  await call('PUT exchanges/hashing', {
+    type: 'x-consistent-hash',
+    arguments: { hash_property: 'message_id' },
+  });
+  await call('PUT policies/kinds', {
+    pattern: '^(?![a-z])',
+    apply_to: 'quorum_queues,streams',
+    definition: { max_length: 9 },
+  });
+  return ['queues/brokered', 'exchanges/matching', 'exchanges/hashing', 'policies/kinds'];
+}
+
+/** Leaves a retained message, and an offline session that gets it in its queue at shutdown. */
+async function writeMqtt({ mqttUrl }) {
+  const device = await connectAsync(mqttUrl, { clientId: 'device', clean: false });
+  await device.subscribeAsync('commands/#', { qos: 1 });
+  await device.endAsync();
+  const app = await connectAsync(mqttUrl);
+  await app.publishAsync('commands/v1.2', 'queued', { qos: 1, retain: true });
+  await app.endAsync();
+  return [];
 }
 
 /** The features that each folder format added, from format 1 on. Each returns the paths to record. */
@@ -226,5 +260,5 @@ export const FEATURES = [
   () => [],
   writeDrops,
   writePush,
-  writeQueueSettings,
+  async (call) => [...(await writeBrokerSettings(call)), ...(await writeMqtt(call))],
 ];

@@ -54,6 +54,7 @@ function readFolder() {
 }
 
 async function withServer(atMs, maintainEvery, use) {
+  const hasMqtt = format >= 10 && atMs === nowMs && maintainEvery === '1h';
   const preload = import.meta.resolve('./server-preload.ts');
   const server = spawn(execPath, ['--import', preload, resolve(checkout, 'lib/server.ts')], {
     stdio: ['ignore', 'pipe', 'inherit'],
@@ -61,6 +62,7 @@ async function withServer(atMs, maintainEvery, use) {
       FIXTURE_NOW_MS: String(atMs),
       FIXTURE_AWS: awsFile,
       VARVE_PORT: '0',
+      ...(hasMqtt && { VARVE_MQTT_PORT: '0' }),
       VARVE_STORE: store,
       VARVE_DATA: folder,
       VARVE_BUCKET: 'fixture',
@@ -72,9 +74,13 @@ async function withServer(atMs, maintainEvery, use) {
   });
   const exited = once(server, 'exit');
   try {
+    let greeting = '';
     for await (const line of createInterface(server.stdout)) {
-      const url = /listens on (\S+)/.exec(line)?.[1];
-      if (url !== undefined) return await use((request, body) => send(url, request, body));
+      greeting += `${line}\n`;
+      const url = /listens on (\S+)/.exec(greeting)?.[1];
+      const mqttUrl = /mqtt:\S+/.exec(greeting)?.[0];
+      if (url === undefined || (hasMqtt && mqttUrl === undefined)) continue;
+      return await use(Object.assign((request, body) => send(url, request, body), { mqttUrl }));
     }
     throw new Error('the server did not start');
   } finally {

@@ -12,7 +12,7 @@ import type { SessionQueue } from './session-queue.ts';
 
 const MIB = 1024 * 1024;
 /** Deliveries pause at this many unacknowledged messages, or bytes. */
-const WINDOW = { messages: 64, bytes: MIB };
+const WINDOW = { messages: 256, bytes: MIB };
 /** Beyond this, a persistent session moves its waiting messages to its queue. */
 const SPILL_BYTES = MIB;
 /** Beyond this, QoS 0 is dropped, and QoS 1 disconnects a clean session. */

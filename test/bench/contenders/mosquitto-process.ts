@@ -8,7 +8,7 @@ export async function startMosquitto({ folder, under = [] }) {
     `listener ${port} 127.0.0.1`,
     'allow_anonymous true',
     'max_queued_messages 0',
-    'max_inflight_messages 64',
+    'max_inflight_messages 256',
     'set_tcp_nodelay true',
   ];
   await mkdir(folder, { recursive: true });

@@ -8,6 +8,7 @@ import type { Result } from '../results.ts';
 import { measureBare } from './bare-rows.ts';
 import { FLEET_ROWS, LONG_FLEET_ROWS } from './fleet-rows.ts';
 import { measureBacklog, measureGroupTurns } from './group-rows.ts';
+import { MQTT_ROWS } from './mqtt-rows.ts';
 import { batchRequest, measurePublishes, type RowOptions, SINGLE } from './publish-rows.ts';
 import { PUSH_ROWS } from './push-rows.ts';
 import { measureDelivery, measurePages } from './read-rows.ts';
@@ -91,6 +92,7 @@ function* steps(options: RowOptions): Generator<Step> {
     ...FLEET_ROWS,
     ...SCHEDULE_ROWS,
     ...PUSH_ROWS,
+    ...MQTT_ROWS,
     ...(options.seconds >= FLEET_SECONDS && { ...LONG_FLEET_ROWS, ...LONG_SCHEDULE_ROWS }),
   };
   // Their latencies cannot be scaled.

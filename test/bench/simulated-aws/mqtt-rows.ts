@@ -1,0 +1,123 @@
+/** Rows for two MQTT servers on one table. They run in virtual time, without sockets. */
+import { ANYONE } from '../../../lib/core/access/permission.ts';
+import { startHub } from '../../../lib/services/mqtt/hub.ts';
+import { openLog } from '../../../lib/services/mqtt/shared-log.ts';
+import { Presence } from '../../../lib/services/subscriptions/presence.ts';
+import { median } from '../load.ts';
+import { createFleet } from './fleet.ts';
+
+const SESSIONS = 500;
+
+export const MQTT_ROWS = Object.fromEntries(
+  Object.entries({
+    'idle servers': measureIdle,
+    'a message to another server': measureLatency,
+    [`a broadcast to ${SESSIONS} sessions`]: measureBroadcast,
+  }).map(([row, measure]) => [
+    `mqtt: ${row}`,
+    ({ seed }) => {
+      const fleet = createFleet(seed);
+      const run = async () => measure(fleet, await startServer(fleet), await startServer(fleet));
+      return fleet.run(run());
+    },
+  ]),
+);
+
+async function startServer(fleet) {
+  const { components, telemetry } = fleet.open(fleet.slow);
+  const presence = new Presence({ components, telemetry, ownsStore: false });
+  const shared = {
+    components,
+    telemetry,
+    presence,
+    expiryMs: 86_400_000,
+    takeTurn: async () => {},
+  };
+  await presence.start();
+  const log = await openLog(shared, shared.expiryMs);
+  const { sessions } = (await startHub({ ...shared, log })).current;
+  const publish = () =>
+    log.publish([{ topic: 't', payload: Buffer.alloc(200), qos: 1, retain: false }]);
+  async function connect(clientId, receive = () => {}) {
+    let session = null;
+    const send = (_, packetId) => {
+      receive();
+      components.clock.alarm(20, () => session.outbox.acknowledge(packetId));
+    };
+    const link = { principal: ANYONE, isGraceful: true, canSend: true, send, close() {} };
+    const accept = (accepted) => {
+      session = accepted;
+    };
+    await sessions.connect({ clientId, isClean: false, link, accept });
+    await sessions.subscribe(session, { link, filters: [{ filter: 't', qos: 1 }], accept() {} });
+    return () => sessions.disconnect(session, link);
+  }
+  return { publish, connect };
+}
+
+async function connectMany(server, { from = 0, count = SESSIONS, receive = undefined } = {}) {
+  const leaves = [];
+  while (leaves.length < count) {
+    const ids = Array.from(
+      { length: Math.min(25, count) },
+      (_, at) => `c${from + leaves.length + at}`,
+    );
+    leaves.push(...(await Promise.all(ids.map((id) => server.connect(id, receive)))));
+  }
+  return leaves;
+}
+
+async function unitsOf({ totals }, work) {
+  const before = { ...totals };
+  await work();
+  return { reads: totals.read - before.read, writes: totals.write - before.write };
+}
+
+async function measureIdle(fleet, first, second) {
+  const figures = {};
+  for (const count of [1, SESSIONS]) {
+    await Promise.all(
+      [first, second].map((server, at) => connectMany(server, { from: at * SESSIONS, count })),
+    );
+    await fleet.sleep(10_000);
+    const { reads, writes } = await unitsOf(fleet, () => fleet.sleep(60_000));
+    figures[`read units/s a server with ${count}`] = reads / 120;
+    figures[`write units/s a server with ${count}`] = writes / 120;
+  }
+  return figures;
+}
+
+async function measureLatency(fleet, first, second) {
+  const times = [];
+  let startMs = 0;
+  await second.connect('c', () => times.push(fleet.clock.elapsedMs() - startMs));
+  for (let count = 0; count < 50; count++) {
+    await fleet.sleep(10_000 + 7 * count);
+    startMs = fleet.clock.elapsedMs();
+    await first.publish();
+  }
+  await fleet.sleep(5_000);
+  return { delivered: times.length, 'median ms': median(times), 'longest ms': Math.max(...times) };
+}
+
+/** The units include those of the idle servers. */
+async function measureBroadcast(fleet, first, second) {
+  let delivered = 0;
+  const receive = () => delivered++;
+  const leaves = await connectMany(second, { receive });
+  const broadcast = () => first.publish().then(() => fleet.sleep(15_000));
+  await fleet.sleep(10_000);
+  const connected = await unitsOf(fleet, broadcast);
+  await Promise.all(leaves.map((leave) => leave()));
+  const offline = await unitsOf(fleet, broadcast);
+  const resumed = await unitsOf(fleet, () =>
+    connectMany(first, { receive }).then(() => fleet.sleep(5_000)),
+  );
+  return {
+    delivered,
+    'write units, all connected': connected.writes,
+    'write units a session, offline': offline.writes / SESSIONS,
+    'write units a session, resuming elsewhere': resumed.writes / SESSIONS,
+    'read units a session, resuming elsewhere': resumed.reads / SESSIONS,
+  };
+}
