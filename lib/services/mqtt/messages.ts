@@ -1,5 +1,4 @@
 /** Maps MQTT messages to stored ones and back, and stores the retained ones (SPEC MT1, MT12). */
-import { isUtf8 } from 'node:buffer';
 import type { Qos, Will } from '../../core/mqtt/client-record.ts';
 import { FilterTrie, isTopic, rangeOf, swapSeparators } from '../../core/mqtt/topics.ts';
 import type { WireRecord } from '../../wire/record.ts';
@@ -31,11 +30,15 @@ export interface LoggedMessage extends Message {
 
 const decoder = new TextDecoder('utf-8', { ignoreBOM: true });
 
+function isText(bytes: Uint8Array): boolean {
+  return !decoder.decode(bytes).includes('\ufffd');
+}
+
 /** Text is labelled, so that HTTP readers need not decode base64. */
 export function toRecord({ topic, payload, qos }: Message): WireRecord {
   return {
     body: payload,
-    contentType: isUtf8(payload) ? 'text/plain; charset=utf-8' : 'application/octet-stream',
+    contentType: isText(payload) ? 'text/plain; charset=utf-8' : 'application/octet-stream',
     routingKey: Buffer.from(swapSeparators(topic)),
     ...(qos === 0 && { headers: QOS_0 }),
   };
