@@ -1,6 +1,6 @@
 /** Decides which groups and queues need attention. A finding is `bad` only if work is not progressing. */
 import type { GroupInfo, QueueInfo } from '../client/connect.ts';
-import { count, duration, plural } from './units.ts';
+import { duration, plural } from './units.ts';
 
 export interface Vitals {
   readonly dead: number;
@@ -73,8 +73,7 @@ export function diagnoseQueue(
   if (isDeadLetterQueue && members === 0 && !push)
     return depth > 0 ? [{ tone: 'warn', text: plural(depth, 'dead letter') }] : [];
   // An MQTT session keeps messages while its client is offline.
-  if (`${queue.type}` === 'mqtt' && members === 0)
-    return depth > 0 ? [{ tone: 'warn', text: `${count(depth)} kept for an offline client` }] : [];
+  if (queue.type === 'mqtt' && members === 0) return [];
   return diagnose({
     dead: queue.dead_lettering,
     unfinished: depth,

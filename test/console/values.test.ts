@@ -26,6 +26,7 @@ varve_group_dead{stream="a\"} \\",group="g"} 1
 varve_group_ready{stream="retrying",group="g"} 1
 varve_group_oldest_seconds{stream="retrying",group="g"} 60
 varve_queue_ready{queue="idle"} 0
+varve_queue_ready{queue="mqtt.sensor"} 3
 varve_queue_dead_lettering{queue="blocked"} 2`;
 
   expect(troubledNames('streams', metrics)).toEqual(['retrying', 'unattended', 'a"} \\']);

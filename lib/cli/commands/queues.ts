@@ -122,7 +122,14 @@ function withSettings(command: Command): Command {
     withDeadLetters(command)
       .option('--max-length <count>', 'limit the number of messages', integer)
       .option('--max-length-bytes <size>', 'limit their size, such as 1GiB', byteSize)
-      .option('--overflow <mode>', 'drop-head or reject-publish')
+      .option('--overflow <mode>', 'drop-head, reject-publish or reject-publish-dlx')
+      .option('--limits-apply-to <messages>', 'all, or only those that are waiting')
+      .option('--count-deliveries', 'add x-delivery-count to redeliveries')
+      .option(
+        '--consumer-timeout <duration>',
+        'how long an AMQP consumer may hold a delivery',
+        numberOrText,
+      )
       .option(
         '--message-ttl <duration>',
         'dead-letter messages of this age, such as 10m',

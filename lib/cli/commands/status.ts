@@ -103,7 +103,11 @@ async function survey(client: Client, selection: { readonly prefix?: string }) {
     ...[...groups.values()].map(({ source, info }) => groupRow(source, info)),
     ...queues.map((queue) => ({
       name: queue.name,
-      kind: parked.has(queue.name) ? 'dead-letter queue' : 'queue',
+      kind: parked.has(queue.name)
+        ? 'dead-letter queue'
+        : queue.type === 'mqtt'
+          ? 'MQTT session'
+          : 'queue',
       backlog: queue.depth,
       retrying: queue.retrying,
       inflight: queue.unacknowledged,

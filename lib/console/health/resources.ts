@@ -143,6 +143,7 @@ async function queueRow(name: string): Promise<Row> {
     id: info.queue_id,
     name,
     link,
+    ...(info.type === 'mqtt' && { label: 'MQTT session' }),
     ...(isDeadLetterQueue && { label: 'dead letters' }),
     samples,
     problems,

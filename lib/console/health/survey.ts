@@ -22,7 +22,9 @@ export function troubledNames(kind: Kind, metrics: string): string[] {
     const name = (lines[0]?.[3] ?? '').replace(/\\(.)/g, (_, escaped) =>
       escaped === 'n' ? '\n' : escaped,
     );
-    return { name, rank: severity(findings) };
+    // Offline MQTT sessions would crowd out real problems.
+    const isOffline = kind === 'queues' && name.startsWith('mqtt.') && gauge('members') === 0;
+    return { name, rank: isOffline ? 0 : severity(findings) };
   });
   return [
     ...new Set(

@@ -14,7 +14,7 @@ import { usePoll } from '../shared/polling.ts';
 import { client } from '../shared/session.ts';
 import { EffectiveSettings } from '../shared/settings.tsx';
 import { Peek } from './peek.tsx';
-import { loadQueue } from './queue-status.ts';
+import { loadQueue, type QueueStatus } from './queue-status.ts';
 
 export function QueueView({
   name,
@@ -27,16 +27,14 @@ export function QueueView({
   const link = (to: string) => href(['queues', name, to]);
   return (
     <>
-      <Heading kind={loaded.data?.isDeadLetterQueue ? 'Dead-letter queue' : 'Queue'} title={name}>
+      <Heading kind={kindOf(loaded.data)} title={name}>
         {loaded.data && (
           <>
             <Findings findings={loaded.data.findings} />
-            {loaded.data.info.ready > 0 && <Redrive name={name} />}
-            <DestinationActions
-              kind="queue"
-              name={name}
-              hasPriorities={loaded.data.info.type === 'priority'}
-            />
+            {loaded.data.info.ready > 0 && loaded.data.info.type !== 'mqtt' && (
+              <Redrive name={name} />
+            )}
+            <DestinationActions kind="queue" name={name} type={loaded.data.info.type} />
           </>
         )}
       </Heading>
@@ -66,7 +64,9 @@ export function QueueView({
             ) : (
               <>
                 <Plots kind="queues" samples={samples} />
-                <PushCard push={client.queue(name).push} isSet={info.push !== undefined} />
+                {info.type !== 'mqtt' && (
+                  <PushCard push={client.queue(name).push} isSet={info.push !== undefined} />
+                )}
                 <EffectiveSettings settings={info.effective_settings}>
                   <Edit kind="queue" name={name} settings={info.settings} />
                 </EffectiveSettings>
@@ -77,6 +77,11 @@ export function QueueView({
       </Await>
     </>
   );
+}
+
+function kindOf(status: QueueStatus | undefined): string {
+  if (status?.info.type === 'mqtt') return 'MQTT session';
+  return status?.isDeadLetterQueue ? 'Dead-letter queue' : 'Queue';
 }
 
 function Redrive({ name }: { name: string }): VNode {

@@ -13,7 +13,7 @@ import { usePoll } from '../shared/polling.ts';
 import { Publish } from '../shared/publish.tsx';
 import { client } from '../shared/session.ts';
 import { EffectiveSettings } from '../shared/settings.tsx';
-import { alternateOf, condition, Graph } from './graph.tsx';
+import { alternateOf, condition, Graph, MQTT } from './graph.tsx';
 
 const DEFAULT_EXCHANGE = 'amq.default';
 
@@ -138,26 +138,30 @@ function Bindings({ exchange }: { exchange: Exchange }): VNode {
               columns={[
                 [
                   'Destination',
-                  ({ destination, destination_type }) => (
-                    <a href={href([`${destination_type}s`, destination])}>{destination}</a>
-                  ),
+                  ({ destination, destination_type }) =>
+                    destination === MQTT.stream ? (
+                      MQTT.label
+                    ) : (
+                      <a href={href([`${destination_type}s`, destination])}>{destination}</a>
+                    ),
                 ],
                 ['Type', ({ destination_type }) => destination_type],
                 ['Condition', (binding) => <code>{condition(binding)}</code>],
                 [
                   'Action',
-                  (binding) => (
-                    <Action
-                      label="Unbind"
-                      tone="danger"
-                      title={`Unbind ${binding.destination}?`}
-                      run={() => exchange.unbind(binding).then(() => 'Removed the binding.')}
-                    >
-                      <p>
-                        It stops receiving messages through <code>{condition(binding)}</code>.
-                      </p>
-                    </Action>
-                  ),
+                  (binding) =>
+                    binding.destination !== MQTT.stream && (
+                      <Action
+                        label="Unbind"
+                        tone="danger"
+                        title={`Unbind ${binding.destination}?`}
+                        run={() => exchange.unbind(binding).then(() => 'Removed the binding.')}
+                      >
+                        <p>
+                          It stops receiving messages through <code>{condition(binding)}</code>.
+                        </p>
+                      </Action>
+                    ),
                   'number',
                 ],
               ]}

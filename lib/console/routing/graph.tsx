@@ -17,6 +17,8 @@ interface GraphNode {
 }
 
 const EXCHANGES_MAX = 50;
+/** The gateway's own stream, which has no page. */
+export const MQTT = { stream: 'varve.mqtt', label: 'MQTT subscribers' };
 
 export function condition({ routing_key, arguments: fields }: Binding): string {
   const headers = Object.entries(fields).map(([name, value]) => `${name}=${valueText(value)}`);
@@ -97,9 +99,13 @@ export function Graph({ exchanges }: { exchanges: readonly string[] }): VNode {
 function Branch({ kind, name, note = kind, edges = [] }: GraphNode): VNode {
   return (
     <div class="branch">
-      <a class={`node ${kind}`} href={href([`${kind}s`, name])}>
-        <strong>{name}</strong> <span class="muted">{note}</span>
-      </a>
+      {name === MQTT.stream ? (
+        <strong class={`node ${kind}`}>{MQTT.label}</strong>
+      ) : (
+        <a class={`node ${kind}`} href={href([`${kind}s`, name])}>
+          <strong>{name}</strong> <span class="muted">{note}</span>
+        </a>
+      )}
       {edges.length > 0 && (
         <ul>
           {edges.map(({ label, to }, index) => (

@@ -12,27 +12,30 @@ import { client } from './session.ts';
 export function DestinationActions({
   kind,
   name,
-  hasPriorities = false,
+  type,
 }: {
-  hasPriorities?: boolean;
+  /** Of a queue. */
+  type?: string;
   kind: 'stream' | 'queue';
   name: string;
 }): VNode {
   const destination = client[kind](name);
   return (
     <>
-      <Publish
-        send={async (message) => {
-          const {
-            start,
-            held: [delayed],
-          } = await destination.publish(message);
-          if (delayed) return `Delayed until ${time(delayed.due)}.`;
-          return start === null ? 'Skipped as a duplicate.' : `Stored at offset ${start}.`;
-        }}
-      >
-        {hasPriorities && <Input label="Priority" name="priority" placeholder="0" />}
-      </Publish>
+      {type !== 'mqtt' && (
+        <Publish
+          send={async (message) => {
+            const {
+              start,
+              held: [delayed],
+            } = await destination.publish(message);
+            if (delayed) return `Delayed until ${time(delayed.due)}.`;
+            return start === null ? 'Skipped as a duplicate.' : `Stored at offset ${start}.`;
+          }}
+        >
+          {type === 'priority' && <Input label="Priority" name="priority" placeholder="0" />}
+        </Publish>
+      )}
       <Action
         label="Purge"
         tone="danger"

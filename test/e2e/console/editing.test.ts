@@ -1,5 +1,8 @@
 /** Creating, changing, finding and deleting in the console, in Chromium against a real server. */
+import { connectAsync } from 'mqtt';
 import { expect } from 'vitest';
+import { startServerProcess } from '../../support/server-process.ts';
+import { temporaryFolder } from '../../support/temporary-folder.ts';
 import { act, audit, follow, press, region, test, textOf } from './browser.ts';
 
 const rows = (scope) => scope.locator('tbody tr');
@@ -181,4 +184,25 @@ test('plots publishes and acks, and keeps them over a reload', async ({ page, ur
 
   await textOf(page.locator('figure.rate strong')).toBe('5');
   await textOf(page.locator('figure.acks strong')).toBe('2');
+});
+
+test('an offline MQTT session is healthy, and offers only what it allows', async ({ page }) => {
+  using folder = temporaryFolder();
+  const server = await startServerProcess({ data: folder.path, flags: ['--mqtt-port=0'] });
+  await using _ = { [Symbol.asyncDispose]: () => server.end() };
+  const device = await connectAsync(server.mqttUrl, {
+    clientId: 'sensor',
+    clean: false,
+    reconnectPeriod: 0,
+  });
+  await device.subscribeAsync('a/#', { qos: 1 });
+  await device.endAsync();
+
+  await page.goto(`${server.url}/#/exchanges/mqtt.default`);
+  await textOf(region(page, 'Bindings')).toContain('MQTT subscribers');
+  await act(page, 'Publish', { 'Routing key': 'a.b', Body: 'on' });
+  await done(page, 'mqtt.sensor');
+  await page.goto(`${server.url}/#/queues/mqtt.sensor`);
+  await textOf(page.locator('main')).toMatch(/MQTT session.*healthy\s+Purge\s+Delete\s+Ready\s+1/s);
+  await audit(page, 'mqtt');
 });
