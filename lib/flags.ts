@@ -28,7 +28,10 @@ export const SERVER_FLAGS = {
   'amqp-dialect': text('name', 'lavinmq or rabbitmq (VARVE_AMQP_DIALECT, default lavinmq)'),
   'amqp-max-message-size': text('size', 'for queues, up to 16MiB (VARVE_AMQP_MAX_MESSAGE_SIZE)'),
   'mqtt-port': text('number', 'also serve MQTT 3.1.1, usually on 1883 (VARVE_MQTT_PORT)'),
-  'mqtt-session-expiry': text('time', 'offline (VARVE_MQTT_SESSION_EXPIRY, default 1D)'),
+  'mqtt-session-expiry': text(
+    'time',
+    'how long a session lasts offline (VARVE_MQTT_SESSION_EXPIRY)',
+  ),
   ...STORE_FLAGS,
   'create-store': toggle('create a missing bucket or table'),
   linger: text('duration', 'how long a publish waits to share a commit (VARVE_LINGER)'),

@@ -49,6 +49,20 @@ describe.each(STORES)('%s', (store) => {
     expect(first.fields).toMatchObject({ exchange: 'mqtt.default', routingKey: 'fw.v1/2' });
   });
 
+  test('MT1: bindings in both directions connect the exchange to amq.topic', async () => {
+    const { api, a } = await started();
+    const names = ['mqtt.default', 'amq.topic'];
+    for (const [source, destination] of [names, names.toReversed()]) {
+      const body = { destination_type: 'exchange', destination, routing_key: '#' };
+      await api.call(`POST /v1/exchanges/${source}/bindings`, { body });
+    }
+    await a.subscribe('t');
+    await a.publish('t', 'a');
+    const messages = [{ text: 'b', routing_key: 't' }];
+    await api.call('POST /v1/exchanges/amq.topic/messages', { body: { messages } });
+    expect(await a.text(2)).toBe('ab');
+  });
+
   test('MT2: the log stays hidden, and its exchange comes back after a deletion', async () => {
     const { api, server, a, b } = await started();
     await a.subscribe('t');

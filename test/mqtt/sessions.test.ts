@@ -128,6 +128,30 @@ describe.each(STORES)('%s', (store) => {
     expect((await server.resume('d')).sessionPresent).toBe(false);
   });
 
+  test('MT13: deleting the queue ends a connected session when a message needs it', async () => {
+    const { api, server, device, app } = await started();
+    await api.call('DELETE /v1/queues/mqtt.d');
+    device.acknowledges = false;
+    await app.publish('t', 'a');
+    await device.take(1);
+    await passSeconds(api, 7);
+    await device.closed;
+    await until(() => expect(drops(api)).toMatchObject([{ reason: 'target_deleted', count: 1 }]));
+    expect((await server.resume('d')).sessionPresent).toBe(false);
+  });
+
+  test('MT13: a queue that rejects messages counts them', async () => {
+    const { api, server, device, app } = await started();
+    await api.call('PATCH /v1/queues/mqtt.d', {
+      body: { max_length: 2, overflow: 'reject-publish' },
+    });
+    await device.leave();
+    await app.publish('t', 'abc');
+    await passSeconds(api, 2);
+    await until(() => expect(drops(api)).toMatchObject([{ reason: 'queue_full', count: 1 }]));
+    expect(await (await server.resume('d')).text(2)).toBe('ab');
+  });
+
   test('MT13: an operator can inspect, limit, purge and delete the queue, and nothing else', async () => {
     const { api, server, device, app } = await started();
     const call = (line, body) => api.call(line.replace(' ', ' /v1/'), { body });
