@@ -201,7 +201,7 @@ test('an offline MQTT session is healthy, and offers only what it allows', async
   await page.goto(`${server.url}/#/exchanges/mqtt.default`);
   await textOf(region(page, 'Bindings')).toContain('MQTT subscribers');
   await act(page, 'Publish', { 'Routing key': 'a.b', Body: 'on' });
-  await done(page, 'mqtt.sensor');
+  await done(page, '(stored)');
   await page.goto(`${server.url}/#/queues/mqtt.sensor`);
   await textOf(page.locator('main')).toMatch(/MQTT session.*healthy\s+Purge\s+Delete\s+Ready\s+1/s);
   await audit(page, 'mqtt');
