@@ -72,9 +72,12 @@ export function queueDifferences(
     .filter(([name, value]) => value !== undefined && value !== actual.declared[name])
     .map(([name, value]) => `${name} ${value}`);
   const fix = isExisting ? 'change the existing queue' : 'run `varve upgrade` first';
+  const isMistaken = implied['count_deliveries'] && !actual.declared['count_deliveries'];
+  const effect = isMistaken ? ', and gets the policies of classic queues until then' : '';
   return [
     flag &&
       `it exists with ${flag.field} ${flag.actual}, so a declaration with ${flag.expected} fails; delete it and import again`,
-    lacking.length > 0 && `it needs ${lacking.join(' and ')} to behave as on the broker; ${fix}`,
+    lacking.length > 0 &&
+      `it needs ${lacking.join(' and ')} to behave as on the broker${effect}; ${fix}`,
   ].filter((reason) => typeof reason === 'string');
 }

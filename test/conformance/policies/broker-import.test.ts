@@ -201,10 +201,11 @@ test('AM18: an import applies a dialect only on request, and only to what it cre
 test('POL9: an existing queue keeps its flags and implied settings, which is listed', async () => {
   const { call, load } = start();
   await call('PUT /v1/queues/old');
-  const { changes, paths } = await load({
-    queues: [{ name: 'old', durable: false }, { name: 'new' }],
+  const { changes, paths, unsupported } = await load({
+    queues: [{ name: 'old', durable: false, type: 'quorum' }, { name: 'new' }],
   });
   expect([changes.length, paths]).toEqual([1, ['queues[0]', 'queues[0]']]);
+  expect(unsupported[1].reason).toContain('gets the policies of classic queues');
   expect((await call('POST /v1/definitions', { queues: [{ name: 'new' }] })).changes).toEqual([]);
 });
 
