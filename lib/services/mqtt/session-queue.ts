@@ -17,14 +17,13 @@ import type { Components } from '../components.ts';
 import { formatToken, parseToken } from '../groups/claim-token.ts';
 import { createWithPolicy } from '../policies/match-policies.ts';
 import { rejectionError } from '../publish/publish-messages.ts';
-import { appendToQueue } from '../queues/append-to-queue.ts';
 import {
   QUEUE_REJECTIONS,
   receiveFromQueue,
   requeueInQueue,
   settleInQueue,
 } from '../queues/consume-queue.ts';
-import { enforceQueue, leaveToSchedule } from '../queues/enforce-queue.ts';
+import { appendPublished } from '../queues/publish-to-queue.ts';
 import { deleteQueue, findQueue } from '../queues/queue-catalog.ts';
 import { loadQueue } from '../queues/sweep-queue.ts';
 import { ignoreMissing, LogError, queueNotFound } from '../shared/log-error.ts';
@@ -129,7 +128,7 @@ export class SessionQueue {
         ids: part.map(({ offset }) => offset),
       },
     };
-    const { outcome, count, needsSweep } = await appendToQueue(this.#components, append, {
+    const { outcome, count } = await appendPublished(this.#components, append, {
       storesPrefix: true,
     });
     const code = outcome.kind === 'reject' && outcome.code;
@@ -140,7 +139,6 @@ export class SessionQueue {
       count: part.length - (code ? 0 : count),
       queue: this.name,
     });
-    if (needsSweep) await enforceQueue(this.#components, this.name).catch(leaveToSchedule);
     return outcome;
   }
 
