@@ -274,14 +274,18 @@ export function changedState(state: GroupState, change: GroupChange): GroupState
     rowsVersion: state.rowsVersion + (rows.length > 0 ? 1 : 0),
     members: changedMembers(base.members, members),
     claims: changedClaims(state.claims, claims),
-    settled:
-      settled.length === 0
-        ? state.settled
-        : new Map([
-            ...state.settled,
-            ...settled.map(({ n, hash }) => [n % SETTLED_MAX, hash] as const),
-          ]),
+    settled: changedSettled(state.settled, settled),
   };
+}
+
+function changedSettled(
+  before: GroupState['settled'],
+  added: readonly SettledClaim[],
+): GroupState['settled'] {
+  if (added.length === 0) return before;
+  const settled = new Map(before);
+  for (const { n, hash } of added) settled.set(n % SETTLED_MAX, hash);
+  return settled;
 }
 
 function changedStructure(state: GroupState, structure: Structure): GroupState {
@@ -298,7 +302,8 @@ function changedStructure(state: GroupState, structure: Structure): GroupState {
   return {
     ...rest,
     version: nextVersion,
-    members: state.members.filter(({ key }) => !gone.includes(key)),
+    members:
+      gone.length === 0 ? state.members : state.members.filter(({ key }) => !gone.includes(key)),
     ...(typeof leaseDueMs === 'number' && { leaseDueMs }),
     ...(typeof deferredFrom === 'number' && { deferredFrom }),
     ...(gap && { gap }),
@@ -309,8 +314,14 @@ function changedStructure(state: GroupState, structure: Structure): GroupState {
 
 function changedMembers(before: readonly Member[], changed: readonly Member[]): readonly Member[] {
   if (changed.length === 0) return before;
-  const byKey = new Map([...before, ...changed].map((one) => [one.key, one]));
-  return [...byKey.values()].sort((a, b) => a.order - b.order);
+  const members = [...before];
+  let isSorted = true;
+  for (const member of changed) {
+    const at = members.findIndex(({ key }) => key === member.key);
+    isSorted &&= members[at]?.order === member.order;
+    members[at < 0 ? members.length : at] = member;
+  }
+  return isSorted ? members : members.sort((a, b) => a.order - b.order);
 }
 
 function changedClaims(
@@ -319,9 +330,15 @@ function changedClaims(
 ): ReadonlyMap<number, Claim> {
   if (changes.length === 0) return before;
   const claims = new Map(before);
-  for (const one of changes) if (one.before !== undefined) claims.delete(one.before.n);
+  for (const one of changes)
+    if (one.before !== undefined && one.before.n !== one.after?.n) claims.delete(one.before.n);
   for (const { after } of changes) if (after !== undefined) claims.set(after.n, after);
-  return new Map([...claims].sort(([a], [b]) => a - b));
+  let last = 0;
+  for (const n of claims.keys()) {
+    if (n < last) return new Map([...claims].sort(([a], [b]) => a - b));
+    last = n;
+  }
+  return claims;
 }
 
 function matchesRow(rows: ReadonlyMap<string, DeliveryRow>, { before, after }: RowChange): boolean {

@@ -89,7 +89,7 @@ export function heldRuns(view: QueueView): OffsetRuns {
   return offered.length === 0 ? leasedRuns(view) : unionOf(leasedRuns(view), offered);
 }
 
-function readyCount(view: GroupView): number {
+export function readyCount(view: GroupView): number {
   return depthOf(view) - countOf(leasedRuns(view));
 }
 

@@ -3,7 +3,7 @@
  * format (test/golden/group-v5.json): they stay as they are when a property of the core types is renamed.
  */
 import type { DeliveryRow, RowPart } from '../../core/groups/delivery-row.ts';
-import type { Claim, GroupState } from '../../core/groups/group-state.ts';
+import type { Claim, GroupState, Member } from '../../core/groups/group-state.ts';
 import { type OffsetRuns, runOf, unionOf } from '../../core/groups/offset-runs.ts';
 import { offset } from '../../core/log/ids.ts';
 import {
@@ -19,8 +19,30 @@ import {
 type RunsText = readonly (readonly [number, number])[];
 
 export function encodeState(state: GroupState): string {
-  return JSON.stringify(storedState(state));
+  const members = state.members.map((member) => textOf(member, storedMember));
+  const claims = Array.from(state.claims.values(), (claim) => textOf(claim, storedClaim));
+  return `{"members":[${members}],"claims":[${claims}],${JSON.stringify(storedState(state)).slice(1)}`;
 }
+
+/** A write leaves most members and claims unchanged. */
+const texts = new WeakMap<object, string>();
+
+function textOf<Part extends object>(part: Part, stored: (part: Part) => object): string {
+  const known = texts.get(part);
+  if (known !== undefined) return known;
+  const text = JSON.stringify(stored(part));
+  texts.set(part, text);
+  return text;
+}
+
+function storedMember({ key, order, untilMs }: Member): Member {
+  return { key, order, untilMs };
+}
+
+type StoredState = ReturnType<typeof storedState> & {
+  readonly members: readonly Member[];
+  readonly claims: readonly ReturnType<typeof storedClaim>[];
+};
 
 function storedState(state: GroupState) {
   return {
@@ -32,8 +54,6 @@ function storedState(state: GroupState) {
     usedMs: state.usedMs,
     leaseDueMs: state.leaseDueMs,
     rowsVersion: state.rowsVersion,
-    members: state.members.map((one) => ({ key: one.key, order: one.order, untilMs: one.untilMs })),
-    claims: [...state.claims.values()].map(storedClaim),
     settled: [...state.settled],
     reserved: state.reserved && encodeRuns(state.reserved),
     lanes: state.lanes?.map(
@@ -58,7 +78,7 @@ function storedState(state: GroupState) {
 }
 
 export function decodeState(text: string): GroupState {
-  const stored: ReturnType<typeof storedState> = JSON.parse(text);
+  const stored: StoredState = JSON.parse(text);
   // Absent before format 6.
   const [openRows, parked, dead, wideRows, open = 0] = stored.totals ?? [0, 0, 0, 0, 0];
   return {
@@ -71,11 +91,7 @@ export function decodeState(text: string): GroupState {
     ...(stored.leaseDueMs !== undefined && { leaseDueMs: stored.leaseDueMs }),
     // Absent in early folders of format 5.
     rowsVersion: stored.rowsVersion ?? 0,
-    members: stored.members.map((one) => ({
-      key: one.key,
-      order: one.order,
-      untilMs: one.untilMs,
-    })),
+    members: stored.members.map(storedMember),
     claims: new Map(stored.claims.map((claim) => [claim.n, decodeClaim(claim)])),
     settled: new Map(stored.settled),
     ...(stored.reserved && { reserved: decodeRuns(stored.reserved) }),

@@ -3,8 +3,10 @@
  * their own columns so that retention and lease expiry can query them.
  */
 import type { DatabaseSync, StatementSync } from 'node:sqlite';
+import { LRUCache } from 'lru-cache';
 import { type DeliveryRow, rowOffset } from '../../core/groups/delivery-row.ts';
 import {
+  type GroupId,
   type GroupName,
   type GroupSettings,
   groupId,
@@ -32,7 +34,7 @@ import {
   storedStreamName,
   textOf,
 } from '../sqlite/row-values.ts';
-import { decodeRow, decodeState } from './group-codec.ts';
+import { decodeRow, decodeState, encodeState } from './group-codec.ts';
 
 /** `no` and `stream` are the row numbers that other tables use as foreign keys. */
 export interface GroupRow {
@@ -234,6 +236,29 @@ function targetOf(text: string): PushTarget {
   return parsed.target;
 }
 
+/** By group id. Most loads read the state that this thread has just written. */
+const lastStates = new LRUCache<string, { readonly text: string; readonly state: GroupState }>({
+  maxSize: 4 * 1024 * 1024,
+  sizeCalculation: ({ text }) => text.length,
+});
+
+/** Encodes a state, and spares the next load from decoding it. */
+export function rememberState(id: GroupId, state: GroupState): string {
+  const text = encodeState(state);
+  lastStates.set(id, { text, state });
+  return text;
+}
+
+/** Compares the stored text, so a cached state is never stale. */
+function stateOf(row: Row): GroupState {
+  const [id, text] = [textOf(row, 'id'), textOf(row, 'state')];
+  const last = lastStates.get(id);
+  if (last?.text === text) return last.state;
+  const state = decodeState(text);
+  lastStates.set(id, { text, state });
+  return state;
+}
+
 export function decodeRowOf(row: Row): GroupRow {
   return {
     no: integerOf(row, 'no'),
@@ -247,6 +272,6 @@ export function decodeRowOf(row: Row): GroupRow {
       revision: integerOf(row, 'revision'),
       createdMs: integerOf(row, 'created_ms'),
     },
-    state: decodeState(textOf(row, 'state')),
+    state: stateOf(row),
   };
 }

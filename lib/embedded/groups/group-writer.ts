@@ -41,7 +41,7 @@ import { textOf } from '../sqlite/row-values.ts';
 import { transact } from '../sqlite/transaction.ts';
 import { StreamTable } from '../streams/stream-table.ts';
 import { decodeRow, encodeRow, encodeState } from './group-codec.ts';
-import { type GroupRow, GroupTable } from './group-table.ts';
+import { type GroupRow, GroupTable, rememberState } from './group-table.ts';
 
 export interface GroupSave {
   readonly group: GroupKey;
@@ -99,11 +99,12 @@ export class GroupWriter {
 
   /** Returns false if the group is gone or has another revision. */
   saveGroupSettings(group: GroupKey, settings: GroupSettings, expected: number): boolean {
-    const isSaved = this.#update(group, ({ no, state }) => {
+    const isSaved = this.#update(group, (found) => {
+      const { no, state } = found;
       const { inactiveAfterMs = null } = settings;
       const { changes } = this.#settings.run(encodeGroup(settings), inactiveAfterMs, no, expected);
       if (changes === 0) return false;
-      this.#saveState(no, { ...state, version: state.version + 1 });
+      this.#saveState(found, { ...state, version: state.version + 1 });
       return true;
     });
     return isSaved ?? false;
@@ -112,10 +113,11 @@ export class GroupWriter {
   /** Counts as a use, so that a group does not turn inactive as its target is removed. */
   savePushTarget(group: GroupKey, change: TargetChange, usedMs: number): boolean {
     const { target, status, expected } = change;
-    const isSaved = this.#update(group, ({ no, state }) => {
+    const isSaved = this.#update(group, (found) => {
+      const { no, state } = found;
       const texts = target ? [encodeTarget(target), JSON.stringify(status)] : [null, null];
       if (this.#target.run(...texts, no, expected).changes === 0) return false;
-      this.#saveState(no, { ...state, version: state.version + 1, usedMs });
+      this.#saveState(found, { ...state, version: state.version + 1, usedMs });
       return true;
     });
     return isSaved ?? false;
@@ -149,7 +151,7 @@ export class GroupWriter {
       // Each group is decoded, encoded and copied to the calling thread once, however many changes it has.
       const changed = new Map<GroupId, GroupRow>();
       const kinds = saves.map((save) => [this.#change(save, changed), save.group.groupId] as const);
-      for (const { no, state } of changed.values()) this.#saveState(no, state);
+      for (const found of changed.values()) this.#saveState(found, found.state);
       return kinds.map(([kind, id]) => {
         const state = changed.get(id)?.state;
         return kind === 'done' && state ? { kind, state } : { kind };
@@ -210,13 +212,14 @@ export class GroupWriter {
     if (this.#streams.byId(entry.streamId)?.state.first !== first) return 'moved';
     const rows = planCut(this.#rows.reaching(no, target), target);
     for (const one of rows) this.#rows.change(no, one);
-    this.#saveState(no, stateAfterSeek(state, target, totalsAfter(state.totals, rows)));
+    this.#saveState(found, stateAfterSeek(state, target, totalsAfter(state.totals, rows)));
     return 'done';
   }
 
-  #saveState(no: number, state: GroupState): void {
+  #saveState({ no, entry }: GroupRow, state: GroupState): void {
     const committed = retentionFloorOf(state, offset(0));
-    this.#save.run(encodeState(state), committed, state.usedMs, state.leaseDueMs ?? null, no);
+    const text = rememberState(entry.groupId, state);
+    this.#save.run(text, committed, state.usedMs, state.leaseDueMs ?? null, no);
   }
 
   /** Runs `write` in a transaction. Returns undefined if the group is gone. */

@@ -109,6 +109,7 @@ export class ChunkReader {
   /** Call after messages are dropped. */
   clearCaches(): void {
     this.#ranges.clear();
+    this.#runs.forgetRetained();
   }
 
   /** Binary search, which works because timestamps never decrease (SPEC O18). */

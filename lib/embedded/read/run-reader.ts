@@ -2,6 +2,7 @@
 import type { DatabaseSync, StatementSync } from 'node:sqlite';
 import type { StreamId } from '../../core/log/ids.ts';
 import type { ChunkPage } from '../../ports/chunk-page.ts';
+import type { StoredChunk } from '../../ports/log-store.ts';
 import { blobOf, integerOf, type Row } from '../sqlite/row-values.ts';
 import { type PlacedRef, placedRefs, readChunk } from '../streams/run-table.ts';
 import { ChunkCache } from './chunk-cache.ts';
@@ -19,6 +20,8 @@ export class RunReader {
   readonly #before: StatementSync;
   readonly #readable: StatementSync;
   readonly #recent = new ChunkCache();
+  /** The cached chunks that were wholly retained when they were last read. */
+  #retained = new WeakSet<StoredChunk>();
 
   constructor(database: DatabaseSync) {
     this.#from = database.prepare(
@@ -32,6 +35,11 @@ export class RunReader {
       `SELECT base, "end", last_ms, refs FROM run
        WHERE stream = (SELECT no FROM stream WHERE id = ?) AND base <= ? ORDER BY base DESC LIMIT 1`,
     );
+  }
+
+  /** Call after messages are dropped. */
+  forgetRetained(): void {
+    this.#retained = new WeakSet();
   }
 
   /** True when the stream is there and has not dropped this message. */
@@ -67,7 +75,11 @@ export class RunReader {
   #addRecent(page: ChunkPage): void {
     const { streamId } = page.range;
     let chunk = this.#recent.find(streamId, page.next);
-    if (chunk === undefined || !this.isReadable(streamId, page.next)) return;
+    if (chunk === undefined) return;
+    if (!this.#retained.has(chunk)) {
+      if (this.isReadable(streamId, chunk.base)) this.#retained.add(chunk);
+      else if (!this.isReadable(streamId, page.next)) return;
+    }
     while (chunk !== undefined && !page.isFull()) {
       page.add(chunk);
       chunk = this.#recent.find(streamId, page.next);

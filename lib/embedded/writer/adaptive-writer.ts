@@ -1,7 +1,7 @@
 /**
  * Chooses the thread for each write. A worker keeps syncs off the event loop, but costs about 20 MiB and two context
- * switches per call. It therefore runs only while writes are frequent or slow, and a lone small commit on a fast disk
- * bypasses it. A write runs inline only while the worker has none, so writes stay in order and never contend for the lock.
+ * switches per call. It therefore runs only while writes are frequent or slow, and on a fast disk a lone small commit or
+ * the changes of groups bypass it. A write runs inline only while the worker has none, so writes stay in order and never contend for the lock.
  */
 import type { Append } from '../../ports/log-store.ts';
 import type { StoreWriter } from './store-writer.ts';
@@ -49,7 +49,8 @@ export class AdaptiveWriter implements StoreWriter {
   readonly call: StoreWriter['call'] = async (method, ...args) => {
     const { inline, elapsedMs } = this.#dependencies;
     const isSmall =
-      this.#threadCalls === 0 && method === 'commit' && isSmallCommit(args[0] as Append[]);
+      this.#threadCalls === 0 &&
+      (method === 'changeGroups' || (method === 'commit' && isSmallCommit(args[0] as Append[])));
     const isQuick = isSmall && this.#smallMs <= SMALL_MS_MAX;
     const thread = isQuick ? undefined : this.#thread;
     const startMs = elapsedMs();

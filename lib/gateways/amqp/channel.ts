@@ -175,7 +175,9 @@ export class Channel {
   }
 
   async #call(method: PlainMethod): Promise<void> {
-    await this.#flush();
+    await this.#publisher.flush();
+    // A get writes the acks together with its claim.
+    await (method.name === 'basic.get' ? this.deliveries.flushUrgent() : this.deliveries.flush());
     // The embedded store serves reads without yielding, so pipelined calls would starve other connections.
     await this.#context.takeTurn();
     if (this.#failure !== undefined) return;
@@ -243,11 +245,6 @@ export class Channel {
       status: 200,
       ...Object.fromEntries(names),
     });
-  }
-
-  async #flush(): Promise<void> {
-    await this.#publisher.flush();
-    await this.deliveries.flush();
   }
 
   #selectMode(isTransactional: boolean): void {

@@ -209,6 +209,13 @@ export class Deliveries {
     await Promise.allSettled(this.#writes.keys());
   }
 
+  /** Like {@link flush}, but leaves out the acks that wait for others. They change no later delivery. */
+  async flushUrgent(): Promise<void> {
+    await Promise.allSettled(
+      [...this.#writes.values()].flatMap(({ done, flush }) => (flush ? [] : done)),
+    );
+  }
+
   /** Ends deliveries immediately. Acks that were already received still apply. */
   stop(): void {
     this.#isStopped = true;

@@ -7,7 +7,7 @@ import type { StreamSettings } from '../../core/log/settings.ts';
 import { quote } from '../../core/quote.ts';
 import { authorize, authorizeBinding } from '../../services/access/authorize.ts';
 import { callerOf } from '../../services/access/exclusive-queues.ts';
-import { declareQueue, describeQueue } from '../../services/queues/manage-queue.ts';
+import { countReady, declareQueue, describeQueue } from '../../services/queues/manage-queue.ts';
 import type { QueueEntry } from '../../services/queues/queue-catalog.ts';
 import { touchQueue } from '../../services/queues/sweep-queue.ts';
 import { purgeQueue } from '../../services/queues/take-waiting.ts';
@@ -124,7 +124,7 @@ export class QueueMethods {
   }
 
   async get(method: Method<'basic.get'>): Promise<void> {
-    const { client, transport, dispatchers, send } = this.#context;
+    const { client, components, transport, dispatchers, send } = this.#context;
     const run = async () => {
       await transport.drained();
       const target = await this.#load(method.queue, 'read');
@@ -133,10 +133,14 @@ export class QueueMethods {
           'NOT_IMPLEMENTED',
           'basic.get does not apply to streams; use basic.consume',
         );
-      const { messageCount } = await this.#status(target);
-      const delivery = transport.isOpen && (await dispatchers.of(target.queue).get());
+      const [delivery] = await Promise.all([
+        transport.isOpen && dispatchers.of(target.queue).get(),
+        this.#deliveries.flush(),
+      ]);
+      // The message is claimed, so it is sent even if the others cannot be counted.
+      const count = delivery && (await countReady(components, target.name).catch(() => 0));
       if (delivery)
-        this.#deliveries.sendGetOk(delivery, method.noAck, Math.max(messageCount - 1, 0));
+        this.#deliveries.sendGetOk(delivery, method.noAck, Math.min(count || 0, COUNT_MAX));
       else send({ name: 'basic.get-empty' });
     };
     client.lastGet = client.lastGet.then(run, run);

@@ -109,14 +109,18 @@ function notUtf8(fieldPath: string): LogError {
   );
 }
 
+/** A reviver takes ten times as long as the parser. Short text without such a number needs none. */
+const INEXACT_NUMBER = /(?:^|[:,[])\s*(?:-|\d+[.eE]|\d{16})/;
+const SHORT_CHARS_MAX = 1_024;
+
 /** Parses numbers with `exactNumber`. */
 export function parseExactJson(bytes: Uint8Array, fieldPath = 'the body'): unknown {
   requireJson(bytes, fieldPath);
   try {
-    return JSON.parse(
-      utf8Text(bytes, fieldPath),
-      (_name, value, context?: { readonly source?: string }) =>
-        typeof value === 'number' ? exactNumber(context?.source ?? '') : value,
+    const text = utf8Text(bytes, fieldPath);
+    if (text.length <= SHORT_CHARS_MAX && !INEXACT_NUMBER.test(text)) return JSON.parse(text);
+    return JSON.parse(text, (_name, value, context?: { readonly source?: string }) =>
+      typeof value === 'number' ? exactNumber(context?.source ?? '') : value,
     );
   } catch (cause) {
     // The text is valid, so the reviver overflowed the stack.

@@ -15,14 +15,18 @@ const NAME_END = NAME.subarray(1);
 const NAMES: ReadonlySet<string> = new Set([BLIND_COPIES]);
 const EMPTY_OBJECT_BYTES = '{}'.length;
 
-/** Caches the redacted form, because a chunk is read many times. */
+/** Searching a smaller chunk again is cheaper than remembering that it has no such header. */
+const SEARCHED_BYTES_MAX = 8 * 1024;
+
+/** Caches the result, because a chunk is read many times. */
 const shown = new WeakMap<StoredChunk, StoredChunk>();
 
 /** Returns the same chunk if it has no `BCC` header. */
 export function withoutBlindCopies(chunk: StoredChunk): StoredChunk {
-  if (!includes(chunk.records, NAME_END)) return chunk;
-  const visible = shown.get(chunk) ?? hide(chunk);
-  shown.set(chunk, visible);
+  const known = shown.get(chunk);
+  if (known !== undefined) return known;
+  const visible = includes(chunk.records, NAME_END) ? hide(chunk) : chunk;
+  if (visible !== chunk || chunk.records.length >= SEARCHED_BYTES_MAX) shown.set(chunk, visible);
   return visible;
 }
 

@@ -14,7 +14,7 @@ import { PARKED_PAGE } from '../../core/groups/plan-parking.ts';
 import type { Fields } from '../../core/log/field-table.ts';
 import type { StreamName } from '../../core/log/ids.ts';
 import { queueKind } from '../../core/policies/policy.ts';
-import { depthOf } from '../../core/queues/plan-sweep.ts';
+import { depthOf, readyCount } from '../../core/queues/plan-sweep.ts';
 import { queueId } from '../../core/queues/queue.ts';
 import {
   groupSettingsOf,
@@ -27,7 +27,7 @@ import { isCorrupt } from '../../ports/store-error.ts';
 import { authorizeDeadLetters, authorizeNewDeadLetters } from '../access/authorize.ts';
 import type { Components } from '../components.ts';
 import { timeOf } from '../groups/describe-group.ts';
-import { ignoreGone } from '../groups/load-group.ts';
+import { ignoreGone, loadGroup, queueReference, viewOfLanes } from '../groups/load-group.ts';
 import { retryGroupUpdate } from '../groups/save-change.ts';
 import { createWithPolicy, loadMatcher } from '../policies/match-policies.ts';
 import { type PushState, pushStateOf } from '../push/push-state.ts';
@@ -246,6 +246,12 @@ export async function describeQueue(
   const push = await pushStateOf(components, [snapshot.loaded]);
   const counts = await countQueue(components, snapshot);
   return { ...entry, ...counts, ...(damage && { damage }), ...(push && { push }) };
+}
+
+/** Much cheaper than a description, and as exact right after a receive. */
+export async function countReady(components: Components, name: StreamName): Promise<number> {
+  const loaded = await loadGroup(components, queueReference(name));
+  return Math.max(readyCount(await viewOfLanes(components, loaded)), 0);
 }
 
 export async function countQueue(

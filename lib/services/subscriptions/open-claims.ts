@@ -121,6 +121,13 @@ export class OpenClaims {
     };
   }
 
+  /** Writes the waiting acks if each closes its claim, so that waiting would save no write. */
+  flushFinished(): void {
+    const acks = this.#pending.get('ack') ?? [];
+    if (acks.every(({ claim }) => claim.settling === claim.receipts.size))
+      this.#delayedWrite?.flush?.();
+  }
+
   /** For a deleted queue. Later settlements do nothing. */
   clear(): void {
     this.#claims.clear();
@@ -159,12 +166,18 @@ export class OpenClaims {
   }
 
   #delayWrite(): Write {
-    const waiting = new AbortController();
-    const done = this.#components.clock.wait(ACK_DELAY_MS, waiting.signal).then(() => {
-      this.#delayedWrite = undefined;
-      return this.flush();
-    });
-    return { done, flush: () => waiting.abort() };
+    const { promise: done, resolve } = Promise.withResolvers<void>();
+    const write: Write = {
+      done,
+      flush: () => {
+        if (this.#delayedWrite !== write) return;
+        this.#delayedWrite = undefined;
+        cancel();
+        resolve(this.flush());
+      },
+    };
+    const cancel = this.#components.clock.alarm(ACK_DELAY_MS, () => write.flush?.());
+    return write;
   }
 
   async #write(): Promise<void> {

@@ -246,6 +246,8 @@ class QueueDispatcher<Message> {
       if (this.#claims.needsFlush) await this.#claims.flush();
       const max = this.#credit();
       if (max === 0) break;
+      // A store may sync them together with the next claim.
+      this.#claims.flushFinished();
       this.#round = this.#distribute(max).catch((error) => {
         // At the limit of claims, the next round waits again.
         if (!(error instanceof LogError && error.code === 'too_many_claims')) this.#failAll(error);

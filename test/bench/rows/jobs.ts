@@ -26,7 +26,7 @@ export async function* measureJobs({ folder, under }, { quick, peers, only }) {
     const server = await starting().catch((error) =>
       error instanceof Missing ? { missing: error, end() {} } : Promise.reject(error),
     );
-    return started.adopt(server, () => server.end());
+    return started.adopt(server, () => server.end('SIGTERM'));
   };
   const flags = ['--amqp-port=0'];
   const servers = {
@@ -89,7 +89,8 @@ function backlogTrial({ publish, round, close }) {
   };
 }
 
-const times = (count, make) => Promise.all(Array.from({ length: count }, (_, index) => make(index)));
+const times = (count, make) =>
+  Promise.all(Array.from({ length: count }, (_, index) => make(index)));
 const sum = (counts) => counts.reduce((total, count) => total + count, 0);
 
 async function httpTrial({ port }, name, { workers, together }) {
@@ -97,14 +98,17 @@ async function httpTrial({ port }, name, { workers, together }) {
   const call = async (method, action, json) => {
     const connection = await RawConnection.open(port);
     const body = Buffer.from(JSON.stringify(json));
-    await connection.send(encodeRequest({ method, path: path + action, contentType: 'application/json', body }));
+    await connection.send(
+      encodeRequest({ method, path: path + action, contentType: 'application/json', body }),
+    );
     connection.close();
   };
   await call('PUT', '', {});
   const connections = await times(workers, () => RawConnection.open(port));
   return backlogTrial({
     publish: (texts) => call('POST', '/messages', { messages: texts.map((text) => ({ text })) }),
-    round: async () => (await work({ connections, path, max: 1, seconds: SECONDS, together })).messages,
+    round: async () =>
+      (await work({ connections, path, max: 1, seconds: SECONDS, together })).messages,
     async close() {
       for (const connection of connections) connection.close();
       await call('POST', '/purge', {});
@@ -118,14 +122,24 @@ async function redisTrial({ port }, name, workers) {
   async function take(index, endMs) {
     let count = 0;
     for (; performance.now() < endMs; count++) {
-      const streams = await clients[index].xreadgroup('GROUP', 'g', `w${index}`, 'COUNT', 1, 'STREAMS', name, '>');
+      const streams = await clients[index].xreadgroup(
+        'GROUP',
+        'g',
+        `w${index}`,
+        'COUNT',
+        1,
+        'STREAMS',
+        name,
+        '>',
+      );
       if (!streams) break;
       await clients[index].xack(name, 'g', streams[0][1][0][0]);
     }
     return count;
   }
   return backlogTrial({
-    publish: (texts) => clients[0].pipeline(texts.map((text) => ['xadd', name, '*', 'd', text])).exec(),
+    publish: (texts) =>
+      clients[0].pipeline(texts.map((text) => ['xadd', name, '*', 'd', text])).exec(),
     round: async (endMs) => sum(await times(workers, (index) => take(index, endMs))),
     close: () => times(workers, (index) => clients[index].disconnect()),
   });
@@ -141,7 +155,8 @@ async function amqpTrial({ amqpUrl }, name, { workers, take }) {
   });
   return backlogTrial({
     publish(texts) {
-      for (const text of texts) channels[0].sendToQueue(name, Buffer.from(text), { persistent: true });
+      for (const text of texts)
+        channels[0].sendToQueue(name, Buffer.from(text), { persistent: true });
       return channels[0].waitForConfirms();
     },
     round: async (endMs) => sum(await times(workers, (index) => channels[index].workUntil(endMs))),

@@ -17,7 +17,7 @@ const BATCH = 1_000;
 const WORKERS = 4;
 const BODY_BYTES = 256;
 
-export async function* measureQueues({ folder, under }, { quick, peers }) {
+export async function* measureQueues({ folder, under }, { quick, peers, only }) {
   const deep = quick ? 100_000 : 1_000_000;
   const contenders = {
     varve,
@@ -26,6 +26,7 @@ export async function* measureQueues({ folder, under }, { quick, peers }) {
     ...(peers && { rabbitmq, Redis: redis }),
   };
   for (const [index, [contender, start]] of Object.entries(contenders).entries()) {
+    if (!`queues of ${contender}`.includes(only)) continue;
     const own = `${folder}/queues-${index}`;
     await mkdir(own);
     let server = null;
@@ -42,7 +43,7 @@ export async function* measureQueues({ folder, under }, { quick, peers }) {
       if (!(error instanceof Missing)) throw error;
       yield { row: 'queues', contender, figures: {}, missing: error.message };
     } finally {
-      await server?.end();
+      await server?.end('SIGTERM');
     }
   }
 }

@@ -5,6 +5,7 @@
 import { LRUCache } from 'lru-cache';
 import type { GroupChange } from '../../../core/groups/group-change.ts';
 import { fitsOneWrite } from '../../../core/groups/group-change.ts';
+import type { GroupState } from '../../../core/groups/group-state.ts';
 import { type GroupView, viewAfter } from '../../../core/groups/group-view.ts';
 import { joinChanges } from '../../../core/groups/join-changes.ts';
 import type { ReceiveStep } from '../../../core/groups/plan-receive.ts';
@@ -135,7 +136,8 @@ export class ReceiveBatcher {
       // Joined changes are one write, which advances the rows version once.
       const rowsVersion = snapshot.view.state.rowsVersion + (change.rows?.length ? 1 : 0);
       // Cache the planned state. The returned state may be newer than the rows, which PROTOCOL R15 forbids.
-      this.#cache(snapshot, { ...planned.view, state: { ...planned.view.state, rowsVersion } });
+      const cached = withoutAcknowledged({ ...planned.view.state, rowsVersion }, state);
+      this.#cache(snapshot, { ...planned.view, state: cached });
       // Not awaited: reading one claim's messages must not delay the next batch.
       for (const receive of planned.receives) void receive.saved(view);
       return isStale;
@@ -208,6 +210,17 @@ function keepingOrder({ settings, state }: GroupView, change: GroupChange): Grou
   const isClaiming = claims.some(({ before }) => before === undefined);
   if (settings.mode !== 'single_active' || !isClaiming || !structure) return change;
   return { ...change, structure: { ...structure, rowsVersion: state.rowsVersion } };
+}
+
+/** Acks bypass the batcher, and the claims that they have closed would slow down every plan. */
+function withoutAcknowledged(planned: GroupState, written: GroupState): GroupState {
+  const isSame = (['epoch', 'version', 'rowsVersion'] as const).every(
+    (field) => planned[field] === written[field],
+  );
+  if (!isSame || planned.claims.size === written.claims.size) return planned;
+  const claims = new Map(planned.claims);
+  for (const n of claims.keys()) if (!written.claims.has(n)) claims.delete(n);
+  return { ...planned, claims };
 }
 
 /** Returns undefined if the combined change would not fit in one write. */
