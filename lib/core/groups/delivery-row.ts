@@ -12,6 +12,7 @@ import {
   firstOf,
   fromOffset,
   type OffsetRuns,
+  type Run,
   unionOf,
 } from './offset-runs.ts';
 
@@ -129,7 +130,9 @@ export function rowOffset({ runs }: Pick<DeliveryRow, 'runs'>): Offset {
 
 /** Flattens instead of spreading, because the row count can exceed the argument limit. */
 export function runsOfRows(rows: readonly Pick<DeliveryRow, 'runs'>[]): OffsetRuns {
-  return unionOf(rows.flatMap(({ runs }) => runs));
+  const all: Run[] = [];
+  for (const { runs } of rows) for (const run of runs) all.push(run);
+  return unionOf(all);
 }
 
 export function countOfRows(rows: readonly Pick<DeliveryRow, 'runs'>[]): number {

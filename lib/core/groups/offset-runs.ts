@@ -55,9 +55,11 @@ export function hasOffset(runs: OffsetRuns, target: number): boolean {
   return run !== undefined && run.first <= target;
 }
 
-/** Index of the first run that ends after the offset, or `runs.length`. */
-function findRunIndex(runs: OffsetRuns, target: number): number {
-  let [low, high] = [0, runs.length];
+/** Index of the first run that ends after the offset, or `runs.length`. It is not below `from`, and often close to it. */
+function findRunIndex(runs: OffsetRuns, target: number, from = 0): number {
+  const near = runs[from + 1];
+  let low = from;
+  let high = near !== undefined && endOf(near) > target ? from + 1 : runs.length;
   while (low < high) {
     const middle = (low + high) >>> 1;
     if (endOf(runAt(runs, middle)) > target) high = middle;
@@ -70,9 +72,16 @@ function findRunIndex(runs: OffsetRuns, target: number): number {
 export function unionOf(...sets: readonly (readonly Run[])[]): OffsetRuns {
   const builder = new RunsBuilder();
   const all: Run[] = [];
+  let [last, isSorted] = [0, true];
   // Several times faster than `flat`.
-  for (const set of sets) for (const run of set) all.push(run);
-  all.sort((a, b) => a.first - b.first);
+  for (const set of sets) {
+    for (const run of set) {
+      isSorted &&= last <= run.first;
+      last = run.first;
+      all.push(run);
+    }
+  }
+  if (!isSorted) all.sort((a, b) => a.first - b.first);
   for (const run of all) builder.add(run.first, endOf(run));
   return builder.runs;
 }
@@ -80,9 +89,10 @@ export function unionOf(...sets: readonly (readonly Run[])[]): OffsetRuns {
 export function without(runs: OffsetRuns, others: OffsetRuns): OffsetRuns {
   if (!mayOverlap(runs, others)) return runs;
   const builder = new RunsBuilder();
+  let at = 0;
   for (const run of runs) {
     let first: number = run.first;
-    const at = findRunIndex(others, first);
+    at = findRunIndex(others, first, at);
     for (let next = at; next < others.length && runAt(others, next).first < endOf(run); next++) {
       const other = runAt(others, next);
       builder.add(first, other.first);

@@ -1,9 +1,16 @@
 /** The delivery order of a queue: by priority, then by offset, whether or not a message was requeued (SPEC Q2, Q3). */
-import { asOpenRow, type DeliveryRow, FRESH, runsOfRows } from '../groups/delivery-row.ts';
+import {
+  asOpenRow,
+  type DeliveryRow,
+  FRESH,
+  rowOffset,
+  runsOfRows,
+} from '../groups/delivery-row.ts';
 import { type GroupChange, rowChanges } from '../groups/group-change.ts';
 import { type GroupView, idleRows, scannedTo, unscannedRuns } from '../groups/group-view.ts';
 import {
   common,
+  countOf,
   endOfRuns,
   type OffsetRuns,
   type Run,
@@ -34,12 +41,13 @@ export function waitingRuns(
 ): readonly WaitingRun[] {
   const due = parked.filter(({ rank, dueMs }) => rank === undefined || dueMs <= untilMs);
   const rows = [...idleRows(view), ...due.map((row) => ({ row, runs: row.runs }))];
-  return [
-    ...rows.flatMap(({ row, runs }) =>
-      runs.map(({ first, count }) => ({ first, count, rank: row.rank ?? row.dueMs, row })),
-    ),
-    ...unscannedRuns(view).map((run) => ({ ...run, rank: LAST_RANK })),
-  ].sort((a, b) => a.rank - b.rank || a.first - b.first);
+  // Several times faster than `flatMap`.
+  const waiting: WaitingRun[] = [];
+  for (const { row, runs } of rows)
+    for (const { first, count } of runs)
+      waiting.push({ first, count, rank: row.rank ?? row.dueMs, row });
+  for (const run of unscannedRuns(view)) waiting.push({ ...run, rank: LAST_RANK });
+  return waiting.sort((a, b) => a.rank - b.rank || a.first - b.first);
 }
 
 /** The first `max` messages, or fewer if one write could not change all their rows. */
@@ -53,7 +61,7 @@ export function leadingRuns(
   let left = max;
   for (const run of waiting) {
     if (left <= 0 || rows.add(run.row).size > rowsMax) break;
-    taken.push({ ...run, count: Math.min(run.count, left) });
+    taken.push(run.count <= left ? run : { ...run, count: left });
     left -= run.count;
   }
   return taken;
@@ -76,7 +84,7 @@ export function planQueueRows(view: GroupView, max: number): GroupChange | undef
     const page = due.slice(0, PARKED_PAGE);
     return { structure: nextStructure(view), rows: rowChanges(page, page.map(ranked)) };
   }
-  const waiting = waitingRuns(view, parked);
+  const waiting = waitingRuns(view, leadingRows(parked, Math.max(max, UNPARKED_MIN)));
   const next = leadingRuns(waiting, max);
   if (next.some(({ row }) => row?.isParked)) {
     const needed = new Set(
@@ -97,6 +105,19 @@ export function planQueueRows(view: GroupView, max: number): GroupChange | undef
     structure: { ...nextStructure(view), ...scannedTo(view.state, endOfRuns(fresh)) },
     rows: [{ after: waitingRow(view, unionOf(fresh)) }],
   };
+}
+
+/** The parked rows that can have one of the first `count` messages. Expanding the others into runs would be wasted. */
+function leadingRows(parked: readonly DeliveryRow[], count: number): readonly DeliveryRow[] {
+  let [left, rank, end] = [count, -1, 0];
+  return parked.filter((row) => {
+    // Retries follow in order of time.
+    if (row.rank !== undefined) return true;
+    if (left <= 0) return row.dueMs === rank && rowOffset(row) < end;
+    end = Math.max(row.dueMs === rank ? end : 0, endOfRuns(row.runs));
+    [left, rank] = [left - countOf(row.runs), row.dueMs];
+    return true;
+  });
 }
 
 /** Ends the row's wait for a retry. */

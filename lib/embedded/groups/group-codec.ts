@@ -4,7 +4,7 @@
  */
 import type { DeliveryRow, RowPart } from '../../core/groups/delivery-row.ts';
 import type { Claim, GroupState, Member } from '../../core/groups/group-state.ts';
-import { type OffsetRuns, runOf, unionOf } from '../../core/groups/offset-runs.ts';
+import { type OffsetRuns, unionOf } from '../../core/groups/offset-runs.ts';
 import { offset } from '../../core/log/ids.ts';
 import {
   decodeGap,
@@ -211,6 +211,5 @@ function encodeRuns(runs: OffsetRuns): RunsText {
 
 /** Normalizes the runs, because callers assume that they are sorted and disjoint. */
 function decodeRuns(runs: RunsText): OffsetRuns {
-  const decoded = runs.flatMap(([first, count]) => runOf(offset(first), first + count));
-  return decoded.length === 1 ? decoded : unionOf(decoded);
+  return unionOf(runs.map(([first, count]) => ({ first: offset(first), count })));
 }

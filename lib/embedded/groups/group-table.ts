@@ -60,6 +60,8 @@ export class GroupTable {
   readonly #number: StatementSync;
   readonly #lane: StatementSync;
   readonly #dueRows: StatementSync;
+  /** By stored text. The next page usually has most of them again. */
+  #lastDue = new Map<string, DeliveryRow>();
 
   constructor(database: DatabaseSync) {
     this.#byName = database.prepare(
@@ -115,7 +117,10 @@ export class GroupTable {
   }
 
   dueRows(no: number, limit: number, fromMs = 0): readonly DeliveryRow[] {
-    return this.#dueRows.all(no, fromMs, limit).map((row) => decodeRow(textOf(row, 'content')));
+    const texts = this.#dueRows.all(no, fromMs, limit).map((row) => textOf(row, 'content'));
+    const rows = texts.map((text) => [text, this.#lastDue.get(text) ?? decodeRow(text)] as const);
+    this.#lastDue = new Map(rows);
+    return rows.map(([, row]) => row);
   }
 
   byName(id: StreamId, name: GroupName): GroupRow | undefined {

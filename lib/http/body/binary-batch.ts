@@ -9,7 +9,7 @@ import { invalid, LogError } from '../../services/shared/log-error.ts';
 import { type Frame, readFrames } from '../../wire/frame.ts';
 import { decodeRecord, scanPlainRecords, type WireRecord } from '../../wire/record.ts';
 import { Malformed, VarintReader } from '../../wire/varint.ts';
-import { requireJson } from './json-body.ts';
+import { type JsonObject, requireJson } from './json-body.ts';
 import { parseHeaders, parseProperties } from './message-object.ts';
 import { PublishBuilder } from './publish-builder.ts';
 import type { ParsedPublish } from './publish-options.ts';
@@ -56,13 +56,14 @@ function plainFrame(source: Uint8Array): BuiltBatch | undefined {
 
 function addFrame(builder: BatchBuilder, frame: Frame, firstIndex: number): number {
   const reader = new VarintReader(frame.records);
+  const known: KnownProperties = new Map();
   for (let index = 0; index < frame.count; index++) {
     const fieldPath = `messages[${firstIndex + index}]`;
     const id = frame.publishingIds?.[index];
     const record = decodeRecord(reader);
     if (record.exchange)
       throw new Malformed(`record before ${reader.position} has unknown form bits`);
-    addRecord(builder, { record, id }, fieldPath);
+    addRecord(builder, { record, id, known }, fieldPath);
   }
   if (reader.position < frame.records.length) {
     throw new Malformed(`a frame holds more than its ${frame.count} records`);
@@ -70,9 +71,19 @@ function addFrame(builder: BatchBuilder, frame: Frame, firstIndex: number): numb
   return firstIndex + frame.count;
 }
 
+/** By their text. The messages of a batch often have the same few. */
+type KnownProperties = Map<string, JsonObject>;
+const KNOWN_MAX = 64;
+
+interface FramedRecord {
+  readonly record: WireRecord;
+  readonly id: number | undefined;
+  readonly known: KnownProperties;
+}
+
 function addRecord(
   builder: BatchBuilder,
-  { record, id }: { readonly record: WireRecord; readonly id: number | undefined },
+  { record, id, known }: FramedRecord,
   fieldPath: string,
 ): void {
   const { body, contentType, key, routingKey, headers, properties } = record;
@@ -84,7 +95,7 @@ function addRecord(
       ...(key && { key: text(key, `${fieldPath}.key`) }),
       ...(routingKey && { routingKey: text(routingKey, `${fieldPath}.routing_key`) }),
       ...(headers && { headers: headersOf(headers, `${fieldPath}.headers`) }),
-      ...(properties && { properties: propertiesOf(properties, `${fieldPath}.properties`) }),
+      ...(properties && { properties: propertiesOf(properties, `${fieldPath}.properties`, known) }),
       ...(id !== undefined && { publishingId: id }),
     },
     fieldPath,
@@ -101,7 +112,13 @@ function headersOf(bytes: Uint8Array, fieldPath: string) {
   return parseHeaders(bytes, fieldPath);
 }
 
-function propertiesOf(bytes: Uint8Array, fieldPath: string) {
+function propertiesOf(bytes: Uint8Array, fieldPath: string, known: KnownProperties): JsonObject {
+  const { buffer, byteOffset, length } = bytes;
+  const key = known.size < KNOWN_MAX && Buffer.from(buffer, byteOffset, length).toString('latin1');
+  const earlier = key === false ? undefined : known.get(key);
+  if (earlier) return earlier;
   requireJson(bytes, fieldPath);
-  return parseProperties(bytes, fieldPath);
+  const parsed = parseProperties(bytes, fieldPath);
+  if (key !== false) known.set(key, parsed);
+  return parsed;
 }

@@ -65,6 +65,7 @@ export class BatchBuilder {
   readonly #records: WireRecord[] = [];
   readonly #ids: (number | undefined)[] = [];
   readonly #delayed: DelayRequest[] = [];
+  readonly #properties: EncodedProperties = new Map();
   #bytes = 0;
   #jsonChecked = true;
   #hasIds = false;
@@ -78,7 +79,7 @@ export class BatchBuilder {
   add(input: MessageInput, path: string): void {
     if (this.#records.length >= MESSAGES_PER_REQUEST_MAX) throw tooManyMessages();
 
-    const record = buildRecord(input, path);
+    const record = buildRecord(input, path, this.#properties);
     const bytes = recordBytes(record);
     const headersBytes = record.headers?.length ?? 0;
     const error =
@@ -131,9 +132,16 @@ export function bodyBatch(body: Uint8Array, contentType: string): Batch {
   return { count: 1, records, bytes: body.length, jsonChecked: true };
 }
 
-function buildRecord(input: MessageInput, path: string): WireRecord {
+/** Messages that share their properties pass the same object. */
+type EncodedProperties = Map<JsonObject, Uint8Array | undefined>;
+const ENCODED_PROPERTIES_MAX = 64;
+
+function buildRecord(input: MessageInput, path: string, encoded: EncodedProperties): WireRecord {
   const headers = input.headers && storedHeaders(input.headers, path, input.amqp !== undefined);
-  const properties = input.properties && storedProperties(input.properties, path);
+  const properties =
+    input.properties && (encoded.get(input.properties) ?? storedProperties(input.properties, path));
+  if (input.properties && encoded.size < ENCODED_PROPERTIES_MAX)
+    encoded.set(input.properties, properties);
   return {
     body: input.body,
     contentType: input.contentType,
