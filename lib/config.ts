@@ -5,7 +5,11 @@ import type { AccessConfig, UsersConfig } from './access-config.ts';
 import { AccessConfigError, parseAccessConfig, parseOrigins, vhostOf } from './access-config.ts';
 import { DIALECTS, type Dialect } from './core/amqp/dialect.ts';
 import { parseDuration } from './core/log/duration.ts';
-import { LARGE_BODY_BYTES_MAX, MESSAGE_BYTES_MAX } from './core/log/limits.ts';
+import {
+  LARGE_BODY_BYTES_MAX,
+  MESSAGE_BYTES_MAX,
+  RABBITMQ_BODY_BYTES_MAX,
+} from './core/log/limits.ts';
 import { type PushConfig, parsePushConfig } from './push-config.ts';
 import {
   parseLinger,
@@ -57,7 +61,7 @@ const portSchema = z
   .refine((port) => port <= 65_535, 'must be a number from 0 to 65535 (0 takes a free one)');
 
 const SIZE_SYNTAX = /^([0-9]{1,9}) ?(?:([km])i?)?b?$/i;
-const SIZE_RULE = 'must be from 1MiB to 16MiB, such as 4MiB or 4194304';
+const SIZE_RULE = 'must be from 1MiB to 32MiB, such as 16MiB or 16777216';
 
 const messageSizeSchema = z
   .string()
@@ -144,7 +148,7 @@ function gatewaySettings({
   'mqtt-session-expiry': mqttExpiryMs,
   'amqp-port': amqpPort,
   'amqp-dialect': amqpDialect,
-  'amqp-max-message-size': size = amqpDialect === 'rabbitmq' ? LARGE_BODY_BYTES_MAX : undefined,
+  'amqp-max-message-size': size = amqpDialect === 'rabbitmq' ? RABBITMQ_BODY_BYTES_MAX : undefined,
 }: z.infer<typeof schema>): Partial<ServerConfig> {
   return {
     ...(amqpPort !== undefined && { amqpPort }),

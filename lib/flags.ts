@@ -26,7 +26,7 @@ export const SERVER_FLAGS = {
   host: text('address', 'address to listen on (VARVE_HOST, default 127.0.0.1)'),
   'amqp-port': text('number', 'also serve AMQP 0-9-1, usually on 5672 (VARVE_AMQP_PORT)'),
   'amqp-dialect': text('name', 'lavinmq or rabbitmq (VARVE_AMQP_DIALECT, default lavinmq)'),
-  'amqp-max-message-size': text('size', 'for queues, up to 16MiB (VARVE_AMQP_MAX_MESSAGE_SIZE)'),
+  'amqp-max-message-size': text('size', 'for queues, up to 32MiB (VARVE_AMQP_MAX_MESSAGE_SIZE)'),
   'mqtt-port': text('number', 'also serve MQTT 3.1.1, usually on 1883 (VARVE_MQTT_PORT)'),
   'mqtt-session-expiry': text(
     'time',

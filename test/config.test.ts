@@ -33,6 +33,21 @@ test('an argument goes before its environment variable', () => {
   });
 });
 
+test('AM19: the size of AMQP messages follows the dialect, unless it is set', () => {
+  const sizeOf = (flags: object) => {
+    const parsed = parse(flags);
+    return parsed.config?.amqpBodyBytesMax ?? parsed.reason;
+  };
+  const flag = 'amqp-max-message-size';
+
+  expect(sizeOf({ 'amqp-dialect': 'rabbitmq' })).toBe(16 * 2 ** 20);
+  for (const size of ['2MiB', '2 mb', '2048k', '2097152'])
+    expect(sizeOf({ 'amqp-dialect': 'rabbitmq', [flag]: size })).toBe(2 * 2 ** 20);
+  for (const size of ['33MiB', '512KiB', 'large'])
+    expect(sizeOf({ [flag]: size })).toContain('from 1MiB to 32MiB');
+  expect(sizeOf({ 'amqp-dialect': 'activemq' })).toBe('--amqp-dialect must be lavinmq or rabbitmq');
+});
+
 describe('the address', () => {
   test.each(['127.0.0.1', '::1', 'localhost'])('A6: may be loopback: %s', (host) => {
     expect(parse({ host })).toEqual({ kind: 'ok', config: { ...DEFAULTS, host } });

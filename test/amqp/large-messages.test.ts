@@ -4,7 +4,7 @@ import { describe, expect, test } from 'vitest';
 import { UploadTurns } from '../../lib/gateways/amqp/upload-turns.ts';
 import { createApp } from '../../lib/http/app.ts';
 import { HOOK, pushing } from '../support/push/pushing.ts';
-import { codeOf, drain, passSeconds, runningApi, send, startBroker } from './broker.ts';
+import { codeOf, passSeconds, runningApi, send, startBroker } from './broker.ts';
 
 const MIB = 1024 * 1024;
 const LARGE = randomBytes(MIB + 1);
@@ -37,13 +37,18 @@ describe.each(['embedded', 'aws'])('%s', (store) => {
     await send(ch, { exchange: 'later', headers: { 'x-delay': 1_000 } }, ['a', largest, 'b']);
     await passSeconds(api, 2);
     await api.release();
-    await api.clock.advance(30 * 60_000);
+    // Fills the segment. Without a folder, the embedded store does not pack it.
+    if (store === 'aws') await send(ch, 'q', Array(4).fill(Buffer.alloc(16 * MIB)));
+    await api.clock.advance(60_000);
     await api.maintain();
+    const { streamId } = await api.components.log.tail('q');
+    const [oldest] = await api.components.log.segments({ streamId, from: 0, limit: 1 });
+    expect(oldest).toMatchObject({ state: store === 'aws' ? 'packed' : 'active' });
 
     const other = await (await startBroker(api)).open();
     expect(String((await other.get('q', { noAck: true })).content)).toBe('a');
     other.reject(await other.get('q'), false);
-    expect(await drain(other, 'q')).toBe('b');
+    expect(String((await other.get('q')).content)).toBe('b');
     const { messages } = (await api.call('POST /v1/queues/dead/receive')).json();
     expect(messages[0].base64 === largest.toString('base64')).toBe(true);
   });

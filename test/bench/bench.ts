@@ -11,19 +11,19 @@ import { parseArgs } from 'node:util';
 import { drawChart } from './chart.ts';
 import { compareReports } from './compare.ts';
 import { startAll } from './contenders/start-all.ts';
-import { loadBodies } from './messages.ts';
+import { loadBodies, randomBodies } from './messages.ts';
 import { pinSides } from './pinning.ts';
 import { describeRun, formatResult, loadReport, type Result, saveReport } from './results.ts';
 import { measureAmqp } from './rows/amqp.ts';
 import { CROWD_ROWS } from './rows/crowds.ts';
 import { measureExpiries } from './rows/expiries.ts';
-import { measureFunctionStart } from './rows/function-start.ts';
+import { measureColdPublish, measureFunctionStart } from './rows/function-start.ts';
 import { measureJobs } from './rows/jobs.ts';
 import { measureMqtt } from './rows/mqtt.ts';
 import { measurePackageMemory } from './rows/package-memory.ts';
 import { measurePush } from './rows/push.ts';
 import { measureQueues } from './rows/queues.ts';
-import { runRows } from './run-rows.ts';
+import { RANDOM, runRows } from './run-rows.ts';
 import { describeInjected, runSimulated, SIMULATED_SEED } from './simulated-aws/run-simulated.ts';
 
 const USAGE = `npm run bench -- [--only WORDS] [--json FILE] [--quick] [--no-peers]
@@ -55,6 +55,16 @@ const QUICK = {
 /** One publish takes 70 ms, so a shorter run has too few samples for a 99th percentile. */
 const SIMULATED = { seed: SIMULATED_SEED, scale: 1, seconds: 15, warmUp: 300 };
 const SIMULATED_QUICK = { ...SIMULATED, seconds: 2, warmUp: 100 };
+
+/** Rows that start their own servers and peers. */
+const GROUPS = {
+  amqp: measureAmqp,
+  mqtt: measureMqtt,
+  jobs: measureJobs,
+  queues: measureQueues,
+  expiries: measureExpiries,
+  push: measurePush,
+};
 
 async function main(): Promise<void> {
   const { values, positionals } = parseArgs({
@@ -112,29 +122,28 @@ async function measure(values: Wanted & { readonly peers: boolean }): Promise<vo
   const pinning = pinSides();
   const run = describeRun(pinning.text);
   process.stdout.write(`Node ${run.node}, ${run.machine}, ${run.pinning}, load ${run.load}\n`);
-  const bodies = await loadBodies();
-  const field = await startAll({
-    folder,
-    bodies,
-    under: pinning.under,
-    withPeers: values.peers,
-  });
   try {
-    const compared = await runRows(field, {
-      ...(values.quick ? QUICK : FULL),
-      only: values.only,
-      tell,
-      progress,
-    });
-    const results = [...compared, ...(await runStandalone(values.only))];
-    for (const [name, measureRows] of Object.entries({
-      amqp: measureAmqp,
-      mqtt: measureMqtt,
-      jobs: measureJobs,
-      queues: measureQueues,
-      expiries: measureExpiries,
-      push: measurePush,
-    })) {
+    const options = { ...(values.quick ? QUICK : FULL), only: values.only, tell, progress };
+    const results = [];
+    const isBulk = ['batches of 1 000 x 1 KiB', 'catch-up of 1 KiB messages'].some((row) =>
+      `${row}${RANDOM}, binary`.includes(values.only),
+    );
+    const isOwnGroup = Object.keys(GROUPS).some((name) => `${values.only} `.startsWith(`${name} `));
+    for (const bodies of isOwnGroup
+      ? []
+      : [await loadBodies(), ...(isBulk ? [randomBodies()] : [])]) {
+      const own = await mkdtemp(join(folder, 'field-'));
+      const field = await startAll({
+        folder: own,
+        bodies,
+        under: pinning.under,
+        withPeers: values.peers,
+      });
+      results.push(...(await runRows(field, options).finally(() => field.end())));
+      await rm(own, { recursive: true });
+    }
+    results.push(...(await runStandalone(values.only)));
+    for (const [name, measureRows] of Object.entries(GROUPS)) {
       if (!name.includes(values.only) && !values.only.startsWith(`${name} `)) continue;
       for await (const result of measureRows({ folder, under: pinning.under }, values)) {
         results.push(result);
@@ -143,7 +152,6 @@ async function measure(values: Wanted & { readonly peers: boolean }): Promise<vo
     }
     if (values.json !== undefined) await saveReport(values.json, { ...run, results });
   } finally {
-    await field.end();
     await rm(folder, { recursive: true, force: true });
   }
 }
@@ -152,6 +160,7 @@ async function measure(values: Wanted & { readonly peers: boolean }): Promise<vo
 async function runStandalone(only: string) {
   const rows = {
     'function start': measureFunctionStart,
+    'cold function, first publish to the emulator': measureColdPublish,
     ...(process.platform === 'linux' && {
       'memory of the idle package': measurePackageMemory,
       ...CROWD_ROWS,

@@ -1,4 +1,5 @@
 /** The published messages: earthquakes (USGS, public domain), each padded to exactly 1 KiB of JSON. */
+import { randomBytes } from 'node:crypto';
 import { loadQuakes } from '../demo/quakes.ts';
 
 export const SMALL_BYTES = 256;
@@ -14,6 +15,11 @@ export async function loadBodies(): Promise<readonly string[]> {
   return Array.from({ length: BATCH }, (_, index) =>
     fill(quakes.body(index), quakes.body(index + 1)),
   );
+}
+
+/** Bodies that no server can compress. Only binary formats can carry them. */
+export function randomBodies(): readonly Buffer[] {
+  return Array.from({ length: BATCH }, () => randomBytes(LARGE_BYTES));
 }
 
 /** Pads with text from the next earthquake, so that the body compresses like real data. */

@@ -5,7 +5,7 @@ import type { RowOptions } from './load.ts';
 import { memoryOf } from './memory.ts';
 import type { Result } from './results.ts';
 import { describeFailure, type Entry, type RoundOptions, runRounds } from './rounds.ts';
-import { fillUp, measureBatches } from './rows/batches.ts';
+import { batchesTrial, fillUp } from './rows/batches.ts';
 import { catchUpTrial, jsonParseTrial } from './rows/catch-up.ts';
 import { measureDelayed } from './rows/delayed.ts';
 import { measureFilteredHistory } from './rows/filtered-history.ts';
@@ -42,6 +42,7 @@ type Step = { readonly row: string; readonly contender: string; run(): Promise<F
 type Comparison = RoundOptions & { readonly entries: readonly Entry[] };
 
 const FILL_SECONDS_MAX = 30;
+export const RANDOM = ' of random bytes';
 
 export async function runRows(field: Field, options: RunOptions): Promise<readonly Result[]> {
   const results: Result[] = [];
@@ -49,7 +50,8 @@ export async function runRows(field: Field, options: RunOptions): Promise<readon
     results.push(result);
     options.tell(result);
   };
-  for (const step of steps(field, options)) {
+  const isText = typeof field.place.bodies[0] === 'string';
+  for (const step of isText ? steps(field, options) : bulkComparisons(field, options, RANDOM)) {
     const measured =
       'entries' in step ? await compare(step, options) : await runStep(step, field, options);
     measured.forEach(add);
@@ -98,16 +100,7 @@ function* steps(field: Field, options: RunOptions): Generator<Step | Comparison>
     contender: varve.name,
     run: () => measureReadsBeside(varve, varve.port ?? 0, options),
   };
-  for (const contender of all) {
-    for (const form of contender.batchForms) {
-      yield {
-        row: `batches of 1 000 x 1 KiB, ${form}`,
-        contender: contender.name,
-        run: () => measureBatches(contender, form, options),
-      };
-    }
-  }
-  yield catchUpComparison(field, options);
+  yield* bulkComparisons(field, options, '');
   for (const followers of [1, 100]) yield followerComparison(field, followers, options);
   yield* all.map((contender) => memoryStep('memory loaded', contender));
   yield {
@@ -181,9 +174,9 @@ function publishRounds({ rounds }: RunOptions): RoundOptions {
 function* publishComparisons({ varve, baselines, peers }: Field, options: RunOptions) {
   for (const lanes of [1, 64, 256]) {
     const row = `single publishes of 256 B, ${lanes} in flight`;
-    const entries = [...baselines, varve, ...peers].map((one) =>
-      entryOf(one, row, async () => singlesTrial(await one.singles(lanes))),
-    );
+    const entries = [...baselines, varve, ...peers]
+      .filter(({ singles }) => singles)
+      .map((one) => entryOf(one, row, async () => singlesTrial(await one.singles(lanes))));
     yield { entries, ...publishRounds(options) };
   }
   const row = 'client publish() of 256 B, 256 in flight';
@@ -193,11 +186,28 @@ function* publishComparisons({ varve, baselines, peers }: Field, options: RunOpt
   yield { entries, ...publishRounds(options) };
 }
 
-function catchUpComparison({ varve, peers, place }: Field, options: RunOptions): Comparison {
+/** `kind` describes the bodies, if they are not JSON. */
+function* bulkComparisons(field: Field, options: RunOptions, kind: string): Generator<Comparison> {
+  const entries = [field.varve, ...field.peers].flatMap((one) =>
+    one.batchForms.map((form) =>
+      entryOf(one, `batches of 1 000 x 1 KiB${kind}, ${form}`, () =>
+        batchesTrial(one, form, options),
+      ),
+    ),
+  );
+  yield { entries, rounds: options.runs, warmUps: options.runs > 1 ? 1 : 0 };
+  yield catchUpComparison(field, options, kind);
+}
+
+function catchUpComparison(
+  { varve, peers, place }: Field,
+  options: RunOptions,
+  kind: string,
+): Comparison {
   const entries = [varve, ...peers].flatMap((one) => {
     let filling: Promise<number> | undefined;
     return one.readForms.map((form) =>
-      entryOf(one, `catch-up of 1 KiB messages, ${form}`, async () => {
+      entryOf(one, `catch-up of 1 KiB messages${kind}, ${form}`, async () => {
         filling ??= fillUp(one, { messages: options.catchUp, seconds: FILL_SECONDS_MAX });
         return catchUpTrial(one, form, await filling);
       }),
@@ -209,7 +219,7 @@ function catchUpComparison({ varve, peers, place }: Field, options: RunOptions):
     isPeer: false,
     open: () => jsonParseTrial(place.bodies),
   };
-  return { entries: [...entries, bound], rounds: options.runs, warmUps: 0 };
+  return { entries: kind ? entries : [...entries, bound], rounds: options.runs, warmUps: 0 };
 }
 
 function followerComparison(field: Field, followers: number, options: RunOptions): Comparison {
@@ -222,9 +232,9 @@ function followerComparison(field: Field, followers: number, options: RunOptions
       ...separately,
     }));
   const row = `publish to reader, ${followers} followers, 200/s`;
-  const entries = [baselines.at(-1), varve, ...peers, ...separate].map((one) =>
-    entryOf(one, row, () => latencyTrial(one, followers)),
-  );
+  const entries = [baselines.at(-1), varve, ...peers, ...separate]
+    .filter(({ follow }) => follow)
+    .map((one) => entryOf(one, row, () => latencyTrial(one, followers)));
   return { entries, ...publishRounds(options) };
 }
 

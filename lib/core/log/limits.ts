@@ -9,8 +9,11 @@ const MIB = 1024 * KIB;
 /** A read page of 4 MiB still holds several of the largest messages (SPEC P6). */
 export const MESSAGE_BYTES_MAX = 1 * MIB;
 
-/** RabbitMQ 4's default. Only AMQP publishes to queues can exceed `MESSAGE_BYTES_MAX` (SPEC AM19). */
-export const LARGE_BODY_BYTES_MAX = 16 * MIB;
+/** Only AMQP publishes to queues can exceed `MESSAGE_BYTES_MAX` (SPEC AM19). Storing one takes several copies in memory. */
+export const LARGE_BODY_BYTES_MAX = 32 * MIB;
+
+/** RabbitMQ 4's default. */
+export const RABBITMQ_BODY_BYTES_MAX = 16 * MIB;
 
 /** 4 MiB is 5.3 MiB in base64, within Lambda's 6 MB payload limit (SPEC P6). */
 export const REQUEST_BYTES_MAX = 4 * MIB;

@@ -1,13 +1,14 @@
-/** NATS JetStream, configured to sync every message. By default it acknowledges up to two minutes before syncing. */
+/** NATS JetStream, configured to sync every message or atomic batch. By default it acknowledges up to two minutes before syncing. */
+import { randomUUID } from 'node:crypto';
 import { writeFile } from 'node:fs/promises';
-import { connect, DeliverPolicy, type NatsConnection, StorageType } from 'nats';
+import { connect, DeliverPolicy, headers, type NatsConnection, StorageType } from 'nats';
 import type { Contender, Lanes } from '../contender.ts';
 import { LARGE_BYTES, SMALL } from '../messages.ts';
 import { freePort, startPeer } from './peer-process.ts';
 
 /** Debian's 2.9 does not support the setting. */
 const HINT =
-  'no nats-server of 2.11 or later is on the path (go install github.com/nats-io/nats-server/v2@v2.15.3)';
+  'no nats-server of 2.12 or later is on the path (go install github.com/nats-io/nats-server/v2@v2.15.3)';
 const ACK_MS_MAX = 60_000;
 
 export async function startNats(
@@ -25,7 +26,12 @@ export async function startNats(
   const connection = await connect({ servers: `127.0.0.1:${port}` });
   const manager = await connection.jetstreamManager();
   for (const name of ['single', 'batches', 'live', 'separate']) {
-    await manager.streams.add({ name, subjects: [name], storage: StorageType.File });
+    await manager.streams.add({
+      name,
+      subjects: [name],
+      storage: StorageType.File,
+      allow_atomic: true,
+    });
   }
   const jetstream = connection.jetstream();
   const publish = (subject: string, body: Uint8Array) =>
@@ -45,11 +51,9 @@ export async function startNats(
     durability: 'synced before the acknowledgement',
     pid: server.pid,
     singles: async (lanes) => lanesOf(lanes, 1, () => publish('single', SMALL)),
-    batchForms: ['messages in flight'],
+    batchForms: ['atomic batch'],
     batches: async (_form, lanes) =>
-      lanesOf(lanes, bodies.length, () =>
-        Promise.all(bodies.map((body) => publish('batches', body))),
-      ),
+      lanesOf(lanes, bodies.length, () => publishAtomically(connection, bodies)),
     readForms: ['consumer'],
     read: (_form, count) => readAll(connection, count),
     follow: (followers, heard) => followAll(Array(followers).fill(connection), 'live', heard),
@@ -63,6 +67,21 @@ export async function startNats(
       await server.end();
     },
   };
+}
+
+async function publishAtomically(connection: NatsConnection, bodies: readonly Buffer[]) {
+  const id = randomUUID();
+  const optionsOf = (sequence: number) => {
+    const own = headers();
+    own.set('Nats-Batch-Id', id);
+    own.set('Nats-Batch-Sequence', String(sequence));
+    if (sequence === bodies.length) own.set('Nats-Batch-Commit', '1');
+    return { headers: own, timeout: ACK_MS_MAX };
+  };
+  for (const [index, body] of bodies.slice(0, -1).entries())
+    connection.publish('batches', body, optionsOf(index + 1));
+  const answer = await connection.request('batches', bodies.at(-1), optionsOf(bodies.length));
+  if (answer.json().count !== bodies.length) throw new Error(answer.string());
 }
 
 async function readAll(connection: NatsConnection, count: number): Promise<void> {

@@ -16,7 +16,9 @@ export async function startRabbitmq({ folder, under, hasManagement = false, mqtt
   const management = hasManagement
     ? `management.tcp.ip = 127.0.0.1\nmanagement.tcp.port = ${httpPort}\n`
     : '';
-  const mqtt = mqttPort ? `mqtt.listeners.tcp.default = 127.0.0.1:${mqttPort}\n` : '';
+  const mqtt = mqttPort
+    ? `mqtt.listeners.tcp.default = 127.0.0.1:${mqttPort}\nmqtt.prefetch = 256\n`
+    : '';
   await writeFile(
     `${folder}/rabbitmq.conf`,
     `listeners.tcp.default = 127.0.0.1:${port}\n${management}${mqtt}`,

@@ -2,6 +2,7 @@
 import { type Contender, Missing } from '../contender.ts';
 import { startBare } from './bare.ts';
 import { startDurableStreams } from './durable-streams.ts';
+import { startKafka } from './kafka.ts';
 import { startNats } from './nats.ts';
 import { startRedis } from './redis.ts';
 import { startVarve } from './varve.ts';
@@ -9,7 +10,7 @@ import { startVarve } from './varve.ts';
 export interface StartOptions {
   readonly folder: string;
   readonly under: readonly string[];
-  readonly bodies: readonly string[];
+  readonly bodies: readonly (string | Buffer)[];
   readonly withPeers: boolean;
 }
 
@@ -23,7 +24,8 @@ export interface Field {
   end(): Promise<void>;
 }
 
-const PEERS = { NATS: startNats, Redis: startRedis, 'Durable Streams': startDurableStreams };
+const BINARY_PEERS = { NATS: startNats, Redis: startRedis, Kafka: startKafka };
+const PEERS = { ...BINARY_PEERS, 'Durable Streams': startDurableStreams };
 
 export async function startAll({ folder, withPeers, ...options }: StartOptions): Promise<Field> {
   const started = new AsyncDisposableStack();
@@ -36,7 +38,9 @@ export async function startAll({ folder, withPeers, ...options }: StartOptions):
     started.defer(() => synced.end());
     const peers: Contender[] = [];
     const missing: { name: string; why: string }[] = [];
-    for (const [name, start] of withPeers ? Object.entries(PEERS) : []) {
+    for (const [name, start] of withPeers
+      ? Object.entries(typeof options.bodies[0] === 'string' ? PEERS : BINARY_PEERS)
+      : []) {
       try {
         const peer = await start(folder, options);
         started.defer(() => peer.end());

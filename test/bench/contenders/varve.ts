@@ -41,7 +41,9 @@ export async function startVarve(
         messages: options.bodies.length,
         request: batches[form] ?? Buffer.alloc(0),
       }),
-    readForms: [...Object.keys(checkingReaders), 'binary by the client library'],
+    readForms: [...Object.keys(checkingReaders), 'binary by the client library'].filter(
+      (form) => 'json' in batches || form.startsWith('binary'),
+    ),
     read: (form, count) =>
       form in checkingReaders
         ? readAlternating(server.port, form, count)
@@ -64,13 +66,15 @@ export async function startVarve(
 function encodeBatches(bodies: readonly string[]): { readonly [form: string]: Buffer } {
   const lines = bodies.map((body) => `${body}\n`).join('');
   const envelope = `{"messages":[${bodies.map((body) => `{"json":${body}}`).join(',')}]}`;
-  const records = encodeRecords(
-    bodies.map((body) => ({ body: Buffer.from(body), contentType: JSON_TYPE })),
-  );
+  const isText = typeof bodies[0] === 'string';
+  const contentType = isText ? JSON_TYPE : 'application/octet-stream';
+  const records = encodeRecords(bodies.map((body) => ({ body: Buffer.from(body), contentType })));
   const header = encodeFrameHeader({ count: bodies.length, records });
   return {
-    json: publish('batches', JSON_TYPE, Buffer.from(envelope)),
-    ndjson: publish('batches', 'application/x-ndjson', Buffer.from(lines)),
+    ...(isText && {
+      json: publish('batches', JSON_TYPE, Buffer.from(envelope)),
+      ndjson: publish('batches', 'application/x-ndjson', Buffer.from(lines)),
+    }),
     binary: publish('batches', MESSAGES_TYPE, Buffer.concat([header, records])),
   };
 }

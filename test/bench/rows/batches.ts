@@ -1,26 +1,17 @@
 /** Batches of 1 000 messages of 1 KiB, with four in flight. */
 import type { Contender } from '../contender.ts';
-import { type LoadResult, median, type RowOptions, runLoad } from '../load.ts';
+import { type RowOptions, sampleLoad } from '../load.ts';
+import type { Trial } from '../rounds.ts';
 
 const LANES = 4;
 
-export async function measureBatches(
+export async function batchesTrial(
   contender: Contender,
   form: string,
-  { runs, seconds }: RowOptions,
-) {
+  { seconds }: RowOptions,
+): Promise<Trial> {
   const lanes = await contender.batches(form, LANES);
-  try {
-    const results: LoadResult[] = [];
-    for (let run = 0; run < runs; run++) results.push(await runLoad(lanes, seconds));
-    return {
-      'messages/s': median(results.map(({ perSecond }) => perSecond)),
-      'p50 ms': median(results.map(({ p50Ms }) => p50Ms)),
-      'p99 ms': median(results.map(({ p99Ms }) => p99Ms)),
-    };
-  } finally {
-    await lanes.close();
-  }
+  return { round: () => sampleLoad(lanes, seconds), close: () => lanes.close() };
 }
 
 /** Writes batches until there are at least this many messages or the time is up, and returns the count. */

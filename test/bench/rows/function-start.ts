@@ -1,12 +1,16 @@
-/** CPU time that each function bundle takes to load, above an empty Node process. Starts alternate to even out noise. */
+/** What a new function instance costs before it works. */
 import { execFileSync } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { buildFunctions, FUNCTIONS } from '../../../scripts/build-functions.ts';
+import { startEmulator } from '../../../scripts/local/emulator.ts';
+import { startServerProcess } from '../../support/server-process.ts';
 import { temporaryFolder } from '../../support/temporary-folder.ts';
+import { median } from '../load.ts';
 
 const STARTS = 15;
 
+/** CPU time that each bundle takes to load, above an empty Node process. Starts alternate to even out noise. */
 export async function measureFunctionStart() {
   using folder = temporaryFolder();
   await buildFunctions({ outdir: folder.path });
@@ -29,4 +33,61 @@ function loadMs(file) {
   return (
     Number(execFileSync(process.execPath, ['-e', program, file], { env, encoding: 'utf8' })) / 1_000
   );
+}
+
+const PUBLISH_TWICE = `
+  const { buffered } = require(process.argv[1]);
+  const loaded = performance.now();
+  const event = {
+    rawPath: '/v1/streams/cold/messages', rawQueryString: 'create=true', headers: { host: 'localhost' }, body: 'x'.repeat(256),
+    requestContext: { domainName: 'localhost', http: { method: 'POST' } },
+  };
+  const publish = async () => {
+    const { statusCode, body } = await buffered(event, { getRemainingTimeInMillis: () => 30000 });
+    if (statusCode >= 300) throw new Error(body);
+    return performance.now();
+  };
+  publish().then(async (first) => {
+    process.stdout.write('\\n' + JSON.stringify([loaded, first, (await publish()) - first]));
+    process.exit();
+  });`;
+
+/** Elapsed time since the start of the process. Lambda adds the start of its sandbox, and TLS. */
+export async function measureColdPublish() {
+  using folder = temporaryFolder();
+  await buildFunctions({ outdir: folder.path });
+  const emulator = await startEmulator();
+  const env = {
+    AWS_ENDPOINT_URL: emulator.url,
+    AWS_REGION: 'us-east-1',
+    AWS_ACCESS_KEY_ID: 'test',
+    AWS_SECRET_ACCESS_KEY: 'test',
+    AWS_EC2_METADATA_DISABLED: 'true',
+    VARVE_BUCKET: 'cold',
+    VARVE_TABLE: 'cold',
+  };
+  try {
+    await (
+      await startServerProcess({
+        data: folder.path,
+        flags: ['--store=aws', '--create-store'],
+        environment: env,
+      })
+    ).end();
+    const run = () =>
+      execFileSync(process.execPath, ['-e', PUBLISH_TWICE, join(folder.path, 'api.js')], {
+        env,
+        encoding: 'utf8',
+      });
+    // The first start creates the stream.
+    const starts = Array.from({ length: STARTS + 1 }, () =>
+      JSON.parse(run().split('\n').at(-1)),
+    ).slice(1);
+    const names = ['loaded ms', 'first publish ms', 'next publish ms'];
+    return Object.fromEntries(
+      names.map((name, at) => [name, median(starts.map((times) => times[at]))]),
+    );
+  } finally {
+    await emulator.stop();
+  }
 }
