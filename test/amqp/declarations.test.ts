@@ -239,3 +239,12 @@ test('AM8: a stream delivery names the exchange that routed it', async ({ ch }) 
   const messages = await (await consume(ch, 's')).take(2);
   expect(messages.map(({ fields }) => fields.exchange)).toEqual(['amq.topic', '']);
 });
+
+base('AM18: the rabbitmq dialect removes line breaks from names', async () => {
+  const { ch } = await start('rabbitmq');
+  await ch.assertExchange('x\n', 'fanout');
+  expect((await ch.assertQueue('q\r\n')).queue).toBe('q');
+  await ch.bindQueue('q\n', 'x\n', '');
+  await send(ch, { exchange: 'x' }, 'm');
+  expect(await drain(ch, 'q\n')).toBe('m');
+});

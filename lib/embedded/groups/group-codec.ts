@@ -21,7 +21,8 @@ type RunsText = readonly (readonly [number, number])[];
 export function encodeState(state: GroupState): string {
   const members = state.members.map((member) => textOf(member, storedMember));
   const claims = Array.from(state.claims.values(), (claim) => textOf(claim, storedClaim));
-  return `{"members":[${members}],"claims":[${claims}],${JSON.stringify(storedState(state)).slice(1)}`;
+  const parts = `"members":[${members}],"claims":[${claims}]`;
+  return JSON.stringify(storedState(state)).replace('"parts":0', () => parts);
 }
 
 /** A write leaves most members and claims unchanged. */
@@ -39,7 +40,7 @@ function storedMember({ key, order, untilMs }: Member): Member {
   return { key, order, untilMs };
 }
 
-type StoredState = ReturnType<typeof storedState> & {
+type StoredState = Omit<ReturnType<typeof storedState>, 'parts'> & {
   readonly members: readonly Member[];
   readonly claims: readonly ReturnType<typeof storedClaim>[];
 };
@@ -54,6 +55,7 @@ function storedState(state: GroupState) {
     usedMs: state.usedMs,
     leaseDueMs: state.leaseDueMs,
     rowsVersion: state.rowsVersion,
+    parts: 0,
     settled: [...state.settled],
     reserved: state.reserved && encodeRuns(state.reserved),
     lanes: state.lanes?.map(

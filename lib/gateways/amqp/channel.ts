@@ -33,7 +33,7 @@ const MAY_ADD_CREDIT = new Set<MethodName>([
   'channel.flow',
   'tx.commit',
 ]);
-const AUDITED_FIELDS = new Set(['exchange', 'queue', 'source', 'destination']);
+const NAME_FIELDS = new Set(['exchange', 'queue', 'source', 'destination']);
 
 export interface ChannelEvents {
   closed(): void;
@@ -174,7 +174,9 @@ export class Channel {
     } else this.#publisher.add(publish);
   }
 
-  async #call(method: PlainMethod): Promise<void> {
+  async #call(received: PlainMethod): Promise<void> {
+    const method =
+      this.#context.components.dialect === 'rabbitmq' ? withoutLineBreaks(received) : received;
     await this.#publisher.flush();
     // A get writes the acks together with its claim.
     await (method.name === 'basic.get' ? this.deliveries.flushUrgent() : this.deliveries.flush());
@@ -239,7 +241,7 @@ export class Channel {
   #audit(method: PlainMethod): void {
     if (!/^(?:exchange|queue)\./.test(method.name) || ('passive' in method && method.passive))
       return;
-    const names = Object.entries(method).filter(([field]) => AUDITED_FIELDS.has(field));
+    const names = Object.entries(method).filter(([field]) => NAME_FIELDS.has(field));
     this.#context.identity.audit('admin_request', {
       operation: method.name,
       status: 200,
@@ -272,4 +274,12 @@ export class Channel {
     for (const { bytes } of publishes) this.#context.transport.addIncomplete(-bytes);
     return publishes;
   }
+}
+
+/** RabbitMQ removes them from names, which often come from a file or a variable (SPEC AM18). */
+function withoutLineBreaks(method: PlainMethod): PlainMethod {
+  const names = Object.entries(method)
+    .filter(([field]) => NAME_FIELDS.has(field))
+    .map(([field, name]) => [field, String(name).replace(/[\r\n]/g, '')]);
+  return { ...method, ...Object.fromEntries(names) };
 }

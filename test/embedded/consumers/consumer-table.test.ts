@@ -94,7 +94,7 @@ describe('queued offset saves', () => {
     change: { kind: 'set' as const, next: at(n), nowMs: n },
   });
 
-  test('P2: are batched while a write is in flight, each with its own outcome', async () => {
+  test('P2: are batched per turn of the event loop, each with its own outcome', async () => {
     const written: number[] = [];
     const queue = new SaveQueue<OffsetSave, SaveOutcome>(async (saves) => {
       written.push(saves.length);
@@ -103,7 +103,7 @@ describe('queued offset saves', () => {
     });
     const outcomes = await Promise.all([1, 2, 3, 4].map((n) => queue.submit(save(n))));
 
-    expect(written).toEqual([1, 3]);
+    expect(written).toEqual([4]);
     expect(outcomes).toEqual([1, 2, 3, 4].map((next) => ({ kind: 'beyond', next })));
   });
 

@@ -101,6 +101,8 @@ test('the fields of format 6 have fixed keys', async () => {
       bytes: 2,
       expiries: [{ first: 3, end: 7, dueMs: 5 }],
       overdue: [{ first: 6, count: 2 }],
+      offered: [],
+      uncounted: [],
       usedMs: 7,
       watchedUntilMs: 8,
       reclaimedMs: 9,
@@ -132,13 +134,15 @@ test('the fields of format 6 have fixed keys', async () => {
   expect(decodeRow(encodeRow(extended))).toStrictEqual(extended);
 });
 
-test('the fields of format 8 survive encoding', () => {
+test('the fields of formats 8 and 10 survive encoding', () => {
   const queue = {
     key: 'bt9',
     indexed: 1,
     bytes: 2,
     expiries: [],
     overdue: [],
+    offered: [{ first: 3, count: 2 }],
+    uncounted: [{ first: 1, count: 1 }],
     usedMs: 7,
     arrivals: [{ end: 10, atMs: 11 }],
   };

@@ -219,7 +219,9 @@ function withoutAcknowledged(planned: GroupState, written: GroupState): GroupSta
   );
   if (!isSame || planned.claims.size === written.claims.size) return planned;
   const claims = new Map(planned.claims);
-  for (const n of claims.keys()) if (!written.claims.has(n)) claims.delete(n);
+  // A claim may also have been merged into another, and the rows of its messages must not look idle.
+  for (const { n, ofRows } of claims.values())
+    if (!ofRows && !written.claims.has(n)) claims.delete(n);
   return { ...planned, claims };
 }
 
