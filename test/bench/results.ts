@@ -11,7 +11,9 @@ export interface Result {
   readonly figures: { readonly [name: string]: number };
   readonly missing?: string;
   /** By contender, Varve's rate divided by that one's in the same round. */
-  readonly ratios?: { readonly [contender: string]: { lowest: number; median: number; highest: number } };
+  readonly ratios?: {
+    readonly [contender: string]: { lowest: number; median: number; highest: number };
+  };
 }
 
 export interface Report {
@@ -51,7 +53,9 @@ function currentCommit(): string {
 export function formatResult({ row, contender, figures, missing, ratios = {} }: Result): string {
   const text = Object.entries(figures).map(([name, value]) => `${name} ${formatFigure(value)}`);
   for (const [other, { lowest, median, highest }] of Object.entries(ratios))
-    text.push(`${formatFigure(median)} of ${other} (${formatFigure(lowest)} to ${formatFigure(highest)})`);
+    text.push(
+      `${formatFigure(median)} of ${other} (${formatFigure(lowest)} to ${formatFigure(highest)})`,
+    );
   return `${row.padEnd(44)} ${contender.padEnd(16)} ${missing ?? text.join('   ')}`;
 }
 

@@ -71,7 +71,12 @@ export async function runRounds(entries: readonly Entry[], { rounds, warmUps }: 
       other.entry.contender,
       spreadOf(samples.map(({ perSecond }, round) => perSecond / other.samples[round].perSecond)),
     ]);
-    return { row, contender, ...summarize(samples), ...(ratios.length > 0 && { ratios: Object.fromEntries(ratios) }) };
+    return {
+      row,
+      contender,
+      ...summarize(samples),
+      ...(ratios.length > 0 && { ratios: Object.fromEntries(ratios) }),
+    };
   });
 }
 
