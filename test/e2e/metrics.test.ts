@@ -15,7 +15,10 @@ const ROW = /^\| `(varve_[a-z0-9_]+)(?:\{([a-z, ]+)\})?` \|/gm;
 
 test('the documented metrics match the exposed ones', async () => {
   using folder = temporaryFolder();
-  const server = await startServerProcess({ data: folder.path, flags: ['--amqp-port=0'] });
+  const server = await startServerProcess({
+    data: folder.path,
+    flags: ['--amqp-port=0', '--mqtt-port=0'],
+  });
   const stream = `${server.url}/v1/streams/s/messages`;
   await fetch(`${stream}?create=true`, { method: 'POST', body: 'x' });
   await fetch(`${stream}?from=x`);

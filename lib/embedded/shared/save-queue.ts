@@ -1,5 +1,4 @@
 /** Batches small writes that arrive in one turn of the event loop or during another write, so that they share one fsync. A batch fails as a whole. */
-import { setImmediate } from 'node:timers/promises';
 import { assert } from '../../core/assert.ts';
 
 /** A batch blocks commits, so it is limited to about 10 ms. */
@@ -30,7 +29,7 @@ export class SaveQueue<Save, Outcome> {
   async #writeAll(): Promise<void> {
     this.#isWriting = true;
     while (this.#waiting.length > 0) {
-      await setImmediate();
+      await new Promise((resolve) => setImmediate(resolve));
       await this.#writeSome(this.#waiting.splice(0, SAVES_MAX));
     }
     this.#isWriting = false;

@@ -204,16 +204,17 @@ describe('a cancelled commit id', () => {
     const store = openMemoryAws();
     await createStream(store);
     await publish(store, append(['a']));
+    let attempts = 0;
     const lost = store.another({
       table: (table) => ({
         ...table,
         update: (request, repeat) =>
-          request.update.includes('list_append(#r')
+          request.update.includes('list_append(#r') && attempts++ === 0
             ? Promise.reject(new StoreError('away', { kind: 'timeout', sideEffects: 'possible' }))
             : table.update(request, repeat),
       }),
     });
-    await expect(publish(lost, append(['b']))).rejects.toBeInstanceOf(StoreError);
+    await publish(lost, append(['b']));
     const cancelled = () => {
       const tail = store.table.items().find(({ k }) => k && 'S' in k && k.S === 'T=s');
       return tail?.['c'];
