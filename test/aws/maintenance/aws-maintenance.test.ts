@@ -227,7 +227,7 @@ describe('a cancelled commit id', () => {
     }
     expect(cancelled()).toBeUndefined();
     expect(keys(store).filter((key) => key.startsWith('D'))).toEqual([]);
-    expect(await publish(store, append(['c']))).toMatchObject([{ kind: 'stored', start: 1 }]);
+    expect(await publish(store, append(['c']))).toMatchObject([{ kind: 'stored', start: 2 }]);
   });
 });
 
