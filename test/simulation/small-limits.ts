@@ -65,6 +65,8 @@ export const SMALL_LIMITS: readonly Patch[] = [
   // Some publishes are then too large for express storage, and a flush takes several runs.
   limit('aws/express/put-express.ts', 'EXPRESS_BYTES_MAX', ['4_000', '100']),
   limit('aws/express/bundle.ts', 'BUNDLES_PER_BATCH', ['32', '2']),
+  limit('aws/express/bundle.ts', 'QUERIED_ITEMS_MIN', ['4', '2']),
+  limit('aws/publish/spill-refs.ts', 'EXPRESS_REFS_PER_INDEX_ITEM', ['32', '4']),
   limit('aws/express/flush-express.ts', 'BUNDLES_PER_RUN', ['512', '4']),
   limit('aws/shared/table-key.ts', 'EXPRESS_SHARDS', ['16', '2']),
   limit('aws/express/bundle.ts', 'WINDOW_MS', ['60_000', '1_000']),

@@ -6,8 +6,9 @@ import { chunkObjectName } from '../../format/object-key.ts';
 import { type Ulid, ulidTimeMs } from '../../format/ulid.ts';
 import { bytesOf, textOf } from '../shared/attribute.ts';
 import type { Objects } from '../shared/objects.ts';
-import type { Table } from '../shared/table.ts';
+import type { Item, Table } from '../shared/table.ts';
 import { expressKey } from '../shared/table-key.ts';
+import { getAll } from '../shared/table-reads.ts';
 import type { Bundle } from '../streams/placed-refs.ts';
 
 /** The ids of one window share a flush task. */
@@ -16,6 +17,8 @@ const WINDOW_MS = 60_000;
 export const FLUSH_LAG_MS = 30_000;
 /** Concurrent uploads. They also pace the deletes that follow them. */
 export const BUNDLES_PER_BATCH = 32;
+/** From this many items of a partition on, a query costs less than reading each. */
+export const QUERIED_ITEMS_MIN = 4;
 
 export interface Stores {
   readonly table: Table;
@@ -41,14 +44,39 @@ export async function hasBundle(
   return (await objects.getRange(bundleName(streamId, bundle), { start: 0, end: 1 })) !== undefined;
 }
 
+/**
+ * Reads items by range, which costs a unit for 4 KiB instead of one for each. Returns them by sort key, and may omit
+ * any: other items in a range can displace them.
+ */
+export async function queryBundled(
+  table: Table,
+  streamId: StreamId,
+  bundles: readonly Bundle[],
+): Promise<ReadonlyMap<string, Item>> {
+  const keys = bundles.flatMap(({ ulids }) => ulids.map((ulid) => expressKey(streamId, ulid)));
+  const pages = await Promise.all(
+    [...Map.groupBy(keys, ({ k }) => k)].map(async ([k, some]) => {
+      const ids = some.map(({ s }) => s).sort();
+      const [from, to] = [ids[0], ids.at(-1)];
+      if (!from || !to || ids.length < QUERIED_ITEMS_MIN) return [];
+      return (await table.query({ k, from, to, limit: 2 * ids.length })).items;
+    }),
+  );
+  return new Map(pages.flat().map((item) => [textOf(item, 's'), item]));
+}
+
 /** Idempotent. Returns false if an item is missing and no other process has written the bundle. */
 export async function putBundle(
   stores: Stores,
   streamId: StreamId,
-  bundle: Bundle,
+  { known, ...bundle }: Bundle & { readonly known?: ReadonlyMap<string, Item> },
 ): Promise<boolean> {
   const keys = bundle.ulids.map((ulid) => expressKey(streamId, ulid));
-  const items = await stores.table.getMany(keys);
+  const unread = keys.filter(({ s }) => !known?.has(s));
+  const items = [
+    ...keys.flatMap(({ s }) => known?.get(s) ?? []),
+    ...(await getAll(stores.table, unread)),
+  ];
   if (items.length < keys.length) return await hasBundle(stores, streamId, bundle);
   const byId = new Map(items.map((item) => [textOf(item, 's'), item]));
   let timeMs = 0;

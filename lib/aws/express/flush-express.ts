@@ -7,7 +7,7 @@ import { formatUlid } from '../../format/ulid.ts';
 import { corruptError } from '../../ports/store-error.ts';
 import type { AwsContext } from '../aws-context.ts';
 import { advanceHorizon } from '../publish/fence-ulid.ts';
-import { spillWhile } from '../publish/spill-refs.ts';
+import { REFS_PER_INDEX_ITEM, spillWhile } from '../publish/spill-refs.ts';
 import { segmentHolding } from '../segments/stream-segments.ts';
 import { numberOf, numberValue } from '../shared/attribute.ts';
 import { removeItems } from '../shared/remove-items.ts';
@@ -17,7 +17,7 @@ import { horizonAt } from '../streams/horizon.ts';
 import { type Bundle, placeRefs } from '../streams/placed-refs.ts';
 import { indexRefs, refsBefore } from '../streams/stream-index.ts';
 import type { CachedStream } from '../streams/stream-loader.ts';
-import { BUNDLES_PER_BATCH, FLUSH_LAG_MS, putBundle } from './bundle.ts';
+import { BUNDLES_PER_BATCH, FLUSH_LAG_MS, putBundle, queryBundled } from './bundle.ts';
 
 /** Takes a few seconds, and other streams are waiting. */
 const BUNDLES_PER_RUN = 512;
@@ -72,13 +72,16 @@ async function flushIndex(context: AwsContext, streamId: StreamId, end: number):
   let next = cursor === undefined ? 0 : numberOf(cursor, 'e');
   if (next >= end) return true;
   const batch: Bundle[] = [];
-  let count = 0;
+  let [count, flushed] = [0, 0];
   for await (const ref of refsFrom(context.table, streamId, { from: next, end })) {
     await requireUnneeded(context, streamId, { base: next, end: ref.base });
     next = Math.max(next, ref.end);
     if (ref.bundle?.end !== ref.end) continue;
     batch.push(ref.bundle);
-    if (++count % BUNDLES_PER_BATCH !== 0) continue;
+    // A long bundle counts twice, because the limits also bound the deletes.
+    count += Math.ceil(ref.bundle.ulids.length / REFS_PER_INDEX_ITEM);
+    if (count - flushed < BUNDLES_PER_BATCH) continue;
+    flushed = count;
     await flushBatch(context, streamId, { bundles: batch.splice(0), end: next });
     if (count >= BUNDLES_PER_RUN) return false;
   }
@@ -103,9 +106,10 @@ async function flushBatch(
   { bundles, end }: { readonly bundles: readonly Bundle[]; readonly end: number },
 ): Promise<void> {
   const { table } = context;
+  const known = await queryBundled(table, streamId, bundles);
   await Promise.all(
     bundles.map(async (bundle) => {
-      if (!(await putBundle(context, streamId, bundle)))
+      if (!(await putBundle(context, streamId, { ...bundle, known })))
         await requireUnneeded(context, streamId, bundle);
       await table.deleteMany(bundle.ulids.map((ulid) => expressKey(streamId, ulid)));
     }),

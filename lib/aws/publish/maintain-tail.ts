@@ -10,7 +10,7 @@ import { sealSegments } from '../segments/seal-segments.ts';
 import type { CachedStream } from '../streams/stream-loader.ts';
 import type { Tail } from '../streams/tail-item.ts';
 import { evictPublishers, hasManyPublishers } from './publisher-side.ts';
-import { REFS_PER_INDEX_ITEM, spillWhile } from './spill-refs.ts';
+import { refsPerIndexItem, spillWhile } from './spill-refs.ts';
 
 export async function maintainAfterCommit(
   context: AwsContext,
@@ -51,14 +51,14 @@ async function scheduleRetry(context: AwsContext, { tail }: CachedStream): Promi
  */
 function isAtThreshold(tail: Tail): boolean {
   return (
-    tail.refs.length % REFS_PER_INDEX_ITEM === 0 ||
+    tail.refs.length % refsPerIndexItem(tail) === 0 ||
     spansSegments(tail) ||
     hasManyPublishers(tail, 2)
   );
 }
 
 function needsSpill(tail: Tail): boolean {
-  return tail.refs.length >= REFS_PER_INDEX_ITEM || spansSegments(tail);
+  return tail.refs.length >= refsPerIndexItem(tail) || spansSegments(tail);
 }
 
 /** True if the tail's refs span a segment boundary. */

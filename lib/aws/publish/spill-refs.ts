@@ -14,7 +14,15 @@ import type { Tail } from '../streams/tail-item.ts';
 
 /** At about 22 bytes each, this many refs and eight publishers fit in one write unit. */
 export const REFS_PER_INDEX_ITEM = 16;
+/** Fits in one write unit with one publisher, and halves the number of bundles (PROTOCOL R26). */
+const EXPRESS_REFS_PER_INDEX_ITEM = 32;
 const ATTEMPTS_MAX = 8;
+
+/** The number of refs at which the tail spills. */
+export function refsPerIndexItem({ refs, publishers, valuesRecorded }: Tail): number {
+  const hasRoom = publishers.size <= 1 && valuesRecorded === 0;
+  return hasRoom && refs[0]?.isExpress ? EXPRESS_REFS_PER_INDEX_ITEM : REFS_PER_INDEX_ITEM;
+}
 
 /** Returns the updated stream, or undefined if it is gone. */
 export async function spillWhile(
@@ -35,7 +43,7 @@ async function spillOnce(
   stream: CachedStream,
 ): Promise<CachedStream | undefined> {
   const { name, tail } = stream;
-  const count = spilledCount(tail.refs);
+  const count = spilledCount(tail);
   const put = await table.put(
     {
       item: encodeIndexItem(tail.streamId, { ...tail, refs: tail.refs.slice(0, count) }),
@@ -55,9 +63,10 @@ async function spillOnce(
 }
 
 /** Each segment starts a new index item, so sealing never splits one. */
-function spilledCount(refs: readonly TailRef[]): number {
+function spilledCount(tail: Tail): number {
+  const { refs } = tail;
   const opening = refs.findIndex(({ opensSegment }, index) => index > 0 && opensSegment);
-  return Math.min(opening < 0 ? refs.length : opening, REFS_PER_INDEX_ITEM);
+  return Math.min(opening < 0 ? refs.length : opening, refsPerIndexItem(tail));
 }
 
 function removal({ name, tail }: CachedStream, spilled: readonly TailRef[]): UpdateRequest {

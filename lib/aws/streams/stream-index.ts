@@ -1,5 +1,5 @@
 /**
- * A stream's index. Each immutable item holds up to 16 refs spilled from the tail, keyed by first
+ * A stream's index. Each immutable item holds up to 32 refs spilled from the tail, keyed by first
  * offset, and the highest earlier timestamp. Items are only appended (PROTOCOL R2); those below the
  * retained range may be gone.
  */

@@ -19,6 +19,8 @@ function units(some: Partial<Units>): Units {
 
 /** The number of refs at which the tail spills into the index. */
 export const PUBLISHES_PER_SPILL = 16;
+/** The same for express refs, in a tail with at most one named publisher. */
+export const EXPRESS_PUBLISHES_PER_SPILL = 32;
 /** Publishers evicted from the tail in one batch. */
 export const PUBLISHERS_PER_EVICTION = 16;
 /** A tail has fewer publishers than this after every publish. */
@@ -33,9 +35,11 @@ export const OPERATION_UNITS = {
   publish: units({ puts: 1, writeUnits: 1 }),
   /** Once for every {@link PUBLISHES_PER_SPILL} publishes: the index item, and the tail without its refs. */
   spill: units({ writeUnits: 2 }),
-  /** Replaces the PUT of an express publish of up to 1 KiB: writes, reads and deletes its item. */
-  expressChunk: units({ writeUnits: 2, readUnits: 1 }),
-  /** Per 16 express publishes, and for the remainder in each flush. */
+  /** Replaces the PUT of an express publish of up to 1 KiB: writes and deletes its item. */
+  expressChunk: units({ writeUnits: 2 }),
+  /** A flush's read of one item, or of up to 4 KiB of items in one of 16 partitions. */
+  expressRead: units({ readUnits: 1 }),
+  /** Per spill of express publishes, and for the remainder in each flush. */
   expressBundle: units({ puts: 1 }),
   /** Per stream and minute with express publishes. Add a spill, and a write unit per further publishing instance. */
   expressFlush: units({ writeUnits: 4, readUnits: 21 }),

@@ -1,11 +1,12 @@
 /** Computes Varve's AWS bill from monthly operation counts and their unit costs (operation-units.ts). */
 
-import { BUNDLES_PER_BATCH } from '../../aws/express/bundle.ts';
+import { BUNDLES_PER_BATCH, QUERIED_ITEMS_MIN } from '../../aws/express/bundle.ts';
 import { EXPRESS_BYTES_MAX } from '../../aws/express/put-express.ts';
 import { PACKING_LIMITS } from '../../aws/segments/pack-segment.ts';
 import { SEGMENT_BYTES_DEFAULT } from '../../core/log/limits.ts';
 import { type Bill, billOf, line } from './bill.ts';
 import {
+  EXPRESS_PUBLISHES_PER_SPILL,
   OPERATION_UNITS,
   PUBLISHERS_IN_TAIL_MAX,
   PUBLISHERS_MAX,
@@ -33,6 +34,7 @@ const SEGMENTS_PER_MONTH_MIN = HOURS_PER_MONTH / 24;
 /** An index item with 16 refs, including its key. */
 const INDEX_ITEM_BYTES = 414;
 const EXPRESS_KEY_BYTES = 65;
+const EXPRESS_PARTITIONS = 16;
 /** Two functions run every minute. */
 const SCHEDULED_RUNS = 2 * (SECONDS_PER_MONTH / 60);
 /** An idle maintenance run takes 20 ms with 1 GiB. */
@@ -148,11 +150,13 @@ function expressUnits(workload: Workload, { publishes }: Volume): Units {
   const { expressChunk, expressBundle, expressFlush, spill, removeIndexItem, newChunk } =
     OPERATION_UNITS;
   const flushes = Math.min(publishes, (workload.streams * SECONDS_PER_MONTH) / 60);
-  const bundles = flushes * Math.ceil(publishes / flushes / PUBLISHES_PER_SPILL);
+  const perSpill = workload.publishers <= 1 ? EXPRESS_PUBLISHES_PER_SPILL : PUBLISHES_PER_SPILL;
+  const bundles = flushes * Math.ceil(publishes / flushes / perSpill);
   const extraSpills = bundles - publishes / PUBLISHES_PER_SPILL;
   const itemKib = Math.ceil((chunkBytes(workload) + EXPRESS_KEY_BYTES) / 1_024);
   return sumUnits([
     [{ ...expressChunk, puts: -1, writeUnits: expressChunk.writeUnits * itemKib }, publishes],
+    [OPERATION_UNITS.expressRead, flushes * flushReads(workload, publishes / flushes)],
     [expressBundle, bundles],
     [expressFlush, flushes],
     [spill, extraSpills],
@@ -161,6 +165,13 @@ function expressUnits(workload: Workload, { publishes }: Volume): Units {
     [{ ...newChunk, gets: -1, readUnits: 1 }, publishes * readingInstances(workload)],
     [newChunk, isPacked(workload) ? bundles - publishes : 0],
   ]);
+}
+
+/** A flush reads many items by range, and each query rounds up to a unit. */
+function flushReads(workload: Workload, items: number): number {
+  if (items < EXPRESS_PARTITIONS * QUERIED_ITEMS_MIN) return items;
+  const queries = EXPRESS_PARTITIONS * Math.ceil(items / (BUNDLES_PER_BATCH * PUBLISHES_PER_SPILL));
+  return (items * (chunkBytes(workload) + EXPRESS_KEY_BYTES)) / 4_096 + queries / 2;
 }
 
 /** A receive and an ack per batch. */

@@ -58,9 +58,9 @@ test('T18: a quiet stream moves from the table to S3, and leaves no task', async
   expect(new Set(items().map(({ k }) => k.S)).size).toBeGreaterThan(4);
   expect(await read(40)).toEqual(encoded(numbers(40)));
   await flush();
-  expect([items().length, store.objects.names().length]).toEqual([0, 3]);
+  expect([items().length, store.objects.names().length]).toEqual([0, 2]);
   expect(await read(40)).toEqual(encoded(numbers(40)));
-  expect(store.objects.calls.get).toBe(3);
+  expect(store.objects.calls.get).toBe(2);
   expect(store.table.items().filter(({ k }) => k.S.startsWith('D'))).toEqual([]);
 });
 
@@ -84,14 +84,14 @@ test.each([
 });
 
 test('T18: a read plan has an object for every message before the flush', async () => {
-  const bodies = ['a', 'b', randomBytes(5_000), ...numbers(15)];
+  const bodies = ['a', 'b', randomBytes(5_000), ...numbers(31)];
   await publish(...bodies);
-  const plan = await store.directReads.plan(range(18, 1), 60);
+  const plan = await store.directReads.plan(range(34, 1), 60);
   expect(plan.map(({ start, end }) => [start, end])).toEqual([
     [0, 2],
     [2, 3],
-    [3, 16],
-    [16, 18],
+    [3, 32],
+    [32, 34],
   ]);
   const objects = await Promise.all(
     plan.map(({ url }) => store.objects.get(decodeURIComponent(new URL(url).pathname.slice(1)))),
@@ -120,10 +120,10 @@ test.each([[[]], [['new']]])(
 );
 
 test.each([
-  ['Z', 'dangling', 15],
-  ['I', 'hole', 16],
+  ['Z', 'dangling', 31],
+  ['I', 'hole', 32],
 ])('a flush keeps the other chunks if an item of %s is lost', async (prefix, finding, kept) => {
-  await publish(...numbers(16));
+  await publish(...numbers(32));
   await store.table.deleteMany([
     keyOf(store.table.items().find(({ k }) => k.S.startsWith(prefix))),
   ]);

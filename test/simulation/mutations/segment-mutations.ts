@@ -103,8 +103,8 @@ export const SEGMENT_MUTATIONS: readonly Mutation[] = [
     patches: [
       {
         file: SPILL,
-        find: 'Math.min(opening < 0 ? refs.length : opening, REFS_PER_INDEX_ITEM)',
-        replace: 'Math.min(opening < 0 ? refs.length : refs.length, REFS_PER_INDEX_ITEM)',
+        find: 'Math.min(opening < 0 ? refs.length : opening, refsPerIndexItem(tail))',
+        replace: 'Math.min(opening < 0 ? refs.length : refs.length, refsPerIndexItem(tail))',
       },
     ],
   },
