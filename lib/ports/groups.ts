@@ -87,6 +87,11 @@ export interface DueLease extends GroupKey {
   readonly version?: string;
 }
 
+export interface RowSource extends GroupKey {
+  /** A state that {@link Groups.load} returned. The rows then need only be as new as that state. */
+  readonly asOf?: GroupState;
+}
+
 export interface Groups {
   create(group: NewGroup): Promise<CreateGroupOutcome>;
 
@@ -108,9 +113,9 @@ export interface Groups {
   remove(group: GroupKey): Promise<boolean>;
 
   /** Returns `limit` rows, or fewer only on the last page. */
-  rows(group: GroupKey, query: RowQuery): Promise<readonly DeliveryRow[]>;
+  rows(group: RowSource, query: RowQuery): Promise<readonly DeliveryRow[]>;
   /** The parked rows that are due first, by due time and then by offset. */
-  dueRows(group: GroupKey, limit: number, fromMs?: number): Promise<readonly DeliveryRow[]>;
+  dueRows(group: RowSource, limit: number, fromMs?: number): Promise<readonly DeliveryRow[]>;
   /** Returns every requested lane, including those that were never written. A seek conflicts while any lane is in use. */
   lanes(group: GroupKey, indexes: readonly number[]): Promise<ReadonlyMap<number, Lane>>;
 

@@ -42,8 +42,10 @@ export function createAwsGroups(context: AwsContext): Groups {
     async remove(group) {
       return (await streamOf(group.streamId)) !== undefined && (await removeGroup(context, group));
     },
-    rows: ({ groupId }, query) => loadRows(context, groupId, query),
-    dueRows: ({ groupId }, limit, fromMs = 0) => loadDueRows(context, groupId, { limit, fromMs }),
+    rows: ({ groupId, asOf }, query) =>
+      loadRows(context, groupId, { ...query, anchor: cache.anchorOf(asOf) }),
+    dueRows: ({ groupId, asOf }, limit, fromMs = 0) =>
+      loadDueRows(context, groupId, { limit, fromMs, anchor: cache.anchorOf(asOf) }),
     lanes: ({ groupId }, indexes) => loadLanes(context, groupId, indexes),
     async change(group, change) {
       const stream = await streamOf(group.streamId);

@@ -3,11 +3,12 @@
  * the cache. A load first completes any pending seek (PROTOCOL R15).
  */
 import type { GroupName } from '../../core/groups/group.ts';
+import type { GroupState } from '../../core/groups/group-state.ts';
 import type { StreamId } from '../../core/log/ids.ts';
 import type { GroupEntry, GroupKey, StoredGroup } from '../../ports/groups.ts';
 import { unavailableError } from '../../ports/store-error.ts';
 import { recentEntries } from '../shared/recent-entries.ts';
-import type { Table } from '../shared/table.ts';
+import type { Item, Table } from '../shared/table.ts';
 import { groupKey, hotKey } from '../shared/table-key.ts';
 import { getConfirmed, type TableContext } from '../shared/transaction-visibility.ts';
 import { decodeGroupItem } from './group-item.ts';
@@ -22,6 +23,7 @@ const LOAD_ATTEMPTS_MAX = 8;
 export class GroupCache {
   readonly #context: TableContext;
   readonly #entries = recentEntries<string, GroupEntry>(CACHED_GROUPS_MAX);
+  readonly #anchors = new WeakMap<GroupState, Item>();
 
   constructor(context: TableContext) {
     this.#context = context;
@@ -30,8 +32,10 @@ export class GroupCache {
   async load(streamId: StreamId, name: GroupName): Promise<StoredGroup | undefined> {
     let entry = this.#entries.get(keyOf(streamId, name)) ?? (await this.#find(streamId, name));
     for (let attempts = 0; entry !== undefined && attempts < LOAD_ATTEMPTS_MAX; attempts++) {
-      const hot = await loadHot(this.#context.table, entry);
-      if (hot?.revision === entry.revision) {
+      const item = await this.#context.table.get(hotKey(entry.groupId));
+      const hot = item && decodeHot(item);
+      if (item && hot?.revision === entry.revision) {
+        this.#anchors.set(hot.state, item);
         if (hot.state.seeking === undefined) return { entry, state: hot.state };
         await endSeek(this.#context, hot);
       } else {
@@ -45,6 +49,11 @@ export class GroupCache {
     throw unavailableError(
       `group ${name} changed ${LOAD_ATTEMPTS_MAX} times while loading; retry the request`,
     );
+  }
+
+  /** The hot item from which {@link load} decoded this state. */
+  anchorOf(state: GroupState | undefined): Item | undefined {
+    return state && this.#anchors.get(state);
   }
 
   #store(entry: GroupEntry): void {

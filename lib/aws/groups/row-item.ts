@@ -72,32 +72,39 @@ function ifUnchanged(row: DeliveryRow) {
   return { condition: '#c = :row', values: { ':row': bytesValue(encodeRow(row)) } };
 }
 
+interface Anchored {
+  /** The hot item, if the caller has read it. The rows are at least as new. */
+  readonly anchor?: Item | undefined;
+}
+
 export async function loadRows(
   context: TableContext,
   id: GroupId,
-  { kind, from, limit, isAtomic = false }: RowQuery,
+  { kind, from, limit, isAtomic = false, anchor }: RowQuery & Anchored,
 ): Promise<readonly DeliveryRow[]> {
   return await queryRows(context, id, {
     from: rowSortKey(kind, from),
     to: rowsEnd(kind),
     limit,
     isAtomic,
+    anchor,
   });
 }
 
 export async function loadDueRows(
   context: TableContext,
   id: GroupId,
-  { limit, fromMs }: { readonly limit: number; readonly fromMs: number },
+  { limit, fromMs, anchor }: Anchored & { readonly limit: number; readonly fromMs: number },
 ): Promise<readonly DeliveryRow[]> {
   return await queryRows(context, id, {
     from: DUE_INDEX + timeText(fromMs),
     to: `${DUE_INDEX}~`,
     limit,
+    anchor,
   });
 }
 
-interface KeyRange extends Pick<RowQuery, 'limit' | 'isAtomic'> {
+interface KeyRange extends Anchored, Pick<RowQuery, 'limit' | 'isAtomic'> {
   readonly from: string;
   readonly to: string;
 }
@@ -105,9 +112,10 @@ interface KeyRange extends Pick<RowQuery, 'limit' | 'isAtomic'> {
 async function queryRows(
   context: TableContext,
   id: GroupId,
-  { limit, isAtomic, ...range }: KeyRange,
+  { limit, isAtomic, anchor, ...range }: KeyRange,
 ): Promise<readonly DeliveryRow[]> {
-  let before = await loadAnchor(context, hotKey(id));
+  if (anchor) await awaitTracked(context, anchor);
+  let before = anchor ?? (await loadAnchor(context, hotKey(id)));
   for (let attempt = 0; attempt < ATOMIC_ATTEMPTS_MAX; attempt++) {
     const rows: DeliveryRow[] = [];
     for await (const items of queryPages(

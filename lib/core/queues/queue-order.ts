@@ -39,12 +39,21 @@ export function waitingRuns(
   parked: readonly DeliveryRow[] = [],
   untilMs = view.nowMs,
 ): readonly WaitingRun[] {
+  return sortedRuns(view, parked, { untilMs, max: Number.POSITIVE_INFINITY });
+}
+
+/** Complete only for the first `max` messages, which need at most that many runs of each row. */
+function sortedRuns(
+  view: GroupView,
+  parked: readonly DeliveryRow[],
+  { untilMs = view.nowMs, max }: { readonly untilMs?: number; readonly max: number },
+): readonly WaitingRun[] {
   const due = parked.filter(({ rank, dueMs }) => rank === undefined || dueMs <= untilMs);
   const rows = [...idleRows(view), ...due.map((row) => ({ row, runs: row.runs }))];
   // Several times faster than `flatMap`.
   const waiting: WaitingRun[] = [];
   for (const { row, runs } of rows)
-    for (const { first, count } of runs)
+    for (const { first, count } of runs.slice(0, max))
       waiting.push({ first, count, rank: row.rank ?? row.dueMs, row });
   for (const run of unscannedRuns(view)) waiting.push({ ...run, rank: LAST_RANK });
   return waiting.sort((a, b) => a.rank - b.rank || a.first - b.first);
@@ -69,7 +78,7 @@ export function leadingRuns(
 
 /** The messages for a claim of rows, in delivery order. Call after {@link planQueueRows}. */
 export function nextFromRows(view: GroupView, max: number): readonly Run[] {
-  return leadingRuns(waitingRuns(view), max)
+  return leadingRuns(sortedRuns(view, [], { max }), max)
     .filter(({ row }) => row)
     .slice(0, GATHERED_MAX);
 }
@@ -84,9 +93,10 @@ export function planQueueRows(view: GroupView, max: number): GroupChange | undef
     const page = due.slice(0, PARKED_PAGE);
     return { structure: nextStructure(view), rows: rowChanges(page, page.map(ranked)) };
   }
-  const waiting = waitingRuns(view, leadingRows(parked, Math.max(max, UNPARKED_MIN)));
-  const next = leadingRuns(waiting, max);
+  const head = leadingRows(parked, Math.max(max, UNPARKED_MIN));
+  const next = leadingRuns(sortedRuns(view, head, { max }), max);
   if (next.some(({ row }) => row?.isParked)) {
+    const waiting = waitingRuns(view, head);
     const needed = new Set(
       leadingRuns(waiting, Math.max(max, UNPARKED_MIN), PARKED_PAGE - 1).map(({ row }) => row),
     );

@@ -98,8 +98,7 @@ export async function viewOf(
   { openRows, clock }: Pick<LoadDependencies, 'openRows' | 'clock'>,
   loaded: LoadedGroup,
 ): Promise<GroupView> {
-  const rows = await openRows.of(loaded);
-  const parked = await openRows.parked(loaded);
+  const { rows, parked } = await openRows.withParked(loaded);
   const obsolete = await openRows.obsolete(loaded, loaded.stream.first);
   return guardIncompleteClaims({
     ...viewWithoutRows({ clock }, loaded),

@@ -8,7 +8,14 @@ import type { GroupState } from '../../core/groups/group-state.ts';
 import { openRowsAfter, touchesParked } from '../../core/groups/group-view.ts';
 import { PARKED_PAGE } from '../../core/groups/plan-parking.ts';
 import { RETRIES_FROM } from '../../core/queues/queue-state.ts';
-import type { ChangeOutcome, GroupKey, Groups, RowQuery, StoredGroup } from '../../ports/groups.ts';
+import type {
+  ChangeOutcome,
+  GroupKey,
+  Groups,
+  RowQuery,
+  RowSource,
+  StoredGroup,
+} from '../../ports/groups.ts';
 
 /** The rows are at least as new as this epoch and version. */
 interface CachedRows extends Pick<GroupState, 'epoch' | 'rowsVersion'> {
@@ -45,7 +52,10 @@ export class OpenRows {
     // Settling a claim of rows moves the other messages in its rows. Missing one would break the order of its key.
     const isAtomic =
       entry.settings.ordering === 'key' && [...state.claims.values()].some(({ ofRows }) => ofRows);
-    const rows = await allRows(this.#groups, entry, { kind: 'open', isAtomic });
+    const rows = await allRows(this.#groups, rowSource({ entry, state }), {
+      kind: 'open',
+      isAtomic,
+    });
     this.#cached.set(entry.groupId, { epoch, rowsVersion, rows });
     return rows;
   }
@@ -58,6 +68,19 @@ export class OpenRows {
       return await firstParked(this.#groups, { entry, state });
     cached.parked ??= await firstParked(this.#groups, { entry, state });
     return cached.parked;
+  }
+
+  /** {@link of} and {@link parked}. Every ack changes a priority queue's rows, so its claims race with these reads. */
+  async withParked(group: StoredGroup) {
+    const { entry, state } = group;
+    const { epoch, rowsVersion } = state;
+    const cached = this.#cached.get(entry.groupId);
+    const isCached = cached?.epoch === epoch && cached.rowsVersion === rowsVersion;
+    if (isCached || !entry.settings.queue?.maxPriority)
+      return { rows: await this.of(group), parked: await this.parked(group) };
+    const [rows, parked] = await Promise.all([this.of(group), firstParked(this.#groups, group)]);
+    this.#cached.set(entry.groupId, { epoch, rowsVersion, rows, parked });
+    return { rows, parked };
   }
 
   /** A page of the parked and dead rows that start below `first`. Costs a read only after retention has advanced. */
@@ -92,12 +115,18 @@ export class OpenRows {
   }
 }
 
+/** Saves a priority queue a round trip in which its write could be overtaken. */
+function rowSource({ entry, state }: StoredGroup): RowSource {
+  return entry.settings.queue?.maxPriority ? { ...entry, asOf: state } : entry;
+}
+
 /** The parked rows that are due first. In a queue, these are the first in rank, followed by the earliest retries. */
 export async function firstParked(
   groups: Groups,
-  { entry, state: { totals } }: StoredGroup,
+  group: StoredGroup,
   limit = PARKED_PAGE,
 ): Promise<readonly DeliveryRow[]> {
+  const [entry, { totals }] = [rowSource(group), group.state];
   const [ranked, retries] = await Promise.all([
     totals.parked > totals.retrying ? groups.dueRows(entry, limit) : [],
     totals.retrying > 0 ? groups.dueRows(entry, limit, RETRIES_FROM) : [],
@@ -110,7 +139,7 @@ const ROWS_PER_PAGE = 1_000;
 
 export async function allRows(
   groups: Groups,
-  group: GroupKey,
+  group: RowSource,
   query: Pick<RowQuery, 'kind' | 'isAtomic'>,
 ): Promise<readonly DeliveryRow[]> {
   return (
@@ -121,7 +150,7 @@ export async function allRows(
 /** Reads pages as the caller iterates. `limit` is the size of the first, and later ones grow. */
 export async function* rowPages(
   groups: Groups,
-  group: GroupKey,
+  group: RowSource,
   first: RowQuery,
 ): AsyncGenerator<readonly DeliveryRow[]> {
   for (let query = first; ; ) {

@@ -60,22 +60,47 @@ const ATTEMPTS_MAX = 100;
 const BACKOFF_STEP_MS = 4;
 const BACKOFF_MS_MAX = 50;
 
+/** A spread wait lasts up to this many times as long as the attempt before it, which suits any store's latency. */
+const SPREAD_FACTOR = 30;
+const SPREAD_MS_MAX = 700;
+/** Later attempts wait briefly again, so that old requests get ahead of new ones. */
+const SPREAD_ATTEMPTS_MAX = 12;
+
+interface Conflict {
+  readonly attempts: number;
+  /**
+   * The duration of the attempt, set in a priority queue. Its claims cannot move to lanes, and quick retries would
+   * use up the capacity of its partition with failed writes (PROTOCOL R23).
+   */
+  readonly spentMs?: number | undefined;
+}
+
 export async function backOffWithJitter(
   { clock, random }: Pick<Components, 'clock' | 'random'>,
-  attempts: number,
+  { attempts, spentMs = 0 }: Conflict,
   signal: AbortSignal,
 ): Promise<void> {
   const share = Number.parseInt(random.hex128().slice(0, 4), 16) / 0x1_0000;
-  await clock.wait(Math.min(BACKOFF_STEP_MS * attempts, BACKOFF_MS_MAX) * share, signal);
+  const briefMs = Math.min(BACKOFF_STEP_MS * attempts, BACKOFF_MS_MAX);
+  const isSpread = attempts > 1 && attempts <= SPREAD_ATTEMPTS_MAX;
+  const spreadMs = isSpread ? Math.min(SPREAD_FACTOR * spentMs, SPREAD_MS_MAX) : 0;
+  await clock.wait(Math.max(briefMs, spreadMs) * share, signal);
 }
 
 /** Retries longer than other updates do, because all members of a group contend for its state. */
 export function retryGroupUpdate<Result>(
   components: Pick<Components, 'clock' | 'random'>,
   attempt: () => Promise<Result | undefined>,
+  isSpread = () => false,
 ): Promise<Result> {
+  const { clock } = components;
+  let begunMs = clock.elapsedMs();
   return retryOnConflict('group', attempt, {
     attemptsMax: ATTEMPTS_MAX,
-    backOff: (attempts) => backOffWithJitter(components, attempts, new AbortController().signal),
+    backOff: async (attempts) => {
+      const spentMs = isSpread() ? clock.elapsedMs() - begunMs : undefined;
+      await backOffWithJitter(components, { attempts, spentMs }, new AbortController().signal);
+      begunMs = clock.elapsedMs();
+    },
   });
 }

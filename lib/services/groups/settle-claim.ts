@@ -3,7 +3,7 @@
 import { CLAIM_CHANGES_MAX } from '../../core/groups/group-change.ts';
 import { committedOf, laneOfClaim } from '../../core/groups/group-state.ts';
 import type { GroupView } from '../../core/groups/group-view.ts';
-import { inLane, laneView } from '../../core/groups/group-view.ts';
+import { guardIncompleteClaims, inLane, laneView } from '../../core/groups/group-view.ts';
 import { hasOutbox } from '../../core/groups/next-check.ts';
 import { countOf } from '../../core/groups/offset-runs.ts';
 import { planExtension } from '../../core/groups/plan-settlement.ts';
@@ -18,6 +18,7 @@ import {
   loadGroup,
   viewOf,
   viewOfLanes,
+  viewWithoutRows,
 } from './load-group.ts';
 import { retryGroupUpdate, saveChange } from './save-change.ts';
 import { acceptSettlement, countSettled, type SettlementRequest } from './settlement-request.ts';
@@ -37,11 +38,14 @@ export async function settleClaim(
 ): Promise<Settled> {
   const cached = await settleCached(components, reference, request);
   if (cached !== undefined) return cached;
-  return await retryGroupUpdate(components, async () => {
+  let hasPriorities = false;
+  const attempt = async () => {
     const loaded = await loadGroup(components, reference);
+    hasPriorities = Boolean(loaded.entry.settings.queue?.maxPriority);
     const view = await settlingView(components, loaded, request);
     return await settle(components, { loaded, view }, request);
-  });
+  };
+  return await retryGroupUpdate(components, attempt, () => hasPriorities);
 }
 
 /**
@@ -91,8 +95,12 @@ async function settlingView(
   { claim }: SettlementRequest,
 ): Promise<GroupView> {
   const { n } = parseToken(claim);
-  if (loaded.state.claims.get(n)?.ofRows) return await viewOf(components, loaded);
-  return await viewOfLanes(components, loaded, [laneOfClaim(n)]);
+  if (!loaded.state.claims.get(n)?.ofRows)
+    return await viewOfLanes(components, loaded, [laneOfClaim(n)]);
+  if (!loaded.entry.settings.queue?.maxPriority) return await viewOf(components, loaded);
+  // The backlog of a priority queue is parked, and a settlement needs none of it.
+  const rows = await components.openRows.of(loaded);
+  return guardIncompleteClaims({ ...viewWithoutRows(components, loaded), rows });
 }
 
 export async function extendClaim(

@@ -105,7 +105,8 @@ export async function changePolicies(
     },
     {
       attemptsMax: 100,
-      backOff: (attempts) => backOffWithJitter(components, attempts, new AbortController().signal),
+      backOff: (attempts) =>
+        backOffWithJitter(components, { attempts }, new AbortController().signal),
     },
   );
   return {

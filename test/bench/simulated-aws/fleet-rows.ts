@@ -14,6 +14,11 @@ import { settleInPartition } from '../../../lib/services/groups/partitioned/sett
 import { receiveClaim } from '../../../lib/services/groups/receive/receive-claim.ts';
 import { settleClaim } from '../../../lib/services/groups/settle-claim.ts';
 import { publishMessages } from '../../../lib/services/publish/publish-messages.ts';
+import { receiveFromQueue, settleInQueue } from '../../../lib/services/queues/consume-queue.ts';
+import { enforceQueue } from '../../../lib/services/queues/enforce-queue.ts';
+import { declareQueue } from '../../../lib/services/queues/manage-queue.ts';
+import { publishToQueue } from '../../../lib/services/queues/publish-to-queue.ts';
+import { encodeBatch } from '../../../lib/services/shared/record-headers.ts';
 import { declareStream } from '../../../lib/services/streams/declare-stream.ts';
 import { declareSuperStream } from '../../../lib/services/super-streams/super-streams.ts';
 import { batchOf, batchWith } from '../../support/batches.ts';
@@ -48,6 +53,12 @@ export const FLEET_ROWS = {
     ['standard', 'express'].map((name) => [
       `functions: ${name} publishes of 256 B, 4 instances`,
       (options) => measureStorageClass(options, name),
+    ]),
+  ),
+  ...Object.fromEntries(
+    [1, 100].map((max) => [
+      `functions: priority queue, claims of ${max}, 32 instances`,
+      (options) => measurePriorities(options, max),
     ]),
   ),
   'functions: 2 000 workers hold one message each': measureHolders,
@@ -141,6 +152,27 @@ async function measureWorkers({ seed, seconds }, count) {
   return await measureLoad(fleet, { count, seconds }, async (instance, index, round) =>
     settleAll(instance, await receiveAs(instance, `worker-${index}`, { requestId: `${round}` })),
   );
+}
+
+/** An indexed backlog in which five priorities alternate. Each operation is a receive and its ack. */
+async function measurePriorities({ seed, seconds }, max: number) {
+  const fleet = createFleet(seed);
+  await declareQueue(fleet.setUp, 'q', { principal: ANYONE, settings: { max_priority: 5 } });
+  const records = Array.from({ length: 1_000 }, (_, at) => ({
+    body: SMALL,
+    contentType: 'text/plain; charset=utf-8',
+    properties: Buffer.from(`{"priority":${at % 5}}`),
+  }));
+  const batch = encodeBatch(records, true);
+  for (let at = 0; at < 10 + max; at++)
+    await publishToQueue(fleet.setUp, { queue: 'q', principal: ANYONE, batch });
+  await enforceQueue(fleet.setUp, 'q', 'all');
+  const request = { queue: 'q', max, bytesMax: 1 << 20, waitMs: 0, takeTurn: async () => {} };
+  return await measureLoad(fleet, { count: 32, seconds }, async (instance, index) => {
+    const member = `worker-${index}`;
+    const { delivered } = await receiveFromQueue(instance, { ...request, member }, NEVER);
+    await settleInQueue(instance, 'q', { claim: delivered.token, selection: { kind: 'all' } });
+  });
 }
 
 async function measureHolders({ seed }) {

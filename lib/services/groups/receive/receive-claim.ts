@@ -51,6 +51,7 @@ class ReceiveLoop {
   readonly #signal: AbortSignal;
   readonly #planner: ReceivePlanner;
   #attempts = 0;
+  #hasPriorities = false;
 
   constructor(components: Components, request: ReceiveRequest, signal: AbortSignal) {
     this.#components = components;
@@ -65,14 +66,16 @@ class ReceiveLoop {
     const batcher = receiveBatchers.of(this.#request);
     const begunMs = clock.elapsedMs();
     for (;;) {
-      const outcome = await batcher.submit((snapshot) =>
-        this.#planner.plan(snapshot, this.#attempts >= CONTENDED_AFTER),
-      );
+      const submittedMs = clock.elapsedMs();
+      const outcome = await batcher.submit((snapshot) => {
+        this.#hasPriorities = Boolean(snapshot.view.settings.queue?.maxPriority);
+        return this.#planner.plan(snapshot, this.#attempts >= CONTENDED_AFTER);
+      });
       if (outcome.kind === 'delivered') return outcome.received;
       if (outcome.kind === 'left') return this.#planner.received(outcome.view);
       if (outcome.kind === 'continue') continue;
       if (outcome.kind === 'sweep') await this.#planner.sweep();
-      else if (outcome.kind === 'conflict') await this.#countConflict();
+      else if (outcome.kind === 'conflict') await this.#countConflict(submittedMs);
       else {
         this.#attempts = 0;
         const spentMs = clock.elapsedMs() - begunMs;
@@ -123,13 +126,17 @@ class ReceiveLoop {
     return { ...waiting, watches: [this.watch], againMs, isInLine: true };
   }
 
-  async #countConflict(): Promise<void> {
+  async #countConflict(submittedMs: number): Promise<void> {
     if (this.#attempts++ === ATTEMPTS_MAX) {
       throw new LogError('too many concurrent updates to the group; retry the request', {
         code: 'unavailable',
         ...(this.#planner.hasSettled && { sideEffects: 'possible' }),
       });
     }
-    if (this.#attempts > 1) await backOffWithJitter(this.#components, this.#attempts, this.#signal);
+    const attempts = this.#attempts;
+    const { clock } = this.#components;
+    const spentMs = this.#hasPriorities ? clock.elapsedMs() - submittedMs : undefined;
+    if (attempts > 1)
+      await backOffWithJitter(this.#components, { attempts, spentMs }, this.#signal);
   }
 }
