@@ -74,7 +74,7 @@ export async function putBundle(
   const keys = bundle.ulids.map((ulid) => expressKey(streamId, ulid));
   const unread = keys.filter(({ s }) => !known?.has(s));
   const items = [
-    ...keys.flatMap(({ s }) => known?.get(s) ?? []),
+    ...keys.flatMap<Item>(({ s }) => known?.get(s) ?? []),
     ...(await getAll(stores.table, unread)),
   ];
   if (items.length < keys.length) return await hasBundle(stores, streamId, bundle);
