@@ -47,8 +47,8 @@ export class OpenRows {
     state,
   }: Pick<StoredGroup, 'entry' | 'state'>): Promise<readonly DeliveryRow[]> {
     const { epoch, rowsVersion } = state;
-    const cached = this.#cached.get(entry.groupId);
-    if (cached?.epoch === epoch && cached.rowsVersion === rowsVersion) return cached.rows;
+    const cached = this.#current({ entry, state });
+    if (cached) return cached.rows;
     // Settling a claim of rows moves the other messages in its rows. Missing one would break the order of its key.
     const isAtomic =
       entry.settings.ordering === 'key' && [...state.claims.values()].some(({ ofRows }) => ofRows);
@@ -63,9 +63,8 @@ export class OpenRows {
   /** The parked rows that are due first. Call after {@link of}. */
   async parked({ entry, state }: StoredGroup): Promise<readonly DeliveryRow[]> {
     if (state.totals.parked === 0) return [];
-    const cached = this.#cached.get(entry.groupId);
-    if (cached?.epoch !== state.epoch || cached.rowsVersion !== state.rowsVersion)
-      return await firstParked(this.#groups, { entry, state });
+    const cached = this.#current({ entry, state });
+    if (cached === undefined) return await firstParked(this.#groups, { entry, state });
     cached.parked ??= await firstParked(this.#groups, { entry, state });
     return cached.parked;
   }
@@ -74,13 +73,16 @@ export class OpenRows {
   async withParked(group: StoredGroup) {
     const { entry, state } = group;
     const { epoch, rowsVersion } = state;
-    const cached = this.#cached.get(entry.groupId);
-    const isCached = cached?.epoch === epoch && cached.rowsVersion === rowsVersion;
-    if (isCached || !entry.settings.queue?.maxPriority)
+    if (this.#current(group) || !entry.settings.queue?.maxPriority)
       return { rows: await this.of(group), parked: await this.parked(group) };
     const [rows, parked] = await Promise.all([this.of(group), firstParked(this.#groups, group)]);
     this.#cached.set(entry.groupId, { epoch, rowsVersion, rows, parked });
     return { rows, parked };
+  }
+
+  #current({ entry, state: { epoch, rowsVersion } }: StoredGroup): CachedRows | undefined {
+    const cached = this.#cached.get(entry.groupId);
+    return cached?.epoch === epoch && cached.rowsVersion === rowsVersion ? cached : undefined;
   }
 
   /** A page of the parked and dead rows that start below `first`. Costs a read only after retention has advanced. */
