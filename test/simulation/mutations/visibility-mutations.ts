@@ -209,4 +209,17 @@ export const VISIBILITY_MUTATIONS: readonly Mutation[] = [
       },
     ],
   },
+  {
+    name: 'pending-priority-rows-read',
+    what: 'reads the rows of a priority queue while a transaction is still committing them',
+    scenario: 'race-sweeps',
+    seedsMax: 300,
+    patches: [
+      {
+        file: 'lib/aws/groups/row-item.ts',
+        find: 'if (anchor) await awaitTracked(context, anchor);',
+        replace: '',
+      },
+    ],
+  },
 ];
