@@ -38,7 +38,7 @@ export class AdaptiveWriter implements StoreWriter {
   #turn: NodeJS.Immediate | undefined;
   #isClosed = false;
   #threadCalls = 0;
-  #smallMs = 0;
+  readonly #averageMs = { commit: 0, groups: 0 };
   #blockedMs = 0;
   #blockedAtMs = 0;
 
@@ -48,10 +48,8 @@ export class AdaptiveWriter implements StoreWriter {
 
   readonly call: StoreWriter['call'] = async (method, ...args) => {
     const { inline, elapsedMs } = this.#dependencies;
-    const isSmall =
-      this.#threadCalls === 0 &&
-      (method === 'changeGroups' || (method === 'commit' && isSmallCommit(args[0] as Append[])));
-    const isQuick = isSmall && this.#smallMs <= SMALL_MS_MAX;
+    const kind = this.#threadCalls === 0 ? smallKindOf(method, args[0]) : undefined;
+    const isQuick = kind !== undefined && this.#averageMs[kind] <= SMALL_MS_MAX;
     const thread = isQuick ? undefined : this.#thread;
     const startMs = elapsedMs();
     if (thread !== undefined) this.#threadCalls++;
@@ -59,8 +57,7 @@ export class AdaptiveWriter implements StoreWriter {
       return await (thread ?? inline).call(method, ...args);
     } finally {
       const endMs = elapsedMs();
-      const sampleMs = Math.min(endMs - startMs, SAMPLE_MS_MAX);
-      if (isSmall) this.#smallMs += (sampleMs - this.#smallMs) * SMOOTHING;
+      if (kind) this.#sample(kind, endMs - startMs, thread === undefined);
       if (thread === undefined) {
         if (!isQuick) this.#noteBlocked(startMs, endMs);
         // Otherwise a caller that writes in a loop would never yield to other requests.
@@ -86,6 +83,15 @@ export class AdaptiveWriter implements StoreWriter {
       this.#turn = undefined;
     });
     return false;
+  }
+
+  #sample(kind: SmallKind, ms: number, isInline: boolean): void {
+    const average = this.#averageMs[kind];
+    // Under load, a call to the worker also waits for the event loop. The average decays until a call runs inline again.
+    this.#averageMs[kind] =
+      kind === 'groups' && !isInline
+        ? average * (1 - SMOOTHING ** 2)
+        : average + (Math.min(ms, SAMPLE_MS_MAX) - average) * SMOOTHING;
   }
 
   #noteBlocked(startMs: number, endMs: number): void {
@@ -120,6 +126,10 @@ export class AdaptiveWriter implements StoreWriter {
   }
 }
 
-function isSmallCommit(appends: readonly Append[]): boolean {
-  return appends.length === 1 && (appends[0]?.batch.records.length ?? 0) <= SMALL_BYTES_MAX;
+type SmallKind = 'commit' | 'groups';
+
+function smallKindOf(method: string, argument: unknown): SmallKind | undefined {
+  if (method === 'changeGroups') return 'groups';
+  const [only, other] = method === 'commit' ? (argument as readonly Append[]) : [];
+  return only && !other && only.batch.records.length <= SMALL_BYTES_MAX ? 'commit' : undefined;
 }

@@ -73,11 +73,18 @@ function takeSlice(chunk: StoredChunk, bounds: SliceBounds): StoredChunk {
   return cutChunk(chunk, { skipped, countMax: Math.min(available, bounds.countMax), bounds });
 }
 
+/** Where the last slice of a long chunk ended. Workers that take one message at a time continue there. */
+const lastCuts = new WeakMap<StoredChunk, { readonly index: number; readonly position: number }>();
+const SKIPPED_MIN = 64;
+
 function cutChunk(
   chunk: StoredChunk,
   cut: { readonly skipped: number; readonly countMax: number; readonly bounds: SliceBounds },
 ): StoredChunk {
-  const start = recordStart(chunk.records, cut.skipped);
+  const last = lastCuts.get(chunk);
+  const known = last && last.index <= cut.skipped ? last : { index: 0, position: 0 };
+  const start =
+    known.position + recordStart(chunk.records.subarray(known.position), cut.skipped - known.index);
   const reader = new VarintReader(chunk.records, start);
   let [count, bytes, end] = [0, 0, start];
   while (count < cut.countMax) {
@@ -90,6 +97,8 @@ function cutChunk(
   }
   // Share the original chunk if it consists of one oversized message.
   if (count === chunk.count) return chunk;
+  if (cut.skipped >= SKIPPED_MIN)
+    lastCuts.set(chunk, { index: cut.skipped + count, position: end });
   return {
     base: offset(chunk.base + cut.skipped),
     timeMs: chunk.timeMs,

@@ -36,7 +36,7 @@ export async function* measureJobs({ folder, under }, { quick, peers, only }) {
       rabbitmq: await start(() => startRabbitmq({ folder: `${place.folder}/rabbitmq`, under })),
     }),
   };
-  const rounds = quick ? { rounds: 3, warmUps: 2 } : { rounds: 7, warmUps: 3 };
+  const rounds = quick ? { rounds: 3, warmUps: 2 } : { rounds: 7, warmUps: 5 };
   for (const [row, contenders] of Object.entries(ROWS)) {
     if (!row.includes(only)) continue;
     const entries = Object.entries(contenders).flatMap(([contender, open], index) => {
@@ -146,10 +146,13 @@ async function redisTrial({ port }, name, workers) {
 }
 
 async function amqpTrial({ amqpUrl }, name, { workers, take }) {
+  let declared = null;
   const channels = await times(workers, async () => {
     const client = await amqp.connect(amqpUrl, { noDelay: true });
     const channel = await client.createConfirmChannel();
-    await channel.assertQueue(name, { arguments: { 'x-queue-type': 'quorum' } });
+    // RabbitMQ can fail concurrent declarations of a quorum queue.
+    declared ??= channel.assertQueue(name, { arguments: { 'x-queue-type': 'quorum' } });
+    await declared;
     await channel.prefetch(1);
     return Object.assign(channel, { client, ...(await take(channel, name)) });
   });

@@ -67,6 +67,22 @@ test('lone commits use the thread while the disk is slow', async () => {
   expect(await commit(LONE, 50)).toBe('inline');
 });
 
+test('changes of groups run inline on a fast disk, and rarely on a slow one', async () => {
+  const { writer, state, commit } = setUp();
+  const inlineOf = async (count) => {
+    const sides = [];
+    while (sides.length < count) sides.push(await writer.call('changeGroups', []));
+    return sides.filter((side) => side === 'inline').length;
+  };
+  await commit(SHARED, 200);
+
+  expect(await inlineOf(100)).toBe(100);
+  state.ms = 10;
+  expect(await inlineOf(500)).toBeLessThan(20);
+  state.ms = 0.2;
+  expect(await inlineOf(500)).toBeGreaterThan(400);
+});
+
 test('one stalled commit does not move lone commits to the thread', async () => {
   const { state, commit } = setUp();
   await commit(SHARED, 200);
