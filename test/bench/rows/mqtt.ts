@@ -18,7 +18,7 @@ const BODY = randomBytes(256);
 const FULL = { runs: 3, messages: 50_000, broadcasts: 500, idle: 10_000, filters: 10_000 };
 const QUICK = { runs: 1, messages: 10_000, broadcasts: 100, idle: 1_000, filters: 1_000 };
 
-export async function* measureMqtt({ folder, under }, { quick, peers }) {
+export async function* measureMqtt({ folder, under }, { quick, peers, only }) {
   const starts = {
     varve: (at) => startServerProcess({ data: at, under, flags: ['--mqtt-port=0'] }),
     ...(peers && {
@@ -39,7 +39,9 @@ export async function* measureMqtt({ folder, under }, { quick, peers }) {
     'mqtt ten times the other filters': measureMatching,
   };
   for (const [contender, start] of Object.entries(starts)) {
-    for (const [index, [row, measure]] of Object.entries(rows).entries()) {
+    for (const [index, [row, measure]] of Object.entries(rows)
+      .filter(([name]) => name.includes(only))
+      .entries()) {
       try {
         const server = await start(`${folder}/mqtt-${contender}-${index}`);
         yield {
