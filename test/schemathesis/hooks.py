@@ -485,6 +485,10 @@ def give_arguments_of_type(declaration):
         arguments.pop("x-match", None)
     if declaration.get("type") != "x-consistent-hash":
         arguments.pop("hash_on", None)
+    if declaration.get("type") != "x-consistent-hash" or arguments.get("hash_on"):
+        arguments.pop("hash_property", None)
+    if declaration.get("type") not in ("headers", "x-consistent-hash"):
+        arguments.pop("dialect", None)
     if declaration.get("internal"):
         declaration.pop("deduplication", None)
     if declaration.get("type") == "x-delayed-message":
