@@ -79,7 +79,7 @@ export const DROP_MUTATIONS: readonly Mutation[] = [
       {
         file: FORWARD,
         find: 'current.dropped + losses.length',
-        replace: 'open.dropped + losses.length',
+        replace: '(source.state.outbox?.dropped ?? 0) + losses.length',
       },
     ],
   },
