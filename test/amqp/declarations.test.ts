@@ -181,6 +181,31 @@ test('X11: an AMQP message can have more than 500 destinations', async ({ ch }) 
   expect(await drainAll(ch, names)).toEqual(names.map(() => 'm'));
 });
 
+test('X11: a delayed message with more than 500 destinations is kept, and holds up no other', async ({
+  api,
+  ch,
+}) => {
+  await ch.assertExchange('d', 'x-delayed-message', { arguments: { 'x-delayed-type': 'direct' } });
+  await bindQueues(ch, 'd', numbers(501));
+  await ch.assertQueue('q');
+  await ch.bindQueue('q', 'd', 'one');
+  for (const [text, key] of Object.entries({ a: 'one', b: '5000', c: 'one', d: '5000' }))
+    await send(ch, { exchange: 'd', key, headers: { 'x-delay': 1_000 } }, text);
+  await passSeconds(api, 2);
+  await api.release();
+  expect(await drainAll(ch, ['q', 'd.oversized'])).toEqual(['ac', 'bd']);
+});
+
+test('X11: a dead letter with more than 500 destinations is kept', async ({ ch }) => {
+  await ch.assertExchange('all', 'fanout');
+  await bindQueues(ch, 'all', numbers(501));
+  await ch.assertQueue('q', { deadLetterExchange: 'all' });
+  await send(ch, 'q', 'm');
+  ch.reject(await ch.get('q'), false);
+  await ch.checkQueue('q');
+  expect(await drain(ch, 'all.oversized')).toBe('m');
+});
+
 base.each(['amq.rabbitmq.reply-to', 'amq.direct.reply-to'])(
   'AM6: a responder can check the caller behind %s',
   async (replyTo) => {

@@ -19,7 +19,7 @@ import type { Components } from '../components.ts';
 import { nameRouter, type Router } from '../exchanges/open-router.ts';
 import { ROUTING_KEYS_MAX } from '../exchanges/routed-batch.ts';
 import type { LoadedGroup } from '../groups/load-group.ts';
-import { isLarge, withoutStreams } from '../queues/large-messages.ts';
+import { isLarge, queueForTooMany, withoutStreams } from '../queues/large-messages.ts';
 import { inWaves } from '../shared/in-waves.ts';
 import { parsePart, withHeaders, withoutHeaders } from '../shared/record-headers.ts';
 
@@ -146,6 +146,7 @@ export class DeadLetterRouter {
     if (!this.#routes.has(exchange)) this.#routes.set(exchange, await this.#open(exchange));
     for (;;) {
       const routed = await this.#routes.get(exchange)?.(message, this.#gone);
+      if (routed?.kind === 'too_many') return [await queueForTooMany(this.#components, exchange)];
       const found = routed?.kind === 'ok' ? routed.destinations : [];
       const unchecked = found.filter(({ id }) => !this.#checked.has(id));
       if (unchecked.length === 0 || isDefaultExchange(exchange)) return found;

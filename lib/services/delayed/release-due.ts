@@ -3,6 +3,7 @@
  * messages and releases each exactly once.
  */
 
+import { assert } from '../../core/assert.ts';
 import type { DelayTarget } from '../../core/delayed/delayed-message.ts';
 import {
   type DueRouting,
@@ -22,7 +23,7 @@ import { NEVER_DELAY, routedMessages } from '../exchanges/routed-batch.ts';
 import { isGone } from '../groups/load-group.ts';
 import { prepareQueue, shortestExpiration } from '../queues/append-to-queue.ts';
 import { enforceQueue, leaveToSchedule } from '../queues/enforce-queue.ts';
-import { isLarge, withoutStreams } from '../queues/large-messages.ts';
+import { isLarge, queueForTooMany, withoutStreams } from '../queues/large-messages.ts';
 import { inWaves } from '../shared/in-waves.ts';
 import { decodeBatch } from '../shared/record-headers.ts';
 import { loadQueueStream } from '../streams/load-stream.ts';
@@ -89,11 +90,17 @@ export async function planDueMessages(
 ): Promise<ReleasePlan> {
   const graphs = await graphsOf(components, due);
   const [first] = due;
+  assert(first !== undefined, 'a release must contain at least one message');
+  // Finding the destinations of these two kinds of message can take a write, so each has a release of its own.
+  const routing = routeDue(first, graphs);
+  if (routing.kind === 'too_many') {
+    const destinations = [await queueForTooMany(components, first.target.name)];
+    return planRelease([
+      { bytes: first.bytes, routing: { kind: 'to', destinations, isDirect: false } },
+    ]);
+  }
   const largeAt = due.findIndex(isLargeMessage);
-  if (first === undefined || largeAt !== 0)
-    return planRelease(planned(largeAt < 0 ? due : due.slice(0, largeAt), graphs));
-  // A large message has a release of its own, because finding its destinations can take a write.
-  const routing = routeDue(first, graphs.get(first.target.id));
+  if (largeAt !== 0) return planRelease(planned(largeAt < 0 ? due : due.slice(0, largeAt), graphs));
   const queues = routing.kind === 'to' && {
     destinations: await withoutStreams(components, routing.destinations),
   };
@@ -126,22 +133,25 @@ function* planned(
   graphs: ReadonlyMap<string, RoutingGraph | undefined>,
 ): Generator<PlannedMessage> {
   for (const message of due) {
-    const { bytes, target } = message;
-    const routing: DueRouting =
-      target.kind === 'stream'
-        ? { kind: 'to', destinations: [target], isDirect: true }
-        : routeDue(message, graphs.get(target.id));
-    yield { bytes, routing };
+    const routing = routeDue(message, graphs);
+    if (routing.kind === 'too_many') return;
+    yield { bytes: message.bytes, routing };
   }
 }
 
-/** The publisher can no longer be notified, so a message that fails to route is dropped. */
-function routeDue({ record }: DueMessage, graph: RoutingGraph | undefined): DueRouting {
+/** The publisher can no longer be notified, so a message without a destination is dropped. */
+function routeDue(
+  { record, target }: DueMessage,
+  graphs: ReadonlyMap<string, RoutingGraph | undefined>,
+): DueRouting | { readonly kind: 'too_many' } {
+  if (target.kind === 'stream') return { kind: 'to', destinations: [target], isDirect: true };
+  const graph = graphs.get(target.id);
   if (graph === undefined) return { kind: 'dropped', reason: 'target_deleted' };
   // The store reports a message whose body is lost.
   if (record.length === 0) return { kind: 'to', destinations: [], isDirect: false };
   for (const message of routedMessages({ records: record, count: 1 }, NEVER_DELAY)) {
     const routed = routeMessage(graph, message);
+    if (routed.kind === 'too_many') return routed;
     if (routed.kind !== 'ok' || routed.destinations.length === 0) break;
     return { kind: 'to', destinations: routed.destinations, isDirect: false };
   }

@@ -1,5 +1,6 @@
-/** Keeps a message with a body over 1 MiB, which only AMQP can publish, from where it cannot go (SPEC AM19). */
+/** Refuses or keeps a message that cannot be delivered because its body is over 1 MiB or it has too many destinations (SPEC AM19, X11). */
 
+import { isDefaultExchange } from '../../core/dead-letters/target.ts';
 import type { StreamDestination } from '../../core/exchanges/route.ts';
 import { shortHash } from '../../core/groups/short-hash.ts';
 import { parseStreamName, type StreamName } from '../../core/log/ids.ts';
@@ -65,23 +66,39 @@ export async function withoutStreams(
 ): Promise<readonly StreamDestination[]> {
   const queues = new Map<string, StreamDestination>();
   for (const destination of destinations) {
-    const queue = isQueueId(destination.id)
-      ? destination
-      : await queueBeside(components, destination);
+    const isQueue = isQueueId(destination.id);
+    const queue = isQueue ? destination : await queueBeside(components, destination);
+    if (!isQueue)
+      components.metrics.reportOversized({
+        reason: 'stream',
+        stream: destination.name,
+        queue: queue.name,
+      });
     queues.set(queue.id, queue);
   }
   return [...queues.values()];
 }
 
+/** The queue that keeps a dead letter or delayed message with more destinations than one plan can list (SPEC X11). */
+export async function queueForTooMany(
+  components: Components,
+  exchange: string,
+): Promise<StreamDestination> {
+  const name = isDefaultExchange(exchange) ? 'default' : exchange;
+  const queue = await queueBeside(components, { name, id: name });
+  components.metrics.reportOversized({ reason: 'destinations', exchange, queue: queue.name });
+  return queue;
+}
+
 async function queueBeside(
   components: Components,
-  stream: StreamDestination,
+  owner: { readonly name: string; readonly id: string },
 ): Promise<StreamDestination> {
-  const { catalog, random, clock, metrics } = components;
-  const parsed = parseStreamName(`${stream.name}.oversized`);
+  const { catalog, random, clock } = components;
+  const parsed = parseStreamName(`${owner.name}.oversized`);
   const taken = parsed.kind === 'ok' ? await catalog.load(parsed.name) : undefined;
   const isUsable = parsed.kind === 'ok' && (taken === undefined || isQueueId(taken.streamId));
-  const name = isUsable ? parsed.name : (`oversized.${shortHash(stream.id)}` as StreamName);
+  const name = isUsable ? parsed.name : (`oversized.${shortHash(owner.id)}` as StreamName);
   const id = await retryOnConflict('queue', async () => {
     const existing = await findQueue(components, name);
     const streamId = existing?.streamId ?? queueId(random.hex128());
@@ -93,6 +110,5 @@ async function queueBeside(
     };
     return existing || (await createWithPolicy(components, entry)) ? streamId : undefined;
   });
-  metrics.reportOversized({ reason: 'stream', stream: stream.name, queue: name });
   return { name, id };
 }
