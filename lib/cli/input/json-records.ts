@@ -36,7 +36,7 @@ export function syntaxError(bytes: Buffer, at: number, origin?: Place): string {
   return `not valid JSON: unexpected ${at >= bytes.length ? 'end' : `'${found || '\n'}'`} at ${place}`;
 }
 
-/** What can follow. Outside an array it is always `top`. */
+/** The parser's transitions by state and token. Outside an array the state is `top`. */
 const GRAMMAR: Record<string, Record<string, string>> = {
   top: { '[': 'first', value: 'top' },
   first: { ']': 'top', value: 'separator' },

@@ -12,7 +12,7 @@ import { jsonRecords } from './json-records.ts';
 import { lines, whole } from './lines.ts';
 import { formatAdvice } from './records.ts';
 
-/** What each format counts, in errors and as publishing ids. */
+/** The unit of each format, as numbered in errors and publishing ids. */
 const UNITS = {
   auto: 'line',
   text: 'line',

@@ -10,7 +10,7 @@ type Kind = 'stream' | 'queue' | 'super stream';
 /** One page of each list. */
 const CANDIDATES_MAX = 1_000;
 
-/** What a name turned out to be, if a request took it for something else. */
+/** The resource's actual kind, if the request failed because it assumed another. */
 export function actualKind(error: unknown): Kind | undefined {
   if (!(error instanceof ClientError) || error.sideEffects !== 'none') return undefined;
   return /"(?:[^"\\]|\\.)*" is a (queue|stream|super stream)[,;]/.exec(error.message)?.[1] as

@@ -14,7 +14,7 @@ export function DestinationActions({
   name,
   type,
 }: {
-  /** Of a queue. */
+  /** The queue type. Streams have none. */
   type?: string;
   kind: 'stream' | 'queue';
   name: string;

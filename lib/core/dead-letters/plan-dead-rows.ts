@@ -1,4 +1,4 @@
-/** What becomes of the dead rows whose messages were routed for a plan (SPEC DL2, DL6, DL9). */
+/** Plans the changes to dead rows whose messages were routed for a plan (SPEC DL2, DL6, DL9). */
 import {
   type DeliveryRow,
   rowOffset,

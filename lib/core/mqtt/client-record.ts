@@ -1,4 +1,4 @@
-/** What is stored for one MQTT client id (SPEC MT6). */
+/** The stored record of one MQTT client id (SPEC MT6). */
 import type { Principal } from '../access/permission.ts';
 import type { StreamId } from '../log/ids.ts';
 import { permitsTopic } from './topics.ts';

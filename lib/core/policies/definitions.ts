@@ -86,7 +86,7 @@ export interface Broker {
   readonly major?: number;
 }
 
-/** What a declaration over AMQP would add to a new queue. */
+/** The settings that a declaration over AMQP would add to a new queue. */
 export interface QueueExtras {
   readonly implied: Fields;
   readonly gateway: Fields;

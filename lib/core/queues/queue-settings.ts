@@ -215,7 +215,7 @@ export function queueRulesOf(queue: QueueDefinition): QueueRules {
   };
 }
 
-/** What a server stores about its consumers of a queue, under its member name (SPEC AM7). */
+/** The capacity of a server's consumers of a queue, stored under its member name (SPEC AM7). */
 export interface StatedCapacity {
   readonly capacity?: number;
   readonly stated_ms?: number;

@@ -244,7 +244,7 @@ export class QueueMethods {
     return queueStatus(description);
   }
 
-  /** Brokers reject a number, and whoever sends one may mean seconds (SPEC AM18). */
+  /** A numeric `maxAge` is ambiguous: the sender may mean seconds, and other brokers reject it (SPEC AM18). */
   async #declareStream(name: StreamName, settings: StreamSettings, maxAge: unknown): Promise<void> {
     const { components, telemetry } = this.#context;
     if (typeof maxAge === 'number' && !(await components.catalog.load(name))) {

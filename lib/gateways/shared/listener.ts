@@ -1,4 +1,4 @@
-/** What the socket protocols share: TCP and TLS, the connection limit, and the counts of connections. */
+/** The TCP and TLS listener of the socket protocols, with its connection limit and counts. */
 import { once } from 'node:events';
 import { type AddressInfo, createServer, type DropArgument, type Socket } from 'node:net';
 import { createServer as createTlsServer } from 'node:tls';
