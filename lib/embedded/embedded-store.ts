@@ -29,6 +29,7 @@ import { PACK_BYTES_MIN } from './segments/segment-table.ts';
 import { openDatabase, openReadOnly } from './sqlite/database.ts';
 import { Ballast, createSpaceCheck, diskSpace, requireSpace } from './sqlite/disk-space.ts';
 import { type FolderLock, lockFolder } from './sqlite/folder-lock.ts';
+import { latestSyncMs } from './sqlite/transaction.ts';
 import { createStorePorts } from './store-ports.ts';
 import { LogReader } from './streams/log-reader.ts';
 import { SuperStreamTable } from './super-streams/super-stream-table.ts';
@@ -178,7 +179,8 @@ async function openWriter(
   });
   if (writer === 'inline') return inline;
   const failed = (error: unknown) => telemetry?.error('writer_thread_failed', { error });
-  return new AdaptiveWriter({ inline, startThread, failed, elapsedMs: () => performance.now() });
+  const elapsedMs = () => performance.now();
+  return new AdaptiveWriter({ inline, startThread, failed, elapsedMs, latestSyncMs });
 }
 
 function openPacking(

@@ -4,6 +4,7 @@ import { type Context, Hono } from 'hono';
 import { ANONYMOUS, ANYONE } from '../core/access/permission.ts';
 import { LogError } from '../services/shared/log-error.ts';
 import { parseTraceparent } from '../wire/trace-context.ts';
+import type { BodySource } from './body/read-body.ts';
 import { consumerRoutes } from './consumers/consumers.routes.ts';
 import { delayedRoutes } from './delayed/delayed.routes.ts';
 import { bindingRoutes } from './exchanges/bindings.routes.ts';
@@ -32,6 +33,7 @@ import {
 import { RequestTiming, timedComponents } from './shared/request-timing.ts';
 import { emptyResponse } from './shared/response.ts';
 import type { Route } from './shared/route.ts';
+import { Warnings } from './shared/warnings.ts';
 import { fencingTokenRoutes, streamRoutes } from './streams/streams.routes.ts';
 import {
   superStreamPublishRoute,
@@ -67,7 +69,7 @@ export const ROUTES: readonly Route[] = [
   ...descriptionRoutes(() => ROUTES),
 ];
 
-interface Connection {
+interface Connection extends Pick<BodySource, 'arrivedBody'> {
   /** The raw path. `request.url` has its dot segments resolved. */
   readonly target: string | undefined;
   readonly address: string | undefined;
@@ -104,6 +106,18 @@ function createRouter(): Hono<AppEnv> {
   for (const route of ROUTES) {
     hono.on(route.method, route.path, counted(pathTemplate(route.path), route.run));
   }
+  // Hono runs a lone match directly, and several as a chain of middleware.
+  let fallback: Hono<AppEnv> | undefined;
+  hono.notFound(({ req, env }) => {
+    fallback ??= createFallback();
+    return fallback.fetch(req.raw, env);
+  });
+  return hono.onError(failed);
+}
+
+/** Serves the requests that match no route of the API. */
+function createFallback(): Hono<AppEnv> {
+  const hono = new Hono<AppEnv>();
   for (const path of new Set(ROUTES.map((route) => route.path))) {
     const allow = allowed(path);
     hono.all(
@@ -123,10 +137,11 @@ function createRouter(): Hono<AppEnv> {
     ),
   );
   hono.notFound(counted(NO_ROUTE, noRoute));
-  hono.onError((error, context) =>
-    counted(NO_ROUTE, (request) => problemResponse(error, request))(context),
-  );
-  return hono;
+  return hono.onError(failed);
+}
+
+function failed(error: Error, context: AppContext): Promise<Response> {
+  return counted(NO_ROUTE, (request) => problemResponse(error, request))(context);
 }
 
 /** Wraps a handler with request metrics. */
@@ -157,12 +172,14 @@ function routeRequest(context: AppContext): RouteRequest {
     raw,
     target: connection?.target,
     address: connection?.address,
+    arrivedBody: connection?.arrivedBody,
     principal: options.access ? ANONYMOUS : ANYONE,
     ingress,
     insecure: options.insecure || options.access !== undefined || ingress?.authenticated === true,
     requestId: requestIdFrom(raw.headers.get('x-request-id'), options),
     timing,
     trace,
+    warnings: new Warnings(),
     extraHeaders: {
       ...crossOrigin.responseHeaders(raw.headers.get('origin')),
       ...(trace && { traceparent: trace.traceparent }),

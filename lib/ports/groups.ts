@@ -93,6 +93,11 @@ export interface RowSource extends GroupKey {
 }
 
 export interface Groups {
+  /** The store is in this process: reading messages is cheap, and a change need not satisfy `fitsOneWrite`. */
+  readonly isLocal?: true;
+  /** The claims or members that a group's root takes before lanes are used, if not the default (PROTOCOL R21). */
+  readonly rootSize?: number | undefined;
+
   create(group: NewGroup): Promise<CreateGroupOutcome>;
 
   load(streamId: StreamId, name: GroupName): Promise<StoredGroup | undefined>;

@@ -78,6 +78,8 @@ export interface ApiOptions {
   readonly wrapExchanges?: (exchanges: Exchanges) => Exchanges;
   readonly pushCaller?: PushCaller;
   readonly insecure?: boolean;
+  /** Uses the store's own `rootSize`. */
+  readonly keepsRootSize?: boolean;
   readonly maintainEveryMs?: number;
   /** For the AWS store. By default every layout is writable. */
   readonly layout?: Layout;
@@ -124,6 +126,8 @@ export function createApi(options: ApiOptions = {}): LocalApi {
   const { log, consumers, exchanges, waker, lanes } = store;
   const wrapped = {
     ...store,
+    // With the default size, a few workers suffice to test lanes on every store.
+    groups: options.keepsRootSize ? store.groups : { ...store.groups, rootSize: undefined },
     log: options.wrapLog?.(log) ?? log,
     consumers: options.wrapConsumers?.(consumers) ?? consumers,
     exchanges: options.wrapExchanges?.(exchanges) ?? exchanges,

@@ -121,7 +121,8 @@ export function idleRows(
 
 /** The offsets that the root or a lane can scan for fresh messages. */
 export function unscannedRuns({ state: { reserved = [], claimed }, next }: GroupView): OffsetRuns {
-  return unionOf(belowOffset(reserved, next), runOf(claimed, next));
+  const fresh = runOf(claimed, next);
+  return reserved.length === 0 ? fresh : unionOf(belowOffset(reserved, next), fresh);
 }
 
 /** Removes the offsets below `end` from {@link unscannedRuns}. */
@@ -166,7 +167,9 @@ export function guardIncompleteClaims(view: GroupView): GroupView {
 }
 
 export function expiredClaims({ state, nowMs }: GroupView): readonly Claim[] {
-  return [...state.claims.values()].filter((claim) => isExpired(claim, nowMs));
+  const expired: Claim[] = [];
+  for (const claim of state.claims.values()) if (isExpired(claim, nowMs)) expired.push(claim);
+  return expired;
 }
 
 export function inFlightRuns({ state }: GroupView): OffsetRuns {

@@ -27,6 +27,14 @@ export function joinChanges(first: GroupChange, second: GroupChange): GroupChang
   };
 }
 
+/** Joins by halves, because each join copies both sides. Undefined if there are no changes. */
+export function joinAll(changes: readonly GroupChange[]): GroupChange | undefined {
+  if (changes.length <= 1) return changes[0];
+  const half = changes.length >> 1;
+  const [first, second] = [joinAll(changes.slice(0, half)), joinAll(changes.slice(half))];
+  return first && second && joinChanges(first, second);
+}
+
 function joinStates(first: StateChange, second: StateChange): StateChange {
   const structure = joinStructures(first.structure, second.structure);
   const staying = (first.members ?? []).filter(({ key }) => !second.structure?.gone?.includes(key));
@@ -53,6 +61,7 @@ function joinStructures(
 }
 
 function joinMembers(first: readonly Member[], second: readonly Member[]): readonly Member[] {
+  if (first.length === 0 || second.length === 0) return first.concat(second);
   return [...new Map([...first, ...second].map((one) => [one.key, one])).values()];
 }
 
@@ -61,6 +70,7 @@ function joinSettled(
   first: readonly SettledClaim[],
   second: readonly SettledClaim[],
 ): readonly SettledClaim[] {
+  if (first.length === 0 || second.length === 0) return first.concat(second);
   return [...new Map([...first, ...second].map((one) => [one.n % SETTLED_MAX, one])).values()];
 }
 
@@ -87,6 +97,7 @@ function chained(before: Claim | undefined, after: Claim | undefined): ClaimChan
 }
 
 function joinRows(first: readonly RowChange[], second: readonly RowChange[]): readonly RowChange[] {
+  if (first.length + second.length === 0) return first;
   const before = new Map<string, DeliveryRow>();
   const after = new Map<string, DeliveryRow>();
   for (const one of first) {

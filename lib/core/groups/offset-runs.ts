@@ -113,11 +113,11 @@ function mayOverlap(a: OffsetRuns, b: OffsetRuns): boolean {
 }
 
 export function fromOffset(runs: OffsetRuns, first: number): OffsetRuns {
-  return without(runs, runOf(0, first));
+  return (runs[0]?.first ?? first) >= first ? runs : without(runs, runOf(0, first));
 }
 
 export function belowOffset(runs: OffsetRuns, end: number): OffsetRuns {
-  return without(runs, runOf(end, Number.MAX_SAFE_INTEGER));
+  return endOfRuns(runs) <= end ? runs : without(runs, runOf(end, Number.MAX_SAFE_INTEGER));
 }
 
 /** The lowest `max` offsets, in at most `runsMax` runs. */

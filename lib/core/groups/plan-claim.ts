@@ -184,14 +184,24 @@ export function openAndInFlight(view: GroupView, max: number): Pick<KeyOrderInpu
 }
 
 function newClaim(
-  { view, receiver, member }: ClaimContext,
+  context: ClaimContext,
   runs: OffsetRuns,
+  origin: Pick<Claim, 'ofRows' | 'expiries'>,
+): Claim {
+  const { view, receiver } = context;
+  const n = laneView(view, laneFor(view, receiver)).state.version + 1;
+  return claimOf(context, { n, runs }, origin);
+}
+
+export function claimOf(
+  { view, receiver, member }: ClaimContext,
+  { n, runs }: Pick<Claim, 'n' | 'runs'>,
   { ofRows, expiries }: Pick<Claim, 'ofRows' | 'expiries'>,
 ): Claim {
   const first = firstOf(runs);
   assert(first !== undefined, 'a claim must contain at least one message');
   return {
-    n: laneView(view, laneFor(view, receiver)).state.version + 1,
+    n,
     order: member.order,
     request: receiver.request,
     runs,

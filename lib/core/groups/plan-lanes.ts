@@ -63,6 +63,12 @@ export interface LaneRequest {
   readonly max: number;
   /** The request has repeatedly lost the race for the root. */
   readonly isContended?: boolean;
+  /** Replaces {@link ROOT_SIZE}. */
+  readonly rootSize?: number | undefined;
+}
+
+export function rootSizeFor({ rootSize = ROOT_SIZE }: LaneRequest): number {
+  return rootSize;
 }
 
 export function homeLane(key: string): number {
@@ -96,9 +102,9 @@ export function laneFor(view: GroupView, request: LaneRequest): number {
   const { state } = view;
   if (!allowsLanes(view)) return 0;
   const index = homeLane(request.key);
+  const size = rootSizeFor(request);
   const isCrowded =
-    state.claims.size >= ROOT_SIZE ||
-    (state.members.length >= ROOT_SIZE && !memberBy(state, request.key));
+    state.claims.size >= size || (state.members.length >= size && !memberBy(state, request.key));
   return entryOf(state, index) || isCrowded || reservationSize(view, request) > 0 ? index : 0;
 }
 

@@ -156,7 +156,13 @@ function planPush(
   return { ...idleStep(view, receiver), isFilling: true };
 }
 
-function planPreparation(view: GroupView, { max }: Receiver): ReceiveStep | undefined {
+/** Whether a receive would take fresh messages without a write before it, if its member may take any. */
+export function isFreshNext(view: GroupView): boolean {
+  const one = { max: 1 };
+  return !planPreparation(view, one) && sourceOf(view, one, { blocked: false })?.kind === 'fresh';
+}
+
+function planPreparation(view: GroupView, { max }: Pick<Receiver, 'max'>): ReceiveStep | undefined {
   const maintenance = planGroupMaintenance(view);
   if (maintenance !== undefined) return { kind: 'maintenance', ...maintenance };
   const index = laneToReview(view);
@@ -212,8 +218,11 @@ export function isRegistered(view: GroupView, key: string): boolean {
 }
 
 /** An idle member stays in the root once it is registered there. */
-export function presenceLane(view: GroupView, key: string): number {
-  return memberBy(view.state, key) ? 0 : laneFor(view, { key, max: 1 });
+export function presenceLane(
+  view: GroupView,
+  { key, rootSize }: Pick<LaneRequest, 'key' | 'rootSize'>,
+): number {
+  return memberBy(view.state, key) ? 0 : laneFor(view, { key, max: 1, rootSize });
 }
 
 /** The registered or renewed member; undefined when the group is full. */
@@ -236,9 +245,9 @@ export type PresenceStep =
 /** The member's {@link presenceLane} must be loaded. */
 export function planPresence(
   view: GroupView,
-  receiver: Pick<Receiver, 'key' | 'leaseMs'>,
+  receiver: Pick<Receiver, 'key' | 'leaseMs' | 'rootSize'>,
 ): PresenceStep {
-  const index = presenceLane(view, receiver.key);
+  const index = presenceLane(view, receiver);
   const target = laneView(view, index);
   const member = memberOf(target, receiver);
   if (member === undefined) return { kind: 'full', limit: 'members', againMs: nextMs(view) };
@@ -343,7 +352,7 @@ function storedBytesOf(runs: OffsetRuns): number {
 /** Expired claims first, then rows that are due, then fresh messages (SPEC S2). */
 function sourceOf(
   view: GroupView,
-  { max }: Receiver,
+  { max }: Pick<Receiver, 'max'>,
   { blocked }: ReceiveHints,
 ): Source | undefined {
   if (isOffsetOrdered(view.settings)) return earliestReturned(view) ?? freshSource(view);
@@ -379,7 +388,7 @@ export function isAtDeferralLimit(view: GroupView): boolean {
   );
 }
 
-function runCountOf(sets: readonly { readonly runs: OffsetRuns }[]): number {
+export function runCountOf(sets: readonly { readonly runs: OffsetRuns }[]): number {
   return sets.reduce((sum, { runs }) => sum + runs.length, 0);
 }
 

@@ -31,6 +31,8 @@ export function planMoves(
   moves: readonly RowMove[],
   epoch: number,
 ): readonly RowChange[] {
+  if (rows.length === 0 && moves.every(({ runs, becomes }) => !becomes || runs.length === 0))
+    return [];
   const moved = runsOfRows(moves);
   const touched = rows.filter(({ runs }) => common(runs, moved).length > 0);
   const left = touched.flatMap((row) => withRuns(row, without(row.runs, moved)) ?? []);

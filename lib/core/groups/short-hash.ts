@@ -5,9 +5,15 @@
 
 const MULTIPLIERS = [0x85eb_ca6b, 0xc2b2_ae35] as const;
 const SEEDS = [0x9e37_79b9, 0x7f4a_7c15] as const;
+const HEX = Array.from({ length: 256 }, (_, byte) => byte.toString(16).padStart(2, '0'));
 
 export function shortHash(text: string): string {
-  return SEEDS.map((seed) => lane(text, seed).toString(16).padStart(8, '0')).join('');
+  return hex(lane(text, SEEDS[0])) + hex(lane(text, SEEDS[1]));
+}
+
+/** Several times faster than `toString(16)` of the whole word. */
+function hex(word: number): string {
+  return `${HEX[word >>> 24]}${HEX[(word >>> 16) & 0xff]}${HEX[(word >>> 8) & 0xff]}${HEX[word & 0xff]}`;
 }
 
 function lane(text: string, seed: number): number {

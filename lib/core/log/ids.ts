@@ -104,6 +104,8 @@ function syntaxError(text: string): string | undefined {
 function lengthError(text: string): string | undefined {
   if (text === '') return `the name is empty; use 1 to ${NAME_BYTES_MAX} bytes`;
 
+  // A UTF-16 unit takes at most three bytes.
+  if (text.length * 3 <= NAME_BYTES_MAX) return undefined;
   const bytes = new TextEncoder().encode(text).length;
   if (bytes <= NAME_BYTES_MAX) return undefined;
   return `${quote(text)} has ${bytes} bytes of UTF-8: shorten it to at most ${NAME_BYTES_MAX}`;

@@ -38,5 +38,5 @@ export function publicKind({
 
 /** Group and stream ids share a key space, so they must differ. */
 export function queueGroupId(id: StreamId): GroupId {
-  return groupId([...id].reverse().join(''));
+  return groupId(id.split('').reverse().join(''));
 }

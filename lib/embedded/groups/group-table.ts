@@ -37,10 +37,14 @@ import {
 import { decodeRow, decodeState, encodeState } from './group-codec.ts';
 
 /** `no` and `stream` are the row numbers that other tables use as foreign keys. */
-export interface GroupRow {
-  readonly no: number;
+export interface GroupRow extends StateRow {
   readonly stream: number;
   readonly entry: GroupEntry;
+}
+
+export interface StateRow {
+  readonly no: number;
+  readonly groupId: GroupId;
   readonly state: GroupState;
 }
 
@@ -52,6 +56,7 @@ export const SELECT_GROUP = `SELECT consumer_group.*, stream.id AS stream_id
 export class GroupTable {
   readonly #byName: StatementSync;
   readonly #byId: StatementSync;
+  readonly #state: StatementSync;
   readonly #page: StatementSync;
   readonly #rows: StatementSync;
   readonly #row: StatementSync;
@@ -68,6 +73,9 @@ export class GroupTable {
       `${SELECT_GROUP} WHERE stream.id = ? AND consumer_group.name = ?`,
     );
     this.#byId = database.prepare(`${SELECT_GROUP} WHERE consumer_group.id = ?`);
+    this.#state = database.prepare(
+      'SELECT consumer_group.no, state FROM consumer_group JOIN stream ON stream.no = stream WHERE consumer_group.id = ?',
+    );
     this.#page = database.prepare(
       `SELECT found.*, :id AS stream_id FROM (SELECT * FROM consumer_group
        WHERE stream = (SELECT no FROM stream WHERE id = :id) AND ${PAGE}) AS found ORDER BY name`,
@@ -131,6 +139,11 @@ export class GroupTable {
   byId(id: string): GroupRow | undefined {
     const row = this.#byId.get(id);
     return row && decodeRowOf(row);
+  }
+
+  stateById(id: GroupId): StateRow | undefined {
+    const row = this.#state.get(id);
+    return row && { no: integerOf(row, 'no'), groupId: id, state: stateOf(id, row) };
   }
 
   list(id: StreamId, { prefix, startAfter, limit }: ListQuery): readonly StoredGroup[] {
@@ -255,8 +268,8 @@ export function rememberState(id: GroupId, state: GroupState): string {
 }
 
 /** Compares the stored text, so a cached state is never stale. */
-function stateOf(row: Row): GroupState {
-  const [id, text] = [textOf(row, 'id'), textOf(row, 'state')];
+function stateOf(id: GroupId, row: Row): GroupState {
+  const text = textOf(row, 'state');
   const last = lastStates.get(id);
   if (last?.text === text) return last.state;
   const state = decodeState(text);
@@ -265,18 +278,20 @@ function stateOf(row: Row): GroupState {
 }
 
 export function decodeRowOf(row: Row): GroupRow {
+  const id = groupId(textOf(row, 'id'));
   return {
     no: integerOf(row, 'no'),
+    groupId: id,
     stream: integerOf(row, 'stream'),
     entry: {
       name: storedGroupName(textOf(row, 'name')),
-      groupId: groupId(textOf(row, 'id')),
+      groupId: id,
       streamId: streamId(textOf(row, 'stream_id')),
       settings: decodeSettings(textOf(row, 'settings')),
       ...(!isNull(row, 'push') && { push: targetOf(textOf(row, 'push')) }),
       revision: integerOf(row, 'revision'),
       createdMs: integerOf(row, 'created_ms'),
     },
-    state: stateOf(row),
+    state: stateOf(id, row),
   };
 }

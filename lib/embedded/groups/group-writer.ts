@@ -41,11 +41,17 @@ import { textOf } from '../sqlite/row-values.ts';
 import { transact } from '../sqlite/transaction.ts';
 import { StreamTable } from '../streams/stream-table.ts';
 import { decodeRow, encodeRow, encodeState } from './group-codec.ts';
-import { type GroupRow, GroupTable, rememberState } from './group-table.ts';
+import { type GroupRow, GroupTable, rememberState, type StateRow } from './group-table.ts';
 
 export interface GroupSave {
   readonly group: GroupKey;
   readonly change: GroupChange;
+}
+
+/** A stored group, and its state after the changes so far. */
+interface Changed {
+  readonly found: StateRow;
+  readonly state: GroupState;
 }
 
 export class GroupWriter {
@@ -56,6 +62,7 @@ export class GroupWriter {
   readonly #rows: DeliveryRows;
   readonly #insert: StatementSync;
   readonly #save: StatementSync;
+  readonly #saveLease: StatementSync;
   readonly #settings: StatementSync;
   readonly #target: StatementSync;
   readonly #status: StatementSync;
@@ -75,8 +82,9 @@ export class GroupWriter {
        ON CONFLICT DO NOTHING`,
     );
     this.#save = database.prepare(
-      'UPDATE consumer_group SET state = ?, committed = ?, used_ms = ?, lease_due_ms = ? WHERE no = ?',
+      'UPDATE consumer_group SET state = ?, committed = ?, used_ms = ? WHERE no = ?',
     );
+    this.#saveLease = database.prepare('UPDATE consumer_group SET lease_due_ms = ? WHERE no = ?');
     this.#settings = database.prepare(
       `UPDATE consumer_group SET settings = ?, inactive_after_ms = ?, revision = revision + 1
        WHERE no = ? AND revision = ?`,
@@ -149,9 +157,9 @@ export class GroupWriter {
   changeGroups(saves: readonly GroupSave[]): readonly ChangeOutcome[] {
     return transact(this.#database, () => {
       // Each group is decoded, encoded and copied to the calling thread once, however many changes it has.
-      const changed = new Map<GroupId, GroupRow>();
+      const changed = new Map<GroupId, Changed>();
       const kinds = saves.map((save) => [this.#change(save, changed), save.group.groupId] as const);
-      for (const found of changed.values()) this.#saveState(found, found.state);
+      for (const { found, state } of changed.values()) this.#saveState(found, state);
       return kinds.map(([kind, id]) => {
         const state = changed.get(id)?.state;
         return kind === 'done' && state ? { kind, state } : { kind };
@@ -181,10 +189,12 @@ export class GroupWriter {
     return 'created';
   }
 
-  #change({ group, change }: GroupSave, changed: Map<GroupId, GroupRow>): ChangeOutcome['kind'] {
-    const found = changed.get(group.groupId) ?? this.#groups.byId(group.groupId);
+  #change({ group, change }: GroupSave, changed: Map<GroupId, Changed>): ChangeOutcome['kind'] {
+    const earlier = changed.get(group.groupId);
+    const found = earlier?.found ?? this.#groups.stateById(group.groupId);
     if (found === undefined) return 'gone';
-    const { no, state } = found;
+    const { no } = found;
+    const { state } = earlier ?? found;
     const rows = change.rows ?? [];
     const lanes = changedLanes(change, (index) => this.#groups.laneState(no, index));
     if (
@@ -195,7 +205,7 @@ export class GroupWriter {
       return 'conflict';
     for (const one of rows) this.#rows.change(no, one);
     for (const [index, lane] of lanes) this.#saveLane.run(no, index, encodeState(lane));
-    changed.set(group.groupId, { ...found, state: changedState(state, change) });
+    changed.set(group.groupId, { found, state: changedState(state, change) });
     return 'done';
   }
 
@@ -216,10 +226,11 @@ export class GroupWriter {
     return 'done';
   }
 
-  #saveState({ no, entry }: GroupRow, state: GroupState): void {
+  #saveState({ no, groupId, state: before }: StateRow, state: GroupState): void {
     const committed = retentionFloorOf(state, offset(0));
-    const text = rememberState(entry.groupId, state);
-    this.#save.run(text, committed, state.usedMs, state.leaseDueMs ?? null, no);
+    this.#save.run(rememberState(groupId, state), committed, state.usedMs, no);
+    // Assigning a column rewrites its index page, even with the same value.
+    if (state.leaseDueMs !== before.leaseDueMs) this.#saveLease.run(state.leaseDueMs ?? null, no);
   }
 
   /** Runs `write` in a transaction. Returns undefined if the group is gone. */

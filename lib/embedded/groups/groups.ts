@@ -17,6 +17,9 @@ export interface GroupDependencies {
   readonly wakeUps: WakeUps;
 }
 
+/** Receives are planned jointly only in the root, but every write encodes all of it. */
+const ROOT_SIZE = 256;
+
 export function createGroups(
   { groups, holders, reader, writer, wakeUps }: GroupDependencies,
   guard: Guard,
@@ -28,6 +31,8 @@ export function createGroups(
   const reviving = <Result>({ streamId }: GroupKey, writing: Promise<Result>) =>
     writing.finally(() => wakeUps.revived(streamId));
   return {
+    isLocal: true,
+    rootSize: ROOT_SIZE,
     create: (group) => guard.write(() => writer.call('createGroup', group)),
     load: (streamId, name) =>
       guard.read(() => {

@@ -20,6 +20,8 @@ const FRUITLESS_MAX = 4;
 
 const BUFFER_BYTES_MAX = 16 * MIB;
 const THREAD_BUFFER_BYTES_MAX = 4 * MIB;
+/** A check costs a tenth of a small request, and filling a large buffer takes longer than this. */
+const BUFFER_CHECK_MS = 2;
 const SMALL_HEAP_BYTES_MAX = 48 * MIB;
 /** The most that V8 would choose itself. */
 const SMALL_HEAP_GROWTH_PERCENT = 300;
@@ -109,7 +111,11 @@ function createBufferCollector(
 ): () => void {
   /** The lowest size since the last collection, which frees buffers in the background. */
   let lowestBytes = Number.POSITIVE_INFINITY;
+  let checkedMs = 0;
   return () => {
+    const nowMs = performance.now();
+    if (nowMs - checkedMs < BUFFER_CHECK_MS) return;
+    checkedMs = nowMs;
     const bytes = getHeapStatistics().external_memory;
     lowestBytes = Math.min(lowestBytes, bytes);
     if (bytes - lowestBytes < bytesMax) return;

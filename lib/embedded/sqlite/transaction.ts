@@ -14,6 +14,13 @@ function statementsOf(database: DatabaseSync) {
   return statements;
 }
 
+let lastSyncMs = 0;
+
+/** How long this thread's latest transaction took to commit, which is mostly the wait for the disk. */
+export function latestSyncMs(): number {
+  return lastSyncMs;
+}
+
 /** Returns the result of `work` after the commit is synced. Rolls back if `work` throws. */
 export function transact<Result>(database: DatabaseSync, work: () => Result): Result {
   let during: 'writing' | 'committing' = 'writing';
@@ -23,7 +30,9 @@ export function transact<Result>(database: DatabaseSync, work: () => Result): Re
     begin.run();
     const result = work();
     during = 'committing';
+    const startMs = performance.now();
     commit.run();
+    lastSyncMs = performance.now() - startMs;
     return result;
   } catch (error) {
     undoQuietly(database);

@@ -25,6 +25,8 @@ export interface AdaptiveWriterDependencies {
   /** Receives a failure to start or stop the worker. Writes continue inline. */
   failed(error: unknown): void;
   elapsedMs(): number;
+  /** The part of the latest inline write that waited for the disk. */
+  latestSyncMs(): number;
 }
 
 export class AdaptiveWriter implements StoreWriter {
@@ -85,8 +87,10 @@ export class AdaptiveWriter implements StoreWriter {
     return false;
   }
 
-  #sample(kind: SmallKind, ms: number, isInline: boolean): void {
+  #sample(kind: SmallKind, callMs: number, isInline: boolean): void {
     const average = this.#averageMs[kind];
+    // Copying the changes of groups to the worker costs as much as applying them, so only a slow disk justifies it.
+    const ms = kind === 'groups' ? this.#dependencies.latestSyncMs() : callMs;
     // Under load, a call to the worker also waits for the event loop. The average decays until a call runs inline again.
     this.#averageMs[kind] =
       kind === 'groups' && !isInline

@@ -115,14 +115,17 @@ const SHORT_CHARS_MAX = 1_024;
 
 /** Parses numbers with `exactNumber`. */
 export function parseExactJson(bytes: Uint8Array, fieldPath = 'the body'): unknown {
-  requireJson(bytes, fieldPath);
+  if (!isUtf8(bytes)) throw notUtf8(fieldPath);
+  const text = bufferOf(bytes).toString('utf8');
+  const isShort = text.length <= SHORT_CHARS_MAX;
+  if (!isShort) requireJson(bytes, fieldPath);
   try {
-    const text = utf8Text(bytes, fieldPath);
-    if (text.length <= SHORT_CHARS_MAX && !INEXACT_NUMBER.test(text)) return JSON.parse(text);
+    if (isShort && !INEXACT_NUMBER.test(text)) return JSON.parse(text);
     return JSON.parse(text, (_name, value, context?: { readonly source?: string }) =>
       typeof value === 'number' ? exactNumber(context?.source ?? '') : value,
     );
   } catch (cause) {
+    requireJson(bytes, fieldPath);
     // The text is valid, so the reviver overflowed the stack.
     throw new LogError(`${fieldPath} is nested too deeply`, {
       code: 'invalid_request',
@@ -177,6 +180,8 @@ const COMPRESSION_MAGIC = [
 
 /** Converts a JSON request body to UTF-8 (SPEC IN12). `limit` applies to the converted size. */
 export function decodeJsonBody(body: Uint8Array, contentType: string, limit: number): Uint8Array {
+  // Neither compressed, nor UTF-16 or UTF-32.
+  if (body[0] === OPEN_OBJECT && body[1] !== 0 && body.length <= limit && isUtf8(body)) return body;
   const [compression] = COMPRESSION_MAGIC.find(([, magic]) => startsWith(body, magic)) ?? [];
   if (compression !== undefined) {
     throw invalid(

@@ -11,6 +11,13 @@ export interface BufferedBody {
   release(): void;
 }
 
+export interface BodySource {
+  readonly raw: Request;
+  readonly bodies: BodyBudget;
+  /** Takes the body if all its bytes have arrived, which is much cheaper than reading it from `raw`. */
+  readonly arrivedBody?: ((length: number) => Uint8Array | undefined) | undefined;
+}
+
 /** An oversized body is drained up to this size, or the client would see a connection reset instead of 413. */
 const SENT_BYTES_MAX = 4 * REQUEST_BYTES_MAX;
 
@@ -38,14 +45,16 @@ function hasZlibHeader([method = 0, flags = 0]: Uint8Array): boolean {
 }
 
 export async function readBody(
-  request: Request,
-  budget: BodyBudget,
+  { raw: request, bodies: budget, arrivedBody }: BodySource,
   limit = REQUEST_BYTES_MAX,
 ): Promise<BufferedBody> {
   rejectTransferCoding(request);
   const encoding = contentEncoding(request);
   const length = declaredLength(request);
   if (length !== undefined && length > limit) await rejectLong(request, length, limit);
+  const isSmall = encoding === undefined && length !== undefined && length <= FREE_BYTES_MAX;
+  const arrived = isSmall ? arrivedBody?.(length) : undefined;
+  if (arrived !== undefined) return { bytes: arrived, release() {} };
 
   // A body of unknown length uses the budget only once it grows large.
   const expected = encoding === undefined ? (length ?? 0) : limit;

@@ -32,7 +32,6 @@ import {
 import { CODE_OF_STORE, logFields, storeDetail } from '../shared/problem.ts';
 import type { RouteRequest } from '../shared/request.ts';
 import { defineRoute, json } from '../shared/route.ts';
-import { warningsOf } from '../shared/warnings.ts';
 import { exchangeResult } from './exchange.schemas.ts';
 export const exchangePublishRoute = defineRoute({
   id: 'publishToExchange',
@@ -75,10 +74,10 @@ export const exchangePublishRoute = defineRoute({
       request.telemetry.error('destination_failed', { ...logFields(request), exchange, error });
     }
     if (result.destinations.every(({ destination }) => destination.kind === 'stream')) {
-      checkUnusedDelay(request.raw.headers, warningsOf(request));
+      checkUnusedDelay(request.raw.headers, request.warnings);
     }
     warnOutOfOrder(
-      warningsOf(request),
+      request.warnings,
       result.destinations.map(({ outcome }) => outcome),
     );
     return serializeExchangePublish(result);
@@ -91,15 +90,15 @@ export interface RoutedPublish extends Pick<BuiltBatch, 'batch' | 'delayed'> {
 
 /** Messages are views of the body, so its memory is held until `publish` finishes. */
 export async function takeRoutedPublish<Result>(
-  { raw, bodies }: RouteRequest,
+  request: RouteRequest,
   query: PublishQuery,
   publish: (routed: RoutedPublish) => Promise<Result>,
 ): Promise<Result> {
-  const body = await readBody(raw, bodies);
+  const body = await readBody(request);
   try {
     const { built, options: inBody } = parsePublish(body.bytes, {
-      headers: raw.headers,
-      warnings: warningsOf({ raw }),
+      headers: request.raw.headers,
+      warnings: request.warnings,
       query,
     });
     const options = mergeOptions(query, inBody);

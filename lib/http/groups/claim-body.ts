@@ -81,6 +81,7 @@ export function truncatedReason(reason: string): string {
 }
 
 function selectionOf({ offsets, through, all }: SelectionBody, fieldPath: string): Selection {
+  if (offsets === undefined && through === undefined) return { kind: 'all' };
   const specified = Object.entries({ offsets, through, all }).filter(
     ([, one]) => one !== undefined,
   );

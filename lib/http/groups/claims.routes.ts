@@ -242,21 +242,24 @@ async function receiveAndYield(
   receive: Receive,
   input: ReturnType<typeof receiveOf>,
 ): Promise<ReceivedResponse> {
-  const lifetime = pollLifetime(request);
+  const lifetime = input.waitMs > 0 ? pollLifetime(request) : undefined;
+  const { signal } = lifetime ?? request.raw;
   const bytesMax = batchBytesMax(request);
   const takeTurn = () => request.turns.pages.take();
   try {
-    if (lifetime.signal.aborted) throw cancelled();
+    if (signal.aborted || request.closing.aborted) throw cancelled();
     const skipsLarge = request.ingress !== undefined;
     const requested = { ...boundedWait(request, input), bytesMax, skipsLarge, takeTurn };
-    const received = await receive(requested, lifetime.signal);
+    const receiving = () => receive(requested, signal);
+    // Receives share their reads and writes, which the request's own view of the store does not see.
+    const received = await (lifetime ? receiving() : request.timing.within(receiving));
     const chunks = received.delivered?.chunks ?? [];
     const bytes = chunks.reduce((sum, chunk) => sum + chunk.bytes, 0);
     request.unsent.add(bytes);
     if (bytes > LARGE_PAGE_BYTES) await takeTurn();
     return received;
   } finally {
-    lifetime.end();
+    lifetime?.end();
   }
 }
 

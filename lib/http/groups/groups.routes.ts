@@ -22,7 +22,7 @@ import { deleteQuery, listOptions, listQuery } from '../shared/lists.ts';
 import type { PathParams } from '../shared/path-parameters.ts';
 import type { Route } from '../shared/route.ts';
 import { cacheableJson, defineRoute, json, noContent, upserted } from '../shared/route.ts';
-import { type Warnings, warningsOf } from '../shared/warnings.ts';
+import type { Warnings } from '../shared/warnings.ts';
 import { discarded, redriven, seekSchema } from './claim.schemas.ts';
 import { groupChange, groupDeclaration } from './group.schemas.ts';
 import { changeOf, declarationOf, positionOf } from './group-body.ts';
@@ -92,8 +92,8 @@ export function groupRoutes<Reference>(target: GroupTarget<Reference>): Route[] 
           ...body,
           principal,
         });
-        warningsOf(request).checkPosition('start', body.start.from, clamped);
-        checkRetries(warningsOf(request), entry);
+        request.warnings.checkPosition('start', body.start.from, clamped);
+        checkRetries(request.warnings, entry);
         const value = hideSettings(principal, await target.entry.run(components, reference, entry));
         return { created, value: clamped ? Object.assign({}, value, { clamped }) : value };
       },
@@ -129,7 +129,7 @@ function existingGroupRoutes<Reference>(target: GroupTarget<Reference>): Route[]
       async handle({ principal, components, params, body, request }) {
         const change = { principal, change: body };
         const entry = await target.change(components, target.reference(params), change);
-        checkRetries(warningsOf(request), entry);
+        checkRetries(request.warnings, entry);
         const value = await target.entry.run(components, target.reference(params), entry);
         return hideSettings(principal, value);
       },
@@ -175,7 +175,7 @@ export function deliveryRoutes<Reference, Redrive, Query extends z.ZodObject>(
       async handle({ components, params, body, request }) {
         const to = positionOf(body.from, 'from');
         const result = await target.seek.run(components, target.reference(params), to);
-        warningsOf(request).checkPosition('from', to.from, isClamped(result));
+        request.warnings.checkPosition('from', to.from, isClamped(result));
         return result;
       },
     }),

@@ -12,6 +12,8 @@ import { serializeGap } from '../read/page-response.ts';
 
 /** Suggested delay after an empty response without long polling. */
 const POLL_AFTER_MS = 1_000;
+/** Estimates, which spare most responses from growing their buffer. */
+const [RESPONSE_FIELD_BYTES, MESSAGE_FIELD_BYTES] = [512, 112];
 
 /** `location` is set for super streams; its fields are null without a claim or gap. */
 export interface ReceivedResponse extends Omit<Received, 'committed'> {
@@ -48,7 +50,12 @@ function render(
   { base64, parsed, waited, isQueue }: ReceivedForm,
 ): Uint8Array<ArrayBuffer> {
   const { delivered, gap, clamped, committed, member, isCut, location } = received;
-  const writer = new ByteWriter();
+  const writer = new ByteWriter(
+    (delivered?.chunks ?? []).reduce(
+      (sum, { bytes, count }) => sum + bytes + count * MESSAGE_FIELD_BYTES,
+      RESPONSE_FIELD_BYTES,
+    ),
+  );
   const claimed = {
     claim: delivered?.token ?? null,
     deadline: delivered?.claim.deadlineMs ?? null,

@@ -20,7 +20,7 @@ import { deleteQuery } from '../shared/lists.ts';
 import type { RouteRequest } from '../shared/request.ts';
 import { RawJson } from '../shared/response.ts';
 import { defineRoute, json, type Route } from '../shared/route.ts';
-import { type Warnings, warningsOf } from '../shared/warnings.ts';
+import type { Warnings } from '../shared/warnings.ts';
 import { definitionsDocument } from './definitions-body.ts';
 
 const PATH = '/v1/definitions';
@@ -112,7 +112,7 @@ export const definitionRoutes: readonly Route[] = [
     async handle({ components, request }) {
       const exported = await exportDefinitions(components);
       const push = (target: PushTarget | undefined) =>
-        target && pushField(target, warningsOf(request));
+        target && pushField(target, request.warnings);
       return {
         ...exported,
         queues: exported.queues.map(({ fields, target }) => ({ ...fields, ...push(target) })),
@@ -167,7 +167,7 @@ export const definitionRoutes: readonly Route[] = [
       if (dry_run && resume !== undefined)
         throw invalid('resume', 'a dry run cannot be resumed; remove resume or dry_run');
       const endMs = components.clock.elapsedMs() + applyMs(request, partial);
-      const document = definitionsDocument(body, warningsOf(request));
+      const document = definitionsDocument(body, request.warnings);
       const parsed = await paced(components.clock, parseDefinitions(document, vhost)).catch(reject);
       checkDialect(parsed, request);
       const digest = digestOf(body, dialect ? [vhost, dialect] : [vhost]);
@@ -194,7 +194,7 @@ export const definitionRoutes: readonly Route[] = [
 /** The defaults of stream consumers belong to the server that they connect to (SPEC AM18). */
 function checkDialect({ broker, streams }: Definitions, request: RouteRequest): void {
   if (!broker || streams.length === 0 || broker.name === request.components.dialect) return;
-  warningsOf(request).add(
+  request.warnings.add(
     'dialect_differs',
     streams[0]?.path ?? '',
     `AMQP consumers of the streams get the broker's default offset and filter matching only from a server with --amqp-dialect ${broker.name}`,

@@ -15,7 +15,6 @@ import { lazy } from '../schemas/lazy.ts';
 import { listOf, listOptions, listQuery, serializePage } from '../shared/lists.ts';
 import type { Route } from '../shared/route.ts';
 import { cacheableJson, defineRoute, json } from '../shared/route.ts';
-import { warningsOf } from '../shared/warnings.ts';
 import {
   PUBLISH_BODY,
   publishResult,
@@ -55,17 +54,17 @@ export const publishRoute = defineRoute({
   async handle({ principal, request, params: { stream }, query }) {
     const create =
       query.create === true && (await authorizeCreate(request.components, principal, stream));
-    const body = await readBody(request.raw, request.bodies);
+    const body = await readBody(request);
     try {
       const { built, options: given } = parsePublish(body.bytes, {
         headers: request.raw.headers,
-        warnings: warningsOf(request),
+        warnings: request.warnings,
         query,
       });
       const publish = publishRequest({ stream, create }, built, mergeOptions(query, given));
       const result = await publishMessages(request.components, publish);
-      if (built.delayed.length === 0) checkUnusedDelay(request.raw.headers, warningsOf(request));
-      warnOutOfOrder(warningsOf(request), [{ published: result }]);
+      if (built.delayed.length === 0) checkUnusedDelay(request.raw.headers, request.warnings);
+      warnOutOfOrder(request.warnings, [{ published: result }]);
       return serializePublish(result);
     } finally {
       body.release();

@@ -14,7 +14,6 @@ import { parsedBody, requireChanges } from '../shared/control-body.ts';
 import { deleteQuery } from '../shared/lists.ts';
 import type { PathParams } from '../shared/path-parameters.ts';
 import { defineRoute, json, noContent, type Route, upserted } from '../shared/route.ts';
-import { warningsOf } from '../shared/warnings.ts';
 import { pushSettings, pushTarget, serializeTarget } from './push.schemas.ts';
 
 interface Owner {
@@ -75,7 +74,7 @@ function routesOf({ path, id, noun, errors, reference }: Owner): readonly Route[
       async handle({ components, params, principal, request, body: fields }) {
         const set = await setTarget(components, reference(params), { principal, fields });
         if (set.hasNewSecret && set.status.state === 'running')
-          warningsOf(request).add('secret_in_use', 'secrets', SECRET_IN_USE);
+          request.warnings.add('secret_in_use', 'secrets', SECRET_IN_USE);
         return { created: set.created, value: serializeTarget(set) };
       },
     }),

@@ -48,7 +48,6 @@ import {
   rawResponse,
   upserted,
 } from '../shared/route.ts';
-import { warningsOf } from '../shared/warnings.ts';
 import {
   getRequest,
   getResult,
@@ -193,10 +192,9 @@ export const queueRoutes: readonly Route[] = [
     },
     handle: ({ principal, request, components, params: { queue }, query }) =>
       takeRoutedPublish(request, query, async (publish) => {
-        if (publish.delayed.length === 0)
-          checkUnusedDelay(request.raw.headers, warningsOf(request));
+        if (publish.delayed.length === 0) checkUnusedDelay(request.raw.headers, request.warnings);
         const published = await publishToQueue(components, { queue, principal, ...publish });
-        warnOutOfOrder(warningsOf(request), [{ published }]);
+        warnOutOfOrder(request.warnings, [{ published }]);
         return serializePublish(published);
       }),
   }),

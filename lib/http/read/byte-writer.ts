@@ -1,6 +1,7 @@
 /** Builds a response body in one growing buffer, without intermediate strings. */
 
-const INITIAL_BYTES = 4 * 1024;
+/** Node takes buffers below 4 KiB from a pool. */
+const INITIAL_BYTES = 1024;
 /** Up to here a loop is faster than a native call. */
 const SHORT_CHARS_MAX = 32;
 

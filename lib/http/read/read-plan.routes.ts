@@ -7,7 +7,6 @@ import { lazy } from '../schemas/lazy.ts';
 import { offsetValue, timeValue } from '../schemas/log-values.ts';
 import { jsonBody } from '../shared/control-body.ts';
 import { defineRoute, json } from '../shared/route.ts';
-import { warningsOf } from '../shared/warnings.ts';
 import { startFields } from './page.schemas.ts';
 import { serializeGap } from './page-response.ts';
 import { checkStart, startRequest, startSchema } from './read-parameters.schemas.ts';
@@ -71,7 +70,7 @@ export const readPlanRoute = defineRoute({
       ...startRequest(body),
       bytesMax: body.max_bytes ?? PLAN_BYTES_DEFAULT,
     });
-    checkStart(warningsOf(request), body, rest);
+    checkStart(request.warnings, body, rest);
     return {
       ...rest,
       ...(gap && { gap: serializeGap(gap) }),

@@ -19,7 +19,6 @@ import { validate } from '../shared/query.ts';
 import type { Ingress, RouteRequest } from '../shared/request.ts';
 import { matchesEtag, notModifiedResponse } from '../shared/response.ts';
 import { defineRoute, json, type Route, rawResponse } from '../shared/route.ts';
-import { warningsOf } from '../shared/warnings.ts';
 import { fitPage } from './fitted-page.ts';
 import { followResponse } from './follow.ts';
 import { bodyEncoding } from './message-json.ts';
@@ -109,7 +108,7 @@ export const readRoutes: readonly Route[] = [
         stream,
         ...startRequest(query),
       });
-      checkStart(warningsOf(request), query, rest);
+      checkStart(request.warnings, query, rest);
       return { ...rest, ...(gap && { gap: serializeGap(gap) }), stream_id: streamId };
     },
   }),
@@ -155,7 +154,7 @@ async function read(
     const bytesMax = Math.min(bounds.bytesMax, pageBytesMax(request));
     const input = { ...start, ...bounds, bytesMax, ...blockLimit(request, format, parameters) };
     const found = await readMessages(request.components, input, lifetime.signal);
-    const warnings = warningsOf(request);
+    const { warnings } = request;
     checkStart(warnings, parameters, found);
     warnings.checkTime('until', bounds.untilMs);
     warnings.checkFilter(source?.text);

@@ -3,6 +3,7 @@
 import { createServer, type IncomingHttpHeaders, type Server, ServerResponse } from 'node:http';
 import { createServer as createTlsServer } from 'node:https';
 import type { AddressInfo, Socket } from 'node:net';
+import type { Readable } from 'node:stream';
 import { getRequestListener, RequestError } from '@hono/node-server';
 import { RESPONSE_ALREADY_SENT } from '@hono/node-server/utils/response';
 import { createApp } from '../app.ts';
@@ -88,7 +89,11 @@ function createNodeServer(options: HttpOptions, { tls, collectBuffers }: ServeOp
       const { url: target, headers } = incoming;
       if (!isUnambiguousUrl(request.url, { target, headers }))
         throw new RequestError('invalid or ambiguous URL');
-      const response = await app.fetch(request, { target, address: incoming.socket.remoteAddress });
+      const response = await app.fetch(request, {
+        target,
+        address: incoming.socket.remoteAddress,
+        arrivedBody: (length) => takeArrived(incoming, length),
+      });
       if (!(outgoing instanceof ServerResponse)) return response;
       const [pieces, live] = [piecesOf(response), liveBodyOf(response)];
       if (pieces !== undefined) writePieces(outgoing, pieces);
@@ -123,6 +128,14 @@ function createNodeServer(options: HttpOptions, { tls, collectBuffers }: ServeOp
   server.prependListener('tlsClientError', (_error: Error, socket: Socket) => socket.destroy());
   server.setTimeout(IDLE_TIMEOUT_MS);
   return server;
+}
+
+function takeArrived(incoming: Readable, length: number): Uint8Array | undefined {
+  if (length === 0 || incoming.readableLength !== length) return undefined;
+  const body = incoming.read();
+  // Lets the stream end.
+  incoming.resume();
+  return body;
 }
 
 /** A parser error has no response object, so this writes to the socket. */

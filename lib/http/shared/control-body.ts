@@ -18,7 +18,6 @@ import type { RequestBody, Schema } from '../openapi/operation.ts';
 import { lazy } from '../schemas/lazy.ts';
 import { validate } from './query.ts';
 import type { RouteRequest } from './request.ts';
-import { warningsOf } from './warnings.ts';
 
 /** The default types of `curl -d` and `fetch` are also read as JSON (SPEC IN15). */
 const JSON_TYPES = new Set(['', 'text/plain', 'application/x-www-form-urlencoded']);
@@ -35,7 +34,7 @@ export async function readJsonBytes<Result>(
   bytesMax: number,
   parse: (bytes: Uint8Array) => Result,
 ): Promise<Result | undefined> {
-  const body = await readBody(request.raw, request.bodies, bytesMax);
+  const body = await readBody(request, bytesMax);
   try {
     if (body.bytes.length === 0) return undefined;
     const contentType = request.raw.headers.get('content-type') ?? '';
@@ -53,8 +52,8 @@ function readJsonDocument(
   return readJsonBytes(request, bytesMax, (bytes) => {
     const fields = asObject(parseExactJson(bytes), 'the body');
     // These two fields mean the same in every request that accepts them.
-    warningsOf(request).checkMaxAge(fields);
-    if ('filter' in fields) warningsOf(request).checkFilter(fieldText(bytes, 'filter'));
+    request.warnings.checkMaxAge(fields);
+    if ('filter' in fields) request.warnings.checkFilter(fieldText(bytes, 'filter'));
     return { fields, textOf: (name: string) => fieldText(bytes, name) };
   });
 }
@@ -66,8 +65,9 @@ function fieldText(source: Uint8Array, name: string): string | undefined {
 }
 
 function rejectOtherTypes(contentType: string): void {
+  if (isJsonType(contentType)) return;
   const type = essence(contentType);
-  if (JSON_TYPES.has(type) || isJsonType(type)) return;
+  if (JSON_TYPES.has(type)) return;
   throw new LogError(
     `Content-Type ${JSON.stringify(type.slice(0, 64))} is not supported; use application/json`,
     {

@@ -6,7 +6,7 @@ import * as z from 'zod';
 import { exactNumber } from '../../core/exact-number.ts';
 import { describeValue } from '../../core/quote.ts';
 import { invalid, LogError } from '../../services/shared/log-error.ts';
-import { isObject } from '../body/json-body.ts';
+import { isObject, type JsonObject } from '../body/json-body.ts';
 
 const POSITIONS: ReadonlySet<string> = new Set(['from', 'from_default']);
 
@@ -54,8 +54,9 @@ const NEVER_NULL = new Set(['offsets', 'through', 'expected_offset', 'fencing_to
 
 /** Removes the null fields that mean "absent". */
 function withoutNulls(value: unknown, schema: unknown): unknown {
+  if (!isObject(value) || !mayHaveNull(value)) return value;
   const type = schema instanceof z.ZodOptional ? schema.unwrap() : schema;
-  if (!(type instanceof z.ZodObject) || !isObject(value)) return value;
+  if (!(type instanceof z.ZodObject)) return value;
   const { shape } = type;
   // Without a claim, `reason` selects the messages to redrive.
   const mayBeNull = (name: string) =>
@@ -67,6 +68,13 @@ function withoutNulls(value: unknown, schema: unknown): unknown {
   );
   return Object.fromEntries(
     fields.map(([name, field]) => [name, withoutNulls(field, shape[name])]),
+  );
+}
+
+/** Inspecting a schema takes longer than validating most bodies. */
+function mayHaveNull(value: JsonObject, depth = 1): boolean {
+  return Object.values(value).some(
+    (field) => field === null || (isObject(field) && (depth === 0 || mayHaveNull(field, 0))),
   );
 }
 
@@ -84,13 +92,15 @@ export function parseQuery<Query extends z.ZodObject>(url: string, schema: Query
   return validate(Object.fromEntries(values), schema, 'parameter');
 }
 
+const DESCRIBING = { error: describeIssue };
+
 /** Throws an error that names the first invalid field. */
 export function validate<Type extends z.ZodType>(
   values: unknown,
   schema: Type,
   noun: 'field' | 'parameter' = 'field',
 ): z.output<Type> {
-  const result = schema.safeParse(withoutNulls(values, schema), { error: describeIssue });
+  const result = schema.safeParse(withoutNulls(values, schema), DESCRIBING);
   if (result.success) return result.data;
   const [issue] = result.error.issues;
   const unknown = issue?.code === 'unrecognized_keys' ? issue.keys[0]?.slice(0, 64) : undefined;

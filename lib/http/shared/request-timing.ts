@@ -57,18 +57,6 @@ function millis(ms: number): string {
   return `${Math.floor(micros / 1000)}.${String(1000 + (micros % 1000)).slice(1)}`;
 }
 
-const TIMED_PORTS = [
-  'log',
-  'catalog',
-  'consumers',
-  'exchanges',
-  'superStreams',
-  'policies',
-  'timers',
-  'groups',
-  'appends',
-] as const satisfies readonly (keyof Components)[];
-
 /** A per-request view of the components that records the time spent in store calls. */
 export function timedComponents(components: Components, timing: RequestTiming): Components {
   const handler: ProxyHandler<object> = {
@@ -78,8 +66,17 @@ export function timedComponents(components: Components, timing: RequestTiming): 
       return (...args: unknown[]) => timing.within(() => method.apply(port, args));
     },
   };
-  const timed = { ...components };
-  const ports: Record<(typeof TIMED_PORTS)[number], object> = timed;
-  for (const name of TIMED_PORTS) ports[name] = new Proxy(components[name], handler);
-  return timed;
+  const timed = <Port extends object>(port: Port) => new Proxy<Port>(port, handler);
+  return {
+    ...components,
+    log: timed(components.log),
+    catalog: timed(components.catalog),
+    consumers: timed(components.consumers),
+    exchanges: timed(components.exchanges),
+    superStreams: timed(components.superStreams),
+    policies: timed(components.policies),
+    timers: timed(components.timers),
+    groups: timed(components.groups),
+    appends: timed(components.appends),
+  };
 }

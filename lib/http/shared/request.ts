@@ -7,6 +7,7 @@ import type { RateLimiter } from '../../services/access/rate-limiter.ts';
 import type { Components } from '../../services/components.ts';
 import { LogError } from '../../services/shared/log-error.ts';
 import type { TraceContext } from '../../wire/trace-context.ts';
+import type { BodySource } from '../body/read-body.ts';
 import type { HttpMetrics } from '../system/http-metrics.ts';
 import type { BodyBudget } from './body-budget.ts';
 import type { CrossOrigin } from './cross-origin.ts';
@@ -14,6 +15,7 @@ import type { RequestTiming } from './request-timing.ts';
 import type { ResponseContext } from './response.ts';
 import type { AllTurns } from './turns.ts';
 import type { UnsentResponses } from './unsent-responses.ts';
+import type { Warnings } from './warnings.ts';
 
 /** The limits of a gateway in front of the service, such as a Function URL. */
 export interface Ingress {
@@ -54,8 +56,7 @@ export interface About {
   readonly startedMs: number;
 }
 
-export interface RouteRequest extends HttpOptions, ResponseContext {
-  readonly raw: Request;
+export interface RouteRequest extends HttpOptions, ResponseContext, BodySource {
   readonly principal: Principal;
   /** The peer's IP address, if known. */
   readonly address: string | undefined;
@@ -65,6 +66,8 @@ export interface RouteRequest extends HttpOptions, ResponseContext {
   readonly ingress: Ingress | undefined;
   readonly timing: RequestTiming;
   readonly trace: TraceContext | undefined;
+  /** `defineRoute` adds them to a JSON response. */
+  readonly warnings: Warnings;
   /** Path parameters, decoded. */
   param(name: string): string;
 }
@@ -115,7 +118,7 @@ function rejectMalformedPath(url: string): void {
   }
 }
 
-const LOOPBACK_HOSTS = new Set(['localhost', '127.0.0.1', '[::1]']);
+const LOOPBACK_HOST = /^(?:localhost|127\.0\.0\.1|\[::1\])(?::[0-9]{1,5})?$/i;
 
 /** Keeps web pages away from an unauthenticated server: they cannot forge `Host` or `Origin` (SPEC A6). */
 export function rejectForeign(headers: Headers, crossOrigin: CrossOrigin, scheme = 'http'): void {
@@ -130,7 +133,7 @@ export function rejectForeign(headers: Headers, crossOrigin: CrossOrigin, scheme
 }
 
 export function isLoopbackHost(host: string): boolean {
-  return LOOPBACK_HOSTS.has(host.replace(/:[0-9]{1,5}$/, '').toLowerCase());
+  return LOOPBACK_HOST.test(host);
 }
 
 /** Same origin only: another port is another site. */

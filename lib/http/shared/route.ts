@@ -8,7 +8,7 @@ import type { Permission, Principal } from '../../core/access/permission.ts';
 import { isResourceGrant } from '../../core/access/permission.ts';
 import { parseQueueName } from '../../core/log/ids.ts';
 import { authorize } from '../../services/access/authorize.ts';
-import { authorizeOwner } from '../../services/access/exclusive-queues.ts';
+import { authorizeOwner, usesEveryQueue } from '../../services/access/exclusive-queues.ts';
 import type { Components } from '../../services/components.ts';
 import { auditRequest, authenticate, enforceRateLimit } from '../access/guard.ts';
 import type { DescribedResponse, Operation, Schema } from '../openapi/operation.ts';
@@ -32,7 +32,6 @@ import {
   responseHeaders,
   stringify,
 } from './response.ts';
-import { warningsOf } from './warnings.ts';
 export interface Route {
   readonly method: 'GET' | 'PUT' | 'POST' | 'PATCH' | 'DELETE';
   readonly path: string;
@@ -92,16 +91,17 @@ export function defineRoute<Path extends string, Query extends z.ZodObject, Body
   const { id, tag, summary, description, headers = [], errors = [], example = {} } = definition;
   const parameters = parametersOf(path);
   const query = definition.query && lazy(definition.query);
+  const queryOf = (url: string) =>
+    parseQuery<z.ZodObject>(url, (query ?? noFields)()) as z.output<Query>;
+  const emptyQuery = lazy(() => Object.freeze(queryOf('')) as z.output<Query>);
 
   async function handle(request: RouteRequest): Promise<Response> {
+    const { url } = request.raw;
     const params: Record<string, unknown> = {};
     for (const [name, { parse }] of parameters) params[name] = parse(request.param(name), name);
     const result = await definition.handle({
       params: params as ParamsOf<Path>,
-      query: parseQuery<z.ZodObject>(
-        ignoresQuery ? '' : request.raw.url,
-        (query ?? noFields)(),
-      ) as z.output<Query>,
+      query: ignoresQuery || !url.includes('?') ? emptyQuery() : queryOf(url),
       body: (await body?.read(request)) as Body,
       components: request.components,
       principal: request.principal,
@@ -174,7 +174,7 @@ function guarded(
   async function admit({ principal, components }: RouteRequest, name?: string): Promise<void> {
     if (name === undefined || !alsoAdmits?.(principal, name))
       authorize(principal, permission, name);
-    if (resource !== 'queue' || permission === 'write') return;
+    if (resource !== 'queue' || permission === 'write' || usesEveryQueue(principal)) return;
     const queue = parseQueueName(name ?? '');
     if (queue.kind === 'ok') await authorizeOwner(components, principal, queue.name);
   }
@@ -199,7 +199,7 @@ export function describeJson(description: string, schema: Schema): DescribedResp
 }
 
 function sendJson(request: RouteRequest, value: unknown, status = 200): Response {
-  const warnings = warningsOf(request).fields;
+  const warnings = request.warnings.fields;
   return new Response(stringify(warnings ? Object.assign({}, value, warnings) : value), {
     status,
     headers: responseHeaders(request, JSON_HEADERS),

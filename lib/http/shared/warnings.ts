@@ -98,12 +98,3 @@ export class Warnings {
     );
   }
 }
-
-const BY_REQUEST = new WeakMap<Request, Warnings>();
-
-/** The warnings that `defineRoute` adds to this request's JSON response. */
-export function warningsOf({ raw }: { readonly raw: Request }): Warnings {
-  const warnings = BY_REQUEST.get(raw) ?? new Warnings();
-  BY_REQUEST.set(raw, warnings);
-  return warnings;
-}

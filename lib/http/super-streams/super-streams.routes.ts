@@ -42,7 +42,6 @@ import { deleteQuery, listOptions, listQuery, serializePage } from '../shared/li
 import { logFields } from '../shared/problem.ts';
 import type { Route } from '../shared/route.ts';
 import { cacheableJson, defineRoute, json, noContent, upserted } from '../shared/route.ts';
-import { warningsOf } from '../shared/warnings.ts';
 import {
   partitionRoute,
   superStreamDeclaration,
@@ -213,11 +212,11 @@ export const superStreamPublishRoute = defineRoute({
       request.telemetry.error('partition_failed', fields);
     }
     warnOutOfOrder(
-      warningsOf(request),
+      request.warnings,
       result.partitions.map(({ outcome }) => outcome),
     );
     const response = serializeSuperStreamPublish(result);
-    if (response.held.length === 0) checkUnusedDelay(request.raw.headers, warningsOf(request));
+    if (response.held.length === 0) checkUnusedDelay(request.raw.headers, request.warnings);
     return response;
   },
 });

@@ -36,7 +36,7 @@ export async function* measureJobs({ folder, under }, { quick, peers, only }) {
       rabbitmq: await start(() => startRabbitmq({ folder: `${place.folder}/rabbitmq`, under })),
     }),
   };
-  const rounds = quick ? { rounds: 3, warmUps: 2 } : { rounds: 7, warmUps: 5 };
+  const rounds = quick ? { rounds: 3, warmUps: 2 } : { rounds: 7, warmUps: 12 };
   for (const [row, contenders] of Object.entries(ROWS)) {
     if (!row.includes(only)) continue;
     const entries = Object.entries(contenders).flatMap(([contender, open], index) => {

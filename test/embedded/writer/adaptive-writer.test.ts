@@ -32,6 +32,7 @@ function setUp() {
     },
     failed: (error) => state.events.push(error.message),
     elapsedMs: () => state.nowMs,
+    latestSyncMs: () => state.syncMs ?? state.ms,
   });
   const commit = async (appends, times = 1) => {
     for (let n = 1; n < times; n++) await writer.call('commit', appends);
@@ -81,6 +82,9 @@ test('changes of groups run inline on a fast disk, and rarely on a slow one', as
   expect(await inlineOf(500)).toBeLessThan(20);
   state.ms = 0.2;
   expect(await inlineOf(500)).toBeGreaterThan(400);
+  // Many changes take long to apply on any disk.
+  Object.assign(state, { ms: 10, syncMs: 0.2 });
+  expect(await inlineOf(100)).toBe(100);
 });
 
 test('one stalled commit does not move lone commits to the thread', async () => {

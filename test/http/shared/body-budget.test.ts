@@ -56,10 +56,10 @@ test('a body larger than the whole budget is admitted exclusively', async () => 
 test('a body of unknown length takes budget only once it is large, and releases it', async () => {
   const budget = createBodyBudget(REQUEST_BYTES_MAX);
   const release = await budget.acquire(REQUEST_BYTES_MAX);
-  const small = await readBody(chunkedRequest(FREE_BYTES_MAX), budget);
+  const small = await readBody({ raw: chunkedRequest(FREE_BYTES_MAX), bodies: budget });
   expect(small.bytes.length).toBe(FREE_BYTES_MAX);
 
-  const large = readBody(chunkedRequest(LARGE), budget);
+  const large = readBody({ raw: chunkedRequest(LARGE), bodies: budget });
   expect(await isSettled(large)).toBe(false);
   release();
   const reserved = await large;

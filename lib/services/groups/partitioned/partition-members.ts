@@ -92,7 +92,7 @@ function planRenewal(
   const step = planPresence(view, { key, leaseMs });
   if (step.kind === 'full') throw groupFull(step, view.nowMs);
   if (step.change !== undefined || !isShortPoll) return step.change;
-  const index = presenceLane(view, key);
+  const index = presenceLane(view, { key });
   const member = memberBy(laneView(view, index).state, key);
   if (member === undefined || member.untilMs - view.nowMs >= leaseMs * SHORT_POLL_PRESENCE)
     return undefined;
@@ -107,7 +107,7 @@ async function presenceView(
   const view = viewWithoutRows(components, loaded);
   return await withLanes(components, { loaded, view }, [
     ...lanesOfMember(view.state, key),
-    presenceLane(view, key),
+    presenceLane(view, { key }),
   ]);
 }
 
@@ -189,7 +189,7 @@ export async function renewPresence(
   if (key === undefined || partition.number === first.number) return;
   const registry = await loadGroup(components, first.reference);
   const view = await presenceView(components, registry, key);
-  const index = presenceLane(view, key);
+  const index = presenceLane(view, { key });
   const member = memberBy(laneView(view, index).state, key);
   if (member === undefined || member.untilMs >= untilMs) return;
   // A conflict means that the member has left.

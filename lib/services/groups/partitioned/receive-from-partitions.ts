@@ -213,9 +213,12 @@ class PartitionsReceive {
     if (cached !== undefined && !isDrained(cached.view)) return false;
     if (loaded !== undefined && !this.#hasSettled)
       return isDrained(await viewOf(this.#components, loaded));
-    return await batcher.submit<boolean>(async ({ view, isFresh }) =>
-      isFresh || !isDrained(view) ? { kind: 'result', result: isDrained(view) } : { kind: 'stale' },
-    );
+    return await batcher.submit<boolean>({
+      plan: async ({ view, isFresh }) =>
+        isFresh || !isDrained(view)
+          ? { kind: 'result', result: isDrained(view) }
+          : { kind: 'stale' },
+    });
   }
 
   #nothing(): SuperReceived {

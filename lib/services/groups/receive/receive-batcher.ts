@@ -7,12 +7,13 @@ import type { GroupChange } from '../../../core/groups/group-change.ts';
 import { fitsOneWrite } from '../../../core/groups/group-change.ts';
 import type { GroupState } from '../../../core/groups/group-state.ts';
 import { type GroupView, viewAfter } from '../../../core/groups/group-view.ts';
-import { joinChanges } from '../../../core/groups/join-changes.ts';
+import { joinAll, joinChanges } from '../../../core/groups/join-changes.ts';
 import type { ReceiveStep } from '../../../core/groups/plan-receive.ts';
 import { LogError } from '../../shared/log-error.ts';
 import type { GroupReference } from '../load-group.ts';
 import { type LoadDependencies, type LoadedGroup, loadView, withLanes } from '../load-group.ts';
 import { type WriteDependencies, writeChange } from '../write-change.ts';
+import { JointPlan } from './joint-plan.ts';
 
 export interface GroupSnapshot {
   readonly loaded: LoadedGroup;
@@ -37,9 +38,24 @@ export type Planned<Result> =
 
 type LoadLanes = Extract<ReceiveStep, { readonly kind: 'load' }>;
 
-export type Plan<Result> = (snapshot: GroupSnapshot) => Promise<Planned<Result>>;
+/** How a receive that is part of a write ends. */
+export type Written<Result> = Pick<
+  Extract<Planned<Result>, { readonly kind: 'change' }>,
+  'saved' | 'conflicted'
+>;
+
+export interface Planner<Result> {
+  /** The messages that the receive asks for. Zero or absent if it cannot be part of a joint plan. */
+  readonly jointMax?: number;
+  /** Undefined if the receive must be planned by itself. */
+  join?(joint: JointPlan, snapshot: GroupSnapshot): Written<Result> | undefined;
+  plan(snapshot: GroupSnapshot): Promise<Planned<Result>>;
+}
 
 interface PendingReceive {
+  readonly jointMax: number;
+  /** Returns whether the joint plan now includes the receive. */
+  join(joint: JointPlan, snapshot: GroupSnapshot): boolean;
   /** Returns the change to write, or undefined if the receive was resolved without one. */
   plan(snapshot: GroupSnapshot): Promise<GroupChange | LoadLanes | 'stale' | undefined>;
   saved(view: GroupView): Promise<void>;
@@ -49,6 +65,7 @@ interface PendingReceive {
 
 /** Keeps the update well below DynamoDB's 4 KiB expression limit. */
 const BATCH_SIZE_MAX = 16;
+const LOCAL_BATCH_SIZE_MAX = 256;
 /** Stops slow scans from delaying the receives that are already planned. */
 const PLANNING_MS_MAX = 20;
 /** Bounds how long a shared group can overtake messages that another process returned (SPEC S2). */
@@ -87,18 +104,19 @@ export class ReceiveBatcher {
     return { loaded, view: { ...view, nowMs: clock.nowMs() }, isFresh: false };
   }
 
-  submit<Result>(plan: Plan<Result>): Promise<Result> {
+  submit<Result>(planner: Planner<Result>): Promise<Result> {
     const { promise, resolve, reject } = Promise.withResolvers<Result>();
-    this.#waiting.push(pendingReceive(plan, { resolve, reject }));
+    this.#waiting.push(pendingReceive(planner, { resolve, reject }));
     if (!this.#isServing) void this.#serveAll();
     return promise;
   }
 
   async #serveAll(): Promise<void> {
     this.#isServing = true;
+    const sizeMax = this.#dependencies.groups.isLocal ? LOCAL_BATCH_SIZE_MAX : BATCH_SIZE_MAX;
     let mustLoad = false;
     while (this.#waiting.length > 0) {
-      const receives = this.#waiting.splice(0, BATCH_SIZE_MAX);
+      const receives = this.#waiting.splice(0, sizeMax);
       try {
         const snapshot = (mustLoad ? undefined : this.cached) ?? (await this.#load());
         mustLoad = await this.#serve(receives, snapshot);
@@ -153,30 +171,52 @@ export class ReceiveBatcher {
 
   async #planAll(receives: readonly PendingReceive[], snapshot: GroupSnapshot) {
     const left: PendingReceive[] = [];
-    const taking: PendingReceive[] = [];
-    let change: GroupChange | undefined;
-    let { view } = snapshot;
+    const { change, taking, alone } = await this.#planJointly(receives, snapshot);
+    const changes = change ? [change] : [];
+    let view = change ? viewAfter(snapshot.view, change) : snapshot.view;
     let isStale = false;
     const endMs = this.#dependencies.clock.elapsedMs() + PLANNING_MS_MAX;
-    for (const receive of receives) {
-      const isLate = change !== undefined && this.#dependencies.clock.elapsedMs() > endMs;
+    for (const receive of alone) {
+      const isLate = changes.length > 0 && this.#dependencies.clock.elapsedMs() > endMs;
       const step = isLate
         ? ({ made: 'late', view } as const)
         : await this.#planOne(receive, { ...snapshot, view });
       const { made } = step;
       view = step.view;
       if (made === undefined) continue;
-      const joined = typeof made === 'string' ? undefined : joinWithin(change, made);
-      if (typeof made === 'string' || joined === undefined) {
+      if (typeof made === 'string' || !this.#add(changes, made)) {
         isStale ||= made === 'stale';
         left.push(receive);
         continue;
       }
-      change = joined;
       view = viewAfter(view, made);
       taking.push(receive);
     }
-    return { planned: { change, view, receives: taking }, left, isStale };
+    return { planned: { change: joinAll(changes), view, receives: taking }, left, isStale };
+  }
+
+  /** Plans the receives that need no plan of their own. Elsewhere than in a local store, messages are read after the write. */
+  async #planJointly(receives: readonly PendingReceive[], snapshot: GroupSnapshot) {
+    const max = receives.reduce((sum, { jointMax }) => sum + jointMax, 0);
+    const isPossible = max > 0 && this.#dependencies.groups.isLocal;
+    const joint = isPossible && (await JointPlan.open(this.#dependencies.log, snapshot, max));
+    const [taking, alone]: [PendingReceive[], PendingReceive[]] = [[], []];
+    for (const receive of receives)
+      (joint && receive.join(joint, snapshot) ? taking : alone).push(receive);
+    return { change: joint ? joint.change() : undefined, taking, alone };
+  }
+
+  /** Returns false if the changes would then not fit in one write. */
+  #add(changes: GroupChange[], next: GroupChange): boolean {
+    const [before] = changes;
+    if (before === undefined || this.#dependencies.groups.isLocal) {
+      changes.push(next);
+      return true;
+    }
+    const joined = joinChanges(before, next);
+    if (!fitsOneWrite(joined)) return false;
+    changes[0] = joined;
+    return true;
   }
 
   /** Also returns the view with the lanes that the plan needed. */
@@ -225,21 +265,19 @@ function withoutAcknowledged(planned: GroupState, written: GroupState): GroupSta
   return { ...planned, claims };
 }
 
-/** Returns undefined if the combined change would not fit in one write. */
-function joinWithin(before: GroupChange | undefined, next: GroupChange): GroupChange | undefined {
-  if (before === undefined) return next;
-  const joined = joinChanges(before, next);
-  return fitsOneWrite(joined) ? joined : undefined;
-}
-
 function pendingReceive<Result>(
-  plan: Plan<Result>,
+  planner: Planner<Result>,
   { resolve, reject }: { resolve(result: Result): void; reject(error: unknown): void },
 ): PendingReceive {
-  let made: Extract<Planned<Result>, { readonly kind: 'change' }> | undefined;
+  let made: Written<Result> | undefined;
   return {
+    jointMax: planner.jointMax ?? 0,
+    join(joint, snapshot) {
+      made = planner.jointMax ? planner.join?.(joint, snapshot) : undefined;
+      return made !== undefined;
+    },
     async plan(snapshot) {
-      const planned = await plan(snapshot);
+      const planned = await planner.plan(snapshot);
       if (planned.kind === 'stale') return 'stale';
       if (planned.kind === 'load') return planned;
       if (planned.kind === 'result') {
@@ -277,8 +315,9 @@ export class ReceiveBatchers {
   of({ stream, group }: GroupReference): ReceiveBatcher {
     // Names cannot contain a newline.
     const key = `${stream}\n${group}`;
-    const batcher =
-      this.#batchers.get(key) ?? new ReceiveBatcher(this.#dependencies, { stream, group });
+    const known = this.#batchers.get(key);
+    if (known !== undefined) return known;
+    const batcher = new ReceiveBatcher(this.#dependencies, { stream, group });
     this.#batchers.set(key, batcher);
     return batcher;
   }

@@ -51,7 +51,6 @@ class ReceiveLoop {
   readonly #signal: AbortSignal;
   readonly #planner: ReceivePlanner;
   #attempts = 0;
-  #hasPriorities = false;
 
   constructor(components: Components, request: ReceiveRequest, signal: AbortSignal) {
     this.#components = components;
@@ -67,10 +66,8 @@ class ReceiveLoop {
     const begunMs = clock.elapsedMs();
     for (;;) {
       const submittedMs = clock.elapsedMs();
-      const outcome = await batcher.submit((snapshot) => {
-        this.#hasPriorities = Boolean(snapshot.view.settings.queue?.maxPriority);
-        return this.#planner.plan(snapshot, this.#attempts >= CONTENDED_AFTER);
-      });
+      this.#planner.isContended = this.#attempts >= CONTENDED_AFTER;
+      const outcome = await batcher.submit(this.#planner);
       if (outcome.kind === 'delivered') return outcome.received;
       if (outcome.kind === 'left') return this.#planner.received(outcome.view);
       if (outcome.kind === 'continue') continue;
@@ -135,7 +132,7 @@ class ReceiveLoop {
     }
     const attempts = this.#attempts;
     const { clock } = this.#components;
-    const spentMs = this.#hasPriorities ? clock.elapsedMs() - submittedMs : undefined;
+    const spentMs = this.#planner.hasPriorities ? clock.elapsedMs() - submittedMs : undefined;
     if (attempts > 1)
       await backOffWithJitter(this.#components, { attempts, spentMs }, this.#signal);
   }

@@ -10,6 +10,8 @@ import { fitsOneWrite } from '../../../core/groups/group-change.ts';
 import { committedOf, laneOfClaim, NO_REQUEST } from '../../../core/groups/group-state.ts';
 import { type GroupView, unloadedLanes, viewAfter } from '../../../core/groups/group-view.ts';
 import { joinChanges } from '../../../core/groups/join-changes.ts';
+import type { JointReceive } from '../../../core/groups/joint-claims.ts';
+import { claimCheckMs } from '../../../core/groups/next-check.ts';
 import { countOf } from '../../../core/groups/offset-runs.ts';
 import { joinGaps } from '../../../core/groups/plan-drops.ts';
 import { lanesInUse, lanesOfMember } from '../../../core/groups/plan-lanes.ts';
@@ -38,9 +40,10 @@ import type { Scan } from '../../read/scan-page.ts';
 import { LogError } from '../../shared/log-error.ts';
 import type { LogMetrics } from '../../shared/log-metrics.ts';
 import { formatToken, parseToken } from '../claim-token.ts';
-import { acceptSettlement, countSettled } from '../settlement-request.ts';
+import { acceptSettlement, countSettled, settlementOf } from '../settlement-request.ts';
+import { JOINT_MESSAGES_MAX, type JointPlan } from './joint-plan.ts';
 import { readClaimed } from './read-claimed.ts';
-import type { GroupSnapshot, Planned } from './receive-batcher.ts';
+import type { GroupSnapshot, Planned, Planner, Written } from './receive-batcher.ts';
 import type { Received, ReceiveRequest } from './receive-request.ts';
 import { memberRequired, requireReceiver } from './receive-request.ts';
 import { type DeliveredMessages, replayClaim, takeMessages } from './take-messages.ts';
@@ -68,10 +71,15 @@ export type Outcome =
     };
 
 const CONFLICT: Outcome = { kind: 'conflict' };
+const NO_REDELIVERIES: DeliveredMessages['again'] = new Map();
 
 type Take = Extract<ReceiveStep, { readonly kind: 'take' }>;
 
-export class ReceivePlanner {
+export class ReceivePlanner implements Planner<Outcome> {
+  /** Set after repeated conflicts. */
+  isContended = false;
+  /** As of the latest plan. */
+  hasPriorities = false;
   readonly #components: Components;
   readonly #request: ReceiveRequest;
   readonly #signal: AbortSignal;
@@ -109,21 +117,63 @@ export class ReceivePlanner {
     this.#horizon = await this.#request.sweep?.();
   }
 
+  get jointMax(): number {
+    const { max, push, partition } = this.#request;
+    return max > JOINT_MESSAGES_MAX || push || partition || this.isContended ? 0 : max;
+  }
+
+  join(joint: JointPlan, snapshot: GroupSnapshot): Written<Outcome> | undefined {
+    const receive = this.#jointReceive(snapshot);
+    const added = receive && joint.add(receive, this.#request.bytesMax);
+    if (added === undefined) return undefined;
+    const { claim, chunks, closed } = added;
+    const saved = (view: GroupView): Outcome => {
+      if (closed) this.#recordSettled({ count: countOf(closed.runs) });
+      const delivered = { claim, chunks, again: NO_REDELIVERIES };
+      this.#count('fresh', delivered);
+      this.#components.leaseAlarm.notice(
+        Math.min(claim.deadlineMs, claimCheckMs(snapshot.view, claim)),
+      );
+      return {
+        kind: 'delivered',
+        received: this.received(view, this.#withToken(snapshot, delivered)),
+      };
+    };
+    return { saved, conflicted: () => CONFLICT };
+  }
+
+  /** Undefined if the request would be rejected, which is left to {@link plan}. */
+  #jointReceive(snapshot: GroupSnapshot): JointReceive | undefined {
+    const { entry } = snapshot.loaded;
+    const settle = this.#isSettled ? undefined : this.#request.settle;
+    try {
+      requireReceiver(entry, this.#request);
+      return {
+        receiver: this.#receiver(snapshot),
+        settlement: settle && settlementOf(entry, settle),
+      };
+    } catch (error) {
+      if (error instanceof LogError) return undefined;
+      throw error;
+    }
+  }
+
   /** Rejects a request only on a fresh snapshot. */
-  async plan(snapshot: GroupSnapshot, isContended: boolean): Promise<Planned<Outcome>> {
-    if (snapshot.isFresh) return await this.#plan(snapshot, isContended);
+  async plan(snapshot: GroupSnapshot): Promise<Planned<Outcome>> {
+    this.hasPriorities = Boolean(snapshot.view.settings.queue?.maxPriority);
+    if (snapshot.isFresh) return await this.#plan(snapshot);
     if (isRegulated(snapshot.view.settings.queue)) return { kind: 'stale' };
     try {
-      return await this.#plan(snapshot, isContended);
+      return await this.#plan(snapshot);
     } catch (error) {
       if (error instanceof LogError) return { kind: 'stale' };
       throw error;
     }
   }
 
-  async #plan(snapshot: GroupSnapshot, isContended: boolean): Promise<Planned<Outcome>> {
+  async #plan(snapshot: GroupSnapshot): Promise<Planned<Outcome>> {
     requireReceiver(snapshot.loaded.entry, this.#request);
-    const receiver = { ...this.#receiver(snapshot), isContended };
+    const receiver = this.#receiver(snapshot);
     const { settle } = this.#request;
     const lanes = unloadedLanes(snapshot.view, [
       ...lanesOfMember(snapshot.view.state, receiver.key),
@@ -219,6 +269,9 @@ export class ReceivePlanner {
       request: requestId === undefined ? NO_REQUEST : shortHash(`${member} ${requestId}`),
       max,
       leaseMs,
+      isContended: this.isContended,
+      // The members of a super stream are registered with the default size.
+      rootSize: partition ? undefined : this.#components.groups.rootSize,
       partition: partition?.index ?? 0,
       ...(partition && { isAssigned: partition.isAssigned }),
       ...(push && { push }),
@@ -237,7 +290,7 @@ export class ReceivePlanner {
     return undefined;
   }
 
-  #recordSettled({ count }: PendingSettlement): void {
+  #recordSettled({ count }: Pick<PendingSettlement, 'count'>): void {
     const { settle } = this.#request;
     this.#isSettled = true;
     if (settle !== undefined) countSettled(this.#components, settle, count);

@@ -18,8 +18,8 @@ const REFERENCE = { stream: STREAM, group: GROUP };
 const never = new AbortController().signal;
 
 /** Starts several processes on one store, and counts their calls to its groups port. */
-async function open(messages: number, fields: object = {}) {
-  const api = createApi();
+async function open(messages: number, fields: object = {}, options = {}) {
+  const api = createApi(options);
   const calls = { load: 0, change: 0, refused: 0 };
   const { groups, log } = api.components;
   const counted: Groups = {
@@ -57,8 +57,9 @@ async function open(messages: number, fields: object = {}) {
   return { start, calls, api, declare };
 }
 
-async function receive(components: Components, member: string, max = 1) {
-  const request = { member: memberName(member), max, bytesMax: 1e6, waitMs: 0 };
+async function receive(components: Components, member: string, options: number | object = 1) {
+  const own = typeof options === 'number' ? { max: options } : options;
+  const request = { member: memberName(member), max: 1, bytesMax: 1e6, waitMs: 0, ...own };
   const received = await receiveClaim(
     components,
     { ...REFERENCE, ...request, takeTurn: async () => {} },
@@ -145,6 +146,54 @@ describe('receives in one process', () => {
     const settings = { ...GROUP_DEFAULTS, routingKeyGlobs: ['nothing'] };
     await two.groups.saveSettings(found.entry, { settings, expected: found.entry.revision });
     expect((await receive(one, 'm')).offsets).toEqual([]);
+  });
+});
+
+describe('receives from a local store', () => {
+  const LOCAL = { store: 'embedded', keepsRootSize: true };
+  const settling = ({ token }) => ({ settle: { claim: token, selection: { kind: 'all' } } });
+
+  test('S2 S17: share one read and one write, however many they are', async () => {
+    const reads = [];
+    const wrapLog = (log) => ({
+      ...log,
+      readChunks: (range) => reads.push(range) && log.readChunks(range),
+    });
+    const { start, calls } = await open(400, {}, { ...LOCAL, wrapLog });
+    const process = start();
+    const members = Array.from({ length: 200 }, (_, index) => `m${index}`);
+    const first = await Promise.all(members.map((member) => receive(process, member)));
+    [reads.length, calls.change] = [0, 0];
+
+    const next = await Promise.all(
+      members.map((member, at) => receive(process, member, settling(first[at]))),
+    );
+
+    expect(next.flatMap(({ offsets }) => offsets)).toEqual(members.map((_, at) => 200 + at));
+    // The first receive does not wait for the others.
+    expect([reads.length, calls.change]).toEqual([2, 2]);
+    const { state } = await process.groups.load(idOf(1), GROUP);
+    expect([state.claims.size, state.lanes]).toEqual([200, undefined]);
+  });
+
+  test('S2 S3: keep their own limits, retries and errors in a shared write', async () => {
+    const { start } = await open(30, {}, LOCAL);
+    const process = start();
+    const [held] = [await receive(process, 'm'), await receive(process, 'n')];
+    const lost = { token: held.token.replace(/-\d+$/, '-999') };
+
+    const [, small, once, again, rejected, last] = await Promise.allSettled([
+      receive(process, 'n'),
+      receive(process, 'n', { max: 5, bytesMax: 2 }),
+      receive(process, 'm', { max: 2, requestId: 'r', ...settling(held) }),
+      receive(process, 'm', { max: 2, requestId: 'r', ...settling(held) }),
+      receive(process, 'n', settling(lost)),
+      receive(process, 'n'),
+    ]);
+
+    expect([once, last, small].map(({ value }) => value.offsets)).toEqual([[3, 4], [5], [6, 7]]);
+    expect(again).toEqual(once);
+    expect(rejected.reason).toMatchObject({ code: 'claim_lost' });
   });
 });
 
