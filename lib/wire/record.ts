@@ -141,22 +141,20 @@ function noForm(start: number): never {
   throw new Malformed(`record form at ${start} is truncated`);
 }
 
+/** Assigns the optional parts one by one, which is faster than spreading them. */
 function decodeParts(bits: number, inside: VarintReader): WireRecord {
   const contentType = decodeType(bits & TYPE_BITS, inside);
-  const key = optionalPart(bits & KEY, inside);
-  const routingKey = optionalPart(bits & ROUTING_KEY, inside);
-  const headers = optionalPart(bits & HEADERS, inside);
-  const properties = optionalPart(bits & PROPERTIES, inside);
-  const exchange = optionalPart(bits & EXCHANGE, inside);
-  return {
-    body: inside.source.subarray(inside.position),
+  const record: { -readonly [Part in keyof WireRecord]: WireRecord[Part] } = {
+    body: inside.source,
     contentType,
-    ...(key && { key }),
-    ...(routingKey && { routingKey }),
-    ...(headers && { headers }),
-    ...(properties && { properties }),
-    ...(exchange && { exchange }),
   };
+  if (bits & KEY) record.key = part(inside);
+  if (bits & ROUTING_KEY) record.routingKey = part(inside);
+  if (bits & HEADERS) record.headers = part(inside);
+  if (bits & PROPERTIES) record.properties = part(inside);
+  if (bits & EXCHANGE) record.exchange = part(inside);
+  record.body = inside.source.subarray(inside.position);
+  return record;
 }
 
 function decodeType(type: number, inside: VarintReader): string {

@@ -12,8 +12,7 @@ import {
   firstOf,
   fromOffset,
   type OffsetRuns,
-  type Run,
-  unionOf,
+  unionOfAll,
 } from './offset-runs.ts';
 
 /** `ready` is deliverable from `dueMs`, `deferred` waits for its key (SPEC S13), and `dead` waits for a redrive. */
@@ -128,11 +127,8 @@ export function rowOffset({ runs }: Pick<DeliveryRow, 'runs'>): Offset {
   return first;
 }
 
-/** Flattens instead of spreading, because the row count can exceed the argument limit. */
 export function runsOfRows(rows: readonly Pick<DeliveryRow, 'runs'>[]): OffsetRuns {
-  const all: Run[] = [];
-  for (const { runs } of rows) for (const run of runs) all.push(run);
-  return unionOf(all);
+  return unionOfAll(rows.map(({ runs }) => runs));
 }
 
 export function countOfRows(rows: readonly Pick<DeliveryRow, 'runs'>[]): number {

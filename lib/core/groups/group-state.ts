@@ -6,7 +6,7 @@ import { type Outbox, plannedRuns } from '../dead-letters/outbox.ts';
 import { type Offset, offset } from '../log/ids.ts';
 import type { Gap } from '../log/position.ts';
 import type { QueueState } from '../queues/queue-state.ts';
-import { countOf, firstOf, fromOffset, type OffsetRuns, unionOf } from './offset-runs.ts';
+import { countOf, firstOf, fromOffset, type OffsetRuns, unionOfAll } from './offset-runs.ts';
 
 /** Messages leased to a member until the deadline or a takeover. */
 export interface Claim {
@@ -221,9 +221,16 @@ export function newLaneState(index: number): GroupState {
   return { ...newGroupState(NO_CURSOR, 0), version: index * CLAIM_NUMBERS_PER_LANE };
 }
 
+/** One plan asks several times, and the claims of a priority queue have thousands of runs. */
+const claimedByClaims = new WeakMap<GroupState['claims'], OffsetRuns>();
+
 /** All in-flight offsets. */
 export function claimedRuns({ claims }: GroupState): OffsetRuns {
-  return unionOf(...[...claims.values()].map(({ runs }) => runs));
+  const known = claimedByClaims.get(claims);
+  if (known !== undefined) return known;
+  const all = unionOfAll(Array.from(claims.values(), ({ runs }) => runs));
+  claimedByClaims.set(claims, all);
+  return all;
 }
 
 export function inFlightOf({ claims }: GroupState, order: number): number {

@@ -110,13 +110,18 @@ export function idleRows(
 ): readonly IdleRow[] {
   if (view.rows.length === 0) return [];
   const out = inFlightRuns(view);
-  const left = new Map<string | undefined, number>();
+  const left = new Map<string, number>();
   return retainedRows(view).flatMap((row) => {
-    const max = row.key === undefined ? Number.POSITIVE_INFINITY : (left.get(row.key) ?? perKeyMax);
+    if (row.key === undefined) return idleRow(row, without(row.runs, out));
+    const max = left.get(row.key) ?? perKeyMax;
     const runs = max === 0 ? [] : takeLowest(without(row.runs, out), max);
     left.set(row.key, max - countOf(runs));
-    return runs.length === 0 ? [] : [{ row, runs }];
+    return idleRow(row, runs);
   });
+}
+
+function idleRow(row: DeliveryRow, runs: OffsetRuns): readonly IdleRow[] {
+  return runs.length === 0 ? [] : [{ row, runs }];
 }
 
 /** The offsets that the root or a lane can scan for fresh messages. */
@@ -157,7 +162,8 @@ export function guardIncompleteClaims(view: GroupView): GroupView {
   const ofRows = [...state.claims.values()].filter((claim) => claim.ofRows);
   // A key-ordered group reads its rows atomically.
   if (ofRows.length === 0 || settings.ordering === 'key') return view;
-  const missing = retainedRuns(view, without(runsOfRows(ofRows), runsOfRows(rows)));
+  const leased = ofRows.length === state.claims.size ? claimedRuns(state) : runsOfRows(ofRows);
+  const missing = retainedRuns(view, without(leased, runsOfRows(rows)));
   if (missing.length === 0) return view;
   const claims = new Map(state.claims);
   for (const claim of ofRows)

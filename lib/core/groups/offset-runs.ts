@@ -70,19 +70,37 @@ function findRunIndex(runs: OffsetRuns, target: number, from = 0): number {
 
 /** Accepts unsorted and overlapping runs. */
 export function unionOf(...sets: readonly (readonly Run[])[]): OffsetRuns {
-  const builder = new RunsBuilder();
-  const all: Run[] = [];
-  let [last, isSorted] = [0, true];
-  // Several times faster than `flat`.
+  return unionOfAll(sets);
+}
+
+/** Merges the ascending stretches of the input, which is several times faster than sorting it. */
+export function unionOfAll(sets: readonly (readonly Run[])[]): OffsetRuns {
+  const stretches: OffsetRuns[] = [];
+  let [builder, last] = [new RunsBuilder(), 0];
   for (const set of sets) {
     for (const run of set) {
-      isSorted &&= last <= run.first;
+      if (run.first < last) {
+        stretches.push(builder.runs);
+        builder = new RunsBuilder();
+      }
       last = run.first;
-      all.push(run);
+      builder.add(last, endOf(run));
     }
   }
-  if (!isSorted) all.sort((a, b) => a.first - b.first);
-  for (const run of all) builder.add(run.first, endOf(run));
+  stretches.push(builder.runs);
+  return mergeAll(stretches, 0, stretches.length);
+}
+
+function mergeAll(sets: readonly OffsetRuns[], from: number, to: number): OffsetRuns {
+  if (to - from === 1) return sets[from] ?? NO_OFFSETS;
+  const middle = (from + to) >>> 1;
+  const [a, b] = [mergeAll(sets, from, middle), mergeAll(sets, middle, to)];
+  const builder = new RunsBuilder();
+  for (let [inA, inB] = [0, 0]; inA < a.length || inB < b.length; ) {
+    const isA = inB === b.length || (inA < a.length && runAt(a, inA).first <= runAt(b, inB).first);
+    const run = isA ? runAt(a, inA++) : runAt(b, inB++);
+    builder.add(run.first, endOf(run));
+  }
   return builder.runs;
 }
 
@@ -143,6 +161,7 @@ export function equalRuns(a: OffsetRuns, b: OffsetRuns): boolean {
 /** Ranges must be added in ascending order. */
 class RunsBuilder {
   readonly #runs: { first: Offset; count: number }[] = [];
+  #last: { first: Offset; count: number } | undefined;
 
   get runs(): OffsetRuns {
     return this.#runs;
@@ -151,21 +170,19 @@ class RunsBuilder {
   /** [first, end), which may be empty. */
   add(first: number, end: number): void {
     if (end <= first) return;
-    const last = this.#runs.at(-1);
+    const last = this.#last;
     if (last === undefined || first > endOf(last)) {
-      this.#runs.push({ first: offset(first), count: end - first });
+      this.#last = { first: offset(first), count: end - first };
+      this.#runs.push(this.#last);
       return;
     }
-    assert(
-      first >= last.first,
-      () => `offset ${first} is below the previous run, which starts at ${last.first}`,
-    );
+    assert(first >= last.first, 'a range starts below the previous run');
     last.count = Math.max(endOf(last), end) - last.first;
   }
 }
 
 function runAt(runs: OffsetRuns, at: number): Run {
   const run = runs[at];
-  assert(run !== undefined, () => `run index ${at} is out of range for ${runs.length} runs`);
+  assert(run !== undefined, 'a run index is out of range');
   return run;
 }

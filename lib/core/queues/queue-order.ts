@@ -50,13 +50,32 @@ function sortedRuns(
 ): readonly WaitingRun[] {
   const due = parked.filter(({ rank, dueMs }) => rank === undefined || dueMs <= untilMs);
   const rows = [...idleRows(view), ...due.map((row) => ({ row, runs: row.runs }))];
+  const ranked = [
+    ...rows.map(({ row, runs }) => ({ row, runs, rank: row.rank ?? row.dueMs })),
+    { row: undefined, runs: unscannedRuns(view), rank: LAST_RANK },
+  ].filter(({ runs }) => runs.length > 0);
   // Several times faster than `flatMap`.
   const waiting: WaitingRun[] = [];
-  for (const { row, runs } of rows)
+  for (const { row, runs, rank } of leadingParts(ranked, max))
     for (const { first, count } of runs.slice(0, max))
-      waiting.push({ first, count, rank: row.rank ?? row.dueMs, row });
-  for (const run of unscannedRuns(view)) waiting.push({ ...run, rank: LAST_RANK });
+      waiting.push(row ? { first, count, rank, row } : { first, count, rank });
   return waiting.sort((a, b) => a.rank - b.rank || a.first - b.first);
+}
+
+/** The parts that can have one of the first `max` messages, in order. Expanding the others into runs would be wasted. */
+function leadingParts<Part extends { readonly runs: OffsetRuns; readonly rank: number }>(
+  parts: readonly Part[],
+  max: number,
+): readonly Part[] {
+  let [left, rank, end] = [max, -1, 0];
+  return parts
+    .toSorted((a, b) => a.rank - b.rank || rowOffset(a) - rowOffset(b))
+    .filter((part) => {
+      if (left <= 0) return part.rank === rank && rowOffset(part) < end;
+      end = Math.max(part.rank === rank ? end : 0, endOfRuns(part.runs));
+      [left, rank] = [left - countOf(part.runs), part.rank];
+      return true;
+    });
 }
 
 /** The first `max` messages, or fewer if one write could not change all their rows. */
@@ -93,13 +112,12 @@ export function planQueueRows(view: GroupView, max: number): GroupChange | undef
     const page = due.slice(0, PARKED_PAGE);
     return { structure: nextStructure(view), rows: rowChanges(page, page.map(ranked)) };
   }
-  const head = leadingRows(parked, Math.max(max, UNPARKED_MIN));
-  const next = leadingRuns(sortedRuns(view, head, { max }), max);
+  const sorted = sortedRuns(view, parked, { max });
+  const next = leadingRuns(sorted, max);
   if (next.some(({ row }) => row?.isParked)) {
-    const waiting = waitingRuns(view, head);
-    const needed = new Set(
-      leadingRuns(waiting, Math.max(max, UNPARKED_MIN), PARKED_PAGE - 1).map(({ row }) => row),
-    );
+    const count = Math.max(max, UNPARKED_MIN);
+    const waiting = count === max ? sorted : sortedRuns(view, parked, { max: count });
+    const needed = new Set(leadingRuns(waiting, count, PARKED_PAGE - 1).map(({ row }) => row));
     const before = parked.filter((row) => needed.has(row));
     const alike = Map.groupBy(before.map(ranked), ({ dueMs, failures, delays, reason }) =>
       [dueMs, failures, delays, reason].join(),
@@ -115,19 +133,6 @@ export function planQueueRows(view: GroupView, max: number): GroupChange | undef
     structure: { ...nextStructure(view), ...scannedTo(view.state, endOfRuns(fresh)) },
     rows: [{ after: waitingRow(view, unionOf(fresh)) }],
   };
-}
-
-/** The parked rows that can have one of the first `count` messages. Expanding the others into runs would be wasted. */
-function leadingRows(parked: readonly DeliveryRow[], count: number): readonly DeliveryRow[] {
-  let [left, rank, end] = [count, -1, 0];
-  return parked.filter((row) => {
-    // Retries follow in order of time.
-    if (row.rank !== undefined) return true;
-    if (left <= 0) return row.dueMs === rank && rowOffset(row) < end;
-    end = Math.max(row.dueMs === rank ? end : 0, endOfRuns(row.runs));
-    [left, rank] = [left - countOf(row.runs), row.dueMs];
-    return true;
-  });
 }
 
 /** Ends the row's wait for a retry. */

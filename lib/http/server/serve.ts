@@ -132,7 +132,7 @@ function createNodeServer(options: HttpOptions, { tls, collectBuffers }: ServeOp
 
 function takeArrived(incoming: Readable, length: number): Uint8Array | undefined {
   if (length === 0 || incoming.readableLength !== length) return undefined;
-  const body = incoming.read();
+  const body = incoming.read(length);
   // Lets the stream end.
   incoming.resume();
   return body;

@@ -1,11 +1,6 @@
 /** Reads what one step of a queue's index needs, which is often much less than its messages (PROTOCOL R23). */
 
-import {
-  type DeliveryRow,
-  isDropped,
-  rowOffset,
-  runsOfRows,
-} from '../../core/groups/delivery-row.ts';
+import { type DeliveryRow, isDropped, rowOffset } from '../../core/groups/delivery-row.ts';
 import type { GroupChange } from '../../core/groups/group-change.ts';
 import { ROW_SPAN } from '../../core/groups/group-state.ts';
 import { unscannedRuns } from '../../core/groups/group-view.ts';
@@ -19,7 +14,7 @@ import {
   type OffsetRuns,
   runOf,
   takeLowest,
-  unionOf,
+  unionOfAll,
 } from '../../core/groups/offset-runs.ts';
 import { PARKED_PAGE } from '../../core/groups/plan-parking.ts';
 import { offset } from '../../core/log/ids.ts';
@@ -109,9 +104,10 @@ async function listRemaining(
     end = Math.min(end, reached);
     break;
   }
-  const remaining = common(
-    runOf(first, end),
-    unionOf(runsOfRows([...view.rows, ...parked]), leasedRuns(view), unscannedRuns(view)),
+  const span = runOf(first, end);
+  const sets = [...view.rows, ...parked].map(({ runs }) => runs);
+  const remaining = unionOfAll(
+    [...sets, leasedRuns(view), unscannedRuns(view)].map((runs) => common(span, runs)),
   );
   return { first, end, spanEnd, remaining, parked };
 }
@@ -159,13 +155,16 @@ async function readPage(
   const messages: MessageAttributes[] = [];
   for await (const stored of readStored(components.log, loaded, runs)) {
     if (stored[0] && isOver(messages.length)) return { messages, end: stored[0].offset };
-    for (const { offset: at, timeMs, record } of stored)
+    for (const { offset: at, timeMs, record } of stored) {
+      const { priority, expirationMs } = deliveryProperties(record);
       messages.push({
         offset: at,
         timeMs,
         bytes: sizeOf(view.rules, record),
-        ...deliveryProperties(record),
+        priority,
+        expirationMs,
       });
+    }
   }
   return { messages, end: equalRuns(runs, remaining) ? end : endOfRuns(runs) };
 }

@@ -2,7 +2,7 @@
 import { assert } from '../../core/assert.ts';
 import { type Offset, offset } from '../../core/log/ids.ts';
 import type { StoredChunk } from '../../ports/log-store.ts';
-import { recordStart, skipRecord } from '../../wire/record.ts';
+import { skipRecord } from '../../wire/record.ts';
 import { VarintReader } from '../../wire/varint.ts';
 
 export interface PageBounds {
@@ -81,11 +81,12 @@ function cutChunk(
   chunk: StoredChunk,
   cut: { readonly skipped: number; readonly countMax: number; readonly bounds: SliceBounds },
 ): StoredChunk {
-  const last = lastCuts.get(chunk);
+  const last = cut.skipped >= SKIPPED_MIN ? lastCuts.get(chunk) : undefined;
   const known = last && last.index <= cut.skipped ? last : { index: 0, position: 0 };
-  const start =
-    known.position + recordStart(chunk.records.subarray(known.position), cut.skipped - known.index);
-  const reader = new VarintReader(chunk.records, start);
+  const reader = new VarintReader(chunk.records, known.position);
+  for (let index = known.index; index < cut.skipped; index++)
+    reader.skip(reader.next('record length'), 'record');
+  const start = reader.position;
   let [count, bytes, end] = [0, 0, start];
   while (count < cut.countMax) {
     const size = skipRecord(reader);

@@ -46,7 +46,7 @@ function drawReceive(group, { below, pick }) {
     ...(below(12) === 0 && { rejection: { kind: 'delayed', delayMs: 5_000, reason: '' } }),
   };
   const key = owner && below(8) > 0 ? owner : pick(MEMBERS);
-  return { receiver: { ...group.receiver(key, options), rootSize: 12 }, settlement };
+  return { receiver: { ...group.receiver(key, options), rootSize: 6 }, settlement };
 }
 
 /** Returns the number of receives that were planned jointly. */

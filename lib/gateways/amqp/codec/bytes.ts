@@ -54,6 +54,8 @@ export class Reader {
   }
 }
 
+const LOOP_CHARS_MAX = 24;
+
 export class Writer {
   #target = NO_BYTES;
   #length = 0;
@@ -78,6 +80,7 @@ export class Writer {
 
   prefixed(prefixSize: number, value: Uint8Array | string): this {
     if (typeof value !== 'string') return this.uint(prefixSize, value.length).bytes(value);
+    if (value.length > LOOP_CHARS_MAX) return this.#prefixedText(prefixSize, value);
     // For short ASCII strings, a loop is several times faster than two native calls.
     const start = this.uint(prefixSize, value.length).#reserve(value.length);
     for (let index = 0; index < value.length; index++) {
@@ -87,6 +90,13 @@ export class Writer {
       this.#length = start - prefixSize;
       return this.prefixed(prefixSize, Buffer.from(value));
     }
+    return this;
+  }
+
+  #prefixedText(prefixSize: number, value: string): this {
+    const size = Buffer.byteLength(value);
+    const start = this.uint(prefixSize, size).#reserve(size);
+    this.#target.write(value, start);
     return this;
   }
 

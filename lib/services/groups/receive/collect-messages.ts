@@ -16,12 +16,8 @@ import { type Offset, offset, type StreamId } from '../../../core/log/ids.ts';
 import type { Gap } from '../../../core/log/position.ts';
 import type { ChunkRange, LogStore, StoredChunk } from '../../../ports/log-store.ts';
 import { corruptError, LostMessages } from '../../../ports/store-error.ts';
-import {
-  logicalBytes,
-  recordHeaders,
-  recordRoutingKey,
-  recordStart,
-} from '../../../wire/record.ts';
+import { recordHeaders, recordRoutingKey, skipRecord } from '../../../wire/record.ts';
+import { VarintReader } from '../../../wire/varint.ts';
 import type { Components } from '../../components.ts';
 import { withoutBlindCopies } from '../../exchanges/blind-copies.ts';
 import { takeSlices } from '../../read/page-slices.ts';
@@ -143,15 +139,12 @@ class RunCollector {
 }
 
 function chunkFrom(chunk: StoredChunk, base: Offset): StoredChunk {
-  const { records, count, bytes } = chunk;
-  const skipped = base - chunk.base;
-  return {
-    ...chunk,
-    base,
-    count: count - skipped,
-    records: records.subarray(recordStart(records, skipped)),
-    bytes: bytes - logicalBytes(records, skipped),
-  };
+  const { timeMs, jsonChecked } = chunk;
+  const reader = new VarintReader(chunk.records);
+  let { bytes } = chunk;
+  for (let at: number = chunk.base; at < base; at++) bytes -= skipRecord(reader);
+  const records = chunk.records.subarray(reader.position);
+  return { base, timeMs, count: chunk.base + chunk.count - base, bytes, records, jsonChecked };
 }
 
 /** Returns false if part of the run is no longer stored. */
@@ -201,7 +194,7 @@ export async function readUnlessLost(
 }
 
 export function runsOfChunks(chunks: readonly StoredChunk[]): OffsetRuns {
-  return unionOf(...chunks.map(({ base, count }) => runOf(base, base + count)));
+  return unionOf(chunks.map(({ base, count }) => ({ first: base, count })));
 }
 
 const decoder = new TextDecoder();

@@ -17,6 +17,7 @@ import {
   endOfRuns,
   firstOf,
   fromOffset,
+  hasOffset,
   type OffsetRuns,
   offsetsOf,
   runOf,
@@ -199,6 +200,7 @@ function takenOf(
 }
 
 export function sliceToRuns(chunk: StoredChunk, runs: OffsetRuns): readonly StoredChunk[] {
+  if (chunk.count === 1) return hasOffset(runs, chunk.base) ? [chunk] : [];
   const candidates = common(runOf(chunk.base, chunk.base + chunk.count), runs);
   return candidates.flatMap(({ first, count }) => {
     const bounds = {
@@ -220,10 +222,10 @@ export function redeliveriesOf(
   const note = (runs: OffsetRuns, past: DeliveryHistory) => {
     const delivered = { attempt: attemptOf(past, claim.expiries), delays: past.delays };
     if (delivered.attempt === 1 && delivered.delays === 0) return;
-    for (const at of offsetsOf(runs)) again.set(at, delivered);
+    for (const at of offsetsOf(common(runs, claim.runs))) again.set(at, delivered);
   };
   note(claim.runs, FRESH);
-  for (const row of claim.ofRows ? rows : []) note(common(row.runs, claim.runs), row);
+  for (const row of claim.ofRows ? rows : []) note(row.runs, row);
   return again;
 }
 
