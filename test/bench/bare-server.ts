@@ -1,19 +1,41 @@
 /**
  * The baseline: a minimal node:http server that reads a body and responds. With `--sync` it first appends the bodies
  * to one file by group commit, which is the least that a durable server must do, and then sends them to every
- * connection that has sent a GET.
+ * connection that has sent a GET. With `--full` it has the timeouts, response headers and response body of Varve.
  */
+import { randomUUID } from 'node:crypto';
 import { open } from 'node:fs/promises';
 import { createServer } from 'node:http';
 import { join } from 'node:path';
 
 const RESULT = '{"start":1}';
+const STREAM_ID = '0'.repeat(32);
 const folder = process.argv[process.argv.indexOf('--data') + 1];
-const file = process.argv.includes('--sync') && (await open(join(folder, 'bare.log'), 'as'));
+const isFull = process.argv.includes('--full');
+const file =
+  process.argv.includes('--sync') && (await open(join(folder, `bare-${process.pid}.log`), 'as'));
 
 let [bodies, responses] = [[], []];
 let isCommitting = false;
 const followers = new Set();
+
+let next = 0;
+
+function respondInFull(response) {
+  const [start, end, timestamp] = [next, ++next, Date.now()];
+  const counts = { stored: 1, duplicates: 0, timestamp, held: [], stream_id: STREAM_ID };
+  const text = JSON.stringify({ start, end, tail: end, ...counts });
+  response.writeHead(200, {
+    'x-request-id': randomUUID(),
+    'x-content-type-options': 'nosniff',
+    'cross-origin-resource-policy': 'same-origin',
+    'cache-control': 'no-store',
+    'server-timing': `store;dur=${start % 10}.000, total;dur=${end % 10}.000`,
+    'content-type': 'application/json',
+    'content-length': text.length,
+  });
+  response.end(text);
+}
 
 function respond(response) {
   response.writeHead(200, { 'content-type': 'application/json', 'content-length': RESULT.length });
@@ -25,7 +47,7 @@ async function commit() {
     const [bytes, group] = [Buffer.concat(bodies), responses];
     [bodies, responses] = [[], []];
     await file.write(bytes);
-    group.forEach(respond);
+    group.forEach(isFull ? respondInFull : respond);
     if (followers.size > 0) broadcast(bytes);
   }
   isCommitting = false;
@@ -57,7 +79,8 @@ const server = createServer((request, response) => {
     isCommitting = true;
   });
 });
-server.keepAliveTimeout = 0;
+server.keepAliveTimeout = isFull ? 75_000 : 0;
+server.setTimeout(isFull ? 60_000 : 0);
 server.listen(0, '127.0.0.1', () => {
   process.stdout.write(`listens on http://127.0.0.1:${server.address().port}\n`);
 });

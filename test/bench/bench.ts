@@ -5,7 +5,7 @@
  */
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { join, resolve } from 'node:path';
 import process from 'node:process';
 import { parseArgs } from 'node:util';
 import { drawChart } from './chart.ts';
@@ -26,7 +26,7 @@ import { measureQueues } from './rows/queues.ts';
 import { RANDOM, runRows } from './run-rows.ts';
 import { describeInjected, runSimulated, SIMULATED_SEED } from './simulated-aws/run-simulated.ts';
 
-const USAGE = `npm run bench -- [--only WORDS] [--json FILE] [--quick] [--no-peers]
+const USAGE = `npm run bench -- [--only WORDS] [--json FILE] [--quick] [--no-peers] [--baseline CHECKOUT]
 npm run bench -- --simulate-aws [--only WORDS] [--json FILE] [--quick]
 npm run bench -- --compare A.json B.json
 npm run --silent bench -- --chart A.json > chart.svg
@@ -74,6 +74,7 @@ async function main(): Promise<void> {
       only: { type: 'string', default: '' },
       json: { type: 'string' },
       chart: { type: 'string' },
+      baseline: { type: 'string' },
       compare: { type: 'boolean', default: false },
       quick: { type: 'boolean', default: false },
       peers: { type: 'boolean', default: true },
@@ -92,7 +93,8 @@ async function main(): Promise<void> {
   } else if (values['simulate-aws']) {
     await measureSimulated(values);
   } else {
-    await measure(values);
+    const baseline = values.baseline && resolve(values.baseline, 'lib/server.ts');
+    await measure({ ...values, baseline });
   }
 }
 
@@ -117,14 +119,15 @@ async function measureSimulated({ only, json, quick }: Wanted): Promise<void> {
   if (json !== undefined) await saveReport(json, { ...run, results });
 }
 
-async function measure(values: Wanted & { readonly peers: boolean }): Promise<void> {
+async function measure(values: Wanted & { peers: boolean; baseline?: string }): Promise<void> {
+  const { baseline } = values;
   const folder = await mkdtemp(join(tmpdir(), 'varve-bench-'));
   const pinning = pinSides();
   const run = describeRun(pinning.text);
   process.stdout.write(`Node ${run.node}, ${run.machine}, ${run.pinning}, load ${run.load}\n`);
+  const results = [];
   try {
     const options = { ...(values.quick ? QUICK : FULL), only: values.only, tell, progress };
-    const results = [];
     const isBulk = ['batches of 1 000 x 1 KiB', 'catch-up of 1 KiB messages'].some((row) =>
       `${row}${RANDOM}, binary`.includes(values.only),
     );
@@ -138,6 +141,7 @@ async function measure(values: Wanted & { readonly peers: boolean }): Promise<vo
         bodies,
         under: pinning.under,
         withPeers: values.peers,
+        baseline,
       });
       results.push(...(await runRows(field, options).finally(() => field.end())));
       await rm(own, { recursive: true });
@@ -145,13 +149,14 @@ async function measure(values: Wanted & { readonly peers: boolean }): Promise<vo
     results.push(...(await runStandalone(values.only)));
     for (const [name, measureRows] of Object.entries(GROUPS)) {
       if (!name.includes(values.only) && !values.only.startsWith(`${name} `)) continue;
-      for await (const result of measureRows({ folder, under: pinning.under }, values)) {
+      for await (const result of measureRows({ folder, under: pinning.under, baseline }, values)) {
         results.push(result);
         tell(result);
       }
     }
-    if (values.json !== undefined) await saveReport(values.json, { ...run, results });
   } finally {
+    // A failure late in a long run keeps the earlier rows.
+    if (values.json !== undefined) await saveReport(values.json, { ...run, results });
     await rm(folder, { recursive: true, force: true });
   }
 }

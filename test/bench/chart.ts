@@ -32,7 +32,7 @@ function drawPanel({ title, rows, figure = RATE }, results) {
   const bars = results
     .filter(
       ({ row, contender, figures }) =>
-        rows.test(row) && figure in figures && !contender.startsWith('bare'),
+        rows.test(row) && figure in figures && !/^(?:bare|baseline)/.test(contender),
     )
     .map(({ row, contender, figures }) => {
       const isOurs = contender === 'varve';

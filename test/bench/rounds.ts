@@ -32,6 +32,9 @@ export interface RoundOptions {
   readonly warmUps: number;
 }
 
+/** The contender that runs another checkout. */
+export const BASELINE = 'baseline';
+
 const SETTLE_MS = 100;
 const SETTLE_STEPS_MAX = 200;
 /** One tick of the kernel's accounting. */
@@ -66,8 +69,13 @@ export async function runRounds(entries: readonly Entry[], { rounds, warmUps }: 
   }
   return runs.map(({ entry: { row, contender }, samples, missing }): Result => {
     if (missing) return { row, contender, figures: {}, missing };
-    const others = runs.filter((run) => !run.missing && !run.entry.contender.startsWith('varve'));
-    const ratios = (contender.startsWith('varve') ? others : []).map((other) => [
+    // A baseline has an entry for each of Varve's formats.
+    const isRival = (entry: Entry) =>
+      entry.contender === BASELINE ? entry.row === row : !entry.contender.startsWith('varve');
+    const others = runs.filter((run) => !run.missing && isRival(run.entry));
+    const rivals = others.filter((run) => run.entry.contender !== contender);
+    // The ratios of a bare server are a bound for Varve's.
+    const ratios = (/^(?:varve|bare node)/.test(contender) ? rivals : []).map((other) => [
       other.entry.contender,
       spreadOf(samples.map(({ perSecond }, round) => perSecond / other.samples[round].perSecond)),
     ]);

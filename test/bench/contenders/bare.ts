@@ -8,19 +8,25 @@ import { SMALL } from '../messages.ts';
 
 const ENTRY = fileURLToPath(new URL('../bare-server.ts', import.meta.url));
 
+const KINDS = {
+  plain: { name: 'bare node:http', flags: [] },
+  full: { name: 'bare node:http, synced file, full response', flags: ['--sync', '--full'] },
+  synced: { name: 'bare node:http, synced file', flags: ['--sync'] },
+};
+
 export async function startBare(
   folder: string,
-  { under, syncs = false }: { readonly under: readonly string[]; readonly syncs?: boolean },
+  { under, kind }: { readonly under: readonly string[]; readonly kind: keyof typeof KINDS },
 ): Promise<Omit<Contender, 'batchForms' | 'batches' | 'readForms' | 'read'>> {
   const server = await startServerProcess({
     data: folder,
     entry: ENTRY,
     under,
-    flags: syncs ? ['--sync'] : [],
+    flags: KINDS[kind].flags,
   });
   return {
-    name: syncs ? 'bare node:http, synced file' : 'bare node:http',
-    durability: syncs ? 'synced before the response' : 'stores nothing',
+    name: KINDS[kind].name,
+    durability: kind === 'plain' ? 'stores nothing' : 'synced before the response',
     pid: server.pid,
     singles: async (lanes): Promise<Lanes> => {
       const request = publish(SMALL);

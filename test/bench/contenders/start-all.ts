@@ -1,5 +1,6 @@
 /** Starts all contenders. The bare servers are baselines, and missing peers are reported. */
 import { type Contender, Missing } from '../contender.ts';
+import { BASELINE } from '../rounds.ts';
 import { startBare } from './bare.ts';
 import { startDurableStreams } from './durable-streams.ts';
 import { startKafka } from './kafka.ts';
@@ -12,6 +13,8 @@ export interface StartOptions {
   readonly under: readonly string[];
   readonly bodies: readonly (string | Buffer)[];
   readonly withPeers: boolean;
+  /** The server of another checkout, which then takes part as a peer. */
+  readonly baseline?: string;
 }
 
 export interface Field {
@@ -27,16 +30,26 @@ export interface Field {
 const BINARY_PEERS = { NATS: startNats, Redis: startRedis, Kafka: startKafka };
 const PEERS = { ...BINARY_PEERS, 'Durable Streams': startDurableStreams };
 
-export async function startAll({ folder, withPeers, ...options }: StartOptions): Promise<Field> {
+export async function startAll({
+  folder,
+  withPeers,
+  baseline,
+  ...options
+}: StartOptions): Promise<Field> {
   const started = new AsyncDisposableStack();
   try {
     const varve = await startVarve(folder, options);
     started.defer(() => varve.end());
-    const bare = await startBare(folder, options);
-    started.defer(() => bare.end());
-    const synced = await startBare(folder, { ...options, syncs: true });
-    started.defer(() => synced.end());
+    const baselines = [];
+    for (const kind of ['plain', 'full', 'synced'] as const) {
+      const bare = await startBare(folder, { ...options, kind });
+      baselines.push(started.adopt(bare, () => bare.end()));
+    }
     const peers: Contender[] = [];
+    if (baseline) {
+      const other = await startVarve(folder, options, { name: BASELINE, entry: baseline });
+      peers.push(started.adopt(other, () => other.end()));
+    }
     const missing: { name: string; why: string }[] = [];
     for (const [name, start] of withPeers
       ? Object.entries(typeof options.bodies[0] === 'string' ? PEERS : BINARY_PEERS)
@@ -53,7 +66,7 @@ export async function startAll({ folder, withPeers, ...options }: StartOptions):
     const place = { folder, ...options };
     return {
       varve,
-      baselines: [bare, synced],
+      baselines,
       peers,
       missing,
       place,

@@ -14,12 +14,17 @@ const JSON_TYPE = 'application/json';
 export async function startVarve(
   folder: string,
   options: { readonly under: readonly string[]; readonly bodies: readonly string[] },
+  { name = 'varve', entry = undefined } = {},
 ): Promise<Contender> {
-  const server = await startServerProcess({ data: `${folder}/varve`, under: options.under });
+  const server = await startServerProcess({
+    data: `${folder}/${name}`,
+    under: options.under,
+    entry,
+  });
   const client = connect({ url: server.url });
   const batches = encodeBatches(options.bodies);
   return {
-    name: 'varve',
+    name,
     durability: 'synced before the answer',
     pid: server.pid,
     port: server.port,

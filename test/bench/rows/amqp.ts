@@ -4,52 +4,46 @@ import amqp from 'amqplib';
 import { startServerProcess } from '../../support/server-process.ts';
 import { Missing } from '../contender.ts';
 import { startRabbitmq } from '../contenders/rabbitmq-process.ts';
-import { timeOf } from '../cpu-time.ts';
-import { median } from '../load.ts';
 import { memoryOf } from '../memory.ts';
+import { BASELINE, runRounds } from '../rounds.ts';
 
 const IN_FLIGHT = 256;
 const PREFETCH = 1_000;
 const CONNECTIONS = 1_000;
 const BODY_BYTES = 256;
+const ROUND_MESSAGES = 50_000;
 
-export async function* measureAmqp({ folder, under }, { quick, peers }) {
+export async function* measureAmqp({ folder, under, baseline }, { quick, peers }) {
+  await using started = new AsyncDisposableStack();
+  const varve = (name, entry) => () =>
+    startServerProcess({ data: `${folder}/amqp-${name}`, under, entry, flags: ['--amqp-port=0'] });
   const starts = {
-    varve: () => startServerProcess({ data: `${folder}/amqp`, under, flags: ['--amqp-port=0'] }),
+    varve: varve('varve'),
+    ...(baseline && { [BASELINE]: varve(BASELINE, baseline) }),
     ...(peers && { rabbitmq: () => startRabbitmq({ folder: `${folder}/amqp-rabbitmq`, under }) }),
   };
+  const servers = new Map();
   for (const [contender, start] of Object.entries(starts)) {
     try {
-      yield* measureServer(contender, await start(), quick);
+      const server = started.adopt(await start(), (running) => running.end());
+      servers.set(contender, server);
+      yield { row: 'amqp 1,000 connections', contender, figures: await measureConnections(server) };
     } catch (error) {
       if (!(error instanceof Missing)) throw error;
       yield { row: 'amqp', contender, figures: {}, missing: error.message };
     }
   }
-}
-
-async function* measureServer(contender, server, quick) {
-  try {
-    yield { row: 'amqp 1,000 connections', contender, figures: await measureConnections(server) };
-    const [runs, count] = [[], quick ? 30_000 : 100_000];
-    while (runs.length < (quick ? 1 : 3)) runs.push(await measureTimes(server, count));
-    for (const [index, row] of ['amqp confirmed publishes', 'amqp consuming'].entries())
-      yield {
-        row,
-        contender,
-        figures: {
-          'messages/s': count / median(runs.map((times) => times[index].seconds)),
-          'server CPU µs a message':
-            median(runs.map((times) => times[index].cpuMicroseconds)) / count,
-        },
-      };
-    yield {
-      row: 'amqp all of the above',
-      contender,
-      figures: { 'peak MiB': (await memoryOf(server.pid)).peakMib },
-    };
-  } finally {
-    await server.end();
+  const trials = { 'amqp confirmed publishes': publishTrial, 'amqp consuming': consumeTrial };
+  for (const [row, trial] of Object.entries(trials)) {
+    const entries = Array.from(servers, ([contender, server]) => {
+      const isPeer = contender !== 'varve';
+      return { row, contender, pid: server.pid, isPeer, open: () => trial(server) };
+    });
+    yield* await runRounds(entries, quick ? { rounds: 3, warmUps: 1 } : { rounds: 7, warmUps: 2 });
+  }
+  for (const [contender, { pid }] of servers) {
+    const figures = { 'peak MiB': (await memoryOf(pid)).peakMib };
+    yield { row: 'amqp all of the above', contender, figures };
   }
 }
 
@@ -61,10 +55,9 @@ async function open({ amqpUrl }) {
   return { client, channel };
 }
 
-/** Each message has its own body and id, and its own ack. */
-async function measureTimes(server, count) {
-  const { client, channel } = await open(server);
-  const noise = randomBytes(count * BODY_BYTES);
+/** Each message has its own body and id. */
+async function publishAll(channel) {
+  const noise = randomBytes(ROUND_MESSAGES * BODY_BYTES);
   const publish = (n) =>
     new Promise((resolve, reject) =>
       channel.sendToQueue(
@@ -74,30 +67,43 @@ async function measureTimes(server, count) {
         (error) => (error ? reject(error) : resolve()),
       ),
     );
-  let [sent, received] = [0, 0];
-  const publishing = await timeOf(server.pid, () =>
-    Promise.all(
-      Array.from({ length: IN_FLIGHT }, async () => {
-        while (sent < count) await publish(sent++);
-      }),
-    ),
+  let sent = 0;
+  await Promise.all(
+    Array.from({ length: IN_FLIGHT }, async () => {
+      while (sent < ROUND_MESSAGES) await publish(sent++);
+    }),
   );
-  const consuming = await timeOf(server.pid, async () => {
-    await new Promise((resolve, reject) =>
-      channel.consume('q', (message) => {
-        if (message === null) return;
-        if (message.properties.messageId !== String(received))
-          reject(new Error(`message ${received} is missing`));
-        channel.ack(message);
-        if (++received === count) resolve();
-      }),
-    );
-    await channel.checkQueue('q');
-  });
-  await channel.deleteQueue('q');
-  await client.close();
-  return [publishing, consuming];
 }
+
+/** Each message has its own ack. */
+async function consumeAll(channel) {
+  const all = Promise.withResolvers();
+  let received = 0;
+  const { consumerTag } = await channel.consume('q', (message) => {
+    if (message.properties.messageId !== String(received))
+      all.reject(new Error(`message ${received} is missing`));
+    channel.ack(message);
+    if (++received === ROUND_MESSAGES) all.resolve();
+  });
+  await all.promise;
+  await channel.cancel(consumerTag);
+}
+
+async function trialOf(server, prepare, work) {
+  const { client, channel } = await open(server);
+  return {
+    prepare: () => prepare(channel),
+    async round() {
+      const startMs = performance.now();
+      await work(channel);
+      return { perSecond: (ROUND_MESSAGES * 1_000) / (performance.now() - startMs) };
+    },
+    close: () => channel.deleteQueue('q').then(() => client.close()),
+  };
+}
+
+const publishTrial = (server) => trialOf(server, (channel) => channel.purgeQueue('q'), publishAll);
+const consumeTrial = (server) => trialOf(server, publishAll, consumeAll);
 
 /** Each connection consumes from one shared queue and publishes a message to it. */
 async function measureConnections(server) {

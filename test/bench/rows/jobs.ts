@@ -9,16 +9,18 @@ import { Redis } from 'ioredis';
 import { encodeRequest, RawConnection } from '../../support/http/raw-connection.ts';
 import { startServerProcess } from '../../support/server-process.ts';
 import { Missing } from '../contender.ts';
+import { startBare } from '../contenders/bare.ts';
 import { startRabbitmq } from '../contenders/rabbitmq-process.ts';
 import { startRedis } from '../contenders/redis.ts';
 import { work } from '../group-load.ts';
 import { SMALL_BYTES } from '../messages.ts';
-import { runRounds } from '../rounds.ts';
+import { BASELINE, runRounds } from '../rounds.ts';
+import { singlesTrial } from './singles.ts';
 
 const SECONDS = 1;
 const BATCH = 1_000;
 
-export async function* measureJobs({ folder, under }, { quick, peers, only }) {
+export async function* measureJobs({ folder, under, baseline }, { quick, peers, only }) {
   await using started = new AsyncDisposableStack();
   const place = { folder: `${folder}/jobs`, under };
   await mkdir(place.folder);
@@ -31,12 +33,19 @@ export async function* measureJobs({ folder, under }, { quick, peers, only }) {
   const flags = ['--amqp-port=0'];
   const servers = {
     varve: await start(() => startServerProcess({ data: `${place.folder}/varve`, under, flags })),
+    ...(baseline && {
+      [BASELINE]: await start(() =>
+        startServerProcess({ data: `${place.folder}/baseline`, under, flags, entry: baseline }),
+      ),
+    }),
+    'bare node:http': await start(() => startBare(place.folder, { under, kind: 'synced' })),
     ...(peers && {
       Redis: await start(() => startRedis(place.folder, { under, bodies: [] })),
       rabbitmq: await start(() => startRabbitmq({ folder: `${place.folder}/rabbitmq`, under })),
     }),
   };
-  const rounds = quick ? { rounds: 3, warmUps: 2 } : { rounds: 7, warmUps: 12 };
+  // The optimizing compiler shares the server's core, and is busy for the first 20 seconds of HTTP jobs.
+  let warmUps = quick ? 2 : 12;
   for (const [row, contenders] of Object.entries(ROWS)) {
     if (!row.includes(only)) continue;
     const entries = Object.entries(contenders).flatMap(([contender, open], index) => {
@@ -46,19 +55,24 @@ export async function* measureJobs({ folder, under }, { quick, peers, only }) {
       const isPeer = !contender.startsWith('varve');
       return server ? { row, contender, pid: server.pid, isPeer, open: opening } : [];
     });
-    yield* await runRounds(entries, rounds);
+    yield* await runRounds(entries, { rounds: quick ? 3 : 7, warmUps });
+    warmUps = Math.min(warmUps, 4);
   }
 }
 
 const overHttp = (workers) => ({
   varve: (server, name) => httpTrial(server, name, { workers, together: false }),
   'varve, settle': (server, name) => httpTrial(server, name, { workers, together: true }),
+  [BASELINE]: (server, name) => httpTrial(server, name, { workers, together: false }),
   Redis: (server, name) => redisTrial(server, name, workers),
 });
 
 const overAmqp = (workers, take) => {
   const open = (server, name) => amqpTrial(server, name, { workers, take });
-  return { varve: open, rabbitmq: open };
+  // One round trip and one sync for each message, and no other work.
+  const bound = async (server) => singlesTrial(await server.singles(1));
+  const bounds = workers === 1 && { 'bare node:http, synced file': bound };
+  return { varve: open, [BASELINE]: open, rabbitmq: open, ...bounds };
 };
 
 const ROWS = {
