@@ -34,7 +34,7 @@ npm run --silent bench -- --chart A.json > chart.svg
 
 const FULL = {
   runs: 3,
-  rounds: 11,
+  rounds: 7,
   seconds: 3,
   catchUp: 1_000_000,
   retention: 10_240,

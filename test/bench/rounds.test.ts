@@ -46,3 +46,20 @@ test('a failure of Varve ends the run and closes every trial', async () => {
   await expect(runRounds(entries, { rounds: 1, warmUps: 0 })).rejects.toThrow('broken');
   expect(events).toEqual(['varve', 'close varve', 'close peer']);
 });
+
+test('each format of Varve is compared with the same format of the baseline', async () => {
+  const entries = [
+    { ...entry('varve', [10]), row: 'json' },
+    { ...entry('varve', [90]), row: 'binary' },
+    { ...entry('baseline', [5]), row: 'json' },
+    { ...entry('baseline', [30]), row: 'binary' },
+  ];
+  const results = await runRounds(entries, { rounds: 1, warmUps: 0 });
+
+  expect(results.map(({ ratios }) => ratios?.baseline.median)).toEqual([
+    2,
+    3,
+    undefined,
+    undefined,
+  ]);
+});

@@ -168,7 +168,7 @@ function entryOf({ name, pid }: Pick<Contender, 'name' | 'pid'>, row: string, op
 
 /** A JIT compiler needs a few seconds of load. */
 function publishRounds({ rounds }: RunOptions): RoundOptions {
-  return { rounds, warmUps: Math.ceil(rounds / 5) };
+  return { rounds, warmUps: Math.ceil(rounds / 3) };
 }
 
 function* publishComparisons({ varve, baselines, peers }: Field, options: RunOptions) {

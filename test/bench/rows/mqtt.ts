@@ -41,6 +41,8 @@ export async function* measureMqtt({ folder, under }, { quick, peers, only }) {
   for (const [contender, start] of Object.entries(starts)) {
     for (const [index, [row, measure]] of Object.entries(rows)
       .filter(([name]) => name.includes(only))
+      // RabbitMQ is here as the peer that syncs, which it does only for a persistent subscriber.
+      .filter(([, measure]) => contender !== 'rabbitmq' || measure === measureFanIn)
       .entries()) {
       try {
         const server = await start(`${folder}/mqtt-${contender}-${index}`);
