@@ -18,15 +18,19 @@ const EMPTY_OBJECT_BYTES = '{}'.length;
 /** Searching a smaller chunk again is cheaper than remembering that it has no such header. */
 const SEARCHED_BYTES_MAX = 8 * 1024;
 
-/** Caches the result, because a chunk is read many times. */
+/** Caches the redacted form, because a chunk is read many times. */
 const shown = new WeakMap<StoredChunk, StoredChunk>();
+/** Not entries of `shown`: a value that is its own key survives minor collections, and with it the chunk's buffer. */
+const searched = new WeakSet<StoredChunk>();
 
 /** Returns the same chunk if it has no `BCC` header. */
 export function withoutBlindCopies(chunk: StoredChunk): StoredChunk {
+  if (searched.has(chunk)) return chunk;
   const known = shown.get(chunk);
   if (known !== undefined) return known;
   const visible = includes(chunk.records, NAME_END) ? hide(chunk) : chunk;
-  if (visible !== chunk || chunk.records.length >= SEARCHED_BYTES_MAX) shown.set(chunk, visible);
+  if (visible !== chunk) shown.set(chunk, visible);
+  else if (chunk.records.length >= SEARCHED_BYTES_MAX) searched.add(chunk);
   return visible;
 }
 
