@@ -20,7 +20,7 @@ const FRUITLESS_MAX = 4;
 
 const BUFFER_BYTES_MAX = 16 * MIB;
 const THREAD_BUFFER_BYTES_MAX = 4 * MIB;
-/** A check costs a tenth of a small request, and filling a large buffer takes longer than this. */
+/** Spares most small requests the check. Filling a large buffer takes longer than this. */
 const BUFFER_CHECK_MS = 2;
 const SMALL_HEAP_BYTES_MAX = 48 * MIB;
 /** The most that V8 would choose itself. */

@@ -195,7 +195,7 @@ export class ReceiveBatcher {
     return { planned: { change: joinAll(changes), view, receives: taking }, left, isStale };
   }
 
-  /** Plans the receives that need no plan of their own. Elsewhere than in a local store, messages are read after the write. */
+  /** Plans the receives that need no plan of their own. A remote store is too slow to read before the write. */
   async #planJointly(receives: readonly PendingReceive[], snapshot: GroupSnapshot) {
     const max = receives.reduce((sum, { jointMax }) => sum + jointMax, 0);
     const isPossible = max > 0 && this.#dependencies.groups.isLocal;
