@@ -13,7 +13,7 @@ import {
   type Run,
 } from '../core/groups/offset-runs.ts';
 import { offset } from '../core/log/ids.ts';
-import type { VarintReader } from '../wire/varint.ts';
+import { VarintReader } from '../wire/varint.ts';
 import { CorruptChunk } from './corrupt-chunk.ts';
 import { encodeVarints } from './encode-varints.ts';
 
@@ -36,6 +36,15 @@ export function readOffsetSet(reader: VarintReader, base: number): OffsetRuns {
   if (countAndForm % 2 === 0) return readRuns(reader, count, base);
   const first = base + reader.next('first offset');
   return runsOfBits(reader.take(count, 'bitmap'), first);
+}
+
+/** For JSON: the set from base 0, in base64. */
+export function offsetSetText(runs: OffsetRuns): string {
+  return Buffer.from(encodeOffsetSet(runs, 0)).toString('base64');
+}
+
+export function readOffsetSetText(text: string): OffsetRuns {
+  return readOffsetSet(new VarintReader(Buffer.from(text, 'base64')), 0);
 }
 
 function encodeRuns(runs: OffsetRuns, base: number): Uint8Array {

@@ -3,27 +3,18 @@
 import type { CopyPlan, Outbox } from '../core/dead-letters/outbox.ts';
 import { deadLetterTarget } from '../core/dead-letters/target.ts';
 import type { DelayTarget } from '../core/delayed/delayed-message.ts';
-import type { OffsetRuns } from '../core/groups/offset-runs.ts';
 import { offset, type StreamId } from '../core/log/ids.ts';
 import type { Gap } from '../core/log/position.ts';
 import { isQueueId } from '../core/queues/queue.ts';
 import type { QueueState } from '../core/queues/queue-state.ts';
 import { decodeRecord, encodeRecords } from '../wire/record.ts';
 import { VarintReader } from '../wire/varint.ts';
-import { encodeOffsetSet, readOffsetSet } from './offset-set.ts';
-
-function storedRuns(runs: OffsetRuns): string {
-  return Buffer.from(encodeOffsetSet(runs, 0)).toString('base64');
-}
-
-function readRuns(text: string): OffsetRuns {
-  return readOffsetSet(new VarintReader(Buffer.from(text, 'base64')), 0);
-}
+import { offsetSetText, readOffsetSetText } from './offset-set.ts';
 
 /** Older builds read only the first set, and their queues have no others. */
 function storedSets({ overdue, offered, uncounted }: QueueState): string {
   const sets = offered.length + uncounted.length > 0 ? [overdue, offered, uncounted] : [overdue];
-  return sets.map(storedRuns).join(' ');
+  return sets.map(offsetSetText).join(' ');
 }
 
 function storedQueue(state: QueueState) {
@@ -59,7 +50,7 @@ export function decodeQueueState(text: string): QueueState {
     reclaimedMs,
     ...arrivals
   ]: ReturnType<typeof storedQueue> = JSON.parse(text);
-  const [overdue = [], offered = [], uncounted = []] = sets.split(' ').map(readRuns);
+  const [overdue = [], offered = [], uncounted = []] = sets.split(' ').map(readOffsetSetText);
   const expiries = ranges.map(([first, count, dueMs]) => ({ first, end: first + count, dueMs }));
   return {
     key,
@@ -82,8 +73,8 @@ function storedPlan({ reason, atMs, target, copies, errors = [] }: CopyPlan) {
     atMs,
     target?.exchange ?? null,
     target?.routingKey ?? null,
-    copies.map(({ name, id, runs }) => [name, id, storedRuns(runs)] as const),
-    ...errors.map(({ text, runs }) => [text, storedRuns(runs)] as const),
+    copies.map(({ name, id, runs }) => [name, id, offsetSetText(runs)] as const),
+    ...errors.map(({ text, runs }) => [text, offsetSetText(runs)] as const),
   ] as const;
 }
 
@@ -93,8 +84,8 @@ function readPlan(plan: ReturnType<typeof storedPlan>): CopyPlan {
     dead_letter_exchange: exchange,
     dead_letter_routing_key: key,
   }).deadLetter;
-  const copies = stored.map(([name, id, runs]) => ({ name, id, runs: readRuns(runs) }));
-  const errors = stated.map(([error, runs]) => ({ text: error, runs: readRuns(runs) }));
+  const copies = stored.map(([name, id, runs]) => ({ name, id, runs: readOffsetSetText(runs) }));
+  const errors = stated.map(([error, runs]) => ({ text: error, runs: readOffsetSetText(runs) }));
   return { reason, atMs, target, copies, ...(errors.length > 0 && { errors }) };
 }
 

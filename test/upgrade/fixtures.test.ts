@@ -301,6 +301,15 @@ describe.each(FIXTURES)('$name', (fixture) => {
     expect(await device.take(1)).toMatchObject([{ text: 'queued', retain: true }]);
     await server.close();
   });
+
+  if (format < 11) return;
+
+  test('continues a claim and rows of many runs', async () => {
+    await call('POST queues/scattered/nack', { claim: claims.scattered });
+    const { messages } = await call('POST queues/scattered/receive', { max: 60 });
+    const ofPriority = (first) => Array.from({ length: 20 }, (_, n) => `${first + 3 * n}`);
+    expect(messages.map(({ text }) => text)).toEqual([2, 1, 0].flatMap(ofPriority));
+  });
 });
 
 describe('the embedded schema', () => {

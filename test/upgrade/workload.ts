@@ -170,6 +170,18 @@ async function writeQueues(call, claims) {
   return ['queues', 'queues/tasks', 'exchanges/tasks/bindings'];
 }
 
+/** Leaves a claim and rows of twenty runs each. */
+async function writeScatteredRuns(call, claims) {
+  await call('PUT queues/scattered', { max_priority: 2 });
+  const messages = Array.from({ length: 60 }, (_, n) => ({
+    text: `${n}`,
+    properties: { priority: n % 3 },
+  }));
+  await call('POST queues/scattered/messages', { messages });
+  claims.scattered = (await call('POST queues/scattered/receive', { max: 20, lease: '1h' })).claim;
+  return ['queues/scattered'];
+}
+
 /** Written early enough for maintenance to move these chunks to S3. */
 export async function writeExpressHistory(call) {
   await call('PUT streams/express', { storage_class: 'express' });
@@ -261,4 +273,5 @@ export const FEATURES = [
   writeDrops,
   writePush,
   async (call) => [...(await writeBrokerSettings(call)), ...(await writeMqtt(call))],
+  writeScatteredRuns,
 ];

@@ -6,6 +6,7 @@ import type { DeliveryRow, RowPart } from '../../core/groups/delivery-row.ts';
 import type { Claim, GroupState, Member } from '../../core/groups/group-state.ts';
 import { type OffsetRuns, unionOf } from '../../core/groups/offset-runs.ts';
 import { offset } from '../../core/log/ids.ts';
+import { offsetSetText, readOffsetSetText } from '../../format/offset-set.ts';
 import {
   decodeGap,
   decodeOutbox,
@@ -15,8 +16,11 @@ import {
   encodeQueueState,
 } from '../../format/stored-queue.ts';
 
-/** Pairs of [first, count]. */
-type RunsText = readonly (readonly [number, number])[];
+/** Pairs of [first, count], or the text of an offset set. */
+type RunsText = readonly (readonly [number, number])[] | string;
+
+/** Interleaved priorities make sets of a thousand runs, whose text is a tenth the size of their pairs. */
+const PAIRS_MAX = 16;
 
 export function encodeState(state: GroupState): string {
   const members = state.members.map((member) => textOf(member, storedMember));
@@ -208,10 +212,12 @@ function decodePart(stored: ReturnType<typeof storedPart>): RowPart {
 }
 
 function encodeRuns(runs: OffsetRuns): RunsText {
+  if (runs.length > PAIRS_MAX) return offsetSetText(runs);
   return runs.map(({ first, count }) => [first, count] as const);
 }
 
 /** Normalizes the runs, because callers assume that they are sorted and disjoint. */
 function decodeRuns(runs: RunsText): OffsetRuns {
+  if (typeof runs === 'string') return readOffsetSetText(runs);
   return unionOf(runs.map(([first, count]) => ({ first: offset(first), count })));
 }

@@ -9,7 +9,10 @@
 export const APPLICATION_ID = 0x56_41_52_56;
 
 /** Increment when an older version could not read what this one writes. */
-export const FORMAT_VERSION = 10;
+export const FORMAT_VERSION = 11;
+
+/** No query needs the index, and it doubled the pages that an ack writes. */
+export const FORMAT_11_CHANGES = 'DROP INDEX consumer_group_committed;';
 
 /** The client records and retained messages of MQTT. */
 export const FORMAT_10_TABLES = `
@@ -288,4 +291,5 @@ export const SCHEMA = `
   ${FORMAT_8_TABLES}
   ${FORMAT_9_COLUMNS}
   ${FORMAT_10_TABLES}
+  ${FORMAT_11_CHANGES}
 `;

@@ -2,16 +2,28 @@
 import type { DatabaseSync, StatementSync } from 'node:sqlite';
 import { toStoreError } from './sqlite-error.ts';
 
-/** Prepared once per connection, because parsing them would cost as much as a small commit's own statements. */
-const STATEMENTS = new WeakMap<DatabaseSync, Record<'begin' | 'commit', StatementSync>>();
+/**
+ * Small commits rewrite the same few pages, so moving them into the database is cheap, and a short write-ahead log is
+ * faster to search and to overwrite. Large commits reach SQLite's own limit first.
+ */
+const CHECKPOINT_COMMITS = 256;
 
-function statementsOf(database: DatabaseSync) {
-  const statements = STATEMENTS.get(database) ?? {
-    begin: database.prepare('BEGIN IMMEDIATE'),
-    commit: database.prepare('COMMIT'),
-  };
-  STATEMENTS.set(database, statements);
-  return statements;
+interface Connection {
+  /** Prepared once, because parsing them would cost as much as a small commit's own statements. */
+  readonly begin: StatementSync;
+  readonly commit: StatementSync;
+  commits: number;
+}
+
+const CONNECTIONS = new WeakMap<DatabaseSync, Connection>();
+
+function connectionOf(database: DatabaseSync): Connection {
+  const known = CONNECTIONS.get(database);
+  if (known !== undefined) return known;
+  const begin = database.prepare('BEGIN IMMEDIATE');
+  const connection = { begin, commit: database.prepare('COMMIT'), commits: 0 };
+  CONNECTIONS.set(database, connection);
+  return connection;
 }
 
 let lastSyncMs = 0;
@@ -26,18 +38,26 @@ export function transact<Result>(database: DatabaseSync, work: () => Result): Re
   let during: 'writing' | 'committing' = 'writing';
   try {
     undo(database);
-    const { begin, commit } = statementsOf(database);
-    begin.run();
+    const connection = connectionOf(database);
+    connection.begin.run();
     const result = work();
     during = 'committing';
     const startMs = performance.now();
-    commit.run();
+    connection.commit.run();
     lastSyncMs = performance.now() - startMs;
+    if (++connection.commits % CHECKPOINT_COMMITS === 0) checkpoint(database);
     return result;
   } catch (error) {
     undoQuietly(database);
     throw toStoreError(error, during);
   }
+}
+
+/** Like SQLite's own checkpoints, a failure leaves the commits in the log and must not fail the latest one. */
+function checkpoint(database: DatabaseSync): void {
+  try {
+    database.exec('PRAGMA wal_checkpoint(PASSIVE)');
+  } catch {}
 }
 
 /** Some errors roll back automatically, and a second rollback would fail. */

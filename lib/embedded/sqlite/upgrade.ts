@@ -12,6 +12,7 @@ import {
   FORMAT_8_TABLES,
   FORMAT_9_COLUMNS,
   FORMAT_10_TABLES,
+  FORMAT_11_CHANGES,
   FORMAT_VERSION,
   GROUP_TABLES,
   RETENTION_TABLES,
@@ -71,6 +72,7 @@ const STEPS = [
   FORMAT_8_TABLES,
   FORMAT_9_COLUMNS,
   FORMAT_10_TABLES,
+  FORMAT_11_CHANGES,
 ];
 
 export function upgradeFormat(database: DatabaseSync, version: number): void {

@@ -149,3 +149,13 @@ test('the fields of formats 8 and 10 survive encoding', () => {
   const state = { ...minimal, queue, gap: { requested: 1, firstAvailable: 4, missing: 2 } };
   expect(decodeState(encodeState(state))).toMatchObject({ queue, gap: state.gap });
 });
+
+test('many runs are stored as the text of an offset set', () => {
+  const everyOther = Array.from({ length: 17 }, (_, n) => ({ first: 300 + 2 * n, count: 1 }));
+  const state = { ...minimal, claims: new Map([[5, { ...claim, runs: everyOther }]]) };
+  const stored = Buffer.from('0bac025555555501', 'hex').toString('base64');
+
+  expect(JSON.parse(encodeState(state)).claims[0].runs).toBe(stored);
+  expect(decodeState(encodeState(state))).toStrictEqual(state);
+  expect(decodeRow(JSON.stringify({ ...golden.row, runs: stored })).runs).toEqual(everyOther);
+});
