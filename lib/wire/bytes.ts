@@ -39,3 +39,26 @@ export function joinBytes(parts: readonly Uint8Array[]): Uint8Array<ArrayBuffer>
   }
   return target;
 }
+
+/** For short arrays, where a loop is faster than a native call. */
+export function equalBytes(a: Uint8Array | undefined, b: Uint8Array | undefined): boolean {
+  if (a === undefined || b === undefined || a.length !== b.length) return a === b;
+  for (let index = a.length - 1; index >= 0; index--) if (a[index] !== b[index]) return false;
+  return true;
+}
+
+/** Enough for the priorities of a queue. */
+const MEMOIZED_MAX = 12;
+
+/** Remembers the results for the first few distinct inputs, because the messages of a batch often share their properties. */
+export function memoizeBytes<Result, Context = void>(
+  compute: (bytes: Uint8Array, context: Context) => Result,
+): (bytes: Uint8Array, context: Context) => Result {
+  const known: { readonly bytes: Uint8Array; readonly result: Result }[] = [];
+  return (bytes, context) => {
+    for (const one of known) if (equalBytes(one.bytes, bytes)) return one.result;
+    const result = compute(bytes, context);
+    if (known.length < MEMOIZED_MAX) known.push({ bytes, result });
+    return result;
+  };
+}

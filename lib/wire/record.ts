@@ -134,7 +134,11 @@ export function decodeRecord(reader: VarintReader): WireRecord {
   if (contentType !== undefined) {
     return { body: reader.source.subarray(start + 1, reader.position), contentType };
   }
-  return decodeParts(bits, new VarintReader(reader.source.subarray(start + 1, reader.position)));
+  const end = reader.position;
+  reader.position = start + 1;
+  const record = decodeParts(bits, reader, end);
+  reader.position = end;
+  return record;
 }
 
 function noForm(start: number): never {
@@ -142,8 +146,8 @@ function noForm(start: number): never {
 }
 
 /** Assigns the optional parts one by one, which is faster than spreading them. */
-function decodeParts(bits: number, inside: VarintReader): WireRecord {
-  const contentType = decodeType(bits & TYPE_BITS, inside);
+function decodeParts(bits: number, inside: VarintReader, end: number): WireRecord {
+  const contentType = NUMBERED_TYPES[bits & TYPE_BITS] ?? decoder.decode(part(inside));
   const record: { -readonly [Part in keyof WireRecord]: WireRecord[Part] } = {
     body: inside.source,
     contentType,
@@ -153,12 +157,9 @@ function decodeParts(bits: number, inside: VarintReader): WireRecord {
   if (bits & HEADERS) record.headers = part(inside);
   if (bits & PROPERTIES) record.properties = part(inside);
   if (bits & EXCHANGE) record.exchange = part(inside);
-  record.body = inside.source.subarray(inside.position);
+  if (inside.position > end) throw new Malformed(`a part of the record before ${end} is truncated`);
+  record.body = inside.source.subarray(inside.position, end);
   return record;
-}
-
-function decodeType(type: number, inside: VarintReader): string {
-  return NUMBERED_TYPES[type] ?? decoder.decode(part(inside));
 }
 
 function optionalPart(present: number, inside: VarintReader): Uint8Array | undefined {
@@ -207,6 +208,17 @@ export function skipRecord(reader: VarintReader): number {
     throw new Malformed(`the parts of the record at ${start} exceed its length of ${length} bytes`);
   reader.skip(body, 'body');
   return bytes + body;
+}
+
+/** Reads only the form of each record, which is faster than searching their bytes. */
+export function hasAnyHeaders(records: Uint8Array): boolean {
+  const reader = new VarintReader(records);
+  while (reader.position < records.length) {
+    const length = reader.next('record length');
+    if (((records[reader.position] ?? 0) & HEADERS) !== 0) return true;
+    reader.position += length;
+  }
+  return false;
 }
 
 /** Peeks at the current record's headers without advancing the reader. */
@@ -262,21 +274,25 @@ export interface PlainRecords {
   readonly hasJson: boolean;
 }
 
-const PLAIN_BITS = TYPE_BITS | KEY | ROUTING_KEY;
+const PLAIN_BITS = TYPE_BITS | KEY | ROUTING_KEY | PROPERTIES;
 const strictDecoder = new TextDecoder('utf-8', { fatal: true });
 
 /**
- * Fast-path validation of exactly `count` records that have only a body of a numbered type and UTF-8 keys. Returns
- * undefined if any record has more or is malformed; the caller must then decode each one.
+ * Fast-path validation of exactly `count` records that have only a body of a numbered type, UTF-8 keys and accepted
+ * properties. Returns undefined if any record has more or is malformed; the caller must then decode each one.
  */
-export function scanPlainRecords(records: Uint8Array, count: number): PlainRecords | undefined {
+export function scanPlainRecords(
+  records: Uint8Array,
+  count: number,
+  acceptsProperties: (properties: Uint8Array) => boolean,
+): PlainRecords | undefined {
   const reader = new VarintReader(records);
   let [bytes, largest, hasJson] = [0, 0, false];
   try {
     for (let index = 0; index < count; index++) {
       const form = records[reader.position + lengthBytes(records, reader.position)] ?? UNUSED_BITS;
       if ((form & ~PLAIN_BITS) !== 0 || (form & TYPE_BITS) === NAMED_TYPE) return undefined;
-      if ((form & (KEY | ROUTING_KEY)) !== 0) checkKeys(records, reader.position);
+      if (form > TYPE_BITS && !hasPlainParts(reader, acceptsProperties)) return undefined;
 
       const size = skipRecord(reader);
       bytes += size;
@@ -295,9 +311,17 @@ function lengthBytes(source: Uint8Array, start: number): number {
   return position - start + 1;
 }
 
-/** Throws on invalid UTF-8. */
-function checkKeys(records: Uint8Array, start: number): void {
-  const { key, routingKey } = decodeRecord(new VarintReader(records, start));
-  if (key !== undefined) strictDecoder.decode(key);
-  if (routingKey !== undefined) strictDecoder.decode(routingKey);
+/** Throws on invalid UTF-8. Leaves the reader where it is. */
+function hasPlainParts(
+  reader: VarintReader,
+  acceptsProperties: (properties: Uint8Array) => boolean,
+): boolean {
+  const start = reader.position;
+  reader.next('record length');
+  const bits = reader.byte('record form');
+  if (bits & KEY) strictDecoder.decode(part(reader));
+  if (bits & ROUTING_KEY) strictDecoder.decode(part(reader));
+  const isAccepted = (bits & PROPERTIES) === 0 || acceptsProperties(part(reader));
+  reader.position = start;
+  return isAccepted;
 }

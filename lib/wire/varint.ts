@@ -37,7 +37,11 @@ export class VarintReader {
       this.position++;
       return first;
     }
-    return this.#long(what);
+    // The length of most records.
+    const second = this.source[this.position + 1];
+    if (first === undefined || second === undefined || second >= 0x80) return this.#long(what);
+    this.position += 2;
+    return (first & 0x7f) | (second << 7);
   }
 
   byte(what: string): number {

@@ -1,11 +1,16 @@
 /**
- * Parses `application/vnd.varve.messages`. Plain frames are scanned and stored unchanged; messages with headers,
- * properties or a custom content type are validated one by one.
+ * Parses `application/vnd.varve.messages`. Plain frames are scanned and stored unchanged; messages with headers
+ * or a custom content type are validated one by one.
  */
 import { isUtf8 } from 'node:buffer';
 import { MESSAGE_BYTES_MAX, MESSAGES_PER_REQUEST_MAX } from '../../core/log/limits.ts';
-import type { BatchBuilder, BuiltBatch } from '../../services/publish/batch-builder.ts';
+import {
+  type BatchBuilder,
+  type BuiltBatch,
+  storedProperties,
+} from '../../services/publish/batch-builder.ts';
 import { invalid, LogError } from '../../services/shared/log-error.ts';
+import { equalBytes, memoizeBytes } from '../../wire/bytes.ts';
 import { type Frame, readFrames } from '../../wire/frame.ts';
 import { decodeRecord, scanPlainRecords, type WireRecord } from '../../wire/record.ts';
 import { Malformed, VarintReader } from '../../wire/varint.ts';
@@ -44,7 +49,7 @@ function plainFrame(source: Uint8Array): BuiltBatch | undefined {
   if (!isOnlyFrame) return undefined;
   if (count === 0 || count > MESSAGES_PER_REQUEST_MAX) return undefined;
 
-  const scanned = scanPlainRecords(records, count);
+  const scanned = scanPlainRecords(records, count, memoizeBytes(isStoredForm));
   if (scanned === undefined || scanned.largest > MESSAGE_BYTES_MAX) return undefined;
   const { bytes, hasJson } = scanned;
   return {
@@ -54,16 +59,21 @@ function plainFrame(source: Uint8Array): BuiltBatch | undefined {
   };
 }
 
+/** Whether storing the properties would leave them as they are. Throws if they are invalid. */
+function isStoredForm(properties: Uint8Array): boolean {
+  return equalBytes(storedProperties(propertiesOf(properties, ''), ''), properties);
+}
+
 function addFrame(builder: BatchBuilder, frame: Frame, firstIndex: number): number {
   const reader = new VarintReader(frame.records);
-  const known: KnownProperties = new Map();
+  const parse = memoizeBytes(propertiesOf);
   for (let index = 0; index < frame.count; index++) {
     const fieldPath = `messages[${firstIndex + index}]`;
     const id = frame.publishingIds?.[index];
     const record = decodeRecord(reader);
     if (record.exchange)
       throw new Malformed(`record before ${reader.position} has unknown form bits`);
-    addRecord(builder, { record, id, known }, fieldPath);
+    addRecord(builder, { record, id, parse }, fieldPath);
   }
   if (reader.position < frame.records.length) {
     throw new Malformed(`a frame holds more than its ${frame.count} records`);
@@ -71,19 +81,15 @@ function addFrame(builder: BatchBuilder, frame: Frame, firstIndex: number): numb
   return firstIndex + frame.count;
 }
 
-/** By their text. The messages of a batch often have the same few. */
-type KnownProperties = Map<string, JsonObject>;
-const KNOWN_MAX = 64;
-
 interface FramedRecord {
   readonly record: WireRecord;
   readonly id: number | undefined;
-  readonly known: KnownProperties;
+  readonly parse: typeof propertiesOf;
 }
 
 function addRecord(
   builder: BatchBuilder,
-  { record, id, known }: FramedRecord,
+  { record, id, parse }: FramedRecord,
   fieldPath: string,
 ): void {
   const { body, contentType, key, routingKey, headers, properties } = record;
@@ -95,7 +101,7 @@ function addRecord(
       ...(key && { key: text(key, `${fieldPath}.key`) }),
       ...(routingKey && { routingKey: text(routingKey, `${fieldPath}.routing_key`) }),
       ...(headers && { headers: headersOf(headers, `${fieldPath}.headers`) }),
-      ...(properties && { properties: propertiesOf(properties, `${fieldPath}.properties`, known) }),
+      ...(properties && { properties: parse(properties, `${fieldPath}.properties`) }),
       ...(id !== undefined && { publishingId: id }),
     },
     fieldPath,
@@ -112,13 +118,7 @@ function headersOf(bytes: Uint8Array, fieldPath: string) {
   return parseHeaders(bytes, fieldPath);
 }
 
-function propertiesOf(bytes: Uint8Array, fieldPath: string, known: KnownProperties): JsonObject {
-  const { buffer, byteOffset, length } = bytes;
-  const key = known.size < KNOWN_MAX && Buffer.from(buffer, byteOffset, length).toString('latin1');
-  const earlier = key === false ? undefined : known.get(key);
-  if (earlier) return earlier;
+function propertiesOf(bytes: Uint8Array, fieldPath: string): JsonObject {
   requireJson(bytes, fieldPath);
-  const parsed = parseProperties(bytes, fieldPath);
-  if (key !== false) known.set(key, parsed);
-  return parsed;
+  return parseProperties(bytes, fieldPath);
 }

@@ -196,7 +196,7 @@ function nonEmpty(objectText: Uint8Array): Uint8Array | undefined {
   return objectText.length > '{}'.length ? objectText : undefined;
 }
 
-function storedProperties(properties: JsonObject, path: string): Uint8Array | undefined {
+export function storedProperties(properties: JsonObject, path: string): Uint8Array | undefined {
   const error = propertiesError(properties);
   if (error !== undefined) throw invalid(`${path}.${error.field}`, `${path}: ${error.reason}`);
   const { expiration } = properties;

@@ -75,7 +75,7 @@ function checkFrames(frames: readonly Frame[], source: Uint8Array): void {
 function checkRecords(records: Uint8Array, count: number): void {
   const decoded = decodeAll(records, count);
   const isWhole = decoded.records.length === count && decoded.end === records.length;
-  const plain = scanPlainRecords(records, count);
+  const plain = scanPlainRecords(records, count, () => true);
   const expected =
     isWhole && decoded.forms.every(isPlainForm) && decoded.records.every(hasTextKeys);
   assert.deepEqual(plain, expected ? summary(decoded.records) : undefined);
@@ -121,9 +121,9 @@ function formAt(records: Uint8Array, start: number): number {
   return form.kind === 'ok' ? form.value : 0;
 }
 
-/** A body with a numbered content type, and optionally keys. */
+/** A body with a numbered content type, and optionally keys and properties. */
 function isPlainForm(form: number): boolean {
-  return (form & 0b11) !== 0b11 && (form & ~0b1111) === 0;
+  return (form & 0b11) !== 0b11 && (form & ~0b10_1111) === 0;
 }
 
 function hasTextKeys({ key, routingKey }: WireRecord): boolean {

@@ -57,6 +57,36 @@ describe('P10: plain messages of a binary batch', () => {
   });
 
   test.each([
+    ['{"priority":1}', '{"priority":1}'],
+    ['{ "priority": 1 }', '{"priority":1}'],
+    ['{"priority":1,"type":null}', '{"priority":1}'],
+    ['{"priority":2,"priority":1}', '{"priority":1}'],
+    ['{"expiration":5}', '{"expiration":"5"}'],
+    ['{}', undefined],
+  ])('store the properties %s as %s', (sent, stored) => {
+    const records = (last) =>
+      ['{"priority":3}', '{"priority":3}', last].map((properties) => ({
+        body: Buffer.from('a'),
+        contentType: 'application/octet-stream',
+        ...(properties && { properties: Buffer.from(properties) }),
+      }));
+    const { batch } = parseBinaryBatch(frame(records(sent))).built;
+
+    expect(text(batch.records)).toBe(text(encodeRecords(records(stored))));
+    expect(batch.bytes).toBe(3 + 28 + (stored?.length ?? 0));
+  });
+
+  test('name the message whose properties are invalid, after many that are valid', () => {
+    const records = Array.from({ length: 20 }, (_, n) => ({
+      body: Buffer.from('a'),
+      contentType: 'application/octet-stream',
+      properties: Buffer.from(n === 19 ? '{"priority":-1}' : `{"priority":${n}}`),
+    }));
+
+    expect(() => parseBinaryBatch(frame(records))).toThrow(/messages\[19\].*priority must be/);
+  });
+
+  test.each([
     [
       'a key with invalid UTF-8',
       frame([{ body: Buffer.of(1), contentType: 'application/json', key: Buffer.of(0xff) }]),
