@@ -3,7 +3,6 @@ import { connect, Socket } from 'node:net';
 import { expect, vi } from 'vitest';
 import { encodeObject } from '../../lib/gateways/amqp/codec/field-table.ts';
 import {
-  encodeProperties,
   FRAME,
   FrameReader,
   FrameWriter,
@@ -12,6 +11,7 @@ import {
 import { decodeMethod } from '../../lib/gateways/amqp/codec/methods.ts';
 import { Chance } from '../fuzz/chance.ts';
 import { mutateBytes } from '../fuzz/mutate-bytes.ts';
+import { encodeProperties } from '../support/amqp-properties.ts';
 import { consume, drain, numbers, passSeconds, send, test, until } from './broker.ts';
 
 const method = (name, { channel = 1, ...fields } = {}, content = undefined) =>

@@ -312,3 +312,18 @@ test('Q12: a requeued message waits for the backoff of its queue', async ({ api,
 
   expect(String(second.content) + (await consumer.text(1))).toBe('ba');
 });
+
+test('AM12: get counts the messages that remain, including those just published or requeued', async ({
+  ch,
+}) => {
+  await ch.assertQueue('q');
+  await send(ch, 'q', 'abc');
+  const first = await ch.get('q');
+  await send(ch, 'q', 'de');
+  const second = await ch.get('q');
+  ch.ack(second);
+  ch.nack(first);
+  const third = await ch.get('q');
+
+  expect([first, second, third].map(({ fields }) => fields.messageCount)).toEqual([2, 3, 3]);
+});

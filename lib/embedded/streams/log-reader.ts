@@ -1,4 +1,4 @@
-/** Synchronous reads of a store, on the caller's thread. Stream state is cached until a write invalidates it. */
+/** Synchronous reads of a store, on the caller's thread. Stream states and entries are cached until a write invalidates it. */
 import type { DatabaseSync } from 'node:sqlite';
 import type { StoredOffset } from '../../core/consumers/stored-offset.ts';
 import type { MessageFilter } from '../../core/filter/filter.ts';
@@ -37,6 +37,7 @@ export class LogReader {
   readonly chunks: ChunkReader;
   readonly latest: LatestCommit;
   readonly #tails = createCache<StreamName, StreamState>(TAILS_CACHED_MAX);
+  readonly #entries = createCache<StreamName, StreamEntry>(TAILS_CACHED_MAX);
   readonly #database: DatabaseSync;
   readonly #streams: StreamTable;
   readonly #segments: SegmentReader;
@@ -79,6 +80,7 @@ export class LogReader {
   clearCaches(): void {
     this.latest.invalidate();
     this.#tails.clear();
+    this.#entries.clear();
     this.chunks.clearCaches();
   }
 
@@ -100,7 +102,11 @@ export class LogReader {
   }
 
   entry(stream: StreamName): StreamEntry | undefined {
-    return this.#streams.entry(stream);
+    const cached = this.#entries.get(stream);
+    if (cached !== undefined) return cached;
+    const entry = this.#streams.entry(stream);
+    if (entry !== undefined) this.#entries.set(stream, entry);
+    return entry;
   }
 
   list(query: ListQuery): readonly StreamEntry[] {

@@ -6,18 +6,13 @@ import { checkContentType } from '../../core/log/message.ts';
 import type { AmqpProperties } from '../../core/log/properties.ts';
 import type { MessageInput } from '../../services/publish/batch-builder.ts';
 import { withHeaders } from '../../services/shared/record-headers.ts';
+import { equalBytes, memoizeBytes } from '../../wire/bytes.ts';
 import { dropFields } from '../../wire/json-text.ts';
 import type { WireRecord } from '../../wire/record.ts';
 import { preconditionFailed } from './codec/amqp-error.ts';
 import { asBuffer, NO_BYTES, SHORT_STRING_BYTES_MAX } from './codec/bytes.ts';
 import { decodeTable, encodeObject, encodeTable, type TypeHints } from './codec/field-table.ts';
-import {
-  type Content,
-  encodeProperties,
-  fitsProperty,
-  isPropertyName,
-  type Properties,
-} from './codec/frames.ts';
+import { type Content, type Properties, PropertyList } from './codec/frames.ts';
 
 /** Prefixes the headers that carry values for which AMQP has no field, or too small a field. */
 const PREFIX = 'x-varve-';
@@ -85,58 +80,56 @@ function storedHeaders(
 }
 
 /** `added` headers replace stored ones of the same name. */
-export function toOutgoing(record: WireRecord, added?: Fields): OutgoingMessage {
+export function toOutgoing(record: WireRecord, added?: Fields, nameOf = text): OutgoingMessage {
   const stored = record.properties ? JSON.parse(text(record.properties)) : {};
   const amqp: AmqpProperties = stored.amqp ?? HTTP_DEFAULTS;
   const extra: Record<string, unknown> = { ...added };
-  const properties: Properties = {};
+  const properties = new PropertyList();
   const set = (name: string, value: unknown) => {
-    if (value === undefined || value === null || name === 'headers' || !isPropertyName(name))
-      return;
-    if (fitsProperty(name, value)) properties[name] = value;
-    else extra[PREFIX + name] = value;
+    if (!properties.set(name, value)) extra[PREFIX + name] = value;
   };
   for (const name in amqp.base64) set(name, Buffer.from(amqp.base64[name] ?? '', 'base64'));
   for (const name in stored) set(name, stored[name]);
   set('content_type', amqp.content_type === undefined ? record.contentType : amqp.content_type);
   set('delivery_mode', amqp.delivery_mode);
   set('cluster_id', amqp.cluster_id);
-  let routingKey = text(record.routingKey);
+  let routingKey = record.routingKey ? nameOf(record.routingKey) : '';
   if (record.routingKey && record.routingKey.length > SHORT_STRING_BYTES_MAX) {
     extra[`${PREFIX}routing_key`] = routingKey;
     routingKey = '';
   }
   if (record.key) extra[KEY_HEADER] = text(record.key);
   const headers = outgoingHeaders(record.headers, extra, amqp.types);
-  if (headers.length > 0 || amqp.types) properties.headers = headers;
+  if (headers.length > 0 || amqp.types) properties.setHeaders(headers);
   return {
-    exchange: text(record.exchange),
+    exchange: record.exchange ? nameOf(record.exchange) : '',
     routingKey,
-    properties: encodeProperties(properties),
+    properties: properties.encode(),
     body: record.body,
   };
 }
 
 /** Consecutive messages often differ only in their bodies, so this reuses the previous encoding. */
 export class OutgoingMapper {
+  readonly #nameOf = memoizeBytes(text);
   #last: { readonly record: WireRecord; readonly message: OutgoingMessage } | undefined;
 
   map(record: WireRecord): OutgoingMessage {
     if (!this.#last || !hasSameMetadata(this.#last.record, record))
-      this.#last = { record, message: toOutgoing(record) };
+      this.#last = { record, message: toOutgoing(record, undefined, this.#nameOf) };
     const { exchange, routingKey, properties } = this.#last.message;
     return { exchange, routingKey, properties, body: record.body };
   }
 }
 
-const PARTS = ['properties', 'headers', 'routingKey', 'exchange', 'key'] as const;
-
 function hasSameMetadata(a: WireRecord, b: WireRecord): boolean {
   return (
     a.contentType === b.contentType &&
-    PARTS.every((part) =>
-      a[part] && b[part] ? Buffer.compare(a[part], b[part]) === 0 : a[part] === b[part],
-    )
+    equalBytes(a.properties, b.properties) &&
+    equalBytes(a.headers, b.headers) &&
+    equalBytes(a.routingKey, b.routingKey) &&
+    equalBytes(a.exchange, b.exchange) &&
+    equalBytes(a.key, b.key)
   );
 }
 
@@ -164,8 +157,8 @@ function deathsInSeconds(headers: Uint8Array): Death[] | undefined {
   }));
 }
 
-function text(bytes: Uint8Array | undefined): string {
-  return bytes ? decoder.decode(bytes) : '';
+function text(bytes: Uint8Array): string {
+  return decoder.decode(bytes);
 }
 
 function textOrNull(value: unknown): string | null {

@@ -41,6 +41,7 @@ import {
 import { requireRetryLayout } from '../shared/require-layout.ts';
 import { retryOnConflict } from '../shared/retry-on-conflict.ts';
 import { rejectReserved, scalarOf } from '../streams/declare-stream.ts';
+import { loadQueueStream } from '../streams/load-stream.ts';
 import { enforceQueue } from './enforce-queue.ts';
 import { findQueue, type QueueEntry, updateDefinition } from './queue-catalog.ts';
 import type { QueueSnapshot } from './queued-messages.ts';
@@ -248,9 +249,17 @@ export async function describeQueue(
   return { ...entry, ...counts, ...(damage && { damage }), ...(push && { push }) };
 }
 
-/** Much cheaper than a description, and as exact right after a receive. */
+/** Much cheaper than a description. Call right after a receive, whose write has confirmed the cached state. */
 export async function countReady(components: Components, name: StreamName): Promise<number> {
-  const loaded = await loadGroup(components, queueReference(name));
+  const reference = queueReference(name);
+  const { cached } = components.receiveBatchers.of(reference);
+  const loaded = cached
+    ? {
+        ...cached.loaded,
+        state: cached.view.state,
+        stream: await loadQueueStream(components, name),
+      }
+    : await loadGroup(components, reference);
   return Math.max(readyCount(await viewOfLanes(components, loaded)), 0);
 }
 

@@ -6,7 +6,6 @@ import { decodeTable, encodeTable } from '../../../lib/gateways/amqp/codec/field
 import {
   decodeContentHeader,
   decodeProperties,
-  encodeProperties,
   FRAME,
   FrameReader,
   FrameWriter,
@@ -16,6 +15,7 @@ import { toMetadata, toOutgoing } from '../../../lib/gateways/amqp/message-mappi
 import { BatchBuilder } from '../../../lib/services/publish/batch-builder.ts';
 import { decodeRecord } from '../../../lib/wire/record.ts';
 import { VarintReader } from '../../../lib/wire/varint.ts';
+import { encodeProperties } from '../../support/amqp-properties.ts';
 import { attempt } from '../attempt.ts';
 import { mutateBytes } from '../mutate-bytes.ts';
 import { plainTarget } from '../run-rounds.ts';

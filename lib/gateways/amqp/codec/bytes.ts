@@ -54,11 +54,16 @@ export class Reader {
   }
 }
 
-const LOOP_CHARS_MAX = 24;
+/** Includes generated consumer tags. */
+const LOOP_CHARS_MAX = 48;
+
+const EXPECTED_BYTES_MAX = 128 * 1024;
 
 export class Writer {
   #target = NO_BYTES;
   #length = 0;
+  /** A busy connection fills one buffer after another, and would otherwise grow each from nothing. */
+  #expectedBytes = 0;
 
   get length(): number {
     return this.#length;
@@ -67,8 +72,9 @@ export class Writer {
   uint(size: number, value: number): this {
     if (size === 8) return this.uint(4, Math.floor(value / 2 ** 32)).uint(4, value % 2 ** 32);
     const start = this.#reserve(size);
+    const target = this.#target;
     for (let index = 0; index < size; index++)
-      this.#target[start + index] = value >>> (8 * (size - 1 - index));
+      target[start + index] = value >>> (8 * (size - 1 - index));
     return this;
   }
 
@@ -83,9 +89,10 @@ export class Writer {
     if (value.length > LOOP_CHARS_MAX) return this.#prefixedText(prefixSize, value);
     // For short ASCII strings, a loop is several times faster than two native calls.
     const start = this.uint(prefixSize, value.length).#reserve(value.length);
+    const target = this.#target;
     for (let index = 0; index < value.length; index++) {
       const code = value.charCodeAt(index);
-      this.#target[start + index] = code;
+      target[start + index] = code;
       if (code < 0x80) continue;
       this.#length = start - prefixSize;
       return this.prefixed(prefixSize, Buffer.from(value));
@@ -111,6 +118,7 @@ export class Writer {
   /** Returns the output and resets the writer. */
   take(): Buffer {
     const output = this.#target.subarray(0, this.#length);
+    this.#expectedBytes = Math.min(this.#length + (this.#length >> 3), EXPECTED_BYTES_MAX);
     this.#target = NO_BYTES;
     this.#length = 0;
     return output;
@@ -120,7 +128,7 @@ export class Writer {
     const start = this.#length;
     this.#length += size;
     if (this.#length > this.#target.length) {
-      const larger = Buffer.allocUnsafe(this.#length + start + 128);
+      const larger = Buffer.allocUnsafe(Math.max(this.#length + start, this.#expectedBytes) + 128);
       if (start > 0) larger.set(this.#target);
       this.#target = larger;
     }

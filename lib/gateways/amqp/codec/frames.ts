@@ -125,11 +125,9 @@ const INTEGER_SIZES = new Map<PropertyName, number>([
   ['priority', 1],
   ['timestamp', 8],
 ]);
-const FLAGS = new Map<string, number>(PROPERTY_NAMES.map((name, index) => [name, 0x8000 >> index]));
-
-export function isPropertyName(name: string): name is PropertyName {
-  return FLAGS.has(name);
-}
+const SLOTS = new Map<string, number>(PROPERTY_NAMES.map((name, index) => [name, index]));
+const SLOT_SIZES = PROPERTY_NAMES.map((name) => INTEGER_SIZES.get(name));
+const HEADERS_SLOT = PROPERTY_NAMES.indexOf('headers');
 
 export function decodeProperties(source: Buffer): Properties {
   const reader = new Reader(source);
@@ -151,11 +149,48 @@ function readProperty(reader: Reader, name: PropertyName): string | number | Buf
   return Number.isSafeInteger(value) ? value : bytes;
 }
 
-export function fitsProperty(
-  name: PropertyName,
-  value: unknown,
-): value is string | number | Buffer {
-  const size = INTEGER_SIZES.get(name);
+type PropertyValue = Properties[PropertyName];
+
+/** Collects properties in any order, and encodes them in wire order. */
+export class PropertyList {
+  readonly #values = new Array<PropertyValue>(PROPERTY_NAMES.length);
+  #flags = 0;
+
+  /** Returns false if the property's field cannot hold the value. Ignores other names, and absent values. */
+  set(name: string, value: unknown): boolean {
+    const slot = SLOTS.get(name);
+    if (slot === undefined || slot === HEADERS_SLOT || value === undefined || value === null)
+      return true;
+    if (!fitsField(value, SLOT_SIZES[slot])) return false;
+    this.#put(slot, value);
+    return true;
+  }
+
+  setHeaders(table: Buffer): void {
+    this.#put(HEADERS_SLOT, table);
+  }
+
+  encode(): Buffer {
+    const writer = new Writer().uint(2, this.#flags);
+    for (let slot = 0; slot < PROPERTY_NAMES.length; slot++) {
+      const value = this.#values[slot];
+      if (value === undefined) continue;
+      const size = SLOT_SIZES[slot];
+      if (typeof value === 'number') writer.uint(size ?? 1, value);
+      else if (size) writer.bytes(Buffer.from(value));
+      else writer.prefixed(slot === HEADERS_SLOT ? 4 : 1, value);
+    }
+    return writer.take();
+  }
+
+  #put(slot: number, value: PropertyValue): void {
+    this.#values[slot] = value;
+    this.#flags |= 0x8000 >> slot;
+  }
+}
+
+/** `size` is that of an integer field, and undefined for a short string. */
+function fitsField(value: unknown, size: number | undefined): value is string | number | Buffer {
   if (size === undefined)
     return (
       (typeof value === 'string' || Buffer.isBuffer(value)) &&
@@ -163,22 +198,7 @@ export function fitsProperty(
       (3 * value.length <= SHORT_STRING_BYTES_MAX ||
         Buffer.byteLength(value) <= SHORT_STRING_BYTES_MAX)
     );
-  return Buffer.isBuffer(value)
-    ? value.length === size
-    : typeof value === 'number' && value < 256 ** size;
-}
-
-export function encodeProperties(properties: Properties): Buffer {
-  let flags = 0;
-  for (const name in properties) flags |= FLAGS.get(name) ?? 0;
-  const writer = new Writer().uint(2, flags);
-  PROPERTY_NAMES.forEach((name, index) => {
-    const value = flags & (0x8000 >> index) ? properties[name] : undefined;
-    if (value === undefined) return;
-    const size = INTEGER_SIZES.get(name);
-    if (typeof value === 'number') writer.uint(size ?? 1, value);
-    else if (size) writer.bytes(Buffer.from(value));
-    else writer.prefixed(name === 'headers' ? 4 : 1, value);
-  });
-  return writer.take();
+  return typeof value === 'number'
+    ? value < 256 ** size
+    : Buffer.isBuffer(value) && value.length === size;
 }
