@@ -38,6 +38,15 @@ export class ChunkPage<Filter = unknown> {
     return { from: this.#next, end, bytesMax: bytesMax - this.#bytes };
   }
 
+  /** Whether the reader would take the chunks to their end, so that its next page does not need them. */
+  wouldPass(chunks: readonly StoredChunk[]): boolean {
+    const { from, end, bytesMax } = this.range;
+    const bytes = chunks.reduce((sum, chunk) => sum + Math.max(bytesAfter(chunk, from), 0), 0);
+    return (
+      this.#bytes + bytes <= bytesMax && chunks.every(({ base, count }) => base + count <= end)
+    );
+  }
+
   /** Ignores the chunk if it is outside the remaining range or the page is full. */
   add(chunk: StoredChunk): void {
     const end = chunk.base + chunk.count;

@@ -68,15 +68,11 @@ function findRunIndex(runs: OffsetRuns, target: number, from = 0): number {
   return low;
 }
 
-/** Accepts unsorted and overlapping runs. */
+/** Accepts unsorted and overlapping runs. Merges their ascending stretches, which is several times faster than sorting. */
 export function unionOf(...sets: readonly (readonly Run[])[]): OffsetRuns {
-  return unionOfAll(sets);
-}
-
-/** Merges the ascending stretches of the input, which is several times faster than sorting it. */
-export function unionOfAll(sets: readonly (readonly Run[])[]): OffsetRuns {
   const stretches: OffsetRuns[] = [];
-  let [builder, last] = [new RunsBuilder(), 0];
+  let builder = new RunsBuilder();
+  let last = 0;
   for (const set of sets) {
     for (const run of set) {
       if (run.first < last) {
@@ -88,18 +84,26 @@ export function unionOfAll(sets: readonly (readonly Run[])[]): OffsetRuns {
     }
   }
   stretches.push(builder.runs);
-  return mergeAll(stretches, 0, stretches.length);
+  return unionOfAll(stretches);
+}
+
+/** The result shares the runs that need no merging. */
+export function unionOfAll(sets: readonly OffsetRuns[]): OffsetRuns {
+  return sets.length === 0 ? NO_OFFSETS : mergeAll(sets, 0, sets.length);
 }
 
 function mergeAll(sets: readonly OffsetRuns[], from: number, to: number): OffsetRuns {
   if (to - from === 1) return sets[from] ?? NO_OFFSETS;
   const middle = (from + to) >>> 1;
-  const [a, b] = [mergeAll(sets, from, middle), mergeAll(sets, middle, to)];
+  const a = mergeAll(sets, from, middle);
+  const b = mergeAll(sets, middle, to);
+  if (endOfRuns(a) < (firstOf(b) ?? Infinity)) return a.concat(b);
+  if (endOfRuns(b) < (firstOf(a) ?? Infinity)) return b.concat(a);
   const builder = new RunsBuilder();
-  for (let [inA, inB] = [0, 0]; inA < a.length || inB < b.length; ) {
+  for (let inA = 0, inB = 0; inA < a.length || inB < b.length; ) {
     const isA = inB === b.length || (inA < a.length && runAt(a, inA).first <= runAt(b, inB).first);
     const run = isA ? runAt(a, inA++) : runAt(b, inB++);
-    builder.add(run.first, endOf(run));
+    builder.add(run.first, endOf(run), run);
   }
   return builder.runs;
 }
@@ -116,13 +120,25 @@ export function without(runs: OffsetRuns, others: OffsetRuns): OffsetRuns {
       builder.add(first, other.first);
       first = Math.max(first, endOf(other));
     }
-    builder.add(first, endOf(run));
+    builder.add(first, endOf(run), first === run.first ? run : undefined);
   }
   return builder.runs;
 }
 
 export function common(runs: OffsetRuns, others: OffsetRuns): OffsetRuns {
-  return mayOverlap(runs, others) ? without(runs, without(runs, others)) : NO_OFFSETS;
+  if (!mayOverlap(runs, others)) return NO_OFFSETS;
+  const builder = new RunsBuilder();
+  let at = 0;
+  for (const run of runs) {
+    at = findRunIndex(others, run.first, at);
+    for (let next = at; next < others.length && runAt(others, next).first < endOf(run); next++) {
+      const other = runAt(others, next);
+      const first = Math.max(run.first, other.first);
+      const end = Math.min(endOf(run), endOf(other));
+      builder.add(first, end, end - first === run.count ? run : undefined);
+    }
+  }
+  return builder.runs;
 }
 
 /** Compares only the bounds. Most sets that the planners compare are far apart, and some have thousands of runs. */
@@ -152,32 +168,43 @@ export function takeLowest(runs: OffsetRuns, max: number, runsMax = runs.length)
 }
 
 export function equalRuns(a: OffsetRuns, b: OffsetRuns): boolean {
-  return (
-    a.length === b.length &&
-    a.every(({ first, count }, at) => first === b[at]?.first && count === b[at]?.count)
-  );
+  if (a === b || a.length !== b.length) return a === b;
+  return a.every(({ first, count }, at) => first === b[at]?.first && count === b[at]?.count);
 }
 
 /** Ranges must be added in ascending order. */
 class RunsBuilder {
-  readonly #runs: { first: Offset; count: number }[] = [];
-  #last: { first: Offset; count: number } | undefined;
+  readonly #runs: Run[] = [];
+  /** The open run, which later ranges may extend. */
+  #first = 0;
+  #end = -1;
+  #same: Run | undefined;
 
+  /** Ends the building. */
   get runs(): OffsetRuns {
+    this.#close();
     return this.#runs;
   }
 
-  /** [first, end), which may be empty. */
-  add(first: number, end: number): void {
+  /** [first, end), which may be empty. `same` is a run of exactly that range, which saves creating one. */
+  add(first: number, end: number, same?: Run): void {
     if (end <= first) return;
-    const last = this.#last;
-    if (last === undefined || first > endOf(last)) {
-      this.#last = { first: offset(first), count: end - first };
-      this.#runs.push(this.#last);
-      return;
+    assert(first >= this.#first, 'a range starts below the previous run');
+    if (first > this.#end) {
+      this.#close();
+      this.#first = first;
+      this.#end = end;
+      this.#same = same;
+    } else if (end > this.#end) {
+      this.#end = end;
+      this.#same = undefined;
     }
-    assert(first >= last.first, 'a range starts below the previous run');
-    last.count = Math.max(endOf(last), end) - last.first;
+  }
+
+  #close(): void {
+    if (this.#end < 0) return;
+    this.#runs.push(this.#same ?? { first: offset(this.#first), count: this.#end - this.#first });
+    this.#end = -1;
   }
 }
 

@@ -45,7 +45,7 @@ function movedRows(
   { runs, becomes }: RowMove,
   epoch: number,
 ): readonly DeliveryRow[] {
-  if (becomes === undefined) return [];
+  if (becomes === undefined || runs.length === 0) return [];
   const created = rows.flatMap((row) => {
     const some = withRuns(row, common(row.runs, runs));
     return some

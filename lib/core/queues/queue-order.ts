@@ -39,34 +39,47 @@ export function waitingRuns(
   parked: readonly DeliveryRow[] = [],
   untilMs = view.nowMs,
 ): readonly WaitingRun[] {
-  return sortedRuns(view, parked, { untilMs, max: Number.POSITIVE_INFINITY });
+  const max = Number.POSITIVE_INFINITY;
+  return sortedRuns(leadingParts(waitingParts(view, parked, untilMs), max), max);
 }
 
-/** Complete only for the first `max` messages, which need at most that many runs of each row. */
-function sortedRuns(
+/** The waiting messages of one row, or the fresh ones. */
+interface Part {
+  readonly row: DeliveryRow | undefined;
+  readonly runs: OffsetRuns;
+  readonly rank: number;
+}
+
+function waitingParts(
   view: GroupView,
   parked: readonly DeliveryRow[],
-  { untilMs = view.nowMs, max }: { readonly untilMs?: number; readonly max: number },
-): readonly WaitingRun[] {
+  untilMs = view.nowMs,
+): readonly Part[] {
   const due = parked.filter(({ rank, dueMs }) => rank === undefined || dueMs <= untilMs);
   const rows = [...idleRows(view), ...due.map((row) => ({ row, runs: row.runs }))];
-  const ranked = [
+  return [
     ...rows.map(({ row, runs }) => ({ row, runs, rank: row.rank ?? row.dueMs })),
     { row: undefined, runs: unscannedRuns(view), rank: LAST_RANK },
   ].filter(({ runs }) => runs.length > 0);
+}
+
+/** Complete only for the first `max` messages, which need at most that many runs of each part. */
+function sortedRuns(parts: readonly Part[], max: number): readonly WaitingRun[] {
   // Several times faster than `flatMap`.
   const waiting: WaitingRun[] = [];
-  for (const { row, runs, rank } of leadingParts(ranked, max))
+  for (const { row, runs, rank } of parts)
     for (const { first, count } of runs.slice(0, max))
       waiting.push(row ? { first, count, rank, row } : { first, count, rank });
-  return waiting.sort((a, b) => a.rank - b.rank || a.first - b.first);
+  // The parts are in order, so their runs are too unless they interleave.
+  const isSorted = parts.every((part, at) => {
+    const before = parts[at - 1];
+    return before?.rank !== part.rank || endOfRuns(before.runs) <= rowOffset(part);
+  });
+  return isSorted ? waiting : waiting.sort((a, b) => a.rank - b.rank || a.first - b.first);
 }
 
 /** The parts that can have one of the first `max` messages, in order. Expanding the others into runs would be wasted. */
-function leadingParts<Part extends { readonly runs: OffsetRuns; readonly rank: number }>(
-  parts: readonly Part[],
-  max: number,
-): readonly Part[] {
+function leadingParts(parts: readonly Part[], max: number): readonly Part[] {
   let [left, rank, end] = [max, -1, 0];
   return parts
     .toSorted((a, b) => a.rank - b.rank || rowOffset(a) - rowOffset(b))
@@ -97,7 +110,7 @@ export function leadingRuns(
 
 /** The messages for a claim of rows, in delivery order. Call after {@link planQueueRows}. */
 export function nextFromRows(view: GroupView, max: number): readonly Run[] {
-  return leadingRuns(sortedRuns(view, [], { max }), max)
+  return leadingRuns(sortedRuns(leadingParts(waitingParts(view, []), max), max), max)
     .filter(({ row }) => row)
     .slice(0, GATHERED_MAX);
 }
@@ -112,11 +125,14 @@ export function planQueueRows(view: GroupView, max: number): GroupChange | undef
     const page = due.slice(0, PARKED_PAGE);
     return { structure: nextStructure(view), rows: rowChanges(page, page.map(ranked)) };
   }
-  const sorted = sortedRuns(view, parked, { max });
+  const all = waitingParts(view, parked);
+  const parts = leadingParts(all, max);
+  if (parts.every(({ row }) => row && !row.isParked)) return undefined;
+  const sorted = sortedRuns(parts, max);
   const next = leadingRuns(sorted, max);
   if (next.some(({ row }) => row?.isParked)) {
     const count = Math.max(max, UNPARKED_MIN);
-    const waiting = count === max ? sorted : sortedRuns(view, parked, { max: count });
+    const waiting = count === max ? sorted : sortedRuns(leadingParts(all, count), count);
     const needed = new Set(leadingRuns(waiting, count, PARKED_PAGE - 1).map(({ row }) => row));
     const before = parked.filter((row) => needed.has(row));
     const alike = Map.groupBy(before.map(ranked), ({ dueMs, failures, delays, reason }) =>

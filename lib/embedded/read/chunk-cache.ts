@@ -10,15 +10,22 @@ const CHUNK_BYTES_MIN = 32 * 1024;
 /** Four of the largest requests. */
 const BYTES_MAX = 16 * 1024 * 1024;
 
+/**
+ * For chunks that a reader has passed, which only the readers close behind it need. A long scan would otherwise keep each
+ * buffer until it is old, and only a full garbage collection could free it.
+ */
+export const PASSED_BYTES_MAX = 4 * 1024 * 1024;
+
 interface Entry {
   readonly streamId: StreamId;
   readonly chunk: StoredChunk;
+  readonly isPassed: boolean;
 }
 
 export class ChunkCache {
   /** Most recently used last. There are few entries, so a linear search takes microseconds. */
-  #entries: Entry[] = [];
-  #bytes = 0;
+  readonly #entries: Entry[] = [];
+  readonly #bytes = { passed: 0, open: 0 };
 
   /** The chunk that holds this offset. */
   find(streamId: StreamId, offset: number): StoredChunk | undefined {
@@ -30,13 +37,16 @@ export class ChunkCache {
     return entry?.chunk;
   }
 
-  add(streamId: StreamId, chunk: StoredChunk): void {
+  add(streamId: StreamId, chunk: StoredChunk, isPassed: boolean): void {
     if (chunk.records.length < CHUNK_BYTES_MIN) return;
-    this.#entries.push({ streamId, chunk });
-    this.#bytes += chunk.records.length;
-    while (this.#bytes > BYTES_MAX) {
-      this.#bytes -= this.#entries.shift()?.chunk.records.length ?? this.#bytes;
+    const kind = isPassed ? 'passed' : 'open';
+    while (this.#bytes[kind] + chunk.records.length > (isPassed ? PASSED_BYTES_MAX : BYTES_MAX)) {
+      const index = this.#entries.findIndex((entry) => entry.isPassed === isPassed);
+      if (index < 0) break;
+      this.#bytes[kind] -= this.#entries.splice(index, 1)[0]?.chunk.records.length ?? 0;
     }
+    this.#entries.push({ streamId, chunk, isPassed });
+    this.#bytes[kind] += chunk.records.length;
   }
 }
 

@@ -245,7 +245,7 @@ export class ChunkReader {
         page.skipTo(block.end);
         continue;
       }
-      for (const chunk of this.#files.chunks(piece, block)) {
+      for (const chunk of this.#files.chunks(piece, block, page)) {
         page.add(chunk);
       }
     }

@@ -97,7 +97,7 @@ export class RunReader {
       if (page.chunks.length === 0 ? ref.base > page.next : ref.base !== page.next) return false;
 
       const chunk = readChunk(stored, ref, what);
-      this.#recent.add(streamId, chunk);
+      this.#recent.add(streamId, chunk, page.wouldPass([chunk]));
       page.add(chunk);
     }
     return true;

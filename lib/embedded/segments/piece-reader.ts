@@ -12,8 +12,10 @@ import {
   type SegmentBlock,
   type SegmentIndex,
 } from '../../format/segments/segment-index.ts';
+import type { ChunkPage } from '../../ports/chunk-page.ts';
 import type { BlockRange, StoredBlock, StoredChunk } from '../../ports/log-store.ts';
 import { unavailableError } from '../../ports/store-error.ts';
+import { PASSED_BYTES_MAX } from '../read/chunk-cache.ts';
 import type { StoredPiece } from './piece-table.ts';
 import { isMissing, type SegmentFiles } from './segment-files.ts';
 import type { SkippedTable } from './skipped-table.ts';
@@ -45,6 +47,10 @@ export class PieceReader {
     maxSize: BLOCK_BYTES_MAX,
     sizeCalculation: recordBytes,
   });
+  readonly #passed = new LRUCache<string, readonly StoredChunk[]>({
+    maxSize: PASSED_BYTES_MAX,
+    sizeCalculation: recordBytes,
+  });
 
   constructor(files: SegmentFiles, skipped: SkippedTable) {
     this.#files = files;
@@ -65,14 +71,14 @@ export class PieceReader {
     throw new CorruptChunk(`${this.#files.nameOf(piece)}: no block for offset ${at}`);
   }
 
-  chunks(piece: StoredPiece, block: SegmentBlock): readonly StoredChunk[] {
+  chunks(piece: StoredPiece, block: SegmentBlock, page?: ChunkPage): readonly StoredChunk[] {
     const key = `${piece.stream} ${block.base}`;
-    const cached = this.#blocks.get(key);
+    const cached = this.#blocks.get(key) ?? this.#passed.get(key);
     if (cached !== undefined) return cached;
     const bytes = this.#read(piece, block.start, block.size);
     const decoded = decodeSegmentBlock(bytes, block, this.#files.nameOf(piece));
     const chunks = decoded.map((chunk) => ({ ...chunk, base: offset(chunk.base) }));
-    this.#blocks.set(key, chunks);
+    (page?.wouldPass(chunks) ? this.#passed : this.#blocks).set(key, chunks);
     return chunks;
   }
 

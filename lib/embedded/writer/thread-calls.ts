@@ -6,6 +6,9 @@ import { Worker } from 'node:worker_threads';
 import { StoreError } from '../../ports/store-error.ts';
 import { deserializeError, type ThreadResponse } from './write-job.ts';
 
+/** Nothing in a worker outlives its job, so a larger young generation would only take memory. */
+const LIMITS = { maxYoungGenerationSizeMb: 12 };
+
 interface Call {
   resolve(result: unknown): void;
   reject(error: Error): void;
@@ -31,7 +34,10 @@ export class ThreadCalls<Job> {
 
   constructor(settings: ThreadSettings) {
     this.#settings = settings;
-    this.#worker = new Worker(settings.entry, { workerData: settings.data });
+    this.#worker = new Worker(settings.entry, {
+      workerData: settings.data,
+      resourceLimits: LIMITS,
+    });
     this.#worker.on('message', (response: ThreadResponse) => this.#onResponse(response));
     this.#worker.on('error', (error) => this.#die(error));
     this.#worker.on('exit', (code) => {

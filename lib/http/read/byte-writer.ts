@@ -20,8 +20,10 @@ export class ByteWriter {
       this.#length += this.#buffer.write(text, this.#length, 'latin1');
       return;
     }
+    const buffer = this.#buffer;
+    const start = this.#length;
     for (let index = 0; index < text.length; index++)
-      this.#buffer[this.#length + index] = text.charCodeAt(index);
+      buffer[start + index] = text.charCodeAt(index);
     this.#length += text.length;
   }
 

@@ -4,7 +4,13 @@
  */
 import type { StoredChunk } from '../../ports/log-store.ts';
 import { withoutFields } from '../../wire/json-text.ts';
-import { decodeRecord, encodeRecords, recordBytes, type WireRecord } from '../../wire/record.ts';
+import {
+  decodeRecord,
+  encodeRecords,
+  hasAnyHeaders,
+  recordBytes,
+  type WireRecord,
+} from '../../wire/record.ts';
 import { VarintReader } from '../../wire/varint.ts';
 import { withoutHeaders } from '../shared/record-headers.ts';
 
@@ -28,7 +34,8 @@ export function withoutBlindCopies(chunk: StoredChunk): StoredChunk {
   if (searched.has(chunk)) return chunk;
   const known = shown.get(chunk);
   if (known !== undefined) return known;
-  const visible = includes(chunk.records, NAME_END) ? hide(chunk) : chunk;
+  const visible =
+    hasAnyHeaders(chunk.records) && includes(chunk.records, NAME_END) ? hide(chunk) : chunk;
   if (visible !== chunk) shown.set(chunk, visible);
   else if (chunk.records.length >= SEARCHED_BYTES_MAX) searched.add(chunk);
   return visible;

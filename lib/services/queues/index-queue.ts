@@ -27,6 +27,7 @@ import {
   planUniformExpiry,
 } from '../../core/queues/plan-index.ts';
 import { type IndexTask, leasedRuns, withOffers } from '../../core/queues/plan-sweep.ts';
+import { memoizeBytes } from '../../wire/bytes.ts';
 import type { Components } from '../components.ts';
 import { timeOf } from '../groups/describe-group.ts';
 import { rowPages } from '../groups/open-rows.ts';
@@ -153,10 +154,13 @@ async function readPage(
   const runs = takeLowest(remaining, STEP_MESSAGES_MAX);
   const isOver = stepTimer(components);
   const messages: MessageAttributes[] = [];
+  const parse = memoizeBytes((properties) => deliveryProperties({ properties }));
   for await (const stored of readStored(components.log, loaded, runs)) {
     if (stored[0] && isOver(messages.length)) return { messages, end: stored[0].offset };
     for (const { offset: at, timeMs, record } of stored) {
-      const { priority, expirationMs } = deliveryProperties(record);
+      const { priority, expirationMs } = record.properties
+        ? parse(record.properties)
+        : deliveryProperties(record);
       messages.push({
         offset: at,
         timeMs,

@@ -19,7 +19,13 @@ import type { QueueRules } from '../../core/queues/queue-state.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { LogStore, StoredChunk } from '../../ports/log-store.ts';
 import { LostMessages, unavailableError } from '../../ports/store-error.ts';
-import { decodeRecord, recordBytes, skipRecord, type WireRecord } from '../../wire/record.ts';
+import {
+  decodeRecord,
+  hasAnyHeaders,
+  recordBytes,
+  skipRecord,
+  type WireRecord,
+} from '../../wire/record.ts';
 import { VarintReader } from '../../wire/varint.ts';
 import { groupNotFound, type LoadedGroup } from '../groups/load-group.ts';
 import { readUnlessLost } from '../groups/receive/collect-messages.ts';
@@ -105,7 +111,7 @@ function messagesIn(
 
 export function deliveryProperties({
   properties,
-}: WireRecord): Pick<MessageAttributes, 'priority' | 'expirationMs'> {
+}: Pick<WireRecord, 'properties'>): Pick<MessageAttributes, 'priority' | 'expirationMs'> {
   const { priority = 0, expiration = Number.POSITIVE_INFINITY } = parsePart(properties);
   return { priority: Number(priority), expirationMs: Number(expiration) };
 }
@@ -164,7 +170,8 @@ export function withDeliveryCounts(
 ): readonly StoredChunk[] {
   if (!queue?.countsDeliveries) return chunks;
   return chunks.map((chunk) => {
-    if (again.size === 0 && !mentions(chunk, DELIVERY_COUNT)) return chunk;
+    if (again.size === 0 && !(hasAnyHeaders(chunk.records) && mentions(chunk, DELIVERY_COUNT)))
+      return chunk;
     const records = decodeBatch(chunk).map((record, index) => {
       const past = again.get(chunk.base + index);
       return past

@@ -29,11 +29,15 @@ export interface Slices {
 
 export function takeSlices(chunks: readonly StoredChunk[], bounds: PageBounds): Slices {
   const taken: StoredChunk[] = [];
-  let [count, bytes, next] = [0, 0, bounds.from];
-  const result = (ended: Slices['ended']) => ({ chunks: taken, count, bytes, next, ended });
-
+  let count = 0;
+  let bytes = 0;
+  let next = bounds.from;
+  let ended: Slices['ended'] = 'chunks';
   for (const chunk of chunks) {
-    if (chunk.timeMs >= (bounds.untilMs ?? Number.POSITIVE_INFINITY)) return result('until');
+    if (chunk.timeMs >= (bounds.untilMs ?? Number.POSITIVE_INFINITY)) {
+      ended = 'until';
+      break;
+    }
     const slice = takeSlice(chunk, {
       from: next,
       end: bounds.end,
@@ -46,10 +50,11 @@ export function takeSlices(chunks: readonly StoredChunk[], bounds: PageBounds): 
     count += slice.count;
     bytes += slice.bytes;
     next = offset(next + slice.count);
-    if (count >= bounds.limit) return result('limit');
-    if (next < Math.min(chunk.base + chunk.count, bounds.end)) return result('bytes');
+    if (count >= bounds.limit) ended = 'limit';
+    else if (next < Math.min(chunk.base + chunk.count, bounds.end)) ended = 'bytes';
+    if (ended !== 'chunks') break;
   }
-  return result('chunks');
+  return { chunks: taken, count, bytes, next, ended };
 }
 
 interface SliceBounds {
@@ -87,7 +92,9 @@ function cutChunk(
   for (let index = known.index; index < cut.skipped; index++)
     reader.skip(reader.next('record length'), 'record');
   const start = reader.position;
-  let [count, bytes, end] = [0, 0, start];
+  let count = 0;
+  let bytes = 0;
+  let end = start;
   while (count < cut.countMax) {
     const size = skipRecord(reader);
     const isAllowed = count === 0 && size <= cut.bounds.firstBytesMax;

@@ -80,3 +80,20 @@ test('P8: a commit on the writer thread is visible after an inline one', async (
     expect(await log.tail(STREAM)).toMatchObject({ next });
   }
 });
+
+test('a scan keeps few of the chunks that it has passed, and displaces none that a reader is in', () => {
+  using database = openDatabase(':memory:');
+  const writer = createLogWriter(database);
+  for (let n = 0; n < 40; n++)
+    writer.commit([append(batchOfSize(10, 50_000), { createAs: STREAM_ID })]);
+  const reader = new LogReader(database);
+  const read = (from, end, bytesMax = Number.POSITIVE_INFINITY) =>
+    reader.read({ streamId: STREAM_ID, from, end, bytesMax });
+  const [[byCount], [byBytes]] = [read(0, 1), read(10, 400, 1)];
+  const passed = read(20, 400);
+
+  expect(read(1, 2)[0] === byCount).toBe(true);
+  expect(read(11, 12)[0] === byBytes).toBe(true);
+  expect(read(390, 400)[0] === passed.at(-1)).toBe(true);
+  expect(read(250, 260)[0] === passed[23]).toBe(false);
+});

@@ -4,20 +4,13 @@ import type { MessageFilter } from '../../../core/filter/filter.ts';
 import { createMatcher } from '../../../core/filter/match-headers.ts';
 import { parseFilter } from '../../../core/filter/parse-filter.ts';
 import type { GroupFilter, GroupSettings } from '../../../core/groups/group.ts';
-import {
-  endOf,
-  type OffsetRuns,
-  type Run,
-  runOf,
-  unionOf,
-} from '../../../core/groups/offset-runs.ts';
+import { endOf, type OffsetRuns, runOf, unionOf } from '../../../core/groups/offset-runs.ts';
 import { globMatcher } from '../../../core/groups/routing-key-globs.ts';
 import { type Offset, offset, type StreamId } from '../../../core/log/ids.ts';
 import type { Gap } from '../../../core/log/position.ts';
 import type { ChunkRange, LogStore, StoredChunk } from '../../../ports/log-store.ts';
 import { corruptError, LostMessages } from '../../../ports/store-error.ts';
-import { recordHeaders, recordRoutingKey, skipRecord } from '../../../wire/record.ts';
-import { VarintReader } from '../../../wire/varint.ts';
+import { recordHeaders, recordRoutingKey } from '../../../wire/record.ts';
 import type { Components } from '../../components.ts';
 import { withoutBlindCopies } from '../../exchanges/blind-copies.ts';
 import { takeSlices } from '../../read/page-slices.ts';
@@ -71,16 +64,28 @@ export interface RunMessages {
   readonly lost: OffsetRuns;
 }
 
+interface RunRequest {
+  readonly candidates: OffsetRuns;
+  readonly bytesMax: number;
+  /** From {@link prefetchRuns}. */
+  readonly prefetched?: readonly StoredChunk[];
+}
+
 /** Reads the lowest offsets that fit, and always at least one. Returns undefined if one was dropped concurrently. */
 export async function collectRuns(
   { log }: Pick<Components, 'log'>,
   streamId: StreamId,
-  { candidates, bytesMax }: { readonly candidates: OffsetRuns; readonly bytesMax: number },
+  { candidates, bytesMax, prefetched = [] }: RunRequest,
 ): Promise<RunMessages | undefined> {
-  const found = new RunCollector(bytesMax);
+  const found = new RunCollector(bytesMax, prefetched);
   for (const run of candidates) {
-    if (found.isFull) break;
-    if (!(await collectRun(log, streamId, { run, found }))) return undefined;
+    const end = offset(endOf(run));
+    let { first: from } = run;
+    while (from < end && !found.isFull) {
+      const chunks = found.knownChunkAt(from) ?? (await found.read(log, { streamId, from, end }));
+      if (!(chunks instanceof LostMessages) && chunks.length === 0) return undefined;
+      from = found.add(chunks, from, end);
+    }
   }
   const { chunks, lost } = found;
   return { chunks, runs: runsOfChunks(chunks), lost };
@@ -90,17 +95,17 @@ export async function collectRuns(
 const PREFETCH_GAP_MAX = 16;
 const PREFETCHES_MAX = 8;
 
-/** Warms the store's cache concurrently. Reading scattered runs in turn takes so long that the claim usually conflicts. */
+/** Reads concurrently. Reading scattered runs in turn takes so long that the claim usually conflicts. */
 export async function prefetchRuns(
   { log }: Pick<Components, 'log'>,
   streamId: StreamId,
-  { candidates, bytesMax }: { readonly candidates: OffsetRuns; readonly bytesMax: number },
-): Promise<void> {
-  if (candidates.length < 2) return;
+  { candidates, bytesMax }: RunRequest,
+): Promise<readonly StoredChunk[]> {
+  if (candidates.length < 2) return [];
   const spans = unionOf(
     candidates.map(({ first, count }) => ({ first, count: count + PREFETCH_GAP_MAX })),
   ).slice(0, PREFETCHES_MAX);
-  await Promise.all(
+  const pages = await Promise.all(
     spans.map((span) =>
       readUnlessLost(log, {
         streamId,
@@ -110,75 +115,77 @@ export async function prefetchRuns(
       }),
     ),
   );
+  return pages.flatMap((page) => (page instanceof LostMessages ? [] : page));
 }
 
 class RunCollector {
   readonly chunks: StoredChunk[] = [];
   lost: OffsetRuns = [];
   isFull = false;
-  bytesLeft: number;
-  /** The part of the last chunk after the last run. Scattered runs would otherwise walk their chunk once each. */
-  #rest: StoredChunk | undefined;
+  #bytesLeft: number;
+  #last: StoredChunk | undefined;
+  readonly #prefetched: readonly StoredChunk[];
 
-  constructor(bytesMax: number) {
-    this.bytesLeft = bytesMax;
+  constructor(bytesMax: number, prefetched: readonly StoredChunk[]) {
+    this.#bytesLeft = bytesMax;
+    this.#prefetched = prefetched;
   }
 
-  async read(log: LogStore, range: ChunkRange): Promise<readonly StoredChunk[] | LostMessages> {
-    const rest = this.#rest;
-    const isCached =
-      rest !== undefined && rest.base <= range.from && range.from < rest.base + rest.count;
-    const read = isCached ? [rest] : await readUnlessLost(log, range);
+  /** Scattered runs usually share a chunk. */
+  knownChunkAt(from: Offset): readonly StoredChunk[] | undefined {
+    if (this.#last === undefined || !holds(this.#last, from)) {
+      const chunk = findChunk(this.#prefetched, from);
+      this.#last = chunk && withoutBlindCopies(chunk);
+    }
+    return this.#last && [this.#last];
+  }
+
+  async read(
+    log: LogStore,
+    range: Omit<ChunkRange, 'bytesMax'>,
+  ): Promise<readonly StoredChunk[] | LostMessages> {
+    const read = await readUnlessLost(log, { ...range, bytesMax: Math.max(this.#bytesLeft, 1) });
     if (read instanceof LostMessages) return read;
-    const chunks = isCached ? read : read.map(withoutBlindCopies);
-    const last = chunks.at(-1);
-    this.#rest =
-      last && range.end < last.base + last.count ? chunkFrom(last, range.end) : undefined;
+    const chunks = read.map(withoutBlindCopies);
+    this.#last = chunks.at(-1);
     return chunks;
   }
-}
 
-function chunkFrom(chunk: StoredChunk, base: Offset): StoredChunk {
-  const { timeMs, jsonChecked } = chunk;
-  const reader = new VarintReader(chunk.records);
-  let { bytes } = chunk;
-  for (let at: number = chunk.base; at < base; at++) bytes -= skipRecord(reader);
-  const records = chunk.records.subarray(reader.position);
-  return { base, timeMs, count: chunk.base + chunk.count - base, bytes, records, jsonChecked };
-}
-
-/** Returns false if part of the run is no longer stored. */
-async function collectRun(
-  log: LogStore,
-  streamId: StreamId,
-  { run, found }: { readonly run: Run; readonly found: RunCollector },
-): Promise<boolean> {
-  const end = offset(endOf(run));
-  let { first: from } = run;
-  while (from < end && !found.isFull) {
-    const bytesMax = Math.max(found.bytesLeft, 1);
-    const chunks = await found.read(log, { streamId, from, end, bytesMax });
+  /** Takes what fits of [from, end), and returns the offset to continue at. */
+  add(chunks: readonly StoredChunk[] | LostMessages, from: Offset, end: Offset): Offset {
     if (chunks instanceof LostMessages) {
       const resumeAt = offset(Math.min(chunks.end, end));
-      found.lost = unionOf(found.lost, runOf(from, resumeAt));
-      from = resumeAt;
-      continue;
+      this.lost = unionOf(this.lost, runOf(from, resumeAt));
+      return resumeAt;
     }
-    if (chunks.length === 0) return false;
-    const isFirst = found.chunks.length === 0;
     const slices = takeSlices(chunks, {
       from,
       end,
       limit: end - from,
-      bytesMax: Math.max(found.bytesLeft, 0),
-      firstBytesMax: isFirst ? Number.POSITIVE_INFINITY : Number.NEGATIVE_INFINITY,
+      bytesMax: Math.max(this.#bytesLeft, 0),
+      firstBytesMax: this.chunks.length === 0 ? Number.POSITIVE_INFINITY : Number.NEGATIVE_INFINITY,
     });
-    found.chunks.push(...slices.chunks);
-    found.bytesLeft -= slices.bytes;
-    found.isFull = slices.ended === 'bytes';
-    from = slices.next;
+    for (const slice of slices.chunks) this.chunks.push(slice);
+    this.#bytesLeft -= slices.bytes;
+    this.isFull = slices.ended === 'bytes';
+    return slices.next;
   }
-  return true;
+}
+
+function holds({ base, count }: StoredChunk, at: Offset): boolean {
+  return base <= at && at < base + count;
+}
+
+/** The chunks are in ascending order. */
+function findChunk(chunks: readonly StoredChunk[], at: Offset): StoredChunk | undefined {
+  for (let low = 0, high = chunks.length; low < high; ) {
+    const middle = (low + high) >>> 1;
+    const chunk = chunks[middle];
+    if (chunk === undefined || holds(chunk, at)) return chunk;
+    if (at < chunk.base) high = middle;
+    else low = middle + 1;
+  }
+  return undefined;
 }
 
 export async function readUnlessLost(

@@ -127,10 +127,12 @@ async function takeFresh(
   const keyOf = await keysFor(dependencies, { loaded, view }, { candidates: matched, max: 1 });
   const claiming = { view, receiver, member, ...(keyOf && { keyOf }) };
   const planned = planFreshClaim(claiming, { matched, passedTo }, max);
-  if (gap === undefined) return takenOf(view, planned, chunks);
+  const claimed = planned.claim?.runs ?? [];
+  const own = chunks.flatMap((chunk) => sliceToRuns(chunk, claimed));
+  if (gap === undefined) return takenOf(view, planned, own);
   const runs = runOf(from, Math.min(gap.firstAvailable, passedTo));
   const change = withGap(view, planned.change, { runs, gap });
-  return { ...takenOf(view, { ...planned, change }, chunks), gap };
+  return { ...takenOf(view, { ...planned, change }, own), gap };
 }
 
 async function takeFromRuns(
@@ -147,9 +149,11 @@ async function takeFromRuns(
     ? chooseFromRows(claiming, source.candidates, max)
     : takeLowest(source.candidates, max);
   if (candidates.length === 0 && isRows) return 'blocked';
-  if (view.settings.queue)
-    await prefetchRuns(dependencies, loaded.stream.streamId, { candidates, bytesMax });
-  const found = await collectRuns(dependencies, loaded.stream.streamId, { candidates, bytesMax });
+  const { streamId } = loaded.stream;
+  const prefetched = view.settings.queue
+    ? await prefetchRuns(dependencies, streamId, { candidates, bytesMax })
+    : [];
+  const found = await collectRuns(dependencies, streamId, { candidates, bytesMax, prefetched });
   if (found === undefined) return undefined;
   const requested = firstOf(found.lost);
   if (requested !== undefined) {
@@ -189,14 +193,14 @@ export async function replayClaim(
   );
 }
 
+/** `chunks` hold exactly the claim's messages. */
 function takenOf(
   view: GroupView,
   { change, claim }: PlannedClaim,
   chunks: readonly StoredChunk[],
 ): Taken {
   if (claim === undefined) return { change };
-  const own = chunks.flatMap((chunk) => sliceToRuns(chunk, claim.runs));
-  return { change, delivered: { claim, chunks: own, again: redeliveriesOf(view, claim) } };
+  return { change, delivered: { claim, chunks, again: redeliveriesOf(view, claim) } };
 }
 
 export function sliceToRuns(chunk: StoredChunk, runs: OffsetRuns): readonly StoredChunk[] {
