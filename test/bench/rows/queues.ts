@@ -22,6 +22,8 @@ export async function* measureQueues({ folder, under }, { quick, peers, only }) 
   const contenders = {
     varve,
     'varve, priority': (place) => varve(place, { max_priority: 5 }),
+    // The same messages as in the priority queue, which separates the cost of their properties from that of their order.
+    'varve, properties': (place) => varve(place, {}, true),
     'varve, TTL': (place) => varve(place, { message_ttl: '1h' }),
     ...(peers && { rabbitmq, Redis: redis }),
   };
@@ -77,9 +79,9 @@ async function measure({ pid, connect }, count) {
   };
 }
 
-async function varve({ folder, under }, settings = {}) {
+async function varve({ folder, under }, settings = {}, hasProperties = 'max_priority' in settings) {
   const server = await startServerProcess({ data: folder, under });
-  const priorities = settings.max_priority
+  const priorities = hasProperties
     ? [0, 1, 2, 3, 4].map((n) => Buffer.from(`{"priority":${n}}`))
     : [];
   const recordOf = (text, n) => ({
