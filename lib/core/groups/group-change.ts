@@ -261,7 +261,8 @@ function isMember({ members }: GroupState, { key }: Member): boolean {
   return members.some((one) => one.key === key);
 }
 
-export function changedState(state: GroupState, change: GroupChange): GroupState {
+/** `origin` is set if `state` is an intermediate result of changing it, which no one else has. Its own maps are then reused. */
+export function changedState(state: GroupState, change: GroupChange, origin = state): GroupState {
   const { structure, members = [], claims = [], settled = [], rows = [], recount } = change;
   if (recount !== undefined) {
     const { needsRecount: _, ...rest } = state;
@@ -273,23 +274,25 @@ export function changedState(state: GroupState, change: GroupChange): GroupState
     totals: rows.length === 0 ? state.totals : totalsAfter(state.totals, rows),
     rowsVersion: state.rowsVersion + (rows.length > 0 ? 1 : 0),
     members: changedMembers(base.members, members),
-    claims: changedClaims(state.claims, claims),
-    settled: changedSettled(state.settled, settled),
+    claims: changedClaims(state.claims, claims, origin.claims),
+    settled: changedSettled(state.settled, settled, origin.settled),
   };
 }
 
 function changedSettled(
   before: GroupState['settled'],
   added: readonly SettledClaim[],
+  shared: GroupState['settled'],
 ): GroupState['settled'] {
   if (added.length === 0) return before;
-  const settled = copyOf(before);
+  const settled = writable(before, shared);
   for (const { n, hash } of added) settled.set(n % SETTLED_MAX, hash);
   return settled;
 }
 
-/** A third faster than the constructor, and every claim and settlement copies two maps. */
-function copyOf<Value>(map: ReadonlyMap<number, Value>): Map<number, Value> {
+function writable<Value>(map: ReadonlyMap<number, Value>, shared: typeof map): Map<number, Value> {
+  if (map !== shared && map instanceof Map) return map;
+  // A third faster than the constructor.
   const copy = new Map<number, Value>();
   for (const [key, value] of map) copy.set(key, value);
   return copy;
@@ -334,9 +337,10 @@ function changedMembers(before: readonly Member[], changed: readonly Member[]): 
 function changedClaims(
   before: ReadonlyMap<number, Claim>,
   changes: readonly ClaimChange[],
+  shared: ReadonlyMap<number, Claim>,
 ): ReadonlyMap<number, Claim> {
   if (changes.length === 0) return before;
-  const claims = copyOf(before);
+  const claims = writable(before, shared);
   for (const one of changes)
     if (one.before !== undefined && one.before.n !== one.after?.n) claims.delete(one.before.n);
   for (const { after } of changes) if (after !== undefined) claims.set(after.n, after);

@@ -205,7 +205,7 @@ export class GroupWriter {
       return 'conflict';
     for (const one of rows) this.#rows.change(no, one);
     for (const [index, lane] of lanes) this.#saveLane.run(no, index, encodeState(lane));
-    changed.set(group.groupId, { found, state: changedState(state, change) });
+    changed.set(group.groupId, { found, state: changedState(state, change, found.state) });
     return 'done';
   }
 

@@ -118,7 +118,7 @@ function createNodeServer(options: HttpOptions, { tls, collectBuffers }: ServeOp
   const handle = inOrder((incoming, outgoing) => {
     if (tryFastPublish(incoming, outgoing)) return;
     collectBuffers?.();
-    options.unsent.watch(outgoing);
+    options.unsent.watch(incoming.socket);
     void listener(incoming, outgoing);
   });
   const server = tls

@@ -1,24 +1,23 @@
 import { EventEmitter } from 'node:events';
-import type { ServerResponse } from 'node:http';
 import { expect, test } from 'vitest';
 import { READ_BYTES_MAX } from '../../../lib/core/log/limits.ts';
 import { createUnsentResponses } from '../../../lib/http/shared/unsent-responses.ts';
 
 const SMALL = 64 * 1024;
 
-/** A stub with only the response fields that are inspected. */
-function responseBuffering(bytes: number): ServerResponse & { writableLength: number } {
-  return Object.assign(new EventEmitter(), { writableLength: bytes }) as never;
+/** A stub with only the socket fields that are inspected. */
+function socketBuffering(bytes: number) {
+  return Object.assign(new EventEmitter(), { writableLength: bytes });
 }
 
 test('LR4: pages shrink while many bytes are unsent, and grow again once they drain', () => {
   let nowMs = 0;
   const unsent = createUnsentResponses({ heldBytesMax: 1_000, nowMs: () => nowMs });
-  const [stuck, gone] = [responseBuffering(900), responseBuffering(900)];
+  const [stuck, gone] = [socketBuffering(900), socketBuffering(900)];
   expect(unsent.pageBytesMax()).toBe(READ_BYTES_MAX);
-  for (const response of [stuck, gone]) {
-    unsent.watch(response);
-    unsent.add(response.writableLength);
+  for (const socket of [stuck, gone]) {
+    unsent.watch(socket);
+    unsent.add(socket.writableLength);
   }
   expect(unsent.pageBytesMax()).toBe(SMALL);
 
