@@ -8,6 +8,7 @@ import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import process from 'node:process';
 import { parseArgs } from 'node:util';
+import { measureBeside } from './baseline.ts';
 import { drawChart } from './chart.ts';
 import { compareReports } from './compare.ts';
 import { startAll } from './contenders/start-all.ts';
@@ -146,7 +147,7 @@ async function measure(values: Wanted & { peers: boolean; baseline?: string }): 
       results.push(...(await runRows(field, options).finally(() => field.end())));
       await rm(own, { recursive: true });
     }
-    results.push(...(await runStandalone(values.only)));
+    results.push(...(await runStandalone(values.only, { folder, baseline })));
     for (const [name, measureRows] of Object.entries(GROUPS)) {
       if (!name.includes(values.only) && !values.only.startsWith(`${name} `)) continue;
       for await (const result of measureRows({ folder, under: pinning.under, baseline }, values)) {
@@ -162,7 +163,7 @@ async function measure(values: Wanted & { peers: boolean; baseline?: string }): 
 }
 
 /** Rows that start their own processes and have no peers. */
-async function runStandalone(only: string) {
+async function runStandalone(only: string, place) {
   const rows = {
     'function start': measureFunctionStart,
     'cold function, first publish to the emulator': measureColdPublish,
@@ -175,8 +176,11 @@ async function runStandalone(only: string) {
   for (const [row, measureRow] of Object.entries(rows)) {
     if (!row.includes(only)) continue;
     progress(row);
-    results.push({ row, contender: 'varve', figures: await measureRow() });
-    tell(results.at(-1));
+    // The other rows measure what this checkout builds.
+    const baseline = row in CROWD_ROWS ? place.baseline : undefined;
+    const measured = await measureBeside(row, { ...place, baseline }, measureRow);
+    for (const result of measured) tell(result);
+    results.push(...measured);
   }
   return results;
 }

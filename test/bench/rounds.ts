@@ -88,7 +88,7 @@ export async function runRounds(entries: readonly Entry[], { rounds, warmUps }: 
   });
 }
 
-function spreadOf(ratios: readonly number[]) {
+export function spreadOf(ratios: readonly number[]) {
   return { lowest: Math.min(...ratios), median: median(ratios), highest: Math.max(...ratios) };
 }
 

@@ -1,4 +1,5 @@
 /** Runs every row with every contender in sequence, so that nothing else runs during a measurement. */
+import { measureBeside } from './baseline.ts';
 import type { Contender } from './contender.ts';
 import type { Field } from './contenders/start-all.ts';
 import type { RowOptions } from './load.ts';
@@ -39,6 +40,8 @@ export interface RunOptions extends RowOptions {
 
 type Figures = Result['figures'];
 type Step = { readonly row: string; readonly contender: string; run(): Promise<Figures> };
+/** A row of Varve alone, which starts its own server. */
+type OwnStep = { readonly row: string; runOwn(place: Field['place']): Promise<Figures> };
 type Comparison = RoundOptions & { readonly entries: readonly Entry[] };
 
 const FILL_SECONDS_MAX = 30;
@@ -68,9 +71,11 @@ async function compare({ entries, ...rounds }: Comparison, options: RunOptions) 
   return await runRounds(selected, rounds);
 }
 
-async function runStep({ row, contender, run }: Step, { varve }: Field, options: RunOptions) {
+async function runStep(step: Step | OwnStep, { varve, place }: Field, options: RunOptions) {
+  const { row, contender = varve.name, run, runOwn } = step;
   if (!row.includes(options.only)) return [];
   options.progress(`${row}, ${contender}`);
+  if (runOwn) return await measureBeside(row, place, runOwn);
   try {
     return [{ row, contender, figures: await run() }];
   } catch (error) {
@@ -79,21 +84,19 @@ async function runStep({ row, contender, run }: Step, { varve }: Field, options:
   }
 }
 
-function* steps(field: Field, options: RunOptions): Generator<Step | Comparison> {
+function* steps(field: Field, options: RunOptions): Generator<Step | OwnStep | Comparison> {
   const { varve, peers } = field;
   const all = [varve, ...peers];
   yield* all.map((contender) => memoryStep('memory idle', contender));
   yield* publishComparisons(field, options);
   yield {
     row: 'single publishes with a token, 64 connections',
-    contender: varve.name,
-    run: () => measureTokens(field.place, options),
+    runOwn: (place) => measureTokens(place, options),
   };
   yield {
     row: 'single publishes with a password, 64 connections',
-    contender: varve.name,
     // The ratio of three rounds varies by a third.
-    run: () => measurePasswords(field.place, { runs: options.runs > 1 ? 25 : 1, seconds: 1 }),
+    runOwn: (place) => measurePasswords(place, { runs: options.runs > 1 ? 25 : 1, seconds: 1 }),
   };
   yield {
     row: 'reads of one message beside 64 publishers',
@@ -105,25 +108,22 @@ function* steps(field: Field, options: RunOptions): Generator<Step | Comparison>
   yield* all.map((contender) => memoryStep('memory loaded', contender));
   yield {
     row: 'filtered reads, one message of 1 000 matches',
-    contender: varve.name,
-    run: () => measureFilteredReads(field.place),
+    runOwn: (place) => measureFilteredReads(place),
   };
   yield {
     row: `filtered history: 1 000 of ${options.history} messages of 1 KiB, in 100 runs`,
-    contender: varve.name,
-    run: () =>
+    runOwn: (place) =>
       measureFilteredHistory({
-        ...field.place,
+        ...place,
         messages: options.history,
         progress: options.progress,
       }),
   };
   yield {
     row: `delayed messages of 256 B, ${options.backlog} held`,
-    contender: varve.name,
-    run: () =>
+    runOwn: (place) =>
       measureDelayed({
-        ...field.place,
+        ...place,
         seconds: 2 * options.seconds,
         backlog: options.backlog,
         progress: options.progress,
@@ -131,10 +131,9 @@ function* steps(field: Field, options: RunOptions): Generator<Step | Comparison>
   };
   yield {
     row: `groups of one stream, messages of 256 B`,
-    contender: varve.name,
-    run: () =>
+    runOwn: (place) =>
       measureGroups({
-        ...field.place,
+        ...place,
         seconds: 2 * options.seconds,
         messages: options.catchUp,
         groups: options.groups,
@@ -143,16 +142,14 @@ function* steps(field: Field, options: RunOptions): Generator<Step | Comparison>
   };
   yield {
     row: 'group growth: idle workers, waiting and dead messages',
-    contender: varve.name,
-    run: () => measureGroupGrowth({ ...field.place, progress: options.progress }),
+    runOwn: (place) => measureGroupGrowth({ ...place, progress: options.progress }),
   };
   for (const isNoise of [false, true]) {
     yield {
       row: `retention: ${options.retention} MiB of ${isNoise ? 'noise' : 'JSON'}, a tenth kept`,
-      contender: varve.name,
-      run: () =>
+      runOwn: (place) =>
         measureRetention({
-          ...field.place,
+          ...place,
           isNoise,
           publishedMib: options.retention,
           keptMib: options.retention / 10,

@@ -23,7 +23,7 @@ export interface Field {
   readonly peers: readonly Contender[];
   readonly missing: readonly { readonly name: string; readonly why: string }[];
   /** The data folder and start options for further servers. */
-  readonly place: Pick<StartOptions, 'folder' | 'under' | 'bodies'>;
+  readonly place: Pick<StartOptions, 'folder' | 'under' | 'bodies' | 'baseline'>;
   end(): Promise<void>;
 }
 
@@ -63,7 +63,7 @@ export async function startAll({
         missing.push({ name, why: error.message });
       }
     }
-    const place = { folder, ...options };
+    const place = { folder, baseline, ...options };
     return {
       varve,
       baselines,

@@ -12,16 +12,19 @@ const PROBES = 400;
 const RECOVERY_MS = 10_000;
 
 export const CROWD_ROWS = {
-  'crowd: 2 000 idle connections': () => measure(2_000, ''),
-  'crowd: 500 unfinished bodies': () => measure(500, post('half', 4 * MIB) + 'x'.repeat(65_536)),
-  'crowd: 400 unread 4 MiB pages': () => measure(400, get('pages/messages?max_bytes=4194304')),
-  'crowd: 1 000 stalled followers': () => measure(1_000, get('pages/messages?as=sse')),
-  'crowd: 10 000 long polls': () => measure(10_000, get('pages/messages?from=8&wait=20')),
+  'crowd: 2 000 idle connections': (place) => measure(place, 2_000, ''),
+  'crowd: 500 unfinished bodies': (place) =>
+    measure(place, 500, post('half', 4 * MIB) + 'x'.repeat(65_536)),
+  'crowd: 400 unread 4 MiB pages': (place) =>
+    measure(place, 400, get('pages/messages?max_bytes=4194304')),
+  'crowd: 1 000 stalled followers': (place) => measure(place, 1_000, get('pages/messages?as=sse')),
+  'crowd: 10 000 long polls': (place) =>
+    measure(place, 10_000, get('pages/messages?from=8&wait=20')),
 };
 
-async function measure(connections, request) {
+async function measure({ entry }, connections, request) {
   using folder = temporaryFolder();
-  const server = await startServerProcess({ data: folder.path });
+  const server = await startServerProcess({ data: folder.path, entry });
   const probe = new Worker(new URL('../probe-thread.ts', import.meta.url), {
     workerData: server.port,
   });

@@ -23,6 +23,7 @@ const TYPE = 'application/json';
 export interface DelayedOptions {
   readonly folder: string;
   readonly under: readonly string[];
+  readonly entry?: string;
   readonly seconds: number;
   /** The number of messages that wait while others are released. */
   readonly backlog: number;
@@ -30,9 +31,9 @@ export interface DelayedOptions {
 }
 
 export async function measureDelayed(options: DelayedOptions) {
-  const { folder, under, backlog, progress } = options;
+  const { folder, under, entry, backlog, progress } = options;
   const data = join(folder, 'delayed');
-  const server = await startServerProcess({ data, under });
+  const server = await startServerProcess({ data, under, entry });
   try {
     await fetch(`${server.url}${STREAM}`, { method: 'PUT' });
     const lanes = await Promise.all(

@@ -22,14 +22,15 @@ const PAGE = 'limit=10000&max_bytes=4194304&as=binary';
 export interface FilteredHistoryOptions {
   readonly folder: string;
   readonly under: readonly string[];
+  readonly entry?: string;
   readonly bodies: readonly string[];
   readonly messages: number;
   progress(text: string): void;
 }
 
 export async function measureFilteredHistory(options: FilteredHistoryOptions) {
-  const { folder, under, progress } = options;
-  const server = await startServerProcess({ data: join(folder, 'filtered-history'), under });
+  const { folder, under, entry, progress } = options;
+  const server = await startServerProcess({ data: join(folder, 'filtered-history'), under, entry });
   try {
     await call(server, 'PUT', STREAM);
     await publishHistory(server, options);

@@ -27,10 +27,11 @@ const FILTERS = [
 export interface FilteredReadsOptions {
   readonly folder: string;
   readonly under: readonly string[];
+  readonly entry?: string;
 }
 
-export async function measureFilteredReads({ folder, under }: FilteredReadsOptions) {
-  const server = await startServerProcess({ data: join(folder, 'filtered-reads'), under });
+export async function measureFilteredReads({ folder, under, entry }: FilteredReadsOptions) {
+  const server = await startServerProcess({ data: join(folder, 'filtered-reads'), under, entry });
   try {
     const bytes = await fill(server);
     const all = await median5(() => walk(server, ''));

@@ -5,8 +5,8 @@ import { startServerProcess } from '../../support/server-process.ts';
 
 const ROUNDS = 300;
 
-export async function measureGroupGrowth({ folder, under, progress }) {
-  const server = await startServerProcess({ data: join(folder, 'group-growth'), under });
+export async function measureGroupGrowth({ folder, under, entry, progress }) {
+  const server = await startServerProcess({ data: join(folder, 'group-growth'), under, entry });
   const connections = [];
   // Each step opens its own connections, because the server closes idle ones.
   const connect = async () => {

@@ -16,6 +16,7 @@ const TYPE = 'application/json';
 export interface GroupOptions {
   readonly folder: string;
   readonly under: readonly string[];
+  readonly entry?: string;
   readonly seconds: number;
   /** The number of messages in the stream. */
   readonly messages: number;
@@ -25,8 +26,8 @@ export interface GroupOptions {
 }
 
 export async function measureGroups(options: GroupOptions) {
-  const { folder, under, groups, progress, seconds } = options;
-  const server = await startServerProcess({ data: join(folder, 'groups'), under });
+  const { folder, under, entry, groups, progress, seconds } = options;
+  const server = await startServerProcess({ data: join(folder, 'groups'), under, entry });
   const lanes = await Promise.all(
     Array.from({ length: 64 }, () => RawConnection.open(server.port)),
   );

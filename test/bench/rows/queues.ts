@@ -12,15 +12,17 @@ import { startRabbitmq } from '../contenders/rabbitmq-process.ts';
 import { startRedis } from '../contenders/redis.ts';
 import { timeOf } from '../cpu-time.ts';
 import { memoryOf } from '../memory.ts';
+import { BASELINE } from '../rounds.ts';
 
 const BATCH = 1_000;
 const WORKERS = 4;
 const BODY_BYTES = 256;
 
-export async function* measureQueues({ folder, under }, { quick, peers, only }) {
+export async function* measureQueues({ folder, under, baseline }, { quick, peers, only }) {
   const deep = quick ? 100_000 : 1_000_000;
   const contenders = {
     varve,
+    ...(baseline && { [BASELINE]: (place) => varve({ ...place, entry: baseline }) }),
     'varve, priority': (place) => varve(place, { max_priority: 5 }),
     // The same messages as in the priority queue, which separates the cost of their properties from that of their order.
     'varve, properties': (place) => varve(place, {}, true),
@@ -79,8 +81,12 @@ async function measure({ pid, connect }, count) {
   };
 }
 
-async function varve({ folder, under }, settings = {}, hasProperties = 'max_priority' in settings) {
-  const server = await startServerProcess({ data: folder, under });
+async function varve(
+  { folder, under, entry },
+  settings = {},
+  hasProperties = 'max_priority' in settings,
+) {
+  const server = await startServerProcess({ data: folder, under, entry });
   const priorities = hasProperties
     ? [0, 1, 2, 3, 4].map((n) => Buffer.from(`{"priority":${n}}`))
     : [];

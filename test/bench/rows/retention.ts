@@ -26,6 +26,7 @@ const STREAM = '/v1/streams/kept';
 export interface RetentionOptions {
   readonly folder: string;
   readonly under: readonly string[];
+  readonly entry?: string;
   /** JSON bodies of {@link LARGE_BYTES} each. `isNoise` replaces them with random bytes. */
   readonly bodies: readonly string[];
   readonly isNoise: boolean;
@@ -36,9 +37,9 @@ export interface RetentionOptions {
 }
 
 export async function measureRetention(options: RetentionOptions) {
-  const { folder, under, keptMib } = options;
+  const { folder, under, entry, keptMib } = options;
   const data = join(folder, `retention-${options.isNoise ? 'noise' : 'json'}`);
-  const server = await startServerProcess({ data, under });
+  const server = await startServerProcess({ data, under, entry });
   try {
     await call(server, `PUT ${STREAM}`, { max_length_bytes: keptMib * MIB });
     const sizes = watchFolder(data);

@@ -32,9 +32,18 @@ export async function measurePasswords(place, options) {
   return await compare(place, options, { kind: 'password', environment, authorization });
 }
 
-async function compare({ folder, under }, { runs, seconds }, { kind, environment, authorization }) {
-  const open = await startServerProcess({ data: `${folder}/no-${kind}`, under });
-  const secured = await startServerProcess({ data: `${folder}/${kind}`, under, environment });
+async function compare(
+  { folder, under, entry },
+  { runs, seconds },
+  { kind, environment, authorization },
+) {
+  const open = await startServerProcess({ data: `${folder}/no-${kind}`, under, entry });
+  const secured = await startServerProcess({
+    data: `${folder}/${kind}`,
+    under,
+    entry,
+    environment,
+  });
   const header = `authorization: ${authorization}\r\n`;
   try {
     const rates = [];
