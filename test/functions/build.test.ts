@@ -49,3 +49,11 @@ test('zod is tree-shaken', () => {
   expect(size).toBeGreaterThan(0);
   expect(size).toBeLessThan(128 * 1024);
 });
+
+test('only the function that validates requests loads zod', () => {
+  const loading = Object.entries(metafile.outputs).filter(([, { inputs }]) =>
+    Object.keys(inputs).some((input) => input.includes('/zod/')),
+  );
+
+  expect(loading.map(([file]) => file.split('/').at(-1))).toEqual(['api.js']);
+});

@@ -5,6 +5,16 @@ import { type DeliveryHistory, type Failure, FRESH, HISTORY_MAX, REASONS } from 
 import { backOffMs, type RetryPolicy } from './group.ts';
 import type { Moved } from './row-moves.ts';
 
+/** Long enough for manual review; anything longer is probably a mistake. */
+export const NACK_DELAY_MS_MAX = 30 * 86_400_000;
+const REASON_BYTES_MAX = 255;
+
+/** Workers pass on their error text, and rejecting it would leave the messages in flight (SPEC IN14). */
+export function truncatedReason(reason: string): string {
+  const { read } = new TextEncoder().encodeInto(reason, new Uint8Array(REASON_BYTES_MAX));
+  return reason.slice(0, read).toWellFormed();
+}
+
 export interface FailureContext {
   readonly policy: RetryPolicy;
   readonly nowMs: number;

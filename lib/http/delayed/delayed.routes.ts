@@ -42,7 +42,7 @@ export const delayedRoutes: readonly Route[] = [
     tag: 'Delayed',
     summary: 'List delayed messages',
     description: 'Lists pending messages in delivery order.',
-    query: () => delayedQuerySchema,
+    query: delayedQuerySchema,
     response: cacheableJson('A page of delayed messages.', delayedList),
     errors: STORE_ERRORS,
     example: { query: 'limit=10' },
@@ -89,7 +89,7 @@ export const delayedRoutes: readonly Route[] = [
   }),
 ];
 
-function delayedListOptions(query: z.output<typeof delayedQuerySchema>) {
+function delayedListOptions(query: z.output<ReturnType<typeof delayedQuerySchema>>) {
   const { start_after: startAfter = '', limit = LIST_LIMIT_DEFAULT, count = false } = query;
   if (!/^(?:[0-9a-f]{2}){0,22}$/.test(startAfter)) {
     throw invalid('start_after', 'start_after must be the last id of the previous page');
@@ -98,7 +98,7 @@ function delayedListOptions(query: z.output<typeof delayedQuerySchema>) {
   return { ...(by && { by }), startAfter, limit, count };
 }
 
-function targetOf({ stream, queue, exchange }: z.output<typeof delayedQuerySchema>) {
+function targetOf({ stream, queue, exchange }: z.output<ReturnType<typeof delayedQuerySchema>>) {
   if (queue !== undefined) {
     if ((stream ?? exchange) !== undefined)
       throw invalid('queue', 'stream, queue and exchange are mutually exclusive');

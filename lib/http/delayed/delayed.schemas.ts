@@ -24,26 +24,28 @@ export const delayedReceipt = lazy(() =>
     .meta({ id: 'Held', description: 'A message scheduled for later delivery.' }),
 );
 
-export const delayedQuerySchema = z.strictObject({
-  stream: z
-    .string()
-    .optional()
-    .meta({ description: 'Returns only messages for this stream.', ...NAME_FORM }),
-  queue: z
-    .string()
-    .optional()
-    .meta({ description: 'Returns only messages for this queue.', ...NAME_FORM }),
-  exchange: z
-    .string()
-    .optional()
-    .meta({ description: 'Returns only messages for this exchange.', ...NAME_FORM }),
-  start_after: z.string().optional().describe('Returns only messages after this id.'),
-  limit: limitField(),
-  count: z.boolean().optional().meta({
-    description: 'Includes the total count, which scans all matching messages.',
-    default: false,
+export const delayedQuerySchema = lazy(() =>
+  z.strictObject({
+    stream: z
+      .string()
+      .optional()
+      .meta({ description: 'Returns only messages for this stream.', ...NAME_FORM }),
+    queue: z
+      .string()
+      .optional()
+      .meta({ description: 'Returns only messages for this queue.', ...NAME_FORM }),
+    exchange: z
+      .string()
+      .optional()
+      .meta({ description: 'Returns only messages for this exchange.', ...NAME_FORM }),
+    start_after: z.string().optional().describe('Returns only messages after this id.'),
+    limit: limitField(),
+    count: z.boolean().optional().meta({
+      description: 'Includes the total count, which scans all matching messages.',
+      default: false,
+    }),
   }),
-});
+);
 
 const fields = () => ({
   id: delayedId(),

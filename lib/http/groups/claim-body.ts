@@ -1,7 +1,11 @@
 /** Converts receive and settlement bodies to service requests (SPEC S2, S3, S7). */
 
 import type * as z from 'zod';
-import type { Rejection } from '../../core/groups/fail-delivery.ts';
+import {
+  NACK_DELAY_MS_MAX,
+  type Rejection,
+  truncatedReason,
+} from '../../core/groups/fail-delivery.ts';
 import { parseMemberName } from '../../core/groups/group.ts';
 import { LEASE_MS_MAX, LEASE_MS_MIN } from '../../core/groups/parse-group.ts';
 import type { Selection } from '../../core/groups/plan-settlement.ts';
@@ -11,13 +15,14 @@ import { invalid } from '../../services/shared/log-error.ts';
 import { waitMs } from '../schemas/wait.ts';
 import { validName } from '../shared/path-parameters.ts';
 import type { acknowledgeClaimSchema, receiveSchema, rejectClaimSchema } from './claim.schemas.ts';
-import { DELAY_MS_MAX, receiveDefaults, type requeueSchema } from './claim.schemas.ts';
+import { receiveDefaults, type requeueSchema } from './claim.schemas.ts';
 
-const REASON_BYTES_MAX = 255;
-
-type ReceiveBody = z.output<typeof receiveSchema>;
-type SelectionBody = Pick<z.output<typeof acknowledgeClaimSchema>, 'offsets' | 'through' | 'all'>;
-type RejectionBody = z.output<typeof rejectClaimSchema>;
+type ReceiveBody = z.output<ReturnType<typeof receiveSchema>>;
+type SelectionBody = Pick<
+  z.output<ReturnType<typeof acknowledgeClaimSchema>>,
+  'offsets' | 'through' | 'all'
+>;
+type RejectionBody = z.output<ReturnType<typeof rejectClaimSchema>>;
 
 export function receiveOf(written: ReceiveBody) {
   const { member, max, wait, lease, request_id, settle } = written;
@@ -63,7 +68,7 @@ export function rejectionOf({
 export function requeueOf({
   requeue = true,
   ...body
-}: z.output<typeof requeueSchema>): SettlementRequest {
+}: z.output<ReturnType<typeof requeueSchema>>): SettlementRequest {
   if (body.delay !== undefined && !requeue)
     throw invalid('delay', 'a message that is not requeued cannot be delayed; remove one of them');
   return rejectionOf({ ...body, terminal: !requeue });
@@ -71,13 +76,10 @@ export function requeueOf({
 
 function kindOf(delay: string | number | undefined, terminal: boolean): Omit<Rejection, 'reason'> {
   if (delay === undefined) return { kind: terminal ? 'terminal' : 'failed' };
-  return { kind: 'delayed', delayMs: durationMs(delay, 'delay', { min: 0, max: DELAY_MS_MAX }) };
-}
-
-/** Workers pass on their error text, and rejecting it would leave the messages in flight (SPEC IN14). */
-export function truncatedReason(reason: string): string {
-  const { read } = new TextEncoder().encodeInto(reason, new Uint8Array(REASON_BYTES_MAX));
-  return reason.slice(0, read).toWellFormed();
+  return {
+    kind: 'delayed',
+    delayMs: durationMs(delay, 'delay', { min: 0, max: NACK_DELAY_MS_MAX }),
+  };
 }
 
 function selectionOf({ offsets, through, all }: SelectionBody, fieldPath: string): Selection {

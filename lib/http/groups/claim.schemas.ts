@@ -1,6 +1,7 @@
 /** Schemas for receiving, settling and inspecting deliveries (SPEC S2, S3, S7). */
 
 import * as z from 'zod';
+import { NACK_DELAY_MS_MAX } from '../../core/groups/fail-delivery.ts';
 import { LEASE_MS_MAX, LEASE_MS_MIN } from '../../core/groups/parse-group.ts';
 import { formatDuration } from '../../core/log/duration.ts';
 import { DELIVERY_STATUSES } from '../../services/groups/list-deliveries.ts';
@@ -19,8 +20,6 @@ export const RECEIVE_MAX = 10_000;
 const RECEIVE_DEFAULT = 100;
 const OFFSETS_MAX = 10_000;
 const REQUEST_ID_CHARS_MAX = 255;
-/** Long enough for manual review; anything longer is probably a mistake. */
-export const DELAY_MS_MAX = 30 * 86_400_000;
 
 export const receiveDefaults = { max: RECEIVE_DEFAULT } as const;
 
@@ -30,7 +29,7 @@ function offsetList(description: string) {
 
 const claim = () => z.string().describe('The claim returned by receive.');
 
-const SELECTION = {
+const selection = () => ({
   offsets: offsetList('Selects these offsets.'),
   through: z
     .int()
@@ -43,7 +42,7 @@ const SELECTION = {
     .describe(
       'Selects all unsettled messages of the claim. Implied without `offsets` or `through`.',
     ),
-};
+});
 
 const SELECTED_TWICE = [
   { required: ['offsets', 'through'] },
@@ -51,12 +50,12 @@ const SELECTED_TWICE = [
   { required: ['through', 'all'] },
 ];
 
-export const acknowledgeClaimSchema = z
-  .strictObject({ claim: claim(), ...SELECTION })
-  .meta({ not: { anyOf: SELECTED_TWICE } });
+export const acknowledgeClaimSchema = lazy(() =>
+  z.strictObject({ claim: claim(), ...selection() }).meta({ not: { anyOf: SELECTED_TWICE } }),
+);
 
 const delay = () =>
-  durationField({ min: 0, max: DELAY_MS_MAX })
+  durationField({ min: 0, max: NACK_DELAY_MS_MAX })
     .optional()
     .describe('Redelivers after this duration, at most `30D`, without counting a failure.');
 
@@ -65,55 +64,61 @@ const DELAY_WITHOUT_REQUEUE = {
   properties: { requeue: { const: false } },
 } as const;
 
-export const requeueSchema = z
-  .strictObject({
-    claim: claim(),
-    ...SELECTION,
-    requeue: z.boolean().optional().meta({
-      description: 'If false, the messages are dead-lettered, or dropped if there is no target.',
-      default: true,
-    }),
-    delay: delay(),
-    reason: z
-      .string()
-      .optional()
-      .describe(
-        'The last one becomes `error` in the dead letter’s `x-death`. Truncated to 255 bytes.',
-      ),
-  })
-  .meta({ not: { anyOf: [...SELECTED_TWICE, DELAY_WITHOUT_REQUEUE] } });
+export const requeueSchema = lazy(() =>
+  z
+    .strictObject({
+      claim: claim(),
+      ...selection(),
+      requeue: z.boolean().optional().meta({
+        description: 'If false, the messages are dead-lettered, or dropped if there is no target.',
+        default: true,
+      }),
+      delay: delay(),
+      reason: z
+        .string()
+        .optional()
+        .describe(
+          'The last one becomes `error` in the dead letter’s `x-death`. Truncated to 255 bytes.',
+        ),
+    })
+    .meta({ not: { anyOf: [...SELECTED_TWICE, DELAY_WITHOUT_REQUEUE] } }),
+);
 
 const DELAY_WITH_TERMINAL = {
   required: ['delay', 'terminal'],
   properties: { terminal: { const: true } },
 } as const;
 
-export const rejectClaimSchema = z
-  .strictObject({
-    claim: claim(),
-    ...SELECTION,
-    delay: delay(),
-    terminal: z.boolean().optional().meta({
-      description: 'Marks the messages dead without retrying.',
-      default: false,
-    }),
-    reason: z
-      .string()
-      .optional()
-      .describe(
-        'Shown with the deliveries and usable to select a redrive. Truncated to 255 bytes.',
-      ),
-  })
-  .meta({ not: { anyOf: [...SELECTED_TWICE, DELAY_WITH_TERMINAL] } });
+export const rejectClaimSchema = lazy(() =>
+  z
+    .strictObject({
+      claim: claim(),
+      ...selection(),
+      delay: delay(),
+      terminal: z.boolean().optional().meta({
+        description: 'Marks the messages dead without retrying.',
+        default: false,
+      }),
+      reason: z
+        .string()
+        .optional()
+        .describe(
+          'Shown with the deliveries and usable to select a redrive. Truncated to 255 bytes.',
+        ),
+    })
+    .meta({ not: { anyOf: [...SELECTED_TWICE, DELAY_WITH_TERMINAL] } }),
+);
 
 const LEASE = `From ${formatDuration(LEASE_MS_MIN)} to ${formatDuration(LEASE_MS_MAX)}. Defaults to the lease of the group or queue.`;
 
-export const extendClaimSchema = z.strictObject({
-  claim: claim(),
-  lease: durationField(LEASE_BOUNDS)
-    .optional()
-    .describe(`The new lease, counted from now. ${LEASE}`),
-});
+export const extendClaimSchema = lazy(() =>
+  z.strictObject({
+    claim: claim(),
+    lease: durationField(LEASE_BOUNDS)
+      .optional()
+      .describe(`The new lease, counted from now. ${LEASE}`),
+  }),
+);
 
 export const leaveQuery = lazy(() =>
   deleteQuery().extend({
@@ -125,43 +130,47 @@ export const leaveQuery = lazy(() =>
   }),
 );
 
-export const receiveSchema = z
-  .strictObject({
-    member: z
-      .string()
-      .optional()
-      .meta({
-        description:
-          'The worker’s name. Required in `single_active` mode. In `shared` mode, all workers that omit it count as one member named `default`.',
-        ...NAME_FORM,
-      }),
-    max: z
-      .int()
-      .min(1)
-      .max(RECEIVE_MAX)
-      .optional()
-      .meta({ description: 'Maximum number of messages.', default: RECEIVE_DEFAULT }),
-    wait: waitField(),
-    lease: durationField(LEASE_BOUNDS)
-      .optional()
-      .describe(`Time allowed to settle the batch. ${LEASE}`),
-    request_id: boundedText(REQUEST_ID_CHARS_MAX)
-      .optional()
-      .describe('Idempotency key, per member: a retry returns the same claim while it is open.'),
-    settle: acknowledgeClaimSchema
-      .optional()
-      .describe(
-        'Acknowledges an earlier claim in the same write. If that fails, nothing is delivered.',
-      ),
-  })
-  .meta({ id: 'ReceiveRequest', description: 'Options of a receive.' });
+export const receiveSchema = lazy(() =>
+  z
+    .strictObject({
+      member: z
+        .string()
+        .optional()
+        .meta({
+          description:
+            'The worker’s name. Required in `single_active` mode. In `shared` mode, all workers that omit it count as one member named `default`.',
+          ...NAME_FORM,
+        }),
+      max: z
+        .int()
+        .min(1)
+        .max(RECEIVE_MAX)
+        .optional()
+        .meta({ description: 'Maximum number of messages.', default: RECEIVE_DEFAULT }),
+      wait: waitField(),
+      lease: durationField(LEASE_BOUNDS)
+        .optional()
+        .describe(`Time allowed to settle the batch. ${LEASE}`),
+      request_id: boundedText(REQUEST_ID_CHARS_MAX)
+        .optional()
+        .describe('Idempotency key, per member: a retry returns the same claim while it is open.'),
+      settle: acknowledgeClaimSchema()
+        .optional()
+        .describe(
+          'Acknowledges an earlier claim in the same write. If that fails, nothing is delivered.',
+        ),
+    })
+    .meta({ id: 'ReceiveRequest', description: 'Options of a receive.' }),
+);
 
-export const receiveQuerySchema = z.strictObject({
-  body_format: bodyFormField().describe(
-    `${bodyFormField().description} Also accepted as \`body\`.`,
-  ),
-  body: bodyFormField(),
-});
+export const receiveQuerySchema = lazy(() =>
+  z.strictObject({
+    body_format: bodyFormField().describe(
+      `${bodyFormField().description} Also accepted as \`body\`.`,
+    ),
+    body: bodyFormField(),
+  }),
+);
 
 export const ONE_BODY = {
   oneOf: [{ required: ['json'] }, { required: ['text'] }, { required: ['base64'] }],
@@ -220,13 +229,15 @@ export const settled = lazy(() =>
 
 export const extended = lazy(() => z.object({ deadline: timeValue('Lease expiry') }));
 
-export const seekSchema = z.strictObject({
-  from: z.union([z.string(), z.int()]).meta({
-    description: 'The new position, in any form that a read accepts.',
-    ...POSITION_FORMS,
-    examples: ['first', -100, 'ts:2026-11-29T10:00:00Z', '1h'],
+export const seekSchema = lazy(() =>
+  z.strictObject({
+    from: z.union([z.string(), z.int()]).meta({
+      description: 'The new position, in any form that a read accepts.',
+      ...POSITION_FORMS,
+      examples: ['first', -100, 'ts:2026-11-29T10:00:00Z', '1h'],
+    }),
   }),
-});
+);
 
 export const seekResult = lazy(() =>
   z.object({
@@ -240,12 +251,14 @@ export const seekResult = lazy(() =>
   }),
 );
 
-export const redriveSchema = z
-  .strictObject({
-    offsets: offsetList('Selects these offsets.'),
-    reason: z.string().optional().describe('Selects the messages with this reason.'),
-  })
-  .meta({ not: { required: ['offsets', 'reason'] } });
+export const redriveSchema = lazy(() =>
+  z
+    .strictObject({
+      offsets: offsetList('Selects these offsets.'),
+      reason: z.string().optional().describe('Selects the messages with this reason.'),
+    })
+    .meta({ not: { required: ['offsets', 'reason'] } }),
+);
 
 export const redriven = lazy(() =>
   z.object({ redriven: z.int().min(0).describe('Number of messages made ready.') }),
@@ -255,14 +268,16 @@ export const discarded = lazy(() =>
   z.object({ discarded: z.int().min(0).describe('Number of messages that are no longer dead.') }),
 );
 
-export const deliveriesQuerySchema = z.strictObject({
-  status: z
-    .enum(DELIVERY_STATUSES)
-    .optional()
-    .describe('Returns only deliveries with this status.'),
-  start_after: z.int().min(0).optional().describe('Returns only offsets after this one.'),
-  limit: limitField(),
-});
+export const deliveriesQuerySchema = lazy(() =>
+  z.strictObject({
+    status: z
+      .enum(DELIVERY_STATUSES)
+      .optional()
+      .describe('Returns only deliveries with this status.'),
+    start_after: z.int().min(0).optional().describe('Returns only offsets after this one.'),
+    limit: limitField(),
+  }),
+);
 
 export const deliveryList = lazy(() =>
   z.object({

@@ -75,8 +75,8 @@ export function claimRoutes<Reference>(target: ClaimTarget<Reference>): Route[] 
       method: 'POST',
       path: subpath(target, 'receive'),
       permission: 'read',
-      query: () => receiveQuerySchema,
-      body: jsonBody(() => receiveSchema, {
+      query: receiveQuerySchema,
+      body: jsonBody(receiveSchema, {
         optional: true,
         example: { member: 'ada', wait: 20 },
         bytesMax: SETTLEMENT_BODY_BYTES_MAX,
@@ -135,7 +135,7 @@ function settlementRoutes<Reference>(target: ClaimTarget<Reference>): Route[] {
       ),
       ...shared,
       path: subpath(target, 'ack'),
-      body: jsonBody(() => acknowledgeClaimSchema, { example: { claim, through: 0 }, bytesMax }),
+      body: jsonBody(acknowledgeClaimSchema, { example: { claim, through: 0 }, bytesMax }),
       response: json('The settlement.', settled),
       handle: ({ components, params, body }) =>
         target
@@ -151,7 +151,7 @@ function settlementRoutes<Reference>(target: ClaimTarget<Reference>): Route[] {
       ),
       ...shared,
       path: subpath(target, 'release'),
-      body: jsonBody(() => acknowledgeClaimSchema, { example: { claim }, bytesMax }),
+      body: jsonBody(acknowledgeClaimSchema, { example: { claim }, bytesMax }),
       response: json('The settlement.', settled),
       async handle({ components, params, body }) {
         const release = { ...acknowledgementOf(body), rejection: RELEASE };
@@ -162,7 +162,7 @@ function settlementRoutes<Reference>(target: ClaimTarget<Reference>): Route[] {
       ...operationOf(target, 'extend', 'Renews the lease of a claim. Never shortens it.'),
       ...shared,
       path: subpath(target, 'extend'),
-      body: jsonBody(() => extendClaimSchema, { example: { claim, lease: '1m' } }),
+      body: jsonBody(extendClaimSchema, { example: { claim, lease: '1m' } }),
       response: json('The new deadline.', extended),
       async handle({ components, params, body }) {
         const lease = body.lease === undefined ? undefined : leaseMs(body.lease);
@@ -196,7 +196,7 @@ function nackRoute<Reference>(target: ClaimTarget<Reference>): Route {
       ),
       ...shared,
       path: subpath(target, 'nack'),
-      body: jsonBody(() => requeueSchema, { example: { claim, requeue: false }, bytesMax }),
+      body: jsonBody(requeueSchema, { example: { claim, requeue: false }, bytesMax }),
       response: json('The settlement.', settled),
       handle: ({ components, params, body }) =>
         target.settle(components, target.reference(params), requeueOf(body)).then(serializeSettled),
@@ -209,7 +209,7 @@ function nackRoute<Reference>(target: ClaimTarget<Reference>): Route {
     ),
     ...shared,
     path: subpath(target, 'nack'),
-    body: jsonBody(() => rejectClaimSchema, {
+    body: jsonBody(rejectClaimSchema, {
       example: { claim, offsets: [0], reason: 'no connection' },
       bytesMax,
     }),

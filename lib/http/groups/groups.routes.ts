@@ -168,7 +168,7 @@ export function deliveryRoutes<Reference, Redrive, Query extends z.ZodObject>(
       method: 'POST',
       path: subpath(target, 'seek'),
       permission: 'configure',
-      body: jsonBody(() => seekSchema, { example: { from: '1h' } }),
+      body: jsonBody(seekSchema, { example: { from: '1h' } }),
       response: json('The new position.', target.seek.schema),
       errors: [...target.errors, 'invalid_offset'],
       example: { body: '{"from":"first"}' },

@@ -103,12 +103,16 @@ export const streamGroupRoutes: readonly Route[] = [
     extend: extendClaim,
     leave: leaveGroup,
   }),
-  ...deliveryRoutes<GroupReference, z.output<typeof redriveSchema>, typeof deliveriesQuerySchema>({
+  ...deliveryRoutes<
+    GroupReference,
+    z.output<ReturnType<typeof redriveSchema>>,
+    ReturnType<typeof deliveriesQuerySchema>
+  >({
     ...target,
     seek: returning(seekResult, async (components, reference, to) =>
       serializeSeek(await seekGroup(components, reference, to)),
     ),
-    redriveBody: jsonBody(() => redriveSchema, {
+    redriveBody: jsonBody(redriveSchema, {
       optional: true,
       example: { reason: 'rejected' },
       bytesMax: SETTLEMENT_BODY_BYTES_MAX,
@@ -123,7 +127,7 @@ export const streamGroupRoutes: readonly Route[] = [
         ...(reason !== undefined && { reason }),
       });
     },
-    deliveriesQuery: () => deliveriesQuerySchema,
+    deliveriesQuery: deliveriesQuerySchema,
     deliveries: returning(deliveryList, async (components, reference, query) => {
       const { status, start_after: after = -1, limit = LIST_LIMIT_DEFAULT } = query;
       const options = { ...(status && { status }), from: after + 1, limit };

@@ -115,15 +115,17 @@ export const superSeekResult = lazy(() =>
   }),
 );
 
-export const superRedriveSchema = redriveSchema.omit({ offsets: true });
+export const superRedriveSchema = lazy(() => redriveSchema().omit({ offsets: true }));
 
-export const superDeliveriesQuerySchema = deliveriesQuerySchema.extend({
-  start_after: z
-    .string()
-    .regex(/^(?:0|[1-9][0-9]{0,2})-[0-9]{1,15}$/)
-    .optional()
-    .describe('Returns only deliveries after `<partition>-<offset>`.'),
-});
+export const superDeliveriesQuerySchema = lazy(() =>
+  deliveriesQuerySchema().extend({
+    start_after: z
+      .string()
+      .regex(/^(?:0|[1-9][0-9]{0,2})-[0-9]{1,15}$/)
+      .optional()
+      .describe('Returns only deliveries after `<partition>-<offset>`.'),
+  }),
+);
 
 export const superDeliveryList = lazy(() =>
   z.object({

@@ -143,8 +143,8 @@ export const superGroupRoutes: readonly Route[] = [
   }),
   ...deliveryRoutes<
     SuperGroupReference,
-    z.output<typeof superRedriveSchema>,
-    typeof superDeliveriesQuerySchema
+    z.output<ReturnType<typeof superRedriveSchema>>,
+    ReturnType<typeof superDeliveriesQuerySchema>
   >({
     ...target,
     seek: returning(superSeekResult, async (components, reference, to) => {
@@ -156,7 +156,7 @@ export const superGroupRoutes: readonly Route[] = [
         })),
       };
     }),
-    redriveBody: jsonBody(() => superRedriveSchema, {
+    redriveBody: jsonBody(superRedriveSchema, {
       optional: true,
       example: { reason: 'rejected' },
     }),
@@ -165,7 +165,7 @@ export const superGroupRoutes: readonly Route[] = [
         discards,
         ...(reason !== undefined && { reason }),
       }),
-    deliveriesQuery: () => superDeliveriesQuerySchema,
+    deliveriesQuery: superDeliveriesQuerySchema,
     deliveries: returning(superDeliveryList, async (components, reference, query) => {
       const { status, start_after, limit = LIST_LIMIT_DEFAULT } = query;
       const page = await listSuperDeliveries(components, reference, {

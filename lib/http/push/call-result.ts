@@ -1,11 +1,10 @@
 /** Classifies the outcome of a push call (SPEC PU8). No code contains text from a response body (SPEC PU5). */
 
+import { NACK_DELAY_MS_MAX, truncatedReason } from '../../core/groups/fail-delivery.ts';
 import { parseDuration } from '../../core/log/duration.ts';
 import { isJsonType } from '../../core/log/message.ts';
 import type { CallResult, ItemFailure } from '../../core/push/target.ts';
 import type { PushCall } from '../../ports/push-caller.ts';
-import { DELAY_MS_MAX } from '../groups/claim.schemas.ts';
-import { truncatedReason } from '../groups/claim-body.ts';
 import { offsetsOf } from './payloads.ts';
 import type { Answer, Outcome } from './post.ts';
 
@@ -86,7 +85,7 @@ function nackFields(
   if (delay === null) return fields;
   if (terminal || (typeof delay !== 'string' && typeof delay !== 'number')) return undefined;
   const parsed = parseDuration(delay);
-  if (parsed.kind === 'reject' || parsed.ms > DELAY_MS_MAX) return undefined;
+  if (parsed.kind === 'reject' || parsed.ms > NACK_DELAY_MS_MAX) return undefined;
   return { ...fields, delayMs: parsed.ms };
 }
 

@@ -114,7 +114,7 @@ const cursor = () => z.string().regex(CURSOR_PATTERN, 'must be the cursor of an 
 export const redriveRequest = lazy(() =>
   z
     .strictObject({
-      offsets: redriveSchema.shape.offsets,
+      offsets: redriveSchema().shape.offsets,
       reason: z
         .string()
         .optional()

@@ -228,7 +228,7 @@ export const queueRoutes: readonly Route[] = [
     summary: 'Peek at or remove messages',
     description:
       'Returns the next waiting messages without a lease, for inspection. Workers should use receive.',
-    query: () => receiveQuerySchema,
+    query: receiveQuerySchema,
     body: jsonBody(getRequest, { optional: true, example: { max: 10, mode: 'peek' } }),
     response: rawResponse({ 200: describeJson('The messages, in delivery order.', getResult) }),
     errors: [...errors, 'message_too_large'],
