@@ -21,6 +21,7 @@ let folder = '';
 let server: ServerProcess;
 let isEnding = false;
 let isPublished = false;
+let isHolding = false;
 /** The bodies of acknowledged requests. */
 const published: string[] = [];
 /** The number of requests that needed a retry. */
@@ -34,10 +35,11 @@ interface Recorded {
   committed: number;
   /** The start offsets of pages that began below it. */
   readonly fallen: number[];
+  isHeld: boolean;
 }
 
 const consumers = new Map<string, Recorded>(
-  CONSUMERS.map((name) => [name, { handled: [], committed: 0, fallen: [] }]),
+  CONSUMERS.map((name) => [name, { handled: [], committed: 0, fallen: [], isHeld: false }]),
 );
 
 beforeAll(async () => {
@@ -48,10 +50,13 @@ beforeAll(async () => {
   expect(declared.status).toBe(201);
   const publishing = Array.from({ length: PUBLISHERS }, (_, lane) => publishOn(lane));
   const consuming = CONSUMERS.map(consumeOn);
-  // At least one kill must fall between a commit and its response.
-  for (let kill = 0; kill < KILLS || duplicates === 0; kill++) {
+  for (let kill = 0; kill < KILLS || !isEveryCaseHit(); kill++) {
+    const before = published.length;
+    while (published.length === before) await pause(1);
     await pause(50 + ((kill * 137) % LIFE_MS_MAX));
+    const resume = kill === KILLS / 2 ? await holdPages() : undefined;
     await server.end('SIGKILL');
+    await resume?.();
     server = await startServerProcess({ data: folder, port: server.port });
   }
   isEnding = true;
@@ -64,6 +69,25 @@ afterAll(async () => {
   await server?.end('SIGTERM');
   await rm(folder, { recursive: true, force: true });
 });
+
+/** Where a kill falls is chance, so kills continue until one fell between a commit and its response. */
+function isEveryCaseHit(): boolean {
+  return repeated > KILLS / 2 && duplicates > 0;
+}
+
+/**
+ * Stops each consumer between a page with messages and its commit, so that the next kill causes a redelivery.
+ * Returns a function that resumes them and waits until their commits have failed.
+ */
+async function holdPages(): Promise<() => Promise<void>> {
+  const all = [...consumers.values()];
+  isHolding = true;
+  while (!all.every(({ isHeld }) => isHeld)) await pause(1);
+  return async () => {
+    isHolding = false;
+    while (all.some(({ isHeld }) => isHeld)) await pause(1);
+  };
+}
 
 function call(method: string, path: string, body?: object): Promise<Response> {
   return fetch(`${server.url}${path}`, {
@@ -130,10 +154,14 @@ async function consumeOn(name: string): Promise<void> {
     if (page === undefined) {
       // Forget `next`, as a restarted consumer would.
       next = undefined;
+      recorded.isHeld = false;
       await pause(RETRY_MS);
       continue;
     }
+    const before = recorded.handled.length;
     note(recorded, page, next);
+    recorded.isHeld = isHolding && recorded.handled.length > before;
+    while (recorded.isHeld && isHolding) await pause(1);
     next = Number(page['next']);
     if (wasPublished && page['up_to_date'] === true && recorded.committed === next) return;
   }

@@ -11,7 +11,7 @@ import { type ServerProcess, startServerProcess } from '../../support/server-pro
 import { pause, RETRY_MS } from './recorded-publishers.ts';
 
 const KILLS = IS_FULL ? 12 : 6;
-/** A slow machine gets more kills instead of fewer messages. */
+/** On a slow machine, each server lives until it has accepted its share of these. */
 const ACCEPTED_MIN = 1_000;
 const LIFE_MS_MAX = 900;
 const PUBLISHERS = 4;
@@ -54,8 +54,11 @@ beforeAll(async () => {
   expect((await call('PUT', '/v1/streams/s')).status).toBe(201);
   const publishing = Array.from({ length: PUBLISHERS }, (_, lane) => publishOn(lane));
   const reading = readAll();
-  for (let kill = 0; kill < KILLS || accepted.length <= ACCEPTED_MIN; kill++) {
+  const isEveryCaseHit = () => repeated > PUBLISHERS && cancelled.size > 0;
+  for (let kill = 0; kill < KILLS || !isEveryCaseHit(); kill++) {
+    const goal = accepted.length + ACCEPTED_MIN / KILLS;
     await pause(200 + ((kill * 137) % LIFE_MS_MAX));
+    while (accepted.length <= goal) await pause(5);
     await server.end('SIGKILL');
     server = await startServerProcess({ data: folder, port: server.port });
   }

@@ -36,8 +36,7 @@ beforeAll(async () => {
     startReader(stream, 'follow=true'),
     startReader(stream, 'limit=3&wait=1'),
   ];
-  // At least one kill must fall between a commit and its response.
-  for (let kill = 0; kill < KILLS || !(await storesInterrupted(stream())); kill++) {
+  for (let kill = 0; kill < KILLS || !(await isEveryCaseHit(stream())); kill++) {
     await liveAndKill(kill);
   }
 
@@ -87,9 +86,12 @@ function unknown(): Sent[] {
   return plain.flatMap(({ sent }) => sent.filter(({ wasInterrupted }) => wasInterrupted));
 }
 
-async function storesInterrupted(stream: string): Promise<boolean> {
+/** Whether one kill fell before a commit, and another between a commit and its response. */
+async function isEveryCaseHit(stream: string): Promise<boolean> {
+  const interrupted = unknown();
   const stored = new Set(await readAll(stream));
-  return unknown().some(({ bodies }) => bodies.some((body) => stored.has(body)));
+  const outcomes = interrupted.map(({ bodies }) => bodies.some((body) => stored.has(body)));
+  return outcomes.includes(true) && outcomes.includes(false);
 }
 
 test('P2: every acknowledged message is stored once, at its acknowledged offset', () => {
