@@ -19,6 +19,8 @@ import { singlesTrial } from './singles.ts';
 
 const SECONDS = 1;
 const BATCH = 1_000;
+/** Node optimizes a function after a number of calls, on the server's core. That goes on for about this many jobs. */
+const WARM_UP_MESSAGES = 25_000;
 
 export async function* measureJobs({ folder, under, baseline }, { quick, peers, only }) {
   await using started = new AsyncDisposableStack();
@@ -44,20 +46,28 @@ export async function* measureJobs({ folder, under, baseline }, { quick, peers, 
       rabbitmq: await start(() => startRabbitmq({ folder: `${place.folder}/rabbitmq`, under })),
     }),
   };
-  // The optimizing compiler shares the server's core, and is busy for the first 20 seconds of HTTP jobs.
-  let warmUps = quick ? 2 : 12;
   for (const [row, contenders] of Object.entries(ROWS)) {
     if (!row.includes(only)) continue;
     const entries = Object.entries(contenders).flatMap(([contender, open], index) => {
       const server = servers[contender.split(',')[0]];
       const name = `q${row.replaceAll(/\W/g, '')}${index}`;
-      const opening = () => (server.missing ? Promise.reject(server.missing) : open(server, name));
+      const opening = async () => {
+        if (server.missing) throw server.missing;
+        return await warmUp(await open(server, name), quick ? BATCH : WARM_UP_MESSAGES);
+      };
       const isPeer = !contender.startsWith('varve');
       return server ? { row, contender, pid: server.pid, isPeer, open: opening } : [];
     });
-    yield* await runRounds(entries, { rounds: quick ? 3 : 7, warmUps });
-    warmUps = Math.min(warmUps, 4);
+    yield* await runRounds(entries, { rounds: quick ? 3 : 7, warmUps: 1 });
   }
+}
+
+async function warmUp(trial, messages) {
+  for (let taken = 0; taken < messages; ) {
+    await trial.prepare?.();
+    taken += (await trial.round()).perSecond * SECONDS;
+  }
+  return trial;
 }
 
 const overHttp = (workers) => ({
