@@ -54,7 +54,7 @@ beforeAll(async () => {
     const before = published.length;
     while (published.length === before) await pause(1);
     await pause(50 + ((kill * 137) % LIFE_MS_MAX));
-    const resume = kill === KILLS / 2 ? await holdPages() : undefined;
+    const resume = kill === KILLS - 1 ? await holdPages() : undefined;
     await server.end('SIGKILL');
     await resume?.();
     server = await startServerProcess({ data: folder, port: server.port });
