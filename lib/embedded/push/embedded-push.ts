@@ -108,7 +108,7 @@ export function createPush(dependencies: PushDependencies, guard: Guard): Push {
       return revisions.has(id);
     },
     async sleep({ streamId: id, revision, next, targets }, { dueMs }) {
-      const current = await guard.read(() => dependencies.reader.byId(id)?.state.next);
+      const current = await guard.read(() => dependencies.reader.tailById(id)?.state.next);
       if (revisions.get(id) !== revision || current !== next) return false;
       if (targets.length === 0) revisions.delete(id);
       if (dueMs === undefined) due.delete(id);
@@ -137,7 +137,7 @@ function survey(
   id: StreamId,
   previous: Survey | undefined,
 ): Survey | undefined {
-  const found = reader.byId(id);
+  const found = reader.tailById(id);
   if (found === undefined) return undefined;
   const revision = wakeUps.revisions.get(id) ?? 0;
   const targets = previous?.revision === revision ? previous.targets : pushTable.targets(id);

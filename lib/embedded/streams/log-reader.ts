@@ -66,6 +66,13 @@ export class LogReader {
     return state;
   }
 
+  /** The tail that reads see. The database is ahead of it from a commit in the writer thread until that thread replies. */
+  tailById(streamId: StreamId): Pick<StoredStream, 'name' | 'state'> | undefined {
+    const stored = this.#streams.byId(streamId);
+    const state = stored && this.tail(stored.name);
+    return stored && state?.streamId === streamId ? { name: stored.name, state } : stored;
+  }
+
   /** Bypasses the cache. */
   byId(streamId: StreamId): StoredStream | undefined {
     return this.#streams.byId(streamId);
