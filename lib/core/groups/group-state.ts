@@ -2,11 +2,14 @@
  * The mutable state of a group: cursor, members and claims (SPEC S1, S4, S16). It stays small because every claim and
  * settlement writes it. See group-change.ts for transitions.
  */
+
 import { type Outbox, plannedRuns } from '../dead-letters/outbox.ts';
 import { type Offset, offset } from '../log/ids.ts';
 import type { Gap } from '../log/position.ts';
 import type { QueueState } from '../queues/queue-state.ts';
+import { PUSH_MEMBER } from './group.ts';
 import { countOf, firstOf, fromOffset, type OffsetRuns, unionOfAll } from './offset-runs.ts';
+import { shortHash } from './short-hash.ts';
 
 /** Messages leased to a member until the deadline or a takeover. */
 export interface Claim {
@@ -243,8 +246,18 @@ export function memberBy({ members }: GroupState, key: string): Member | undefin
   return members.find((one) => one.key === key);
 }
 
-export function presentMembers(members: readonly Member[], nowMs: number): readonly Member[] {
-  return members.filter(({ untilMs }) => nowMs < untilMs);
+const PUSH_KEY = shortHash(PUSH_MEMBER);
+
+/** A push runner is a member only while it has an open claim, so it never has to leave (SPEC PU2). */
+export function presentMembers(
+  { members, claims }: Pick<GroupState, 'members' | 'claims'>,
+  nowMs: number,
+): readonly Member[] {
+  const isCalling = (order: number) =>
+    claims.values().some((claim) => claim.order === order && !isExpired(claim, nowMs));
+  return members.filter(
+    ({ key, order, untilMs }) => nowMs < untilMs && (key !== PUSH_KEY || isCalling(order)),
+  );
 }
 
 /** An `order` that no member or claim uses yet. */

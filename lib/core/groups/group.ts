@@ -52,6 +52,8 @@ export function parseGroupName(text: string): ParsedName<GroupName> {
 
 /** The member name for anonymous receives in shared mode. */
 export const UNNAMED_MEMBER = 'default' as MemberName;
+/** Reserved, so no client can use it. */
+export const PUSH_MEMBER = 'varve.push' as MemberName;
 
 export function parseMemberName(text: string): ParsedName<MemberName> {
   const parsed = parseName(text);

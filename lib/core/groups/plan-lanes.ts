@@ -238,13 +238,13 @@ function departingMembers(
   view: GroupView,
   { state: lane, nowMs }: GroupView,
 ): { readonly removed: readonly string[]; readonly moved: readonly Member[] } {
-  const present = presentMembers(lane.members, nowMs);
+  const present = presentMembers(lane, nowMs);
   const fits = present.length === 0 || view.state.members.length + present.length <= ROOT_SIZE;
   if (lane.claims.size > 0 || (!fits && allowsLanes(view))) return { removed: [], moved: [] };
   const some = lane.members.slice(0, REMOVED_MEMBERS_MAX);
   const order = nextOrder(view.state);
   // Members that do not fit register again with their next receive.
-  const moved = presentMembers(fits ? some : [], nowMs).map((member, at) => {
+  const moved = presentMembers({ ...lane, members: fits ? some : [] }, nowMs).map((member, at) => {
     const there = memberBy(view.state, member.key);
     return {
       key: member.key,

@@ -232,7 +232,7 @@ function memberOf(
 ): Member | undefined {
   const current = memberBy(state, key);
   const isPresent = current !== undefined && nowMs < current.untilMs;
-  if (!isPresent && presentMembers(state.members, nowMs).length >= MEMBERS_MAX) return undefined;
+  if (!isPresent && presentMembers(state, nowMs).length >= MEMBERS_MAX) return undefined;
   const order = isPresent ? current.order : nextOrder(state);
   return { key, order, untilMs: Math.max(current?.untilMs ?? 0, nowMs + leaseMs) };
 }
@@ -310,8 +310,10 @@ export function renumbered(
 
 function isAssigned({ state, nowMs }: GroupView, receiver: Receiver, member: Member): boolean {
   if (receiver.isAssigned !== undefined) return receiver.isAssigned;
-  const others = state.members.filter(({ key }) => key !== member.key);
-  const present = [...presentMembers(others, nowMs), member].sort((a, b) => a.order - b.order);
+  // No other member may receive while there is a target.
+  if (receiver.push) return true;
+  const others = presentMembers(state, nowMs).filter(({ key }) => key !== member.key);
+  const present = [...others, member].sort((a, b) => a.order - b.order);
   return assignedMember(present, receiver.partition) === member.order;
 }
 

@@ -1,21 +1,13 @@
 /** Sizes a push runner's claims and settles them from the result of each call (SPEC PU7-PU10). */
 import { countOfRows, runsOfRows } from '../groups/delivery-row.ts';
 import { RELEASE, type Rejection } from '../groups/fail-delivery.ts';
-import {
-  BACK_OFF_DEFAULT,
-  backOffMs,
-  type GroupSettings,
-  type MemberName,
-} from '../groups/group.ts';
+import { BACK_OFF_DEFAULT, backOffMs, type GroupSettings } from '../groups/group.ts';
 import { type Claim, expiriesAfter, isExpired } from '../groups/group-state.ts';
 import type { GroupView, Source } from '../groups/group-view.ts';
 import { common, countOf } from '../groups/offset-runs.ts';
 import type { Selection } from '../groups/plan-settlement.ts';
 import { errorCodeOf } from './pace.ts';
 import type { CallResult, ItemFailure } from './target.ts';
-
-/** Reserved, so no client can use it. */
-export const PUSH_MEMBER = 'varve.push' as MemberName;
 
 export interface PushLimits {
   readonly callsMax: number;

@@ -85,7 +85,7 @@ async function membersOf(
   const records = allViews(view).flatMap(({ state }) => {
     const open = state.claims.values().filter((claim) => !isExpired(claim, view.nowMs));
     const claims = Map.groupBy(open, ({ order }) => order);
-    return presentMembers(state.members, view.nowMs).map((member) => ({
+    return presentMembers(state, view.nowMs).map((member) => ({
       ...member,
       claims: claims.get(member.order) ?? [],
       isActive: state.active === member.order,

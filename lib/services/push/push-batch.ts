@@ -1,8 +1,7 @@
 /** One call to a target: claims a batch as an ordinary member, and settles it by the result (SPEC PU7-PU10). */
 import { RELEASE } from '../../core/groups/fail-delivery.ts';
-import type { GroupSettings } from '../../core/groups/group.ts';
+import { type GroupSettings, PUSH_MEMBER } from '../../core/groups/group.ts';
 import {
-  PUSH_MEMBER,
   type PushLimits,
   type PushSettlement,
   planSettlements,

@@ -277,7 +277,7 @@ export async function countQueue(
     oldestParked: parked && rowOffset(parked),
   });
   const depth = Math.max(depthOf(view), inflight);
-  const members = allViews(view).flatMap(({ state }) => presentMembers(state.members, view.nowMs));
+  const members = allViews(view).flatMap(({ state }) => presentMembers(state, view.nowMs));
   const oldestMs = oldest === undefined ? undefined : await timeOf(components, loaded, oldest);
   const usage =
     view.first < view.next ? await components.log.usage(loaded.stream.streamId) : undefined;

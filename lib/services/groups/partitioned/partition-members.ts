@@ -126,7 +126,7 @@ function assignmentOf(
   },
 ): Omit<Assignment, 'first'> {
   if (mode === 'shared') return { assigned: undefined, againMs: undefined };
-  const present = presentMembers(state.members, nowMs);
+  const present = presentMembers(state, nowMs);
   const order = memberBy(state, key)?.order;
   const own = all.filter(({ number }) => assignedMember(present, number) === order);
   const others = present.filter((one) => one.key !== key).map(({ untilMs }) => untilMs);
