@@ -50,7 +50,7 @@ export interface QueueSettings {
 
 export interface Redriven {
   readonly redriven: number;
-  /** Selected messages that stay, because they have no queue to return to. */
+  /** Selected messages that stay, because their queue is gone or can never take them. */
   readonly skipped: number;
 }
 

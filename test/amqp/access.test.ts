@@ -172,6 +172,15 @@ base('A15: over HTTP, an exclusive queue belongs to its owner and to administrat
   expect(String((await owner.get(queue)).content)).toBe('reply');
 });
 
+base('A15: only its owner can redrive to an exclusive queue', async () => {
+  const { queue, call } = await exclusiveQueue();
+  const scope = 'configure:*/* write:*/* read:*/*';
+  await call('other', 'PUT /v1/queues/failed', { scope });
+  const redrive = (sub) =>
+    call(sub, 'POST /v1/queues/failed/redrive', { scope, body: { to: queue } });
+  expect([(await redrive('other')).status, (await redrive('app')).status]).toEqual([403, 200]);
+});
+
 base('A15: tokens without a subject do not share their exclusive queues', async () => {
   const { queue, call } = await exclusiveQueue({ sub: undefined });
   expect((await call(undefined, `GET /v1/queues/${queue}`)).status).toBe(403);

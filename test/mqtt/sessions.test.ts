@@ -8,6 +8,8 @@ import {
   startBroker,
   until,
 } from '../amqp/broker.ts';
+import { batchOf } from '../support/batches.ts';
+import { newQueue, ok } from '../support/queues/queue-steps.ts';
 import { Client, depthOf, drops, STORES, startServer } from './broker.ts';
 
 describe.each(STORES)('%s', (store) => {
@@ -41,6 +43,31 @@ describe.each(STORES)('%s', (store) => {
     nameless.socket.write(Buffer.from('100c00044d515454040000000000', 'hex'));
     expect(await nameless.next()).toMatchObject({ returnCode: 2 });
     expect(api.errors).toEqual([]);
+  });
+
+  test('MT13: a message without a topic is dead-lettered, and no redrive enters the queue', async () => {
+    const { api, server, device, app } = await started();
+    const failed = await newQueue(api, 'failed');
+    const definition = { 'dead-letter-exchange': '', 'dead-letter-routing-key': 'failed' };
+    await ok(api, 'PUT /v1/policies/p', { pattern: '^mqtt', apply_to: 'queues', definition });
+    await device.leave();
+    // Version 0.2.0 could redrive such a message.
+    const ifStreamId = (await api.components.log.tail('mqtt.d')).streamId;
+    const timeMs = api.clock.nowMs();
+    await api.components.appends.submit({
+      stream: 'mqtt.d',
+      ifStreamId,
+      batch: batchOf('x'),
+      timeMs,
+    });
+    await app.publish('t', 'a');
+
+    expect(await (await server.resume('d')).text(1)).toBe('a');
+    await reaches(api, 0);
+    expect(await failed.deaths()).toMatchObject([[{ queue: 'mqtt.d', error: 'invalid_topic' }]]);
+    expect(await failed.post('redrive')).toEqual({ redriven: 0, skipped: 1 });
+    const refused = await failed.call('redrive', { to: 'mqtt.d' });
+    expect([refused.status, refused.json().field]).toEqual([400, 'to']);
   });
 
   test('MT7: prompt deliveries write nothing, and late ones go to the queue without repeating', async () => {

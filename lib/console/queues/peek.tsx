@@ -80,7 +80,9 @@ export function Peek({ name, ready }: { name: string; ready: number }): VNode {
 function RedriveOne({ name, offset }: { name: string; offset: number }): VNode {
   const run = async () => {
     const { redriven, skipped } = await client.queue(name).redrive({ offsets: [offset] });
-    return skipped > 0 ? 'It has no queue to return to.' : `Moved ${plural(redriven, 'message')}.`;
+    return skipped > 0
+      ? 'It has no queue that can take it.'
+      : `Moved ${plural(redriven, 'message')}.`;
   };
   return (
     <Action label="Redrive message" title={`Redrive message ${offset}?`} run={run}>

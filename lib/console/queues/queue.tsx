@@ -93,7 +93,8 @@ function Redrive({ name }: { name: string }): VNode {
         const { redriven, skipped } = await client
           .queue(name)
           .redrive({ ...(reason && { reason }), ...(to && { to }) });
-        const left = skipped > 0 ? ` Left ${count(skipped)} without a queue to return to.` : '';
+        const left =
+          skipped > 0 ? ` Left ${count(skipped)} without a queue that can take them.` : '';
         return `Moved ${plural(redriven, 'message')}.${left}`;
       }}
     >

@@ -133,7 +133,15 @@ export const redriveRequest = lazy(() =>
 export const redriveResult = lazy(() =>
   z.object({
     redriven: count('Number of messages that this request moved.'),
-    skipped: count('Selected messages that stay, because they have no queue to return to.'),
+    skipped: count(
+      'Selected messages that stay, because their queue is gone or can never take them.',
+    ),
+    destination_full: z
+      .boolean()
+      .optional()
+      .describe(
+        'True if some of the moved messages are waiting in `dead_lettering` for room in their destination.',
+      ),
     cursor: cursor().optional().describe('Present until the redrive is complete.'),
   }),
 );

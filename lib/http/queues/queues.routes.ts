@@ -274,14 +274,22 @@ export const queueRoutes: readonly Route[] = [
     async handle({ principal, components, params, body: { offsets, reason, to, cursor } }) {
       if (offsets !== undefined && reason !== undefined)
         throw invalid('reason', 'reason and offsets are mutually exclusive');
-      const { cursor: next, ...counts } = await redriveQueue(components, params.queue, {
+      const {
+        cursor: next,
+        isFull,
+        ...counts
+      } = await redriveQueue(components, params.queue, {
         principal,
         reason,
         selected: offsets && runsOf(offsets),
         to: to === undefined ? undefined : validName(parseQueueName(to), 'to'),
         cursor: cursor === undefined ? undefined : parseCursor(cursor),
       });
-      return { ...counts, ...(next && { cursor: formatCursor(next) }) };
+      return {
+        ...counts,
+        ...(isFull && { destination_full: true }),
+        ...(next && { cursor: formatCursor(next) }),
+      };
     },
   }),
   defineRoute({

@@ -7,11 +7,15 @@ import type { StreamDestination } from '../../core/exchanges/route.ts';
 import { type DeliveryRow, rowOffset, runsOfRows } from '../../core/groups/delivery-row.ts';
 import { countOf, endOfRuns, type OffsetRuns } from '../../core/groups/offset-runs.ts';
 import type { StreamName } from '../../core/log/ids.ts';
+import { admissionOf, canEverHold } from '../../core/queues/admission.ts';
 import {
   cursorAfter,
   type RedriveCursor,
   redriveCandidates,
 } from '../../core/queues/plan-redrive.ts';
+import { queueRulesOf } from '../../core/queues/queue-settings.ts';
+import type { QueueRules } from '../../core/queues/queue-state.ts';
+import { recordBytes, type WireRecord } from '../../wire/record.ts';
 import { authorize } from '../access/authorize.ts';
 import { authorizeOwner } from '../access/exclusive-queues.ts';
 import type { Components } from '../components.ts';
@@ -23,9 +27,9 @@ import { findQueue } from '../queues/queue-catalog.ts';
 import { type QueueSnapshot, STEP_MESSAGES_MAX } from '../queues/queued-messages.ts';
 import { loadQueue, removalOf, saveQueueChange } from '../queues/sweep-queue.ts';
 import { withoutReservations } from '../queues/take-waiting.ts';
-import { afterWrite, invalid, LogError, queueNotFound } from '../shared/log-error.ts';
+import { afterWrite, invalid, LogError, queueNotFound, sessionOnly } from '../shared/log-error.ts';
 import { requireLayout } from '../shared/require-layout.ts';
-import { lastDeathOf } from './dead-letter.ts';
+import { lastDeathOf, revivedCopyOf } from './dead-letter.ts';
 import { forwardDead } from './forward-dead.ts';
 import { planCopies } from './plan-copies.ts';
 
@@ -42,8 +46,10 @@ export interface RedriveRequest {
 
 export interface RedriveResult {
   readonly redriven: number;
-  /** Selected messages that have no queue to return to. They stay in the source. */
+  /** Selected messages whose queue is gone or can never take them. They stay in the source. */
   readonly skipped: number;
+  /** Some of the redriven messages are waiting for room in their destination. */
+  readonly isFull?: true;
   /** Absent once the redrive is complete. */
   readonly cursor?: RedriveCursor;
 }
@@ -58,7 +64,11 @@ export async function redriveQueue(
 ): Promise<RedriveResult> {
   const destinations = destinationFinder(components, name, request);
   if (request.to === name) throw invalid('to', 'to must name a queue other than the source');
-  if (request.to !== undefined && !(await destinations(undefined))) throw queueNotFound(request.to);
+  if (request.to !== undefined) {
+    const found = await destinations(undefined);
+    if (found === undefined) throw queueNotFound(request.to);
+    if (admissionOf(found.rules, 'redrive') === 'none') throw sessionOnly('redrive to', 'to');
+  }
   await requireLayout(components, 6, 'redrive');
   const { view } = await enforceQueue(components, name, 'all');
   const cursor = request.cursor ?? { rowsFrom: 0, from: view.first, end: view.next };
@@ -88,8 +98,9 @@ async function takeSteps(
       step.hasPlan &&
       (await forwardDead(components, queueReference(name), request.reached).catch(fail));
     if (progress === 'blocked' && redriven + skipped === 0) throw destinationFull(name);
-    if (progress !== 'blocked' && cursor.from >= cursor.end) return { redriven, skipped };
-    if (progress === 'blocked' || steps >= REQUEST_STEPS || components.clock.elapsedMs() >= endMs)
+    if (progress === 'blocked') return { redriven, skipped, cursor, isFull: true };
+    if (cursor.from >= cursor.end) return { redriven, skipped };
+    if (steps >= REQUEST_STEPS || components.clock.elapsedMs() >= endMs)
       return { redriven, skipped, cursor };
   }
 }
@@ -101,7 +112,21 @@ function destinationFull(queue: StreamName): LogError {
   );
 }
 
-type Destinations = (death: Death | undefined) => Promise<StreamDestination | undefined>;
+interface Destination extends StreamDestination {
+  readonly rules: QueueRules;
+}
+
+type Destinations = (death: Death | undefined) => Promise<Destination | undefined>;
+
+/** A message that can never enter its destination would hold up the outbox for good. */
+function accepts({ rules }: Destination, record: WireRecord): boolean {
+  const admission = admissionOf(rules, 'redrive');
+  if (admission !== 'within_limits') return admission === 'all';
+  return canEverHold(rules, {
+    bytes: recordBytes(revivedCopyOf(record)),
+    bodyBytes: record.body.length,
+  });
+}
 
 /** Authorizes and looks up each destination once. */
 function destinationFinder(
@@ -109,7 +134,7 @@ function destinationFinder(
   source: StreamName,
   { principal, to }: RedriveRequest,
 ): Destinations {
-  const known = new Map<string, StreamDestination | undefined>([[source, undefined]]);
+  const known = new Map<string, Destination | undefined>([[source, undefined]]);
   return async (death) => {
     // Returning a group's message to its stream would deliver it to every other group again.
     const name = to ?? (death?.group === undefined ? (death?.queue as StreamName) : undefined);
@@ -118,7 +143,7 @@ function destinationFinder(
       authorize(principal, 'write', name);
       await authorizeOwner(components, principal, name);
       const queue = await findQueue(components, name);
-      known.set(name, queue && { name, id: queue.streamId });
+      known.set(name, queue && { name, id: queue.streamId, rules: queueRulesOf(queue.definition) });
     }
     return known.get(name);
   };
@@ -129,7 +154,7 @@ interface StepRequest extends RedriveRequest {
   readonly destinations: Destinations;
 }
 
-interface Step extends Required<RedriveResult> {
+interface Step extends Required<Omit<RedriveResult, 'isFull'>> {
   /** The outbox has a plan to forward. */
   readonly hasPlan: boolean;
 }
@@ -156,7 +181,7 @@ async function openRedrive(
       const death = lastDeathOf(record);
       if (![undefined, death?.reason, death?.error].includes(reason)) return 'unselected';
       const found = await destinations(death);
-      return found ? [found] : 'skipped';
+      return found && accepts(found, record) ? [found] : 'skipped';
     },
   });
   const runs = runsOfRows(copies);

@@ -15,6 +15,7 @@ import {
   without,
 } from '../../core/groups/offset-runs.ts';
 import type { StreamId, StreamName } from '../../core/log/ids.ts';
+import type { Origin } from '../../core/queues/admission.ts';
 import { isQueueId } from '../../core/queues/queue.ts';
 import type { Components } from '../components.ts';
 import type { LoadedGroup } from '../groups/load-group.ts';
@@ -32,6 +33,10 @@ export interface Source extends LoadedGroup {
 
 interface Letter extends StoredMessage {
   readonly publishingId: number;
+}
+
+interface CopyAppend extends QueueAppend {
+  readonly origin: Origin;
 }
 
 export interface Unsent {
@@ -106,11 +111,12 @@ async function returnToSource(
 
 function appendOf(
   { clock }: Components,
-  { entry }: Source,
+  { entry, plan }: Source,
   { copy, letters }: { readonly copy: Omit<Copy, 'runs'>; readonly letters: readonly Letter[] },
-): QueueAppend {
+): CopyAppend {
   return {
     ...unnamedAppend(copy, letters, clock.nowMs()),
+    ...(plan.reason === 'redrive' && { origin: 'redrive' }),
     publisher: {
       name: deadLetterPublisher(entry.groupId),
       ids: letters.map(({ publishingId }) => publishingId),
@@ -122,9 +128,10 @@ export function unnamedAppend(
   { name, id }: Omit<Copy, 'runs'>,
   letters: readonly Pick<Letter, 'record' | 'jsonChecked'>[],
   timeMs: number,
-): QueueAppend {
+): CopyAppend {
   const records = letters.map(({ record }) => record);
   return {
+    origin: 'dead_letter',
     stream: name,
     ifStreamId: id,
     timeMs,
@@ -140,11 +147,11 @@ export function unnamedAppend(
 /** Returns how many leading messages the destination has now. */
 export async function sendCopy(
   components: Components,
-  append: QueueAppend,
+  { origin, ...append }: CopyAppend,
   reached: Set<StreamName>,
 ): Promise<number | 'gone'> {
   const { outcome, count, needsSweep } = isQueueId(append.ifStreamId)
-    ? await appendToQueue(components, append, { storesPrefix: true })
+    ? await appendToQueue(components, append, { origin, storesPrefix: true })
     : {
         outcome: await components.appends.submit(append),
         count: append.batch.count,

@@ -132,7 +132,10 @@ async function send(
     };
     const { outcome, count } =
       kind === 'queue'
-        ? await appendPublished(components, append, options)
+        ? await appendPublished(components, append, {
+            origin: 'publish',
+            storesPrefix: options.storesPrefix,
+          })
         : { outcome: await components.appends.submit(append), count: batch.count };
     if (options.storesPrefix && outcome.kind === 'reject' && outcome.code === 'too_many_messages')
       return await sendInHalves(components, sending, options);

@@ -129,6 +129,7 @@ export class SessionQueue {
       },
     };
     const { outcome, count } = await appendPublished(this.#components, append, {
+      origin: 'session',
       storesPrefix: true,
     });
     const code = outcome.kind === 'reject' && outcome.code;
@@ -158,9 +159,22 @@ export class SessionQueue {
     );
     // The name may now belong to the queue of a newer session.
     if (parseToken(claimed.token).groupId === queueGroupId(this.streamId))
-      return { ...claimed, messages };
+      return await this.#withoutInvalid({ ...claimed, messages });
     await this.settle({ ...claimed, messages }, []);
     throw queueNotFound(this.name);
+  }
+
+  /** A message without a topic would make the client disconnect every time, so it is dead-lettered. */
+  async #withoutInvalid(claimed: Claimed): Promise<Claimed | 'later'> {
+    const offsets = claimed.messages.flatMap(({ topic, offset }) => (topic ? [] : offset));
+    if (offsets.length === 0) return claimed;
+    await settleInQueue(this.#components, this.name, {
+      claim: claimed.token,
+      selection: { kind: 'offsets', offsets },
+      rejection: { kind: 'terminal', reason: 'invalid_topic' },
+    });
+    const messages = claimed.messages.filter(({ topic }) => topic);
+    return messages.length > 0 ? { ...claimed, messages } : 'later';
   }
 
   /** Returns the other messages to the queue. */

@@ -3,6 +3,7 @@
 import { isDefaultExchange } from '../../core/dead-letters/target.ts';
 import type { CommitOutcome } from '../../core/log/commit-batch.ts';
 import type { StreamId, StreamName } from '../../core/log/ids.ts';
+import { admissionOf, type Origin } from '../../core/queues/admission.ts';
 import { isStampedAhead } from '../../core/queues/arrivals.ts';
 import { queueRulesOf } from '../../core/queues/queue-settings.ts';
 import {
@@ -38,12 +39,14 @@ export interface QueueAppendResult {
 }
 
 export interface AppendOptions {
+  readonly origin: Origin;
   /** Stores the leading messages that fit, instead of all or none. */
   readonly storesPrefix?: boolean | undefined;
   /** Saves a read if the caller has just loaded the stream. */
   readonly stream?: QueueStream;
 }
 
+/** A queue that admits nothing of this origin counts as not found. */
 export async function appendToQueue(
   components: Components,
   append: QueueAppend,
@@ -52,10 +55,12 @@ export async function appendToQueue(
   const { stream: name, batch } = append;
   try {
     const stream = options.stream ?? (await loadQueueStream(components, name, append.ifStreamId));
+    const admission = admissionOf(queueRulesOf(stream.definition), options.origin);
+    if (admission === 'none') return notFound(batch);
     const expirationMs = shortestExpiration(batch);
     const rules = await prepareQueue(components, name, { stream, expirationMs });
     const limited =
-      isBounded(rules) && !rules.dropsHead
+      admission === 'within_limits'
         ? { ...append, capacity: await capacityOf(components, name, batch) }
         : append;
     const result = await submit(components, limited, options);
@@ -69,12 +74,12 @@ export async function appendToQueue(
     return { ...result, needsSweep, deadLettersRejected: rules.deadLettersRejected };
   } catch (error) {
     if (!isGone(error)) throw error;
-    return {
-      outcome: { kind: 'reject', code: 'stream_not_found' },
-      count: batch.count,
-      needsSweep: false,
-    };
+    return notFound(batch);
   }
+}
+
+function notFound({ count }: Batch): QueueAppendResult {
+  return { outcome: { kind: 'reject', code: 'stream_not_found' }, count, needsSweep: false };
 }
 
 async function submit({ appends }: Components, whole: Append, { storesPrefix }: AppendOptions) {

@@ -55,7 +55,7 @@ export async function publishToQueue(
     ...(publisher && { publisher }),
     ...(delays.length > 0 && { delays }),
   };
-  const { outcome } = await appendPublished(components, append, { stream });
+  const { outcome } = await appendPublished(components, append, { origin: 'publish', stream });
   if (outcome.kind === 'reject')
     throw outcome.code === 'stream_not_found'
       ? queueNotFound(queue)

@@ -40,9 +40,9 @@ export class LogError extends Error {
   }
 }
 
-export function sessionOnly(action: string): LogError {
+export function sessionOnly(action: string, field = 'type'): LogError {
   return invalid(
-    'type',
+    field,
     `cannot ${action} a queue of type mqtt, which belongs to an MQTT session; publish to or bind from the exchange mqtt.default`,
   );
 }

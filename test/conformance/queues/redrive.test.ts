@@ -179,3 +179,30 @@ timed('DL11: messages wait for a full destination', async ({ api }) => {
   expect(await dead.post('redrive', { cursor })).toEqual({ redriven: 0, skipped: 0 });
   expect(await q.texts()).toEqual(['b', 'c']);
 });
+
+test.for([
+  { max_length: 3 },
+  { max_length: 3, max_priority: 5 },
+  { max_length: 3, overflow: 'reject-publish-dlx' },
+  { max_length_bytes: 3, limits_apply_to: 'waiting' },
+])('DL11: a redrive into %j evicts nothing', async (limits, { api }) => {
+  const dead = await newQueue(api, 'dead');
+  const q = await newQueue(api, 'q', { ...limits, ...deadTo('dead') });
+  await q.publish('1', '2');
+  await dead.publish('a', 'b', 'c');
+  const { cursor, ...result } = await dead.post('redrive', { to: 'q' });
+  expect(result).toEqual({ redriven: 3, skipped: 0, destination_full: true });
+  expect([await q.texts(), await dead.texts()]).toEqual([['1', '2', 'a'], []]);
+  await q.post('get', { mode: 'remove', max: 2 });
+  await dead.post('redrive', { to: 'q', cursor });
+  expect([await q.texts(), await dead.texts()]).toEqual([['a', 'b', 'c'], []]);
+});
+
+test('DL11: a message that can never fit stays, and holds up no other', async ({ api }) => {
+  const large = 'x'.repeat(200);
+  const { dead, q } = await withDead(api, [large, 'small'], { max_length_bytes: 100 });
+  expect(await dead.post('redrive')).toEqual({ redriven: 1, skipped: 1 });
+  expect([await dead.texts(), await q.texts()]).toEqual([[large], ['small']]);
+  await newQueue(api, 'closed', { max_length: 0 });
+  expect(await dead.post('redrive', { to: 'closed' })).toEqual({ redriven: 0, skipped: 1 });
+});
