@@ -4,21 +4,27 @@
  */
 import { DELAYED_TYPE } from '../exchanges/exchange.ts';
 import { formatDuration } from '../log/duration.ts';
-import { FieldError, type Fields, isFields } from '../log/field-table.ts';
-import type { QueueSettings } from '../queues/queue-settings.ts';
+import { FieldError, type Fields, isFields, namesWhere } from '../log/field-table.ts';
+import { type AmqpRole, STREAM_FIELDS } from '../log/settings.ts';
+import { QUEUE_FIELDS, QUEUE_ONLY } from '../queues/queue-settings.ts';
 
-/** The argument for `message_ttl` is `x-message-ttl`, and so on. */
+function withRole(
+  table: Readonly<Record<string, { readonly roles: { readonly amqp: AmqpRole } }>>,
+  ...wanted: readonly AmqpRole[]
+): readonly string[] {
+  return namesWhere(table, ({ roles }) => wanted.includes(roles.amqp));
+}
+
+/** The settings of an existing resource that a declaration or a broker's export neither compares nor changes. */
+export const KEPT_SETTINGS = {
+  queue: withRole(QUEUE_FIELDS, 'initial', 'implied', 'none'),
+  stream: withRole(STREAM_FIELDS, 'none'),
+};
+
 const LIMITS = ['max_length', 'max_length_bytes'];
-const QUEUE_ONLY = [
-  'overflow',
-  'message_ttl',
-  'expires',
-  'delivery_limit',
-  'dead_letter_exchange',
-  'dead_letter_routing_key',
-  'single_active_consumer',
-  'max_priority',
-];
+const QUEUE_ARGUMENTS = withRole(QUEUE_FIELDS, 'argument');
+const INITIAL_ARGUMENTS = withRole(QUEUE_FIELDS, 'initial');
+const STREAM_ARGUMENTS = withRole(STREAM_FIELDS, 'argument');
 
 function argumentName(setting: string): string {
   return `x-${setting.replaceAll('_', '-')}`;
@@ -82,7 +88,7 @@ function deduplication(args: Arguments): Fields | undefined {
 export function streamFields(args: Arguments): Fields {
   args.get('x-queue-type');
   return {
-    ...args.settings([...LIMITS, ...QUEUE_ONLY, 'max_age']),
+    ...args.settings([...STREAM_ARGUMENTS, ...QUEUE_ONLY]),
     segment_max_bytes: args.get('x-stream-max-segment-size-bytes'),
     ...deduplication(args),
   };
@@ -92,17 +98,17 @@ export function queueFields(args: Arguments): Fields {
   const type = args.get('x-queue-type');
   return {
     ...(type !== 'classic' && type !== 'quorum' && { type }),
-    ...args.settings([...LIMITS, ...QUEUE_ONLY]),
+    ...args.settings(QUEUE_ARGUMENTS),
     ...deduplication(args),
   };
 }
 
-/** For a queue that the declaration creates. An existing queue can lack them, so even the unset ones are not compared. */
-export function impliedQueueFields(args: Arguments): Partial<Record<keyof QueueSettings, unknown>> {
+/** For a queue that the declaration creates. */
+export function impliedQueueFields(args: Arguments): Fields {
   return {
     limits_apply_to: 'waiting',
     count_deliveries: args.get('x-queue-type') === 'quorum' || undefined,
-    consumer_timeout: args.get('x-consumer-timeout'),
+    ...args.settings(INITIAL_ARGUMENTS),
   };
 }
 
@@ -133,7 +139,7 @@ export function declaredExchangeFields(given: unknown, args: Arguments): Fields 
 export function queueArguments(settings: Fields): Fields {
   const { max_age, segment_max_bytes } = settings;
   return withoutUnset({
-    ...argumentsFor([...LIMITS, ...QUEUE_ONLY, 'consumer_timeout'], settings),
+    ...argumentsFor([...QUEUE_ARGUMENTS, ...INITIAL_ARGUMENTS, ...STREAM_ARGUMENTS], settings),
     'x-max-age': typeof max_age === 'number' ? formatDuration(max_age) : null,
     'x-stream-max-segment-size-bytes': segment_max_bytes,
     ...deduplicationArguments(settings),

@@ -120,6 +120,23 @@ export function parseFields<Table extends FieldTable>(
   return withDefaults(table, parseDeclared(table, input, parent));
 }
 
+export function namesWhere<Row>(
+  table: Readonly<Record<string, Row>>,
+  test: (row: Row) => boolean,
+): readonly string[] {
+  return Object.entries(table).flatMap(([name, row]) => (test(row) ? name : []));
+}
+
+/** In the order of `names`, without undefined values. */
+export function pickFields<Value>(
+  fields: Readonly<Record<string, Value>>,
+  names: readonly string[],
+): Record<string, Value> {
+  return Object.fromEntries(
+    names.flatMap((name) => (fields[name] === undefined ? [] : [[name, fields[name]]])),
+  );
+}
+
 export function mapFields<Table extends FieldTable, Result>(
   table: Table,
   map: (field: Field, name: keyof Table & string) => Result,

@@ -1,16 +1,16 @@
 /**
- * Stream settings: their table, parser and defaults. Durations are normalized to ms and sizes to bytes, so `24h` equals
- * `1D` (SPEC Words). Queue settings are rejected by name (SPEC T16).
+ * Stream settings: their table and defaults. Durations are normalized to ms and sizes to bytes, so `24h` equals
+ * `1D` (SPEC Words).
  */
 
 import { type AppliedPolicy, withPolicy } from '../policies/applied-policy.ts';
 import { CACHE_SIZE_MAX, SMALL_CACHE_MAX } from './deduplication.ts';
 import type {
   DeclaredOf,
+  Field,
   Fields,
   FieldTable,
   FormattedSetting,
-  RejectedSetting,
   SettingDifference,
   ValuesOf,
 } from './field-table.ts';
@@ -23,9 +23,7 @@ import {
   formatValue,
   integerType,
   objectType,
-  parseDeclared,
   textType,
-  tryParse,
   withDefaults,
 } from './field-table.ts';
 import { CONSUMERS_PER_STREAM_DEFAULT, SEGMENT_BYTES_DEFAULT } from './limits.ts';
@@ -54,52 +52,73 @@ export const DEDUPLICATION_FIELDS = {
   },
 } satisfies FieldTable;
 
+/** How an AMQP declaration gives a setting. A redeclaration compares only the first two kinds (SPEC AM5). */
+export type AmqpRole =
+  | 'argument' // `x-message-ttl` for `message_ttl`, and so on
+  | 'translated' // by arguments with other names
+  | 'initial' // by its argument, but only to a new queue
+  | 'implied' // to a new queue, without being asked
+  | 'none';
+
+interface StreamField extends Field {
+  readonly roles: { readonly amqp: AmqpRole; readonly policy: 'user' | 'none' };
+}
+
 /** SPEC T1, T6, T8, C6. */
 export const STREAM_FIELDS = {
   max_age: {
     type: durationType({ min: 1 }, { caseSensitive: true }),
+    roles: { amqp: 'argument', policy: 'user' },
     description: 'Drops a segment once its last message is this old.',
   },
   max_length: {
     type: integerType({ min: 0 }),
+    roles: { amqp: 'argument', policy: 'user' },
     description: 'Drops the oldest segment whenever at least this many messages would remain.',
   },
   max_length_bytes: {
     type: integerType({ min: 0 }),
+    roles: { amqp: 'argument', policy: 'user' },
     description: 'Drops the oldest segment whenever at least this many logical bytes would remain.',
   },
   segment_max_bytes: {
     type: integerType({ min: 1 }),
     default: SEGMENT_BYTES_DEFAULT,
+    roles: { amqp: 'translated', policy: 'user' },
     description: 'A publish starts a new segment once the active one has this size.',
   },
   segment_max_age: {
     type: durationType({ min: 1 }),
+    roles: { amqp: 'none', policy: 'user' },
     description:
       'A publish starts a new segment once the active one is this old. If unset: a tenth of `max_age` (between `1s` and `1D`), or `1D` without `max_age`.',
   },
   allow_drop_past_committed: {
     type: flagType,
     default: false,
+    roles: { amqp: 'none', policy: 'none' },
     description: 'Lets retention drop messages that a group has not finished.',
   },
   consumer_limit: {
     type: integerType({ min: 1 }),
     default: CONSUMERS_PER_STREAM_DEFAULT,
+    roles: { amqp: 'none', policy: 'none' },
     description: 'Maximum number of stored offsets. The least recently updated are evicted.',
   },
   deduplication: {
     type: objectType(DEDUPLICATION_FIELDS),
+    roles: { amqp: 'translated', policy: 'none' },
     description:
       'Skips messages whose header value was seen recently, and counts them as duplicates.',
   },
   storage_class: {
     type: enumType(['standard', 'express']),
     default: 'standard',
+    roles: { amqp: 'none', policy: 'none' },
     description:
       'On AWS, `express` stores small publishes in DynamoDB first, which lowers their latency. No effect on the embedded store.',
   },
-} satisfies FieldTable;
+} satisfies Record<string, StreamField>;
 
 /** Settings with defaults applied. Null means no limit. */
 export interface EffectiveSettings extends ValuesOf<typeof STREAM_FIELDS> {
@@ -128,45 +147,9 @@ export interface QueueDefinition {
 
 export const SETTING_NAMES = Object.keys(STREAM_FIELDS) as readonly SettingName[];
 
-/** Queue settings, which do not apply to streams (SPEC T16). */
-const QUEUE_SETTINGS = new Set([
-  'dead_letter_exchange',
-  'dead_letter_routing_key',
-  'expires',
-  'delivery_limit',
-  'overflow',
-  'single_active_consumer',
-  'max_priority',
-  'message_ttl',
-  'exclusive',
-  'auto_delete',
-  'durable',
-]);
-
 const DAY_MS = 86_400_000;
 
 const SECOND_MS = 1_000;
-
-export type ParsedSettings =
-  | {
-      readonly kind: 'ok';
-      readonly settings: StreamSettings;
-      readonly reset: readonly SettingName[];
-    }
-  | RejectedSetting;
-
-/** `reset` lists the settings given as null, which revert to their defaults. */
-export function parseSettings(fields: Fields): ParsedSettings {
-  const field = Object.keys(fields).find((name) => QUEUE_SETTINGS.has(name));
-  if (field !== undefined) {
-    const reason = `${field} is a queue setting and does not apply to streams; remove it`;
-    return { kind: 'reject', code: 'invalid_setting', field, reason };
-  }
-  return tryParse(() => ({
-    settings: parseDeclared(STREAM_FIELDS, fields),
-    reset: SETTING_NAMES.filter((name) => fields[name] === null),
-  }));
-}
 
 /** A tenth of `max_age`, so that retention also shrinks low-volume streams (SPEC T6). */
 export function defaultSegmentMaxAgeMs(maxAgeMs: number | undefined): number {

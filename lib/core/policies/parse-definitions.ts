@@ -21,7 +21,7 @@ import {
 } from '../log/field-table.ts';
 import { type ParsedName, parseName, parseStreamName, type StreamName } from '../log/ids.ts';
 import { CONTROL_BODY_BYTES_MAX } from '../log/limits.ts';
-import { parseSettings } from '../log/settings.ts';
+import { parseSettings } from '../log/parse-settings.ts';
 import { QUEUE_GROUP } from '../queues/queue.ts';
 import { parseQueueSettings } from '../queues/queue-settings.ts';
 import { quote } from '../quote.ts';
@@ -251,7 +251,7 @@ class DefinitionsParser {
 
   #addQueue({ path, fields: { push, ...fields }, extras }: RawEntry, name: StreamName): void {
     const parse = (input: Fields) => unwrap(parseQueueSettings(input)).settings;
-    const implied = extras && { implied: { ...extras.implied, ...parse(extras.implied) } };
+    const implied = extras && { implied: parse(extras.implied) };
     this.result.queues.push({ path, name, settings: parse(fields), ...extras, ...implied });
     this.#addTarget({ path, source: { kind: 'queue', name }, name: QUEUE_GROUP }, push);
   }

@@ -1,9 +1,9 @@
 /** Parses policies and selects the ones that apply to a resource (SPEC POL1, POL2, POL4, POL7). */
-import { DEAD_LETTER_FIELDS } from '../dead-letters/target.ts';
 import { EXCHANGE_FIELDS } from '../exchanges/parse-exchange.ts';
 import {
   customType,
   enumType,
+  type Field,
   FieldError,
   type Fields,
   type FieldTable,
@@ -50,31 +50,19 @@ export interface Policy {
   readonly definition: Fields;
 }
 
-const {
-  max_length,
-  max_length_bytes,
-  message_ttl,
-  expires,
-  overflow,
-  delivery_limit,
-  consumer_timeout,
-  backoff,
-  lease,
-} = QUEUE_FIELDS;
-const { max_age, segment_max_bytes, segment_max_age } = STREAM_FIELDS;
-const OPERATOR_KEYS = { max_length, max_length_bytes, message_ttl, expires };
-const QUEUE_KEYS = {
-  ...OPERATOR_KEYS,
-  overflow,
-  delivery_limit,
-  consumer_timeout,
-  backoff,
-  lease,
-  ...DEAD_LETTER_FIELDS,
-};
+function keysOf(
+  table: Readonly<Record<string, Field & { readonly roles: { readonly policy: string } }>>,
+  role: 'operator' | 'user',
+): FieldTable {
+  return Object.fromEntries(Object.entries(table).filter(([, { roles }]) => roles.policy === role));
+}
+
+const OPERATOR_KEYS = keysOf(QUEUE_FIELDS, 'operator');
+const { max_length, max_length_bytes } = STREAM_FIELDS;
+/** Applied policies are compared as JSON, also by other releases, so existing keys must keep their order. */
 const KEYS_BY_RESOURCE: Record<'streams' | 'queues' | 'exchanges', FieldTable> = {
-  streams: { max_length, max_length_bytes, max_age, segment_max_bytes, segment_max_age },
-  queues: QUEUE_KEYS,
+  streams: { max_length, max_length_bytes, ...keysOf(STREAM_FIELDS, 'user') },
+  queues: { ...OPERATOR_KEYS, ...keysOf(QUEUE_FIELDS, 'user') },
   exchanges: {
     alternate_exchange: EXCHANGE_FIELDS.alternate_exchange,
     delayed_message: EXCHANGE_FIELDS.delayed,

@@ -11,121 +11,175 @@ import {
   type DeclaredOf,
   durationType,
   enumType,
+  type Field,
   type Fields,
-  type FieldTable,
   flagType,
   formatFields,
   integerType,
   invalidSetting,
+  namesWhere,
   parseDeclared,
+  pickFields,
   type RejectedSetting,
   type SettingDifference,
   tryParse,
   type ValuesOf,
   withDefaults,
 } from '../log/field-table.ts';
-import { type QueueDefinition, STREAM_FIELDS, type StreamSettings } from '../log/settings.ts';
+import {
+  type AmqpRole,
+  type QueueDefinition,
+  STREAM_FIELDS,
+  type StreamSettings,
+} from '../log/settings.ts';
 import { withPolicy } from '../policies/applied-policy.ts';
 import type { PushTarget } from '../push/target.ts';
 import { type ConsumerCapacity, PRIORITY_MAX, type QueueRules } from './queue-state.ts';
 
 const count = integerType({ min: 0 });
 
+interface QueueField extends Field {
+  readonly roles: {
+    readonly amqp: AmqpRole;
+    /** A setting of operator policies is also one of user policies. */
+    readonly policy: 'operator' | 'user' | 'none';
+    /** The table layout that it needs, or 1 for any (PROTOCOL R27). */
+    readonly layout: number;
+    readonly canChange: boolean;
+  };
+  /** If set, only this value needs the layout. */
+  readonly newerValue?: unknown;
+}
+
 export const QUEUE_FIELDS = {
   type: {
     type: enumType(['standard', 'priority', 'mqtt']),
     default: 'standard',
+    roles: { amqp: 'translated', policy: 'none', layout: 1, canChange: false },
     description:
       'A `priority` queue delivers higher `properties.priority` first. Implied by `max_priority`. An `mqtt` queue is created by an MQTT session. Cannot be changed.',
   },
   max_priority: {
     type: integerType({ min: 1, max: PRIORITY_MAX }),
+    roles: { amqp: 'argument', policy: 'none', layout: 1, canChange: false },
     description:
       'Higher priorities count as this one. Required for a priority queue. Cannot be changed.',
   },
   max_length: {
     type: count,
+    roles: { amqp: 'argument', policy: 'operator', layout: 1, canChange: true },
     description: 'Maximum number of messages. `limits_apply_to` says which ones count.',
   },
   max_length_bytes: {
     type: count,
+    roles: { amqp: 'argument', policy: 'operator', layout: 1, canChange: true },
     description: 'Maximum bytes of messages. `limits_apply_to` says which ones count.',
   },
   overflow: {
     type: enumType(['drop-head', 'reject-publish', 'reject-publish-dlx']),
     default: 'drop-head',
+    roles: { amqp: 'argument', policy: 'user', layout: 7, canChange: true },
+    newerValue: 'reject-publish-dlx',
     description:
       'Whether a full queue dead-letters its oldest waiting message of the lowest priority, rejects the publish, or rejects it and dead-letters the new message.',
   },
   limits_apply_to: {
     type: enumType(['all', 'waiting']),
     default: 'all',
+    roles: { amqp: 'implied', policy: 'none', layout: 7, canChange: true },
+    newerValue: 'waiting',
     description:
       'With `waiting`, length limits count neither unacknowledged messages nor headers and properties, and a message that a waiting consumer can take is neither dropped nor expired. Queues declared over AMQP or imported have it.',
   },
   message_ttl: {
     type: durationType({ min: 0 }, { caseSensitive: true }),
+    roles: { amqp: 'argument', policy: 'operator', layout: 1, canChange: true },
     description:
       'Dead-letters waiting messages of this age. A lower `properties.expiration` takes precedence.',
   },
   expires: {
     type: durationType({ min: 1 }, { caseSensitive: true }),
+    roles: { amqp: 'argument', policy: 'operator', layout: 1, canChange: true },
     description: 'Deletes the queue after this long without a receive, get or declaration.',
   },
   delivery_limit: {
     type: count,
+    roles: { amqp: 'argument', policy: 'user', layout: 1, canChange: true },
     description: 'Maximum number of redeliveries. The next requeue dead-letters the message.',
   },
   count_deliveries: {
     type: flagType,
     default: false,
+    roles: { amqp: 'implied', policy: 'none', layout: 7, canChange: true },
+    newerValue: true,
     description:
       'Adds `x-delivery-count` to redeliveries even without a `delivery_limit`. Queues declared as `quorum` have it.',
   },
   consumer_timeout: {
     type: durationType({ min: 1 }, { caseSensitive: true }),
+    roles: { amqp: 'initial', policy: 'user', layout: 7, canChange: true },
     description:
       'Closes the channel of an AMQP consumer that holds a message this long, which returns its messages.',
   },
   backoff: {
     type: GROUP_FIELDS.backoff.type,
+    roles: { amqp: 'none', policy: 'user', layout: 6, canChange: true },
     description:
       'The exponential delay before a nacked message is delivered again. Without it, there is none.',
   },
   lease: {
     ...GROUP_FIELDS.lease,
+    roles: { amqp: 'none', policy: 'user', layout: 6, canChange: true },
     description: 'The lease of a receive that names none, from `1s` to `12h`.',
   },
-  ...DEAD_LETTER_FIELDS,
-  deduplication: STREAM_FIELDS.deduplication,
-  storage_class: STREAM_FIELDS.storage_class,
+  dead_letter_exchange: {
+    ...DEAD_LETTER_FIELDS.dead_letter_exchange,
+    roles: { amqp: 'argument', policy: 'user', layout: 1, canChange: true },
+  },
+  dead_letter_routing_key: {
+    ...DEAD_LETTER_FIELDS.dead_letter_routing_key,
+    roles: { amqp: 'argument', policy: 'user', layout: 1, canChange: true },
+  },
+  deduplication: {
+    ...STREAM_FIELDS.deduplication,
+    roles: { amqp: 'translated', policy: 'none', layout: 1, canChange: true },
+  },
+  storage_class: {
+    ...STREAM_FIELDS.storage_class,
+    roles: { amqp: 'none', policy: 'none', layout: 1, canChange: true },
+  },
   single_active_consumer: {
     type: flagType,
     default: false,
+    roles: { amqp: 'argument', policy: 'none', layout: 1, canChange: true },
     description: 'Delivers only to the longest-standing member.',
   },
-} satisfies FieldTable;
+} satisfies Record<string, QueueField>;
 
-/** The first setting that a table layout below `layout` cannot hold, and the layout that it needs. */
-export function settingBeyond(
-  layout: number,
+const BY_LAYOUT = Object.entries<QueueField>(QUEUE_FIELDS).sort(
+  ([, a], [, b]) => b.roles.layout - a.roles.layout,
+);
+
+/** The table layout that can store every setting. */
+export const QUEUE_LAYOUT = Math.max(...BY_LAYOUT.map(([, { roles }]) => roles.layout));
+
+/** The setting that needs the highest table layout. A policy's keys can have hyphens. */
+export function newestSetting(
   settings: Fields,
-): { readonly field: string; readonly needed: number } | undefined {
-  const has = (field: string) => (settings[field] ?? undefined) !== undefined;
-  const needs = {
-    backoff: has('backoff') && 6,
-    lease: has('lease') && 6,
-    limits_apply_to: settings['limits_apply_to'] === 'waiting' && 7,
-    count_deliveries: settings['count_deliveries'] === true && 7,
-    consumer_timeout: (has('consumer_timeout') || has('consumer-timeout')) && 7,
-    overflow: settings['overflow'] === 'reject-publish-dlx' && 7,
-  };
-  const [field, needed] = Object.entries(needs).find(([, one]) => one && one > layout) ?? [];
-  return field && needed ? { field, needed } : undefined;
+): { readonly field: string; readonly layout: number } | undefined {
+  const found = BY_LAYOUT.find(([name, { newerValue }]) => {
+    const value = settings[name] ?? settings[name.replaceAll('_', '-')] ?? null;
+    return newerValue === undefined ? value !== null : value === newerValue;
+  });
+  return found && { field: found[0], layout: found[1].roles.layout };
 }
 
-/** AMQP and imports set these on the queues that they create, without being asked. */
-export const IMPLIED_SETTINGS = ['limits_apply_to', 'count_deliveries'] as const;
+export const IMPLIED_SETTINGS = namesWhere(QUEUE_FIELDS, ({ roles }) => roles.amqp === 'implied');
+export const IMMUTABLE_SETTINGS = namesWhere(QUEUE_FIELDS, ({ roles }) => !roles.canChange);
+/** These are an error on a stream (SPEC T16). */
+export const QUEUE_ONLY = namesWhere(QUEUE_FIELDS, ({ roles }) => roles.amqp === 'argument').filter(
+  (name) => !(name in STREAM_FIELDS),
+);
 
 export type QueueSettings = DeclaredOf<typeof QUEUE_FIELDS>;
 export type EffectiveQueueSettings = ValuesOf<typeof QUEUE_FIELDS>;
@@ -171,14 +225,18 @@ export function effectiveQueueSettings({
   return withDefaults(QUEUE_FIELDS, withPolicy(declared, policy));
 }
 
-/** An explicit default equals an omitted field, and an omitted implied setting equals any value (SPEC T17). */
+/**
+ * An explicit default equals an omitted field, and an omitted implied setting equals any value (SPEC T17). A setting
+ * that cannot be changed is reported before any other.
+ */
 export function queueDifference(
   requested: Fields,
   existing: Fields,
+  names: readonly string[] = [...IMMUTABLE_SETTINGS, ...Object.keys(QUEUE_FIELDS)],
 ): SettingDifference | undefined {
   const format = (declared: Fields) =>
-    formatFields(QUEUE_FIELDS, withDefaults(QUEUE_FIELDS, declared));
-  const implied = Object.fromEntries(IMPLIED_SETTINGS.map((name) => [name, existing[name]]));
+    pickFields(formatFields(QUEUE_FIELDS, withDefaults(QUEUE_FIELDS, declared)), names);
+  const implied = pickFields(existing, IMPLIED_SETTINGS);
   return compareFields(format({ ...implied, ...requested }), format(existing));
 }
 

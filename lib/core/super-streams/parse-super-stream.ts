@@ -2,7 +2,7 @@
 
 import { routingKeyError } from '../exchanges/binding.ts';
 import type { Fields, RejectedSetting } from '../log/field-table.ts';
-import { parseSettings } from '../log/settings.ts';
+import { parseSettings } from '../log/parse-settings.ts';
 import { quote } from '../quote.ts';
 import {
   PARTITIONS_MAX,

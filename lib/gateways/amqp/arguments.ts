@@ -18,9 +18,10 @@ import {
   type ParsedName,
   parseConsumerName,
 } from '../../core/log/ids.ts';
+import { parseSettings } from '../../core/log/parse-settings.ts';
 import type { Position } from '../../core/log/position.ts';
 import { parsePosition } from '../../core/log/position-syntax.ts';
-import { parseSettings, type StreamSettings } from '../../core/log/settings.ts';
+import type { StreamSettings } from '../../core/log/settings.ts';
 import { parseQueueSettings } from '../../core/queues/queue-settings.ts';
 import type { QueueDeclaration } from '../../services/queues/manage-queue.ts';
 import { scanFields } from '../../wire/json-text.ts';
@@ -89,7 +90,7 @@ export function streamSettings(
 export function queueSettings(args: Fields): Pick<QueueDeclaration, 'settings' | 'implied'> {
   const parse = (fields: Fields) => accepted(parseQueueSettings(fields)).settings;
   const implied = read(args, impliedQueueFields);
-  return { settings: parse(read(args, queueFields)), implied: { ...implied, ...parse(implied) } };
+  return { settings: parse(read(args, queueFields)), implied: parse(implied) };
 }
 
 export function consumerPriority(method: Method<'basic.consume'>): number {

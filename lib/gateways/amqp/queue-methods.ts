@@ -1,6 +1,7 @@
 /** The methods of a channel that name a queue, which may be a stream (SPEC AM3, AM5-AM7). */
 
 import { hasScopeOn, permits, type ResourceGrant } from '../../core/access/permission.ts';
+import { KEPT_SETTINGS } from '../../core/amqp/declarations.ts';
 import { compareFields } from '../../core/log/field-table.ts';
 import { parseQueueName, parseStreamName, type StreamName } from '../../core/log/ids.ts';
 import type { StreamSettings } from '../../core/log/settings.ts';
@@ -254,7 +255,7 @@ export class QueueMethods {
       const message = `x-max-age ${maxAge} means ${maxAge} milliseconds; ${fix}`;
       telemetry.warn('duration_in_milliseconds', { stream: name, message });
     }
-    await declareStream(components, name, settings);
+    await declareStream(components, name, { ...settings, kept: KEPT_SETTINGS.stream });
   }
 
   #requireSameFlags(queue: QueueEntry, method: Method<'queue.declare'>): void {

@@ -2,7 +2,7 @@
 
 import * as z from 'zod';
 import { FENCING_TOKEN_BYTES_MAX } from '../../core/log/limits.ts';
-import { parseSettings } from '../../core/log/settings.ts';
+import { parseSettings } from '../../core/log/parse-settings.ts';
 import { listReadable } from '../../services/access/readable-lists.ts';
 import { streamNotFound } from '../../services/shared/log-error.ts';
 import {

@@ -16,7 +16,7 @@ import { applyQueueSettings } from '../queues/manage-queue.ts';
 import { watchQueue } from '../queues/sweep-queue.ts';
 import { inWaves } from '../shared/in-waves.ts';
 import { afterWrite, LogError } from '../shared/log-error.ts';
-import { requireLayout, requireRetryLayout } from '../shared/require-layout.ts';
+import { requireLayout, requireSettingsLayout } from '../shared/require-layout.ts';
 import { retryOnConflict } from '../shared/retry-on-conflict.ts';
 import { isSamePolicy, loadMatcher, matchedSettings } from './match-policies.ts';
 
@@ -76,7 +76,7 @@ export async function requirePolicyLayout(
   policies: readonly Policy[],
 ): Promise<void> {
   for (const policy of policies) {
-    await requireRetryLayout(components, policy.definition);
+    await requireSettingsLayout(components, policy.definition);
     const field = newerField(policy);
     if (field) await requireLayout(components, 7, field);
   }

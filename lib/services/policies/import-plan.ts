@@ -1,10 +1,11 @@
 /** Compares the entries of an import with the existing resources, and plans a step for each difference (SPEC POL7). */
 
 import { ANYONE } from '../../core/access/permission.ts';
+import { KEPT_SETTINGS } from '../../core/amqp/declarations.ts';
 import { type BindingName, bindingError, bindingName } from '../../core/exchanges/binding.ts';
 import type { ExchangeName, ExchangeSettings } from '../../core/exchanges/exchange.ts';
 import { exchangeDifference, exchangeFields } from '../../core/exchanges/parse-exchange.ts';
-import { compareFields, type SettingDifference } from '../../core/log/field-table.ts';
+import { pickFields, type SettingDifference } from '../../core/log/field-table.ts';
 import { firstDifference, SETTING_NAMES, STREAM_FIELDS } from '../../core/log/settings.ts';
 import {
   bindingDifference,
@@ -22,7 +23,12 @@ import { ENTRIES_MAX } from '../../core/policies/parse-definitions.ts';
 import type { Policy } from '../../core/policies/policy.ts';
 import type { TargetDefinition } from '../../core/policies/target-definition.ts';
 import { TARGETS_PER_STREAM_MAX } from '../../core/push/parse-target.ts';
-import { IMPLIED_SETTINGS, QUEUE_FIELDS } from '../../core/queues/queue-settings.ts';
+import {
+  IMMUTABLE_SETTINGS,
+  IMPLIED_SETTINGS,
+  QUEUE_FIELDS,
+  queueDifference,
+} from '../../core/queues/queue-settings.ts';
 import { quote } from '../../core/quote.ts';
 import { superStreamFields } from '../../core/super-streams/parse-super-stream.ts';
 import {
@@ -189,9 +195,12 @@ export class ImportPlan {
     };
   }
 
-  #stream({ path, name, settings }: Definitions['streams'][number]): Step | undefined {
+  #stream({ path, name, settings: given }: Definitions['streams'][number]): Step | undefined {
     this.#reserve(path, name, 'stream');
     const before = this.#streams.get(name);
+    const kept =
+      this.#options.origin && before && pickFields(before.settings, KEPT_SETTINGS.stream);
+    const settings = { ...kept, ...given };
     if (before?.superStream) return requireSame(path, firstDifference(settings, before.settings));
     return {
       changes: difference('streams', name, [
@@ -213,28 +222,17 @@ export class ImportPlan {
     const existing = this.#streams.get(name)?.settings.queue;
     const before = existing?.declared;
     const source = before ?? (origin?.hasLayout7 ? implied : undefined);
-    const kept = (implied ? Object.keys(implied) : IMPLIED_SETTINGS).map((one) => [
-      one,
-      source?.[one],
-    ]);
-    const settings = {
-      ...Object.fromEntries(kept.filter(([, value]) => value !== undefined)),
-      ...entry.settings,
-    };
+    const kept = pickFields(source ?? {}, implied ? KEPT_SETTINGS.queue : IMPLIED_SETTINGS);
+    const settings = { ...kept, ...entry.settings };
     for (const reason of queueDifferences(
       entry,
       { ...existing, declared: settings },
       existing !== undefined,
     ))
       this.#list(path, reason);
+    // Reports `max_priority` rather than the `type` that it implies.
     if (before)
-      requireSame(
-        path,
-        compareFields(
-          { max_priority: settings.max_priority },
-          { max_priority: before['max_priority'] },
-        ),
-      );
+      requireSame(path, queueDifference(settings, before, IMMUTABLE_SETTINGS.toReversed()));
     return {
       changes: difference('queues', name, [
         before && declaredFields(QUEUE_FIELDS, before),

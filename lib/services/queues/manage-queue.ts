@@ -2,6 +2,7 @@
 
 import { HIDDEN_NAME, hiddenSettings } from '../../core/access/hidden-names.ts';
 import type { Principal } from '../../core/access/permission.ts';
+import { KEPT_SETTINGS } from '../../core/amqp/declarations.ts';
 import { plannedRuns } from '../../core/dead-letters/outbox.ts';
 import type { DeadLetterTarget } from '../../core/dead-letters/target.ts';
 import { rowOffset, runsOfRows } from '../../core/groups/delivery-row.ts';
@@ -11,13 +12,16 @@ import { presentMembers } from '../../core/groups/group-state.ts';
 import { allViews } from '../../core/groups/group-view.ts';
 import { countOf } from '../../core/groups/offset-runs.ts';
 import { PARKED_PAGE } from '../../core/groups/plan-parking.ts';
-import type { Fields } from '../../core/log/field-table.ts';
+import { type Fields, pickFields } from '../../core/log/field-table.ts';
 import type { StreamName } from '../../core/log/ids.ts';
 import { queueKind } from '../../core/policies/policy.ts';
 import { depthOf, readyCount } from '../../core/queues/plan-sweep.ts';
 import { queueId } from '../../core/queues/queue.ts';
 import {
   groupSettingsOf,
+  IMMUTABLE_SETTINGS,
+  newestSetting,
+  QUEUE_LAYOUT,
   type QueueSettings,
   queueDifference,
   streamSettingsOf,
@@ -38,7 +42,7 @@ import {
   sessionOnly,
   wrongKind,
 } from '../shared/log-error.ts';
-import { requireRetryLayout } from '../shared/require-layout.ts';
+import { requireSettingsLayout } from '../shared/require-layout.ts';
 import { retryOnConflict } from '../shared/retry-on-conflict.ts';
 import { rejectReserved, scalarOf } from '../streams/declare-stream.ts';
 import { loadQueueStream } from '../streams/load-stream.ts';
@@ -77,7 +81,7 @@ export interface QueueDeclaration {
   readonly principal: Principal;
   /** If undefined, an existing queue is accepted with any settings. */
   readonly settings: QueueSettings | undefined;
-  /** Parsed settings for a new queue, if the table can store them. An existing queue can differ in any of these fields. */
+  /** Marks a declaration over AMQP (SPEC AM5). A new queue gets these parsed settings, if the table can store them. */
   readonly implied?: Fields;
   /** Stored only if the queue is created. */
   readonly gateway?: Fields;
@@ -91,7 +95,7 @@ export async function declareQueue(
   const { catalog, clock, random } = components;
   authorizeDeadLetters(principal, name, targetOf(settings ?? {}));
   if (settings?.type === 'mqtt') throw sessionOnly('declare');
-  await requireRetryLayout(components, settings ?? {});
+  await requireSettingsLayout(components, settings ?? {});
   const added = await storableSettings(components, implied);
   return await retryOnConflict('queue', async () => {
     const existing = await catalog.load(name);
@@ -123,8 +127,8 @@ async function storableSettings(
   { layout }: Components,
   implied: Fields | undefined,
 ): Promise<Fields> {
-  if (implied === undefined || !(await layout.writable(7))) return {};
-  return Object.fromEntries(Object.entries(implied).filter(([, value]) => value !== undefined));
+  const needed = implied && newestSetting(implied)?.layout;
+  return needed && (await layout.writable(needed)) ? implied : {};
 }
 
 function targetOf(declared: Fields): DeadLetterTarget | undefined {
@@ -147,11 +151,11 @@ const NO_MESSAGES = {
 
 function requireSameQueue(
   { name, settings: { queue } }: StreamEntry,
-  { principal, settings: requested, implied = {} }: QueueDeclaration,
+  { principal, settings: requested, implied }: QueueDeclaration,
 ): void {
   if (queue?.is_deleted) return;
   if (queue === undefined) throw wrongKind(name, 'stream', 'name_taken');
-  const kept = Object.fromEntries(Object.keys(implied).map((one) => [one, queue.declared[one]]));
+  const kept = implied && pickFields(queue.declared, KEPT_SETTINGS.queue);
   const difference = requested && queueDifference({ ...kept, ...requested }, queue.declared);
   if (difference === undefined) return;
   const { field } = difference;
@@ -160,13 +164,10 @@ function requireSameQueue(
   const actual = isHidden ? HIDDEN_NAME : scalarOf(difference.actual);
   const problem = `the queue already exists with ${field} ${actual}, not ${expected}`;
   const options = { code: 'settings_mismatch', details: { field, expected, actual } } as const;
-  throw IMMUTABLE_FIELDS.includes(field)
+  throw IMMUTABLE_SETTINGS.includes(field)
     ? new LogError(`${problem}; delete it first or choose another name`, options)
     : new LogError(problem, { ...options, hint: 'change it with PATCH' });
 }
-
-/** They come first in the field table, so a difference in them is reported before any other. */
-const IMMUTABLE_FIELDS = ['type', 'max_priority'];
 
 export interface QueueChange {
   /** The caller has authorized it for the queue itself. */
@@ -180,16 +181,16 @@ export async function changeQueue(
   { principal, change }: QueueChange,
 ): Promise<QueueDescription> {
   await watchQueue(components, name);
-  if (!(await components.layout.writable(7))) {
+  if (!(await components.layout.writable(QUEUE_LAYOUT))) {
     const before = await findQueue(components, name);
-    await requireRetryLayout(components, before ? change(before.definition.declared) : {});
+    await requireSettingsLayout(components, before ? change(before.definition.declared) : {});
   }
   const match = await loadMatcher(components);
   await updateDefinition(components, name, (before) => {
     const declared = change(before.declared);
     authorizeNewDeadLetters(principal, name, [targetOf(before.declared), targetOf(declared)]);
     const { field = '' } = queueDifference(declared, before.declared) ?? {};
-    if (IMMUTABLE_FIELDS.includes(field))
+    if (IMMUTABLE_SETTINGS.includes(field))
       throw new LogError(`${field} cannot be changed; declare another queue`, {
         code: 'invalid_setting',
         details: { field },

@@ -1,6 +1,6 @@
 /** Refuses a feature whose stored structures an older build on the same table would misread (PROTOCOL R27). */
 import type { Fields } from '../../core/log/field-table.ts';
-import { settingBeyond } from '../../core/queues/queue-settings.ts';
+import { newestSetting } from '../../core/queues/queue-settings.ts';
 import type { StorePorts } from '../../ports/store-ports.ts';
 import { LogError } from './log-error.ts';
 
@@ -28,12 +28,10 @@ export async function requireLayout(
 }
 
 /** For the settings of a queue, or the definition of a policy. */
-export async function requireRetryLayout(
+export async function requireSettingsLayout(
   ports: Pick<StorePorts, 'layout'>,
   settings: Fields,
 ): Promise<void> {
-  for (const layout of [6, 5]) {
-    const found = settingBeyond(layout, settings);
-    if (found) return await requireLayout(ports, found.needed, found.field);
-  }
+  const newest = newestSetting(settings);
+  if (newest) await requireLayout(ports, newest.layout, newest.field);
 }

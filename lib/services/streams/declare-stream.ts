@@ -1,6 +1,6 @@
 /** Creates a stream, or verifies that it exists with the requested settings (SPEC T13, T17). */
 
-import type { FormattedSetting } from '../../core/log/field-table.ts';
+import { type FormattedSetting, pickFields } from '../../core/log/field-table.ts';
 import { type StreamName, streamId } from '../../core/log/ids.ts';
 import { firstDifference, type StreamSettings } from '../../core/log/settings.ts';
 import type { StreamEntry } from '../../ports/catalog.ts';
@@ -15,24 +15,26 @@ export interface Declaration {
   readonly description: StreamDescription;
 }
 
-/** If `requested` is undefined, an existing stream is accepted with any settings. */
+/** An existing stream may differ in the `kept` settings, or in all if `requested` is undefined. */
 export async function declareStream(
   components: Components,
   name: StreamName,
-  requested: StreamSettings | undefined,
+  requested: (StreamSettings & { readonly kept?: readonly string[] }) | undefined,
 ): Promise<Declaration> {
   const { catalog, clock, random } = components;
+  const { kept = [], ...settings } = requested ?? {};
   return await retryOnConflict('stream', async () => {
     const existing = await catalog.load(name);
     if (existing?.settings.queue) throw wrongKind(name, 'queue', 'name_taken');
     if (existing !== undefined) {
-      if (requested !== undefined) requireSameSettings(requested, existing);
+      if (requested !== undefined)
+        requireSameSettings({ ...settings, ...pickFields(existing.settings, kept) }, existing);
       return { created: false, description: await describeStream(components, name) };
     }
     const created = await createWithPolicy(components, {
       name,
       streamId: streamId(random.hex128()),
-      settings: requested ?? {},
+      settings,
       createdMs: clock.nowMs(),
     });
     if (created) return { created, description: await describeStream(components, name) };

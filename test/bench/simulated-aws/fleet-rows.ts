@@ -1,7 +1,7 @@
 /** Rows for separate function instances, each serving one request at a time. They run in virtual time, so load on the machine does not affect them. */
 
 import { ANYONE } from '../../../lib/core/access/permission.ts';
-import { parseSettings } from '../../../lib/core/log/settings.ts';
+import { parseSettings } from '../../../lib/core/log/parse-settings.ts';
 import { StoreError } from '../../../lib/ports/store-error.ts';
 import { AWS_PRICES } from '../../../lib/programs/cost/prices.ts';
 import { COMPUTING_MS } from '../../../lib/programs/cost/varve-bill.ts';

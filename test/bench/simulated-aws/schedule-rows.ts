@@ -2,7 +2,7 @@
 import { tailKey } from '../../../lib/aws/shared/table-key.ts';
 import { decodeTail } from '../../../lib/aws/streams/tail-item.ts';
 import { ANYONE } from '../../../lib/core/access/permission.ts';
-import { parseSettings } from '../../../lib/core/log/settings.ts';
+import { parseSettings } from '../../../lib/core/log/parse-settings.ts';
 import { publishMessages } from '../../../lib/services/publish/publish-messages.ts';
 import { receiveFromQueue, settleInQueue } from '../../../lib/services/queues/consume-queue.ts';
 import { changeQueue, declareQueue } from '../../../lib/services/queues/manage-queue.ts';

@@ -1,12 +1,12 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
+import { parseSettings } from '../../../lib/core/log/parse-settings.ts';
 import {
   applyChange,
   defaultSegmentMaxAgeMs,
   effectiveSettings,
   firstDifference,
   formatSetting,
-  parseSettings,
   SETTING_NAMES,
   type SettingName,
   type SettingValue,

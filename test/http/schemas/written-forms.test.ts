@@ -5,8 +5,8 @@ import { parseFilter, parseMatch } from '../../../lib/core/filter/parse-filter.t
 import { parseDuration } from '../../../lib/core/log/duration.ts';
 import { parseConsumerName, parseStreamName } from '../../../lib/core/log/ids.ts';
 import { parseInstant } from '../../../lib/core/log/instant.ts';
+import { parseSettings } from '../../../lib/core/log/parse-settings.ts';
 import { parsePosition } from '../../../lib/core/log/position-syntax.ts';
-import { parseSettings } from '../../../lib/core/log/settings.ts';
 import {
   FILTER_FORMS,
   FILTER_TEXT_FORMS,
