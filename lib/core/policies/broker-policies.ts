@@ -1,16 +1,18 @@
 /** Gives a broker's policies the reach that they had there, and finds the results that still differ (SPEC POL13). */
 
 import { meansNone } from '../amqp/declarations.ts';
-import { compareFields, type Fields, invalidSetting, isFields } from '../log/field-table.ts';
+import { compareFields, type Fields, isFields } from '../log/field-table.ts';
 import type { Broker, Definitions, Skip, Unsupported } from './definitions.ts';
 import { patternError } from './pattern.ts';
 import {
   compilePolicies,
+  isPolicy,
   POLICY_KEYS,
+  type Policy,
   type PolicyKind,
   type PolicyMatcher,
-  PRIORITIES,
   queueKind,
+  type ResourceKind,
   settingName,
 } from './policy.ts';
 
@@ -100,26 +102,21 @@ export function brokerPolicy(
   const translated = { apply_to: applyToOf(targets), definition: Object.fromEntries(settings) };
   return {
     ...policy,
-    fields: { name, pattern, priority: Number.isInteger(priority) ? 0 : priority, ...translated },
+    fields: {
+      name,
+      pattern,
+      priority: Number.isInteger(priority) ? safeInteger(policy.priority) : priority,
+      ...translated,
+    },
   };
 }
 
-/** RabbitMQ's priorities have no bounds. Moves them into Varve's, in the same order and as little as possible. */
-function fittedPriorities(all: readonly BrokerPolicy[]): ReadonlyMap<number, number> {
-  const ascending = [...new Set(all.map(({ priority }) => priority))].sort((a, b) => a - b);
-  const count = PRIORITIES.max - PRIORITIES.min + 1;
-  if (ascending.length > count)
-    throw invalidSetting('policies', `can have at most ${count} different priorities`);
-  let last = PRIORITIES.min - 1;
-  return new Map(
-    ascending.map((priority, at) => {
-      last = Math.min(Math.max(priority, last + 1), PRIORITIES.max - (ascending.length - 1 - at));
-      return [priority, last];
-    }),
-  );
+/** RabbitMQ's priorities have no bounds. */
+function safeInteger(value: number): number {
+  return Math.min(Math.max(value, Number.MIN_SAFE_INTEGER), Number.MAX_SAFE_INTEGER);
 }
 
-/** Sets the priorities. A policy that is left out no longer hides those below it, so they lose its kinds of resources. */
+/** A policy that is left out no longer hides those below it, so they lose its kinds of resources. */
 export function rankedPolicies(
   { policies, unsupported }: Definitions,
   all: readonly BrokerPolicy[],
@@ -128,7 +125,6 @@ export function rankedPolicies(
   for (const one of all.filter(({ fields }) => !fields).sort((a, b) => a.priority - b.priority))
     for (const target of one.targets) hiding.set(`${one.kind} ${target}`, one);
   const imported = all.filter(({ fields }) => fields);
-  const fitted = fittedPriorities(imported);
   return policies.flatMap((policy, at) => {
     const { path = '', targets = [], priority = 0 } = imported[at] ?? {};
     const above = (target: string) => {
@@ -144,8 +140,50 @@ export function rankedPolicies(
         reason: `it is ${result}, because it would take the place of ${cause}; correct that policy and import again`,
       });
     if (kept.length === 0) return [];
-    return { ...policy, apply_to: applyToOf(kept), priority: fitted.get(priority) ?? 0 };
+    return { ...policy, apply_to: applyToOf(kept) };
   });
+}
+
+/**
+ * The stored policies whose order against the added ones is unknown. Release 0.2 moved a broker's priorities into the
+ * range from -128 to 127, so each of an unbroken run from either end can stand for one further out.
+ */
+export function unorderedPolicies(
+  stored: readonly Policy[],
+  added: readonly Policy[],
+): readonly Policy[] {
+  const used = new Set(stored.map(({ priority }) => priority));
+  let [low, high] = [-128, 127];
+  while (used.has(low)) low++;
+  while (used.has(high)) high--;
+  const moved = added.filter((one) => stored.find(isPolicy(one))?.priority !== one.priority);
+  const isPassed = ({ kind, priority }: Policy) =>
+    moved.some((one) => one.kind === kind && (one.priority - priority) * priority >= 0);
+  return stored
+    .filter(
+      ({ priority }) =>
+        (priority >= -128 && priority < low) || (priority > high && priority <= 127),
+    )
+    .filter((one) => !added.some(isPolicy(one)) && isPassed(one));
+}
+
+/** The first resource whose settings depend on the place of the `unordered` policies among `all`. Yields after each. */
+export function* dependentResource(
+  all: readonly Policy[],
+  unordered: readonly Policy[],
+  resources: readonly { readonly kind: ResourceKind; readonly name: string }[],
+): Generator<void, string | undefined> {
+  const asStored = yield* compilePolicies(all);
+  const outermost = yield* compilePolicies(
+    all.map((one) =>
+      unordered.includes(one) ? { ...one, priority: one.priority * 2 ** 53 } : one,
+    ),
+  );
+  for (const { kind, name } of resources) {
+    if (compareFields(valuesOf(asStored(kind, name)), valuesOf(outermost(kind, name)))) return name;
+    yield;
+  }
+  return undefined;
 }
 
 type Applied = ReturnType<PolicyMatcher>;

@@ -50,6 +50,13 @@ export interface Policy {
   readonly definition: Fields;
 }
 
+export function isPolicy({
+  kind,
+  name,
+}: Pick<Policy, 'kind' | 'name'>): (other: Policy) => boolean {
+  return (other) => other.kind === kind && other.name === name;
+}
+
 function keysOf(
   table: Readonly<Record<string, Field & { readonly roles: { readonly policy: string } }>>,
   role: 'operator' | 'user',
@@ -72,8 +79,6 @@ export const POLICY_KEYS: Record<PolicyKind, FieldTable> = {
   policy: Object.assign({}, ...Object.values(KEYS_BY_RESOURCE)),
   operator: OPERATOR_KEYS,
 };
-
-export const PRIORITIES = { min: -128, max: 127 };
 
 export const POLICY_FIELDS = {
   pattern: {
@@ -98,7 +103,7 @@ export const POLICY_FIELDS = {
       'The kinds of resources to match, separated by commas. `quorum_queues` are those with `count_deliveries`, and `classic_queues` the others.',
   },
   priority: {
-    type: integerType(PRIORITIES),
+    type: integerType({ min: Number.MIN_SAFE_INTEGER }),
     default: 0,
     description:
       'Of the matching policies, only the one with the highest priority applies; on a tie, the first by name.',

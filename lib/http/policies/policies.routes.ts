@@ -2,6 +2,7 @@
 import * as z from 'zod';
 import { tryParse } from '../../core/log/field-table.ts';
 import {
+  isPolicy,
   POLICY_FIELDS,
   POLICY_KEYS,
   POLICY_TARGETS,
@@ -10,7 +11,6 @@ import {
 } from '../../core/policies/policy.ts';
 import {
   changePolicies,
-  isPolicy,
   progressOf,
   withPolicies,
 } from '../../services/policies/change-policies.ts';

@@ -4,7 +4,12 @@
  */
 
 import { patternCost, TOTAL_COST_MAX } from '../../core/policies/pattern-cost.ts';
-import { newerField, type Policy, type PolicyMatcher } from '../../core/policies/policy.ts';
+import {
+  isPolicy,
+  newerField,
+  type Policy,
+  type PolicyMatcher,
+} from '../../core/policies/policy.ts';
 import type { StreamEntry } from '../../ports/catalog.ts';
 import type { ExchangeEntry } from '../../ports/exchanges.ts';
 import type { Maintenance } from '../../ports/maintenance.ts';
@@ -36,13 +41,6 @@ export interface RolloutProgress extends Pick<Rollout, 'checked' | 'changed'> {
 export function progressOf({ rollout }: PolicyDocument): RolloutProgress {
   const { checked, changed } = rollout ?? START;
   return { complete: rollout === undefined || rollout.verify_at !== undefined, checked, changed };
-}
-
-export function isPolicy({
-  kind,
-  name,
-}: Pick<Policy, 'kind' | 'name'>): (other: Policy) => boolean {
-  return (other) => other.kind === kind && other.name === name;
 }
 
 /** Adds or replaces policies. Throws if they would not fit. */

@@ -13,6 +13,7 @@ import {
   type Origin,
   queueDifferences,
 } from '../../core/policies/broker-differences.ts';
+import { dependentResource, unorderedPolicies } from '../../core/policies/broker-policies.ts';
 import type {
   BindingDefinition,
   Definitions,
@@ -20,7 +21,7 @@ import type {
 } from '../../core/policies/definitions.ts';
 import type { GroupDefinition } from '../../core/policies/group-definition.ts';
 import { ENTRIES_MAX } from '../../core/policies/parse-definitions.ts';
-import type { Policy } from '../../core/policies/policy.ts';
+import { isPolicy, type Policy, queueKind } from '../../core/policies/policy.ts';
 import type { TargetDefinition } from '../../core/policies/target-definition.ts';
 import { TARGETS_PER_STREAM_MAX } from '../../core/push/parse-target.ts';
 import {
@@ -52,7 +53,7 @@ import { invalid, LogError } from '../shared/log-error.ts';
 import { changeStream } from '../streams/change-stream.ts';
 import { declareStream, scalarOf } from '../streams/declare-stream.ts';
 import { declareSuperStream } from '../super-streams/super-streams.ts';
-import { changePolicies, isPolicy, requirePolicyLayout, withPolicies } from './change-policies.ts';
+import { changePolicies, requirePolicyLayout, withPolicies } from './change-policies.ts';
 import { declaredFields, type loadInventory, policyFields } from './export-definitions.ts';
 import { groupStep } from './import-groups.ts';
 import { difference, type Step } from './import-step.ts';
@@ -139,6 +140,7 @@ export class ImportPlan {
   /** Throws at the first item that is impossible. */
   *add(items: readonly Item[]): Generator<void, void> {
     for (const item of items) {
+      if (item.kind === 'policies' && this.#options.origin) yield* this.#checkOrder(item.entry);
       const step = this.#stepFor(item);
       if (step?.changes.length) this.steps.set(item, step);
       yield;
@@ -153,6 +155,29 @@ export class ImportPlan {
     if (kind === 'target') return this.#target(entry);
     if (kind === 'group') return this.#group(entry);
     return kind === 'binding' ? this.#binding(entry) : this.#superStream(entry);
+  }
+
+  /** SPEC POL13. */
+  *#checkOrder(added: readonly Policy[]): Generator<void, void> {
+    const all = withPolicies(this.#policies, added);
+    const unordered = unorderedPolicies(this.#policies, added);
+    if (unordered.length === 0) return;
+    const dependent = yield* dependentResource(all, unordered, [
+      ...this.#streams
+        .values()
+        .map(({ name, settings: { queue } }) => ({
+          name,
+          kind: queue ? queueKind(queue.declared) : ('streams' as const),
+        })),
+      ...this.#exchangeSettings.keys().map((name) => ({ name, kind: 'exchanges' as const })),
+    ]);
+    const names = unordered.map(({ name, priority }) => `${quote(name)} (${priority})`).join(', ');
+    const reason = `an earlier import may have moved the priority of ${names} into the range from -128 to 127; import all policies in one file, or first set the priorities that the broker has`;
+    if (dependent === undefined) return this.#list('policies', reason);
+    throw invalid(
+      'policies',
+      `policies: their order for ${quote(dependent)} is unknown, because ${reason}`,
+    );
   }
 
   #policyStep(requested: readonly Policy[]): Step {

@@ -1,5 +1,5 @@
 /** Imports of a broker's export. test/e2e/amqp/import.test.ts compares them with a running RabbitMQ. */
-import { expect, onTestFinished, test } from 'vitest';
+import { describe, expect, onTestFinished, test } from 'vitest';
 import { createApi } from '../../support/api.ts';
 import { told } from '../../support/publish/publish-steps.ts';
 
@@ -12,8 +12,8 @@ const bound = (source, destination, more = {}) => ({
   ...more,
 });
 
-function start(overrides = {}) {
-  const api = createApi();
+function start(overrides = {}, options = {}) {
+  const api = createApi(options);
   Object.assign(api.components, overrides);
   onTestFinished(() => api.close());
   const call = async (line, body) => told(await api.call(line, { body }));
@@ -238,4 +238,53 @@ test('POL7: a routing key without a value is refused, and a weight can be a numb
   });
   expect((await load(1.5)).detail).toContain('not the number 1.5; quote it');
   expect((await load(10)).changes.at(-1).after.routing_key).toBe('10');
+});
+
+describe.each(['embedded', 'aws'])('separate imports on the %s store', (store) => {
+  const limit = (name, priority, length) => ({
+    name,
+    priority,
+    pattern: '^q',
+    definition: { 'max-length': length },
+  });
+
+  test.each([
+    [1_000, 500],
+    [-500, -1_000],
+    [2 ** 63, 500],
+  ])('POL13: priority %d stays above %d, also in an export', async (high, low) => {
+    const [first, copy] = [start({}, { store }), start({}, { store })];
+    await first.load({ queues: [queue('q', 'classic')], policies: [limit('keep', high, 99)] });
+    expect((await first.load({ policies: [limit('default', low, 1)] })).paths).toEqual([]);
+    expect(await first.effective('max_length', ['q'])).toEqual([99]);
+
+    const { queues, policies } = await first.call('GET /v1/definitions');
+    await copy.call('POST /v1/definitions', { queues, policies });
+    expect(await copy.effective('max_length', ['q'])).toEqual([99]);
+  });
+
+  test.each([
+    [127, 127, 500],
+    [126, 127, 500],
+    [-128, -128, -500],
+  ])('POL13: a stored priority of %d may have been capped', async (capped, end, added) => {
+    const { call, load, effective } = start({}, { store });
+    const stored = [limit('keep', capped, 99), { ...limit('end', end, 5), pattern: '^z' }];
+    await call('POST /v1/definitions', { queues: [{ name: 'q' }], policies: stored });
+    const policies = [limit('default', added, 1)];
+    expect(await load({ policies })).toMatchObject({
+      status: 400,
+      field: 'policies',
+      detail: expect.stringContaining(`"keep" (${capped})`),
+    });
+
+    const unused = (priority) => ({
+      policies: [{ ...limit('other', priority, 1), pattern: '^x' }],
+    });
+    expect((await load(unused(5))).paths).toEqual([]);
+    expect((await load(unused(added))).paths).toEqual(['policies']);
+    expect((await load(unused(added))).paths).toEqual([]);
+    expect((await load({ policies: [...policies, limit('keep', 1_000, 99)] })).status).toBe(200);
+    expect(await effective('max_length', ['q'])).toEqual([99]);
+  });
 });

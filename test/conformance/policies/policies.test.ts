@@ -258,7 +258,7 @@ groupTest('embedded')(
       ['pattern', { pattern: null }],
       ['pattern', { pattern: '[' }],
       ['pattern', { pattern: '(abc){1000}' }],
-      ['priority', { priority: 128 }],
+      ['priority', { priority: 2 ** 53 }],
       ['apply_to', { apply_to: 'topics' }],
     ];
 
