@@ -185,3 +185,18 @@ base('A15: tokens without a subject do not share their exclusive queues', async 
   const { queue, call } = await exclusiveQueue({ sub: undefined });
   expect((await call(undefined, `GET /v1/queues/${queue}`)).status).toBe(403);
 });
+
+base('A15: the management API shows an exclusive queue only to its owner', async () => {
+  const { api, as } = await secured();
+  const scope = 'configure:*/* read:*/*';
+  await (await as(scope, { sub: 'ann' })).assertQueue('own', { exclusive: true });
+  const seenBy = async (sub) => {
+    const headers = await bearer(scope, { sub });
+    const all = (await api.call('GET /api/queues', { headers })).json();
+    const { status } = await api.call('GET /api/queues/%2F/own', { headers });
+    return [all.map(({ name }) => name), status === 200];
+  };
+
+  expect(await seenBy('ann')).toEqual([['own', 'q'], true]);
+  expect(await seenBy('bob')).toEqual([['q'], false]);
+});

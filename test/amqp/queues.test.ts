@@ -327,3 +327,22 @@ test('AM12: get counts the messages that remain, including those just published 
 
   expect([first, second, third].map(({ fields }) => fields.messageCount)).toEqual([2, 3, 3]);
 });
+
+test('AM13: a requeued message is not overtaken while its write is slow', async ({ api, ch }) => {
+  await ch.assertQueue('q');
+  await send(ch, 'q', 'abc');
+  await ch.prefetch(2);
+  const consumer = await consume(ch, 'q');
+  const [first] = await consumer.take(2);
+  const { groups } = api.components;
+  const { change } = groups;
+  groups.change = async (...args) => {
+    groups.change = change;
+    await api.clock.wait(40, new AbortController().signal);
+    return await change(...args);
+  };
+
+  ch.nack(first);
+
+  expect(await consumer.text(1)).toBe('a');
+});

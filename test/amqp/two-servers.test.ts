@@ -81,3 +81,21 @@ base('AM12: the single active consumer moves to another server', async () => {
   await passSeconds(api, 2);
   expect(await standby.text(2)).toBe('ab');
 });
+
+base('Q13: a standby on another server adds no credit to a single active consumer', async () => {
+  const { a, b } = await twoServers();
+  const args = {
+    'x-single-active-consumer': true,
+    'x-max-length': 0,
+    'x-overflow': 'reject-publish',
+  };
+  await a.assertQueue('q', { arguments: args });
+  await a.prefetch(1);
+  const active = await consume(a, 'q');
+  await send(a, 'q', 'a');
+  expect(await active.text(1)).toBe('a');
+  await b.prefetch(5);
+  await consume(b, 'q');
+
+  expect(await send(b, 'q', 'b')).toEqual([false]);
+});

@@ -237,3 +237,15 @@ describe('an acknowledgement', () => {
     });
   });
 });
+
+test('PU2: receives that would share a claim write are refused once the group has a push target', async () => {
+  const { start, api } = await open(20);
+  const members = ['a', 'b'];
+  for (const member of members) await receive(start(), member);
+  await api.call('PUT /v1/streams/s/groups/g/push', { body: { url: 'https://shop.example/hook' } });
+  const process = start();
+
+  const results = members.map((member) => receive(process, member).catch(({ code }) => code));
+
+  expect(await Promise.all(results)).toEqual(['push_enabled', 'push_enabled']);
+});
