@@ -85,8 +85,9 @@ class DeliveryRun {
       const pass = await work.run(this.#components, untilMs, this.#signal);
       this.#record(work, pass);
       this.#waiting.delete(work);
-      if (pass.failed || (await this.#isWorthWaiting(work, pass, untilMs))) this.#waiting.add(work);
-      if (pass.failed) return AFTER_FAILURE_MS;
+      if (pass.isBlocked || (await this.#isWorthWaiting(work, pass, untilMs)))
+        this.#waiting.add(work);
+      if (pass.isBlocked) return AFTER_FAILURE_MS;
       const leftMs = (pass.nextDueMs ?? Number.POSITIVE_INFINITY) - this.#components.clock.nowMs();
       return Math.min(Math.max(leftMs, 0), POLL_MS);
     } catch (error) {

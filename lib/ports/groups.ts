@@ -136,11 +136,14 @@ export interface Groups {
   saveMemberName(group: GroupKey, key: string, name: MemberName): Promise<void>;
   memberNames(group: GroupKey, keys: readonly string[]): Promise<ReadonlyMap<string, MemberName>>;
 
-  /** Returns groups whose `GroupState.leaseDueMs` is before `beforeMs`, earliest first. */
+  /** Returns groups whose `GroupState.leaseDueMs`, or postponed check, is before `beforeMs`, earliest first. */
   dueLeases(beforeMs: number, limit: number): Promise<readonly DueLease[]>;
 
   /** Deletes the schedule item. Call after its leases have been processed. */
   endDueLease(due: DueLease): Promise<void>;
+
+  /** Moves the schedule item to a later time. Neither reads nor changes the group's state, which may be damaged. */
+  postponeDueLease(due: DueLease, dueMs: number): Promise<void>;
 
   /** Returns the committed position of every group of the stream, ordered by name (SPEC T8). */
   holders(streamId: StreamId): Promise<readonly RetentionHolder[]>;

@@ -61,6 +61,11 @@ export function isCorrupt(error: unknown): error is StoreError {
   return error instanceof StoreError && error.kind === 'corrupt';
 }
 
+/** For work on many resources, which goes on past a damaged one. That resource's own check or request reports it. */
+export function ignoreCorrupt(error: unknown): undefined {
+  if (!isCorrupt(error)) throw error;
+}
+
 export const DAMAGE_ADVICE =
   'restore the data from a backup, or accept the loss with varve audit --skip-damaged';
 

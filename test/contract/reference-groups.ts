@@ -36,6 +36,9 @@ interface StreamWithGroups {
 export function createReferenceGroups(streams: ReadonlyMap<string, StreamWithGroups>): Groups {
   const streamOf = (id: StreamId) =>
     [...streams.values()].find(({ entry }) => entry.streamId === id);
+  const postponed = new Map<string, number>();
+  const checkMsOf = (id: string, dueMs: number | undefined): number | undefined =>
+    postponed.has(`${id} ${dueMs}`) ? checkMsOf(id, postponed.get(`${id} ${dueMs}`)) : dueMs;
   const groupOf = ({ streamId, groupId, name }: GroupKey) => {
     const group = streamOf(streamId)?.groups.get(name);
     return group?.entry.groupId === groupId ? group : undefined;
@@ -116,7 +119,7 @@ export function createReferenceGroups(streams: ReadonlyMap<string, StreamWithGro
     dueLeases: async (beforeMs, limit) => {
       const due = [...streams.values()].flatMap(({ entry: { name: stream }, groups }) =>
         [...groups.values()].flatMap(({ entry, content }): DueLease[] => {
-          const { leaseDueMs: dueMs } = content.state;
+          const dueMs = checkMsOf(entry.groupId, content.state.leaseDueMs);
           const { streamId, groupId, name } = entry;
           if (dueMs === undefined || dueMs >= beforeMs) return [];
           return [{ streamId, stream, groupId, name, dueMs }];
@@ -125,6 +128,9 @@ export function createReferenceGroups(streams: ReadonlyMap<string, StreamWithGro
       return due.sort((a, b) => a.dueMs - b.dueMs).slice(0, limit);
     },
     endDueLease: async () => {},
+    postponeDueLease: async (due, dueMs) => {
+      postponed.set(`${due.groupId} ${due.dueMs}`, dueMs);
+    },
     holders: async (streamId) => {
       const stream = streamOf(streamId);
       return stream === undefined ? [] : holdersOf(stream);

@@ -67,7 +67,7 @@ export interface LocalApi extends Api {
   maintain(): Promise<void>;
   /** Releases the delayed messages that are due. */
   release(): Promise<ReleaseReport>;
-  /** Expires the leases that have ended. */
+  /** Expires the leases that have ended. Throws if a check fails. */
   expire(): Promise<LeaseReport>;
 }
 
@@ -163,7 +163,11 @@ export function createApi(options: ApiOptions = {}): LocalApi {
       for (const streamId of trimmed) waker.wake(streamId);
     },
     release: () => releaseDue(components, closing.signal),
-    expire: () => expireLeases(components, clock.nowMs() + 1, closing.signal),
+    async expire() {
+      const report = await expireLeases(components, clock.nowMs() + 1, closing.signal);
+      if (report.failed) throw errors.at(-1)?.['error'];
+      return report;
+    },
     call: async (line, call) => await readAnswer(await open(line, call)),
     async close() {
       closing.abort();

@@ -14,7 +14,7 @@ import { memberNameKey } from '../shared/table-key.ts';
 import { getAll } from '../shared/table-reads.ts';
 import { changeGroup } from './change-group.ts';
 import { createGroup, removeGroup, saveGroupSettings } from './create-group.ts';
-import { deleteLease, findDueLeases } from './due-lease.ts';
+import { deleteLease, findDueLeases, postponeLease } from './due-lease.ts';
 import { GroupCache } from './group-cache.ts';
 import { loadLanes } from './lane-item.ts';
 import { listGroups, loadHolders } from './list-groups.ts';
@@ -64,6 +64,7 @@ export function createAwsGroups(context: AwsContext): Groups {
     memberNames: ({ groupId }, keys) => memberNames(table, groupId, keys),
     dueLeases: (beforeMs, limit) => findDueLeases(table, beforeMs, limit),
     endDueLease: (due) => deleteLease(table, due),
+    postponeDueLease: (due, dueMs) => postponeLease(context, due, dueMs),
     async holders(streamId) {
       const stream = await streams.loadById(streamId);
       return stream === undefined ? [] : await loadHolders(context, stream);

@@ -51,6 +51,16 @@ export async function deleteLease(table: Table, lease: DueLease): Promise<void> 
   );
 }
 
+/** The successor comes first, and also serves the writers that rely on the old entry. */
+export async function postponeLease(
+  context: DueContext,
+  lease: DueLease,
+  dueMs: number,
+): Promise<void> {
+  await putLease(context, { ...lease, dueMs });
+  await deleteLease(context.table, lease);
+}
+
 function leaseKey({ groupId: id, dueMs }: ScheduledLease): ItemKey {
   return { k: leasePartition(leaseShard(id)), s: `${timeText(dueMs)}${id}` };
 }

@@ -138,7 +138,7 @@ class DueRun {
     } catch (error) {
       if (this.#signal.aborted) return false;
       this.#failed.set(task.id, task.dueMs);
-      this.#context.telemetry.error('maintenance_failed', { error });
+      this.#context.telemetry.error('maintenance_failed', { stream_id: task.streamId, error });
     }
     return true;
   }

@@ -48,3 +48,16 @@ export function nextTimerMs({ lanes = [], queue }: Scheduled['state']): number {
 export function scheduleTime(dueMs: number, nowMs: number): number | null {
   return Number.isFinite(dueMs) ? Math.min(dueMs, nowMs + AHEAD_MS_MAX) : null;
 }
+
+/** Under a minute, so that each period of an alarm has a report. */
+const RETRY_MS_MAX = 30_000;
+
+/**
+ * When to repeat a failed check that was first due at `sinceMs`: 1, 2, 4, 8, 16 and 30 s later, and then every 30 s.
+ * The times are fixed, so that several schedule items of one group become one.
+ */
+export function retryTime(sinceMs: number, nowMs: number): number {
+  const lateMs = nowMs - sinceMs;
+  const earlyMs = [1_000, 2_000, 4_000, 8_000, 16_000].find((ms) => ms > lateMs);
+  return sinceMs + (earlyMs ?? (Math.floor(lateMs / RETRY_MS_MAX) + 1) * RETRY_MS_MAX);
+}

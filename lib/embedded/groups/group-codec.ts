@@ -2,6 +2,7 @@
  * The stored JSON of group state and delivery rows. The keys in the `stored…` functions are part of the folder
  * format (test/golden/group-v5.json): they stay as they are when a property of the core types is renamed.
  */
+
 import type { DeliveryRow, RowPart } from '../../core/groups/delivery-row.ts';
 import type { Claim, GroupState, Member } from '../../core/groups/group-state.ts';
 import { type OffsetRuns, unionOf } from '../../core/groups/offset-runs.ts';
@@ -15,6 +16,7 @@ import {
   encodeOutbox,
   encodeQueueState,
 } from '../../format/stored-queue.ts';
+import { CorruptRow } from '../sqlite/row-values.ts';
 
 /** Pairs of [first, count], or the text of an offset set. */
 type RunsText = readonly (readonly [number, number])[] | string;
@@ -84,7 +86,7 @@ function storedState(state: GroupState) {
 }
 
 export function decodeState(text: string): GroupState {
-  const stored: StoredState = JSON.parse(text);
+  const stored = parseState(text);
   // Absent before format 6.
   const [openRows, parked, dead, wideRows, open = 0] = stored.totals ?? [0, 0, 0, 0, 0];
   return {
@@ -220,4 +222,12 @@ function encodeRuns(runs: OffsetRuns): RunsText {
 function decodeRuns(runs: RunsText): OffsetRuns {
   if (typeof runs === 'string') return readOffsetSetText(runs);
   return unionOf(runs.map(([first, count]) => ({ first: offset(first), count })));
+}
+
+function parseState(text: string): StoredState {
+  try {
+    return JSON.parse(text);
+  } catch (cause) {
+    throw new CorruptRow('the state of a group is not JSON', { cause });
+  }
 }

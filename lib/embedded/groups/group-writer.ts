@@ -30,6 +30,7 @@ import { encodeTarget } from '../../core/push/parse-target.ts';
 import type {
   ChangeOutcome,
   CreateGroupOutcome,
+  DueLease,
   GroupKey,
   NewGroup,
   SeekOutcome,
@@ -62,6 +63,7 @@ export class GroupWriter {
   readonly #rows: DeliveryRows;
   readonly #insert: StatementSync;
   readonly #save: StatementSync;
+  readonly #postpone: StatementSync;
   readonly #saveLease: StatementSync;
   readonly #settings: StatementSync;
   readonly #target: StatementSync;
@@ -83,6 +85,9 @@ export class GroupWriter {
     );
     this.#save = database.prepare(
       'UPDATE consumer_group SET state = ?, committed = ?, used_ms = ? WHERE no = ?',
+    );
+    this.#postpone = database.prepare(
+      'UPDATE consumer_group SET lease_due_ms = ? WHERE id = ? AND lease_due_ms = ?',
     );
     this.#saveLease = database.prepare('UPDATE consumer_group SET lease_due_ms = ? WHERE no = ?');
     this.#settings = database.prepare(
@@ -147,6 +152,10 @@ export class GroupWriter {
 
   seekGroup(group: GroupKey, request: SeekRequest): SeekOutcome {
     return this.#update(group, (found) => this.#seek(found, request)) ?? 'gone';
+  }
+
+  postponeDueLease(due: DueLease, dueMs: number): void {
+    transact(this.#database, () => this.#postpone.run(dueMs, due.groupId, due.dueMs));
   }
 
   saveMemberName(group: GroupKey, key: string, name: MemberName): void {

@@ -77,6 +77,8 @@ export function createGroups(
     dueLeases: (beforeMs, limit) => guard.read(() => groups.due(beforeMs, limit)),
     // This store keeps the deadline in the group's state, so there is no schedule item to delete.
     endDueLease: async () => {},
+    postponeDueLease: (due, dueMs) =>
+      guard.write(() => writer.call('postponeDueLease', due, dueMs)),
     holders: (streamId: StreamId) =>
       guard.read(() => {
         const stream = reader.byId(streamId);

@@ -132,10 +132,10 @@ class MaintenanceRun {
       const segment = stream === undefined && packing ? due.toPack(packed) : undefined;
       if (stream !== undefined) {
         retained = stream;
-        await this.#attempt(() => this.#retain(stream));
+        await this.#attempt(() => this.#retain(stream), stream.name);
       } else if (segment !== undefined && packing !== undefined) {
         packed = segment;
-        await this.#attempt(() => this.#pack(segment, packing));
+        await this.#attempt(() => this.#pack(segment, packing), segment.name);
         dueByMs = clock.nowMs();
       } else {
         break;
@@ -158,7 +158,7 @@ class MaintenanceRun {
     telemetry?.error('audit_fault', { error });
   }
 
-  async #attempt(work: () => Promise<number>): Promise<void> {
+  async #attempt(work: () => Promise<number>, stream?: StreamName): Promise<void> {
     try {
       this.#done += await work();
     } catch (error) {
@@ -166,7 +166,7 @@ class MaintenanceRun {
       if (this.#signal.aborted) return;
       this.#failed++;
       if (isCorrupt(error)) this.#dependencies.packing?.damaged?.();
-      this.#dependencies.telemetry?.error('maintenance_failed', { error });
+      this.#dependencies.telemetry?.error('maintenance_failed', { stream, error });
     }
   }
 

@@ -20,6 +20,7 @@ export interface DueStream extends DueCursor {
 
 export interface DueSegment extends DueCursor {
   readonly end: number;
+  readonly name: StreamName;
 }
 
 export const BEGINNING: DueCursor = { dueMs: -1, stream: 0, first: 0 };
@@ -37,7 +38,7 @@ export class DueSegments {
     // CROSS JOIN fixes the join order. Dropped segments that await removal are excluded, and so are
     // segments with skipped messages, because pieces have no holes.
     this.#packing = database.prepare(
-      `SELECT pack_ms, segment.stream AS no, segment.first AS first, "end"
+      `SELECT pack_ms, segment.stream AS no, segment.first AS first, "end", name
        FROM segment CROSS JOIN stream ON no = segment.stream AND stream.first < "end"
        WHERE pack_ms IS NOT NULL AND pack_ms >= :dueMs
        AND (pack_ms, segment.stream, segment.first) > (:dueMs, :stream, :first)
@@ -70,6 +71,7 @@ export class DueSegments {
         stream: integerOf(row, 'no'),
         first: integerOf(row, 'first'),
         end: integerOf(row, 'end'),
+        name: nameOf(row),
       }
     );
   }

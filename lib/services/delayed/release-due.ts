@@ -17,6 +17,7 @@ import type { StreamName } from '../../core/log/ids.ts';
 import { MESSAGE_BYTES_MAX } from '../../core/log/limits.ts';
 import { isQueueId } from '../../core/queues/queue.ts';
 import { isRegulated } from '../../core/queues/queue-state.ts';
+import { isCorrupt } from '../../ports/store-error.ts';
 import type { DueMessage, Released, ReleaseReport } from '../../ports/timers.ts';
 import type { Components } from '../components.ts';
 import { NEVER_DELAY, routedMessages } from '../exchanges/routed-batch.ts';
@@ -79,7 +80,8 @@ async function prepareRelease(
       }),
     );
   } catch (error) {
-    if (isGone(error)) return false;
+    // A damaged queue must not hold up the messages of others (SPEC S20).
+    if (isGone(error) || isCorrupt(error)) return false;
     throw error;
   }
 }

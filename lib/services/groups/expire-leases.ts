@@ -8,11 +8,13 @@ import {
   FOLLOW_UP_MS,
   nextCheckMs,
   nextTimerMs,
+  retryTime,
   scheduleTime,
 } from '../../core/groups/next-check.ts';
 import { nextStructure } from '../../core/groups/plan-maintenance.ts';
 import { QUEUE_GROUP } from '../../core/queues/queue.ts';
 import type { DueLease } from '../../ports/groups.ts';
+import { ignoreCorrupt } from '../../ports/store-error.ts';
 import type { Components } from '../components.ts';
 import { hasDeadLetters } from '../dead-letters/forward-dead.ts';
 import { checkQueue } from '../queues/check-queue.ts';
@@ -25,6 +27,8 @@ import { retryGroupUpdate, saveChange } from './save-change.ts';
 export interface LeaseReport {
   /** Number of groups processed. */
   readonly done: number;
+  /** Checks that were logged and postponed. */
+  readonly failed?: number;
   /** The worst lateness of a check that was due. */
   readonly overdueMs: number;
   /** The next deadline before `beforeMs`, if any. */
@@ -59,6 +63,7 @@ export async function expireLeases(
 
 interface Tally {
   done: number;
+  failed?: number;
   overdueMs: number;
   isBehind?: true;
 }
@@ -70,31 +75,55 @@ async function checkAll(
 ): Promise<void> {
   // The checks of one group would conflict with each other.
   const byGroup = Map.groupBy(due, ({ groupId }) => groupId).values();
-  // One failing group must not hold up the others.
+  // If a check cannot even be postponed, the store is failing, and the pass ends.
   const failures: unknown[] = [];
   const check = async (one: DueLease) => {
     tally.overdueMs = Math.max(tally.overdueMs, components.clock.nowMs() - one.dueMs);
     if (signal.aborted) return;
-    if (await expireGroup(components, one).catch((error: unknown) => void failures.push(error)))
-      tally.isBehind = true;
-    tally.done++;
+    try {
+      if (await expireGroup(components, one)) tally.isBehind = true;
+      tally.done++;
+    } catch (error) {
+      const overdueMs = await postpone(components, one, error);
+      tally.overdueMs = Math.max(tally.overdueMs, overdueMs);
+      tally.failed = (tally.failed ?? 0) + 1;
+    }
   };
   const work = async () => {
-    for (const checks of byGroup) for (const one of checks) await check(one);
+    for (const checks of byGroup)
+      for (const one of checks) await check(one).catch((error) => failures.push(error));
   };
   await Promise.all(Array.from({ length: Math.min(CHECKS_AT_ONCE, due.length) }, work));
   if (failures.length > 0) throw failures[0];
 }
 
+/** Moves a failed check behind the others, and returns its lateness. The state keeps the first due time (SPEC S20). */
+async function postpone(components: Components, due: DueLease, error: unknown): Promise<number> {
+  const { groups, clock, metrics } = components;
+  const state = (await groups.load(due.streamId, due.name).catch(() => undefined))?.state;
+  const sinceMs = Math.min(state?.leaseDueMs ?? due.dueMs, due.dueMs);
+  const nowMs = Math.max(clock.nowMs(), due.dueMs);
+  // Without a state, the check counts as having failed for a long time.
+  await groups.postponeDueLease(due, retryTime(state ? sinceMs : 0, nowMs));
+  const owner =
+    due.name === QUEUE_GROUP ? { queue: due.stream } : { stream: due.stream, group: due.name };
+  metrics.reportFailedCheck({ ...owner, error });
+  return nowMs - sinceMs;
+}
+
 /**
  * Whether a queued message will expire, or a lane needs its review, before then. An open claim does not count: it is
- * usually settled in time, and the next receive or scheduled run expires it otherwise.
+ * usually settled in time, and the next receive or scheduled run expires it otherwise. Nor does a check that keeps failing.
  */
-export async function hasTimedCheck({ groups }: Components, beforeMs: number): Promise<boolean> {
-  const scheduled = await groups.dueLeases(beforeMs, BUSY_GROUPS);
+export async function hasTimedCheck(components: Components, beforeMs: number): Promise<boolean> {
+  const scheduled = await components.groups.dueLeases(beforeMs, BUSY_GROUPS);
   if (scheduled.length === BUSY_GROUPS) return true;
-  const loaded = await inWaves(scheduled, ({ streamId, name }) => groups.load(streamId, name));
-  return loaded.some((group) => group !== undefined && nextTimerMs(group.state) < beforeMs);
+  const timed = await inWaves(scheduled, async ({ streamId, name, dueMs }) => {
+    const group = await components.groups.load(streamId, name).catch(ignoreCorrupt);
+    const postponedMs = dueMs - (group?.state.leaseDueMs ?? dueMs);
+    return group && postponedMs < FOLLOW_UP_MS && nextTimerMs(group.state) < beforeMs;
+  });
+  return timed.includes(true);
 }
 
 /** Returns true if a backlog remains. */

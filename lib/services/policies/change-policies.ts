@@ -14,6 +14,7 @@ import type { StreamEntry } from '../../ports/catalog.ts';
 import type { ExchangeEntry } from '../../ports/exchanges.ts';
 import type { Maintenance } from '../../ports/maintenance.ts';
 import type { PolicyDocument, Rollout } from '../../ports/policies.ts';
+import { ignoreCorrupt } from '../../ports/store-error.ts';
 import type { Components } from '../components.ts';
 import { isGone, queueReference } from '../groups/load-group.ts';
 import { backOffWithJitter, notifyChange } from '../groups/save-change.ts';
@@ -180,12 +181,12 @@ async function applyToStream(
   if (settings === entry.settings) return 'unchanged';
   try {
     // Schedules a check first, which enforces the new limits after a crash.
-    if (settings.queue) await watchQueue(components, name);
+    if (settings.queue) await watchQueue(components, name).catch(ignoreCorrupt);
     if (!(await components.catalog.saveSettings(streamId, { settings, expected })))
       return 'conflict';
     if (settings.queue) {
       notifyChange(components, queueReference(name));
-      await applyQueueSettings(components, name);
+      await applyQueueSettings(components, name).catch(ignoreCorrupt);
     } else if ((await components.log.retain(streamId, components.clock.nowMs()))?.dropped)
       components.waker.wake(streamId);
   } catch (error) {

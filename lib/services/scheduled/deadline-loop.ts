@@ -25,7 +25,7 @@ export async function runDeadlineLoop(
     const pass = await work.run(components, pollMs, signal).catch((error: unknown) => {
       telemetry.error(work.failure, { error });
     });
-    const nextMs = !pass || pass.failed ? clock.nowMs() + AFTER_FAILURE_MS : pass.nextDueMs;
+    const nextMs = !pass || pass.isBlocked ? clock.nowMs() + AFTER_FAILURE_MS : pass.nextDueMs;
     await work.alarm(components).until(Math.min(nextMs ?? pollMs, pollMs), signal);
   }
 }

@@ -8,8 +8,10 @@ import type { DueAlarm } from '../shared/due-alarm.ts';
 
 export interface WorkPass {
   readonly done: number;
-  /** Failures that the pass has logged itself. Their work stays due. */
+  /** Failures that the pass has logged itself. */
   readonly failed?: number;
+  /** Failed work is still due, so the next pass must wait. */
+  readonly isBlocked?: boolean;
   /** The worst lateness of the work that was done or is still due. */
   readonly overdueMs: number;
   /** Absent if no deadline is known before `untilMs`. */
@@ -39,7 +41,7 @@ export const DELAYED_MESSAGES: DueWork = {
   alarm: ({ dueAlarm }) => dueAlarm,
   async run(components, _untilMs, signal) {
     const { released, ...report } = await releaseDue(components, signal);
-    return { done: released, ...report };
+    return { done: released, ...report, isBlocked: report.failed > 0 };
   },
 };
 

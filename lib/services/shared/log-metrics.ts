@@ -66,6 +66,8 @@ export interface LogMetrics {
     readonly queue: string;
     readonly [detail: string]: unknown;
   }): void;
+  /** Logs that the scheduled check of a queue or group failed (SPEC S20). */
+  reportFailedCheck(details: Parameters<Telemetry['error']>[1]): void;
   /** Logs that a stream's timestamps are ahead of this instance's clock (SPEC O18). */
   reportTimestampAhead(details: { readonly stream: string; readonly ahead_ms: number }): void;
 }
@@ -116,6 +118,7 @@ export function createLogMetrics(meter: Meter, telemetry?: Telemetry): LogMetric
     ...groupMetrics(meter),
     ...pushMetrics(meter),
     ...dropMetrics(meter, telemetry),
+    reportFailedCheck: (details) => telemetry?.error('leases_failed', details),
     reportTimestampAhead: (details) => telemetry?.warn('timestamp_ahead', details),
   };
 }

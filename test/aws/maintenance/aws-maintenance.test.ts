@@ -256,7 +256,7 @@ describe('a tail whose spill failed', () => {
 });
 
 describe('a run', () => {
-  test('continues when one task fails, and reports how overdue it is', async () => {
+  test('S20: continues when one task fails, and reports how overdue it is', async () => {
     const store = openMemoryAws({
       objects: (objects) => ({
         ...objects,

@@ -256,6 +256,21 @@ export function describeLeases({ ports, restart }: Subject): void {
     expect(await due(5_000)).toEqual([['g', 1_000]]);
   });
 
+  test('S20: postponing a check changes neither the state nor a newer check', async () => {
+    await createStream(ports());
+    const key = await create('g');
+    await change(key, { structure: structureOf(await state(key), { leaseDueMs: 1_000 }) });
+    const [first] = await (await groups()).dueLeases(5_000, 10);
+    await (await groups()).postponeDueLease(first, 2_000);
+    expect(await due(5_000)).toEqual([['g', 2_000]]);
+    expect((await state(key)).leaseDueMs).toBe(1_000);
+
+    const [second] = await (await groups()).dueLeases(5_000, 10);
+    await change(key, { structure: structureOf(await state(key), { leaseDueMs: 3_000 }) });
+    await (await groups()).postponeDueLease(second, 9_000);
+    expect(await due(5_000)).toEqual([['g', 3_000]]);
+  });
+
   test('S5 S12: a seek leaves no work', async () => {
     await createStream(ports());
     const key = await create('g');

@@ -1,4 +1,5 @@
 /** The stored JSON of groups. The golden file was encoded by the release of format 5 and must not change. */
+
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import {
@@ -7,6 +8,7 @@ import {
   encodeRow,
   encodeState,
 } from '../../../lib/embedded/groups/group-codec.ts';
+import { CorruptRow } from '../../../lib/embedded/sqlite/row-values.ts';
 
 const runs = [
   { first: 20, count: 2 },
@@ -158,4 +160,8 @@ test('many runs are stored as the text of an offset set', () => {
   expect(JSON.parse(encodeState(state)).claims[0].runs).toBe(stored);
   expect(decodeState(encodeState(state))).toStrictEqual(state);
   expect(decodeRow(JSON.stringify({ ...golden.row, runs: stored })).runs).toEqual(everyOther);
+});
+
+test('S20: a state that is not JSON counts as damage', () => {
+  expect(() => decodeState('{"epoch":')).toThrow(CorruptRow);
 });

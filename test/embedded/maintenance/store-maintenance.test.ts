@@ -20,7 +20,7 @@ const KIB = 1024;
 
 describe('a sealed segment', () => {
   test.each(['inline', 'worker'] as const)(
-    'is packed, and a failure is logged: %s',
+    'S20: is packed, and a failure is logged: %s',
     async (writer) => {
       const store = await openStore({ writer, segmentBytesMin: 0 });
       for (const number of [1, 2]) await create(store, number, { segment_max_bytes: 20 });
@@ -33,7 +33,7 @@ describe('a sealed segment', () => {
 
       const report = { ...IDLE, done: 1, failed: 1, overdueMs: 500 };
       expect(await run(store)).toEqual(report);
-      expect(store.told).toMatchObject([{ event: 'maintenance_failed' }]);
+      expect(store.told).toMatchObject([{ event: 'maintenance_failed', stream: 's1' }]);
       // The next run cleans up after the failure.
       writeFileSync(join(store.folder, 'segments/1', `${'7'.padStart(20, '0')}.new`), 'VS');
       expect(await run(store)).toEqual({ ...report, done: 1 });

@@ -2,11 +2,13 @@
 
 import { ANYONE } from '../../../lib/core/access/permission.ts';
 import type { StoredChunk } from '../../../lib/ports/log-store.ts';
+import { unavailableError } from '../../../lib/ports/store-error.ts';
 import { redriveQueue } from '../../../lib/services/dead-letters/redrive-queue.ts';
 import { parseToken } from '../../../lib/services/groups/claim-token.ts';
 import { describeGroup } from '../../../lib/services/groups/describe-group.ts';
 import { expireLeases } from '../../../lib/services/groups/expire-leases.ts';
 import { leaveGroup } from '../../../lib/services/groups/leave-group.ts';
+import { OpenRows } from '../../../lib/services/groups/open-rows.ts';
 import { receiveClaim } from '../../../lib/services/groups/receive/receive-claim.ts';
 import { settleClaim } from '../../../lib/services/groups/settle-claim.ts';
 import {
@@ -292,4 +294,13 @@ export async function schedule(stage: DeliveryStage): Promise<void> {
 export async function scheduleLater(stage: DeliveryStage): Promise<void> {
   await stage.pause(stage.chance.below(LEASE_MS));
   await schedule(stage);
+}
+
+/** Every due check fails at its first write, and is postponed. */
+export async function failChecks(stage: DeliveryStage): Promise<void> {
+  await stage.pause(stage.chance.below(30_000));
+  const change = () => Promise.reject(unavailableError('the group is throttled'));
+  await stage.call((instance) =>
+    runSchedule({ ...instance, openRows: new OpenRows({ ...instance.groups, change }) }),
+  );
 }

@@ -14,6 +14,7 @@ import { CALM } from '../faults.ts';
 import type { Scenario, Work } from '../scenarios/scenario.ts';
 import {
   describe,
+  failChecks,
   handOver,
   hold,
   holdRetries,
@@ -271,6 +272,17 @@ export const DELIVERY_SCENARIOS: readonly Scenario<DeliveryStage>[] = [
       { work: (stage) => send(stage, [{}, { priority: 1 }]), clients: 2, rounds: 6 },
       { work: anyOutcome, clients: 2, rounds: 4 },
       { work: scheduleLater, clients: 1, rounds: 4 },
+    ],
+  },
+  {
+    name: 'failing-checks',
+    ...COMMON,
+    ...queue((chance) => ({ message_ttl: 500 + chance.below(8_000) })),
+    cast: [
+      { work: publish, clients: 1, rounds: 3 },
+      { work: anyOutcome, clients: 1, rounds: 2 },
+      { work: scheduleLater, clients: 1, rounds: 2 },
+      { work: failChecks, clients: 2, rounds: 8 },
     ],
   },
   {

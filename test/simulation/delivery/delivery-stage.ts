@@ -1,4 +1,5 @@
 /** A cluster that runs the real services for queues, groups and dead letters, with a ledger for each queue or group. */
+
 import { createAwsStore } from '../../../lib/aws/aws-store.ts';
 import { createPrometheusMeter } from '../../../lib/http/system/prometheus-meter.ts';
 import type { Telemetry } from '../../../lib/ports/telemetry.ts';
@@ -11,7 +12,7 @@ import { CALM } from '../faults.ts';
 import { Cluster, type ClusterOptions, type Heard } from '../scenarios/cluster.ts';
 import { runOut } from '../scenarios/run-out.ts';
 import type { Work } from '../scenarios/scenario.ts';
-import { telemetry as strictTelemetry } from '../scenarios/service.ts';
+import { rethrow, telemetry as strictTelemetry } from '../scenarios/service.ts';
 import type { Process, World } from '../world.ts';
 import { Ledger } from './ledger.ts';
 import { GroupItems } from './places.ts';
@@ -50,7 +51,7 @@ function createInstance(process: Process): Instance {
     clock: { ...clock, wait: (ms, signal) => clock.wait(Math.ceil(ms), signal) },
     random,
     store: { ...store, waker: createLocalWaker() },
-    metrics: createLogMetrics(meter),
+    metrics: { ...createLogMetrics(meter), reportFailedCheck: rethrow },
     defer: queueMicrotask,
     lanes: 'stream',
   });

@@ -133,6 +133,20 @@ export const DROP_MUTATIONS: readonly Mutation[] = [
     ],
   },
   {
+    name: 'failed-check-deleted-first',
+    what: 'deletes a failed check before it schedules the next attempt',
+    scenario: 'failing-checks',
+    seedsMax: 2_000,
+    patches: [
+      {
+        file: 'lib/aws/groups/due-lease.ts',
+        find: 'await putLease(context, { ...lease, dueMs });',
+        replace:
+          'await deleteLease(context.table, lease); await putLease(context, { ...lease, dueMs });',
+      },
+    ],
+  },
+  {
     name: 'check-lost-to-clock-step',
     what: 'deletes the scheduled check of a group without a successor after its clock stepped back',
     scenario: 'stepping-clocks',

@@ -1,4 +1,5 @@
 /** A cluster whose stream has push targets. Each invoke starts a process that runs the real runner. */
+
 import { createAwsStore } from '../../../lib/aws/aws-store.ts';
 import { decodeGroupItem } from '../../../lib/aws/groups/group-item.ts';
 import type { Item } from '../../../lib/aws/shared/table.ts';
@@ -19,7 +20,7 @@ import { demand } from '../oracle/violation.ts';
 import { Cluster, type ClusterOptions } from '../scenarios/cluster.ts';
 import { interceptTable, type TableCall } from '../scenarios/intercept.ts';
 import { runOut } from '../scenarios/run-out.ts';
-import { telemetry as strictTelemetry } from '../scenarios/service.ts';
+import { rethrow, telemetry as strictTelemetry } from '../scenarios/service.ts';
 import type { ItemChange } from '../stored-items.ts';
 import type { Process, World } from '../world.ts';
 
@@ -117,7 +118,7 @@ export class PushStage extends Cluster<Instance> {
       clock: { ...clock, wait: (ms, until) => clock.wait(Math.ceil(ms), until) },
       random,
       store: { ...store, waker: { ...createLocalWaker(), polls: true } },
-      metrics: createLogMetrics(meter),
+      metrics: { ...createLogMetrics(meter), reportFailedCheck: rethrow },
       pushCaller: { refusal: async () => undefined, call: (call) => this.#handle(process, call) },
       defer: queueMicrotask,
       lanes: 'stream',

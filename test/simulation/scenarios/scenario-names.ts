@@ -48,6 +48,7 @@ export const SCENARIO_NAMES = [
   'redriving',
   'expiring',
   'expiring-alike',
+  'failing-checks',
   'backlogs',
   'taking',
   'overflowing',

@@ -52,3 +52,8 @@ export const telemetry: Telemetry = {
     );
   },
 };
+
+/** Lets the scenario judge a logged error like a thrown one. */
+export function rethrow({ error }: Readonly<Record<string, unknown>>): never {
+  throw error;
+}
