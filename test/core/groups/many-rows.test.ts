@@ -1,3 +1,4 @@
+// @module-tag slow
 import { expect, test } from 'vitest';
 import { countGroup } from '../../../lib/core/groups/group-counts.ts';
 import { newGroupState } from '../../../lib/core/groups/group-state.ts';
