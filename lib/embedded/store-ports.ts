@@ -90,9 +90,9 @@ const ORPHAN_STEPS_MAX = 100;
 
 function timersOf(dependencies: StorePortsDependencies, guard: Guard): Timers {
   const { delayed, writer } = dependencies;
-  const release: ReleaseDependencies['release'] = (ids, appends) =>
+  const release: ReleaseDependencies['release'] = (steps, appends) =>
     committing(dependencies, appends, () =>
-      guard.write(() => writer.call('release', ids, appends)),
+      guard.write(() => writer.call('release', steps, appends)),
     );
   return {
     load: (id) => guard.read(() => delayed.get(id)),

@@ -67,13 +67,34 @@ export function decodeQueueState(text: string): QueueState {
   };
 }
 
-function storedPlan({ reason, atMs, target, copies, errors = [] }: CopyPlan) {
+function storedCopies({ copies, fanOut }: CopyPlan) {
+  const list = copies.map(({ name, id, runs }) => [name, id, offsetSetText(runs)] as const);
+  if (fanOut === undefined) return list;
+  const { runs, missed, sentThrough: through } = fanOut;
+  return { list, runs: offsetSetText(runs), missed: offsetSetText(missed), through };
+}
+
+function readCopies(stored: ReturnType<typeof storedCopies>): Pick<CopyPlan, 'copies' | 'fanOut'> {
+  if (Array.isArray(stored))
+    return {
+      copies: stored.map(([name, id, text]) => ({ name, id, runs: readOffsetSetText(text) })),
+    };
+  const [runs, missed] = [readOffsetSetText(stored.runs), readOffsetSetText(stored.missed)];
+  const { list, through } = stored;
+  return {
+    ...readCopies(list),
+    fanOut: { runs, missed, ...(through && { sentThrough: through }) },
+  };
+}
+
+function storedPlan(plan: CopyPlan) {
+  const { reason, atMs, target, errors = [] } = plan;
   return [
     reason,
     atMs,
     target?.exchange ?? null,
     target?.routingKey ?? null,
-    copies.map(({ name, id, runs }) => [name, id, offsetSetText(runs)] as const),
+    storedCopies(plan),
     ...errors.map(({ text, runs }) => [text, offsetSetText(runs)] as const),
   ] as const;
 }
@@ -84,9 +105,8 @@ function readPlan(plan: ReturnType<typeof storedPlan>): CopyPlan {
     dead_letter_exchange: exchange,
     dead_letter_routing_key: key,
   }).deadLetter;
-  const copies = stored.map(([name, id, runs]) => ({ name, id, runs: readOffsetSetText(runs) }));
   const errors = stated.map(([error, runs]) => ({ text: error, runs: readOffsetSetText(runs) }));
-  return { reason, atMs, target, copies, ...(errors.length > 0 && { errors }) };
+  return { reason, atMs, target, ...readCopies(stored), ...(errors.length > 0 && { errors }) };
 }
 
 function storedOutbox({ sent, dropped, plan, stalled = [] }: Outbox) {

@@ -13,6 +13,8 @@ export interface DueMessage extends DelayedMessage {
   readonly record: Uint8Array;
   /** See `Batch.jsonChecked`. */
   readonly jsonChecked: boolean;
+  /** Set during a fan-out: the destinations up to this id have the message. */
+  readonly sentThrough?: StreamId;
 }
 
 /** Results are in release order and omit messages whose target was deleted. */
@@ -34,6 +36,7 @@ export interface ReleaseOptions {
 }
 
 export interface Released {
+  /** 0 for each step of a fan-out except the last. */
   readonly messages: number;
   /** The earliest due time in the release. */
   readonly oldestDueMs: number;

@@ -181,7 +181,7 @@ test('X11: an AMQP message can have more than 500 destinations', async ({ ch }) 
   expect(await drainAll(ch, names)).toEqual(names.map(() => 'm'));
 });
 
-test('X11: a delayed message with more than 500 destinations is kept, and holds up no other', async ({
+test('X11: delayed messages with few and with more than 500 destinations keep their order', async ({
   api,
   ch,
 }) => {
@@ -193,17 +193,7 @@ test('X11: a delayed message with more than 500 destinations is kept, and holds 
     await send(ch, { exchange: 'd', key, headers: { 'x-delay': 1_000 } }, text);
   await passSeconds(api, 2);
   await api.release();
-  expect(await drainAll(ch, ['q', 'd.oversized'])).toEqual(['ac', 'bd']);
-});
-
-test('X11: a dead letter with more than 500 destinations is kept', async ({ ch }) => {
-  await ch.assertExchange('all', 'fanout');
-  await bindQueues(ch, 'all', numbers(501));
-  await ch.assertQueue('q', { deadLetterExchange: 'all' });
-  await send(ch, 'q', 'm');
-  ch.reject(await ch.get('q'), false);
-  await ch.checkQueue('q');
-  expect(await drain(ch, 'all.oversized')).toBe('m');
+  expect(await drainAll(ch, ['q', '0', '500'])).toEqual(['ac', 'bd', 'bd']);
 });
 
 base.each(['amq.rabbitmq.reply-to', 'amq.direct.reply-to'])(

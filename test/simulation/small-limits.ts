@@ -40,6 +40,8 @@ export const SMALL_LIMITS: readonly Patch[] = [
   // Delayed messages with a value are then stored in objects, and a release needs several plans.
   limit('aws/delayed/delayed-bodies.ts', 'INLINE_BYTES_MAX', ['4_096', '20']),
   limit('aws/delayed/release-delayed.ts', 'BYTES_MAX', ['8 * 1024 * 1024', '80']),
+  // A fan-out to ten queues then takes three steps.
+  limit('core/delayed/release-plan.ts', 'STREAMS_MAX', ['500', '4']),
   // Processes then execute each other's plans at once.
   limit('aws/delayed/release-delayed.ts', 'TAKEOVER_MS', ['1_500', '0']),
   // A sweep then takes several steps, uses several hints, and often leaves work to the schedule.

@@ -310,6 +310,16 @@ describe.each(FIXTURES)('$name', (fixture) => {
     const ofPriority = (first) => Array.from({ length: 20 }, (_, n) => `${first + 3 * n}`);
     expect(messages.map(({ text }) => text)).toEqual([2, 1, 0].flatMap(ofPriority));
   });
+
+  if (format < 12) return;
+
+  test('finishes a fan-out', async () => {
+    await call('PATCH queues/narrow', { max_length: null });
+    await api.clock.advance(HOUR_MS);
+    await expire();
+    expect((await call('POST queues/narrow/get')).messages).toMatchObject([{ text: 'wide' }]);
+    expect(await call('GET queues/fanned')).toMatchObject({ dead_lettering: 0, dropped: 0 });
+  });
 });
 
 describe('the embedded schema', () => {

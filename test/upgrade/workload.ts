@@ -261,6 +261,24 @@ async function writeMqtt({ mqttUrl }) {
   return [];
 }
 
+/** Leaves the last step of a fan-out, which waits for a full queue. */
+async function writeFanOut(call) {
+  await call('PUT queues/narrow', { max_length: 0, overflow: 'reject-publish' });
+  const names = Array.from({ length: 500 }, (_, at) => `wide-${at}`);
+  await call('PUT exchanges/wide', { type: 'fanout' });
+  await call('POST exchanges/wide/bindings', { destination_type: 'queue', destination: 'narrow' });
+  for (const destination of names) {
+    await call(`PUT streams/${destination}`);
+    await call('POST exchanges/wide/bindings', { destination_type: 'stream', destination });
+  }
+  await call('PUT queues/fanned', { dead_letter_exchange: 'wide' });
+  await call('POST queues/fanned/messages', texts('wide'));
+  const { claim } = await call('POST queues/fanned/receive');
+  await call('POST queues/fanned/nack', { claim, requeue: false });
+  for (const name of names) await call(`DELETE streams/${name}`);
+  return [];
+}
+
 /** The features that each folder format added, from format 1 on. Each returns the paths to record. */
 export const FEATURES = [
   writeLog,
@@ -274,4 +292,5 @@ export const FEATURES = [
   writePush,
   async (call) => [...(await writeBrokerSettings(call)), ...(await writeMqtt(call))],
   writeScatteredRuns,
+  writeFanOut,
 ];

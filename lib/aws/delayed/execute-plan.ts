@@ -5,12 +5,12 @@
  */
 import { assert } from '../../core/assert.ts';
 import { dueMsOf } from '../../core/delayed/delayed-id.ts';
-import { deduplicatedIn, type Sending } from '../../core/delayed/release-plan.ts';
+import { commitsAtOnce, deduplicatedIn, type Sending } from '../../core/delayed/release-plan.ts';
 import type { CommitOutcome } from '../../core/log/commit-batch.ts';
 import type { StreamId } from '../../core/log/ids.ts';
 import { releasedRecord } from '../../format/stored-queue.ts';
 import type { Append } from '../../ports/log-store.ts';
-import type { DueMessage, Released } from '../../ports/timers.ts';
+import type { DueMessage, Released, ReleaseOptions } from '../../ports/timers.ts';
 import { joinBytes } from '../../wire/bytes.ts';
 import type { AwsContext } from '../aws-context.ts';
 import { commitToStream } from '../publish/commit-stream.ts';
@@ -21,7 +21,7 @@ import { loadBulk, pendingTimers, pointedBulk, removeFromBulk } from './bulk-ite
 import { removeBodies } from './delayed-bodies.ts';
 import { type LoadedTimer, loadRecords } from './due-messages.ts';
 import { hasTarget } from './list-delayed.ts';
-import { doneUpdate, type OpenPlan } from './shard-item.ts';
+import { doneUpdate, type OpenPlan, stepUpdate } from './shard-item.ts';
 import { decodeTimer } from './timer-item.ts';
 
 export interface Execution {
@@ -34,8 +34,6 @@ export interface Execution {
 
 /** Concurrent batches of 25 deletes. */
 const DELETES_MAX = 8;
-/** Each concurrent commit holds up to 4 MiB. */
-const COMMITS_MAX = 8;
 
 /** Returns undefined if another process completed the plan first and reports it. */
 export async function executePlan(
@@ -50,6 +48,29 @@ export async function executePlan(
   await removeBodies(context, messages?.map(({ timer }) => timer) ?? []);
   const done = await context.table.update(doneUpdate(shard, plan.seq), 'harmless');
   return done.kind === 'done' ? releasedBy(plan, sent, lost) : undefined;
+}
+
+/** Executes a step of a fan-out other than the last, and stores the next one. The messages stay. */
+export async function executeStep(
+  context: AwsContext,
+  execution: Execution,
+  {
+    sentThrough,
+    route,
+  }: { readonly sentThrough: StreamId; readonly route: ReleaseOptions['plan'] },
+): Promise<Released | undefined> {
+  const { shard, plan } = execution;
+  const messages = execution.covered ?? (await loadCovered(context, execution));
+  if (messages === undefined) return await executePlan(context, execution);
+  const sent = await sendAll(context, execution, messages);
+  const { count, ...routed } = await route(messages.map(({ due }) => ({ ...due, sentThrough })));
+  assert(count === messages.length, 'a step must cover every message of its fan-out');
+  const reached = [...reachedBy(plan, sent)].sort((a, b) => a - b);
+  const next = { ...routed, seq: plan.seq + 1, ids: plan.ids, bulks: plan.bulks, reached };
+  const written = await context.table.update(stepUpdate(shard, next), 'harmless');
+  if (written.kind !== 'done') return undefined;
+  const dropped = { unroutable: 0, target_deleted: 0 };
+  return { ...releasedBy(plan, sent, new Set()), messages: 0, dropped };
 }
 
 /** A body is also missing once it was swept with its deleted target, which counts as `target_deleted`. */
@@ -115,8 +136,9 @@ async function sendAll(
 ): Promise<readonly SentTo[]> {
   const { sendings } = execution.plan;
   const sent: SentTo[] = [];
-  for (let at = 0; at < sendings.length; at += COMMITS_MAX) {
-    const wave = sendings.slice(at, at + COMMITS_MAX).map(async (sending) => {
+  const width = commitsAtOnce(messages.reduce((sum, { due }) => sum + due.bytes, 0));
+  for (let at = 0; at < sendings.length; at += width) {
+    const wave = sendings.slice(at, at + width).map(async (sending) => {
       return { sending, outcome: await send(context, execution, { sending, messages }) };
     });
     // Wait for every commit before throwing, so that none overlaps with the retry.
@@ -195,6 +217,17 @@ function dueAt(messages: readonly LoadedTimer[], index: number): DueMessage {
   return message.due;
 }
 
+function isAccepted({ outcome }: SentTo): boolean {
+  return outcome !== undefined && outcome.kind !== 'reject';
+}
+
+function reachedBy({ reached = [] }: OpenPlan, sent: readonly SentTo[]): ReadonlySet<number> {
+  return new Set([
+    ...reached,
+    ...sent.filter(isAccepted).flatMap(({ sending }) => sending.indexes),
+  ]);
+}
+
 /** If a crashed process made the commits, it is unknown which streams were already deleted. */
 function releasedBy(
   plan: OpenPlan,
@@ -210,12 +243,10 @@ function releasedBy(
     return { ...summary, dropped, stored };
   }
   const all = new Set(sent.flatMap(({ sending }) => sending.indexes));
-  const accepted = sent.filter(({ outcome }) => outcome && outcome.kind !== 'reject');
-  const reached = new Set(accepted.flatMap(({ sending }) => sending.indexes));
-  const stored: readonly StreamId[] = accepted.map(
-    ({ sending: { destination } }) => destination.id,
-  );
-  const orphans = all.difference(reached).difference(lost).size;
+  const stored: readonly StreamId[] = sent
+    .filter(isAccepted)
+    .map(({ sending: { destination } }) => destination.id);
+  const orphans = all.difference(reachedBy(plan, sent)).difference(lost).size;
   return {
     ...summary,
     dropped: { ...dropped, target_deleted: dropped.target_deleted + orphans },

@@ -22,7 +22,7 @@ import {
   removeDanglingPointer,
 } from './bulk-item.ts';
 import { type LoadedTimer, loadRecords } from './due-messages.ts';
-import { executePlan } from './execute-plan.ts';
+import { executePlan, executeStep } from './execute-plan.ts';
 import { BEYOND_IDS, FIRST_ID } from './list-delayed.ts';
 import { decodeShard, newShard, type OpenPlan, planUpdate } from './shard-item.ts';
 import { byId, decodeTimer, type StoredTimer } from './timer-item.ts';
@@ -199,11 +199,11 @@ class ShardRun {
     if (await this.#missesPredecessor(listed)) return;
     const due = await loadRecords(this.#context, listed);
     if (due === undefined || due.length === 0) return;
-    const { count, sendings, dropped } = await this.#options.plan(due.map(({ due: one }) => one));
+    const { count, ...routed } = await this.#options.plan(due.map(({ due: one }) => one));
     const covered = due.slice(0, count);
     const ids = covered.map(({ timer }) => timer.message.id);
     const bulks = [...new Set(covered.flatMap(({ timer }) => timer.bulk ?? []))];
-    const plan = { seq: state.seq + 1, ids, bulks, sendings, dropped };
+    const plan = { seq: state.seq + 1, ids, bulks, ...routed };
     if (item === undefined) await table.put(newShard(this.#shard, false), 'harmless');
     // Before the write, whose response may be lost.
     this.#plans.set(this.#shard, { seq: plan.seq, fromMs: 0 });
@@ -215,13 +215,18 @@ class ShardRun {
   }
 
   async #execute(plan: OpenPlan, covered?: readonly LoadedTimer[]): Promise<undefined> {
-    const released = await executePlan(this.#context, {
+    const execution = {
       shard: this.#shard,
       plan,
       nowMs: this.#options.nowMs(),
       ...(covered && { covered }),
-    });
+    };
+    const { sentThrough } = plan;
+    const released = sentThrough
+      ? await executeStep(this.#context, execution, { sentThrough, route: this.#options.plan })
+      : await executePlan(this.#context, execution);
     if (released === undefined) return;
+    if (sentThrough) this.#plans.set(this.#shard, { seq: plan.seq + 1, fromMs: 0 });
     this.#released += released.messages;
     this.#options.released(released);
   }

@@ -1,12 +1,12 @@
 /**
  * A delay shard's state (PROTOCOL R12): v version, bumped by each plan, completion and
  * cancellation; q plan number; w wake flag. An open plan adds d message ids, p the message indexes
- * for each stream, u its bulks, and x drop counts by reason.
+ * for each stream, u its bulks, and x drop counts by reason. A step of a fan-out adds f.
  */
 
 import type { DelayedId } from '../../core/delayed/delayed-id.ts';
 import type { DropReason, Sending } from '../../core/delayed/release-plan.ts';
-import type { StreamName } from '../../core/log/ids.ts';
+import type { StreamId, StreamName } from '../../core/log/ids.ts';
 import { streamId } from '../../core/log/ids.ts';
 import { decodeDelayedId, encodeDelayedId } from '../../format/delayed-object.ts';
 import { VarintReader, varintBytes, writeVarint } from '../../wire/varint.ts';
@@ -36,6 +36,10 @@ export interface OpenPlan {
   readonly bulks: readonly string[];
   readonly sendings: readonly Sending[];
   readonly dropped: { readonly [Reason in DropReason]: number };
+  /** Set if another step must follow, for the destinations with a higher id. */
+  readonly sentThrough?: StreamId;
+  /** The indexes of the messages that earlier steps stored somewhere. */
+  readonly reached?: readonly number[];
 }
 
 export interface ShardState {
@@ -59,6 +63,7 @@ export function decodeShard(item: Item | undefined): ShardState {
       : [],
     sendings: listOf(item, 'p').map(decodeSending),
     dropped: { unroutable: unroutable ?? 0, target_deleted: deleted ?? 0 },
+    ...(item['f'] && decodeFanOut(item['f'])),
   };
   return { version, seq, plan };
 }
@@ -78,19 +83,40 @@ export function newShard(shard: number, isAwake: boolean): PutRequest {
 
 /** Fails if another plan or a cancellation changed the shard since the read. */
 export function planUpdate(shard: number, read: ShardState, plan: OpenPlan): UpdateRequest {
+  return writePlan(shard, plan, {
+    condition: '#v = :read AND attribute_not_exists(#p)',
+    read: read.version,
+  });
+}
+
+/** Replaces a step of a fan-out with the next, so that its messages are never outside a plan. */
+export function stepUpdate(shard: number, plan: OpenPlan): UpdateRequest {
+  return writePlan(shard, plan, {
+    condition: '#q = :read AND attribute_exists(#p)',
+    read: plan.seq - 1,
+  });
+}
+
+function writePlan(
+  shard: number,
+  plan: OpenPlan,
+  { condition, read }: { readonly condition: string; readonly read: number },
+): UpdateRequest {
   const { unroutable, target_deleted: deleted } = plan.dropped;
+  const fanOut = (plan.sentThrough || plan.reached) && encodeFanOut(plan);
   return {
     key: shardKey(shard),
-    update: 'SET #v = #v + :one, #q = :seq, #d = :ids, #p = :sendings, #x = :dropped, #u = :bulks',
-    condition: '#v = :read AND attribute_not_exists(#p)',
+    update: `SET #v = #v + :one, #q = :seq, #d = :ids, #p = :sendings, #x = :dropped, #u = :bulks${fanOut ? ', #f = :fanOut' : ''}`,
+    condition,
     values: {
       ':one': numberValue(1),
       ':seq': numberValue(plan.seq),
-      ':read': numberValue(read.version),
+      ':read': numberValue(read),
       ':bulks': listValue(...plan.bulks.map(textValue)),
       ':ids': { BS: plan.ids.map(encodeDelayedId) },
       ':sendings': listValue(...plan.sendings.map(encodeSending)),
       ':dropped': listValue(numberValue(unroutable), numberValue(deleted)),
+      ...(fanOut && { ':fanOut': fanOut }),
     },
   };
 }
@@ -98,9 +124,25 @@ export function planUpdate(shard: number, read: ShardState, plan: OpenPlan): Upd
 export function doneUpdate(shard: number, seq: number): UpdateRequest {
   return {
     key: shardKey(shard),
-    update: 'SET #v = #v + :one REMOVE #d, #p, #x, #u',
+    update: 'SET #v = #v + :one REMOVE #d, #p, #x, #u, #f',
     condition: '#q = :seq AND attribute_exists(#p)',
     values: { ':one': numberValue(1), ':seq': numberValue(seq) },
+  };
+}
+
+function encodeFanOut({ reached = [], sentThrough }: OpenPlan): Attribute {
+  return listValue(
+    bytesValue(encodeIndexes(reached)),
+    ...(sentThrough ? [hexValue(sentThrough)] : []),
+  );
+}
+
+function decodeFanOut(value: Attribute): Pick<OpenPlan, 'reached' | 'sentThrough'> {
+  const label = () => 'the fan-out of a release plan';
+  const [reached, through] = asList(value, label);
+  return {
+    reached: decodeIndexes(asBytes(reached, label)),
+    ...(through && { sentThrough: streamId(asHex(through, label)) }),
   };
 }
 

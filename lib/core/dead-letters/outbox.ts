@@ -33,6 +33,16 @@ export interface CopyPlan {
   /** The reasons of the last nacks, for the messages that had one. */
   readonly errors?: readonly { readonly text: string; readonly runs: OffsetRuns }[];
   readonly copies: readonly Copy[];
+  readonly fanOut?: FanOut;
+}
+
+/** Messages with more destinations than one plan can list. The plan's copies are those of the current step. */
+export interface FanOut {
+  readonly runs: OffsetRuns;
+  /** Later steps have the destinations with a higher id. Absent in the last one. */
+  readonly sentThrough?: StreamId;
+  /** The messages that no earlier step stored anywhere. */
+  readonly missed: OffsetRuns;
 }
 
 /** The part of a plan that describes how its messages died. */
@@ -59,8 +69,17 @@ export interface Outbox {
 
 export const EMPTY_OUTBOX: Outbox = { sent: 0, dropped: 0 };
 
-export function runsOfPlan({ copies }: CopyPlan): OffsetRuns {
-  return unionOf(copies.flatMap(({ runs }) => runs));
+export function runsOfPlan({ copies, fanOut }: CopyPlan): OffsetRuns {
+  return fanOut?.runs ?? unionOf(copies.flatMap(({ runs }) => runs));
+}
+
+/** Whether the plan is still open, and at the same step. Each step advances its fan-out or has fewer copies. */
+export function isOpenPlan(outbox: Outbox, { plan, firstId }: Omit<StalledPlan, 'full'>): boolean {
+  return (
+    outbox.sent === firstId &&
+    outbox.plan?.fanOut?.sentThrough === plan.fanOut?.sentThrough &&
+    outbox.plan?.copies.length === plan.copies.length
+  );
 }
 
 export function plansOf({ plan, stalled = [] }: Outbox = EMPTY_OUTBOX): readonly CopyPlan[] {
@@ -86,7 +105,8 @@ export function stallPlan(outbox: Outbox, full: readonly StreamId[]): Outbox | u
     plans.length <= STALLED_MAX &&
     plans.flatMap(({ copies }) => copies).length <= STALLED_COPIES_MAX &&
     plans.flatMap(({ errors = [] }) => errors).length <= STALLED_ERRORS_MAX;
-  if (plan === undefined || plan.reason === 'redrive' || !fits) return undefined;
+  if (plan === undefined || plan.reason === 'redrive' || plan.fanOut?.sentThrough || !fits)
+    return undefined;
   const count = countOf(runsOfPlan(plan));
   return { sent: sent + count, dropped, stalled: [...stalled, { plan, firstId: sent, full }] };
 }

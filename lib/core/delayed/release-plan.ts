@@ -1,6 +1,7 @@
 /**
  * Plans one release of due messages: how many it covers and which go to each stream, in due order. A plan fits in one
- * batch per stream and in one table item (SPEC L4, L7).
+ * batch per stream and in one table item (SPEC L4, L7). Messages with more destinations take several plans, the
+ * steps of a fan-out (SPEC X11).
  */
 import { assert } from '../assert.ts';
 import type { StreamDestination } from '../exchanges/route.ts';
@@ -32,11 +33,15 @@ export interface ReleasePlan {
   readonly count: number;
   readonly sendings: readonly Sending[];
   readonly dropped: { readonly [Reason in DropReason]: number };
+  /** Set if another step must follow, for the destinations with a higher id. */
+  readonly sentThrough?: StreamId;
 }
 
 export interface PlannedMessage {
   readonly bytes: number;
   readonly routing: DueRouting;
+  /** From the previous step of the message's fan-out. */
+  readonly sentThrough?: StreamId | undefined;
 }
 
 /** The most ids that fit in a release item (PROTOCOL R12). */
@@ -46,15 +51,72 @@ const STREAM_BYTES_MAX = 4 * 1024 * 1024;
 /** Message copies across all streams. */
 const COPIES_MAX = 10_000;
 /** Keeps the release item, which includes stream names, below 400 KB. */
-const STREAMS_MAX = 500;
+export const STREAMS_MAX = 500;
+/** A fan-out takes further messages only within these limits, because each step copies all of them to every stream. */
+const [FAN_OUT_MESSAGES_MAX, FAN_OUT_BYTES_MAX] = [20, 256 * 1024];
 
 /** Consumes `messages`, which must not be empty, until the plan is full. */
 export function planRelease(messages: Iterable<PlannedMessage>): ReleasePlan {
+  const remaining = Iterator.from(messages);
+  const { value: first } = remaining.next();
+  assert(first !== undefined, 'a release must contain at least one message');
+  if (!isWide(first)) return planLeading(prepended(first, remaining));
+  const wide = [first];
+  let { bytes } = first;
+  for (const message of remaining.take(FAN_OUT_MESSAGES_MAX - 1)) {
+    bytes += message.bytes;
+    if (!isWide(message) || message.sentThrough !== first.sentThrough || bytes > FAN_OUT_BYTES_MAX)
+      break;
+    wide.push(message);
+  }
+  return planStep(wide, first.sentThrough);
+}
+
+function* prepended<Item>(first: Item, rest: Iterable<Item>): Generator<Item> {
+  yield first;
+  yield* rest;
+}
+
+function isWide({ routing, sentThrough }: PlannedMessage): boolean {
+  return sentThrough !== undefined || destinationsOf(routing).length > STREAMS_MAX;
+}
+
+function destinationsOf(routing: DueRouting): readonly StreamDestination[] {
+  return routing.kind === 'to' ? routing.destinations : [];
+}
+
+/** Goes through the destinations in the order of their ids, so a binding that changes between steps repeats none. */
+export function planStep(
+  messages: readonly PlannedMessage[],
+  after = '',
+  streamsMax = STREAMS_MAX,
+): ReleasePlan {
+  const all = new Set(
+    messages.flatMap(({ routing }) => destinationsOf(routing).map(({ id }) => id)),
+  );
+  const left = [...all].filter((id) => id > after).sort();
+  const taken = new Set(left.slice(0, streamsMax));
+  const plan = planLeading(
+    messages.map(({ bytes, routing }): PlannedMessage => {
+      // A message that has reached some destinations is not unroutable.
+      if (routing.kind === 'dropped' && routing.reason !== 'unroutable') return { bytes, routing };
+      const destinations = destinationsOf(routing).filter(({ id }) => taken.has(id));
+      return { bytes, routing: { kind: 'to', destinations, isDirect: false } };
+    }),
+  );
+  assert(plan.count === messages.length, 'a step must cover every message of its fan-out');
+  const sentThrough = left.length > streamsMax && left[streamsMax - 1];
+  return { ...plan, ...(sentThrough && { sentThrough }) };
+}
+
+function planLeading(messages: Iterable<PlannedMessage>): ReleasePlan {
   const streams = new Map<StreamId, Draft>();
   const dropped = { unroutable: 0, target_deleted: 0 };
   let [count, copies] = [0, 0];
-  for (const { bytes, routing } of messages) {
-    const destinations = routing.kind === 'to' ? routing.destinations : [];
+  for (const message of messages) {
+    if (isWide(message)) break;
+    const { bytes, routing } = message;
+    const destinations = destinationsOf(routing);
     copies += destinations.length;
     const isFull =
       count >= RELEASED_MAX || copies > COPIES_MAX || !hasCapacity(streams, destinations, bytes);
@@ -65,11 +127,15 @@ export function planRelease(messages: Iterable<PlannedMessage>): ReleasePlan {
         add(streams, one, { index: count, bytes, isDirect: routing.isDirect });
     count++;
   }
-  assert(count > 0, 'a release must contain at least one message');
   const sendings = [...streams.values()].map(({ destination, indexes, recordedBefore }) => {
     return { destination, indexes, recordedBefore };
   });
   return { count, sendings, dropped };
+}
+
+/** How many destinations of a plan to append to concurrently. Each append can hold a copy of all its bytes. */
+export function commitsAtOnce(bytes: number): number {
+  return bytes <= FAN_OUT_BYTES_MAX ? 64 : 8;
 }
 
 /** The copies that the destinations of a release discarded for their deduplication values, if any. */

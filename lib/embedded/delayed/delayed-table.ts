@@ -21,6 +21,13 @@ import {
 /** `target` is undefined if it was deleted. */
 export type DueRow = Omit<DueMessage, 'target'> & { readonly target: DelayTarget | undefined };
 
+/** Moves a message from one step of its fan-out to the next. Without `to`, the message is finished. */
+export interface ReleaseStep {
+  readonly id: DelayedId;
+  readonly from?: StreamId | undefined;
+  readonly to?: StreamId | undefined;
+}
+
 /** An exchange and its delay scope share an id. */
 const TARGETS = `LEFT JOIN stream ON stream.no = held.place
   LEFT JOIN exchange ON exchange.id = stream.id`;
@@ -37,7 +44,7 @@ export class DelayedTable {
   readonly #countOf: StatementSync;
 
   constructor(database: DatabaseSync) {
-    const whole = `SELECT ${COLUMNS}, json_checked, record FROM held ${TARGETS}`;
+    const whole = `SELECT ${COLUMNS}, json_checked, record, sent_through FROM held ${TARGETS}`;
     const page = `SELECT ${COLUMNS} FROM held ${TARGETS} WHERE stream.no IS NOT NULL AND held.id > :after`;
     const order = 'ORDER BY held.id LIMIT :limit';
     this.#due = database.prepare(`${whole} WHERE held.id < :before ${order}`);
@@ -103,16 +110,18 @@ const STEP_BYTES_MAX = 8 * 1024 * 1024;
 export class DelayedRows {
   readonly #insert: StatementSync;
   readonly #has: StatementSync;
+  readonly #advance: StatementSync;
   readonly #delete: StatementSync;
   readonly #deleteLiving: StatementSync;
   readonly #orphans: StatementSync;
 
   constructor(database: DatabaseSync) {
-    this.#insert = database.prepare('INSERT INTO held VALUES (?, ?, ?, ?, ?, ?)');
-    this.#has = database.prepare('SELECT 1 FROM held WHERE id = ?');
+    this.#insert = database.prepare('INSERT INTO held VALUES (?, ?, ?, ?, ?, ?, NULL)');
+    this.#has = database.prepare('SELECT 1 FROM held WHERE id = ? AND sent_through IS ?');
+    this.#advance = database.prepare('UPDATE held SET sent_through = ? WHERE id = ?');
     this.#delete = database.prepare('DELETE FROM held WHERE id = ?');
     this.#deleteLiving = database.prepare(
-      'DELETE FROM held WHERE id = ? AND place IN (SELECT no FROM stream)',
+      'DELETE FROM held WHERE id = ? AND sent_through IS NULL AND place IN (SELECT no FROM stream)',
     );
     // Steps through the index from one place to the next, without reading the rows of live streams.
     this.#orphans = database.prepare(
@@ -128,12 +137,15 @@ export class DelayedRows {
     this.#insert.run(encodeDelayedId(id), place, heldMs, bytes, jsonChecked ? 1 : 0, record);
   }
 
-  hasAll(ids: readonly DelayedId[]): boolean {
-    return ids.every((id) => this.#has.get(encodeDelayedId(id)) !== undefined);
-  }
-
-  deleteAll(ids: readonly DelayedId[]): void {
-    for (const id of ids) this.#delete.run(encodeDelayedId(id));
+  /** Returns false, changing nothing, if a message was cancelled or another release has taken its step. */
+  advance(steps: readonly ReleaseStep[]): boolean {
+    if (!steps.every(({ id, from = null }) => this.#has.get(encodeDelayedId(id), from)))
+      return false;
+    for (const { id, to } of steps) {
+      if (to === undefined) this.#delete.run(encodeDelayedId(id));
+      else this.#advance.run(to, encodeDelayedId(id));
+    }
+    return true;
   }
 
   /** Deletes some messages of deleted targets, and returns their number. */
@@ -148,7 +160,7 @@ export class DelayedRows {
     return count;
   }
 
-  /** Returns false if the message or its target no longer exists. */
+  /** Returns false if the message or its target no longer exists, or its fan-out has begun. */
   cancel(id: DelayedId): boolean {
     return this.#deleteLiving.run(encodeDelayedId(id)).changes > 0;
   }
@@ -169,7 +181,13 @@ function decodeDelayed(row: Row): Omit<DueRow, 'record' | 'jsonChecked'> {
 
 function decodeDue(row: Row): DueRow {
   const jsonChecked = integerOf(row, 'json_checked') === 1;
-  return { ...decodeDelayed(row), jsonChecked, record: blobOf(row, 'record') };
+  const sentThrough = !isNull(row, 'sent_through') && streamId(textOf(row, 'sent_through'));
+  return {
+    ...decodeDelayed(row),
+    jsonChecked,
+    record: blobOf(row, 'record'),
+    ...(sentThrough && { sentThrough }),
+  };
 }
 
 function targetOf(row: Row): DelayTarget | undefined {

@@ -3,7 +3,7 @@
  * duplicate or lose one (SPEC L5).
  */
 
-import { type DelayedId, delayedIdAfter, dueMsOf } from '../../core/delayed/delayed-id.ts';
+import { delayedIdAfter, dueMsOf } from '../../core/delayed/delayed-id.ts';
 import {
   deduplicatedIn,
   RELEASED_MAX,
@@ -15,7 +15,7 @@ import { releasedRecord } from '../../format/stored-queue.ts';
 import type { Append } from '../../ports/log-store.ts';
 import type { DueMessage, ReleaseOptions, ReleaseReport } from '../../ports/timers.ts';
 import { joinBytes } from '../../wire/bytes.ts';
-import type { DelayedTable, DueRow } from './delayed-table.ts';
+import type { DelayedTable, DueRow, ReleaseStep } from './delayed-table.ts';
 
 /** Twice the 4 MiB that a plan can send to one stream. */
 const READ_BYTES_MAX = 8 * 1024 * 1024;
@@ -24,7 +24,7 @@ export interface ReleaseDependencies {
   readonly delayed: DelayedTable;
   /** Returns undefined, changing nothing, if one of the messages was cancelled. */
   release(
-    ids: readonly DelayedId[],
+    steps: readonly ReleaseStep[],
     appends: readonly Append[],
   ): Promise<readonly CommitOutcome[] | undefined>;
   failed(error: unknown): void;
@@ -68,21 +68,26 @@ async function releaseSome(
   const [living, orphans] = [due.filter(hasTarget), due.filter((row) => !hasTarget(row))];
   const plan = living.length === 0 ? NOTHING : await planDue(living);
   const going = living.slice(0, plan.count);
-  const ids = [...going, ...orphans].map(({ id }) => id);
+  const steps = [...going, ...orphans].map(({ id, target, sentThrough }) => ({
+    id,
+    from: sentThrough,
+    to: target && plan.sentThrough,
+  }));
+  const finished = steps.filter(({ to }) => to === undefined).length;
   const timeMs = nowMs();
   const appends = plan.sendings.map((sending) => appendOf(sending, { going, timeMs }));
-  const outcomes = await dependencies.release(ids, appends);
+  const outcomes = await dependencies.release(steps, appends);
   if (outcomes === undefined) return 0;
 
   const first = due[0];
   released({
-    messages: ids.length,
+    messages: finished,
     oldestDueMs: first === undefined ? timeMs : dueMsOf(first.id),
-    dropped: droppedBy(plan, { outcomes, orphans: orphans.length }),
+    dropped: droppedBy(plan.sentThrough ? NOTHING : plan, { outcomes, orphans: orphans.length }),
     ...deduplicatedIn(outcomes),
     stored: outcomes.flatMap((one) => (one.kind === 'stored' ? [one.streamId] : [])),
   });
-  return ids.length;
+  return finished;
 }
 
 function hasTarget(row: DueRow): row is DueMessage {

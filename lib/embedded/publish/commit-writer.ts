@@ -5,7 +5,6 @@
 
 import type { DatabaseSync, StatementSync } from 'node:sqlite';
 import { assert } from '../../core/assert.ts';
-import type { DelayedId } from '../../core/delayed/delayed-id.ts';
 import type { RecordClaim } from '../../core/exchanges/routing-record.ts';
 import type { CommitOutcome } from '../../core/log/commit-batch.ts';
 import { type CommitPlan, planCommit } from '../../core/log/commit-batch.ts';
@@ -15,6 +14,7 @@ import { appendCommand, withoutSkipped } from '../../format/chunk-content.ts';
 import type { Append } from '../../ports/log-store.ts';
 import type { DueMessage } from '../../ports/timers.ts';
 import { recordsAt } from '../../wire/record-list.ts';
+import type { ReleaseStep } from '../delayed/delayed-table.ts';
 import { DelayedRows } from '../delayed/delayed-table.ts';
 import { RoutingRecordTable } from '../exchanges/routing-record-table.ts';
 import type { LatestCommit, StreamCommit } from '../read/latest-commit.ts';
@@ -81,12 +81,11 @@ export class CommitWriter {
 
   /** Appends due messages and deletes their rows. Returns undefined, changing nothing, if one was cancelled. */
   release(
-    ids: readonly DelayedId[],
+    steps: readonly ReleaseStep[],
     appends: readonly Append[],
   ): readonly CommitOutcome[] | undefined {
     return this.#change(appends, () => {
-      if (!this.#delayed.hasAll(ids)) return undefined;
-      this.#delayed.deleteAll(ids);
+      if (!this.#delayed.advance(steps)) return undefined;
       return this.#commitAll(appends).map((outcome, index) => {
         const append = appends[index];
         const isRejected = outcome.kind === 'reject' && outcome.code !== 'stream_not_found';

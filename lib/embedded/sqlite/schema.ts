@@ -9,7 +9,10 @@
 export const APPLICATION_ID = 0x56_41_52_56;
 
 /** Increment when an older version could not read what this one writes. */
-export const FORMAT_VERSION = 11;
+export const FORMAT_VERSION = 12;
+
+/** The progress of a delayed message's fan-out. */
+export const FORMAT_12_CHANGES = 'ALTER TABLE held ADD COLUMN sent_through TEXT;';
 
 /** No query needs the index, and it doubled the pages that an ack writes. */
 export const FORMAT_11_CHANGES = 'DROP INDEX consumer_group_committed;';
@@ -292,4 +295,5 @@ export const SCHEMA = `
   ${FORMAT_9_COLUMNS}
   ${FORMAT_10_TABLES}
   ${FORMAT_11_CHANGES}
+  ${FORMAT_12_CHANGES}
 `;

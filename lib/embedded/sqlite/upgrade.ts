@@ -13,6 +13,7 @@ import {
   FORMAT_9_COLUMNS,
   FORMAT_10_TABLES,
   FORMAT_11_CHANGES,
+  FORMAT_12_CHANGES,
   FORMAT_VERSION,
   GROUP_TABLES,
   RETENTION_TABLES,
@@ -73,6 +74,7 @@ const STEPS = [
   FORMAT_9_COLUMNS,
   FORMAT_10_TABLES,
   FORMAT_11_CHANGES,
+  FORMAT_12_CHANGES,
 ];
 
 export function upgradeFormat(database: DatabaseSync, version: number): void {

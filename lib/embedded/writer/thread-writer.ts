@@ -56,10 +56,10 @@ async function send(thread: ThreadCalls<WriteJob>, call: WriteCall): Promise<unk
     return unpackOutcomes(await thread.call<string>(job, isLarge ? [job.records.buffer] : []));
   }
   if (call.kind === 'release') {
-    const [ids, appends] = call.args;
+    const [steps, appends] = call.args;
     const packed = await thread.call<string | undefined>({
       kind: 'release',
-      ids,
+      steps,
       commit: packCommit(appends),
     });
     return packed === undefined ? undefined : unpackOutcomes(packed);

@@ -1,7 +1,7 @@
 /** The messages exchanged with worker threads, including serialized errors. */
 
-import type { DelayedId } from '../../core/delayed/delayed-id.ts';
 import { StoreError } from '../../ports/store-error.ts';
+import type { ReleaseStep } from '../delayed/delayed-table.ts';
 import type { LogWriter } from './log-writer.ts';
 import type { PackedCommit } from './packed-commit.ts';
 
@@ -15,7 +15,11 @@ export type WriteCall = {
 export type WriteJob =
   | Exclude<WriteCall, { readonly kind: 'commit' | 'release' }>
   | PackedCommit
-  | { readonly kind: 'release'; readonly ids: readonly DelayedId[]; readonly commit: PackedCommit }
+  | {
+      readonly kind: 'release';
+      readonly steps: readonly ReleaseStep[];
+      readonly commit: PackedCommit;
+    }
   | { readonly kind: 'close' };
 
 export interface ThreadRequest<Job> {

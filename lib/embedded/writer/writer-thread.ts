@@ -58,7 +58,7 @@ function perform(job: WriteJob): unknown {
     case 'commit':
       return packOutcomes(writer.commit(unpackCommit(job)));
     case 'release': {
-      const outcomes = writer.release(job.ids, unpackCommit(job.commit));
+      const outcomes = writer.release(job.steps, unpackCommit(job.commit));
       return outcomes && packOutcomes(outcomes);
     }
     case 'close':

@@ -8,6 +8,7 @@ import {
 } from '../../core/dead-letters/deaths.ts';
 import type { LossReason, PlannedDeath } from '../../core/dead-letters/outbox.ts';
 import { isDefaultExchange, REDIRECT_HEADERS, redirectOf } from '../../core/dead-letters/target.ts';
+import { STREAMS_MAX } from '../../core/delayed/release-plan.ts';
 import { routingKeyError } from '../../core/exchanges/binding.ts';
 import { NOT_DELAYED, type RoutedMessage } from '../../core/exchanges/compiled-exchange.ts';
 import { parseExchangeName } from '../../core/exchanges/exchange.ts';
@@ -19,7 +20,12 @@ import type { Components } from '../components.ts';
 import { nameRouter, type Router } from '../exchanges/open-router.ts';
 import { ROUTING_KEYS_MAX } from '../exchanges/routed-batch.ts';
 import type { LoadedGroup } from '../groups/load-group.ts';
-import { isLarge, queueForTooMany, withoutStreams } from '../queues/large-messages.ts';
+import {
+  destinationLimit,
+  isLarge,
+  queueForTooMany,
+  withoutStreams,
+} from '../queues/large-messages.ts';
 import { inWaves } from '../shared/in-waves.ts';
 import { parsePart, withHeaders, withoutHeaders } from '../shared/record-headers.ts';
 
@@ -96,15 +102,22 @@ export function revivedCopyOf(record: WireRecord): WireRecord {
   };
 }
 
+interface Routes extends Router {
+  pruneBindings?(gone: readonly StreamDestination[]): Promise<void>;
+}
+
 /** Routes the messages of one plan, reading each exchange and destination once. */
 export class DeadLetterRouter {
   readonly #components: Components;
   readonly #source: LoadedGroup;
-  readonly #routes = new Map<string, Router['route'] | undefined>();
+  readonly #isResumed: boolean;
+  readonly #routes = new Map<string, Routes | undefined>();
   readonly #checked = new Set<string>();
   readonly #gone = new Set<string>();
 
-  constructor(components: Components, source: LoadedGroup) {
+  /** `isResumed`: for a later step of a fan-out, whose first step has checked the destinations. */
+  constructor(components: Components, source: LoadedGroup, isResumed = false) {
+    this.#isResumed = isResumed;
     this.#components = components;
     this.#source = source;
   }
@@ -144,24 +157,35 @@ export class DeadLetterRouter {
     message: RoutedMessage,
   ): Promise<readonly StreamDestination[]> {
     if (!this.#routes.has(exchange)) this.#routes.set(exchange, await this.#open(exchange));
+    const routes = this.#routes.get(exchange);
     for (;;) {
-      const routed = await this.#routes.get(exchange)?.(message, this.#gone);
+      const routed = await routes?.route(message, this.#gone);
       if (routed?.kind === 'too_many') return [await queueForTooMany(this.#components, exchange)];
       const found = routed?.kind === 'ok' ? routed.destinations : [];
       const unchecked = found.filter(({ id }) => !this.#checked.has(id));
-      if (unchecked.length === 0 || isDefaultExchange(exchange)) return found;
+      if (unchecked.length === 0 || this.#isResumed || isDefaultExchange(exchange)) return found;
       await inWaves(unchecked, async ({ name, id }) => {
         if ((await this.#components.log.tail(name))?.streamId !== id) this.#gone.add(id);
         this.#checked.add(id);
       });
+      const gone = unchecked.filter(({ id }) => this.#gone.has(id));
+      // Later steps must choose the same alternate exchanges.
+      if (found.length > STREAMS_MAX && gone.length > 0) await routes?.pruneBindings?.(gone);
     }
   }
 
-  async #open(exchange: string): Promise<Router['route'] | undefined> {
-    if (isDefaultExchange(exchange)) return nameRouter(this.#components);
+  async #open(exchange: string): Promise<Routes | undefined> {
+    const destinationsMax = await destinationLimit(this.#components, this.#isResumed);
+    if (isDefaultExchange(exchange))
+      return { route: nameRouter(this.#components, destinationsMax) };
     const parsed = parseExchangeName(exchange);
     const graph =
       parsed.kind === 'ok' ? await this.#components.exchanges.routes(parsed.name) : undefined;
-    return graph && ((message, gone) => routeMessage(graph, message, { gone }));
+    return (
+      graph && {
+        route: (message, gone) => routeMessage(graph, message, { gone, destinationsMax }),
+        pruneBindings: (gone) => graph.pruneBindings(gone),
+      }
+    );
   }
 }

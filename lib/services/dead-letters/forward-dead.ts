@@ -7,6 +7,7 @@ import { deathReasonOf, errorsOf } from '../../core/dead-letters/deaths.ts';
 import {
   EMPTY_OUTBOX,
   fullDestinations,
+  isOpenPlan,
   type LossReason,
   type Outbox,
   plansOf,
@@ -36,8 +37,8 @@ import { rowPages } from '../groups/open-rows.ts';
 import { retryGroupUpdate, saveScheduled } from '../groups/save-change.ts';
 import { STEP_MESSAGES_MAX } from '../queues/queued-messages.ts';
 import { DeadLetterRouter } from './dead-letter.ts';
-import { planCopies } from './plan-copies.ts';
-import { type Source, sendCopies, type Unsent } from './send-copies.ts';
+import { planCopies, planNextStep } from './plan-copies.ts';
+import { type Sent, type Source, sendCopies } from './send-copies.ts';
 
 /** `blocked`: a destination is full. `more`: call again. */
 export type Progress = 'done' | 'more' | 'blocked';
@@ -70,18 +71,26 @@ async function sendPlan(
   reached: Set<StreamName>,
 ): Promise<Progress> {
   const sent = await sendCopies(components, source, reached);
-  if (!('full' in sent)) {
+  const plan = await planNextStep(components, source, sent);
+  if (plan) {
+    const change = (open: Outbox) => (isOpenPlan(open, source) ? { ...open, plan } : undefined);
+    await changeOutbox(components, source, { change });
+    return 'more';
+  }
+  if (sent.full.length === 0) {
     const count = countOf(runsOfPlan(source.plan));
     await closePlan(components, source, {
       ...sent,
-      close: ({ plan: _, ...current }) =>
-        current.sent === source.firstId ? { ...current, sent: current.sent + count } : undefined,
+      close: (open) => {
+        const { plan: _, ...closed } = open;
+        return isOpenPlan(open, source) ? { ...closed, sent: open.sent + count } : undefined;
+      },
     });
     return 'more';
   }
   if (!(await components.layout.writable(7))) return 'blocked';
   const isStalled = await changeOutbox(components, source, {
-    change: (open) => (open.sent === source.firstId ? stallPlan(open, sent.full) : undefined),
+    change: (open) => (isOpenPlan(open, source) ? stallPlan(open, sent.full) : undefined),
   });
   return isStalled ? 'more' : 'blocked';
 }
@@ -96,12 +105,12 @@ async function sendStalled(
   for (const { plan, firstId, full } of loaded.state.outbox?.stalled ?? []) {
     const source = { ...loaded, plan, firstId };
     const sent = await sendCopies(components, source, reached);
-    const left = 'full' in sent ? sent.full : [];
+    const left = sent.full;
     const change = (current: Outbox) =>
       current.stalled?.some((one) => one.firstId === firstId)
         ? withStalled(current, { firstId, full: left })
         : undefined;
-    if (!('full' in sent)) await closePlan(components, source, { ...sent, close: change });
+    if (left.length === 0) await closePlan(components, source, { ...sent, close: change });
     else if (left.length < full.length) await changeOutbox(components, source, { change });
     progress = left.length < full.length ? 'more' : (progress ?? 'blocked');
   }
@@ -126,21 +135,21 @@ async function openPlan(
     target: settings.deadLetter,
   };
   const router = new DeadLetterRouter(components, loaded);
-  const { covered, unread, copies, unrouted } = await planCopies(components, loaded, {
+  const { covered, unread, copies, fanOut, unrouted } = await planCopies(components, loaded, {
     runs: takeLowest(runsOfRows(rows), STEP_MESSAGES_MAX),
     async route(record) {
       const found = await router.route(record, death);
       return (typeof found !== 'string' && found.find(({ id }) => full.has(id))?.id) || found;
     },
   });
-  const plan = { ...death, copies, ...errorsOf(rows, covered) };
+  const plan = { ...death, copies, ...(fanOut && { fanOut }), ...errorsOf(rows, covered) };
   const planned = planDeadRows(settings, { rows, skipped, covered, unrouted, full });
   const { dropped } = planned;
   // Routing is slow and depends only on the rows, which the write checks. Reloading avoids most conflicts with claims.
   const current = await loadGroup(components, reference);
   const before = current.state.outbox ?? EMPTY_OUTBOX;
   if (before.plan || current.entry.groupId !== loaded.entry.groupId) return undefined;
-  if (copies.some(({ id }) => fullDestinations(before).has(id))) return undefined;
+  if (!fullDestinations(before).isSubsetOf(full)) return undefined;
   const outbox = {
     ...before,
     dropped: before.dropped + dropped.length,
@@ -179,8 +188,9 @@ type OutboxChange = (current: Outbox) => Outbox | undefined;
 async function closePlan(
   components: Components,
   source: Source,
-  { losses, unread, close }: Unsent & { readonly close: OutboxChange },
+  { missed, loss, unread, close }: Sent & { readonly close: OutboxChange },
 ): Promise<void> {
+  const losses = Array<LossReason>(countOf(missed)).fill(loss);
   const change = (current: Outbox) =>
     close({ ...current, dropped: current.dropped + losses.length });
   if (!(await changeOutbox(components, source, { change, unread }))) return;

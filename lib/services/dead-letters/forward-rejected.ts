@@ -12,7 +12,7 @@ import { loadGroup, queueReference } from '../groups/load-group.ts';
 import { enforceQueue } from '../queues/enforce-queue.ts';
 import { DeadLetterRouter, deadLetterOf } from './dead-letter.ts';
 import { reportLosses } from './forward-dead.ts';
-import { sendCopy, unnamedAppend } from './send-copies.ts';
+import { sendCopy, toEachDestination, unnamedAppend } from './send-copies.ts';
 
 interface Letter {
   readonly record: WireRecord;
@@ -38,12 +38,13 @@ export async function forwardRejected(
       copies.push(...found.map((one) => ({ destination: one, letter })));
   }
   const reached = new Set<StreamName>();
-  for (const [id, own] of Map.groupBy(copies, ({ destination }) => destination.id)) {
+  const byDestination = [...Map.groupBy(copies, ({ destination }) => destination.id)];
+  await toEachDestination(byDestination, rejected, async ([id, own]) => {
     const letters = own.map(({ letter }) => letter);
     const append = unnamedAppend({ id, name: own[0]?.destination.name ?? name }, letters, atMs);
     const count = await sendCopy(components, append, reached);
     for (const letter of letters.slice(0, count === 'gone' ? 0 : count)) missed.delete(letter);
-  }
+  });
   components.metrics.deadLetters.add(rejected.length - missed.size);
   reportLosses(components, source.reference, [...missed.values()]);
   for (const queue of reached) await enforceQueue(components, queue);

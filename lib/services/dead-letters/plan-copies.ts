@@ -1,7 +1,13 @@
 /** Reads and routes the messages for one plan of an outbox (PROTOCOL R24). */
 
-import type { Copy } from '../../core/dead-letters/outbox.ts';
-import { type PlannedMessage, planRelease } from '../../core/delayed/release-plan.ts';
+import { type Copy, type CopyPlan, fullDestinations } from '../../core/dead-letters/outbox.ts';
+import {
+  type PlannedMessage,
+  planRelease,
+  planStep,
+  type ReleasePlan,
+  STREAMS_MAX,
+} from '../../core/delayed/release-plan.ts';
 import type { StreamDestination } from '../../core/exchanges/route.ts';
 import {
   belowOffset,
@@ -14,14 +20,15 @@ import { REQUEST_BYTES_MAX } from '../../core/log/limits.ts';
 import { recordBytes, type WireRecord } from '../../wire/record.ts';
 import type { Components } from '../components.ts';
 import type { LoadedGroup } from '../groups/load-group.ts';
-import { readStored, stepTimer } from '../queues/queued-messages.ts';
+import { readStored, type StoredMessage, stepTimer } from '../queues/queued-messages.ts';
+import { DeadLetterRouter } from './dead-letter.ts';
+import type { Sent, Source } from './send-copies.ts';
 
-export interface PlannedCopies<Why> {
+export interface PlannedCopies<Why> extends Pick<CopyPlan, 'copies' | 'fanOut'> {
   /** The leading messages that fit in one plan. */
   readonly covered: OffsetRuns;
   /** Covered messages that are no longer stored. */
   readonly unread: OffsetRuns;
-  readonly copies: readonly Copy[];
   /** Why a covered message has no destination, by offset. */
   readonly unrouted: ReadonlyMap<number, Why>;
 }
@@ -31,44 +38,105 @@ interface Candidates<Why> {
   route(record: WireRecord): Promise<readonly StreamDestination[] | Why>;
 }
 
+interface Routed<Why> extends PlannedMessage {
+  readonly offset: number;
+  readonly why?: Why;
+}
+
+/** Bounds the time and memory of routing for one plan. */
+const ROUTED_COPIES_MAX = 400_000;
+
 export async function planCopies<Why extends string>(
   components: Components,
   source: LoadedGroup,
   { runs, route }: Candidates<Why>,
 ): Promise<PlannedCopies<Why>> {
-  const routed: (PlannedMessage & { readonly offset: number; readonly why?: Why })[] = [];
-  let [total, end] = [0, endOfRuns(runs)];
+  const routed: Routed<Why>[] = [];
+  let [bytes, copies, end] = [0, 0, endOfRuns(runs)];
   const isOver = stepTimer(components);
-  for await (const messages of readStored(components.log, source, runs)) {
-    if ((total >= REQUEST_BYTES_MAX || isOver(routed.length)) && messages[0]) {
-      end = messages[0].offset;
-      break;
-    }
-    for (const { offset, record } of messages) {
-      const found = await route(record);
-      const [destinations, bytes] = [typeof found === 'string' ? [] : found, recordBytes(record)];
-      routed.push({
-        offset,
-        bytes,
-        routing: { kind: 'to', destinations, isDirect: false },
-        ...(typeof found === 'string' && { why: found }),
-      });
-      total += bytes;
+  reading: for await (const messages of readStored(components.log, source, runs)) {
+    const isFull = bytes >= REQUEST_BYTES_MAX || isOver(routed.length);
+    for (const message of messages) {
+      if (isFull || copies >= ROUTED_COPIES_MAX) {
+        end = message.offset;
+        break reading;
+      }
+      const found = await route(message.record);
+      routed.push(routedTo(message, found));
+      bytes += recordBytes(message.record);
+      copies += typeof found === 'string' ? 0 : found.length;
     }
   }
-  const { count, sendings } =
-    routed.length === 0 ? { count: 0, sendings: [] } : planRelease(routed);
-  const covered = belowOffset(runs, routed[count]?.offset ?? end);
+  return planRouted(belowOffset(runs, end), routed);
+}
+
+function planRouted<Why>(runs: OffsetRuns, routed: readonly Routed<Why>[]): PlannedCopies<Why> {
+  if (routed.length === 0) return { covered: runs, unread: runs, copies: [], unrouted: new Map() };
+  const plan = planRelease(routed);
+  const { count, sentThrough } = plan;
+  const covered = belowOffset(runs, routed[count]?.offset ?? endOfRuns(runs));
+  const read = runsOf(routed.slice(0, count).map(({ offset }) => offset));
   return {
     covered,
-    unread: without(covered, runsOf(routed.map(({ offset }) => offset))),
-    copies: sendings.map(({ destination: { name, id }, indexes }) => ({
-      name,
-      id,
-      runs: runsOf(indexes.flatMap((index) => routed[index]?.offset ?? [])),
-    })),
+    unread: without(covered, read),
+    copies: copiesOf(plan, routed),
+    ...(sentThrough && { fanOut: { runs: read, missed: read, sentThrough } }),
     unrouted: new Map(
       routed.slice(0, count).flatMap(({ offset, why }) => (why ? [[offset, why] as const] : [])),
     ),
   };
+}
+
+/**
+ * The step of a fan-out after the one that was sent. It keeps the full destinations, so they hold up no others.
+ * Undefined if the plan is complete, or has only full destinations.
+ */
+export async function planNextStep(
+  components: Components,
+  source: Source,
+  { full, missed }: Sent,
+): Promise<CopyPlan | undefined> {
+  const { plan } = source;
+  const { fanOut, reason } = plan;
+  if (fanOut === undefined || reason === 'redrive' || full.length >= STREAMS_MAX) return undefined;
+  const { runs, sentThrough: after } = fanOut;
+  const kept = plan.copies.filter(({ id }) => full.includes(id));
+  if (after === undefined)
+    return kept.length > 0 && kept.length < plan.copies.length
+      ? { ...plan, copies: kept, fanOut: { runs, missed } }
+      : undefined;
+  const router = new DeadLetterRouter(components, source, true);
+  const routed: Routed<string>[] = [];
+  for await (const messages of readStored(components.log, source, runs))
+    for (const message of messages)
+      routed.push(routedTo(message, await router.route(message.record, { ...plan, reason })));
+  const step = planStep(routed, after, STREAMS_MAX - kept.length);
+  const { sentThrough } = step;
+  // These were bound after the first step, and a higher id would overtake their stalled copies.
+  const stalled = fullDestinations(source.state.outbox);
+  return {
+    ...plan,
+    copies: [...kept, ...copiesOf(step, routed).filter(({ id }) => !stalled.has(id))],
+    fanOut: { runs, missed, ...(sentThrough && { sentThrough }) },
+  };
+}
+
+function routedTo<Why extends string>(
+  { offset, record }: StoredMessage,
+  found: readonly StreamDestination[] | Why,
+): Routed<Why> {
+  return {
+    offset,
+    bytes: recordBytes(record),
+    routing: { kind: 'to', destinations: typeof found === 'string' ? [] : found, isDirect: false },
+    ...(typeof found === 'string' && { why: found }),
+  };
+}
+
+function copiesOf({ sendings }: ReleasePlan, routed: readonly Routed<unknown>[]): readonly Copy[] {
+  return sendings.map(({ destination: { name, id }, indexes }) => ({
+    name,
+    id,
+    runs: runsOf(indexes.flatMap((index) => routed[index]?.offset ?? [])),
+  }));
 }

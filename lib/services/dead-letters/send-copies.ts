@@ -7,6 +7,7 @@ import {
   type LossReason,
   runsOfPlan,
 } from '../../core/dead-letters/outbox.ts';
+import { commitsAtOnce } from '../../core/delayed/release-plan.ts';
 import {
   hasOffset,
   type OffsetRuns,
@@ -17,11 +18,13 @@ import {
 import type { StreamId, StreamName } from '../../core/log/ids.ts';
 import type { Origin } from '../../core/queues/admission.ts';
 import { isQueueId } from '../../core/queues/queue.ts';
+import { isCorrupt } from '../../ports/store-error.ts';
 import type { Components } from '../components.ts';
 import type { LoadedGroup } from '../groups/load-group.ts';
 import { rejectionError } from '../publish/publish-messages.ts';
 import { appendToQueue, type QueueAppend } from '../queues/append-to-queue.ts';
 import { readStored, type StoredMessage } from '../queues/queued-messages.ts';
+import { inWaves } from '../shared/in-waves.ts';
 import { encodeBatch } from '../shared/record-headers.ts';
 import { deadLetterOf, revivedCopyOf } from './dead-letter.ts';
 
@@ -39,23 +42,21 @@ interface CopyAppend extends QueueAppend {
   readonly origin: Origin;
 }
 
-export interface Unsent {
-  /** One reason for each message that no destination stored. */
-  readonly losses: readonly LossReason[];
+export interface Sent {
+  /** The destinations that have no room for their copies yet. The plan is complete if there are none. */
+  readonly full: readonly StreamId[];
+  /** Messages that no destination has stored, and why. */
+  readonly missed: OffsetRuns;
+  readonly loss: LossReason;
   /** Messages that are no longer stored. */
   readonly unread: OffsetRuns;
-}
-
-/** The destinations that have no room for their copies yet. */
-interface Blocked {
-  readonly full: readonly StreamId[];
 }
 
 export async function sendCopies(
   components: Components,
   source: Source,
   reached: Set<StreamName>,
-): Promise<Unsent | Blocked> {
+): Promise<Sent> {
   const { plan, firstId } = source;
   const { reason } = plan;
   const runs = runsOfPlan(plan);
@@ -73,28 +74,58 @@ export async function sendCopies(
           }),
     publishingId: ids.get(one.offset) ?? 0,
   }));
-  const missed = new Set(letters);
+  const unstored = plan.fanOut?.missed ?? runs;
+  const missed = new Set(letters.filter(({ offset }) => hasOffset(unstored, offset)));
   const full: StreamId[] = [];
-  for (const copy of plan.copies) {
+  await toEachDestination(plan.copies, letters, async (copy) => {
     const own = letters.filter(({ offset }) => hasOffset(copy.runs, offset));
     const count =
       own.length === 0
         ? 0
-        : await sendCopy(components, appendOf(components, source, { copy, letters: own }), reached);
-    if (count === 'gone') continue;
+        : await sendCopy(
+            components,
+            appendOf(components, source, { copy, letters: own }),
+            reached,
+          ).catch(fullIfDamaged);
+    if (count === 'gone') return;
     if (count < own.length) full.push(copy.id);
     for (const letter of own.slice(0, count)) missed.delete(letter);
-  }
-  const isFull = full.length > 0;
+  });
+  const sent: Sent = {
+    full,
+    missed: runsOf([...missed].map(({ offset }) => offset)),
+    loss: 'no_dead_letter_target',
+    unread: without(runs, runsOf(messages.map(({ offset }) => offset))),
+  };
   // Keeping messages that overflowed would defeat the source's own limit.
-  if (isFull && reason !== 'maxlen' && reason !== 'maxlenbytes') return { full };
-  const unread = without(runs, runsOf(messages.map(({ offset }) => offset)));
-  if (reason !== 'redrive')
-    return { losses: [...missed].map(() => (isFull ? reason : 'no_dead_letter_target')), unread };
+  if (full.length > 0)
+    return reason === 'maxlen' || reason === 'maxlenbytes'
+      ? { ...sent, full: [], loss: reason }
+      : sent;
+  if (reason !== 'redrive') return sent;
   const left = letters.flatMap((one, at) => (missed.has(one) ? { ...one, ...messages[at] } : []));
   return (await returnToSource(components, source, { letters: left, reached }))
-    ? { losses: [], unread }
-    : { full: [source.stream.streamId] };
+    ? { ...sent, missed: [] }
+    : { ...sent, full: [source.stream.streamId] };
+}
+
+/** The damaged queue's own check reports the damage. */
+function fullIfDamaged(error: unknown): 0 {
+  if (isCorrupt(error)) return 0;
+  throw error;
+}
+
+/** Tries every destination before it throws a failure, so that the others have their copies. */
+export async function toEachDestination<Destination>(
+  destinations: readonly Destination[],
+  letters: readonly Pick<Letter, 'record'>[],
+  send: (destination: Destination) => Promise<void>,
+): Promise<void> {
+  const bytes = letters.reduce((sum, { record }) => sum + record.body.length, 0);
+  const failures: unknown[] = [];
+  const attempt = (one: Destination) => send(one).catch((error: unknown) => failures.push(error));
+  await inWaves(destinations, attempt, commitsAtOnce(bytes));
+  if (failures.length > 0) throw failures[0];
 }
 
 /** For redriven messages whose destination was deleted after the plan was made. Returns false if the source is full. */

@@ -24,7 +24,12 @@ import { NEVER_DELAY, routedMessages } from '../exchanges/routed-batch.ts';
 import { isGone } from '../groups/load-group.ts';
 import { prepareQueue, shortestExpiration } from '../queues/append-to-queue.ts';
 import { enforceQueue, leaveToSchedule } from '../queues/enforce-queue.ts';
-import { isLarge, queueForTooMany, withoutStreams } from '../queues/large-messages.ts';
+import {
+  destinationLimit,
+  isLarge,
+  queueForTooMany,
+  withoutStreams,
+} from '../queues/large-messages.ts';
 import { inWaves } from '../shared/in-waves.ts';
 import { decodeBatch } from '../shared/record-headers.ts';
 import { loadQueueStream } from '../streams/load-stream.ts';
@@ -40,7 +45,7 @@ export async function releaseDue(
     nowMs: () => clock.nowMs(),
     async plan(due) {
       const plan = await planDueMessages(components, due);
-      for (const { destination, indexes } of plan.sendings) {
+      await inWaves(plan.sendings, async ({ destination, indexes }) => {
         if (
           isQueueId(destination.id) &&
           (await prepareRelease(
@@ -50,7 +55,7 @@ export async function releaseDue(
           ))
         )
           queues.add(destination.name);
-      }
+      });
       return plan;
     },
     released(released) {
@@ -93,8 +98,10 @@ export async function planDueMessages(
   const graphs = await graphsOf(components, due);
   const [first] = due;
   assert(first !== undefined, 'a release must contain at least one message');
+  const limit = await destinationLimit(components, first.sentThrough !== undefined);
+  const route = (message: DueMessage) => routeDue(message, graphs, limit);
   // Finding the destinations of these two kinds of message can take a write, so each has a release of its own.
-  const routing = routeDue(first, graphs);
+  const routing = route(first);
   if (routing.kind === 'too_many') {
     const destinations = [await queueForTooMany(components, first.target.name)];
     return planRelease([
@@ -102,11 +109,11 @@ export async function planDueMessages(
     ]);
   }
   const largeAt = due.findIndex(isLargeMessage);
-  if (largeAt !== 0) return planRelease(planned(largeAt < 0 ? due : due.slice(0, largeAt), graphs));
+  if (largeAt !== 0) return planRelease(planned(largeAt < 0 ? due : due.slice(0, largeAt), route));
   const queues = routing.kind === 'to' && {
     destinations: await withoutStreams(components, routing.destinations),
   };
-  return planRelease([{ bytes: first.bytes, routing: { ...routing, ...queues } }]);
+  return planRelease([{ ...first, routing: { ...routing, ...queues } }]);
 }
 
 function isLargeMessage({ record }: DueMessage): boolean {
@@ -132,12 +139,12 @@ async function graphsOf(
 
 function* planned(
   due: readonly DueMessage[],
-  graphs: ReadonlyMap<string, RoutingGraph | undefined>,
+  route: (message: DueMessage) => ReturnType<typeof routeDue>,
 ): Generator<PlannedMessage> {
   for (const message of due) {
-    const routing = routeDue(message, graphs);
+    const routing = route(message);
     if (routing.kind === 'too_many') return;
-    yield { bytes: message.bytes, routing };
+    yield { bytes: message.bytes, routing, sentThrough: message.sentThrough };
   }
 }
 
@@ -145,6 +152,7 @@ function* planned(
 function routeDue(
   { record, target }: DueMessage,
   graphs: ReadonlyMap<string, RoutingGraph | undefined>,
+  destinationsMax: number,
 ): DueRouting | { readonly kind: 'too_many' } {
   if (target.kind === 'stream') return { kind: 'to', destinations: [target], isDirect: true };
   const graph = graphs.get(target.id);
@@ -152,7 +160,7 @@ function routeDue(
   // The store reports a message whose body is lost.
   if (record.length === 0) return { kind: 'to', destinations: [], isDirect: false };
   for (const message of routedMessages({ records: record, count: 1 }, NEVER_DELAY)) {
-    const routed = routeMessage(graph, message);
+    const routed = routeMessage(graph, message, { gone: new Set(), destinationsMax });
     if (routed.kind === 'too_many') return routed;
     if (routed.kind !== 'ok' || routed.destinations.length === 0) break;
     return { kind: 'to', destinations: routed.destinations, isDirect: false };

@@ -1,7 +1,7 @@
 /** Refuses or keeps a message that cannot be delivered because its body is over 1 MiB or it has too many destinations (SPEC AM19, X11). */
 
 import { isDefaultExchange } from '../../core/dead-letters/target.ts';
-import type { StreamDestination } from '../../core/exchanges/route.ts';
+import { DESTINATIONS_MAX, type StreamDestination } from '../../core/exchanges/route.ts';
 import { shortHash } from '../../core/groups/short-hash.ts';
 import { parseStreamName, type StreamName } from '../../core/log/ids.ts';
 import { MESSAGE_BYTES_MAX } from '../../core/log/limits.ts';
@@ -79,7 +79,15 @@ export async function withoutStreams(
   return [...queues.values()];
 }
 
-/** The queue that keeps a dead letter or delayed message with more destinations than one plan can list (SPEC X11). */
+/** For a dead letter or delayed message. An older build would end a fan-out after one step (SPEC X11). */
+export async function destinationLimit(
+  { layout }: Pick<Components, 'layout'>,
+  hasBegun: boolean,
+): Promise<number> {
+  return hasBegun || (await layout.writable(8)) ? Number.POSITIVE_INFINITY : DESTINATIONS_MAX;
+}
+
+/** The queue that keeps a message beyond the {@link destinationLimit}. */
 export async function queueForTooMany(
   components: Components,
   exchange: string,

@@ -5,10 +5,11 @@ const CONCURRENCY = 32;
 export async function inWaves<Item, Result>(
   items: readonly Item[],
   run: (item: Item) => Promise<Result>,
+  width = CONCURRENCY,
 ): Promise<readonly Result[]> {
   const results: Result[] = [];
-  for (let at = 0; at < items.length; at += CONCURRENCY) {
-    results.push(...(await Promise.all(items.slice(at, at + CONCURRENCY).map(run))));
+  for (let at = 0; at < items.length; at += width) {
+    results.push(...(await Promise.all(items.slice(at, at + width).map(run))));
   }
   return results;
 }

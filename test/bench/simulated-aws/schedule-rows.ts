@@ -1,4 +1,5 @@
 /** Rows for the work of `deliver` and `maintain` under load. They run in virtual time. */
+
 import { tailKey } from '../../../lib/aws/shared/table-key.ts';
 import { decodeTail } from '../../../lib/aws/streams/tail-item.ts';
 import { ANYONE } from '../../../lib/core/access/permission.ts';
@@ -11,6 +12,7 @@ import { declareStream } from '../../../lib/services/streams/declare-stream.ts';
 import { decodeRecord } from '../../../lib/wire/record.ts';
 import { VarintReader } from '../../../lib/wire/varint.ts';
 import { batchOf } from '../../support/batches.ts';
+import { declareFanOut, delayWide, killWide } from '../../support/exchanges/fan-out.ts';
 import { range } from '../../support/read/read-steps.ts';
 import { createStage, type Stage } from './stage.ts';
 
@@ -42,6 +44,8 @@ export const SCHEDULE_ROWS = rowsOf({
 
 /** These take most of a minute each, so a quick run leaves them out. */
 export const LONG_SCHEDULE_ROWS = rowsOf({
+  'a dead letter to 2 000 queues': (stage) => measureFanOut(stage, killWide, 2_000),
+  'a 1 s delay to 2 000 queues': (stage) => measureFanOut(stage, delayWide, 2_000),
   'a 5 s delay beside 1 000 queues': (stage) => measureBesideQueues(stage, 1_000),
   'setting a TTL on 60 000 publishes': (stage) => measureNewTtl(stage, { publishes: 60_000 }),
   'checks of 2 000 queues that are due together': (stage) => measureCheckRate(stage, 2_000),
@@ -58,6 +62,21 @@ function rowsOf(measures: Record<string, (stage: Stage) => Promise<object>>) {
       },
     ]),
   );
+}
+
+async function measureFanOut(stage: Stage, send, count: number) {
+  const { fastApi, clock } = stage;
+  const names = await declareFanOut(fastApi, count);
+  const beganMs = clock.elapsedMs();
+  const requestMs = await stage.request((api) => send(api, 'm'));
+  const copiesIn = async (name) => (await fastApi.log.tail(name)).next;
+  for (const name of names)
+    while ((await copiesIn(name)) === 0 && clock.elapsedMs() < HOUR) await stage.sleep(100);
+  return {
+    'request ms': requestMs,
+    'last copy after s': (clock.elapsedMs() - beganMs) / SECOND,
+    'queues with one copy': (await Promise.all(names.map(copiesIn))).filter((n) => n === 1).length,
+  };
 }
 
 /** Single publishes that are each delayed by 2 s. The burst is one request, due after 4 s. */

@@ -162,7 +162,7 @@ export const DELAY_MUTATIONS: readonly Mutation[] = [
     patches: [
       {
         file: EXECUTE,
-        find: 'sendings.slice(at, at + COMMITS_MAX)',
+        find: 'sendings.slice(at, at + width)',
         replace: 'sendings.slice(0, 1)',
       },
     ],

@@ -1,9 +1,11 @@
 /** Each mutation breaks a condition or an ordering of the storage protocol. The simulation must detect all of them. */
+
 import { COMMIT_MUTATIONS } from './commit-mutations.ts';
 import { CONSUMER_MUTATIONS } from './consumer-mutations.ts';
 import { DELAY_MUTATIONS } from './delay-mutations.ts';
 import { DROP_MUTATIONS } from './drop-mutations.ts';
 import { EXPRESS_MUTATIONS } from './express-mutations.ts';
+import { FAN_OUT_MUTATIONS } from './fan-out-mutations.ts';
 import { GROUP_MUTATIONS } from './group-mutations.ts';
 import { INCARNATION_MUTATIONS } from './incarnation-mutations.ts';
 import { KEEPING_MUTATIONS } from './keeping-mutations.ts';
@@ -38,6 +40,7 @@ export const MUTATIONS: readonly Mutation[] = [
   ...CONSUMER_MUTATIONS,
   ...ROUTING_MUTATIONS,
   ...DELAY_MUTATIONS,
+  ...FAN_OUT_MUTATIONS,
   ...GROUP_MUTATIONS,
   ...ROW_MUTATIONS,
   ...QUEUE_MUTATIONS,

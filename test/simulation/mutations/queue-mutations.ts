@@ -197,7 +197,9 @@ export const QUEUE_MUTATIONS: readonly Mutation[] = [
     what: 'clears the plan of the outbox without checking that it is the one that it sent',
     scenario: 'race-outbox',
     seedsMax: 1_000,
-    patches: [{ file: FORWARD, find: 'current.sent === source.firstId ?', replace: 'true ?' }],
+    patches: [
+      { file: FORWARD, find: 'return isOpenPlan(open, source) ?', replace: 'return true ?' },
+    ],
   },
   {
     name: 'plan-holds-nothing',

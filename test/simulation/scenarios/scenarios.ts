@@ -1,6 +1,7 @@
 /** The list of all scenarios. */
 
 import { DELIVERY_SCENARIOS } from '../delivery/delivery-scenarios.ts';
+import { FAN_OUT_SCENARIO } from '../delivery/fan-out-scenario.ts';
 import { STORM } from '../faults.ts';
 import { MQTT_SCENARIOS } from '../mqtt/mqtt-scenarios.ts';
 import { PUSH_SCENARIOS } from '../push/push-scenarios.ts';
@@ -187,6 +188,7 @@ export const SCENARIOS: readonly Scenario[] = [
   },
   ...DELAY_SCENARIOS,
   WAKE_SCENARIO,
+  FAN_OUT_SCENARIO,
   ...GROUP_SCENARIOS,
   ...PARTITION_SCENARIOS,
   ...VISIBILITY_SCENARIOS,

@@ -1,0 +1,116 @@
+/** Dead letters and delayed messages with more destinations than one plan can list. */
+import { describe, expect, onTestFinished, test } from 'vitest';
+import { corruptError, unavailableError } from '../../../lib/ports/store-error.ts';
+import { createApi } from '../../support/api.ts';
+import {
+  declareFanOut,
+  delayWide,
+  killWide,
+  storedTexts,
+} from '../../support/exchanges/fan-out.ts';
+import { STORES } from '../../support/groups/group-test.ts';
+import { elapse, ok, restartServices, withBackOff } from '../../support/queues/queue-steps.ts';
+
+async function started(options, count: number) {
+  const api = createApi(options);
+  onTestFinished(() => api.close());
+  const { components } = api;
+  const names = await declareFanOut(components, count);
+  /** How many queues have each content. */
+  async function contents() {
+    const counts = {};
+    for (const name of names) {
+      const text = (await storedTexts(components, name)).join('');
+      counts[text] = (counts[text] ?? 0) + 1;
+    }
+    return counts;
+  }
+  return { api, components, names, contents, source: () => ok(api, 'GET /v1/queues/source') };
+}
+
+/** Makes the method fail once it has been called `calls` times. Returns the repair. */
+function failAfter(owner, method: string, calls: number) {
+  const working = owner[method];
+  let left = calls;
+  owner[method] = (...given) =>
+    left-- > 0 ? working.apply(owner, given) : Promise.reject(unavailableError('crashed'));
+  return () => Object.assign(owner, { [method]: working });
+}
+
+describe.each(STORES)('%s', (store) => {
+  test('X11: each of 2,000 queues gets one copy, across a crash', { tags: 'slow' }, async () => {
+    const { api, components, contents, source } = await started({ store }, 2_000);
+
+    failAfter(components.appends, 'submit', 1 + 1_200);
+    await killWide(components, 'a', 'b');
+    expect(await contents()).toEqual({ ab: 1_200, '': 800 });
+    expect(await source()).toMatchObject({ dead_lettering: 2 });
+    restartServices(api);
+    await elapse(api, 5_000);
+    expect(await contents()).toEqual({ ab: 2_000 });
+    expect(await source()).toMatchObject({ dead_lettering: 0, dropped: 0 });
+
+    await delayWide(components, 'c', 'd');
+    await api.clock.advance(1_000);
+    const repair = failAfter(components.exchanges, 'routes', 2);
+    expect(await api.release()).toMatchObject({ released: 0, failed: 1 });
+    expect(await contents()).toEqual({ abcd: 1_000, ab: 1_000 });
+    const [{ id }] = await components.timers.list({ startAfter: '', limit: 1 });
+    expect(await components.timers.cancel(id)).toBe(false);
+    repair();
+    restartServices(api);
+    expect(await api.release()).toMatchObject({ released: 2, failed: 0 });
+    expect(await contents()).toEqual({ abcd: 2_000 });
+    expect(await components.timers.count()).toBe(0);
+  });
+
+  test('X11 DL6: a full or damaged queue keeps no other from its copy', async () => {
+    const { api, components, names, contents, source } = await started({ store }, 501);
+    const [full, damaged] = names;
+    await ok(api, `PATCH /v1/queues/${full}`, { max_length: 0, overflow: 'reject-publish' });
+    const { submit } = components.appends;
+    components.appends.submit = (append) =>
+      append.stream === damaged ? Promise.reject(corruptError('damaged')) : submit(append);
+
+    await killWide(components, 'a');
+    expect(await contents()).toEqual({ a: 499, '': 2 });
+
+    restartServices(api);
+    await ok(api, `PATCH /v1/queues/${full}`, { max_length: null });
+    await withBackOff(api, elapse(api, 5_000));
+    expect(await contents()).toEqual({ a: 501 });
+    expect(await source()).toMatchObject({ dead_lettering: 0, dropped: 0 });
+  });
+});
+
+test('X11: before layout 8 the messages are kept in a queue, which stays readable', {
+  tags: 'slow',
+}, async () => {
+  let version = 7;
+  const layout = { writable: async (needed) => needed <= version };
+  const { api, components, names, contents } = await started({ store: 'aws', layout }, 501);
+  async function sendBoth(dead, delayed) {
+    await killWide(components, dead);
+    await delayWide(components, delayed);
+    await api.clock.advance(1_000);
+    await api.release();
+  }
+
+  await sendBoth('a', 'b');
+  version = 8;
+  await sendBoth('c', 'd');
+
+  expect(await contents()).toEqual({ cd: 501 });
+  expect(await storedTexts(components, 'wide.oversized')).toEqual(['a', 'b']);
+
+  // The binding outlives its queue, so the last step stores nothing.
+  await delayWide(components, 'e');
+  await ok(api, `DELETE /v1/queues/${names.pop()}`);
+  await api.clock.advance(1_000);
+  await api.release();
+  await killWide(components, 'f');
+  expect(await contents()).toEqual({ cdef: 500 });
+  expect([...api.errors, ...api.warnings].map(({ event }) => event)).not.toContain(
+    'messages_dropped',
+  );
+});
