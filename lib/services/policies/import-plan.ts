@@ -163,12 +163,10 @@ export class ImportPlan {
     const unordered = unorderedPolicies(this.#policies, added);
     if (unordered.length === 0) return;
     const dependent = yield* dependentResource(all, unordered, [
-      ...this.#streams
-        .values()
-        .map(({ name, settings: { queue } }) => ({
-          name,
-          kind: queue ? queueKind(queue.declared) : ('streams' as const),
-        })),
+      ...this.#streams.values().map(({ name, settings: { queue } }) => ({
+        name,
+        kind: queue ? queueKind(queue.declared) : ('streams' as const),
+      })),
       ...this.#exchangeSettings.keys().map((name) => ({ name, kind: 'exchanges' as const })),
     ]);
     const names = unordered.map(({ name, priority }) => `${quote(name)} (${priority})`).join(', ');
