@@ -31,6 +31,14 @@ export interface PushStatus {
   /** When an unavailable target is called again, in epoch milliseconds. */
   readonly retry_at: number | null;
   readonly last_error: { readonly at: number; readonly code: string } | null;
+  /** The latest ten messages that the target refuses while it takes others, or that are too large to send. */
+  readonly refused_messages?: readonly {
+    readonly stream: string;
+    readonly offset: number;
+    readonly code: string;
+    /** Null if the message is dead. */
+    readonly retry_at: number | null;
+  }[];
 }
 
 export interface PushInfo {

@@ -1,5 +1,5 @@
 /** Decides which groups and queues need attention. A finding is `bad` only if work is not progressing. */
-import type { GroupInfo, QueueInfo } from '../client/connect.ts';
+import type { GroupInfo, PushStatus, QueueInfo } from '../client/connect.ts';
 import { duration, plural } from './units.ts';
 
 export interface Vitals {
@@ -11,7 +11,7 @@ export interface Vitals {
   /** How long the caller has watched messages wait without one being finished. */
   readonly stalledMs?: number;
   /** Set if there is a push target. */
-  readonly push?: { readonly state: string } | undefined;
+  readonly push?: Pick<PushStatus, 'state' | 'refused_messages'> | undefined;
 }
 
 export interface Finding {
@@ -35,10 +35,22 @@ export function diagnose(vitals: Vitals): Finding[] {
     isStalled && { tone: 'bad', text: `no progress for ${duration(stalledMs)}` },
     push?.state === 'unavailable' && { tone: 'bad', text: 'target unavailable' },
     push?.state === 'paused' && { tone: 'warn', text: 'target paused' },
+    Boolean(push?.refused_messages?.some(({ retry_at }) => retry_at)) && {
+      tone: 'warn',
+      text: 'target refuses some messages',
+    },
     isLate && { tone: 'warn', text: `${duration(oldestMs)} behind` },
     dead > 0 && { tone: 'warn', text: plural(dead, 'dead message') },
   ];
   return findings.filter((finding) => finding !== false);
+}
+
+export function refusedMessage({
+  stream,
+  offset,
+  code,
+}: NonNullable<PushStatus['refused_messages']>[number]): string {
+  return `offset ${offset} of ${stream} (${code})`;
 }
 
 export function severity(findings: readonly Finding[]): 0 | 1 | 2 {

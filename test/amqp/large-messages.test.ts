@@ -106,7 +106,7 @@ test('AM19: a function passes over a large message, which stays for a server', a
   await isNext('q', LARGE);
 });
 
-test('AM19: push passes over a large message and keeps it', async () => {
+test('AM19: push sends a large message by itself', async () => {
   const push = pushing({ store: 'embedded' });
   const { ch } = await start(push.api);
   await send(ch, 'q', ['a', LARGE, 'b']);
@@ -114,10 +114,9 @@ test('AM19: push passes over a large message and keeps it', async () => {
   await push.request('PUT /v1/queues/q/push', HOOK);
   await push.pass(500);
 
-  expect(push.texts().length).toBe(2);
+  expect(push.texts().length).toBe(3);
   expect(await push.request('GET /v1/queues/q')).toMatchObject({
-    depth: 1,
-    retrying: 1,
+    depth: 0,
     dropped: 0,
   });
 });

@@ -7,6 +7,8 @@ export interface ManualClock extends Clock {
   advance(ms: number): Promise<void>;
   /** The number of pending sleeps and alarms. */
   waiting(): number;
+  /** Like {@link advance}, but stops at each timer. */
+  run(ms: number): Promise<void>;
 }
 
 interface Wait {
@@ -31,6 +33,14 @@ export function createManualClock(startMs: number): ManualClock {
       elapsedMs += ms;
       for (const wait of [...waits]) if (wait.at <= elapsedMs) wait.finish();
       await settle();
+    },
+    async run(ms) {
+      const endMs = elapsedMs + ms;
+      await settle();
+      while (elapsedMs < endMs) {
+        const nextMs = Math.min(endMs, ...waits.values().map(({ at }) => at));
+        await this.advance(Math.max(Math.ceil(nextMs - elapsedMs), 0));
+      }
     },
     waiting: () => waits.size,
     alarm(ms, ring) {

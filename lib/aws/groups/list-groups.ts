@@ -86,7 +86,7 @@ async function lowestHeld(
   let state = read;
   for (let scan = 0; scan < RETRY_SCANS_MAX; scan++) {
     const floor = retentionFloorOf(afterPendingSeek(state), first);
-    const classes = holdingClasses(entry.settings, state);
+    const classes = holdingClasses(entry.settings, state, entry.push !== undefined);
     if (classes.length === 0) return floor;
     const lowest = await Promise.all(
       classes.map((kind) => lowestHolding(context, entry, { kind, first })),

@@ -1,6 +1,8 @@
 /** `varve push`: the function or URL that Varve calls with the messages of a group or queue. */
+
 import { type Command, InvalidArgumentError } from 'commander';
 import type { Push, PushInfo, PushSettings } from '../../client/push.ts';
+import { refusedMessage } from '../../health/diagnosis.ts';
 import { kindOf } from '../shared/advice.ts';
 import {
   commandGroup,
@@ -99,6 +101,7 @@ function addControls(push: Command, context: Context, add: AddAction): void {
         retry_at,
         last_error: error?.code,
         last_error_at: error?.at,
+        refused_messages: status.refused_messages?.map(refusedMessage).join(', '),
         ...settings,
       };
       await context.print(context.options.json ? info : readable);

@@ -3,6 +3,7 @@
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
 import type { Push, PushInfo } from '../../client/connect.ts';
+import { refusedMessage } from '../../health/diagnosis.ts';
 import { count, plural } from '../../health/units.ts';
 import { Delete, Editor } from '../editing/editor.tsx';
 import { time } from '../shared/format.ts';
@@ -66,12 +67,17 @@ export function PushCard({ push, isSet }: { push: Push; isSet: boolean }): VNode
   );
 }
 
-function fieldsOf({ status: { retry_at, last_error: error }, rate, ...info }: PushInfo): object {
+function fieldsOf({
+  status: { retry_at, last_error: error, refused_messages: refused },
+  rate,
+  ...info
+}: PushInfo): object {
   return {
     Function: info.function ?? undefined,
     // The query can be a credential.
     URL: info.url?.replace(/\?.*/, '?…'),
     'Last error': error && `${error.code} at ${time(error.at)}`,
+    'Refused messages': refused?.map(refusedMessage).join(', '),
     'Next attempt': retry_at === null ? undefined : time(retry_at),
     Format: `${info.format}, ${info.batch_size > 1 ? 'up to ' : ''}${plural(info.batch_size, 'message')} per call`,
     Concurrency: count(info.concurrency),

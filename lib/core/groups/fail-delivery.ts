@@ -1,5 +1,6 @@
 /** State transitions for failed, delayed and returned deliveries (SPEC S5, S7-S9). */
 
+import { afterRefusal, type Refusal } from '../push/refusals.ts';
 import { LAST_RANK } from '../queues/queue-state.ts';
 import { type DeliveryHistory, type Failure, FRESH, HISTORY_MAX, REASONS } from './delivery-row.ts';
 import { backOffMs, type RetryPolicy } from './group.ts';
@@ -29,6 +30,8 @@ export interface Rejection {
   readonly delayMs?: number;
   /** Supplied by the client; may be empty. */
   readonly reason: string;
+  /** A push target refused the messages, which remember it. Released ones then wait (SPEC PU15). */
+  readonly refusal?: Refusal;
 }
 
 export const RELEASE: Rejection = { kind: 'released', reason: '' };
@@ -39,6 +42,8 @@ export function rejectDelivery(
   rejection: Rejection,
   context: FailureContext,
 ): Moved {
+  if (rejection.refusal)
+    return refuseDelivery(past, { ...rejection, refusal: rejection.refusal }, context);
   if (context.policy.queue) return rejectInQueue(past, rejection, context);
   if (rejection.kind === 'released') return returnDelivery(past, { ...context, state: 'ready' });
   if (rejection.kind === 'delayed') return delayDelivery(past, rejection, context);
@@ -59,6 +64,20 @@ export function rejectDelivery(
     reason,
     history: appendHistory(past, { atMs: nowMs, reason }),
   };
+}
+
+function refuseDelivery(
+  past: DeliveryHistory,
+  { refusal, ...rejection }: Rejection & { readonly refusal: Refusal },
+  context: FailureContext,
+): Moved {
+  const { kind, reason } = rejection;
+  const moved = rejectDelivery(past, rejection, context);
+  if (moved.state === 'dead') return moved;
+  const { history, dueMs } = afterRefusal(past, { atMs: context.nowMs, reason }, refusal);
+  if (kind !== 'released') return { ...moved, history };
+  const parked = context.policy.queue && ({ rank: moved.dueMs, isParked: true } as const);
+  return { ...moved, reason, history, dueMs, ...parked };
 }
 
 /** Not counted as an attempt (SPEC S7). */
@@ -148,10 +167,18 @@ export function deadInQueue(
   return { ...FRESH, state: 'dead', dueMs: nowMs, reason, history };
 }
 
-/** Keeps the message's rank. A queue records only the last reason, so that its rows merge. */
+/** Keeps the message's rank. A queue records only the last reason and the refusals since the last delivery, so that its rows merge. */
 export function requeueInPlace(
-  { failures, delays, reason, dueMs = LAST_RANK }: DeliveryHistory,
+  { failures, delays, reason, history, dueMs = LAST_RANK }: DeliveryHistory,
   deliveries: 0 | 1,
 ): Moved {
-  return { ...FRESH, state: 'ready', dueMs, failures: failures + deliveries, delays, reason };
+  return {
+    ...FRESH,
+    state: 'ready',
+    dueMs,
+    failures: failures + deliveries,
+    delays,
+    reason,
+    ...(deliveries === 0 && { history }),
+  };
 }

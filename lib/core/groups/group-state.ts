@@ -17,7 +17,7 @@ export interface Claim {
   readonly n: number;
   /** The `order` of the owning member. */
   readonly order: number;
-  /** Hash of the request id as 16 hex digits; all zeros if the request had none. */
+  /** Hash of the request id as 16 hex digits; all zeros if the request had none. See also {@link pushRequest}. */
   readonly request: string;
   /** Messages that are not settled yet. */
   readonly runs: OffsetRuns;
@@ -286,9 +286,21 @@ export function isReleased({ deadlineMs }: Claim): boolean {
   return deadlineMs === 0;
 }
 
+const PUSH_REQUEST = 'ffffffff';
+
+/** Marks the claims of one push runner. */
+export function pushRequest(randomHex: string): string {
+  return PUSH_REQUEST + randomHex.slice(0, PUSH_REQUEST.length);
+}
+
+/** Whether the claim's expiry is an attempt. A push claim expires only if its runner has failed, perhaps before any call. */
+export function countsExpiry(claim: Claim): boolean {
+  return !isReleased(claim) && !claim.request.startsWith(PUSH_REQUEST);
+}
+
 /** The expiry count that the claim's messages have once it has ended unsettled. */
 export function expiriesAfter(claim: Claim): number {
-  return claim.expiries + (isReleased(claim) ? 0 : 1);
+  return claim.expiries + (countsExpiry(claim) ? 1 : 0);
 }
 
 /**

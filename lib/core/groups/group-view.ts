@@ -141,6 +141,19 @@ export function scannedTo(
   };
 }
 
+/** Removes only [from, end) from {@link unscannedRuns}. Skipped offsets go on holding `committed` and retention. */
+export function scannedBetween(
+  view: GroupView,
+  from: number,
+  end: number,
+): ReturnType<typeof scannedTo> {
+  const scanned = scannedTo(view.state, end);
+  const skipped = belowOffset(unscannedRuns(view), from);
+  return skipped.length === 0
+    ? scanned
+    : { ...scanned, reserved: unionOf(skipped, scanned.reserved ?? []) };
+}
+
 /** Clips the runs to the retained range (SPEC T10, S15). */
 export function retainedRuns({ first, next }: GroupView, runs: OffsetRuns): OffsetRuns {
   return belowOffset(fromOffset(runs, first), next);
@@ -254,7 +267,8 @@ export function openRowsAfter(
 
 export type Returned =
   | { readonly kind: 'expired'; readonly claim: Claim; readonly candidates: OffsetRuns }
-  | { readonly kind: 'rows'; readonly candidates: OffsetRuns };
+  /** `isChosen`: the candidates are taken whatever their rank. */
+  | { readonly kind: 'rows'; readonly candidates: OffsetRuns; readonly isChosen?: true };
 
 /** The messages that a claim is taken from. */
 export type Source =

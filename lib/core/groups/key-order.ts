@@ -43,6 +43,21 @@ export function inKeyOrder({ out, open, candidates, max, keyOf }: KeyOrderInput)
   return { deliverable: runsOf(deliverable), blocked: runsOf(blocked) };
 }
 
+/** The candidates that could each be claimed alone. They must be among the open messages. */
+export function nextOfEachKey({
+  out,
+  open,
+  candidates,
+  keyOf,
+}: Omit<KeyOrderInput, 'max'>): OffsetRuns {
+  const [busy, waiting] = [keysOf(out, keyOf), offsetsByKey(open, keyOf)];
+  const next = offsetsOf(candidates).filter((at) => {
+    const key = keyOf(at);
+    return key === undefined || (!busy.has(key) && waiting.get(key)?.[0] === at);
+  });
+  return runsOf([...next]);
+}
+
 /** Whether no earlier message of the key is waiting. If so, removes `at` from `waiting`. */
 function isNext(waiting: Offset[] | undefined, at: Offset): boolean {
   const lowest = waiting?.[0];

@@ -2,8 +2,10 @@
  * Plans the change that leases messages to a member, conditional on the version that was read. The claim's number is
  * the group's new version (SPEC S2, S5, S13).
  */
+
 import { assert } from '../assert.ts';
 import { type Offset, offset } from '../log/ids.ts';
+import { chooseAmong } from '../push/push-claims.ts';
 import { nextFromRows } from '../queues/queue-order.ts';
 import { withoutOffers } from '../queues/queue-state.ts';
 import { type DeliveryRow, FRESH, runsOfRows } from './delivery-row.ts';
@@ -25,10 +27,16 @@ import {
   inLane,
   laneView,
   retainedRuns,
-  scannedTo,
+  scannedBetween,
   unscannedRuns,
 } from './group-view.ts';
-import { inKeyOrder, type KeyOf, type KeyOrderInput, offsetsByKey } from './key-order.ts';
+import {
+  inKeyOrder,
+  type KeyOf,
+  type KeyOrderInput,
+  nextOfEachKey,
+  offsetsByKey,
+} from './key-order.ts';
 import { claimCheckMs } from './next-check.ts';
 import {
   belowOffset,
@@ -66,11 +74,17 @@ export interface ClaimContext {
 
 /** Selects candidates from rows. The caller reads their bodies and claims the lowest that fit. */
 export function chooseFromRows(
-  { view, keyOf }: Pick<ClaimContext, 'view' | 'keyOf'>,
+  { view, keyOf, receiver }: Pick<ClaimContext, 'view' | 'keyOf'> & Partial<ClaimContext>,
   candidates: OffsetRuns,
   max: number,
 ): OffsetRuns {
   if (view.settings.queue) return nextFromRows(view, max);
+  if (keyOf && receiver?.push?.choice && max === 1 && view.settings.mode === 'shared')
+    return chooseAmong(
+      view,
+      nextOfEachKey({ ...openAndInFlight(view, 1), candidates, keyOf }),
+      receiver.push,
+    );
   const allowed =
     keyOf === undefined
       ? candidates
@@ -109,6 +123,8 @@ export function planTakeover(
 }
 
 export interface ScannedRange {
+  /** Defaults to the first unscanned offset. */
+  readonly from?: number;
   /** The offsets in [claimed, passedTo) that match the group's filters. */
   readonly matched: OffsetRuns;
   readonly passedTo: Offset;
@@ -117,7 +133,7 @@ export interface ScannedRange {
 /** Advances the cursor past the scanned messages. Those blocked by their key become deferred rows. */
 export function planFreshClaim(
   context: ClaimContext,
-  { matched, passedTo }: ScannedRange,
+  { from = 0, matched, passedTo }: ScannedRange,
   max: number,
 ): PlannedClaim {
   const { view, receiver, member, keyOf } = context;
@@ -133,7 +149,7 @@ export function planFreshClaim(
   const end = isCut ? endOfRuns(claimed) : passedTo;
   assert(end > (firstOf(unscannedRuns(source)) ?? end), 'a scan must advance the cursor');
   const scan = {
-    structure: { ...nextStructure(source), ...scannedTo(source.state, end) },
+    structure: { ...nextStructure(source), ...scannedBetween(source, from, end) },
     rows: keyOf ? deferMessages(view, belowOffset(ordered.blocked, end), keyOf) : [],
   };
   if (claimed.length === 0) return { change: inLane(sourceLane, scan) };
@@ -203,7 +219,7 @@ export function claimOf(
   return {
     n,
     order: member.order,
-    request: receiver.request,
+    request: receiver.push?.request ?? receiver.request,
     runs,
     first,
     end: offset(endOfRuns(runs)),
@@ -211,7 +227,7 @@ export function claimOf(
     deadlineMs: view.nowMs + receiver.leaseMs,
     expiries,
     ofRows,
-    isSingle: countOf(runs) === 1,
+    isSingle: countOf(runs) === 1 && !receiver.push,
   };
 }
 

@@ -63,6 +63,8 @@ export interface LaneRequest {
   readonly max: number;
   /** The request has repeatedly lost the race for the root. */
   readonly isContended?: boolean;
+  /** Set for a push runner, which has no other member to contend with. */
+  readonly push?: unknown;
   /** Replaces {@link ROOT_SIZE}. */
   readonly rootSize?: number | undefined;
 }
@@ -100,7 +102,7 @@ export function toleratesLanes(view: GroupView): boolean {
  */
 export function laneFor(view: GroupView, request: LaneRequest): number {
   const { state } = view;
-  if (!allowsLanes(view)) return 0;
+  if (!allowsLanes(view) || request.push) return 0;
   const index = homeLane(request.key);
   const size = rootSizeFor(request);
   const isCrowded =

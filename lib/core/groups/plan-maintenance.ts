@@ -20,7 +20,7 @@ import {
 } from './fail-delivery.ts';
 import type { GroupChange, Structure } from './group-change.ts';
 import { CLAIM_CHANGES_MAX } from './group-change.ts';
-import { type Claim, expiriesAfter, isReleased } from './group-state.ts';
+import { type Claim, countsExpiry, expiriesAfter } from './group-state.ts';
 import {
   expiredClaims,
   type GroupView,
@@ -159,7 +159,7 @@ export function requeueExpired(
   runs: OffsetRuns,
 ): RowMove {
   if (settings.queue)
-    return { runs, becomes: (past) => requeueInPlace(past, isReleased(claim) ? 0 : 1) };
+    return { runs, becomes: (past) => requeueInPlace(past, countsExpiry(claim) ? 1 : 0) };
   const context = { state: 'ready', nowMs, expiries: expiriesAfter(claim) } as const;
   return { runs, becomes: (past) => returnDelivery(past, context) };
 }

@@ -22,7 +22,7 @@ import { isDue, keepsPlace } from './single-active.ts';
 export const ROWS_PER_CLAIM_MAX = Math.floor(ROW_CHANGES_MAX / 4);
 /** Parking or unparking a row writes three items. */
 export const PARKED_PAGE = 28;
-const OPEN_ROWS_MAX = 32;
+export const OPEN_ROWS_MAX = 32;
 /** Bounds the writes that one receive spends on unparking and merging. */
 export const GATHERED_MAX = 1_000;
 /** Keeps the rows of a claim within DynamoDB's 4 MB per transaction. */

@@ -3,7 +3,7 @@
  * scan for plan-claim.ts (SPEC S2, S5, S15, S16, PROTOCOL R15).
  */
 import { offset } from '../log/ids.ts';
-import { isAtCallLimit, isPartialBatch, mustGoAlone, type PushLimits } from '../push/plan-push.ts';
+import { callsAllowed, claimSizeOf, type PushLimits, planChoice } from '../push/push-claims.ts';
 import { nextFromRows, planQueueRows } from '../queues/queue-order.ts';
 import { countOfRows, isIsolated, runsOfRows } from './delivery-row.ts';
 import type { GroupChange, Structure } from './group-change.ts';
@@ -129,10 +129,10 @@ export function planReceive(
   if (view.state.lanes && !toleratesLanes(view)) return idleStep(view, receiver);
   const activation = planActivation(view, receiver, member);
   if (activation !== undefined) return activation;
+  if (receiver.push) return planPush(view, { receiver, member, push: receiver.push }, hints);
   const source = isLocal ? freshSource(target) : sourceOf(view, receiver, hints);
   if (source === undefined) return emptyStep(view, receiver);
-  const taking = { receiver, member, source };
-  return planPush(view, taking, hints) ?? takeMessages(view, taking);
+  return takeMessages(view, { receiver, member, source });
 }
 
 interface Taking {
@@ -141,19 +141,43 @@ interface Taking {
   readonly source: Source;
 }
 
-/** Undefined if the limits of push delivery leave the claim as it is (SPEC PU7, PU9). */
+/** SPEC PU7, PU9, PU11. */
 function planPush(
   view: GroupView,
-  { receiver, source }: Taking,
+  { receiver, member, push }: Omit<Taking, 'source'> & { readonly push: PushLimits },
   hints: ReceiveHints,
-): ReceiveStep | undefined {
-  const { push, key, max } = receiver;
-  if (push === undefined) return undefined;
-  if (isAtCallLimit(view, claimsOfMember(view, key), push)) return idleStep(view, receiver);
-  if (max === 1) return undefined;
-  if (mustGoAlone(view, source)) return planReceive(view, { ...receiver, max: 1 }, hints);
-  if (!push.awaitsFullBatch || !isPartialBatch(view, source, max)) return undefined;
-  return { ...idleStep(view, receiver), isFilling: true };
+): ReceiveStep {
+  const calls = callsAllowed(view, claimsOfMember(view, receiver.key), push);
+  if (calls === 0) return idleStep(view, receiver);
+  const source =
+    chosenSource(view, { push, max: receiver.max }) ??
+    (push.choice === 'untried' ? undefined : sourceOf(view, receiver, hints));
+  if (source === undefined) return emptyStep(view, receiver);
+  if (source.kind === 'maintenance') return source;
+  const max = claimSizeOf(view, {
+    source,
+    calls,
+    max: receiver.max,
+    awaitsFullBatch: push.awaitsFullBatch,
+  });
+  if (max === 0) return { ...idleStep(view, receiver), isFilling: true };
+  return takeMessages(view, { receiver: { ...receiver, max }, member, source });
+}
+
+/** Undefined for the messages that are next in line. Key order allows skipping only those that were scanned. */
+function chosenSource(
+  view: GroupView,
+  claim: Parameters<typeof planChoice>[1],
+): ReturnType<typeof planChoice> {
+  const { choice } = claim.push;
+  if (choice === undefined || view.settings.mode === 'single_active') return undefined;
+  const expired = expiredClaims(view);
+  if (expired.length > 0) {
+    const change = planWhatFits(expired, (some) => expireClaims(view, some));
+    return { kind: 'maintenance', change };
+  }
+  if (view.settings.ordering === 'none') return planChoice(view, claim);
+  return choice === 'refused' || isAtDeferralLimit(view) ? undefined : freshSource(view);
 }
 
 /** Whether a receive would take fresh messages without a write before it, if its member may take any. */
@@ -162,7 +186,10 @@ export function isFreshNext(view: GroupView): boolean {
   return !planPreparation(view, one) && sourceOf(view, one, { blocked: false })?.kind === 'fresh';
 }
 
-function planPreparation(view: GroupView, { max }: Pick<Receiver, 'max'>): ReceiveStep | undefined {
+function planPreparation(
+  view: GroupView,
+  { max, push }: Pick<Receiver, 'max' | 'push'>,
+): ReceiveStep | undefined {
   const maintenance = planGroupMaintenance(view);
   if (maintenance !== undefined) return { kind: 'maintenance', ...maintenance };
   const index = laneToReview(view);
@@ -173,7 +200,8 @@ function planPreparation(view: GroupView, { max }: Pick<Receiver, 'max'>): Recei
     : planRowPreparation(
         view,
         parked === 'stale' ? [] : parked,
-        Math.min(max, settings.maxInFlight),
+        // A push retries each row by itself, so it merges none.
+        push ? 1 : Math.min(max, settings.maxInFlight),
       );
   if (change !== undefined) return { kind: 'maintenance', change };
   return parked === 'stale' ? { kind: 'reload' } : undefined;

@@ -157,7 +157,8 @@ function changeOf(
     ...(earlier && { earlier }),
   };
   // Unlike a row, a claim keeps holding retention and the committed offset. Queues and lanes keep no expired claims.
-  const isWholeRelease = rejection?.kind === 'released' && unselected.length === 0;
+  const isWholeRelease =
+    rejection?.kind === 'released' && !rejection.refusal && unselected.length === 0;
   if (isWholeRelease && !settings.queue && laneOfClaim(n) === 0)
     return { claims: [{ before: claim, after: asReleased({ ...after, runs: claim.runs }) }] };
   const changes = planMoves(claim.ofRows ? rows : [], moves, state.epoch);

@@ -1,4 +1,4 @@
-/** The rows that hold retention in a group with `retain_retries` (SPEC T8). Claims hold it in every group. */
+/** The rows that hold retention in a group with `retain_retries` or a push target (SPEC T8). Claims hold it in every group. */
 import { type DeliveryRow, isDropped, type RowClass, UNROUTABLE } from './delivery-row.ts';
 import type { GroupSettings } from './group.ts';
 import type { GroupState } from './group-state.ts';
@@ -7,13 +7,14 @@ import type { GroupState } from './group-state.ts';
 export function holdingClasses(
   { retainRetries, deadLetter }: GroupSettings,
   { totals, needsRecount, lanes = [] }: GroupState,
+  hasTarget: boolean,
 ): readonly RowClass[] {
-  if (!retainRetries) return [];
+  if (!retainRetries && !hasTarget) return [];
   const classes: RowClass[] = [];
   if (totals.open > 0 || needsRecount)
     classes.push('open', ...lanes.map(({ index }) => `lane${index}` as const));
   if (totals.parked > 0) classes.push('parked');
-  if (deadLetter && (totals.dead > 0 || needsRecount)) classes.push('dead');
+  if (retainRetries && deadLetter && (totals.dead > 0 || needsRecount)) classes.push('dead');
   return classes;
 }
 

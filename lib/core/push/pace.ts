@@ -1,78 +1,285 @@
-/** When a target may next be called, and how the result of a call changes that (SPEC PU11). */
-import type { CallResult, PushTarget } from './target.ts';
+/**
+ * The state machine that tells an outage from a bad message, and decides when and how a target is called (SPEC PU11).
+ *
+ *   healthy  -- three refusals in a row, Retry-After, or no connection -->  in doubt: probes, ever further apart
+ *   healthy  -- twenty other failures in a row ------------------------->  failing: a probe a second
+ *   either   -- any success -------------------------------------------->  healthy
+ */
+import type { PushTarget } from './target.ts';
 
 /** Stored as JSON beside the target, so that it outlasts a runner. */
 export interface PushStatus {
-  readonly lastError?: { readonly atMs: number; readonly code: string };
-  readonly outage?: Outage;
+  readonly lastError?: { readonly atMs: number; readonly code: string } | undefined;
+  /** Set while the target is in doubt. */
+  readonly outage?: Outage | undefined;
+  readonly streak?: Streak | undefined;
+  /** No call begins before this time, whatever the open ones return. */
+  readonly heldUntilMs?: number | undefined;
+  /** The time between calls that refusals have imposed. */
+  readonly gapMs?: number | undefined;
+  /** When the target last took messages that it had refused, which shows a rate limit. */
+  readonly limitedMs?: number | undefined;
+  /** When a message was last refused. */
+  readonly refusedMs?: number | undefined;
+  /** When a successful call began. Only the first after each refusal is recorded. */
+  readonly successMs?: number | undefined;
+  /** While only the newest messages succeed: how many calls go to them before the oldest are tried again. */
+  readonly detour?: { readonly calls: number; readonly left: number } | undefined;
+  readonly refused?: readonly RefusedMessage[] | undefined;
   /** Stored only if calls are more than {@link UNSTORED_SPACING_MS} apart. */
-  readonly lastCallMs?: number;
+  readonly lastCallMs?: number | undefined;
 }
 
 interface Outage {
   readonly sinceMs: number;
-  /** Consecutive rounds of calls that found the target unavailable. */
+  /** One more than the probes that have failed. */
   readonly rounds: number;
   readonly retryAtMs: number;
+  /** An earlier time from which a message that was never refused may be tried. */
+  readonly untriedAtMs?: number;
+}
+
+/** The calls since the last success. */
+interface Streak {
+  readonly sinceMs: number;
+  /** Calls that failed because of their messages, as far as is known. */
+  readonly failures: number;
+  /** Consecutive calls that were refused, and the number of different messages in them. */
+  readonly refusals: number;
+  readonly messages: number;
+  /** When a 502 or 504 last counted as an attempt. */
+  readonly countedMs?: number;
+}
+
+/** A message that waits alone, or that died without being sent. */
+export interface RefusedMessage {
+  readonly offset: number;
+  readonly code: string;
+  readonly retryAtMs?: number;
+}
+
+/**
+ * `newest` and `random` pick among the least tried messages. `refused` prefers the one whose refusal is longest ago,
+ * and `untried` takes none that was refused.
+ */
+export type Choice = 'newest' | 'random' | 'refused' | 'untried';
+
+/** What a call shows about its target. */
+export type Evidence =
+  /** `showsLimit`: the same messages got 429 or 503 before. */
+  | { readonly kind: 'up'; readonly showsLimit?: boolean }
+  /** No message can have caused it. */
+  | { readonly kind: 'down' }
+  /** `messages` were refused for the first time. `isOverload`: with 429 or 503. */
+  | { readonly kind: 'refusal'; readonly messages: number; readonly isOverload: boolean }
+  /** `overloads` is set for a 429 or 503: how many refusals the messages remember. */
+  | { readonly kind: 'failure'; readonly overloads?: number };
+
+export interface Moment {
+  /** When the call began. */
+  readonly startMs: number;
+  readonly nowMs: number;
+  /** A random number in [0, 1). */
+  readonly jitter: number;
+  /** How the call's messages were chosen, unless they were next in line. */
+  readonly choice?: Choice | undefined;
 }
 
 /** A runner waits out a shorter interval before it stops. */
 export const UNSTORED_SPACING_MS = 1_000;
 
-const BACKOFF_MS_MIN = 1_000;
-const BACKOFF_MS_MAX = 300_000;
-const RETRY_AFTER_MS_MAX = 3_600_000;
+const REFUSALS_IN_DOUBT = 3;
+const FAILURES_MAX = 20;
+const FAILING_GAP_MS = 1_000;
+/** A rate limit often ends within a second. */
+export const REFUSED_WAIT_MS = 250;
+const DOWN_WAIT_MS = 1_000;
+const HOUR_MS = 3_600_000;
+/** Every other probe has the newest message, so that one is tried within a minute. */
+const [FIRST_HOUR_WAIT_MS_MAX, WAIT_MS_MAX] = [20_000, 300_000];
+/** The factors balance when about one call in eleven is refused. */
+const GAP = { minMs: 4, maxMs: 1_000, refusal: 1.3, success: 0.975 };
+const LIMITED_MS = 10_000;
+const DETOUR_CALLS_MAX = 1_024;
 /** Limits the writes for an error that repeats. */
 const ERROR_REFRESH_MS = 60_000;
+const [UNCOUNTED_MS, COUNTED_EVERY_MS] = [15 * 60_000, 60_000];
 
 export function spacingMs({ rate }: PushTarget): number {
   return rate ? rate.perMs / rate.calls : 0;
 }
 
-export interface Moment {
-  readonly nowMs: number;
-  /** A random number in [0, 1). */
-  readonly jitter: number;
+/** Whether the target gets only probes, one at a time. */
+export function isProbing({ outage, streak }: PushStatus): boolean {
+  return outage !== undefined || (streak?.failures ?? 0) >= FAILURES_MAX;
 }
 
-/** Returns the same object if there is nothing to store. */
-export function statusAfter(status: PushStatus, result: CallResult, moment: Moment): PushStatus {
-  const { outage: before, ...rest } = status;
-  const outage = outageAfter(before, result, moment);
-  const code = errorCodeOf(result);
-  const { lastError } = status;
-  const { nowMs } = moment;
-  const isKnown =
-    code === undefined || (code === lastError?.code && nowMs - lastError.atMs < ERROR_REFRESH_MS);
-  if (isKnown && outage === before) return status;
-  return { ...rest, ...(outage && { outage }), ...(code && { lastError: { atMs: nowMs, code } }) };
+export function nextCallMs({ outage, heldUntilMs = 0 }: PushStatus): number {
+  return Math.max(outage?.untriedAtMs ?? outage?.retryAtMs ?? 0, heldUntilMs);
 }
 
-function outageAfter(
-  before: Outage | undefined,
-  result: CallResult,
-  { nowMs, jitter }: Moment,
-): Outage | undefined {
-  // Calls that end during a backoff began before it, so they belong to the round that caused it.
-  const isWaiting = before !== undefined && nowMs < before.retryAtMs;
-  if (result.kind !== 'unavailable') return isWaiting ? before : undefined;
-  const askedMs = nowMs + Math.min(result.retryAfterMs ?? 0, RETRY_AFTER_MS_MAX);
-  if (isWaiting) return askedMs > before.retryAtMs ? { ...before, retryAtMs: askedMs } : before;
-  const rounds = (before?.rounds ?? 0) + 1;
-  const backoffMs = Math.min(BACKOFF_MS_MIN * 2 ** (rounds - 1), BACKOFF_MS_MAX);
-  const retryAtMs = Math.max(Math.round(nowMs + backoffMs * (1 - jitter / 4)), askedMs);
-  return { sinceMs: before?.sinceMs ?? nowMs, rounds, retryAtMs };
-}
-
-export function errorCodeOf(result: CallResult): string | undefined {
-  switch (result.kind) {
-    case 'done':
-      return result.failures.length > 0 ? 'item_failed' : undefined;
-    case 'gone':
-      return 'http_410';
-    case 'too_large':
-      return 'payload_too_large';
-    default:
-      return result.code;
+/** Undefined for the messages that are next in line. */
+export function choiceOf(
+  { outage, streak, detour }: PushStatus,
+  nowMs: number,
+): Choice | undefined {
+  if (outage) {
+    if (!streak?.refusals) return undefined;
+    if (nowMs < outage.retryAtMs) return 'untried';
+    return (['refused', 'newest', 'random', 'newest'] as const)[outage.rounds % 4];
   }
+  if (streak && streak.failures >= FAILURES_MAX) return streak.failures % 2 ? 'random' : 'newest';
+  return detour?.left ? 'newest' : undefined;
+}
+
+/** Whether a 502 or 504 counts as an attempt although no call succeeds. Otherwise a lone message would never die. */
+export function countsWithoutSuccess({ streak }: PushStatus, nowMs: number): boolean {
+  if (streak === undefined || nowMs - streak.sinceMs < UNCOUNTED_MS) return false;
+  return nowMs - (streak.countedMs ?? 0) >= COUNTED_EVERY_MS;
+}
+
+/** Returns the same object for a success of a healthy target. */
+export function statusAfter(status: PushStatus, evidence: Evidence, moment: Moment): PushStatus {
+  if (evidence.kind === 'up')
+    return afterSuccess(
+      evidence.showsLimit ? { ...status, limitedMs: moment.nowMs } : status,
+      moment,
+    );
+  const { streak = { sinceMs: moment.nowMs, failures: 0, refusals: 0, messages: 0 } } = status;
+  if (evidence.kind === 'failure') return afterFailure({ ...status, streak }, evidence, moment);
+  if (evidence.kind === 'refusal') return afterRefusal({ ...status, streak }, evidence, moment);
+  const outage = nextRound(status, moment, { firstMs: DOWN_WAIT_MS });
+  return { ...status, outage, streak: { ...streak, refusals: 0 } };
+}
+
+function afterSuccess(status: PushStatus, moment: Moment): PushStatus {
+  const { outage, streak, gapMs, detour, refusedMs = -1, successMs = 0, heldUntilMs = 0 } = status;
+  if (!(outage || streak || gapMs || detour) && successMs > refusedMs) return status;
+  const isHeld = outage !== undefined && moment.nowMs < heldUntilMs;
+  return {
+    ...status,
+    ...(!isHeld && { outage: undefined, streak: undefined, heldUntilMs: undefined }),
+    gapMs: narrowed(gapMs, GAP.success),
+    successMs: Math.max(successMs, moment.startMs),
+    detour: moment.choice && detourAfter(status),
+  };
+}
+
+/** Doubles with each probe that succeeds, so a long run of bad messages is passed in a few rounds. */
+function detourAfter(status: PushStatus): PushStatus['detour'] {
+  const { detour } = status;
+  if (!isProbing(status)) return detour && { ...detour, left: Math.max(detour.left - 1, 0) };
+  const calls = detour ? Math.min(Math.max(2 * detour.calls, 4), DETOUR_CALLS_MAX) : 0;
+  return { calls, left: calls };
+}
+
+type Unsuccessful = PushStatus & { readonly streak: Streak };
+
+function afterFailure(
+  status: Unsuccessful,
+  { overloads = 0 }: Extract<Evidence, { kind: 'failure' }>,
+  { startMs, nowMs }: Moment,
+): PushStatus {
+  const { outage, streak, heldUntilMs = 0 } = status;
+  const failures = streak.failures + 1;
+  return {
+    ...status,
+    streak: { ...streak, failures },
+    // The handler has run, unless this call began before the doubt.
+    ...(outage && startMs >= nextCallMs(status) && { outage: undefined }),
+    gapMs: gapAfterRepeat(status, overloads, nowMs),
+    ...(failures >= FAILURES_MAX && { heldUntilMs: Math.max(heldUntilMs, nowMs + FAILING_GAP_MS) }),
+  };
+}
+
+/** A repeated refusal takes back the slowdown of the first one, unless the target is known to limit its rate. */
+function gapAfterRepeat(
+  { gapMs, limitedMs = 0 }: PushStatus,
+  overloads: number,
+  nowMs: number,
+): number | undefined {
+  if (overloads === 0 || overloads > 2) return gapMs;
+  if (nowMs - limitedMs < LIMITED_MS) return widened(gapMs);
+  return overloads === 1 ? narrowed(gapMs, 1 / GAP.refusal) : gapMs;
+}
+
+function afterRefusal(
+  status: Unsuccessful,
+  evidence: Extract<Evidence, { kind: 'refusal' }>,
+  moment: Moment,
+): PushStatus {
+  const { outage, streak, gapMs } = status;
+  const [refusals, messages] = [streak.refusals + 1, streak.messages + evidence.messages];
+  // The refusal of a few messages says little about a new one.
+  const waits = { firstMs: REFUSED_WAIT_MS, untriedMs: REFUSED_WAIT_MS * 2 ** messages };
+  const slows = evidence.isOverload && evidence.messages > 0 && outage === undefined;
+  return {
+    ...status,
+    streak: { ...streak, refusals, messages },
+    ...((isProbing(status) || refusals >= REFUSALS_IN_DOUBT) && {
+      outage: nextRound(status, moment, waits),
+    }),
+    ...(slows && { gapMs: widened(gapMs) }),
+  };
+}
+
+function nextRound(
+  status: PushStatus,
+  { startMs, nowMs, jitter }: Moment,
+  { firstMs, untriedMs = WAIT_MS_MAX }: { readonly firstMs: number; readonly untriedMs?: number },
+): Outage {
+  // A call that began earlier belongs to the round that caused the wait.
+  if (status.outage && startMs < nextCallMs(status)) return status.outage;
+  const { sinceMs = nowMs, rounds = 0 } = status.outage ?? {};
+  const maxMs = nowMs - sinceMs < HOUR_MS ? FIRST_HOUR_WAIT_MS_MAX : WAIT_MS_MAX;
+  const waitMs = Math.round(Math.min(firstMs * 2 ** rounds, maxMs) * (1 - jitter / 4));
+  const early = untriedMs < waitMs && { untriedAtMs: nowMs + untriedMs };
+  return { sinceMs, rounds: rounds + 1, retryAtMs: nowMs + waitMs, ...early };
+}
+
+function widened(gapMs = 0): number {
+  return Math.min(Math.max(gapMs * GAP.refusal, GAP.minMs), GAP.maxMs);
+}
+
+function narrowed(gapMs: number | undefined, factor: number): number | undefined {
+  return gapMs && gapMs * factor >= GAP.minMs ? gapMs * factor : undefined;
+}
+
+export function retryAfterOf(askedMs = 0): number {
+  return Math.min(askedMs, HOUR_MS);
+}
+
+/** Applies a `Retry-After`. */
+export function heldUntil(status: PushStatus, untilMs: number, nowMs: number): PushStatus {
+  const { outage = { sinceMs: nowMs, rounds: 1 }, heldUntilMs = 0 } = status;
+  return {
+    ...status,
+    outage: { ...outage, retryAtMs: Math.max(status.outage?.retryAtMs ?? 0, untilMs) },
+    heldUntilMs: Math.max(heldUntilMs, untilMs),
+  };
+}
+
+export function withError(status: PushStatus, code: string | undefined, nowMs: number): PushStatus {
+  const { lastError } = status;
+  const isKnown = lastError && code === lastError.code && nowMs - lastError.atMs < ERROR_REFRESH_MS;
+  return code === undefined || isKnown ? status : { ...status, lastError: { atMs: nowMs, code } };
+}
+
+/** Ends every wait of the target. */
+export function withoutWaits({
+  lastError,
+  lastCallMs,
+  refusedMs,
+  successMs,
+  refused,
+}: PushStatus): PushStatus {
+  return { lastError, lastCallMs, refusedMs, successMs, refused };
+}
+
+/** For a target whose messages are all finished. Returns the same object if nothing changes. */
+export function statusWhenFinished(status: PushStatus): PushStatus {
+  const { outage, streak, refused = [], gapMs, heldUntilMs } = status;
+  const dead = refused.filter(({ retryAtMs }) => retryAtMs === undefined);
+  if (!outage && !streak && dead.length === refused.length) return status;
+  return { ...withoutWaits(status), gapMs, heldUntilMs, refused: dead };
 }

@@ -1,55 +1,29 @@
-/** Sizes a push runner's claims and settles them from the result of each call (SPEC PU7-PU10). */
-import { countOfRows, runsOfRows } from '../groups/delivery-row.ts';
+/** Turns the result of a call into the settlements of its messages and the next status of its target (SPEC PU8-PU11, PU15). */
+import { type DeliveryHistory, FRESH } from '../groups/delivery-row.ts';
 import { RELEASE, type Rejection } from '../groups/fail-delivery.ts';
 import { BACK_OFF_DEFAULT, backOffMs, type GroupSettings } from '../groups/group.ts';
-import { type Claim, expiriesAfter, isExpired } from '../groups/group-state.ts';
-import type { GroupView, Source } from '../groups/group-view.ts';
-import { common, countOf } from '../groups/offset-runs.ts';
-import type { Selection } from '../groups/plan-settlement.ts';
-import { errorCodeOf } from './pace.ts';
+import {
+  countsWithoutSuccess,
+  type Evidence,
+  heldUntil,
+  type Moment,
+  type PushStatus,
+  REFUSED_WAIT_MS,
+  type RefusedMessage,
+  retryAfterOf,
+  statusAfter,
+  withError,
+} from './pace.ts';
+import {
+  afterRefusal,
+  GATEWAY_CODES,
+  isRefusalCode,
+  isSuspect,
+  refusalsOf,
+  repeatsOverload,
+  wasOvertaken,
+} from './refusals.ts';
 import type { CallResult, ItemFailure } from './target.ts';
-
-export interface PushLimits {
-  readonly callsMax: number;
-  /** Leaves fewer messages than a full batch for later. */
-  readonly awaitsFullBatch: boolean;
-}
-
-/** Whether no message is unscanned, in flight or waiting for a retry. Reads no rows, so it is as atomic as the state. */
-export function isFinished({ state, next }: Pick<GroupView, 'state' | 'next'>): boolean {
-  return !isActive({ state, next }) && state.totals.parked === 0 && !state.needsRecount;
-}
-
-export function isActive({ state, next }: Pick<GroupView, 'state' | 'next'>): boolean {
-  const { claimed, claims, lanes, reserved, totals } = state;
-  return claimed < next || claims.size > 0 || totals.open > 0 || !!lanes || !!reserved?.length;
-}
-
-/** Counting claims keeps the limit across runners. */
-export function isAtCallLimit(
-  { settings, nowMs }: GroupView,
-  held: readonly Claim[],
-  { callsMax }: PushLimits,
-): boolean {
-  const open = held.filter((claim) => !isExpired(claim, nowMs));
-  return open.length >= (settings.mode === 'single_active' ? 1 : callsMax);
-}
-
-/** A message goes alone if it has failed, or if one failure would end it (SPEC PU9). */
-export function mustGoAlone({ settings, rows }: GroupView, source: Source): boolean {
-  if (settings.maxAttempts === 1) return true;
-  if (source.kind === 'fresh') return false;
-  if (source.kind === 'expired' && expiriesAfter(source.claim) > 0) return true;
-  const failed = rows.filter(({ failures, expiries }) => failures + expiries > 0);
-  return common(runsOfRows(failed), source.candidates).length > 0;
-}
-
-/** Messages that were returned after a call do not wait again. */
-export function isPartialBatch(view: GroupView, source: Source, max: number): boolean {
-  if (source.kind === 'fresh') return source.end - source.from < max;
-  if (source.kind === 'expired' || !view.settings.queue) return false;
-  return countOf(source.candidates) < max && countOfRows(view.rows) < max;
-}
 
 export interface SentMessage {
   readonly offset: number;
@@ -58,26 +32,173 @@ export interface SentMessage {
   readonly key?: string | undefined;
 }
 
+export interface EndedCall extends Moment {
+  readonly settings: GroupSettings;
+  readonly leaseMs: number;
+  readonly sent: readonly SentMessage[];
+  /** The history of the first message. Without key order, the others share its refusals. */
+  readonly past?: DeliveryHistory | undefined;
+  readonly result: CallResult;
+}
+
 export interface PushSettlement {
-  readonly selection: Selection;
+  readonly offsets: readonly number[];
   /** Absent for an ack. */
   readonly rejection?: Rejection;
 }
 
+export interface CallPlan {
+  readonly status: PushStatus;
+  /** In the order to apply them. */
+  readonly settlements: readonly PushSettlement[];
+  /** The message that the status names because of this call. */
+  readonly named?: RefusedMessage | undefined;
+}
+
 /** Each distinct rejection is a write. Beyond this many, reasons are left out. */
 const REJECTIONS_MAX = 16;
-const ALL: Selection = { kind: 'all' };
+const NAMED_MAX = 10;
+/** A message whose retry is this late has left by other means, such as a purge. */
+const NAMED_LATE_MS_MAX = 3_600_000;
+const TOO_LARGE = 'payload_too_large';
+const TOO_LARGE_WAIT_MS = 3_600_000;
 
-/** In the order to apply them. Messages that are in none stay leased. */
-export function planSettlements(
+export function planCall(before: PushStatus, call: EndedCall): CallPlan {
+  const { result, nowMs } = call;
+  const code = errorCodeOf(result);
+  const plan = planResult(withError(before, code, nowMs), call, code ?? '');
+  if (!plan.named && !before.refused?.length) return plan;
+  const others = (before.refused ?? []).filter(
+    ({ offset, retryAtMs = nowMs }) =>
+      nowMs - retryAtMs < NAMED_LATE_MS_MAX && !call.sent.some((one) => one.offset === offset),
+  );
+  if (!plan.named && others.length === before.refused?.length) return plan;
+  const refused = [...others, ...(plan.named ? [plan.named] : [])].slice(-NAMED_MAX);
+  return { ...plan, status: { ...plan.status, refused } };
+}
+
+export function errorCodeOf(result: CallResult): string | undefined {
+  switch (result.kind) {
+    case 'done':
+      return result.failures.length > 0 ? 'item_failed' : undefined;
+    case 'gone':
+      return 'http_410';
+    case 'too_large':
+      return TOO_LARGE;
+    default:
+      return result.code;
+  }
+}
+
+function planResult(status: PushStatus, call: EndedCall, code: string): CallPlan {
+  const { result, sent } = call;
+  if (result.kind === 'done') return planAttempt(status, call, result.failures);
+  if (result.kind === 'gone') return { status, settlements: forAll(call, RELEASE) };
+  if (result.kind === 'too_large' && sent.length === 1) return planTooLarge(status, call);
+  if (isRefusalCode(code)) return planRefusal(status, call, code);
+  if (result.kind !== 'unavailable')
+    return planAttempt(
+      status,
+      call,
+      sent.map(({ offset }) => ({ offset, reason: code })),
+    );
+  const down = statusAfter(status, { kind: 'down' }, call);
+  return { status: withRetryAfter(down, call), settlements: forAll(call, RELEASE) };
+}
+
+function forAll({ sent }: EndedCall, rejection: Rejection): readonly PushSettlement[] {
+  return [{ offsets: sent.map(({ offset }) => offset), rejection }];
+}
+
+function askedMsOf({ result }: EndedCall): number {
+  return result.kind === 'unavailable' ? retryAfterOf(result.retryAfterMs) : 0;
+}
+
+function withRetryAfter(status: PushStatus, call: EndedCall): PushStatus {
+  const askedMs = askedMsOf(call);
+  return askedMs > 0 ? heldUntil(status, call.nowMs + askedMs, call.nowMs) : status;
+}
+
+/** A queue without a dead-letter exchange would drop the message, so it stays for a worker to take. */
+function planTooLarge(status: PushStatus, call: EndedCall): CallPlan {
+  const { settings, sent, nowMs } = call;
+  const named = { offset: sent[0]?.offset ?? 0, code: TOO_LARGE };
+  if (!settings.queue || settings.deadLetter)
+    return { status, named, settlements: forAll(call, { kind: 'terminal', reason: TOO_LARGE }) };
+  return {
+    status,
+    named: { ...named, retryAtMs: nowMs + TOO_LARGE_WAIT_MS },
+    settlements: forAll(call, { kind: 'delayed', delayMs: TOO_LARGE_WAIT_MS, reason: TOO_LARGE }),
+  };
+}
+
+function planRefusal(before: PushStatus, call: EndedCall, code: string): CallPlan {
+  const { settings, sent, past = FRESH, nowMs } = call;
+  const { successMs = 0 } = before;
+  const alone = sent.length === 1 ? sent[0] : undefined;
+  const after = { ...statusAfter(before, evidenceOf(before, call, code), call), refusedMs: nowMs };
+  // The `Retry-After` of a known suspect would otherwise hold the target again and again.
+  const isOwnWait = alone && isSuspect(past) && !before.outage;
+  const status = isOwnWait ? after : withRetryAfter(after, call);
+  const waitMs = Math.max(REFUSED_WAIT_MS, isOwnWait ? askedMsOf(call) : 0);
+  const refusal = { successMs, size: sent.length, waitMs };
+  const isCounted = wasOvertaken(past, successMs) || countsWithoutSuccess(before, nowMs);
+  if (alone && isCounted && GATEWAY_CODES.includes(code)) {
+    const streak = status.streak && { ...status.streak, countedMs: nowMs };
+    const rejection = rejectionOf(settings, alone, { offset: alone.offset, reason: code });
+    return { status: { ...status, streak }, settlements: forAll(call, { ...rejection, refusal }) };
+  }
+  // A released message keeps its place.
+  if (settings.mode === 'single_active')
+    return { status: heldUntil(status, nowMs + waitMs, nowMs), settlements: forAll(call, RELEASE) };
+  const next = afterRefusal(past, { atMs: nowMs, reason: code }, refusal);
+  return {
+    status,
+    settlements: forAll(call, { kind: 'released', reason: code, refusal }),
+    named:
+      alone && isSuspect(next) ? { offset: alone.offset, code, retryAtMs: next.dueMs } : undefined,
+  };
+}
+
+function evidenceOf(
+  { outage, successMs = 0 }: PushStatus,
+  { past = FRESH, sent }: EndedCall,
+  code: string,
+): Evidence {
+  const isOverload = !GATEWAY_CODES.includes(code);
+  if (!outage && (isSuspect(past) || wasOvertaken(past, successMs)))
+    return { kind: 'failure', overloads: isOverload ? refusalsOf(past) : 0 };
+  const isNew = refusalsOf(past) === 0 || wasOvertaken(past, successMs);
+  return { kind: 'refusal', messages: isNew ? sent.length : 0, isOverload };
+}
+
+/** For a call whose handler ran. */
+function planAttempt(
+  before: PushStatus,
+  call: EndedCall,
+  failures: readonly ItemFailure[],
+): CallPlan {
+  const { settings, sent, startMs, leaseMs } = call;
+  const settlements = planSettlements(settings, sent, failures);
+  const failed = settlements.filter(({ rejection }) => rejection?.kind === 'failed');
+  const showsLimit = call.past !== undefined && repeatsOverload(call.past, sent.length);
+  const isUp = failed.length < settlements.length;
+  const status = statusAfter(before, isUp ? { kind: 'up', showsLimit } : { kind: 'failure' }, call);
+  // Such a message returns to its place at once, so the whole target waits for its retry.
+  const holds =
+    failed.length > 0 &&
+    settings.mode === 'single_active' &&
+    sent.some((message) => lacksBackOff(settings, message));
+  return { status: holds ? { ...status, heldUntilMs: startMs + leaseMs } : status, settlements };
+}
+
+function planSettlements(
   settings: GroupSettings,
   sent: readonly SentMessage[],
-  result: CallResult,
+  listed: readonly ItemFailure[],
 ): readonly PushSettlement[] {
-  if (result.kind === 'unavailable' || result.kind === 'gone')
-    return [{ selection: ALL, rejection: RELEASE }];
-  const failures = new Map(failuresOf(sent, result).map((one) => [one.offset, one]));
-  if (failures.size === 0) return [{ selection: ALL }];
+  if (listed.length === 0) return [{ offsets: sent.map(({ offset }) => offset) }];
+  const failures = new Map(listed.map((one) => [one.offset, one]));
   const failedKeys = new Set<string | undefined>();
   const acknowledged: number[] = [];
   const rejected: Rejected[] = [];
@@ -91,33 +212,32 @@ export function planSettlements(
       continue;
     }
     failedKeys.add(key);
-    const rejection = rejectionOf(settings, message, failure);
-    if (rejection) rejected.push({ offset, rejection });
+    rejected.push({ offset, rejection: rejectionOf(settings, message, failure) });
   }
-  const acks: readonly PushSettlement[] =
-    acknowledged.length === 0 ? [] : [{ selection: { kind: 'offsets', offsets: acknowledged } }];
-  return [...joinRejections(rejected), ...acks];
+  return [
+    ...joinRejections(rejected),
+    ...(acknowledged.length > 0 ? [{ offsets: acknowledged }] : []),
+  ];
 }
 
-function failuresOf(sent: readonly SentMessage[], result: CallResult): readonly ItemFailure[] {
-  if (result.kind === 'done') return result.failures;
-  const reason = errorCodeOf(result) ?? '';
-  const terminal = result.kind === 'too_large' && sent.length === 1;
-  return sent.map(({ offset }) => ({ offset, reason, terminal }));
-}
-
-/** A queue without a backoff gets a group's, because an immediate retry would repeat the call in a tight loop. */
-function rejectionOf(
-  { queue, mode, maxAttempts, backOff }: GroupSettings,
+/** An immediate retry would repeat the call in a tight loop. */
+function lacksBackOff(
+  { queue, maxAttempts, backOff }: GroupSettings,
   { attempt }: SentMessage,
+): boolean {
+  return queue !== undefined && backOff.baseMs === 0 && attempt < maxAttempts;
+}
+
+function rejectionOf(
+  settings: GroupSettings,
+  message: SentMessage,
   { reason = '', terminal, delayMs }: ItemFailure,
-): Rejection | undefined {
+): Rejection {
   if (terminal) return { kind: 'terminal', reason };
   if (delayMs !== undefined) return { kind: 'delayed', delayMs, reason };
-  if (!queue || backOff.baseMs > 0 || attempt >= maxAttempts) return { kind: 'failed', reason };
-  // Waiting in the claim holds up the later messages, and so keeps the order.
-  if (mode === 'single_active') return undefined;
-  return { kind: 'failed', delayMs: backOffMs(BACK_OFF_DEFAULT, attempt), reason };
+  if (!lacksBackOff(settings, message) || settings.mode === 'single_active')
+    return { kind: 'failed', reason };
+  return { kind: 'failed', delayMs: backOffMs(BACK_OFF_DEFAULT, message.attempt), reason };
 }
 
 interface Rejected {
@@ -135,9 +255,8 @@ function joinRejections(rejected: readonly Rejected[]): readonly PushSettlement[
       })),
     );
   return alike.flatMap((some) =>
-    some.slice(0, 1).map(({ rejection }) => ({
-      selection: { kind: 'offsets', offsets: some.map(({ offset }) => offset) },
-      rejection,
-    })),
+    some
+      .slice(0, 1)
+      .map(({ rejection }) => ({ offsets: some.map(({ offset }) => offset), rejection })),
   );
 }

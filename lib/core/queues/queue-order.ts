@@ -135,8 +135,8 @@ export function planQueueRows(view: GroupView, max: number): GroupChange | undef
     const waiting = count === max ? sorted : sortedRuns(leadingParts(all, count), count);
     const needed = new Set(leadingRuns(waiting, count, PARKED_PAGE - 1).map(({ row }) => row));
     const before = parked.filter((row) => needed.has(row));
-    const alike = Map.groupBy(before.map(ranked), ({ dueMs, failures, delays, reason }) =>
-      [dueMs, failures, delays, reason].join(),
+    const alike = Map.groupBy(before.map(ranked), ({ dueMs, failures, delays, reason, history }) =>
+      [dueMs, failures, delays, reason, history.length, history.at(-1)?.atMs].join(),
     );
     const after = [...alike.values()].flatMap((some) =>
       some.slice(0, 1).map((row) => ({ ...asOpenRow(row), runs: runsOfRows(some) })),
@@ -152,7 +152,7 @@ export function planQueueRows(view: GroupView, max: number): GroupChange | undef
 }
 
 /** Ends the row's wait for a retry. */
-function ranked({ rank, ...row }: DeliveryRow): DeliveryRow {
+export function ranked({ rank, ...row }: DeliveryRow): DeliveryRow {
   return { ...row, dueMs: rank ?? row.dueMs };
 }
 

@@ -191,9 +191,9 @@ export class GroupHolders {
   constructor(database: DatabaseSync) {
     this.#all = database.prepare(
       `SELECT no, name, committed, used_ms, iif(push IS NULL, inactive_after_ms, NULL) AS inactive_after_ms,
-       iif(retains, settings, NULL) AS settings,
+       iif(retains, settings, NULL) AS settings, push IS NOT NULL AS has_target,
        iif(retains OR committed < :first, state, NULL) AS state
-       FROM (SELECT *, settings ->> 'retain_retries' AS retains FROM consumer_group WHERE stream = :no)
+       FROM (SELECT *, settings ->> 'retain_retries' OR push IS NOT NULL AS retains FROM consumer_group WHERE stream = :no)
        WHERE retains OR committed < :end ORDER BY name`,
     );
     this.#rows = database.prepare(
@@ -219,7 +219,11 @@ export class GroupHolders {
     const state = decodeState(textOf(group, 'state'));
     const classes = isNull(group, 'settings')
       ? []
-      : holdingClasses(decodeSettings(textOf(group, 'settings')), state);
+      : holdingClasses(
+          decodeSettings(textOf(group, 'settings')),
+          state,
+          integerOf(group, 'has_target') === 1,
+        );
     const lowest = classes.flatMap((kind) => {
       const holding = this.#rows
         .iterate(integerOf(group, 'no'), kind, first)

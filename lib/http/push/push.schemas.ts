@@ -38,7 +38,7 @@ export const pushStatus = lazy(() =>
     .object({
       state: z
         .enum(PUSH_STATES)
-        .describe('While a target is `unavailable` or `paused`, no attempt is counted.'),
+        .describe('An `unavailable` target gets only probes, and a `paused` one no calls.'),
       retry_at: timeValue('When an unavailable target is called again').nullable(),
       last_error: z
         .object({
@@ -46,6 +46,19 @@ export const pushStatus = lazy(() =>
           code: z.string().describe('Such as `http_503`, `timeout` or `function_error`.'),
         })
         .nullable(),
+      refused_messages: z
+        .array(
+          z.object({
+            stream: z.string().describe('The stream, partition or queue.'),
+            offset: z.int().min(0),
+            code: z.string().describe('Such as `http_429` or `payload_too_large`.'),
+            retry_at: timeValue('When it is tried again, unless it is dead').nullable(),
+          }),
+        )
+        .optional()
+        .describe(
+          'The latest ten messages that the target refuses while it takes others, or that are too large to send.',
+        ),
     })
     .meta({ id: 'PushStatus', description: 'The state of a push target.' }),
 );
@@ -78,11 +91,22 @@ export const pushTarget = lazy(() =>
     .meta({ id: 'PushTarget', description: 'A push target and its state.' }),
 );
 
-function serializeStatus({ state, retryAtMs, lastError }: PushState): Json<typeof pushStatus> {
+function serializeStatus({
+  state,
+  retryAtMs,
+  lastError,
+  refused = [],
+}: PushState): Json<typeof pushStatus> {
   return {
     state,
     retry_at: retryAtMs ?? null,
     last_error: lastError ? { at: lastError.atMs, code: lastError.code } : null,
+    ...(refused.length > 0 && {
+      refused_messages: refused.map(({ retryAtMs: atMs = null, ...message }) => ({
+        ...message,
+        retry_at: atMs,
+      })),
+    }),
   };
 }
 

@@ -2,7 +2,7 @@
 import { type Principal, permits } from '../../core/access/permission.ts';
 import { assert } from '../../core/assert.ts';
 import type { Fields } from '../../core/log/field-table.ts';
-import type { PushStatus } from '../../core/push/pace.ts';
+import { withoutWaits } from '../../core/push/pace.ts';
 import {
   type ParsedTarget,
   parseTarget,
@@ -207,7 +207,7 @@ async function saveInGroup<Target extends PushTarget | undefined>(
     const { entry } = group;
     const target = change(group);
     const isSame = JSON.stringify(entry.push?.destination) === JSON.stringify(target?.destination);
-    const { outage: _, ...status } = isSame ? await push.status(entry) : ({} as PushStatus);
+    const status = isSame ? withoutWaits(await push.status(entry)) : {};
     const isSaved = await push.saveTarget(entry, { target, status, expected: entry.revision });
     return isSaved ? { target } : undefined;
   });

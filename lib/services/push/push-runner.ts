@@ -65,7 +65,10 @@ export class PushRunner {
     for (let failures = 0; !stop.aborted && failures < FAILURES_MAX; ) {
       try {
         const next = await this.#step();
-        if (typeof next === 'string') return next;
+        if (typeof next === 'string') {
+          this.#stopPumps();
+          return next;
+        }
         failures = 0;
         await this.#alarm.until(next, stop);
       } catch (error) {
@@ -75,8 +78,13 @@ export class PushRunner {
         await clock.wait(AFTER_FAILURE_MS, stop);
       }
     }
+    this.#stopPumps();
     await this.#resign().catch(failed);
     return stop.aborted ? 'stopped' : 'failed';
+  }
+
+  #stopPumps(): void {
+    for (const pump of this.#pumps.values()) pump.stop();
   }
 
   async callsEnded(): Promise<void> {
@@ -136,31 +144,37 @@ export class PushRunner {
       this.#refresh(survey);
   }
 
-  #refresh({ stream, targets }: Survey): void {
+  #refresh({ stream, targets, next }: Survey): void {
     this.#retired = this.#retired.filter((pump) => pump.isBusy);
     for (const [id, pump] of this.#pumps) {
       if (targets.some(({ entry }) => entry.groupId === id)) continue;
       this.#pumps.delete(id);
+      pump.stop();
       this.#retired.push(pump);
     }
     for (const target of targets) {
       const { groupId, name: group } = target.entry;
-      const pump = this.#pumps.get(groupId);
-      pump?.refresh(target);
-      if (pump) continue;
-      const source = { ...target, reference: { stream, group } };
-      this.#pumps.set(groupId, new TargetPump(this.#dependencies, source, this.#events));
+      const pump =
+        this.#pumps.get(groupId) ??
+        new TargetPump(
+          this.#dependencies,
+          { ...target, reference: { stream, group } },
+          this.#events,
+        );
+      this.#pumps.set(groupId, pump);
+      pump.refresh(target, next);
     }
   }
 
   readonly #events = {
     progressed: (): void => this.#alarm.notice(0),
-    called: async (): Promise<void> => {
-      const { clock, push } = this.#dependencies.components;
+    called: (): void => {
       this.calls++;
-      this.#quietMs = clock.nowMs() + QUIET_MS;
+      this.#quietMs = this.#dependencies.components.clock.nowMs() + QUIET_MS;
+    },
+    settled: async (): Promise<void> => {
       // The successor may be waiting for this claim to close.
-      if (this.#isSucceeded) await push.wake(this.#streamId);
+      if (this.#isSucceeded) await this.#dependencies.components.push.wake(this.#streamId);
     },
     outdated: (): void => {
       this.#isOutdated = true;

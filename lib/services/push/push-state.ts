@@ -1,6 +1,6 @@
 /** The state of a push target, as the descriptions of groups, queues and targets show it. */
-import type { PushStatus } from '../../core/push/pace.ts';
-import { isActive } from '../../core/push/plan-push.ts';
+import type { PushStatus, RefusedMessage } from '../../core/push/pace.ts';
+import { isActive } from '../../core/push/push-claims.ts';
 import type { Components } from '../components.ts';
 import type { LoadedGroup } from '../groups/load-group.ts';
 import { inWaves } from '../shared/in-waves.ts';
@@ -11,6 +11,7 @@ export const PUSH_STATES = ['idle', 'running', 'unavailable', 'paused'] as const
 export interface PushState extends Pick<PushStatus, 'lastError'> {
   readonly state: (typeof PUSH_STATES)[number];
   readonly retryAtMs?: number;
+  readonly refused?: readonly (RefusedMessage & { readonly stream: string })[];
 }
 
 /** The worst state of the groups, which are partitions of one. Undefined if none has a target. */
@@ -20,13 +21,19 @@ export async function pushStateOf(
 ): Promise<PushState | undefined> {
   const pushed = groups.filter(({ entry }) => entry.push);
   return joinPushStates(
-    await inWaves(pushed, async ({ entry, state, stream: { next } }): Promise<PushState> => {
-      const { lastError, outage } = await push.status(entry);
-      const known = lastError && { lastError };
-      if (entry.push?.paused) return { state: 'paused', ...known };
-      if (outage) return { state: 'unavailable', retryAtMs: outage.retryAtMs, ...known };
-      return { state: isActive({ state, next }) ? 'running' : 'idle', ...known };
-    }),
+    await inWaves(
+      pushed,
+      async ({ entry, state, reference, stream: { next } }): Promise<PushState> => {
+        const { lastError, outage, refused = [] } = await push.status(entry);
+        const known = {
+          lastError,
+          refused: refused.map((one) => ({ ...one, stream: reference.stream })),
+        };
+        if (entry.push?.paused) return { state: 'paused', ...known };
+        if (outage) return { state: 'unavailable', retryAtMs: outage.retryAtMs, ...known };
+        return { state: isActive({ state, next }) ? 'running' : 'idle', ...known };
+      },
+    ),
   );
 }
 
@@ -35,5 +42,5 @@ export function joinPushStates(all: readonly (PushState | undefined)[]): PushSta
   const rank = ({ state }: PushState) => PUSH_STATES.indexOf(state);
   const [worst] = states.toSorted((a, b) => rank(b) - rank(a));
   const [lastError] = states.flatMap((one) => one.lastError ?? []).sort((a, b) => b.atMs - a.atMs);
-  return worst && { ...worst, ...(lastError && { lastError }) };
+  return worst && { ...worst, lastError, refused: states.flatMap(({ refused = [] }) => refused) };
 }

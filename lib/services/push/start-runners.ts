@@ -55,7 +55,7 @@ const GRACE_MS = 5_000;
 export async function hostRunners(host: HostDependencies, stop: AbortSignal): Promise<void> {
   const { push, clock, metrics } = host.components;
   const abandon = linkAbort();
-  const dependencies = { ...host, held: { bytes: 0 }, abandon: abandon.signal };
+  const dependencies = { ...host, held: { bytes: 0, targets: 0 }, abandon: abandon.signal };
   const claiming = new Map<StreamId, PushRunner>();
   const running = new Map<PushRunner, { stop(): void; readonly ended: Promise<void> }>();
   const run = async (streamId: StreamId, runner: PushRunner, signal: AbortSignal) => {
@@ -101,7 +101,7 @@ export async function runInvocation(
   { streamId, claimingMs, abandon }: Invocation,
 ): Promise<number> {
   const { push, clock } = host.components;
-  const runner = new PushRunner({ ...host, held: { bytes: 0 }, abandon }, streamId);
+  const runner = new PushRunner({ ...host, held: { bytes: 0, targets: 0 }, abandon }, streamId);
   const stop = linkAbort(abandon);
   const cancel = clock.alarm(claimingMs, stop.end);
   const end = await runner.run(stop.signal);

@@ -41,7 +41,7 @@ export async function receiveFromQueue(
   let received = await receiveAny(components, request, signal);
   for (let skips = 1; await skipLarge(components, request, received); skips++) {
     const { delivered: __, ...empty } = received;
-    if (skips === SKIPS_MAX && !request.push) return { ...empty, isCut: true };
+    if (skips === SKIPS_MAX) return { ...empty, isCut: true };
     const waitMs = Math.max(endMs - components.clock.elapsedMs(), 0);
     const { gap } = received;
     received = {
@@ -55,10 +55,10 @@ export async function receiveFromQueue(
 /** Returns the whole claim if it has large messages that the receiver cannot take. Those wait for another (SPEC AM19). */
 async function skipLarge(
   components: Components,
-  { queue, push, skipsLarge }: QueueReceive,
+  { queue, skipsLarge }: QueueReceive,
   { delivered }: Received,
 ): Promise<boolean> {
-  const offsets = delivered && (push || skipsLarge) ? largeOffsets(delivered.chunks) : [];
+  const offsets = delivered && skipsLarge ? largeOffsets(delivered.chunks) : [];
   if (delivered === undefined || offsets.length === 0) return false;
   const claim = delivered.token;
   const delayMs = backOffMs(SKIPPED, (delivered.again.get(offsets[0] ?? 0)?.delays ?? 0) + 1);
@@ -69,7 +69,7 @@ async function skipLarge(
     rejection,
   });
   for (const offset of offsets)
-    components.metrics.reportOversized({ reason: push ? 'push' : 'function', queue, offset });
+    components.metrics.reportOversized({ reason: 'function', queue, offset });
   if (countOf(delivered.claim.runs) > offsets.length)
     await settleInQueue(components, queue, {
       claim,

@@ -1,6 +1,5 @@
 /** Wakes a background loop early when this process accepts work with an earlier deadline. */
 import type { Clock } from '../../ports/clock.ts';
-import { linkAbort } from '../../wire/linked-abort.ts';
 
 export class DueAlarm {
   readonly #clock: Clock;
@@ -22,10 +21,15 @@ export class DueAlarm {
     while (!signal.aborted) {
       const leftMs = Math.min(atMs, this.#noticedMs) - this.#clock.nowMs();
       if (leftMs <= 0) break;
-      const waiting = linkAbort(signal);
-      this.#wake = waiting.end;
-      await this.#clock.wait(leftMs, waiting.signal);
-      waiting.end();
+      // A push runner waits once for each message, and an abort controller would cost more than the rest of this.
+      const { promise, resolve } = Promise.withResolvers<unknown>();
+      const wake = () => resolve(undefined);
+      const cancel = this.#clock.alarm(Math.ceil(leftMs), wake);
+      this.#wake = wake;
+      signal.addEventListener('abort', wake);
+      await promise;
+      signal.removeEventListener('abort', wake);
+      cancel();
     }
     this.#wake = undefined;
     this.#noticedMs = Number.POSITIVE_INFINITY;

@@ -48,6 +48,7 @@ export interface LogMetrics {
   readonly deadLetters: Counter;
   readonly redrivenMessages: Counter;
   readonly discardedDead: Counter;
+  readonly pushRefusedMessages: Counter;
   readonly pushCalls: { readonly [Result in CallResult['kind']]: Counter };
   readonly pushCallSeconds: Histogram;
   readonly pushRunners: Gauge;
@@ -63,7 +64,7 @@ export interface LogMetrics {
   /** Counts and logs that a large message stays in a queue, because it cannot go where it was meant to (SPEC AM19). */
   reportOversized(details: {
     readonly reason: 'function' | 'push' | 'stream' | 'destinations';
-    readonly queue: string;
+    readonly queue?: string;
     readonly [detail: string]: unknown;
   }): void;
   /** Logs that the scheduled check of a queue or group failed (SPEC S20). */
@@ -304,6 +305,10 @@ function pushMetrics(meter: Meter) {
   });
   const of = (result: CallResult['kind']) => calls.with({ result });
   return {
+    pushRefusedMessages: meter.counter({
+      name: 'varve_push_refused_messages_total',
+      help: 'Times that a push target refused one message while it took others.',
+    }),
     pushCalls: {
       done: of('done'),
       failed: of('failed'),

@@ -1,4 +1,5 @@
 /** Rows for push delivery on a deployed stage. They run in virtual time. */
+
 import { ANYONE } from '../../../lib/core/access/permission.ts';
 import { changeGroup, declareGroup } from '../../../lib/services/groups/declare-group.ts';
 import { publishMessages } from '../../../lib/services/publish/publish-messages.ts';
@@ -8,6 +9,7 @@ import { decodeRecord } from '../../../lib/wire/record.ts';
 import { VarintReader } from '../../../lib/wire/varint.ts';
 import { interceptTable } from '../../simulation/scenarios/intercept.ts';
 import { batchOf } from '../../support/batches.ts';
+import { SITUATIONS } from '../../support/push/situations.ts';
 import { createStage, type Stage } from './stage.ts';
 
 /** Assumed: a synchronous invoke reaches a warm handler after this long. */
@@ -21,7 +23,19 @@ const MEASURES: Record<string, (stage: Stage) => Promise<object>> = {
   'requests of a publish while the runner is awake': measureAwakePublish,
   'batches of 100 from one stream': (stage) => measureThroughput(stage, 10),
   'batches of 100 from one stream, concurrency 30': (stage) => measureThroughput(stage, 30),
+  ...Object.fromEntries(
+    SITUATIONS.map(({ name, run }) => [name, (stage) => run(hostOf(stage, 'group'))]),
+  ),
 };
+
+export function hostOf({ fastApi, sleep, push }: Stage, kind: string) {
+  return {
+    kind,
+    components: fastApi,
+    pass: sleep,
+    onCall: (call) => Object.assign(push, { call }),
+  };
+}
 
 export const PUSH_ROWS = Object.fromEntries(
   Object.entries(MEASURES).map(([row, measure]) => [

@@ -124,25 +124,28 @@ describe.each(STORES)('%s', (store) => {
       push.handler = () => BUSY;
       await push.publish(path, ...numbers(8));
       await push.pass(16_000, 250);
-      await push.pass(3_600_000, 30_000);
+      await push.pass(60_000, 5_000);
+      const waits = gaps(push.calls).filter((ms) => ms > 0);
+      await push.pass(3_600_000, 600_000);
 
       const { status } = await push.request(`GET ${path}/push`);
       expect(status).toMatchObject({ state: 'unavailable', last_error: { code: 'http_503' } });
       expect(status.retry_at).toBeGreaterThan(push.api.clock.nowMs());
-      const waits = gaps(push.calls).filter((ms) => ms > 0);
       expect(waits.slice(0, 4).map((ms) => Math.ceil(Math.log2(ms / 1_000)) + 0)).toEqual([
-        0, 1, 2, 3,
+        -2, -1, 0, 1,
       ]);
-      expect(Math.max(...waits)).toBeLessThanOrEqual(300_000);
-      expect(push.calls.length).toBeLessThan(30);
+      expect(Math.max(...waits)).toBeLessThanOrEqual(30_000);
+      expect(status.retry_at - push.api.clock.nowMs()).toBeGreaterThan(200_000);
       expect(push.api.warnings.at(-1)).toMatchObject({ event: 'push_unavailable' });
       expect(push.api.warnings.at(-1).push_overdue_ms).toBeGreaterThan(3_000_000);
 
       push.calls.length = 0;
       push.handler = () => push.after(100, DONE);
       await push.pass(status.retry_at - push.api.clock.nowMs(), 300_000);
-      await push.pass(1_000);
-      const rounds = Map.groupBy(push.calls, ({ atMs }) => atMs);
+      await push.api.clock.run(1_000);
+      const rounds = Map.groupBy(push.calls, ({ atMs }) =>
+        Math.floor((atMs - push.calls[0].atMs) / 100),
+      );
       expect([...rounds.values()].map((round) => round.length)).toEqual([1, 2, 4, 1]);
       expect(push.calls.flatMap(({ attempts }) => attempts)).toEqual(Array(8).fill(1));
       expect((await push.request(`GET ${path}`)).push.state).toBe('idle');
@@ -216,7 +219,7 @@ describe.each(STORES)('%s', (store) => {
 
     const { status } = await push.request(`GET ${GROUP}/push`);
     expect(status).toMatchObject({ state: 'unavailable', last_error: { code: 'corrupt_data' } });
-    expect(push.api.errors.length).toBeLessThan(10);
+    expect(push.api.errors.length).toBeLessThan(14);
     await push.request(`POST ${STREAM}/trim`, { before: 1 });
     await push.pass(300_000, 10_000);
     expect((await push.request(`GET ${GROUP}/push`)).status.state).toBe('idle');

@@ -1,7 +1,7 @@
 /** Switching a single-active queue or group between push and workers. */
 import { describe, expect, test } from 'vitest';
 import { STORES } from '../../support/groups/group-test.ts';
-import { DONE, GROUP, HOOK, pushing, QUEUE } from '../../support/push/pushing.ts';
+import { DONE, FAILED, GROUP, HOOK, pushing, QUEUE } from '../../support/push/pushing.ts';
 import { textsIn } from '../../support/queues/queue-steps.ts';
 
 const SOURCES = [
@@ -31,6 +31,18 @@ describe.each(STORES)('%s', (store) => {
       expect(await receive()).toEqual([]);
       await push.pass(1_000);
       expect(await receive()).toEqual(['b']);
+    });
+
+    test('PU2: a failed call does not keep a worker waiting', async () => {
+      const { push, receive } = await started();
+      push.handler = () => FAILED;
+      await push.request(`PUT ${path}/push`, HOOK);
+      await push.publish(path, 'a');
+      await push.pass(500);
+      await push.request(`DELETE ${path}/push`);
+      await push.pass(5_000, 1_000);
+
+      expect(await receive()).toEqual(['a']);
     });
 
     test('PU2: a new target does not wait for an idle worker', async () => {

@@ -132,4 +132,74 @@ export const PUSH_MUTATIONS: readonly Mutation[] = [
       },
     ],
   },
+  {
+    name: 'probe-forgets-skipped',
+    what: 'moves the cursor past the messages that a probe skips',
+    scenario: 'push-refused',
+    seedsMax: 500,
+    patches: [
+      { file: 'lib/core/groups/group-view.ts', find: 'skipped.length === 0', replace: 'true' },
+    ],
+  },
+  {
+    name: 'probe-ignores-keys',
+    what: 'probes with the newest message despite key order',
+    scenario: 'push-refused',
+    seedsMax: 500,
+    patches: [
+      {
+        file: 'lib/core/groups/plan-receive.ts',
+        find: "if (view.settings.ordering === 'none') return planChoice",
+        replace: 'return planChoice',
+      },
+    ],
+  },
+  {
+    name: 'probe-ignores-order',
+    what: 'probes with the newest message despite a single active member',
+    scenario: 'push-refused',
+    seedsMax: 500,
+    patches: [
+      {
+        file: 'lib/core/groups/plan-receive.ts',
+        find: "choice === undefined || view.settings.mode === 'single_active'",
+        replace: 'choice === undefined',
+      },
+    ],
+  },
+  {
+    name: 'gateway-error-counts',
+    what: 'counts the first 502 as an attempt',
+    scenario: 'push-refused',
+    seedsMax: 500,
+    patches: [
+      { file: 'lib/core/push/plan-push.ts', find: 'alone && isCounted &&', replace: 'alone &&' },
+    ],
+  },
+  {
+    name: 'crash-uses-attempt',
+    what: 'counts an attempt for the claims of a failed runner',
+    scenario: 'push-refused',
+    seedsMax: 500,
+    patches: [
+      {
+        file: 'lib/core/groups/group-state.ts',
+        find: ' && !claim.request.startsWith(PUSH_REQUEST)',
+        replace: '',
+      },
+    ],
+  },
+  {
+    name: 'ack-covers-unsent',
+    what: 'acknowledges a whole claim for one of its calls',
+    scenario: 'push-refused',
+    seedsMax: 500,
+    patches: [
+      {
+        file: 'lib/services/push/held-claim.ts',
+        find: 'const selection = isAll ?',
+        replace: 'const selection = isAll || !rejection ?',
+      },
+    ],
+  },
 ];

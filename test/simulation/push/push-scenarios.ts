@@ -1,6 +1,8 @@
 /** Push targets under publishes, redrives, seeks and pauses (PROTOCOL R28). */
+
 import { ANYONE } from '../../../lib/core/access/permission.ts';
 import type { CallResult } from '../../../lib/core/push/target.ts';
+import type { PushCall } from '../../../lib/ports/push-caller.ts';
 import { declareGroup } from '../../../lib/services/groups/declare-group.ts';
 import { expireLeases } from '../../../lib/services/groups/expire-leases.ts';
 import { queueReference } from '../../../lib/services/groups/load-group.ts';
@@ -35,11 +37,19 @@ function someTarget({ chance }: PushStage) {
   return { function: 'f', batch_size: 1 + chance.below(3), concurrency: 1 + chance.below(3) };
 }
 
-const publish: Work<PushStage> = async (stage) => {
-  const records = Array.from({ length: 1 + stage.chance.below(3) }, () => ({
+const publish: Work<PushStage> = (stage) =>
+  publishKeys(
+    stage,
+    Array.from({ length: 1 + stage.chance.below(3) }, () => stage.chance.below(2)),
+  );
+
+const publishPairs: Work<PushStage> = (stage) => publishKeys(stage, [0, 1, 0, 1, 0, 1]);
+
+async function publishKeys(stage: PushStage, keys: readonly number[]): Promise<void> {
+  const records = keys.map((key) => ({
     body: Buffer.from('m'),
     contentType: 'text/plain',
-    key: Buffer.from(`k${stage.chance.below(2)}`),
+    key: Buffer.from(`k${key}`),
   }));
   const batch = encodeBatch(records, false);
   await stage.call((instance) =>
@@ -47,7 +57,7 @@ const publish: Work<PushStage> = async (stage) => {
       ? publishToQueue(instance, { principal, queue: STREAM, batch })
       : instance.appends.submit({ stream: STREAM, batch, timeMs: instance.clock.nowMs() }),
   );
-};
+}
 
 const redrive: Work<PushStage> = async (stage) => {
   await stage.call((instance) => redriveGroup(instance, GROUP, {}));
@@ -90,7 +100,7 @@ interface Setup {
   readonly isUnreliable: boolean;
   /** The settings of each group. Without any, the stream is a queue. */
   groups(stage: PushStage): readonly object[];
-  result(stage: PushStage, offsets: readonly number[]): CallResult;
+  result(stage: PushStage, offsets: readonly number[], call: PushCall): CallResult;
 }
 
 function pushing({
@@ -101,7 +111,7 @@ function pushing({
   return {
     async begin(world, options) {
       const stage = new PushStage(world, { ...options, isUnreliable });
-      stage.handler = (_, offsets) => result(stage, offsets);
+      stage.handler = (call, offsets) => result(stage, offsets, call);
       await stage.calmly(async (instance) => {
         for (const owner of await declare(instance, groups(stage)))
           await setTarget(instance, owner, { principal, fields: someTarget(stage) });
@@ -139,7 +149,8 @@ function unfinished(stage: PushStage): readonly string[] {
 async function finish(stage: PushStage): Promise<void> {
   if (!stage.isUnreliable)
     demand(unfinished(stage).length === 0, 'LEFT_TO_THE_SCHEDULE', () => `${unfinished(stage)}`);
-  stage.handler = () => DONE;
+  // A refusing receiver recovers by itself, and goes on checking its calls.
+  if (!stage.receiver) stage.handler = () => DONE;
   for (let round = 0; stage.wakeItem !== undefined; round++) {
     demand(round < ROUNDS_MAX, 'WOKEN_FOREVER', () => `${unfinished(stage)}`);
     await stage.calmly(async (instance) => {
@@ -172,6 +183,41 @@ const DYING: Omit<Setup, 'isUnreliable'> = {
   groups: () => [{ max_attempts: 1 }],
   result: ({ chance }) => (chance.percent(60) ? { kind: 'failed', code: 'http_500' } : DONE),
 };
+/** Refuses some messages, or all, for its first calls. No handler ever fails, so nothing may use an attempt. */
+function refusing(stage: PushStage, offsets: readonly number[], call: PushCall): CallResult {
+  const { chance, handled } = stage;
+  const { groupId, settings } = stage.consumers()[0].entry;
+  demand(call.again.size === 0, 'ATTEMPT_USED', () => `${offsets}`);
+  // Keys alternate from one offset to the next.
+  const step = settings.mode === 'single_active' ? 1 : 2;
+  if (settings.mode === 'single_active' || settings.ordering === 'key')
+    for (const at of offsets)
+      demand(
+        at < step || offsets.includes(at - step) || handled.has(`${groupId} ${at - step}`),
+        'OUT_OF_ORDER',
+        () => `${at}`,
+      );
+  stage.receiver ??= {
+    calls: 4 + chance.below(12),
+    every: 1 + chance.below(4),
+    isGateway: chance.percent(50),
+  };
+  const { every, isGateway } = stage.receiver;
+  if (stage.receiver.calls-- <= 0 || offsets.every((at) => at % every > 0)) return DONE;
+  // Later ones could count, because a wrong clock can make the outage seem long.
+  const isUncounted = isGateway && !stage.receiver.hasRefused;
+  stage.receiver.hasRefused = true;
+  return isUncounted
+    ? { kind: 'failed', code: 'http_502' }
+    : { kind: 'unavailable', code: 'http_503' };
+}
+
+const REFUSING: Omit<Setup, 'isUnreliable'> = {
+  groups: ({ chance }) =>
+    [[], [{}], [{}], [{ ordering: 'key' }], [{ mode: 'single_active' }]][chance.below(5)],
+  result: refusing,
+};
+
 const LATE = { ...CALM, late: 2, lateTwin: 3, repeated: 3, lostAnswer: 2 };
 
 export const PUSH_SCENARIOS: readonly Scenario<PushStage>[] = [
@@ -181,6 +227,14 @@ export const PUSH_SCENARIOS: readonly Scenario<PushStage>[] = [
     cast: [
       { work: publish, clients: 2, rounds: 3 },
       { work: toggle, clients: 1, rounds: 2 },
+      { work: schedule, clients: 1, rounds: 4 },
+    ],
+  },
+  {
+    name: 'push-refused',
+    ...pushing({ isUnreliable: true, ...REFUSING }),
+    cast: [
+      { work: publishPairs, clients: 1, rounds: 2 },
       { work: schedule, clients: 1, rounds: 4 },
     ],
   },

@@ -162,8 +162,12 @@ export class PushStage extends Cluster<Instance> {
     const offsets = call.chunks.flatMap(({ base, count }) =>
       Array.from({ length: count }, (_, at) => base + at),
     );
-    const isRetry = offsets.some((at) => call.again.get(at)?.attempt > 1);
-    demand(!isRetry || offsets.length === 1, 'RETRIED_IN_A_BATCH', () => `${offsets}`);
+    const { entry } = this.consumers().find((one) => call.idPrefix.startsWith(one.entry.groupId));
+    const { maxAttempts } = entry.settings;
+    const isLast = offsets.some(
+      (at) => (call.again.get(at)?.attempt ?? 1) >= Math.min(maxAttempts, 3),
+    );
+    demand(!isLast || offsets.length === 1, 'RETRIED_IN_A_BATCH', () => `${offsets}`);
     const result = this.handler(call, offsets);
     if (result.kind === 'done')
       for (const at of offsets)

@@ -68,6 +68,7 @@ export const SCENARIO_NAMES = [
   'handing-over',
   'single-queue',
   'pushing',
+  'push-refused',
   'push-waking',
   'reviving',
   'retargeting',

@@ -26,7 +26,7 @@ import {
 } from '../../../core/groups/plan-receive.ts';
 import { shortHash } from '../../../core/groups/short-hash.ts';
 import type { Gap } from '../../../core/log/position.ts';
-import { isFinished } from '../../../core/push/plan-push.ts';
+import { isFinished } from '../../../core/push/push-claims.ts';
 import {
   type Horizon,
   isUseUnrecorded,
@@ -45,7 +45,7 @@ import { JOINT_MESSAGES_MAX, type JointPlan } from './joint-plan.ts';
 import { readClaimed } from './read-claimed.ts';
 import type { GroupSnapshot, Planned, Planner, Written } from './receive-batcher.ts';
 import type { Received, ReceiveRequest } from './receive-request.ts';
-import { memberRequired, requireReceiver } from './receive-request.ts';
+import { memberRequired, pushReceiptOf, requireReceiver } from './receive-request.ts';
 import { type DeliveredMessages, replayClaim, takeMessages } from './take-messages.ts';
 
 export type Outcome =
@@ -437,15 +437,14 @@ export class ReceivePlanner implements Planner<Outcome> {
     return { ...received, againMs, push: { ...push, idle: isFilling ? 'filling' : waiting } };
   }
 
-  received({ state, first, settings }: GroupView, delivered?: Received['delivered']): Received {
+  received(view: GroupView, delivered?: Received['delivered']): Received {
     const gap = this.#gap;
-    const hasClaims = state.claims.size > 0 || state.lanes !== undefined;
     return {
-      ...(this.#request.push && { push: { epoch: state.epoch, settings, hasClaims } }),
+      ...(this.#request.push && { push: pushReceiptOf(view, delivered?.claim) }),
       ...(delivered && { delivered }),
       ...(gap && { gap }),
       member: this.#member,
-      committed: committedOf(state, first),
+      committed: committedOf(view.state, view.first),
       clamped: this.#isClamped,
       isCut: false,
     };

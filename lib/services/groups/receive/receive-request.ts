@@ -1,10 +1,14 @@
 /** The request, result and errors of a receive (SPEC S2, S16). */
 
+import type { DeliveryHistory } from '../../../core/groups/delivery-row.ts';
 import type { GroupSettings, MemberName } from '../../../core/groups/group.ts';
+import type { Claim } from '../../../core/groups/group-state.ts';
+import type { GroupView } from '../../../core/groups/group-view.ts';
+import { hasOffset } from '../../../core/groups/offset-runs.ts';
 import type { ReceiveStep } from '../../../core/groups/plan-receive.ts';
 import type { Offset } from '../../../core/log/ids.ts';
 import type { Gap } from '../../../core/log/position.ts';
-import type { PushLimits } from '../../../core/push/plan-push.ts';
+import { drainedTo, type PushLimits } from '../../../core/push/push-claims.ts';
 import type { Horizon } from '../../../core/queues/plan-sweep.ts';
 import { SESSION_MEMBER } from '../../../core/queues/queue.ts';
 import type { GroupEntry } from '../../../ports/groups.ts';
@@ -61,6 +65,21 @@ export interface PushReceipt {
   /** Why nothing was delivered: no message is unfinished, a batch is not full yet, or messages must wait. */
   readonly idle?: 'finished' | 'filling' | 'waiting';
   readonly hasClaims: boolean;
+  /** Set if no message below this offset is waiting. */
+  readonly drainedTo: number | undefined;
+  /** The history of the claim's first message, if it has a row. */
+  readonly past: DeliveryHistory | undefined;
+}
+
+export function pushReceiptOf(view: GroupView, claim: Claim | undefined): PushReceipt {
+  const { state, settings, rows } = view;
+  return {
+    epoch: state.epoch,
+    settings,
+    hasClaims: state.claims.size > 0 || state.lanes !== undefined,
+    drainedTo: drainedTo(view),
+    past: claim?.ofRows ? rows.find(({ runs }) => hasOffset(runs, claim.first)) : undefined,
+  };
 }
 
 /** Only the runner receives from a group with a target (SPEC PU2). */

@@ -108,7 +108,7 @@ async function takeFresh(
     const end = offset(Math.min(from + max, limit));
     const passedTo = await dependencies.log.measure({ streamId, from, end, bytesMax });
     if (passedTo !== undefined) {
-      const all = { matched: runOf(from, passedTo), passedTo };
+      const all = { from, matched: runOf(from, passedTo), passedTo };
       const { change, claim } = planFreshClaim({ view, receiver, member }, all, max);
       return { change, ...(claim && { unread: claim }) };
     }
@@ -126,7 +126,7 @@ async function takeFresh(
   const matched = belowOffset(found.runs, passedTo);
   const keyOf = await keysFor(dependencies, { loaded, view }, { candidates: matched, max: 1 });
   const claiming = { view, receiver, member, ...(keyOf && { keyOf }) };
-  const planned = planFreshClaim(claiming, { matched, passedTo }, max);
+  const planned = planFreshClaim(claiming, { from, matched, passedTo }, max);
   const claimed = planned.claim?.runs ?? [];
   const own = chunks.flatMap((chunk) => sliceToRuns(chunk, claimed));
   if (gap === undefined) return takenOf(view, planned, own);
@@ -145,9 +145,10 @@ async function takeFromRuns(
     ? await keysFor(dependencies, { loaded, view }, { candidates: source.candidates, max })
     : undefined;
   const claiming: ClaimContext = { view, receiver, member, ...(keyOf && { keyOf }) };
-  const candidates = isRows
-    ? chooseFromRows(claiming, source.candidates, max)
-    : takeLowest(source.candidates, max);
+  const candidates =
+    isRows && !source.isChosen
+      ? chooseFromRows(claiming, source.candidates, max)
+      : takeLowest(source.candidates, max);
   if (candidates.length === 0 && isRows) return 'blocked';
   const { streamId } = loaded.stream;
   const prefetched = view.settings.queue

@@ -1,0 +1,256 @@
+/** Decides how many messages a push runner claims, and which ones if it does not take the next in line (SPEC PU7, PU9, PU11). */
+import {
+  asOpenRow,
+  attemptOf,
+  countOfRows,
+  type DeliveryRow,
+  FRESH,
+  runsOfRows,
+} from '../groups/delivery-row.ts';
+import type { GroupSettings } from '../groups/group.ts';
+import { type GroupChange, rowChanges } from '../groups/group-change.ts';
+import { type Claim, expiriesAfter, isExpired } from '../groups/group-state.ts';
+import {
+  expiredClaims,
+  type GroupView,
+  idleRows,
+  retainedRuns,
+  type Source,
+  unscannedRuns,
+} from '../groups/group-view.ts';
+import {
+  belowOffset,
+  common,
+  countOf,
+  endOfRuns,
+  firstOf,
+  fromOffset,
+  hasOffset,
+  type OffsetRuns,
+  offsetsOf,
+  runOf,
+  takeLowest,
+} from '../groups/offset-runs.ts';
+import { nextStructure } from '../groups/plan-maintenance.ts';
+import { OPEN_ROWS_MAX } from '../groups/plan-parking.ts';
+import { offset } from '../log/ids.ts';
+import { nextFromRows, ranked } from '../queues/queue-order.ts';
+import type { Choice } from './pace.ts';
+import { isSuspect, refusalsOf, refusedMsOf, wasRefusedAlone } from './refusals.ts';
+
+export interface PushLimits {
+  /** Marks the runner's claims, in place of the hash of a request id. */
+  readonly request: string;
+  readonly batchSize: number;
+  readonly concurrency: number;
+  /** How many calls the runner would cut from the claim. */
+  readonly calls: number;
+  /** Leaves fewer messages than a full batch for later. */
+  readonly awaitsFullBatch: boolean;
+  readonly choice?: Choice | undefined;
+  /** A random number in [0, 1), for the choice. */
+  readonly position: number;
+}
+
+/** Bounds the finished calls that a crash repeats. */
+const SHARED_MESSAGES_MAX = 128;
+/** Each skip adds a run to the group's state. */
+const SKIPPED_RUNS_MAX = 1_024;
+/** A filter may match few messages, and each scan that finds none is a write. */
+const FILTERED_SCAN = 256;
+
+/** Whether no message is unscanned, in flight or waiting for a retry. Reads no rows, so it is as atomic as the state. */
+export function isFinished({ state, next }: Pick<GroupView, 'state' | 'next'>): boolean {
+  return !isActive({ state, next }) && state.totals.parked === 0 && !state.needsRecount;
+}
+
+export function isActive({ state, next }: Pick<GroupView, 'state' | 'next'>): boolean {
+  const { claimed, claims, lanes, reserved, totals } = state;
+  return claimed < next || claims.size > 0 || totals.open > 0 || !!lanes || !!reserved?.length;
+}
+
+/** The cursor, if no message below it is waiting. */
+export function drainedTo(view: GroupView): number | undefined {
+  const { claimed, lanes, reserved, totals } = view.state;
+  return lanes || reserved || totals.open + totals.parked + expiredClaims(view).length > 0
+    ? undefined
+    : claimed;
+}
+
+/** The size of a call with new messages. */
+export function callSizeOf({ maxAttempts }: GroupSettings, batchSize: number): number {
+  return maxAttempts === 1 ? 1 : batchSize;
+}
+
+/** How many calls with new messages can share a claim. Calls that keep an order cannot. */
+export function callsPerClaim(settings: GroupSettings, batchSize: number): number {
+  if (settings.mode !== 'shared' || settings.ordering === 'key') return 1;
+  const messages = Math.min(SHARED_MESSAGES_MAX, settings.maxInFlight / 4);
+  return Math.max(Math.floor(messages / callSizeOf(settings, batchSize)), 1);
+}
+
+/** How many calls the next claim may feed. A runner limits its own calls, but knows those of another only by their claims. */
+export function callsAllowed(
+  { settings, nowMs }: GroupView,
+  held: readonly Claim[],
+  push: PushLimits,
+): number {
+  const open = held.filter((claim) => !isExpired(claim, nowMs));
+  if (settings.mode === 'single_active') return open.length === 0 ? 1 : 0;
+  if (open.every(({ request }) => request === push.request))
+    return Math.min(push.calls, callsPerClaim(settings, push.batchSize));
+  const size = callSizeOf(settings, push.batchSize);
+  const calls = open.reduce((sum, { runs }) => sum + Math.ceil(countOf(runs) / size), 0);
+  return calls < push.concurrency ? 1 : 0;
+}
+
+export interface Sizing {
+  readonly source: Source;
+  /** The size of one call at most. */
+  readonly max: number;
+  readonly calls: number;
+  readonly awaitsFullBatch: boolean;
+}
+
+/** Returns 0 while a batch fills. Messages that were returned after a call do not wait again. */
+export function claimSizeOf(
+  view: GroupView,
+  { source, max, calls, awaitsFullBatch }: Sizing,
+): number {
+  const size = callSizeOf(view.settings, max);
+  if (source.kind === 'fresh') {
+    const isGrowing = awaitsFullBatch && source.end === view.next;
+    return (
+      size * Math.min(calls, isGrowing ? Math.floor((source.end - source.from) / size) : calls)
+    );
+  }
+  if (size === 1 || (source.kind === 'expired' && expiriesAfter(source.claim) > 0)) return 1;
+  const tried = view.rows
+    .filter(isTried)
+    .map((row) => ({ row, runs: common(row.runs, source.candidates) }))
+    .filter(({ runs }) => runs.length > 0);
+  if (tried.length > 0) return sizeAmongRetries(view, { source, tried, size });
+  const isPartial = source.kind === 'rows' && view.settings.queue && countOfRows(view.rows) < size;
+  return awaitsFullBatch && isPartial ? 0 : size;
+}
+
+function isTried(row: DeliveryRow): boolean {
+  return attemptOf(row, 0) > 1 || refusalsOf(row) > 0;
+}
+
+/** The waiting messages of one row, or the unscanned ones. */
+interface Part {
+  readonly row?: DeliveryRow;
+  readonly runs: OffsetRuns;
+}
+
+/** Ends the call before the first message with another past, so that one bad message does not join new batches. */
+function sizeAmongRetries(
+  view: GroupView,
+  {
+    source,
+    tried,
+    size,
+  }: {
+    readonly source: Exclude<Source, { kind: 'fresh' }>;
+    readonly tried: readonly Required<Part>[];
+    readonly size: number;
+  },
+): number {
+  const { settings } = view;
+  const sizeOf = (part: Required<Part>) => retrySizeOf(settings, part, size);
+  // Which of the candidates are taken depends on their keys.
+  if (settings.ordering === 'key')
+    return tried.reduce((least, part) => Math.min(least, sizeOf(part)), size);
+  const isRanked = settings.queue && source.kind === 'rows' && !source.isChosen;
+  const next = isRanked ? nextFromRows(view, size) : takeLowest(source.candidates, size);
+  const first = tried.find(({ runs }) => hasOffset(runs, firstOf(next) ?? 0));
+  const marked = first?.runs ?? runsOfRows(tried);
+  const other = [...offsetsOf(next)].findIndex((at) => hasOffset(marked, at) !== Boolean(first));
+  return Math.min(first ? sizeOf(first) : size, other < 0 ? size : other);
+}
+
+/** Attempts are few, so a failed batch is split at once. Refusals use none, so a suspect batch is halved. */
+function retrySizeOf(
+  { maxAttempts }: GroupSettings,
+  { row, runs }: Required<Part>,
+  size: number,
+): number {
+  const attempt = attemptOf(row, 0);
+  if (attempt >= Math.min(maxAttempts, 3)) return 1;
+  const half = Math.ceil(countOf(runs) / 2);
+  if (attempt === 2) return Math.min(Math.floor(Math.sqrt(size)), half);
+  return isSuspect(row) ? half : size;
+}
+
+/** The messages of a choice in a group without order, or a change that makes them claimable. */
+export function planChoice(
+  view: GroupView,
+  { push, max }: { readonly push: PushLimits; readonly max: number },
+): Source | { readonly kind: 'maintenance'; readonly change: GroupChange } | undefined {
+  const { settings, parked = [], nowMs, state } = view;
+  const cold = (parked === 'stale' ? [] : parked).map((row) => ({
+    row,
+    runs: retainedRuns(view, row.runs),
+  }));
+  const due = [...idleRows(view), ...cold].filter(({ row }) => row.dueMs <= nowMs);
+  const unscanned = unscannedRuns(view);
+  const fresh =
+    (state.reserved?.length ?? 0) < SKIPPED_RUNS_MAX ? unscanned : takeLowest(unscanned, 1);
+  const chosen = choose(view, [...due, { runs: fresh }], push);
+  if (chosen === undefined) return undefined;
+  const { row, runs } = chosen;
+  if (row?.isParked) {
+    const rows = rowChanges([row], [asOpenRow(ranked(row))]);
+    return { kind: 'maintenance', change: { structure: nextStructure(view), rows } };
+  }
+  const end = offset(endOfRuns(runs));
+  if (row)
+    return {
+      kind: 'rows',
+      candidates: fromOffset(runs, end - (isTried(row) ? 1 : max)),
+      isChosen: true,
+    };
+  const isFiltered = settings.filter.text !== undefined || settings.routingKeyGlobs.length > 0;
+  const from = Math.max(runs.at(-1)?.first ?? 0, end - (isFiltered ? FILTERED_SCAN : max));
+  return { kind: 'fresh', from: offset(from), end };
+}
+
+/** The message of a choice among those that their keys allow. */
+export function chooseAmong(view: GroupView, allowed: OffsetRuns, push: PushLimits): OffsetRuns {
+  const parts = idleRows(view, 1).map(({ row, runs }) => ({ row, runs: common(runs, allowed) }));
+  const end = endOfRuns(choose(view, parts, push)?.runs ?? []);
+  return end === 0 ? [] : runOf(end - 1, end);
+}
+
+/** Returns the part with the chosen message, up to that message. Fewer attempts come first, then earlier refusals. */
+function choose(
+  view: GroupView,
+  all: readonly Part[],
+  { choice, position }: PushLimits,
+): Part | undefined {
+  const criteria: readonly ((part: Part) => number)[] = [
+    ({ row }) => Number(choice === 'refused' && refusalsOf(row ?? FRESH) === 0),
+    ({ row }) => attemptOf(row ?? FRESH, 0),
+    // The refusal of a batch says little about each of its messages.
+    ({ row }) => (row && (choice === 'refused' || wasRefusedAlone(row)) ? refusedMsOf(row) : 0),
+    // Unparking a row reveals the next one.
+    ({ row }) => Number(row?.isParked === true && view.rows.length >= OPEN_ROWS_MAX),
+  ];
+  let parts = all.filter(
+    ({ row, runs }) => runs.length > 0 && (choice !== 'untried' || refusalsOf(row ?? FRESH) === 0),
+  );
+  for (const costOf of criteria) {
+    const least = parts.reduce(
+      (lowest, part) => Math.min(lowest, costOf(part)),
+      Number.POSITIVE_INFINITY,
+    );
+    parts = parts.filter((part) => costOf(part) === least);
+  }
+  const tied = runsOfRows(parts);
+  const end = endOfRuns(
+    choice !== 'random' ? tied : takeLowest(tied, Math.floor(position * countOf(tied)) + 1),
+  );
+  const found = parts.find(({ runs }) => hasOffset(runs, end - 1));
+  return found && { ...found, runs: belowOffset(found.runs, end) };
+}

@@ -1,0 +1,199 @@
+/** A claim of a push runner: how it is received, cut into calls and settled (SPEC PU7). */
+import { PUSH_MEMBER } from '../../core/groups/group.ts';
+import { offset } from '../../core/log/ids.ts';
+import type { PushSettlement, SentMessage } from '../../core/push/plan-push.ts';
+import { callSizeOf, type PushLimits } from '../../core/push/push-claims.ts';
+import type { PushTarget } from '../../core/push/target.ts';
+import { QUEUE_GROUP } from '../../core/queues/queue.ts';
+import type { StoredChunk } from '../../ports/log-store.ts';
+import type { StoredTarget } from '../../ports/push.ts';
+import type { PushCall } from '../../ports/push-caller.ts';
+import { decodeRecord, recordBytes } from '../../wire/record.ts';
+import { VarintReader } from '../../wire/varint.ts';
+import type { Components } from '../components.ts';
+import { type GroupReference, isGone } from '../groups/load-group.ts';
+import { receiveClaim } from '../groups/receive/receive-claim.ts';
+import type { PushReceipt, Received } from '../groups/receive/receive-request.ts';
+import { settleClaim } from '../groups/settle-claim.ts';
+import type { SettlementRequest } from '../groups/settlement-request.ts';
+import { receiveFromQueue, settleInQueue } from '../queues/consume-queue.ts';
+import { LogError } from '../shared/log-error.ts';
+import { decodeBatch } from '../shared/record-headers.ts';
+
+export const CLAIM_BYTES_MAX = 1024 * 1024;
+/** The lease outlasts the call by this much, for its turn and its settlement. */
+const LEASE_MARGIN_MS = 10_000;
+const SETTLEMENT_ATTEMPTS = 3;
+const SETTLEMENT_RETRY_MS = 500;
+const NEVER = new AbortController().signal;
+const decoder = new TextDecoder();
+
+export interface Source extends Pick<StoredTarget, 'entry'> {
+  readonly reference: GroupReference;
+}
+
+export interface ClaimOrder {
+  readonly limits: PushLimits;
+  readonly isProbe: boolean;
+}
+
+export interface Call {
+  readonly claim: HeldClaim;
+  readonly chunks: readonly StoredChunk[];
+}
+
+export function leaseMsOf({ timeoutMs }: PushTarget): number {
+  return timeoutMs + LEASE_MARGIN_MS;
+}
+
+/** The acks of `finished` share the write. If the receive fails, they remain to be flushed. */
+export async function receiveForPush(
+  components: Components,
+  { reference, entry }: Source,
+  { limits, isProbe, finished }: ClaimOrder & { readonly finished: HeldClaim | undefined },
+): Promise<Received> {
+  const request = {
+    member: PUSH_MEMBER,
+    max: isProbe && limits.choice ? 1 : limits.batchSize,
+    bytesMax: CLAIM_BYTES_MAX,
+    waitMs: 0,
+    leaseMs: leaseMsOf(entry.push),
+    push: { ...limits, groupId: entry.groupId, revision: entry.revision },
+    takeTurn: async () => {},
+    ...(finished && { settle: finished.requestOf({ offsets: finished.acknowledged }) }),
+  };
+  return await (reference.group === QUEUE_GROUP
+    ? receiveFromQueue(components, { ...request, queue: reference.stream }, NEVER)
+    : receiveClaim(components, { ...request, ...reference }, NEVER));
+}
+
+export function isClaimLost(error: unknown): boolean {
+  return error instanceof LogError && error.code === 'claim_lost';
+}
+
+interface Claimed extends Source, ClaimOrder {
+  readonly delivered: NonNullable<Received['delivered']>;
+  readonly receipt: PushReceipt;
+}
+
+export class HeldClaim {
+  readonly claimed: Claimed;
+  readonly calls: readonly Call[];
+  readonly bytes: number;
+  /** The calls that have not ended. */
+  unfinished: number;
+  /** Processed messages whose ack is not written yet. */
+  readonly acknowledged: number[] = [];
+  readonly #components: Components;
+  #settling: Promise<unknown> | undefined;
+
+  constructor(components: Components, claimed: Claimed) {
+    const { delivered, receipt, limits } = claimed;
+    this.#components = components;
+    this.claimed = claimed;
+    const size = callSizeOf(receipt.settings, limits.batchSize);
+    this.calls = cut(delivered.chunks, size).map((chunks) => ({ claim: this, chunks }));
+    this.unfinished = this.calls.length;
+    this.bytes = delivered.chunks.reduce((sum, { records }) => sum + records.length, 0);
+  }
+
+  callOf({ chunks }: Call): PushCall {
+    const { reference, entry, delivered, receipt } = this.claimed;
+    return {
+      target: entry.push,
+      stream: reference.stream,
+      ...(reference.group !== QUEUE_GROUP && { group: reference.group }),
+      idPrefix: `${entry.groupId}-${receipt.epoch}-`,
+      chunks,
+      again: delivered.again,
+    };
+  }
+
+  messagesOf({ chunks }: Call): readonly SentMessage[] {
+    const { delivered, receipt } = this.claimed;
+    const messages: SentMessage[] = [];
+    for (const chunk of chunks) {
+      const records = receipt.settings.ordering === 'key' ? decodeBatch(chunk) : undefined;
+      for (let at: number = chunk.base; at < chunk.base + chunk.count; at++) {
+        const key = records?.[at - chunk.base]?.key;
+        const attempt = delivered.again.get(at)?.attempt ?? 1;
+        messages.push({ offset: at, attempt, key: key && decoder.decode(key) });
+      }
+    }
+    return messages;
+  }
+
+  requestOf({ offsets, rejection }: PushSettlement): SettlementRequest {
+    const { token: claim, chunks } = this.claimed.delivered;
+    const isAll = offsets.length === chunks.reduce((sum, { count }) => sum + count, 0);
+    const selection = isAll ? ({ kind: 'all' } as const) : ({ kind: 'offsets', offsets } as const);
+    return { claim, selection, ...(rejection && { rejection }) };
+  }
+
+  /** Writes after the claim's earlier settlements, which would conflict. If one fails, the lease expires instead. */
+  settle(settlements: readonly PushSettlement[]): Promise<void> {
+    const write = async () => {
+      for (const settlement of settlements) await this.#write(this.requestOf(settlement));
+    };
+    const settling = this.#settling?.then(write, write) ?? write();
+    this.#settling = settling;
+    return settling;
+  }
+
+  async #write(request: SettlementRequest): Promise<void> {
+    const components = this.#components;
+    const { reference } = this.claimed;
+    for (let attempt = 1; ; attempt++) {
+      try {
+        return void (await (reference.group === QUEUE_GROUP
+          ? settleInQueue(components, reference.stream, request)
+          : settleClaim(components, reference, request)));
+      } catch (error) {
+        // A seek or a deletion has ended the claim.
+        if (isGone(error) || isClaimLost(error)) return;
+        if (attempt === SETTLEMENT_ATTEMPTS) throw error;
+        await components.clock.wait(SETTLEMENT_RETRY_MS, NEVER);
+      }
+    }
+  }
+}
+
+/** Divides the messages into calls of `size`, without copying them. */
+function cut(chunks: readonly StoredChunk[], size: number): readonly (readonly StoredChunk[])[] {
+  const calls: StoredChunk[][] = [];
+  let room = 0;
+  for (const whole of chunks) {
+    for (let rest: StoredChunk | undefined = whole; rest !== undefined; ) {
+      if (room === 0) {
+        calls.push([]);
+        room = size;
+      }
+      const [head, tail]: readonly [StoredChunk, StoredChunk?] = split(rest, room);
+      calls.at(-1)?.push(head);
+      room -= head.count;
+      rest = tail;
+    }
+  }
+  return calls;
+}
+
+function split(chunk: StoredChunk, count: number): readonly [StoredChunk, StoredChunk?] {
+  if (chunk.count <= count) return [chunk];
+  const reader = new VarintReader(chunk.records);
+  let bytes = 0;
+  for (let left = count; left > 0; left--) bytes += recordBytes(decodeRecord(reader));
+  const [head, tail] = [
+    chunk.records.subarray(0, reader.position),
+    chunk.records.subarray(reader.position),
+  ];
+  return [
+    { ...chunk, count, bytes, records: head },
+    {
+      ...chunk,
+      base: offset(chunk.base + count),
+      count: chunk.count - count,
+      bytes: chunk.bytes - bytes,
+      records: tail,
+    },
+  ];
+}

@@ -1,0 +1,259 @@
+/** Makes the calls of the claims that a pump holds, within the target's concurrency and rate, and settles them (SPEC PU7). */
+import { RELEASE } from '../../core/groups/fail-delivery.ts';
+import { isProbing, nextCallMs, spacingMs, UNSTORED_SPACING_MS } from '../../core/push/pace.ts';
+import type { PushSettlement } from '../../core/push/plan-push.ts';
+import { callsPerClaim } from '../../core/push/push-claims.ts';
+import { type Call, type HeldClaim, leaseMsOf } from './held-claim.ts';
+import type { StateDependencies, TargetState } from './target-state.ts';
+
+export interface CallDependencies extends StateDependencies {
+  /** Ends the open calls, and returns their messages without an attempt. */
+  readonly abandon: AbortSignal;
+}
+
+export interface CallEvents {
+  /** Keeps the pump busy until the work has ended, and handles its failure. */
+  track(work: Promise<unknown>): void;
+  called(): void;
+  /** A settlement was written, or may have been. */
+  settled(): Promise<void>;
+  /** The claim's last call has ended or was returned. */
+  finished(claim: HeldClaim): void;
+}
+
+/** A claim takes time, so it is made this long before the rate allows its call. */
+export const CLAIM_LEAD_MS = 100;
+/** How long an ack waits for a claim to share its write. */
+export const ACK_DELAY_MS = 200;
+/** A call that has not begun by then is returned, so that every call has its full timeout within the lease. */
+const UNSENT_MS_MAX = 1_000;
+/** Calls are claimed ahead for this long. */
+const AHEAD_MS = 100;
+const CLOCK_ERROR_MS = 60_000;
+
+export class TargetCalls {
+  /** Calls that have a slot. */
+  open = 0;
+  readonly #dependencies: CallDependencies;
+  readonly #state: TargetState;
+  readonly #events: CallEvents;
+  #unsent: { readonly call: Call; readonly claimedMs: number }[] = [];
+  /** The claims that have unwritten acks. */
+  readonly #owing = new Set<HeldClaim>();
+  #cancelFlush: (() => void) | undefined;
+  /** Limits the concurrency after probes. */
+  #recovered = Number.POSITIVE_INFINITY;
+  #lastCallMs = Number.NEGATIVE_INFINITY;
+  /** The quick successes of the current and the previous period of {@link AHEAD_MS}. */
+  #pace = { period: 0, current: 0, previous: 0 };
+  #isStopped = false;
+
+  constructor(dependencies: CallDependencies, state: TargetState, events: CallEvents) {
+    this.#dependencies = dependencies;
+    this.#state = state;
+    this.#events = events;
+  }
+
+  get unsent(): number {
+    return this.#unsent.length;
+  }
+
+  get isFlushed(): boolean {
+    return this.#owing.size + this.#unsent.length === 0 && this.#state.isSaved;
+  }
+
+  get slots(): number {
+    const { entry, status } = this.#state;
+    // A probe does not wait for earlier calls that hang.
+    return Math.min(
+      entry.push.concurrency,
+      isProbing(status) ? Number.POSITIVE_INFINITY : this.#recovered,
+    );
+  }
+
+  get spacingMs(): number {
+    const { entry, status } = this.#state;
+    return Math.max(spacingMs(entry.push), status.gapMs ?? 0);
+  }
+
+  get lastCallMs(): number {
+    const { lastCallMs: stored = this.#lastCallMs } = this.#state.status;
+    // A time far ahead came from a wrong clock.
+    const isPlausible = stored < this.#dependencies.components.clock.nowMs() + CLOCK_ERROR_MS;
+    return isPlausible ? Math.max(this.#lastCallMs, stored) : this.#lastCallMs;
+  }
+
+  /** How many calls the target finishes in {@link AHEAD_MS}. */
+  paceAt(nowMs: number): number {
+    const period = Math.floor(nowMs / AHEAD_MS);
+    const { period: last, current } = this.#pace;
+    if (period !== last)
+      this.#pace = { period, current: 0, previous: period === last + 1 ? current : 0 };
+    return Math.max(this.#pace.current, this.#pace.previous);
+  }
+
+  add({ calls }: HeldClaim): void {
+    const claimedMs = this.#dependencies.components.clock.nowMs();
+    for (const call of calls) this.#unsent.push({ call, claimedMs });
+    this.start();
+  }
+
+  /** A claim that only needs its acks written. The caller writes them, or calls {@link writeAcks}. */
+  takeFinished(): HeldClaim | undefined {
+    const [first, ...others] = this.#owing.values().filter(({ unfinished }) => unfinished === 0);
+    if (first) this.#owing.delete(first);
+    for (const claim of others) this.writeAcks(claim);
+    return first;
+  }
+
+  writeAcks(claim: HeldClaim): void {
+    this.#owing.delete(claim);
+    this.#events.track(this.#settle(claim, [{ offsets: claim.acknowledged.splice(0) }]));
+  }
+
+  /** Returns the unsent calls. The open ones are then settled as they end. */
+  stop(): void {
+    this.#isStopped = true;
+    this.#flush();
+  }
+
+  /** Starts as many calls as the limits allow. */
+  start(): void {
+    const nowMs = this.#dependencies.components.clock.nowMs();
+    for (let next = this.#unsent[0]; next !== undefined; next = this.#unsent[0]) {
+      const isStale = this.#isStopped || nowMs - next.claimedMs >= UNSENT_MS_MAX;
+      if (isStale || !this.#mayCall(next.call, nowMs)) this.#returnUnsent(next.call.claim);
+      else if (this.open >= this.slots || this.#isSpacedOut(nowMs)) break;
+      else {
+        this.#unsent.shift();
+        this.#events.track(this.#run(next.call));
+      }
+    }
+    this.#scheduleFlush();
+  }
+
+  /** An open call starts the next one when it ends. */
+  #isSpacedOut(nowMs: number): boolean {
+    return this.open > 0 && this.spacingMs > 0 && this.lastCallMs > nowMs + CLAIM_LEAD_MS;
+  }
+
+  /** A doubt or a change that came after the claim applies to its calls too. */
+  #mayCall({ claim: { claimed } }: Call, nowMs: number): boolean {
+    const { entry, status } = this.#state;
+    if (claimed.entry.revision !== entry.revision || nextCallMs(status) > nowMs) return false;
+    return claimed.isProbe || !isProbing(status);
+  }
+
+  #returnUnsent(claim: HeldClaim): void {
+    const calls = this.#unsent.flatMap(({ call }) => (call.claim === claim ? call : []));
+    this.#unsent = this.#unsent.filter(({ call }) => call.claim !== claim);
+    const returning = this.#settle(claim, releaseOf(calls));
+    this.#events.track(returning.finally(() => this.#finish(claim, calls.length)));
+  }
+
+  #scheduleFlush(): void {
+    if (this.#isStopped || this.isFlushed) return;
+    this.#cancelFlush ??= this.#dependencies.components.clock.alarm(ACK_DELAY_MS, () =>
+      this.#flush(),
+    );
+  }
+
+  #flush(): void {
+    this.#cancelFlush?.();
+    this.#cancelFlush = undefined;
+    for (const claim of this.#owing) this.writeAcks(claim);
+    if (!this.#state.isSaved) this.#events.track(this.#state.save());
+    this.start();
+  }
+
+  async #run(call: Call): Promise<void> {
+    const { claim } = call;
+    let settlements: readonly PushSettlement[] | undefined;
+    this.open++;
+    try {
+      settlements = await this.#call(call);
+    } finally {
+      if (this.#state.hasNews || this.#isStopped) this.#events.track(this.#state.save());
+      await this.#conclude(claim, settlements ?? releaseOf([call])).finally(() => {
+        this.open--;
+        this.#finish(claim, 1);
+      });
+    }
+  }
+
+  /** Undefined if the messages return unsent. */
+  async #call(call: Call): Promise<readonly PushSettlement[] | undefined> {
+    const { components, abandon } = this.#dependencies;
+    const { clock, metrics, pushCaller } = components;
+    const { claim } = call;
+    const { entry, receipt, limits } = claim.claimed;
+    if (this.spacingMs > 0) await this.#awaitTurn();
+    const [startMs, beganMs] = [clock.nowMs(), clock.elapsedMs()];
+    if (!this.#mayCall(call, startMs)) return undefined;
+    const result = await pushCaller.call(claim.callOf(call), abandon);
+    if (abandon.aborted && result.kind === 'unavailable') return undefined;
+    metrics.pushCalls[result.kind].add(1);
+    metrics.pushCallSeconds.observe((clock.elapsedMs() - beganMs) / 1_000);
+    const nowMs = clock.nowMs();
+    if (isProbing(this.#state.status)) this.#recovered = 1;
+    this.#recovered++;
+    const { settlements } = this.#state.record(
+      {
+        settings: receipt.settings,
+        past: receipt.past,
+        choice: limits.choice,
+        leaseMs: leaseMsOf(entry.push),
+        sent: claim.messagesOf(call),
+        jitter: result.kind === 'done' ? 0 : this.#state.draw(),
+        result,
+        startMs,
+        nowMs,
+      },
+      entry,
+    );
+    this.paceAt(nowMs);
+    if (result.kind === 'done' && nowMs - startMs < UNSENT_MS_MAX / 2) this.#pace.current++;
+    this.#events.called();
+    // Before the messages return, or they would be sent again.
+    if (result.kind === 'gone') await this.#state.pause(entry);
+    return settlements;
+  }
+
+  async #awaitTurn(): Promise<void> {
+    const { components, abandon } = this.#dependencies;
+    const callMs = Math.max(this.lastCallMs + this.spacingMs, components.clock.nowMs());
+    this.#lastCallMs = callMs;
+    if (this.spacingMs > UNSTORED_SPACING_MS) {
+      this.#state.status = { ...this.#state.status, lastCallMs: callMs };
+      await this.#state.save();
+    }
+    const leftMs = callMs - components.clock.nowMs();
+    if (leftMs > 0) await components.clock.wait(leftMs, abandon);
+  }
+
+  /** An ack can wait unless other messages wait for it. */
+  async #conclude(claim: HeldClaim, settlements: readonly PushSettlement[]): Promise<void> {
+    const { receipt, limits } = claim.claimed;
+    const [first] = settlements;
+    const canWait = !this.#isStopped && callsPerClaim(receipt.settings, limits.batchSize) > 1;
+    if (!canWait || first === undefined || first.rejection)
+      return await this.#settle(claim, settlements);
+    claim.acknowledged.push(...first.offsets);
+    this.#owing.add(claim);
+  }
+
+  #settle(claim: HeldClaim, settlements: readonly PushSettlement[]): Promise<void> {
+    return claim.settle(settlements).finally(() => this.#events.settled());
+  }
+
+  #finish(claim: HeldClaim, calls: number): void {
+    claim.unfinished -= calls;
+    if (claim.unfinished === 0) this.#events.finished(claim);
+    this.start();
+  }
+}
+
+function releaseOf(calls: readonly Call[]): readonly PushSettlement[] {
+  const offsets = calls.flatMap((call) => call.claim.messagesOf(call).map(({ offset }) => offset));
+  return [{ offsets, rejection: RELEASE }];
+}

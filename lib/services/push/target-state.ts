@@ -1,0 +1,147 @@
+/** A runner's copy of a target and its status. Applies the results of calls, stores the status and logs its changes. */
+import { type PushStatus, statusAfter, withError } from '../../core/push/pace.ts';
+import { type CallPlan, type EndedCall, planCall } from '../../core/push/plan-push.ts';
+import { QUEUE_GROUP } from '../../core/queues/queue.ts';
+import type { StoredTarget } from '../../ports/push.ts';
+import type { Telemetry } from '../../ports/telemetry.ts';
+import type { Components } from '../components.ts';
+import type { GroupReference } from '../groups/load-group.ts';
+import { notifyChange } from '../groups/save-change.ts';
+
+export interface StateDependencies {
+  readonly components: Components;
+  readonly telemetry: Telemetry;
+}
+
+/** Thousands of messages can be refused. */
+const REFUSAL_LOG_MS = 1_000;
+
+export class TargetState {
+  readonly reference: GroupReference;
+  entry: StoredTarget['entry'];
+  status: PushStatus;
+  readonly #dependencies: StateDependencies;
+  #stored: PushStatus;
+  #saving: Promise<void> = Promise.resolve();
+  #loggedMs = 0;
+
+  constructor(
+    dependencies: StateDependencies,
+    reference: GroupReference,
+    { entry, status }: StoredTarget,
+  ) {
+    this.#dependencies = dependencies;
+    this.reference = reference;
+    this.entry = entry;
+    this.status = status;
+    this.#stored = status;
+  }
+
+  adopt({ entry, status }: StoredTarget): void {
+    this.entry = entry;
+    this.status = status;
+    this.#stored = status;
+  }
+
+  get isSaved(): boolean {
+    return this.status === this.#stored;
+  }
+
+  /** Whether the status has a wait or an error that is not stored. Its counters can be saved later. */
+  get hasNews(): boolean {
+    const [now, stored] = [this.status, this.#stored];
+    return (
+      now.outage !== stored.outage ||
+      now.heldUntilMs !== stored.heldUntilMs ||
+      now.lastError !== stored.lastError
+    );
+  }
+
+  /** A random number in [0, 1). */
+  draw(): number {
+    return (
+      Number.parseInt(this.#dependencies.components.random.hex128().slice(0, 4), 16) / 0x1_0000
+    );
+  }
+
+  record(call: EndedCall, { revision }: StoredTarget['entry']): CallPlan {
+    // The result says nothing about a target that has been replaced since.
+    if (revision !== this.entry.revision) return planCall({}, call);
+    const plan = planCall(this.status, call);
+    if (call.result.kind === 'gone') this.status = plan.status;
+    else this.#change(plan.status, call.nowMs);
+    if (plan.named) this.#reportNamed(plan.named, call);
+    return plan;
+  }
+
+  /** Damage lasts until an operator acts, so it gets the waits and the status of an outage. */
+  recordDamage(): void {
+    const nowMs = this.#dependencies.components.clock.nowMs();
+    const moment = { startMs: nowMs, nowMs, jitter: this.draw() };
+    this.#change(
+      statusAfter(withError(this.status, 'corrupt_data', nowMs), { kind: 'down' }, moment),
+      nowMs,
+    );
+  }
+
+  #change(status: PushStatus, nowMs: number): void {
+    const { telemetry } = this.#dependencies;
+    const { outage, lastError } = status;
+    const before = this.status;
+    this.status = status;
+    if (outage && outage !== before.outage)
+      telemetry.warn('push_unavailable', {
+        ...this.#names,
+        code: lastError?.code,
+        push_overdue_ms: nowMs - outage.sinceMs,
+      });
+    else if (lastError !== before.lastError)
+      telemetry.warn('push_call_failed', { ...this.#names, code: lastError?.code });
+  }
+
+  #reportNamed(
+    { offset, code }: NonNullable<CallPlan['named']>,
+    { result, nowMs }: EndedCall,
+  ): void {
+    const { components, telemetry } = this.#dependencies;
+    if (result.kind === 'too_large') {
+      components.metrics.reportOversized({ reason: 'push', ...this.#names, offset });
+      return;
+    }
+    components.metrics.pushRefusedMessages.add(1);
+    if (Math.abs(nowMs - this.#loggedMs) < REFUSAL_LOG_MS) return;
+    this.#loggedMs = nowMs;
+    telemetry.warn('push_message_refused', { ...this.#names, offset, code });
+  }
+
+  /** Writes the latest status, one write at a time. Never rejects, because calls must go on without it. */
+  save(): Promise<void> {
+    const { status, entry, isSaved } = this;
+    const { push } = this.#dependencies.components;
+    this.#stored = status;
+    if (!isSaved)
+      this.#saving = this.#saving
+        .then(() => (this.#stored === status ? push.saveStatus(entry, status) : undefined))
+        .catch((error: unknown) => this.reportFailure(error));
+    return this.#saving;
+  }
+
+  async pause(entry: StoredTarget['entry']): Promise<void> {
+    const { components, telemetry } = this.#dependencies;
+    const target = { ...entry.push, paused: true };
+    const change = { target, status: this.status, expected: entry.revision };
+    if (!(await components.push.saveTarget(entry, change))) return;
+    notifyChange(components, this.reference);
+    const error = new Error('the target answered 410 Gone and is paused; resume or delete it');
+    telemetry.error('push_paused', { ...this.#names, error });
+  }
+
+  reportFailure(error: unknown): void {
+    this.#dependencies.telemetry.error('push_failed', { ...this.#names, error });
+  }
+
+  get #names(): Readonly<Record<string, string>> {
+    const { stream, group } = this.reference;
+    return group === QUEUE_GROUP ? { queue: stream } : { stream, group };
+  }
+}
