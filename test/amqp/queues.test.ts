@@ -128,6 +128,19 @@ test('AM5: priorities and the single active consumer', async ({ broker, ch }) =>
   expect(await second.text(5)).toBe('531ab');
 });
 
+test('AM12: new consumers follow settings that changed since the last one', async ({ api, ch }) => {
+  await ch.assertQueue('q');
+  await (await consume(ch, 'q')).cancel();
+  await api.call('PATCH /v1/queues/q', { body: { single_active_consumer: true } });
+  const [first, second] = [await consume(ch, 'q'), await consume(ch, 'q')];
+  await send(ch, 'q', 'ab');
+  await until(() => expect([...first.messages, ...second.messages]).toHaveLength(2));
+  expect(second.messages).toEqual([]);
+  await ch.close();
+  const received = await api.call('POST /v1/queues/q/receive', { body: { member: 'w', max: 2 } });
+  expect(received.json().messages).toHaveLength(2);
+});
+
 test('AM3: deleting a queue cancels its consumers, whose acks still succeed', async ({ ch }) => {
   await ch.assertQueue('q');
   await send(ch, 'q', 'ab');

@@ -65,12 +65,13 @@ export class Dispatchers<Message> {
     this.#dependencies = dependencies;
   }
 
-  /** Use the result immediately: an idle dispatcher retires. */
+  /** Applies the settings of `queue`, which must be current. Use the result immediately: an idle dispatcher retires. */
   of(queue: QueueEntry): QueueDispatcher<Message> {
     const { streamId } = queue;
+    const known = this.#byQueue.get(streamId);
+    known?.adopt(queue);
     const dispatcher =
-      this.#byQueue.get(streamId) ??
-      new QueueDispatcher(this.#dependencies, queue, () => this.#byQueue.delete(streamId));
+      known ?? new QueueDispatcher(this.#dependencies, queue, () => this.#byQueue.delete(streamId));
     this.#byQueue.set(streamId, dispatcher);
     return dispatcher;
   }
@@ -110,7 +111,7 @@ class QueueDispatcher<Message> {
   constructor(dependencies: Dependencies<Message>, queue: QueueEntry, retire: () => void) {
     this.#dependencies = dependencies;
     this.#queue = queue;
-    this.#adopt(queue);
+    this.adopt(queue);
     this.#member = dependencies.presence.run as MemberName;
     this.#claims = new OpenClaims(dependencies.components, queue, {
       settling: (outcome) => {
@@ -161,7 +162,7 @@ class QueueDispatcher<Message> {
     return effectiveQueueSettings(this.#queue.definition);
   }
 
-  #adopt(queue: QueueEntry): void {
+  adopt(queue: QueueEntry): void {
     this.#queue = queue;
     this.#dependsOnCredit = dependsOnCredit(queueRulesOf(queue.definition));
     this.#timeoutMs = this.#settings.consumer_timeout ?? undefined;
@@ -383,7 +384,7 @@ class QueueDispatcher<Message> {
       this.#isCountStale = false;
       return;
     }
-    this.#adopt(queue);
+    this.adopt(queue);
     this.#rank();
     this.#wake();
     await this.#claims.extend();
