@@ -16,6 +16,7 @@ import type { Exchanges } from '../../lib/ports/exchanges.ts';
 import type { Layout } from '../../lib/ports/layout.ts';
 import type { LogStore } from '../../lib/ports/log-store.ts';
 import type { PushCaller } from '../../lib/ports/push-caller.ts';
+import type { Random } from '../../lib/ports/random.ts';
 import type { Telemetry } from '../../lib/ports/telemetry.ts';
 import type { ReleaseReport } from '../../lib/ports/timers.ts';
 import { createSystemRandom } from '../../lib/process/system-random.ts';
@@ -77,6 +78,7 @@ export interface ApiOptions {
   readonly wrapConsumers?: (consumers: Consumers) => Consumers;
   readonly wrapExchanges?: (exchanges: Exchanges) => Exchanges;
   readonly pushCaller?: PushCaller;
+  readonly random?: Random;
   readonly insecure?: boolean;
   /** Uses the store's own `rootSize`. */
   readonly keepsRootSize?: boolean;
@@ -112,7 +114,7 @@ export function createApi(options: ApiOptions = {}): LocalApi {
   };
   const closing = new AbortController();
   const meter = createPrometheusMeter();
-  const random = createSystemRandom();
+  const random = options.random ?? createSystemRandom();
   const store = openStoreInMemory(kind, {
     clock,
     random,

@@ -9,6 +9,8 @@ export interface ManualClock extends Clock {
   waiting(): number;
   /** Like {@link advance}, but stops at each timer. */
   run(ms: number): Promise<void>;
+  /** The time until the earliest of them, or infinity. */
+  untilNextMs(): number;
 }
 
 interface Wait {
@@ -43,6 +45,7 @@ export function createManualClock(startMs: number): ManualClock {
       }
     },
     waiting: () => waits.size,
+    untilNextMs: () => Math.max(Math.min(...[...waits].map(({ at }) => at)) - elapsedMs, 0),
     alarm(ms, ring) {
       const finish = () => {
         waits.delete(wait);

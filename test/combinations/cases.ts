@@ -1,0 +1,45 @@
+/** Draws the cases of a seed, and runs one. */
+import { createChance } from '../simulation/chance.ts';
+import type { StoreKind } from '../support/memory-store.ts';
+import { pairwiseRows, type Row } from './pairwise.ts';
+import { Run } from './run.ts';
+import { startServer } from './server.ts';
+import { SOURCES, type SourceKind, SPACES } from './settings.ts';
+
+export interface Case {
+  /** Such as `1-queue-4-aws`: the seed, the source, the row and the store. */
+  readonly name: string;
+  readonly kind: SourceKind;
+  readonly store: StoreKind;
+  readonly row: Row;
+}
+
+export function casesOf(seed: number): Case[] {
+  return Object.keys(SOURCES).flatMap((kind) => {
+    // Few drawn rows are plain enough for joint claims and cached snapshots.
+    const rows = [{ consumer: 'http' }, ...pairwiseRows(SPACES[kind], createChance(seed, kind))];
+    return rows.flatMap((row, index) =>
+      ['embedded', 'aws'].map((store) => ({
+        name: `${seed}-${kind}-${index}-${store}`,
+        kind,
+        store,
+        row,
+      })),
+    );
+  });
+}
+
+/** Returns the trace of the run. A failure includes it, and the command that replays the case. */
+export async function checkCase({ name, kind, store, row }: Case): Promise<string[]> {
+  const server = await startServer(store, createChance(0, `server ${name}`));
+  const run = new Run(kind, server, createChance(0, `clients ${name}`));
+  try {
+    await server.time.run(run.play(row));
+    return run.trace;
+  } catch (cause) {
+    const replay = `VARVE_TEST_CASE=${name} npx vitest run test/combinations/model.test.ts`;
+    throw new Error([cause.message, ...run.trace, `Replay: ${replay}`].join('\n'), { cause });
+  } finally {
+    await server.time.run(run.switchTo().catch(run.fail).then(server.close));
+  }
+}

@@ -1,0 +1,186 @@
+/** The three ways to consume. Each works in the background, and returns the function that stops it. */
+import assert from 'node:assert/strict';
+import type { Chance } from '../simulation/chance.ts';
+import { BUSY, FAILED, messagesOf } from '../support/push/pushing.ts';
+import { ok } from '../support/queues/queue-steps.ts';
+import { DELAY_MS, type Ledger, type Verdict } from './ledger.ts';
+import { pick } from './pairwise.ts';
+import type { Server } from './server.ts';
+import { SOURCES, type SourceKind } from './settings.ts';
+
+export interface Context {
+  readonly kind: SourceKind;
+  readonly server: Server;
+  readonly ledger: Ledger;
+  readonly chance: Chance;
+  /** Consumers acknowledge everything at once. */
+  isHealthy: boolean;
+  log(event: string, details?: unknown): void;
+  /** Fails the run from a background task. */
+  fail(error: unknown): void;
+}
+
+export const CONSUMERS = { http: consumeByHttp, amqp: consumeByAmqp, push: consumeByPush };
+
+/** How long push may hold back calls after one has failed as a whole. */
+const PUSH_RECOVERY_MS = 60_000;
+/** A new target does not learn when a call to a deleted one ends, and looks again after this long. */
+const CLAIM_RECHECK_MS = 60_000;
+/** More failed calls to one target would justify a longer wait. */
+const FAILED_CALLS_MAX = 2;
+
+function receive({ ledger, log }: Context, consumer: string, texts: string[]): string[] {
+  const ids = texts.map((text) => text.trim());
+  log(`${consumer} delivery`, ids);
+  for (const id of ids) ledger.deliver(id);
+  return ids;
+}
+
+function work({ server, chance, isHealthy }: Context): Promise<void> {
+  return server.time.sleep(isHealthy ? 0 : pick(chance, [0, 0, 70, 900]));
+}
+
+/** A failure may take the later messages of its key with it, so those are only returned (SPEC S13). */
+function judge({ kind, ledger, chance, isHealthy }: Context, ids: string[], failures: Verdict[]) {
+  const failedKeys = new Set();
+  return ids.map((id): Verdict => {
+    const { key } = ledger.entry(id).message;
+    if (kind === 'group' && key && failedKeys.has(key)) return 'return';
+    if (isHealthy || chance.percent(35)) return 'ack';
+    failedKeys.add(key);
+    return pick(chance, failures);
+  });
+}
+
+function settle({ ledger, log }: Context, id: string, { verdict, leaseMs = 0 }): void {
+  log(verdict, id);
+  ledger.settle(id, verdict, leaseMs);
+}
+
+function consumeByHttp(context: Context) {
+  const { server, chance, kind } = context;
+  const { path } = SOURCES[kind];
+  const stop = new AbortController();
+  const { signal } = stop;
+  const poll = async (member: string) => {
+    while (!signal.aborted) {
+      const body = { member, max: pick(chance, [1, 3, 10]), wait: '20s' };
+      const response = await server.call(`POST ${path}/receive`, { body, signal });
+      assert(response.status === 200, response.text);
+      if (response.json().claim) await handleClaim(context, response.json());
+    }
+    const { status, text } = await server.call(`DELETE ${path}/members/${member}`);
+    assert(status < 300 || status === 404, text);
+    context.ledger.loseCredit();
+  };
+  const members = ['a', 'b', 'c'].slice(chance.below(3));
+  const workers = Promise.all(members.map(poll)).catch(context.fail);
+  return () => {
+    stop.abort();
+    return workers;
+  };
+}
+
+async function handleClaim(context: Context, { claim, deadline, messages }) {
+  const { server, kind } = context;
+  const requests = {
+    ack: ['ack'],
+    fail: ['nack'],
+    delay: ['nack', { delay: DELAY_MS }],
+    reject: ['nack', kind === 'queue' ? { requeue: false } : { terminal: true }],
+    return: ['release'],
+  };
+  const ids = receive(
+    context,
+    'http',
+    messages.map(({ text }) => text),
+  );
+  await work(context);
+  const verdicts = judge(context, ids, ['fail', 'fail', 'delay', 'reject', 'return', 'abandon']);
+  for (const [at, verdict] of verdicts.entries()) {
+    const leaseMs = verdict === 'abandon' ? deadline - server.clock.nowMs() : 0;
+    settle(context, ids[at], { verdict, leaseMs });
+  }
+  for (const [at, verdict] of verdicts.entries()) {
+    if (verdict === 'abandon') continue;
+    const [action, fields] = requests[verdict];
+    const body = { claim, offsets: [messages[at].offset], ...fields };
+    const { status, text } = await server.call(`POST ${SOURCES[kind].path}/${action}`, { body });
+    assert(status === 200 || (status === 409 && verdict === 'return'), text);
+  }
+}
+
+async function consumeByAmqp(context: Context) {
+  const { server, chance, ledger, fail } = context;
+  const client = (await server.connectAmqp()).on('error', fail);
+  const channel = (await client.createChannel()).on('error', fail);
+  const held = new Set<string>();
+  const handle = async (message) => {
+    const [id] = receive(context, 'amqp', [String(message.content)]);
+    held.add(id);
+    await work(context);
+    if (!held.delete(id)) return;
+    const [verdict] = judge(context, [id], ['fail', 'fail', 'reject']);
+    settle(context, id, { verdict });
+    if (verdict === 'ack') channel.ack(message);
+    else channel.nack(message, false, verdict === 'fail');
+  };
+  await channel.prefetch(pick(chance, [1, 3, 0]));
+  const { consumerTag } = await channel.consume('jobs', (message) => handle(message).catch(fail));
+  return async () => {
+    await channel.cancel(consumerTag);
+    for (const id of held) settle(context, id, { verdict: 'return' });
+    held.clear();
+    await channel.close();
+    await client.close();
+    ledger.loseCredit();
+  };
+}
+
+async function consumeByPush(context: Context) {
+  const { server, chance, ledger, kind, log } = context;
+  const target = {
+    url: `https://receiver.example/${server.endpoints.size}`,
+    format: 'batch',
+    batch_size: pick(chance, [1, 4]),
+    concurrency: pick(chance, [1, 3]),
+    timeout: pick(chance, [5_000, 60_000]),
+  };
+  const reports = { delay: { delayMs: DELAY_MS }, reject: { terminal: true } };
+  let failedCalls = 0;
+  const respond = async (call) => {
+    const { texts, offsets } = messagesOf(call);
+    const ids = receive(context, 'push', texts);
+    const { settings } = ledger;
+    await work(context);
+    // A single active consumer's failed message can wait in its claim (SPEC PU9).
+    const staysLeased = [settings, ledger.settings].some((one) => one.single_active_consumer);
+    const failsWhole = !context.isHealthy && chance.percent(10) && failedCalls++ < FAILED_CALLS_MAX;
+    // Which failures count as attempts is left to the policy of push.
+    const verdicts = failsWhole
+      ? ids.map(() => 'return')
+      : judge(context, ids, ['return', 'delay', 'reject']);
+    for (const [at, verdict] of verdicts.entries()) {
+      const leaseMs = staysLeased && verdict === 'return' ? target.timeout + 10_000 : 0;
+      settle(context, ids[at], { verdict, leaseMs });
+    }
+    if (failsWhole) {
+      ledger.allowPause(PUSH_RECOVERY_MS);
+      return pick(chance, [FAILED, BUSY]);
+    }
+    const failures = verdicts.flatMap((verdict, at) =>
+      verdict === 'ack' ? [] : { offset: offsets[at], ...reports[verdict] },
+    );
+    return { kind: 'done', failures };
+  };
+  server.endpoints.set(target.url, (call) =>
+    respond(call).catch((error) => {
+      context.fail(error);
+      return BUSY;
+    }),
+  );
+  if (ledger.open.some(({ state }) => state === 'held')) ledger.allowPause(CLAIM_RECHECK_MS);
+  log('target', target);
+  await ok(server, `PUT ${SOURCES[kind].path}/push`, target);
+  return () => ok(server, `DELETE ${SOURCES[kind].path}/push`);
+}

@@ -1,0 +1,238 @@
+/**
+ * What clients know about each message. The ledger does not predict deliveries. It records what would justify a
+ * message's death and how long the message may wait, and rejects every other outcome.
+ */
+import assert from 'node:assert/strict';
+import { GROUP_FIELDS } from '../../lib/core/groups/parse-group.ts';
+import type { Clock } from '../../lib/ports/clock.ts';
+import type { Row } from './pairwise.ts';
+import { selects } from './settings.ts';
+
+/** `return` gives a message back in a way that may or may not count as an attempt. `abandon` lets its lease end. */
+export type Verdict = 'ack' | 'fail' | 'delay' | 'reject' | 'return' | 'abandon';
+
+export const DELAY_MS = 3_000;
+/** Includes the headers and properties. */
+const MESSAGE_BYTES_MAX = 300;
+const NONE = Number.POSITIVE_INFINITY;
+
+interface Entry {
+  /** As published. */
+  readonly message: Row;
+  /** A `waiting` message may have died unnoticed. A `dying` one must not be delivered again. */
+  state: 'waiting' | 'held' | 'dying' | 'acknowledged' | 'dead' | 'gone';
+  /** The `x-death` reasons that events have justified, other than `expired`. */
+  readonly causes: Set<string>;
+  readonly enteredMs: number;
+  expiresMs: number;
+  /** It becomes deliverable between these times. */
+  earliestMs: number;
+  latestMs: number;
+  /** The least and the most attempts that the server has counted. */
+  attemptsMin: number;
+  attemptsMax: number;
+  delays: number;
+  /** Whether a filter that was in force selects it, and whether one does not. */
+  mayArrive: boolean;
+  mayBeSkipped: boolean;
+}
+
+export class Ledger {
+  /** With defaults, and durations in ms. */
+  settings: Row;
+  readonly #clock: Clock;
+  readonly #entries = new Map<string, Entry>();
+  readonly #delivered = new Set<string>();
+  #dropped = 0;
+  /** Whether the queue has lacked a dead-letter exchange since the last balance. */
+  #mayDrop = false;
+  #pausedUntilMs = 0;
+  /** Until then, a release or an expiring lease can overfill the queue. */
+  #growsUntilMs = 0;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  entry(id: string): Entry {
+    return this.#entries.get(id) ?? assert.fail(`${id} was never published`);
+  }
+
+  get open(): Entry[] {
+    return [...this.#entries.values()].filter(({ state }) =>
+      ['waiting', 'held', 'dying'].includes(state),
+    );
+  }
+
+  /** From then on, nothing justifies keeping a message from a consumer. */
+  get dueMs(): number {
+    return Math.max(this.#pausedUntilMs, ...this.open.map(({ latestMs }) => latestMs));
+  }
+
+  allowPause(ms: number): void {
+    this.#pausedUntilMs = Math.max(this.#pausedUntilMs, this.#clock.nowMs() + ms);
+  }
+
+  configure(settings: Row): void {
+    this.settings = settings;
+    this.#mayDrop ||= this.#drops;
+    for (const entry of this.open) {
+      this.#applySettings(entry);
+      // A message that exceeds a group's lowered limit keeps the reason of its last failure.
+      if (entry.attemptsMax >= (settings.max_attempts ?? NONE)) entry.causes.add('rejected');
+    }
+    this.#allowEviction();
+  }
+
+  publish(message: Row, delayMs: number): void {
+    this.#enter(message, this.#clock.nowMs() + delayMs);
+    if (delayMs > 0) this.#growsWithin(delayMs);
+    this.#allowEviction();
+  }
+
+  refuse(ids: string[]): void {
+    const { overflow } = this.settings;
+    assert(overflow !== 'drop-head' && this.#exceeded.length > 0, `${ids} had room, but got 409`);
+    const state = overflow === 'reject-publish-dlx' && !this.#drops ? 'dying' : 'gone';
+    for (const id of ids) this.#move(id, ['waiting'], state).causes.add('maxlen');
+  }
+
+  revive(id: string): void {
+    const { properties: _, ...message } = this.#move(id, ['dead'], 'waiting').message;
+    this.#enter(message, this.#clock.nowMs());
+    if (this.#clock.nowMs() <= this.#growsUntilMs) this.#allowEviction();
+  }
+
+  stayDead(id: string): void {
+    this.#move(id, ['waiting'], 'dead');
+  }
+
+  deliver(id: string): void {
+    const entry = this.#move(id, ['waiting'], 'held');
+    assert(entry.mayArrive || this.#delivered.has(id), `${id} does not match the filter`);
+    assert(this.#clock.nowMs() >= entry.earliestMs, `${id} arrived before its delay had passed`);
+    this.#delivered.add(id);
+    entry.mayBeSkipped = false;
+  }
+
+  /** `leaseMs` is how long the message may stay leased nevertheless. */
+  settle(id: string, verdict: Verdict, leaseMs = 0): void {
+    const entry = this.#move(id, ['held'], verdict === 'ack' ? 'acknowledged' : 'waiting');
+    const nowMs = this.#clock.nowMs();
+    if (verdict === 'ack') return;
+    if (verdict === 'reject') {
+      entry.causes.add('rejected');
+      entry.state = 'dying';
+    } else if (verdict === 'delay') {
+      entry.delays++;
+      entry.earliestMs = nowMs + DELAY_MS;
+      entry.latestMs = entry.earliestMs;
+    } else {
+      // A backoff can follow the lease, and may have been reset to the longer default by then.
+      const backoff = leaseMs === 0 ? this.settings.backoff : null;
+      const { base, factor, cap } = backoff ?? GROUP_FIELDS.backoff.default;
+      entry.latestMs = nowMs + leaseMs + Math.min(base * factor ** entry.attemptsMax++, cap);
+      if (verdict === 'fail' && ++entry.attemptsMin >= this.#attemptLimit) entry.state = 'dying';
+    }
+    this.#applySettings(entry);
+    this.loseCredit(leaseMs);
+  }
+
+  /** Limits that spare the messages of consumers apply once a consumer gives them up (SPEC Q13). */
+  loseCredit(withinMs = 0): void {
+    if (this.settings.limits_apply_to !== 'waiting') return;
+    this.#growsWithin(withinMs);
+    this.#allowEviction();
+  }
+
+  /** `death` is the newest `x-death` entry, if the message has one. */
+  die(id: string, death?: { reason: string; time: number }): void {
+    const causes = this.#causesOf(this.#move(id, ['waiting', 'dying'], 'dead'), death?.time);
+    const isJustified = death ? causes.includes(death.reason) : causes.length > 0;
+    assert(isJustified, `${id} died without cause (${death?.reason ?? 'in the group'})`);
+  }
+
+  /** Once the source is empty, each message that is still open must have been filtered out or counted as dropped. */
+  balance(dropped: number): void {
+    const missing = this.open.filter(({ mayBeSkipped }) => !mayBeSkipped);
+    const lost = missing.filter((entry) => !this.#mayDrop || this.#causesOf(entry).length === 0);
+    assert(lost.length === 0, `${idsOf(lost)} disappeared without cause`);
+    const counted = dropped - this.#dropped;
+    assert(
+      counted === missing.length,
+      `[${idsOf(missing)}] are gone, but dropped grew by ${counted}`,
+    );
+    for (const entry of this.open) entry.state = 'gone';
+    this.#dropped = dropped;
+    this.#mayDrop = this.#drops;
+  }
+
+  get #drops(): boolean {
+    return 'overflow' in this.settings && this.settings.dead_letter_exchange === null;
+  }
+
+  get #attemptLimit(): number {
+    return this.settings.max_attempts ?? (this.settings.delivery_limit ?? NONE) + 1;
+  }
+
+  /** The limits that the open messages may exceed, as `x-death` reasons. */
+  get #exceeded(): string[] {
+    const { length } = this.open;
+    return [
+      length > (this.settings.max_length ?? NONE) && 'maxlen',
+      length * MESSAGE_BYTES_MAX > (this.settings.max_length_bytes ?? NONE) && 'maxlenbytes',
+    ].filter(Boolean);
+  }
+
+  #enter(message: Row, dueMs: number): void {
+    const entry: Entry = {
+      message,
+      state: 'waiting',
+      causes: new Set(),
+      enteredMs: dueMs,
+      expiresMs: dueMs + Number(message.properties?.expiration ?? NONE),
+      earliestMs: dueMs,
+      latestMs: dueMs,
+      attemptsMin: 0,
+      attemptsMax: 0,
+      delays: 0,
+      mayArrive: false,
+      mayBeSkipped: false,
+    };
+    this.#entries.set(message.headers.id, entry);
+    this.#applySettings(entry);
+  }
+
+  #move(id: string, from: Entry['state'][], to: Entry['state']): Entry {
+    const entry = this.entry(id);
+    assert(from.includes(entry.state), `${id} became ${to} although it was ${entry.state}`);
+    entry.state = to;
+    return entry;
+  }
+
+  #applySettings(entry: Entry): void {
+    const { message_ttl, max_delays } = this.settings;
+    entry.expiresMs = Math.min(entry.expiresMs, entry.enteredMs + (message_ttl ?? NONE));
+    if (entry.attemptsMax >= this.#attemptLimit || entry.delays > (max_delays ?? NONE))
+      entry.causes.add('delivery_limit');
+    if (selects(this.settings, entry.message)) entry.mayArrive = true;
+    else entry.mayBeSkipped = !this.#delivered.has(entry.message.headers.id);
+  }
+
+  #growsWithin(ms: number): void {
+    this.#growsUntilMs = Math.max(this.#growsUntilMs, this.#clock.nowMs() + ms);
+  }
+
+  #allowEviction(): void {
+    if (this.settings.overflow !== 'drop-head') return;
+    for (const reason of this.#exceeded) for (const { causes } of this.open) causes.add(reason);
+  }
+
+  #causesOf({ causes, expiresMs }: Entry, atMs = this.#clock.nowMs()): string[] {
+    return atMs >= expiresMs ? [...causes, 'expired'] : [...causes];
+  }
+}
+
+export function idsOf(entries: Entry[]): string[] {
+  return entries.map(({ message }) => message.headers.id);
+}

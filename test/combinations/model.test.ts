@@ -1,0 +1,55 @@
+import process from 'node:process';
+import { expect, test } from 'vitest';
+import { IS_FULL } from '../support/full-run.ts';
+import { casesOf, checkCase } from './cases.ts';
+import { choicesOf, includes, validPairs } from './pairwise.ts';
+import { SOURCES, SPACES } from './settings.ts';
+
+const REPLAYED = process.env['VARVE_TEST_CASE'];
+const SEEDS = Array.from({ length: IS_FULL ? 20 : 1 }, (_, at) => at + 1);
+/** The cases that `npm test` runs. */
+const QUICK = ['1-queue-4-embedded', '1-queue-7-aws', '1-group-2-embedded'];
+
+if (REPLAYED) {
+  test(`replay of ${REPLAYED}`, async () => {
+    const replayed = casesOf(Number.parseInt(REPLAYED, 10)).find(({ name }) => name === REPLAYED);
+    expect(replayed, 'VARVE_TEST_CASE names no case').toBeDefined();
+    await checkCase(replayed);
+  });
+} else {
+  const cases = SEEDS.flatMap(casesOf);
+
+  for (const one of cases) {
+    const tags = QUICK.includes(one.name) ? [] : ['slow'];
+    test(`${one.name}: every message arrives in time or is accounted for`, { tags }, async () => {
+      await checkCase(one);
+    });
+  }
+
+  test.for(Object.keys(SOURCES))(
+    'every value and valid pair of a %s occurs on both stores',
+    (kind) => {
+      const space = SPACES[kind];
+      const required = [...choicesOf(space), ...validPairs(space)];
+      for (const store of ['embedded', 'aws']) {
+        const own = cases.filter((one) => one.kind === kind && one.store === store);
+        expect(required.filter((part) => !own.some(({ row }) => includes(row, part)))).toEqual([]);
+      }
+    },
+  );
+
+  test('a pair is valid if further settings can make it so', () => {
+    const pairs = validPairs(SPACES.queue);
+    expect(pairs).toContainEqual({ type: 'priority', dead_letter_routing_key: 'x' });
+    expect(pairs).not.toContainEqual({ type: 'priority', max_priority: null });
+  });
+
+  test.for(['embedded', 'aws'])(
+    'a case repeats exactly on the %s store',
+    { tags: 'slow' },
+    async (store) => {
+      const one = cases.find((other) => other.store === store && other.row.consumer === 'amqp');
+      expect(await checkCase(one)).toEqual(await checkCase(one));
+    },
+  );
+}
