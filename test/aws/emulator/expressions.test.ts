@@ -1,4 +1,4 @@
-/** Runs the expression cases against the table at AWS_ENDPOINT_URL. Skipped if it is not set. */
+/** Runs the simulated table's expression cases against the table at AWS_ENDPOINT_URL. */
 import {
   ConditionalCheckFailedException,
   CreateTableCommand,
@@ -9,25 +9,27 @@ import {
   UpdateItemCommand,
 } from '@aws-sdk/client-dynamodb';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import type { Item } from '../../lib/aws/shared/table.ts';
-import { CONDITION_CASES } from './expressions/condition-cases.ts';
-import { DELIVERY_CASES } from './expressions/delivery-cases.ts';
+import type { Item } from '../../../lib/aws/shared/table.ts';
+import { CONDITION_CASES } from '../../simulation/expressions/condition-cases.ts';
+import { DELIVERY_CASES } from '../../simulation/expressions/delivery-cases.ts';
 import {
   type ExpressionCase,
   KEY,
   KEY_ATTRIBUTES,
   type Outcome,
   stepOf,
-} from './expressions/expression-case.ts';
-import { GROUP_CASES } from './expressions/group-cases.ts';
-import { INVALID_CASES } from './expressions/invalid-cases.ts';
-import { LOG_CASES } from './expressions/log-cases.ts';
-import { bothOutcomes } from './expressions/protocol-case.ts';
-import { storedItem } from './expressions/stored-form.ts';
-import { UPDATE_CASES } from './expressions/update-cases.ts';
-import { toAttributeValues, toItem, usedNames } from './sdk-values.ts';
+} from '../../simulation/expressions/expression-case.ts';
+import { GROUP_CASES } from '../../simulation/expressions/group-cases.ts';
+import { INVALID_CASES } from '../../simulation/expressions/invalid-cases.ts';
+import { LOG_CASES } from '../../simulation/expressions/log-cases.ts';
+import { bothOutcomes } from '../../simulation/expressions/protocol-case.ts';
+import { storedItem } from '../../simulation/expressions/stored-form.ts';
+import { UPDATE_CASES } from '../../simulation/expressions/update-cases.ts';
+import { toAttributeValues, toItem, usedNames } from '../../simulation/sdk-values.ts';
 
 const endpoint = process.env['AWS_ENDPOINT_URL'];
+if (!endpoint) throw new Error('AWS_ENDPOINT_URL is not set: use `npm run test:aws`');
+
 const CASES = [
   ...CONDITION_CASES,
   ...UPDATE_CASES,
@@ -37,10 +39,10 @@ const CASES = [
   ...INVALID_CASES,
 ].filter(({ emulators }) => emulators !== 'differ');
 
-describe.runIf(endpoint !== undefined)('a table over the network agrees on', () => {
+describe('a table over the network agrees on', () => {
   const client = new DynamoDBClient({
     region: 'us-east-1',
-    ...(endpoint !== undefined && { endpoint }),
+    endpoint,
     credentials: { accessKeyId: 'test', secretAccessKey: 'test' },
     maxAttempts: 1,
   });
