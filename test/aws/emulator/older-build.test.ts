@@ -1,4 +1,4 @@
-/** The last build of layout 4, taken from the Git history, shares a table with this one through an upgrade. */
+/** Earlier builds, taken from the Git history, share a table with this one through an upgrade. */
 import { execFileSync, spawnSync } from 'node:child_process';
 import { symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -10,17 +10,28 @@ import { runScript } from '../../support/run-script.ts';
 import { startServerProcess } from '../../support/server-process.ts';
 import { temporaryFolder } from '../../support/temporary-folder.ts';
 
-const OLDER = '5953e7a';
+/** The last build of the oldest supported layout, and release 0.2.0. */
+const BUILDS = [
+  { commit: '5953e7a', version: 4 },
+  { commit: '0df8ad3d', version: 7 },
+];
 const MINUTE_MS = 60_000;
 /** More than a group's root holds, so that claims go to lanes. */
 const MEMBERS = 70;
-const hasOlder = spawnSync('git', ['cat-file', '-e', OLDER], { cwd: ROOT }).status === 0;
-if (!hasOlder) process.stderr.write(`skipped: this copy lacks commit ${OLDER}; use a full clone\n`);
+const missing = BUILDS.find(
+  ({ commit }) => spawnSync('git', ['cat-file', '-e', commit], { cwd: ROOT }).status !== 0,
+);
+if (missing) {
+  const problem = `this copy lacks commit ${missing.commit}; use a full clone`;
+  if (process.env['CI']) throw new Error(problem);
+  process.stderr.write(`skipped: ${problem}\n`);
+}
 
 const range = (count) => Array.from({ length: count }, (_, n) => n);
 const eventually = (read) => expect.poll(read, { timeout: 30_000, interval: 100 });
 
-describe.skipIf(!hasOlder)(`beside ${OLDER}`, () => {
+describe.skipIf(missing).each(BUILDS)('beside $commit', ({ commit, version }) => {
+  const lacksFeature = version === 4;
   let [folder, store, older, newer, shiftMs] = [null, null, null, null, 0];
   const shiftFile = () => join(folder.path, 'shift');
 
@@ -138,7 +149,7 @@ describe.skipIf(!hasOlder)(`beside ${OLDER}`, () => {
   beforeAll(async () => {
     [folder, store] = [temporaryFolder(), await createAwsStore()];
     const archive = join(folder.path, 'older.tar');
-    execFileSync('git', ['archive', '-o', archive, OLDER, 'lib', 'package.json'], { cwd: ROOT });
+    execFileSync('git', ['archive', '-o', archive, commit, 'lib', 'package.json'], { cwd: ROOT });
     execFileSync('tar', ['-xf', archive], { cwd: folder.path });
     symlinkSync(join(ROOT, 'node_modules'), join(folder.path, 'node_modules'));
     writeFileSync(shiftFile(), '0');
@@ -152,16 +163,20 @@ describe.skipIf(!hasOlder)(`beside ${OLDER}`, () => {
     folder[Symbol.dispose]();
   });
 
-  test('U1: both builds share the work on layout 4', async () => {
+  test('U1: both builds share the work on the older layout', async () => {
     const finish = await leaveWork([newer, older], 'shared');
     await finish([older, newer]);
 
-    expect(await layout()).toMatchObject({ version: 4, writable: 4, supported: LAYOUT_VERSION });
+    expect(await layout()).toMatchObject({ version, writable: version, supported: LAYOUT_VERSION });
     expect(older.errors() + newer.errors()).not.toContain('"level":"error"');
   });
 
-  test('U1: a new feature is refused, and a counted drop leaves the group usable', async () => {
-    await expect(useFeature()).rejects.toThrow(/400 .*retain_retries needs .*run `varve upgrade`/);
+  test('U1: the layout decides on a feature, and a counted drop leaves the group usable', async () => {
+    if (lacksFeature)
+      await expect(useFeature()).rejects.toThrow(
+        /400 .*retain_retries needs .*run `varve upgrade`/,
+      );
+    else expect(await useFeature()).toMatchObject({ settings: { retain_retries: true } });
     const [stream, group] = ['streams/dropping', 'streams/dropping/groups/g'];
     const publish = (text) =>
       call(newer, `POST ${stream}/messages?create=true`, { messages: [{ text }] });
@@ -189,6 +204,9 @@ describe.skipIf(!hasOlder)(`beside ${OLDER}`, () => {
     newer = await start(ROOT);
   });
 
+  // A build of the current layout has no upgrade to go through.
+  if (version === LAYOUT_VERSION) return;
+
   test('U2: after the upgrade, the older build stops before new structures are allowed', async () => {
     expect(await command('lib/upgrade.ts')).toEqual({
       code: 0,
@@ -197,8 +215,8 @@ describe.skipIf(!hasOlder)(`beside ${OLDER}`, () => {
     const finish = await leaveWork([older, newer], 'upgrade');
     await passTime(5 * MINUTE_MS);
     await expect(call(older, 'GET streams/upgrade')).rejects.toThrow('503');
-    expect(await layout()).toMatchObject({ version: LAYOUT_VERSION, writable: 4 });
-    await expect(useFeature()).rejects.toThrow('available_at');
+    expect(await layout()).toMatchObject({ version: LAYOUT_VERSION, writable: version });
+    if (lacksFeature) await expect(useFeature()).rejects.toThrow('available_at');
     await finish([newer]);
 
     await passTime(5 * MINUTE_MS);
@@ -207,7 +225,7 @@ describe.skipIf(!hasOlder)(`beside ${OLDER}`, () => {
     expect(await (await fetch(`${newer.url}/metrics`)).text()).toContain(
       `varve_aws_table_layout{kind="writable"} ${LAYOUT_VERSION}`,
     );
-    await expect(start(folder.path)).rejects.toThrow('supports layouts up to 4');
+    await expect(start(folder.path)).rejects.toThrow(`supports layouts up to ${version}`);
     await newer.end('SIGTERM');
     const audit = await command('lib/audit.ts', '--store', 'aws', '--bucket', store.bucket);
     expect(audit).toEqual({ code: 0, output: expect.stringContaining('0 dangling') });
