@@ -5,6 +5,9 @@ import { systemTimer } from '../../lib/client/timer.ts';
 import { inProcess } from '../support/api-test.ts';
 import { clientOf, fetchOf, interceptedFetch } from '../support/client/client-api.ts';
 import { endWithTest, groupOf, QUIET, work } from '../support/client/client-group-steps.ts';
+import { withBackOff } from '../support/queues/queue-steps.ts';
+import { range } from '../support/read/read-steps.ts';
+import { seededRandom } from '../support/seeded-random.ts';
 
 const test = inProcess('the client calls the API directly');
 const eventually = (read) => expect.poll(read, { timeout: 10_000, interval: 2 });
@@ -22,28 +25,37 @@ async function setUp(api, count, options = {}) {
 
 test('three workers take 20 of 60 slow jobs each', async ({ api }) => {
   let now = 0;
-  const { group, stop } = await setUp(api, 60, { timer: { ...systemTimer, now: () => now } });
-  const counts = [0, 0, 0];
+  const { group, stop } = await setUp(api, 60, {
+    timer: { ...systemTimer, now: () => now },
+    // Each worker draws its own member and request ids.
+    random: seededRandom(1),
+  });
+  const handled = [[], [], []];
   const running = [];
   const workers = [];
   // One after another, so that the first could claim everything.
-  for (const index of counts.keys()) {
-    const handler = () => {
-      counts[index]++;
+  for (const index of handled.keys()) {
+    const handler = ({ offset }) => {
+      handled[index].push(offset);
       return new Promise((finish) => running.push(finish));
     };
     workers.push(group.work(handler, { signal: stop.signal }));
     await eventually(() => running.length).toBe(index + 1);
   }
   for (let round = 0; round < 20; round++) {
-    await eventually(() => running.length).toBe(3);
+    await withBackOff(
+      api,
+      vi.waitFor(() => expect(running).toHaveLength(3), { timeout: 10_000, interval: 2 }),
+    );
     now += 1_000;
     for (const finish of running.splice(0)) finish();
   }
   stop.abort();
-  await Promise.all(workers);
+  await withBackOff(api, Promise.all(workers));
 
-  expect(counts).toEqual([20, 20, 20]);
+  expect(handled.map(({ length }) => length)).toEqual([20, 20, 20]);
+  expect(handled.flat().sort((a, b) => a - b)).toEqual(range(0, 60));
+  expect(await group.describe()).toMatchObject({ lag: { messages: 0 }, ready: 0, inflight: 0 });
 });
 
 test.for([undefined, 100])(

@@ -121,7 +121,8 @@ test('S2 S3: two members handle each message once despite connection resets', as
   proxy.stopCutting();
   await vi.waitFor(async () => expect(await shown(api)).toMatchObject({ committed: 300 }), 30_000);
   ending.abort();
-  await Promise.all(members);
+  // The two leaves can conflict, and the retry waits on the manual clock.
+  await withBackOff(api, Promise.all(members));
 
   expect(proxy.cuts()).toBeGreaterThan(20);
   expect(offsets(seen).toSorted((a, b) => a - b)).toEqual(range(0, 300));
