@@ -1,11 +1,14 @@
 /** Tries every route in the table with no credentials, wrong scopes and the right scope, as a token and as a user. */
-import { expect, test } from 'vitest';
+import { writeFileSync } from 'node:fs';
+import { afterAll, expect, test } from 'vitest';
 import { ROUTES } from '../../../lib/http/app.ts';
 import { examplePath } from '../../../lib/http/openapi/curl-sample.ts';
+import { createApi } from '../../support/api.ts';
 import { describeAnswer } from '../../support/http/described-answer.ts';
 import { createExampleApi } from '../../support/http/example-api.ts';
+import { temporaryFolder } from '../../support/temporary-folder.ts';
 import { bearer, requireTokens } from '../../support/tokens.ts';
-import { basic, requireUsers } from '../../support/users.ts';
+import { basic, usersText } from '../../support/users.ts';
 
 /** Written from SPEC A5 and A8, independently of what the routes declare. The first match applies. */
 const RULES = [
@@ -28,16 +31,27 @@ const scopes = (grants, ...names) =>
     .flatMap((grant) => names.map((name) => (grant.includes(':') ? grant : `${grant}:*/${name}`)))
     .join(' ');
 
+// A user directory is costly to create, so the tests share one and rewrite its file.
+const folder = temporaryFolder();
+const users = { path: `${folder.path}/users.json`, vhost: '/' };
+const withUsers = createApi();
+writeFileSync(users.path, usersText({}));
+await requireTokens(withUsers, { users });
+afterAll(async () => {
+  await withUsers.close();
+  folder[Symbol.dispose]();
+});
+
 /** Each turns authentication on, and returns a function from scopes to headers. */
 const CALLERS = {
   async token(api) {
     await requireTokens(api);
     return bearer;
   },
-  async user(api) {
-    const { write } = await requireUsers(api, {});
+  user(api) {
+    api.http.access = withUsers.http.access;
     return async (scope) => {
-      write({ app: scope });
+      writeFileSync(users.path, usersText({ app: scope }));
       await api.http.access.authenticator.users.load();
       return basic('app');
     };

@@ -1,4 +1,4 @@
-/** The fixture that the examples in the OpenAPI document assume. */
+/** The fixture that the examples in the OpenAPI document assume. The costly parts exist only for routes that use them. */
 import { examplePath } from '../../../lib/http/openapi/curl-sample.ts';
 import { holdExample } from '../delayed-steps.ts';
 import { createApiOn, storeFor } from '../faulty-api.ts';
@@ -8,24 +8,31 @@ import { claimQueueExample } from '../queues/queue-requests.ts';
 
 export async function createExampleApi(route, options = {}) {
   const api = createApiOn((log) => log, { ...options, ...storeFor(route.path) });
+  const needs = (part) =>
+    route.path.includes(part) || /overview|definitions|metrics/.test(route.path);
   const messages = '/v1/streams/orders/messages?create=true&publisher=press-1&publishing_id=1';
   await api.call(`POST ${messages}`, { body: 'a message' });
   await api.call('PUT /v1/streams/orders/consumers/audit', { body: { next: 0 } });
   await api.call('PUT /v1/exchanges/quakes', { body: { type: 'topic' } });
-  await api.call('PUT /v1/super-streams/clicks', { body: { partitions: 3 } });
-  await api.call('POST /v1/super-streams/clicks/messages?key=a&publisher=press-1&publishing_id=1', {
-    body: 'a message',
-  });
-  await api.call('POST /v1/super-streams/clicks/messages?key=brave', { body: 'a message' });
+  if (needs('super-streams')) {
+    await api.call('PUT /v1/super-streams/clicks', { body: { partitions: 3 } });
+    await api.call(
+      'POST /v1/super-streams/clicks/messages?key=a&publisher=press-1&publishing_id=1',
+      {
+        body: 'a message',
+      },
+    );
+    await api.call('POST /v1/super-streams/clicks/messages?key=brave', { body: 'a message' });
+  }
   if (route.path.includes('policies/'))
     await api.call(`PUT ${route.path.replace(':policy', 'limits')}`, {
       body: { pattern: '^logs', definition: {} },
     });
-  await holdExample(api, 'orders');
+  if (needs('delayed')) await holdExample(api, 'orders');
   const who = { group: 'workers', member: 'ada' };
   if (route.path.includes(':super_stream')) {
     await claimSuperExample(api, { superStream: 'clicks', ...who });
-  } else await claimExample(api, { stream: 'orders', ...who });
+  } else if (needs('groups')) await claimExample(api, { stream: 'orders', ...who });
   if (route.path.includes('queues')) await claimQueueExample(api);
   if (route.path.endsWith('/push'))
     await api.call(`PUT ${examplePath(route.path)}`, {
