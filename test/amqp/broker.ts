@@ -49,8 +49,9 @@ export async function openChannel(url, socketOptions = {}) {
   return Object.assign(channel.on('error', resolve), { client, failure });
 }
 
-export function test(title, run) {
-  base(title, async () => {
+export function test(title, ...rest) {
+  const [run, options = {}] = rest.reverse();
+  base(title, options, async () => {
     const api = runningApi();
     const broker = await startBroker(api);
     await run({ api, broker, ch: await broker.open() });

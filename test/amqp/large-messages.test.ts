@@ -27,7 +27,9 @@ async function start(api) {
 }
 
 describe.each(['embedded', 'aws'])('%s', (store) => {
-  test('AM19: the largest message is delayed, packed, received and dead-lettered', async () => {
+  test('AM19: the largest message is delayed, packed, received and dead-lettered', {
+    tags: 'slow',
+  }, async () => {
     const { api, ch } = await start(runningApi({ store }));
     const largest = randomBytes(16 * MIB);
     await ch.assertQueue('dead');
@@ -142,7 +144,9 @@ test('AM19: the limit is refused by name, and an older table takes no large mess
   expect((await ch.failure).message).toContain('needs table layout 7');
 });
 
-test('AM19: connections take turns at uploading, also with interleaved channels and transactions', async () => {
+test('AM19: connections take turns at uploading, also with interleaved channels and transactions', {
+  tags: 'slow',
+}, async () => {
   const { broker, ch } = await start(runningApi());
   const upload = async () => {
     const first = await broker.open();

@@ -201,7 +201,9 @@ test('AM16: headers may fill a frame, and a filter value may be a number', async
   expect((await ch.get('q')).properties.headers).toEqual(headers);
 });
 
-test('AM13: scattered unacknowledged messages do not stop deliveries', async ({ ch }) => {
+test('AM13: scattered unacknowledged messages do not stop deliveries', { tags: 'slow' }, async ({
+  ch,
+}) => {
   await declare(ch, 'q');
   await send(ch, 'q', numbers(17_000));
   const consumer = await consume(ch, 'q');

@@ -103,10 +103,9 @@ test('AM4 AM16: malformed input closes only its own connection', async ({ broker
   await ch.assertQueue('q');
 });
 
-test('AM17: damaged sessions cause no internal error and leave no consumer', async ({
-  broker,
-  ch,
-}) => {
+test('AM17: damaged sessions cause no internal error and leave no consumer', {
+  tags: 'slow',
+}, async ({ broker, ch }) => {
   const chance = new Chance(1);
   await ch.assertQueue('q');
   const fields = {
@@ -184,7 +183,10 @@ test('AM3: transactions defer publishes and acks', async ({ broker, ch }) => {
   socket.destroy();
 });
 
-test('AM16: a client that stops reading gets no more deliveries', async ({ broker, ch }) => {
+test('AM16: a client that stops reading gets no more deliveries', { tags: 'slow' }, async ({
+  broker,
+  ch,
+}) => {
   await ch.assertQueue('q');
   const { call, socket } = await rawClient(broker);
   await call(

@@ -204,7 +204,7 @@ test.for([
   ['jobs', 'streams create jobs', { stream: 'jobs' }],
   ['found', 'super-streams create found --partitions 2', { superStream: 'found' }],
   ['parts --super-stream', 'super-streams create parts --partitions 2', { superStream: 'parts' }],
-])('groups of %s', async ([target, create, source]) => {
+])('groups of %s', { tags: 'slow' }, async ([target, create, source]) => {
   await ok(create);
   await ok(`publish ${target} -k k a b c`);
   await ok(`groups create ${target} g --max-attempts 1`);
@@ -246,7 +246,9 @@ test('a seek asks first on a terminal', async () => {
   expect((await seek('y\n')).out).toContain('lag is now 0');
 });
 
-test('finds out that a name is a queue, and explains errors with commands', async () => {
+test('finds out that a name is a queue, and explains errors with commands', {
+  tags: 'slow',
+}, async () => {
   await ok('queues create emails');
   await ok('streams create flights --max-age 30D');
   await ok('exchanges create shop');
@@ -361,7 +363,7 @@ test.for(['serve', 'backup', 'audit', 'deploy', 'publish', 'tail', 'groups', 'gr
   },
 );
 
-test('varve/server explains a failed start', async () => {
+test('varve/server explains a failed start', { tags: 'slow' }, async () => {
   await expect(startServer({ port: Number(new URL(url).port) })).rejects.toThrow(
     /did not start.*in use/,
   );

@@ -143,6 +143,7 @@ test.for([
   ['work on a super stream', 4, { partitions: 16, polling: { maxIntervalMs: 5_000 } }],
 ])(
   'LR8: idle %s costs at most %d dollars a month with %j',
+  { tags: 'slow' },
   async ([loop, usdMax, options], { annotate }) => {
     const deployment = await deploy(options);
     void LOOPS[loop](deployment);
@@ -161,6 +162,7 @@ test.for([
 
 test.for(Object.keys(LOOPS))(
   '%s polls at the maximum interval, speeds up after a message and stops while asleep',
+  { tags: 'slow' },
   async (loop) => {
     const deployment = await deploy({ polling: { maxIntervalMs: 2_000 } });
     const { run, publish, seen } = deployment;
@@ -215,6 +217,7 @@ test.for([
   ['super-streams/p', SUPER],
 ])(
   'S16: sleeping members of %s stay registered when the lease is below the interval',
+  { tags: 'slow' },
   async ([path, group]) => {
     const { client, call, run, signal } = await deploy({
       partitions: 2,

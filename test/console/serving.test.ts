@@ -10,7 +10,9 @@ import { inProcess } from '../support/api-test.ts';
 
 const test = inProcess('the client calls the API directly');
 
-test('a browser gets a cacheable page of at most 150 KiB with a strict policy', async ({ api }) => {
+test('a browser gets a cacheable page of at most 150 KiB with a strict policy', {
+  tags: 'slow',
+}, async ({ api }) => {
   const get = (headers) =>
     api.open('GET /', { headers: { accept: 'text/html,*/*;q=0.8', ...headers } });
   const plain = await get();

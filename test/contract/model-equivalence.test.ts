@@ -1,4 +1,5 @@
 /** After any command sequence, each store's results and observable state equal those of the reference store. */
+// @module-tag slow
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { IS_FULL } from '../support/full-run.ts';

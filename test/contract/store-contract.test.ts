@@ -7,8 +7,10 @@ import {
   openReferenceUnderTest,
 } from './store-under-test.ts';
 
-describeStoreContract('the reference', openReferenceUnderTest);
+describeStoreContract('the reference', openReferenceUnderTest, { tags: 'slow' });
 describeStoreContract('a database in memory', openMemoryUnderTest);
-describeStoreContract('a folder, written inline', () => openFolderUnderTest('inline'));
+describeStoreContract('a folder, written inline', () => openFolderUnderTest('inline'), {
+  tags: 'slow',
+});
 describeStoreContract('objects and a table in memory', openAwsInMemoryUnderTest);
-describeStoreContract('P8: a pair of processes', openAwsPairUnderTest);
+describeStoreContract('P8: a pair of processes', openAwsPairUnderTest, { tags: 'slow' });

@@ -54,6 +54,7 @@ export interface ContractOptions {
   readonly parts?: readonly Part[];
   /** Runs only every nth test, except under `npm run test:full`. */
   readonly sampleEvery?: number;
+  readonly tags?: string;
 }
 
 export function describeStoreContract(
@@ -62,9 +63,10 @@ export function describeStoreContract(
   {
     parts = [...WRITING, ...READING, ...ROUTING, ...DELIVERY],
     sampleEvery = 1,
+    ...options
   }: ContractOptions = {},
 ): void {
-  describe(name, () => {
+  describe(name, options, () => {
     let store: StoreUnderTest;
     let index = 0;
     beforeEach(async ({ skip }) => {

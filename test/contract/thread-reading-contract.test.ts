@@ -1,3 +1,4 @@
+// @module-tag slow
 import { READING } from './store-contract.ts';
 import { describeThreadContract } from './thread-store.ts';
 

@@ -38,7 +38,9 @@ async function serverWithFiles(count) {
   return { ...server, varve, stream };
 }
 
-test('a backup taken during publishing, packing and trimming restores one moment', async () => {
+test('a backup taken during publishing, packing and trimming restores one moment', {
+  tags: 'slow',
+}, async () => {
   using folder = temporaryFolder();
   const [backup, data] = ['backup', 'restored'].map((name) => join(folder.path, name));
   await using live = await serverWithFiles(10);
@@ -100,7 +102,9 @@ test('a copy survives deletion of its files, and overwrites nothing', async () =
   await expect(copyStore(folder.path, live.data)).rejects.toThrow('is not empty');
 });
 
-test('O16: backups, readers and groups tell lost messages from retention', async () => {
+test('O16: backups, readers and groups tell lost messages from retention', {
+  tags: 'slow',
+}, async () => {
   using folder = temporaryFolder();
   await using live = await serverWithFiles(3);
   await live.stream.trim(1);
@@ -129,7 +133,9 @@ test('O16: backups, readers and groups tell lost messages from retention', async
   });
 });
 
-test('FD2 FD4: backup and restore report damage, and a group goes on once it is skipped', async () => {
+test('FD2 FD4: backup and restore report damage, and a group goes on once it is skipped', {
+  tags: 'slow',
+}, async () => {
   using folder = temporaryFolder();
   const [backup, data] = ['backup', 'restored'].map((name) => join(folder.path, name));
   for (const volume of [backup, data]) mkdirSync(join(volume, 'lost+found'), { recursive: true });

@@ -51,19 +51,23 @@ beforeAll(async () => {
   };
 });
 
-test.each(guides)('the examples in $path print what it shows', async ({ examples }) => {
-  const values = {};
-  const filled = (text) => text.replace(/<(\w+)>/g, (all, name) => values[name] ?? all);
+test.each(guides)(
+  'the examples in $path print what it shows',
+  { tags: 'slow' },
+  async ({ examples }) => {
+    const values = {};
+    const filled = (text) => text.replace(/<(\w+)>/g, (all, name) => values[name] ?? all);
 
-  for (const [, language, code, shown] of examples) {
-    const output = await run(language, filled(code).replaceAll(ADDRESS, server.url));
-    if (shown === undefined) continue;
-    // A placeholder such as "<claim>" takes the value of the field with that name.
-    for (const [, name] of shown.matchAll(/"<(\w+)>"/g))
-      values[name] = new RegExp(`"${name}":"([^"]+)"`).exec(output)?.[1];
-    expect(JSON.parse(output), output).toMatchObject(JSON.parse(filled(shown)));
-  }
-});
+    for (const [, language, code, shown] of examples) {
+      const output = await run(language, filled(code).replaceAll(ADDRESS, server.url));
+      if (shown === undefined) continue;
+      // A placeholder such as "<claim>" takes the value of the field with that name.
+      for (const [, name] of shown.matchAll(/"<(\w+)>"/g))
+        values[name] = new RegExp(`"${name}":"([^"]+)"`).exec(output)?.[1];
+      expect(JSON.parse(output), output).toMatchObject(JSON.parse(filled(shown)));
+    }
+  },
+);
 
 test('links and source paths in the documentation exist', () => {
   const missing = pages.flatMap(({ path, text }) =>

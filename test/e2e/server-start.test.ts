@@ -21,7 +21,7 @@ function failToStart(flags: readonly string[], environment: NodeJS.ProcessEnv = 
   return { status, stdout, lines: stderr.trimEnd().split('\n') };
 }
 
-test('A6: the folder is 0700 and every file in it 0600', async () => {
+test('A6: the folder is 0700 and every file in it 0600', { tags: 'slow' }, async () => {
   using folder = temporaryFolder();
   const data = join(folder.path, 'data');
   mkdirSync(data, { mode: 0o755 });
@@ -34,7 +34,7 @@ test('A6: the folder is 0700 and every file in it 0600', async () => {
   expect(new Set(modes)).toEqual(new Set([0o600]));
 });
 
-test('a signal shuts it down cleanly while readers wait and follow', async () => {
+test('a signal shuts it down cleanly while readers wait and follow', { tags: 'slow' }, async () => {
   using folder = temporaryFolder();
   const server = await startServerProcess({ data: folder.path });
   const stream = `${server.url}/v1/streams/s/messages`;
@@ -64,7 +64,7 @@ test('acknowledged messages survive a restart', async () => {
   expect(text).toBe('kept\n');
 });
 
-test('a locked folder and a busy port each cause a one-line error', async () => {
+test('a locked folder and a busy port each cause a one-line error', { tags: 'slow' }, async () => {
   using folder = temporaryFolder();
   using other = temporaryFolder();
   const server = await startServerProcess({ data: folder.path });
@@ -90,7 +90,7 @@ test.each<[fault: string, flags: string[], said: string]>([
     ['--host', '192.0.2.1', '--insecure'],
     'cannot listen on 192.0.2.1',
   ],
-])('%s causes a one-line error', (_fault, flags, said) => {
+])('%s causes a one-line error', { tags: 'slow' }, (_fault, flags, said) => {
   using folder = temporaryFolder();
   const { status, stdout, lines } = failToStart(['--data', folder.path, ...flags]);
 
@@ -98,7 +98,7 @@ test.each<[fault: string, flags: string[], said: string]>([
   expect(lines).toEqual([expect.stringContaining(said)]);
 });
 
-test('environment variables apply when flags are absent', () => {
+test('environment variables apply when flags are absent', { tags: 'slow' }, () => {
   using folder = temporaryFolder();
   const environment = { VARVE_HOST: '0.0.0.0', VARVE_DATA: folder.path, VARVE_PORT: '0' };
 
@@ -135,7 +135,7 @@ function aDatabase(folder: string, { id = APPLICATION_ID, version = 1 }): string
   return folder;
 }
 
-test('A6: --insecure serves any host and origin', async () => {
+test('A6: --insecure serves any host and origin', { tags: 'slow' }, async () => {
   using folder = temporaryFolder();
   const server = await startServerProcess({ data: folder.path, flags: ['--insecure'] });
   const answer = await fetch(`${server.url}/health/live`, {
@@ -146,7 +146,7 @@ test('A6: --insecure serves any host and origin', async () => {
   expect(answer.status).toBe(200);
 });
 
-test('A6: --cors-origin admits only the listed origins', async () => {
+test('A6: --cors-origin admits only the listed origins', { tags: 'slow' }, async () => {
   using folder = temporaryFolder();
   const flags = ['--cors-origin', 'https://a.example,https://b.example'];
   const more = ['--cors-origin', 'https://c.example'];

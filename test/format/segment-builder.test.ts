@@ -39,7 +39,7 @@ describe('a segment', () => {
     { minLength: 1, maxLength: 12 },
   );
 
-  test('P10: round-trips arbitrary chunks', () => {
+  test('P10: round-trips arbitrary chunks', { tags: 'slow' }, () => {
     fc.assert(
       fc.property(fc.maxSafeNat(), anyChunks, (start, parts) => {
         const first = Math.min(start, Number.MAX_SAFE_INTEGER - 1_000);
@@ -71,7 +71,7 @@ describe('a segment', () => {
     expect(readSegment(object)).toEqual(atOffsets(7, chunks));
   });
 
-  test('never splits a chunk, so one of 4 MiB gets its own block', () => {
+  test('never splits a chunk, so one of 4 MiB gets its own block', { tags: 'slow' }, () => {
     const large = chunk(...Array.from({ length: 4 }, () => noise(KIB * KIB)));
     const chunks = [single(10), large, single(10), single(10)];
 

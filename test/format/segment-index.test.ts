@@ -52,7 +52,7 @@ describe('an index', () => {
     expect(decodeSegmentFooter(Uint8Array.of(1, 2, 3, ...encoded), 'segment 9')).toEqual(found);
   });
 
-  test('is rejected with any one byte changed', () => {
+  test('is rejected with any one byte changed', { tags: 'slow' }, () => {
     for (let position = 0; position < encoded.length; position++) {
       for (let change = 1; change <= 0xff; change++) {
         const damaged = encoded.with(position, (encoded[position] ?? 0) ^ change);

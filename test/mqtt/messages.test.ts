@@ -146,7 +146,9 @@ describe.each(STORES)('%s', (store) => {
     expect(await a.take(1)).toMatchObject([{ text: 'live', retain: false }]);
   });
 
-  test('MT12: retained messages that exceed the window all arrive, also after an interruption', async () => {
+  test('MT12: retained messages that exceed the window all arrive, also after an interruption', {
+    tags: 'slow',
+  }, async () => {
     const { api, server, b } = await started();
     const count = 1_100;
     b.send(

@@ -22,7 +22,7 @@ describe.each(STORES)('%s', (store) => {
   }
   const reaches = (api, depth) => until(async () => expect(await depthOf(api, 'd')).toBe(depth));
 
-  test('MT6: a session is resumed until a clean connection ends it', async () => {
+  test('MT6: a session is resumed until a clean connection ends it', { tags: 'slow' }, async () => {
     const { api, server, device, app } = await started();
     expect(device.sessionPresent).toBe(false);
     await device.leave();
@@ -70,7 +70,9 @@ describe.each(STORES)('%s', (store) => {
     expect([refused.status, refused.json().field]).toEqual([400, 'to']);
   });
 
-  test('MT7: prompt deliveries write nothing, and late ones go to the queue without repeating', async () => {
+  test('MT7: prompt deliveries write nothing, and late ones go to the queue without repeating', {
+    tags: 'slow',
+  }, async () => {
     const { api, server, device, app } = await started();
     await app.publish('t', 'ab');
     expect(await device.text(2)).toBe('ab');
@@ -105,7 +107,9 @@ describe.each(STORES)('%s', (store) => {
     ]);
   });
 
-  test('MT7 MT17: a client that stops reading fills its queue, loses QoS 0 or is disconnected', async () => {
+  test('MT7 MT17: a client that stops reading fills its queue, loses QoS 0 or is disconnected', {
+    tags: 'slow',
+  }, async () => {
     const { api, server, device, app } = await started();
     const [clean, weak, fast] = await Promise.all(
       ['clean', 'weak', 'fast'].map((id) => server.connect(id)),
@@ -179,7 +183,9 @@ describe.each(STORES)('%s', (store) => {
     expect(await (await server.resume('d')).text(2)).toBe('ab');
   });
 
-  test('MT13: an operator can inspect, limit, purge and delete the queue, and nothing else', async () => {
+  test('MT13: an operator can inspect, limit, purge and delete the queue, and nothing else', {
+    tags: 'slow',
+  }, async () => {
     const { api, server, device, app } = await started();
     const call = (line, body) => api.call(line.replace(' ', ' /v1/'), { body });
     await device.leave();
@@ -244,7 +250,9 @@ describe('two servers', () => {
     return { api, first, second, device, app };
   }
 
-  test('MT9: a client that connects to another server takes its session along', async () => {
+  test('MT9: a client that connects to another server takes its session along', {
+    tags: 'slow',
+  }, async () => {
     const { api, first, second, device, app } = await started();
     const moved = await second.resume('d');
     await device.closed;
@@ -280,7 +288,7 @@ describe('two servers', () => {
     expect(app.messages).toEqual([]);
   });
 
-  test('MT2: idle connections make no requests of their own', async () => {
+  test('MT2: idle connections make no requests of their own', { tags: 'slow' }, async () => {
     const api = runningApi({ store: 'aws' });
     const server = await startServer(api);
     for (const id of numbers(50)) await (await server.resume(id)).subscribe(id);

@@ -50,7 +50,7 @@ test('passes against a working server and deletes only its own streams', async (
   await expectCleanedUp();
 });
 
-test('names the check that a path-decoding proxy breaks', async () => {
+test('names the check that a path-decoding proxy breaks', { tags: 'slow' }, async () => {
   const url = await proxy((incoming) => {
     incoming.url = incoming.url.replaceAll('%2F', '/');
   });
@@ -61,7 +61,7 @@ test('names the check that a path-decoding proxy breaks', async () => {
   await expectCleanedUp();
 });
 
-test('names the checks whose responses never end or never flush', async () => {
+test('names the checks whose responses never end or never flush', { tags: 'slow' }, async () => {
   const url = await proxy(hangOn(/as=(?:binary|sse)/));
   const { output } = await smoke([url, '--timeout', '1']).result;
 
@@ -70,7 +70,7 @@ test('names the checks whose responses never end or never flush', async () => {
   await expectCleanedUp();
 });
 
-test('cleans up after Ctrl-C', async () => {
+test('cleans up after Ctrl-C', { tags: 'slow' }, async () => {
   const running = smoke([await proxy(hangOn(/as=binary/))]);
   await running.printed(/ok +publish/);
 
@@ -78,7 +78,7 @@ test('cleans up after Ctrl-C', async () => {
   await expectCleanedUp();
 });
 
-test('explains a 403', async () => {
+test('explains a 403', { tags: 'slow' }, async () => {
   const url = await proxy((_, outgoing) => outgoing.writeHead(403).end());
 
   expect(await smoke([url]).result).toEqual({

@@ -12,7 +12,9 @@ const SEEDS = 2;
 
 const sourceOf = (file: string) => readFileSync(new URL(`../../${file}`, import.meta.url), 'utf8');
 
-test('P1 P2 P7 P8: stored data matches the responses, and a seed replays exactly', async () => {
+test('P1 P2 P7 P8: stored data matches the responses, and a seed replays exactly', {
+  tags: 'slow',
+}, async () => {
   const { code, output } = await simulate(
     '--scenario',
     'everything',
@@ -25,14 +27,16 @@ test('P1 P2 P7 P8: stored data matches the responses, and a seed replays exactly
   expect(code).toBe(0);
 });
 
-test('Q5 Q10 DL6: a queue accounts for every message under faults', async () => {
+test('Q5 Q10 DL6: a queue accounts for every message under faults', { tags: 'slow' }, async () => {
   const { code, output } = await simulate('--scenario', 'overflowing', '--seeds', '4');
 
   expect(output).toContain('4 runs');
   expect(code).toBe(0);
 });
 
-test('a failed run prints its seed, the violation and the replay command', async () => {
+test('a failed run prints its seed, the violation and the replay command', {
+  tags: 'slow',
+}, async () => {
   const { code, output } = await simulate(
     '--mutation',
     'delete-registry-first',

@@ -14,7 +14,13 @@ export const SHARED_OPTIONS = {
   maxWorkers: '100%',
   // Node loads the sources itself, as it does in production. This avoids Vite's transform, but disables `vi.mock`.
   experimental: { viteModuleRunner: false, nodeLoader: false },
-  tags: [{ name: 'slow', description: 'Runs in `npm run test:slow` instead of `npm test`.' }],
+  tags: [
+    {
+      name: 'slow',
+      description: 'Runs in `npm run test:slow` instead of `npm test`.',
+      timeout: 180_000,
+    },
+  ],
   setupFiles: ['test/support/property-runs.ts'],
   // Each store thread loads the WebAssembly type stripper. Node 24 occasionally aborts when it frees an optimised
   // wrapper for that code ("Check failed: jit_page.has_value()").

@@ -13,7 +13,7 @@ function cyclesIn(files) {
   return files.flatMap(({ path }) => visit(path, []));
 }
 
-test('lib has no import cycles, including type-only imports', () => {
+test('lib has no import cycles, including type-only imports', { tags: 'slow' }, () => {
   expect(cyclesIn(filesBelow('lib', ['.ts', '.tsx']))).toEqual([]);
 });
 

@@ -28,7 +28,7 @@ describe('P10: isJsonText agrees with JSON.parse', () => {
     );
   });
 
-  test('for random token sequences', () => {
+  test('for random token sequences', { tags: 'slow' }, () => {
     const text = fc.array(fc.constantFrom(...TOKENS), { maxLength: 12 }).map((all) => all.join(''));
     fc.assert(
       fc.property(text, (input) => {
@@ -38,7 +38,7 @@ describe('P10: isJsonText agrees with JSON.parse', () => {
     );
   });
 
-  test('for JSON with one character changed, inserted or removed', () => {
+  test('for JSON with one character changed, inserted or removed', { tags: 'slow' }, () => {
     const change = fc.record({
       text: fc.json({ maxDepth: 4, noUnicodeString: false }),
       at: fc.nat(),

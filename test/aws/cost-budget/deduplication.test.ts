@@ -95,7 +95,9 @@ describe('values with items of their own', () => {
     expect(await costOfOne(store, [undefined])).toEqual(publish);
   });
 
-  test('are removed for one unit each after eviction, and never accumulate', async () => {
+  test('are removed for one unit each after eviction, and never accumulate', {
+    tags: 'slow',
+  }, async () => {
     const store = await openStream(withCacheSize(200));
     for (let first = 0; first < 4_950; first += 99) {
       await publishEach(store, [carrying(...numbers(99, first))]);

@@ -61,6 +61,7 @@ async function released({ setUp: { log }, table }) {
 
 test.each([1])(
   'L4 L5 L10: racing releases and cancellations handle each message once, seed %i',
+  { tags: 'slow' },
   async (seed) => {
     const { fleet, ids, textOf } = await withRequests(seed, [5, ...Array(12).fill(100)]);
     const bodies = fleet.objects.names();
@@ -160,7 +161,9 @@ test.each(['missing', 'outdated'])('L5: repair restores a pointer that is %s', a
   expect(await released(fleet)).toEqual(ids.map(textOf));
 });
 
-test('L11: a shard with a backlog does not keep an idle one from being read again', async () => {
+test('L11: a shard with a backlog does not keep an idle one from being read again', {
+  tags: 'slow',
+}, async () => {
   const { fleet } = await withRequests(1, Array(6).fill(1_000));
   await fleet.run(fleet.sleep(30_000));
   const delayed = [{ index: 0, field: 'delay_ms', delay: { kind: 'after', ms: 100 } }];

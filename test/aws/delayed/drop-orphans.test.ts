@@ -39,7 +39,9 @@ async function withOrphans(liveRequests: number) {
   return { fleet, drop, stored };
 }
 
-test('L12: a run reads a bounded number of messages, and the next one continues', async () => {
+test('L12: a run reads a bounded number of messages, and the next one continues', {
+  tags: 'slow',
+}, async () => {
   const { fleet, drop, stored } = await withOrphans(60);
 
   expect([await drop(), await drop(), await drop()]).toEqual([[], [2], []]);
@@ -47,7 +49,9 @@ test('L12: a run reads a bounded number of messages, and the next one continues'
   expect((await fleet.objects.list({ prefix: '' })).names).toEqual([]);
 });
 
-test('L12: idle maintenance finishes a scan, and then reads the shards only once an hour', async () => {
+test('L12: idle maintenance finishes a scan, and then reads the shards only once an hour', {
+  tags: 'slow',
+}, async () => {
   const { fleet, stored } = await withOrphans(60);
   const maintenance = withOrphanRemoval(fleet.maintenance(), fleet.setUp);
   const reads = vi.spyOn(fleet.table, 'getMany');

@@ -137,7 +137,10 @@ describe('retention', () => {
   });
 });
 
-test('S1 T8: respects all 10 000 groups of a stream, which are listed in pages', async () => {
+test('S1 T8: respects all 10 000 groups of a stream, which are listed in pages', {
+  tags: 'slow',
+  timeout: 60_000,
+}, async () => {
   const { store, steps } = await openWithGroup();
   const nameOf = (n: number) => `g${`${n}`.padStart(5, '0')}`;
   for (let n = 0; n < 10_000; n++) await steps.create(nameOf(n), { claimed: n === 7_777 ? 4 : 21 });
@@ -156,4 +159,4 @@ test('S1 T8: respects all 10 000 groups of a stream, which are listed in pages',
   expect(holders).toHaveLength(10_000);
   await store.log.retain(STREAM_ID, store.clock.nowMs());
   expect(await firstOf(store)).toBe(0);
-}, 60_000);
+});

@@ -23,7 +23,9 @@ async function openStream(objects: number): Promise<MemoryAws> {
   return store;
 }
 
-test('collection lists only the dropped range of objects, not the whole stream', async () => {
+test('collection lists only the dropped range of objects, not the whole stream', {
+  tags: 'slow',
+}, async () => {
   const store = await openStream(3_000);
   // An orphan from a failed publish, within the dropped range.
   const [name = ''] = store.objects.names();

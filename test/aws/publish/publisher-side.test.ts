@@ -95,7 +95,9 @@ describe('a tail with many publishers', () => {
     ]);
   });
 
-  test('D9: lets a fully evicted publisher start afresh, ignoring its old entry', async () => {
+  test('D9: lets a fully evicted publisher start afresh, ignoring its old entry', {
+    tags: 'slow',
+  }, async () => {
     const store = await openStream();
     await publishAll(store, ['p', ...numbered(PUBLISHERS_PER_STREAM_MAX)]);
     expect(await publish(store, by('p', 1))).toMatchObject([{ kind: 'stored' }]);
@@ -108,7 +110,9 @@ describe('a tail with many publishers', () => {
     ]);
   });
 
-  test('D9: keeps the latest 255 publishers, and bounds the side item', async () => {
+  test('D9: keeps the latest 255 publishers, and bounds the side item', {
+    tags: 'slow',
+  }, async () => {
     const store = await openStream();
     await publishAll(store, numbered(400));
     const query = { prefix: '', startAfter: '', limit: 1_000 };
@@ -131,7 +135,9 @@ describe('a tail with many publishers', () => {
     expect(entryCount(store, 'T')).toBe(161 - 64);
   });
 
-  test('D2: deduplicates every publisher in the tail, even beyond 255', async () => {
+  test('D2: deduplicates every publisher in the tail, even beyond 255', {
+    tags: 'slow',
+  }, async () => {
     const store = withoutSide(await openStream());
     await publishAll(store, numbered(PUBLISHERS_PER_STREAM_MAX + 5));
 

@@ -30,7 +30,9 @@ async function seen(store: MemoryAws) {
   return chunks.map(({ records, ...chunk }) => ({ ...chunk, crc: crc32(records) }));
 }
 
-test('P1 O18: every chunk keeps its messages, its bounds and its time', async () => {
+test('P1 O18: every chunk keeps its messages, its bounds and its time', {
+  tags: 'slow',
+}, async () => {
   const body = fc.oneof(fc.string({ maxLength: 20 }), fc.constantFrom(...LARGE_BODIES));
   const chunk = fc.record({
     bodies: fc.array(body, { minLength: 1, maxLength: 4 }),

@@ -14,7 +14,9 @@ test('a function has the permissions of its role', () => {
   expect(deliver.allows('s3:DeleteObject', 'Bucket.Arn/id/c/chunk')).toBe(true);
 });
 
-test('L11: a short delay wakes deliver, and a long one waits for its schedule', async () => {
+test('L11: a short delay wakes deliver, and a long one waits for its schedule', {
+  tags: 'slow',
+}, async () => {
   const stage = createStage(1);
   const delay = { field: 'delay_ms', index: 0 };
   await publishMessages(stage.setUp, { stream: 's', batch: batchOf('now'), create: true });

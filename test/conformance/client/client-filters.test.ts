@@ -91,7 +91,7 @@ describe('a reader', () => {
     expect(await all(client.read({ stream: 's', filter, until }))).toEqual([]);
   });
 
-  manyTest('F7: continues past pages without a match', async ({ api }) => {
+  manyTest('F7: continues past pages without a match', { tags: 'slow' }, async ({ api }) => {
     await createStream(api);
     const text = 'x'.repeat(1_000_000);
     for (const _publish of range(0, 70)) await publish(api, [{ text }]);

@@ -50,6 +50,7 @@ describe('a follower', () => {
 
   localTest(
     'LR3: gets every message once and in order despite connection resets',
+    { tags: 'slow' },
     async ({ api }) => {
       await createStream(api);
       await publish(api, numbered(100));

@@ -70,7 +70,9 @@ describe.each(STORES)('a large group, in %s', (store) => {
     expect(await shown(api)).toMatchObject({ dead: each, deferred: each, inflight: each });
   });
 
-  test('S16: leaving with claims in the root and a lane fails none of them', async ({ api }) => {
+  test('S16: leaving with claims in the root and a lane fails none of them', {
+    tags: 'slow',
+  }, async ({ api }) => {
     await createStream(api);
     await publishEach(api, 150);
     await declareGroup(api, { max_attempts: 1 });

@@ -73,7 +73,9 @@ describe.each(STORES)('a removed message, in %s', (store) => {
     },
   );
 
-  test('S19: in a parked row is reported long before it is due', async ({ api }) => {
+  test('S19: in a parked row is reported long before it is due', { tags: 'slow' }, async ({
+    api,
+  }) => {
     await publishMany(api, 150);
     await declareGroup(api, SLOW);
     await nackEach(api, await receive(api, { max: 150 }));
@@ -83,7 +85,9 @@ describe.each(STORES)('a removed message, in %s', (store) => {
     expect(await shown(api)).toMatchObject({ ready: 10 });
   });
 
-  test('S19: is counted in full by a description that cannot delete every row', async ({ api }) => {
+  test('S19: is counted in full by a description that cannot delete every row', {
+    tags: 'slow',
+  }, async ({ api }) => {
     await publishMany(api, 500);
     await declareGroup(api, SLOW);
     await nackEach(api, await receive(api, { max: 500 }));

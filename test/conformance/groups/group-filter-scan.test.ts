@@ -1,4 +1,5 @@
 /** A group whose filter matches little of a long stream. */
+// @module-tag slow
 import { expect } from 'vitest';
 import { inProcess } from '../../support/api-test.ts';
 import { createApiOn } from '../../support/faulty-api.ts';

@@ -51,9 +51,9 @@ describe.each(STORES)('group metrics, in %s', (store) => {
     ]);
   });
 
-  test('S10: finds a group after many streams, and reports an unfinished survey', async ({
-    api,
-  }) => {
+  test('S10: finds a group after many streams, and reports an unfinished survey', {
+    tags: 'slow',
+  }, async ({ api }) => {
     for (let at = 0; at < 1_001; at++) await declareStream(api.components, `a${at}`, {});
     await createStream(api);
     await declareGroup(api);

@@ -124,9 +124,9 @@ describe.each(STORES)('a receive, in %s', (store) => {
     });
   });
 
-  test('P6 S2: returns as many messages as fit in a response, and at least one', async ({
-    api,
-  }) => {
+  test('P6 S2: returns as many messages as fit in a response, and at least one', {
+    tags: 'slow',
+  }, async ({ api }) => {
     await createStream(api);
     for (let at = 0; at < 6; at++) await publish(api, [{ text: 'x'.repeat(1_000_000) }]);
     await declareGroup(api);

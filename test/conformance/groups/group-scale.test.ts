@@ -61,7 +61,9 @@ async function failEvens(api, count, rejection = (_offset) => ({})) {
 describe.each(STORES)('a crowded group, in %s', (store) => {
   const test = groupTest(store);
 
-  test('S2 S17: gives every worker a message, in order, and replays its claim', async ({ api }) => {
+  test('S2 S17: gives every worker a message, in order, and replays its claim', {
+    tags: 'slow',
+  }, async ({ api }) => {
     const claims = await crowd(api, { max_in_flight: 1 }, { request_id: 'r' });
     const last = claims.at(-1);
 
@@ -86,6 +88,7 @@ describe.each(STORES)('a crowded group, in %s', (store) => {
 
   test.for([1, 2])(
     'S5 S17: redelivers expired claims of %i to any member',
+    { tags: 'slow' },
     async (max, { api }) => {
       const claims = await crowd(api, {}, { max });
       await api.clock.advance(30_000);
@@ -95,7 +98,9 @@ describe.each(STORES)('a crowded group, in %s', (store) => {
     },
   );
 
-  test('S9 S12 S17: retries keep their history in lanes and across a seek', async ({ api }) => {
+  test('S9 S12 S17: retries keep their history in lanes and across a seek', {
+    tags: 'slow',
+  }, async ({ api }) => {
     for (const claim of await crowd(api)) await nack(api, claim, { reason: 'down' });
     const retries = await receiveEach(api);
     expect(retries.map(({ messages }) => messages[0].attempt)).toEqual(Array(WORKERS).fill(2));
@@ -110,7 +115,9 @@ describe.each(STORES)('a crowded group, in %s', (store) => {
     expect(sorted(await drain(api))).toEqual([...range(0, WORKERS), ...range(290, 300)]);
   });
 
-  test('S13 S17: key ordering starts when the claims in lanes have ended', async ({ api }) => {
+  test('S13 S17: key ordering starts when the claims in lanes have ended', {
+    tags: 'slow',
+  }, async ({ api }) => {
     const claims = await crowd(api);
     expect((await api.call(`PATCH ${GROUP}`, { body: { ordering: 'key' } })).status).toBe(200);
 
@@ -119,9 +126,9 @@ describe.each(STORES)('a crowded group, in %s', (store) => {
     expect(await drain(api)).toEqual(range(WORKERS, 3 * WORKERS));
   });
 
-  test('LR2 S16: waiting workers all get a message of a burst, and one can leave the line', async ({
-    api,
-  }) => {
+  test('LR2 S16: waiting workers all get a message of a burst, and one can leave the line', {
+    tags: 'slow',
+  }, async ({ api }) => {
     await createStream(api);
     await declareGroup(api);
     await receiveEach(api);
@@ -151,9 +158,9 @@ describe.each(STORES)('a crowded group, in %s', (store) => {
 describe.each(STORES)('a group after an outage, in %s', (store) => {
   const test = groupTest(store);
 
-  test('S12: delivers redriven messages in one claim, each with its own history', async ({
-    api,
-  }) => {
+  test('S12: delivers redriven messages in one claim, each with its own history', {
+    tags: 'slow',
+  }, async ({ api }) => {
     const evens = await failEvens(api, 200, () => ({ terminal: true }));
     expect(await redrive(api)).toMatchObject({ redriven: 200 });
     const claim = await receive(api, { max: 1_000 });
@@ -190,9 +197,9 @@ describe.each(STORES)('a group after an outage, in %s', (store) => {
     expect(await drain(api)).toEqual([194, 196]);
   });
 
-  test('S8 S10 T10: keeps exact counts through a trim, a seek and a lowered limit', async ({
-    api,
-  }) => {
+  test('S8 S10 T10: keeps exact counts through a trim, a seek and a lowered limit', {
+    tags: 'slow',
+  }, async ({ api }) => {
     await failEvens(api, 200, (at) => ({ terminal: at % 4 === 0 }));
     expect(await shown(api)).toMatchObject({ ready: 100, dead: 100 });
 
@@ -204,9 +211,9 @@ describe.each(STORES)('a group after an outage, in %s', (store) => {
     expect(await shown(api)).toMatchObject({ ready: 0, dead: 80 });
   });
 
-  test('S4 S13: a busy key blocks no other key, and its backlog blocks retention', async ({
-    api,
-  }) => {
+  test('S4 S13: a busy key blocks no other key, and its backlog blocks retention', {
+    tags: 'slow',
+  }, async ({ api }) => {
     for (const _ of range(0, 3)) await publishMany(api, 8_000, () => 'busy');
     await publishMany(api, 1, () => 'other');
     await declareGroup(api, { ordering: 'key' });

@@ -224,7 +224,7 @@ describe.each(STORES)('a receive, in %s', (store) => {
     expect(await shown(api)).toMatchObject({ committed: 5, claimed: 12, inflight: 6 });
   });
 
-  test('S2 S5: is rejected at the limit of open claims', async ({ api }) => {
+  test('S2 S5: is rejected at the limit of open claims', { tags: 'slow' }, async ({ api }) => {
     await createStream(api);
     await publishMany(api, CLAIMS_MAX + 100);
     await declareGroup(api, { ordering: 'key' });

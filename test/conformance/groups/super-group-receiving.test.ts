@@ -162,7 +162,9 @@ describe.each(STORES)('a receive on a super stream, in %s', (store) => {
     expect([...seen].sort()).toEqual([0, 1, 2]);
   });
 
-  test('S2 S3: settles in a partition that is at its claim limit', async ({ api }) => {
+  test('S2 S3: settles in a partition that is at its claim limit', { tags: 'slow' }, async ({
+    api,
+  }) => {
     await declareSuperGroup(api, { ordering: 'key' }, 2);
     await api.call('POST /v1/streams/o-0/messages', {
       body: { messages: Array(CLAIMS_MAX + 100).fill({ text: '' }) },

@@ -1,4 +1,5 @@
 /** The errors that any operation can return are documented for each operation. */
+// @module-tag slow
 import { describe, expect } from 'vitest';
 import { ROUTES } from '../../../lib/http/app.ts';
 import { StoreError, type StoreErrorKind } from '../../../lib/ports/store-error.ts';

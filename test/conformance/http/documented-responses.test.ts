@@ -2,6 +2,7 @@
  * Checks real responses against the OpenAPI document: each status of each operation once, with all headers and
  * fields.
  */
+// @module-tag slow
 import { expect } from 'vitest';
 import { ROUTES } from '../../../lib/http/app.ts';
 import type { CallOptions } from '../../support/api.ts';

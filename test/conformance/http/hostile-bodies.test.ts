@@ -1,4 +1,5 @@
 /** Hostile bodies: invalid UTF-8, extreme nesting, and JSON or compressed data that expands when parsed. */
+// @module-tag slow
 import { gzipSync, zstdCompressSync } from 'node:zlib';
 import { describe, expect } from 'vitest';
 import type { Api } from '../../support/api.ts';

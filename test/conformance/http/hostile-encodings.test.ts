@@ -54,7 +54,9 @@ test('P10: zstd skippable frames do not end the body', async ({ api }) => {
   expect(await readTexts(api)).toEqual(['abcd']);
 });
 
-test('P10: a doubly compressed body is decompressed only once', async ({ api }) => {
+test('P10: a doubly compressed body is decompressed only once', { tags: 'slow' }, async ({
+  api,
+}) => {
   await createStream(api);
   const inner = gzipSync(zeros(64 * MIB));
   const headers = { 'content-encoding': 'gzip', 'content-type': 'application/gzip' };

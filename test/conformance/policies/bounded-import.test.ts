@@ -132,10 +132,9 @@ describe('limits', () => {
 describe.each(STORES)('a long import, in %s', (store) => {
   const test = groupTest(store);
 
-  test('POL11: the client completes it, with the result of a single request', async ({
-    api,
-    onTestFinished,
-  }) => {
+  test('POL11: the client completes it, with the result of a single request', {
+    tags: 'slow',
+  }, async ({ api, onTestFinished }) => {
     const other = createApi({ store });
     onTestFinished(() => other.close());
     const existing = {

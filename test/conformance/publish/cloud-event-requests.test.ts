@@ -183,7 +183,7 @@ describe('limits', () => {
     expect(await nextOffset(api)).toBe(0);
   });
 
-  test('P6 CE1: a batch has at most 10 000 events', async ({ api }) => {
+  test('P6 CE1: a batch has at most 10 000 events', { tags: 'slow' }, async ({ api }) => {
     await createStream(api);
     const events = Array.from({ length: 10_000 }, () => 'a');
 

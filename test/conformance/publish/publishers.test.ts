@@ -208,7 +208,9 @@ describe('the publisher record', () => {
     });
   });
 
-  test('D9: is kept for 255 publishers, and an evicted one starts afresh', async ({ api }) => {
+  test('D9: is kept for 255 publishers, and an evicted one starts afresh', {
+    tags: 'slow',
+  }, async ({ api }) => {
     await createStream(api);
     const names = Array.from({ length: 255 }, (_, index) => `p${index}`);
     for (const publisher of names) await send(api, [100], { publisher });

@@ -148,6 +148,7 @@ describe('a request', () => {
 
   test.for(combinations)(
     'P6: has at most 4 MiB, decoded: $format.name $encoding',
+    { tags: 'slow' },
     async ({ format, encode, headers }, { api }) => {
       await createStream(api);
       const type = { 'content-type': format.type, ...headers };

@@ -43,7 +43,9 @@ describe.each(STORES)('after a corrected clock, in %s', (store) => {
     },
   );
 
-  test('Q6: many arrivals expire a little late, and never early', async ({ api }) => {
+  test('Q6: many arrivals expire a little late, and never early', { tags: 'slow' }, async ({
+    api,
+  }) => {
     const queue = await newQueue(api, 'q', { message_ttl: '60s' });
     await publishAhead(api, queue, 'ahead');
     for (let second = 0; second < 150; second++) {

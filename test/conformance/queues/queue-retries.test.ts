@@ -81,7 +81,9 @@ describe.each(STORES)('%s', (store) => {
     expect(textsIn(await waiting)).toEqual(['a']);
   });
 
-  test('Q12: a retry keeps its priority, behind any number of earlier retries', async () => {
+  test('Q12: a retry keeps its priority, behind any number of earlier retries', {
+    tags: 'slow',
+  }, async () => {
     const { api, queue, fail } = await queueWith({ store }, { max_priority: 9 });
     await queue.publish(...Array(70).fill(urgent('low', 1)));
     for (let at = 0; at < 70; at++) await fail({ delay: 1_000 + at });
@@ -143,7 +145,9 @@ describe.each(STORES)('%s', (store) => {
     });
   });
 
-  test('Q12: receives follow priority and offset among the messages that are due', async () => {
+  test('Q12: receives follow priority and offset among the messages that are due', {
+    tags: 'slow',
+  }, async () => {
     const step = fc.record({
       priorities: fc.array(fc.nat(2), { maxLength: 12 }),
       max: fc.integer({ min: 1, max: 4 }),

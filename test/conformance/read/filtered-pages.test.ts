@@ -73,16 +73,20 @@ describe('a filtered page', () => {
   });
 });
 
-manyTest('F7: a page ends at the scan limit, and next reports its progress', async ({ api }) => {
-  await createStream(api);
-  const text = 'x'.repeat(1_000_000);
-  for (const _request of range(0, 40)) await publish(api, [{ text }]);
-  await publishAll(api, [valued('foo')]);
-  const first = await readPage(api, { from: 0, filter: 'foo' });
-  expect(first).toMatchObject({ messages: [], up_to_date: false, poll_after_ms: 0 });
-  expect(first.next).toBeGreaterThan(30);
-  expect(first.next).toBeLessThan(40);
+manyTest(
+  'F7: a page ends at the scan limit, and next reports its progress',
+  { tags: 'slow' },
+  async ({ api }) => {
+    await createStream(api);
+    const text = 'x'.repeat(1_000_000);
+    for (const _request of range(0, 40)) await publish(api, [{ text }]);
+    await publishAll(api, [valued('foo')]);
+    const first = await readPage(api, { from: 0, filter: 'foo' });
+    expect(first).toMatchObject({ messages: [], up_to_date: false, poll_after_ms: 0 });
+    expect(first.next).toBeGreaterThan(30);
+    expect(first.next).toBeLessThan(40);
 
-  expect(await filteredOffsets(api, { from: first.next, filter: 'foo' })).toEqual([40]);
-  expect(await filteredOffsets(api, { from: 0, filter: 'foo', wait: 20 })).toEqual([40]);
-});
+    expect(await filteredOffsets(api, { from: first.next, filter: 'foo' })).toEqual([40]);
+    expect(await filteredOffsets(api, { from: 0, filter: 'foo', wait: 20 })).toEqual([40]);
+  },
+);

@@ -1,4 +1,5 @@
 /** Model test: paging with a filter returns the same messages as naively filtering a full read. */
+// @module-tag slow
 import fc from 'fast-check';
 import { expect } from 'vitest';
 import type { Api } from '../../support/api.ts';

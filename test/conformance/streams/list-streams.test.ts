@@ -39,7 +39,7 @@ async function listAll(
 }
 
 describe('the list of streams', () => {
-  bulkTest('returns each of 2500 streams once, in order', async ({ api }) => {
+  bulkTest('returns each of 2500 streams once, in order', { tags: 'slow' }, async ({ api }) => {
     for (const name of numbers(2_500)) await create(api, name);
 
     expect(await listAll(api)).toEqual(numbers(2_500));
@@ -47,6 +47,7 @@ describe('the list of streams', () => {
 
   bulkTest(
     'returns each surviving stream once despite concurrent creations and deletions',
+    { tags: 'slow' },
     async ({ api }) => {
       for (const name of numbers(2_500)) await create(api, name);
       const found = await listAll(api, async (page) => {

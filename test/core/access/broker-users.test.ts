@@ -30,7 +30,9 @@ test.each([
   expect(patternsOfRegex(regex)).toEqual(patterns);
 });
 
-test('A14: a translation matches exactly the names that its expression matches', () => {
+test('A14: a translation matches exactly the names that its expression matches', {
+  tags: 'slow',
+}, () => {
   const text = (parts, maxLength) =>
     fc.array(fc.constantFrom(...parts), { minLength: 1, maxLength }).map((all) => all.join(''));
   const regexes = text('a a b \\. \\* .* . ^ $ | ( ) (a|b) ? + *'.split(' '), 6);

@@ -83,7 +83,9 @@ function stepAlone(group, draws) {
   if (planned?.change) group.content = applyGroupChange(group.content, planned.change);
 }
 
-test('S2: joint claims equal the claims of receives that are planned in turn', () => {
+test('S2: joint claims equal the claims of receives that are planned in turn', {
+  tags: 'slow',
+}, () => {
   let count = 0;
   for (let seed = 0; seed < 150; seed++) {
     const draws = createDraws(seed);

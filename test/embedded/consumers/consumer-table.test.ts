@@ -60,7 +60,7 @@ describe('a lowered consumer limit', () => {
     expect([store.stored(), store.counted()]).toEqual([10, 10]);
   });
 
-  test('C6: stops evicting when it is raised again', () => {
+  test('C6: stops evicting when it is raised again', { tags: 'slow' }, () => {
     const store = openStore(5_000);
     store.limitTo(10, 1);
     store.limitTo(9_000, 2);

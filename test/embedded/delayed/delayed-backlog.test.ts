@@ -1,4 +1,5 @@
 /** A large backlog of due messages is released once each, in order and in few commits. */
+// @module-tag slow
 import { expect, test } from 'vitest';
 import type { Append } from '../../../lib/ports/log-store.ts';
 import { createStream, STREAM } from '../../contract/contract-steps.ts';

@@ -171,7 +171,7 @@ function perform({ writer }: ReturnType<typeof openStore>, nextStep: Step): void
   }
 }
 
-test('T11: a reader sees every retained message at each step of a sweep', () => {
+test('T11: a reader sees every retained message at each step of a sweep', { tags: 'slow' }, () => {
   fc.assert(
     fc.property(fc.array(step, { minLength: 5, maxLength: 60 }), (steps) => {
       const store = openStore();

@@ -111,7 +111,7 @@ describe('a sealed segment', () => {
     await store.close();
   });
 
-  test('P8: reads the same while it is being packed', async () => {
+  test('P8: reads the same while it is being packed', { tags: 'slow' }, async () => {
     const store = await openStore({ writer: 'worker' });
     await create(store, 1, { segment_max_bytes: 1_000 * KIB });
     const stream = streamName('s1');
@@ -137,7 +137,9 @@ describe('a sealed segment', () => {
     expect(reads).toBeGreaterThan(1);
   });
 
-  test('is packed after a restart when the store closes during packing', async () => {
+  test('is packed after a restart when the store closes during packing', {
+    tags: 'slow',
+  }, async () => {
     const store = await openStore({ writer: 'worker' });
     await create(store, 1, { segment_max_bytes: 12_000 * KIB });
     const batch = batchOfSize(4_000, KIB);

@@ -145,7 +145,7 @@ describe("the writer's cache", () => {
     expect(writer.commit([by(2, 5)])).toMatchObject([{ kind: 'duplicate' }]);
   });
 
-  test('is bounded, and reloads evicted streams', () => {
+  test('is bounded, and reloads evicted streams', { tags: 'slow' }, () => {
     const { writer } = openStore();
     const streams = Array.from({ length: 5_000 }, (_, n) => streamName(`s${n}`));
     const appends = streams.map((stream, n) => append({ stream, createAs: idOf(n) }));

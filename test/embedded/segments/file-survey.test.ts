@@ -131,6 +131,7 @@ test.each([
   ['a bare volume', (path: string) => mkdirSync(join(path, 'lost+found'), { recursive: true })],
 ])(
   'FD1: a store whose segments/ is %s starts only once the loss is accepted',
+  { tags: 'slow' },
   async (_what, replace) => {
     const folder = fill(7);
     const [segments, away] = [join(folder, 'segments'), join(folder, 'away')];

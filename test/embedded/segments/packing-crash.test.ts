@@ -1,4 +1,5 @@
 /** A crash after each step of sealing, packing, dropping and removing a segment. */
+// @module-tag slow
 import { cpSync, existsSync, mkdirSync, readdirSync, writeFileSync, writeSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';

@@ -100,7 +100,7 @@ describe('a packed segment', () => {
     expect(runs(store)).toHaveLength(100);
   });
 
-  test('T2: takes several files when it is large, and pages span them', () => {
+  test('T2: takes several files when it is large, and pages span them', { tags: 'slow' }, () => {
     const store = openStore(2 * MIB);
     store.create({ segment_max_bytes: 8 * MIB });
     const batch = batchOf(noise(MIB));
@@ -312,7 +312,7 @@ const asSealed = (seen: ReturnType<typeof observe>) => {
   return { ...seen, usage: { ...seen.usage, oldest: { ...oldest, state: 'sealed', objects: [] } } };
 };
 
-test('T2 T11: packing and removal never change the results of reads', () => {
+test('T2 T11: packing and removal never change the results of reads', { tags: 'slow' }, () => {
   let pagesOfPacked = 0;
   fc.assert(
     fc.property(fc.array(step, { minLength: 10, maxLength: 60 }), (steps) => {

@@ -85,7 +85,7 @@ describe('a folder', () => {
     },
   );
 
-  test('is unlocked when the process that has it open is killed', async () => {
+  test('is unlocked when the process that has it open is killed', { tags: 'slow' }, async () => {
     using temporary = temporaryFolder();
     const holder = spawn(process.execPath, [
       join(import.meta.dirname, 'folder-holder.ts'),
@@ -99,7 +99,9 @@ describe('a folder', () => {
     await (await open(temporary.path)).close();
   });
 
-  test('FD5: stays locked when its lock file is removed or replaced', async () => {
+  test('FD5: stays locked when its lock file is removed or replaced', {
+    tags: 'slow',
+  }, async () => {
     using temporary = temporaryFolder();
     const holder = spawn(process.execPath, [
       join(import.meta.dirname, 'folder-holder.ts'),

@@ -45,7 +45,7 @@ describe('a writer thread that crashes', () => {
 });
 
 describe('a writer thread', () => {
-  test("leaves its callers' buffers intact", async () => {
+  test("leaves its callers' buffers intact", { tags: 'slow' }, async () => {
     using folder = temporaryFolder();
     const store = await openFolder({ folder: folder.path, writer: 'worker', clock });
     // A slice of a pool that other requests use too.
@@ -67,7 +67,9 @@ describe('a writer thread', () => {
     await store.close();
   });
 
-  test('forwards store errors and programming errors with their messages', async () => {
+  test('forwards store errors and programming errors with their messages', {
+    tags: 'slow',
+  }, async () => {
     using folder = temporaryFolder();
     const store = await openFolder({ folder: folder.path, writer: 'worker', clock });
     const publisher = { name: publisherName('p'), ids: [1] };
@@ -81,7 +83,7 @@ describe('a writer thread', () => {
     await store.close();
   });
 
-  test('P2: finishes queued jobs before it closes', async () => {
+  test('P2: finishes queued jobs before it closes', { tags: 'slow' }, async () => {
     using folder = temporaryFolder();
     const store = await openFolder({ folder: folder.path, writer: 'worker', clock });
     const pending = Array.from({ length: 20 }, () => store.log.commit([append]));

@@ -144,7 +144,9 @@ describe.for([
   });
 });
 
-test('LR10: a damaged block is a server error and is not sent', async ({ onTestFinished }) => {
+test('LR10: a damaged block is a server error and is not sent', { tags: 'slow' }, async ({
+  onTestFinished,
+}) => {
   const store = await openEmbedded();
   onTestFinished(store.close);
   await prepare(store, 's');

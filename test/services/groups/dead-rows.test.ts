@@ -43,7 +43,7 @@ function componentsWith({ components }: LocalApi, replaced: Partial<Groups>) {
 describe.each(STORES)('dead rows, in %s', (store) => {
   const test = groupTest(store);
 
-  test('S12: are read once by a redrive', async ({ api }) => {
+  test('S12: are read once by a redrive', { tags: 'slow' }, async ({ api }) => {
     await killAll(api);
     let read = 0;
     const counting = componentsWith(api, {
@@ -57,7 +57,9 @@ describe.each(STORES)('dead rows, in %s', (store) => {
     expect(read).toBe(ROWS);
   });
 
-  test('S12: are all redriven even if a concurrent redrive takes part of one', async ({ api }) => {
+  test('S12: are all redriven even if a concurrent redrive takes part of one', {
+    tags: 'slow',
+  }, async ({ api }) => {
     await killAll(api);
     const overtaken = componentsWith(api, {
       async change(...args) {

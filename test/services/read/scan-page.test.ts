@@ -156,7 +156,9 @@ describe('scan limits', () => {
     return { page: await page, asked, turns: turns() };
   };
 
-  test('F7: a page ends after 32 MiB, in rounds that start small and yield in between', async () => {
+  test('F7: a page ends after 32 MiB, in rounds that start small and yield in between', {
+    tags: 'slow',
+  }, async () => {
     const store = openMemory({ clock: createSystemClock() });
     onTestFinished(() => store.close());
     await createStream(store);
