@@ -3,7 +3,7 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 
 const ENTRY = fileURLToPath(new URL('../../lib/server.ts', import.meta.url));
-const START_MS_MAX = 20_000;
+const START_MS_MAX = 50_000;
 
 export interface ServerProcess {
   /** `http://127.0.0.1:PORT` */

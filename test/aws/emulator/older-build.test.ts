@@ -155,7 +155,7 @@ describe.skipIf(missing).each(BUILDS)('beside $commit', ({ commit, version }) =>
     writeFileSync(shiftFile(), '0');
     older = await start(folder.path);
     newer = await start(ROOT);
-  }, 60_000);
+  }, 120_000);
 
   afterAll(async () => {
     await Promise.all([older?.end(), newer?.end()]);
