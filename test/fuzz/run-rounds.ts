@@ -6,7 +6,7 @@ export type Round = (chance: Chance) => void | Promise<void>;
 
 export interface FuzzTarget {
   readonly name: string;
-  /** The rounds for `npm run test:full`. `npm test` runs a third of them. */
+  /** The rounds for `npm run test:full`. `npm run test:slow` runs a third of them. */
   readonly ciRounds: number;
   /** Called before the first round, and disposed of after the last. */
   start(): Promise<{ readonly round: Round } & AsyncDisposable>;
