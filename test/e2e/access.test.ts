@@ -58,7 +58,9 @@ async function startProvider() {
   return { issuer, token, stop };
 }
 
-test('A1 A9 A11: discovers a provider, accepts its tokens and outlasts it', async () => {
+test('A1 A9 A11: discovers a provider, accepts its tokens and outlasts it', {
+  tags: 'slow',
+}, async () => {
   using folder = temporaryFolder();
   const provider = await startProvider();
   const server = await startServerProcess({

@@ -17,7 +17,9 @@ test('A9: a JWT stage with blank settings does not start', () => {
   );
 });
 
-test('A1 A6: the function needs a token even if the stage is insecure, except for a preflight', async () => {
+test('A1 A6: the function needs a token even if the stage is insecure, except for a preflight', {
+  tags: 'slow',
+}, async () => {
   for (const entry of Object.entries({
     ...STAGE,
     ...TOKEN_SETTINGS,

@@ -68,7 +68,12 @@ async function openFolderFixture(fixture) {
   return { ...api, openAudit: () => openFolderAudit(folder.path, api.clock) };
 }
 
-describe.each(FIXTURES)('$name', (fixture) => {
+for (const fixture of FIXTURES) {
+  const tags = fixture.format < FORMAT_VERSION - 1 ? ['slow'] : [];
+  describe(fixture.name, { tags }, () => testFixture(fixture));
+}
+
+function testFixture(fixture) {
   const { format, claims, responses } = fixture;
   let api = null;
   beforeEach(async () => {
@@ -320,7 +325,7 @@ describe.each(FIXTURES)('$name', (fixture) => {
     expect((await call('POST queues/narrow/get')).messages).toMatchObject([{ text: 'wide' }]);
     expect(await call('GET queues/fanned')).toMatchObject({ dead_lettering: 0, dropped: 0 });
   });
-});
+}
 
 describe('the embedded schema', () => {
   const folders = FIXTURES.filter(({ store }) => store === 'embedded');

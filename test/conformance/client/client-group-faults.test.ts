@@ -95,7 +95,9 @@ groupTest('embedded')(
 const test = inProcess('a server of its own');
 const RETRY = { attempts: 5, firstMs: 1, maxMs: 20 };
 
-test('S2 S3: two members handle each message once despite connection resets', async ({ api }) => {
+test('S2 S3: two members handle each message once despite connection resets', {
+  tags: 'slow',
+}, async ({ api }) => {
   await createStream(api);
   await publishEach(api, 300);
   await groupOf(clientOf(api)).declare(QUIET);

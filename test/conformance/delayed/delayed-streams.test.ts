@@ -148,6 +148,7 @@ describe('publishing a delayed message', () => {
   for (const store of ['embedded', 'aws'])
     test.extend('apiOptions', { store })(
       `L4 L10 L13: a request delays 10,000 messages that are released and cancelled individually, in ${store}`,
+      { tags: 'slow' },
       async ({ api }) => {
         await createStream(api);
         const late = Array.from({ length: 10_000 }, (_, at) => ({

@@ -1,4 +1,5 @@
 /** Compressed bodies that are hostile, or that a decoder could silently truncate. */
+// @module-tag slow
 import { gzipSync, zstdCompressSync } from 'node:zlib';
 import { expect } from 'vitest';
 import { test } from '../../support/api-test.ts';
@@ -54,9 +55,7 @@ test('P10: zstd skippable frames do not end the body', async ({ api }) => {
   expect(await readTexts(api)).toEqual(['abcd']);
 });
 
-test('P10: a doubly compressed body is decompressed only once', { tags: 'slow' }, async ({
-  api,
-}) => {
+test('P10: a doubly compressed body is decompressed only once', async ({ api }) => {
   await createStream(api);
   const inner = gzipSync(zeros(64 * MIB));
   const headers = { 'content-encoding': 'gzip', 'content-type': 'application/gzip' };

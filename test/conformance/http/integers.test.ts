@@ -1,4 +1,5 @@
 /** Integers are exact up to 2^53 - 1 and rejected beyond that. Inside message content they keep their digits. */
+// @module-tag slow
 import { describe, expect } from 'vitest';
 import type { Api } from '../../support/api.ts';
 import { test } from '../../support/api-test.ts';

@@ -1,4 +1,5 @@
 /** Invalid requests are rejected with the field name, so that a typo never falls back to a default. */
+// @module-tag slow
 import { describe, expect } from 'vitest';
 import { test } from '../../support/api-test.ts';
 import {

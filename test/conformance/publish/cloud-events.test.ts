@@ -89,7 +89,7 @@ test('CE3: attributes become headers, except for the content type and the key', 
 });
 
 describe.for(MODES)('%s', (mode) => {
-  bulkTest('CE4: arbitrary events round-trip', async () => {
+  bulkTest('CE4: arbitrary events round-trip', { tags: 'slow' }, async () => {
     await fc.assert(
       fc.asyncProperty(
         fc.array(anyEvent(mode !== 'binary'), { minLength: 1, maxLength: 5 }),

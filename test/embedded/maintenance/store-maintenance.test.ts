@@ -21,6 +21,7 @@ const KIB = 1024;
 describe('a sealed segment', () => {
   test.each(['inline', 'worker'] as const)(
     'S20: is packed, and a failure is logged: %s',
+    { tags: 'slow' },
     async (writer) => {
       const store = await openStore({ writer, segmentBytesMin: 0 });
       for (const number of [1, 2]) await create(store, number, { segment_max_bytes: 20 });
