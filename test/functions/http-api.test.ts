@@ -74,9 +74,7 @@ describe('behind an HTTP API', () => {
     expect(jsonOf(idle)).toMatchObject({ messages: [], next: 1, poll_after_ms: 0 });
   });
 
-  test('LR4: pages are truncated to the response limit, and paging skips nothing', {
-    tags: 'slow',
-  }, async () => {
+  test('LR4: pages are truncated to the response limit, and paging skips nothing', async () => {
     const stream = await emptyStream();
     const headers = { 'content-type': 'application/octet-stream' };
     const body = Buffer.alloc(MIB - 1024, 255);
