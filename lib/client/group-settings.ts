@@ -29,6 +29,8 @@ export interface GroupSettings extends FilterOptions {
     readonly base?: Duration;
     readonly factor?: number;
     readonly cap?: Duration;
+    /** Shortens each delay by a random share of up to this much, from 0 to 1. */
+    readonly jitter?: number;
   };
   /** Only messages whose routing key matches one of these; `*` is any run of characters. */
   readonly routingKeyGlobs?: readonly string[];

@@ -20,6 +20,8 @@ export interface PushOptions {
   readonly secrets?: readonly string[] | null;
   /** The `Authorization` header of calls to a URL. */
   readonly authorization?: string | null;
+  /** Further headers of calls to a URL, as secret as `authorization`. An update replaces all of them. */
+  readonly headers?: Readonly<Record<string, string>> | null;
   readonly paused?: boolean | null;
 }
 
@@ -53,6 +55,7 @@ export interface PushInfo {
   readonly timeout: string;
   readonly paused: boolean;
   readonly has_authorization: boolean;
+  readonly has_headers?: boolean;
   /** Only in the result of the call that generated the key. */
   readonly secrets?: readonly string[];
   readonly status: PushStatus;

@@ -279,6 +279,17 @@ async function writeFanOut(call) {
   return [];
 }
 
+async function writeHeadersAndJitter(call) {
+  const [queue, group] = ['queues/jittered', 'streams/express/groups/jittered'];
+  for (const path of [queue, group]) await call(`PUT ${path}`, { backoff: { jitter: 0.5 } });
+  await call(`PUT ${queue}/push`, {
+    url: 'http://127.0.0.1/hook',
+    headers: { 'x-api-key': 'fixture' },
+    paused: true,
+  });
+  return [queue, `${queue}/push`, group];
+}
+
 /** The features that each folder format added, from format 1 on. Each returns the paths to record. */
 export const FEATURES = [
   writeLog,
@@ -292,5 +303,5 @@ export const FEATURES = [
   writePush,
   async (call) => [...(await writeBrokerSettings(call)), ...(await writeMqtt(call))],
   writeScatteredRuns,
-  writeFanOut,
+  async (call) => [...(await writeFanOut(call)), ...(await writeHeadersAndJitter(call))],
 ];

@@ -29,6 +29,7 @@ const EXAMPLES = [
 interface Flags {
   readonly to?: string;
   readonly secret?: readonly string[];
+  readonly header?: readonly string[];
   readonly newSecret?: boolean;
   readonly ifExists?: boolean;
   readonly set?: Record<string, string>;
@@ -155,7 +156,12 @@ function withSettings(command: Command): Command {
         'a whsec_ signing key; repeat it during a rotation',
         (key: string, keys: readonly string[] = []) => [...keys, key],
       )
-      .option('--authorization <value>', 'that header of each call'),
+      .option('--authorization <value>', 'that header of each call')
+      .option(
+        '-H, --header <name=value>',
+        'a further header of each call; repeat it for all of them',
+        (text: string, all: readonly string[] = []) => [...all, text],
+      ),
   );
 }
 
@@ -165,12 +171,20 @@ function rate(text: string): PushSettings['rate'] {
   return { calls: Number(calls), per: /^[a-z]+$/i.test(period) ? `1${period}` : period };
 }
 
-function settingsFrom({ secret, newSecret, ...flags }: Flags): object {
+function settingsFrom({ secret, newSecret, header, ...flags }: Flags): object {
   if (secret && newSecret) throw new UsageError('use either --secret or --new-secret');
   return {
     ...settingsOf<object>(flags),
+    ...(header && { headers: Object.fromEntries(header.map(nameAndValue)) }),
     ...((secret || newSecret) && { secrets: secret ?? null }),
   };
+}
+
+/** Also takes curl's form, with a colon. The error omits the text, which can be a credential. */
+function nameAndValue(text: string): [string, string] {
+  const at = text.search(/[=:]/);
+  if (at < 1) throw new UsageError('--header needs a name and a value, as in x-api-key=abc');
+  return [text.slice(0, at), text.slice(at + 1)];
 }
 
 /** A URL's query can be a credential. */

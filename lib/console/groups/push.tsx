@@ -83,6 +83,7 @@ function fieldsOf({
     Concurrency: count(info.concurrency),
     Rate: rate ? `${plural(rate.calls, 'call')} per ${rate.per}` : undefined,
     Timeout: info.timeout,
+    Headers: info.has_headers ? 'Set, and hidden' : undefined,
   };
 }
 

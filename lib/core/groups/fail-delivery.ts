@@ -5,6 +5,7 @@ import { LAST_RANK } from '../queues/queue-state.ts';
 import { type DeliveryHistory, type Failure, FRESH, HISTORY_MAX, REASONS } from './delivery-row.ts';
 import { backOffMs, type RetryPolicy } from './group.ts';
 import type { Moved } from './row-moves.ts';
+import { shortHash } from './short-hash.ts';
 
 /** Long enough for manual review; anything longer is probably a mistake. */
 export const NACK_DELAY_MS_MAX = 30 * 86_400_000;
@@ -21,6 +22,8 @@ export interface FailureContext {
   readonly nowMs: number;
   /** The expiry count of the claim that contained the message. */
   readonly expiries: number;
+  /** Gives failures at the same time different jitter. */
+  readonly seed?: string | number;
 }
 
 export interface Rejection {
@@ -54,7 +57,7 @@ export function rejectDelivery(
   const isDead = isLast || rejection.kind === 'terminal';
   const usual = isDead && rejection.kind === 'failed' ? REASONS.deliveryLimit : REASONS.rejected;
   const reason = rejection.reason === '' ? usual : rejection.reason;
-  const dueMs = isDead ? nowMs : nowMs + backOffMs(policy.backOff, failures);
+  const dueMs = isDead ? nowMs : nowMs + retryDelayMs(context, failures);
   return {
     state: isDead ? 'dead' : 'ready',
     dueMs,
@@ -64,6 +67,17 @@ export function rejectDelivery(
     reason,
     history: appendHistory(past, { atMs: nowMs, reason }),
   };
+}
+
+/** Messages that fail together get the same delay, so that they keep sharing a row. */
+function retryDelayMs(
+  { policy: { backOff }, nowMs, seed }: FailureContext,
+  failures: number,
+): number {
+  const ms = backOffMs(backOff, failures);
+  if (backOff.jitter === undefined) return ms;
+  const share = Number.parseInt(shortHash(`${nowMs} ${seed}`).slice(0, 4), 16) / 0x1_0000;
+  return Math.ceil(ms * (1 - backOff.jitter * share));
 }
 
 function refuseDelivery(
@@ -142,8 +156,9 @@ function appendHistory({ history }: DeliveryHistory, latest: Failure): readonly 
 function rejectInQueue(
   past: DeliveryHistory,
   { kind, delayMs, reason }: Rejection,
-  { policy, nowMs }: FailureContext,
+  context: FailureContext,
 ): Moved {
+  const { policy, nowMs } = context;
   if (kind === 'released') return requeueInPlace(past, 0);
   const requeued = {
     ...requeueInPlace(past, kind === 'delayed' ? 0 : 1),
@@ -152,7 +167,7 @@ function rejectInQueue(
   };
   if (kind === 'terminal') return deadInQueue(requeued, REASONS.rejected, nowMs);
   if (isOverLimit(requeued, policy)) return deadInQueue(requeued, REASONS.deliveryLimit, nowMs);
-  const waitMs = delayMs ?? backOffMs(policy.backOff, requeued.failures);
+  const waitMs = delayMs ?? retryDelayMs(context, requeued.failures);
   if (waitMs === 0) return requeued;
   return { ...requeued, dueMs: nowMs + waitMs, rank: requeued.dueMs, isParked: true };
 }

@@ -73,6 +73,8 @@ export interface BackOff {
   readonly baseMs: number;
   readonly factor: number;
   readonly capMs: number;
+  /** The largest share by which a delay is shortened. */
+  readonly jitter?: number;
 }
 
 /** The back-off between attempts and the limits that make a message dead (SPEC S7, S8). */

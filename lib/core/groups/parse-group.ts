@@ -65,7 +65,15 @@ const BACK_OFF_FIELDS = {
     default: BACK_OFF_DEFAULT.capMs,
     description: 'The maximum delay.',
   },
+  jitter: {
+    type: numberType({ min: 0, max: 1 }),
+    isOptional: true,
+    description: 'Shortens each delay by a random share of up to this much, from 0 to 1.',
+  },
 } satisfies FieldTable;
+
+/** The table layout that the field needs (PROTOCOL R27). */
+export const JITTER = { field: 'backoff.jitter', layout: 8 };
 
 export const GROUP_FIELDS = {
   mode: {
@@ -174,8 +182,13 @@ function settingsOf(fields: Fields, filterText: string | undefined): GroupSettin
   };
 }
 
-export function backOffOf({ base, factor, cap }: ValuesOf<typeof BACK_OFF_FIELDS>): BackOff {
-  return { baseMs: base, factor, capMs: cap };
+export function backOffOf({
+  base,
+  factor,
+  cap,
+  jitter,
+}: ValuesOf<typeof BACK_OFF_FIELDS>): BackOff {
+  return { baseMs: base, factor, capMs: cap, ...(jitter ? { jitter } : {}) };
 }
 
 function filterOf(
@@ -204,6 +217,7 @@ export function groupFields(settings: GroupSettings) {
       base: formatDuration(backOff.baseMs),
       factor: backOff.factor,
       cap: formatDuration(backOff.capMs),
+      ...(backOff.jitter !== undefined && { jitter: backOff.jitter }),
     },
     match: filter.match,
     match_unfiltered: filter.matchUnfiltered,

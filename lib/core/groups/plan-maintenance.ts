@@ -115,7 +115,12 @@ export function expireClaims(view: GroupView, claims: readonly Claim[]): GroupCh
     if (!claim.isSingle || view.settings.queue) return requeueExpired(view, claim, claim.runs);
     const rejection = { kind: 'failed', reason: REASONS.leaseExpired } as const;
     // Using the deadline makes the result independent of when the expiry is noticed.
-    const context = { policy: view.settings, nowMs: claim.deadlineMs, expiries: claim.expiries };
+    const context = {
+      policy: view.settings,
+      nowMs: claim.deadlineMs,
+      expiries: claim.expiries,
+      seed: claim.n,
+    };
     return { runs: claim.runs, becomes: (past) => rejectDelivery(past, rejection, context) };
   });
   return { claims: claims.map((before) => ({ before })), rows: moveRows(view, moves) };

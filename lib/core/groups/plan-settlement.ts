@@ -139,7 +139,7 @@ function changeOf(
   const unselected = without(claim.runs, selected);
   const isOrdered = rejection !== undefined && keyOf !== undefined;
   const back = isOrdered ? successorsInKey(unselected, selected, keyOf) : NO_OFFSETS;
-  const context = { policy: settings, nowMs, expiries: claim.expiries };
+  const context = { policy: settings, nowMs, expiries: claim.expiries, seed: hash };
   const moves: RowMove[] = [
     {
       runs: selected,

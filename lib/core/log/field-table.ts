@@ -29,6 +29,8 @@ export interface Field<Value = unknown> {
   readonly description: string;
   /** Without a default, an unset field is null. */
   readonly default?: Value;
+  /** Left out of its object while it is unset, so that builds which lack the field can read the object. */
+  readonly isOptional?: true;
 }
 
 export type FieldTable = Readonly<Record<string, Field>>;
@@ -149,8 +151,16 @@ export function mapFields<Table extends FieldTable, Result>(
 /** The API form of a value: durations use their largest exact unit. */
 export function formatValue({ type: { shape } }: Field, value: unknown): FormattedSetting {
   if (shape.kind === 'duration' && typeof value === 'number') return formatDuration(value);
-  if (shape.kind === 'object' && isFields(value)) return formatFields(shape.table, value);
+  if (shape.kind === 'object' && isFields(value))
+    return withoutUnset(shape.table, formatFields(shape.table, value));
   return (value ?? null) as FormattedSetting;
+}
+
+function withoutUnset<Values extends Fields>(table: FieldTable, values: Values): Values {
+  const set = Object.entries(values).filter(
+    ([name, value]) => value !== null || !table[name]?.isOptional,
+  );
+  return Object.fromEntries(set) as Values;
 }
 
 export function formatFields<Table extends FieldTable>(
@@ -272,7 +282,7 @@ export function objectType<Table extends FieldTable>(table: Table): FieldType<Va
   return {
     shape: { kind: 'object', table },
     parse(input, path) {
-      if (isFields(input)) return parseFields(table, input, path);
+      if (isFields(input)) return withoutUnset(table, parseFields(table, input, path));
       throw invalidSetting(
         path,
         `must be an object with the optional fields ${Object.keys(table).join(', ')}`,

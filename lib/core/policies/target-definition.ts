@@ -9,7 +9,7 @@ import {
   isFields,
 } from '../log/field-table.ts';
 import type { StreamName } from '../log/ids.ts';
-import { parseTarget, targetFields } from '../push/parse-target.ts';
+import { fieldsWithSecrets, parseTarget, targetFields } from '../push/parse-target.ts';
 import type { PushTarget } from '../push/target.ts';
 import type { GroupSource } from './group-definition.ts';
 
@@ -22,17 +22,22 @@ export interface TargetDefinition {
   readonly target: PushTarget;
 }
 
+export const CREDENTIALS = ['authorization', 'headers'] as const;
+/** Stands in an import's change for a credential that the target had, and now lacks. */
+export const MISSING = '(missing)';
+
 export function parsePush(input: unknown): Pick<TargetDefinition, 'fields' | 'target'> {
   if (!isFields(input))
     throw invalidSetting('push', 'must be an object, such as {"url": "https://shop.example/hook"}');
-  const parsed = parseTarget(input);
+  const { has_authorization: _, has_headers: __, ...settings } = input;
+  const parsed = parseTarget(settings);
   if (parsed.kind === 'ok') return { fields: input, target: parsed.target };
   throw new FieldError(parsed.code, `push.${parsed.field}`, `push: ${parsed.reason}`);
 }
 
 /**
  * The fields that the document does not mention and an export omits stay as they are. So does a pause, which an
- * operator or a 410 may have caused. The authorization never moves to another URL.
+ * operator or a 410 may have caused. Credentials never move to another URL.
  */
 export function importedTarget(
   { fields, target }: TargetDefinition,
@@ -41,19 +46,22 @@ export function importedTarget(
   if (before === undefined) return target;
   const isSamePlace = compareFields(target.destination, before.destination) === undefined;
   const { authorization } = isSamePlace && !('authorization' in fields) ? before : target;
+  const { headers } = isSamePlace && !('headers' in fields) ? before : target;
   const keepsSecrets = target.destination.kind === 'url' && target.secrets.length === 0;
   return {
     ...target,
     secrets: keepsSecrets ? before.secrets : target.secrets,
     ...(authorization !== undefined && { authorization }),
+    ...(headers && { headers }),
     paused: (fields['paused'] ?? null) === null ? before.paused : target.paused,
   };
 }
 
-/** The body of the request that sets exactly this target. */
-export function fieldsWithSecrets(target: PushTarget): Fields {
-  const { secrets, authorization } = target;
-  return { ...targetFields(target), ...(secrets.length > 0 && { secrets }), authorization };
+/** Records in an export that the target has credentials, which it omits. */
+export function credentialMarks(target: PushTarget): Fields {
+  return Object.fromEntries(
+    CREDENTIALS.filter((name) => target[name]).map((name) => [`has_${name}`, true]),
+  );
 }
 
 /** The fields that differ from their defaults, without secrets. */

@@ -9,6 +9,7 @@ import {
   flagType,
   integerType,
   invalidSetting,
+  isFields,
   objectType,
   parseDeclared,
   tryParse,
@@ -46,6 +47,47 @@ function parseUrl(input: unknown, path: string): string {
 }
 
 const secretType = patternType(SECRET_PATTERN, '"whsec_" followed by 24 to 64 bytes in base64');
+
+const headerValueType = patternType(
+  AUTHORIZATION_PATTERN,
+  'a string of 1 to 4096 printable ASCII characters',
+);
+const HEADER_NAME = /^[a-z\d][\w!#$%&'*+.^`|~-]{0,63}$/;
+/** These frame, route or sign a call. */
+const RESERVED_HEADER =
+  /^(host|connection|content-length|transfer-encoding|te|trailer|upgrade|expect|keep-alive|accept-encoding|(proxy|webhook|varve)-.*)$/;
+const [HEADERS_MAX, HEADERS_BYTES_MAX] = [20, 8_192];
+
+function parseHeaders(input: unknown, path: string): Readonly<Record<string, string>> {
+  if (!isFields(input) || Object.keys(input).length > HEADERS_MAX)
+    throw invalidSetting(
+      path,
+      `must be an object of up to ${HEADERS_MAX} headers, such as {"x-api-key": "…"}`,
+    );
+  const headers = new Map<string, string>();
+  for (const [written, value] of Object.entries(input)) {
+    const name = written.toLowerCase();
+    // The name is not repeated, because a mistyped one can contain the value.
+    if (!HEADER_NAME.test(name))
+      throw invalidSetting(
+        path,
+        'each name must be an HTTP header name of up to 64 characters, without a colon or space',
+      );
+    const field = `${path}.${name}`;
+    if (name === 'authorization') throw invalidSetting(field, 'use the setting authorization');
+    if (RESERVED_HEADER.test(name))
+      throw invalidSetting(field, 'is reserved for the call itself; remove it');
+    if (headers.has(name))
+      throw invalidSetting(field, 'appears twice; join its values with a comma');
+    headers.set(
+      name,
+      headerValueType.parse(typeof value === 'string' ? value.trim() : value, field),
+    );
+  }
+  if ([...headers].flat().join('').length > HEADERS_BYTES_MAX)
+    throw invalidSetting(path, `must have at most ${HEADERS_BYTES_MAX} characters in all`);
+  return Object.fromEntries([...headers].sort());
+}
 
 export const RATE_FIELDS = {
   calls: {
@@ -104,6 +146,11 @@ export const PUSH_FIELDS = {
     type: patternType(AUTHORIZATION_PATTERN, '1 to 4096 printable ASCII characters'),
     description: 'The `Authorization` header of the calls to a URL. Never returned.',
   },
+  headers: {
+    type: customType(parseHeaders),
+    description:
+      'Further headers of the calls to a URL, which can replace `content-type`. An update replaces all of them. Never returned.',
+  },
   paused: { type: flagType, default: false, description: 'Stops the calls. Messages accumulate.' },
 } satisfies FieldTable;
 
@@ -118,7 +165,7 @@ export function parseTarget(fields: Fields): ParsedTarget {
 /** Applies a partial update. Null restores a default. */
 export function patchTarget(before: PushTarget, changes: Fields): ParsedTarget {
   return tryParse(() => {
-    const { format, batch_size, batch_window, ...rest } = storedFields(before);
+    const { format, batch_size, batch_window, ...rest } = fieldsWithSecrets(before);
     // The batch settings of one format do not suit `raw`, and the reverse.
     const isRaw = (changes['format'] ?? format) === 'raw' || changes['format'] === null;
     const batching = isRaw || format === 'raw' ? {} : { batch_size, batch_window };
@@ -148,6 +195,7 @@ function targetOf(declared: Declared): PushTarget {
     timeoutMs: values.timeout,
     secrets: values.secrets ?? [],
     ...(values.authorization !== null && { authorization: values.authorization }),
+    ...(values.headers && Object.keys(values.headers).length > 0 && { headers: values.headers }),
     paused: values.paused,
   };
 }
@@ -157,7 +205,7 @@ function destinationOf(declared: Declared): Destination {
   if (name === undefined && url !== undefined) return { kind: 'url', url };
   if (name === undefined || url !== undefined)
     throw invalidSetting('url', 'set exactly one of function and url');
-  for (const field of ['secrets', 'authorization'] as const)
+  for (const field of ['secrets', 'authorization', 'headers'] as const)
     if (declared[field] !== undefined)
       throw invalidSetting(field, 'applies only to a URL; IAM authorizes calls to a function');
   if (declared.format === 'raw')
@@ -187,13 +235,19 @@ export function targetFields(target: PushTarget) {
   };
 }
 
-function storedFields(target: PushTarget) {
-  const { secrets, authorization } = target;
-  return { ...targetFields(target), ...(secrets.length > 0 && { secrets }), authorization };
+/** The body of the request that sets exactly this target. */
+export function fieldsWithSecrets(target: PushTarget) {
+  const { secrets, authorization, headers } = target;
+  return {
+    ...targetFields(target),
+    ...(secrets.length > 0 && { secrets }),
+    authorization,
+    ...(headers && { headers }),
+  };
 }
 
 export function encodeTarget(target: PushTarget): string {
-  return JSON.stringify(storedFields(target));
+  return JSON.stringify(fieldsWithSecrets(target));
 }
 
 export function decodeTarget(text: string): ParsedTarget {

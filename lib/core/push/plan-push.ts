@@ -60,6 +60,7 @@ const REJECTIONS_MAX = 16;
 const NAMED_MAX = 10;
 /** A message whose retry is this late has left by other means, such as a purge. */
 const NAMED_LATE_MS_MAX = 3_600_000;
+export const NONSTANDARD = 'nonstandard_report';
 const TOO_LARGE = 'payload_too_large';
 const TOO_LARGE_WAIT_MS = 3_600_000;
 
@@ -77,9 +78,10 @@ export function planCall(before: PushStatus, call: EndedCall): CallPlan {
   return { ...plan, status: { ...plan.status, refused } };
 }
 
-export function errorCodeOf(result: CallResult): string | undefined {
+function errorCodeOf(result: CallResult): string | undefined {
   switch (result.kind) {
     case 'done':
+      if (result.isNonstandard) return NONSTANDARD;
       return result.failures.length > 0 ? 'item_failed' : undefined;
     case 'gone':
       return 'http_410';

@@ -26,8 +26,18 @@ export interface PushTarget {
   readonly secrets: readonly string[];
   /** The value of the `Authorization` header. */
   readonly authorization?: string;
+  /** Further headers of each call, by lower-case name. As secret as `authorization`. */
+  readonly headers?: Readonly<Record<string, string>>;
   readonly paused: boolean;
 }
+
+/** A message's id is this prefix followed by its offset (SPEC PU6). */
+export function idPrefixOf(groupId: string, epoch: number): string {
+  return `${groupId}-${epoch}-`;
+}
+
+/** Carries the id of a pushed message through dead letters and redrives. Like the rest of a death, a publish drops it. */
+export const ORIGIN_HEADER = 'x-first-death-id';
 
 /** An entry of a response's `batchItemFailures`. */
 export interface ItemFailure {
@@ -39,8 +49,12 @@ export interface ItemFailure {
 
 /** `code` is stored and logged, so it never contains a response body or a URL (SPEC PU5). */
 export type CallResult =
-  /** Messages that are not listed have been processed. */
-  | { readonly kind: 'done'; readonly failures: readonly ItemFailure[] }
+  /** Messages that are not listed have been processed. `isNonstandard`: the list had another spelling or wrapping. */
+  | {
+      readonly kind: 'done';
+      readonly failures: readonly ItemFailure[];
+      readonly isNonstandard?: true;
+    }
   /** Every message failed. */
   | { readonly kind: 'failed'; readonly code: string }
   /** The handler did not run, so no attempt is counted. */

@@ -5,7 +5,7 @@ import {
   deadLetterTarget,
 } from '../dead-letters/target.ts';
 import type { GroupSettings } from '../groups/group.ts';
-import { backOffOf, GROUP_DEFAULTS, GROUP_FIELDS } from '../groups/parse-group.ts';
+import { backOffOf, GROUP_DEFAULTS, GROUP_FIELDS, JITTER } from '../groups/parse-group.ts';
 import {
   compareFields,
   type DeclaredOf,
@@ -161,12 +161,16 @@ const BY_LAYOUT = Object.entries<QueueField>(QUEUE_FIELDS).sort(
 );
 
 /** The table layout that can store every setting. */
-export const QUEUE_LAYOUT = Math.max(...BY_LAYOUT.map(([, { roles }]) => roles.layout));
+export const QUEUE_LAYOUT = Math.max(
+  JITTER.layout,
+  ...BY_LAYOUT.map(([, { roles }]) => roles.layout),
+);
 
 /** The setting that needs the highest table layout. A policy's keys can have hyphens. */
 export function newestSetting(
   settings: Fields,
 ): { readonly field: string; readonly layout: number } | undefined {
+  if (typeof Object(settings['backoff']).jitter === 'number') return JITTER;
   const found = BY_LAYOUT.find(([name, { newerValue }]) => {
     const value = settings[name] ?? settings[name.replaceAll('_', '-')] ?? null;
     return newerValue === undefined ? value !== null : value === newerValue;
@@ -293,7 +297,7 @@ export function groupSettingsOf(queue: QueueDefinition, target?: PushTarget): Gr
     ...deadLetterTarget(settings),
     mode: settings.single_active_consumer ? 'single_active' : 'shared',
     leaseMs: settings.lease,
-    backOff: backOffOf(settings.backoff ?? { base: 0, factor: 1, cap: 0 }),
+    backOff: backOffOf(settings.backoff ?? { base: 0, factor: 1, cap: 0, jitter: null }),
     maxInFlight: Number.POSITIVE_INFINITY,
     maxAttempts: (settings.delivery_limit ?? Number.POSITIVE_INFINITY) + 1,
     queue: { ...queueRulesOf(queue), ...(target && { expiresMs: null }) },

@@ -82,17 +82,17 @@ export function writeBatch(
     parsed,
     location,
     isQueue,
-    idPrefix,
+    idFields,
   }: Pick<ReceivedForm, 'base64' | 'parsed' | 'isQueue'> & {
     readonly location?: ReceivedResponse['location'];
-    /** Adds the `id` of a pushed message. ASCII that needs no escaping. */
-    readonly idPrefix?: string;
+    /** The ids of a pushed message: JSON fields in ASCII, each followed by a comma. */
+    readonly idFields?: (offset: number) => string;
   },
 ): void {
   const separate = () => writer.ascii(',');
   const where = location === undefined ? '' : `"partition":${location.partition},`;
   const extraFields = (offset: number) =>
-    (idPrefix === undefined ? '' : `"id":"${idPrefix}${offset}",`) +
+    (idFields?.(offset) ?? '') +
     (isQueue ? `"redelivered":${again.has(offset)},` : where) +
     retryFields(again.get(offset));
   chunks.forEach((chunk, index) => {

@@ -6,10 +6,16 @@ import { DIALECTS } from '../../core/amqp/dialect.ts';
 import { FieldError } from '../../core/log/field-table.ts';
 import { type Definitions, SECTIONS } from '../../core/policies/definitions.ts';
 import { parseDefinitions } from '../../core/policies/parse-definitions.ts';
-import { chosenTargetFields } from '../../core/policies/target-definition.ts';
+import {
+  CREDENTIALS,
+  chosenTargetFields,
+  credentialMarks,
+  MISSING,
+} from '../../core/policies/target-definition.ts';
 import type { PushTarget } from '../../core/push/target.ts';
 import { exportDefinitions } from '../../services/policies/export-definitions.ts';
 import { importDefinitions } from '../../services/policies/import-definitions.ts';
+import type { DefinitionChange } from '../../services/policies/import-step.ts';
 import { invalid, LogError } from '../../services/shared/log-error.ts';
 import { paced } from '../../services/shared/paced.ts';
 import { REQUEST_BYTES_MAX } from '../../wire/request-limits.ts';
@@ -178,6 +184,7 @@ export const definitionRoutes: readonly Route[] = [
         resumeAt: resume === undefined ? undefined : parseResume(resume, digest),
         endMs,
       });
+      checkCredentials(result.changes, request.warnings);
       const complete = done === total;
       const progress = { complete, done, total, resume: complete ? null : `${done}-${digest}` };
       if (partial) return { dry_run, ...result, progress };
@@ -202,13 +209,23 @@ function checkDialect({ broker, streams }: Definitions, request: RouteRequest): 
 }
 
 function pushField(target: PushTarget, warnings: Warnings) {
-  if (target.authorization !== undefined)
+  for (const field of CREDENTIALS.filter((name) => target[name]))
     warnings.add(
       'secret_omitted',
-      'push.authorization',
-      'the authorization of push targets is left out; add it before you import them elsewhere',
+      `push.${field}`,
+      `the field ${field} of push targets is left out; add it before you import them elsewhere`,
     );
-  return { push: chosenTargetFields(target) };
+  return { push: { ...chosenTargetFields(target), ...credentialMarks(target) } };
+}
+
+function checkCredentials(changes: readonly DefinitionChange[], warnings: Warnings): void {
+  for (const { name, after } of changes.filter(({ section }) => section === 'push'))
+    for (const field of CREDENTIALS.filter((one) => after[one] === MISSING))
+      warnings.add(
+        'secret_missing',
+        `${name}.push.${field}`,
+        `the push target of ${name} is called without the ${field} that it had; add ${field} to its entry, or update the target`,
+      );
 }
 
 function applyMs({ ingress }: RouteRequest, partial: boolean | undefined): number {

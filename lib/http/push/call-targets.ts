@@ -56,6 +56,7 @@ export function createTargetCaller(given: CallerOptions): PushCaller {
     refusal: (to) => callers[to.kind].refusal(to.kind === 'url' ? to.url : to.name),
     async call(call, signal) {
       if (signal.aborted) return { kind: 'unavailable', code: 'aborted' };
+      if (call.chunks.some(({ bytes }) => bytes > PAYLOAD_BYTES_MAX)) return { kind: 'too_large' };
       const { destination: to, timeoutMs } = call.target;
       const ending = new AbortController();
       const abort = () => ending.abort('aborted');
@@ -131,6 +132,7 @@ function createUrlCaller(options: Required<CallerOptions>): Caller {
         ...webhookHeaders(call, body, clock.nowMs()),
         ...(authorization !== undefined && { authorization }),
         'user-agent': `varve/${VERSION}`,
+        ...call.target.headers,
         'accept-encoding': 'identity',
       };
       return urlResult(await post({ url, headers: sent, body, signal }), call, clock.nowMs());

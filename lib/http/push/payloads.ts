@@ -1,8 +1,11 @@
 /** Encodes the messages of a push call as `sqs`, `batch` or `raw`, and signs a request to a URL (SPEC PU6). */
 
 import { isUtf8 } from 'node:buffer';
-import { createHmac, hash } from 'node:crypto';
+import { createHmac, createSecretKey, hash, type KeyObject } from 'node:crypto';
+import { PARTITION_KEY, REQUIRED_ATTRIBUTES } from '../../core/log/event-attribute.ts';
+import { ORIGIN_HEADER } from '../../core/push/target.ts';
 import type { PushCall } from '../../ports/push-caller.ts';
+import { mentions, parsePart } from '../../services/shared/record-headers.ts';
 import { visitFields } from '../../wire/json-text.ts';
 import { decodeRecord, type WireRecord } from '../../wire/record.ts';
 import { parseTraceparent, parseTracestate } from '../../wire/trace-context.ts';
@@ -10,6 +13,8 @@ import { VarintReader } from '../../wire/varint.ts';
 import { bufferOf } from '../body/json-body.ts';
 import { writeBatch } from '../groups/received-json.ts';
 import { ByteWriter } from '../read/byte-writer.ts';
+import { storedEvent } from '../read/event-json.ts';
+import { ATTRIBUTE_PREFIX } from '../shared/event-data.ts';
 
 export interface Payload {
   readonly body: Uint8Array;
@@ -31,6 +36,12 @@ const JSON_HEADERS = { 'content-type': 'application/json' };
 /** SQS rejects these, so no handler expects them. They would also take six bytes each. */
 const CONTROL_CHARACTER = /[^\t\n\r -\uffff]/;
 const SECRET_PREFIX = 'whsec_';
+/** Many servers refuse more than 8 KiB or 100 headers. */
+const [EVENT_HEADERS_BYTES_MAX, EVENT_HEADER_BYTES_MIN] = [4_096, 80];
+const ENCODING_LENGTH_MAX = 255;
+
+/** Signing with a key object saves importing the key for each call. */
+const signingKeys = new WeakMap<readonly string[], readonly KeyObject[]>();
 
 export function encodePayload(call: PushCall, context: PayloadContext): Payload {
   switch (call.target.format) {
@@ -48,16 +59,18 @@ export function encodePayload(call: PushCall, context: PayloadContext): Payload 
 function batchBody(call: PushCall): Uint8Array {
   const { stream, group, idPrefix, chunks } = call;
   const expected = chunks.reduce(
-    (sum, { records, count }) => sum + records.length + count * 128,
+    (sum, { records, count }) => sum + records.length + count * 192,
     0,
   );
+  const marked = messagesOf({ chunks: chunks.filter((chunk) => mentions(chunk, ORIGIN_HEADER)) });
+  const origins = new Map(marked.map((one) => [one.offset, originOf(one, call)]));
   const writer = new ByteWriter(expected + 1024);
   writer.utf8(`${JSON.stringify({ stream, group }).slice(0, -1)},"messages":[`);
   writeBatch(writer, call, {
     base64: false,
     parsed: false,
     isQueue: group === undefined,
-    idPrefix,
+    idFields: (at) => `"id":"${idPrefix}${at}","origin_id":"${origins.get(at) ?? idPrefix + at}",`,
   });
   writer.ascii(']}');
   return writer.finish();
@@ -66,7 +79,8 @@ function batchBody(call: PushCall): Uint8Array {
 function rawPayload(call: PushCall): Payload {
   const [message, ...others] = messagesOf(call);
   if (message === undefined || others.length > 0) throw new Error('a raw call has one message');
-  const { body, contentType, key, routingKey, headers } = message.record;
+  const { body, contentType, key, routingKey, headers, properties } = message.record;
+  const encoding = parsePart(properties)['content_encoding'];
   const values = new Map(headerValues(headers));
   const trace = parseTraceparent(values.get('traceparent'));
   const tracestate = trace && parseTracestate(values.get('tracestate'));
@@ -77,12 +91,51 @@ function rawPayload(call: PushCall): Payload {
       'varve-stream': encodeURIComponent(call.stream),
       'varve-offset': String(message.offset),
       'varve-attempt': attemptOf(message, call),
+      'varve-origin-id': originOf(message, call),
+      ...(typeof encoding === 'string' &&
+        encoding.length <= ENCODING_LENGTH_MAX && {
+          'varve-content-encoding': percentEncoded(encoding),
+        }),
+      ...(values.has('ce-id') && eventHeaders(message.record, values)),
       ...(key && { 'varve-key': encodeURIComponent(textOf(key)) }),
       ...(routingKey && { 'varve-routing-key': encodeURIComponent(textOf(routingKey)) }),
       ...(trace && { traceparent: trace.traceparent }),
       ...(tracestate && { tracestate }),
     },
   };
+}
+
+/** The binary mode of CloudEvents' HTTP binding. Optional attributes are left out if they would make the headers too large. */
+function eventHeaders(
+  { headers, key }: WireRecord,
+  values: ReadonlyMap<string, string>,
+): Record<string, string> {
+  const names = (headers && storedEvent(headers))?.attributes.map(({ name }) => name);
+  if (names === undefined) return {};
+  const sent: Record<string, string> = {};
+  let bytes = 0;
+  for (const name of new Set([...REQUIRED_ATTRIBUTES, ...names, PARTITION_KEY])) {
+    const header = ATTRIBUTE_PREFIX + name;
+    const text = name === PARTITION_KEY ? key && textOf(key) : values.get(header);
+    if (text === undefined) continue;
+    const value = percentEncoded(text);
+    const size = Math.max(header.length + value.length, EVENT_HEADER_BYTES_MIN);
+    if (bytes + size > EVENT_HEADERS_BYTES_MAX) continue;
+    bytes += size;
+    sent[header] = value;
+  }
+  return sent;
+}
+
+/** Encodes spaces, quotes, percent signs and everything outside printable ASCII. */
+function percentEncoded(text: string): string {
+  return text.toWellFormed().replace(/[^!#$&-~]+/g, encodeURIComponent);
+}
+
+function originOf({ offset, record: { headers } }: Message, { idPrefix }: PushCall): string {
+  const stated =
+    headers && bufferOf(headers).includes(ORIGIN_HEADER) && parsePart(headers)[ORIGIN_HEADER];
+  return typeof stated === 'string' && /^[\w-]{1,80}$/.test(stated) ? stated : idPrefix + offset;
 }
 
 function sqsRecord(message: Message, call: PushCall, { region, nowMs }: PayloadContext) {
@@ -116,6 +169,8 @@ function sqsRecord(message: Message, call: PushCall, { region, nowMs }: PayloadC
       stream: call.stream,
       group: call.group,
       offset,
+      origin_id: originOf(message, call),
+      properties: record.properties && parsePart(record.properties),
       content_type: record.contentType,
       routing_key: record.routingKey && textOf(record.routingKey),
       base64: isText ? undefined : true,
@@ -134,7 +189,7 @@ function headerValues(headers: Uint8Array | undefined): [name: string, value: st
   return values;
 }
 
-function messagesOf({ chunks }: PushCall): Message[] {
+function messagesOf({ chunks }: Pick<PushCall, 'chunks'>): Message[] {
   return chunks.flatMap(({ base, count, timeMs, records }) => {
     const reader = new VarintReader(records);
     return Array.from({ length: count }, (_, index) => ({
@@ -167,8 +222,7 @@ export function webhookHeaders(
   const ids = `${call.idPrefix}${offsetsOf(call).join()}`;
   const id = format === 'raw' ? ids : hash('sha256', ids).slice(0, 32);
   const timestamp = String(Math.floor(nowMs / 1000));
-  const signatures = secrets.map((secret) => {
-    const key = Buffer.from(secret.slice(SECRET_PREFIX.length), 'base64');
+  const signatures = keysOf(secrets).map((key) => {
     const hmac = createHmac('sha256', key).update(`${id}.${timestamp}.`).update(body);
     return `v1,${hmac.digest('base64')}`;
   });
@@ -177,4 +231,12 @@ export function webhookHeaders(
     'webhook-timestamp': timestamp,
     'webhook-signature': signatures.join(' '),
   };
+}
+
+function keysOf(secrets: readonly string[]): readonly KeyObject[] {
+  const keys =
+    signingKeys.get(secrets) ??
+    secrets.map((secret) => createSecretKey(secret.slice(SECRET_PREFIX.length), 'base64'));
+  signingKeys.set(secrets, keys);
+  return keys;
 }

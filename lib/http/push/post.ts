@@ -15,6 +15,7 @@ import { Agent as HttpsAgent } from 'node:https';
 import { connect, isIP, type Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import type { CallResult } from '../../core/push/target.ts';
+import { REPORT_PATTERN } from './failure-report.ts';
 import type { Payload } from './payloads.ts';
 
 export interface Answer {
@@ -23,6 +24,8 @@ export interface Answer {
   readonly headers: IncomingHttpHeaders;
   readonly body: Buffer;
   readonly isTruncated: boolean;
+  /** Whether the whole of a truncated body seems to report failures. */
+  readonly hasReport: boolean;
 }
 
 export type Outcome = Answer | Extract<CallResult, { kind: 'failed' | 'unavailable' }>;
@@ -55,6 +58,10 @@ export interface PoolOptions {
 export class ConnectError extends Error {}
 
 const RESPONSE_BYTES_MAX = 256 * 1024;
+/** Lambda's limit for a result. */
+export const SEARCHED_BYTES_MAX = 6 * 1024 * 1024;
+/** Longer than any match of the search. */
+const OVERLAP_CHARS = 128;
 const CONNECT_MS_MAX = 10_000;
 
 /** Tries the addresses in turn, alternating between IPv6 and IPv4, without resolving the name again. */
@@ -170,18 +177,30 @@ function read(
 ): void {
   const { statusCode: status = 0, headers } = response;
   const pieces: Buffer[] = [];
-  let bytes = 0;
+  let [bytes, searched, hasReport] = [0, '', false];
   const finish = () => {
     const body = Buffer.concat(pieces, Math.min(bytes, RESPONSE_BYTES_MAX));
-    resolve({ kind: 'answer', status, headers, body, isTruncated: bytes > RESPONSE_BYTES_MAX });
+    resolve({
+      kind: 'answer',
+      status,
+      headers,
+      body,
+      hasReport,
+      isTruncated: bytes > RESPONSE_BYTES_MAX,
+    });
   };
   // Only a success has a body that matters. Any other is still read, to keep the connection.
   if (status >= 300) finish();
   response.on('error', fail).on('end', finish);
   response.on('data', (piece: Buffer) => {
-    pieces.push(piece);
+    if (bytes <= RESPONSE_BYTES_MAX) pieces.push(piece);
     bytes += piece.length;
     if (bytes <= RESPONSE_BYTES_MAX) return;
+    searched =
+      searched.slice(-OVERLAP_CHARS) +
+      (searched ? piece : Buffer.concat(pieces)).toString('latin1');
+    hasReport ||= REPORT_PATTERN.test(searched);
+    if (status < 300 && !hasReport && bytes <= SEARCHED_BYTES_MAX) return;
     finish();
     response.destroy();
   });

@@ -28,6 +28,7 @@ export const pushSettings = lazy(() =>
           .nullish(),
         secrets: z.array(z.string().regex(SECRET_PATTERN)).min(1).max(2).nullish(),
         authorization: z.string().regex(AUTHORIZATION_PATTERN).nullish(),
+        headers: z.record(z.string(), z.string()).nullish(),
       }),
     )
     .meta({ id: 'PushSettings', description: 'A push target: one of `function` and `url`.' }),
@@ -81,6 +82,7 @@ export const pushTarget = lazy(() =>
       timeout: z.string(),
       paused: z.boolean(),
       has_authorization: z.boolean(),
+      has_headers: z.boolean(),
       secrets: z
         .array(z.string())
         .optional()
@@ -122,6 +124,7 @@ export function serializeTarget({
   return {
     ...targetFields(target),
     has_authorization: target.authorization !== undefined,
+    has_headers: target.headers !== undefined,
     ...(hasNewSecret && { secrets: [...target.secrets] }),
     status: serializeStatus(status),
   };

@@ -71,7 +71,7 @@ export function requestSchema({ type }: Field): z.ZodType {
   }
 }
 
-/** Every field is present. Those without a default can be null. */
+/** Every field is present, unless it is optional. Those without a default can be null. */
 export function responseFields<Table extends FieldTable>(
   table: Table,
   overrides: Overrides<Table> = {},
@@ -80,6 +80,7 @@ export function responseFields<Table extends FieldTable>(
     table,
     (field, name) =>
       overrides[name] ??
+      (field.isOptional && responseSchema(field).optional()) ??
       ('default' in field ? responseSchema(field) : responseSchema(field).nullable()),
   );
 }

@@ -14,6 +14,7 @@ import { NOT_DELAYED, type RoutedMessage } from '../../core/exchanges/compiled-e
 import { parseExchangeName } from '../../core/exchanges/exchange.ts';
 import { RoutedHeaders } from '../../core/exchanges/headers-matcher.ts';
 import { routeMessage, routingKeys, type StreamDestination } from '../../core/exchanges/route.ts';
+import { idPrefixOf, ORIGIN_HEADER } from '../../core/push/target.ts';
 import { QUEUE_GROUP } from '../../core/queues/queue.ts';
 import type { WireRecord } from '../../wire/record.ts';
 import type { Components } from '../components.ts';
@@ -26,6 +27,7 @@ import {
   queueForTooMany,
   withoutStreams,
 } from '../queues/large-messages.ts';
+import type { StoredMessage } from '../queues/queued-messages.ts';
 import { inWaves } from '../shared/in-waves.ts';
 import { parsePart, withHeaders, withoutHeaders } from '../shared/record-headers.ts';
 
@@ -73,6 +75,15 @@ export function deadLetterOf(
     }),
     ...(!isDefaultExchange(target.exchange) && { exchange: Buffer.from(target.exchange) }),
   };
+}
+
+/** Lets a push target recognize the message after a redrive (SPEC PU6). */
+export function withOrigin(
+  { entry, state }: LoadedGroup,
+  { record, offset }: StoredMessage,
+): WireRecord {
+  if (!entry.push || ORIGIN_HEADER in parsePart(record.headers)) return record;
+  return withHeaders(record, { [ORIGIN_HEADER]: idPrefixOf(entry.groupId, state.epoch) + offset });
 }
 
 export function lastDeathOf({ headers }: WireRecord): Death | undefined {

@@ -26,7 +26,7 @@ import { appendToQueue, type QueueAppend } from '../queues/append-to-queue.ts';
 import { readStored, type StoredMessage } from '../queues/queued-messages.ts';
 import { inWaves } from '../shared/in-waves.ts';
 import { encodeBatch } from '../shared/record-headers.ts';
-import { deadLetterOf, revivedCopyOf } from './dead-letter.ts';
+import { deadLetterOf, revivedCopyOf, withOrigin } from './dead-letter.ts';
 
 export interface Source extends LoadedGroup {
   readonly plan: CopyPlan;
@@ -66,8 +66,8 @@ export async function sendCopies(
     ...one,
     record:
       reason === 'redrive'
-        ? revivedCopyOf(one.record)
-        : deadLetterOf(source, one.record, {
+        ? revivedCopyOf(withOrigin(source, one))
+        : deadLetterOf(source, withOrigin(source, one), {
             ...plan,
             reason,
             error: plan.errors?.find((error) => hasOffset(error.runs, one.offset))?.text,

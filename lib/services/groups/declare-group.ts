@@ -10,7 +10,7 @@ import { authorizeDeadLetters, authorizeNewDeadLetters } from '../access/authori
 import type { Components } from '../components.ts';
 import { locateStart, type StartRequest } from '../read/locate-start.ts';
 import { afterWrite, LogError, streamNotFound } from '../shared/log-error.ts';
-import { requireLayout } from '../shared/require-layout.ts';
+import { requireGroupLayout } from '../shared/require-layout.ts';
 import { retryOnConflict } from '../shared/retry-on-conflict.ts';
 import { loadStream } from '../streams/load-stream.ts';
 import { killParkedOverLimit } from './cold-rows.ts';
@@ -87,7 +87,7 @@ async function create(
     settings: settings ?? defaults,
     createdMs: clock.nowMs(),
   };
-  if (entry.settings.retainRetries) await requireLayout(components, 5, 'retain_retries');
+  await requireGroupLayout(components, entry.settings);
   const outcome = await groups.create({ ...entry, claimed: located.offset, first });
   if (outcome === 'stream_gone') throw streamNotFound(name);
   return outcome === 'created'
@@ -122,8 +122,7 @@ export async function changeGroup(
     const settings = change(entry.settings);
     const targets = [entry.settings.deadLetter, settings.deadLetter];
     authorizeNewDeadLetters(principal, superStream ?? reference.stream, targets);
-    if (settings.retainRetries && !entry.settings.retainRetries)
-      await requireLayout(components, 5, 'retain_retries');
+    await requireGroupLayout(components, settings, entry.settings);
     const isSaved = await groups.saveSettings(entry, { settings, expected: entry.revision });
     if (!isSaved) return undefined;
     notifyChange(components, reference);

@@ -13,6 +13,7 @@ import type { GroupEntry } from '../../ports/groups.ts';
 import type { Components } from '../components.ts';
 import { changeGroup, declareGroup } from '../groups/declare-group.ts';
 import { changeSuperGroup, declareSuperGroup } from '../groups/partitioned/partition-groups.ts';
+import { requireGroupLayout } from '../shared/require-layout.ts';
 import { change, type Step } from './import-step.ts';
 
 const principal = ANYONE;
@@ -35,6 +36,7 @@ export function groupStep(
   const update = { principal, change: () => settings };
   return {
     changes: [change('groups', `${source.name}/${group}`, sides)],
+    check: () => requireGroupLayout(components, settings),
     async run() {
       if (source.kind === 'stream') {
         const reference = { stream: source.name, group };

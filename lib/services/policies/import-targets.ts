@@ -3,20 +3,25 @@
 import { ANYONE } from '../../core/access/permission.ts';
 import type { Fields } from '../../core/log/field-table.ts';
 import {
+  CREDENTIALS,
   chosenTargetFields,
   commonTarget,
-  fieldsWithSecrets,
   importedTarget,
   isSameTarget,
+  MISSING,
   type TargetDefinition,
 } from '../../core/policies/target-definition.ts';
-import { targetFields } from '../../core/push/parse-target.ts';
+import { fieldsWithSecrets, targetFields } from '../../core/push/parse-target.ts';
 import type { PushTarget } from '../../core/push/target.ts';
 import type { Components } from '../components.ts';
 import { queueReference } from '../groups/load-group.ts';
-import { checkTarget, setTarget, type TargetOwner } from '../push/manage-target.ts';
+import {
+  checkTarget,
+  requireTargetLayout,
+  setTarget,
+  type TargetOwner,
+} from '../push/manage-target.ts';
 import { LogError } from '../shared/log-error.ts';
-import { requireLayout } from '../shared/require-layout.ts';
 import { change, type Step } from './import-step.ts';
 
 export function ownerOf({ source, name: group }: TargetDefinition): TargetOwner {
@@ -44,11 +49,15 @@ export function targetStep(
     ...(before ? targetFields(target) : chosenTargetFields(target)),
     ...hiddenFields(target, before),
   };
+  for (const field of CREDENTIALS) {
+    const hadIt = definition.fields[`has_${field}`] === true || before?.[field] !== undefined;
+    if (hadIt && !(field in definition.fields)) after[field] ??= MISSING;
+  }
   const shownBefore = before && { ...targetFields(before), ...hiddenFields(before, before) };
   return {
     changes: [change('push', name, [shownBefore, after])],
     async check() {
-      await requireLayout(components, 6, 'push');
+      await requireTargetLayout(components, target);
       await checkTarget(components, fields).catch((cause: unknown) => {
         if (!(cause instanceof LogError)) throw cause;
         const details = { field: `${path}.push.${target.destination.kind}` };
@@ -66,10 +75,11 @@ export function targetStep(
 /** Shows whether a secret is set and whether it changes, but not its value. */
 function hiddenFields(target: PushTarget, before: PushTarget | undefined): Fields {
   const shown = (value: unknown, old: unknown) =>
-    `${value}` === `${old}` ? '(hidden)' : '(new, hidden)';
-  const { secrets, authorization } = target;
+    JSON.stringify(value) === JSON.stringify(old) ? '(hidden)' : '(new, hidden)';
+  const { secrets, authorization, headers } = target;
   return {
     ...(secrets.length > 0 && { secrets: shown(secrets, before?.secrets) }),
     ...(authorization && { authorization: shown(authorization, before?.authorization) }),
+    ...(headers && { headers: shown(headers, before?.headers) }),
   };
 }

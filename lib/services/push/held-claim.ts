@@ -3,7 +3,7 @@ import { PUSH_MEMBER } from '../../core/groups/group.ts';
 import { offset } from '../../core/log/ids.ts';
 import type { PushSettlement, SentMessage } from '../../core/push/plan-push.ts';
 import { callSizeOf, type PushLimits } from '../../core/push/push-claims.ts';
-import type { PushTarget } from '../../core/push/target.ts';
+import { idPrefixOf, type PushTarget } from '../../core/push/target.ts';
 import { QUEUE_GROUP } from '../../core/queues/queue.ts';
 import type { StoredChunk } from '../../ports/log-store.ts';
 import type { StoredTarget } from '../../ports/push.ts';
@@ -103,7 +103,7 @@ export class HeldClaim {
       target: entry.push,
       stream: reference.stream,
       ...(reference.group !== QUEUE_GROUP && { group: reference.group }),
-      idPrefix: `${entry.groupId}-${receipt.epoch}-`,
+      idPrefix: idPrefixOf(entry.groupId, receipt.epoch),
       chunks,
       again: delivered.again,
     };

@@ -64,6 +64,13 @@ export async function checkTarget(
   });
 }
 
+export function requireTargetLayout(
+  components: Components,
+  { headers }: PushTarget,
+): Promise<void> {
+  return headers ? requireLayout(components, 8, 'headers') : requireLayout(components, 6, 'push');
+}
+
 export async function setTarget(
   components: Components,
   owner: TargetOwner,
@@ -71,7 +78,7 @@ export async function setTarget(
 ): Promise<TargetDescription & { readonly created: boolean }> {
   authorizeTarget(principal, owner);
   const requested = await checkTarget(components, fields);
-  await requireLayout(components, 6, 'push');
+  await requireTargetLayout(components, requested);
   const groups = await loadOwner(components, owner);
   await inWaves(groups, (group) => requireRoom(components, group));
   const keepsSecrets = fields['secrets'] === undefined && requested.destination.kind === 'url';
@@ -206,6 +213,7 @@ async function saveInGroup<Target extends PushTarget | undefined>(
     cached = undefined;
     const { entry } = group;
     const target = change(group);
+    if (target?.headers && !entry.push?.headers) await requireTargetLayout(components, target);
     const isSame = JSON.stringify(entry.push?.destination) === JSON.stringify(target?.destination);
     const status = isSame ? withoutWaits(await push.status(entry)) : {};
     const isSaved = await push.saveTarget(entry, { target, status, expected: entry.revision });

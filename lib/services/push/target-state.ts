@@ -1,6 +1,6 @@
 /** A runner's copy of a target and its status. Applies the results of calls, stores the status and logs its changes. */
 import { type PushStatus, statusAfter, withError } from '../../core/push/pace.ts';
-import { type CallPlan, type EndedCall, planCall } from '../../core/push/plan-push.ts';
+import { type CallPlan, type EndedCall, NONSTANDARD, planCall } from '../../core/push/plan-push.ts';
 import { QUEUE_GROUP } from '../../core/queues/queue.ts';
 import type { StoredTarget } from '../../ports/push.ts';
 import type { Telemetry } from '../../ports/telemetry.ts';
@@ -94,6 +94,11 @@ export class TargetState {
         ...this.#names,
         code: lastError?.code,
         push_overdue_ms: nowMs - outage.sinceMs,
+      });
+    else if (lastError !== before.lastError && lastError?.code === NONSTANDARD)
+      telemetry.warn('push_report_nonstandard', {
+        ...this.#names,
+        expected: '{"batchItemFailures":[{"itemIdentifier":ID}]}',
       });
     else if (lastError !== before.lastError)
       telemetry.warn('push_call_failed', { ...this.#names, code: lastError?.code });

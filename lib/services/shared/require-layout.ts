@@ -1,4 +1,6 @@
 /** Refuses a feature whose stored structures an older build on the same table would misread (PROTOCOL R27). */
+import type { GroupSettings } from '../../core/groups/group.ts';
+import { JITTER } from '../../core/groups/parse-group.ts';
 import type { Fields } from '../../core/log/field-table.ts';
 import { newestSetting } from '../../core/queues/queue-settings.ts';
 import type { StorePorts } from '../../ports/store-ports.ts';
@@ -34,4 +36,14 @@ export async function requireSettingsLayout(
 ): Promise<void> {
   const newest = newestSetting(settings);
   if (newest) await requireLayout(ports, newest.layout, newest.field);
+}
+
+export async function requireGroupLayout(
+  ports: Pick<StorePorts, 'layout'>,
+  { retainRetries, backOff }: GroupSettings,
+  before?: GroupSettings,
+): Promise<void> {
+  if (backOff.jitter && !before?.backOff.jitter)
+    await requireLayout(ports, JITTER.layout, JITTER.field);
+  if (retainRetries && !before?.retainRetries) await requireLayout(ports, 5, 'retain_retries');
 }

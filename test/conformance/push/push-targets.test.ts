@@ -37,6 +37,7 @@ describe.each(STORES)('%s', (store) => {
         timeout: '30s',
         paused: false,
         has_authorization: true,
+        has_headers: false,
         status: { state: 'idle', retry_at: null, last_error: null },
       });
       expect(await request(`GET ${path}/push`)).toEqual(shown);

@@ -1,5 +1,7 @@
 /** How each response of a URL or function settles a call. */
+
 import { once } from 'node:events';
+import { gzipSync } from 'node:zlib';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { createManualClock } from '../../support/manual-clock.ts';
 import { callerOf, callOf, endpoint, NEVER, sendJson } from '../../support/push/calls.ts';
@@ -11,6 +13,8 @@ const failed = (code) => ({ kind: 'failed', code });
 const unavailable = (code, more) => ({ kind: 'unavailable', code, ...more });
 const listing = (...batchItemFailures) => JSON.stringify({ batchItemFailures });
 const second = (fields) => listing({ itemIdentifier: 'g-0-41', ...fields });
+const warned = (...failures) => ({ ...done(...failures), isNonstandard: true });
+const LONG = 'x'.repeat(900_000);
 
 describe('a URL', () => {
   test.each(
@@ -41,8 +45,24 @@ describe('a URL', () => {
       [200, JSON_TYPE, second({ delay: 'soon' }), failed('invalid_response')],
       [200, JSON_TYPE, second({ terminal: 'no' }), failed('invalid_response')],
       [200, JSON_TYPE, '{"batchItemFailures":{}}', failed('invalid_response')],
-      [200, JSON_TYPE, '{"batchItem', failed('invalid_response')],
-      [200, JSON_TYPE, `"${'x'.repeat(300_000)}"`, failed('response_too_large')],
+      [200, JSON_TYPE, '{"batchItemFailures":[', failed('invalid_response')],
+      [200, JSON_TYPE, 'OK', done()],
+      [200, JSON_TYPE, `{"echo":"${LONG}"}`, done()],
+      [200, JSON_TYPE, `{"echo":"${LONG}","batchItemFailures": []}`, done()],
+      [200, {}, `{"echo":"${LONG}",${second().slice(1)}`, failed('response_too_large')],
+      [200, {}, second({ reason: LONG }), failed('response_too_large')],
+      [200, { 'content-encoding': 'gzip' }, gzipSync(second()), done({ offset: 41 })],
+      [200, {}, Buffer.from(second(), 'utf16le'), failed('invalid_response')],
+      [200, {}, second().replaceAll('"', "'"), failed('invalid_response')],
+      [200, {}, '{"BatchItemFailures":[{"ItemIdentifier":"g-0-41"}]}', warned({ offset: 41 })],
+      [200, {}, '{"batch_item_failures":[]}', warned()],
+      [200, {}, listing('g-0-41'), warned({ offset: 41 })],
+      [200, {}, '[{"itemIdentifier":"g-0-41"}]', warned({ offset: 41 })],
+      [200, {}, JSON.stringify(second()), warned({ offset: 41 })],
+      [200, {}, JSON.stringify({ statusCode: 200, body: second() }), warned({ offset: 41 })],
+      [200, {}, `{"data":${second()}}`, warned({ offset: 41 })],
+      [200, {}, `{"a":${second()},"b":${listing('g-0-40')}}`, failed('invalid_response')],
+      [200, {}, JSON.stringify({ Records: [{ body: listing('of another system') }] }), done()],
       [307, { location: '/elsewhere' }, '', failed('http_307')],
       [404, {}, 'secret', failed('http_404')],
       [500, JSON_TYPE, second(), failed('http_500')],

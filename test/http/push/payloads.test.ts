@@ -1,4 +1,5 @@
 /** What a target receives, checked with the libraries that handlers use. */
+
 import { createHash } from 'node:crypto';
 import {
   BatchProcessor,
@@ -6,6 +7,7 @@ import {
   processPartialResponse,
   SqsFifoPartialProcessorAsync,
 } from '@aws-lambda-powertools/batch';
+import { HTTP } from 'cloudevents';
 import { Webhook } from 'standardwebhooks';
 import { expect, test } from 'vitest';
 import { callerOf, callOf, endpoint, NEVER, SECRET, sendJson } from '../../support/push/calls.ts';
@@ -156,3 +158,60 @@ test.each([
     });
   },
 );
+
+test('PU18: raw sends a CloudEvent in binary mode', async () => {
+  const attributes = { id: '1', source: '/shop', specversion: '1.0', type: 'order.paid' };
+  const stored = Object.entries({
+    ...attributes,
+    subject: 'é "%',
+    big: 'x'.repeat(9_000),
+    data: 'text',
+  });
+  const sent = {
+    body: '{"n":1}',
+    key: 'k',
+    headers: JSON.stringify(
+      Object.fromEntries(stored.map(([name, value]) => [`ce-${name}`, value])),
+    ),
+  };
+  const { headers, body } = await receive({ format: 'raw' }, [sent]);
+
+  expect(HTTP.toEvent({ headers, body: String(body) })).toMatchObject({
+    ...attributes,
+    partitionkey: 'k',
+    data: { n: 1 },
+  });
+  expect([headers['ce-subject'], headers['ce-big'], headers['ce-data']]).toEqual([
+    '%C3%A9%20%22%25',
+    undefined,
+    undefined,
+  ]);
+});
+
+test('PU18: a target gets the properties, and the content headers that it has set', async () => {
+  const properties = { content_encoding: 'gzip', correlation_id: 'c' };
+  const sent = [{ body: 'x', properties: JSON.stringify(properties) }];
+  const { headers } = await receive({ format: 'raw' }, sent);
+  expect([headers['varve-content-encoding'], headers['content-encoding']]).toEqual([
+    'gzip',
+    undefined,
+  ]);
+
+  const fixed = { 'content-type': 'text/csv', 'content-encoding': 'gzip', 'x-api-key': 'k' };
+  expect((await receive({ format: 'raw', headers: fixed }, sent)).headers).toMatchObject(fixed);
+  const { Records } = JSON.parse((await receive({ format: 'sqs' }, sent)).body);
+  expect(Records[0].varve.properties).toEqual(properties);
+});
+
+test.each([
+  [undefined, 'g-0-40'],
+  ['{"x-first-death-id":"f-1-7"}', 'f-1-7'],
+  ['{"x-first-death-id":"\\"\\n"}', 'g-0-40'],
+])('PU6: with the headers %s, every format has the origin id %s', async (headers, id) => {
+  const sent = [{ body: '1', ...(headers && { headers }) }];
+  expect([
+    (await receive({ format: 'raw' }, sent)).headers['varve-origin-id'],
+    JSON.parse((await receive({ format: 'batch' }, sent)).body).messages[0].origin_id,
+    JSON.parse((await receive({ format: 'sqs' }, sent)).body).Records[0].varve.origin_id,
+  ]).toEqual([id, id, id]);
+});

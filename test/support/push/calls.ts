@@ -20,6 +20,7 @@ export interface Sent {
   readonly routingKey?: string;
   /** JSON text. */
   readonly headers?: string;
+  readonly properties?: string;
 }
 
 /** The messages have the ids `g-0-40`, `g-0-41` and so on. */
