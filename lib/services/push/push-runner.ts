@@ -173,7 +173,8 @@ export class PushRunner {
       this.#quietMs = this.#dependencies.components.clock.nowMs() + QUIET_MS;
     },
     settled: async (): Promise<void> => {
-      // The successor may be waiting for this claim to close.
+      // The successor of a deleted target, or of this runner, may be waiting for this claim to close.
+      if (this.#retired.some((pump) => pump.isBusy)) this.#isOutdated = true;
       if (this.#isSucceeded) await this.#dependencies.components.push.wake(this.#streamId);
     },
     outdated: (): void => {

@@ -33,6 +33,21 @@ describe.each(STORES)('%s', (store) => {
       expect(await receive()).toEqual(['b']);
     });
 
+    test('PU2: a new target goes on as soon as the last call of a deleted one ends', async () => {
+      const { push } = await started();
+      push.handler = () => push.after(1_000, DONE);
+      await push.request(`PUT ${path}/push`, HOOK);
+      await push.publish(path, 'a');
+      await push.pass(200);
+      await push.request(`DELETE ${path}/push`);
+      await push.pass(200);
+      await push.request(`PUT ${path}/push`, HOOK);
+      await push.publish(path, 'b');
+      await push.pass(1_000);
+
+      expect(push.texts()).toEqual(['a', 'b']);
+    });
+
     test('PU2: a failed call does not keep a worker waiting', async () => {
       const { push, receive } = await started();
       push.handler = () => FAILED;
