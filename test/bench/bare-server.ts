@@ -2,10 +2,11 @@
  * The baseline: a minimal node:http server that reads a body and responds. With `--sync` it first appends the bodies
  * to one file by group commit, which is the least that a durable server must do, and then sends them to every
  * connection that has sent a GET. With `--full` it has the timeouts, response headers and response body of Varve.
+ * With `--relay URL` it also posts each synced body to that URL, signed, ten at a time.
  */
-import { randomUUID } from 'node:crypto';
+import { createHmac, randomUUID } from 'node:crypto';
 import { open } from 'node:fs/promises';
-import { createServer } from 'node:http';
+import { createServer, request as post } from 'node:http';
 import { join } from 'node:path';
 
 const RESULT = '{"start":1}';
@@ -20,6 +21,32 @@ let isCommitting = false;
 const followers = new Set();
 
 let next = 0;
+
+const relayUrl =
+  process.argv.includes('--relay') && process.argv[process.argv.indexOf('--relay') + 1];
+const unrelayed = [];
+let freeSlots = 10;
+
+function relay() {
+  for (; freeSlots > 0 && unrelayed.length > 0; freeSlots--) {
+    const [body, id, timestamp] = [unrelayed.shift(), next++, Math.floor(Date.now() / 1_000)];
+    const hmac = createHmac('sha256', STREAM_ID).update(`${id}.${timestamp}.`).update(body);
+    const headers = {
+      'content-type': 'application/json',
+      'webhook-id': id,
+      'webhook-timestamp': timestamp,
+      'webhook-signature': `v1,${hmac.digest('base64')}`,
+    };
+    post(relayUrl, { method: 'POST', headers }, (response) =>
+      response.resume().on('end', relayed),
+    ).end(body);
+  }
+}
+
+function relayed() {
+  freeSlots++;
+  relay();
+}
 
 function respondInFull(response) {
   const [start, end, timestamp] = [next, ++next, Date.now()];
@@ -44,11 +71,12 @@ function respond(response) {
 
 async function commit() {
   while (responses.length > 0) {
-    const [bytes, group] = [Buffer.concat(bodies), responses];
+    const [bytes, parts, group] = [Buffer.concat(bodies), bodies, responses];
     [bodies, responses] = [[], []];
     await file.write(bytes);
     group.forEach(isFull ? respondInFull : respond);
     if (followers.size > 0) broadcast(bytes);
+    if (relayUrl && unrelayed.push(...parts)) relay();
   }
   isCommitting = false;
 }

@@ -1,53 +1,95 @@
 /** Push delivery from a server to a loopback URL in this process. */
+
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import { json } from 'node:stream/consumers';
 import { setTimeout as pause } from 'node:timers/promises';
+import { fileURLToPath } from 'node:url';
 import { encodeRequest, RawConnection } from '../../support/http/raw-connection.ts';
 import { startServerProcess } from '../../support/server-process.ts';
+import { measureBeside } from '../baseline.ts';
 import { timeOf } from '../cpu-time.ts';
 import { memoryOf } from '../memory.ts';
+import { BASELINE, runRounds } from '../rounds.ts';
 
 const RATE = 200;
 const BODY_BYTES = 256;
 const CONNECTIONS = 16;
 const STREAM = '/v1/streams/s';
+const QUEUE = '/v1/queues/q';
+const IN_FLIGHT = 64;
+const RELAY = fileURLToPath(new URL('../bare-server.ts', import.meta.url));
 
-export async function* measurePush({ folder, under }, { quick }) {
+export async function* measurePush(place, { quick }) {
+  yield* measureSingles(place, quick);
   const targets = quick ? 1_000 : 10_000;
-  const rows = {
-    [`push: publish to a loopback URL, ${RATE} a second`]: (rig) => latency(rig, quick ? 2 : 15),
-    [`push: batches of 100 to a loopback URL, ${targets} targets configured`]: (rig) =>
-      throughput(rig, { targets, count: targets * 100 }),
-  };
-  for (const [index, [row, measure]] of Object.entries(rows).entries()) {
-    await using rig = await startRig({ data: `${folder}/push-${index}`, under });
-    yield { row, contender: 'varve', figures: await measure(rig) };
+  const row = `push: batches of 100 to a loopback URL, ${targets} targets configured`;
+  yield* await measureBeside(row, place, async ({ folder: data, ...server }) => {
+    await using rig = await startRig({ data, ...server });
+    return await throughput(rig, { targets, count: targets * 100 });
+  });
+}
+
+/** Both rows use the same servers, so the first one warms them up for the second. */
+async function* measureSingles({ folder, under, baseline }, quick) {
+  await using stack = new AsyncDisposableStack();
+  const rigs = { relay: stack.use(await startRig({ data: folder, under, entry: RELAY })) };
+  for (const [name, entry] of [['varve'], ...(baseline ? [[BASELINE, baseline]] : [])]) {
+    const rig = stack.use(await startRig({ data: `${folder}/push-${name}`, under, entry }));
+    await rig.call('PUT', QUEUE, {});
+    await rig.call('PUT', `${QUEUE}/push`, { url: rig.url });
+    rigs[name] = rig;
+  }
+  const rows = [
+    [`push: single messages, ${IN_FLIGHT} in flight`, saturated, quick ? 1 : 5],
+    [`push: publish to a loopback URL, ${RATE} a second`, paced, 1],
+  ];
+  for (const [row, round, warmUps] of rows) {
+    const entries = Object.entries(rigs).map(([contender, rig]) => ({
+      row,
+      contender,
+      pid: rig.pid,
+      isPeer: false,
+      open: () => ({ round: () => timed(rig, round) }),
+    }));
+    yield* await runRounds(entries, { rounds: quick ? 1 : 5, warmUps });
   }
 }
 
-/** From before the publish request to the handler having read the message. */
-async function latency(rig, seconds) {
-  const [warmUp, count] = [2 * RATE, seconds * RATE];
-  const times = [];
-  const all = Promise.withResolvers();
-  rig.handle = ({ sentMs }) =>
-    times.push(performance.now() - sentMs) === warmUp + count && all.resolve();
-  await rig.call('PUT', `${STREAM}/groups/g/push`, { url: rig.url });
-  const [startMs, publishes] = [performance.now(), []];
-  for (let index = 0; index < warmUp + count; index++) {
+/** A latency is from before the publish request to the handler having read the message. */
+async function timed(rig, round) {
+  const [latencies, waiting, startMs] = [[], [], performance.now()];
+  rig.handle = ({ id }) => waiting[id]();
+  await round(async () => {
+    const [sentMs, { promise, resolve }] = [performance.now(), Promise.withResolvers()];
+    const message = {
+      id: waiting.push(resolve) - 1,
+      text: randomBytes(BODY_BYTES / 2 - 10).toString('hex'),
+    };
+    const handled = promise.then(() => latencies.push(performance.now() - sentMs));
+    await Promise.all([handled, rig.call('POST', `${QUEUE}/messages`, message)]);
+  });
+  return { perSecond: (1_000 * latencies.length) / (performance.now() - startMs), latencies };
+}
+
+function saturated(send) {
+  return repeat(5_000, send, IN_FLIGHT);
+}
+
+async function paced(send) {
+  const [startMs, sending] = [performance.now(), []];
+  for (let index = 0; index < 3 * RATE; index++) {
     await pause(Math.max(0, startMs + (index * 1_000) / RATE - performance.now()));
-    const messages = [{ json: { sentMs: performance.now() } }];
-    publishes.push(rig.call('POST', `${STREAM}/messages`, { messages }));
+    sending.push(send());
   }
-  await Promise.all([...publishes, all.promise]);
-  const sorted = times.slice(warmUp).sort((a, b) => a - b);
-  return { 'p50 ms': sorted[Math.floor(count / 2)], 'p99 ms': sorted[Math.floor(count * 0.99)] };
+  await Promise.all(sending);
 }
 
 /** Drains a backlog, including the last acknowledgement. Each of the idle targets has its own queue. */
 async function throughput(rig, { targets, count }) {
+  await rig.call('PUT', STREAM, {});
+  await rig.call('PUT', `${STREAM}/groups/g`, {});
   await repeat(targets - 1, async (index) => {
     await rig.call('PUT', `/v1/queues/q${index}`, {});
     await rig.call('PUT', `/v1/queues/q${index}/push`, { url: rig.url });
@@ -78,28 +120,30 @@ async function throughput(rig, { targets, count }) {
   };
 }
 
-async function repeat(times, work) {
+async function repeat(times, work, workers = CONNECTIONS / 4) {
   let next = 0;
   const worker = async () => {
     while (next < times) await work(next++);
   };
-  await Promise.all(Array.from({ length: CONNECTIONS / 4 }, worker));
+  await Promise.all(Array.from({ length: workers }, worker));
 }
 
-/** A server with the group `g` on the stream `s`, and an endpoint that passes each body to `handle`. */
+/** A server, and an endpoint that passes each body to `handle`. */
 async function startRig(place) {
-  const server = await startServerProcess(place);
   const endpoint = createServer(async (request, response) => {
     rig.handle(await json(request));
     response.end();
   });
   await once(endpoint.listen(0, '127.0.0.1'), 'listening');
+  const url = `http://127.0.0.1:${endpoint.address().port}`;
+  const flags = place.entry === RELAY ? ['--sync', '--relay', url] : [];
+  const server = await startServerProcess({ ...place, flags });
   const idle = await Promise.all(
     Array.from({ length: CONNECTIONS }, () => RawConnection.open(server.port)),
   );
   const rig = {
     pid: server.pid,
-    url: `http://127.0.0.1:${endpoint.address().port}`,
+    url,
     handle: () => undefined,
     async call(method, path, value) {
       const connection = idle.shift() ?? (await RawConnection.open(server.port));
@@ -118,7 +162,5 @@ async function startRig(place) {
       endpoint.close().closeAllConnections();
     },
   };
-  await rig.call('PUT', STREAM, {});
-  await rig.call('PUT', `${STREAM}/groups/g`, {});
   return rig;
 }
