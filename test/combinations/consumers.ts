@@ -24,8 +24,6 @@ export const CONSUMERS = { http: consumeByHttp, amqp: consumeByAmqp, push: consu
 
 /** How long push may hold back calls after one has failed as a whole. */
 const PUSH_RECOVERY_MS = 60_000;
-/** A new target does not learn when a call to a deleted one ends, and looks again after this long. */
-const CLAIM_RECHECK_MS = 60_000;
 /** More failed calls to one target would justify a longer wait. */
 const FAILED_CALLS_MAX = 2;
 
@@ -179,7 +177,6 @@ async function consumeByPush(context: Context) {
       return BUSY;
     }),
   );
-  if (ledger.open.some(({ state }) => state === 'held')) ledger.allowPause(CLAIM_RECHECK_MS);
   log('target', target);
   await ok(server, `PUT ${SOURCES[kind].path}/push`, target);
   return () => ok(server, `DELETE ${SOURCES[kind].path}/push`);
