@@ -242,8 +242,12 @@ export class TargetCalls {
     this.#owing.add(claim);
   }
 
-  #settle(claim: HeldClaim, settlements: readonly PushSettlement[]): Promise<void> {
-    return claim.settle(settlements).finally(() => this.#events.settled());
+  async #settle(claim: HeldClaim, settlements: readonly PushSettlement[]): Promise<void> {
+    try {
+      await claim.settle(settlements);
+    } finally {
+      await this.#events.settled();
+    }
   }
 
   #finish(claim: HeldClaim, calls: number): void {

@@ -45,7 +45,13 @@ test('PU14: a wake-up, a run, and each further call and second', async () => {
     settings: undefined,
     start: { position: { kind: 'first' } },
   });
-  await setTarget(api, group, { principal: ANYONE, fields: { function: 'f', concurrency: 1 } });
+  const setBatchSize = (batch_size) =>
+    setTarget(api, group, {
+      principal: ANYONE,
+      fields: { function: 'f', concurrency: 1, batch_size },
+    });
+  // Calls of this size have a claim each.
+  await setBatchSize(100);
   const publish = (count) =>
     store.costOf(() =>
       publishMessages(api, {
@@ -72,19 +78,31 @@ test('PU14: a wake-up, a run, and each further call and second', async () => {
 
   const waking = await publish(1);
   const single = await run();
-  await publish(20);
-  const awake = await publish(30);
+  await publish(200);
+  const awake = await publish(300);
+  // Quicker calls read less, because they share a cached snapshot of the group.
+  handlerMs = 200;
   const fiveCalls = await run();
+  await publish(1);
+  handlerMs = 1_000;
+  const equallyLong = await run();
   await publish(1);
   handlerMs = 10_000;
   const slow = await run();
 
+  const call = difference(fiveCalls, equallyLong, 4);
+  expect(call.readUnits).toBe(1.5);
   expect(awake).toEqual(OPERATION_UNITS.publish);
   expect(OPERATION_UNITS).toMatchObject({
     pushWakeUp: difference(waking, awake),
     pushRun: single,
-    pushCall: { ...difference(fiveCalls, single, 4), gets: 0 },
+    pushCall: { ...call, gets: 0, readUnits: Math.ceil(call.readUnits) },
     pushTenSeconds: difference(slow, single),
   });
   expect(fiveCalls.gets).toBe(2);
+
+  handlerMs = 0;
+  await setBatchSize(10);
+  await publish(50);
+  expect((await run()).writeUnits).toBeLessThan(fiveCalls.writeUnits);
 });

@@ -83,6 +83,21 @@ describe.each(STORES)('%s', (store) => {
   });
 });
 
+test('X11: a step of nothing but full queues loses no later destination', {
+  tags: 'slow',
+}, async () => {
+  const { api, components, names, contents } = await started({ store: 'embedded' }, 501);
+  const limit = async (max_length) => {
+    for (const name of names.slice(0, 500))
+      await ok(api, `PATCH /v1/queues/${name}`, { max_length, overflow: 'reject-publish' });
+  };
+  await limit(0);
+  await killWide(components, 'a');
+  await limit(null);
+  await withBackOff(api, elapse(api, 5_000));
+  expect(await contents()).toEqual({ a: 501 });
+});
+
 test('X11: before layout 8 the messages are kept in a queue, which stays readable', {
   tags: 'slow',
 }, async () => {

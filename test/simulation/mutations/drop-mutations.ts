@@ -25,7 +25,11 @@ export const DROP_MUTATIONS: readonly Mutation[] = [
     scenario: 'releasing',
     seedsMax: 100,
     patches: [
-      { file: 'lib/core/groups/group-state.ts', find: '(countsExpiry(claim) ? 1 : 0)', replace: '1' },
+      {
+        file: 'lib/core/groups/group-state.ts',
+        find: '(countsExpiry(claim) ? 1 : 0)',
+        replace: '1',
+      },
     ],
   },
   {
