@@ -147,6 +147,9 @@ def keep_target_unused(case):
         return
     case.body.pop("function", None)
     case.body |= {"url": f"{ORIGIN}/health/live", "format": "batch", "paused": True}
+    # Nor does it have the reserved header names, or the limit on their total size.
+    if case.body.get("headers"):
+        case.body["headers"] = {"x-api-key": "key"}
     for place, member in ((case.body, "timeout"), (case.body, "batch_window"), (case.body.get("rate"), "per")):
         if isinstance((place or {}).get(member), str):
             place[member] = "10s"

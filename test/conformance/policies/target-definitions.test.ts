@@ -53,7 +53,9 @@ describe.each(STORES)('targets in definitions, in %s', (store) => {
     const second = await load(push, queueWith({ url, concurrency: 1 }));
     const exported = await push.request('GET /v1/definitions');
     expect(JSON.stringify([first, second, exported])).not.toMatch(/hush|whsec_/);
-    expect(exported.queues).toEqual(queueWith({ url, concurrency: 1, paused: true }).queues);
+    expect(exported.queues).toEqual(
+      queueWith({ url, concurrency: 1, paused: true, has_authorization: true }).queues,
+    );
     expect(exported.warnings).toMatchObject([{ field: 'push.authorization' }]);
     expect(await load(push, exported)).toMatchObject({ changes: [] });
     expect(await load(push, { queues: [{ name: 'q' }] })).toMatchObject({ changes: [] });

@@ -311,7 +311,7 @@ describe('the serverless guides', () => {
       .poll(() => run(read).then(timeless), { timeout: 100_000, interval: 500 })
       .toBe(timeless(blocks('text')[0]));
     const group = await (await fetch(`${url}/v1/streams/orders/groups/billing`)).json();
-    expect(group).toMatchObject({ committed: 3, inflight: 0, members: [{ member: 'varve.push' }] });
+    expect(group).toMatchObject({ committed: 3, inflight: 0, members: [] });
   });
 
   test('the CDK example processes an order, and keeps its data when its definitions are removed', async () => {

@@ -58,6 +58,7 @@ export class PushStage extends Cluster<Instance> {
   #handovers = 0;
   #isCalm = true;
   #hasChanged = false;
+  #violation: unknown;
 
   constructor(world: World, { isUnreliable, ...options }: PushOptions) {
     super(world, { ...options, startsLazily: true }, (process) => this.#instance(process));
@@ -119,7 +120,10 @@ export class PushStage extends Cluster<Instance> {
       random,
       store: { ...store, waker: { ...createLocalWaker(), polls: true } },
       metrics: { ...createLogMetrics(meter), reportFailedCheck: rethrow },
-      pushCaller: { refusal: async () => undefined, call: (call) => this.#handle(process, call) },
+      pushCaller: {
+        refusal: async () => undefined,
+        call: (call) => this.#handle(process, call).catch((error) => this.#violated(error)),
+      },
       defer: queueMicrotask,
       lanes: 'stream',
     });
@@ -177,8 +181,15 @@ export class PushStage extends Cluster<Instance> {
     return result;
   }
 
+  /** A caller never rejects, so the next check reports what the handler found. */
+  #violated(error: unknown): CallResult {
+    this.#violation ??= error;
+    return { kind: 'unavailable', code: 'aborted' };
+  }
+
   /** PROTOCOL R28, on the decided state of the table. */
   #check(): void {
+    if (this.#violation) throw this.#violation;
     if (!this.#hasChanged || this.tail === undefined) return;
     this.#hasChanged = false;
     for (const { entry, next, places } of this.consumers()) {
