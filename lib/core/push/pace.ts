@@ -64,7 +64,7 @@ export interface RefusedMessage {
  */
 export type Choice = 'newest' | 'random' | 'refused' | 'untried';
 
-/** What a call shows about its target. */
+/** The evidence that one call gives about the health of its target. */
 export type Evidence =
   /** `showsLimit`: the same messages got 429 or 503 before. */
   | { readonly kind: 'up'; readonly showsLimit?: boolean }

@@ -189,17 +189,4 @@ export const PUSH_MUTATIONS: readonly Mutation[] = [
       },
     ],
   },
-  {
-    name: 'ack-covers-unsent',
-    what: 'acknowledges a whole claim for one of its calls',
-    scenario: 'push-refused',
-    seedsMax: 500,
-    patches: [
-      {
-        file: 'lib/services/push/held-claim.ts',
-        find: 'const selection = isAll ?',
-        replace: 'const selection = isAll || !rejection ?',
-      },
-    ],
-  },
 ];

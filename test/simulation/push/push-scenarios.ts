@@ -63,6 +63,17 @@ const redrive: Work<PushStage> = async (stage) => {
   await stage.call((instance) => redriveGroup(instance, GROUP, {}));
 };
 
+/** A clock that is ahead would make the messages due later, which is the schedule's job. */
+const redriveOnTime: Work<PushStage> = async (stage) => {
+  await stage.call((instance) =>
+    redriveGroup(
+      { ...instance, clock: { ...instance.clock, nowMs: () => stage.nowMs() } },
+      GROUP,
+      {},
+    ),
+  );
+};
+
 const seek: Work<PushStage> = async (stage) => {
   await stage.call((instance) => seekGroup(instance, GROUP, { position: { kind: 'first' } }));
 };
@@ -276,7 +287,7 @@ export const PUSH_SCENARIOS: readonly Scenario<PushStage>[] = [
     waitsForResponses: true,
     cast: [
       { work: publish, clients: 3, rounds: 3 },
-      { work: redrive, clients: 1, rounds: 3 },
+      { work: redriveOnTime, clients: 1, rounds: 3 },
       { work: toggle, clients: 1, rounds: 2 },
     ],
   },

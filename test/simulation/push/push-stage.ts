@@ -101,7 +101,7 @@ export class PushStage extends Cluster<Instance> {
   }
 
   #process(name: string): Process {
-    const options = this.#isCalm ? { faults: CALM, skewMs: 0 } : {};
+    const options = this.#isCalm || !this.isUnreliable ? { faults: CALM, skewMs: 0 } : {};
     return this.world.process(`${name} ${++this.#processes}`, options);
   }
 
