@@ -45,7 +45,7 @@ export type { ConsumeOptions, Consumer, ConsumerInfo } from './consumer.ts';
 export type { DelayedEntry } from './delayed.ts';
 export type { Binding, Exchange, ExchangeInfo, ExchangeSettings } from './exchange.ts';
 export type { Filter } from './filter.ts';
-export type { Delivery, Group, GroupInfo } from './group.ts';
+export type { DeadSelection, Delivery, ErrorCounts, Group, GroupInfo } from './group.ts';
 export type { GroupDescription, GroupSettings } from './group-settings.ts';
 export type { Message } from './message.ts';
 export { Nack } from './nack.ts';
@@ -54,7 +54,14 @@ export type { Gap, Page } from './page.ts';
 export type { ImportResult, PolicyDeclaration, PolicyEntry } from './policies.ts';
 export type { Published } from './publish-batch.ts';
 export type { Publisher, PublisherOptions } from './publisher.ts';
-export type { Push, PushInfo, PushOptions, PushSettings, PushStatus } from './push.ts';
+export type {
+  HandlerError,
+  Push,
+  PushInfo,
+  PushOptions,
+  PushSettings,
+  PushStatus,
+} from './push.ts';
 export type { Queue, QueueInfo, QueueSettings, Redriven, RedriveOptions } from './queue.ts';
 export type { ReadOptions } from './read.ts';
 export type { DeliveredMessage } from './received.ts';

@@ -13,7 +13,7 @@ import {
   writeSettings,
 } from './group-settings.ts';
 import { reportWarning } from './options.ts';
-import { Push, type PushStatus } from './push.ts';
+import { type HandlerError, Push, type PushStatus } from './push.ts';
 import { Receiver } from './receiver.ts';
 import { type DeleteOptions, type ListOptions, Resource } from './resource.ts';
 import type { SchemaOptions } from './schema.ts';
@@ -36,10 +36,40 @@ export interface Delivery {
   readonly attempt: number;
   /** The reason for the latest failure. */
   readonly reason?: string;
+  readonly error?: HandlerError;
   /** The latest failures, oldest first. */
-  readonly history: readonly { readonly at: number; readonly reason: string }[];
+  readonly history: readonly {
+    readonly at: number;
+    readonly reason: string;
+    readonly error?: HandlerError;
+  }[];
   /** When it can be delivered again, in epoch milliseconds. */
   readonly due?: number;
+}
+
+export interface DeadSelection {
+  readonly reason?: string;
+  /** An `error_type` of {@link Group.errors}. */
+  readonly errorType?: string;
+  /** Not on a super stream. */
+  readonly offsets?: readonly number[];
+}
+
+function selectionBody({ errorType, ...others }: DeadSelection): object {
+  return { error_type: errorType, ...others };
+}
+
+export interface ErrorCounts {
+  /** The most frequent first, each with the reason and error of one of its messages. */
+  readonly items: readonly {
+    /** The type of a function's error, or else the reason. */
+    readonly error_type: string;
+    readonly count: number;
+    readonly reason: string;
+    readonly error?: HandlerError;
+  }[];
+  /** Whether further dead messages are not in these counts. */
+  readonly has_more: boolean;
 }
 
 export interface GroupInfo extends GroupEntry, GroupDescription {
@@ -49,12 +79,14 @@ export interface GroupInfo extends GroupEntry, GroupDescription {
   readonly claimed?: number;
   /** The oldest unfinished message. Set for plain streams. */
   readonly oldest?: { readonly offset: number; readonly timestamp: number | null } | null;
+  /** Set for a plain stream whose key-ordered group takes no new message, because too many are waiting. */
+  readonly waiting_keys_full?: true;
   /** Set if the group has a push target. */
   readonly push?: PushStatus;
   /** Set for super streams. */
   readonly partitions?: readonly ({ readonly partition: number; readonly stream: string } & Pick<
     GroupInfo,
-    'claimed' | 'oldest'
+    'claimed' | 'oldest' | 'waiting_keys_full'
   >)[];
 }
 
@@ -115,21 +147,26 @@ export class Group<Payload = unknown> extends Receiver<Payload> {
     return askGroup(this.#context, { method: 'POST', steps: ['seek'], body: { from } }, ignored);
   }
 
-  /** Requeues dead messages: all, or by reason, or by offset on a plain stream. Returns the count. */
-  redrive(
-    which: { readonly reason?: string; readonly offsets?: readonly number[] } = {},
-  ): Promise<number> {
-    return askGroup(this.#context, { method: 'POST', steps: ['redrive'], body: which }, (bytes) =>
-      Number(parseText(bytes).redriven),
+  /** Counts the dead messages by error type. */
+  errors(): Promise<ErrorCounts> {
+    return this.#resource.at('errors').call('GET');
+  }
+
+  /** Requeues dead messages: all, or the selected ones. Returns the count. */
+  redrive(which: DeadSelection = {}): Promise<number> {
+    return askGroup(
+      this.#context,
+      { method: 'POST', steps: ['redrive'], body: selectionBody(which) },
+      (bytes) => Number(parseText(bytes).redriven),
     );
   }
 
   /** Finishes dead messages without delivering them. Selects like {@link redrive}, and returns the count. */
-  discard(
-    which: { readonly reason?: string; readonly offsets?: readonly number[] } = {},
-  ): Promise<number> {
-    return askGroup(this.#context, { method: 'POST', steps: ['discard'], body: which }, (bytes) =>
-      Number(parseText(bytes).discarded),
+  discard(which: DeadSelection = {}): Promise<number> {
+    return askGroup(
+      this.#context,
+      { method: 'POST', steps: ['discard'], body: selectionBody(which) },
+      (bytes) => Number(parseText(bytes).discarded),
     );
   }
 

@@ -28,11 +28,26 @@ export interface PushOptions {
 /** `function` is a Lambda function's name or ARN, with an optional alias. */
 export type PushSettings = PushOptions & ({ readonly function: string } | { readonly url: string });
 
+/** What a push target said about a failure. */
+export interface HandlerError {
+  /** The type and the shortened message of a function's error. */
+  readonly type?: string;
+  readonly message?: string;
+  /** Finds the invocation in the function's logs. */
+  readonly request_id?: string;
+  /** The start of a URL's response. Needs `tag:push`. */
+  readonly response?: string;
+}
+
 export interface PushStatus {
   readonly state: 'idle' | 'running' | 'unavailable' | 'paused';
   /** When an unavailable target is called again, in epoch milliseconds. */
   readonly retry_at: number | null;
-  readonly last_error: { readonly at: number; readonly code: string } | null;
+  readonly last_error: {
+    readonly at: number;
+    readonly code: string;
+    readonly error?: HandlerError;
+  } | null;
   /** The latest ten messages that the target refuses while it takes others, or that are too large to send. */
   readonly refused_messages?: readonly {
     readonly stream: string;

@@ -1,5 +1,5 @@
 /** Decides which groups and queues need attention. A finding is `bad` only if work is not progressing. */
-import type { GroupInfo, PushStatus, QueueInfo } from '../client/connect.ts';
+import type { GroupInfo, HandlerError, PushStatus, QueueInfo } from '../client/connect.ts';
 import { duration, plural } from './units.ts';
 
 export interface Vitals {
@@ -10,6 +10,7 @@ export interface Vitals {
   readonly oldestMs: number;
   /** How long the caller has watched messages wait without one being finished. */
   readonly stalledMs?: number;
+  readonly isAtKeyLimit?: boolean;
   /** Set if there is a push target. */
   readonly push?: Pick<PushStatus, 'state' | 'refused_messages'> | undefined;
 }
@@ -33,6 +34,7 @@ export function diagnose(vitals: Vitals): Finding[] {
   const findings: (Finding | false)[] = [
     isUnattended && { tone: isLate ? 'bad' : 'warn', text: 'no workers' },
     isStalled && { tone: 'bad', text: `no progress for ${duration(stalledMs)}` },
+    vitals.isAtKeyLimit === true && { tone: 'bad', text: 'stopped at its limit of waiting keys' },
     push?.state === 'unavailable' && { tone: 'bad', text: 'target unavailable' },
     push?.state === 'paused' && { tone: 'warn', text: 'target paused' },
     Boolean(push?.refused_messages?.some(({ retry_at }) => retry_at)) && {
@@ -53,6 +55,17 @@ export function refusedMessage({
   return `offset ${offset} of ${stream} (${code})`;
 }
 
+/** One line, such as `TypeError: total is undefined (request 5b1e…)`. */
+export function errorText({
+  type,
+  message,
+  request_id: id,
+  response,
+}: HandlerError = {}): string | undefined {
+  const said = [type, message, response].filter(Boolean).join(': ');
+  return (id ? `${said} (request ${id})`.trim() : said) || undefined;
+}
+
 export function severity(findings: readonly Finding[]): 0 | 1 | 2 {
   if (findings.length === 0) return 0;
   return findings.some(({ tone }) => tone === 'bad') ? 2 : 1;
@@ -70,6 +83,7 @@ export function diagnoseGroup(group: GroupInfo, now: number, stalledMs = 0): Fin
     oldestMs: Math.max(now - oldest, lag.ms),
     // A retry that waits for its backoff is no stall.
     stalledMs: lag.messages > 0 ? stalledMs : 0,
+    isAtKeyLimit: (group.partitions ?? [group]).some((one) => one.waiting_keys_full),
     push,
   });
 }

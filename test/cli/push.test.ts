@@ -64,3 +64,25 @@ test.each([
 ])('varve %s is a usage error', async (command, reason) => {
   expect(await varve(command)).toMatchObject({ code: 2, err: expect.stringContaining(reason) });
 });
+
+test('PU19: the commands show why a message died, and select it by error type', async () => {
+  await using hook = createServer((_, response) =>
+    response.writeHead(500, { connection: 'close' }).end('no such table'),
+  ).listen(0, '127.0.0.1');
+  await once(hook, 'listening');
+  const client = connect({ url });
+  await client.superStream('e').declare({ partitions: 2 });
+  await varve('groups create e g --max-attempts 1');
+  await varve(`push set e g --super-stream --to http://127.0.0.1:${hook.address().port}`);
+  for (const partition of ['e-0', 'e-1']) await client.stream(partition).publish({ text: 'a' });
+
+  await expect
+    .poll(async () => (await varve('groups errors e g')).out, { timeout: 20_000 })
+    .toMatch(/2 +http_500 +no such table/);
+  expect((await varve('groups dead e g')).out).toContain('no such table');
+  expect((await varve('push show e g --super-stream')).out).toContain('no such table');
+  expect((await varve('groups discard e g --yes --error-type other')).out).toMatch(/discarded +0/);
+  expect((await varve('groups discard e g --yes --error-type http_500')).out).toMatch(
+    /discarded +2/,
+  );
+});

@@ -1,6 +1,8 @@
 /** `varve groups`: settings, lag, dead messages and positions of consumer groups. */
+
 import type { Command } from 'commander';
-import type { Group } from '../../client/group.ts';
+import type { ErrorCounts, Group } from '../../client/group.ts';
+import { errorText } from '../../health/diagnosis.ts';
 import { collect, loadEach } from '../../health/loading.ts';
 import { kindOf } from '../shared/advice.ts';
 import {
@@ -27,6 +29,7 @@ const EXAMPLES = [
   'lag orders',
   'receive orders billing --max 10 --ack',
   'dead orders billing',
+  'errors orders billing',
   'redrive orders billing --offsets 17,42',
   'seek orders billing 1h',
 ];
@@ -117,13 +120,22 @@ function addRecovery(groups: Command, context: Context, group: GroupOf): void {
         const source =
           partitions?.find((one) => one.partition === delivery.partition)?.stream ?? stream;
         const content = bodies && (await bodyPreview(context, source, delivery.offset));
-        return { ...delivery, failed_at: delivery.history.at(-1)?.at, ...content };
+        return {
+          ...delivery,
+          failed_at: delivery.history.at(-1)?.at,
+          detail: errorText(delivery.error),
+          ...content,
+        };
       });
       await context.list(
         rows,
-        `${partitions ? 'partition ' : ''}offset attempt reason failed=failed_at key body=preview`,
+        `${partitions ? 'partition ' : ''}offset attempt reason failed=failed_at key body=preview${dead.some(({ error }) => error) ? ' error=detail' : ''}`,
       );
     });
+  groups
+    .command('errors <stream> <group>')
+    .description('count dead messages by error type')
+    .action(async (stream, name) => printErrorCounts(context, await group(stream, name).errors()));
   withDeadSelection(groups.command('redrive <stream> <group>'))
     .description('deliver dead messages again, by default all')
     .action(async (stream, name, options) =>
@@ -147,6 +159,12 @@ function addRecovery(groups: Command, context: Context, group: GroupOf): void {
       const info = await group(stream, name).info();
       await context.print(info, `moved group ${name}; its lag is now ${info.lag.messages}`);
     });
+}
+
+async function printErrorCounts(context: Context, { items, has_more }: ErrorCounts): Promise<void> {
+  const rows = items.map((item) => ({ ...item, example: errorText(item.error) }));
+  await context.list(rows, 'count error_type example');
+  if (has_more) context.warn('further dead messages are not in these counts');
 }
 
 function withSettings(command: Command): Command {

@@ -2,7 +2,7 @@
 
 import { type Command, InvalidArgumentError } from 'commander';
 import type { Push, PushInfo, PushSettings } from '../../client/push.ts';
-import { refusedMessage } from '../../health/diagnosis.ts';
+import { errorText, refusedMessage } from '../../health/diagnosis.ts';
 import { kindOf } from '../shared/advice.ts';
 import {
   commandGroup,
@@ -101,6 +101,7 @@ function addControls(push: Command, context: Context, add: AddAction): void {
         state,
         retry_at,
         last_error: error?.code,
+        last_error_detail: errorText(error?.error),
         last_error_at: error?.at,
         refused_messages: status.refused_messages?.map(refusedMessage).join(', '),
         ...settings,

@@ -109,7 +109,8 @@ export function withDeadSelection(command: Command): Command {
     .option('--offsets <list>', 'only these comma-separated offsets', (text) =>
       text.split(/ *, */).map(integer),
     )
-    .option('--reason <text>', 'only those that failed for this reason');
+    .option('--reason <text>', 'only those that failed for this reason')
+    .option('--error-type <type>', 'only those that `errors` counts under this type');
 }
 
 export function withYes(command: Command): Command {

@@ -1,4 +1,5 @@
 /** A group's unfinished messages, and the failure history of one. */
+
 import type { VNode } from 'preact';
 import type { Delivery, Group } from '../../client/connect.ts';
 import { plural } from '../../health/units.ts';
@@ -8,6 +9,7 @@ import { Await, Card, Table, Tabs } from '../shared/layout.tsx';
 import { currentQuery, withQuery } from '../shared/location.ts';
 import { Failures, StoredMessage } from '../shared/message.tsx';
 import { Pager, usePage } from '../shared/paging.tsx';
+import { ErrorTypes } from './error-types.tsx';
 
 const TITLES = {
   dead: 'Dead',
@@ -39,6 +41,15 @@ export function Deliveries({
         current={link(status)}
         links={Object.fromEntries(Object.entries(TITLES).map(([to, title]) => [title, link(to)]))}
       />
+      {status === 'dead' && Boolean(page.data?.items.length) && (
+        <ErrorTypes
+          shown={page.data?.items.map(idOf).join()}
+          load={() => group.errors()}
+          redrive={async (errorType) =>
+            `Requeued ${plural(await group.redrive({ errorType }), 'message')}.`
+          }
+        />
+      )}
       <div class="split">
         <Card title="Messages">
           <Await value={page}>
@@ -56,7 +67,7 @@ export function Deliveries({
                       'number',
                     ],
                     ['Attempt', ({ attempt }) => attempt, 'number'],
-                    ['Reason', ({ reason }) => reason ?? '–', 'preview'],
+                    ['Reason', ({ reason, error }) => error?.type ?? reason ?? '–', 'preview'],
                     status === 'dead'
                       ? ['Last failure', ({ history }) => time(history.at(-1)?.at), 'number']
                       : ['Due', ({ due }) => time(due), 'number'],

@@ -3,7 +3,7 @@
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
 import type { Push, PushInfo } from '../../client/connect.ts';
-import { refusedMessage } from '../../health/diagnosis.ts';
+import { errorText, refusedMessage } from '../../health/diagnosis.ts';
 import { count, plural } from '../../health/units.ts';
 import { Delete, Editor } from '../editing/editor.tsx';
 import { time } from '../shared/format.ts';
@@ -77,6 +77,7 @@ function fieldsOf({
     // The query can be a credential.
     URL: info.url?.replace(/\?.*/, '?…'),
     'Last error': error && `${error.code} at ${time(error.at)}`,
+    'The target said': errorText(error?.error),
     'Refused messages': refused?.map(refusedMessage).join(', '),
     'Next attempt': retry_at === null ? undefined : time(retry_at),
     Format: `${info.format}, ${info.batch_size > 1 ? 'up to ' : ''}${plural(info.batch_size, 'message')} per call`,

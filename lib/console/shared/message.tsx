@@ -1,7 +1,9 @@
 /** Shows one message. Its content only ever becomes text nodes. */
+
 import type { VNode } from 'preact';
 import { useMemo } from 'preact/hooks';
-import type { Message } from '../../client/connect.ts';
+import type { Delivery, Message } from '../../client/connect.ts';
+import { errorText } from '../../health/diagnosis.ts';
 import { bytes, count } from '../../health/units.ts';
 import { indentJson, time } from './format.ts';
 import { Await, Fields, Scroll } from './layout.tsx';
@@ -85,21 +87,21 @@ interface Death {
   readonly reason: string;
   /** The reason of the last nack. */
   readonly error?: string;
+  readonly 'error-type'?: string;
+  readonly 'error-message'?: string;
+  readonly 'request-id'?: string;
   readonly count: number;
   readonly time: number;
 }
 
-export function Failures({
-  failures,
-}: {
-  failures: readonly { at: number; reason: string }[];
-}): VNode {
+export function Failures({ failures }: { failures: Delivery['history'] }): VNode {
   return (
     <ol class="history" aria-label="Failures">
-      {failures.map(({ at, reason }, index) => (
+      {failures.map(({ at, reason, error }, index) => (
         <li key={index}>
           <div class="muted">{time(at)}</div>
           {reason || 'No reason given'}
+          <div>{errorText(error)}</div>
         </li>
       ))}
     </ol>
@@ -111,9 +113,15 @@ function deathsOf({ headers }: Pick<Message, 'headers'>) {
   const deaths: readonly Death[] = Array.isArray(headers['x-death']) ? headers['x-death'] : [];
   return deaths.toReversed().map((death) => {
     const place = death.group ? `${death.queue} / ${death.group}` : death.queue;
+    const {
+      'error-type': type = '',
+      'error-message': message = '',
+      'request-id': request_id = '',
+    } = death;
     const times = death.count > 1 ? `, ${count(death.count)} times` : '';
     return {
       at: death.time,
+      error: { type, message, request_id },
       reason: `${death.reason} in ${place}${times}${death.error ? `: ${death.error}` : ''}`,
     };
   });

@@ -4,6 +4,7 @@ import type { RoutedHeaders } from '../exchanges/headers-matcher.ts';
 import type { RawNumber } from '../filter/raw-json.ts';
 import { type DeliveryRow, partsOfRow, REASONS, runsOfRows } from '../groups/delivery-row.ts';
 import { isOverLimit } from '../groups/fail-delivery.ts';
+import { explanationOf, storedReason, withoutResponse } from '../groups/failure-reason.ts';
 import type { RetryPolicy } from '../groups/group.ts';
 import { common, type OffsetRuns } from '../groups/offset-runs.ts';
 import type { Fields } from '../log/field-table.ts';
@@ -16,6 +17,10 @@ export interface Death {
   readonly reason: DeathReason;
   /** The reason that the last nack stated. */
   readonly error?: string;
+  /** The error of the function that the message was last pushed to. */
+  readonly 'error-type'?: string;
+  readonly 'error-message'?: string;
+  readonly 'request-id'?: string;
   readonly count: number;
   readonly exchange: string;
   readonly 'routing-keys': readonly string[];
@@ -40,6 +45,14 @@ export function republishedDeaths(published: unknown, nowMs: number): readonly D
 
 /** Keeps sums of counts, and times in milliseconds, exact. */
 const NUMBER_MAX = 2 ** 36;
+const OPTIONAL_TEXTS = [
+  'group',
+  'error',
+  'error-type',
+  'error-message',
+  'request-id',
+  'original-expiration',
+];
 
 function republishedDeath(entry: Fields, nowMs: number): Death | undefined {
   const { queue, count, exchange, time, 'routing-keys': keys } = entry;
@@ -48,7 +61,7 @@ function republishedDeath(entry: Fields, nowMs: number): Death | undefined {
     Number.isInteger(value) && Number(value) > 0 && Number(value) < NUMBER_MAX;
   const reason = DEATH_REASONS.find((one) => one === entry['reason']);
   if (!isText(queue) || reason === undefined) return undefined;
-  const optional = ['group', 'error', 'original-expiration'].filter((name) => isText(entry[name]));
+  const optional = OPTIONAL_TEXTS.filter((name) => isText(entry[name]));
   return {
     queue,
     reason,
@@ -110,7 +123,7 @@ export function deathReasonOf(row: DeliveryRow, policy: RetryPolicy): DeathReaso
     return DEATH_REASONS.find((reason) => reason === row.reason) ?? 'delivery_limit';
   const isLimit =
     row.reason === REASONS.delayLimit ||
-    (row.reason !== REASONS.rejected && isOverLimit(row, policy));
+    (explanationOf(row.reason).reason !== REASONS.rejected && isOverLimit(row, policy));
   return isLimit ? 'delivery_limit' : 'rejected';
 }
 
@@ -118,9 +131,8 @@ const DEFAULT_REASONS: readonly string[] = ['', REASONS.rejected, REASONS.delive
 
 /** The stated reasons of the rows' messages, within `runs`. */
 export function errorsOf(rows: readonly DeliveryRow[], runs: OffsetRuns): Pick<CopyPlan, 'errors'> {
-  const stated = Map.groupBy(
-    rows.flatMap(partsOfRow),
-    ({ history }) => history.at(-1)?.reason ?? '',
+  const stated = Map.groupBy(rows.flatMap(partsOfRow), ({ history }) =>
+    storedReason(withoutResponse(explanationOf(history.at(-1)?.reason ?? ''))),
   );
   const errors = [...stated]
     .filter(([text]) => !DEFAULT_REASONS.includes(text))
@@ -129,4 +141,15 @@ export function errorsOf(rows: readonly DeliveryRow[], runs: OffsetRuns): Pick<C
     // Only rows that were merged before a lowered limit ended them can have more.
     .slice(0, rows.length);
   return errors.length > 0 ? { errors } : {};
+}
+
+/** The fields of a death for a text of {@link errorsOf}. */
+export function errorFieldsOf(stored: string): Partial<Death> {
+  const { reason, error: { type, message, requestId } = {} } = explanationOf(stored);
+  return {
+    ...(!DEFAULT_REASONS.includes(reason) && { error: reason }),
+    ...(type && { 'error-type': type }),
+    ...(message && { 'error-message': message }),
+    ...(requestId && { 'request-id': requestId }),
+  };
 }

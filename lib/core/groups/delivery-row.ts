@@ -26,6 +26,7 @@ export type RowClass = 'open' | 'parked' | 'dead' | `lane${number}`;
 
 export interface Failure {
   readonly atMs: number;
+  /** Can include the handler's error. Pass it through `explanationOf` before showing or comparing it. */
   readonly reason: string;
 }
 

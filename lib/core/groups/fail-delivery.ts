@@ -3,19 +3,13 @@
 import { afterRefusal, type Refusal } from '../push/refusals.ts';
 import { LAST_RANK } from '../queues/queue-state.ts';
 import { type DeliveryHistory, type Failure, FRESH, HISTORY_MAX, REASONS } from './delivery-row.ts';
+import { explanationOf, type HandlerError, storedReason } from './failure-reason.ts';
 import { backOffMs, type RetryPolicy } from './group.ts';
 import type { Moved } from './row-moves.ts';
 import { shortHash } from './short-hash.ts';
 
 /** Long enough for manual review; anything longer is probably a mistake. */
 export const NACK_DELAY_MS_MAX = 30 * 86_400_000;
-const REASON_BYTES_MAX = 255;
-
-/** Workers pass on their error text, and rejecting it would leave the messages in flight (SPEC IN14). */
-export function truncatedReason(reason: string): string {
-  const { read } = new TextEncoder().encodeInto(reason, new Uint8Array(REASON_BYTES_MAX));
-  return reason.slice(0, read).toWellFormed();
-}
 
 export interface FailureContext {
   readonly policy: RetryPolicy;
@@ -33,6 +27,8 @@ export interface Rejection {
   readonly delayMs?: number;
   /** Supplied by the client; may be empty. */
   readonly reason: string;
+  /** What a push target said about a failure. */
+  readonly error?: HandlerError | undefined;
   /** A push target refused the messages, which remember it. Released ones then wait (SPEC PU15). */
   readonly refusal?: Refusal;
 }
@@ -56,7 +52,7 @@ export function rejectDelivery(
   const isLast = failures + expiries >= policy.maxAttempts;
   const isDead = isLast || rejection.kind === 'terminal';
   const usual = isDead && rejection.kind === 'failed' ? REASONS.deliveryLimit : REASONS.rejected;
-  const reason = rejection.reason === '' ? usual : rejection.reason;
+  const reason = storedReason({ ...rejection, reason: rejection.reason || usual });
   const dueMs = isDead ? nowMs : nowMs + retryDelayMs(context, failures);
   return {
     state: isDead ? 'dead' : 'ready',
@@ -155,7 +151,7 @@ function appendHistory({ history }: DeliveryHistory, latest: Failure): readonly 
 /** Every return to a queue counts as a delivery, except a release and a delay (SPEC Q2, Q4, Q12). */
 function rejectInQueue(
   past: DeliveryHistory,
-  { kind, delayMs, reason }: Rejection,
+  { kind, delayMs, reason, error }: Rejection,
   context: FailureContext,
 ): Moved {
   const { policy, nowMs } = context;
@@ -163,7 +159,7 @@ function rejectInQueue(
   const requeued = {
     ...requeueInPlace(past, kind === 'delayed' ? 0 : 1),
     delays: past.delays + (kind === 'delayed' ? 1 : 0),
-    reason: reason || past.reason,
+    reason: storedReason({ reason: reason || explanationOf(past.reason).reason, error }),
   };
   if (kind === 'terminal') return deadInQueue(requeued, REASONS.rejected, nowMs);
   if (isOverLimit(requeued, policy)) return deadInQueue(requeued, REASONS.deliveryLimit, nowMs);

@@ -1,5 +1,7 @@
 /** Plans a redrive, which makes dead messages ready with their attempt counts reset, or a discard (SPEC S12). */
+
 import { type DeliveryRow, partsOfRow, runsOfRows } from './delivery-row.ts';
+import { errorTypeOf, explanationOf } from './failure-reason.ts';
 import { ROW_CHANGES_MAX, type RowChange } from './group-change.ts';
 import { common, type OffsetRuns } from './offset-runs.ts';
 import { planMoves, type RowMove } from './row-moves.ts';
@@ -7,7 +9,8 @@ import { planMoves, type RowMove } from './row-moves.ts';
 /** An empty selection matches all dead messages. */
 export interface RedriveSelection {
   readonly runs?: OffsetRuns;
-  readonly reason?: string;
+  readonly reason?: string | undefined;
+  readonly errorType?: string | undefined;
   /** Finishes the messages instead. */
   readonly discards?: boolean;
 }
@@ -24,11 +27,17 @@ export const REDRIVEN_ROWS_MAX = Math.floor(ROW_CHANGES_MAX / 4);
 /** `dead` has at most {@link REDRIVEN_ROWS_MAX} rows. */
 export function planRedrive(
   dead: readonly DeliveryRow[],
-  { runs, reason, discards }: RedriveSelection,
+  { runs, reason, errorType, discards }: RedriveSelection,
   { epoch, nowMs }: { readonly epoch: number; readonly nowMs: number },
 ): PlannedRedrive {
   const matching = runsOfRows(
-    dead.flatMap(partsOfRow).filter((part) => reason === undefined || part.reason === reason),
+    dead.flatMap(partsOfRow).filter((part) => {
+      const found = explanationOf(part.reason);
+      return (
+        [undefined, found.reason].includes(reason) &&
+        [undefined, errorTypeOf(found)].includes(errorType)
+      );
+    }),
   );
   const move: RowMove = {
     runs: runs === undefined ? matching : common(matching, runs),

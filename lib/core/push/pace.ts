@@ -5,11 +5,12 @@
  *   healthy  -- twenty other failures in a row ------------------------->  failing: a probe a second
  *   either   -- any success -------------------------------------------->  healthy
  */
+import type { HandlerError } from '../groups/failure-reason.ts';
 import type { PushTarget } from './target.ts';
 
 /** Stored as JSON beside the target, so that it outlasts a runner. */
 export interface PushStatus {
-  readonly lastError?: { readonly atMs: number; readonly code: string } | undefined;
+  readonly lastError?: LastError | undefined;
   /** Set while the target is in doubt. */
   readonly outage?: Outage | undefined;
   readonly streak?: Streak | undefined;
@@ -28,6 +29,12 @@ export interface PushStatus {
   readonly refused?: readonly RefusedMessage[] | undefined;
   /** Stored only if calls are more than {@link UNSTORED_SPACING_MS} apart. */
   readonly lastCallMs?: number | undefined;
+}
+
+interface LastError {
+  readonly atMs: number;
+  readonly code: string;
+  readonly error?: HandlerError | undefined;
 }
 
 interface Outage {
@@ -101,8 +108,8 @@ const [FIRST_HOUR_WAIT_MS_MAX, WAIT_MS_MAX] = [20_000, 300_000];
 const GAP = { minMs: 4, maxMs: 1_000, refusal: 1.3, success: 0.975 };
 const LIMITED_MS = 10_000;
 const DETOUR_CALLS_MAX = 1_024;
-/** Limits the writes for an error that repeats. */
-const ERROR_REFRESH_MS = 60_000;
+/** Limits the writes for a code that repeats, with the same text and with another. */
+const [SAME_ERROR_MS, OTHER_ERROR_MS] = [60_000, 5_000];
 const [UNCOUNTED_MS, COUNTED_EVERY_MS] = [15 * 60_000, 60_000];
 
 export function spacingMs({ rate }: PushTarget): number {
@@ -259,10 +266,12 @@ export function heldUntil(status: PushStatus, untilMs: number, nowMs: number): P
   };
 }
 
-export function withError(status: PushStatus, code: string | undefined, nowMs: number): PushStatus {
-  const { lastError } = status;
-  const isKnown = lastError && code === lastError.code && nowMs - lastError.atMs < ERROR_REFRESH_MS;
-  return code === undefined || isKnown ? status : { ...status, lastError: { atMs: nowMs, code } };
+export function withError(status: PushStatus, latest: LastError): PushStatus {
+  const { lastError: known } = status;
+  const textOf = ({ error }: LastError) => [error?.type, error?.message, error?.response].join();
+  const keptMs = known && textOf(known) === textOf(latest) ? SAME_ERROR_MS : OTHER_ERROR_MS;
+  const isKnown = latest.code === known?.code && latest.atMs - known.atMs < keptMs;
+  return isKnown ? status : { ...status, lastError: latest };
 }
 
 /** Ends every wait of the target. */

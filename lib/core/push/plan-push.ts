@@ -1,4 +1,5 @@
 /** Turns the result of a call into the settlements of its messages and the next status of its target (SPEC PU8-PU11, PU15). */
+
 import { type DeliveryHistory, FRESH } from '../groups/delivery-row.ts';
 import { RELEASE, type Rejection } from '../groups/fail-delivery.ts';
 import { BACK_OFF_DEFAULT, backOffMs, type GroupSettings } from '../groups/group.ts';
@@ -39,6 +40,8 @@ export interface EndedCall extends Moment {
   /** The history of the first message. Without key order, the others share its refusals. */
   readonly past?: DeliveryHistory | undefined;
   readonly result: CallResult;
+  /** Whether the messages may store the result's error. The status always does. */
+  readonly storesErrors?: boolean;
 }
 
 export interface PushSettlement {
@@ -67,7 +70,8 @@ const TOO_LARGE_WAIT_MS = 3_600_000;
 export function planCall(before: PushStatus, call: EndedCall): CallPlan {
   const { result, nowMs } = call;
   const code = errorCodeOf(result);
-  const plan = planResult(withError(before, code, nowMs), call, code ?? '');
+  const status = code ? withError(before, { atMs: nowMs, code, error: result.error }) : before;
+  const plan = planResult(status, call, code ?? '');
   if (!plan.named && !before.refused?.length) return plan;
   const others = (before.refused ?? []).filter(
     ({ offset, retryAtMs = nowMs }) =>
@@ -147,7 +151,10 @@ function planRefusal(before: PushStatus, call: EndedCall, code: string): CallPla
   const isCounted = wasOvertaken(past, successMs) || countsWithoutSuccess(before, nowMs);
   if (alone && isCounted && GATEWAY_CODES.includes(code)) {
     const streak = status.streak && { ...status.streak, countedMs: nowMs };
-    const rejection = rejectionOf(settings, alone, { offset: alone.offset, reason: code });
+    const rejection = rejectionOf(call, alone, {
+      offset: alone.offset,
+      reason: code,
+    });
     return { status: { ...status, streak }, settlements: forAll(call, { ...rejection, refusal }) };
   }
   // A released message keeps its place.
@@ -181,7 +188,7 @@ function planAttempt(
   failures: readonly ItemFailure[],
 ): CallPlan {
   const { settings, sent, startMs, leaseMs } = call;
-  const settlements = planSettlements(settings, sent, failures);
+  const settlements = planSettlements(call, failures);
   const failed = settlements.filter(({ rejection }) => rejection?.kind === 'failed');
   const showsLimit = call.past !== undefined && repeatsOverload(call.past, sent.length);
   const isUp = failed.length < settlements.length;
@@ -195,10 +202,10 @@ function planAttempt(
 }
 
 function planSettlements(
-  settings: GroupSettings,
-  sent: readonly SentMessage[],
+  call: EndedCall,
   listed: readonly ItemFailure[],
 ): readonly PushSettlement[] {
+  const { sent } = call;
   if (listed.length === 0) return [{ offsets: sent.map(({ offset }) => offset) }];
   const failures = new Map(listed.map((one) => [one.offset, one]));
   const failedKeys = new Set<string | undefined>();
@@ -214,7 +221,7 @@ function planSettlements(
       continue;
     }
     failedKeys.add(key);
-    rejected.push({ offset, rejection: rejectionOf(settings, message, failure) });
+    rejected.push({ offset, rejection: rejectionOf(call, message, failure) });
   }
   return [
     ...joinRejections(rejected),
@@ -231,15 +238,16 @@ function lacksBackOff(
 }
 
 function rejectionOf(
-  settings: GroupSettings,
+  { settings, result, storesErrors }: EndedCall,
   message: SentMessage,
   { reason = '', terminal, delayMs }: ItemFailure,
 ): Rejection {
-  if (terminal) return { kind: 'terminal', reason };
+  const why = { reason, ...(storesErrors && { error: result.error }) };
+  if (terminal) return { kind: 'terminal', ...why };
   if (delayMs !== undefined) return { kind: 'delayed', delayMs, reason };
   if (!lacksBackOff(settings, message) || settings.mode === 'single_active')
-    return { kind: 'failed', reason };
-  return { kind: 'failed', delayMs: backOffMs(BACK_OFF_DEFAULT, message.attempt), reason };
+    return { kind: 'failed', ...why };
+  return { kind: 'failed', delayMs: backOffMs(BACK_OFF_DEFAULT, message.attempt), ...why };
 }
 
 interface Rejected {

@@ -1,4 +1,5 @@
 /** A push target: the function or URL that Varve calls with the messages of a group or queue (SPEC PU1-PU12). */
+import type { HandlerError } from '../groups/failure-reason.ts';
 
 export type Destination =
   /** A Lambda function's name or ARN, with an optional alias. */
@@ -48,8 +49,9 @@ export interface ItemFailure {
 }
 
 /** `code` is stored and logged, so it never contains a response body or a URL (SPEC PU5). */
-export type CallResult =
-  /** Messages that are not listed have been processed. `isNonstandard`: the list had another spelling or wrapping. */
+export type CallResult = {
+  readonly error?: HandlerError | undefined;
+} /** Messages that are not listed have been processed. `isNonstandard`: the list had another spelling or wrapping. */ & (
   | {
       readonly kind: 'done';
       readonly failures: readonly ItemFailure[];
@@ -62,4 +64,5 @@ export type CallResult =
   /** The endpoint answered 410. */
   | { readonly kind: 'gone' }
   /** The encoded messages exceed the payload limit, and no call was made. */
-  | { readonly kind: 'too_large' };
+  | { readonly kind: 'too_large' }
+);

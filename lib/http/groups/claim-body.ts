@@ -1,11 +1,8 @@
 /** Converts receive and settlement bodies to service requests (SPEC S2, S3, S7). */
 
 import type * as z from 'zod';
-import {
-  NACK_DELAY_MS_MAX,
-  type Rejection,
-  truncatedReason,
-} from '../../core/groups/fail-delivery.ts';
+import { NACK_DELAY_MS_MAX, type Rejection } from '../../core/groups/fail-delivery.ts';
+import { truncatedReason } from '../../core/groups/failure-reason.ts';
 import { parseMemberName } from '../../core/groups/group.ts';
 import { LEASE_MS_MAX, LEASE_MS_MIN } from '../../core/groups/parse-group.ts';
 import type { Selection } from '../../core/groups/plan-settlement.ts';

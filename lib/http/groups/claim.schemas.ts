@@ -5,6 +5,7 @@ import { NACK_DELAY_MS_MAX } from '../../core/groups/fail-delivery.ts';
 import { LEASE_MS_MAX, LEASE_MS_MIN } from '../../core/groups/parse-group.ts';
 import { formatDuration } from '../../core/log/duration.ts';
 import { DELIVERY_STATUSES } from '../../services/groups/list-deliveries.ts';
+import { handlerError } from '../push/push.schemas.ts';
 import { gap } from '../read/page.schemas.ts';
 import { lazy } from '../schemas/lazy.ts';
 import { boundedText, NAME_FORM, offsetValue, timeValue } from '../schemas/log-values.ts';
@@ -256,6 +257,10 @@ export const redriveSchema = lazy(() =>
     .strictObject({
       offsets: offsetList('Selects these offsets.'),
       reason: z.string().optional().describe('Selects the messages with this reason.'),
+      error_type: z
+        .string()
+        .optional()
+        .describe('Selects only the messages that `errors` counts under this type.'),
     })
     .meta({ not: { required: ['offsets', 'reason'] } }),
 );
@@ -300,9 +305,34 @@ export const delivery = lazy(() =>
       delays: z.int().min(1).optional().describe('Number of times the message was postponed.'),
       due: timeValue('Redelivery time, or lease expiry if in flight').optional(),
       reason: z.string().optional().describe('The reason for the last failure.'),
+      error: handlerError().optional(),
       history: z
-        .array(z.object({ at: timeValue('Failure time'), reason: z.string() }))
+        .array(
+          z.object({
+            at: timeValue('Failure time'),
+            reason: z.string(),
+            error: handlerError().optional(),
+          }),
+        )
         .describe('Recent failures, oldest first.'),
     })
     .meta({ id: 'Delivery', description: 'An in-flight, waiting or dead message.' }),
+);
+
+export const errorCounts = lazy(() =>
+  z
+    .object({
+      items: z
+        .array(
+          z.object({
+            error_type: z.string().describe('The type of a function’s error, or else the reason.'),
+            count: z.int().min(1),
+            reason: z.string().describe('That of one of the messages, as is `error`.'),
+            error: handlerError().optional(),
+          }),
+        )
+        .describe('At most 100, the most frequent first.'),
+      has_more: z.boolean().describe('If true, further dead messages are not in these counts.'),
+    })
+    .meta({ id: 'ErrorCounts', description: 'Dead messages, counted by error type.' }),
 );

@@ -1,10 +1,14 @@
 /** Serializers shared by stream and super stream groups (SPEC S10). */
 
+import type { Principal } from '../../core/access/permission.ts';
+import { explanationOf } from '../../core/groups/failure-reason.ts';
 import { groupFields } from '../../core/groups/parse-group.ts';
 import type { GroupEntry } from '../../ports/groups.ts';
+import type { ErrorCounts } from '../../services/groups/count-errors.ts';
 import type { GroupDescription, GroupMember } from '../../services/groups/describe-group.ts';
 import type { Delivery } from '../../services/groups/list-deliveries.ts';
 import type { SeekResult } from '../../services/groups/seek-group.ts';
+import { serializeError } from '../push/push.schemas.ts';
 import { serializeGap } from '../read/page-response.ts';
 import { RawJson } from '../shared/response.ts';
 
@@ -14,6 +18,7 @@ export function serializeProgress(description: Omit<GroupDescription, 'entry' | 
     committed,
     claimed,
     ...serializeCounts(description),
+    ...(description.isAtKeyLimit && { waiting_keys_full: true as const }),
     oldest: oldest === undefined ? null : { offset: oldest, timestamp: oldestTimeMs },
   };
 }
@@ -35,7 +40,12 @@ export function serializeMember({ name, untilMs, isActive, inflight, claims }: G
   return { member: name ?? null, until: untilMs, active: isActive, inflight, claims };
 }
 
-export function serializeDelivery(delivery: Delivery) {
+function serializeReason(stored: string, reader?: Principal) {
+  const { reason, error } = explanationOf(stored);
+  return { reason, ...serializeError(error, reader) };
+}
+
+export function serializeDelivery(delivery: Delivery, reader?: Principal) {
   const { offset, status, attempt, delays, dueMs, reason, history } = delivery;
   return {
     offset,
@@ -43,8 +53,22 @@ export function serializeDelivery(delivery: Delivery) {
     attempt,
     ...(delays > 0 && { delays }),
     ...(dueMs !== undefined && { due: dueMs }),
-    ...(reason !== '' && { reason }),
-    history: history.map(({ atMs, reason: why }) => ({ at: atMs, reason: why })),
+    ...(reason !== '' && serializeReason(reason, reader)),
+    history: history.map(({ atMs, reason: why }) => ({
+      at: atMs,
+      ...serializeReason(why, reader),
+    })),
+  };
+}
+
+export function serializeErrorCounts({ items, hasMore }: ErrorCounts, reader: Principal) {
+  return {
+    items: items.map(({ type, count, reason }) => ({
+      error_type: type,
+      count,
+      ...serializeReason(reason, reader),
+    })),
+    has_more: hasMore,
   };
 }
 

@@ -150,6 +150,12 @@ export function progressFields() {
     committed: committed(),
     claimed: claimed(),
     ...countFields(),
+    waiting_keys_full: z
+      .literal(true)
+      .optional()
+      .describe(
+        'The group orders by key, and takes no new message until some of its waiting ones are finished or dead.',
+      ),
     oldest: z
       .object({
         offset: offsetValue('The first offset that is neither acknowledged nor dead.'),

@@ -1,10 +1,12 @@
 /** The routes that manage and inspect the groups of any target (SPEC S1, S6, S10, S12, T17). */
 
 import type * as z from 'zod';
+import type { Principal } from '../../core/access/permission.ts';
 import { retryWindowMs } from '../../core/groups/group.ts';
 import { formatDuration } from '../../core/log/duration.ts';
 import type { GroupEntry } from '../../ports/groups.ts';
 import type { ListQuery } from '../../ports/log-store.ts';
+import type { ErrorCounts } from '../../services/groups/count-errors.ts';
 import type {
   DeclaredGroup,
   DeclareRequest,
@@ -23,9 +25,10 @@ import type { PathParams } from '../shared/path-parameters.ts';
 import type { Route } from '../shared/route.ts';
 import { cacheableJson, defineRoute, json, noContent, upserted } from '../shared/route.ts';
 import type { Warnings } from '../shared/warnings.ts';
-import { discarded, redriven, seekSchema } from './claim.schemas.ts';
+import { discarded, errorCounts, redriven, seekSchema } from './claim.schemas.ts';
 import { groupChange, groupDeclaration } from './group.schemas.ts';
 import { changeOf, declarationOf, positionOf } from './group-body.ts';
+import { serializeErrorCounts } from './group-json.ts';
 import type { Action, JsonAction, Target } from './group-target.ts';
 import { operationOf, subpath } from './group-target.ts';
 export interface GroupTarget<Reference>
@@ -40,7 +43,7 @@ export interface GroupTarget<Reference>
 }
 
 export interface DeliveryTarget<Reference, Redrive, Query extends z.ZodObject>
-  extends Target<Reference, 'seek' | 'redrive' | 'discard' | 'deliveries' | 'members'> {
+  extends Target<Reference, 'seek' | 'redrive' | 'discard' | 'errors' | 'deliveries' | 'members'> {
   readonly seek: JsonAction<Reference, GroupStart>;
   readonly redriveBody: BodyDefinition<Redrive>;
   readonly redrive: Action<
@@ -49,7 +52,8 @@ export interface DeliveryTarget<Reference, Redrive, Query extends z.ZodObject>
     { readonly count: number }
   >;
   readonly deliveriesQuery: () => Query;
-  readonly deliveries: JsonAction<Reference, z.output<Query>>;
+  readonly deliveries: JsonAction<Reference, z.output<Query> & { readonly principal: Principal }>;
+  readonly countErrors: Action<Reference, void, ErrorCounts>;
   readonly members: JsonAction<Reference>;
 }
 
@@ -188,8 +192,8 @@ export function deliveryRoutes<Reference, Redrive, Query extends z.ZodObject>(
       query: target.deliveriesQuery,
       response: json('A page of deliveries.', target.deliveries.schema),
       example: { query: 'status=dead' },
-      handle: ({ components, params, query }) =>
-        target.deliveries.run(components, target.reference(params), query),
+      handle: ({ principal, components, params, query }) =>
+        target.deliveries.run(components, target.reference(params), { ...query, principal }),
     }),
     defineRoute({
       ...operationOf(target, 'members', 'A member is listed for one lease after its last request.'),
@@ -206,6 +210,22 @@ function deadMessageRoutes<Reference, Redrive, Query extends z.ZodObject>(
   target: DeliveryTarget<Reference, Redrive, Query>,
 ): Route[] {
   return [
+    defineRoute({
+      ...operationOf(
+        target,
+        'errors',
+        'Pass an `error_type` to `redrive` or `discard` to select its messages.',
+      ),
+      method: 'GET',
+      path: subpath(target, 'errors'),
+      permission: 'read',
+      response: json('The counts.', errorCounts),
+      handle: async ({ principal, components, params }) =>
+        serializeErrorCounts(
+          await target.countErrors(components, target.reference(params)),
+          principal,
+        ),
+    }),
     defineRoute({
       ...operationOf(
         target,

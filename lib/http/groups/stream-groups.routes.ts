@@ -5,6 +5,7 @@ import { runsOf } from '../../core/groups/offset-runs.ts';
 import type { StreamName } from '../../core/log/ids.ts';
 import { LIST_LIMIT_DEFAULT, SETTLEMENT_BODY_BYTES_MAX } from '../../core/log/limits.ts';
 import type { GroupEntry } from '../../ports/groups.ts';
+import { countErrors } from '../../services/groups/count-errors.ts';
 import { changeGroup, declareGroup, deleteGroup } from '../../services/groups/declare-group.ts';
 import { describeGroup, listGroups, listMembers } from '../../services/groups/describe-group.ts';
 import { leaveGroup } from '../../services/groups/leave-group.ts';
@@ -62,6 +63,7 @@ const target = {
     seek: ['seekGroup', 'Seek to a position'],
     redrive: ['redriveGroup', 'Redrive dead messages'],
     discard: ['discardInGroup', 'Discard dead messages'],
+    errors: ['countErrors', 'Count dead messages by error type'],
     deliveries: ['listDeliveries', 'List deliveries'],
     members: ['listMembers', 'List members'],
   },
@@ -117,21 +119,25 @@ export const streamGroupRoutes: readonly Route[] = [
       example: { reason: 'rejected' },
       bytesMax: SETTLEMENT_BODY_BYTES_MAX,
     }),
-    redrive(components, reference, { offsets, reason, discards }) {
+    redrive(components, reference, { offsets, reason, error_type: errorType, discards }) {
       if (offsets !== undefined && reason !== undefined) {
         throw invalid('reason', 'reason and offsets are mutually exclusive');
       }
       return redriveGroup(components, reference, {
         discards,
         ...(offsets && { runs: runsOf(offsets) }),
-        ...(reason !== undefined && { reason }),
+        reason,
+        errorType,
       });
     },
+    countErrors: (components, reference) => countErrors(components, [reference]),
     deliveriesQuery: deliveriesQuerySchema,
     deliveries: returning(deliveryList, async (components, reference, query) => {
       const { status, start_after: after = -1, limit = LIST_LIMIT_DEFAULT } = query;
       const options = { ...(status && { status }), from: after + 1, limit };
-      return serializePage(await listDeliveries(components, reference, options), serializeDelivery);
+      return serializePage(await listDeliveries(components, reference, options), (item) =>
+        serializeDelivery(item, query.principal),
+      );
     }),
     members: returning(memberList, async (components, reference) => ({
       items: (await listMembers(components, reference)).map(serializeMember),

@@ -4,6 +4,7 @@ import type * as z from 'zod';
 import { LIST_LIMIT_DEFAULT } from '../../core/log/limits.ts';
 import type { SuperStreamName } from '../../core/super-streams/super-stream.ts';
 import type { GroupEntry } from '../../ports/groups.ts';
+import { countErrors } from '../../services/groups/count-errors.ts';
 import type { SuperDeliveryQuery } from '../../services/groups/partitioned/describe-super-group.ts';
 import {
   describeSuperGroup,
@@ -106,6 +107,7 @@ const target = {
     seek: ['seekSuperGroup', 'Seek a super stream group', PARTIAL],
     redrive: ['redriveSuperGroup', 'Redrive dead super stream messages'],
     discard: ['discardInSuperGroup', 'Discard dead super stream messages'],
+    errors: ['countSuperErrors', 'Count a super stream group’s dead messages by error type'],
     deliveries: ['listSuperDeliveries', 'List super stream deliveries'],
     members: ['listSuperMembers', 'List super stream group members'],
   },
@@ -160,11 +162,19 @@ export const superGroupRoutes: readonly Route[] = [
       optional: true,
       example: { reason: 'rejected' },
     }),
-    redrive: (components, reference, { reason, discards }) =>
+    redrive: (components, reference, { reason, error_type: errorType, discards }) =>
       redriveSuperGroup(components, reference, {
         discards,
-        ...(reason !== undefined && { reason }),
+        reason,
+        errorType,
       }),
+    async countErrors(components, reference) {
+      const { all } = await requireWholeGroup(components, reference);
+      return await countErrors(
+        components,
+        all.map((one) => one.reference),
+      );
+    },
     deliveriesQuery: superDeliveriesQuerySchema,
     deliveries: returning(superDeliveryList, async (components, reference, query) => {
       const { status, start_after, limit = LIST_LIMIT_DEFAULT } = query;
@@ -175,7 +185,7 @@ export const superGroupRoutes: readonly Route[] = [
       });
       return serializePage(page, (item) => ({
         partition: item.partition,
-        ...serializeDelivery(item),
+        ...serializeDelivery(item, query.principal),
       }));
     }),
     members: returning(superMemberList, async (components, reference) => {

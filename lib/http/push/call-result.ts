@@ -1,31 +1,50 @@
 /** Classifies the outcome of a push call (SPEC PU8). No code contains text from a response body (SPEC PU5). */
 
-import { brotliDecompressSync, unzipSync } from 'node:zlib';
+import { brotliDecompressSync, constants, unzipSync, zstdDecompressSync } from 'node:zlib';
 import type { CallResult } from '../../core/push/target.ts';
 import type { PushCall } from '../../ports/push-caller.ts';
-import { DONE, INVALID, reportedResult } from './failure-report.ts';
+import { DONE, reportedResult } from './failure-report.ts';
+import { functionError, responseError, secretsOf } from './handler-error.ts';
 import { type Answer, type Outcome, SEARCHED_BYTES_MAX } from './post.ts';
 
-export function urlResult(outcome: Outcome, call: PushCall, nowMs: number): CallResult {
+export function urlResult(
+  outcome: Outcome,
+  call: PushCall,
+  { nowMs, signature }: { readonly nowMs: number; readonly signature: string | undefined },
+): CallResult {
   if (outcome.kind !== 'answer') return outcome;
-  const { status } = outcome;
+  const result = statusResult(outcome, nowMs) ?? handlerResult(outcome, call);
+  if (result.kind === 'done') return result;
+  return { ...result, error: responseError(textOf(outcome), secretsOf(call.target, signature)) };
+}
+
+/** Undefined for a 2xx. */
+function statusResult(answer: Answer, nowMs: number): CallResult | undefined {
+  const { status } = answer;
   const code = `http_${status}`;
   if (status === 410) return { kind: 'gone' };
-  if (status === 429 || status === 503) return unavailable(code, outcome, nowMs);
-  if (status < 200 || status > 299) return { kind: 'failed', code };
-  return handlerResult(outcome, call);
+  if (status === 429 || status === 503) return unavailable(code, answer, nowMs);
+  return status < 200 || status > 299 ? { kind: 'failed', code } : undefined;
 }
 
 export function functionResult(outcome: Outcome, call: PushCall, nowMs: number): CallResult {
   if (outcome.kind !== 'answer') return outcome;
   const { status, headers } = outcome;
+  const requestId = headers['x-amzn-requestid'];
   if (status === 413) return { kind: 'too_large' };
   if (status !== 200) {
+    // The message of such an error can quote the signed request, with its session token.
     const [type = status] = /^[A-Za-z0-9]{1,64}/.exec(`${headers['x-amzn-errortype'] ?? ''}`) ?? [];
     return unavailable(`lambda_${type}`, outcome, nowMs);
   }
-  if (headers['x-amz-function-error']) return { kind: 'failed', code: 'function_error' };
-  return handlerResult(outcome, call);
+  if (headers['x-amz-function-error'])
+    return {
+      kind: 'failed',
+      code: 'function_error',
+      error: functionError(requestId, textOf(outcome)),
+    };
+  const result = handlerResult(outcome, call);
+  return requestId && result !== DONE ? { ...result, error: functionError(requestId) } : result;
 }
 
 function unavailable(code: string, { headers }: Answer, nowMs: number): CallResult {
@@ -34,26 +53,32 @@ function unavailable(code: string, { headers }: Answer, nowMs: number): CallResu
   return { kind: 'unavailable', code, ...(retryAfterMs > 0 && { retryAfterMs }) };
 }
 
-function handlerResult(
-  { body, headers, isTruncated, hasReport }: Answer,
-  call: PushCall,
-): CallResult {
-  if (body.length === 0) return DONE;
-  const decompress = DECOMPRESSORS.get(headers['content-encoding']?.toLowerCase() ?? '');
-  if (isTruncated)
-    return hasReport || decompress ? { kind: 'failed', code: 'response_too_large' } : DONE;
-  try {
-    const bytes = decompress?.(body, { maxOutputLength: SEARCHED_BYTES_MAX }) ?? body;
-    // `trim` also removes a byte order mark.
-    return reportedResult(bytes.toString('utf8').trim(), call);
-  } catch {
-    return INVALID;
-  }
+function handlerResult(answer: Answer, call: PushCall): CallResult {
+  if (answer.body.length === 0) return DONE;
+  if (answer.hasReport) return { kind: 'failed', code: 'response_too_large' };
+  if (answer.isTruncated && !answer.headers['content-encoding']) return DONE;
+  return reportedResult(textOf(answer), call);
 }
 
-/** Some proxies compress a response although the request asked them not to. */
-const DECOMPRESSORS = new Map([
-  ['gzip', unzipSync],
-  ['deflate', unzipSync],
-  ['br', brotliDecompressSync],
+/** As much of the body as can be decoded. `trim` also removes a byte order mark. */
+function textOf({ body, headers }: Answer): string {
+  const [decompress, finishFlush] =
+    DECOMPRESSORS.get(headers['content-encoding']?.toLowerCase() ?? '') ?? [];
+  for (let bytes = body.length; decompress && bytes > 16; bytes >>= 1) {
+    try {
+      const limits = { finishFlush, maxOutputLength: SEARCHED_BYTES_MAX };
+      return decompress(body.subarray(0, bytes), limits).toString().trim();
+    } catch {
+      // The text is too long or damaged, or the body is not compressed after all.
+    }
+  }
+  return body.toString().trim();
+}
+
+/** Some proxies compress a response although the request asked them not to. Each flush mode accepts a cut body. */
+const DECOMPRESSORS = new Map<string, readonly [(body: Buffer, limits: object) => Buffer, number]>([
+  ['gzip', [unzipSync, constants.Z_SYNC_FLUSH]],
+  ['deflate', [unzipSync, constants.Z_SYNC_FLUSH]],
+  ['br', [brotliDecompressSync, constants.BROTLI_OPERATION_FLUSH]],
+  ['zstd', [zstdDecompressSync, constants.ZSTD_e_flush]],
 ]);

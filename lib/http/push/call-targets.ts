@@ -127,15 +127,20 @@ function createUrlCaller(options: Required<CallerOptions>): Caller {
       if (!url || formRefusal(url, options))
         return { kind: 'unavailable', code: 'address_blocked' };
       const { authorization } = call.target;
+      const signed = webhookHeaders(call, body, clock.nowMs());
       const sent = {
         ...headers,
-        ...webhookHeaders(call, body, clock.nowMs()),
+        ...signed,
         ...(authorization !== undefined && { authorization }),
         'user-agent': `varve/${VERSION}`,
         ...call.target.headers,
         'accept-encoding': 'identity',
       };
-      return urlResult(await post({ url, headers: sent, body, signal }), call, clock.nowMs());
+      const outcome = await post({ url, headers: sent, body, signal });
+      return urlResult(outcome, call, {
+        nowMs: clock.nowMs(),
+        signature: signed['webhook-signature'],
+      });
     },
   };
 }

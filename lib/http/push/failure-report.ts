@@ -1,6 +1,7 @@
 /** Finds and reads the `batchItemFailures` of a successful response, also in another spelling or wrapping (SPEC PU8). */
 
-import { NACK_DELAY_MS_MAX, truncatedReason } from '../../core/groups/fail-delivery.ts';
+import { NACK_DELAY_MS_MAX } from '../../core/groups/fail-delivery.ts';
+import { truncatedReason } from '../../core/groups/failure-reason.ts';
 import { parseDuration } from '../../core/log/duration.ts';
 import { type Fields, isFields } from '../../core/log/field-table.ts';
 import type { CallResult, ItemFailure } from '../../core/push/target.ts';
@@ -8,7 +9,7 @@ import type { PushCall } from '../../ports/push-caller.ts';
 import { offsetsOf } from './payloads.ts';
 
 export const DONE: CallResult = { kind: 'done', failures: [] };
-export const INVALID: CallResult = { kind: 'failed', code: 'invalid_response' };
+const INVALID: CallResult = { kind: 'failed', code: 'invalid_response' };
 
 const MENTION = /batch[_-]?item[_-]?failure|item[_-]?identifier/i;
 /** The field with any value but an empty one, in text that cannot be parsed. */

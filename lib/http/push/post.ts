@@ -63,6 +63,7 @@ export const SEARCHED_BYTES_MAX = 6 * 1024 * 1024;
 /** Longer than any match of the search. */
 const OVERLAP_CHARS = 128;
 const CONNECT_MS_MAX = 10_000;
+const ERROR_PAGE_MS_MAX = 500;
 
 /** Tries the addresses in turn, alternating between IPv6 and IPv4, without resolving the name again. */
 export const connectTo: Connector = ({ host, port, addresses }) => {
@@ -141,12 +142,14 @@ function send({ url, headers, body, signal }: Post, agent: HttpAgent): Promise<O
   return new Promise((resolve) => {
     let isConnected = false;
     let hasResponse = false;
+    let endErrorPage: (() => void) | undefined;
     const sent = request(url, {
       method: 'POST',
       agent,
       headers: { ...headers, 'content-length': body.length },
     });
     const fail = (error?: unknown) => {
+      endErrorPage?.();
       const reason = signal.aborted ? String(signal.reason) : 'connection_reset';
       if (isConnected && reason !== 'aborted') resolve({ kind: 'failed', code: reason });
       else resolve({ kind: 'unavailable', code: unsentCode(error, reason) });
@@ -159,7 +162,12 @@ function send({ url, headers, body, signal }: Post, agent: HttpAgent): Promise<O
     sent.on('error', fail).on('close', () => hasResponse || fail());
     sent.on('response', (response) => {
       hasResponse = true;
-      read(response, resolve, fail);
+      const finish = read(response.on('error', fail), resolve);
+      if (Number(response.statusCode) < 300) return;
+      // The status decides, whatever becomes of the body.
+      endErrorPage = finish;
+      const timer = setTimeout(fail, ERROR_PAGE_MS_MAX);
+      response.on('close', () => clearTimeout(timer));
     });
     sent.end(body);
   });
@@ -170,32 +178,30 @@ function unsentCode(error: unknown, reason: string): string {
   return { aborted: 'aborted', timeout: 'connect_timeout' }[reason] ?? 'connection_failed';
 }
 
-function read(
-  response: IncomingMessage,
-  resolve: (answer: Answer) => void,
-  fail: () => void,
-): void {
+/** Returns a function that resolves with what has been read so far. */
+function read(response: IncomingMessage, resolve: (answer: Answer) => void): () => void {
   const { statusCode: status = 0, headers } = response;
+  // A compressed body cannot be searched as it arrives.
+  const keptMax =
+    status < 300 && headers['content-encoding'] ? SEARCHED_BYTES_MAX : RESPONSE_BYTES_MAX;
   const pieces: Buffer[] = [];
   let [bytes, searched, hasReport] = [0, '', false];
   const finish = () => {
-    const body = Buffer.concat(pieces, Math.min(bytes, RESPONSE_BYTES_MAX));
+    const body = Buffer.concat(pieces, Math.min(bytes, keptMax));
     resolve({
       kind: 'answer',
       status,
       headers,
       body,
       hasReport,
-      isTruncated: bytes > RESPONSE_BYTES_MAX,
+      isTruncated: bytes > keptMax,
     });
   };
-  // Only a success has a body that matters. Any other is still read, to keep the connection.
-  if (status >= 300) finish();
-  response.on('error', fail).on('end', finish);
+  response.on('end', finish);
   response.on('data', (piece: Buffer) => {
-    if (bytes <= RESPONSE_BYTES_MAX) pieces.push(piece);
+    if (bytes <= keptMax) pieces.push(piece);
     bytes += piece.length;
-    if (bytes <= RESPONSE_BYTES_MAX) return;
+    if (bytes <= keptMax) return;
     searched =
       searched.slice(-OVERLAP_CHARS) +
       (searched ? piece : Buffer.concat(pieces)).toString('latin1');
@@ -204,4 +210,5 @@ function read(
     finish();
     response.destroy();
   });
+  return finish;
 }

@@ -75,7 +75,7 @@ function routesOf({ path, id, noun, errors, reference }: Owner): readonly Route[
         const set = await setTarget(components, reference(params), { principal, fields });
         if (set.hasNewSecret && set.status.state === 'running')
           request.warnings.add('secret_in_use', 'secrets', SECRET_IN_USE);
-        return { created: set.created, value: serializeTarget(set) };
+        return { created: set.created, value: serializeTarget(set, principal) };
       },
     }),
     defineRoute({
@@ -88,7 +88,7 @@ function routesOf({ path, id, noun, errors, reference }: Owner): readonly Route[
       response: json('The target.', pushTarget),
       errors: [...errors, 'push_not_found'],
       handle: async ({ components, params, principal }) =>
-        serializeTarget(await describeTarget(components, reference(params), principal)),
+        serializeTarget(await describeTarget(components, reference(params), principal), principal),
     }),
     defineRoute({
       ...shared,
@@ -100,7 +100,10 @@ function routesOf({ path, id, noun, errors, reference }: Owner): readonly Route[
       response: json('The updated target.', pushTarget),
       errors: [...errors, 'push_not_found', ...SETTING_ERRORS],
       handle: async ({ components, params, principal, body: fields }) =>
-        serializeTarget(await changeTarget(components, reference(params), { principal, fields })),
+        serializeTarget(
+          await changeTarget(components, reference(params), { principal, fields }),
+          principal,
+        ),
     }),
     defineRoute({
       ...shared,

@@ -1,5 +1,8 @@
 /** The schemas and serializers of push targets. */
+
 import * as z from 'zod';
+import { type Principal, permits } from '../../core/access/permission.ts';
+import type { HandlerError } from '../../core/groups/failure-reason.ts';
 import {
   AUTHORIZATION_PATTERN,
   FUNCTION_PATTERN,
@@ -34,6 +37,36 @@ export const pushSettings = lazy(() =>
     .meta({ id: 'PushSettings', description: 'A push target: one of `function` and `url`.' }),
 );
 
+export const handlerError = lazy(() =>
+  z
+    .object({
+      type: z.string().optional().describe('The type of a function’s error, such as `TypeError`.'),
+      message: z.string().optional().describe('Its message, cut to 255 bytes.'),
+      request_id: z.string().optional().describe('Finds the invocation in the function’s logs.'),
+      response: z
+        .string()
+        .optional()
+        .describe(
+          'The first 255 bytes of a URL’s response, with secrets redacted. Needs `tag:push`, and is left out of the description of a group or queue.',
+        ),
+    })
+    .meta({ id: 'HandlerError', description: 'What a push target said about a failure.' }),
+);
+
+/** The field `error`, if there is anything to show. A response needs a `reader` who may see it (SPEC PU19). */
+export function serializeError(
+  { type, message, requestId, response }: HandlerError = {},
+  reader?: Principal,
+): { readonly error?: Json<typeof handlerError> } {
+  const error = {
+    ...(type && { type }),
+    ...(message && { message }),
+    ...(requestId && { request_id: requestId }),
+    ...(response && reader && permits(reader, 'push') && { response }),
+  };
+  return Object.keys(error).length > 0 ? { error } : {};
+}
+
 export const pushStatus = lazy(() =>
   z
     .object({
@@ -45,6 +78,7 @@ export const pushStatus = lazy(() =>
         .object({
           at: timeValue('When it happened, to within a minute'),
           code: z.string().describe('Such as `http_503`, `timeout` or `function_error`.'),
+          error: handlerError().optional(),
         })
         .nullable(),
       refused_messages: z
@@ -93,16 +127,16 @@ export const pushTarget = lazy(() =>
     .meta({ id: 'PushTarget', description: 'A push target and its state.' }),
 );
 
-function serializeStatus({
-  state,
-  retryAtMs,
-  lastError,
-  refused = [],
-}: PushState): Json<typeof pushStatus> {
+function serializeStatus(
+  { state, retryAtMs, lastError, refused = [] }: PushState,
+  reader?: Principal,
+): Json<typeof pushStatus> {
   return {
     state,
     retry_at: retryAtMs ?? null,
-    last_error: lastError ? { at: lastError.atMs, code: lastError.code } : null,
+    last_error: lastError
+      ? { at: lastError.atMs, code: lastError.code, ...serializeError(lastError.error, reader) }
+      : null,
     ...(refused.length > 0 && {
       refused_messages: refused.map(({ retryAtMs: atMs = null, ...message }) => ({
         ...message,
@@ -116,16 +150,15 @@ export function serializePush({ push }: { readonly push?: PushState | undefined 
   return push && { push: serializeStatus(push) };
 }
 
-export function serializeTarget({
-  target,
-  status,
-  hasNewSecret,
-}: TargetDescription): Json<typeof pushTarget> {
+export function serializeTarget(
+  { target, status, hasNewSecret }: TargetDescription,
+  reader: Principal,
+): Json<typeof pushTarget> {
   return {
     ...targetFields(target),
     has_authorization: target.authorization !== undefined,
     has_headers: target.headers !== undefined,
     ...(hasNewSecret && { secrets: [...target.secrets] }),
-    status: serializeStatus(status),
+    status: serializeStatus(status, reader),
   };
 }

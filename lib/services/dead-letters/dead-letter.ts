@@ -5,6 +5,7 @@ import {
   type Death,
   deathHeaders,
   deathsIn,
+  errorFieldsOf,
 } from '../../core/dead-letters/deaths.ts';
 import type { LossReason, PlannedDeath } from '../../core/dead-letters/outbox.ts';
 import { isDefaultExchange, REDIRECT_HEADERS, redirectOf } from '../../core/dead-letters/target.ts';
@@ -60,7 +61,7 @@ export function deadLetterOf(
     queue: stream,
     ...(group !== QUEUE_GROUP && { group }),
     reason: plan.reason,
-    ...(plan.error && { error: plan.error }),
+    ...(plan.error && errorFieldsOf(plan.error)),
     exchange: decoder.decode(exchange),
     'routing-keys': routingKeys(ownKey(source, record), keysIn('CC')),
     time: plan.atMs,

@@ -6,6 +6,7 @@ import { countGroup, type GroupCounts } from '../../core/groups/group-counts.ts'
 import { isExpired, presentMembers } from '../../core/groups/group-state.ts';
 import type { GroupView } from '../../core/groups/group-view.ts';
 import { allViews } from '../../core/groups/group-view.ts';
+import { isAtDeferralLimit } from '../../core/groups/plan-receive.ts';
 import { type Offset, offset, type StreamName } from '../../core/log/ids.ts';
 import type { GroupEntry } from '../../ports/groups.ts';
 import type { ListQuery } from '../../ports/log-store.ts';
@@ -42,6 +43,7 @@ export interface GroupDescription extends GroupCounts {
   readonly oldestTimeMs?: number;
   readonly members: readonly GroupMember[];
   readonly push?: PushState;
+  readonly isAtKeyLimit?: true;
 }
 
 export async function describeGroup(
@@ -61,6 +63,7 @@ export async function describeGroup(
   return {
     ...counts,
     ...(push && { push }),
+    ...(isAtDeferralLimit(view) && { isAtKeyLimit: true }),
     entry: loaded.entry,
     lagMs: committedMs === undefined ? 0 : Math.max(view.nowMs - committedMs, 0),
     ...(oldestTimeMs !== undefined && { oldestTimeMs }),

@@ -79,7 +79,11 @@ export class TargetState {
     const nowMs = this.#dependencies.components.clock.nowMs();
     const moment = { startMs: nowMs, nowMs, jitter: this.draw() };
     this.#change(
-      statusAfter(withError(this.status, 'corrupt_data', nowMs), { kind: 'down' }, moment),
+      statusAfter(
+        withError(this.status, { atMs: nowMs, code: 'corrupt_data' }),
+        { kind: 'down' },
+        moment,
+      ),
       nowMs,
     );
   }
@@ -101,7 +105,12 @@ export class TargetState {
         expected: '{"batchItemFailures":[{"itemIdentifier":ID}]}',
       });
     else if (lastError !== before.lastError)
-      telemetry.warn('push_call_failed', { ...this.#names, code: lastError?.code });
+      telemetry.warn('push_call_failed', {
+        ...this.#names,
+        code: lastError?.code,
+        error_type: lastError?.error?.type,
+        target_request_id: lastError?.error?.requestId,
+      });
   }
 
   #reportNamed(

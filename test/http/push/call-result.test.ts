@@ -1,19 +1,22 @@
 /** How each response of a URL or function settles a call. */
 
+import { hash } from 'node:crypto';
 import { once } from 'node:events';
-import { gzipSync } from 'node:zlib';
+import { gzipSync, zstdCompressSync } from 'node:zlib';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { createManualClock } from '../../support/manual-clock.ts';
-import { callerOf, callOf, endpoint, NEVER, sendJson } from '../../support/push/calls.ts';
+import { callerOf, callOf, endpoint, NEVER, SECRET, sendJson } from '../../support/push/calls.ts';
 
 const TWO = [{ body: '1' }, { body: '2' }];
 const JSON_TYPE = { 'content-type': 'application/json' };
 const done = (...failures) => ({ kind: 'done', failures });
-const failed = (code) => ({ kind: 'failed', code });
+const failed = (code, error) => ({ kind: 'failed', code, error });
 const unavailable = (code, more) => ({ kind: 'unavailable', code, ...more });
 const listing = (...batchItemFailures) => JSON.stringify({ batchItemFailures });
 const second = (fields) => listing({ itemIdentifier: 'g-0-41', ...fields });
 const warned = (...failures) => ({ ...done(...failures), isNonstandard: true });
+const GZIP = { 'content-encoding': 'gzip' };
+const NOISE = hash('shake128', '', { outputLength: 300_000 });
 const LONG = 'x'.repeat(900_000);
 
 describe('a URL', () => {
@@ -52,6 +55,13 @@ describe('a URL', () => {
       [200, {}, `{"echo":"${LONG}",${second().slice(1)}`, failed('response_too_large')],
       [200, {}, second({ reason: LONG }), failed('response_too_large')],
       [200, { 'content-encoding': 'gzip' }, gzipSync(second()), done({ offset: 41 })],
+      [200, GZIP, 'OK, and not compressed at all', done()],
+      [200, GZIP, second(), done({ offset: 41 })],
+      [200, GZIP, gzipSync(NOISE), done()],
+      [200, GZIP, gzipSync(`{"echo":"${NOISE}",${second().slice(1)}`), done({ offset: 41 })],
+      [200, GZIP, gzipSync(LONG.repeat(8)), done()],
+      [200, GZIP, gzipSync(second({ reason: LONG.repeat(8) })), failed('invalid_response')],
+      [200, { 'content-encoding': 'zstd' }, zstdCompressSync(second()), done({ offset: 41 })],
       [200, {}, Buffer.from(second(), 'utf16le'), failed('invalid_response')],
       [200, {}, second().replaceAll('"', "'"), failed('invalid_response')],
       [200, {}, '{"BatchItemFailures":[{"ItemIdentifier":"g-0-41"}]}', warned({ offset: 41 })],
@@ -81,8 +91,54 @@ describe('a URL', () => {
       response.writeHead(status, headers).end(body),
     );
 
-    expect(await callerOf().call(callOf({ url }, TWO), NEVER)).toEqual(result);
+    const { error: _, ...found } = await callerOf().call(callOf({ url }, TWO), NEVER);
+    expect(found).toEqual(result);
     expect(received).toHaveLength(1);
+  });
+
+  const KEY = 'k3y/Ab+9"z&Q<x=w7';
+  test.each([
+    ['as it is', () => `bad ${KEY}!`],
+    [
+      'as JSON',
+      () => `bad ${JSON.stringify(KEY).slice(1, -1).replace('/', '\\/').replace('+', '\\u002B')}!`,
+    ],
+    ['in a URL', () => `bad ${encodeURIComponent(KEY)}!`],
+    ['in HTML', () => 'bad k3y&#x2F;Ab&#43;9&quot;z&amp;Q&lt;x=w7!'],
+    ['in part', () => `bad ${KEY.slice(2, 12).toUpperCase()}!`],
+    ['in UTF-16', () => Buffer.from(`bad ${KEY}!`, 'utf16le')],
+    ['from a login', () => 'bad hunter2!'],
+    ['that is short', () => 'bad 4711!'],
+    ['that signs', () => `bad ${SECRET}!`],
+    ['of this call', (headers) => `bad ${headers['webhook-signature']}!`],
+    ['where the text is cut', () => `${'.'.repeat(250)}${KEY}`, `${'.'.repeat(250)}[reda`],
+    ['among control characters', () => `\x1b[2J\r\n\uffff${KEY}`, '[2J \ufffd[redacted]'],
+  ])('PU19: a response loses a secret %s', async (_, page, expected = 'bad [redacted]!') => {
+    const { url } = await endpoint((response, { headers }) =>
+      response.writeHead(500).end(page(headers)),
+    );
+    const target = {
+      url,
+      authorization: `Basic ${btoa('shop:hunter2')}`,
+      headers: { 'x-key': KEY, 'x-pin': '4711' },
+    };
+
+    expect(await callerOf().call(callOf(target, TWO), NEVER)).toEqual(
+      failed('http_500', { response: expected }),
+    );
+  });
+
+  test.each([
+    ['hangs', () => undefined],
+    ['is reset', (response) => response.destroy()],
+  ])('PU19: an error page that %s keeps its status', async (_, then) => {
+    const { url } = await endpoint((response) =>
+      response.writeHead(503).write('busy', () => then(response)),
+    );
+
+    expect(await callerOf().call(callOf({ url }, TWO), NEVER)).toEqual(
+      unavailable('http_503', { error: { response: 'busy' } }),
+    );
   });
 
   test('PU8: a queue takes a delay too', async () => {
@@ -174,7 +230,7 @@ describe('a function', () => {
 
   test.each([
     [200, {}, done()],
-    [200, { 'x-amz-function-error': 'Unhandled' }, failed('function_error')],
+    [200, { 'x-amz-function-error': 'Unhandled' }, failed('function_error', { message: 'null' })],
     [
       404,
       { 'x-amzn-errortype': 'ResourceNotFoundException:more' },
@@ -190,6 +246,26 @@ describe('a function', () => {
 
     expect(result).toEqual(expected);
     expect(received).toHaveLength(1);
+  });
+
+  test.each([
+    [
+      { errorType: 'TypeError', errorMessage: 'no\ntotal', trace: ['at x'] },
+      { type: 'TypeError', message: 'no total' },
+    ],
+    [{ errorMessage: 'é'.repeat(200) }, { message: 'é'.repeat(127) }],
+    [{ errorType: {}, errorMessage: 7 }, {}],
+    [
+      { errorType: 'E', errorMessage: LONG },
+      { type: 'E', message: expect.stringMatching(/^.{254}x$/) },
+    ],
+  ])('PU19: error %# is kept with its request id', async (payload, error) => {
+    const headers = { 'x-amz-function-error': 'Unhandled', 'x-amzn-requestid': 'r-1' };
+    const { result } = await invoke((response) =>
+      response.writeHead(200, headers).end(JSON.stringify(payload)),
+    );
+
+    expect(result).toEqual(failed('function_error', { ...error, requestId: 'r-1' }));
   });
 
   test('PU3: is not called once it has left the list', async () => {

@@ -1,0 +1,53 @@
+/**
+ * The reason of a failure, and the handler's error beside it (SPEC PU19). Both are stored as one text, so that the error
+ * goes wherever its reason goes: into histories, merged rows and dead-letter plans.
+ */
+
+export interface HandlerError {
+  readonly type?: string | undefined;
+  readonly message?: string | undefined;
+  /** Lambda's id of the invocation. */
+  readonly requestId?: string | undefined;
+  /** The start of a URL's response. Only callers with `tag:push` may see it. */
+  readonly response?: string | undefined;
+}
+
+export interface Explanation {
+  readonly reason: string;
+  readonly error?: HandlerError | undefined;
+}
+
+/** Older builds would show the whole text, response included, to any reader. */
+export const ERRORS_LAYOUT = 8;
+const REASON_BYTES_MAX = 255;
+/** A noncharacter, which Unicode reserves for internal use. */
+const SEPARATOR = '\uffff';
+
+/** Workers pass on their error text, and rejecting it would leave the messages in flight (SPEC IN14). */
+export function truncatedReason(reason: string, bytesMax = REASON_BYTES_MAX): string {
+  const { read } = new TextEncoder().encodeInto(reason, new Uint8Array(bytesMax));
+  return reason.slice(0, read).toWellFormed().replaceAll(SEPARATOR, '\ufffd');
+}
+
+/** Each text must have passed {@link truncatedReason}. */
+export function storedReason({ reason, error = {} }: Explanation): string {
+  const fields = [error.type, error.message, error.requestId, error.response];
+  return fields.some(Boolean) ? [reason, ...fields].join(SEPARATOR) : reason;
+}
+
+export function explanationOf(stored: string): Explanation {
+  const [reason = '', ...fields] = stored.split(SEPARATOR);
+  const [type, message, requestId, response] = fields;
+  return fields.length === 4
+    ? { reason, error: { type, message, requestId, response } }
+    : { reason: stored };
+}
+
+export function withoutResponse<Failed extends Pick<Explanation, 'error'>>(failed: Failed): Failed {
+  return failed.error ? { ...failed, error: { ...failed.error, response: undefined } } : failed;
+}
+
+/** What failures are counted and selected by. A failure without a typed error has its reason instead. */
+export function errorTypeOf({ reason, error }: Explanation): string {
+  return error?.type || reason;
+}

@@ -1,0 +1,62 @@
+/** Counts dead messages by the type of their error (SPEC PU19). */
+import { partsOfRow, type RowPart } from '../../core/groups/delivery-row.ts';
+import { isOverLimit } from '../../core/groups/fail-delivery.ts';
+import { errorTypeOf, explanationOf } from '../../core/groups/failure-reason.ts';
+import { idleRows, retainedRuns } from '../../core/groups/group-view.ts';
+import { countOf } from '../../core/groups/offset-runs.ts';
+import type { Components } from '../components.ts';
+import { type GroupReference, loadView } from './load-group.ts';
+import { rowPages } from './open-rows.ts';
+
+/** Some messages with one stored reason. */
+interface Failed {
+  readonly reason: string;
+  readonly count: number;
+}
+
+export interface ErrorCounts {
+  /** The most frequent first, each with the reason of its last message. */
+  readonly items: readonly (Failed & { readonly type: string })[];
+  readonly hasMore: boolean;
+}
+
+const TYPES_MAX = 100;
+/** Bounds the reads of one request. */
+const PARTS_MAX = 20_000;
+
+/** The groups are partitions of one. */
+export async function countErrors(
+  components: Components,
+  groups: readonly GroupReference[],
+): Promise<ErrorCounts> {
+  const failed: Failed[] = [];
+  for (const reference of groups) {
+    const { loaded, view } = await loadView(components, reference);
+    const counted = ({ reason, runs }: RowPart) => ({
+      reason,
+      count: countOf(retainedRuns(view, runs)),
+    });
+    // A lowered limit applies immediately, before the rows are rewritten.
+    const ended = idleRows(view).filter(({ row }) => isOverLimit(row, view.settings));
+    failed.push(...ended.flatMap(({ row, runs }) => partsOfRow({ ...row, runs })).map(counted));
+    for await (const page of rowPages(components.groups, loaded.entry, {
+      kind: 'dead',
+      from: 0,
+      limit: 1_000,
+    })) {
+      if (failed.length >= PARTS_MAX) return { ...countByType(failed), hasMore: true };
+      failed.push(...page.flatMap(partsOfRow).map(counted));
+    }
+  }
+  return countByType(failed);
+}
+
+function countByType(failed: readonly Failed[]): ErrorCounts {
+  const types = new Map<string, ErrorCounts['items'][number]>();
+  for (const { reason, count } of failed) {
+    const type = errorTypeOf(explanationOf(reason));
+    if (count > 0) types.set(type, { type, reason, count: count + (types.get(type)?.count ?? 0) });
+  }
+  const items = [...types.values()].sort((a, b) => b.count - a.count).slice(0, TYPES_MAX);
+  return { items, hasMore: types.size > TYPES_MAX };
+}
