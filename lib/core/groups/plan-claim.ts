@@ -5,7 +5,7 @@
 
 import { assert } from '../assert.ts';
 import { type Offset, offset } from '../log/ids.ts';
-import { chooseAmong } from '../push/push-claims.ts';
+import { chooseAmong, looksAhead } from '../push/push-claims.ts';
 import { nextFromRows } from '../queues/queue-order.ts';
 import { withoutOffers } from '../queues/queue-state.ts';
 import { type DeliveryRow, FRESH, runsOfRows } from './delivery-row.ts';
@@ -140,10 +140,7 @@ export function planFreshClaim(
   const index = laneFor(view, receiver);
   const sourceLane = hasReservation(view, index) ? index : 0;
   const source = laneView(view, sourceLane);
-  const ordered =
-    keyOf === undefined
-      ? { deliverable: matched, blocked: NO_OFFSETS }
-      : inKeyOrder({ ...openAndInFlight(view, 1), candidates: matched, max, keyOf });
+  const ordered = splitByKey(context, matched, max);
   const claimed = takeLowest(ordered.deliverable, max, CLAIM_RUNS_MAX);
   const isCut = countOf(claimed) + countOf(ordered.blocked) < countOf(matched);
   const end = isCut ? endOfRuns(claimed) : passedTo;
@@ -159,6 +156,16 @@ export function planFreshClaim(
     claim,
     change: inLane(sourceLane, { ...scan, members: [member], claims: [{ after: claim }] }),
   };
+}
+
+function splitByKey(
+  { view, receiver, keyOf }: ClaimContext,
+  candidates: OffsetRuns,
+  max: number,
+): ReturnType<typeof inKeyOrder> {
+  if (keyOf === undefined) return { deliverable: candidates, blocked: NO_OFFSETS };
+  if (looksAhead(view, receiver)) return { deliverable: NO_OFFSETS, blocked: candidates };
+  return inKeyOrder({ ...openAndInFlight(view, 1), candidates, max, keyOf });
 }
 
 /** A key gets rows of its own if it has this share of a scan's blocked messages. */

@@ -3,7 +3,14 @@
  * scan for plan-claim.ts (SPEC S2, S5, S15, S16, PROTOCOL R15).
  */
 import { offset } from '../log/ids.ts';
-import { callsAllowed, claimSizeOf, type PushLimits, planChoice } from '../push/push-claims.ts';
+import {
+  callsAllowed,
+  claimSizeOf,
+  LOOK_AHEAD_MAX,
+  looksAhead,
+  type PushLimits,
+  planChoice,
+} from '../push/push-claims.ts';
 import { nextFromRows, planQueueRows } from '../queues/queue-order.ts';
 import { countOfRows, isIsolated, runsOfRows } from './delivery-row.ts';
 import type { GroupChange, Structure } from './group-change.ts';
@@ -177,6 +184,7 @@ function chosenSource(
     return { kind: 'maintenance', change };
   }
   if (view.settings.ordering === 'none') return planChoice(view, claim);
+  if (looksAhead(view, claim) && countOfRows(view.rows) >= LOOK_AHEAD_MAX) return undefined;
   return choice === 'refused' || isAtDeferralLimit(view) ? undefined : freshSource(view);
 }
 

@@ -104,8 +104,10 @@ const DOWN_WAIT_MS = 1_000;
 const HOUR_MS = 3_600_000;
 /** Every other probe has the newest message, so that one is tried within a minute. */
 const [FIRST_HOUR_WAIT_MS_MAX, WAIT_MS_MAX] = [20_000, 300_000];
-/** The factors balance when about one call in eleven is refused. */
-const GAP = { minMs: 4, maxMs: 1_000, refusal: 1.3, success: 0.975 };
+/** The factors balance when one call in eleven is refused. A success also adds to the rate, so a larger share cannot stop it. */
+const GAP = { minMs: 4, maxMs: 1_000, refusal: 1.3, success: 0.975, callsPerMs: 0.000_3 };
+/** While probes find new messages to try, they stay close together at first, because good ones may be among the bad. */
+const SEARCH = { lastsMs: 600_000, waitMs: 5_000 };
 const LIMITED_MS = 10_000;
 const DETOUR_CALLS_MAX = 1_024;
 /** Limits the writes for a code that repeats, with the same text and with another. */
@@ -166,7 +168,7 @@ function afterSuccess(status: PushStatus, moment: Moment): PushStatus {
   return {
     ...status,
     ...(!isHeld && { outage: undefined, streak: undefined, heldUntilMs: undefined }),
-    gapMs: narrowed(gapMs, GAP.success),
+    gapMs: narrowed(gapMs, GAP.success / (1 + (gapMs ?? 0) * GAP.callsPerMs)),
     successMs: Math.max(successMs, moment.startMs),
     detour: moment.choice && detourAfter(status),
   };
@@ -218,7 +220,13 @@ function afterRefusal(
   const { outage, streak, gapMs } = status;
   const [refusals, messages] = [streak.refusals + 1, streak.messages + evidence.messages];
   // The refusal of a few messages says little about a new one.
-  const waits = { firstMs: REFUSED_WAIT_MS, untriedMs: REFUSED_WAIT_MS * 2 ** messages };
+  const untriedMs = REFUSED_WAIT_MS * 2 ** messages;
+  const isSearching = 2 * messages > refusals && moment.nowMs - streak.sinceMs < SEARCH.lastsMs;
+  const waits = {
+    firstMs: REFUSED_WAIT_MS,
+    untriedMs,
+    ...(isSearching && { capMs: SEARCH.waitMs }),
+  };
   const slows = evidence.isOverload && evidence.messages > 0 && outage === undefined;
   return {
     ...status,
@@ -230,16 +238,22 @@ function afterRefusal(
   };
 }
 
+interface Waits {
+  readonly firstMs: number;
+  readonly untriedMs?: number;
+  readonly capMs?: number;
+}
+
 function nextRound(
   status: PushStatus,
   { startMs, nowMs, jitter }: Moment,
-  { firstMs, untriedMs = WAIT_MS_MAX }: { readonly firstMs: number; readonly untriedMs?: number },
+  { firstMs, untriedMs = WAIT_MS_MAX, capMs = WAIT_MS_MAX }: Waits,
 ): Outage {
   // A call that began earlier belongs to the round that caused the wait.
   if (status.outage && startMs < nextCallMs(status)) return status.outage;
   const { sinceMs = nowMs, rounds = 0 } = status.outage ?? {};
   const maxMs = nowMs - sinceMs < HOUR_MS ? FIRST_HOUR_WAIT_MS_MAX : WAIT_MS_MAX;
-  const waitMs = Math.round(Math.min(firstMs * 2 ** rounds, maxMs) * (1 - jitter / 4));
+  const waitMs = Math.round(Math.min(firstMs * 2 ** rounds, maxMs, capMs) * (1 - jitter / 4));
   const early = untriedMs < waitMs && { untriedAtMs: nowMs + untriedMs };
   return { sinceMs, rounds: rounds + 1, retryAtMs: nowMs + waitMs, ...early };
 }

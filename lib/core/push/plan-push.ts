@@ -144,11 +144,12 @@ function planRefusal(before: PushStatus, call: EndedCall, code: string): CallPla
   const alone = sent.length === 1 ? sent[0] : undefined;
   const after = { ...statusAfter(before, evidenceOf(before, call, code), call), refusedMs: nowMs };
   // The `Retry-After` of a known suspect would otherwise hold the target again and again.
-  const isOwnWait = alone && isSuspect(past) && !before.outage;
+  const isOwnWait = isSuspect(past) && !before.outage;
   const status = isOwnWait ? after : withRetryAfter(after, call);
   const waitMs = Math.max(REFUSED_WAIT_MS, isOwnWait ? askedMsOf(call) : 0);
   const refusal = { successMs, size: sent.length, waitMs };
-  const isCounted = wasOvertaken(past, successMs) || countsWithoutSuccess(before, nowMs);
+  const isCounted =
+    (wasOvertaken(past, successMs) && !before.outage) || countsWithoutSuccess(before, nowMs);
   if (alone && isCounted && GATEWAY_CODES.includes(code)) {
     const streak = status.streak && { ...status.streak, countedMs: nowMs };
     const rejection = rejectionOf(call, alone, {
@@ -170,11 +171,12 @@ function planRefusal(before: PushStatus, call: EndedCall, code: string): CallPla
 }
 
 function evidenceOf(
-  { outage, successMs = 0 }: PushStatus,
+  { outage, streak, successMs = 0 }: PushStatus,
   { past = FRESH, sent }: EndedCall,
   code: string,
 ): Evidence {
-  const isOverload = !GATEWAY_CODES.includes(code);
+  // A 503 between successes often comes from one sick instance, which a lower rate does not cure.
+  const isOverload = code === 'http_429' || (code === 'http_503' && streak !== undefined);
   if (!outage && (isSuspect(past) || wasOvertaken(past, successMs)))
     return { kind: 'failure', overloads: isOverload ? refusalsOf(past) : 0 };
   const isNew = refusalsOf(past) === 0 || wasOvertaken(past, successMs);

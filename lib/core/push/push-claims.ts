@@ -36,7 +36,7 @@ import { OPEN_ROWS_MAX } from '../groups/plan-parking.ts';
 import { offset } from '../log/ids.ts';
 import { nextFromRows, ranked } from '../queues/queue-order.ts';
 import type { Choice } from './pace.ts';
-import { isSuspect, refusalsOf, refusedMsOf, wasRefusedAlone } from './refusals.ts';
+import { isSuspect, refusalsOf, refusedMsOf, refusedSizeOf, wasRefusedAlone } from './refusals.ts';
 
 export interface PushLimits {
   /** Marks the runner's claims, in place of the hash of a request id. */
@@ -50,14 +50,16 @@ export interface PushLimits {
   readonly choice?: Choice | undefined;
   /** A random number in [0, 1), for the choice. */
   readonly position: number;
+  /** Grows while the scans of one receive find nothing that matches the group's filter. */
+  readonly scanMax?: number;
 }
 
 /** Bounds the finished calls that a crash repeats. */
 const SHARED_MESSAGES_MAX = 128;
 /** Each skip adds a run to the group's state. */
 const SKIPPED_RUNS_MAX = 1_024;
-/** A filter may match few messages, and each scan that finds none is a write. */
-const FILTERED_SCAN = 256;
+/** How many messages a key-ordered group sets aside to reach newer keys. Each makes its receives slower. */
+export const LOOK_AHEAD_MAX = 1_000;
 
 /** Whether no message is unscanned, in flight or waiting for a retry. Reads no rows, so it is as atomic as the state. */
 export function isFinished({ state, next }: Pick<GroupView, 'state' | 'next'>): boolean {
@@ -178,9 +180,8 @@ function retrySizeOf(
 ): number {
   const attempt = attemptOf(row, 0);
   if (attempt >= Math.min(maxAttempts, 3)) return 1;
-  const half = Math.ceil(countOf(runs) / 2);
-  if (attempt === 2) return Math.min(Math.floor(Math.sqrt(size)), half);
-  return isSuspect(row) ? half : size;
+  if (attempt === 2) return Math.min(Math.floor(Math.sqrt(size)), Math.ceil(countOf(runs) / 2));
+  return isSuspect(row) ? Math.min(Math.ceil(refusedSizeOf(row) / 2), size) : size;
 }
 
 /** The messages of a choice in a group without order, or a change that makes them claimable. */
@@ -188,7 +189,7 @@ export function planChoice(
   view: GroupView,
   { push, max }: { readonly push: PushLimits; readonly max: number },
 ): Source | { readonly kind: 'maintenance'; readonly change: GroupChange } | undefined {
-  const { settings, parked = [], nowMs, state } = view;
+  const { parked = [], nowMs, state } = view;
   const cold = (parked === 'stale' ? [] : parked).map((row) => ({
     row,
     runs: retainedRuns(view, row.runs),
@@ -197,7 +198,10 @@ export function planChoice(
   const unscanned = unscannedRuns(view);
   const fresh =
     (state.reserved?.length ?? 0) < SKIPPED_RUNS_MAX ? unscanned : takeLowest(unscanned, 1);
-  const chosen = choose(view, [...due, { runs: fresh }], push);
+  const parts = [...due, { runs: fresh }];
+  // A refused message would be sent alone.
+  const untried = max > 1 ? choose(view, parts, { ...push, choice: 'untried' }) : undefined;
+  const chosen = untried ?? choose(view, parts, push);
   if (chosen === undefined) return undefined;
   const { row, runs } = chosen;
   if (row?.isParked) {
@@ -211,9 +215,21 @@ export function planChoice(
       candidates: fromOffset(runs, end - (isTried(row) ? 1 : max)),
       isChosen: true,
     };
-  const isFiltered = settings.filter.text !== undefined || settings.routingKeyGlobs.length > 0;
-  const from = Math.max(runs.at(-1)?.first ?? 0, end - (isFiltered ? FILTERED_SCAN : max));
+  const from = Math.max(runs.at(-1)?.first ?? 0, end - Math.max(max, push.scanMax ?? 0));
   return { kind: 'fresh', from: offset(from), end };
+}
+
+/** With key order, the newest message can be chosen only among scanned ones, so a scan defers all that it finds. */
+export function looksAhead(
+  { settings }: GroupView,
+  { push, max }: { readonly push?: PushLimits; readonly max: number },
+): boolean {
+  return (
+    settings.ordering === 'key' &&
+    settings.mode === 'shared' &&
+    push?.choice === 'newest' &&
+    max === 1
+  );
 }
 
 /** The message of a choice among those that their keys allow. */

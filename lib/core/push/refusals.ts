@@ -45,6 +45,11 @@ export function refusedMsOf(past: Past): number {
   return (refusalsOf(past) > 0 && past.history.at(-1)?.atMs) || 0;
 }
 
+/** The number of messages in the call that was last refused. */
+export function refusedSizeOf({ history }: Past): number {
+  return history.map(parse).at(-1)?.size ?? 1;
+}
+
 export function wasRefusedAlone(past: Past): boolean {
   return isRefusalCode(past.history.at(-1)?.reason ?? '');
 }

@@ -170,7 +170,7 @@ export class ImportPlan {
       ...this.#exchangeSettings.keys().map((name) => ({ name, kind: 'exchanges' as const })),
     ]);
     const names = unordered.map(({ name, priority }) => `${quote(name)} (${priority})`).join(', ');
-    const reason = `an earlier import may have moved the priority of ${names} into the range from -128 to 127; import all policies in one file, or first set the priorities that the broker has`;
+    const reason = `an earlier import may have moved the priority of ${names} into the range from -128 to 127; add these policies to the file, or first set the priorities that the broker has`;
     if (dependent === undefined) return this.#list('policies', reason);
     throw invalid(
       'policies',

@@ -292,3 +292,19 @@ describe.each(STORES)('%s', (store) => {
     },
   );
 });
+
+test('PU16: a second restart counts no attempt while the target is in doubt', async () => {
+  const push = pushing({});
+  await push.declare(GROUP, { max_attempts: 1 });
+  await push.request(`PUT ${GROUP}/push`, { ...HOOK, batch_size: 1 });
+  // The first message is refused, the second succeeds, and the next three begin the doubt.
+  push.handler = ({ texts }) => (texts[0] === 'up' ? DONE : { kind: 'failed', code: 'http_502' });
+  for (const texts of [['a'], ['up'], [...'bcd']]) {
+    await push.publish(GROUP, ...texts);
+    await push.pass(20, 10);
+  }
+  await push.api.clock.run(30_000);
+
+  expect(push.texts().filter((text) => text === 'a').length).toBeGreaterThan(1);
+  expect(await push.request(`GET ${GROUP}`)).toMatchObject({ dead: 0 });
+});

@@ -77,7 +77,7 @@ export function pushing(options: ApiOptions) {
   };
   const shutDown = async () => {
     stop.abort();
-    await pass(10_000, 2_500);
+    await api.clock.run(10_000);
     await hosted;
   };
   onTestFinished(async () => {

@@ -2,7 +2,10 @@
  * Receivers that fail in the usual ways, and what push must achieve with each. They run in virtual time, on a folder's
  * store and on the fleet model. `limits` has the lowest and highest acceptable value of each figure.
  */
+
+import { hash } from 'node:crypto';
 import { ANYONE } from '../../../lib/core/access/permission.ts';
+import { parseGroup } from '../../../lib/core/groups/parse-group.ts';
 import { declareGroup } from '../../../lib/services/groups/declare-group.ts';
 import { loadGroup, queueReference } from '../../../lib/services/groups/load-group.ts';
 import { publishMessages } from '../../../lib/services/publish/publish-messages.ts';
@@ -10,7 +13,7 @@ import { setTarget } from '../../../lib/services/push/manage-target.ts';
 import { declareQueue } from '../../../lib/services/queues/manage-queue.ts';
 import { publishToQueue } from '../../../lib/services/queues/publish-to-queue.ts';
 import { declareStream } from '../../../lib/services/streams/declare-stream.ts';
-import { batchOf } from '../batches.ts';
+import { encodeRecords, recordBytes } from '../../../lib/wire/record.ts';
 
 const [SECOND, MINUTE] = [1_000, 60_000];
 const CALL_MS = 20;
@@ -24,19 +27,36 @@ export function resultOf(status: number) {
   };
 }
 
+function batchWithKeys(count: number) {
+  const [body, contentType] = [Buffer.from('m'), 'text/plain'];
+  const records = Array.from({ length: count }, (_, at) => ({
+    body,
+    contentType,
+    routingKey: body,
+    key: Buffer.from(`${at}`),
+  }));
+  const bytes = records.reduce((sum, record) => sum + recordBytes(record), 0);
+  return { count, records: encodeRecords(records), bytes, jsonChecked: false };
+}
+
 /**
  * A group or queue with four attempts. `host` has its `kind`, `components`, `pass(ms)` and `onCall(handler)`, and `respond` maps the
- * offsets of a call to its status.
+ * offsets of a call to its status, or to that and a `Retry-After`.
  */
 async function start(host, batchSize: number, respond) {
-  const { components, kind } = host;
+  const { components, settings } = host;
+  const kind = settings ? 'group' : host.kind;
   const { clock } = components;
   const owner = kind === 'queue' ? queueReference('s') : { stream: 's', group: 'g' };
   if (kind === 'queue')
     await declareQueue(components, 's', { principal, settings: { delivery_limit: 3 } });
   else {
     await declareStream(components, 's', {});
-    await declareGroup(components, owner, { principal, start: { position: { kind: 'first' } } });
+    await declareGroup(components, owner, {
+      principal,
+      settings: parseGroup(settings ?? {}).settings,
+      start: { position: { kind: 'first' } },
+    });
   }
   const [calls, processed, beganMs] = [[], new Set(), clock.nowMs()];
   const nowMs = () => clock.nowMs() - beganMs;
@@ -44,11 +64,11 @@ async function start(host, batchSize: number, respond) {
     const offsets = chunks.flatMap(({ base, count }) =>
       Array.from({ length: count }, (_, at) => base + at),
     );
-    const status = respond(offsets, nowMs(), calls.length);
+    const [status, retryAfterMs] = [respond(offsets, nowMs(), calls.length)].flat();
     calls.push({ size: offsets.length, status, atMs: nowMs() });
     if (status === 200) for (const offset of offsets) processed.add(offset);
     await clock.wait(CALL_MS, signal);
-    return resultOf(status);
+    return { ...resultOf(status), retryAfterMs };
   });
   await setTarget(components, owner, {
     principal,
@@ -59,7 +79,7 @@ async function start(host, batchSize: number, respond) {
     processed,
     async publish(count: number) {
       for (let left = count; left > 0; left -= 10_000) {
-        const batch = batchOf(...Array(Math.min(left, 10_000)).fill('m'));
+        const batch = batchWithKeys(Math.min(left, 10_000));
         await (kind === 'queue'
           ? publishToQueue(components, { queue: 's', principal, batch })
           : publishMessages(components, { stream: 's', batch }));
@@ -78,12 +98,14 @@ async function start(host, batchSize: number, respond) {
   };
 }
 
-function refusedAhead({ bad, size, afterMs = 0, seconds }) {
+function refusedAhead({ bad, size, afterMs = 0, seconds, settings }) {
   return {
-    name: `${bad} refused, and 50 follow after ${afterMs / SECOND} s, in batches of ${size}`,
+    name: `${bad} refused, and 50 follow after ${afterMs / SECOND} s, in batches of ${size}${settings ? `, with ${Object.keys(settings)}` : ''}`,
     limits: { seconds: [0, seconds], dead: [0, 0] },
     async run(host) {
-      const target = await start(host, size, ([first]) => (first < bad ? 503 : 200));
+      const target = await start({ ...host, settings }, size, ([first]) =>
+        first < bad ? 503 : 200,
+      );
       await target.publish(afterMs ? bad : bad + 50);
       await host.pass(afterMs);
       await target.publish(afterMs && 50);
@@ -103,16 +125,21 @@ const LIMITERS = {
   'even spacing': (taken, atMs) => taken.every((ms) => ms <= atMs - 100),
 };
 
-function rateLimited([name, allows]) {
+function rateLimited([name, allows], { status = 429, size = 10 } = {}) {
   return {
-    name: `a limit of 10 calls a second, by ${name}`,
-    limits: { 'calls/s': [7, 15], 'accepted/s': [7, 10.5], 'messages/call': [5, 10], dead: [0, 0] },
+    name: `a limit of 10 calls a second, by ${name}, with ${status} and batches of ${size}`,
+    limits: {
+      'calls/s': [7, status === 429 ? 15 : 30],
+      'accepted/s': [status === 429 ? 7 : 5, 10.5],
+      'messages/call': [size / 2, size],
+      dead: [0, 0],
+    },
     async run(host) {
       const taken = [];
-      const target = await start(host, 10, (_, atMs) =>
-        allows(taken, atMs) && taken.push(atMs) ? 200 : 429,
+      const target = await start(host, size, (_, atMs) =>
+        allows(taken, atMs) && taken.push(atMs) ? 200 : status,
       );
-      await target.publish(5_000);
+      await target.publish(500 * size);
       await host.pass(40 * SECOND);
       return {
         'calls/s': target.calls.length / 40,
@@ -143,6 +170,19 @@ export const SITUATIONS = [
   refusedAhead({ bad: 1, size: 1, afterMs: 2 * MINUTE, seconds: 10 }),
   ...[1, 10, 1_000].map((size) => refusedAhead({ bad: 200, size, seconds: 60 })),
   refusedAhead({ bad: 200, size: 1, afterMs: 2 * MINUTE, seconds: 60 }),
+  refusedAhead({ bad: 200, size: 1, seconds: 60, settings: { routing_key_globs: ['m'] } }),
+  ...[1, 10].map((size) =>
+    refusedAhead({ bad: 200, size, seconds: 60, settings: { ordering: 'key' } }),
+  ),
+  {
+    name: '50 good messages lie between 200 and 50 refused ones',
+    limits: { seconds: [0, 540] },
+    async run(host) {
+      const target = await start(host, 1, ([at]) => (at >= 200 && at < 250 ? 200 : 503));
+      await target.publish(300);
+      return { seconds: await target.secondsUntil(50) };
+    },
+  },
   refusedAhead({ bad: 2_000, size: 1, seconds: 60 }),
   ...[1, 10].map((size) => ({
     name: `every tenth of 1 000 messages is refused, in batches of ${size}`,
@@ -159,7 +199,37 @@ export const SITUATIONS = [
       };
     },
   })),
-  ...Object.entries(LIMITERS).map(rateLimited),
+  ...Object.entries(LIMITERS).flatMap((limiter) => [
+    rateLimited(limiter),
+    rateLimited(limiter, { size: 100 }),
+    rateLimited(limiter, { size: 1 }),
+    rateLimited(limiter, { status: 503 }),
+  ]),
+  ...[10, 20, 33].map((percent) => ({
+    name: `${percent}% of the calls for 1 000 messages get 503, whatever the rate`,
+    limits: { seconds: [0, 100], dead: [0, 0] },
+    async run(host) {
+      const target = await start(host, 1, (_, __, calls) =>
+        hash('md5', `${calls}`, 'buffer')[0] < 2.56 * percent ? 503 : 200,
+      );
+      await target.publish(1_000);
+      return { seconds: await target.secondsUntil(980), dead: await target.dead() };
+    },
+  })),
+  {
+    name: 'one message of a batch of 100 gets a Retry-After of 20 s, and a message a second follows',
+    limits: { holds: [1, 3] },
+    async run(host) {
+      const target = await start(host, 100, (offsets) =>
+        offsets.includes(42) ? [429, 20 * SECOND] : 200,
+      );
+      await target.publish(100);
+      for (let sent = 0; sent < 180; sent++)
+        await Promise.all([target.publish(1), host.pass(SECOND)]);
+      const times = target.calls.map(({ atMs }) => atMs);
+      return { holds: times.slice(1).filter((ms, at) => ms - times[at] > 10 * SECOND).length };
+    },
+  },
   {
     name: 'ten minutes of 502, with a message a second',
     limits: { dead: [0, 0], calls: [0, 199], 'longest gap s': [0, 30], seconds: [0, 60] },

@@ -274,7 +274,7 @@ export class ReceivePlanner implements Planner<Outcome> {
       rootSize: partition ? undefined : this.#components.groups.rootSize,
       partition: partition?.index ?? 0,
       ...(partition && { isAssigned: partition.isAssigned }),
-      ...(push && { push }),
+      ...(push && { push: { ...push, scanMax: this.#scanMax } }),
     };
   }
 
