@@ -1,5 +1,6 @@
 /** Declares a queue, publishes to it and consumes it (SPEC Q). */
 
+import type { ErrorCounts } from './group.ts';
 import type { Duration, GroupSettings } from './group-settings.ts';
 import { membersOf } from './message-object.ts';
 import { normalize, rejectNull } from './options.ts';
@@ -15,6 +16,7 @@ import {
   type StreamEntry,
   type StreamPublished,
 } from './stream.ts';
+import { wait } from './timer.ts';
 
 /** `null` restores a setting's default. */
 export interface QueueSettings {
@@ -50,8 +52,16 @@ export interface QueueSettings {
 
 export interface Redriven {
   readonly redriven: number;
-  /** Selected messages that stay, because their queue is gone or can never take them. */
+  /** Selected messages that stay in the queue. */
   readonly skipped: number;
+  /** Why they stay. Present if any do. */
+  readonly skips?: readonly Skip[];
+}
+
+interface Skip {
+  readonly reason: string;
+  readonly message: string;
+  readonly count: number;
 }
 
 export interface RedriveOptions {
@@ -60,6 +70,12 @@ export interface RedriveOptions {
   readonly offsets?: readonly number[];
   /** Selects the messages whose last death has this reason or error. */
   readonly reason?: string;
+  /** An `error_type` of {@link Queue.errors}. */
+  readonly errorType?: string;
+  /** Returns each dead letter of a group to that group alone. */
+  readonly groups?: boolean;
+  /** Feeds a full destination as it gets room. After this long without progress, skips the messages that do not fit. */
+  readonly waitMs?: number;
   /** Called with the totals about once a second. */
   readonly onProgress?: (total: Redriven) => void;
 }
@@ -140,7 +156,12 @@ export class Queue<Payload = unknown, Input = Payload> extends Receiver<Payload>
 
   /** Returns the next waiting messages without a lease. With `remove`, a lost response loses them. */
   get(
-    options: { readonly max?: number; readonly mode?: 'peek' | 'remove' } = {},
+    options: {
+      readonly max?: number;
+      readonly mode?: 'peek' | 'remove';
+      /** Pages by offset instead of in delivery order, and includes messages that await a retry. */
+      readonly fromOffset?: number;
+    } = {},
   ): Promise<readonly DeliveredMessage[]> {
     return this.#resource.at('get').call('POST', {
       body: options,
@@ -149,24 +170,59 @@ export class Queue<Payload = unknown, Input = Payload> extends Receiver<Payload>
     });
   }
 
+  /** Counts the waiting dead letters by error type. */
+  errors(): Promise<ErrorCounts> {
+    return this.#resource.at('errors').call('GET');
+  }
+
   /** Moves waiting dead letters back to the queues that they died in. After a failure, call it again. */
-  async redrive({ onProgress, ...selection }: RedriveOptions = {}): Promise<Redriven> {
-    const total = { redriven: 0, skipped: 0 };
+  async redrive({ onProgress, waitMs, ...selection }: RedriveOptions = {}): Promise<Redriven> {
+    const { retrying, signal } = this.#resource.tools;
+    let total: Redriven = { redriven: 0, skipped: 0 };
     let cursor: string | undefined;
+    let whenFull = waitMs === undefined ? undefined : 'stop';
+    let idleMs = 0;
     do {
       const step = await this.#resource
         .at('redrive')
-        .call<Redriven & { cursor?: string }>('POST', { body: { ...selection, cursor } });
-      total.redriven += step.redriven;
-      total.skipped += step.skipped;
+        .call<RedriveStep>('POST', { body: { ...selection, whenFull, cursor } });
+      total = sumOf(total, step);
       cursor = step.cursor;
       onProgress?.({ ...total });
+      const pauseMs = Math.min(idleMs + 25, 1_000, (waitMs ?? 0) - idleMs);
+      if (step.redriven > 0 || !step.destination_full) idleMs = 0;
+      else if (pauseMs > 0) {
+        await wait(retrying.timer, pauseMs, signal);
+        idleMs += pauseMs;
+      } else whenFull &&= 'skip';
     } while (cursor !== undefined);
     return total;
+  }
+
+  /** Discards the waiting messages with these offsets, and returns their number. */
+  async discard(selection: { readonly offsets: readonly number[] }): Promise<number> {
+    const resource = this.#resource.at('discard');
+    return (await resource.call<{ discarded: number }>('POST', { body: selection })).discarded;
   }
 
   /** Discards the waiting messages. */
   purge(): Promise<{ readonly purged: number }> {
     return this.#resource.at('purge').call('POST', { once: true });
   }
+}
+
+interface RedriveStep extends Redriven {
+  readonly cursor?: string;
+  readonly destination_full?: boolean;
+}
+
+function sumOf(total: Redriven, { redriven, skipped, skips = [] }: Redriven): Redriven {
+  const all = new Map(total.skips?.map((one) => [one.reason, one]));
+  for (const one of skips)
+    all.set(one.reason, { ...one, count: one.count + (all.get(one.reason)?.count ?? 0) });
+  return {
+    redriven: total.redriven + redriven,
+    skipped: total.skipped + skipped,
+    ...(all.size > 0 && { skips: [...all.values()] }),
+  };
 }

@@ -68,7 +68,10 @@ export function decodeQueueState(text: string): QueueState {
 }
 
 function storedCopies({ copies, fanOut }: CopyPlan) {
-  const list = copies.map(({ name, id, runs }) => [name, id, offsetSetText(runs)] as const);
+  const list = copies.map(
+    ({ name, id, runs, group }) =>
+      [name, id, offsetSetText(runs), ...[group ?? []].flat()] as const,
+  );
   if (fanOut === undefined) return list;
   const { runs, missed, sentThrough: through } = fanOut;
   return { list, runs: offsetSetText(runs), missed: offsetSetText(missed), through };
@@ -77,7 +80,12 @@ function storedCopies({ copies, fanOut }: CopyPlan) {
 function readCopies(stored: ReturnType<typeof storedCopies>): Pick<CopyPlan, 'copies' | 'fanOut'> {
   if (Array.isArray(stored))
     return {
-      copies: stored.map(([name, id, text]) => ({ name, id, runs: readOffsetSetText(text) })),
+      copies: stored.map(([name, id, text, group]) => ({
+        name,
+        id,
+        runs: readOffsetSetText(text),
+        ...(group && { group }),
+      })),
     };
   const [runs, missed] = [readOffsetSetText(stored.runs), readOffsetSetText(stored.missed)];
   const { list, through } = stored;
@@ -118,12 +126,34 @@ function storedOutbox({ sent, dropped, plan, stalled = [] }: Outbox) {
   ] as const;
 }
 
+/** A folder finds the groups that have returns by this key. */
+export const RETURNED_KEY = 'returned_end';
+
+function storedWithReturns({ returns, ...rest }: Outbox) {
+  const outbox = storedOutbox(rest);
+  if (returns === undefined) return outbox;
+  const receipts = returns.receipts.map(
+    ({ source, firstId, refused }) => [source, firstId, offsetSetText(refused)] as const,
+  );
+  return { outbox, [RETURNED_KEY]: returns.end, receipts };
+}
+
 export function encodeOutbox(outbox: Outbox): string {
-  return JSON.stringify(storedOutbox(outbox));
+  return JSON.stringify(storedWithReturns(outbox));
 }
 
 export function decodeOutbox(text: string): Outbox {
-  const [sent, dropped, plan, ...rest]: ReturnType<typeof storedOutbox> = JSON.parse(text);
+  const stored: ReturnType<typeof storedWithReturns> = JSON.parse(text);
+  if (!('outbox' in stored)) return readOutbox(stored);
+  const receipts = stored.receipts.map(([source, firstId, runs]) => ({
+    source,
+    firstId,
+    refused: readOffsetSetText(runs),
+  }));
+  return { ...readOutbox(stored.outbox), returns: { end: stored[RETURNED_KEY], receipts } };
+}
+
+function readOutbox([sent, dropped, plan, ...rest]: ReturnType<typeof storedOutbox>): Outbox {
   const stalled = rest.map(([one, firstId, full]) => ({ plan: readPlan(one), firstId, full }));
   return {
     sent,

@@ -225,6 +225,34 @@ test.for([
   expect(await json(`groups list ${target}`)).toMatchObject([{ lag: { messages: 2 }, dead: 0 }]);
 });
 
+test('queues redrive suggests --groups, and feeds a full queue as it gets room', async () => {
+  const client = connect({ url });
+  await ok('queues create unpaid');
+  await ok('publish bills --create a b c d e f g');
+  const group = client.group({ stream: 'bills', name: 'g' });
+  await group.declare({ deadLetterExchange: '', deadLetterRoutingKey: 'unpaid' });
+  const claim = await group.receive({ max: 7 });
+  await claim.nack(claim.messages, { terminal: true, reason: 'declined' });
+
+  expect(await ok('queues errors unpaid')).toMatch(/7 +declined/);
+  expect((await varve('queues redrive unpaid')).err).toMatch(/skipped 7: .*add --groups/);
+  expect(await json('queues redrive unpaid --groups --offsets 0')).toMatchObject({ redriven: 1 });
+  expect(await json('queues discard unpaid --offsets 5')).toEqual({ discarded: 1 });
+  expect(await json('queues get unpaid --from-offset 5')).toMatchObject({ text: 'g' });
+
+  await ok('queues create narrow --max-length 2 --overflow reject-publish');
+  expect(await varve('queues redrive unpaid --to narrow --wait 10ms')).toMatchObject({
+    code: 4,
+    out: expect.stringMatching(/redriven +2\nskipped +3/),
+    err: expect.stringContaining('the queue is full'),
+  });
+  const moving = varve('queues redrive unpaid --to narrow --error-type declined');
+  let texts = '';
+  while (texts.length < 5)
+    texts += (await client.queue('narrow').get({ mode: 'remove' }))[0]?.text() ?? '';
+  expect([texts, (await moving).code]).toEqual(['bcdeg', 0]);
+});
+
 test('read --consumer continues where it stopped', async () => {
   await ok('publish diary --create a b c');
   const next = () => ok('read diary --consumer me -n 2 --raw');

@@ -46,7 +46,11 @@ async function useQueues(varve) {
   ]).toEqual([true, true, true, true]);
   await queue.leave('ada');
   expect(await queue.get()).toMatchObject([{ offset: 1, redelivered: true }]);
-  expect(await queue.redrive()).toEqual({ redriven: 0, skipped: 2 });
+  expect(await queue.redrive()).toMatchObject({
+    redriven: 0,
+    skipped: 2,
+    skips: [{ reason: 'not_dead_letter', count: 2 }],
+  });
   expect(await queue.purge()).toEqual({ purged: 2 });
   await usePush(queue);
   await queue.delete();

@@ -65,7 +65,10 @@ describe.each(STORES)('%s', (store) => {
     expect(await (await server.resume('d')).text(1)).toBe('a');
     await reaches(api, 0);
     expect(await failed.deaths()).toMatchObject([[{ queue: 'mqtt.d', error: 'invalid_topic' }]]);
-    expect(await failed.post('redrive')).toEqual({ redriven: 0, skipped: 1 });
+    expect(await failed.post('redrive')).toMatchObject({
+      redriven: 0,
+      skips: [{ reason: 'died_in_session', count: 1 }],
+    });
     const refused = await failed.call('redrive', { to: 'mqtt.d' });
     expect([refused.status, refused.json().field]).toEqual([400, 'to']);
   });

@@ -423,6 +423,8 @@ def keep_together(case):
             if isinstance(case.body, dict) and case.body.get("to") is not None:
                 ask("PUT", "/v1/queues/retried", {})
                 case.body["to"] = "retried"
+                if case.body.get("groups") is True:
+                    del case.body["groups"]
         case operation if operation in DECLARE_GROUP + CHANGE_GROUP:
             align_dead_letters(case.body)
             order_bounds(case.body.get("filter") if isinstance(case.body, dict) else None)

@@ -12,7 +12,11 @@ import { writeWaking } from '../push/wake-runner.ts';
 import { textOf } from '../shared/attribute.ts';
 import type { Item, TransactionStep, UpdateRequest, WriteResult } from '../shared/table.ts';
 import { hotKey } from '../shared/table-key.ts';
-import { type TableContext, transactTracked } from '../shared/transaction-visibility.ts';
+import {
+  type TableContext,
+  transactTracked,
+  transactTrackedTwice,
+} from '../shared/transaction-visibility.ts';
 import type { CachedStream } from '../streams/stream-loader.ts';
 import { putLease } from './due-lease.ts';
 import { loadHot } from './group-cache.ts';
@@ -45,12 +49,20 @@ export async function changeGroup(
     if (lanes.length > 0 && steps.length === 0)
       return await writeLanes(context, { update, steps: lanes });
     const writes = { update, steps: [...steps, ...lanes] };
-    if (!change.revival?.hasTarget) return (await write(context, group, writes)).result;
+    const first = change.revival?.first;
+    const anchor = bumpGroupsVersion(stream, first);
+    const held = (tail: UpdateRequest) => first !== undefined && { ...writes, tail };
+    if (!change.revival?.hasTarget)
+      return (await write(context, group, held(anchor) || writes)).result;
     return await writeWaking(context, stream, {
-      anchor: bumpGroupsVersion(stream),
+      anchor,
       isForced: false,
       write: (tail) =>
-        write(context, group, { update, steps: [...writes.steps, { kind: 'update', ...tail }] }),
+        write(
+          context,
+          group,
+          held(tail) || { update, steps: [...writes.steps, { kind: 'update', ...tail }] },
+        ),
     });
   } catch (error) {
     if (!(error instanceof StoreError) || error.sideEffects === 'none') throw error;
@@ -70,6 +82,8 @@ function hasDuplicateKeys(steps: readonly RowStep[]): boolean {
 interface Writes {
   readonly update: UpdateRequest | undefined;
   readonly steps: readonly TransactionStep[];
+  /** Set if retention, which starts at the tail, must see the change. */
+  readonly tail?: UpdateRequest;
 }
 
 /** Needs no tracking: every plan that relies on both the root and a lane is conditional on both. */
@@ -90,12 +104,14 @@ async function writeLanes(
 async function write(
   context: TableContext,
   group: GroupKey,
-  { update, steps }: Writes,
+  { update, steps, tail }: Writes,
 ): Promise<{ readonly result: ChangeOutcome; readonly tail?: Item | undefined }> {
   if (update === undefined) return { result: await current(context, group) };
   if (steps.length === 0)
     return { result: outcomeOfUpdate(await context.table.update(update, 'once')) };
-  const written = await transactTracked(context, update, steps);
+  const written = tail
+    ? await transactTrackedTwice(context, [update, tail], steps)
+    : await transactTracked(context, update, steps);
   if (written.kind === 'conflict') {
     const kind = isAbsent(written.steps[0]) ? 'gone' : 'conflict';
     return { result: { kind }, tail: failedTail(written, -1) };

@@ -4,10 +4,10 @@
  * (PROTOCOL T8).
  */
 
-import { type RowClass, rowOffset } from '../../core/groups/delivery-row.ts';
+import { rowOffset } from '../../core/groups/delivery-row.ts';
 import type { GroupState } from '../../core/groups/group-state.ts';
 import { retentionFloorOf } from '../../core/groups/group-state.ts';
-import { holdingClasses, holdsRetention } from '../../core/groups/retry-hold.ts';
+import { type HoldingClass, holdingClasses, holdsRetention } from '../../core/groups/retry-hold.ts';
 import type { Offset, StreamId } from '../../core/log/ids.ts';
 import type { RetentionHolder } from '../../core/log/retention.ts';
 import type { GroupEntry, StoredGroup } from '../../ports/groups.ts';
@@ -86,10 +86,12 @@ async function lowestHeld(
   let state = read;
   for (let scan = 0; scan < RETRY_SCANS_MAX; scan++) {
     const floor = retentionFloorOf(afterPendingSeek(state), first);
-    const classes = holdingClasses(entry.settings, state, entry.push !== undefined);
+    const classes = holdingClasses(entry.settings, state, entry.push !== undefined).filter(
+      ({ end }) => end > first,
+    );
     if (classes.length === 0) return floor;
     const lowest = await Promise.all(
-      classes.map((kind) => lowestHolding(context, entry, { kind, first })),
+      classes.map((one) => lowestHolding(context, entry, { ...one, first })),
     );
     const [after] = await context.table.transactGet([hotKey(entry.groupId)]);
     if (after === undefined || rowsVersionOf(after) === state.rowsVersion)
@@ -102,13 +104,13 @@ async function lowestHeld(
 async function lowestHolding(
   context: TableContext,
   { groupId }: GroupEntry,
-  { kind, first }: { readonly kind: RowClass; readonly first: Offset },
+  { kind, end, first }: HoldingClass & { readonly first: Offset },
 ): Promise<number> {
   for (let query = { kind, from: 0, limit: 1 }; ; ) {
     const rows = await loadRows(context, groupId, query);
     const [holding, last] = [rows.find((row) => holdsRetention(row, first)), rows.at(-1)];
-    if (holding !== undefined) return rowOffset(holding);
-    if (last === undefined || rows.length < query.limit) return Number.POSITIVE_INFINITY;
+    if (holding && rowOffset(holding) < end) return rowOffset(holding);
+    if (holding || last === undefined || rows.length < query.limit) return Number.POSITIVE_INFINITY;
     query = { kind, from: rowOffset(last) + 1, limit: 1_000 };
   }
 }

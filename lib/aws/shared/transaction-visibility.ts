@@ -57,14 +57,30 @@ export async function transactTracked(
 ): Promise<TransactionResult & { readonly anchor?: Item | undefined }> {
   const id = mintUlid(context);
   const entry = encodeEntry(id, steps);
-  const update = `${anchor.update}${/\bADD /.test(anchor.update) ? ',' : ' ADD'} #tx :tx`.trim();
-  const values = { ...anchor.values, ':tx': { BS: [entry] } };
   const result = await context.table.transact(
-    [{ ...anchor, kind: 'update', update, values }, ...steps],
+    [withEntry(anchor, entry), ...steps],
     Buffer.from(id).toString('hex'),
   );
   if (result.kind === 'conflict') return result;
   return { kind: 'done', anchor: await removeEntries(context.table, anchor.key, [entry]) };
+}
+
+/** {@link transactTracked} for readers that start at either of two anchors. The second is the last step of the result. */
+export async function transactTrackedTwice(
+  context: TableContext,
+  [anchor, second]: readonly [UpdateRequest, UpdateRequest],
+  steps: readonly TransactionStep[],
+): ReturnType<typeof transactTracked> {
+  const entry = encodeEntry(mintUlid(context), [{ ...anchor, kind: 'update' }, ...steps]);
+  const result = await transactTracked(context, anchor, [...steps, withEntry(second, entry)]);
+  if (result.kind === 'done') await removeEntries(context.table, second.key, [entry]);
+  return result;
+}
+
+function withEntry(anchor: UpdateRequest, entry: Uint8Array): TransactionStep {
+  const update = `${anchor.update}${/\bADD /.test(anchor.update) ? ',' : ' ADD'} #tx :tx`.trim();
+  const values = { ...anchor.values, ':tx': { BS: [entry] } };
+  return { ...anchor, kind: 'update', update, values };
 }
 
 /** Runs the steps in one transaction with the creation of their anchor, which keeps its entry. */

@@ -161,7 +161,10 @@ function addRecovery(groups: Command, context: Context, group: GroupOf): void {
     });
 }
 
-async function printErrorCounts(context: Context, { items, has_more }: ErrorCounts): Promise<void> {
+export async function printErrorCounts(
+  context: Context,
+  { items, has_more }: ErrorCounts,
+): Promise<void> {
   const rows = items.map((item) => ({ ...item, example: errorText(item.error) }));
   await context.list(rows, 'count error_type example');
   if (has_more) context.warn('further dead messages are not in these counts');

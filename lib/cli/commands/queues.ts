@@ -1,5 +1,8 @@
 /** `varve queues`: settings, depth and waiting messages of queues. */
+
 import type { Command } from 'commander';
+import { ClientError } from '../../client/client-error.ts';
+import type { Redriven, RedriveOptions } from '../../client/queue.ts';
 import { BACK_OFF_DEFAULT } from '../../core/groups/group.ts';
 import {
   byteSize,
@@ -7,6 +10,7 @@ import {
   countedListCommand,
   deleteCommand,
   integer,
+  integers,
   milliseconds,
   numberOrText,
   settingsOf,
@@ -16,6 +20,7 @@ import {
   withYes,
 } from '../shared/arguments.ts';
 import type { Context } from '../shared/context.ts';
+import { printErrorCounts } from './groups.ts';
 import { messageLines } from './read.ts';
 import { receive, withReceive } from './receive.ts';
 
@@ -25,7 +30,10 @@ const EXAMPLES = [
   'info jobs',
   'receive jobs --max 10 --ack',
   'get failed --max 10',
+  'errors failed',
   'redrive failed --reason delivery_limit',
+  'redrive failed --groups',
+  'discard failed --offsets 17,42',
 ];
 
 export function addQueues(program: Command, context: Context): void {
@@ -64,10 +72,47 @@ export function addQueues(program: Command, context: Context): void {
       );
       await context.print(context.options.json ? info : { ...rest, settings });
     });
+  queues
+    .command('errors <queue>')
+    .description('count the dead letters by error type')
+    .action(async (name) => printErrorCounts(context, await queue(name).errors()));
   withReceive(queues.command('receive <queue>')).action((name, options) =>
     receive(context, queue(name), options),
   );
   addRemovals(queues, context);
+}
+
+const SKIP_ADVICE: Readonly<Record<string, string>> = {
+  died_in_group: 'add --groups to return it to that group',
+  destination_full: 'redrive again, or raise --wait',
+  already_in_group: 'remove this copy with `varve queues discard`',
+};
+
+async function redrive(context: Context, name: string, options: RedriveOptions): Promise<void> {
+  let [moved, shownMs] = [0, performance.now()];
+  const show = () => {
+    if (moved > 0) context.host.stderr.write(`${moved} redriven so far\n`);
+    shownMs = performance.now();
+  };
+  const onProgress = ({ redriven }: Redriven) => {
+    moved = redriven;
+    if (performance.now() - shownMs >= 1_000) show();
+  };
+  const total = await context.client
+    .queue(name)
+    .redrive({ ...options, onProgress })
+    .catch((error) => {
+      show();
+      throw error;
+    });
+  const { skips = [], ...counts } = total;
+  await context.print(context.options.json ? total : counts);
+  for (const { reason, count, message } of skips)
+    context.warn(
+      `skipped ${count}: ${message}; ${SKIP_ADVICE[reason] ?? '--to moves it to another queue'}`,
+    );
+  if (skips.some(({ reason }) => reason === 'destination_full'))
+    throw new ClientError('the redrive is incomplete', { code: 'queue_full', retryable: true });
 }
 
 function addRemovals(queues: Command, context: Context): void {
@@ -75,25 +120,32 @@ function addRemovals(queues: Command, context: Context): void {
     .command('get <queue>')
     .description('show the next waiting messages')
     .option('--max <count>', 'show at most this many', integer, 1)
+    .option('--from-offset <offset>', 'page by offset, starting at this one', integer)
     .option('--remove', 'also remove them')
-    .action(async (name, { max, remove }) => {
+    .action(async (name, { remove, ...page }) => {
       const messages = await context.client
         .queue(name)
-        .get({ max, mode: remove ? 'remove' : 'peek' });
+        .get({ ...page, mode: remove ? 'remove' : 'peek' });
       await context.write(messageLines(context, messages));
     });
   withDeadSelection(queues.command('redrive <queue>'))
     .description('move dead letters back to the queues they died in, by default all')
     .option('--to <queue>', 'move them to this queue instead')
-    .action(async (name, options) => {
-      let requests = 0;
-      const total = await context.client.queue(name).redrive({
-        ...options,
-        onProgress({ redriven }) {
-          if (++requests > 1) context.host.stderr.write(`${redriven} redriven so far\n`);
-        },
-      });
-      await context.print(total);
+    .option('--groups', 'return the dead letters of a group to that group alone')
+    .option(
+      '--wait <duration>',
+      'skip what a full queue has no room for after this long (default: 5s)',
+      milliseconds,
+    )
+    .action((name, { wait = 5_000, ...options }) =>
+      redrive(context, name, { ...options, waitMs: wait }),
+    );
+  withYes(queues.command('discard <queue>'))
+    .description('discard single waiting messages')
+    .requiredOption('--offsets <list>', 'their comma-separated offsets', integers)
+    .action(async (name, { yes, offsets }) => {
+      await context.confirm(`Discard ${offsets.length} of the messages of ${name}?`, yes);
+      await context.print({ discarded: await context.client.queue(name).discard({ offsets }) });
     });
   withYes(queues.command('purge <queue>'))
     .description('discard the waiting messages')

@@ -106,11 +106,13 @@ function jsonOrText(text: string): unknown {
 
 export function withDeadSelection(command: Command): Command {
   return command
-    .option('--offsets <list>', 'only these comma-separated offsets', (text) =>
-      text.split(/ *, */).map(integer),
-    )
+    .option('--offsets <list>', 'only these comma-separated offsets', integers)
     .option('--reason <text>', 'only those that failed for this reason')
     .option('--error-type <type>', 'only those that `errors` counts under this type');
+}
+
+export function integers(text: string): number[] {
+  return text.split(/ *, */).map(integer);
 }
 
 export function withYes(command: Command): Command {

@@ -1,6 +1,10 @@
 /** The waiting messages of a queue, by page or by text. */
+
 import type { VNode } from 'preact';
+import type { QueueInfo, RedriveOptions } from '../../client/queue.ts';
+import type { DeliveredMessage } from '../../client/received.ts';
 import { count, plural } from '../../health/units.ts';
+import { ErrorTypes } from '../groups/error-types.tsx';
 import { Action, Form, Input } from '../shared/forms.tsx';
 import { Await, Card } from '../shared/layout.tsx';
 import { currentQuery, navigate, withQuery } from '../shared/location.ts';
@@ -10,46 +14,74 @@ import { usePoll } from '../shared/polling.ts';
 import { client } from '../shared/session.ts';
 import { MessageTable } from '../streams/messages.tsx';
 
-/** The API's limit. A peek always starts at the head of the queue. */
+/** The API's limit. */
 const PEEK_MAX = 1_000;
 
 /** Does not poll, because each peek postpones the queue's expiry (SPEC Q7). */
-export function Peek({ name, ready }: { name: string; ready: number }): VNode {
-  const { text = '', after, at } = currentQuery();
+export function Peek({ info: { name, ready, retrying, type } }: { info: QueueInfo }): VNode {
+  const isInOrder = type !== 'priority' && retrying === 0;
+  const { text = '', from = '', after, at } = currentQuery();
   const start = Math.max(Math.trunc(Number(after)) || 0, 0);
   const end = start + PAGE_SIZE;
   const max = text ? PEEK_MAX : Math.min(end + 1, PEEK_MAX);
   const loaded = usePoll(
     async () => {
-      const all = await client.queue(name).get({ max, mode: 'peek' });
-      return { seen: all.length, found: text ? all.filter((one) => contains(one, text)) : all };
+      const all = await client
+        .queue(name)
+        .get({ max, mode: 'peek', ...(from && { fromOffset: Number(from) }) });
+      return {
+        seen: all.length,
+        next: (all.at(-1)?.offset ?? 0) + 1,
+        found: text ? all.filter((one) => contains(one, text)) : all,
+      };
     },
-    [max, text],
+    [max, text, from],
     0,
   );
+  const deaths =
+    loaded.data?.found.flatMap(({ headers }) => Object(headers['x-death'])[0] ?? []) ?? [];
   const selected = loaded.data?.found.find(({ offset }) => String(offset) === at);
   return (
     <>
       <Form style="row" submit={(values) => navigate(withQuery({ ...values, after: '', at: '' }))}>
         <Input label="Text in key, headers or body" name="text" initial={text} />
+        <Input label="From offset" name="from" initial={from} placeholder="Delivery order" />
         <button type="submit">Search</button>
       </Form>
+      {deaths.length > 0 && (
+        <ErrorTypes
+          shown={name}
+          load={() => client.queue(name).errors()}
+          redrive={(errorType) =>
+            redrive(name, { errorType, groups: deaths.some(({ group }) => group) })
+          }
+        />
+      )}
       <div class="split">
         <Card
           title="Next messages"
           tools={<span class="muted">A snapshot. They stay in the queue.</span>}
         >
           <Await value={loaded}>
-            {({ seen, found }) => (
+            {({ seen, next, found }) => (
               <>
                 <MessageTable
                   messages={found.slice(start, end)}
                   empty={text ? 'No messages contain this text.' : 'No messages are waiting.'}
                 />
-                {found.length <= end && seen < ready && (
+                {found.length <= end && (seen > 0 || !from) && seen < ready && (
                   <p class="muted">
-                    This covers the first {count(seen)} of {count(ready)} messages. Those that wait
-                    for a retry are not shown.
+                    This covers {from ? '' : 'the first '}
+                    {count(seen)} of {count(ready)} messages.{' '}
+                    <a
+                      href={withQuery({
+                        from: `${isInOrder || from ? next : 0}`,
+                        after: '',
+                        at: '',
+                      })}
+                    >
+                      Continue by offset
+                    </a>
                   </p>
                 )}
                 <Pager next={found.length > end ? `${end}` : undefined} />
@@ -62,9 +94,7 @@ export function Peek({ name, ready }: { name: string; ready: number }): VNode {
             title={`Message ${selected.offset}`}
             tools={
               <>
-                {selected.headers['x-death'] !== undefined && (
-                  <RedriveOne name={name} offset={selected.offset} />
-                )}
+                <MessageActions name={name} message={selected} />
                 <a href={withQuery({ at: '' })}>Close</a>
               </>
             }
@@ -77,16 +107,43 @@ export function Peek({ name, ready }: { name: string; ready: number }): VNode {
   );
 }
 
-function RedriveOne({ name, offset }: { name: string; offset: number }): VNode {
-  const run = async () => {
-    const { redriven, skipped } = await client.queue(name).redrive({ offsets: [offset] });
-    return skipped > 0
-      ? 'It has no queue that can take it.'
-      : `Moved ${plural(redriven, 'message')}.`;
-  };
+/** Redrives what fits, and describes the outcome. */
+export async function redrive(name: string, options: RedriveOptions): Promise<string> {
+  const { redriven, skips = [] } = await client.queue(name).redrive({ ...options, waitMs: 1_000 });
+  const left = skips.map((one) => ` Left ${count(one.count)}: ${one.message}.`);
+  return `Moved ${plural(redriven, 'message')}.${left.join('')}`;
+}
+
+function MessageActions({
+  name,
+  message: { offset, headers },
+}: {
+  name: string;
+  message: DeliveredMessage;
+}): VNode {
+  const death = Object(headers['x-death'])[0];
+  const [offsets, groups] = [[offset], death?.group !== undefined];
+  const discard = async () =>
+    `Discarded ${plural(await client.queue(name).discard({ offsets }), 'message')}.`;
   return (
-    <Action label="Redrive message" title={`Redrive message ${offset}?`} run={run}>
-      <p>It returns to the queue that it died in.</p>
-    </Action>
+    <>
+      {death && (
+        <Action
+          label="Redrive message"
+          title={`Redrive message ${offset}?`}
+          run={() => redrive(name, { offsets, groups })}
+        >
+          <p>It returns to the {groups ? 'group' : 'queue'} that it died in.</p>
+        </Action>
+      )}
+      <Action
+        label="Discard message"
+        title={`Discard message ${offset}?`}
+        tone="danger"
+        run={discard}
+      >
+        <p>It is deleted without being dead-lettered.</p>
+      </Action>
+    </>
   );
 }

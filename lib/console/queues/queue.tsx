@@ -1,7 +1,7 @@
 /** One queue: its counts, its next messages and its settings. */
 
 import type { VNode } from 'preact';
-import { bytes, count, duration, plural } from '../../health/units.ts';
+import { bytes, count, duration } from '../../health/units.ts';
 import { Edit } from '../editing/resources.tsx';
 import { PushCard } from '../groups/push.tsx';
 import { Findings } from '../health/findings.tsx';
@@ -13,7 +13,7 @@ import { href } from '../shared/location.ts';
 import { usePoll } from '../shared/polling.ts';
 import { client } from '../shared/session.ts';
 import { EffectiveSettings } from '../shared/settings.tsx';
-import { Peek } from './peek.tsx';
+import { Peek, redrive } from './peek.tsx';
 import { loadQueue, type QueueStatus } from './queue-status.ts';
 
 export function QueueView({
@@ -60,7 +60,7 @@ export function QueueView({
               links={{ Status: link('status'), Messages: link('messages') }}
             />
             {tab === 'messages' ? (
-              <Peek name={name} ready={info.ready} />
+              <Peek info={info} />
             ) : (
               <>
                 <Plots kind="queues" samples={samples} />
@@ -89,18 +89,23 @@ function Redrive({ name }: { name: string }): VNode {
     <Action
       label="Redrive"
       title={`Redrive the dead letters in ${name}?`}
-      run={async ({ reason, to }) => {
-        const { redriven, skipped } = await client
-          .queue(name)
-          .redrive({ ...(reason && { reason }), ...(to && { to }) });
-        const left =
-          skipped > 0 ? ` Left ${count(skipped)} without a queue that can take them.` : '';
-        return `Moved ${plural(redriven, 'message')}.${left}`;
-      }}
+      run={({ reason, to, groups }) =>
+        redrive(name, {
+          ...(reason && { reason }),
+          ...(to ? { to } : { groups: groups === 'return' }),
+        })
+      }
     >
       <p>Waiting messages leave this queue and are delivered again.</p>
       <Input label="Only with this reason" name="reason" placeholder="Any reason" />
       <Input label="To this queue" name="to" placeholder="The queue that each died in" />
+      <Input
+        label="Dead letters of groups"
+        name="groups"
+        initial="skip"
+        choices={['skip', 'return']}
+        hint="A returned message reaches only the group that it died in."
+      />
     </Action>
   );
 }

@@ -4,7 +4,12 @@ import type { RoutedHeaders } from '../exchanges/headers-matcher.ts';
 import type { RawNumber } from '../filter/raw-json.ts';
 import { type DeliveryRow, partsOfRow, REASONS, runsOfRows } from '../groups/delivery-row.ts';
 import { isOverLimit } from '../groups/fail-delivery.ts';
-import { explanationOf, storedReason, withoutResponse } from '../groups/failure-reason.ts';
+import {
+  type Explanation,
+  explanationOf,
+  storedReason,
+  withoutResponse,
+} from '../groups/failure-reason.ts';
 import type { RetryPolicy } from '../groups/group.ts';
 import { common, type OffsetRuns } from '../groups/offset-runs.ts';
 import type { Fields } from '../log/field-table.ts';
@@ -14,6 +19,8 @@ export interface Death {
   readonly queue: string;
   /** Set if the message died in a group of the stream named by `queue`. */
   readonly group?: string;
+  /** The offset in that stream, which a publish never keeps. It is text, because older builds garble unknown numbers. */
+  readonly offset?: string;
   readonly reason: DeathReason;
   /** The reason that the last nack stated. */
   readonly error?: string;
@@ -152,4 +159,10 @@ export function errorFieldsOf(stored: string): Partial<Death> {
     ...(message && { 'error-message': message }),
     ...(requestId && { 'request-id': requestId }),
   };
+}
+
+/** The inverse of {@link errorFieldsOf}. Without a stated reason, it has the cause of death. */
+export function explanationOfDeath(death: Death): Explanation {
+  const { 'error-type': type, 'error-message': message, 'request-id': requestId } = death;
+  return { reason: death.error ?? death.reason, error: { type, message, requestId } };
 }

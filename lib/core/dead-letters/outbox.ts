@@ -1,6 +1,6 @@
 /** The dead letters that a queue or group is copying (PROTOCOL R24). */
 
-import type { GroupId } from '../groups/group.ts';
+import type { GroupId, GroupName } from '../groups/group.ts';
 import { countOf, type OffsetRuns, unionOf } from '../groups/offset-runs.ts';
 import type { PublisherName, StreamId, StreamName } from '../log/ids.ts';
 import type { DeadLetterTarget } from './target.ts';
@@ -20,6 +20,8 @@ export type LossReason = DeathReason | 'no_dead_letter_target' | 'cycle';
 export interface Copy {
   readonly name: StreamName;
   readonly id: StreamId;
+  /** A redrive returns the messages to this group of the stream, and `id` is the group's (SPEC DL12). */
+  readonly group?: GroupName;
   readonly runs: OffsetRuns;
 }
 
@@ -36,7 +38,10 @@ export interface CopyPlan {
   readonly fanOut?: FanOut;
 }
 
-/** Messages with more destinations than one plan can list. The plan's copies are those of the current step. */
+/**
+ * Messages with more destinations than one plan can list. The plan's copies are those of the current step. A redrive
+ * that waits for room has a single step, which records what is left.
+ */
 export interface FanOut {
   readonly runs: OffsetRuns;
   /** Later steps have the destinations with a higher id. Absent in the last one. */
@@ -48,6 +53,8 @@ export interface FanOut {
 /** The part of a plan that describes how its messages died. */
 export interface PlannedDeath extends Pick<CopyPlan, 'atMs' | 'target'> {
   readonly reason: DeathReason;
+  /** Of the message. Required in a group. */
+  readonly offset?: number;
 }
 
 /** A plan that was set aside, so that a full destination holds up no other. It keeps its publishing ids. */
@@ -65,6 +72,16 @@ export interface Outbox {
   readonly dropped: number;
   readonly plan?: CopyPlan;
   readonly stalled?: readonly StalledPlan[];
+  /** Set once dead letters have come back to the group (PROTOCOL R31). Rows that start below `end` hold retention. */
+  readonly returns?: { readonly end: number; readonly receipts: readonly ReturnReceipt[] };
+}
+
+/** Records that a group has applied a plan of the queue `source`. */
+export interface ReturnReceipt {
+  readonly source: StreamId;
+  readonly firstId: number;
+  /** The originals that were gone, or already in the group. */
+  readonly refused: OffsetRuns;
 }
 
 export const EMPTY_OUTBOX: Outbox = { sent: 0, dropped: 0 };
@@ -99,7 +116,7 @@ const [STALLED_MAX, STALLED_COPIES_MAX, STALLED_ERRORS_MAX] = [32, 64, 64];
 
 /** Sets the current plan aside. Undefined if it has to stay. */
 export function stallPlan(outbox: Outbox, full: readonly StreamId[]): Outbox | undefined {
-  const { plan, sent, dropped, stalled = [] } = outbox;
+  const { plan, sent, stalled = [], ...rest } = outbox;
   const plans = plansOf(outbox);
   const fits =
     plans.length <= STALLED_MAX &&
@@ -108,7 +125,7 @@ export function stallPlan(outbox: Outbox, full: readonly StreamId[]): Outbox | u
   if (plan === undefined || plan.reason === 'redrive' || plan.fanOut?.sentThrough || !fits)
     return undefined;
   const count = countOf(runsOfPlan(plan));
-  return { sent: sent + count, dropped, stalled: [...stalled, { plan, firstId: sent, full }] };
+  return { ...rest, sent: sent + count, stalled: [...stalled, { plan, firstId: sent, full }] };
 }
 
 /** Records which destinations a stalled plan still waits for, and ends it if there are none. */

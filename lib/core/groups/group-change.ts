@@ -98,6 +98,8 @@ export interface GroupChange extends StateChange {
     readonly epoch: number;
     readonly revision: number;
     readonly hasTarget: boolean;
+    /** For rows that hold retention, in a versioned change: conflicts unless the stream still starts here (PROTOCOL R31). */
+    readonly first?: Offset;
   };
   /** To report once the change is written. Stores ignore it. */
   readonly drops?: readonly Drop[];

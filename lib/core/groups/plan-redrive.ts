@@ -1,9 +1,13 @@
 /** Plans a redrive, which makes dead messages ready with their attempt counts reset, or a discard (SPEC S12). */
 
+import { EMPTY_OUTBOX, type ReturnReceipt } from '../dead-letters/outbox.ts';
 import { type DeliveryRow, partsOfRow, runsOfRows } from './delivery-row.ts';
 import { errorTypeOf, explanationOf } from './failure-reason.ts';
-import { ROW_CHANGES_MAX, type RowChange } from './group-change.ts';
-import { common, type OffsetRuns } from './offset-runs.ts';
+import { type GroupChange, ROW_CHANGES_MAX, type RowChange } from './group-change.ts';
+import type { GroupView } from './group-view.ts';
+import { common, endOfRuns, type OffsetRuns } from './offset-runs.ts';
+import { nextStructure } from './plan-maintenance.ts';
+import { parkNewRows } from './plan-parking.ts';
 import { planMoves, type RowMove } from './row-moves.ts';
 
 /** An empty selection matches all dead messages. */
@@ -44,6 +48,21 @@ export function planRedrive(
     ...(!discards && { becomes: (past) => redrivenState(past.history, nowMs) }),
   };
   return { rows: planMoves(dead, [move], epoch), runs: move.runs };
+}
+
+/** Makes finished messages ready again, in the write that stores the receipts (PROTOCOL R31). */
+export function planReturn(
+  view: GroupView,
+  runs: OffsetRuns,
+  receipts: readonly ReturnReceipt[],
+): GroupChange {
+  const { outbox = EMPTY_OUTBOX, epoch, rowsVersion } = view.state;
+  const returns = { end: Math.max(outbox.returns?.end ?? 0, endOfRuns(runs)), receipts };
+  const rows = planMoves([], [{ runs, becomes: () => redrivenState([], view.nowMs) }], epoch);
+  return {
+    structure: { ...nextStructure(view), rowsVersion, outbox: { ...outbox, returns } },
+    rows: parkNewRows(view, rows, runs),
+  };
 }
 
 function redrivenState(history: DeliveryRow['history'], nowMs: number) {

@@ -12,7 +12,24 @@ import {
   runOf,
   unionOf,
 } from '../groups/offset-runs.ts';
-import { leadingRuns, waitingRuns } from './queue-order.ts';
+import { leadingRuns, waitingByOffset } from './queue-order.ts';
+
+/** Why a redrive leaves a selected message in its queue. */
+export const SKIP_REASONS = {
+  not_dead_letter: 'the message has no x-death header',
+  died_here: 'the message died in this queue',
+  died_in_session: 'the message died in an MQTT session',
+  died_in_group: 'the message died in a group, and groups were not included',
+  destination_gone: 'the queue or group no longer exists',
+  destination_full: 'the queue is full',
+  exceeds_limits: 'the message alone exceeds the limits of the queue',
+  original_unknown:
+    'x-death has no offset, because the message was republished or died before 0.3.0',
+  original_gone: 'the stream no longer has the original',
+  original_differs: 'the stream has a different message at that offset',
+  already_in_group: 'the original is already waiting, in flight or dead in the group',
+} as const;
+export type SkipReason = keyof typeof SKIP_REASONS;
 
 /** The progress of a redrive. The caller holds it, so an abandoned redrive leaves no state. */
 export interface RedriveCursor {
@@ -51,10 +68,7 @@ export function redriveCandidates(
 ): OffsetRuns {
   const range = runOf(cursor.from, until);
   const wanted = selected ? common(selected, range) : range;
-  const waiting = waitingRuns(view, parked, Number.POSITIVE_INFINITY)
-    .flatMap((run) => common([run], wanted).map((part) => ({ ...run, ...part })))
-    .sort((a, b) => a.first - b.first);
-  return unionOf(leadingRuns(waiting, until - cursor.from));
+  return unionOf(leadingRuns(waitingByOffset(view, parked, wanted), until - cursor.from));
 }
 
 /** The cursor after `examined`, which is a prefix of the window's candidates. Skips offsets that hold nothing to examine. */

@@ -43,6 +43,17 @@ export function waitingRuns(
   return sortedRuns(leadingParts(waitingParts(view, parked, untilMs), max), max);
 }
 
+/** The waiting messages among `wanted` in offset order, including retries that are not due. */
+export function waitingByOffset(
+  view: GroupView,
+  parked: readonly DeliveryRow[],
+  wanted: OffsetRuns,
+): readonly WaitingRun[] {
+  return waitingRuns(view, parked, Number.POSITIVE_INFINITY)
+    .flatMap((run) => common([run], wanted).map((part) => ({ ...run, ...part })))
+    .sort((a, b) => a.first - b.first);
+}
+
 /** The waiting messages of one row, or the fresh ones. */
 interface Part {
   readonly row: DeliveryRow | undefined;

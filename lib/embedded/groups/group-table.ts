@@ -2,6 +2,7 @@
  * Reads the group tables. Group state is one JSON column; the committed offset and lease deadline are copied into
  * their own columns so that retention and lease expiry can query them.
  */
+
 import type { DatabaseSync, StatementSync } from 'node:sqlite';
 import { LRUCache } from 'lru-cache';
 import { type DeliveryRow, rowOffset } from '../../core/groups/delivery-row.ts';
@@ -21,6 +22,7 @@ import { type Offset, type StreamId, streamId } from '../../core/log/ids.ts';
 import type { RetentionHolder } from '../../core/log/retention.ts';
 import { decodeTarget } from '../../core/push/parse-target.ts';
 import type { PushTarget } from '../../core/push/target.ts';
+import { RETURNED_KEY } from '../../format/stored-queue.ts';
 import type { DueLease, GroupEntry, RowQuery, StoredGroup } from '../../ports/groups.ts';
 import type { ListQuery } from '../../ports/log-store.ts';
 import { createCache } from '../shared/cache.ts';
@@ -193,7 +195,8 @@ export class GroupHolders {
       `SELECT no, name, committed, used_ms, iif(push IS NULL, inactive_after_ms, NULL) AS inactive_after_ms,
        iif(retains, settings, NULL) AS settings, push IS NOT NULL AS has_target,
        iif(retains OR committed < :first, state, NULL) AS state
-       FROM (SELECT *, settings ->> 'retain_retries' OR push IS NOT NULL AS retains FROM consumer_group WHERE stream = :no)
+       FROM (SELECT *, settings ->> 'retain_retries' OR push IS NOT NULL OR instr(state, '${RETURNED_KEY}') AS retains
+       FROM consumer_group WHERE stream = :no)
        WHERE retains OR committed < :end ORDER BY name`,
     );
     this.#rows = database.prepare(
@@ -224,12 +227,13 @@ export class GroupHolders {
           state,
           integerOf(group, 'has_target') === 1,
         );
-    const lowest = classes.flatMap((kind) => {
+    const lowest = classes.flatMap(({ kind, end }) => {
       const holding = this.#rows
         .iterate(integerOf(group, 'no'), kind, first)
         .map((row) => decodeRow(textOf(row, 'content')))
         .find((row) => holdsRetention(row, first));
-      return holding ? Math.max(rowOffset(holding), first) : [];
+      const held = holding ? Math.max(rowOffset(holding), first) : end;
+      return held < end ? held : [];
     });
     return Math.min(retentionFloorOf(state, first), ...lowest);
   }

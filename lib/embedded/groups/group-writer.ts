@@ -206,8 +206,10 @@ export class GroupWriter {
     const { state } = earlier ?? found;
     const rows = change.rows ?? [];
     const lanes = changedLanes(change, (index) => this.#groups.laneState(no, index));
+    const first = change.revival?.first;
     if (
       lanes === undefined ||
+      (first !== undefined && this.#streams.byId(group.streamId)?.state.first !== first) ||
       !preconditionsHold(state, change) ||
       !rows.every((one) => this.#holdsRow(no, one))
     )

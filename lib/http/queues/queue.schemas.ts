@@ -1,13 +1,15 @@
 /** Queue schemas and their serializers. Settings come from the field table in core. */
+
 import * as z from 'zod';
 import { formatValue, mapFields } from '../../core/log/field-table.ts';
 import { settingSource } from '../../core/policies/applied-policy.ts';
-import { CURSOR_PATTERN } from '../../core/queues/plan-redrive.ts';
+import { CURSOR_PATTERN, formatCursor, SKIP_REASONS } from '../../core/queues/plan-redrive.ts';
 import {
   effectiveQueueSettings,
   FIXED_FLAGS,
   QUEUE_FIELDS,
 } from '../../core/queues/queue-settings.ts';
+import type { RedriveResult } from '../../services/dead-letters/redrive-queue.ts';
 import type { QueueDescription } from '../../services/queues/manage-queue.ts';
 import type { QueueEntry } from '../../services/queues/queue-catalog.ts';
 import { delivered, ONE_BODY, received, redriveSchema } from '../groups/claim.schemas.ts';
@@ -100,6 +102,9 @@ export const getRequest = lazy(() =>
         '`remove` deletes the messages before responding, so a lost response loses them.',
       default: 'peek',
     }),
+    from_offset: count(
+      'Returns messages in offset order from this one on, including those that await a retry. For the next page, add 1 to the last offset.',
+    ).optional(),
   }),
 );
 
@@ -109,12 +114,23 @@ export const getResult = lazy(() =>
 
 export const purgeResult = lazy(() => z.object({ purged: count('Number of messages discarded.') }));
 
+export const discardRequest = lazy(() =>
+  z.strictObject({
+    offsets: z.array(z.int().min(0)).min(1).max(1_000).describe('The messages to discard.'),
+  }),
+);
+
+export const discardResult = lazy(() =>
+  z.object({ discarded: count('Number of messages discarded.') }),
+);
+
 const cursor = () => z.string().regex(CURSOR_PATTERN, 'must be the cursor of an earlier redrive');
 
 export const redriveRequest = lazy(() =>
   z
     .strictObject({
       offsets: redriveSchema().shape.offsets,
+      error_type: redriveSchema().shape.error_type,
       reason: z
         .string()
         .optional()
@@ -125,6 +141,18 @@ export const redriveRequest = lazy(() =>
         .describe(
           'The destination queue. By default, each message returns to the queue it died in.',
         ),
+      groups: z
+        .boolean()
+        .optional()
+        .describe(
+          'Returns each dead letter of a group to that group alone, which needs `configure` on its stream. Excludes `to`.',
+        ),
+      when_full: z
+        .enum(['stop', 'skip'])
+        .optional()
+        .describe(
+          'At a message whose destination is full, `stop` responds with a cursor at it, and `skip` goes on. Both leave it in the source.',
+        ),
       cursor: cursor().optional().describe('Continues a redrive. Send the same selection with it.'),
     })
     .meta({ not: { required: ['offsets', 'reason'] } }),
@@ -133,18 +161,43 @@ export const redriveRequest = lazy(() =>
 export const redriveResult = lazy(() =>
   z.object({
     redriven: count('Number of messages that this request moved.'),
-    skipped: count(
-      'Selected messages that stay, because their queue is gone or can never take them.',
-    ),
+    skipped: count('Selected messages that stay in the source.'),
+    skips: z
+      .array(
+        z.object({
+          reason: z.enum(Object.keys(SKIP_REASONS)),
+          message: z.string(),
+          count: z.int().min(1),
+        }),
+      )
+      .optional()
+      .describe('Why they stay. Present if any do.'),
     destination_full: z
       .boolean()
       .optional()
-      .describe(
-        'True if some of the moved messages are waiting in `dead_lettering` for room in their destination.',
-      ),
+      .describe('True if the redrive cannot continue until a destination has room.'),
     cursor: cursor().optional().describe('Present until the redrive is complete.'),
   }),
 );
+
+export function serializeRedrive({
+  redriven,
+  skipped,
+  isFull,
+  cursor: next,
+}: RedriveResult): Json<typeof redriveResult> {
+  const skips = Array.from(
+    Map.groupBy(skipped, (reason) => reason),
+    ([reason, { length }]) => ({ reason, message: SKIP_REASONS[reason], count: length }),
+  );
+  return {
+    redriven,
+    skipped: skipped.length,
+    ...(skips.length > 0 && { skips }),
+    ...(isFull && { destination_full: true }),
+    ...(next && { cursor: formatCursor(next) }),
+  };
+}
 
 export function serializeQueueEntry({
   name,

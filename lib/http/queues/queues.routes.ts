@@ -4,10 +4,11 @@ import { permits } from '../../core/access/permission.ts';
 import { runsOf } from '../../core/groups/offset-runs.ts';
 import { parseQueueName, parseStreamName, type StreamName } from '../../core/log/ids.ts';
 import { SETTLEMENT_BODY_BYTES_MAX } from '../../core/log/limits.ts';
-import { formatCursor, parseCursor } from '../../core/queues/plan-redrive.ts';
+import { parseCursor } from '../../core/queues/plan-redrive.ts';
 import { parseQueueSettings } from '../../core/queues/queue-settings.ts';
 import { listReadableQueues } from '../../services/access/readable-lists.ts';
 import { redriveQueue } from '../../services/dead-letters/redrive-queue.ts';
+import { countDeadLetters } from '../../services/groups/count-errors.ts';
 import {
   extendInQueue,
   leaveQueue,
@@ -17,14 +18,15 @@ import {
 import { changeQueue, declareQueue, describeQueue } from '../../services/queues/manage-queue.ts';
 import { publishToQueue } from '../../services/queues/publish-to-queue.ts';
 import { deleteQueue } from '../../services/queues/queue-catalog.ts';
-import { getFromQueue, purgeQueue } from '../../services/queues/take-waiting.ts';
+import { discardFromQueue, getFromQueue, purgeQueue } from '../../services/queues/take-waiting.ts';
 import { invalid, queueNotFound } from '../../services/shared/log-error.ts';
 import { hideSettings } from '../access/hide-settings.ts';
 import { checkUnusedDelay } from '../body/publish-builder.ts';
 import { publishExchangeQuerySchema } from '../body/publish-options.ts';
 import { takeRoutedPublish } from '../exchanges/exchange-publish.routes.ts';
-import { receiveQuerySchema } from '../groups/claim.schemas.ts';
+import { errorCounts, receiveQuerySchema } from '../groups/claim.schemas.ts';
 import { batchBytesMax, claimRoutes } from '../groups/claims.routes.ts';
+import { serializeErrorCounts } from '../groups/group-json.ts';
 import { writeBatch } from '../groups/received-json.ts';
 import { SETTING_ERRORS, STORE_ERRORS } from '../openapi/operation.ts';
 import {
@@ -49,6 +51,8 @@ import {
   upserted,
 } from '../shared/route.ts';
 import {
+  discardRequest,
+  discardResult,
   getRequest,
   getResult,
   purgeResult,
@@ -60,6 +64,7 @@ import {
   redriveResult,
   serializeQueue,
   serializeQueueEntry,
+  serializeRedrive,
 } from './queue.schemas.ts';
 
 const PATH = '/v1/queues/:queue';
@@ -233,10 +238,12 @@ export const queueRoutes: readonly Route[] = [
     response: rawResponse({ 200: describeJson('The messages, in delivery order.', getResult) }),
     errors: [...errors, 'message_too_large'],
     example: { body: '{"max":10,"mode":"peek"}' },
-    async handle({ components, params, query, body: { max = 1, mode = 'peek' }, request }) {
+    async handle({ components, params, query, body, request }) {
+      const { max = 1, mode = 'peek' } = body;
       const result = await getFromQueue(components, params.queue, {
         max,
         mode,
+        from: body.from_offset,
         bytesMax: batchBytesMax(request),
         skipsLarge: request.ingress !== undefined,
       });
@@ -255,6 +262,20 @@ export const queueRoutes: readonly Route[] = [
     },
   }),
   defineRoute({
+    id: 'countErrorsInQueue',
+    method: 'GET',
+    path: `${PATH}/errors`,
+    permission: 'read',
+    tag,
+    summary: 'Count dead letters by error type',
+    description:
+      'Reads up to 20,000 waiting dead letters, for up to 5 s. Pass an `error_type` to `redrive` to select its messages.',
+    response: json('The counts.', errorCounts),
+    errors,
+    handle: async ({ principal, components, params }) =>
+      serializeErrorCounts(await countDeadLetters(components, params.queue), principal),
+  }),
+  defineRoute({
     id: 'redriveQueue',
     method: 'POST',
     path: `${PATH}/redrive`,
@@ -271,26 +292,40 @@ export const queueRoutes: readonly Route[] = [
     }),
     response: json('The progress of the redrive.', redriveResult),
     errors: [...errors, 'queue_full', 'setting_not_supported'],
-    async handle({ principal, components, params, body: { offsets, reason, to, cursor } }) {
+    async handle({ principal, components, params, body }) {
+      const { offsets, reason, to, cursor } = body;
       if (offsets !== undefined && reason !== undefined)
         throw invalid('reason', 'reason and offsets are mutually exclusive');
-      const {
-        cursor: next,
-        isFull,
-        ...counts
-      } = await redriveQueue(components, params.queue, {
+      const result = await redriveQueue(components, params.queue, {
         principal,
         reason,
+        errorType: body.error_type,
+        groups: body.groups,
+        whenFull: body.when_full,
         selected: offsets && runsOf(offsets),
         to: to === undefined ? undefined : validName(parseQueueName(to), 'to'),
         cursor: cursor === undefined ? undefined : parseCursor(cursor),
       });
-      return {
-        ...counts,
-        ...(isFull && { destination_full: true }),
-        ...(next && { cursor: formatCursor(next) }),
-      };
+      return serializeRedrive(result);
     },
+  }),
+  defineRoute({
+    id: 'discardFromQueue',
+    method: 'POST',
+    path: `${PATH}/discard`,
+    permission: 'read',
+    administrative: true,
+    tag,
+    summary: 'Discard messages by offset',
+    description:
+      'Discards waiting messages without dead-lettering them. Ignores offsets that are leased or not in the queue.',
+    body: jsonBody(discardRequest, { example: { offsets: [1] } }),
+    response: json('The number of messages discarded.', discardResult),
+    errors,
+    example: { body: '{"offsets":[1]}' },
+    handle: async ({ components, params, body }) => ({
+      discarded: await discardFromQueue(components, params.queue, runsOf(body.offsets)),
+    }),
   }),
   defineRoute({
     id: 'purgeQueue',

@@ -59,7 +59,7 @@ export function deadLetterOf(
   const { expiration, ...properties } = parsePart(stored);
   const death = {
     queue: stream,
-    ...(group !== QUEUE_GROUP && { group }),
+    ...(group !== QUEUE_GROUP && { group, offset: String(plan.offset) }),
     reason: plan.reason,
     ...(plan.error && errorFieldsOf(plan.error)),
     exchange: decoder.decode(exchange),

@@ -19,7 +19,7 @@ import { planDeadRows } from '../../core/dead-letters/plan-dead-rows.ts';
 import { type DeliveryRow, runsOfRows, UNROUTABLE } from '../../core/groups/delivery-row.ts';
 import type { RowChange } from '../../core/groups/group-change.ts';
 import { FOLLOW_UP_MS, hasOutbox } from '../../core/groups/next-check.ts';
-import { countOf, type OffsetRuns, takeLowest } from '../../core/groups/offset-runs.ts';
+import { common, countOf, type OffsetRuns, takeLowest } from '../../core/groups/offset-runs.ts';
 import { withDrop } from '../../core/groups/plan-drops.ts';
 import { nextStructure } from '../../core/groups/plan-maintenance.ts';
 import { PARKED_PAGE } from '../../core/groups/plan-parking.ts';
@@ -88,11 +88,30 @@ async function sendPlan(
     });
     return 'more';
   }
+  if (source.plan.reason === 'redrive') return await recordProgress(components, source, sent);
   if (!(await components.layout.writable(7))) return 'blocked';
   const isStalled = await changeOutbox(components, source, {
     change: (open) => (isOpenPlan(open, source) ? stallPlan(open, sent.full) : undefined),
   });
   return isStalled ? 'more' : 'blocked';
+}
+
+/** If the destination of a waiting redrive is deleted, only the messages that it never had return to the source. */
+async function recordProgress(
+  components: Components,
+  source: Source,
+  sent: Sent,
+): Promise<Progress> {
+  const runs = runsOfPlan(source.plan);
+  const change = (open: Outbox) => {
+    const before = open.plan?.fanOut?.missed ?? runs;
+    const missed = common(before, sent.missed);
+    return isOpenPlan(open, source) && countOf(missed) < countOf(before)
+      ? { ...open, plan: { ...source.plan, fanOut: { runs, missed } } }
+      : undefined;
+  };
+  if (await components.layout.writable(8)) await changeOutbox(components, source, { change });
+  return 'blocked';
 }
 
 /** Undefined if there is no stalled plan. */
@@ -137,8 +156,8 @@ async function openPlan(
   const router = new DeadLetterRouter(components, loaded);
   const { covered, unread, copies, fanOut, unrouted } = await planCopies(components, loaded, {
     runs: takeLowest(runsOfRows(rows), STEP_MESSAGES_MAX),
-    async route(record) {
-      const found = await router.route(record, death);
+    async route({ record, offset }) {
+      const found = await router.route(record, { ...death, offset });
       return (typeof found !== 'string' && found.find(({ id }) => full.has(id))?.id) || found;
     },
   });

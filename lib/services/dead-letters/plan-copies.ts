@@ -17,7 +17,7 @@ import {
   without,
 } from '../../core/groups/offset-runs.ts';
 import { REQUEST_BYTES_MAX } from '../../core/log/limits.ts';
-import { recordBytes, type WireRecord } from '../../wire/record.ts';
+import { recordBytes } from '../../wire/record.ts';
 import type { Components } from '../components.ts';
 import type { LoadedGroup } from '../groups/load-group.ts';
 import { readStored, type StoredMessage, stepTimer } from '../queues/queued-messages.ts';
@@ -35,7 +35,9 @@ export interface PlannedCopies<Why> extends Pick<CopyPlan, 'copies' | 'fanOut'> 
 
 interface Candidates<Why> {
   readonly runs: OffsetRuns;
-  route(record: WireRecord): Promise<readonly StreamDestination[] | Why>;
+  route(message: StoredMessage): Promise<readonly StreamDestination[] | Why>;
+  /** Called once the messages are routed. Holds some of them back, and ends the plan before `end`. */
+  review?(): Promise<{ readonly refused: ReadonlyMap<number, Why>; readonly end: number }>;
 }
 
 interface Routed<Why> extends PlannedMessage {
@@ -49,7 +51,7 @@ const ROUTED_COPIES_MAX = 400_000;
 export async function planCopies<Why extends string>(
   components: Components,
   source: LoadedGroup,
-  { runs, route }: Candidates<Why>,
+  { runs, route, review }: Candidates<Why>,
 ): Promise<PlannedCopies<Why>> {
   const routed: Routed<Why>[] = [];
   let [bytes, copies, end] = [0, 0, endOfRuns(runs)];
@@ -61,13 +63,20 @@ export async function planCopies<Why extends string>(
         end = message.offset;
         break reading;
       }
-      const found = await route(message.record);
+      const found = await route(message);
       routed.push(routedTo(message, found));
       bytes += recordBytes(message.record);
       copies += typeof found === 'string' ? 0 : found.length;
     }
   }
-  return planRouted(belowOffset(runs, end), routed);
+  const { refused, end: stop = end } = (await review?.()) ?? {};
+  const reviewed = routed
+    .filter(({ offset }) => offset < stop)
+    .map((one) => {
+      const why = refused?.get(one.offset);
+      return why ? { ...one, why, routing: { ...one.routing, destinations: [] } } : one;
+    });
+  return planRouted(belowOffset(runs, Math.min(end, stop)), reviewed);
 }
 
 function planRouted<Why>(runs: OffsetRuns, routed: readonly Routed<Why>[]): PlannedCopies<Why> {
@@ -109,7 +118,12 @@ export async function planNextStep(
   const routed: Routed<string>[] = [];
   for await (const messages of readStored(components.log, source, runs))
     for (const message of messages)
-      routed.push(routedTo(message, await router.route(message.record, { ...plan, reason })));
+      routed.push(
+        routedTo(
+          message,
+          await router.route(message.record, { ...plan, reason, offset: message.offset }),
+        ),
+      );
   const step = planStep(routed, after, STREAMS_MAX - kept.length);
   const { sentThrough } = step;
   // These were bound after the first step, and a higher id would overtake their stalled copies.
@@ -134,9 +148,9 @@ function routedTo<Why extends string>(
 }
 
 function copiesOf({ sendings }: ReleasePlan, routed: readonly Routed<unknown>[]): readonly Copy[] {
-  return sendings.map(({ destination: { name, id }, indexes }) => ({
-    name,
-    id,
-    runs: runsOf(indexes.flatMap((index) => routed[index]?.offset ?? [])),
-  }));
+  return sendings.map(({ destination, indexes }) => {
+    const { name, id, group }: Omit<Copy, 'runs'> = destination;
+    const runs = runsOf(indexes.flatMap((index) => routed[index]?.offset ?? []));
+    return { name, id, runs, ...(group && { group }) };
+  });
 }

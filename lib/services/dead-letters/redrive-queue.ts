@@ -1,54 +1,54 @@
-/** Moves the waiting messages of a queue to the queues that they died in, through its outbox (SPEC DL11, PROTOCOL R24). */
+/** Moves the waiting messages of a queue to the queues or groups that they died in, through its outbox (SPEC DL11, PROTOCOL R24). */
 
-import type { Principal } from '../../core/access/permission.ts';
-import type { Death } from '../../core/dead-letters/deaths.ts';
-import { EMPTY_OUTBOX } from '../../core/dead-letters/outbox.ts';
-import type { StreamDestination } from '../../core/exchanges/route.ts';
+import { explanationOfDeath } from '../../core/dead-letters/deaths.ts';
+import { EMPTY_OUTBOX, fullDestinations } from '../../core/dead-letters/outbox.ts';
 import { type DeliveryRow, rowOffset, runsOfRows } from '../../core/groups/delivery-row.ts';
+import { errorTypeOf } from '../../core/groups/failure-reason.ts';
 import { countOf, endOfRuns, type OffsetRuns } from '../../core/groups/offset-runs.ts';
 import type { StreamName } from '../../core/log/ids.ts';
-import { admissionOf, canEverHold } from '../../core/queues/admission.ts';
 import {
   cursorAfter,
   type RedriveCursor,
   redriveCandidates,
+  type SkipReason,
 } from '../../core/queues/plan-redrive.ts';
-import { queueRulesOf } from '../../core/queues/queue-settings.ts';
-import type { QueueRules } from '../../core/queues/queue-state.ts';
-import { recordBytes, type WireRecord } from '../../wire/record.ts';
-import { authorize } from '../access/authorize.ts';
-import { authorizeOwner } from '../access/exclusive-queues.ts';
 import type { Components } from '../components.ts';
-import { queueReference } from '../groups/load-group.ts';
+import { type LoadedGroup, queueReference } from '../groups/load-group.ts';
 import { rowPages } from '../groups/open-rows.ts';
 import { retryGroupUpdate } from '../groups/save-change.ts';
 import { enforceQueue, leaveToSchedule } from '../queues/enforce-queue.ts';
-import { findQueue } from '../queues/queue-catalog.ts';
-import { type QueueSnapshot, STEP_MESSAGES_MAX } from '../queues/queued-messages.ts';
+import {
+  type QueueSnapshot,
+  STEP_MESSAGES_MAX,
+  type StoredMessage,
+} from '../queues/queued-messages.ts';
 import { loadQueue, removalOf, saveQueueChange } from '../queues/sweep-queue.ts';
 import { withoutReservations } from '../queues/take-waiting.ts';
+import { inWaves } from '../shared/in-waves.ts';
 import { afterWrite, invalid, LogError, queueNotFound, sessionOnly } from '../shared/log-error.ts';
 import { requireLayout } from '../shared/require-layout.ts';
-import { lastDeathOf, revivedCopyOf } from './dead-letter.ts';
+import { lastDeathOf } from './dead-letter.ts';
 import { forwardDead } from './forward-dead.ts';
 import { planCopies } from './plan-copies.ts';
+import {
+  type Destination,
+  RedriveDestinations,
+  type RedriveRouting,
+} from './redrive-destinations.ts';
 
-export interface RedriveRequest {
-  /** The caller has authorized it to read the source. */
-  readonly principal: Principal;
-  /** Replaces the queue that each message died in. */
-  readonly to?: StreamName | undefined;
+export interface RedriveRequest extends RedriveRouting {
   readonly selected?: OffsetRuns | undefined;
   /** Matches the reason or the error of the last death. */
   readonly reason?: string | undefined;
+  readonly errorType?: string | undefined;
   readonly cursor?: RedriveCursor | undefined;
 }
 
 export interface RedriveResult {
   readonly redriven: number;
-  /** Selected messages whose queue is gone or can never take them. They stay in the source. */
-  readonly skipped: number;
-  /** Some of the redriven messages are waiting for room in their destination. */
+  /** One entry for each selected message that stays in the source. */
+  readonly skipped: readonly SkipReason[];
+  /** The redrive cannot continue until a destination has room. */
   readonly isFull?: true;
   /** Absent once the redrive is complete. */
   readonly cursor?: RedriveCursor;
@@ -62,19 +62,28 @@ export async function redriveQueue(
   name: StreamName,
   request: RedriveRequest,
 ): Promise<RedriveResult> {
-  const destinations = destinationFinder(components, name, request);
+  const destinations = new RedriveDestinations(components, name, request);
   if (request.to === name) throw invalid('to', 'to must name a queue other than the source');
   if (request.to !== undefined) {
-    const found = await destinations(undefined);
-    if (found === undefined) throw queueNotFound(request.to);
-    if (admissionOf(found.rules, 'redrive') === 'none') throw sessionOnly('redrive to', 'to');
+    if (request.groups) throw invalid('groups', 'groups and to are mutually exclusive');
+    const found = await destinations.find(undefined);
+    if (found === 'destination_gone') throw queueNotFound(request.to);
+    if (found === 'died_in_session') throw sessionOnly('redrive to', 'to');
   }
   await requireLayout(components, 6, 'redrive');
+  if (request.groups) await requireLayout(components, 8, 'groups');
   const { view } = await enforceQueue(components, name, 'all');
   const cursor = request.cursor ?? { rowsFrom: 0, from: view.first, end: view.next };
   const reached = new Set<StreamName>();
   try {
-    return await takeSteps(components, name, { ...request, cursor, destinations, reached });
+    const isResumed = request.cursor !== undefined;
+    return await takeSteps(components, name, {
+      ...request,
+      cursor,
+      destinations,
+      reached,
+      isResumed,
+    });
   } finally {
     for (const queue of reached) await enforceQueue(components, queue).catch(leaveToSchedule);
   }
@@ -83,22 +92,26 @@ export async function redriveQueue(
 async function takeSteps(
   components: Components,
   name: StreamName,
-  request: StepRequest & { readonly reached: Set<StreamName> },
+  request: StepRequest & { readonly reached: Set<StreamName>; readonly isResumed: boolean },
 ): Promise<RedriveResult> {
   const endMs = components.clock.elapsedMs() + REQUEST_MS;
   let { cursor } = request;
-  let [redriven, skipped] = [0, 0];
+  let redriven = 0;
+  const skipped: SkipReason[] = [];
   const fail = (error: unknown) => (redriven > 0 ? afterWrite(error) : Promise.reject(error));
   for (let steps = 1; ; steps++) {
     const step = await retryGroupUpdate(components, () =>
       openRedrive(components, name, { ...request, cursor }),
     ).catch(fail);
-    [cursor, redriven, skipped] = [step.cursor, redriven + step.redriven, skipped + step.skipped];
+    [cursor, redriven] = [step.cursor, redriven + step.redriven];
+    skipped.push(...step.skipped);
     const progress =
       step.hasPlan &&
       (await forwardDead(components, queueReference(name), request.reached).catch(fail));
-    if (progress === 'blocked' && redriven + skipped === 0) throw destinationFull(name);
-    if (progress === 'blocked') return { redriven, skipped, cursor, isFull: true };
+    const isStuck = progress === 'blocked' || (step.isFull && request.isResumed);
+    if (isStuck && redriven + skipped.length === 0 && request.whenFull !== 'stop')
+      throw destinationFull(name);
+    if (progress === 'blocked' || step.isFull) return { redriven, skipped, cursor, isFull: true };
     if (cursor.from >= cursor.end) return { redriven, skipped };
     if (steps >= REQUEST_STEPS || components.clock.elapsedMs() >= endMs)
       return { redriven, skipped, cursor };
@@ -107,56 +120,20 @@ async function takeSteps(
 
 function destinationFull(queue: StreamName): LogError {
   return new LogError(
-    `a destination is full, and the messages in the dead_lettering count of ${JSON.stringify(queue)} are waiting for it; redrive again once it has room`,
+    `a destination is full, and messages of ${JSON.stringify(queue)} are waiting for it; redrive again once it has room`,
     { code: 'queue_full', details: { queue } },
   );
 }
 
-interface Destination extends StreamDestination {
-  readonly rules: QueueRules;
-}
-
-type Destinations = (death: Death | undefined) => Promise<Destination | undefined>;
-
-/** A message that can never enter its destination would hold up the outbox for good. */
-function accepts({ rules }: Destination, record: WireRecord): boolean {
-  const admission = admissionOf(rules, 'redrive');
-  if (admission !== 'within_limits') return admission === 'all';
-  return canEverHold(rules, {
-    bytes: recordBytes(revivedCopyOf(record)),
-    bodyBytes: record.body.length,
-  });
-}
-
-/** Authorizes and looks up each destination once. */
-function destinationFinder(
-  components: Components,
-  source: StreamName,
-  { principal, to }: RedriveRequest,
-): Destinations {
-  const known = new Map<string, Destination | undefined>([[source, undefined]]);
-  return async (death) => {
-    // Returning a group's message to its stream would deliver it to every other group again.
-    const name = to ?? (death?.group === undefined ? (death?.queue as StreamName) : undefined);
-    if (name === undefined) return undefined;
-    if (!known.has(name)) {
-      authorize(principal, 'write', name);
-      await authorizeOwner(components, principal, name);
-      const queue = await findQueue(components, name);
-      known.set(name, queue && { name, id: queue.streamId, rules: queueRulesOf(queue.definition) });
-    }
-    return known.get(name);
-  };
-}
-
 interface StepRequest extends RedriveRequest {
   readonly cursor: RedriveCursor;
-  readonly destinations: Destinations;
+  readonly destinations: RedriveDestinations;
 }
 
 interface Step extends Required<Omit<RedriveResult, 'isFull'>> {
   /** The outbox has a plan to forward. */
   readonly hasPlan: boolean;
+  readonly isFull?: boolean;
 }
 
 /** Removes messages from the queue and stores the plan for their copies in one write. Returns undefined on a conflict. */
@@ -165,30 +142,28 @@ async function openRedrive(
   name: StreamName,
   request: StepRequest,
 ): Promise<Step | undefined> {
-  const { cursor, selected, reason, destinations } = request;
+  const { cursor, selected } = request;
   const snapshot = await withoutReservations(components, await loadQueue(components, name));
   if (snapshot === undefined) return undefined;
   const { view } = snapshot;
   const outbox = view.state.outbox ?? EMPTY_OUTBOX;
-  if (outbox.plan) return { cursor, redriven: 0, skipped: 0, hasPlan: true };
-  if (outbox.stalled) return { cursor, redriven: 0, skipped: 0, hasPlan: true };
+  if (outbox.plan) return { cursor, redriven: 0, skipped: [], hasPlan: true };
+  // Messages that come back to the source would overtake its stalled copies.
+  if (fullDestinations(outbox).has(snapshot.loaded.stream.streamId))
+    return { cursor, redriven: 0, skipped: [], hasPlan: true };
   const until = Math.min(cursor.from + STEP_MESSAGES_MAX, cursor.end);
   const parked = await parkedRows(components, snapshot, { cursor, until });
   const window = { cursor, until, parked, selected };
-  const { covered, copies, unrouted } = await planCopies(components, snapshot.loaded, {
+  const { covered, copies, unrouted, isFull } = await planStep(components, snapshot.loaded, {
+    ...request,
     runs: redriveCandidates(view, window),
-    async route(record) {
-      const death = lastDeathOf(record);
-      if (![undefined, death?.reason, death?.error].includes(reason)) return 'unselected';
-      const found = await destinations(death);
-      return found && accepts(found, record) ? [found] : 'skipped';
-    },
   });
   const runs = runsOfRows(copies);
   const step = {
-    cursor: cursorAfter(view, window, covered),
+    cursor: isFull && covered.length === 0 ? cursor : cursorAfter(view, window, covered),
     redriven: countOf(runs),
-    skipped: [...unrouted.values()].filter((why) => why === 'skipped').length,
+    skipped: [...unrouted.values()].filter((why) => why !== 'unselected'),
+    isFull,
   };
   if (runs.length === 0) return { ...step, hasPlan: false };
   const removal = await removalOf(components, snapshot, { runs, parked });
@@ -197,6 +172,42 @@ async function openRedrive(
   return structure && (await saveQueueChange(components, snapshot, { ...removal, structure }))
     ? { ...step, hasPlan: true }
     : undefined;
+}
+
+async function planStep(
+  components: Components,
+  source: LoadedGroup,
+  { runs, reason, errorType, destinations, whenFull }: StepRequest & { readonly runs: OffsetRuns },
+) {
+  const routed: (StoredMessage & { readonly to: Destination })[] = [];
+  const stalled = fullDestinations(source.state.outbox);
+  let end = Number.POSITIVE_INFINITY;
+  const planned = await planCopies<SkipReason | 'unselected'>(components, source, {
+    runs,
+    async route(message) {
+      const death = lastDeathOf(message.record);
+      if (![undefined, death?.reason, death?.error].includes(reason)) return 'unselected';
+      if (![undefined, death && errorTypeOf(explanationOfDeath(death))].includes(errorType))
+        return 'unselected';
+      const to = await destinations.find(death);
+      if (typeof to === 'string') return to;
+      routed.push({ ...message, to });
+      return [to];
+    },
+    async review() {
+      const found = await inWaves([...Map.groupBy(routed, ({ to }) => to)], async ([to, own]) => {
+        const reasons = await destinations.refusals(source, to, own);
+        return own.flatMap(({ offset }, at) => {
+          const why = stalled.has(to.id) ? 'destination_full' : reasons[at];
+          return why ? [[offset, why] as const] : [];
+        });
+      });
+      const full = found.flat().filter(([, why]) => why === 'destination_full');
+      if (whenFull !== 'skip') end = Math.min(...full.map(([offset]) => offset));
+      return { refused: new Map(found.flat()), end };
+    },
+  });
+  return { ...planned, isFull: Number.isFinite(end) };
 }
 
 /** The parked rows with messages from the cursor on, up to the first that starts at or after `until`. */

@@ -27,6 +27,7 @@ import { readStored, type StoredMessage } from '../queues/queued-messages.ts';
 import { inWaves } from '../shared/in-waves.ts';
 import { encodeBatch } from '../shared/record-headers.ts';
 import { deadLetterOf, revivedCopyOf, withOrigin } from './dead-letter.ts';
+import { returnToGroup } from './return-to-group.ts';
 
 export interface Source extends LoadedGroup {
   readonly plan: CopyPlan;
@@ -70,6 +71,7 @@ export async function sendCopies(
         : deadLetterOf(source, withOrigin(source, one), {
             ...plan,
             reason,
+            offset: one.offset,
             error: plan.errors?.find((error) => hasOffset(error.runs, one.offset))?.text,
           }),
     publishingId: ids.get(one.offset) ?? 0,
@@ -79,6 +81,16 @@ export async function sendCopies(
   const full: StreamId[] = [];
   await toEachDestination(plan.copies, letters, async (copy) => {
     const own = letters.filter(({ offset }) => hasOffset(copy.runs, offset));
+    if (copy.group) {
+      const dead = messages.filter(({ offset }) => hasOffset(copy.runs, offset));
+      const taken = await returnToGroup(components, source, {
+        ...copy,
+        group: copy.group,
+        letters: dead,
+      });
+      for (const letter of own) if (hasOffset(taken, letter.offset)) missed.delete(letter);
+      return;
+    }
     const count =
       own.length === 0
         ? 0
@@ -128,7 +140,7 @@ export async function toEachDestination<Destination>(
   if (failures.length > 0) throw failures[0];
 }
 
-/** For redriven messages whose destination was deleted after the plan was made. Returns false if the source is full. */
+/** For redriven messages whose destination or original was deleted meanwhile. Returns false if the source is full. */
 async function returnToSource(
   components: Components,
   source: Source,

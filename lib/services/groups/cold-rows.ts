@@ -14,7 +14,14 @@ import { type GroupChange, totalsAfter } from '../../core/groups/group-change.ts
 import type { ColdCounts } from '../../core/groups/group-counts.ts';
 import { NO_TOTALS, ROW_SPAN, type RowTotals } from '../../core/groups/group-state.ts';
 import { type GroupView, viewAfter } from '../../core/groups/group-view.ts';
-import { belowOffset, countOf, firstOf, fromOffset } from '../../core/groups/offset-runs.ts';
+import {
+  belowOffset,
+  common,
+  countOf,
+  firstOf,
+  fromOffset,
+  type OffsetRuns,
+} from '../../core/groups/offset-runs.ts';
 import { planDrops, withStoredGap } from '../../core/groups/plan-drops.ts';
 import { nextStructure } from '../../core/groups/plan-maintenance.ts';
 import { PARKED_PAGE } from '../../core/groups/plan-parking.ts';
@@ -131,6 +138,32 @@ export async function coldRowsFrom(
     rows.push(...page.filter((row) => !isDropped(row, lowest)));
     if (rows.filter((row) => rowOffset(row) >= lowest).length >= limit) break;
   }
+  return rows;
+}
+
+/** The parked and dead rows that have any of these messages. Skips the rows between distant ones. */
+export async function coldRowsOf(
+  { groups }: Components,
+  { entry, state: { totals, needsRecount } }: LoadedGroup,
+  runs: OffsetRuns,
+): Promise<readonly DeliveryRow[]> {
+  const span = totals.wideRows > 0 || needsRecount ? Number.POSITIVE_INFINITY : ROW_SPAN;
+  const rows: DeliveryRow[] = [];
+  for (const kind of (['parked', 'dead'] as const).filter((one) => totals[one] > 0 || needsRecount))
+    for (
+      let from = 0, next = firstOf(runs);
+      next !== undefined;
+      next = firstOf(fromOffset(runs, from))
+    ) {
+      const page = await groups.rows(entry, {
+        kind,
+        from: Math.max(from, next - span),
+        limit: 1_000,
+      });
+      rows.push(...page.filter((row) => common(row.runs, runs).length > 0));
+      if (page.length < 1_000) break;
+      from = Math.max(...page.map(rowOffset)) + 1;
+    }
   return rows;
 }
 

@@ -1,10 +1,16 @@
 /** Counts dead messages by the type of their error (SPEC PU19). */
-import { partsOfRow, type RowPart } from '../../core/groups/delivery-row.ts';
+import { explanationOfDeath } from '../../core/dead-letters/deaths.ts';
+import { partsOfRow, type RowPart, runsOfRows } from '../../core/groups/delivery-row.ts';
 import { isOverLimit } from '../../core/groups/fail-delivery.ts';
-import { errorTypeOf, explanationOf } from '../../core/groups/failure-reason.ts';
-import { idleRows, retainedRuns } from '../../core/groups/group-view.ts';
-import { countOf } from '../../core/groups/offset-runs.ts';
+import { errorTypeOf, explanationOf, storedReason } from '../../core/groups/failure-reason.ts';
+import { allViews, idleRows, retainedRuns, unscannedRuns } from '../../core/groups/group-view.ts';
+import { countOf, unionOf } from '../../core/groups/offset-runs.ts';
+import type { StreamName } from '../../core/log/ids.ts';
 import type { Components } from '../components.ts';
+import { lastDeathOf } from '../dead-letters/dead-letter.ts';
+import { enforceQueue } from '../queues/enforce-queue.ts';
+import { readStored } from '../queues/queued-messages.ts';
+import { coldRowsFrom } from './cold-rows.ts';
 import { type GroupReference, loadView } from './load-group.ts';
 import { rowPages } from './open-rows.ts';
 
@@ -49,6 +55,30 @@ export async function countErrors(
     }
   }
   return countByType(failed);
+}
+
+/** A queue's errors are in its messages, so counting them is bounded by time too. */
+const READ_MS_MAX = 5_000;
+
+export async function countDeadLetters(
+  components: Components,
+  name: StreamName,
+): Promise<ErrorCounts> {
+  const { loaded, view } = await enforceQueue(components, name, 'all');
+  const endMs = components.clock.elapsedMs() + READ_MS_MAX;
+  const parked = await coldRowsFrom(components, loaded, { kind: 'parked', from: 0, limit: 1_000 });
+  const runs = unionOf(
+    runsOfRows([...idleRows(view), ...parked]),
+    ...allViews(view).map(unscannedRuns),
+  );
+  const failed: Failed[] = [];
+  for await (const messages of readStored(components.log, loaded, runs)) {
+    if (failed.length >= PARTS_MAX || components.clock.elapsedMs() >= endMs)
+      return { ...countByType(failed), hasMore: true };
+    for (const death of messages.flatMap(({ record }) => lastDeathOf(record) ?? []))
+      failed.push({ reason: storedReason(explanationOfDeath(death)), count: 1 });
+  }
+  return { ...countByType(failed), ...(parked.length >= 1_000 && { hasMore: true }) };
 }
 
 function countByType(failed: readonly Failed[]): ErrorCounts {

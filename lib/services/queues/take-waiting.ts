@@ -7,6 +7,7 @@ import {
   countOf,
   firstOf,
   type OffsetRuns,
+  runOf,
   runsOf,
   unionOf,
   without,
@@ -22,9 +23,10 @@ import {
   queueView,
   withQueueState,
 } from '../../core/queues/plan-sweep.ts';
-import { leadingRuns, waitingRuns } from '../../core/queues/queue-order.ts';
+import { leadingRuns, waitingByOffset, waitingRuns } from '../../core/queues/queue-order.ts';
 import { EMPTY_INDEX } from '../../core/queues/queue-state.ts';
 import type { Components } from '../components.ts';
+import { coldRowsFrom, coldRowsOf } from '../groups/cold-rows.ts';
 import { firstParked } from '../groups/open-rows.ts';
 import { type Bounds, collectRuns, type RunMessages } from '../groups/receive/collect-messages.ts';
 import { type DeliveredMessages, redeliveriesOf } from '../groups/receive/take-messages.ts';
@@ -40,6 +42,8 @@ export interface GetRequest extends Bounds {
   readonly mode: 'peek' | 'remove';
   /** Leaves out the messages with a body over 1 MiB. */
   readonly skipsLarge?: boolean;
+  /** Lists by offset from this one on, including retries that are not due. */
+  readonly from?: number | undefined;
 }
 
 export interface GetResult extends Pick<DeliveredMessages, 'chunks' | 'again'> {
@@ -50,7 +54,7 @@ export interface GetResult extends Pick<DeliveredMessages, 'chunks' | 'again'> {
 export async function getFromQueue(
   components: Components,
   name: StreamName,
-  { max, bytesMax, mode, skipsLarge }: GetRequest,
+  { max, bytesMax, mode, skipsLarge, from }: GetRequest,
 ): Promise<GetResult> {
   const { view: before } = await enforceQueue(components, name, 'all');
   if (isUseUnrecorded(before, before.nowMs)) await touchQueue(components, name);
@@ -62,9 +66,16 @@ export async function getFromQueue(
     if (snapshot === undefined) return undefined;
     const { loaded, view } = snapshot;
     const rowsMax = mode === 'peek' ? max : undefined;
-    const parked = await firstParked(components.groups, loaded, rowsMax);
+    const parked =
+      from === undefined
+        ? await firstParked(components.groups, loaded, rowsMax)
+        : await coldRowsFrom(components, loaded, { kind: 'parked', from, limit: max });
+    const ordered =
+      from === undefined
+        ? waitingRuns(view, parked)
+        : waitingByOffset(view, parked, runOf(from, view.next));
     const collect = (skipped: OffsetRuns) => {
-      const waiting = waitingRuns(view, parked).flatMap((run) =>
+      const waiting = ordered.flatMap((run) =>
         without([run], skipped).map((part) => ({ ...run, ...part })),
       );
       const candidates = leadingRuns(waiting, max, rowsMax);
@@ -132,6 +143,31 @@ export async function purgeQueue(components: Components, name: StreamName): Prom
       purged += countOf(runs);
     }
   }).catch((error: unknown) => (purged > 0 ? afterWrite(error) : Promise.reject(error)));
+}
+
+/** Like {@link purgeQueue}, for the waiting messages with these offsets. */
+export async function discardFromQueue(
+  components: Components,
+  name: StreamName,
+  selected: OffsetRuns,
+): Promise<number> {
+  await enforceQueue(components, name, 'all');
+  let discarded = 0;
+  return await retryGroupUpdate(components, async () => {
+    for (;;) {
+      const snapshot = await withoutReservations(components, await loadQueue(components, name));
+      if (snapshot === undefined) return undefined;
+      const cold = await coldRowsOf(components, snapshot.loaded, selected);
+      const parked = cold.filter(({ isParked }) => isParked);
+      const waiting = waitingByOffset(snapshot.view, parked, selected);
+      const runs = unionOf(leadingRuns(waiting, countOf(selected)));
+      if (runs.length === 0) return discarded;
+      const change = await removalOf(components, snapshot, { runs, parked });
+      if (!(await saveQueueChange(components, snapshot, change))) return undefined;
+      discarded += countOf(runs);
+      components.metrics.discardedDead.add(countOf(runs));
+    }
+  }).catch((error: unknown) => (discarded > 0 ? afterWrite(error) : Promise.reject(error)));
 }
 
 function startsBelow({ runs }: { readonly runs: OffsetRuns }, end: number): boolean {

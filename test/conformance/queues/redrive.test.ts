@@ -81,7 +81,11 @@ test('DL11: a message without a queue to return to stays, until one is named', a
   const { dead } = await withDead(api, ['orphan']);
   await dead.publish('plain');
   await ok(api, 'DELETE /v1/queues/q');
-  expect(await dead.post('redrive')).toEqual({ redriven: 0, skipped: 2 });
+  expect(await dead.post('redrive')).toMatchObject({
+    redriven: 0,
+    skipped: 2,
+    skips: [{ reason: 'destination_gone' }, { reason: 'not_dead_letter' }],
+  });
   const other = await newQueue(api, 'other');
   expect(await dead.post('redrive', { to: 'other' })).toEqual({ redriven: 2, skipped: 0 });
   expect([await dead.texts(), await other.texts()]).toEqual([[], ['orphan', 'plain']]);
@@ -90,6 +94,7 @@ test('DL11: a message without a queue to return to stays, until one is named', a
 test.for([
   [{ to: 'none' }, 404, 'queue_not_found'],
   [{ to: 'dead' }, 400, 'invalid_request'],
+  [{ to: 'q', groups: true }, 400, 'invalid_request'],
   [{ cursor: 'x' }, 400, 'invalid_request'],
   [{ reason: null }, 400, 'invalid_request'],
   [{ reason: 'rejected', offsets: [0] }, 400, 'invalid_request'],
@@ -190,9 +195,15 @@ test.for([
   const q = await newQueue(api, 'q', { ...limits, ...deadTo('dead') });
   await q.publish('1', '2');
   await dead.publish('a', 'b', 'c');
-  const { cursor, ...result } = await dead.post('redrive', { to: 'q' });
-  expect(result).toEqual({ redriven: 3, skipped: 0, destination_full: true });
-  expect([await q.texts(), await dead.texts()]).toEqual([['1', '2', 'a'], []]);
+  const { cursor, ...result } = await dead.post('redrive', {
+    to: 'q',
+    ...(limits.overflow && { when_full: 'stop' }),
+  });
+  expect(result).toEqual({ redriven: 1, skipped: 0, destination_full: true });
+  expect([await q.texts(), await dead.texts()]).toEqual([
+    ['1', '2', 'a'],
+    ['b', 'c'],
+  ]);
   await q.post('get', { mode: 'remove', max: 2 });
   await dead.post('redrive', { to: 'q', cursor });
   expect([await q.texts(), await dead.texts()]).toEqual([['a', 'b', 'c'], []]);
@@ -201,8 +212,100 @@ test.for([
 test('DL11: a message that can never fit stays, and holds up no other', async ({ api }) => {
   const large = 'x'.repeat(200);
   const { dead, q } = await withDead(api, [large, 'small'], { max_length_bytes: 100 });
-  expect(await dead.post('redrive')).toEqual({ redriven: 1, skipped: 1 });
+  expect(await dead.post('redrive')).toMatchObject({
+    redriven: 1,
+    skips: [{ reason: 'exceeds_limits', count: 1 }],
+  });
   expect([await dead.texts(), await q.texts()]).toEqual([[large], ['small']]);
   await newQueue(api, 'closed', { max_length: 0 });
-  expect(await dead.post('redrive', { to: 'closed' })).toEqual({ redriven: 0, skipped: 1 });
+  expect(await dead.post('redrive', { to: 'closed' })).toMatchObject({ redriven: 0, skipped: 1 });
 });
+
+test('DL11: a full destination holds up no other redrive', async ({ api }) => {
+  const { dead, q } = await withDead(api, ['a', 'b'], { max_length: 1 });
+  const other = await newQueue(api, 'other', deadTo('dead'));
+  await kill(other, ['c']);
+  const { cursor } = await dead.post('redrive');
+  expect((await dead.call('redrive', { cursor })).json()).toMatchObject({ code: 'queue_full' });
+  expect(await dead.post('redrive', { cursor, when_full: 'skip' })).toMatchObject({
+    redriven: 1,
+    skips: [{ reason: 'destination_full', count: 1 }],
+  });
+  expect([await q.texts(), await dead.texts(), await other.texts()]).toEqual([['a'], ['b'], ['c']]);
+});
+
+timed(
+  'DL11 DL6: a redrive passes stalled dead letters, except to their destination',
+  async ({ api }) => {
+    const { dead, q } = await withDead(api, ['a', 'b', 'c']);
+    const full = await newQueue(api, 'full', { max_length_bytes: 50, overflow: 'reject-publish' });
+    await dead.change(deadTo('full'));
+    await dead.nack(false);
+    expect(await dead.post('redrive', { offsets: [1] })).toEqual({ redriven: 1, skipped: 0 });
+    expect((await dead.call('redrive', { to: 'full' })).json()).toMatchObject({
+      redriven: 0,
+      destination_full: true,
+    });
+    await full.change({ max_length_bytes: null });
+    await elapse(api, 5_000);
+    expect([await full.texts(), await q.texts(), await dead.texts()]).toEqual([
+      ['a'],
+      ['b'],
+      ['c'],
+    ]);
+  },
+);
+
+for (const overflow of ['drop-head', 'reject-publish'])
+  timed(
+    `DL11: deleting a full ${overflow} destination brings back no finished job`,
+    async ({ api }) => {
+      const { dead, q } = await withDead(api, ['a', 'b', 'c'], { max_length: 1, overflow });
+      const { cursor } = await dead.post('redrive');
+      await q.post('get', { mode: 'remove' });
+      await dead.call('redrive', { cursor });
+      await ok(api, 'DELETE /v1/queues/q');
+      await elapse(api, 5_000);
+      expect(await dead.texts()).toEqual(['c']);
+    },
+  );
+
+test('DL11: counts and selects dead letters by error type', async ({ api }) => {
+  const { dead, q } = await withDead(api, ['a']);
+  await kill(q, ['b', 'c'], 'declined');
+  await dead.publish('plain');
+  expect(await ok(api, 'GET /v1/queues/dead/errors')).toMatchObject({
+    items: [
+      { error_type: 'declined', count: 2 },
+      { error_type: 'rejected', count: 1 },
+    ],
+    has_more: false,
+  });
+  expect(await dead.post('redrive', { error_type: 'rejected' })).toEqual({
+    redriven: 1,
+    skipped: 0,
+  });
+  expect(await q.texts()).toEqual(['a']);
+});
+
+test.for([{}, { max_priority: 30, max_length_bytes: 1e6 }])(
+  'Q14: discards by offset, and pages through all of %j',
+  async (settings, { api }) => {
+    const q = await newQueue(api, 'q', settings);
+    const all = Array.from({ length: 2_100 }, (_, at) => at);
+    await q.publish(...all.map((at) => urgent('m', at < 3 ? 30 : at % 30)));
+    const { claim } = await q.receive({ max: 3 });
+    await q.post('nack', { claim, offsets: [1, 2], delay: '1h' });
+    const offsets = all.filter((at) => at % 41 < 2);
+    expect(await q.post('discard', { offsets: [...offsets, 9_999] })).toEqual({
+      discarded: offsets.length - 1,
+    });
+    const seen = [];
+    for (let page = 0; page < 3; page++) {
+      const { messages } = await q.post('get', { max: 900, from_offset: (seen.at(-1) ?? -1) + 1 });
+      seen.push(...messages.map(({ offset }) => offset));
+    }
+    expect(seen).toEqual(all.filter((at) => at % 41 >= 2));
+    expect(await q.describe()).toMatchObject({ ready: seen.length, unacknowledged: 1, dropped: 0 });
+  },
+);

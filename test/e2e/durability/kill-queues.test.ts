@@ -1,5 +1,7 @@
 /** SIGKILL while messages are published, acknowledged, rejected, expired and pushed out. */
+
 import { expect, onTestFinished, test, vi } from 'vitest';
+import { connect } from '../../../lib/client/connect.ts';
 import { startServerProcess } from '../../support/server-process.ts';
 import { temporaryFolder } from '../../support/temporary-folder.ts';
 
@@ -63,4 +65,49 @@ test('Q2 Q4 DL6: after kills, each message is acknowledged or has exactly one de
   const ends = [...messages.map(({ text }) => text), ...acked];
   expect(ends).toEqual([...new Set(ends)]);
   expect([...ends, ...maybeAcked]).toEqual(expect.arrayContaining(published));
+});
+
+test('DL12: across kills, each dead letter returns to its group exactly once', {
+  timeout: 90_000,
+}, async () => {
+  const folder = temporaryFolder();
+  let server = await startServerProcess({ data: folder.path });
+  onTestFinished(() => server.end().finally(folder[Symbol.dispose]));
+  const client = () => connect({ url: server.url, retry: { attempts: 1 } });
+  const group = () => client().group({ stream: 's', name: 'g' });
+  const all = Array.from({ length: 120 }, (_, at) => at);
+  await client().queue('dead').declare();
+  await client()
+    .stream('s')
+    .publish(
+      all.map((at) => ({ text: `${at}` })),
+      { create: true },
+    );
+  await group().declare({ deadLetterExchange: '', deadLetterRoutingKey: 'dead' });
+  const claim = await group().receive({ max: all.length });
+  await claim.nack(claim.messages, { terminal: true });
+  const acked = [];
+  async function drain() {
+    while ((await group().describe()).ready > 0) {
+      const next = await group().receive({ max: all.length });
+      acked.push(...next.messages.map(({ offset }) => offset));
+      await next.ack();
+    }
+  }
+  for (let round = 0; round < 4; round++) {
+    const dead = client().queue('dead');
+    const moves = all
+      .slice(round * 30, round * 30 + 30)
+      .map((at) => dead.redrive({ groups: true, offsets: [at] }));
+    const ended = Promise.allSettled(moves);
+    await Promise.any(moves);
+    await server.end();
+    expect((await ended).map(({ status }) => status)).toContain('rejected');
+    server = await startServerProcess({ data: folder.path });
+    await drain();
+  }
+  expect(await client().queue('dead').redrive({ groups: true })).toMatchObject({ skipped: 0 });
+  await drain();
+  expect(acked.sort((a, b) => a - b)).toEqual(all);
+  expect(await client().queue('dead').describe()).toMatchObject({ depth: 0, dead_lettering: 0 });
 });

@@ -49,6 +49,7 @@ test('DL11: a redrive needs write on every destination', async () => {
     dead_letter_routing_key: 'dead',
   });
   for (const text of 'xy') await status(ALL, 'POST /v1/queues/q/messages', text);
+  await status(ALL, 'POST /v1/queues/q/purge');
   const line = 'POST /v1/queues/dead/redrive';
   expect(await status('read:*/dead write:*/dead', line)).toBe(403);
   expect(await status('read:*/dead write:*/q', line, { to: 'missing' })).toBe(403);
@@ -319,3 +320,23 @@ test.each(['queues/q', 'exchanges/amq.default'])(
     }
   },
 );
+
+test.for([
+  ['streams', {}],
+  ['super-streams', { partitions: 1 }],
+])('DL12: a return to a group of %s needs configure', async ([kind, settings]) => {
+  const { json, status } = await setUp();
+  const path = `/v1/${kind}/s`;
+  await status(ALL, 'PUT /v1/queues/dead');
+  await status(ALL, `PUT ${path}`, settings);
+  await status(ALL, `PUT ${path}/groups/g`, {
+    dead_letter_exchange: '',
+    dead_letter_routing_key: 'dead',
+  });
+  await status(ALL, `POST ${path}/messages`, { messages: [{ key: 'k', text: 'm' }] });
+  const { claim } = await json(ALL, `POST ${path}/groups/g/receive`, {});
+  await status(ALL, `POST ${path}/groups/g/nack`, { claim, terminal: true });
+  const request = ['POST /v1/queues/dead/redrive', { groups: true }];
+  expect(await status('read:*/* write:*/* configure:*/dead', ...request)).toBe(403);
+  expect(await json('read:*/dead configure:*/s', ...request)).toEqual({ redriven: 1, skipped: 0 });
+});

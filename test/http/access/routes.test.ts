@@ -21,7 +21,7 @@ const RULES = [
   [/\/bindings/, ['read', 'write']],
   [/\/messages$|:delayed$/, ['write']],
   [/:consumer|:member$|\/(read|read-plan|receive|ack|nack|release|extend)$/, ['read']],
-  [/:queue\/(get|purge|redrive)$/, ['read']],
+  [/:queue\/(get|purge|redrive|discard)$/, ['read']],
   [/./, ['configure']],
 ];
 const ALTERNATIVES = { purgeQueue: 'configure' };

@@ -18,6 +18,7 @@ import { PUBLISHER_MUTATIONS } from './publisher-mutations.ts';
 import { PUSH_MUTATIONS } from './push-mutations.ts';
 import { QUEUE_MUTATIONS } from './queue-mutations.ts';
 import { RECOVERY_MUTATIONS } from './recovery-mutations.ts';
+import { RETURN_MUTATIONS } from './return-mutations.ts';
 import { ROUTING_MUTATIONS } from './routing-mutations.ts';
 import { ROW_MUTATIONS } from './row-mutations.ts';
 import { SEGMENT_MUTATIONS } from './segment-mutations.ts';
@@ -41,6 +42,7 @@ export const MUTATIONS: readonly Mutation[] = [
   ...ROUTING_MUTATIONS,
   ...DELAY_MUTATIONS,
   ...FAN_OUT_MUTATIONS,
+  ...RETURN_MUTATIONS,
   ...GROUP_MUTATIONS,
   ...ROW_MUTATIONS,
   ...QUEUE_MUTATIONS,

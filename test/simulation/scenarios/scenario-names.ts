@@ -25,6 +25,8 @@ export const SCENARIO_NAMES = [
   'orphaning',
   'waking',
   'fanning-out',
+  'returning',
+  'race-returns',
   'holding',
   'remembering',
   'grouping',

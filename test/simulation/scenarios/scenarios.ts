@@ -2,6 +2,7 @@
 
 import { DELIVERY_SCENARIOS } from '../delivery/delivery-scenarios.ts';
 import { FAN_OUT_SCENARIO } from '../delivery/fan-out-scenario.ts';
+import { RETURN_SCENARIOS } from '../delivery/return-scenario.ts';
 import { STORM } from '../faults.ts';
 import { MQTT_SCENARIOS } from '../mqtt/mqtt-scenarios.ts';
 import { PUSH_SCENARIOS } from '../push/push-scenarios.ts';
@@ -189,6 +190,7 @@ export const SCENARIOS: readonly Scenario[] = [
   ...DELAY_SCENARIOS,
   WAKE_SCENARIO,
   FAN_OUT_SCENARIO,
+  ...RETURN_SCENARIOS,
   ...GROUP_SCENARIOS,
   ...PARTITION_SCENARIOS,
   ...VISIBILITY_SCENARIOS,

@@ -26,6 +26,8 @@ const VALID = [
   [`POST ${JOBS}/get`, {}],
   [`POST ${JOBS}/purge`],
   [`POST ${JOBS}/redrive`, {}],
+  [`POST ${JOBS}/discard`, { offsets: [1] }],
+  [`GET ${JOBS}/errors`],
   [`DELETE ${JOBS}/members/ada`],
   ...SETTLEMENTS.map((line) => [line, { claim }]),
 ];
