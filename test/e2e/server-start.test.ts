@@ -51,7 +51,7 @@ test('a signal shuts it down cleanly while readers wait and follow', { tags: 'sl
   expect(server.errors()).toBe('');
 });
 
-test('acknowledged messages survive a restart', async () => {
+test('acknowledged messages survive a restart', { tags: 'slow' }, async () => {
   using folder = temporaryFolder();
   const first = await startServerProcess({ data: folder.path });
   await fetch(`${first.url}/v1/streams/s/messages?create=true`, { method: 'POST', body: 'kept' });

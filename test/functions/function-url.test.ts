@@ -215,7 +215,9 @@ describe('live reads behind a Function URL', () => {
     expect((await events.rest()).at(-1)).toEqual({ id: '1,2,2', data: '[DONE]' });
   });
 
-  test('LR3: the head of an NDJSON follow comes before its first message', async () => {
+  test('LR3: the head of an NDJSON follow comes before its first message', {
+    tags: 'slow',
+  }, async () => {
     const stream = await streamOf();
     const response = await fetch(`${front.url}${stream}/messages?as=ndjson&follow=true`);
     const lines = createLineReader(response);

@@ -13,7 +13,11 @@ export type StoreKind = 'embedded' | 'aws';
 export function openStoreInMemory(kind: StoreKind, parts: StoreDependencies): OpenedStore {
   const waker = createLocalWaker();
   if (kind === 'embedded')
-    return { ...withLazyStatements(() => openMemory(parts)), waker, lanes: 'one' };
+    return {
+      ...withCopiedSchema(() => withLazyStatements(() => openMemory(parts))),
+      waker,
+      lanes: 'one',
+    };
 
   const [table, objects] = [createMemoryTable(), createMemoryObjects()];
   const { versions: _, ...store } = createAwsStore({ table, objects, ...parts });
@@ -43,5 +47,23 @@ function withLazyStatements<Store>(open: () => Store): Store {
     return open();
   } finally {
     DatabaseSync.prototype.prepare = prepare;
+  }
+}
+
+let emptyDatabase = null;
+
+/** Creates the tables once per process. Later stores get a copy of that database. */
+function withCopiedSchema<Store>(open: () => Store): Store {
+  const { exec } = DatabaseSync.prototype;
+  DatabaseSync.prototype.exec = function (sql) {
+    const isSchema = sql.includes('PRAGMA application_id');
+    if (isSchema && emptyDatabase) return this.deserialize(emptyDatabase);
+    exec.call(this, sql);
+    if (isSchema) emptyDatabase = this.serialize();
+  };
+  try {
+    return open();
+  } finally {
+    DatabaseSync.prototype.exec = exec;
   }
 }

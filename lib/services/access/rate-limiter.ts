@@ -14,7 +14,10 @@ export interface RateLimiter {
 }
 
 export function createRateLimiter(perSecond: number, clock: Clock, burst = perSecond): RateLimiter {
-  const buckets = new LRUCache<string, { left: number; atMs: number }>({ max: CLIENTS_MAX });
+  const buckets = new LRUCache<string, { left: number; atMs: number }>({
+    maxSize: CLIENTS_MAX,
+    sizeCalculation: () => 1,
+  });
   const leftAt = (client: string, atMs: number) => {
     const bucket = buckets.get(client) ?? { left: burst, atMs };
     return Math.min(burst, bucket.left + ((atMs - bucket.atMs) * perSecond) / 1_000);

@@ -39,7 +39,10 @@ export class UserDirectory {
   readonly #vhost: string;
   readonly #dependencies: DirectoryDependencies;
   /** Keyed by address too. Otherwise anyone could test guesses against the cache, past the limits. */
-  readonly #logins = new LRUCache<string, TokenPrincipal>({ max: LOGINS_MAX });
+  readonly #logins = new LRUCache<string, TokenPrincipal>({
+    maxSize: LOGINS_MAX,
+    sizeCalculation: () => 1,
+  });
   readonly #nameFailures: RateLimiter;
   readonly #addressFailures: RateLimiter;
   readonly #turns = new KeyedMutex();

@@ -35,7 +35,10 @@ export class OpenRows {
     sizeCalculation: ({ rows }) => rows.length + 1,
   });
   /** The first retained offset for which a group was last found to have no obsolete rows. */
-  readonly #clean = new LRUCache<GroupId, number>({ max: CLEAN_GROUPS_MAX });
+  readonly #clean = new LRUCache<GroupId, number>({
+    maxSize: CLEAN_GROUPS_MAX,
+    sizeCalculation: () => 1,
+  });
 
   constructor(groups: Groups) {
     this.#groups = groups;

@@ -201,7 +201,7 @@ describe('limits', () => {
     expect(JSON.parse(page.text)).toHaveLength(10_000);
   });
 
-  test('P6 CE1: a request has at most 4 MiB', async ({ api }) => {
+  test('P6 CE1: a request has at most 4 MiB', { tags: 'slow' }, async ({ api }) => {
     await createStream(api);
     const [fits, exceeds] = [4 * MIB, 4 * MIB + 1].map((size) => bodyOfSize(BATCHES, size));
 

@@ -67,7 +67,7 @@ test('Q2: get peeks at or removes waiting messages', async ({ api }) => {
   });
 });
 
-timed('Q2: an abandoned response loses nothing', async ({ api }) => {
+timed('Q2: an abandoned response loses nothing', { tags: 'slow' }, async ({ api }) => {
   const q = await newQueue(api, 'q');
   for (let n = 0; n < 10; n++) await q.publish(...Array(10).fill('x'.repeat(200_000)));
   await (await api.open('POST /v1/queues/q/receive')).body?.cancel();

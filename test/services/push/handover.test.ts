@@ -98,7 +98,9 @@ test('PU14: a rate holds across successors', async () => {
     expect(atMs - calls[at].atMs).toBeGreaterThanOrEqual(700);
 });
 
-test('PU14: an idle target makes no request, and a hundred instances wake its runner once', async () => {
+test('PU14: an idle target makes no request, and a hundred instances wake its runner once', {
+  tags: 'slow',
+}, async () => {
   const { api, seen, calls, pass, publish, instance } = await stage({ batch_size: 100 });
   await api.clock.advance(3_600_000);
   expect(seen.requests).toBe(0);

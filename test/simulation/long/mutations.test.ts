@@ -12,7 +12,11 @@ import { SEEDS } from './seed-count.ts';
 const HARMLESS_SEEDS = Math.ceil(Math.min(SEEDS, 900) / 3);
 
 const base = process.env['VARVE_MUTATIONS_SINCE'];
-const selected = (mutations) => (base ? sample(mutations, changesSince(base)) : mutations);
+/** Most changes make the pinned seeds stale, and finding a rarer one again takes minutes. */
+const SAMPLED_SEED_MAX = 19;
+const isQuick = ({ name }) => (seeds[name] ?? 0) <= SAMPLED_SEED_MAX;
+const selected = (mutations) =>
+  base ? sample(mutations.filter(isQuick), changesSince(base)) : mutations;
 
 /** A seed that detects each mutation. Outside CI, a stale one is replaced in the file. */
 const SEEDS_FILE = new URL('../mutations/seeds.json', import.meta.url);

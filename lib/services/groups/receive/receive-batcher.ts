@@ -306,7 +306,10 @@ const BATCHERS_MAX = 1_000;
 /** One batcher for each recently used group. */
 export class ReceiveBatchers {
   readonly #dependencies: Dependencies;
-  readonly #batchers = new LRUCache<string, ReceiveBatcher>({ max: BATCHERS_MAX });
+  readonly #batchers = new LRUCache<string, ReceiveBatcher>({
+    maxSize: BATCHERS_MAX,
+    sizeCalculation: () => 1,
+  });
 
   constructor(dependencies: Dependencies) {
     this.#dependencies = dependencies;
