@@ -37,7 +37,7 @@ import { rowPages } from '../groups/open-rows.ts';
 import { retryGroupUpdate, saveScheduled } from '../groups/save-change.ts';
 import { STEP_MESSAGES_MAX } from '../queues/queued-messages.ts';
 import { DeadLetterRouter } from './dead-letter.ts';
-import { planCopies, planNextStep } from './plan-copies.ts';
+import { planCopies, planNextStep, planStepAhead } from './plan-copies.ts';
 import { type Sent, type Source, sendCopies } from './send-copies.ts';
 
 /** `blocked`: a destination is full. `more`: call again. */
@@ -89,6 +89,8 @@ async function sendPlan(
     return 'more';
   }
   if (source.plan.reason === 'redrive') return await recordProgress(components, source, sent);
+  const ahead = await planStepAhead(components, source);
+  if (ahead) await sendCopies(components, { ...source, plan: ahead }, reached);
   if (!(await components.layout.writable(7))) return 'blocked';
   const isStalled = await changeOutbox(components, source, {
     change: (open) => (isOpenPlan(open, source) ? stallPlan(open, sent.full) : undefined),

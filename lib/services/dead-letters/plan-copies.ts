@@ -1,6 +1,12 @@
 /** Reads and routes the messages for one plan of an outbox (PROTOCOL R24). */
 
-import { type Copy, type CopyPlan, fullDestinations } from '../../core/dead-letters/outbox.ts';
+import {
+  type Copy,
+  type CopyPlan,
+  type DeathReason,
+  fullDestinations,
+  runsOfPlan,
+} from '../../core/dead-letters/outbox.ts';
 import {
   type PlannedMessage,
   planRelease,
@@ -114,25 +120,52 @@ export async function planNextStep(
     return kept.length > 0 && kept.length < plan.copies.length
       ? { ...plan, copies: kept, fanOut: { runs, missed } }
       : undefined;
-  const router = new DeadLetterRouter(components, source, true);
-  const routed: Routed<string>[] = [];
-  for await (const messages of readStored(components.log, source, runs))
-    for (const message of messages)
-      routed.push(
-        routedTo(
-          message,
-          await router.route(message.record, { ...plan, reason, offset: message.offset }),
-        ),
-      );
+  const routed = await routeAgain(components, source, reason);
   const step = planStep(routed, after, STREAMS_MAX - kept.length);
   const { sentThrough } = step;
-  // These were bound after the first step, and a higher id would overtake their stalled copies.
-  const stalled = fullDestinations(source.state.outbox);
   return {
     ...plan,
-    copies: [...kept, ...copiesOf(step, routed).filter(({ id }) => !stalled.has(id))],
+    copies: [...kept, ...copiesOfStep(source, step, routed)],
     fanOut: { runs, missed, ...(sentThrough && { sentThrough }) },
   };
+}
+
+/**
+ * A fan-out with a whole step of full destinations cannot store further progress. Its steps can be repeated safely, so
+ * each retry sends a random later one, which reaches all in the end.
+ */
+export async function planStepAhead(
+  components: Components,
+  source: Source,
+): Promise<CopyPlan | undefined> {
+  const { fanOut, reason } = source.plan;
+  const after = fanOut?.sentThrough;
+  if (after === undefined || reason === 'redrive') return undefined;
+  const routed = await routeAgain(components, source, reason);
+  const all = routed.flatMap(({ routing }) => (routing.kind === 'to' ? routing.destinations : []));
+  const later = [...new Set(all.map(({ id }) => id))].filter((id) => id > after).sort();
+  const share = Number.parseInt(components.random.hex128().slice(0, 4), 16) / 0x1_0000;
+  const skipped = Math.floor(share * Math.ceil(later.length / STREAMS_MAX)) * STREAMS_MAX;
+  const step = planStep(routed, later[skipped - 1] ?? after);
+  return { ...source.plan, copies: copiesOfStep(source, step, routed) };
+}
+
+async function routeAgain(components: Components, source: Source, reason: DeathReason) {
+  const { plan } = source;
+  const router = new DeadLetterRouter(components, source, true);
+  const routed: Routed<string>[] = [];
+  for await (const messages of readStored(components.log, source, runsOfPlan(plan)))
+    for (const one of messages)
+      routed.push(
+        routedTo(one, await router.route(one.record, { ...plan, reason, offset: one.offset })),
+      );
+  return routed;
+}
+
+function copiesOfStep({ state }: Source, step: ReleasePlan, routed: readonly Routed<unknown>[]) {
+  // These were bound after the first step, and a higher id would overtake their stalled copies.
+  const stalled = fullDestinations(state.outbox);
+  return copiesOf(step, routed).filter(({ id }) => !stalled.has(id));
 }
 
 function routedTo<Why extends string>(

@@ -1,7 +1,9 @@
 /** Dead letters and delayed messages with more destinations than one plan can list. */
+
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { corruptError, unavailableError } from '../../../lib/ports/store-error.ts';
 import { createApi } from '../../support/api.ts';
+import { clientOf } from '../../support/client/client-api.ts';
 import {
   declareFanOut,
   delayWide,
@@ -83,7 +85,7 @@ describe.each(STORES)('%s', (store) => {
   });
 });
 
-test('X11: a step of nothing but full queues loses no later destination', {
+test('X11: a step of nothing but full queues holds up no later destination', {
   tags: 'slow',
 }, async () => {
   const { api, components, names, contents } = await started({ store: 'embedded' }, 501);
@@ -93,9 +95,42 @@ test('X11: a step of nothing but full queues loses no later destination', {
   };
   await limit(0);
   await killWide(components, 'a');
+  expect(await contents()).toEqual({ '': 500, a: 1 });
   await limit(null);
   await withBackOff(api, elapse(api, 5_000));
   expect(await contents()).toEqual({ a: 501 });
+});
+
+test('X11 DL6: a stalled destination that is bound during a fan-out keeps its earlier copy', {
+  tags: 'slow',
+}, async () => {
+  const { api, components, names } = await started({ store: 'embedded' }, 502);
+  const late = names.at(-1);
+  const { routes } = components.exchanges;
+  await ok(api, `PATCH /v1/queues/${late}`, { max_length: 0, overflow: 'reject-publish' });
+  await ok(api, 'PATCH /v1/queues/source', {
+    dead_letter_exchange: '',
+    dead_letter_routing_key: late,
+  });
+  await killWide(components, 'a');
+  await ok(api, 'PATCH /v1/queues/source', {
+    dead_letter_exchange: 'wide',
+    dead_letter_routing_key: null,
+  });
+  const binding = { destination: late, destinationType: 'queue' };
+  const wide = clientOf(api).exchange('wide');
+  await wide.unbind(await wide.bind(binding));
+  let steps = 0;
+  components.exchanges.routes = async (name) => {
+    if (++steps === 2) {
+      await wide.bind(binding);
+      await ok(api, `PATCH /v1/queues/${late}`, { max_length: null });
+    }
+    return routes(name);
+  };
+  await killWide(components, 'b');
+  await withBackOff(api, elapse(api, 5_000));
+  expect(await storedTexts(components, late)).toEqual(['a']);
 });
 
 test('X11: before layout 8 the messages are kept in a queue, which stays readable', {
