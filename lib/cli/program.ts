@@ -1,4 +1,5 @@
 /** Assembles the command groups and converts errors to exit codes. */
+
 import { Command, CommanderError } from 'commander';
 import { ClientError } from '../client/client-error.ts';
 import { printableLines } from '../core/quote.ts';
@@ -18,6 +19,7 @@ import { addRead } from './commands/read.ts';
 import { addStatus } from './commands/status.ts';
 import { addStreams } from './commands/streams.ts';
 import { addToken } from './commands/token.ts';
+import { addTrace } from './commands/trace.ts';
 import { addUsers } from './commands/users.ts';
 import { advise } from './shared/advice.ts';
 import { examples, UsageError } from './shared/arguments.ts';
@@ -27,6 +29,7 @@ const COMMAND_GROUPS = [
   addStatus,
   addPublish,
   addRead,
+  addTrace,
   addStreams,
   addConsumers,
   addGroups,

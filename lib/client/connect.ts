@@ -68,6 +68,7 @@ export type { DeliveredMessage } from './received.ts';
 export type { Schema } from './schema.ts';
 export type { SegmentInfo, Stream, StreamInfo, StreamSettings } from './stream.ts';
 export type { SuperStream, SuperStreamSettings } from './super-stream.ts';
+export type { GroupTrace, Trace } from './trace.ts';
 export type { Handler } from './work.ts';
 
 export interface ConnectOptions {

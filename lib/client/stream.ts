@@ -1,4 +1,5 @@
 /** Declares, inspects and maintains one stream, and publishes atomic batches to it. */
+
 import { badAnswer } from './client-error.ts';
 import type { ConsumerInfo } from './consumer.ts';
 import type { FollowOptions } from './follow.ts';
@@ -17,6 +18,7 @@ import type { ReadOptions } from './read.ts';
 import type { Reading } from './reading.ts';
 import type { DeleteOptions, Listing, ListOptions, Resource } from './resource.ts';
 import type { SchemaOptions } from './schema.ts';
+import { type Trace, type TraceOptions, traceAll } from './trace.ts';
 
 export interface Deduplication {
   readonly header?: string;
@@ -163,6 +165,15 @@ export class Stream<Payload = unknown, Input = Payload> {
       query: { expected_offset: expectedOffset, fencing_token: fencingToken, create },
       check: checkStored,
     });
+  }
+
+  /** The retained messages with a key or at an offset, each with its state in every group. */
+  trace(options: TraceOptions): Listing<Trace<Payload>> {
+    const { offset, ...search }: { offset?: number; key?: string } = options;
+    if ((offset === undefined) === (search.key === undefined))
+      throw new TypeError('trace needs either key or offset');
+    const read = offset === undefined ? search : { from: offset, limit: 1, onGap() {} };
+    return traceAll(this.#resource.at('trace'), this.read(read), offset);
   }
 
   /** Drops the messages below an offset. */

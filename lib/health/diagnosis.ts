@@ -1,5 +1,12 @@
 /** Decides which groups and queues need attention. A finding is `bad` only if work is not progressing. */
-import type { GroupInfo, HandlerError, PushStatus, QueueInfo } from '../client/connect.ts';
+
+import type {
+  GroupInfo,
+  GroupTrace,
+  HandlerError,
+  PushStatus,
+  QueueInfo,
+} from '../client/connect.ts';
 import { duration, plural } from './units.ts';
 
 export interface Vitals {
@@ -108,4 +115,25 @@ export function diagnoseQueue(
     stalledMs: depth > retrying ? stalledMs : 0,
     push,
   });
+}
+
+const UNTRACKED: Partial<Record<GroupTrace['state'], string>> = {
+  passed: 'finished, skipped or dead-lettered',
+  dead: 'its dead letter is being copied',
+};
+
+/** A message's state in one group, in words. */
+export function describeTrace(
+  { group, state, delivery, filtered }: GroupTrace,
+  time: (ms: number) => string,
+): Record<'group' | 'state' | 'detail', string> {
+  if (!delivery)
+    return { group, state, detail: filtered ? 'the filter excludes it' : (UNTRACKED[state] ?? '') };
+  const { status, attempt, due, history } = delivery;
+  const { reason, error } = delivery.reason ? delivery : (history.at(-1) ?? delivery);
+  const when = due === undefined ? '' : ` ${status === 'inflight' ? 'until' : 'at'} ${time(due)}`;
+  const step =
+    status === 'deferred' ? 'behind an earlier message of its key' : `attempt ${attempt}${when}`;
+  const detail = [step, reason, errorText(error)].filter(Boolean).join('; ');
+  return { group, state: state === 'inflight' ? 'in flight' : state, detail };
 }

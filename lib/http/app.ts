@@ -12,6 +12,7 @@ import { exchangePublishRoute } from './exchanges/exchange-publish.routes.ts';
 import { exchangeRoutes } from './exchanges/exchanges.routes.ts';
 import { streamGroupRoutes } from './groups/stream-groups.routes.ts';
 import { superGroupRoutes } from './groups/super-groups.routes.ts';
+import { traceRoute } from './groups/trace.routes.ts';
 import { MANAGEMENT_PATH, managementResponse } from './management/management-api.ts';
 import { pathTemplate } from './openapi/parameters.ts';
 import { definitionRoutes } from './policies/definitions.routes.ts';
@@ -54,6 +55,7 @@ export const ROUTES: readonly Route[] = [
   ...publisherRoutes,
   ...consumerRoutes,
   ...streamGroupRoutes,
+  traceRoute,
   ...queueRoutes,
   ...pushRoutes,
   ...exchangeRoutes,

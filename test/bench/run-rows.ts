@@ -1,4 +1,5 @@
 /** Runs every row with every contender in sequence, so that nothing else runs during a measurement. */
+
 import { measureBeside } from './baseline.ts';
 import type { Contender } from './contender.ts';
 import type { Field } from './contenders/start-all.ts';
@@ -18,6 +19,7 @@ import { measureReadsBeside } from './rows/reads-beside-publishes.ts';
 import { measureRetention } from './rows/retention.ts';
 import { singlesTrial } from './rows/singles.ts';
 import { measurePasswords, measureTokens } from './rows/tokens.ts';
+import { measureTrace } from './rows/trace.ts';
 
 export interface RunOptions extends RowOptions {
   /** The rounds of a comparison of publishes. Catch-up has `runs` rounds. */
@@ -118,6 +120,10 @@ function* steps(field: Field, options: RunOptions): Generator<Step | OwnStep | C
         messages: options.history,
         progress: options.progress,
       }),
+  };
+  yield {
+    row: `trace: one key among ${options.catchUp} packed messages of 256 B`,
+    runOwn: (place) => measureTrace({ ...place, messages: options.catchUp }),
   };
   yield {
     row: `delayed messages of 256 B, ${options.backlog} held`,

@@ -217,6 +217,17 @@ test.for([
     { name: 'g', lag: { messages: 2 }, dead: 1 },
   ]);
   expect(await ok(`groups dead ${target} g`)).toMatch(/0 +1 +broken +\S+Z +k +a$/);
+  expect(await ok(`trace ${target.split(' ')[0]} --key k`)).toMatch(
+    / a\n.*\n +g +dead +attempt 1; broken\n.* b\n.*\n +g +waiting/,
+  );
+  expect(await json(`trace ${target.split(' ')[0]} --key k -n 1`)).toMatchObject({
+    text: 'a',
+    groups: [{ state: 'dead' }],
+  });
+  expect([
+    (await varve(`trace ${target.split(' ')[0]} --key x`)).code,
+    (await varve(`trace ${target.split(' ')[0]}`)).code,
+  ]).toEqual([3, 2]);
   expect(await json(`groups discard ${target} g --reason other`)).toEqual({ discarded: 0 });
   expect(await json(`groups redrive ${target} g --reason broken`)).toEqual({ redriven: 1 });
   expect(await ok(`groups seek ${target} g 0`)).toContain('lag is now 3');

@@ -1,8 +1,7 @@
 /** The waiting messages of a queue, by page or by text. */
 
 import type { VNode } from 'preact';
-import type { QueueInfo, RedriveOptions } from '../../client/queue.ts';
-import type { DeliveredMessage } from '../../client/received.ts';
+import type { DeliveredMessage, QueueInfo, RedriveOptions } from '../../client/connect.ts';
 import { count, plural } from '../../health/units.ts';
 import { ErrorTypes } from '../groups/error-types.tsx';
 import { Action, Form, Input } from '../shared/forms.tsx';

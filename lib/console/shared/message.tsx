@@ -3,10 +3,10 @@
 import type { VNode } from 'preact';
 import { useMemo } from 'preact/hooks';
 import type { Delivery, Message } from '../../client/connect.ts';
-import { errorText } from '../../health/diagnosis.ts';
+import { describeTrace, errorText } from '../../health/diagnosis.ts';
 import { bytes, count } from '../../health/units.ts';
 import { indentJson, time } from './format.ts';
-import { Await, Fields, Scroll } from './layout.tsx';
+import { Await, Fields, Scroll, Table } from './layout.tsx';
 import { usePoll } from './polling.ts';
 import { client } from './session.ts';
 
@@ -72,12 +72,43 @@ export function StoredMessage({ stream, offset }: { stream: string; offset: numb
     <Await value={found}>
       {([message]) =>
         message ? (
-          <MessageContent message={message} />
+          <>
+            <MessageContent message={message} />
+            <GroupStates stream={stream} offset={offset} />
+          </>
         ) : (
           <p class="empty">No message has this offset.</p>
         )
       }
     </Await>
+  );
+}
+
+/** Does not poll, because a trace reads the message and every group. */
+function GroupStates({ stream, offset }: { stream: string; offset: number }): VNode {
+  const traced = usePoll(
+    () => Array.fromAsync(client.stream(stream).trace({ offset })),
+    [stream, offset],
+    0,
+  );
+  return (
+    <>
+      <h3>In each group</h3>
+      <Await value={traced}>
+        {([trace]) => (
+          <Table
+            rows={trace?.groups.map((one) => describeTrace(one, time)) ?? []}
+            id={({ group }) => group}
+            empty="The stream has no groups."
+            columns={[
+              ['Group', ({ group }) => group],
+              ['State', ({ state }) => state, 'nowrap'],
+              ['Detail', ({ detail }) => detail],
+            ]}
+          />
+        )}
+      </Await>
+    </>
   );
 }
 

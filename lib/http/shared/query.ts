@@ -50,7 +50,13 @@ function readText(text: string, field: z.ZodType): unknown {
 }
 
 /** Omitting one of these would settle more or check less, so null is an error (SPEC IN13). */
-const NEVER_NULL = new Set(['offsets', 'through', 'expected_offset', 'fencing_token']);
+const NEVER_NULL = new Set([
+  'offsets',
+  'error_type',
+  'through',
+  'expected_offset',
+  'fencing_token',
+]);
 
 /** Removes the null fields that mean "absent". */
 function withoutNulls(value: unknown, schema: unknown): unknown {

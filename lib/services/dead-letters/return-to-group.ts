@@ -33,7 +33,6 @@ import {
 import { retryGroupUpdate, saveChange } from '../groups/save-change.ts';
 import { readStored, type StoredMessage } from '../queues/queued-messages.ts';
 import { lastDeathOf } from './dead-letter.ts';
-import type { Source } from './send-copies.ts';
 
 export interface GroupDestination {
   readonly name: StreamName;
@@ -98,7 +97,7 @@ async function findFinished(components: Components, loaded: LoadedGroup, runs: O
 /** Returns the dead letters that the group has taken. Repeating it changes nothing and gives the same answer. */
 export async function returnToGroup(
   components: Components,
-  source: Source,
+  source: LoadedGroup & { readonly firstId: number },
   { letters, ...destination }: GroupDestination & { readonly letters: readonly StoredMessage[] },
 ): Promise<OffsetRuns> {
   const own = { source: source.stream.streamId, firstId: source.firstId };

@@ -79,18 +79,15 @@ export async function sendCopies(
   const unstored = plan.fanOut?.missed ?? runs;
   const missed = new Set(letters.filter(({ offset }) => hasOffset(unstored, offset)));
   const full: StreamId[] = [];
-  await toEachDestination(plan.copies, letters, async (copy) => {
+  const groups = plan.copies.flatMap(({ group, ...copy }) => (group ? { ...copy, group } : []));
+  await toEachDestination(groups, letters, async (copy) => {
+    const dead = messages.filter(({ offset }) => hasOffset(copy.runs, offset));
+    const taken = await returnToGroup(components, source, { ...copy, letters: dead });
+    for (const letter of letters) if (hasOffset(taken, letter.offset)) missed.delete(letter);
+  });
+  const streams = plan.copies.filter(({ group }) => !group);
+  await toEachDestination(streams, letters, async (copy) => {
     const own = letters.filter(({ offset }) => hasOffset(copy.runs, offset));
-    if (copy.group) {
-      const dead = messages.filter(({ offset }) => hasOffset(copy.runs, offset));
-      const taken = await returnToGroup(components, source, {
-        ...copy,
-        group: copy.group,
-        letters: dead,
-      });
-      for (const letter of own) if (hasOffset(taken, letter.offset)) missed.delete(letter);
-      return;
-    }
     const count =
       own.length === 0
         ? 0

@@ -68,15 +68,37 @@ export async function listDeliveries(
   const views = hasClaims ? allViews(await withLanes(components, { loaded, view })) : [];
   const parked = isWanted('ready') ? await cold('parked') : [];
   const dead = isWanted('dead') ? await cold('dead') : [];
-  const parts = [
-    ...views.flatMap((one) => claimedParts({ ...one, rows: unmerged(one.rows) })),
-    ...waitingParts({ ...view, rows: unmerged([...view.rows, ...parked]) }),
-    ...unmerged(dead).map((row) => deadPart(row, row.runs, view.nowMs)),
-  ]
+  const parts = partsOf(view, views, [...parked, ...dead])
     .filter(({ delivery }) => status === undefined || delivery.status === status)
     .map((part) => ({ ...part, runs: fromOffset(retainedRuns(view, part.runs), from) }));
   const items = lowest(parts, limit + 1);
   return { items: items.slice(0, limit), hasMore: items.length > limit };
+}
+
+/** The deliveries of these messages. The view has all lanes, and `cold` their parked and dead rows. */
+export function deliveriesAmong(
+  view: GroupView,
+  cold: readonly DeliveryRow[],
+  runs: OffsetRuns,
+): readonly Delivery[] {
+  const parts = partsOf(view, allViews(view), cold);
+  return lowest(
+    parts.map((part) => ({ ...part, runs: common(part.runs, runs) })),
+    Number.POSITIVE_INFINITY,
+  );
+}
+
+function partsOf(
+  view: GroupView,
+  claiming: readonly GroupView[],
+  cold: readonly DeliveryRow[],
+): readonly Part[] {
+  const { dead = [], ready = [] } = Object.groupBy(cold, ({ state }) => state);
+  return [
+    ...claiming.flatMap((one) => claimedParts({ ...one, rows: unmerged(one.rows) })),
+    ...waitingParts({ ...view, rows: unmerged([...view.rows, ...ready]) }),
+    ...unmerged(dead).map((row) => deadPart(row, row.runs, view.nowMs)),
+  ];
 }
 
 function unmerged(rows: readonly DeliveryRow[]): readonly DeliveryRow[] {

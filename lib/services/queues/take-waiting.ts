@@ -66,14 +66,7 @@ export async function getFromQueue(
     if (snapshot === undefined) return undefined;
     const { loaded, view } = snapshot;
     const rowsMax = mode === 'peek' ? max : undefined;
-    const parked =
-      from === undefined
-        ? await firstParked(components.groups, loaded, rowsMax)
-        : await coldRowsFrom(components, loaded, { kind: 'parked', from, limit: max });
-    const ordered =
-      from === undefined
-        ? waitingRuns(view, parked)
-        : waitingByOffset(view, parked, runOf(from, view.next));
+    const { parked, ordered } = await listWaiting(components, snapshot, { from, max, rowsMax });
     const collect = (skipped: OffsetRuns) => {
       const waiting = ordered.flatMap((run) =>
         without([run], skipped).map((part) => ({ ...run, ...part })),
@@ -99,6 +92,19 @@ export async function getFromQueue(
       depth: depthOf(view) - countOf(runs),
     };
   });
+}
+
+async function listWaiting(
+  components: Components,
+  { loaded, view }: QueueSnapshot,
+  { from, max, rowsMax }: Pick<GetRequest, 'from' | 'max'> & { rowsMax: number | undefined },
+) {
+  if (from === undefined) {
+    const parked = await firstParked(components.groups, loaded, rowsMax);
+    return { parked, ordered: waitingRuns(view, parked) };
+  }
+  const parked = await coldRowsFrom(components, loaded, { kind: 'parked', from, limit: max });
+  return { parked, ordered: waitingByOffset(view, parked, runOf(from, view.next)) };
 }
 
 const SKIPS_MAX = 4;

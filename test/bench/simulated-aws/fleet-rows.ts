@@ -5,6 +5,7 @@ import { parseSettings } from '../../../lib/core/log/parse-settings.ts';
 import { StoreError } from '../../../lib/ports/store-error.ts';
 import { AWS_PRICES } from '../../../lib/programs/cost/prices.ts';
 import { COMPUTING_MS } from '../../../lib/programs/cost/varve-bill.ts';
+import { redriveQueue } from '../../../lib/services/dead-letters/redrive-queue.ts';
 import { declareGroup } from '../../../lib/services/groups/declare-group.ts';
 import { describeGroup } from '../../../lib/services/groups/describe-group.ts';
 import { listDeliveries } from '../../../lib/services/groups/list-deliveries.ts';
@@ -24,6 +25,7 @@ import { declareSuperStream } from '../../../lib/services/super-streams/super-st
 import { batchOf, batchWith } from '../../support/batches.ts';
 import { groupSettings } from '../../support/groups/stored-groups.ts';
 import { SMALL } from '../messages.ts';
+import { measureFleetTrace } from '../rows/trace.ts';
 import { createFleet } from './fleet.ts';
 
 const GROUP = { stream: 's', group: 'g' };
@@ -67,7 +69,11 @@ export const FLEET_ROWS = {
 };
 
 /** Preparing these takes several minutes, so a quick run leaves them out. */
-export const LONG_FLEET_ROWS = outageRows(100_000);
+export const LONG_FLEET_ROWS = {
+  ...outageRows(100_000),
+  'functions: trace one key among 1,000,000 packed messages': measureFleetTrace,
+  'functions: 5,000 dead letters return to a group with 16 busy workers': measureReturns,
+};
 
 function outageRows(...sizes) {
   return Object.fromEntries(
@@ -302,4 +308,43 @@ async function measureStorageClass({ seed, seconds }, storage_class) {
     'cents a million': (1e8 * usd) / publishes,
     'objects left': objects.names().length,
   };
+}
+
+async function measureReturns({ seed }) {
+  const fleet = createFleet(seed);
+  const { setUp, clock } = fleet;
+  const principal = ANYONE;
+  const settings = groupSettings({ dead_letter_exchange: '', dead_letter_routing_key: 'dead' });
+  await declareQueue(setUp, 'dead', { principal, settings: {} });
+  await declareStream(setUp, 's', {});
+  await declareGroup(setUp, GROUP, { principal, settings, start: { position: { kind: 'first' } } });
+  const settle = async (instance, max, rejection) => {
+    const request = { ...GROUP, max, bytesMax: 1 << 20, waitMs: 0, takeTurn: async () => {} };
+    const { delivered } = await receiveClaim(instance, request, NEVER);
+    if (delivered)
+      await settleClaim(instance, GROUP, {
+        claim: delivered.token,
+        selection: { kind: 'all' },
+        rejection,
+      });
+  };
+  const batch = batchOf(...Array(1_000).fill('event'));
+  for (let at = 0; at < 50; at++) await publishMessages(setUp, { stream: 's', batch });
+  for (let at = 0; at < 5; at++)
+    await fleet.run(settle(setUp, 1_000, { kind: 'terminal', reason: '' }));
+  const figures = { redriven: 0, requests: 0 };
+  const workers = Array.from({ length: 16 }, async () => {
+    for (const instance = fleet.instance(); !figures.seconds; ) await settle(instance, 1);
+  });
+  await fleet.run(fleet.sleep(1_000));
+  const startMs = clock.elapsedMs();
+  for (let step = {}; figures.requests === 0 || step.cursor; figures.requests++) {
+    step = await fleet.run(
+      redriveQueue(fleet.instance(), 'dead', { principal, groups: true, cursor: step.cursor }),
+    );
+    figures.redriven += step.redriven;
+  }
+  figures.seconds = (clock.elapsedMs() - startMs) / 1_000;
+  await fleet.run(Promise.all(workers));
+  return figures;
 }

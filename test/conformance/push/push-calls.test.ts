@@ -279,6 +279,19 @@ describe.each(STORES)('%s', (store) => {
     expect(push.texts()).toEqual(['high mid', 'low']);
   });
 
+  test('PU14 DL12: a dead letter that returns to its group wakes the runner', async () => {
+    const push = await target(GROUP, {}, { max_attempts: 1, ...deadTo('dead') });
+    await push.request('PUT /v1/queues/dead', {});
+    push.handler = () => (push.calls.length === 1 ? FAILED : DONE);
+    await push.publish(GROUP, 'a');
+    await push.pass(120_000, 5_000);
+
+    await push.request('POST /v1/queues/dead/redrive', { groups: true });
+    await push.pass(1_000);
+
+    expect(push.texts()).toEqual(['a', 'a']);
+  });
+
   test('PU14: a redrive, a seek and a delayed message each wake the runner', async () => {
     const push = await target(GROUP, {}, { max_attempts: 1 });
     push.handler = () => (push.calls.length === 1 ? FAILED : DONE);

@@ -95,6 +95,7 @@ test.for([
   [{ to: 'none' }, 404, 'queue_not_found'],
   [{ to: 'dead' }, 400, 'invalid_request'],
   [{ to: 'q', groups: true }, 400, 'invalid_request'],
+  [{ error_type: null }, 400, 'invalid_request'],
   [{ cursor: 'x' }, 400, 'invalid_request'],
   [{ reason: null }, 400, 'invalid_request'],
   [{ reason: 'rejected', offsets: [0] }, 400, 'invalid_request'],

@@ -162,6 +162,9 @@ test('why did this message fail: history, redrive and seek', async ({ page, url,
   await textOf(region(page, 'Members')).toContain('worker-1');
   await follow(page, '1');
   await textOf(region(page, 'Message 1')).toMatch(/gateway timeout.*card declined.*"order": 1/s);
+  await textOf(region(page, 'Message 1')).toMatch(
+    /In each group.*billing\s*dead\s*attempt 2; card declined/s,
+  );
   await audit(page, 'group');
 
   await act(page, 'Redrive message');
@@ -199,6 +202,32 @@ test('why did this job fail: a dead letter with its error, and its way back', as
   await again.nack(again.messages, { terminal: true });
   await act(page, 'Redrive');
   await expect.poll(async () => (await jobs.get())[0]?.text()).toBe('a.png');
+});
+
+test('a group’s dead letters: page past 1,000, discard one and return the others', async ({
+  page,
+  url,
+  varve,
+}) => {
+  await varve.queue('unpaid').declare();
+  await varve.stream('bills').publish(orders(1_003), { create: true });
+  const group = varve.group({ stream: 'bills', name: 'billing' });
+  await group.declare({ deadLetterExchange: '', deadLetterRoutingKey: 'unpaid' });
+  for (const max of [1_000, 3]) {
+    const claim = await group.receive({ max });
+    await claim.nack(claim.messages, { terminal: true, reason: 'declined' });
+  }
+
+  await page.goto(`${url}/#/queues/unpaid/messages?after=975`);
+  await follow(page, 'Continue by offset');
+  await follow(page, '1002');
+  await act(page, 'Discard message');
+  await follow(page, '1001');
+  await act(page, 'Redrive message');
+  await act(page, 'Redrive');
+  await textOf(page.getByRole('status')).toContain('Left 1,001: the message died in a group');
+  await act(page, 'Retry these');
+  await expect.poll(() => group.describe()).toMatchObject({ ready: 1_002 });
 });
 
 test('why did this message fail: in a partition of a super stream', async ({

@@ -57,9 +57,9 @@ export const GROUP_MUTATIONS: readonly Mutation[] = [
     patches: [
       {
         file: CHANGE,
-        find: '  const written = await transactTracked',
+        find: '  const written = tail',
         replace:
-          "  if (update) { const one = outcomeOfUpdate(await context.table.update(update, 'once')); if (one.kind === 'done') await context.table.transact(steps, context.random.hex128()); return { result: one }; }\n  const written = await transactTracked",
+          "  if (update) { const one = outcomeOfUpdate(await context.table.update(update, 'once')); if (one.kind === 'done') await context.table.transact(steps, context.random.hex128()); return { result: one }; }\n  const written = tail",
       },
     ],
   },

@@ -1,0 +1,57 @@
+/** `varve trace`: messages with their state in every group. */
+import { type Command, Option } from 'commander';
+import { ClientError } from '../../client/client-error.ts';
+import type { Trace, TraceOptions } from '../../client/trace.ts';
+import { printable } from '../../core/quote.ts';
+import { describeTrace } from '../../health/diagnosis.ts';
+import { kindOf } from '../shared/advice.ts';
+import { examples, integer, position, UsageError } from '../shared/arguments.ts';
+import type { Context } from '../shared/context.ts';
+import { table } from '../shared/format.ts';
+import { messageLines } from './read.ts';
+
+export function addTrace(program: Command, context: Context): void {
+  program
+    .command('trace <stream>')
+    .description('show messages with their state in every group')
+    .option('-k, --key <key>', 'the messages with this key')
+    .addOption(
+      new Option('--offset <offset>', 'the message at this offset')
+        .argParser(integer)
+        .conflicts(['key', 'from', 'limit']),
+    )
+    .option('--from <position>', 'search from an offset, -100, 1h or a time', position)
+    .option('-n, --limit <count>', 'stop after this many', integer)
+    .addHelpText('after', examples('trace orders --key customer-7', 'trace orders --offset 42'))
+    .action((stream, options) => trace(context, stream, options));
+}
+
+async function trace(context: Context, name: string, options: TraceOptions): Promise<void> {
+  const { client } = context;
+  if (!('key' in options || 'offset' in options)) throw new UsageError('give --key or --offset');
+  let stream = name;
+  if ((await kindOf(client, name)) === 'super stream') {
+    if (!('key' in options)) throw new UsageError(`--offset needs a partition, such as ${name}-0`);
+    ({ stream } = await client.superStream(name).partitionOf(options.key));
+  }
+  let isFound = false;
+  for await (const one of client.stream(stream).trace(options)) {
+    await context.write(linesOf(context, one));
+    isFound = true;
+  }
+  if (!isFound)
+    throw new ClientError(`no retained message of ${stream} matches`, {
+      code: 'message_not_found',
+      status: 404,
+    });
+}
+
+function linesOf(context: Context, { message, groups }: Trace): string {
+  const line = messageLines(context, [message]);
+  if (context.options.json)
+    return `${line.slice(0, -2)},"groups":${printable(JSON.stringify(groups))}}\n`;
+  const rows = groups.map((one) => describeTrace(one, (ms) => new Date(ms).toISOString()));
+  const states =
+    rows.length > 0 ? table(rows, ['group', 'state', 'detail']) : 'The stream has no groups.';
+  return `${line}${states.replace(/^/gm, ' '.repeat(8))}\n`;
+}

@@ -1,0 +1,49 @@
+/** Finds messages by key or offset, with their state in every group (SPEC S21). */
+import type { Delivery } from './group.ts';
+import type { Message } from './message.ts';
+import type { Listing, ListOptions, Resource } from './resource.ts';
+
+export type TraceOptions =
+  | { readonly offset: number }
+  | { readonly key: string; readonly from?: number | string; readonly limit?: number };
+
+export interface GroupTrace {
+  readonly group: string;
+  /** A `passed` message was acknowledged, skipped, discarded or dead-lettered. */
+  readonly state: 'waiting' | 'inflight' | 'retrying' | 'dead' | 'passed';
+  readonly delivery?: Delivery;
+  /** The group's current filter excludes the message. */
+  readonly filtered?: true;
+}
+
+export interface Trace<Payload = unknown> {
+  readonly message: Message<Payload>;
+  readonly groups: readonly GroupTrace[];
+}
+
+interface Listed {
+  readonly name: string;
+  readonly messages: readonly (Omit<GroupTrace, 'group'> & { readonly offset: number })[];
+}
+
+export async function* traceAll<Payload>(
+  resource: Resource,
+  messages: AsyncIterable<Message<Payload>>,
+  only: number | undefined,
+): Listing<Trace<Payload>> {
+  const batch = new Map<number, { message: Message<Payload>; groups: GroupTrace[] }>();
+  async function* flush() {
+    const query: ListOptions & { offsets: string } = { offsets: [...batch.keys()].join() };
+    for await (const group of resource.list<Listed>(query))
+      for (const { offset, ...state } of group.messages)
+        batch.get(offset)?.groups.push({ group: group.name, ...state });
+    yield* batch.values();
+    batch.clear();
+  }
+  for await (const message of messages) {
+    if (message.offset === (only ?? message.offset))
+      batch.set(message.offset, { message, groups: [] });
+    if (batch.size === 100) yield* flush();
+  }
+  if (batch.size > 0) yield* flush();
+}

@@ -1,0 +1,135 @@
+/** Reports the state of some messages in each group of their stream, from what the groups already store (SPEC S21). */
+import { plannedRuns } from '../../core/dead-letters/outbox.ts';
+import type { GroupName } from '../../core/groups/group.ts';
+import { allViews, retainedRuns, unscannedRuns } from '../../core/groups/group-view.ts';
+import {
+  hasOffset,
+  type OffsetRuns,
+  offsetsOf,
+  runsOf,
+  unionOf,
+} from '../../core/groups/offset-runs.ts';
+import type { StreamName } from '../../core/log/ids.ts';
+import type { ListQuery } from '../../ports/log-store.ts';
+import { encodeRecords } from '../../wire/record.ts';
+import { VarintReader } from '../../wire/varint.ts';
+import type { Components } from '../components.ts';
+import { readStored } from '../queues/queued-messages.ts';
+import { inWaves } from '../shared/in-waves.ts';
+import { type ListPage, listPage } from '../shared/list-page.ts';
+import { withoutHeaders } from '../shared/record-headers.ts';
+import { loadStream } from '../streams/load-stream.ts';
+import { coldRowsOf } from './cold-rows.ts';
+import { type Delivery, deliveriesAmong } from './list-deliveries.ts';
+import {
+  type GroupReference,
+  ignoreGone,
+  type LoadedGroup,
+  loadView,
+  withLanes,
+} from './load-group.ts';
+import { groupScan } from './receive/collect-messages.ts';
+
+export const TRACE_STATES = ['waiting', 'inflight', 'retrying', 'dead', 'passed'] as const;
+
+interface Traced {
+  readonly offset: number;
+  readonly state: (typeof TRACE_STATES)[number];
+  readonly delivery?: Delivery;
+  /** The group's current filter excludes it. */
+  readonly isFiltered?: boolean;
+}
+
+interface GroupTrace {
+  readonly name: GroupName;
+  readonly messages: readonly Traced[];
+}
+
+/** One page of groups. Omits the offsets that are not retained. */
+export async function traceMessages(
+  components: Components,
+  stream: StreamName,
+  { runs, ...query }: ListQuery & { readonly runs: OffsetRuns },
+): Promise<ListPage<GroupTrace>> {
+  const { streamId } = await loadStream(components, stream);
+  const page = await listPage(query, async (wider) =>
+    (await components.groups.list(streamId, wider)).map(({ entry }) => entry),
+  );
+  let heads: ReturnType<typeof readHeads> | undefined;
+  const scanning = { takeTurn: async () => {}, signal: new AbortController().signal };
+  const items = await inWaves(page.items, async ({ name, settings }) => {
+    const found = await confirmedStates(components, { stream, group: name }, runs).catch(
+      ignoreGone,
+    );
+    const scan = groupScan(components, settings, scanning);
+    if (!found || !scan) return { name, messages: found?.messages ?? [] };
+    heads ??= readHeads(
+      components,
+      found.loaded,
+      runsOf(found.messages.map(({ offset }) => offset)),
+    );
+    const records = await heads;
+    const messages = found.messages.map((one) => {
+      const record = one.delivery ? undefined : records.get(one.offset);
+      return {
+        ...one,
+        isFiltered: record !== undefined && !scan.matches(new VarintReader(record)),
+      };
+    });
+    return { name, messages };
+  });
+  return { ...page, items };
+}
+
+/** The parts of the records that filters see, by offset. */
+async function readHeads({ log }: Components, loaded: LoadedGroup, runs: OffsetRuns) {
+  const heads = new Map<number, Uint8Array>();
+  for await (const messages of readStored(log, loaded, runs))
+    for (const { offset, record } of messages)
+      heads.set(
+        offset,
+        encodeRecords([{ ...withoutHeaders(record, new Set(['BCC'])), body: new Uint8Array() }]),
+      );
+  return heads;
+}
+
+/** A read can miss a message that is moving between rows or lanes, so one that seems passed is looked up again. */
+async function confirmedStates(
+  components: Components,
+  reference: GroupReference,
+  runs: OffsetRuns,
+) {
+  const { loaded, messages } = await statesIn(components, reference, runs);
+  const passed = messages.flatMap(({ state, offset }) => (state === 'passed' ? offset : []));
+  const { totals, lanes } = loaded.state;
+  if (passed.length === 0 || (!lanes && totals.open + totals.parked + totals.dead === 0))
+    return { loaded, messages };
+  const again = (await statesIn(components, reference, runsOf(passed))).messages;
+  return {
+    loaded,
+    messages: messages.map((one) => again.find(({ offset }) => offset === one.offset) ?? one),
+  };
+}
+
+async function statesIn(components: Components, reference: GroupReference, selected: OffsetRuns) {
+  const { loaded, view: root } = await loadView(components, reference);
+  const view = await withLanes(components, { loaded, view: root });
+  const runs = retainedRuns(view, selected);
+  const deliveries = deliveriesAmong(view, await coldRowsOf(components, loaded, runs), runs);
+  const [fresh, leaving] = [
+    unionOf(...allViews(view).map(unscannedRuns)),
+    plannedRuns(view.state.outbox),
+  ];
+  const messages = Array.from(offsetsOf(runs), (offset): Traced => {
+    const delivery = deliveries.find((one) => one.offset === offset);
+    if (delivery) return { offset, state: stateOf(delivery), delivery };
+    if (hasOffset(fresh, offset)) return { offset, state: 'waiting' };
+    return { offset, state: hasOffset(leaving, offset) ? 'dead' : 'passed' };
+  });
+  return { loaded, messages };
+}
+
+function stateOf({ status, attempt, delays, history }: Delivery): Traced['state'] {
+  if (status === 'inflight' || status === 'dead') return status;
+  return status === 'ready' && attempt + delays + history.length > 1 ? 'retrying' : 'waiting';
+}
