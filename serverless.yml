@@ -54,6 +54,8 @@ custom:
     push_functions: ${param:push_functions, self:custom.stages.${sls:stage}.push_functions, self:custom.stages.default.push_functions, ''}
     push_allow: ${param:push_allow, self:custom.stages.${sls:stage}.push_allow, self:custom.stages.default.push_allow, ''}
     push_hosts: ${param:push_hosts, self:custom.stages.${sls:stage}.push_hosts, self:custom.stages.default.push_hosts, ''}
+    push_backlog_seconds: ${param:push_backlog_seconds, self:custom.stages.${sls:stage}.push_backlog_seconds, self:custom.stages.default.push_backlog_seconds, 900}
+    backlog_metrics: ${param:backlog_metrics, self:custom.stages.${sls:stage}.backlog_metrics, self:custom.stages.default.backlog_metrics, ''}
     upgrade: ${param:upgrade, self:custom.stages.${sls:stage}.upgrade, self:custom.stages.default.upgrade, 'true'}
     check_layout: ${param:check_layout, 'true'}
   url_access: ${file(infra/url-access.yml):${self:custom.settings.url_authorizer}}

@@ -2,13 +2,16 @@
 
 import { withOrphanRemoval } from '../lib/services/delayed/drop-orphans.ts';
 import { withPolicyRollout } from '../lib/services/policies/change-policies.ts';
+import { writeBacklogMetrics } from './backlog-metrics.ts';
 import { scheduled } from './scheduled.ts';
 
-export const handler = scheduled('maintained', async ({ store, components }, signal) => {
+export const handler = scheduled('maintained', async (dependencies, signal) => {
+  const { store, components } = dependencies;
   const maintenance = withPolicyRollout(
     withOrphanRemoval(store.maintenance, components),
     components,
   );
-  const { done, failed, overdueMs } = await maintenance.run(signal);
+  const written = writeBacklogMetrics(dependencies, signal);
+  const { done, failed, overdueMs } = await maintenance.run(signal).finally(() => written);
   return { done, failed, overdue: { overdue_ms: overdueMs } };
 });

@@ -1,6 +1,7 @@
 /** Runs the push runner of one stream. The API, `deliver` and a predecessor invoke it with the stream's id. */
 import { streamId } from '../lib/core/log/ids.ts';
 import { runInvocation } from '../lib/services/push/start-runners.ts';
+import { writeLogLine } from './log-lines.ts';
 import type { RuntimeContext } from './runtime.ts';
 import { scheduled } from './scheduled.ts';
 
@@ -8,8 +9,21 @@ import { scheduled } from './scheduled.ts';
 const CLAIMING_MS = 9 * 60_000;
 
 export function handler(event: { readonly stream_id: string }, context: RuntimeContext) {
+  // A crash or a timeout logs no name, so this line precedes it.
+  const onNamed = (stream: string) =>
+    writeLogLine({
+      level: 'info',
+      event: 'push_started',
+      stream,
+      request_id: context.awsRequestId,
+    });
   const run = scheduled('pushed', async (dependencies, abandon) => {
-    const invocation = { streamId: streamId(event.stream_id), claimingMs: CLAIMING_MS, abandon };
+    const invocation = {
+      streamId: streamId(event.stream_id),
+      claimingMs: CLAIMING_MS,
+      abandon,
+      onNamed,
+    };
     return { done: await runInvocation(dependencies, invocation), failed: 0, overdue: {} };
   });
   return run(event, context);

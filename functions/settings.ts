@@ -16,6 +16,8 @@ export interface FunctionSettings extends Endpoints {
   /** The function that runs push runners. */
   readonly pushFunction?: string;
   readonly push: PushConfig;
+  /** The streams and queues whose depth and age go to CloudWatch (SPEC MO3). */
+  readonly backlogMetrics?: { readonly namespace: string; readonly patterns: readonly string[] };
   /** Limits long polls, because waiting is billed (SPEC LR1). */
   readonly waitMsMax: number;
   /** Maximum duration of a streamed response (SPEC LR3). */
@@ -58,6 +60,7 @@ export function parseFunctionSettings(environment: Environment): FunctionSetting
     ...(deliverFunction !== '' && { deliverFunction }),
     ...(pushFunction !== '' && { pushFunction }),
     push: push.config,
+    ...backlogMetrics(environment),
     waitMsMax: duration('VARVE_FUNCTION_WAIT_MAX', environment, {
       byDefault: WAIT_DEFAULT,
       msMax: WAIT_MS_MAX,
@@ -72,6 +75,13 @@ export function parseFunctionSettings(environment: Environment): FunctionSetting
 
 export function readFunctionSettings(): FunctionSettings {
   return parseFunctionSettings(env);
+}
+
+function backlogMetrics(environment: Environment): Pick<FunctionSettings, 'backlogMetrics'> {
+  const list = environment['VARVE_BACKLOG_METRICS'] ?? '';
+  const patterns = list.split(',').flatMap((one) => one.trim() || []);
+  if (patterns.length === 0) return {};
+  return { backlogMetrics: { namespace: text('VARVE_METRICS_NAMESPACE', environment), patterns } };
 }
 
 function text(name: string, environment: Environment): string {

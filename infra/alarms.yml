@@ -134,7 +134,7 @@ Resources:
           MetricValue: $.push_overdue_ms
           Unit: Milliseconds
 
-  # These have no default value, so their metric is billed only for hours with a drop.
+  # These have no default value, so their metric is billed only for hours with a matching line.
   DroppedApi:
     Type: AWS::Logs::MetricFilter
     DependsOn: ApiLogGroup
@@ -178,6 +178,74 @@ Resources:
         - MetricNamespace: Varve/${sls:stage}
           MetricName: DroppedMessages
           MetricValue: $.count
+
+  DeadApi:
+    Type: AWS::Logs::MetricFilter
+    DependsOn: ApiLogGroup
+    Properties:
+      LogGroupName: /aws/lambda/varve-${sls:stage}-api
+      FilterPattern: '{ $.event = "messages_dead" }'
+      MetricTransformations:
+        - MetricNamespace: Varve/${sls:stage}
+          MetricName: DeadMessages
+          MetricValue: $.count
+
+  DeadDeliver:
+    Type: AWS::Logs::MetricFilter
+    DependsOn: DeliverLogGroup
+    Properties:
+      LogGroupName: /aws/lambda/varve-${sls:stage}-deliver
+      FilterPattern: '{ $.event = "messages_dead" }'
+      MetricTransformations:
+        - MetricNamespace: Varve/${sls:stage}
+          MetricName: DeadMessages
+          MetricValue: $.count
+
+  DeadMaintain:
+    Type: AWS::Logs::MetricFilter
+    DependsOn: MaintainLogGroup
+    Properties:
+      LogGroupName: /aws/lambda/varve-${sls:stage}-maintain
+      FilterPattern: '{ $.event = "messages_dead" }'
+      MetricTransformations:
+        - MetricNamespace: Varve/${sls:stage}
+          MetricName: DeadMessages
+          MetricValue: $.count
+
+  DeadPush:
+    Type: AWS::Logs::MetricFilter
+    DependsOn: PushLogGroup
+    Properties:
+      LogGroupName: /aws/lambda/varve-${sls:stage}-push
+      FilterPattern: '{ $.event = "messages_dead" }'
+      MetricTransformations:
+        - MetricNamespace: Varve/${sls:stage}
+          MetricName: DeadMessages
+          MetricValue: $.count
+
+  PushFailingMs:
+    Type: AWS::Logs::MetricFilter
+    DependsOn: DeliverLogGroup
+    Properties:
+      LogGroupName: /aws/lambda/varve-${sls:stage}-deliver
+      FilterPattern: '{ $.event = "push_failing" }'
+      MetricTransformations:
+        - MetricNamespace: Varve/${sls:stage}
+          MetricName: PushFailingMs
+          MetricValue: $.failing_ms
+          Unit: Milliseconds
+
+  PushOldestSeconds:
+    Type: AWS::Logs::MetricFilter
+    DependsOn: DeliverLogGroup
+    Properties:
+      LogGroupName: /aws/lambda/varve-${sls:stage}-deliver
+      FilterPattern: '{ $.event = "push_backlog" }'
+      MetricTransformations:
+        - MetricNamespace: Varve/${sls:stage}
+          MetricName: PushOldestSeconds
+          MetricValue: $.oldest_seconds
+          Unit: Seconds
 
   ServerErrorsAlarm:
     Type: AWS::CloudWatch::Alarm
@@ -333,6 +401,67 @@ Resources:
       EvaluationPeriods: 1
       Threshold: 300000
       ComparisonOperator: GreaterThanThreshold
+      TreatMissingData: notBreaching
+      AlarmActions: [!Ref AlarmTopic]
+
+  DeadAlarm:
+    Type: AWS::CloudWatch::Alarm
+    Properties:
+      AlarmName: varve-${sls:stage}-dead
+      AlarmDescription: Messages failed for good. Search the functions' logs for messages_dead, which names the group or queue.
+      Namespace: Varve/${sls:stage}
+      MetricName: DeadMessages
+      Statistic: Sum
+      Period: 300
+      EvaluationPeriods: 1
+      Threshold: 1
+      ComparisonOperator: GreaterThanOrEqualToThreshold
+      TreatMissingData: notBreaching
+      AlarmActions: [!Ref AlarmTopic]
+
+  PushFailingAlarm:
+    Type: AWS::CloudWatch::Alarm
+    Properties:
+      AlarmName: varve-${sls:stage}-push-failing
+      AlarmDescription: Every call of a push target has failed for five minutes. Search the deliver function's log for push_failing.
+      Namespace: Varve/${sls:stage}
+      MetricName: PushFailingMs
+      Statistic: Maximum
+      Period: 300
+      EvaluationPeriods: 1
+      Threshold: 300000
+      ComparisonOperator: GreaterThanOrEqualToThreshold
+      TreatMissingData: notBreaching
+      AlarmActions: [!Ref AlarmTopic]
+
+  PushBacklogAlarm:
+    Type: AWS::CloudWatch::Alarm
+    Properties:
+      AlarmName: varve-${sls:stage}-push-backlog
+      AlarmDescription: An old message still awaits its push. Search the deliver function's log for push_backlog.
+      Namespace: Varve/${sls:stage}
+      MetricName: PushOldestSeconds
+      Statistic: Maximum
+      Period: 300
+      EvaluationPeriods: 1
+      Threshold: ${self:custom.settings.push_backlog_seconds}
+      ComparisonOperator: GreaterThanOrEqualToThreshold
+      TreatMissingData: notBreaching
+      AlarmActions: [!Ref AlarmTopic]
+
+  PushCrashesAlarm:
+    Type: AWS::CloudWatch::Alarm
+    Properties:
+      AlarmName: varve-${sls:stage}-push-crashes
+      AlarmDescription: The push function crashed, timed out or ran out of memory. In its log, push_started names the stream.
+      Namespace: AWS/Lambda
+      MetricName: Errors
+      Dimensions: [{ Name: FunctionName, Value: 'varve-${sls:stage}-push' }]
+      Statistic: Sum
+      Period: 300
+      EvaluationPeriods: 1
+      Threshold: 1
+      ComparisonOperator: GreaterThanOrEqualToThreshold
       TreatMissingData: notBreaching
       AlarmActions: [!Ref AlarmTopic]
 

@@ -37,15 +37,21 @@ disabled: *disabled
                     ["Varve/${sls:stage}", "Faults"],
                     [".", "PossibleEffects"],
                     [".", "MaintenanceFailed"],
+                    [".", "DeadMessages"],
                     ["AWS/Lambda", "Errors", "FunctionName", "varve-${sls:stage}-maintain"],
                     ["...", "varve-${sls:stage}-api"],
+                    ["...", "varve-${sls:stage}-push"],
                     ["...", "varve-${sls:stage}-deliver"] ] } },
                 { "type": "metric", "x": 16, "y": 6, "width": 8, "height": 6, "properties": {
                   "title": "Overdue, ms", "region": "${AWS::Region}", "stat": "Maximum", "period": 60, "metrics": [
                     ["Varve/${sls:stage}", "OverdueMs"],
                     [".", "ChecksOverdueMs"],
                     [".", "MaintenanceOverdueMs"] ] } },
-                { "type": "metric", "x": 0, "y": 12, "width": 24, "height": 6, "properties": {
+                { "type": "metric", "x": 0, "y": 12, "width": 12, "height": 6, "properties": {
+                  "title": "Push", "region": "${AWS::Region}", "stat": "Maximum", "period": 60, "metrics": [
+                    ["Varve/${sls:stage}", "PushOldestSeconds"],
+                    [".", "PushFailingMs", { "yAxis": "right" }] ] } },
+                { "type": "metric", "x": 12, "y": 12, "width": 12, "height": 6, "properties": {
                   "title": "Bucket: bytes", "region": "${AWS::Region}", "stat": "Average", "period": 86400, "metrics": [
                     ["AWS/S3", "BucketSizeBytes", "BucketName", "${Bucket}", "StorageType", "StandardStorage"] ] } }
               ]

@@ -16,6 +16,9 @@ maintain:
   role: MaintainRole
   memorySize: 1024
   timeout: 55
+  environment:
+    VARVE_BACKLOG_METRICS: ${self:custom.settings.backlog_metrics}
+    VARVE_METRICS_NAMESPACE: Varve/${sls:stage}
   # Failed work stays due, and the next run retries it.
   maximumRetryAttempts: 0
   # Throttled runs would otherwise queue for six hours and arrive together.

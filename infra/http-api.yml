@@ -55,6 +55,28 @@ enabled:
               MetricValue: '1'
               DefaultValue: 0
 
+      GatewayDead:
+        Type: AWS::Logs::MetricFilter
+        DependsOn: GatewayLogGroup
+        Properties:
+          LogGroupName: /aws/lambda/varve-${sls:stage}-gateway
+          FilterPattern: '{ $.event = "messages_dead" }'
+          MetricTransformations:
+            - MetricNamespace: Varve/${sls:stage}
+              MetricName: DeadMessages
+              MetricValue: $.count
+
+      GatewayDropped:
+        Type: AWS::Logs::MetricFilter
+        DependsOn: GatewayLogGroup
+        Properties:
+          LogGroupName: /aws/lambda/varve-${sls:stage}-gateway
+          FilterPattern: '{ $.event = "messages_dropped" }'
+          MetricTransformations:
+            - MetricNamespace: Varve/${sls:stage}
+              MetricName: DroppedMessages
+              MetricValue: $.count
+
       GatewayServerErrorsAlarm:
         Type: AWS::CloudWatch::Alarm
         Properties:

@@ -20,6 +20,8 @@ default:
   push_functions: ''
   push_allow: ''
   push_hosts: ''
+  push_backlog_seconds: 900
+  backlog_metrics: ''
   upgrade: true
 
 # A LocalStack-compatible emulator, which cannot stream responses.

@@ -10,6 +10,7 @@ import {
   type LayoutClient,
 } from './aws/sdk/layout-client.ts';
 import { LAYOUT_MIN } from './aws/shared/table-layout.ts';
+import { BACKLOG_PATTERNS } from './flags.ts';
 import { parseList } from './http/push/allowed-targets.ts';
 import { createPrometheusMeter } from './http/system/prometheus-meter.ts';
 import type { LayoutState } from './ports/layout.ts';
@@ -18,6 +19,8 @@ interface Settings {
   readonly push_functions: unknown;
   readonly push_allow: unknown;
   readonly push_hosts: unknown;
+  readonly push_backlog_seconds: unknown;
+  readonly backlog_metrics: unknown;
   readonly serving_table: string;
   readonly check_layout: unknown;
   readonly upgrade: unknown;
@@ -46,7 +49,10 @@ export class DeployPlugin {
   readonly #options: Options;
   readonly #output: Output;
   readonly hooks = {
-    'before:package:initialize': () => this.#checkPush(),
+    'before:package:initialize': () => {
+      this.#checkPush();
+      this.#checkMonitoring();
+    },
     'before:deploy:deploy': () => this.#prepare(),
     'before:deploy:function:deploy': () => this.#check(),
     'after:deploy:finalize': () => this.#upgrade(),
@@ -75,6 +81,17 @@ export class DeployPlugin {
       if (setting === 'functions' && parsed.entries.join() !== text)
         throw this.#error(`${name} must be one string, separated by commas without spaces`);
     }
+  }
+
+  #checkMonitoring(): void {
+    const { backlog_metrics: names, push_backlog_seconds: age } =
+      this.#serverless.service.custom.settings;
+    if (typeof names !== 'string' || !new RegExp(`^${BACKLOG_PATTERNS}$`).test(names))
+      throw this.#error(
+        "the stage setting backlog_metrics must be one string of names or prefixes, such as 'orders,jobs-*', or '*' for all",
+      );
+    if (!(Number(age) >= 60))
+      throw this.#error('the stage setting push_backlog_seconds must be a number of at least 60');
   }
 
   async #prepare(): Promise<void> {

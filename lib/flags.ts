@@ -135,3 +135,6 @@ function usage(synopsis: string, flags: Record<string, Flag>, footer: string): s
   });
   return `Usage: varve ${synopsis}\n\nOptions:\n${lines.join('\n')}\n\n${footer}\n`;
 }
+
+/** The stage setting `backlog_metrics`: names, or prefixes with `*`. A boolean would silently match nothing. */
+export const BACKLOG_PATTERNS = '(?!(true|false)$)[^*,]*[*]?(,[^*,]*[*]?)*';

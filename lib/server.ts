@@ -44,6 +44,7 @@ import { createComponents } from './services/create-components.ts';
 import { withOrphanRemoval } from './services/delayed/drop-orphans.ts';
 import { runMaintenanceLoop } from './services/maintenance/maintenance-loop.ts';
 import { withPolicyRollout } from './services/policies/change-policies.ts';
+import { runReportLoop } from './services/push/report-targets.ts';
 import { hostRunners } from './services/push/start-runners.ts';
 import { runDeadlineLoop } from './services/scheduled/deadline-loop.ts';
 import { DUE_WORK } from './services/scheduled/due-work.ts';
@@ -112,11 +113,12 @@ async function main(): Promise<void> {
   );
   const timed = { components, telemetry: parts.telemetry, everyMs: POLL_MS };
   const runners = hostRunners(timed, ending.signal);
+  const reports = runReportLoop(timed, ending.signal);
   const loops = DUE_WORK.map((work) => runDeadlineLoop(timed, work, ending.signal));
   endOnSignal(async () => {
     ending.abort();
     await Promise.all([server.close(), gateways?.close()]);
-    await Promise.all([maintained, runners, ...loops]);
+    await Promise.all([maintained, runners, reports, ...loops]);
     await store.close();
   });
   if (process.env['VARVE_SUPERVISED']) attachToParent(urlOf(config, server.address));

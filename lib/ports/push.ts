@@ -72,6 +72,9 @@ export interface Push {
   /** The wake-ups before `beforeMs` that have no runner, earliest first. */
   wakeUps(beforeMs: number): Promise<readonly WakeUp[]>;
 
+  /** The streams that had a runner or a wake-up at the latest {@link wakeUps}. Makes no request. */
+  unfinished(): readonly StreamId[];
+
   /** Starts a runner, here or in a function. Only a hint: it may be lost, late or duplicated. */
   start(streamId: StreamId): Promise<void>;
 

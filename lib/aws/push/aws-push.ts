@@ -31,7 +31,7 @@ export function createAwsPush(context: AwsContext): Push {
     lease: (id, lease) => leaseWakeItem(context, id, lease),
     sleep: (surveyed, sleep) => sleepRunner(context, surveyed, sleep),
     resign: (id, resignation) => resignWakeItem(context, id, resignation),
-    wakeUps: createWakeUpList(context),
+    ...createWakeUpList(context),
     start: (id) => startRunner(context, id),
     onStart(listener) {
       runners.listener = listener;

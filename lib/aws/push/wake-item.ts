@@ -87,11 +87,14 @@ export async function resignWakeItem(
 /** A list stays in use for this long per item, which bounds the cost of polling at about 15 read units a second. */
 const REUSE_MS_PER_ITEM = 2;
 
-export function createWakeUpList({ table, clock }: AwsContext): Push['wakeUps'] {
+export function createWakeUpList({
+  table,
+  clock,
+}: AwsContext): Pick<Push, 'wakeUps' | 'unfinished'> {
   let items: readonly Item[] = [];
   let readMs = Number.NEGATIVE_INFINITY;
   let leasesAtMs = 0;
-  return async (beforeMs) => {
+  const wakeUps = async (beforeMs: number) => {
     if (clock.elapsedMs() - readMs >= items.length * REUSE_MS_PER_ITEM) {
       leasesAtMs = clock.nowMs();
       const shards = Array.from({ length: WAKE_SHARDS }, (_, shard) =>
@@ -106,6 +109,7 @@ export function createWakeUpList({ table, clock }: AwsContext): Push['wakeUps'] 
       .filter(({ dueMs }) => dueMs < beforeMs)
       .sort((a, b) => a.dueMs - b.dueMs);
   };
+  return { wakeUps, unfinished: () => items.map((item) => decodeWakeUp(item).streamId) };
 }
 
 function leaseEndOf(item: Item): number {

@@ -10,6 +10,7 @@ import { basename, join } from 'node:path';
 import process from 'node:process';
 import { promisify } from 'node:util';
 import { parse } from 'yaml';
+import { BACKLOG_PATTERNS } from '../../flags.ts';
 import { VERSION } from '../../version.ts';
 import { UsageError } from './arguments.ts';
 import { buildInClone, DEFAULT_STAGES, OSLS_QUIET, STAGES, withStack } from './stack.ts';
@@ -56,6 +57,10 @@ const PARAMETERS: Record<string, Fields> = {
   ),
   push_allow: listOf('Private CIDR ranges that push may call', '[0-9a-fA-F.:]+(/[0-9]{1,3})?'),
   push_hosts: listOf('The only hosts that push may call', '(\\*\\.)?[\\w-]+(\\.[\\w-]+)*'),
+  push_backlog_seconds: count('Age of an unpushed message that raises an alarm', { MinValue: 60 }),
+  backlog_metrics: text('Streams and queues with CloudWatch metrics, such as orders,jobs-* or *', {
+    AllowedPattern: BACKLOG_PATTERNS,
+  }),
 };
 
 /** Short enough for the bucket's name in every region. */

@@ -10,6 +10,7 @@ import {
   idleRows,
   inFlightRuns,
   retainedRuns,
+  unscannedRuns,
 } from './group-view.ts';
 import { countOf, firstOf, unionOf } from './offset-runs.ts';
 import { droppedCount } from './plan-drops.ts';
@@ -71,4 +72,18 @@ export function countGroup(view: GroupView, cold: ColdCounts): GroupCounts {
     dropped: droppedCount(view) + (cold.dropped ?? 0),
     oldest: lowest < next ? offset(lowest) : undefined,
   };
+}
+
+/** The messages that are neither finished nor dead. Every lane in use must be loaded. */
+export function unfinishedCount(
+  view: GroupView,
+  { ready, inflight, deferred }: GroupCounts,
+): number {
+  const reserved = allViews(view).map(({ state }) => state.reserved ?? []);
+  return (
+    countOf(retainedRuns(view, unionOf(unscannedRuns(view), ...reserved))) +
+    ready +
+    inflight +
+    deferred
+  );
 }

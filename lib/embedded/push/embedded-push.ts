@@ -93,6 +93,7 @@ export interface PushDependencies {
 export function createPush(dependencies: PushDependencies, guard: Guard): Push {
   const { pushTable, wakeUps, writer, clock } = dependencies;
   const { revisions, due } = wakeUps;
+  const awake = new Set<StreamId>();
   return {
     saveTarget: (group, change) =>
       guard
@@ -105,17 +106,21 @@ export function createPush(dependencies: PushDependencies, guard: Guard): Push {
     wake: async (id) => wakeUps.revived(id),
     async lease(id) {
       due.delete(id);
+      if (revisions.has(id)) awake.add(id);
+      else awake.delete(id);
       return revisions.has(id);
     },
     async sleep({ streamId: id, revision, next, targets }, { dueMs }) {
       const current = await guard.read(() => dependencies.reader.tailById(id)?.state.next);
       if (revisions.get(id) !== revision || current !== next) return false;
+      awake.delete(id);
       if (targets.length === 0) revisions.delete(id);
       if (dueMs === undefined) due.delete(id);
       else due.set(id, dueMs);
       return true;
     },
     async resign(id, { isGone }) {
+      awake.delete(id);
       if (!isGone) return void due.set(id, clock.nowMs());
       revisions.delete(id);
       due.delete(id);
@@ -125,6 +130,7 @@ export function createPush(dependencies: PushDependencies, guard: Guard): Push {
       for (const [id, dueMs] of due) if (dueMs < beforeMs) found.push({ streamId: id, dueMs });
       return found.sort((a, b) => a.dueMs - b.dueMs);
     },
+    unfinished: () => [...awake.union(due)],
     start: async (id) => wakeUps.start(id),
     onStart(listener) {
       wakeUps.start = listener;

@@ -47,8 +47,8 @@ const GET_CONCURRENCY = 16;
 const PACKED_RETENTION_MS_MIN = 3_600_000;
 /** The packer's read-ahead. */
 const PACK_CONCURRENCY = 32;
-/** As in infra/alarms.yml and infra/functions.yml. The metrics of drops and late pushes normally have no data and are free. */
-export const STAGE = { alarms: 11, metrics: 6, deliverMemoryMb: 512, pushMemoryMb: 512 } as const;
+/** As in infra/alarms.yml and infra/functions.yml. The metrics of drops, deaths and late pushes normally have no data and are free. */
+export const STAGE = { alarms: 15, metrics: 6, deliverMemoryMb: 512, pushMemoryMb: 512 } as const;
 /** `deliver` queries the delayed messages, the leases and the push runners, each with the units of `pollDue`. */
 const LOOKUPS_PER_DELIVER_PASS = 3;
 const BUSY_DELIVER_PASSES_PER_SECOND = 2;

@@ -2,7 +2,7 @@
 
 import { countOfRows } from '../../core/groups/delivery-row.ts';
 import type { MemberName } from '../../core/groups/group.ts';
-import { countGroup, type GroupCounts } from '../../core/groups/group-counts.ts';
+import { countGroup, type GroupCounts, unfinishedCount } from '../../core/groups/group-counts.ts';
 import { isExpired, presentMembers } from '../../core/groups/group-state.ts';
 import type { GroupView } from '../../core/groups/group-view.ts';
 import { allViews } from '../../core/groups/group-view.ts';
@@ -38,6 +38,8 @@ export interface GroupMember {
 
 export interface GroupDescription extends GroupCounts {
   readonly entry: GroupEntry;
+  /** Messages that are neither finished nor dead. */
+  readonly depth: number;
   /** The age of the message at `committed`; 0 when there is none. */
   readonly lagMs: number;
   readonly oldestTimeMs?: number;
@@ -65,6 +67,7 @@ export async function describeGroup(
     ...(push && { push }),
     ...(isAtDeferralLimit(view) && { isAtKeyLimit: true }),
     entry: loaded.entry,
+    depth: unfinishedCount(view, counts),
     lagMs: committedMs === undefined ? 0 : Math.max(view.nowMs - committedMs, 0),
     ...(oldestTimeMs !== undefined && { oldestTimeMs }),
     members: await membersOf(components, loaded, view),

@@ -159,3 +159,8 @@ export function ignoreGone(error: unknown): undefined {
   if (isGone(error)) return undefined;
   throw error;
 }
+
+/** Names a group or queue in a log line. */
+export function logNames({ stream, group }: GroupReference): Readonly<Record<string, string>> {
+  return group === QUEUE_GROUP ? { queue: stream } : { stream, group };
+}

@@ -21,7 +21,10 @@ export function notifyChange(
 
 /** Like {@link writeChange}, and invalidates the cached snapshot if needed. */
 export async function saveChange(
-  components: Pick<Components, 'openRows' | 'groupWatches' | 'metrics' | 'receiveBatchers'>,
+  components: Pick<
+    Components,
+    'openRows' | 'groupWatches' | 'metrics' | 'clock' | 'receiveBatchers'
+  >,
   group: LoadedGroup,
   change: GroupChange,
 ): Promise<GroupState | undefined> {

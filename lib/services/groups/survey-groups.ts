@@ -6,6 +6,7 @@ import type { Components } from '../components.ts';
 import { countQueue, type QueueCounts } from '../queues/manage-queue.ts';
 import { loadQueue } from '../queues/sweep-queue.ts';
 import { inWaves } from '../shared/in-waves.ts';
+import { ageOf } from './backlog.ts';
 import { describeGroup, type GroupDescription } from './describe-group.ts';
 import { ignoreGone } from './load-group.ts';
 
@@ -26,6 +27,13 @@ export interface GroupSurvey {
   isComplete: boolean;
 }
 
+interface SurveyOptions {
+  readonly streamsMax: number;
+  /** The name of a stream or queue, or a prefix and `*`. */
+  readonly pattern?: string;
+  takeTurn(): Promise<void>;
+}
+
 /** Each takes a few requests to the store. */
 const GROUPS_MAX = 1_000;
 const STREAMS_PER_PAGE = 200;
@@ -34,13 +42,16 @@ const STREAMS_PER_PAGE = 200;
 export async function surveyGroups(
   components: Components,
   survey: GroupSurvey,
-  { streamsMax, takeTurn }: { readonly streamsMax: number; takeTurn(): Promise<void> },
+  { streamsMax, takeTurn, pattern = '*' }: SurveyOptions,
 ): Promise<void> {
   const { catalog, groups, clock } = components;
+  const prefix = pattern.replace(/\*$/, '');
+  const limit = prefix === pattern ? 1 : STREAMS_PER_PAGE;
   let startAfter = '';
   let isCut = false;
   for (let seen = 0; seen <= streamsMax; seen += STREAMS_PER_PAGE) {
-    const streams = await catalog.list({ prefix: '', startAfter, limit: STREAMS_PER_PAGE });
+    const listed = await catalog.list({ prefix, startAfter, limit });
+    const streams = listed.filter(({ name }) => prefix !== pattern || name === pattern);
     const hasAllQueues = await surveyQueues(components, survey, { streams, takeTurn });
     isCut ||= !hasAllQueues;
     let left = GROUPS_MAX - survey.groups.length;
@@ -84,8 +95,4 @@ async function surveyQueues(
     queues.push({ ...(await countQueue(components, snapshot)), name });
   });
   return entries.length <= capacity;
-}
-
-function ageOf(oldestTimeMs: number | undefined, nowMs: number): number {
-  return Math.max(nowMs - (oldestTimeMs ?? nowMs), 0);
 }

@@ -3,7 +3,7 @@
  * one stream are safe. The lease only keeps the rate and the backoff in one place.
  */
 import type { GroupId } from '../../core/groups/group.ts';
-import type { StreamId } from '../../core/log/ids.ts';
+import type { StreamId, StreamName } from '../../core/log/ids.ts';
 import type { Survey } from '../../ports/push.ts';
 import { DueAlarm } from '../shared/due-alarm.ts';
 import { type PushDependencies, TargetPump } from './target-pump.ts';
@@ -27,6 +27,8 @@ export class PushRunner {
   calls = 0;
   /** Whether {@link nudge} was called after the runner last looked at the stream. */
   isNudged = false;
+  /** Called when the runner learns the name of its stream. */
+  onNamed: ((stream: StreamName) => void) | undefined;
   readonly #dependencies: PushDependencies;
   readonly #streamId: StreamId;
   readonly #id: string;
@@ -60,7 +62,11 @@ export class PushRunner {
     const { components, telemetry } = this.#dependencies;
     const { clock } = components;
     const failed = (error: unknown) =>
-      telemetry.error('push_failed', { stream_id: this.#streamId, error });
+      telemetry.error('push_failed', {
+        stream: this.#survey?.stream,
+        stream_id: this.#streamId,
+        error,
+      });
     this.#quietMs = clock.nowMs() + QUIET_MS;
     for (let failures = 0; !stop.aborted && failures < FAILURES_MAX; ) {
       try {
@@ -139,6 +145,7 @@ export class PushRunner {
       this.#isOutdated ||= before === undefined;
       throw error;
     });
+    if (survey && !this.#survey) this.onNamed?.(survey.stream);
     this.#survey = survey;
     if (survey && (survey.next !== before?.next || survey.revision !== before.revision))
       this.#refresh(survey);

@@ -93,15 +93,17 @@ export interface Invocation {
   readonly claimingMs: number;
   /** Aborts shortly before the function times out. */
   readonly abandon: AbortSignal;
+  readonly onNamed?: PushRunner['onNamed'];
 }
 
 /** Runs one runner in a function. Returns the number of its calls. */
 export async function runInvocation(
   host: HostDependencies,
-  { streamId, claimingMs, abandon }: Invocation,
+  { streamId, claimingMs, abandon, onNamed }: Invocation,
 ): Promise<number> {
   const { push, clock } = host.components;
   const runner = new PushRunner({ ...host, held: { bytes: 0, targets: 0 }, abandon }, streamId);
+  runner.onNamed = onNamed;
   const stop = linkAbort(abandon);
   const cancel = clock.alarm(claimingMs, stop.end);
   const end = await runner.run(stop.signal);

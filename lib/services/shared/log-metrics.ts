@@ -61,6 +61,8 @@ export interface LogMetrics {
   }): void;
   /** Like {@link reportDrop} for dead messages without a copy, but logs each source and reason at most every 10 s. */
   reportLostDeadLetters(drop: Parameters<LogMetrics['reportDrop']>[0], nowMs: number): void;
+  /** Logs the messages of a group or queue that failed for good (SPEC MO1). */
+  reportDeaths(deaths: { readonly count: number }, nowMs: number): void;
   /** Counts and logs that a large message stays in a queue, because it cannot go where it was meant to (SPEC AM19). */
   reportOversized(details: {
     readonly reason: 'function' | 'push' | 'stream' | 'destinations';
@@ -125,13 +127,36 @@ export function createLogMetrics(meter: Meter, telemetry?: Telemetry): LogMetric
 }
 
 const LOG_EVERY_MS = 10_000;
+const DEATH_LINES_MAX = 100;
+
 /** A TTL or a length limit asks for these removals, so they raise no alarm. */
-const ASKED_FOR: readonly DroppedAs[] = ['expired', 'maxlen', 'maxlenbytes'];
+export function isAskedFor(reason: string): boolean {
+  return reason === 'expired' || reason === 'maxlen' || reason === 'maxlenbytes';
+}
+
+/** Logs each source at most `linesMax` times in {@link LOG_EVERY_MS}. Its next line includes the counts left out. */
+function throttledLog(telemetry: Telemetry | undefined, linesMax: number) {
+  const sources = new LRUCache<string, { sinceMs: number; lines: number; count: number }>({
+    maxSize: 1_000,
+    sizeCalculation: () => 1,
+  });
+  return (event: string, { count, ...source }: { readonly count: number }, nowMs: number): void => {
+    const key = JSON.stringify(source);
+    const seen = sources.get(key) ?? { sinceMs: nowMs, lines: 0, count: 0 };
+    sources.set(key, seen);
+    if (Math.abs(nowMs - seen.sinceMs) >= LOG_EVERY_MS)
+      Object.assign(seen, { sinceMs: nowMs, lines: 0 });
+    seen.count += count;
+    if (++seen.lines > linesMax) return;
+    telemetry?.warn(event, { ...source, count: seen.count });
+    seen.count = 0;
+  };
+}
 
 function dropMetrics(
   meter: Meter,
   telemetry: Telemetry | undefined,
-): Pick<LogMetrics, 'dropped' | 'reportDrop' | 'reportLostDeadLetters'> {
+): Pick<LogMetrics, 'dropped' | 'reportDrop' | 'reportDeaths' | 'reportLostDeadLetters'> {
   const counters = meter.counters({
     name: 'varve_dropped_total',
     help: 'Messages dropped by a routing, queue, dead-letter or retention rule, or lost by storage.',
@@ -154,21 +179,14 @@ function dropMetrics(
     slow_subscriber: counters.with({ reason: 'slow_subscriber' }),
     access_revoked: counters.with({ reason: 'access_revoked' }),
   };
-  const unlogged = new LRUCache<string, { loggedMs: number; count: number }>({
-    maxSize: 1_000,
-    sizeCalculation: () => 1,
-  });
+  const logLoss = throttledLog(telemetry, 1);
+  const logDeath = throttledLog(telemetry, DEATH_LINES_MAX);
   return {
     dropped,
-    reportLostDeadLetters({ count, ...source }, nowMs) {
-      dropped[source.reason].add(count);
-      const key = JSON.stringify(source);
-      const before = unlogged.get(key) ?? { loggedMs: Number.NEGATIVE_INFINITY, count: 0 };
-      const total = before.count + count;
-      const isDue = Math.abs(nowMs - before.loggedMs) >= LOG_EVERY_MS;
-      unlogged.set(key, isDue ? { loggedMs: nowMs, count: 0 } : { ...before, count: total });
-      const event = ASKED_FOR.includes(source.reason) ? 'messages_discarded' : 'messages_dropped';
-      if (isDue) telemetry?.warn(event, { ...source, count: total });
+    reportDeaths: (deaths, nowMs) => logDeath('messages_dead', deaths, nowMs),
+    reportLostDeadLetters(drop, nowMs) {
+      dropped[drop.reason].add(drop.count);
+      logLoss(isAskedFor(drop.reason) ? 'messages_discarded' : 'messages_dropped', drop, nowMs);
     },
     reportDrop(drop) {
       if (drop.count === 0) return;

@@ -49,7 +49,7 @@ test("the bill's lines are the units of all operations at AWS prices", () => {
     'Waiting GiB-seconds': 0,
     'Deliver GiB-seconds': 0,
     'Push GiB-seconds': 0,
-    'CloudWatch alarms': 1,
+    'CloudWatch alarms': 2,
     'CloudWatch metrics': 2,
     'CloudWatch dashboard': 0,
   });
@@ -145,7 +145,7 @@ test('the model matches the deployment templates', () => {
 
   expect(STAGE).toEqual({
     alarms: alarms.match(/AWS::CloudWatch::Alarm/g).length,
-    metrics: new Set(alarms.match(/(?<=^ {10}MetricName: )(?!Dropped|Push)\w+/gm)).size,
+    metrics: new Set(alarms.match(/(?<=^ {10}MetricName: )(?!Dropped|Dead|Push)\w+/gm)).size,
     pushMemoryMb: Number(setting('functions.yml', /^push:.*?memorySize: ([0-9]+)/ms)),
     deliverMemoryMb: Number(setting('functions.yml', /^deliver:.*?memorySize: ([0-9]+)/ms)),
   });

@@ -1,5 +1,5 @@
 /** The function bundles with an in-memory store, built once per process. */
-import { mkdtempSync, rmSync } from 'node:fs';
+import { copyFileSync, mkdtempSync, rmSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -11,6 +11,8 @@ const MEMORY_STORE = fileURLToPath(new URL('memory-function-store.ts', import.me
 export interface BuiltFunctions {
   /** Loads a bundle as the runtime does. The module is cached. */
   load(name: 'api' | 'deliver' | 'maintain'): Record<string, unknown>;
+  /** Loads another instance, which shares no memory with the others. */
+  start(name: 'api' | 'deliver' | 'maintain' | 'push'): Record<string, unknown>;
 }
 
 let built: Promise<BuiltFunctions> | undefined;
@@ -27,5 +29,13 @@ async function build(): Promise<BuiltFunctions> {
   process.once('SIGTERM', () => process.exit());
   await buildFunctions({ outdir, store: MEMORY_STORE });
   const require = createRequire(import.meta.url);
-  return { load: (name) => require(join(outdir, `${name}.js`)) };
+  let instances = 0;
+  return {
+    load: (name) => require(join(outdir, `${name}.js`)),
+    start(name) {
+      const copy = join(outdir, `${name}-${instances++}.js`);
+      copyFileSync(join(outdir, `${name}.js`), copy);
+      return require(copy);
+    },
+  };
 }

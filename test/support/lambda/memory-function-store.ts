@@ -1,10 +1,20 @@
 /** An in-memory store for the function bundles, so one process represents all instances. */
 import type { FunctionStore, StoreOptions } from '../../../functions/store.ts';
+import { createAwsStore } from '../../../lib/aws/aws-store.ts';
 import { openMemory } from '../../../lib/embedded/embedded-store.ts';
 import { createLocalWaker } from '../../../lib/process/local-waker.ts';
 import { createSystemClock } from '../../../lib/process/system-clock.ts';
 
-export async function openStore({ telemetry }: StoreOptions): Promise<FunctionStore> {
+export async function openStore(options: StoreOptions): Promise<FunctionStore> {
+  // A test can set this global to give several instances one table and bucket.
+  const { sharedAws } = Object(globalThis);
+  if (sharedAws)
+    return {
+      kind: 'aws',
+      ...createAwsStore({ ...options, ...sharedAws }),
+      waker: createLocalWaker(),
+    };
+  const { telemetry } = options;
   const {
     close: _,
     maintenance: _own,

@@ -1,0 +1,67 @@
+/**
+ * Logs the targets that keep failing or have old messages (SPEC MO2). It runs outside the runners, which sleep through
+ * a backoff and may not start at all.
+ */
+import type { StreamId } from '../../core/log/ids.ts';
+import { measureBacklog } from '../groups/backlog.ts';
+import { ignoreGone, logNames } from '../groups/load-group.ts';
+import { inWaves } from '../shared/in-waves.ts';
+import type { StateDependencies } from './target-state.ts';
+
+export const REPORT_EVERY_MS = 60_000;
+/** Each target takes a few reads. Beyond this many streams, reports take turns. */
+const STREAMS_MAX = 200;
+const FAILURES_MIN = 3;
+/** A target that keeps up logs nothing, so its metric is not billed. */
+const AGE_MS_MIN = 60_000;
+
+/** Never rejects, and makes no request while all targets are idle. */
+export async function reportTargets(host: StateDependencies, signal: AbortSignal): Promise<void> {
+  const { push, clock } = host.components;
+  const ids = push.unfinished().toSorted();
+  const from = (Math.floor(clock.nowMs() / REPORT_EVERY_MS) * STREAMS_MAX) % ids.length;
+  const turn = [...ids.slice(from), ...ids.slice(0, from)].slice(0, STREAMS_MAX);
+  await inWaves(turn, async (id) => {
+    if (signal.aborted) return;
+    await reportStream(host, id).catch((error: unknown) =>
+      host.telemetry.error('push_report_failed', { stream_id: id, error }),
+    );
+  });
+}
+
+async function reportStream(
+  { components, telemetry }: StateDependencies,
+  id: StreamId,
+): Promise<void> {
+  const survey = await components.push.survey(id);
+  if (survey === undefined) return;
+  for (const { entry, status } of survey.targets) {
+    if (entry.push.paused) continue;
+    const reference = { stream: survey.stream, group: entry.name };
+    const names = logNames(reference);
+    const { streak, lastError } = status;
+    if (streak && streak.failures >= FAILURES_MIN)
+      telemetry.warn('push_failing', {
+        ...names,
+        code: lastError?.code,
+        failures: streak.failures,
+        failing_ms: components.clock.nowMs() - streak.sinceMs,
+      });
+    const { depth, ageMs = 0 } =
+      (await measureBacklog(components, reference).catch(ignoreGone)) ?? {};
+    if (ageMs >= AGE_MS_MIN)
+      telemetry.warn('push_backlog', {
+        ...names,
+        depth,
+        oldest_seconds: Math.floor(ageMs / 1_000),
+      });
+  }
+}
+
+/** For a server. Resolves after `stop` aborts. */
+export async function runReportLoop(host: StateDependencies, stop: AbortSignal): Promise<void> {
+  while (!stop.aborted) {
+    await host.components.clock.wait(REPORT_EVERY_MS, stop);
+    await reportTargets(host, stop);
+  }
+}

@@ -1,0 +1,203 @@
+/** Applies the filters and thresholds of infra/alarms.yml to the lines that the bundles write. */
+import { once } from 'node:events';
+import { readFileSync } from 'node:fs';
+import { createServer } from 'node:http';
+import { describe, expect, onTestFinished, test, vi } from 'vitest';
+import { parse } from 'yaml';
+import { createMemoryObjects } from '../simulation/memory-objects.ts';
+import { createMemoryTable } from '../simulation/memory-table.ts';
+import { builtFunctions } from '../support/lambda/built-functions.ts';
+
+const infra = (file) => parse(readFileSync(`infra/${file}.yml`, 'utf8'), { logLevel: 'error' });
+const ofType = (type, { Resources } = infra('alarms')) =>
+  Object.values(Resources).flatMap(({ Type, Properties }) =>
+    Type.endsWith(type) ? Properties : [],
+  );
+const FILTERS = ofType('MetricFilter');
+const ALARMS = ofType('Alarm').filter(({ Namespace }) => Namespace.startsWith('Varve'));
+
+/** The part of CloudWatch's syntax that the filters use. Anything else throws. */
+function matches(pattern, line) {
+  return /^\{ (.*) \}$/
+    .exec(pattern)[1]
+    .split(' && ')
+    .every((term) => {
+      const [, field, text, bound] = /^\$\.(\w+) (?:= "(\w+)"|> (\d+))$/.exec(term);
+      return text ? line[field] === text : line[field] > Number(bound);
+    });
+}
+
+function valuesOf(metric, lines) {
+  return FILTERS.flatMap(
+    ({ LogGroupName, FilterPattern, MetricTransformations: [{ MetricName, MetricValue }] }) =>
+      lines
+        .filter(
+          (line) =>
+            MetricName === metric &&
+            LogGroupName.endsWith(`-${line.function}`) &&
+            matches(FilterPattern, line),
+        )
+        .map((line) => ({ line, value: Number(MetricValue) || line[MetricValue.slice(2)] })),
+  );
+}
+
+/** For each alarm whose threshold is reached, the last line that reaches it. */
+function breaches(lines) {
+  return Object.fromEntries(
+    ALARMS.flatMap(({ AlarmName, MetricName, Threshold }) => {
+      const limit = Number(Threshold) || infra('stages').default[/(\w+)\}/.exec(Threshold)[1]];
+      return valuesOf(MetricName, lines)
+        .filter(({ value }) => value >= limit)
+        .map(({ line }) => [AlarmName.split('}-')[1], line]);
+    }),
+  );
+}
+
+async function startStage(environment = {}) {
+  const built = await builtFunctions();
+  const stage = { lines: [], woken: [], aheadMs: 0, table: createMemoryTable() };
+  const variables = {
+    VARVE_BUCKET: 'b',
+    VARVE_TABLE: 't',
+    AWS_REGION: 'local',
+    VARVE_INSECURE: 'true',
+    VARVE_PUSH_ALLOW: '127.0.0.0/8',
+    ...environment,
+  };
+  for (const [name, value] of Object.entries(variables)) vi.stubEnv(name, value);
+  vi.stubGlobal('sharedAws', {
+    table: stage.table,
+    objects: createMemoryObjects(),
+    invokeRunner: async (id) => stage.woken.push(id),
+  });
+  const { now } = Date;
+  vi.spyOn(Date, 'now').mockImplementation(() => now() + stage.aheadMs);
+  onTestFinished(() => void vi.restoreAllMocks().unstubAllEnvs().unstubAllGlobals());
+  const instances = {};
+  const invoke = async (name, event = {}, leftMs = 55_000) => {
+    instances[name] ??= built.start(name);
+    const { handler, buffered = handler } = instances[name];
+    const written = vi
+      .spyOn(process.stdout, 'write')
+      .mockImplementation((line) => stage.lines.push({ ...JSON.parse(line), function: name }));
+    return await buffered(event, {
+      awsRequestId: 'r1',
+      getRemainingTimeInMillis: () => leftMs,
+    }).finally(() => written.mockRestore());
+  };
+  const request = async (line, body = {}, status = /^2/) => {
+    const [method, path] = line.split(' ');
+    const response = await invoke('api', {
+      rawPath: encodeURI(`/v1/${path}`),
+      rawQueryString: '',
+      headers: { 'content-type': 'application/json' },
+      requestContext: { domainName: 'localhost', http: { method } },
+      body: JSON.stringify(body),
+    });
+    expect(`${response.statusCode} ${response.body}`).toMatch(status);
+  };
+  return Object.assign(stage, { invoke, request });
+}
+
+describe('the alarms', { tags: 'slow', timeout: 60_000 }, () => {
+  test('MO1 MO2: each has a metric in an incident, and those of a handler name its group or queue', async () => {
+    await using hook = createServer((_, response) => response.writeHead(500).end()).listen(
+      0,
+      '127.0.0.1',
+    );
+    await once(hook, 'listening');
+    const stage = await startStage();
+    const { request, invoke, lines } = stage;
+    await request('PUT streams/orders');
+    await request('PUT streams/orders/groups/billing', { backoff: { base: '1h', cap: '1h' } });
+    await request('PUT queues/mail', { delivery_limit: 0 });
+    for (const path of ['streams/orders', 'streams/orders', 'streams/orders', 'queues/mail'])
+      await request(`POST ${path}/messages`, { id: 1 });
+    await invoke('deliver');
+    await invoke('maintain');
+    expect(breaches(lines)).toEqual({});
+
+    for (const path of ['streams/orders/groups/billing', 'queues/mail']) {
+      await request(`PUT ${path}/push`, { url: `http://127.0.0.1:${hook.address().port}` });
+      await invoke('push', { stream_id: stage.woken.at(-1) });
+    }
+    stage.aheadMs = 901_000;
+    await invoke('deliver');
+
+    const billing = { stream: 'orders', group: 'billing' };
+    expect(breaches(lines)).toEqual({
+      dead: expect.objectContaining({ queue: 'mail', count: 1 }),
+      dropped: expect.objectContaining({ queue: 'mail' }),
+      'push-failing': expect.objectContaining({ ...billing, code: 'http_500', failures: 3 }),
+      'push-backlog': expect.objectContaining({ ...billing, depth: 3 }),
+      // The clock has jumped over the queue's check.
+      'checks-overdue': expect.anything(),
+    });
+    expect(lines).toContainEqual(
+      expect.objectContaining({ event: 'push_started', stream: 'orders', request_id: 'r1' }),
+    );
+
+    stage.aheadMs = 7_200_000;
+    await invoke('deliver', {}, 5_300);
+    vi.spyOn(stage.table, 'update').mockRejectedValue(new Error('broken'));
+    await request('POST streams/orders/messages', { id: 2 }, /^5/);
+
+    expect(Object.keys(breaches(lines))).toEqual(
+      expect.arrayContaining(['push-overdue', 'faults', 'possible-effects']),
+    );
+    for (const { MetricName } of ALARMS)
+      expect(valuesOf(MetricName, lines)[0]?.value, MetricName).toBeTypeOf('number');
+  });
+
+  test('MO3: maintain writes the depth and age of the selected resources, once each', async () => {
+    const stage = await startStage({
+      VARVE_BACKLOG_METRICS: 'orders, jobs-*,job*,other',
+      VARVE_METRICS_NAMESPACE: 'Varve/prod',
+    });
+    for (const path of [
+      'streams/orders',
+      'streams/orders/groups/billing',
+      'queues/orders2',
+      'queues/others',
+      'queues/jobs-é',
+    ])
+      await stage.request(`PUT ${path}`);
+    await stage.request('POST streams/orders/messages', { id: 1 });
+    stage.aheadMs = 5_000_000;
+    await stage.invoke('maintain');
+
+    const format = (...names) => ({
+      Timestamp: expect.any(Number),
+      CloudWatchMetrics: [
+        {
+          Namespace: 'Varve/prod',
+          Dimensions: [names],
+          Metrics: [{ Name: 'Depth' }, { Name: 'OldestSeconds' }],
+        },
+      ],
+    });
+    expect(stage.lines.filter((line) => line._aws)).toMatchObject([
+      { Queue: 'jobs-%C3%A9', Depth: 0, OldestSeconds: 0, _aws: format('Queue') },
+      {
+        Stream: 'orders',
+        Group: 'billing',
+        Depth: 1,
+        OldestSeconds: expect.closeTo(5_000, -2),
+        _aws: format('Stream', 'Group'),
+      },
+    ]);
+  });
+});
+
+test.each(['DeadMessages', 'DroppedMessages', 'Faults'])(
+  'every function has the same filter for %s',
+  (metric) => {
+    const all = [...FILTERS, ...ofType('MetricFilter', infra('http-api').enabled.monitoring)];
+    const own = all.filter(({ MetricTransformations: [{ MetricName }] }) => MetricName === metric);
+
+    expect(own.map(({ LogGroupName }) => LogGroupName.split('}-')[1]).sort()).toEqual(
+      [...Object.keys(infra('functions')), 'gateway'].sort(),
+    );
+    expect(new Set(own.map(({ FilterPattern }) => FilterPattern)).size).toBe(1);
+  },
+);
