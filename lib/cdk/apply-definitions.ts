@@ -2,7 +2,7 @@
  * The custom resource of `varve/cdk`. It applies the definitions, and deletes the push targets that the previous
  * deployment declared and this one does not. It never deletes a stream, queue or group.
  */
-import { env } from 'node:process';
+import { env, stdout } from 'node:process';
 import { setTimeout as pause } from 'node:timers/promises';
 import { type Client, ClientError, connect } from '../client/connect.ts';
 import { signedFetch } from '../client/lambda.ts';
@@ -69,7 +69,12 @@ async function applyWhenAllowed(event: ResourceEvent): Promise<void> {
 async function apply(varve: Client, event: ResourceEvent): Promise<void> {
   const { Document } = event.ResourceProperties;
   if (Document !== '{}') {
-    const [ignored] = (await varve.definitions.apply(Document)).unsupported;
+    const {
+      changes,
+      unsupported: [ignored],
+    } = await varve.definitions.apply(Document);
+    for (const { section, name, backlog, dead_left_behind } of changes)
+      stdout.write(`${JSON.stringify({ section, name, backlog, dead_left_behind })}\n`);
     if (ignored) throw new Error(`${ignored.path}: ${ignored.reason}`);
   }
   const declared = targetsOf(Document);

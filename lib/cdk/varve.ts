@@ -4,6 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import {
+  Annotations,
   ArnFormat,
   CustomResource,
   Duration,
@@ -137,6 +138,11 @@ export class Varve extends Construct {
     const name = JSON.stringify(key);
     if (entry === undefined) throw new Error(`add ${name} to definitions.${section} to push it`);
     if (entry['push'] !== undefined) throw new Error(`${name} already has a push target`);
+    // Not a warning, which would fail the `cdk synth --strict` of existing stacks.
+    if (section === 'groups' && entry['start'] === undefined)
+      Annotations.of(this).addInfo(
+        `${name} has no start, so as a new group it gets the stream's whole history; set start to first, next or group:OLD_NAME`,
+      );
     entry['push'] = { ...settings, function: target.functionArn };
     this.#pushPolicy ??= this.#createPushPolicy();
     this.#pushPolicy.addStatements(

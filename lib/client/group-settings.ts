@@ -10,7 +10,7 @@ export type { Duration };
 
 /** Omitted settings take their defaults. */
 export interface GroupSettings extends FilterOptions {
-  /** Where a new group starts: any read position, `first` by default. */
+  /** Where a new group starts: any read position, `first` by default, or `group:NAME` for that group's oldest unfinished message. */
   readonly start?: number | string;
   /** Whether all members get messages (the default), or one at a time. */
   readonly mode?: 'shared' | 'single_active';

@@ -12,7 +12,7 @@ import {
   parseDescription,
   writeSettings,
 } from './group-settings.ts';
-import { reportWarning } from './options.ts';
+import { withRetryWarnings } from './options.ts';
 import { type HandlerError, Push, type PushStatus } from './push.ts';
 import { Receiver } from './receiver.ts';
 import { type DeleteOptions, type ListOptions, Resource } from './resource.ts';
@@ -108,18 +108,24 @@ export class Group<Payload = unknown> extends Receiver<Payload> {
   }
 
   /** Creates the group idempotently. Rejects with `settings_mismatch` if it exists with other settings. */
-  declare(settings: GroupSettings = {}): Promise<void> {
-    return askGroup(this.#context, { method: 'PUT', body: writeSettings(settings) }, (bytes) =>
-      reportWarning(parseText(bytes), 'retries_outlast_retention', this.#context.warn),
-    );
+  async declare(settings: GroupSettings = {}): Promise<void> {
+    await this.create(settings);
+  }
+
+  /** Like {@link declare}, with the response. A new group at `group:NAME` does not get `dead_left_behind` messages. */
+  create(
+    settings: GroupSettings = {},
+  ): Promise<GroupEntry & { readonly dead_left_behind?: number }> {
+    return askGroup(this.#context, { method: 'PUT', body: writeSettings(settings) }, (bytes) => {
+      return withRetryWarnings(Object(parseText(bytes)), this.#context.warn);
+    });
   }
 
   /** Changes only the given settings. */
   async update(settings: GroupUpdate): Promise<GroupEntry> {
     const entry = await this.#resource.call<GroupEntry>('PATCH', { body: settings });
-    reportWarning(entry, 'retries_outlast_retention', this.#context.warn);
     this.terms = undefined;
-    return entry;
+    return withRetryWarnings(entry, this.#context.warn);
   }
 
   delete(options?: DeleteOptions): Promise<void> {

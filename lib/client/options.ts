@@ -26,6 +26,12 @@ export function reportWarning(response: unknown, code: string, warn: Warn | unde
     if (one?.code === code) warn?.(String(one.message));
 }
 
+export function withRetryWarnings<Response>(response: Response, warn: Warn | undefined): Response {
+  for (const code of ['retries_outlast_retention', 'backoff_capped'])
+    reportWarning(response, code, warn);
+  return response;
+}
+
 /** JavaScript callers have no type check. */
 export function requireObject<Value>(value: Value, field: string, example: string): Value {
   if (typeof value === 'object' && value !== null) return value;

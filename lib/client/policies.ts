@@ -65,6 +65,10 @@ export interface ImportResult {
     readonly action: 'create' | 'update';
     readonly before: Settings | null;
     readonly after: Settings;
+    /** The unfinished messages that a push target starts with. */
+    readonly backlog?: number;
+    /** The dead messages that a group with `start: 'group:NAME'` does not get. */
+    readonly dead_left_behind?: number;
   }[];
   readonly unsupported: readonly { readonly path: string; readonly reason: string }[];
 }

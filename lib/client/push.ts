@@ -74,6 +74,13 @@ export interface PushInfo {
   /** Only in the result of the call that generated the key. */
   readonly secrets?: readonly string[];
   readonly status: PushStatus;
+  /** Only in the result of `set`: the unfinished messages that the target starts with, before a group's filter. */
+  readonly backlog?: number;
+}
+
+interface SetOptions {
+  /** Rejects with `push_enabled` instead of replacing a target that has another destination. */
+  readonly ifAbsent?: boolean;
 }
 
 export class Push {
@@ -84,8 +91,8 @@ export class Push {
   }
 
   /** Creates or replaces the target. If a generated key is lost, `update({ secrets: null })` makes another. */
-  set(settings: PushSettings): Promise<PushInfo> {
-    return this.#resource.call('PUT', { body: settings });
+  set(settings: PushSettings, options: SetOptions = {}): Promise<PushInfo> {
+    return this.#resource.call('PUT', { body: settings, query: options });
   }
 
   /** Changes only the given settings. `secrets: null` generates a new key. */

@@ -3,7 +3,7 @@
 import type { ErrorCounts } from './group.ts';
 import type { Duration, GroupSettings } from './group-settings.ts';
 import { membersOf } from './message-object.ts';
-import { normalize, rejectNull } from './options.ts';
+import { normalize, rejectNull, withRetryWarnings } from './options.ts';
 import { type BatchOptions, type OutgoingMessages, publishRequest } from './publish-request.ts';
 import { Push, type PushStatus } from './push.ts';
 import { type DeliveredMessage, deliveredIn } from './received.ts';
@@ -124,15 +124,16 @@ export class Queue<Payload = unknown, Input = Payload> extends Receiver<Payload>
   }
 
   /** Creates the queue idempotently. Rejects with `settings_mismatch` if it exists with other settings. */
-  declare(settings: QueueSettings = {}): Promise<QueueInfo> {
-    return this.#resource.call('PUT', { body: settings });
+  async declare(settings: QueueSettings = {}): Promise<QueueInfo> {
+    const info = await this.#resource.call<QueueInfo>('PUT', { body: settings });
+    return withRetryWarnings(info, this.#resource.tools.warn);
   }
 
   /** Changes only the given settings. */
   async update(settings: QueueSettings): Promise<QueueInfo> {
     const info = await this.#resource.call<QueueInfo>('PATCH', { body: settings });
     this.terms = undefined;
-    return info;
+    return withRetryWarnings(info, this.#resource.tools.warn);
   }
 
   describe(): Promise<QueueInfo> {

@@ -34,9 +34,7 @@ export async function loadEach<Item, Result>(
 }
 
 /** An error's message without the fix that applies only to callers of the HTTP API. */
-export function withoutHttpAdvice(message: string): string {
-  return message.replace(
-    /(?:; (?:(?:create|change|read) it|set one) with |; use |, or )(?:PUT|PATCH|POST|GET|\/v1).*/,
-    '',
-  );
+export function withoutHttpAdvice(error: unknown): string {
+  const { message, details } = Object(error);
+  return details?.hint ? String(message).replace(`; ${details.hint}`, '') : String(message);
 }

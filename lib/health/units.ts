@@ -25,3 +25,11 @@ export function duration(ms: number): string {
   const [unit, size] = UNITS.find(([, length]) => ms >= 1.9 * length) ?? ['s', 1_000];
   return `${count(Math.round(ms / size))} ${unit}`;
 }
+
+export function backlogNote(backlog: number): string {
+  return `it starts with a backlog of ${plural(backlog, 'message')}`;
+}
+
+export function leftBehindNote(dead: number): string {
+  return `it leaves ${plural(dead, 'dead message')} behind in the other group`;
+}

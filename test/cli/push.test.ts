@@ -86,3 +86,40 @@ test('PU19: the commands show why a message died, and select it by error type', 
     /discarded +2/,
   );
 });
+
+test.each([
+  ['groups', 'slow g'],
+  ['queues', 'slower'],
+])('GS3: --backoff of %s keeps the other fields, and raises a lower cap', async (kind, name) => {
+  await varve('streams create slow');
+  await varve(`${kind} create ${name} --set backoff={"factor":3,"cap":"10m"}`);
+  const update = async (flags) =>
+    JSON.parse((await varve(`${kind} update ${name} ${flags} --json`)).out).settings.backoff;
+
+  expect(await update('--backoff 7m')).toEqual({ base: '7m', factor: 3, cap: '10m' });
+  expect(await update('--backoff 1h')).toEqual({ base: '1h', factor: 3, cap: '1h' });
+  expect((await varve(`${kind} update ${name} --backoff-cap 1m`)).err).toMatch(
+    /^varve: warning: .* base of 1h but a cap of 1m.*\n$/,
+  );
+});
+
+test.each([
+  [{ code: 'stream_not_found', actual_kind: 'queue' }, 'read q', '"varve queues get q"'],
+  [{ code: 'push_not_found' }, 'push show --queue q', '"varve push set"'],
+])('advice follows the fields %j, whatever the message says', async (fields, command, advice) => {
+  const problem = JSON.stringify({
+    ...fields,
+    side_effects: 'none',
+    message: 'reworded; try HTTP',
+    hint: 'try HTTP',
+  });
+  await using server = createServer((_, response) => response.writeHead(404).end(problem)).listen(
+    0,
+    '127.0.0.1',
+  );
+  await once(server, 'listening');
+  const { err } = await varve(`${command} --url 127.0.0.1:${server.address().port}`);
+
+  expect(err).toContain(advice);
+  expect(err).not.toContain('HTTP');
+});

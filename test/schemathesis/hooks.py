@@ -427,6 +427,9 @@ def keep_together(case):
                     del case.body["groups"]
         case operation if operation in DECLARE_GROUP + CHANGE_GROUP:
             align_dead_letters(case.body)
+            if isinstance(case.body, dict) and str(case.body.get("start")).startswith("group:"):
+                # The group must exist, which a schema cannot know.
+                case.body["start"] = "first"
             order_bounds(case.body.get("filter") if isinstance(case.body, dict) else None)
         case operation if operation == f"PUT {EXCHANGE_PATH}":
             give_arguments_of_type(case.body)

@@ -4,6 +4,7 @@ import type { Command } from 'commander';
 import type { ErrorCounts, Group } from '../../client/group.ts';
 import { errorText } from '../../health/diagnosis.ts';
 import { collect, loadEach } from '../../health/loading.ts';
+import { leftBehindNote } from '../../health/units.ts';
 import { kindOf } from '../shared/advice.ts';
 import {
   commandGroup,
@@ -12,12 +13,12 @@ import {
   filter,
   integer,
   position,
-  settingsOf,
   withDeadLetters,
   withDeadSelection,
   withSet,
   withYes,
 } from '../shared/arguments.ts';
+import { settingsWithBackoff, withBackoff } from '../shared/backoff.ts';
 import type { Context } from '../shared/context.ts';
 import { bodyPreview } from './read.ts';
 import { receive, withReceive } from './receive.ts';
@@ -26,6 +27,7 @@ type GroupOf = (stream: string, name: string) => Group;
 
 const EXAMPLES = [
   'create orders billing --ordering key --max-attempts 5',
+  'create orders invoicing --start group:billing --backoff 1m',
   'lag orders',
   'receive orders billing --max 10 --ack',
   'dead orders billing',
@@ -84,16 +86,27 @@ export function addGroups(program: Command, context: Context): void {
 function addSettings(groups: Command, context: Context, group: GroupOf): void {
   withSettings(groups.command('create <stream> <group>'))
     .description('create a group unless it exists')
-    .option('--start <position>', 'where the group begins (default: first)', position)
+    .option(
+      '--start <position>',
+      'where the group begins, or group:NAME to take over from that group (default: first)',
+      position,
+    )
     .action(async (stream, name, options) => {
-      await group(stream, name).declare(settingsOf(options));
-      await context.print(await group(stream, name).info(), `group ${name} is ready`);
+      const { dead_left_behind: dead } = await group(stream, name).create(
+        await settingsWithBackoff(options),
+      );
+      await context.print(
+        { ...(await group(stream, name).info()), dead_left_behind: dead },
+        `group ${name} is ready${dead ? `; ${leftBehindNote(dead)}` : ''}`,
+      );
     });
   withSettings(groups.command('update <stream> <group>'))
     .description('change settings')
-    .action(async (stream, name, options) =>
-      context.print(await group(stream, name).update(settingsOf(options)), `updated group ${name}`),
-    );
+    .action(async (stream, name, options) => {
+      const current = async () => (await group(stream, name).info()).settings['backoff'];
+      const entry = await group(stream, name).update(await settingsWithBackoff(options, current));
+      await context.print(entry, `updated group ${name}`);
+    });
   groups
     .command('info <stream> <group>')
     .description('show settings, position and members')
@@ -172,7 +185,7 @@ export async function printErrorCounts(
 
 function withSettings(command: Command): Command {
   return withSet(
-    withDeadLetters(command)
+    withBackoff(withDeadLetters(command))
       .option('--mode <mode>', 'shared or single_active')
       .option('--ordering <kind>', 'none or key')
       .option('--lease <duration>', 'time to process a message, such as 30s')

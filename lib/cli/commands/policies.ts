@@ -4,6 +4,7 @@ import { buffer } from 'node:stream/consumers';
 import type { Command } from 'commander';
 import type { ImportResult } from '../../client/connect.ts';
 import { printable } from '../../core/quote.ts';
+import { backlogNote, leftBehindNote } from '../../health/units.ts';
 import { commandGroup, examples, listCommand, UsageError } from '../shared/arguments.ts';
 import type { Context } from '../shared/context.ts';
 import { definitionsJson } from '../shared/definitions-file.ts';
@@ -107,18 +108,22 @@ export function addDefinitions(program: Command, context: Context): void {
 }
 
 function diff({ changes, unsupported, dry_run }: ImportResult): string {
-  const lines = changes.flatMap(({ section, name, before, after }) => [
-    `${before ? '~' : '+'} ${section} ${name}`,
-    ...Object.keys({ ...before, ...after }).flatMap((key) => {
-      const [old, value = ''] = [before?.[key], after[key]].map((one) =>
-        JSON.stringify(one ?? null),
-      );
-      if (before) return old === value ? [] : `    ${key}: ${old} -> ${value}`;
-      return key === 'name' || ['null', 'false', '{}'].includes(value)
-        ? []
-        : `    ${key}: ${value}`;
-    }),
-  ]);
+  const lines = changes.flatMap(
+    ({ section, name, before, after, backlog, dead_left_behind: dead }) => [
+      `${before ? '~' : '+'} ${section} ${name}`,
+      ...Object.keys({ ...before, ...after }).flatMap((key) => {
+        const [old, value = ''] = [before?.[key], after[key]].map((one) =>
+          JSON.stringify(one ?? null),
+        );
+        if (before) return old === value ? [] : `    ${key}: ${old} -> ${value}`;
+        return key === 'name' || ['null', 'false', '{}'].includes(value)
+          ? []
+          : `    ${key}: ${value}`;
+      }),
+      ...(backlog ? [`    ${backlogNote(backlog)}`] : []),
+      ...(dead ? [`    ${leftBehindNote(dead)}`] : []),
+    ],
+  );
   const summary = `${changes.length} ${changes.length === 1 ? 'change' : 'changes'}${dry_run ? ' (dry run)' : ''}`;
   return `${[...lines, ...unsupported.map(({ path, reason }) => `! ${path}: ${reason}`), summary].map(printable).join('\n')}\n`;
 }

@@ -3,6 +3,7 @@
 import { type Command, InvalidArgumentError } from 'commander';
 import type { Push, PushInfo, PushSettings } from '../../client/push.ts';
 import { errorText, refusedMessage } from '../../health/diagnosis.ts';
+import { backlogNote } from '../../health/units.ts';
 import { kindOf } from '../shared/advice.ts';
 import {
   commandGroup,
@@ -48,14 +49,10 @@ export function addPush(program: Command, context: Context): void {
     .option('--super-stream', '[stream] names a super stream');
   const add: AddAction = (command, act) =>
     command.arguments('[stream] [group]').action(async (stream, group, flags) => {
-      const given: OwnerArguments = { ...push.opts(), stream, group };
-      const isOpen = stream !== undefined && given.queue === undefined && !given.superStream;
-      const kind = isOpen && (await kindOf(context.client, stream));
-      const { target, name } = ownerOf(context, {
-        ...given,
-        ...(kind === 'super stream' && { superStream: true }),
-        ...(kind === 'queue' && group === undefined && { queue: stream, stream: undefined }),
-      });
+      const { target, name } = ownerOf(
+        context,
+        await findOwner(context, { ...push.opts(), stream, group }),
+      );
       return act(target, flags, name);
     });
 
@@ -70,7 +67,11 @@ export function addPush(program: Command, context: Context): void {
     async (target, { to = '', ...flags }, name) => {
       const destination = /\/\/|\./.test(to) ? { url: to } : { function: to };
       const info = await target.set({ ...destination, ...settingsFrom(flags) });
-      await printWithSecret(context, info, `${name} is pushed to ${shortTarget(info)}`);
+      await printWithSecret(
+        context,
+        info,
+        withBacklog(`${name} is pushed to ${shortTarget(info)}`, info.backlog),
+      );
     },
   );
   add(
@@ -127,14 +128,30 @@ function addControls(push: Command, context: Context, add: AddAction): void {
   );
 }
 
-interface OwnerArguments {
+export interface OwnerArguments {
   readonly queue?: string;
   readonly superStream?: boolean;
   readonly stream: string | undefined;
   readonly group: string | undefined;
 }
 
-function ownerOf(context: Context, { queue, superStream, stream, group: name }: OwnerArguments) {
+/** Finds out whether `stream` names a queue or a super stream. */
+export async function findOwner(context: Context, given: OwnerArguments): Promise<OwnerArguments> {
+  const { stream, group, queue, superStream } = given;
+  if (stream === undefined || queue !== undefined || superStream) return given;
+  const kind = await kindOf(context.client, stream);
+  if (kind === 'queue' && group === undefined) return { queue: stream, stream: undefined, group };
+  return { ...given, superStream: kind === 'super stream' };
+}
+
+export function withBacklog(summary: string, backlog = 0): string {
+  return backlog > 0 ? `${summary}; ${backlogNote(backlog)}` : summary;
+}
+
+export function ownerOf(
+  context: Context,
+  { queue, superStream, stream, group: name }: OwnerArguments,
+): { readonly target: Push; readonly name: string } {
   if (queue !== undefined && stream === undefined && !superStream)
     return { target: context.client.queue(queue).push, name: `queue ${queue}` };
   if (queue !== undefined || stream === undefined || name === undefined)

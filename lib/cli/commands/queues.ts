@@ -3,7 +3,6 @@
 import type { Command } from 'commander';
 import { ClientError } from '../../client/client-error.ts';
 import type { Redriven, RedriveOptions } from '../../client/queue.ts';
-import { BACK_OFF_DEFAULT } from '../../core/groups/group.ts';
 import {
   byteSize,
   commandGroup,
@@ -13,12 +12,12 @@ import {
   integers,
   milliseconds,
   numberOrText,
-  settingsOf,
   withDeadLetters,
   withDeadSelection,
   withSet,
   withYes,
 } from '../shared/arguments.ts';
+import { settingsWithBackoff, withBackoff } from '../shared/backoff.ts';
 import type { Context } from '../shared/context.ts';
 import { printErrorCounts } from './groups.ts';
 import { messageLines } from './read.ts';
@@ -41,6 +40,8 @@ export function addQueues(program: Command, context: Context): void {
     .alias('queue')
     .description('manage queues');
   const queue = (name: string) => context.client.queue(name);
+  const backoffOf = async (name: string) =>
+    (await queue(name).describe()).effective_settings['backoff']?.value;
   countedListCommand(queues)
     .description('list queues')
     .action(({ counts, ...options }) =>
@@ -54,12 +55,18 @@ export function addQueues(program: Command, context: Context): void {
     .description('create a queue unless it exists')
     .option('--max-priority <number>', 'deliver by priority, up to this one', integer)
     .action(async (name, options) =>
-      context.print(await queue(name).declare(settingsOf(options)), `queue ${name} is ready`),
+      context.print(
+        await queue(name).declare(await settingsWithBackoff(options)),
+        `queue ${name} is ready`,
+      ),
     );
   withSettings(queues.command('update <queue>'))
     .description('change settings')
     .action(async (name, options) =>
-      context.print(await queue(name).update(settingsOf(options)), `updated queue ${name}`),
+      context.print(
+        await queue(name).update(await settingsWithBackoff(options, () => backoffOf(name))),
+        `updated queue ${name}`,
+      ),
     );
   queues
     .command('info <queue>')
@@ -163,15 +170,9 @@ function addRemovals(queues: Command, context: Context): void {
     });
 }
 
-/** A base above the default cap raises the cap. `--set backoff=…` reaches the other fields. */
-function backoff(text: string): object {
-  const base = milliseconds(text);
-  return { base, ...(base > BACK_OFF_DEFAULT.capMs && { cap: base }) };
-}
-
 function withSettings(command: Command): Command {
   return withSet(
-    withDeadLetters(command)
+    withBackoff(withDeadLetters(command))
       .option('--max-length <count>', 'limit the number of messages', integer)
       .option('--max-length-bytes <size>', 'limit their size, such as 1GiB', byteSize)
       .option('--overflow <mode>', 'drop-head, reject-publish or reject-publish-dlx')
@@ -188,7 +189,6 @@ function withSettings(command: Command): Command {
         numberOrText,
       )
       .option('--expires <duration>', 'delete the queue after this long without use', numberOrText)
-      .option('--backoff <duration>', 'wait this long before a retry, doubling up to 5m', backoff)
       .option('--lease <duration>', 'time to process a message, such as 30s', numberOrText)
       .option('--delivery-limit <count>', 'redeliveries before a message is dead', integer)
       .option('--single-active-consumer', 'deliver to one member at a time'),

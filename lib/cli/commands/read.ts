@@ -5,6 +5,7 @@ import type { Command } from 'commander';
 import type { Message } from '../../client/message.ts';
 import type { Gap } from '../../client/page.ts';
 import type { ReadOptions } from '../../client/read.ts';
+import { EARLIEST_INTEGER_MS } from '../../core/log/instant.ts';
 import { isJsonType, isTextType } from '../../core/log/message.ts';
 import { printable, printableLines } from '../../core/quote.ts';
 import { collect, optional } from '../../health/loading.ts';
@@ -85,6 +86,10 @@ async function read(
 ): Promise<void> {
   if (raw && context.options.json) throw new UsageError('use either --raw or --json');
   if (follow && flags.until !== undefined) throw new UsageError('use either --follow or --until');
+  if (typeof flags.until === 'number' && flags.until < EARLIEST_INTEGER_MS)
+    throw new Error(
+      '--until takes a time, such as 2026-01-31T09:00:00Z; to stop after some offsets, use --limit',
+    );
 
   const render = (messages: readonly Message[]) =>
     (raw ? rawBodies : messageLines)(context, messages);

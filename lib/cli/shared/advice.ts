@@ -13,6 +13,9 @@ const CANDIDATES_MAX = 1_000;
 /** The resource's actual kind, if the request failed because it assumed another. */
 export function actualKind(error: unknown): Kind | undefined {
   if (!(error instanceof ClientError) || error.sideEffects !== 'none') return undefined;
+  const { actual_kind: kind } = error.details;
+  if (typeof kind === 'string') return kind.replace('_', ' ') as Kind;
+  // Servers before 0.3.0 have only the sentence.
   return /"(?:[^"\\]|\\.)*" is a (queue|stream|super stream)[,;]/.exec(error.message)?.[1] as
     | Kind
     | undefined;
@@ -32,7 +35,7 @@ export function kindOf(client: Client, name: string): Promise<Kind> {
     );
 }
 
-function shellWord(text: unknown): string {
+export function shellWord(text: unknown): string {
   return /^[\w./:@-]+$/.test(`${text}`) ? `${text}` : `'${`${text}`.replaceAll("'", "'\\''")}'`;
 }
 
@@ -46,15 +49,13 @@ export interface Invocation {
 
 export async function advise(error: ClientError, invocation: Invocation): Promise<string> {
   const { path, args, flags } = invocation;
-  const problem = withoutHttpAdvice(error.message);
+  const problem = withoutHttpAdvice(error);
   const kind = actualKind(error);
   if (kind && error.code !== 'name_taken') return `${problem}; ${commandFor(kind, invocation)}`;
-  if (error.code === 'settings_mismatch' && problem !== error.message)
+  if (error.code === 'settings_mismatch' && error.details['hint'])
     return `${problem.replace(/ (\d+)M, not (?=\d+D$)/, (_, months) => ` ${months * 30}D, not `)}; change it with "varve ${path[0]} update ${args.map(shellWord).join(' ')}"`;
-  if (problem !== error.message && error.message.includes('set one'))
+  if (error.code === 'push_not_found' && error.details['hint'])
     return `${problem}; set one with "varve push set"`;
-  if (error.details['field'] === 'until' && problem.includes('before 1990'))
-    return '--until takes a time, such as 2026-01-31T09:00:00Z; to stop after some offsets, use --limit';
   if (error.code.endsWith('_not_found')) return problem + (await alternatives(error, invocation));
   const flag = `--${String(error.details['field']).replaceAll('_', '-')}`;
   return flags.includes(flag) && !problem.includes(flag)

@@ -1,6 +1,8 @@
 /** Dialogs that create, edit and delete a resource. Their fields come from the service's OpenAPI document. */
+
 import type { ComponentChildren as Children, VNode } from 'preact';
 import { useRef, useState } from 'preact/hooks';
+import { backlogNote, leftBehindNote } from '../../health/units.ts';
 import { Action, Input, type Values } from '../shared/forms.tsx';
 import { Await } from '../shared/layout.tsx';
 import { navigate } from '../shared/location.ts';
@@ -135,4 +137,12 @@ export function Delete({
       <p>{children}</p>
     </Action>
   );
+}
+
+/** Adds the counts and warnings of the response. */
+export function confirmation(summary: string, response: unknown): string {
+  const { backlog, dead_left_behind: dead, warnings = [] } = Object(response);
+  const notes = [summary, backlog && backlogNote(backlog), dead && leftBehindNote(dead)];
+  const warned = warnings.map(({ message }: { message: string }) => ` Warning: ${message}.`);
+  return `${notes.filter(Boolean).join('; ')}.${warned.join('')}`;
 }

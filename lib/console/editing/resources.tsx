@@ -3,7 +3,7 @@ import type { VNode } from 'preact';
 import type { Group } from '../../client/connect.ts';
 import { href, navigate } from '../shared/location.ts';
 import { client } from '../shared/session.ts';
-import { Editor } from './editor.tsx';
+import { confirmation, Editor } from './editor.tsx';
 
 const DEAD_LETTERS = ['dead_letter_exchange', 'dead_letter_routing_key'];
 
@@ -24,9 +24,9 @@ export function Create({ kind }: { kind: keyof typeof KINDS }): VNode {
       operation={`put ${section}/{${kind.replace(' ', '_')}}`}
       main={KINDS[kind].main}
       save={async (body, name) => {
-        await KINDS[kind].open(name).declare(body);
+        const created = await KINDS[kind].open(name).declare(body);
         navigate(href([section, name]));
-        return `Created ${name}.`;
+        return confirmation(`Created ${name}`, created);
       }}
     />
   );
@@ -52,7 +52,7 @@ export function Edit({
       save={(body) =>
         client[kind](name)
           .update(body)
-          .then(() => 'Saved the settings.')
+          .then((saved) => confirmation('Saved the settings', saved))
       }
     />
   );
@@ -78,9 +78,9 @@ export function CreateGroup({ parent }: { parent: Parent }): VNode {
       operation={`put ${GROUP_PATH}`}
       main={GROUP_MAIN}
       save={async (body, name) => {
-        await groupOf(parent, name).declare(body);
+        const created = await groupOf(parent, name).create(body);
         navigate(href([...parent, 'groups', name]));
-        return `Created ${name}.`;
+        return confirmation(`Created ${name}`, created);
       }}
     />
   );
@@ -94,7 +94,7 @@ export function EditGroup({ group, settings }: { group: Group; settings: object 
       operation={`patch ${GROUP_PATH}`}
       main={GROUP_MAIN}
       current={settings}
-      save={(body) => group.update(body).then(() => 'Saved the settings.')}
+      save={(body) => group.update(body).then((saved) => confirmation('Saved the settings', saved))}
     />
   );
 }

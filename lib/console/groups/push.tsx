@@ -5,7 +5,7 @@ import { useState } from 'preact/hooks';
 import type { Push, PushInfo } from '../../client/connect.ts';
 import { errorText, refusedMessage } from '../../health/diagnosis.ts';
 import { count, plural } from '../../health/units.ts';
-import { Delete, Editor } from '../editing/editor.tsx';
+import { confirmation, Delete, Editor } from '../editing/editor.tsx';
 import { time } from '../shared/format.ts';
 import { Action } from '../shared/forms.tsx';
 import { Await, Badge, Card, Fields } from '../shared/layout.tsx';
@@ -19,9 +19,9 @@ const PATH = 'queues/{queue}/push';
 export function PushCard({ push, isSet }: { push: Push; isSet: boolean }): VNode {
   const loaded = usePoll<PushInfo | null>(async () => (isSet ? push.describe() : null), [isSet]);
   const [secret, setSecret] = useState<string>();
-  const saved = ({ secrets }: PushInfo) => {
+  const saved = ({ secrets, backlog }: PushInfo) => {
     setSecret(secrets?.[0]);
-    return 'Saved the target.';
+    return confirmation('Saved the target', { backlog });
   };
   const tools =
     loaded.data !== undefined && loaded.data !== null ? (
@@ -90,9 +90,9 @@ function fieldsOf({
 
 function Controls({ push, info: { status } }: { push: Push; info: PushInfo }): VNode {
   const { state } = status;
-  const resume = async (confirmation: string) => {
+  const resume = async (text: string) => {
     await push.resume();
-    return confirmation;
+    return text;
   };
   return (
     <>

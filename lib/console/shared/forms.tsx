@@ -1,6 +1,8 @@
 /** Forms, and the dialog that every change goes through. */
+
 import { type ComponentChildren as Children, createContext, type VNode } from 'preact';
 import { useContext, useId, useLayoutEffect, useRef, useState } from 'preact/hooks';
+import { withoutHttpAdvice } from '../../health/loading.ts';
 import { Problem } from './layout.tsx';
 import { events, refresh } from './session.ts';
 
@@ -112,7 +114,7 @@ export function Input({
       <div id={`${id}-note`} class="muted">
         {isInvalid ? (
           <Problem
-            error={{ message: Object(failure.error).message.replace(`${given.name}: `, '') }}
+            error={{ message: withoutHttpAdvice(failure.error).replace(`${given.name}: `, '') }}
           />
         ) : (
           hint?.split('`').map((part, at) => (at % 2 === 1 ? <code key={at}>{part}</code> : part))

@@ -51,11 +51,11 @@ export function Card({
 
 export function Problem({ error }: { error: unknown }): VNode | null {
   if (error === undefined) return null;
-  const { code, message } = Object(error);
+  const { code } = Object(error);
   return (
     <p role="alert" class="notice bad">
       {code === 'connection_failed' && 'The service is unreachable: '}
-      {withoutHttpAdvice(String(message))}
+      {withoutHttpAdvice(error)}
     </p>
   );
 }

@@ -104,3 +104,9 @@ export function retryWindowMs({ backOff, maxAttempts }: RetryPolicy): number {
   for (let failures = 1; failures < maxAttempts; failures++) ms += backOffMs(backOff, failures);
   return ms;
 }
+
+/** The group that a `start` of the form `group:NAME` names (SPEC GS1). */
+export function parseStartGroup(start: unknown): ParsedName<GroupName> | undefined {
+  const [, name] = (typeof start === 'string' && /^group:(.*)$/s.exec(start)) || [];
+  return name === undefined ? undefined : parseGroupName(name);
+}

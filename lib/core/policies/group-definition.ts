@@ -2,7 +2,7 @@
 
 import { canonicalText } from '../exchanges/canonical-json.ts';
 import { parseRawJson } from '../filter/raw-json.ts';
-import type { GroupName, GroupSettings } from '../groups/group.ts';
+import { type GroupName, type GroupSettings, parseStartGroup } from '../groups/group.ts';
 import { GROUP_DEFAULTS, groupDifference, groupFields } from '../groups/parse-group.ts';
 import { compareFields, type Fields, invalidSetting } from '../log/field-table.ts';
 import type { StreamName } from '../log/ids.ts';
@@ -20,10 +20,14 @@ export interface GroupDefinition {
   readonly name: GroupName;
   readonly settings: GroupSettings;
   /** Applies only if the group is new. */
-  readonly start: { readonly position: Position; readonly from: string };
+  readonly start:
+    | { readonly position: Position; readonly from: string }
+    | { readonly group: GroupName; readonly isOptionalIfEmpty: true };
 }
 
 export function parseStart(input: unknown): GroupDefinition['start'] {
+  const other = parseStartGroup(input);
+  if (other?.kind === 'ok') return { group: other.name, isOptionalIfEmpty: true };
   const value = input ?? 'first';
   const from = typeof value === 'string' || Number.isSafeInteger(value) ? String(value) : '';
   const parsed = parsePosition(from);
@@ -31,7 +35,7 @@ export function parseStart(input: unknown): GroupDefinition['start'] {
     return { position: parsed.position, from };
   throw invalidSetting(
     'start',
-    'must be a read position, such as first, next, an offset or a time',
+    'must be a read position, such as first, next, an offset or a time, or group:NAME',
   );
 }
 

@@ -1,11 +1,12 @@
 /** Parses group declarations and updates (SPEC S1, T17). */
 
-import type { GroupSettings } from '../../core/groups/group.ts';
+import { type GroupSettings, parseStartGroup } from '../../core/groups/group.ts';
 import { groupFields, parseGroup } from '../../core/groups/parse-group.ts';
 import type { Fields } from '../../core/log/field-table.ts';
 import { parsePosition } from '../../core/log/position-syntax.ts';
 import type { GroupStart } from '../../services/groups/declare-group.ts';
-import { invalid, LogError } from '../../services/shared/log-error.ts';
+import type { NewGroupStart } from '../../services/groups/group-start.ts';
+import { LogError } from '../../services/shared/log-error.ts';
 import type { JsonDocument } from '../shared/control-body.ts';
 import { accepted, requireChanges } from '../shared/control-body.ts';
 
@@ -14,7 +15,7 @@ const FILTER = 'filter';
 /** Without a body, any existing settings are accepted. */
 export function declarationOf(body: JsonDocument | undefined): {
   readonly settings: GroupSettings | undefined;
-  readonly start: GroupStart;
+  readonly start: NewGroupStart;
 } {
   if (body === undefined) return { settings: undefined, start: startOf(undefined) };
   const { start, ...fields } = body.fields;
@@ -29,10 +30,11 @@ export function changeOf(body: JsonDocument | undefined): (before: GroupSettings
 function changedSettings(before: GroupSettings, body: JsonDocument): GroupSettings {
   const { fields } = body;
   if ('start' in fields) {
-    throw invalid(
-      'start',
-      'start applies only when the group is created; use POST …/seek to move it',
-    );
+    throw new LogError('start applies only when the group is created', {
+      code: 'invalid_request',
+      details: { field: 'start' },
+      hint: 'use POST …/seek to move it',
+    });
   }
   return parsed({ ...groupFields(before), ...fields }, body.textOf(FILTER) ?? before.filter.text);
 }
@@ -41,9 +43,15 @@ function parsed(fields: Fields, filterText: string | undefined): GroupSettings {
   return accepted(parseGroup(fields, filterText)).settings;
 }
 
-function startOf(start: unknown): GroupStart {
+function startOf(start: unknown): NewGroupStart {
   if (start === undefined || start === null) return { position: { kind: 'first' } };
-  return positionOf(start, 'start');
+  const other = parseStartGroup(start);
+  if (other === undefined) return positionOf(start, 'start');
+  if (other.kind === 'ok') return { group: other.name };
+  throw new LogError(`start: ${other.reason}`, {
+    code: 'invalid_offset',
+    details: { field: 'start' },
+  });
 }
 
 export function positionOf(value: unknown, field: string): GroupStart {

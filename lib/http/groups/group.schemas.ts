@@ -12,9 +12,20 @@ import { requestFields, responseFields } from '../schemas/settings.ts';
 import { listOf } from '../shared/lists.ts';
 import { warningList } from '../shared/warnings.ts';
 
-const START = 'The initial position, in any form that a read accepts. Ignored if the group exists.';
+const START =
+  'The initial position, in any form that a read accepts, or `group:NAME` for the oldest unfinished message of that group. Ignored if the group exists.';
 
 export const LEASE_BOUNDS = { min: LEASE_MS_MIN, max: LEASE_MS_MAX } as const;
+
+export function leftBehindField() {
+  return z
+    .int()
+    .min(0)
+    .optional()
+    .describe(
+      'When a group is created at `group:NAME`: the dead messages of that group that precede the start.',
+    );
+}
 
 function settingFields() {
   return requestFields(GROUP_FIELDS, {
@@ -35,7 +46,11 @@ export const groupDeclaration = lazy(() =>
         .nullish()
         .meta({
           description: START,
-          anyOf: [...POSITION_FORMS.anyOf, { type: 'null' }],
+          anyOf: [
+            ...POSITION_FORMS.anyOf,
+            { type: 'string', pattern: '^group:.+$' },
+            { type: 'null' },
+          ],
           default: 'first',
         }),
       ...settingFields(),
@@ -79,6 +94,7 @@ export const groupEntry = lazy(() =>
     .object(entryFields())
     .extend({
       warnings: warningList(),
+      dead_left_behind: leftBehindField(),
       clamped: z
         .literal(true)
         .optional()

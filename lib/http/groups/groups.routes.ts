@@ -92,14 +92,22 @@ export function groupRoutes<Reference>(target: GroupTarget<Reference>): Route[] 
       mayBeMissing: true,
       async handle({ principal, components, params, body, request }) {
         const reference = target.reference(params);
-        const { created, entry, clamped } = await target.declare(components, reference, {
-          ...body,
-          principal,
-        });
+        const { created, entry, clamped, deadLeftBehind } = await target.declare(
+          components,
+          reference,
+          {
+            ...body,
+            principal,
+          },
+        );
         request.warnings.checkPosition('start', body.start.from, clamped);
         checkRetries(request.warnings, entry);
         const value = hideSettings(principal, await target.entry.run(components, reference, entry));
-        return { created, value: clamped ? Object.assign({}, value, { clamped }) : value };
+        const start = {
+          ...(clamped && { clamped }),
+          ...(deadLeftBehind !== undefined && { dead_left_behind: deadLeftBehind }),
+        };
+        return { created, value: Object.assign({}, value, start) };
       },
     }),
     ...existingGroupRoutes(target),

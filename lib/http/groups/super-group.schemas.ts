@@ -20,6 +20,7 @@ import {
   groupIdValue,
   groupMember,
   groupSettingsSchema,
+  leftBehindField,
   progressFields,
 } from './group.schemas.ts';
 
@@ -44,6 +45,7 @@ export const superGroupEntry = lazy(() =>
     .object(entryFields())
     .extend({
       warnings: warningList(),
+      dead_left_behind: leftBehindField(),
       clamped: z
         .literal(true)
         .optional()

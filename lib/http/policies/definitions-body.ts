@@ -34,7 +34,7 @@ export function definitionsDocument(bytes: Uint8Array, warnings: Warnings): Defi
     for (const [at, { start, end }] of entries.entries()) {
       const [path, text] = [`${key}[${at}]`, bytes.subarray(start, end)];
       const entry = parseExactJson(text, path);
-      warnings.checkMaxAge(entry, `${path}.`);
+      warnings.checkSettings(entry, `${path}.`);
       if (!isObjectAt(bytes, { start })) yield entry;
       else if (key === 'groups') yield { ...Object(entry), ...filterText(text) };
       else yield key === 'bindings' ? withDigits(text, path) : entry;

@@ -19,7 +19,9 @@ import type { DefinitionChange } from '../../services/policies/import-step.ts';
 import { invalid, LogError } from '../../services/shared/log-error.ts';
 import { paced } from '../../services/shared/paced.ts';
 import { REQUEST_BYTES_MAX } from '../../wire/request-limits.ts';
+import { leftBehindField } from '../groups/group.schemas.ts';
 import { STORE_ERRORS } from '../openapi/operation.ts';
+import { backlogField } from '../push/push.schemas.ts';
 import { lazy } from '../schemas/lazy.ts';
 import { accepted, readJsonBytes } from '../shared/control-body.ts';
 import { deleteQuery } from '../shared/lists.ts';
@@ -85,6 +87,8 @@ const importResult = lazy(() =>
           action: z.enum(['create', 'update']),
           before: object().nullable(),
           after: object(),
+          backlog: backlogField(),
+          dead_left_behind: leftBehindField(),
         }),
       ),
       unsupported: z

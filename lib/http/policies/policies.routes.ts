@@ -220,7 +220,8 @@ function deleteRoute({ kind, path, id, noun, permission }: Variant): Route {
 }
 
 function policyNotFound(name: string): LogError {
-  return new LogError(`policy ${JSON.stringify(name)} does not exist; create it with PUT`, {
+  return new LogError(`policy ${JSON.stringify(name)} does not exist`, {
+    hint: 'create it with PUT',
     code: 'policy_not_found',
   });
 }

@@ -1,7 +1,9 @@
 /** The push target of a group, a super stream's group or a queue (SPEC PU1). */
 import { queueReference } from '../../services/groups/load-group.ts';
 import {
+  authorizeTarget,
   changeTarget,
+  countBacklog,
   deleteTarget,
   describeTarget,
   setTarget,
@@ -14,7 +16,7 @@ import { parsedBody, requireChanges } from '../shared/control-body.ts';
 import { deleteQuery } from '../shared/lists.ts';
 import type { PathParams } from '../shared/path-parameters.ts';
 import { defineRoute, json, noContent, type Route, upserted } from '../shared/route.ts';
-import { pushSettings, pushTarget, serializeTarget } from './push.schemas.ts';
+import { pushSettings, pushTarget, serializeTarget, setQuery } from './push.schemas.ts';
 
 interface Owner {
   readonly path: string;
@@ -69,13 +71,21 @@ function routesOf({ path, id, noun, errors, reference }: Owner): readonly Route[
       summary: `Set a ${noun}’s push target`,
       description: `Varve then calls the function or URL with the messages, and receives return 409 \`push_enabled\`. Replaces any earlier target, but keeps its \`secrets\`. ${PERMISSION}`,
       ...withBody({ url: 'https://shop.example/hook' }),
+      query: setQuery,
       response: upserted('target', pushTarget),
-      errors: [...errors, ...SETTING_ERRORS],
-      async handle({ components, params, principal, request, body: fields }) {
-        const set = await setTarget(components, reference(params), { principal, fields });
+      errors: [...errors, ...SETTING_ERRORS, 'push_enabled'],
+      async handle({ components, params, principal, request, query, body: fields }) {
+        const owner = reference(params);
+        authorizeTarget(principal, owner);
+        const backlog = await countBacklog(components, owner);
+        const set = await setTarget(components, owner, {
+          principal,
+          fields,
+          ifAbsent: query.if_absent,
+        });
         if (set.hasNewSecret && set.status.state === 'running')
           request.warnings.add('secret_in_use', 'secrets', SECRET_IN_USE);
-        return { created: set.created, value: serializeTarget(set, principal) };
+        return { created: set.created, value: { ...serializeTarget(set, principal), backlog } };
       },
     }),
     defineRoute({

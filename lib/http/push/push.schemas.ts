@@ -103,6 +103,27 @@ export function pushField() {
   return { push: pushStatus().optional().describe('Present if there is a push target.') };
 }
 
+export const setQuery = lazy(() =>
+  z.strictObject({
+    if_absent: z
+      .boolean()
+      .optional()
+      .describe(
+        'Returns 409 `push_enabled` instead of replacing a target that has another destination.',
+      ),
+  }),
+);
+
+export function backlogField() {
+  return z
+    .int()
+    .min(0)
+    .optional()
+    .describe(
+      'When a target is set: the unfinished messages that it starts with. A group’s filter can pass over some of them.',
+    );
+}
+
 export const pushTarget = lazy(() =>
   z
     .object({
@@ -122,6 +143,7 @@ export const pushTarget = lazy(() =>
         .optional()
         .describe('Only in the response to the request that generated the key.'),
       status: pushStatus(),
+      backlog: backlogField(),
       warnings: warningList(),
     })
     .meta({ id: 'PushTarget', description: 'A push target and its state.' }),

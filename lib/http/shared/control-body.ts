@@ -52,7 +52,7 @@ function readJsonDocument(
   return readJsonBytes(request, bytesMax, (bytes) => {
     const fields = asObject(parseExactJson(bytes), 'the body');
     // These two fields mean the same in every request that accepts them.
-    request.warnings.checkMaxAge(fields);
+    request.warnings.checkSettings(fields);
     if ('filter' in fields) request.warnings.checkFilter(fieldText(bytes, 'filter'));
     return { fields, textOf: (name: string) => fieldText(bytes, name) };
   });

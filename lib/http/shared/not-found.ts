@@ -56,25 +56,33 @@ async function explainNotFound(error: unknown, request: Lookup): Promise<unknown
   const { code, details, sideEffects } = error;
   if (code !== 'stream_not_found' && code !== 'queue_not_found') return error;
   const expected = code === 'queue_not_found' ? 'queue' : 'stream';
-  const message = await otherKind(request, expected).catch(() => undefined);
-  return message === undefined ? error : new LogError(message, { code, details, sideEffects });
+  const other = await otherKind(request, expected).catch(() => undefined);
+  if (other === undefined) return error;
+  return new LogError(other.message, {
+    code,
+    details: { ...other.details, ...details },
+    hint: other.hint,
+    sideEffects,
+  });
 }
 
 async function otherKind(
   { components, param }: Lookup,
   expected: 'queue' | 'stream',
-): Promise<string | undefined> {
+): Promise<LogError | undefined> {
   const stream = parseStreamName(param(expected));
   if (stream.kind !== 'ok') return undefined;
   const state = await components.log.tail(stream.name);
   if (state !== undefined) {
     const actual = state.settings.queue ? 'queue' : 'stream';
-    return actual === expected
-      ? undefined
-      : wrongKind(stream.name, actual, 'not_found').messageWithHint;
+    return actual === expected ? undefined : wrongKind(stream.name, actual, 'not_found');
   }
   const parsed = parseSuperStreamName(param('stream'));
   if (parsed.kind !== 'ok' || !(await components.superStreams.load(parsed.name))) return undefined;
   const [name, partition] = [JSON.stringify(parsed.name), JSON.stringify(`${parsed.name}-0`)];
-  return `${name} is a super stream; use a partition such as ${partition}, or /v1/super-streams`;
+  return new LogError(`${name} is a super stream; use a partition such as ${partition}`, {
+    code: 'not_found',
+    details: { actual_kind: 'super_stream' },
+    hint: 'use /v1/super-streams for all of them',
+  });
 }

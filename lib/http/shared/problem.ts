@@ -31,7 +31,8 @@ export function describeProblem(
   request: { readonly id: string; readonly instance: string; readonly changes: boolean },
 ): Problem {
   if (error instanceof LogError) {
-    const { code, messageWithHint, sideEffects, details } = error;
+    const { code, messageWithHint, sideEffects, hint } = error;
+    const details = { ...error.details, ...(hint && { hint }) };
     return problem({ code, detail: messageWithHint, sideEffects, details }, request);
   }
   if (error instanceof StoreError) {

@@ -1,6 +1,7 @@
 /** Warnings about input that was accepted but probably does not do what the sender meant (SPEC IN20). */
 import * as z from 'zod';
 import { parseFilter } from '../../core/filter/parse-filter.ts';
+import { parseGroup } from '../../core/groups/parse-group.ts';
 import { formatDuration } from '../../core/log/duration.ts';
 import { EARLIEST_INTEGER_MS } from '../../core/log/instant.ts';
 import { parsePosition } from '../../core/log/position-syntax.ts';
@@ -80,14 +81,30 @@ export class Warnings {
     );
   }
 
-  /** Seconds sent as milliseconds would delete data a thousand times too early. Also checks a policy's `definition`. */
-  checkMaxAge(settings: unknown, path = ''): void {
-    const { max_age: own, definition } = Object(settings);
+  /** Also checks a policy's `definition`. */
+  checkSettings(settings: unknown, path = ''): void {
+    const { max_age: own, backoff, definition } = Object(settings);
+    this.#checkBackOff(`${path}backoff`, backoff);
+    this.#checkBackOff(`${path}definition.backoff`, definition?.backoff);
     this.#checkAge(`${path}max_age`, own);
     for (const key of ['max-age', 'max_age'])
       this.#checkAge(`${path}definition.${key}`, definition?.[key]);
   }
 
+  #checkBackOff(field: string, backoff: unknown): void {
+    const parsed = backoff ? parseGroup({ backoff }, undefined) : undefined;
+    if (parsed?.kind !== 'ok') return;
+    const { baseMs, capMs } = parsed.settings.backOff;
+    if (baseMs <= capMs) return;
+    const [base, cap] = [formatDuration(baseMs), formatDuration(capMs)];
+    this.add(
+      'backoff_capped',
+      field,
+      `${field} has a base of ${base} but a cap of ${cap}, so no retry waits longer than ${cap}; raise the cap to ${base} or more, or lower the base`,
+    );
+  }
+
+  /** Seconds sent as milliseconds would delete data a thousand times too early. */
   #checkAge(field: string, value: unknown): void {
     if (typeof value !== 'number' || !Number.isInteger(value) || value < 1 || value >= DAY_MS)
       return;

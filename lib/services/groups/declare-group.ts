@@ -8,12 +8,13 @@ import type { StreamState } from '../../core/log/stream-state.ts';
 import type { GroupEntry } from '../../ports/groups.ts';
 import { authorizeDeadLetters, authorizeNewDeadLetters } from '../access/authorize.ts';
 import type { Components } from '../components.ts';
-import { locateStart, type StartRequest } from '../read/locate-start.ts';
+import type { StartRequest } from '../read/locate-start.ts';
 import { afterWrite, LogError, streamNotFound } from '../shared/log-error.ts';
 import { requireGroupLayout } from '../shared/require-layout.ts';
 import { retryOnConflict } from '../shared/retry-on-conflict.ts';
 import { loadStream } from '../streams/load-stream.ts';
 import { killParkedOverLimit } from './cold-rows.ts';
+import { type NewGroupStart, resolveStart } from './group-start.ts';
 import { type GroupReference, loadGroup } from './load-group.ts';
 import { notifyChange, retryGroupUpdate, saveScheduled } from './save-change.ts';
 
@@ -29,6 +30,7 @@ export interface GroupDeclaration {
   readonly created: boolean;
   /** The start of a new group was past the end of the stream. */
   readonly clamped?: boolean;
+  readonly deadLeftBehind?: number | undefined;
   readonly entry: DeclaredGroup;
 }
 
@@ -42,7 +44,7 @@ interface GroupCaller {
 export interface DeclareRequest extends GroupCaller {
   /** If undefined, an existing group is accepted with any settings (SPEC T17). */
   readonly settings: GroupSettings | undefined;
-  readonly start: GroupStart;
+  readonly start: NewGroupStart;
   /** Settings for a new group when `settings` is undefined. */
   readonly defaults?: GroupSettings;
 }
@@ -75,11 +77,7 @@ async function create(
   const { groups, random, clock } = components;
   const stream = await loadStream(components, name);
   const { streamId, first } = stream;
-  const located = await locateStart(components, stream, {
-    ...start,
-    onGap: 'continue',
-    onFuture: 'clamp',
-  });
+  const located = await resolveStart(components, { ...stream, name }, start);
   const entry = {
     name: group,
     groupId: groupId(random.hex128()),
@@ -95,6 +93,7 @@ async function create(
         created: true,
         entry: declared({ ...entry, revision: 1 }, stream),
         clamped: located.clamped === true,
+        deadLeftBehind: located.deadLeftBehind,
       }
     : undefined;
 }

@@ -90,7 +90,7 @@ export async function importDefinitions(
       wave.map((item) => {
         const step = plan.steps.get(item);
         if (step) applied.set(item, step);
-        return dryRun ? undefined : step?.run();
+        return dryRun ? step?.preview?.() : step?.run();
       }),
     );
   };

@@ -4,6 +4,7 @@ import { ANYONE } from '../../core/access/permission.ts';
 import type { GroupSettings } from '../../core/groups/group.ts';
 import { groupFields } from '../../core/groups/parse-group.ts';
 import type { Fields } from '../../core/log/field-table.ts';
+import type { StreamName } from '../../core/log/ids.ts';
 import {
   chosenGroupFields,
   type GroupDefinition,
@@ -12,7 +13,10 @@ import {
 import type { GroupEntry } from '../../ports/groups.ts';
 import type { Components } from '../components.ts';
 import { changeGroup, declareGroup } from '../groups/declare-group.ts';
+import { resolveStart, totalLeftBehind } from '../groups/group-start.ts';
 import { changeSuperGroup, declareSuperGroup } from '../groups/partitioned/partition-groups.ts';
+import { inWaves } from '../shared/in-waves.ts';
+import { invalid, LogError } from '../shared/log-error.ts';
 import { requireGroupLayout } from '../shared/require-layout.ts';
 import { change, type Step } from './import-step.ts';
 
@@ -21,9 +25,10 @@ const principal = ANYONE;
 /** `existing` has an element for the stream, or one for each partition. */
 export function groupStep(
   components: Components,
-  { source, name: group, settings, start }: GroupDefinition,
+  definition: GroupDefinition & { readonly streams: readonly StreamName[] },
   existing: readonly (GroupEntry | undefined)[],
 ): Step | undefined {
+  const { source, name: group, settings, start, streams } = definition;
   const differing = existing.find((one) => one && !isSameGroup(one.settings, settings));
   const isMissing = existing.includes(undefined);
   if (!differing && !isMissing) return undefined;
@@ -34,21 +39,53 @@ export function groupStep(
   // An existing partition's group keeps its settings until the update.
   const declaration = { principal, settings: existing.some(Boolean) ? undefined : settings, start };
   const update = { principal, change: () => settings };
+  const reported = change('groups', `${source.name}/${group}`, sides);
   return {
-    changes: [change('groups', `${source.name}/${group}`, sides)],
-    check: () => requireGroupLayout(components, settings),
+    changes: [reported],
+    async check() {
+      await requireGroupLayout(components, settings);
+      if (!('group' in start)) return;
+      const lacking = streams.filter((_, at) => existing[at] === undefined);
+      const starts = await inWaves(lacking, (stream) =>
+        plannedStart(components, stream, definition),
+      );
+      reported.dead_left_behind = totalLeftBehind(starts);
+    },
     async run() {
       if (source.kind === 'stream') {
         const reference = { stream: source.name, group };
-        if (isMissing) await declareGroup(components, reference, declaration);
+        if (isMissing)
+          reported.dead_left_behind = (
+            await declareGroup(components, reference, declaration)
+          ).deadLeftBehind;
         else await changeGroup(components, reference, update);
         return;
       }
       const reference = { superStream: source.name, group };
-      if (isMissing) await declareSuperGroup(components, reference, declaration);
+      if (isMissing)
+        reported.dead_left_behind = (
+          await declareSuperGroup(components, reference, declaration)
+        ).deadLeftBehind;
       if (existing.some(Boolean)) await changeSuperGroup(components, reference, update);
     },
   };
+}
+
+/** What the group would start with if it were created now. Its stream need not exist yet. */
+export async function plannedStart(
+  components: Components,
+  name: StreamName,
+  { start, path }: GroupDefinition,
+): Promise<{ readonly depth: number; readonly deadLeftBehind?: number }> {
+  const stream = await components.log.tail(name);
+  if (stream === undefined) return { depth: 0 };
+  const resolved = await resolveStart(components, { ...stream, name }, start).catch(
+    (cause: unknown) => {
+      if (!(cause instanceof LogError) || cause.code !== 'invalid_offset') throw cause;
+      throw invalid(`${path}.start`, `${path}: ${cause.message}`);
+    },
+  );
+  return { ...resolved, depth: Math.max(stream.next - resolved.offset, 0) };
 }
 
 function shown(settings: GroupSettings, fieldsOf: (settings: GroupSettings) => Fields): Fields {

@@ -6,6 +6,7 @@ import { type BindingName, bindingError, bindingName } from '../../core/exchange
 import type { ExchangeName, ExchangeSettings } from '../../core/exchanges/exchange.ts';
 import { exchangeDifference, exchangeFields } from '../../core/exchanges/parse-exchange.ts';
 import { pickFields, type SettingDifference } from '../../core/log/field-table.ts';
+import type { StreamName } from '../../core/log/ids.ts';
 import { firstDifference, SETTING_NAMES, STREAM_FIELDS } from '../../core/log/settings.ts';
 import {
   bindingDifference,
@@ -112,7 +113,7 @@ export class ImportPlan {
   readonly #partitions: Map<string, number>;
   readonly #groups: ReadonlyMap<string, ReadonlyMap<string, GroupEntry>>;
   /** The path of each planned group, by stream and name. */
-  readonly #groupPaths = new Map<string, string>();
+  readonly #definedGroups = new Map<string, GroupDefinition>();
   /** By stream, including those that the import adds. */
   readonly #targetCounts = new Map<string, number>();
 
@@ -291,23 +292,24 @@ export class ImportPlan {
 
   #group(group: GroupDefinition): Step | undefined {
     const { path, name } = group;
-    const existing = this.#streamsOf(group).map((stream) => {
+    const streams = this.#streamsOf(group);
+    const existing = streams.map((stream) => {
       const key = JSON.stringify([stream, name]);
-      const earlier = this.#groupPaths.get(key);
+      const earlier = this.#definedGroups.get(key)?.path;
       if (earlier !== undefined)
         throw invalid(
           `${path}.name`,
           `${path}: the group ${quote(name)} of ${quote(stream)} is already defined at ${earlier}; remove one entry`,
         );
-      this.#groupPaths.set(key, path);
+      this.#definedGroups.set(key, group);
       return this.#groups.get(stream)?.get(name);
     });
-    if (this.#groupPaths.size > ENTRIES_MAX)
+    if (this.#definedGroups.size > ENTRIES_MAX)
       throw invalid(
         path,
         `${path}: an import may have ${ENTRIES_MAX} groups, counting each partition; split the definitions`,
       );
-    return groupStep(this.#components, group, existing);
+    return groupStep(this.#components, { ...group, streams }, existing);
   }
 
   #target(definition: TargetDefinition): Step | undefined {
@@ -326,15 +328,21 @@ export class ImportPlan {
         `${path}: ${quote(stream)} would have more than ${TARGETS_PER_STREAM_MAX} push targets; remove one`,
       );
     });
-    return targetStep(this.#components, definition, existing);
+    const groups = this.#streamsOf(definition).map((stream) => ({
+      stream,
+      planned: this.#groups.get(stream)?.has(name)
+        ? undefined
+        : this.#definedGroups.get(JSON.stringify([stream, name])),
+    }));
+    return targetStep(this.#components, { ...definition, groups }, existing);
   }
 
   #streamsOf({
     path,
     source: { kind, name },
-  }: GroupDefinition | TargetDefinition): readonly string[] {
+  }: GroupDefinition | TargetDefinition): readonly StreamName[] {
     const partitions = this.#partitions.get(name);
-    if (this.#kinds.get(name) === kind) return [name];
+    if (kind !== 'super_stream' && this.#kinds.get(name) === kind) return [name];
     if (kind === 'super_stream' && partitions !== undefined)
       return Array.from({ length: partitions }, (_, number) => partitionName(name, number));
     const remedy =

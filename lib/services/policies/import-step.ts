@@ -9,12 +9,17 @@ export interface DefinitionChange {
   readonly action: 'create' | 'update';
   readonly before: Fields | null;
   readonly after: Fields;
+  /** A step adds these counts when it runs or previews (SPEC GS1, GS2). */
+  backlog?: number | undefined;
+  dead_left_behind?: number | undefined;
 }
 
 export interface Step {
   readonly changes: readonly DefinitionChange[];
   /** Throws if the step is impossible. Runs before the import changes anything. */
   check?(): Promise<void>;
+  /** Replaces `run` in a dry run. */
+  preview?(): Promise<void>;
   run(): Promise<unknown>;
 }
 

@@ -2,6 +2,8 @@
 
 import { ANYONE } from '../../core/access/permission.ts';
 import type { Fields } from '../../core/log/field-table.ts';
+import type { StreamName } from '../../core/log/ids.ts';
+import type { GroupDefinition } from '../../core/policies/group-definition.ts';
 import {
   CREDENTIALS,
   chosenTargetFields,
@@ -17,11 +19,14 @@ import type { Components } from '../components.ts';
 import { queueReference } from '../groups/load-group.ts';
 import {
   checkTarget,
+  countBacklog,
   requireTargetLayout,
   setTarget,
   type TargetOwner,
 } from '../push/manage-target.ts';
+import { inWaves } from '../shared/in-waves.ts';
 import { LogError } from '../shared/log-error.ts';
+import { plannedStart } from './import-groups.ts';
 import { change, type Step } from './import-step.ts';
 
 export function ownerOf({ source, name: group }: TargetDefinition): TargetOwner {
@@ -31,10 +36,16 @@ export function ownerOf({ source, name: group }: TargetDefinition): TargetOwner 
     : { superStream: source.name, group };
 }
 
+/** The stream, queue or partition, and its group if the same import creates it. */
+interface TargetGroup {
+  readonly stream: StreamName;
+  readonly planned: GroupDefinition | undefined;
+}
+
 /** `existing` has an element for the stream or queue, or one for each partition. */
 export function targetStep(
   components: Components,
-  definition: TargetDefinition,
+  definition: TargetDefinition & { readonly groups: readonly TargetGroup[] },
   existing: readonly (PushTarget | undefined)[],
 ): Step | undefined {
   const common = commonTarget(existing);
@@ -54,8 +65,17 @@ export function targetStep(
     if (hadIt && !(field in definition.fields)) after[field] ??= MISSING;
   }
   const shownBefore = before && { ...targetFields(before), ...hiddenFields(before, before) };
+  const reported = change('push', name, [shownBefore, after]);
   return {
-    changes: [change('push', name, [shownBefore, after])],
+    changes: [reported],
+    async preview() {
+      const depths = await inWaves(definition.groups, async ({ stream, planned }) =>
+        planned
+          ? (await plannedStart(components, stream, planned)).depth
+          : ((await countBacklog(components, { stream, group: definition.name })) ?? 0),
+      );
+      reported.backlog = depths.reduce((sum, depth) => sum + depth, 0);
+    },
     async check() {
       await requireTargetLayout(components, target);
       await checkTarget(components, fields).catch((cause: unknown) => {
@@ -65,6 +85,7 @@ export function targetStep(
       });
     },
     async run() {
+      reported.backlog = await countBacklog(components, ownerOf(definition));
       const set = await setTarget(components, ownerOf(definition), { principal: ANYONE, fields });
       // No other response can show a generated key.
       if (set.hasNewSecret) after['secrets'] = set.target.secrets;

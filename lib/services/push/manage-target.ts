@@ -12,8 +12,10 @@ import {
 import type { PushTarget } from '../../core/push/target.ts';
 import { QUEUE_GROUP } from '../../core/queues/queue.ts';
 import { quote } from '../../core/quote.ts';
+import { isCorrupt } from '../../ports/store-error.ts';
 import { authorize } from '../access/authorize.ts';
 import type { Components } from '../components.ts';
+import { measureBacklog } from '../groups/backlog.ts';
 import { type GroupReference, type LoadedGroup, loadGroup } from '../groups/load-group.ts';
 import {
   requireWholeGroup,
@@ -74,7 +76,7 @@ export function requireTargetLayout(
 export async function setTarget(
   components: Components,
   owner: TargetOwner,
-  { principal, fields }: TargetRequest,
+  { principal, fields, ifAbsent }: TargetRequest & { readonly ifAbsent?: boolean | undefined },
 ): Promise<TargetDescription & { readonly created: boolean }> {
   authorizeTarget(principal, owner);
   const requested = await checkTarget(components, fields);
@@ -82,10 +84,33 @@ export async function setTarget(
   const groups = await loadOwner(components, owner);
   await inWaves(groups, (group) => requireRoom(components, group));
   const keepsSecrets = fields['secrets'] === undefined && requested.destination.kind === 'url';
-  const saved = await save(components, groups, (before) =>
-    keepsSecrets ? { ...requested, secrets: before?.secrets ?? [] } : requested,
-  );
+  const saved = await save(components, groups, (before) => {
+    // The same destination is a retry of this request.
+    if (ifAbsent && before && !hasSameDestination(before, requested))
+      throw new LogError('there is already another push target; delete it first', {
+        code: 'push_enabled',
+      });
+    return keepsSecrets ? { ...requested, secrets: before?.secrets ?? [] } : requested;
+  });
   return { ...saved, created: targetOf(groups) === undefined };
+}
+
+/** The messages that a target would start with. Undefined if they cannot be counted, which must not prevent setting it. */
+export async function countBacklog(
+  components: Components,
+  owner: TargetOwner,
+): Promise<number | undefined> {
+  try {
+    const all =
+      'superStream' in owner
+        ? (await requireWholeGroup(components, owner)).all
+        : [{ reference: owner }];
+    const backlogs = await inWaves(all, ({ reference }) => measureBacklog(components, reference));
+    return backlogs.reduce((sum, { depth }) => sum + depth, 0);
+  } catch (error) {
+    if (error instanceof LogError || isCorrupt(error)) return undefined;
+    throw error;
+  }
 }
 
 export async function changeTarget(
@@ -214,7 +239,7 @@ async function saveInGroup<Target extends PushTarget | undefined>(
     const { entry } = group;
     const target = change(group);
     if (target?.headers && !entry.push?.headers) await requireTargetLayout(components, target);
-    const isSame = JSON.stringify(entry.push?.destination) === JSON.stringify(target?.destination);
+    const isSame = hasSameDestination(entry.push, target);
     const status = isSame ? withoutWaits(await push.status(entry)) : {};
     const isSaved = await push.saveTarget(entry, { target, status, expected: entry.revision });
     return isSaved ? { target } : undefined;
@@ -224,6 +249,10 @@ async function saveInGroup<Target extends PushTarget | undefined>(
   if (read.stream.settings.queue)
     await enforceQueue(components, reference.stream).catch(leaveToSchedule);
   return saved.target;
+}
+
+function hasSameDestination(one: PushTarget | undefined, other: PushTarget | undefined): boolean {
+  return JSON.stringify(one?.destination) === JSON.stringify(other?.destination);
 }
 
 function accepted(parsed: ParsedTarget): PushTarget {

@@ -107,7 +107,7 @@ export function wrongKind(name: string, actual: 'queue' | 'stream', code: ErrorC
       ? ['stream', 'use /v1/queues/{queue}']
       : ['queue', 'read it with GET /v1/streams/{stream}/messages'];
   const problem = `${JSON.stringify(name)} is a ${actual}, not a ${requested}`;
-  const details = { [requested]: name };
+  const details = { [requested]: name, actual_kind: actual };
   return code === 'name_taken'
     ? new LogError(`${problem}; choose another name`, { code, details })
     : new LogError(problem, { code, details, hint });

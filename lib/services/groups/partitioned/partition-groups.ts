@@ -17,6 +17,7 @@ import { LogError, superStreamNotFound } from '../../shared/log-error.ts';
 import { loadSuperStream } from '../../super-streams/super-streams.ts';
 import type { DeclareRequest, GroupChange } from '../declare-group.ts';
 import { changeGroup, type DeclaredGroup, declareGroup, deleteGroup } from '../declare-group.ts';
+import { totalLeftBehind } from '../group-start.ts';
 import type { GroupReference, LoadedGroup } from '../load-group.ts';
 import { loadGroup } from '../load-group.ts';
 
@@ -88,6 +89,7 @@ export interface SuperGroupDeclaration {
   readonly created: boolean;
   /** The start of a new group was past the end of the stream. */
   readonly clamped?: boolean;
+  readonly deadLeftBehind?: number | undefined;
   /** The first partition's group. */
   readonly entry: DeclaredGroup;
 }
@@ -102,7 +104,11 @@ export async function declareSuperGroup(
   authorizeDeadLetters(principal, reference.superStream, settings?.deadLetter);
   const requested = { principal, superStream: reference.superStream, settings, start };
   const { all, first } = await partitionGroups(components, reference);
-  const { created, entry, clamped } = await declareGroup(components, first.reference, requested);
+  const { created, entry, clamped, deadLeftBehind } = await declareGroup(
+    components,
+    first.reference,
+    requested,
+  );
   const others = { ...requested, defaults: entry.settings };
   const rest = await inWaves(all.slice(1), (one) =>
     declareGroup(components, one.reference, others),
@@ -111,6 +117,7 @@ export async function declareSuperGroup(
     created: created || rest.some((one) => one.created),
     entry,
     clamped: clamped || rest.some((one) => one.clamped),
+    deadLeftBehind: totalLeftBehind([{ deadLeftBehind }, ...rest]),
   };
 }
 

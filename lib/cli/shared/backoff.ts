@@ -1,0 +1,36 @@
+/** The `--backoff` flags of groups and queues (SPEC GS3). */
+import type { Command } from 'commander';
+import { BACK_OFF_DEFAULT } from '../../core/groups/group.ts';
+import { milliseconds, settingsOf } from './arguments.ts';
+
+interface Flags {
+  readonly backoff?: number;
+  readonly backoffCap?: number;
+  readonly set?: Record<string, string>;
+}
+
+export function withBackoff(command: Command): Command {
+  return command
+    .option(
+      '--backoff <duration>',
+      'wait this long before the first retry, and longer before later ones',
+      milliseconds,
+    )
+    .option(
+      '--backoff-cap <duration>',
+      'the longest wait (default: 5m, or --backoff if that is longer)',
+      milliseconds,
+    );
+}
+
+/** Keeps the fields of the `current` backoff that no flag sets, but raises a cap that is below the new base. */
+export async function settingsWithBackoff<Settings>(
+  { backoff: base, backoffCap, ...flags }: Flags,
+  current?: () => Promise<unknown>,
+): Promise<Settings> {
+  if (base === undefined && backoffCap === undefined) return settingsOf(flags);
+  const kept = Object(await current?.());
+  const isAboveCap = (base ?? 0) > (kept.cap ? milliseconds(kept.cap) : BACK_OFF_DEFAULT.capMs);
+  const cap = backoffCap ?? (isAboveCap ? base : kept.cap);
+  return { backoff: { ...kept, base: base ?? kept.base, cap }, ...settingsOf<Settings>(flags) };
+}
