@@ -12,7 +12,12 @@ const ROOT = fileURLToPath(new URL('..', import.meta.url));
 const OUT = join(ROOT, 'build');
 
 const SOURCES = ['lib/**/*.ts'];
-const TYPED_ENTRIES = ['lib/client/*.ts', 'lib/cli/start-server.ts', 'lib/cdk/varve.ts'];
+const TYPED_ENTRIES = [
+  'lib/client/*.ts',
+  'lib/cli/start-server.ts',
+  'lib/cdk/varve.ts',
+  'lib/testing.ts',
+];
 const ASSETS = ['serverless.yml', 'infra/*.{yml,mjs}', 'scripts/local/*.mjs'];
 
 const STEPS = [

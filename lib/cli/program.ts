@@ -8,6 +8,7 @@ import { addConsole } from './commands/console.ts';
 import { addConsumers } from './commands/consumers.ts';
 import { addDelayed } from './commands/delayed.ts';
 import { addDeploy } from './commands/deploy.ts';
+import { addDev } from './commands/dev.ts';
 import { addExchanges } from './commands/exchanges.ts';
 import { addGroups } from './commands/groups.ts';
 import { addDefinitions, addPolicies } from './commands/policies.ts';
@@ -35,6 +36,7 @@ const COMMAND_GROUPS = [
   addGroups,
   addQueues,
   addPush,
+  addDev,
   addExchanges,
   addDelayed,
   addPolicies,

@@ -4,7 +4,7 @@
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtempSync, rmSync } from 'node:fs';
+import { closeSync, mkdtempSync, openSync, readFileSync, rmSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { delimiter, dirname, join } from 'node:path';
@@ -18,8 +18,11 @@ const START_MS_MAX = 30_000;
 const STOP_MS_MAX = 8_000;
 const POLL_MS = 50;
 const PROMPT_LOG = new URL('prompt-log.mjs', import.meta.url).href;
+const FORWARD_LOG = new URL('forward-log.mjs', import.meta.url).href;
 
 export interface EmulatorOptions {
+  /** Receives the output and the errors of Node functions, as lines that start with the function's name. */
+  readonly onLog?: (lines: string) => void;
   /** Enforces IAM policies. The access key `test` is the account's root user. */
   readonly auth?: boolean;
   /** A free one by default. */
@@ -47,10 +50,12 @@ export async function startEmulator({
   auth = false,
   port: wanted = 0,
   signal,
+  onLog,
 }: EmulatorOptions = {}): Promise<Emulator> {
   const command = await installEmulator(signal);
   const port = await freePort(wanted);
   const folder = mkdtempSync(join(tmpdir(), 'varve-emulator-'));
+  const log = onLog && followLog(join(folder, 'functions.log'), onLog);
   const child = spawn(command, [], {
     stdio: ['ignore', 'ignore', 'inherit'],
     env: {
@@ -68,7 +73,7 @@ export async function startEmulator({
       PERSIST_STATE: '0',
       S3_PERSIST: '0',
       LOG_LEVEL: 'ERROR',
-      NODE_OPTIONS: `--import=${PROMPT_LOG}`,
+      NODE_OPTIONS: `--import=${PROMPT_LOG}${log ? ` --import=${log.preload}` : ''}`,
       ...(auth && { AUTH: 'true', AWS_ACCESS_KEY_ID: 'test', AWS_SECRET_ACCESS_KEY: 'test' }),
     },
   });
@@ -76,6 +81,7 @@ export async function startEmulator({
   const url = `http://127.0.0.1:${port}`;
   const stop = async () => {
     await end(child, gone);
+    log?.close();
     rmSync(folder, { recursive: true, force: true });
   };
   try {
@@ -86,6 +92,22 @@ export async function startEmulator({
     throw error;
   }
   return { url, pid: child.pid ?? 0, exited: gone, stop };
+}
+
+function followLog(file: string, onLog: (lines: string) => void) {
+  const descriptor = openSync(file, 'w+');
+  const timer = setInterval(() => {
+    // Continues at the descriptor's position.
+    const lines = readFileSync(descriptor, 'utf8');
+    if (lines) onLog(lines);
+  }, POLL_MS);
+  return {
+    preload: `${FORWARD_LOG}?${new URLSearchParams({ file })}`,
+    close() {
+      clearInterval(timer);
+      closeSync(descriptor);
+    },
+  };
 }
 
 /** Throws if the wanted port is in use. */

@@ -90,7 +90,8 @@ async function listen(server: Server, port: number): Promise<string> {
 
 async function ownAccount(port: number, signal: AbortSignal): Promise<Account> {
   progress('starting the emulator');
-  const { url, exited, stop } = await startEmulator({ auth: true, port, signal });
+  const onLog = (lines: string) => process.stdout.write(printableLines(lines));
+  const { url, exited, stop } = await startEmulator({ auth: true, port, signal, onLog });
   return {
     endpoint: url,
     keepsData: false,

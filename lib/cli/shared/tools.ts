@@ -1,5 +1,5 @@
 /**
- * Finds Node 24 and the deployment tool. Neither is a dependency of the package: both are large,
+ * Finds Node 24, osls and esbuild. None is a dependency of the package: they are large,
  * and `node` would replace the host project's own. npm installs them into a cache on first use.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
@@ -7,7 +7,7 @@ import { once } from 'node:events';
 import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { constants, homedir } from 'node:os';
-import { join, resolve } from 'node:path';
+import { dirname, join, resolve } from 'node:path';
 import process from 'node:process';
 import { printable } from '../../core/quote.ts';
 
@@ -38,18 +38,22 @@ export async function node24(): Promise<string> {
 }
 
 export async function osls(): Promise<string> {
+  return join(await toolFolder('osls', 'deploying needs osls'), 'bin', 'serverless.js');
+}
+
+export async function loadEsbuild(): Promise<unknown> {
+  return require(await toolFolder('esbuild', 'running a handler needs esbuild'));
+}
+
+/** Prefers a copy that happens to be installed. */
+async function toolFolder(name: string, reason: string): Promise<string> {
   try {
-    // biome-ignore lint/correctness/noUndeclaredDependencies: used only if it happens to be installed.
-    if (require('osls/package.json').version === versionOf('osls'))
-      return require.resolve('osls/bin/serverless.js');
+    const manifest = require.resolve(`${name}/package.json`);
+    if (require(manifest).version === versionOf(name)) return dirname(manifest);
   } catch (error) {
     if (Object(error).code !== 'MODULE_NOT_FOUND') throw error;
   }
-  return join(
-    await cached('osls', versionOf('osls'), 'deploying needs osls'),
-    'bin',
-    'serverless.js',
-  );
+  return await cached(name, versionOf(name), reason);
 }
 
 export function cacheFolder(): string {

@@ -32,6 +32,8 @@ interface Message {
   readonly record: WireRecord;
 }
 
+type CallSource = Omit<PushCall, 'target' | 'chunks'>;
+
 const JSON_HEADERS = { 'content-type': 'application/json' };
 /** SQS rejects these, so no handler expects them. They would also take six bytes each. */
 const CONTROL_CHARACTER = /[^\t\n\r -\uffff]/;
@@ -132,13 +134,13 @@ function percentEncoded(text: string): string {
   return text.toWellFormed().replace(/[^!#$&-~]+/g, encodeURIComponent);
 }
 
-function originOf({ offset, record: { headers } }: Message, { idPrefix }: PushCall): string {
+function originOf({ offset, record: { headers } }: Message, { idPrefix }: CallSource): string {
   const stated =
     headers && bufferOf(headers).includes(ORIGIN_HEADER) && parsePart(headers)[ORIGIN_HEADER];
   return typeof stated === 'string' && /^[\w-]{1,80}$/.test(stated) ? stated : idPrefix + offset;
 }
 
-function sqsRecord(message: Message, call: PushCall, { region, nowMs }: PayloadContext) {
+export function sqsRecord(message: Message, call: CallSource, { region, nowMs }: PayloadContext) {
   const { offset, timeMs, record } = message;
   const text = isUtf8(record.body) ? textOf(record.body) : undefined;
   const isText = text !== undefined && !CONTROL_CHARACTER.test(text);
@@ -204,7 +206,7 @@ export function offsetsOf({ chunks }: PushCall): number[] {
   return chunks.flatMap(({ base, count }) => Array.from({ length: count }, (_, i) => base + i));
 }
 
-function attemptOf({ offset }: Message, { again }: PushCall): string {
+function attemptOf({ offset }: Message, { again }: CallSource): string {
   return String(again.get(offset)?.attempt ?? 1);
 }
 

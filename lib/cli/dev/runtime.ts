@@ -1,0 +1,87 @@
+/** The child process of `varve dev`, on Node 24. Its first message is the handler's bundle, and each later one a call. */
+import { randomUUID } from 'node:crypto';
+import { createRequire, registerHooks } from 'node:module';
+import { dirname } from 'node:path';
+import process from 'node:process';
+import { pathToFileURL } from 'node:url';
+import { inspect } from 'node:util';
+
+export interface Load {
+  readonly file: string;
+  readonly source: string;
+  readonly handler: string;
+}
+
+export interface Call {
+  readonly event: unknown;
+  readonly timeoutMs: number;
+}
+
+/** `result` is JSON. */
+export type Reply = { readonly result: string } | { readonly error: string };
+
+let handle: (
+  event: unknown,
+  context: object,
+  callback: (error: unknown, result: unknown) => void,
+) => unknown;
+
+/** The bundle takes the file's place, so that relative paths and external packages resolve from there. */
+async function load({ file, source, handler }: Load): Promise<void> {
+  const { href } = pathToFileURL(file);
+  Object.assign(globalThis, {
+    require: createRequire(file),
+    __filename: file,
+    __dirname: dirname(file),
+  });
+  registerHooks({
+    load: (url, context, next) =>
+      url === href ? { format: 'module', source, shortCircuit: true } : next(url, context),
+  });
+  const loaded = await import(href);
+  const exported = { ...loaded.default, ...loaded };
+  handle = exported[handler];
+  if (typeof handle === 'function') return;
+  const names = Object.keys(exported).filter((name) => typeof exported[name] === 'function');
+  throw new Error(
+    `${file} exports no function ${handler}; export it${names.length > 0 ? `, or pass --handler with one of: ${names.join(', ')}` : ''}`,
+  );
+}
+
+function call({ event, timeoutMs }: Call): Promise<unknown> {
+  const endMs = Date.now() + timeoutMs;
+  const context = {
+    awsRequestId: randomUUID(),
+    functionName: 'varve-dev',
+    functionVersion: '$LATEST',
+    invokedFunctionArn: 'arn:aws:lambda:us-east-1:000000000000:function:varve-dev',
+    memoryLimitInMB: '1024',
+    getRemainingTimeInMillis: () => endMs - Date.now(),
+  };
+  return new Promise((resolve, reject) => {
+    const returned = handle(event, context, (error, result) =>
+      error ? reject(error) : resolve(result),
+    );
+    if (handle.length < 3 || returned instanceof Promise) resolve(returned);
+  });
+}
+
+/** Without the stack frames of Node and of this file. */
+function describe(error: unknown): string {
+  const isOwn = (line: string) =>
+    /^ +at .*(?:node:internal|<anonymous>\)|cli.dev.runtime\.)/.test(line) && !line.endsWith('{');
+  return inspect(error)
+    .split('\n')
+    .filter((line) => !isOwn(line))
+    .join('\n');
+}
+
+process.on('message', (message: Load | Call) => {
+  void ('source' in message ? load(message) : call(message))
+    .then((result): Reply => ({ result: JSON.stringify(result) ?? 'null' }))
+    .catch((error): Reply => ({ error: describe(error) }))
+    .then((reply) => process.stdout.write('', () => process.send?.(reply)));
+});
+// Ctrl-C reaches this process too, and must not look like a crash.
+process.on('SIGINT', () => {});
+process.on('disconnect', () => process.exit());

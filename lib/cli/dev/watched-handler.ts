@@ -1,0 +1,150 @@
+/** Bundles a handler whenever one of its files is saved, and runs it in a child process, one call at a time. */
+import { type ChildProcess, spawn } from 'node:child_process';
+import { dirname } from 'node:path';
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import { fileURLToPath } from 'node:url';
+import { loadEsbuild, node24 } from '../shared/tools.ts';
+import type { Call, Load, Reply } from './runtime.ts';
+
+interface HandlerOptions extends Omit<Load, 'source'> {
+  readonly external: readonly string[];
+  readonly timeoutMs: number;
+  readonly env: NodeJS.ProcessEnv;
+  onOutput(text: string): void;
+  /** After each build. */
+  onLoad(error: string | undefined): void;
+}
+
+interface Build {
+  readonly errors: readonly object[];
+  readonly outputFiles?: readonly { readonly text: string }[];
+}
+
+/** The part that is used here. The package's own types are missing where it is not installed. */
+interface Esbuild {
+  context(options: object): Promise<{ watch(): Promise<void>; dispose(): Promise<void> }>;
+  formatMessages(errors: Build['errors'], options: object): Promise<string[]>;
+}
+
+const LOAD_MS_MAX = 30_000;
+
+export class WatchedHandler {
+  readonly #options: HandlerOptions;
+  /** Undefined while the handler cannot be loaded. */
+  #source: string | undefined;
+  #child: ChildProcess | undefined;
+  #watcher: { dispose(): Promise<void> } | undefined;
+  #queue: Promise<unknown> = Promise.resolve();
+  #node = '';
+  #isClosed = false;
+
+  constructor(options: HandlerOptions) {
+    this.#options = options;
+  }
+
+  async watch(): Promise<void> {
+    const { file, external, onLoad } = this.#options;
+    const esbuild = (await loadEsbuild()) as Esbuild;
+    this.#node = await node24();
+    const reload = ({ errors, outputFiles }: Build) =>
+      this.#inTurn(async () => {
+        this.#kill();
+        this.#source = outputFiles?.[0]?.text;
+        const problems = await esbuild.formatMessages(errors, { kind: 'error' });
+        const error = problems.join('').trim() || (await this.#start());
+        if (!this.#isClosed) onLoad(error);
+      });
+    const watcher = await esbuild.context({
+      entryPoints: [file],
+      outdir: dirname(file),
+      write: false,
+      bundle: true,
+      external,
+      platform: 'node',
+      format: 'esm',
+      target: 'node24',
+      sourcemap: 'inline',
+      sourcesContent: false,
+      logLevel: 'silent',
+      plugins: [
+        {
+          name: 'reload',
+          setup: (build: { onEnd(run: typeof reload): void }) => build.onEnd(reload),
+        },
+      ],
+    });
+    this.#watcher = watcher;
+    await watcher.watch();
+  }
+
+  /** Undefined if the handler could not run. */
+  call(event: unknown, onStart: () => void): Promise<Reply | undefined> {
+    const { timeoutMs, onLoad } = this.#options;
+    return this.#inTurn(async () => {
+      const error = this.#child?.connected ? undefined : await this.#start();
+      if (error) onLoad(error);
+      if (this.#child === undefined) return undefined;
+      onStart();
+      const reply = await this.#ask(this.#child, { event, timeoutMs }, timeoutMs);
+      return this.#isClosed ? undefined : reply;
+    });
+  }
+
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    this.#kill();
+    // Ctrl-C also ends esbuild's own process, which then never answers.
+    this.#watcher?.dispose().catch(() => {});
+    await this.#queue;
+  }
+
+  #inTurn<Result>(work: () => Promise<Result>): Promise<Result> {
+    const result = this.#queue.then(work);
+    this.#queue = result.catch(() => {});
+    return result;
+  }
+
+  /** Returns the error, if any. */
+  async #start(): Promise<string | undefined> {
+    const { file, handler, env, onOutput } = this.#options;
+    if (this.#source === undefined || this.#isClosed) return undefined;
+    const runtime = fileURLToPath(new URL('./runtime.ts', import.meta.url));
+    const child = spawn(this.#node, ['--enable-source-maps', runtime], {
+      env,
+      stdio: ['ignore', 'pipe', 'pipe', 'ipc'],
+    });
+    this.#child = child.on('error', ({ message }) => onOutput(`${message}\n`));
+    for (const stream of [child.stdout, child.stderr])
+      stream?.setEncoding('utf8').on('data', onOutput);
+    const reply = await this.#ask(child, { file, handler, source: this.#source }, LOAD_MS_MAX);
+    if ('result' in reply) return undefined;
+    this.#kill();
+    this.#source = undefined;
+    return reply.error;
+  }
+
+  async #ask(child: ChildProcess, message: Load | Call, timeoutMs: number): Promise<Reply> {
+    let timer: NodeJS.Timeout | undefined;
+    const reply = await new Promise<Reply>((resolve) => {
+      const end = (error: string) => {
+        this.#kill();
+        resolve({ error });
+      };
+      timer = setTimeout(end, timeoutMs, `timed out after ${timeoutMs} ms`);
+      child.on('exit', (code, signal) =>
+        end(`the handler's process exited with ${code ?? signal}`),
+      );
+      child.on('message', resolve).send(message);
+    });
+    clearTimeout(timer);
+    child.removeAllListeners('exit').removeAllListeners('message');
+    // Lets the call's output arrive before its result.
+    await nextTurn();
+    return reply;
+  }
+
+  #kill(): void {
+    this.#child?.kill('SIGKILL');
+    this.#child = undefined;
+  }
+}

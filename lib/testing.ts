@@ -1,0 +1,79 @@
+/** `varve/testing`: builds the event that a push target gets, with the service's own encoder (SPEC DV2). */
+import { invalid } from './client/client-error.ts';
+import { encodeMessage, type OutgoingMessage } from './client/outgoing-message.ts';
+import { idPrefixOf } from './core/push/target.ts';
+import { sqsRecord } from './http/push/payloads.ts';
+import { decodeRecord } from './wire/record.ts';
+import { VarintReader } from './wire/varint.ts';
+
+/** A message as for a publish. By default its offset is its index, and this is its first attempt. */
+export type PushedMessage = OutgoingMessage & {
+  readonly offset?: number;
+  readonly attempt?: number;
+};
+
+export type EventOptions = (
+  | { readonly stream?: string; readonly group?: string }
+  | { readonly queue: string }
+) & {
+  readonly region?: string;
+  /** Of the publish and the call, in epoch milliseconds. */
+  readonly time?: number;
+};
+
+/** Assignable to the `SQSEvent` of `@types/aws-lambda`. */
+export interface PushEvent {
+  Records: {
+    messageId: string;
+    receiptHandle: string;
+    body: string;
+    md5OfBody: string;
+    awsRegion: string;
+    eventSource: string;
+    eventSourceARN: string;
+    attributes: {
+      ApproximateReceiveCount: string;
+      SentTimestamp: string;
+      ApproximateFirstReceiveTimestamp: string;
+      SenderId: string;
+      MessageGroupId?: string;
+    };
+    messageAttributes: Record<string, { dataType: 'String'; stringValue: string }>;
+    varve: {
+      stream: string;
+      group?: string;
+      offset: number;
+      origin_id: string;
+      content_type: string;
+      routing_key?: string;
+      properties?: Record<string, unknown>;
+      base64?: true;
+    };
+  }[];
+}
+
+/** The `sqs` payload of one call with these messages. */
+export function pushEvent(
+  messages: PushedMessage | readonly PushedMessage[],
+  options: EventOptions = {},
+): PushEvent {
+  const { region = 'us-east-1', time = Date.now() } = options;
+  const source =
+    'queue' in options
+      ? { stream: options.queue }
+      : { stream: options.stream ?? 'test', group: options.group ?? 'test' };
+  const idPrefix = idPrefixOf('0'.repeat(32), 1);
+  const Records = [messages].flat().map((message, index) => {
+    const record = decodeRecord(new VarintReader(encodeMessage(Object(message))));
+    const { offset = index, attempt = 1 } = message;
+    for (const [field, value, min] of [
+      ['offset', offset, 0],
+      ['attempt', attempt, 1],
+    ] as const)
+      if (!Number.isSafeInteger(value) || value < min)
+        throw invalid(field, `${field} must be a whole number, ${min} or more`);
+    const call = { ...source, idPrefix, again: new Map([[offset, { attempt, delays: 0 }]]) };
+    return sqsRecord({ offset, timeMs: time, record }, call, { region, nowMs: time });
+  });
+  return JSON.parse(JSON.stringify({ Records }));
+}

@@ -1,0 +1,139 @@
+/** `varve dev` and `varve/testing`, against a server. */
+import { EventEmitter } from 'node:events';
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { beforeAll, describe, expect, onTestFinished, test } from 'vitest';
+import { run } from '../../lib/cli/program.ts';
+import { startServer } from '../../lib/cli/start-server.ts';
+import { connect } from '../../lib/client/connect.ts';
+import { pushEvent } from '../../lib/testing.ts';
+import { freePort } from '../../scripts/local/emulator.ts';
+import { temporaryFolder } from '../support/temporary-folder.ts';
+
+function dev(url, command, files) {
+  const folder = temporaryFolder();
+  const save = (name, text) => writeFileSync(join(folder.path, name), text);
+  for (const [name, text] of Object.entries(files)) save(name, text);
+  const [file, ...args] = command.split(' ');
+  const stdout = { text: '', write: (text) => (stdout.text += text) };
+  const host = Object.assign(new EventEmitter(), {
+    stdout,
+    stderr: stdout,
+    env: { VARVE_URL: url },
+  });
+  const ended = run(['dev', join(folder.path, file), ...args], host);
+  const stop = () => {
+    host.emit('SIGINT');
+    return ended;
+  };
+  onTestFinished(() => stop().finally(() => folder[Symbol.dispose]()));
+  const prints = (text) => expect.poll(() => stdout.text, { timeout: 30_000 }).toMatch(text);
+  return { save, ended, stop, prints, stdout };
+}
+
+describe('varve dev', { tags: 'slow', timeout: 90_000 }, () => {
+  let [url, varve] = ['', undefined];
+  beforeAll(async () => {
+    const server = await startServer();
+    url = server.url;
+    varve = connect({ url });
+    return server.close;
+  }, 60_000);
+
+  test('DV1: shows an error at its TypeScript line, waits out a syntax error, and reloads an import', async () => {
+    const { prints, save, stop, stdout } = dev(url, 'h.ts orders billing', {
+      'h.ts': `import { charge } from './charge';
+        export const handler = async ({ Records }: any) => charge(Records[0].body);`,
+      'charge.ts': `enum Card { Bad }\nexport function charge() { throw new RangeError('no ' + Card[0]); }`,
+    });
+    await prints('Ctrl-C');
+    const group = varve.group({ stream: 'orders', name: 'billing' });
+    await group.update({ maxAttempts: 1 });
+    await varve.stream('orders').publish({ text: 'a' });
+    await prints(/failed: RangeError: no Bad\n.*charge\.ts:2/);
+
+    save('charge.ts', 'export function (');
+    await prints('messages wait');
+    await varve.stream('orders').publish({ text: 'b' });
+    await expect
+      .poll(() => group.push.describe(), { timeout: 30_000 })
+      .toMatchObject({ status: { last_error: { code: 'http_503' } } });
+    save(
+      'charge.ts',
+      String.raw`export const charge = (body) => console.log('\x1b[2J charged', body);`,
+    );
+    await prints(/offset 1 \(attempt 1\)\n.* charged b\nreturned null/);
+
+    expect(stdout.text).not.toContain('\x1b');
+    expect(await stop()).toBe(0);
+    await expect(group.push.describe()).rejects.toMatchObject({ code: 'push_not_found' });
+  });
+
+  test('DV1: outlasts an exit and an endless loop, and leaves a target that replaced its own', async () => {
+    const queue = varve.queue('jobs');
+    await queue.declare({ deliveryLimit: 0 });
+    await queue.publish(['exit', 'loop', 'fine'].map((text) => ({ text })));
+    const files = {
+      'h.cjs': `exports.work = ({ Records: [{ body }] }, _, done) => {
+        if (body === 'exit') require('node:process').exit(3);
+        while (body === 'loop');
+        setImmediate(done, null, body);
+      };`,
+    };
+    const { prints, stop } = dev(url, 'h.cjs jobs --handler work --timeout 1s', files);
+    await prints(/exited with 3.*timed out.*returned "fine"/s);
+    await prints('backlog of 3 messages');
+    await queue.push.set({ url: `${url}/other`, paused: true });
+    await stop();
+
+    const second = dev(url, 'h.cjs --queue jobs --handler work', files);
+    expect(await second.ended).toBe(1);
+    await second.prints('"varve push delete --queue jobs"');
+    expect((await queue.push.describe()).url).toBe(`${url}/other`);
+  });
+
+  test('DV1 DV2: starts a server, whose event equals the built one', async () => {
+    const own = `http://127.0.0.1:${await freePort(0)}`;
+    const { prints, stop, stdout } = dev(own, 'h.js s g', {
+      'h.js': 'await 0; export const handler = (event) => event;',
+    });
+    await prints('Ctrl-C');
+    const messages = [
+      { json: { id: 1 }, key: 'k', headers: { n: 2 }, properties: { type: 't' } },
+      { body: Uint8Array.of(0, 255) },
+    ];
+    await connect({ url: own }).stream('s').publish(messages);
+    await prints('returned');
+    await stop();
+
+    const masked = (text) => text.replace(/\w{32}-|\d{13}(?=")/g, '');
+    expect(masked(/returned (.*)/.exec(stdout.text)[1])).toBe(
+      masked(JSON.stringify(pushEvent(messages, { stream: 's', group: 'g' }))),
+    );
+    await expect(fetch(own)).rejects.toThrow();
+  });
+
+  test.each([
+    ['h.js new g', 1, '--handler with one of: billing'],
+    ['none.js new g', 2, 'is not a file'],
+    ['h.js', 2, 'name either a stream'],
+    ['h.js new g --timeout 1h', 2, '--timeout must be'],
+  ])('%s fails and creates nothing', async (command, code, text) => {
+    const { ended, stdout } = dev(url, command, { 'h.js': 'export function billing() {}' });
+
+    expect([await ended, stdout.text]).toEqual([code, expect.stringContaining(text)]);
+    await expect(varve.stream('new').describe()).rejects.toMatchObject({ status: 404 });
+  });
+});
+
+test('DV2: an event can have a queue, an offset and an attempt, and names a wrong field', () => {
+  const [record] = pushEvent({ text: 'a', offset: 7, attempt: 3 }, { queue: 'q' }).Records;
+
+  expect(record).toMatchObject({
+    attributes: { ApproximateReceiveCount: '3' },
+    varve: { stream: 'q', offset: 7 },
+  });
+  expect(record.varve).not.toHaveProperty('group');
+  expect(() => pushEvent({ id: 1 })).toThrow('exactly one of json, text and body');
+  expect(() => pushEvent({ text: '', attempt: 0 })).toThrow('attempt must be');
+});
