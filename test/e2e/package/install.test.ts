@@ -20,7 +20,7 @@ import { signedFetch } from '../../../lib/client/aws.ts';
 import { connect } from '../../../lib/client/connect.ts';
 import { VERSION } from '../../../lib/version.ts';
 import { OWNER, ownerEnvironment, ownerOf, REGION } from '../../../scripts/local/deploy.ts';
-import { installEmulator } from '../../../scripts/local/emulator.ts';
+import { freePort, installEmulator } from '../../../scripts/local/emulator.ts';
 import { ROOT } from '../../../scripts/local/tools.ts';
 import { IS_FULL } from '../../support/full-run.ts';
 import { temporaryFolder } from '../../support/temporary-folder.ts';
@@ -251,7 +251,12 @@ describe('the serverless guides', () => {
   /** Inside the project that has the package, so the folder itself starts empty. */
   const project = 'tarball/shop';
   const CDK = { CDK_DISABLE_CLI_TELEMETRY: 'true', CDK_DISABLE_VERSION_CHECK: 'true' };
-  let [url, emulator, stop] = ['', '', () => undefined];
+  const OSLS = {
+    SLS_AWS_MONITORING_FREQUENCY: '200',
+    SLS_TELEMETRY_DISABLED: '1',
+    SLS_NOTIFICATIONS_MODE: 'off',
+  };
+  let [url, emulator, output, stop] = ['', '', '', () => undefined];
   const run = (command, more) =>
     sh(project, command, { VARVE_URL: url, AWS_EC2_METADATA_DISABLED: 'true', ...more });
 
@@ -285,7 +290,6 @@ describe('the serverless guides', () => {
       cwd: at(project),
       env: { ...env, MINISTACK_VENV },
     });
-    let output = '';
     for (const stream of [child.stdout, child.stderr])
       stream.on('data', (data) => (output += data));
     const closed = once(child, 'close');
@@ -300,11 +304,7 @@ describe('the serverless guides', () => {
   test('PU8 PU14: a second stack gets each order by push, with one retry and one dead letter', async () => {
     const blocks = follow('serverless.md');
     const [deploy, read] = blocks('sh');
-    await run(deploy, {
-      SLS_AWS_MONITORING_FREQUENCY: '200',
-      SLS_TELEMETRY_DISABLED: '1',
-      SLS_NOTIFICATIONS_MODE: 'off',
-    });
+    await run(deploy, OSLS);
 
     const timeless = (text) => text.replace(/\d{4}-\S+Z/, '');
     await expect
@@ -312,6 +312,56 @@ describe('the serverless guides', () => {
       .toBe(timeless(blocks('text')[0]));
     const group = await (await fetch(`${url}/v1/streams/orders/groups/billing`)).json();
     expect(group).toMatchObject({ committed: 3, inflight: 0, members: [] });
+  });
+
+  test('MO1 DV1 DV2: after that, a broken handler is found and fixed, and every valid order is charged', async () => {
+    const blocks = follow('handler-failures.md');
+    const port = await freePort(0);
+    const [incident, inspect, pause, develop, reproduce, fix, retry, verify] = blocks('sh').map(
+      (code) => code.replaceAll(':4700', `:${port}`),
+    );
+    const account = { ...ownerEnvironment(emulator), ...OSLS };
+    const soon = (read) => expect.poll(read, { timeout: 100_000, interval: 250 });
+    const varve = connect({ url });
+    output = '';
+
+    await run(incident, account);
+    for (const line of blocks('text')[0].split('\n')) await soon(() => output).toContain(line);
+    await soon(() => varve.queue('unpaid').describe()).toMatchObject({ ready: 3 });
+    expect(await run(inspect)).toMatch(
+      /Records is not defined.*Runtime\.HandlerError +2.*ada.*billing/s,
+    );
+    await run(pause);
+
+    const dev = spawn('bash', ['-c', `exec ${develop} 2>&1`], {
+      cwd: at(project),
+      env: { ...env, ...account },
+      detached: true,
+    });
+    let printed = '';
+    dev.stdout.on('data', (data) => (printed += data));
+    const closed = once(dev, 'close');
+    try {
+      await soon(() => printed).toContain('Ctrl-C');
+      await run(reproduce);
+      await soon(() => printed).toMatch(/Records is not defined\n.*shop\.js:14/);
+      await run(fix);
+      await soon(() => printed).toContain('returned {"batchItemFailures":[]}');
+    } finally {
+      // As a terminal does for Ctrl-C.
+      if (dev.exitCode === null) process.kill(-dev.pid, 'SIGINT');
+      await closed;
+    }
+    await expect(fetch(`http://127.0.0.1:${port}`)).rejects.toThrow();
+
+    await run(retry, account);
+    await soon(() => Array.fromAsync(varve.read({ stream: 'receipts' }))).toHaveLength(5);
+    const result = await run(verify);
+    expect(result.match(/(?<=charged order )\d/g).sort()).toEqual(['1', '2', '4', '5', '6']);
+    expect(result.match(/"id": ?\d/g)).toEqual(['"id":3']);
+
+    follow('local-handlers.md');
+    await run('echo {} > dist/package.json; node billing.test.mjs', account);
   });
 
   test('the CDK example processes an order, and keeps its data when its definitions are removed', async () => {
