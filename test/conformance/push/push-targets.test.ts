@@ -24,7 +24,8 @@ describe.each(STORES)('%s', (store) => {
       await pass(500);
 
       expect(created.status).toBe(201);
-      const { secrets, ...shown } = created.json();
+      const { secrets, backlog, ...shown } = created.json();
+      expect(backlog).toBe(0);
       expect(secrets).toEqual([expect.stringMatching(/^whsec_[\w+/]{43}=$/)]);
       expect(shown).toEqual({
         function: null,

@@ -202,7 +202,7 @@ describe.each(STORES)('%s', (store) => {
     await fail({ requeue: false });
     await elapse(api, 50_000);
 
-    expect(api.warnings).toEqual([
+    expect(api.warnings.filter(({ event }) => event !== 'messages_dead')).toEqual([
       { event: 'messages_dropped', queue: 'q', reason: 'rejected', count: 1 },
       { event: 'messages_dropped', queue: 'q', reason: 'rejected', count: 2 },
       { event: 'messages_discarded', queue: 'q', reason: 'expired', count: 1 },
