@@ -43,6 +43,8 @@ export interface PushStatus {
   readonly state: 'idle' | 'running' | 'unavailable' | 'paused';
   /** When an unavailable target is called again, in epoch milliseconds. */
   readonly retry_at: number | null;
+  /** Set if every call has failed since this time. */
+  readonly failing_since?: number;
   readonly last_error: {
     readonly at: number;
     readonly code: string;

@@ -19,7 +19,7 @@ export interface Vitals {
   readonly stalledMs?: number;
   readonly isAtKeyLimit?: boolean;
   /** Set if there is a push target. */
-  readonly push?: Pick<PushStatus, 'state' | 'refused_messages'> | undefined;
+  readonly push?: Pick<PushStatus, 'state' | 'failing_since' | 'refused_messages'> | undefined;
 }
 
 export interface Finding {
@@ -43,6 +43,11 @@ export function diagnose(vitals: Vitals): Finding[] {
     isStalled && { tone: 'bad', text: `no progress for ${duration(stalledMs)}` },
     vitals.isAtKeyLimit === true && { tone: 'bad', text: 'stopped at its limit of waiting keys' },
     push?.state === 'unavailable' && { tone: 'bad', text: 'target unavailable' },
+    push?.failing_since !== undefined &&
+      ['idle', 'running'].includes(push.state) && {
+        tone: 'warn',
+        text: 'calls to the target fail',
+      },
     push?.state === 'paused' && { tone: 'warn', text: 'target paused' },
     Boolean(push?.refused_messages?.some(({ retry_at }) => retry_at)) && {
       tone: 'warn',
@@ -52,6 +57,12 @@ export function diagnose(vitals: Vitals): Finding[] {
     dead > 0 && { tone: 'warn', text: plural(dead, 'dead message') },
   ];
   return findings.filter((finding) => finding !== false);
+}
+
+/** For a resource whose description failed. Throws any error other than damage. */
+export function diagnoseFailure(error: { readonly code?: string }): Finding[] {
+  if (error.code !== 'corrupt_data') throw error;
+  return [{ tone: 'bad', text: 'stored data is damaged' }];
 }
 
 export function refusedMessage({

@@ -1,7 +1,8 @@
 /** `varve status`: the health of every group and queue, worst first. */
 import type { Command } from 'commander';
-import type { Client, GroupInfo } from '../../client/connect.ts';
+import type { Client, GroupInfo, QueueInfo } from '../../client/connect.ts';
 import {
+  diagnoseFailure,
   diagnoseGroup,
   diagnoseQueue,
   type Finding,
@@ -71,15 +72,44 @@ function groupRow(source: string, group: GroupInfo) {
   };
 }
 
+function queueRow(queue: QueueInfo, hasDeadLetters: boolean) {
+  const usual = queue.type === 'mqtt' ? 'MQTT session' : 'queue';
+  return {
+    name: queue.name,
+    kind: hasDeadLetters ? 'dead-letter queue' : usual,
+    backlog: queue.depth,
+    retrying: queue.retrying,
+    inflight: queue.unacknowledged,
+    dead: queue.dead_lettering,
+    members: queue.members,
+    ...verdict(diagnoseQueue(queue, hasDeadLetters)),
+  };
+}
+
+/** A resource that cannot be described becomes a row, so that it hides no other. */
+function damageList() {
+  const damaged = new Map<string, { name: string; kind: string } & ReturnType<typeof verdict>>();
+  const readable = <Value>(request: Promise<Value>, name: string, kind = 'group') =>
+    optional(request).catch((error): undefined => {
+      damaged.set(name, {
+        name,
+        kind,
+        ...verdict(diagnoseFailure(error)),
+      });
+    });
+  return { readable, damaged };
+}
+
 async function survey(client: Client, selection: { readonly prefix?: string }) {
+  const { readable, damaged } = damageList();
   const owners = await partitionOwners(client);
   const streams = await loadEach(await collect(client.streams(selection)), undefined, ({ name }) =>
-    optional(client.stream(name).describe()),
+    readable(client.stream(name).describe(), name, 'stream'),
   );
   const all = await collect(client.queues());
   const selected = all.filter(({ name }) => name.startsWith(selection.prefix ?? ''));
   const queues = await loadEach(selected, undefined, ({ name }) =>
-    optional(client.queue(name).describe()),
+    readable(client.queue(name).describe(), name, 'queue'),
   );
   const groups = new Map<string, { source: string; info: GroupInfo }>();
   const pairs = streams.flatMap(({ name: stream, groups: names }) =>
@@ -89,8 +119,11 @@ async function survey(client: Client, selection: { readonly prefix?: string }) {
     const superStream = owners.get(stream);
     if (superStream && groups.has(JSON.stringify([superStream, name]))) return;
     // A partition can also have a group of its own.
-    const shared = superStream && (await optional(client.group({ superStream, name }).info()));
-    const info = shared || (await optional(client.group({ stream, name }).info()));
+    const shared =
+      superStream &&
+      (await readable(client.group({ superStream, name }).info(), `${superStream}/${name}`));
+    const info =
+      shared || (await readable(client.group({ stream, name }).info(), `${stream}/${name}`));
     const source = shared ? superStream : stream;
     if (info) groups.set(JSON.stringify([source, name]), { source, info });
   });
@@ -100,21 +133,9 @@ async function survey(client: Client, selection: { readonly prefix?: string }) {
     [...groups.values()].map(({ info }) => info),
   );
   const work = [
+    ...damaged.values(),
     ...[...groups.values()].map(({ source, info }) => groupRow(source, info)),
-    ...queues.map((queue) => ({
-      name: queue.name,
-      kind: parked.has(queue.name)
-        ? 'dead-letter queue'
-        : queue.type === 'mqtt'
-          ? 'MQTT session'
-          : 'queue',
-      backlog: queue.depth,
-      retrying: queue.retrying,
-      inflight: queue.unacknowledged,
-      dead: queue.dead_lettering,
-      members: queue.members,
-      ...verdict(diagnoseQueue(queue, parked.has(queue.name))),
-    })),
+    ...queues.map((queue) => queueRow(queue, parked.has(queue.name))),
   ].sort(
     (a, b) => STATES.indexOf(b.state) - STATES.indexOf(a.state) || a.name.localeCompare(b.name),
   );

@@ -1,6 +1,6 @@
 /** Loads the rows of the overview. The partitions of a super stream share one row. */
 
-import { type Finding, severity } from '../../health/diagnosis.ts';
+import { diagnoseFailure, type Finding, severity } from '../../health/diagnosis.ts';
 import { loadEach, optional } from '../../health/loading.ts';
 import { partitionOwners } from '../../health/topology.ts';
 import { loadQueue } from '../queues/queue-status.ts';
@@ -69,9 +69,20 @@ export async function loadSection(
     const [name = ''] = members;
     const owner = owners.get(name);
     const suspects = members.filter((one) => troubled.includes(one));
-    const row =
-      owner === undefined ? undefined : await optional(superStreamRow(owner, suspects, signal));
-    return row ?? optional(kind === 'streams' ? streamRow(name, signal) : queueRow(name));
+    const damaged = (error: object): Row => {
+      const link = href([kind, name]);
+      return {
+        id: name,
+        name,
+        link,
+        samples: [],
+        problems: [{ name, link, findings: diagnoseFailure(error) }],
+      };
+    };
+    const row = owner && (await optional(superStreamRow(owner, suspects, signal)).catch(damaged));
+    return (
+      row || optional(kind === 'streams' ? streamRow(name, signal) : queueRow(name)).catch(damaged)
+    );
   });
   const latest = rows.flatMap(({ samples }) => samples.at(-1) ?? []);
   const sum = (field: 'published' | 'finished' | 'size') =>

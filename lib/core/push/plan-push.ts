@@ -65,7 +65,8 @@ const NAMED_MAX = 10;
 const NAMED_LATE_MS_MAX = 3_600_000;
 export const NONSTANDARD = 'nonstandard_report';
 const TOO_LARGE = 'payload_too_large';
-const TOO_LARGE_WAIT_MS = 3_600_000;
+/** Short, because it also applies after the target is deleted or the queue gets a dead-letter exchange. */
+const TOO_LARGE_WAIT_MS = 120_000;
 
 export function planCall(before: PushStatus, call: EndedCall): CallPlan {
   const { result, nowMs } = call;
@@ -148,9 +149,7 @@ function planRefusal(before: PushStatus, call: EndedCall, code: string): CallPla
   const status = isOwnWait ? after : withRetryAfter(after, call);
   const waitMs = Math.max(REFUSED_WAIT_MS, isOwnWait ? askedMsOf(call) : 0);
   const refusal = { successMs, size: sent.length, waitMs };
-  const isCounted =
-    (wasOvertaken(past, successMs) && !before.outage) || countsWithoutSuccess(before, nowMs);
-  if (alone && isCounted && GATEWAY_CODES.includes(code)) {
+  if (alone && GATEWAY_CODES.includes(code) && countsAttempt(before, call, alone)) {
     const streak = status.streak && { ...status.streak, countedMs: nowMs };
     const rejection = rejectionOf(call, alone, {
       offset: alone.offset,
@@ -168,6 +167,17 @@ function planRefusal(before: PushStatus, call: EndedCall, code: string): CallPla
     named:
       alone && isSuspect(next) ? { offset: alone.offset, code, retryAtMs: next.dueMs } : undefined,
   };
+}
+
+/** For a 502 or 504. Two restarts in a row look like a bad message, so a last attempt needs one more round. */
+function countsAttempt(
+  before: PushStatus,
+  { settings, past = FRESH, nowMs }: EndedCall,
+  { attempt }: SentMessage,
+): boolean {
+  if (countsWithoutSuccess(before, nowMs)) return true;
+  if (before.outage || !wasOvertaken(past, before.successMs ?? 0)) return false;
+  return attempt < settings.maxAttempts || isSuspect(past);
 }
 
 function evidenceOf(

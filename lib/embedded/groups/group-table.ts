@@ -25,6 +25,7 @@ import type { PushTarget } from '../../core/push/target.ts';
 import { RETURNED_KEY } from '../../format/stored-queue.ts';
 import type { DueLease, GroupEntry, RowQuery, StoredGroup } from '../../ports/groups.ts';
 import type { ListQuery } from '../../ports/log-store.ts';
+import { isCorrupt } from '../../ports/store-error.ts';
 import { createCache } from '../shared/cache.ts';
 import { keepPrefix, PAGE } from '../shared/name-page.ts';
 import {
@@ -36,6 +37,7 @@ import {
   storedStreamName,
   textOf,
 } from '../sqlite/row-values.ts';
+import { toStoreError } from '../sqlite/sqlite-error.ts';
 import { decodeRow, decodeState, encodeState } from './group-codec.ts';
 
 /** `no` and `stream` are the row numbers that other tables use as foreign keys. */
@@ -195,7 +197,7 @@ export class GroupHolders {
       `SELECT no, name, committed, used_ms, iif(push IS NULL, inactive_after_ms, NULL) AS inactive_after_ms,
        iif(retains, settings, NULL) AS settings, push IS NOT NULL AS has_target,
        iif(retains OR committed < :first, state, NULL) AS state
-       FROM (SELECT *, settings ->> 'retain_retries' OR push IS NOT NULL OR instr(state, '${RETURNED_KEY}') AS retains
+       FROM (SELECT *, iif(json_valid(settings), settings ->> 'retain_retries', 1) OR push IS NOT NULL OR instr(state, '${RETURNED_KEY}') AS retains
        FROM consumer_group WHERE stream = :no)
        WHERE retains OR committed < :end ORDER BY name`,
     );
@@ -210,12 +212,22 @@ export class GroupHolders {
       (row): RetentionHolder => ({
         group: textOf(row, 'name'),
         // The column ignores rows, and still counts in-flight messages that retention has dropped.
-        committed: isNull(row, 'state') ? integerOf(row, 'committed') : this.#floorOf(row, first),
+        committed: isNull(row, 'state') ? integerOf(row, 'committed') : this.#heldFrom(row, first),
         ...(!isNull(row, 'inactive_after_ms') && {
           inactiveAtMs: integerOf(row, 'used_ms') + integerOf(row, 'inactive_after_ms'),
         }),
       }),
     );
+  }
+
+  /** A damaged group holds everything. An error would fail the commit, which other streams share (SPEC S20). */
+  #heldFrom(group: Row, first: Offset): number {
+    try {
+      return this.#floorOf(group, first);
+    } catch (error) {
+      if (isCorrupt(toStoreError(error, 'reading'))) return first;
+      throw error;
+    }
   }
 
   #floorOf(group: Row, first: Offset): number {

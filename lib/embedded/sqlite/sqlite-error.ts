@@ -42,6 +42,8 @@ export function toStoreError(
   if (error instanceof CorruptChunk || error instanceof CorruptRow) {
     return corruptError(error.message, error);
   }
+  // Its message quotes the text, which can be a target's secret.
+  if (error instanceof SyntaxError) return corruptError('a row of the database is not valid JSON');
   const full = toDiskFull(error);
   if (full !== undefined) return full;
   const code = sqliteCode(error);

@@ -37,8 +37,12 @@ export function reportedResult(text: string, call: PushCall): CallResult {
   const { entries = [] } = report ?? {};
   if (!Array.isArray(entries)) return INVALID;
   const result = listedFailures(entries, call);
+  const isOverlooked =
+    reports.length === 0 && new RegExp(`identifier\\W+${call.idPrefix}`, 'i').test(plain);
   const isStandard =
-    reports.every((one) => one.isStandard) && entries.every((entry) => entry?.itemIdentifier);
+    !isOverlooked &&
+    reports.every((one) => one.isStandard) &&
+    entries.every((entry) => entry?.itemIdentifier);
   return isStandard || result.kind !== 'done' ? result : { ...result, isNonstandard: true };
 }
 
@@ -62,6 +66,8 @@ interface Place {
   readonly depth: number;
   /** The response itself, or its `body`. Anywhere else a report may be an echoed message, unless it has an id of this call. */
   readonly isResult: boolean;
+  /** The value of a field such as `failures`. */
+  readonly namesFailures?: boolean;
   readonly idPrefix: string;
 }
 
@@ -69,8 +75,9 @@ function* reportsIn(value: unknown, place: Place): Generator<Report> {
   const { depth, isResult, idPrefix } = place;
   if (depth > DEPTH_MAX) return;
   if (typeof value === 'string') return yield* reportsInText(value, place);
-  if (isResult && Array.isArray(value) && isEntry(value[0], idPrefix))
-    return yield { entries: value, isStandard: false };
+  const list = [value].flat();
+  if ((isResult || place.namesFailures) && isEntry(list[0], idPrefix))
+    return yield { entries: list, isStandard: false };
   for (const [name, entries] of Object.entries(value ?? {})) {
     const key = normalized(name);
     if (!/^batchitemfailures?$/.test(key))
@@ -78,6 +85,7 @@ function* reportsIn(value: unknown, place: Place): Generator<Report> {
         idPrefix,
         depth: depth + 1,
         isResult: isResult && key === 'body',
+        namesFailures: /fail|error|retr[yi]|reject/.test(key),
       });
     else if (isResult || JSON.stringify(entries).includes(idPrefix))
       yield { entries, isStandard: depth === 0 && name === 'batchItemFailures' };

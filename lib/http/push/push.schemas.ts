@@ -74,6 +74,7 @@ export const pushStatus = lazy(() =>
         .enum(PUSH_STATES)
         .describe('An `unavailable` target gets only probes, and a `paused` one no calls.'),
       retry_at: timeValue('When an unavailable target is called again').nullable(),
+      failing_since: timeValue('Present if every call has failed since this time').optional(),
       last_error: z
         .object({
           at: timeValue('When it happened, to within a minute'),
@@ -150,12 +151,13 @@ export const pushTarget = lazy(() =>
 );
 
 function serializeStatus(
-  { state, retryAtMs, lastError, refused = [] }: PushState,
+  { state, retryAtMs, failingSinceMs, lastError, refused = [] }: PushState,
   reader?: Principal,
 ): Json<typeof pushStatus> {
   return {
     state,
     retry_at: retryAtMs ?? null,
+    ...(failingSinceMs !== undefined && { failing_since: failingSinceMs }),
     last_error: lastError
       ? { at: lastError.atMs, code: lastError.code, ...serializeError(lastError.error, reader) }
       : null,

@@ -11,6 +11,8 @@ export const PUSH_STATES = ['idle', 'running', 'unavailable', 'paused'] as const
 export interface PushState extends Pick<PushStatus, 'lastError'> {
   readonly state: (typeof PUSH_STATES)[number];
   readonly retryAtMs?: number;
+  /** When the first of the calls since the last success failed. */
+  readonly failingSinceMs?: number | undefined;
   readonly refused?: readonly (RefusedMessage & { readonly stream: string })[];
 }
 
@@ -24,9 +26,10 @@ export async function pushStateOf(
     await inWaves(
       pushed,
       async ({ entry, state, reference, stream: { next } }): Promise<PushState> => {
-        const { lastError, outage, refused = [] } = await push.status(entry);
+        const { lastError, outage, streak, refused = [] } = await push.status(entry);
         const known = {
           lastError,
+          failingSinceMs: streak?.sinceMs,
           refused: refused.map((one) => ({ ...one, stream: reference.stream })),
         };
         if (entry.push?.paused) return { state: 'paused', ...known };
@@ -42,5 +45,13 @@ export function joinPushStates(all: readonly (PushState | undefined)[]): PushSta
   const rank = ({ state }: PushState) => PUSH_STATES.indexOf(state);
   const [worst] = states.toSorted((a, b) => rank(b) - rank(a));
   const [lastError] = states.flatMap((one) => one.lastError ?? []).sort((a, b) => b.atMs - a.atMs);
-  return worst && { ...worst, lastError, refused: states.flatMap(({ refused = [] }) => refused) };
+  const [failingSinceMs] = states.flatMap((one) => one.failingSinceMs ?? []).sort((a, b) => a - b);
+  return (
+    worst && {
+      ...worst,
+      lastError,
+      failingSinceMs,
+      refused: states.flatMap(({ refused = [] }) => refused),
+    }
+  );
 }

@@ -42,7 +42,7 @@ describe.skipIf(missing).each(BUILDS)('beside $commit', ({ commit, version }) =>
       data: '',
       entry: ['--import', preload, join(root, 'lib/server.ts')],
       flags:
-        `--store aws --bucket ${bucket} --table ${table} --linger 0ms --maintain-every 500ms`.split(
+        `--store aws --bucket ${bucket} --table ${table} --linger 0ms --maintain-every 4s`.split(
           ' ',
         ),
       environment: { ...EMULATOR_ENVIRONMENT, CLOCK_SHIFT_FILE: shiftFile() },

@@ -89,7 +89,7 @@ describe.each(STORES)('%s', (store) => {
       );
 
       const { messages } = await push.request('POST /v1/queues/dead/get', {});
-      const usual = ['queue', 'group', 'count', 'exchange', 'routing-keys', 'time'];
+      const usual = ['queue', 'group', 'offset', 'count', 'exchange', 'routing-keys', 'time'];
       const fields = Object.entries(messages[0].headers['x-death'][0]).filter(
         ([name]) => !usual.includes(name),
       );
@@ -177,4 +177,14 @@ test('S13: a group says that it has stopped at its limit of waiting keys', {
     tone: 'bad',
     text: 'stopped at its limit of waiting keys',
   });
+});
+
+test('PU17: a group is not healthy until a call succeeds again', async () => {
+  const push = await failed({}, { handler: thrown, settings: {} });
+  const findings = async () => diagnoseGroup(await push.request(`GET ${GROUP}`), 0);
+  expect(await findings()).toEqual([{ tone: 'warn', text: 'calls to the target fail' }]);
+
+  push.handler = () => DONE;
+  await push.api.clock.run(6_000);
+  expect(await findings()).toEqual([]);
 });

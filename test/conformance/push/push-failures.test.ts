@@ -100,14 +100,15 @@ describe.each(STORES)('%s', (store) => {
           ({ texts }) => texts.includes('bad') && BAD_GATEWAY,
         );
         await push.publish(path, 'bad');
-        for (const text of numbers(attempts)) {
+        // A last attempt needs a second success, so that two restarts in a row kill nothing.
+        for (const text of numbers(2)) {
           await push.run(10_000);
           expect(await push.dead()).toBe(0);
           await push.publish(path, text);
         }
         await push.run(30_000);
 
-        expect([await push.dead(), push.processed]).toEqual([1, numbers(attempts)]);
+        expect([await push.dead(), push.processed]).toEqual([1, numbers(2)]);
       },
     );
 
@@ -295,7 +296,7 @@ describe.each(STORES)('%s', (store) => {
 
 test('PU16: a second restart counts no attempt while the target is in doubt', async () => {
   const push = pushing({});
-  await push.declare(GROUP, { max_attempts: 1 });
+  await push.declare(GROUP);
   await push.request(`PUT ${GROUP}/push`, { ...HOOK, batch_size: 1 });
   // The first message is refused, the second succeeds, and the next three begin the doubt.
   push.handler = ({ texts }) => (texts[0] === 'up' ? DONE : { kind: 'failed', code: 'http_502' });
@@ -306,5 +307,7 @@ test('PU16: a second restart counts no attempt while the target is in doubt', as
   await push.api.clock.run(30_000);
 
   expect(push.texts().filter((text) => text === 'a').length).toBeGreaterThan(1);
-  expect(await push.request(`GET ${GROUP}`)).toMatchObject({ dead: 0 });
+  expect(
+    (await push.request(`GET ${GROUP}/deliveries`)).items.map(({ attempt }) => attempt),
+  ).toEqual([1, 1, 1, 1]);
 });
