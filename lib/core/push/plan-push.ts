@@ -8,6 +8,7 @@ import {
   type Evidence,
   heldUntil,
   type Moment,
+  nextCallMs,
   type PushStatus,
   REFUSED_WAIT_MS,
   type RefusedMessage,
@@ -132,11 +133,29 @@ function planTooLarge(status: PushStatus, call: EndedCall): CallPlan {
   const named = { offset: sent[0]?.offset ?? 0, code: TOO_LARGE };
   if (!settings.queue || settings.deadLetter)
     return { status, named, settlements: forAll(call, { kind: 'terminal', reason: TOO_LARGE }) };
+  if (settings.mode === 'single_active')
+    return planHold(status, call, { code: TOO_LARGE, waitMs: TOO_LARGE_WAIT_MS });
   return {
     status,
     named: { ...named, retryAtMs: nowMs + TOO_LARGE_WAIT_MS },
     settlements: forAll(call, { kind: 'delayed', delayMs: TOO_LARGE_WAIT_MS, reason: TOO_LARGE }),
   };
+}
+
+/** With a single active consumer, released messages keep their place, and the whole target waits for them. */
+function planHold(
+  before: PushStatus,
+  call: EndedCall,
+  { code, waitMs }: { readonly code: string; readonly waitMs: number },
+): CallPlan {
+  const {
+    sent: [first, second],
+    nowMs,
+  } = call;
+  const status = heldUntil(before, nowMs + waitMs, nowMs);
+  const named =
+    first && !second ? { offset: first.offset, code, retryAtMs: nextCallMs(status) } : undefined;
+  return { status, named, settlements: forAll(call, RELEASE) };
 }
 
 function planRefusal(before: PushStatus, call: EndedCall, code: string): CallPlan {
@@ -157,9 +176,7 @@ function planRefusal(before: PushStatus, call: EndedCall, code: string): CallPla
     });
     return { status: { ...status, streak }, settlements: forAll(call, { ...rejection, refusal }) };
   }
-  // A released message keeps its place.
-  if (settings.mode === 'single_active')
-    return { status: heldUntil(status, nowMs + waitMs, nowMs), settlements: forAll(call, RELEASE) };
+  if (settings.mode === 'single_active') return planHold(status, call, { code, waitMs });
   const next = afterRefusal(past, { atMs: nowMs, reason: code }, refusal);
   return {
     status,

@@ -191,6 +191,70 @@ describe.each(STORES)('%s', (store) => {
     });
   });
 
+  test('PU7: a deleted target gets none of the calls that were claimed ahead', async () => {
+    const push = await target(GROUP, { batch_size: 1, concurrency: 1 }, () =>
+      push.after(push.calls.length === 20 ? 500 : 1, undefined),
+    );
+    await push.publish(GROUP, ...numbers(50));
+    await push.run(100);
+    await push.request(`DELETE ${GROUP}/push`);
+    await push.run(2_000);
+
+    expect(push.calls).toHaveLength(20);
+  });
+
+  test.each([BUSY, { kind: 'too_large' }])(
+    'PU15: with a single active consumer, a message that is $kind is named and keeps its place',
+    async (result) => {
+      const settings = { single_active_consumer: true };
+      const push = await target(
+        QUEUE,
+        { batch_size: 1, settings },
+        ({ texts }) => texts[0] === 'bad' && result,
+      );
+      await push.publish(QUEUE, 'a', 'bad', 'b');
+      await push.run(2_000);
+
+      expect([push.processed, (await push.status()).refused_messages]).toMatchObject([
+        ['a'],
+        [{ offset: 1 }],
+      ]);
+    },
+  );
+
+  test('PU11: calls that were claimed ahead do not pass for probes', async () => {
+    const push = await target(GROUP, { batch_size: 1, concurrency: 1 }, () =>
+      push.after(1, push.calls.length > 40 && BAD_GATEWAY),
+    );
+    // A settlement that outlasts the wait for the first probe.
+    const { groups, clock } = push.api.components;
+    const { change } = groups;
+    groups.change = async (...args) => {
+      if (push.calls.length === 43) clock.set(clock.nowMs() + 300);
+      return await change(...args);
+    };
+    await push.publish(GROUP, ...numbers(100));
+    await push.run(500);
+
+    expect(push.texts().slice(42, 44)).toEqual(['42', '99']);
+  });
+
+  test(
+    'PU11: a short burst of 503 at a high concurrency does not slow the target for long',
+    slow,
+    async () => {
+      const push = await target(GROUP, { batch_size: 1, concurrency: 100 }, ({ atMs }) =>
+        push.after(20, atMs < 800 && BUSY),
+      );
+      await push.publish(GROUP, ...numbers(1_000));
+      // Small steps give a hundred consecutive writes their turns.
+      await push.pass(5_000, 5);
+
+      expect(push.calls.length).toBeGreaterThan(1_000);
+      expect(push.processed.length).toBe(1_000);
+    },
+  );
+
   test('PU7: a call that was claimed ahead is returned before its lease runs short', async () => {
     const push = await target(GROUP, { batch_size: 1, concurrency: 1 }, (_, signal) =>
       push.after(push.calls.length < 20 ? 1 : 20_000, undefined, signal),
