@@ -11,7 +11,9 @@ export const handler = scheduled('maintained', async (dependencies, signal) => {
     withOrphanRemoval(store.maintenance, components),
     components,
   );
-  const written = writeBacklogMetrics(dependencies, signal);
-  const { done, failed, overdueMs } = await maintenance.run(signal).finally(() => written);
+  const [{ done, failed, overdueMs }] = await Promise.all([
+    maintenance.run(signal),
+    writeBacklogMetrics(dependencies, signal),
+  ]);
   return { done, failed, overdue: { overdue_ms: overdueMs } };
 });

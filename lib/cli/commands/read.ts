@@ -53,7 +53,7 @@ export function addRead(program: Command, context: Context): void {
       '--consumer <name>',
       'continue from this stored offset, and advance it; --from applies to a new name',
     )
-    .option('--until <time>', 'stop before this RFC 3339 time', numberOrText)
+    .option('--until <time>', 'stop before this RFC 3339 time', endTime)
     .addHelpText(
       'after',
       examples(
@@ -86,10 +86,6 @@ async function read(
 ): Promise<void> {
   if (raw && context.options.json) throw new UsageError('use either --raw or --json');
   if (follow && flags.until !== undefined) throw new UsageError('use either --follow or --until');
-  if (typeof flags.until === 'number' && flags.until < EARLIEST_INTEGER_MS)
-    throw new Error(
-      '--until takes a time, such as 2026-01-31T09:00:00Z; to stop after some offsets, use --limit',
-    );
 
   const render = (messages: readonly Message[]) =>
     (raw ? rawBodies : messageLines)(context, messages);
@@ -201,5 +197,13 @@ function deathOf(message: Message): string {
   if (typeof reason !== 'string') return '';
   return printable(
     `  (${reason} in ${group ? `${queue}/${group}` : queue}${error ? `: ${error}` : ''})`,
+  );
+}
+
+function endTime(text: string): number | string {
+  const time = numberOrText(text);
+  if (typeof time === 'string' || time >= EARLIEST_INTEGER_MS) return time;
+  throw new Error(
+    '--until takes a time, such as 2026-01-31T09:00:00Z; to stop after some offsets, use --limit',
   );
 }

@@ -1,12 +1,10 @@
 /** The push target of a group, a super stream's group or a queue (SPEC PU1). */
 import { queueReference } from '../../services/groups/load-group.ts';
 import {
-  authorizeTarget,
   changeTarget,
-  countBacklog,
   deleteTarget,
   describeTarget,
-  setTarget,
+  setCountedTarget,
   type TargetOwner,
   targetNotFound,
 } from '../../services/push/manage-target.ts';
@@ -75,14 +73,8 @@ function routesOf({ path, id, noun, errors, reference }: Owner): readonly Route[
       response: upserted('target', pushTarget),
       errors: [...errors, ...SETTING_ERRORS, 'push_enabled'],
       async handle({ components, params, principal, request, query, body: fields }) {
-        const owner = reference(params);
-        authorizeTarget(principal, owner);
-        const backlog = await countBacklog(components, owner);
-        const set = await setTarget(components, owner, {
-          principal,
-          fields,
-          ifAbsent: query.if_absent,
-        });
+        const given = { principal, fields, ifAbsent: query.if_absent };
+        const { backlog, ...set } = await setCountedTarget(components, reference(params), given);
         if (set.hasNewSecret && set.status.state === 'running')
           request.warnings.add('secret_in_use', 'secrets', SECRET_IN_USE);
         return { created: set.created, value: { ...serializeTarget(set, principal), backlog } };

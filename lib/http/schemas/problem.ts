@@ -59,14 +59,7 @@ export const problem = lazy(() =>
         .optional()
         .describe('Number of requested messages that are no longer retained.'),
       epoch: z.int().optional().describe('The publisher’s current epoch.'),
-      hint: z
-        .string()
-        .optional()
-        .describe('The end of `message`, if that is advice for callers of the HTTP API.'),
-      actual_kind: z
-        .enum(['stream', 'queue', 'super_stream'])
-        .optional()
-        .describe('What the name belongs to, if the request took it for another kind.'),
+      ...adviceFields(),
       allow: z.string().optional().describe('The methods allowed on this path.'),
     })
     .meta({
@@ -74,3 +67,16 @@ export const problem = lazy(() =>
       description: 'An error, with the details needed to retry or recover.',
     }),
 );
+
+function adviceFields() {
+  return {
+    hint: z
+      .string()
+      .optional()
+      .describe('The end of `message`, if that is advice for callers of the HTTP API.'),
+    actual_kind: z
+      .enum(['stream', 'queue', 'super_stream'])
+      .optional()
+      .describe('What the name belongs to, if the request took it for another kind.'),
+  };
+}

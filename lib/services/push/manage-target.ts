@@ -42,6 +42,8 @@ export interface TargetDescription {
 export interface TargetRequest {
   readonly principal: Principal;
   readonly fields: Fields;
+  /** Refuses to replace a target that has another destination. */
+  readonly ifAbsent?: boolean | undefined;
 }
 
 /** A target sends the resource's messages elsewhere, on the service's own authority. */
@@ -76,7 +78,7 @@ export function requireTargetLayout(
 export async function setTarget(
   components: Components,
   owner: TargetOwner,
-  { principal, fields, ifAbsent }: TargetRequest & { readonly ifAbsent?: boolean | undefined },
+  { principal, fields, ifAbsent }: TargetRequest,
 ): Promise<TargetDescription & { readonly created: boolean }> {
   authorizeTarget(principal, owner);
   const requested = await checkTarget(components, fields);
@@ -93,6 +95,19 @@ export async function setTarget(
     return keepsSecrets ? { ...requested, secrets: before?.secrets ?? [] } : requested;
   });
   return { ...saved, created: targetOf(groups) === undefined };
+}
+
+/** Counts first, because the calls begin at once (SPEC GS2). */
+export async function setCountedTarget(
+  components: Components,
+  owner: TargetOwner,
+  request: TargetRequest,
+): Promise<
+  TargetDescription & { readonly created: boolean; readonly backlog: number | undefined }
+> {
+  authorizeTarget(request.principal, owner);
+  const backlog = await countBacklog(components, owner);
+  return { ...(await setTarget(components, owner, request)), backlog };
 }
 
 /** The messages that a target would start with. Undefined if they cannot be counted, which must not prevent setting it. */

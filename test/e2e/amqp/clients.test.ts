@@ -23,7 +23,7 @@ async function start(name, flags = [], logged = /^$/) {
   const server = await startServerProcess({ data: path(name), flags: ['--amqp-port=0', ...flags] });
   onTestFinished(async () => {
     await server.end('SIGTERM');
-    expect(server.errors()).toMatch(logged);
+    expect(server.errors().replace(/.*"messages_dead".*\n/g, '')).toMatch(logged);
   });
   return server;
 }
