@@ -51,6 +51,7 @@ async function useQueues(varve) {
     skipped: 2,
     skips: [{ reason: 'not_dead_letter', count: 2 }],
   });
+  expect([(await queue.errors()).items, await queue.discard({ offsets: [99] })]).toEqual([[], 0]);
   expect(await queue.purge()).toEqual({ purged: 2 });
   await usePush(queue);
   await queue.delete();
@@ -92,6 +93,7 @@ async function useStreams(varve) {
   await varve.delayed.cancel(id);
   expect(await varve.delayed.count()).toBe(0);
 
+  expect(await Array.fromAsync(stream.trace({ offset: 1 }))).toHaveLength(1);
   expect([await stream.trim(1), await stream.purge()]).toEqual([{ first: 1 }, { purged: 1 }]);
   expect(await stream.describe()).toMatchObject({ messages: 0 });
   await stream.delete();
