@@ -114,6 +114,7 @@ async function useGroup(group, source) {
   await claim.ack();
   expect(await group.members()).toMatchObject([{ member: 'm' }]);
   expect(await all(group.deliveries())).toMatchObject([{ offset: 1, status: 'dead' }]);
+  expect((await group.errors()).items).toMatchObject([{ error_type: 'rejected', count: 1 }]);
   expect(await group.discard({ reason: 'another' })).toBe(0);
   expect(await group.redrive()).toBe(1);
   await group.leave('m');

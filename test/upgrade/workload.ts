@@ -1,4 +1,8 @@
 /** The requests that fill a fixture. `call` takes a path below /v1 and returns the parsed response. */
+import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import { createServer } from 'node:http';
+import { setTimeout } from 'node:timers/promises';
 import { connectAsync } from 'mqtt';
 
 export const LARGE_TEXT = 'large '.repeat(1_000);
@@ -290,6 +294,31 @@ async function writeHeadersAndJitter(call) {
   return [queue, `${queue}/push`, group];
 }
 
+async function writeReturn(call) {
+  const group = 'streams/returned/groups/g';
+  await call('PUT queues/returns');
+  await call('POST streams/returned/messages?create=true', texts('returned'));
+  await call(`PUT ${group}`, { dead_letter_exchange: '', dead_letter_routing_key: 'returns' });
+  const { claim } = await call(`POST ${group}/receive`, {});
+  await call(`POST ${group}/nack`, { claim, terminal: true });
+  assert.equal((await call('POST queues/returns/redrive', { groups: true })).redriven, 1);
+  return [`${group}/deliveries`];
+}
+
+async function writeError(call) {
+  const group = 'streams/returned/groups/failed';
+  await using hook = createServer((_, response) => response.writeHead(500).end('no such table'));
+  await once(hook.listen(0, '127.0.0.1'), 'listening');
+  await call(`PUT ${group}`, { max_attempts: 1 });
+  await call(`PUT ${group}/push`, { url: `http://127.0.0.1:${hook.address().port}` });
+  for (let left = 100; (await call(`GET ${group}`)).dead === 0; left--) {
+    assert(left > 0, 'the pushed message did not die');
+    await setTimeout(100);
+  }
+  await call(`DELETE ${group}/push`);
+  return [`${group}/deliveries`, `${group}/errors`];
+}
+
 /** The features that each folder format added, from format 1 on. Each returns the paths to record. */
 export const FEATURES = [
   writeLog,
@@ -303,5 +332,10 @@ export const FEATURES = [
   writePush,
   async (call) => [...(await writeBrokerSettings(call)), ...(await writeMqtt(call))],
   writeScatteredRuns,
-  async (call) => [...(await writeFanOut(call)), ...(await writeHeadersAndJitter(call))],
+  async (call) => [
+    ...(await writeFanOut(call)),
+    ...(await writeHeadersAndJitter(call)),
+    ...(await writeReturn(call)),
+    ...(await writeError(call)),
+  ],
 ];

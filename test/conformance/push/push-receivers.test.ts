@@ -94,7 +94,7 @@ test('PU8: a report in another spelling is warned about', async () => {
   expect(push.api.warnings).toMatchObject([{ event: 'push_report_nonstandard', queue: 'q' }]);
 });
 
-test('PU13: headers and jitter need layout 8, and are not stored while unset', async () => {
+test('PU13: headers, jitter and a redrive to groups need layout 8, and are not stored while unset', async () => {
   const layout = {
     writable: async (needed) => needed <= 7,
     state: async () => ({ version: 7, writable: 7 }),
@@ -108,6 +108,7 @@ test('PU13: headers and jitter need layout 8, and are not stored while unset', a
     [`PATCH ${QUEUE}`, { backoff }],
     [`PATCH ${GROUP}`, { backoff }],
     [`PUT ${GROUP}2`, { backoff }],
+    [`POST ${QUEUE}/redrive`, { groups: true }],
     ['PUT /v1/policies/p', { pattern: 'q', definition: { backoff } }],
   ])
     expect((await api.call(line, { body })).text, line).toContain('needs table layout 8');

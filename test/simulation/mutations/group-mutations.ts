@@ -166,8 +166,8 @@ export const GROUP_MUTATIONS: readonly Mutation[] = [
     patches: [
       {
         file: CLAIM,
-        find: 'keyOf === undefined ? { deliverable: matched, blocked: NO_OFFSETS }',
-        replace: 'view !== undefined ? { deliverable: matched, blocked: NO_OFFSETS }',
+        find: 'if (keyOf === undefined) return { deliverable: candidates',
+        replace: 'return { deliverable: candidates',
       },
     ],
   },

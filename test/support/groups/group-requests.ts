@@ -63,6 +63,8 @@ export function groupRequests({
     [`POST ${group}/seek`, { body: { from: 'next' } }],
     [`GET ${group}/deliveries?status=inflight`],
     [`GET ${parent}/groups/h/deliveries`],
+    [`GET ${group}/errors`],
+    [`GET ${parent}/groups/h/errors`],
     [`GET ${parent}/groups/h/members`],
     [`DELETE ${group}/members/m`],
     [`DELETE ${group}/members/m?if_exists=1`],
