@@ -329,7 +329,7 @@ describe('the serverless guides', () => {
     for (const line of blocks('text')[0].split('\n')) await soon(() => output).toContain(line);
     await soon(() => varve.queue('unpaid').describe()).toMatchObject({ ready: 3 });
     expect(await run(inspect)).toMatch(
-      /Records is not defined.*Runtime\.HandlerError +2.*ada.*billing/s,
+      /Records is not defined.*\n2 +Runtime\.HandlerError.*ada.*billing/s,
     );
     await run(pause);
 
