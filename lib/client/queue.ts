@@ -183,10 +183,17 @@ export class Queue<Payload = unknown, Input = Payload> extends Receiver<Payload>
     let cursor: string | undefined;
     let whenFull = waitMs === undefined ? undefined : 'stop';
     let idleMs = 0;
-    do {
-      const step = await this.#resource
+    const request = () =>
+      this.#resource
         .at('redrive')
         .call<RedriveStep>('POST', { body: { ...selection, whenFull, cursor } });
+    do {
+      const step = await request().catch((error) => {
+        // An older server refuses the field.
+        if (error.details?.field !== 'when_full') throw error;
+        whenFull = undefined;
+        return request();
+      });
       total = sumOf(total, step);
       cursor = step.cursor;
       onProgress?.({ ...total });

@@ -12,7 +12,7 @@ const SAMPLED_FILES = [
   'test/aws/emulator/{filtered-history,killed-push}.test.ts',
   'test/contract/thread-*.test.ts',
   'test/e2e/localstack/store-contract.test.ts',
-  'test/e2e/package/other-languages.test.ts',
+  'test/e2e/package/{install,other-languages}.test.ts',
 ];
 
 export function lostTests(

@@ -1,9 +1,11 @@
 /** Earlier builds, taken from the Git history, share a table with this one through an upgrade. */
+
 import { execFileSync, spawnSync } from 'node:child_process';
 import { symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { LAYOUT_VERSION } from '../../../lib/aws/shared/table-layout.ts';
+import { connect } from '../../../lib/client/connect.ts';
 import { ROOT } from '../../../scripts/local/tools.ts';
 import { createAwsStore, EMULATOR_ENVIRONMENT } from '../../support/aws/aws-store.ts';
 import { runScript } from '../../support/run-script.ts';
@@ -192,6 +194,14 @@ describe.skipIf(missing).each(BUILDS)('beside $commit', ({ commit, version }) =>
     expect(await drain([older], group, 1)).toEqual(['later']);
     expect(await call(newer, `GET ${group}`)).toMatchObject({ dropped: 1 });
   });
+
+  if (!lacksFeature)
+    test('U1: this client redrives through the older server', async () => {
+      const queue = connect({ url: older.url }).queue('shared-dead');
+      await queue.publish({ text: 'again' });
+
+      expect(await queue.redrive({ to: 'shared-q', waitMs: 1_000 })).toMatchObject({ redriven: 1 });
+    });
 
   test('U1: after a rollback, the older build finishes what the newer one left', async () => {
     await older.end('SIGTERM');

@@ -1,4 +1,5 @@
 /** Installs the package outside the clone, as a user on Node 20 would. */
+
 import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import {
@@ -22,6 +23,7 @@ import { VERSION } from '../../../lib/version.ts';
 import { OWNER, ownerEnvironment, ownerOf, REGION } from '../../../scripts/local/deploy.ts';
 import { freePort, installEmulator } from '../../../scripts/local/emulator.ts';
 import { ROOT } from '../../../scripts/local/tools.ts';
+import { changesSince } from '../../simulation/mutations/sample.ts';
 import { IS_FULL } from '../../support/full-run.ts';
 import { temporaryFolder } from '../../support/temporary-folder.ts';
 
@@ -445,7 +447,11 @@ describe('the serverless guides', () => {
   });
 });
 
-test('serves and imports when installed from a git URL', async () => {
+/** What a git install depends on, beyond what the tarball tests. It installs every development dependency. */
+const GIT_INPUTS = /^(?:package(?:-lock)?\.json|scripts\/[^/]*(?:\.mjs|package\.ts))$/;
+const testsGit = IS_FULL || changesSince('HEAD~20').files.some((file) => GIT_INPUTS.test(file));
+
+test.runIf(testsGit)('serves and imports when installed from a git URL', async () => {
   // A repository of the working tree, so that uncommitted changes are tested too.
   await sh(
     '.',
