@@ -2,7 +2,7 @@
 import { invalid } from './client/client-error.ts';
 import { encodeMessage, type OutgoingMessage } from './client/outgoing-message.ts';
 import { idPrefixOf } from './core/push/target.ts';
-import { sqsRecord } from './http/push/payloads.ts';
+import { sqsRecord } from './http/push/sqs-record.ts';
 import { decodeRecord } from './wire/record.ts';
 import { VarintReader } from './wire/varint.ts';
 

@@ -34,7 +34,7 @@ const ALLOWED = {
   'lib/health/': ['lib/client/connect.ts'],
   'lib/console/': ['lib/client/connect.ts', 'lib/health/', 'preact', 'preact/hooks', 'uplot'],
   'lib/console-page.ts': ['scripts/build-console.ts'],
-  'lib/testing.ts': [...PURE, 'lib/client/', 'lib/http/push/payloads.ts'],
+  'lib/testing.ts': [...PURE, 'lib/client/', 'lib/http/push/sqs-record.ts'],
   'lib/cli/': [
     ...PURE,
     'lib/client/',

@@ -1,42 +1,33 @@
 /** Encodes the messages of a push call as `sqs`, `batch` or `raw`, and signs a request to a URL (SPEC PU6). */
 
-import { isUtf8 } from 'node:buffer';
 import { createHmac, createSecretKey, hash, type KeyObject } from 'node:crypto';
 import { PARTITION_KEY, REQUIRED_ATTRIBUTES } from '../../core/log/event-attribute.ts';
 import { ORIGIN_HEADER } from '../../core/push/target.ts';
 import type { PushCall } from '../../ports/push-caller.ts';
 import { mentions, parsePart } from '../../services/shared/record-headers.ts';
-import { visitFields } from '../../wire/json-text.ts';
 import { decodeRecord, type WireRecord } from '../../wire/record.ts';
 import { parseTraceparent, parseTracestate } from '../../wire/trace-context.ts';
 import { VarintReader } from '../../wire/varint.ts';
-import { bufferOf } from '../body/json-body.ts';
 import { writeBatch } from '../groups/received-json.ts';
 import { ByteWriter } from '../read/byte-writer.ts';
 import { storedEvent } from '../read/event-json.ts';
 import { ATTRIBUTE_PREFIX } from '../shared/event-data.ts';
+import {
+  attemptOf,
+  headerValues,
+  type Message,
+  originOf,
+  type PayloadContext,
+  sqsRecord,
+  textOf,
+} from './sqs-record.ts';
 
 export interface Payload {
   readonly body: Uint8Array;
   readonly headers: Readonly<Record<string, string>>;
 }
 
-export interface PayloadContext {
-  readonly region: string;
-  readonly nowMs: number;
-}
-
-interface Message {
-  readonly offset: number;
-  readonly timeMs: number;
-  readonly record: WireRecord;
-}
-
-type CallSource = Omit<PushCall, 'target' | 'chunks'>;
-
 const JSON_HEADERS = { 'content-type': 'application/json' };
-/** SQS rejects these, so no handler expects them. They would also take six bytes each. */
-const CONTROL_CHARACTER = /[^\t\n\r -\uffff]/;
 const SECRET_PREFIX = 'whsec_';
 /** Many servers refuse more than 8 KiB or 100 headers. */
 const [EVENT_HEADERS_BYTES_MAX, EVENT_HEADER_BYTES_MIN] = [4_096, 80];
@@ -134,63 +125,6 @@ function percentEncoded(text: string): string {
   return text.toWellFormed().replace(/[^!#$&-~]+/g, encodeURIComponent);
 }
 
-function originOf({ offset, record: { headers } }: Message, { idPrefix }: CallSource): string {
-  const stated =
-    headers && bufferOf(headers).includes(ORIGIN_HEADER) && parsePart(headers)[ORIGIN_HEADER];
-  return typeof stated === 'string' && /^[\w-]{1,80}$/.test(stated) ? stated : idPrefix + offset;
-}
-
-export function sqsRecord(message: Message, call: CallSource, { region, nowMs }: PayloadContext) {
-  const { offset, timeMs, record } = message;
-  const text = isUtf8(record.body) ? textOf(record.body) : undefined;
-  const isText = text !== undefined && !CONTROL_CHARACTER.test(text);
-  const body = isText ? text : bufferOf(record.body).toString('base64');
-  const attributes = headerValues(record.headers).map(([name, stringValue]) => [
-    name,
-    { dataType: 'String', stringValue },
-  ]);
-  return {
-    messageId: `${call.idPrefix}${offset}`,
-    receiptHandle: '',
-    body,
-    md5OfBody: hash('md5', isText ? record.body : body),
-    awsRegion: region,
-    // Powertools' schema requires this literal.
-    eventSource: 'aws:sqs',
-    eventSourceARN: `arn:aws:sqs:${region}:000000000000:varve`,
-    attributes: {
-      ApproximateReceiveCount: attemptOf(message, call),
-      SentTimestamp: String(timeMs),
-      // The time of the first delivery is not stored.
-      ApproximateFirstReceiveTimestamp: String(nowMs),
-      SenderId: 'varve',
-      MessageGroupId: record.key && textOf(record.key),
-    },
-    messageAttributes: Object.fromEntries(attributes),
-    varve: {
-      stream: call.stream,
-      group: call.group,
-      offset,
-      origin_id: originOf(message, call),
-      properties: record.properties && parsePart(record.properties),
-      content_type: record.contentType,
-      routing_key: record.routingKey && textOf(record.routingKey),
-      base64: isText ? undefined : true,
-    },
-  };
-}
-
-/** Values other than strings stay JSON source text, which preserves number digits. */
-function headerValues(headers: Uint8Array | undefined): [name: string, value: string][] {
-  if (headers === undefined) return [];
-  const values: [string, string][] = [];
-  visitFields(headers, 0, ({ name, value: { start, end } }) => {
-    const text = textOf(headers.subarray(start, end));
-    values.push([name, text.startsWith('"') ? JSON.parse(text) : text]);
-  });
-  return values;
-}
-
 function messagesOf({ chunks }: Pick<PushCall, 'chunks'>): Message[] {
   return chunks.flatMap(({ base, count, timeMs, records }) => {
     const reader = new VarintReader(records);
@@ -204,14 +138,6 @@ function messagesOf({ chunks }: Pick<PushCall, 'chunks'>): Message[] {
 
 export function offsetsOf({ chunks }: PushCall): number[] {
   return chunks.flatMap(({ base, count }) => Array.from({ length: count }, (_, i) => base + i));
-}
-
-function attemptOf({ offset }: Message, { again }: CallSource): string {
-  return String(again.get(offset)?.attempt ?? 1);
-}
-
-function textOf(bytes: Uint8Array): string {
-  return bufferOf(bytes).toString('utf8');
 }
 
 /** The headers of Standard Webhooks, with one signature per secret. */

@@ -1,0 +1,96 @@
+/** A message in the `sqs` format, and the parts that other formats share. `varve/testing` runs this on Node 20. */
+import { isUtf8 } from 'node:buffer';
+import { hash } from 'node:crypto';
+import { ORIGIN_HEADER } from '../../core/push/target.ts';
+import type { PushCall } from '../../ports/push-caller.ts';
+import { parsePart } from '../../services/shared/record-headers.ts';
+import { visitFields } from '../../wire/json-text.ts';
+import type { WireRecord } from '../../wire/record.ts';
+
+export interface PayloadContext {
+  readonly region: string;
+  readonly nowMs: number;
+}
+
+export interface Message {
+  readonly offset: number;
+  readonly timeMs: number;
+  readonly record: WireRecord;
+}
+
+type CallSource = Omit<PushCall, 'target' | 'chunks'>;
+
+/** SQS rejects these, so no handler expects them. They would also take six bytes each. */
+const CONTROL_CHARACTER = /[^\t\n\r -\uffff]/;
+
+export function sqsRecord(message: Message, call: CallSource, { region, nowMs }: PayloadContext) {
+  const { offset, timeMs, record } = message;
+  const text = isUtf8(record.body) ? textOf(record.body) : undefined;
+  const isText = text !== undefined && !CONTROL_CHARACTER.test(text);
+  const body = isText ? text : bufferOf(record.body).toString('base64');
+  const attributes = headerValues(record.headers).map(([name, stringValue]) => [
+    name,
+    { dataType: 'String', stringValue },
+  ]);
+  return {
+    messageId: `${call.idPrefix}${offset}`,
+    receiptHandle: '',
+    body,
+    md5OfBody: hash('md5', isText ? record.body : body),
+    awsRegion: region,
+    // Powertools' schema requires this literal.
+    eventSource: 'aws:sqs',
+    eventSourceARN: `arn:aws:sqs:${region}:000000000000:varve`,
+    attributes: {
+      ApproximateReceiveCount: attemptOf(message, call),
+      SentTimestamp: String(timeMs),
+      // The time of the first delivery is not stored.
+      ApproximateFirstReceiveTimestamp: String(nowMs),
+      SenderId: 'varve',
+      MessageGroupId: record.key && textOf(record.key),
+    },
+    messageAttributes: Object.fromEntries(attributes),
+    varve: {
+      stream: call.stream,
+      group: call.group,
+      offset,
+      origin_id: originOf(message, call),
+      properties: record.properties && parsePart(record.properties),
+      content_type: record.contentType,
+      routing_key: record.routingKey && textOf(record.routingKey),
+      base64: isText ? undefined : true,
+    },
+  };
+}
+
+export function originOf(
+  { offset, record: { headers } }: Message,
+  { idPrefix }: CallSource,
+): string {
+  const stated =
+    headers && bufferOf(headers).includes(ORIGIN_HEADER) && parsePart(headers)[ORIGIN_HEADER];
+  return typeof stated === 'string' && /^[\w-]{1,80}$/.test(stated) ? stated : idPrefix + offset;
+}
+
+/** Values other than strings stay JSON source text, which preserves number digits. */
+export function headerValues(headers: Uint8Array | undefined): [name: string, value: string][] {
+  if (headers === undefined) return [];
+  const values: [string, string][] = [];
+  visitFields(headers, 0, ({ name, value: { start, end } }) => {
+    const text = textOf(headers.subarray(start, end));
+    values.push([name, text.startsWith('"') ? JSON.parse(text) : text]);
+  });
+  return values;
+}
+
+export function attemptOf({ offset }: Message, { again }: CallSource): string {
+  return String(again.get(offset)?.attempt ?? 1);
+}
+
+export function textOf(bytes: Uint8Array): string {
+  return bufferOf(bytes).toString('utf8');
+}
+
+function bufferOf({ buffer, byteOffset, length }: Uint8Array): Buffer {
+  return Buffer.from(buffer, byteOffset, length);
+}
