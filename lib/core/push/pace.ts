@@ -24,6 +24,8 @@ export interface PushStatus {
   readonly refusedMs?: number | undefined;
   /** When a successful call began. Only the first after each refusal is recorded. */
   readonly successMs?: number | undefined;
+  /** When a doubt last ended. */
+  readonly recoveredMs?: number | undefined;
   /** While only the newest messages succeed: how many calls go to them before the oldest are tried again. */
   readonly detour?: { readonly calls: number; readonly left: number } | undefined;
   readonly refused?: readonly RefusedMessage[] | undefined;
@@ -169,6 +171,7 @@ function afterSuccess(status: PushStatus, moment: Moment): PushStatus {
     ...status,
     ...(!isHeld && { outage: undefined, streak: undefined, heldUntilMs: undefined }),
     gapMs: narrowed(gapMs, GAP.success / (1 + (gapMs ?? 0) * GAP.callsPerMs)),
+    ...(outage && { recoveredMs: moment.nowMs }),
     successMs: Math.max(successMs, moment.startMs),
     detour: moment.choice && detourAfter(status),
   };
@@ -294,9 +297,10 @@ export function withoutWaits({
   lastCallMs,
   refusedMs,
   successMs,
+  recoveredMs,
   refused,
 }: PushStatus): PushStatus {
-  return { lastError, lastCallMs, refusedMs, successMs, refused };
+  return { lastError, lastCallMs, refusedMs, successMs, recoveredMs, refused };
 }
 
 /** For a target whose messages are all finished. Returns the same object if nothing changes. */

@@ -22,6 +22,7 @@ import {
   isRefusalCode,
   isSuspect,
   refusalsOf,
+  refusedMsOf,
   repeatsOverload,
   wasOvertaken,
 } from './refusals.ts';
@@ -186,14 +187,16 @@ function planRefusal(before: PushStatus, call: EndedCall, code: string): CallPla
   };
 }
 
-/** For a 502 or 504. Two restarts in a row look like a bad message, so a last attempt needs one more round. */
+/** For a 502 or 504. Two short restarts in a row look like a bad message, so a last attempt needs one more round. */
 function countsAttempt(
   before: PushStatus,
   { settings, past = FRESH, nowMs }: EndedCall,
   { attempt }: SentMessage,
 ): boolean {
   if (countsWithoutSuccess(before, nowMs)) return true;
-  if (before.outage || !wasOvertaken(past, before.successMs ?? 0)) return false;
+  const { outage, recoveredMs = 0, successMs = 0 } = before;
+  // An outage since the last refusal explains it.
+  if (outage || refusedMsOf(past) < recoveredMs || !wasOvertaken(past, successMs)) return false;
   return attempt < settings.maxAttempts || isSuspect(past);
 }
 

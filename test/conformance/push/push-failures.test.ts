@@ -100,15 +100,15 @@ describe.each(STORES)('%s', (store) => {
           ({ texts }) => texts.includes('bad') && BAD_GATEWAY,
         );
         await push.publish(path, 'bad');
-        // A last attempt needs a second success, so that two restarts in a row kill nothing.
-        for (const text of numbers(2)) {
-          await push.run(10_000);
+        // The first success only ends the doubt.
+        for (const text of numbers(attempts + 1)) {
+          await push.run(text === '2' ? MINUTE : 10_000);
           expect(await push.dead()).toBe(0);
           await push.publish(path, text);
         }
-        await push.run(30_000);
+        await push.run(5 * MINUTE);
 
-        expect([await push.dead(), push.processed]).toEqual([1, numbers(2)]);
+        expect([await push.dead(), push.processed]).toEqual([1, numbers(attempts + 1)]);
       },
     );
 

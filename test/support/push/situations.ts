@@ -256,6 +256,39 @@ export const SITUATIONS = [
       return { processed: target.processed.size, calls: target.calls.length };
     },
   },
+  ...[1, 2].flatMap((attempts) => [
+    {
+      name: `ten restarts of 2 s, each after two successes, with max_attempts ${attempts}`,
+      limits: { dead: [0, 0], seconds: [0, 300] },
+      async run(host) {
+        let [upMs, successes] = [0, 0];
+        const target = await start(
+          { ...host, settings: { max_attempts: attempts } },
+          1,
+          (_, atMs) => {
+            if (atMs < upMs) return 502;
+            if (++successes % 2 === 0 && successes <= 20) upMs = atMs + 2 * SECOND;
+            return 200;
+          },
+        );
+        await target.publish(250);
+        return { seconds: await target.secondsUntil(250), dead: await target.dead() };
+      },
+    },
+    {
+      name: `20 messages always get 502 among others, with max_attempts ${attempts}`,
+      limits: { dead: [20, 20] },
+      async run(host) {
+        const target = await start({ ...host, settings: { max_attempts: attempts } }, 1, ([at]) =>
+          at < 20 ? 502 : 200,
+        );
+        await target.publish(20);
+        for (let sent = 0; sent < 60; sent++)
+          await Promise.all([target.publish(1), host.pass(SECOND)]);
+        return { dead: await target.dead() };
+      },
+    },
+  ]),
   ...[10, 1_000].map(failingForFiveMinutes),
   {
     name: 'one message fails its batch of 100 with 500',
