@@ -236,12 +236,23 @@ test.for([
   expect(await json(`groups list ${target}`)).toMatchObject([{ lag: { messages: 2 }, dead: 0 }]);
 });
 
+test('trace finds a key in each partition of a super stream with binding keys', async () => {
+  const regions = connect({ url }).superStream('regions');
+  await regions.declare({ bindingKeys: ['eu', 'us'] });
+  await regions.publish(['eu', 'us'].map((text) => ({ text, routingKey: text, key: 'ada' })));
+
+  expect(await ok('trace regions --key ada')).toMatch(
+    /^regions-\w+ .* eu\n.*\nregions-\w+ .* us\n/,
+  );
+});
+
 test('queues redrive suggests --groups, and feeds a full queue as it gets room', async () => {
   const client = connect({ url });
   await ok('queues create unpaid');
   await ok('publish bills --create a b c d e f g');
   const group = client.group({ stream: 'bills', name: 'g' });
   await group.declare({ deadLetterExchange: '', deadLetterRoutingKey: 'unpaid' });
+  expect((await varve('groups redrive bills g')).err).toContain('queues redrive QUEUE --groups');
   const claim = await group.receive({ max: 7 });
   await claim.nack(claim.messages, { terminal: true, reason: 'declined' });
 

@@ -92,6 +92,17 @@ describe('varve dev', { tags: 'slow', timeout: 90_000 }, () => {
     expect((await queue.push.describe()).url).toBe(`${url}/other`);
   });
 
+  test('DV1: runs CommonJS as Node does, and warns of an unknown id', async () => {
+    await varve.stream('sloppy').publish({ text: 'a' }, { create: true });
+    const { prints } = dev(url, 'h.js sloppy g', {
+      'h.js': `exports.handler = async () => { id = require('./id'); return { batchItemFailures: [{ itemIdentifier: id }] }; };`,
+      'id.js': 'module.exports = __filename;',
+    });
+
+    await prints(/returned .*id\.js/);
+    await prints('an unknown id fails the whole batch');
+  });
+
   test('DV1 DV2: starts a server, whose event equals the built one', async () => {
     const own = `http://127.0.0.1:${await freePort(0)}`;
     const { prints, stop, stdout } = dev(own, 'h.js s g', {

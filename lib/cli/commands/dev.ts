@@ -217,7 +217,7 @@ async function answer(
   request: IncomingMessage,
 ): Promise<[status: number, body: string]> {
   const event = (await json(request)) as {
-    Records: { varve: { offset: number }; attributes: Record<string, string> }[];
+    Records: { messageId: string; varve: { offset: number }; attributes: Record<string, string> }[];
   };
   const offsets = event.Records.map(({ varve }) => varve.offset);
   const attempt = Math.max(
@@ -232,7 +232,15 @@ async function answer(
     reply,
     'error' in reply ? `failed: ${reply.error}\n` : `returned ${reply.result}\n`,
   );
-  return 'error' in reply ? [500, reply.error] : [200, reply.result];
+  if ('error' in reply) return [500, reply.error];
+  const listed = [JSON.parse(reply.result)?.batchItemFailures ?? []].flat();
+  if (
+    listed.some((one) => !event.Records.some(({ messageId }) => messageId === one?.itemIdentifier))
+  )
+    context.warn(
+      'each entry of batchItemFailures must be { itemIdentifier: record.messageId }; an unknown id fails the whole batch',
+    );
+  return [200, reply.result];
 }
 
 function show(context: Context, fields: object, text: string): void {

@@ -3,7 +3,7 @@
 import type { Command } from 'commander';
 import type { ErrorCounts, Group } from '../../client/group.ts';
 import { errorText } from '../../health/diagnosis.ts';
-import { collect, loadEach } from '../../health/loading.ts';
+import { collect, loadEach, optional } from '../../health/loading.ts';
 import { leftBehindNote } from '../../health/units.ts';
 import { kindOf } from '../shared/advice.ts';
 import {
@@ -81,6 +81,15 @@ export function addGroups(program: Command, context: Context): void {
     );
   addSettings(groups, context, group);
   addRecovery(groups, context, group);
+  groups.hook('postAction', async (_, command) => {
+    const [stream = '', name = ''] = command.args;
+    if (!['dead', 'errors', 'redrive'].includes(command.name()) || context.options.json) return;
+    const info = await optional(group(stream, name).info());
+    if (typeof info?.settings['dead_letter_exchange'] === 'string')
+      context.warn(
+        `the dead letters of ${name} are not included; for the queue that has them, run "varve queues errors QUEUE" or "varve queues redrive QUEUE --groups"`,
+      );
+  });
 }
 
 function addSettings(groups: Command, context: Context, group: GroupOf): void {

@@ -29,29 +29,43 @@ export function addTrace(program: Command, context: Context): void {
 async function trace(context: Context, name: string, options: TraceOptions): Promise<void> {
   const { client } = context;
   if (!('key' in options || 'offset' in options)) throw new UsageError('give --key or --offset');
-  let stream = name;
-  if ((await kindOf(client, name)) === 'super stream') {
-    if (!('key' in options)) throw new UsageError(`--offset needs a partition, such as ${name}-0`);
-    ({ stream } = await client.superStream(name).partitionOf(options.key));
+  const streams = await streamsOf(context, name, options);
+  const limit = ('key' in options && options.limit) || Number.POSITIVE_INFINITY;
+  let found = 0;
+  for (const stream of streams) {
+    for await (const one of client.stream(stream).trace(options)) {
+      await context.write(linesOf(context, one, stream === name ? undefined : stream));
+      if (++found === limit) return;
+    }
   }
-  let isFound = false;
-  for await (const one of client.stream(stream).trace(options)) {
-    await context.write(linesOf(context, one));
-    isFound = true;
-  }
-  if (!isFound)
-    throw new ClientError(`no retained message of ${stream} matches`, {
+  if (found === 0)
+    throw new ClientError(`no retained message of ${name} matches`, {
       code: 'message_not_found',
       status: 404,
     });
 }
 
-function linesOf(context: Context, { message, groups }: Trace): string {
+async function streamsOf(
+  { client }: Context,
+  name: string,
+  options: TraceOptions,
+): Promise<readonly string[]> {
+  if ((await kindOf(client, name)) !== 'super stream') return [name];
+  if (!('key' in options)) throw new UsageError(`--offset needs a partition, such as ${name}-0`);
+  const source = client.superStream(name);
+  const { binding_keys, partitions } = await source.describe();
+  // Binding keys partition by routing key, so a key can be anywhere.
+  return (binding_keys ? partitions : [await source.partitionOf(options.key)]).map(
+    ({ stream }) => stream,
+  );
+}
+
+function linesOf(context: Context, { message, groups }: Trace, stream: string | undefined): string {
   const line = messageLines(context, [message]);
   if (context.options.json)
-    return `${line.slice(0, -2)},"groups":${printable(JSON.stringify(groups))}}\n`;
+    return `${line.slice(0, -2)},${printable(JSON.stringify({ stream, groups })).slice(1)}\n`;
   const rows = groups.map((one) => describeTrace(one, (ms) => new Date(ms).toISOString()));
   const states =
     rows.length > 0 ? table(rows, ['group', 'state', 'detail']) : 'The stream has no groups.';
-  return `${line}${states.replace(/^/gm, ' '.repeat(8))}\n`;
+  return `${stream ? `${stream} ` : ''}${line}${states.replace(/^/gm, ' '.repeat(8))}\n`;
 }

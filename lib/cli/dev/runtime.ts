@@ -1,5 +1,7 @@
 /** The child process of `varve dev`, on Node 24. Its first message is the handler's bundle, and each later one a call. */
+
 import { randomUUID } from 'node:crypto';
+import { readFileSync } from 'node:fs';
 import { createRequire, registerHooks } from 'node:module';
 import { dirname } from 'node:path';
 import process from 'node:process';
@@ -8,6 +10,7 @@ import { inspect } from 'node:util';
 
 export interface Load {
   readonly file: string;
+  /** The bundle, or empty to load the file itself. */
   readonly source: string;
   readonly handler: string;
 }
@@ -34,11 +37,14 @@ async function load({ file, source, handler }: Load): Promise<void> {
     __filename: file,
     __dirname: dirname(file),
   });
+  const entry = source
+    ? { format: 'module', source }
+    : { format: 'commonjs', source: readFileSync(file, 'utf8') };
   registerHooks({
     load: (url, context, next) =>
-      url === href ? { format: 'module', source, shortCircuit: true } : next(url, context),
+      url === href ? { ...entry, shortCircuit: true } : next(url, context),
   });
-  const loaded = await import(href);
+  const loaded = source ? await import(href) : createRequire(file)(file);
   const exported = { ...loaded.default, ...loaded };
   handle = exported[handler];
   if (typeof handle === 'function') return;

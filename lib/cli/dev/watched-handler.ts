@@ -17,6 +17,7 @@ interface HandlerOptions extends Omit<Load, 'source'> {
 
 interface Build {
   readonly errors: readonly object[];
+  readonly metafile?: { readonly inputs: Readonly<Record<string, { readonly format?: string }>> };
   readonly outputFiles?: readonly { readonly text: string }[];
 }
 
@@ -27,6 +28,17 @@ interface Esbuild {
 }
 
 const LOAD_MS_MAX = 30_000;
+
+/** Such a handler runs unbundled, which keeps its sloppy mode and each file's `__dirname`. */
+function isCommonJs({ errors, metafile }: Build): boolean {
+  const own = Object.entries(metafile?.inputs ?? {}).filter(
+    ([path]) => !path.includes('node_modules/'),
+  );
+  return (
+    errors.length === 0 &&
+    own.every(([path, { format }]) => format !== 'esm' && /\.(?:c?js|json)$/.test(path))
+  );
+}
 
 export class WatchedHandler {
   readonly #options: HandlerOptions;
@@ -46,11 +58,11 @@ export class WatchedHandler {
     const { file, external, onLoad } = this.#options;
     const esbuild = (await loadEsbuild()) as Esbuild;
     this.#node = await node24();
-    const reload = ({ errors, outputFiles }: Build) =>
+    const reload = (build: Build) =>
       this.#inTurn(async () => {
         this.#kill();
-        this.#source = outputFiles?.[0]?.text;
-        const problems = await esbuild.formatMessages(errors, { kind: 'error' });
+        this.#source = isCommonJs(build) ? '' : build.outputFiles?.[0]?.text;
+        const problems = await esbuild.formatMessages(build.errors, { kind: 'error' });
         const error = problems.join('').trim() || (await this.#start());
         if (!this.#isClosed) onLoad(error);
       });
@@ -58,6 +70,7 @@ export class WatchedHandler {
       entryPoints: [file],
       outdir: dirname(file),
       write: false,
+      metafile: true,
       bundle: true,
       external,
       platform: 'node',

@@ -39,12 +39,12 @@ async function reportStream(
     if (entry.push.paused) continue;
     const reference = { stream: survey.stream, group: entry.name };
     const names = logNames(reference);
-    const { streak, lastError } = status;
-    if (streak && streak.failures >= FAILURES_MIN)
+    const { streak, outage, lastError } = status;
+    if (streak && (outage || streak.failures >= FAILURES_MIN))
       telemetry.warn('push_failing', {
         ...names,
         code: lastError?.code,
-        failures: streak.failures,
+        failures: streak.failures + (outage?.rounds ?? 0),
         failing_ms: components.clock.nowMs() - streak.sinceMs,
       });
     const { depth, ageMs = 0 } =

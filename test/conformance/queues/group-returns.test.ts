@@ -91,9 +91,15 @@ describe.each(STORES)('%s', (store) => {
     await ok(api, `DELETE ${STREAM}`);
     expect(await skips()).toEqual({ destination_gone: 4 });
     await createStream(api);
-    await ok(api, `POST ${STREAM}/messages`, { messages: [{ key: 'k0', text: 'another' }] });
+    const [, text] = await dead.texts();
+    await ok(api, `POST ${STREAM}/messages`, {
+      messages: [
+        { key: 'k0', text: 'another' },
+        { key: 'another', text },
+      ],
+    });
     await declareGroup(api, { start: 'next' });
-    expect(await skips()).toEqual({ original_differs: 1, original_gone: 3 });
+    expect(await skips()).toEqual({ original_differs: 2, original_gone: 2 });
     expect([await dead.describe(), await statuses(api)]).toEqual([
       expect.objectContaining({ depth: 4 }),
       {},

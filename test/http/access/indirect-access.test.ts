@@ -340,3 +340,17 @@ test.for([
   expect(await status('read:*/* write:*/* configure:*/dead', ...request)).toBe(403);
   expect(await json('read:*/dead configure:*/s', ...request)).toEqual({ redriven: 1, skipped: 0 });
 });
+
+test('DL12: a stream that is only named like a partition inherits no permission', async () => {
+  const { json, status } = await setUp();
+  const group = '/v1/streams/s-0/groups/g';
+  await status(ALL, 'PUT /v1/queues/dead');
+  await status(ALL, 'POST /v1/streams/s-0/messages?create=true', 'm');
+  await status(ALL, `PUT ${group}`, { dead_letter_exchange: '', dead_letter_routing_key: 'dead' });
+  const { claim } = await json(ALL, `POST ${group}/receive`, {});
+  await status(ALL, `POST ${group}/nack`, { claim, terminal: true });
+
+  expect(
+    await status('read:*/dead configure:*/s', 'POST /v1/queues/dead/redrive', { groups: true }),
+  ).toBe(403);
+});

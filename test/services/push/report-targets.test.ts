@@ -90,3 +90,16 @@ test('MO1: a storm of deaths logs 100 lines, and its next line has the rest', ()
 
   expect(counts).toEqual([...new Array(100).fill(1), 901]);
 });
+
+test.each(['http_502', 'http_503', 'connection_refused'])(
+  'MO2: a target that gets %s is reported as failing',
+  async (code) => {
+    const push = Object.assign(pushing({}), { handler: () => ({ kind: 'unavailable', code }) });
+    await push.declare(QUEUE);
+    await push.request(`PUT ${QUEUE}/push`, HOOK);
+    await push.publish(QUEUE, 'a');
+    await push.api.clock.run(10_000);
+
+    expect(await report(push)).toMatchObject({ push_failing: { queue: 'q', code } });
+  },
+);

@@ -44,6 +44,21 @@ describe.each(['embedded', 'aws'])('on the %s store', (store) => {
     },
   );
 
+  test('GS1: a message that is redriven while the start is read is included', async () => {
+    const { request, api } = await worked('dead', 'ok');
+    await request(`DELETE ${GROUP}/push`);
+    const { groups } = api.components;
+    const { memberNames } = groups;
+    groups.memberNames = async (...args) => {
+      groups.memberNames = memberNames;
+      await api.call(`POST ${GROUP}/redrive`);
+      return await memberNames(...args);
+    };
+    await request(`PUT ${NEW}`, { start: 'group:g' });
+
+    expect(await request(`GET ${NEW}`)).toMatchObject({ committed: 0 });
+  });
+
   test('GS1 GS2: an import and its dry run report the same counts', async () => {
     const { request, declare, publish } = await worked('dead', 'retry', 'ok');
     await declare(QUEUE);
