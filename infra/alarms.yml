@@ -235,6 +235,18 @@ Resources:
           MetricValue: $.failing_ms
           Unit: Milliseconds
 
+  RunnerFailingMs:
+    Type: AWS::Logs::MetricFilter
+    DependsOn: PushLogGroup
+    Properties:
+      LogGroupName: /aws/lambda/varve-${sls:stage}-push
+      FilterPattern: '{ $.event = "push_failing" }'
+      MetricTransformations:
+        - MetricNamespace: Varve/${sls:stage}
+          MetricName: PushFailingMs
+          MetricValue: $.failing_ms
+          Unit: Milliseconds
+
   PushOldestSeconds:
     Type: AWS::Logs::MetricFilter
     DependsOn: DeliverLogGroup

@@ -63,6 +63,7 @@ describe('varve dev', { tags: 'slow', timeout: 90_000 }, () => {
       String.raw`export const charge = (body) => console.log('\x1b[2J charged', body);`,
     );
     await prints(/offset 1 \(attempt 1\)\n.* charged b\nreturned null/);
+    await prints('charged a');
 
     expect(stdout.text).not.toContain('\x1b');
     expect(await stop()).toBe(0);

@@ -1,4 +1,5 @@
 /** `varve dev`: makes a handler file the push target of a group or queue on a local server (SPEC DV1). */
+
 import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
 import { realpathSync, statSync } from 'node:fs';
@@ -6,6 +7,7 @@ import { createServer, type IncomingMessage } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { json } from 'node:stream/consumers';
 import type { Command } from 'commander';
+import type { Group } from '../../client/group.ts';
 import type { Push } from '../../client/push.ts';
 import { optional } from '../../health/loading.ts';
 import { WatchedHandler } from '../dev/watched-handler.ts';
@@ -99,12 +101,13 @@ async function develop(
   // Only the server learns this path, so no web page or other user can call the handler.
   const path = PATH + randomUUID();
   const isOwn = async () => (await optional(target.describe()))?.url?.endsWith(path);
+  let newGroup: Group | undefined;
   // Resuming ends the wait that follows calls to a handler that could not be loaded.
-  const { handler, loaded } = createHandler(
-    context,
-    options,
-    async () => (await isOwn()) && target.resume(),
-  );
+  const { handler, loaded } = createHandler(context, options, async () => {
+    if (!(await isOwn())) return;
+    await target.resume();
+    await newGroup?.redrive();
+  });
   const hook = createServer((request, response) => {
     if (request.url !== path) return void response.writeHead(404).end();
     answer(context, handler, request).then(
@@ -117,7 +120,7 @@ async function develop(
     await Promise.race([loaded, stopped]);
     if (stop.aborted) return;
     await once(hook.listen(0, '127.0.0.1'), 'listening');
-    await createMissing(context, { ...options, ...owner });
+    newGroup = await createMissing(context, { ...options, ...owner });
     const url = `http://127.0.0.1:${(hook.address() as AddressInfo).port}${path}`;
     const secrets = [`whsec_${btoa(randomUUID())}`];
     const limits = { batchSize: options.batchSize, concurrency: 1, timeout: TARGET_TIMEOUT_MS };
@@ -157,7 +160,8 @@ async function requireNoTarget(
   );
 }
 
-async function createMissing(context: Context, options: DevOptions): Promise<void> {
+/** Returns the group if it is new, so that its dead messages are only this handler's. */
+async function createMissing(context: Context, options: DevOptions): Promise<Group | undefined> {
   const { client } = context;
   const { queue, superStream, stream = '', group: name = '', start } = options;
   const created = (what: string) => context.print({ created: what }, `created ${what}`);
@@ -175,8 +179,11 @@ async function createMissing(context: Context, options: DevOptions): Promise<voi
   if (group && !(await optional(group.info()))) {
     await group.declare(start === undefined ? {} : { start });
     await created(`group ${name}`);
-  } else if (start !== undefined)
+    return group;
+  }
+  if (start !== undefined)
     context.warn('--start applies only to a new group; to move one, use "varve groups seek"');
+  return undefined;
 }
 
 /** `loaded` is the outcome of the first build. */

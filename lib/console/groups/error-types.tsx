@@ -38,7 +38,7 @@ export function ErrorTypes({ shown, load, redrive }: Source): VNode {
               id={({ error_type }) => error_type}
               empty="No errors."
               columns={[
-                ['Type', ({ error_type }) => error_type, 'preview'],
+                ['Type', ({ error_type }) => error_type.replace(/(?<=^.{60}).+/su, '…')],
                 ['Count', (one) => count(one.count), 'number'],
                 ['Example', ({ error }) => errorText(error) ?? '–', 'preview'],
                 ['Action', action],

@@ -14,6 +14,8 @@ export interface PushStatus {
   /** Set while the target is in doubt. */
   readonly outage?: Outage | undefined;
   readonly streak?: Streak | undefined;
+  /** The calls since the last success, for reports. Unlike the streak, it outlasts the death of their messages. */
+  readonly failing?: { readonly sinceMs: number; readonly calls: number } | undefined;
   /** No call begins before this time, whatever the open ones return. */
   readonly heldUntilMs?: number | undefined;
   /** The time between calls that refusals have imposed. */
@@ -98,6 +100,7 @@ export interface Moment {
 export const UNSTORED_SPACING_MS = 1_000;
 
 const REFUSALS_IN_DOUBT = 3;
+const REPORTED_CALLS_MIN = 3;
 const FAILURES_MAX = 20;
 const FAILING_GAP_MS = 1_000;
 /** A rate limit often ends within a second. */
@@ -125,6 +128,11 @@ export function isProbing({ outage, streak }: PushStatus): boolean {
   return outage !== undefined || (streak?.failures ?? 0) >= FAILURES_MAX;
 }
 
+/** Set once enough calls in a row have failed to tell the operator. */
+export function failingOf({ failing, outage }: PushStatus): PushStatus['failing'] {
+  return failing && (outage || failing.calls >= REPORTED_CALLS_MIN) ? failing : undefined;
+}
+
 export function nextCallMs({ outage, heldUntilMs = 0 }: PushStatus): number {
   return Math.max(outage?.untriedAtMs ?? outage?.retryAtMs ?? 0, heldUntilMs);
 }
@@ -150,12 +158,14 @@ export function countsWithoutSuccess({ streak }: PushStatus, nowMs: number): boo
 }
 
 /** Returns the same object for a success of a healthy target. */
-export function statusAfter(status: PushStatus, evidence: Evidence, moment: Moment): PushStatus {
+export function statusAfter(before: PushStatus, evidence: Evidence, moment: Moment): PushStatus {
   if (evidence.kind === 'up')
     return afterSuccess(
-      evidence.showsLimit ? { ...status, limitedMs: moment.nowMs } : status,
+      evidence.showsLimit ? { ...before, limitedMs: moment.nowMs } : before,
       moment,
     );
+  const { sinceMs = moment.nowMs, calls = 0 } = before.failing ?? {};
+  const status = { ...before, failing: { sinceMs, calls: calls + 1 } };
   const { streak = { sinceMs: moment.nowMs, failures: 0, refusals: 0, messages: 0 } } = status;
   if (evidence.kind === 'failure') return afterFailure({ ...status, streak }, evidence, moment);
   if (evidence.kind === 'refusal') return afterRefusal({ ...status, streak }, evidence, moment);
@@ -165,13 +175,15 @@ export function statusAfter(status: PushStatus, evidence: Evidence, moment: Mome
 
 function afterSuccess(status: PushStatus, moment: Moment): PushStatus {
   const { outage, streak, gapMs, detour, refusedMs = -1, successMs = 0, heldUntilMs = 0 } = status;
-  if (!(outage || streak || gapMs || detour) && successMs > refusedMs) return status;
+  if (!(outage || streak || status.failing || gapMs || detour) && successMs > refusedMs)
+    return status;
   const isHeld = outage !== undefined && moment.nowMs < heldUntilMs;
   return {
     ...status,
     ...(!isHeld && { outage: undefined, streak: undefined, heldUntilMs: undefined }),
     gapMs: narrowed(gapMs, GAP.success / (1 + (gapMs ?? 0) * GAP.callsPerMs)),
     ...(outage && { recoveredMs: moment.nowMs }),
+    failing: undefined,
     successMs: Math.max(successMs, moment.startMs),
     detour: moment.choice && detourAfter(status),
   };
@@ -305,8 +317,8 @@ export function withoutWaits({
 
 /** For a target whose messages are all finished. Returns the same object if nothing changes. */
 export function statusWhenFinished(status: PushStatus): PushStatus {
-  const { outage, streak, refused = [], gapMs, heldUntilMs } = status;
+  const { outage, streak, failing, refused = [], gapMs, heldUntilMs } = status;
   const dead = refused.filter(({ retryAtMs }) => retryAtMs === undefined);
   if (!outage && !streak && dead.length === refused.length) return status;
-  return { ...withoutWaits(status), gapMs, heldUntilMs, refused: dead };
+  return { ...withoutWaits(status), failing, gapMs, heldUntilMs, refused: dead };
 }

@@ -1,10 +1,11 @@
 /** Classifies the outcome of a push call (SPEC PU8). No code contains text from a response body (SPEC PU5). */
 
 import { brotliDecompressSync, constants, unzipSync, zstdDecompressSync } from 'node:zlib';
+import { truncatedReason } from '../../core/groups/failure-reason.ts';
 import type { CallResult } from '../../core/push/target.ts';
 import type { PushCall } from '../../ports/push-caller.ts';
 import { DONE, reportedResult } from './failure-report.ts';
-import { functionError, responseError, secretsOf } from './handler-error.ts';
+import { functionError, redactor, responseError, secretsOf } from './handler-error.ts';
 import { type Answer, type Outcome, SEARCHED_BYTES_MAX } from './post.ts';
 
 export function urlResult(
@@ -14,8 +15,14 @@ export function urlResult(
 ): CallResult {
   if (outcome.kind !== 'answer') return outcome;
   const result = statusResult(outcome, nowMs) ?? handlerResult(outcome, call);
-  if (result.kind === 'done') return result;
-  return { ...result, error: responseError(textOf(outcome), secretsOf(call.target, signature)) };
+  if (result === DONE) return result;
+  const secrets = secretsOf(call.target, signature);
+  if (result.kind !== 'done') return { ...result, error: responseError(textOf(outcome), secrets) };
+  const redact = redactor(secrets);
+  const failures = result.failures.map((one) =>
+    one.reason ? { ...one, reason: truncatedReason(redact(one.reason)) } : one,
+  );
+  return { ...result, failures };
 }
 
 /** Undefined for a 2xx. */

@@ -30,7 +30,7 @@ function fieldsOf(payload: string): {
 }
 
 export function responseError(body: string, secrets: readonly string[]): HandlerError | undefined {
-  const response = shortLine(redacted(lineOf(body).slice(0, SEARCHED_CHARS), secrets));
+  const response = shortLine(redactor(secrets)(lineOf(body).slice(0, SEARCHED_CHARS)));
   return response ? { response } : undefined;
 }
 
@@ -39,7 +39,12 @@ export function secretsOf(
   { secrets, authorization = '', headers = {} }: PushTarget,
   signature = '',
 ): readonly string[] {
-  const values = [...secrets, signature, authorization, ...Object.values(headers)];
+  const values = [
+    ...secrets,
+    signature.replaceAll('v1,', ''),
+    authorization,
+    ...Object.values(headers),
+  ];
   const logins = values.flatMap((value) => /^basic +(.+)/i.exec(value)?.[1] ?? []);
   return [...values, ...logins.map((login) => Buffer.from(login, 'base64').toString())];
 }
@@ -77,21 +82,24 @@ function comparable(characters: readonly RegExpExecArray[]): string {
   return characters.map((match) => unescaped(match).toLowerCase().charAt(0)).join('');
 }
 
-function redacted(text: string, secrets: readonly string[]): string {
-  const characters = [...text.matchAll(CHARACTER)];
-  const plain = comparable(characters);
+export function redactor(secrets: readonly string[]): (text: string) => string {
   const known = secrets
     .map(lineOf)
     .flatMap((secret) => [secret.toLowerCase(), comparable([...secret.matchAll(CHARACTER)])])
     .join('\n');
-  const hidden = new Uint8Array(plain.length);
-  for (let at = 0; at + PIECE_CHARS <= plain.length; at++)
-    if (known.includes(plain.slice(at, at + PIECE_CHARS))) hidden.fill(1, at, at + PIECE_CHARS);
+  const pieces = new Set(Array.from(known, (_, at) => known.slice(at, at + PIECE_CHARS)));
   // A shorter secret is redacted only as a whole word.
   const short = known.split(/[\s:;,=]/).filter(({ length }) => length < PIECE_CHARS);
   const words = new Set(short.join().match(/[\p{L}\d]+/gu));
-  for (const { 0: word, index } of plain.matchAll(/[\p{L}\d]+/gu))
-    if (words.has(word)) hidden.fill(1, index, index + word.length);
-  const mark = (at: number) => (hidden[at - 1] ? '' : REDACTED);
-  return characters.map(([written], at) => (hidden[at] ? mark(at) : written)).join('');
+  return (text) => {
+    const characters = [...text.matchAll(CHARACTER)];
+    const plain = comparable(characters);
+    const hidden = new Uint8Array(plain.length);
+    for (let at = 0; at + PIECE_CHARS <= plain.length; at++)
+      if (pieces.has(plain.slice(at, at + PIECE_CHARS))) hidden.fill(1, at, at + PIECE_CHARS);
+    for (const { 0: word, index } of plain.matchAll(/[\p{L}\d]+/gu))
+      if (words.has(word)) hidden.fill(1, index, index + word.length);
+    const mark = (at: number) => (hidden[at - 1] ? '' : REDACTED);
+    return characters.map(([written], at) => (hidden[at] ? mark(at) : written)).join('');
+  };
 }

@@ -74,7 +74,9 @@ export const pushStatus = lazy(() =>
         .enum(PUSH_STATES)
         .describe('An `unavailable` target gets only probes, and a `paused` one no calls.'),
       retry_at: timeValue('When an unavailable target is called again').nullable(),
-      failing_since: timeValue('Present if every call has failed since this time').optional(),
+      failing_since: timeValue(
+        'Present if several calls have failed since this time, and none has succeeded',
+      ).optional(),
       last_error: z
         .object({
           at: timeValue('When it happened, to within a minute'),

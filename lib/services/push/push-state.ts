@@ -1,5 +1,5 @@
 /** The state of a push target, as the descriptions of groups, queues and targets show it. */
-import type { PushStatus, RefusedMessage } from '../../core/push/pace.ts';
+import { failingOf, type PushStatus, type RefusedMessage } from '../../core/push/pace.ts';
 import { isActive } from '../../core/push/push-claims.ts';
 import type { Components } from '../components.ts';
 import type { LoadedGroup } from '../groups/load-group.ts';
@@ -26,10 +26,11 @@ export async function pushStateOf(
     await inWaves(
       pushed,
       async ({ entry, state, reference, stream: { next } }): Promise<PushState> => {
-        const { lastError, outage, streak, refused = [] } = await push.status(entry);
+        const status = await push.status(entry);
+        const { lastError, outage, refused = [] } = status;
         const known = {
           lastError,
-          failingSinceMs: streak?.sinceMs,
+          failingSinceMs: failingOf(status)?.sinceMs,
           refused: refused.map((one) => ({ ...one, stream: reference.stream })),
         };
         if (entry.push?.paused) return { state: 'paused', ...known };

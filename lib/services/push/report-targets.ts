@@ -6,12 +6,11 @@ import type { StreamId } from '../../core/log/ids.ts';
 import { measureBacklog } from '../groups/backlog.ts';
 import { ignoreGone, logNames } from '../groups/load-group.ts';
 import { inWaves } from '../shared/in-waves.ts';
-import type { StateDependencies } from './target-state.ts';
+import { reportFailing, type StateDependencies } from './target-state.ts';
 
 export const REPORT_EVERY_MS = 60_000;
 /** Each target takes a few reads. Beyond this many streams, reports take turns. */
 const STREAMS_MAX = 200;
-const FAILURES_MIN = 3;
 /** A target that keeps up logs nothing, so its metric is not billed. */
 const AGE_MS_MIN = 60_000;
 
@@ -39,14 +38,7 @@ async function reportStream(
     if (entry.push.paused) continue;
     const reference = { stream: survey.stream, group: entry.name };
     const names = logNames(reference);
-    const { streak, outage, lastError } = status;
-    if (streak && (outage || streak.failures >= FAILURES_MIN))
-      telemetry.warn('push_failing', {
-        ...names,
-        code: lastError?.code,
-        failures: streak.failures + (outage?.rounds ?? 0),
-        failing_ms: components.clock.nowMs() - streak.sinceMs,
-      });
+    reportFailing({ components, telemetry }, reference, status);
     const { depth, ageMs = 0 } =
       (await measureBacklog(components, reference).catch(ignoreGone)) ?? {};
     if (ageMs >= AGE_MS_MIN)

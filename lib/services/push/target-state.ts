@@ -1,11 +1,10 @@
 /** A runner's copy of a target and its status. Applies the results of calls, stores the status and logs its changes. */
-import { type PushStatus, statusAfter, withError } from '../../core/push/pace.ts';
+import { failingOf, type PushStatus, statusAfter, withError } from '../../core/push/pace.ts';
 import { type CallPlan, type EndedCall, NONSTANDARD, planCall } from '../../core/push/plan-push.ts';
-import { QUEUE_GROUP } from '../../core/queues/queue.ts';
 import type { StoredTarget } from '../../ports/push.ts';
 import type { Telemetry } from '../../ports/telemetry.ts';
 import type { Components } from '../components.ts';
-import type { GroupReference } from '../groups/load-group.ts';
+import { type GroupReference, logNames } from '../groups/load-group.ts';
 import { notifyChange } from '../groups/save-change.ts';
 
 export interface StateDependencies {
@@ -93,6 +92,9 @@ export class TargetState {
     const { outage, lastError } = status;
     const before = this.status;
     this.status = status;
+    // The scheduled report misses a target whose messages die between its runs.
+    if (!outage && lastError !== before.lastError)
+      reportFailing(this.#dependencies, this.reference, status);
     if (outage && outage !== before.outage)
       telemetry.warn('push_unavailable', {
         ...this.#names,
@@ -155,7 +157,22 @@ export class TargetState {
   }
 
   get #names(): Readonly<Record<string, string>> {
-    const { stream, group } = this.reference;
-    return group === QUEUE_GROUP ? { queue: stream } : { stream, group };
+    return logNames(this.reference);
   }
+}
+
+/** SPEC MO2. */
+export function reportFailing(
+  { components, telemetry }: StateDependencies,
+  reference: GroupReference,
+  status: PushStatus,
+): void {
+  const failing = failingOf(status);
+  if (failing)
+    telemetry.warn('push_failing', {
+      ...logNames(reference),
+      code: status.lastError?.code,
+      failures: failing.calls,
+      failing_ms: components.clock.nowMs() - failing.sinceMs,
+    });
 }

@@ -179,12 +179,19 @@ test('S13: a group says that it has stopped at its limit of waiting keys', {
   });
 });
 
-test('PU17: a group is not healthy until a call succeeds again', async () => {
-  const push = await failed({}, { handler: thrown, settings: {} });
+test('MO2: a target whose messages all die is failing until a call succeeds', async () => {
+  const push = await failed({}, { handler: thrown, texts: [...'abc'] });
   const findings = async () => diagnoseGroup(await push.request(`GET ${GROUP}`), 0);
-  expect(await findings()).toEqual([{ tone: 'warn', text: 'calls to the target fail' }]);
+  expect(await findings()).toContainEqual({ tone: 'warn', text: 'calls to the target fail' });
+  await push.pass(300_000, 60_000);
+  await push.publish(GROUP, 'd');
+  await push.pass(500);
+  expect(
+    push.api.warnings.findLast(({ event }) => event === 'push_failing').failing_ms,
+  ).toBeGreaterThan(300_000);
 
   push.handler = () => DONE;
-  await push.api.clock.run(6_000);
+  await push.request(`POST ${GROUP}/redrive`, {});
+  await push.pass(500);
   expect(await findings()).toEqual([]);
 });

@@ -70,6 +70,12 @@ describe('a URL', () => {
       [200, {}, second().replace('batchItemF', 'f'), warned({ offset: 41 })],
       [200, {}, '{"itemIdentifier":"g-0-41"}', warned({ offset: 41 })],
       [200, {}, second().replace('Failures', 'Successes'), warned()],
+      [
+        200,
+        {},
+        second({ reason: `bad ${SECRET}` }),
+        done({ offset: 41, reason: 'bad [redacted]' }),
+      ],
       [200, {}, listing('g-0-41'), warned({ offset: 41 })],
       [200, {}, '[{"itemIdentifier":"g-0-41"}]', warned({ offset: 41 })],
       [200, {}, JSON.stringify(second()), warned({ offset: 41 })],
@@ -114,7 +120,7 @@ describe('a URL', () => {
     ['from a login', () => 'bad hunter2!'],
     ['that is short', () => 'bad 4711!'],
     ['that signs', () => `bad ${SECRET}!`],
-    ['of this call', (headers) => `bad ${headers['webhook-signature']}!`],
+    ['of this call', (headers) => `bad ${headers['webhook-signature'].slice(3)}!`],
     ['where the text is cut', () => `${'.'.repeat(250)}${KEY}`, `${'.'.repeat(250)}[reda`],
     ['among control characters', () => `\x1b[2J\r\n\uffff${KEY}`, '[2J \ufffd[redacted]'],
   ])('PU19: a response loses a secret %s', async (_, page, expected = 'bad [redacted]!') => {
