@@ -40,6 +40,7 @@ custom:
     function_follow_max: ${self:custom.stages.${sls:stage}.function_follow_max, self:custom.stages.default.function_follow_max}
     dashboard: ${param:dashboard, self:custom.stages.${sls:stage}.dashboard, self:custom.stages.default.dashboard}
     http_api: ${param:http_api, self:custom.stages.${sls:stage}.http_api, self:custom.stages.default.http_api}
+    scoped_api: ${param:scoped_api, self:custom.stages.${sls:stage}.scoped_api, self:custom.stages.default.scoped_api, 'disabled'}
     log_days: ${self:custom.stages.${sls:stage}.log_days, self:custom.stages.default.log_days}
     deletion_policy: ${self:custom.stages.${sls:stage}.deletion_policy, self:custom.stages.default.deletion_policy}
     deletion_protection: ${self:custom.stages.${sls:stage}.deletion_protection, self:custom.stages.default.deletion_protection}
@@ -58,6 +59,7 @@ custom:
     backlog_metrics: ${param:backlog_metrics, self:custom.stages.${sls:stage}.backlog_metrics, self:custom.stages.default.backlog_metrics, ''}
     upgrade: ${param:upgrade, self:custom.stages.${sls:stage}.upgrade, self:custom.stages.default.upgrade, 'true'}
     check_layout: ${param:check_layout, 'true'}
+  scoped_api: ${file(infra/scoped-api.yml):${self:custom.settings.scoped_api}}
   url_access: ${file(infra/url-access.yml):${self:custom.settings.url_authorizer}}
   http_api: ${file(infra/http-api.yml):${self:custom.settings.http_api}}
   # Plain Retain would keep the empty bucket and table of a failed first deployment, which block the next one.
@@ -74,6 +76,7 @@ package:
 functions:
   - ${file(infra/functions.yml)}
   - ${self:custom.http_api.functions}
+  - ${self:custom.scoped_api.functions}
 
 resources:
   - Conditions:
@@ -83,4 +86,5 @@ resources:
   - ${file(infra/permissions.yml)}
   - ${file(infra/alarms.yml)}
   - ${self:custom.http_api.monitoring}
+  - ${self:custom.scoped_api.resources}
   - ${file(infra/dashboard.yml):${self:custom.settings.dashboard}}

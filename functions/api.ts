@@ -9,9 +9,11 @@ import { createAllTurns } from '../lib/http/shared/turns.ts';
 import { createUnsentResponses } from '../lib/http/shared/unsent-responses.ts';
 import { createHttpMetrics } from '../lib/http/system/http-metrics.ts';
 import type { AuditLog } from '../lib/ports/telemetry.ts';
+import { Authenticator } from '../lib/services/access/authenticator.ts';
 import { VERSION } from '../lib/version.ts';
 import { functionDependencies, oncePerInstance } from './components.ts';
 import { writeLogLine } from './log-lines.ts';
+import { createRoleScopes } from './role-scopes.ts';
 import { type RuntimeContext, type StreamingRuntime, streamingRuntime } from './runtime.ts';
 
 const api = oncePerInstance(async () => {
@@ -26,9 +28,14 @@ const api = oncePerInstance(async () => {
   const turns = createAllTurns();
   const service = { components, telemetry, bodies, metrics, about, insecure, crossOrigin };
   const audit: AuditLog = (event, details) => writeLogLine({ level: 'info', event, ...details });
-  const authenticator = await openAuthenticator(settings, { clock: components.clock, telemetry });
+  const { clock } = components;
+  // An emulator does not name the caller.
+  const roles = settings.roles && !insecure ? createRoleScopes(settings.roles, clock) : undefined;
+  const authenticator = roles
+    ? new Authenticator({}, clock)
+    : await openAuthenticator(settings, { clock, telemetry });
   const access = authenticator && { authenticator, audit };
-  return createLambdaApp({ ...service, access, closing, unsent, turns }, settings);
+  return createLambdaApp({ ...service, access, closing, unsent, turns }, settings, roles);
 });
 
 export async function buffered(event: HttpEvent, context: RuntimeContext) {

@@ -6,6 +6,7 @@ import { parseAccessConfig, parseOrigins } from '../lib/access-config.ts';
 import { parseDuration } from '../lib/core/log/duration.ts';
 import { type PushConfig, parsePushConfig } from '../lib/push-config.ts';
 import { type Endpoints, parseEndpoints } from '../lib/service-config.ts';
+import type { RoleSettings } from './role-scopes.ts';
 
 export interface FunctionSettings extends Endpoints {
   readonly bucket: string;
@@ -26,6 +27,8 @@ export interface FunctionSettings extends Endpoints {
   readonly insecure: boolean;
   /** If set, every request needs a token, whatever `insecure` or the gateway says. */
   readonly access?: AccessConfig;
+  /** If set, every caller must be an IAM role that has scopes. */
+  readonly roles?: RoleSettings;
   /** Allowed browser origins, or a single `*` (SPEC A6). */
   readonly corsOrigins?: readonly string[];
 }
@@ -61,6 +64,7 @@ export function parseFunctionSettings(environment: Environment): FunctionSetting
     ...(pushFunction !== '' && { pushFunction }),
     push: push.config,
     ...backlogMetrics(environment),
+    ...roles(environment),
     waitMsMax: duration('VARVE_FUNCTION_WAIT_MAX', environment, {
       byDefault: WAIT_DEFAULT,
       msMax: WAIT_MS_MAX,
@@ -82,6 +86,12 @@ function backlogMetrics(environment: Environment): Pick<FunctionSettings, 'backl
   const patterns = list.split(',').flatMap((one) => one.trim() || []);
   if (patterns.length === 0) return {};
   return { backlogMetrics: { namespace: text('VARVE_METRICS_NAMESPACE', environment), patterns } };
+}
+
+function roles(environment: Environment): Pick<FunctionSettings, 'roles'> {
+  if (environment['VARVE_ROLES_PATH'] === undefined) return {};
+  const endpoint = environment['AWS_ENDPOINT_URL'] || text('VARVE_ROLES_ENDPOINT', environment);
+  return { roles: { path: text('VARVE_ROLES_PATH', environment), endpoint } };
 }
 
 function text(name: string, environment: Environment): string {

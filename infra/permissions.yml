@@ -146,3 +146,10 @@ Resources:
 
 Outputs:
   ClientPolicyArn: { Value: !Ref ClientPolicy }
+  # For `Varve.attach` in a CDK application.
+  PushRoleName:
+    Value: !Ref PushRole
+    Export: { Name: 'varve-${sls:stage}-PushRoleName' }
+  Url:
+    Value: !GetAtt ApiLambdaFunctionUrl.FunctionUrl
+    Export: { Name: 'varve-${sls:stage}-Url' }

@@ -5,6 +5,7 @@ default:
   function_wait_max: 5s
   function_follow_max: 55s
   http_api: disabled
+  scoped_api: disabled
   dashboard: false
   log_days: 30
   deletion_policy: Retain

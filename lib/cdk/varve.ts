@@ -1,41 +1,23 @@
 /** `varve/cdk`: adds the template of `varve template` to a CDK stack, and applies definitions when it is deployed. */
+import { createHash } from 'node:crypto';
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { fileURLToPath } from 'node:url';
-import {
-  Annotations,
-  ArnFormat,
-  CustomResource,
-  Duration,
-  Fn,
-  Lazy,
-  RemovalPolicy,
-  Stack,
-  Token,
-} from 'aws-cdk-lib';
-import { type IGrantable, Policy, PolicyStatement, Role } from 'aws-cdk-lib/aws-iam';
-import {
-  type CfnFunction,
-  Code,
-  type IFunction,
-  Function as LambdaFunction,
-  Runtime,
-  RuntimeFamily,
-} from 'aws-cdk-lib/aws-lambda';
+import { Fn, Lazy, RemovalPolicy, Stack, Token } from 'aws-cdk-lib';
+import type { CfnTable } from 'aws-cdk-lib/aws-dynamodb';
+import { type CfnRole, PolicyStatement } from 'aws-cdk-lib/aws-iam';
+import type { CfnFunction } from 'aws-cdk-lib/aws-lambda';
 import { Asset } from 'aws-cdk-lib/aws-s3-assets';
 import { CfnInclude } from 'aws-cdk-lib/cloudformation-include';
-import { Construct } from 'constructs';
+import type { Construct } from 'constructs';
 import { parse } from 'yaml';
+import type { Fields } from './definitions.ts';
+import { allow, built, functionArn, type StageProps, VarveStage } from './stage.ts';
 
-/** Fields as in the HTTP API, in snake_case. */
-export type Fields = { readonly [field: string]: unknown };
+export type { Definitions, Fields, PushSettings } from './definitions.ts';
+export type { ConnectOptions, PushSource, StageProps, VarveStage } from './stage.ts';
 
-export interface VarveProps {
-  /** Resources are named `varve-<stage>`. Changing it starts an empty store. */
-  readonly stage: string;
-  /** The document of `varve apply`: `streams`, `queues`, `groups`, `exchanges` and so on. */
-  readonly definitions?: { readonly [section: string]: readonly Fields[] };
+export interface VarveProps extends StageProps {
   /** Parameters of the template, such as `{ MemoryMb: 2048 }`. */
   readonly parameters?: { readonly [name: string]: string | number | boolean };
   /** A folder that `varve template` wrote, for the settings that are not parameters. */
@@ -43,11 +25,6 @@ export interface VarveProps {
   /** An emulator's URL, such as `http://127.0.0.1:4566`. Selects the settings of the stage `local`. */
   readonly emulator?: string | undefined;
 }
-
-export type PushSource =
-  | { readonly stream: string; readonly group: string }
-  | { readonly superStream: string; readonly group: string }
-  | { readonly queue: string };
 
 interface Parameter {
   readonly Type: string;
@@ -63,36 +40,34 @@ interface Template {
   readonly Resources: Record<string, { readonly Type: string; readonly Properties: Fields }>;
 }
 
-/** In the package's build folder. */
-const built = (path: string) => fileURLToPath(new URL(`../../${path}`, import.meta.url));
 const SET_BY_CONSTRUCT = ['Stage', 'CodeBucket', 'CodePrefix', 'PushFunctions'];
 
-export class Varve extends Construct {
-  /** The Function URL. */
-  readonly url: string;
+/** The rules of cdk-nag that do not apply to the template. */
+const ACKNOWLEDGED = {
+  IAM5: "Wildcards cover the stage's own objects, restored tables, log streams and role parameters, whose names are not known in advance.",
+  S1: 'Access logs would add a record for every batch of messages. The bucket is private, and the API authorizes its readers.',
+  SNS3: 'Only CloudWatch publishes to the topic, and its alarms contain no message data.',
+};
+
+export class Varve extends VarveStage {
   /** The template's resources by their ids, such as `Table` and `AlarmTopic`. */
   readonly resources: CfnInclude;
   readonly #template: Template;
-  readonly #definitions: Record<string, Record<string, unknown>[]>;
-  #pushPolicy: Policy | undefined;
 
   constructor(scope: Construct, id: string, props: VarveProps) {
-    super(scope, id);
-    const { template: folder = built('template'), definitions = {}, emulator } = props;
+    super(scope, id, props);
+    const { template: folder = built('template'), emulator } = props;
     this.#template = JSON.parse(readFileSync(join(folder, 'template.json'), 'utf8'));
-    this.#definitions = Object.fromEntries(
-      Object.entries(definitions).map(([section, all]) => [
-        section,
-        all.map((one) => ({ ...one })),
-      ]),
-    );
     this.resources = include(this, this.#template, parametersOf(this.#template, props));
     this.#configureFunctions(folder);
-    const url = this.resources.getResource('ApiLambdaFunctionUrl').getAtt('FunctionUrl').toString();
-    // AWS host names do not lead to an emulator, which takes their first label in the path.
-    const label = Fn.select(0, Fn.split('.', Fn.select(2, Fn.split('/', url))));
-    this.url = emulator ? `${emulator.replace(/\/$/, '')}/_aws/lambda-url/${label}` : url;
-    this.resources.getOutput('Url').value = this.url;
+    this.acknowledge(this.resources, ACKNOWLEDGED);
+    for (const name of ['Url', 'ScopedUrl']) {
+      if (!emulator || !this.#template.Outputs[name]) continue;
+      // AWS host names do not lead to an emulator, which takes their first label in the path.
+      const label = Fn.select(0, Fn.split('.', Fn.select(2, Fn.split('/', this.output(name)))));
+      this.resources.getOutput(name).value =
+        `${emulator.replace(/\/$/, '')}/_aws/lambda-url/${label}`;
+    }
     for (const name of emulator ? ['Bucket', 'Table'] : [])
       this.resources.getResource(name).applyRemovalPolicy(RemovalPolicy.DESTROY);
     if (this.#template.Resources['ApiLambdaFunctionUrl']?.Properties['AuthType'] === 'AWS_IAM')
@@ -101,72 +76,24 @@ export class Varve extends Construct {
       throw new Error('definitions need url_authorizer aws_iam; with tokens, use varve apply');
   }
 
-  /** Lets the function call the whole API, and sets its `VARVE_URL`. */
-  connect(client: LambdaFunction): void {
-    this.grant(client);
-    client.addEnvironment('VARVE_URL', this.url);
+  protected override output(name: string): string {
+    if (name === 'PushRoleName') return this.resources.getResource('PushRole').ref;
+    if (this.#template.Outputs[name]) return Token.asString(this.resources.getOutput(name).value);
+    throw new Error('scopes need a template written with --param scoped_api=enabled');
   }
 
-  /** Lets a role or user call the whole API. */
-  grant({ grantPrincipal }: IGrantable): void {
+  protected override clientStatements(): PolicyStatement[] {
     const { policyDocument } = Object(this.resources.getResource('ClientPolicy'));
-    for (const statement of policyDocument.Statement) {
-      // The statement for the HTTP API is AWS::NoValue without one.
-      if (statement.Action === undefined) continue;
-      const Resource = Token.asString(statement.Resource);
-      grantPrincipal.addToPrincipalPolicy(PolicyStatement.fromJson({ ...statement, Resource }));
-    }
-  }
-
-  /** Makes Varve call the function with the messages of a group or queue in `definitions`. */
-  push(source: PushSource, target: IFunction, settings: Fields = {}): void {
-    const [section, key]: [string, Fields] =
-      'queue' in source
-        ? ['queues', { name: source.queue }]
-        : [
-            'groups',
-            {
-              name: source.group,
-              ...('stream' in source
-                ? { stream: source.stream }
-                : { super_stream: source.superStream }),
-            },
-          ];
-    const entry = this.#definitions[section]?.find((one) =>
-      Object.entries(key).every(([field, value]) => one[field] === value),
+    // The statement for the HTTP API is AWS::NoValue without one.
+    return policyDocument.Statement.filter((one: Fields) => one['Action']).map((one: Fields) =>
+      PolicyStatement.fromJson({ ...one, Resource: Token.asString(one['Resource']) }),
     );
-    const name = JSON.stringify(key);
-    if (entry === undefined) throw new Error(`add ${name} to definitions.${section} to push it`);
-    if (entry['push'] !== undefined) throw new Error(`${name} already has a push target`);
-    // Not a warning, which would fail the `cdk synth --strict` of existing stacks.
-    if (section === 'groups' && entry['start'] === undefined)
-      Annotations.of(this).addInfo(
-        `${name} has no start, so as a new group it gets the stream's whole history; set start to first, next or group:OLD_NAME`,
-      );
-    entry['push'] = { ...settings, function: target.functionArn };
-    this.#pushPolicy ??= this.#createPushPolicy();
-    this.#pushPolicy.addStatements(
-      new PolicyStatement({ actions: ['lambda:InvokeFunction'], resources: [target.functionArn] }),
-    );
-  }
-
-  #createPushPolicy(): Policy {
-    const role = Role.fromRoleName(this, 'PushRole', this.resources.getResource('PushRole').ref);
-    const policy = new Policy(this, 'PushTargets', { roles: [role] });
-    this.node.findChild('Definitions').node.addDependency(policy);
-    return policy;
   }
 
   #configureFunctions(folder: string): void {
     const archives = readdirSync(folder).filter((name) => name.endsWith('.zip'));
     // IAM alone limits the targets. Listing them here would be a dependency cycle if one also publishes.
-    const anyFunction = Stack.of(this).formatArn({
-      service: 'lambda',
-      account: '*',
-      resource: 'function',
-      resourceName: '*',
-      arnFormat: ArnFormat.COLON_RESOURCE_NAME,
-    });
+    const anyFunction = functionArn(this, { account: '*', resourceName: '*' });
     for (const [id, { Type, Properties }] of Object.entries(this.#template.Resources)) {
       if (Type !== 'AWS::Lambda::Function') continue;
       const archive = archives.find((name) => JSON.stringify(Properties['Code']).includes(name));
@@ -179,24 +106,32 @@ export class Varve extends Construct {
     }
   }
 
-  /** Also without definitions, so that removing the last target is an update. */
+  /** The custom resource protects the table, because a rollback could not delete one that was created protected. */
   #applyDefinitions(): void {
-    const apply = new LambdaFunction(this, 'ApplyDefinitions', {
-      description: "Applies Varve's definitions during a deployment",
-      runtime: new Runtime('nodejs24.x', RuntimeFamily.NODEJS),
-      code: Code.fromAsset(built('cdk')),
-      handler: 'apply-definitions.handler',
-      memorySize: 512,
-      timeout: Duration.minutes(15),
-    });
-    this.connect(apply);
-    const document = Lazy.string({ produce: () => Stack.of(this).toJsonString(this.#definitions) });
-    const resource = new CustomResource(this, 'Definitions', {
-      resourceType: 'Custom::VarveDefinitions',
-      serviceToken: apply.functionArn,
-      // A string, because CloudFormation would turn numbers and booleans into strings.
-      properties: { Document: document },
-    });
+    const table = this.resources.getResource('Table') as CfnTable;
+    const resolve = (value: unknown) => Stack.of(this).resolve(value);
+    const Protected = String(resolve(table.deletionProtectionEnabled));
+    table.addPropertyDeletionOverride('DeletionProtectionEnabled');
+    // An update of the table may reset the protection, so it must also update the custom resource.
+    const produce = () => {
+      const parts = [
+        this.#template.Resources['Table'],
+        table.tags.renderTags(),
+        Stack.of(this).tags.renderTags(),
+        table.sseSpecification,
+      ];
+      return createHash('sha256')
+        .update(JSON.stringify(resolve(parts)))
+        .digest('hex');
+    };
+    const Table = { Name: table.ref, Protected, Revision: Lazy.uncachedString({ produce }) };
+    const { apply, resource } = this.applyDefinitions({ Table });
+    apply.addToRolePolicy(allow(['dynamodb:DescribeTable', 'dynamodb:UpdateTable'], table.attrArn));
+    const key = Object(table.sseSpecification).kmsMasterKeyId;
+    if (key) apply.addToRolePolicy(allow(['kms:Decrypt'], key));
+    const { permissionsBoundary } = this.resources.getResource('PushRole') as CfnRole;
+    if (typeof resolve(permissionsBoundary) === 'string')
+      Object(apply.role?.node.defaultChild).permissionsBoundary = permissionsBoundary;
     for (const [id, { Type }] of Object.entries(this.#template.Resources)) {
       if (Type.startsWith('AWS::Lambda::'))
         resource.node.addDependency(this.resources.getResource(id));

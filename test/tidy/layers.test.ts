@@ -23,6 +23,7 @@ const ALLOWED = {
   'lib/client/aws.ts': ['lib/client/', '@aws-sdk/credential-provider-node', '@smithy/'],
   'lib/client/': ['lib/wire/'],
   'lib/cdk/': [
+    'lib/core/',
     'lib/client/',
     'aws-cdk-lib',
     'aws-cdk-lib/',
@@ -89,6 +90,7 @@ const ALLOWED = {
     'node:{fs,fs/promises,path,tls,url,util}',
     'pino',
   ],
+  'functions/role-scopes.ts': [...WIRING, 'lib/client/lambda.ts', 'lru-cache'],
   'functions/': WIRING,
 };
 

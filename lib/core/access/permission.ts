@@ -34,6 +34,8 @@ export interface TokenPrincipal {
   readonly kind: 'token';
   /** Logged in with a password. A user never expires. */
   readonly isUser?: true;
+  /** A user that is an IAM role, and has no password. */
+  readonly isRole?: true;
   readonly subject: string;
   readonly expiresMs: number;
   /** The scopes in effect, without their prefix. */

@@ -149,7 +149,7 @@ function withPath<Value>({ path, fields: { name } }: RawEntry, parse: () => Valu
 }
 
 const NAME = { type: customType((input) => input), description: 'A resource name.' };
-const BINDING_FIELDS = {
+export const BINDING_FIELDS = {
   source: NAME,
   destination: NAME,
   destination_type: {

@@ -19,6 +19,7 @@ import { type CallRate, type Destination, PUSH_FORMATS, type PushTarget } from '
 
 export const TARGETS_PER_STREAM_MAX = 16;
 export const URL_LENGTH_MAX = 2_048;
+export const TIMEOUT_MS_MAX = 300_000;
 const BATCH_SIZE_DEFAULT = 10;
 
 export const FUNCTION_PATTERN =
@@ -129,7 +130,7 @@ export const PUSH_FIELDS = {
   },
   rate: { type: objectType(RATE_FIELDS), description: 'Spaces the calls evenly.' },
   timeout: {
-    type: durationType({ min: 1_000, max: 300_000 }),
+    type: durationType({ min: 1_000, max: TIMEOUT_MS_MAX }),
     default: 30_000,
     description: 'A call fails after this long, from `1s` to `5m`. Set it above the handler’s own.',
   },

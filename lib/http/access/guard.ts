@@ -40,7 +40,8 @@ export async function authenticate(request: RouteRequest): Promise<RouteRequest>
   const credentials = credentialsOf(request);
   if (credentials && 'password' in credentials) rejectForeignPage(request);
   const principal =
-    access && credentials ? await access.authenticator.verify(credentials) : request.principal;
+    (await request.ingress?.identify?.()) ??
+    (access && credentials ? await access.authenticator.verify(credentials) : request.principal);
   return { ...request, principal, bodies: bodies.forClient(clientKey(principal, address)) };
 }
 

@@ -13,7 +13,7 @@ export interface HttpEvent {
     readonly domainName?: string;
     readonly http: { readonly method: string; readonly sourceIp?: string };
     /** Set if the gateway verified an IAM signature. */
-    readonly authorizer?: { readonly iam?: unknown };
+    readonly authorizer?: { readonly iam?: { readonly userArn?: string } };
   };
   readonly body?: string;
   readonly isBase64Encoded?: boolean;

@@ -2,6 +2,7 @@
  * Runs the application in Lambda, streamed for a Function URL or buffered for an HTTP API (SPEC LR4). Long polls
  * and live reads are capped, because time is billed and invocations time out.
  */
+import type { Principal } from '../../core/access/permission.ts';
 import { type App, createApp } from '../app.ts';
 import { malformedResponse } from '../shared/problem.ts';
 import type { HttpOptions, Ingress } from '../shared/request.ts';
@@ -33,12 +34,17 @@ function timeLeftMs(context: LambdaContext): number {
   return Math.max(context.getRemainingTimeInMillis() - RESERVED_MS, 0);
 }
 
-export function createLambdaApp(http: HttpOptions, limits: LambdaLimits): LambdaApp {
+export function createLambdaApp(
+  http: HttpOptions,
+  limits: LambdaLimits,
+  identify?: (callerArn?: string) => Promise<Principal>,
+): LambdaApp {
   const app = createApp(http);
   const ingress = (event: HttpEvent, context: LambdaContext): Ingress => {
     const leftMs = timeLeftMs(context);
     return {
       authenticated: event.requestContext.authorizer?.iam !== undefined,
+      identify: identify && (() => identify(event.requestContext.authorizer?.iam?.userArn)),
       waitMsMax: Math.min(limits.waitMsMax, leftMs),
       followMsMax: Math.min(limits.followMsMax, leftMs),
     };

@@ -81,7 +81,7 @@ export class Authenticator {
    * function that cancels this.
    */
   watch(principal: Principal, end: (reason: string) => void): () => void {
-    if (principal.kind !== 'token') return () => {};
+    if (principal.kind !== 'token' || principal.isRole) return () => {};
     let cancelExpiry = () => {};
     const cancel = () => {
       cancelExpiry();

@@ -43,7 +43,8 @@ export function authorize(principal: Principal, permission: Permission, name?: s
 }
 
 function lacks(principal: Principal, needed: string): LogError {
-  const caller = principal.kind === 'token' && principal.isUser ? 'user' : 'token';
+  const { isRole, isUser } = principal.kind === 'token' ? principal : {};
+  const caller = (isRole && 'role') ?? (isUser ? 'user' : 'token');
   return new LogError(`the ${caller} lacks ${needed}`, { code: 'forbidden' });
 }
 

@@ -7,6 +7,7 @@ import {
   ListExportsCommand,
   waitUntilStackCreateComplete,
 } from '@aws-sdk/client-cloudformation';
+import { InvokeCommand, LambdaClient } from '@aws-sdk/client-lambda';
 import { CreateBucketCommand, PutObjectCommand, S3Client } from '@aws-sdk/client-s3';
 import { expect, test } from 'vitest';
 import { signedFetch } from '../../../lib/client/aws.ts';
@@ -54,7 +55,11 @@ test('by default it retains data, expires throttled runs and has no dashboard', 
 });
 
 test('with all options it has a regional dashboard, and the guide lists every alarm', async () => {
-  const resources = await lintedResources('--param=dashboard=true', '--param=http_api=enabled');
+  const resources = await lintedResources(
+    '--param=dashboard=true',
+    '--param=http_api=enabled',
+    '--param=scoped_api=enabled',
+  );
 
   const { DashboardName, DashboardBody } = resources.Dashboard.Properties;
   expect(DashboardName['Fn::Sub']).toContain('AWS::Region');
@@ -112,7 +117,13 @@ test.each([
 test('varve template passes cfn-lint, and deploys in one step under any stage name', async () => {
   using folder = temporaryFolder();
   const { endpoint } = stageOfRun();
-  const flags = ['--stage=local', '--param=dashboard=true', `--out=${folder.path}`, '--json'];
+  const flags = [
+    '--stage=local',
+    '--param=scoped_api=enabled',
+    '--param=dashboard=true',
+    `--out=${folder.path}`,
+    '--json',
+  ];
   const { output } = await runScript(['lib/cli/varve.ts', 'template', ...flags]).result;
   const file = join(folder.path, 'template.json');
   await run(cfnLint, [file, '--regions', ...REGIONS, '--ignore-checks', 'W3005']);
@@ -144,4 +155,19 @@ test('varve template passes cfn-lint, and deploys in one step under any stage na
   await varve.stream('orders').declare();
   expect(await varve.stream('orders').publish({ text: 'one' })).toMatchObject({ start: 0 });
   expect(exported('TableName')).toBe('varve-app');
+
+  const scoped = {
+    credentials: await createUser(endpoint, 'scoped', [exported('ScopedClientPolicyArn')]),
+  };
+  const send = signedFetch({ region: REGION, ...scoped });
+  const describeAt = (name) =>
+    connect({ url: functionUrlOn(endpoint, exported(name)), fetch: send })
+      .stream('orders')
+      .describe();
+  expect(await describeAt('ScopedUrl')).toMatchObject({ name: 'orders' });
+  await expect(describeAt('Url')).rejects.toMatchObject({ status: 403 });
+  const lambda = new LambdaClient({ ...ownerOf(endpoint), ...scoped });
+  await expect(
+    lambda.send(new InvokeCommand({ FunctionName: 'varve-app-scoped' })),
+  ).rejects.toMatchObject({ $metadata: { httpStatusCode: 403 } });
 });

@@ -275,7 +275,7 @@ describe('the serverless guides', () => {
 
   beforeAll(async () => {
     mkdirSync(at(project));
-    await sh('tarball', 'npm install aws-cdk@2.1149.0');
+    await sh('tarball', 'npm install --legacy-peer-deps aws-cdk@2.1149.0 cdk-nag@3.1.0');
     // The clone's copies save their installation.
     for (const name of [
       'osls',
@@ -368,19 +368,19 @@ describe('the serverless guides', () => {
 
   test('the CDK example processes an order, and keeps its data when its definitions are removed', async () => {
     follow('serverless.md');
-    follow('own-stack.md');
-    const account = { ...ownerEnvironment(emulator), ...CDK };
-    const deploy = async () => {
-      await run(
-        "npx cdk deploy --app 'node app.mjs' --strict --no-notices --require-approval never --method direct -O outputs.json",
-        account,
-      );
-      return JSON.parse(readFileSync(at(project, 'outputs.json'))).shop;
+    const [deploy, attach] = follow('own-stack.md')('sh');
+    const flags = {
+      CDK_NOTICES: 'false',
+      CDK_STRICT: 'true',
+      CDK_REQUIRE_APPROVAL: 'never',
+      CDK_OUTPUTS_FILE: 'outputs.json',
     };
-    await run('npx esbuild shop.js --bundle --platform=node --outdir=dist');
-    await run('npx cdk bootstrap aws://000000000000/us-east-1 --no-notices', account);
-    const outputs = await deploy();
-    const [, address] = Object.entries(outputs).find(([name]) => /^Varve.*Url/.test(name));
+    const account = { ...ownerEnvironment(emulator), ...CDK, ...flags };
+    await run(deploy, account);
+    const outputs = JSON.parse(readFileSync(at(project, 'outputs.json'))).shop;
+    const [, address] = Object.entries(outputs).find(([name]) =>
+      /^Varve.*(?<!Scoped)Url/.test(name),
+    );
     const varve = connect({
       url: address,
       fetch: signedFetch({ region: REGION, credentials: OWNER }),
@@ -395,10 +395,70 @@ describe('the serverless guides', () => {
       .poll(receipts, { timeout: 60_000, interval: 250 })
       .toEqual(['charged order 1 on attempt 1']);
 
+    await run(attach, account);
+    const audit = varve.group({ stream: 'orders', name: 'audit' });
+    await expect
+      .poll(() => audit.describe(), { timeout: 60_000, interval: 250 })
+      .toMatchObject({ lag: { messages: 0 }, dead: 0 });
+
     await run("sed -i -e '/^varve.push/d' -e '/^  definitions/,/^  },/d' app.mjs");
-    await deploy();
+    await run('npx cdk deploy --method direct', account);
+    expect((await audit.push.describe()).function).toContain('Audit');
     await expect(billing.push.describe()).rejects.toMatchObject({ status: 404 });
     expect(await receipts()).toHaveLength(1);
+  });
+
+  test('the construct fits an application of several stacks, and passes cdk-nag', async () => {
+    cpSync(join(import.meta.dirname, 'cdk-stacks.mjs'), at(project, 'stacks.mjs'));
+    const { data, worker, nagged, warned, errors } = JSON.parse(await run('node stacks.mjs'));
+    const find = (stack, prefix) =>
+      Object.entries(stack).find(([id]) => id.startsWith(prefix))[1].Properties;
+    const timeouts = ({ Document }) =>
+      JSON.parse(Document['Fn::Join'][1].join('')).queues.flatMap(({ name, push }) =>
+        push ? `${name} ${push.timeout ?? 'default'}` : [],
+      );
+
+    expect(timeouts(find(data, 'VarveDefinitions'))).toEqual([
+      'short default',
+      'long 130s',
+      'longest 300s',
+      'explicit 45s',
+      'imported default',
+      'plain default',
+    ]);
+    expect(timeouts(find(worker, 'VarveStageprodDefinitions'))).toEqual(['worker default']);
+    expect(warned).toEqual(['Short', 'Longest', 'Explicit', 'Imported']);
+    expect(errors.join()).toContain('unknown field "maxLength"');
+    expect(nagged.filter((finding) => /Varve|DefaultPolicy/.test(finding))).toEqual([]);
+    expect(nagged.join()).toContain('data/Short/');
+    expect(find(worker, 'BothServiceRoleVarveScopes').Value).toBe(
+      'write:*/eu%2Forders write:*/logs.* read:*/jobs',
+    );
+    const Resource = { 'Fn::Join': ['', expect.arrayContaining([':function:varve-prod-scoped'])] };
+    expect(find(worker, 'BothServiceRoleDefaultPolicy').PolicyDocument.Statement).toMatchObject([
+      { Action: 'lambda:InvokeFunctionUrl', Resource },
+      {
+        Action: 'lambda:InvokeFunction',
+        Resource,
+        Condition: { Bool: { 'lambda:InvokedViaFunctionUrl': 'true' } },
+      },
+    ]);
+    expect(find(data, 'VarveStackScopedLambdaFunction').Environment.Variables).toMatchObject({
+      VARVE_INSECURE: 'false',
+      VARVE_ROLES_PATH: expect.anything(),
+    });
+    expect(find(data, 'VarveDefinitions').Table.Protected).toBe('true');
+    expect(find(data, 'VarveStackTable')).not.toHaveProperty('DeletionProtectionEnabled');
+    // The ids of 0.2.0. With others, an update would replace these resources.
+    expect(Object.keys(data)).toEqual(
+      expect.arrayContaining([
+        'VarveStackTable04640444',
+        'VarveStackBucketA3F3C73C',
+        'VarveApplyDefinitionsBCD6E82B',
+        'VarveDefinitionsB0E41D05',
+        'VarvePushTargetsB9860103',
+      ]),
+    );
   });
 
   test('the construct explains wrong properties, and keeps the data of a production stack', async () => {

@@ -1,0 +1,86 @@
+/** Gives the IAM role of a request the scopes in its Parameter Store parameter (SPEC A17). */
+import { LRUCache } from 'lru-cache';
+import { signedFetch } from '../lib/client/lambda.ts';
+import { type Principal, resolveScopes } from '../lib/core/access/permission.ts';
+import type { Clock } from '../lib/ports/clock.ts';
+import { LogError } from '../lib/services/shared/log-error.ts';
+
+export interface RoleSettings {
+  /** A role's parameter is `PATH/ACCOUNT/ROLE`. */
+  readonly path: string;
+  readonly endpoint: string;
+}
+
+interface Mapping {
+  readonly scopes: string | undefined;
+  readonly readMs: number;
+  nextReadMs: number;
+}
+
+/** Only the role names that a parameter's name can contain. */
+const SESSION = /^arn:([\w-]+):sts::(\d{12}):assumed-role\/([\w.-]+)\/[^/]+$/;
+const FRESH_MS = 60_000;
+const RETRY_MS = 5_000;
+/** How long a mapping outlasts throttling or an outage of Parameter Store. */
+const STALE_MS_MAX = 300_000;
+const REQUEST_MS_MAX = 2_000;
+
+export function createRoleScopes({ path, endpoint }: RoleSettings, clock: Clock) {
+  const mappings = new LRUCache<string, Mapping>({ max: 1_000 });
+
+  async function scopesIn(name: string): Promise<string | undefined> {
+    const [known, readMs] = [mappings.get(name), clock.nowMs()];
+    if (known && readMs < known.nextReadMs) return known.scopes;
+    try {
+      const scopes = await readParameter(endpoint, name);
+      mappings.set(name, { scopes, readMs, nextReadMs: readMs + (scopes ? FRESH_MS : RETRY_MS) });
+      return scopes;
+    } catch (cause) {
+      if (!known?.scopes || readMs + RETRY_MS > known.readMs + STALE_MS_MAX)
+        throw new LogError(`cannot read the parameter ${name}: ${Object(cause).message}`, {
+          code: 'unavailable',
+          cause,
+        });
+      known.nextReadMs = readMs + RETRY_MS;
+      return known.scopes;
+    }
+  }
+
+  return async (callerArn = ''): Promise<Principal> => {
+    const [, partition, account, role] = SESSION.exec(callerArn) ?? [];
+    if (role === undefined)
+      throw forbidden('this URL accepts only IAM roles whose names have letters, digits and _.-');
+    const name = `${path}/${account}/${role}`;
+    const scopes = await scopesIn(name);
+    if (!scopes)
+      throw forbidden(`the role ${role} has no scopes; put them in the parameter ${name}`);
+    return {
+      kind: 'token',
+      isUser: true,
+      isRole: true,
+      subject: `arn:${partition}:iam::${account}:role/${role}`,
+      expiresMs: Number.POSITIVE_INFINITY,
+      ...resolveScopes(scopes.split(/\s+/), '/'),
+    };
+  };
+}
+
+function forbidden(reason: string): LogError {
+  return new LogError(reason, { code: 'forbidden' });
+}
+
+async function readParameter(endpoint: string, Name: string): Promise<string | undefined> {
+  const response = await signedFetch({ service: 'ssm' })(endpoint, {
+    method: 'POST',
+    headers: {
+      'content-type': 'application/x-amz-json-1.1',
+      'x-amz-target': 'AmazonSSM.GetParameter',
+    },
+    body: JSON.stringify({ Name }),
+    signal: AbortSignal.timeout(REQUEST_MS_MAX),
+  });
+  const { Parameter, __type: type = `status ${response.status}` } = Object(await response.json());
+  if (response.ok) return Parameter.Value;
+  if (type.endsWith('ParameterNotFound')) return undefined;
+  throw new Error(type);
+}

@@ -1,0 +1,234 @@
+/** Plays CloudFormation against the custom resource of `varve/cdk`, with the API in process. */
+import process from 'node:process';
+import timers from 'node:timers/promises';
+import fc from 'fast-check';
+import { expect, test, vi } from 'vitest';
+import { handler } from '../../lib/cdk/apply-definitions.ts';
+import { definitionErrors } from '../../lib/cdk/definitions.ts';
+import { createApp } from '../../lib/http/app.ts';
+import { createApi } from '../support/api.ts';
+import { runs } from '../support/property-runs.ts';
+
+const AWS = 'http://127.0.0.1:1';
+const later = timers.setTimeout;
+
+function createStack(properties = {}) {
+  const api = createApi();
+  const app = createApp(api.http);
+  const aws = { status: '', isProtected: false, isApiGone: false, lostResponses: 0, response: {} };
+  for (const name of ['ACCESS_KEY_ID', 'SECRET_ACCESS_KEY', 'REGION'])
+    vi.stubEnv(`AWS_${name}`, 'test');
+  vi.stubEnv('AWS_ENDPOINT_URL', AWS).stubEnv('VARVE_URL', AWS);
+  vi.spyOn(process.stdout, 'write').mockReturnValue(true);
+  vi.spyOn(timers, 'setTimeout').mockImplementation((ms, ...rest) =>
+    later(ms === 5_000 ? 0 : ms, ...rest),
+  );
+  vi.stubGlobal('fetch', async (url, init) => {
+    const request = new Request(url, init);
+    if (url.includes('/v1/'))
+      return aws.isApiGone ? new Response('', { status: 403 }) : app.fetch(request);
+    if (init.method === 'PUT') {
+      if (aws.lostResponses-- > 0) return new Response('', { status: 503 });
+      aws.response = await request.json();
+      return new Response();
+    }
+    if (!request.headers.has('x-amz-target'))
+      return new Response(`<StackStatus>${aws.status}_IN_PROGRESS</StackStatus>`);
+    aws.isProtected = (await request.json()).DeletionProtectionEnabled ?? aws.isProtected;
+    return Response.json({ Table: { DeletionProtectionEnabled: aws.isProtected } });
+  });
+  const of = (document) => document && { ...properties, Document: JSON.stringify(document) };
+  const send = (status, RequestType) => async (document, old) => {
+    Object.assign(aws, { status, response: {} });
+    await handler({
+      RequestType,
+      ResponseURL: AWS,
+      StackId: 's',
+      ResourceProperties: of(document),
+      OldResourceProperties: of(old),
+    });
+    return aws.response.Status;
+  };
+  return {
+    api,
+    aws,
+    create: send('CREATE', 'Create'),
+    undoCreate: send('ROLLBACK', 'Delete'),
+    update: send('UPDATE', 'Update'),
+    undoUpdate: send('UPDATE_ROLLBACK', 'Update'),
+    delete: send('DELETE', 'Delete'),
+    deploy(next, old) {
+      return old ? this.update(next, old) : this.create(next);
+    },
+    rollBack(next, old) {
+      return old ? this.undoUpdate(old, next) : this.undoCreate(next);
+    },
+    targets: async () => targetsOf((await api.call('GET /v1/definitions')).json()),
+    [Symbol.asyncDispose]: () => api.close(),
+  };
+}
+
+const targetsOf = ({ groups = [], queues = [] } = {}) =>
+  Object.fromEntries(
+    [...groups, ...queues].flatMap(({ name, push }) => (push ? [[name, push.function]] : [])),
+  );
+const pushed = (name, target = 'f') => ({ name, push: { function: target } });
+
+const MISTAKES = [
+  { maxAttempts: 2 },
+  { name: '' },
+  { name: 7 },
+  { lease: 'soon' },
+  { push: 'f' },
+  { push: { url: 'f' } },
+  { push: { function: 'f', batchSize: 5 } },
+];
+const entries = (...owners) =>
+  fc
+    .tuple(
+      ...owners.map((owner) =>
+        fc.constantFrom(
+          [],
+          owner,
+          ...['f', 'g'].map((to) => ({ ...owner, ...pushed(owner.name, to) })),
+        ),
+      ),
+    )
+    .map((all) => all.flat());
+const documents = (mistakes) =>
+  fc
+    .tuple(
+      entries({ stream: 's', name: 'a' }, { super_stream: 'p', name: 'b' }),
+      entries({ name: 'q' }),
+      fc.option(fc.constantFrom(...mistakes), { freq: 2 }),
+    )
+    .map(([groups, queues, mistake]) => ({
+      isValid: !mistake,
+      document: {
+        streams: [{ name: 's' }],
+        super_streams: [{ name: 'p', partitions: 2 }],
+        groups: mistake ? [...groups, { stream: 's', ...pushed('c'), ...mistake }] : groups,
+        queues,
+      },
+    }));
+
+test('CDK1: every rollback succeeds and restores the targets, and a target from elsewhere stays', {
+  tags: 'slow',
+}, async () => {
+  const foreign = { stream: 's', ...pushed('foreign', 'theirs') };
+  const mistakes = [
+    ...MISTAKES,
+    { stream: 'missing' },
+    { name: 'foreign' },
+    { ...foreign, maxAttempts: 2 },
+  ];
+  const deployments = fc.array(fc.tuple(documents(mistakes), fc.boolean()), {
+    minLength: 4,
+    maxLength: 6,
+  });
+  await fc.assert(
+    fc.asyncProperty(deployments, async (all) => {
+      await using stack = createStack({ Attached: 'true' });
+      await stack.api.call('POST /v1/definitions', {
+        body: { streams: [{ name: 's' }], groups: [foreign] },
+      });
+      let deployed: object | undefined;
+      for (const [{ document, isValid }, failsLater] of all) {
+        expect(await stack.deploy(document, deployed)).toBe(isValid ? 'SUCCESS' : 'FAILED');
+        if (isValid && !failsLater) deployed = document;
+        else expect(await stack.rollBack(document, deployed)).toBe('SUCCESS');
+        expect(await stack.targets()).toEqual({ ...targetsOf(deployed), foreign: 'theirs' });
+      }
+      expect(await stack.delete(deployed ?? {})).toBe('SUCCESS');
+      expect(await stack.targets()).toEqual({ foreign: 'theirs' });
+    }),
+    { numRuns: runs(60) },
+  );
+});
+
+test('CDK1: removing a target leaves its replacement, and accepts a deleted queue', async () => {
+  await using stack = createStack();
+  const document = { queues: [pushed('replaced'), pushed('deleted'), pushed('own')] };
+  await stack.create(document);
+  await stack.api.call('PUT /v1/queues/replaced/push', { body: { function: 'theirs' } });
+  await stack.api.call('DELETE /v1/queues/deleted');
+
+  expect(await stack.update({}, document)).toBe('SUCCESS');
+  expect(await stack.targets()).toEqual({ replaced: 'theirs' });
+});
+
+test('CDK1: a rollback succeeds without the API, and its response is retried', async () => {
+  await using stack = createStack();
+  const [old, next] = [{ queues: [pushed('a')] }, { queues: [pushed('b')] }];
+  stack.aws.isApiGone = true;
+
+  expect(await stack.update(next, old)).toBe('FAILED');
+  stack.aws.lostResponses = 3;
+  expect(await stack.undoUpdate(old, next)).toBe('SUCCESS');
+});
+
+test('CDK1: only the rollback of its creation lifts the protection of the table', async () => {
+  await using stack = createStack({ Table: { Name: 't', Protected: 'true' } });
+  for (const step of ['create', 'undoCreate', 'create', 'update', 'undoUpdate', 'delete']) {
+    await stack[step]({}, {});
+    expect(stack.aws.isProtected, step).toBe(step !== 'undoCreate');
+  }
+});
+
+const errorsIn = (document) => definitionErrors(document, (value) => value === '<token>');
+
+test("CDK2: synthesis reports the API's error", async () => {
+  await using stack = createStack();
+  const variants = [
+    ...MISTAKES,
+    { filter: { region: 'eu' } },
+    { filter: 'eu' },
+    { filter: '' },
+    { filter: null },
+    { filter: 7 },
+  ];
+  await fc.assert(
+    fc.asyncProperty(documents(variants), async ({ document: body }) => {
+      const { detail } = (
+        await stack.api.call('POST /v1/definitions?dry_run=true', { body })
+      ).json();
+      expect(errorsIn(body)).toEqual(detail ? [`definitions: ${detail}`] : []);
+    }),
+  );
+});
+
+test('CDK2: a token is allowed as any value, and hides no mistake beside it', () => {
+  const t = '<token>';
+  const valid = {
+    super_streams: [
+      { name: 'a', partitions: t },
+      { name: 'b', binding_keys: [t] },
+    ],
+    queues: [
+      {
+        name: t,
+        type: 'priority',
+        max_priority: t,
+        push: { url: t, secrets: [t], rate: { calls: t } },
+      },
+    ],
+    groups: [{ stream: t, name: t, start: t, filter: { region: t }, push: { function: t } }],
+    exchanges: [{ name: 'x', type: t }],
+    bindings: [
+      {
+        source: 'x',
+        destination: t,
+        destination_type: 'queue',
+        routing_key: 2,
+        arguments: { n: 1.5 },
+      },
+    ],
+    policies: [{ name: 'p', pattern: t, definition: { 'max-length': t } }],
+  };
+  const withQueue = (queue) =>
+    errorsIn({ ...valid, queues: [...valid.queues, { name: 'q', lease: t, ...queue }] }).join();
+
+  expect(errorsIn(valid)).toEqual([]);
+  expect(withQueue({ maxLength: t })).toContain('queues[1] ("q"): unknown field "maxLength"');
+  expect(withQueue({ max_length: -1 })).toContain('max_length: must be an integer');
+});
