@@ -55,6 +55,9 @@ const REQUIRED = {
   'streams update': ['--max-length', '1'],
   'queues update': ['--max-length', '1'],
   'groups update': ['--lease', '1s'],
+  trace: ['--offset', '0'],
+  'queues discard': ['--offsets', '0'],
+  dev: ['--queue', 'q'],
   'push set': ['--queue', 'q', '--to', 'f'],
   ...Object.fromEntries(
     ['update', 'show', 'pause', 'resume', 'delete'].map((name) => [`push ${name}`, ['s', 'g']]),
@@ -90,9 +93,17 @@ afterAll(() => server.close());
 const url = `http://127.0.0.1:${server.address().port}`;
 const COMMANDS = await commandsBelow([]);
 const run = (name, values, ...flags) =>
-  runCli([...name.split(' '), ...values, ...(REQUIRED[name] ?? []), ...flags], {
-    input: [Buffer.from('{}')],
-  });
+  runCli(
+    [
+      ...name.split(' '),
+      ...(name === 'dev' ? [import.meta.filename] : values),
+      ...(REQUIRED[name] ?? []),
+      ...flags,
+    ],
+    {
+      input: [Buffer.from('{}')],
+    },
+  );
 
 test.each(COMMANDS)(
   'A16: varve %s escapes an error and an unknown option',

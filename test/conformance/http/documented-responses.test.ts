@@ -336,12 +336,26 @@ test('a redrive to a full queue gets the documented response', async () => {
   expect([response.status, ...describeAnswer(line, response).faults]).toEqual([409]);
 });
 
+test('a second target with if_absent gets the documented response', async () => {
+  const line = 'PUT /v1/queues/jobs/push?if_absent=true';
+  const api = await preparedApi(line);
+  const set = () => api.call(line, { body: { url: 'https://shop.example/hook' } });
+  await set();
+  const response = await set();
+
+  expect([response.status, ...describeAnswer(line, response).faults]).toEqual([409]);
+});
+
 /** Covered for every operation by documented-errors.test.ts, test/http/access or the server tests. */
 const OF_ALL = ['401', '403', '429', '405', '408', '414', '431', '500', '503'];
 /** These paths accept any parameter, because probes add their own. Only a dot segment makes them return 400. */
 const OF_PROBES = /^GET \/(?:health\/\w+|metrics) 400 /;
 /** Covered by the tests above and by group-responses.test.ts. */
 const SEEN = [
+  // The three routes share their code.
+  'PUT /v1/queues/{queue}/push 409 application/problem+json',
+  'PUT /v1/streams/{stream}/groups/{group}/push 409 application/problem+json',
+  'PUT /v1/super-streams/{super_stream}/groups/{group}/push 409 application/problem+json',
   // Rendered by the same code as a group's.
   'POST /v1/queues/{queue}/receive 406 application/problem+json',
   'PUT /v1/streams/{stream}/fencing-token 200 application/json',

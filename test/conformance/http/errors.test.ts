@@ -225,6 +225,7 @@ test.each(OCCURRENCES)(
       retryable,
       side_effects: sideEffects,
       request_id: 'request-7',
+      ...('hint' in problem && { hint: expect.toSatisfy((hint) => problem.detail.endsWith(hint)) }),
       ...more,
     });
     expect(response.status).toBe(status);

@@ -19,6 +19,8 @@ const defaultsOf = (entries) =>
 /** Inputs that change what omitting another field means. */
 const CONTEXTS = [{ consumer: 'audit' }, { consumer: 'new' }, { max_age: '1h' }];
 
+const REQUIRED = { traceMessages: { offsets: 0 } };
+
 const cases = ROUTES.flatMap((route) => {
   const { parameters, requestBody } =
     document.paths[pathTemplate(route.path)][route.method.toLowerCase()];
@@ -41,7 +43,10 @@ async function send({ route, part, context }, defaults) {
   await api.call('PUT /v1/streams/orders/consumers/audit', { body: { next: 1 } });
   const { example } = route.operation;
   const { from: _, ...body } = JSON.parse(example.body ?? '{}');
-  const query = part === 'query' ? new URLSearchParams({ ...defaults, ...context }) : '';
+  const query =
+    part === 'query'
+      ? new URLSearchParams({ ...REQUIRED[route.operation.id], ...defaults, ...context })
+      : '';
   const response = await api.call(
     `${route.method} ${examplePath(route.path)}?${query}`,
     part === 'body' ? { body: { ...defaults, ...body, ...context } } : example.body && { body },

@@ -26,7 +26,8 @@ const KINDS = ['group', 'queue'];
 
 describe.each(Object.keys(HOSTS))('%s', (host) => {
   for (const [at, situation] of SITUATIONS.entries()) {
-    // Outside a full run, one host has the group and the other the queue.
+    // Outside a full run, the situations take turns among the hosts and kinds.
+    if (!IS_FULL && at % 4 < 2 === (host === 'fleet')) continue;
     const kinds = IS_FULL ? KINDS : [KINDS[(at + Number(host === 'fleet')) % 2]];
     test.each(kinds)(`PU11: ${situation.name}: a %s`, async (kind) => {
       const figures = await HOSTS[host](situation, kind);

@@ -173,7 +173,11 @@ export const PUSH_MUTATIONS: readonly Mutation[] = [
     scenario: 'push-refused',
     seedsMax: 500,
     patches: [
-      { file: 'lib/core/push/plan-push.ts', find: 'alone && isCounted &&', replace: 'alone &&' },
+      {
+        file: 'lib/core/push/plan-push.ts',
+        find: 'countsAttempt(before, call, alone)',
+        replace: 'true',
+      },
     ],
   },
   {

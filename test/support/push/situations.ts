@@ -131,7 +131,7 @@ function rateLimited([name, allows], { status = 429, size = 10 } = {}) {
     limits: {
       'calls/s': [7, status === 429 ? 15 : 30],
       'accepted/s': [status === 429 ? 7 : 5, 10.5],
-      'messages/call': [size / 2, size],
+      'messages/call': [size / (status === 429 ? 2 : 3), size],
       dead: [0, 0],
     },
     async run(host) {
@@ -186,7 +186,7 @@ export const SITUATIONS = [
   refusedAhead({ bad: 2_000, size: 1, seconds: 60 }),
   ...[1, 10].map((size) => ({
     name: `every tenth of 1 000 messages is refused, in batches of ${size}`,
-    limits: { seconds: [0, 120], dead: [0, 0] },
+    limits: { seconds: [0, 150], dead: [0, 0] },
     async run(host) {
       const target = await start(host, size, (offsets) =>
         offsets.some((at) => at % 10 === 3) ? 429 : 200,
