@@ -339,9 +339,8 @@ test('a redrive to a full queue gets the documented response', async () => {
 test('a second target with if_absent gets the documented response', async () => {
   const line = 'PUT /v1/queues/jobs/push?if_absent=true';
   const api = await preparedApi(line);
-  const set = () => api.call(line, { body: { url: 'https://shop.example/hook' } });
-  await set();
-  const response = await set();
+  await api.call(line, { body: { url: 'https://shop.example/hook' } });
+  const response = await api.call(line, { body: { url: 'https://shop.example/other' } });
 
   expect([response.status, ...describeAnswer(line, response).faults]).toEqual([409]);
 });
