@@ -17,6 +17,7 @@ import { addPublish } from './commands/publish.ts';
 import { addPush } from './commands/push.ts';
 import { addQueues } from './commands/queues.ts';
 import { addRead } from './commands/read.ts';
+import { addStage } from './commands/stage.ts';
 import { addStatus } from './commands/status.ts';
 import { addStreams } from './commands/streams.ts';
 import { addToken } from './commands/token.ts';
@@ -46,6 +47,7 @@ const COMMAND_GROUPS = [
   addUsers,
   addPrograms,
   addDeploy,
+  addStage,
 ];
 
 const EXIT = { failed: 1, usage: 2, notFound: 3, unavailable: 4, denied: 5 };

@@ -36,6 +36,16 @@ const ALLOWED = {
   'lib/console/': ['lib/client/connect.ts', 'lib/health/', 'preact', 'preact/hooks', 'uplot'],
   'lib/console-page.ts': ['scripts/build-console.ts'],
   'lib/testing.ts': [...PURE, 'lib/client/', 'lib/http/push/sqs-record.ts'],
+  'lib/cli/stage/': [
+    'lib/core/',
+    'lib/client/',
+    'lib/cli/shared/',
+    'lib/aws/sdk/layout-client.ts',
+    'lib/http/{push/allowed-targets,system/prometheus-meter}.ts',
+    '@aws-sdk/',
+    'yaml',
+    'node:timers/promises',
+  ],
   'lib/cli/': [
     ...PURE,
     'lib/client/',
@@ -104,7 +114,7 @@ function violations(file) {
   const layer = Object.keys(ALLOWED).find((pattern) => matches(file.path, pattern));
   if (layer === undefined) return [`${file.path} belongs to no layer`];
   const isAllowed = (target) =>
-    (target !== OPTIONAL_ENTRY || ['lib/cli/', 'lib/programs/'].includes(layer)) &&
+    (target !== OPTIONAL_ENTRY || ['lib/cli/', 'lib/cli/stage/', 'lib/programs/'].includes(layer)) &&
     [layer, ...ALLOWED[layer]].some((one) => matches(target, one));
   return importsOf(file)
     .filter((target) => !isAllowed(target))

@@ -5,6 +5,7 @@
 import { defaultProvider } from '@aws-sdk/credential-provider-node';
 import { Sha256 } from '@smithy/core/checksum';
 import { SignatureV4 } from '@smithy/signature-v4';
+import { awsPartition } from '../../core/aws-partition.ts';
 import { StoreError } from '../../ports/store-error.ts';
 
 export interface InvokeOptions {
@@ -39,8 +40,7 @@ export type InvokeSigner = (
 /** Sends no `X-Amzn-Trace-Id`, so Lambda does not count the call towards a recursive loop (SPEC PU12). */
 export function createInvokeSigner(options: Omit<InvokeOptions, 'functionName'>): InvokeSigner {
   const { region, credentials = defaultProvider() } = options;
-  const domain = region.startsWith('cn-') ? 'amazonaws.com.cn' : 'amazonaws.com';
-  const { endpoint = `https://lambda.${region}.${domain}` } = options;
+  const { endpoint = `https://lambda.${region}.${awsPartition(region).domain}` } = options;
   const signer = new SignatureV4({
     service: 'lambda',
     region,

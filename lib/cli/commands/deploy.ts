@@ -38,9 +38,11 @@ export function addDeploy(program: Command, context: Context): void {
         'deploy --stage prod --stages stages.yml',
       ),
     )
-    .action((options: DeployOptions) =>
-      options.printStages ? context.write(readFileSync(DEFAULT_STAGES)) : deploy(options),
-    );
+    .action(async (options: DeployOptions) => {
+      if (options.printStages) return context.write(readFileSync(DEFAULT_STAGES));
+      if (!options.package) await warnOfQuota(context, options.region);
+      await deploy(options);
+    });
   program
     .command('template')
     .description('write a CloudFormation template and its code, to deploy with your own tools')
@@ -56,6 +58,16 @@ export function addDeploy(program: Command, context: Context): void {
         ? context.print({ files })
         : context.write(`${files.join('\n')}\n`));
     });
+}
+
+/** Credentials that cannot read the quota may still deploy. */
+async function warnOfQuota(context: Context, region: string): Promise<void> {
+  const { Account } = await import('../stage/account.ts');
+  const { concurrency } = await import('../stage/account-checks.ts');
+  const quota = await concurrency(new Account(region, context.host.env)).catch((error: Error) =>
+    context.warn(`the concurrency quota was not checked: ${error.message}`),
+  );
+  if (quota?.status === 'warning') context.warn(`warning: ${quota.detail}; ${quota.fix}`);
 }
 
 async function deploy({

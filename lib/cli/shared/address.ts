@@ -3,7 +3,7 @@ import { type Login, loginOf } from '../../client/token.ts';
 import { UsageError } from './arguments.ts';
 
 const AWS_HOST =
-  /\.(lambda-url|execute-api)\.[a-z0-9-]+\.(?:on\.aws|(?:on\.)?amazon(?:aws|webservices)\.com(?:\.cn)?)$/;
+  /\.(lambda-url|execute-api)\.[a-z0-9-]+\.(?:on\.aws|(?:on\.)?amazon(?:aws|webservices)\.(?:com|com\.cn|eu))$/;
 
 export interface Address {
   readonly url: string;

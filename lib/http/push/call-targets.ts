@@ -2,6 +2,7 @@
 
 import { lookup } from 'node:dns/promises';
 import { isIP } from 'node:net';
+import { awsPartition } from '../../core/aws-partition.ts';
 import type { CallResult } from '../../core/push/target.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { PushCall, PushCaller } from '../../ports/push-caller.ts';
@@ -179,7 +180,9 @@ function createFunctionCaller(options: Required<CallerOptions>): Caller {
     async refusal(name) {
       const checked = checkFunction(name, options);
       if (checked.kind !== 'unlisted') return checked.kind === 'ok' ? undefined : checked.reason;
-      const arn = name.startsWith('arn:') ? name : `arn:aws:lambda:${region}:*:function:${name}`;
+      const arn = name.startsWith('arn:')
+        ? name
+        : `arn:${awsPartition(region).name}:lambda:${region}:*:function:${name}`;
       return `function ${name} is not allowed; add ${arn} to ${settingName('functions')}`;
     },
     async call(name, { call, payload: { body }, signal }) {

@@ -1,6 +1,7 @@
 /** A message in the `sqs` format, and the parts that other formats share. `varve/testing` runs this on Node 20. */
 import { isUtf8 } from 'node:buffer';
 import { hash } from 'node:crypto';
+import { awsPartition } from '../../core/aws-partition.ts';
 import { ORIGIN_HEADER } from '../../core/push/target.ts';
 import type { PushCall } from '../../ports/push-caller.ts';
 import { parsePart } from '../../services/shared/record-headers.ts';
@@ -40,7 +41,7 @@ export function sqsRecord(message: Message, call: CallSource, { region, nowMs }:
     awsRegion: region,
     // Powertools' schema requires this literal.
     eventSource: 'aws:sqs',
-    eventSourceARN: `arn:aws:sqs:${region}:000000000000:varve`,
+    eventSourceARN: `arn:${awsPartition(region).name}:sqs:${region}:000000000000:varve`,
     attributes: {
       ApproximateReceiveCount: attemptOf(message, call),
       SentTimestamp: String(timeMs),

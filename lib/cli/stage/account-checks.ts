@@ -1,0 +1,165 @@
+/** Checks of the account, the stack and the storage. They only read. */
+import { HeadBucketCommand } from '@aws-sdk/client-s3';
+import { createLayoutClient, describeLayout } from '../../aws/sdk/layout-client.ts';
+import { createPrometheusMeter } from '../../http/system/prometheus-meter.ts';
+import type { Account } from './account.ts';
+import {
+  check,
+  FUNCTIONS,
+  type Finding,
+  failed,
+  notRun,
+  type Outcome,
+  passed,
+  type Stage,
+  warning,
+} from './stage.ts';
+
+/** Ten targets at their default concurrency. */
+const CONCURRENCY_MIN = 100;
+/** What a new on-demand table has. */
+const WARM = { reads: 12_000, writes: 4_000 };
+const RESTORE = 'see "Restore" in infra/README.md';
+
+/** Returns false if the stage has no functions, and so no wiring to check. */
+export async function* accountChecks(stage: Stage): AsyncGenerator<Finding, boolean> {
+  yield check('concurrency', () => concurrency(stage.account));
+  yield check('function URLs', () => functionUrls(stage));
+  const found = FUNCTIONS.map((name) => stage.find(`${stage.name}-${name}`).catch(() => 'unknown'));
+  const isDeployed = (await Promise.all(found)).some(Boolean);
+  yield check('stack', () => stack(stage, isDeployed));
+  if (!isDeployed) {
+    yield check('leftovers', () => leftovers(stage));
+    const detail = `${stage.name} has no functions in ${stage.account.region}`;
+    yield {
+      name: 'stage',
+      ...failed(detail, 'check --stage, --region and your credentials, or run varve deploy'),
+    };
+    return false;
+  }
+  yield check('bucket', async () =>
+    (await hasBucket(stage))
+      ? passed('exists')
+      : failed(
+          `${stage.bucket} does not exist`,
+          'create it again, and copy its objects back from your backup',
+        ),
+  );
+  const serving = async () => (await stage.variable('VARVE_TABLE')) ?? stage.name;
+  yield check('table', async () => table(stage.account, await serving()));
+  yield check('layout', async () => layout(stage.account, await serving()));
+  return true;
+}
+
+export async function concurrency(account: Account): Promise<Outcome> {
+  const settings = await account.lambda<{ AccountLimit: Record<string, number> }>(
+    'GetAccountSettings',
+    '/2016-08-19/account-settings',
+  );
+  const free = settings?.AccountLimit['UnreservedConcurrentExecutions'];
+  if (free === undefined) return notRun('Lambda reports no quota');
+  const detail = `Lambda allows ${free} unreserved concurrent executions in ${account.region}`;
+  if (free >= CONCURRENCY_MIN) return passed(detail);
+  return warning(
+    `${detail}, so waiting readers and push calls can block publishing`,
+    `raise "Concurrent executions" to at least ${CONCURRENCY_MIN} in Service Quotas`,
+  );
+}
+
+async function functionUrls(stage: Stage): Promise<Outcome> {
+  const { account } = stage;
+  const type = { Type: 'RESOURCE', TypeName: 'AWS::Lambda::Url' };
+  const proof =
+    (await stage.url().catch(() => undefined)) ??
+    (await account.query('cloudformation', 'DescribeType', type));
+  return proof
+    ? passed(`available in ${account.region}`)
+    : failed(`${account.region} has no Function URLs`, 'deploy to another region');
+}
+
+async function stack(stage: Stage, isDeployed: boolean): Promise<Outcome> {
+  const api = await stage.find(`${stage.name}-api`).catch(() => undefined);
+  const StackName = api?.Tags?.['aws:cloudformation:stack-name'] ?? stage.name;
+  const found = await stage.account.query('cloudformation', 'DescribeStacks', { StackName });
+  const status = found?.('StackStatus')[0];
+  if (status === undefined) return (isDeployed ? notRun : passed)(`no stack is named ${StackName}`);
+  const detail = `${StackName} is ${status}`;
+  const cause = "fix the cause that the stack's events name";
+  if (status.endsWith('IN_PROGRESS')) return warning(detail, 'wait, and check again');
+  if (status === 'UPDATE_ROLLBACK_FAILED')
+    return failed(detail, `${cause}, and run aws cloudformation continue-update-rollback`);
+  if (/^(?:ROLLBACK|CREATE_FAILED|DELETE)/.test(status))
+    return failed(detail, `${cause}, remove the stack, and deploy again`);
+  return /ROLLBACK|FAILED/.test(status)
+    ? warning(detail, `${cause}, and deploy again`)
+    : passed(detail);
+}
+
+async function leftovers(stage: Stage): Promise<Outcome> {
+  const { account, name } = stage;
+  const prefix = `/aws/lambda/${name}-`;
+  const logs = await account.json<{ logGroups?: { logGroupName: string }[] }>(
+    'logs',
+    'DescribeLogGroups',
+    { logGroupNamePrefix: prefix },
+  );
+  const found = [
+    (await account.json('dynamodb', 'DescribeTable', { TableName: name })) && `table ${name}`,
+    (await hasBucket(stage)) && `bucket ${stage.bucket}`,
+    ...[...FUNCTIONS, 'gateway']
+      .filter((own) => logs?.logGroups?.some(({ logGroupName }) => logGroupName === prefix + own))
+      .map((own) => `log group ${prefix}${own}`),
+  ].filter(Boolean);
+  if (found.length === 0) return passed('none');
+  return failed(
+    `a deployment would collide with ${found.join(', ')}`,
+    'import or delete them: see "Remove" in infra/README.md',
+  );
+}
+
+function hasBucket({ account, bucket }: Stage): Promise<boolean> {
+  return account.s3.send(new HeadBucketCommand({ Bucket: bucket })).then(Boolean, (error) => {
+    const status = error.$metadata?.httpStatusCode;
+    if (status === 404) return false;
+    throw status === 403 ? new Error('your credentials need s3:ListBucket') : error;
+  });
+}
+
+async function table(account: Account, TableName: string): Promise<Outcome> {
+  const found = await account.json<{
+    Table: { TableStatus: string; WarmThroughput?: Record<string, number> };
+  }>('dynamodb', 'DescribeTable', { TableName });
+  if (found === undefined) return failed(`${TableName} does not exist`, RESTORE);
+  const { TableStatus: status, WarmThroughput = {} } = found.Table;
+  if (status !== 'ACTIVE' && status !== 'UPDATING')
+    return failed(
+      `${TableName} is ${status}`,
+      status.startsWith('INACCESSIBLE') ? 'enable its KMS key' : RESTORE,
+    );
+  const { ReadUnitsPerSecond: reads, WriteUnitsPerSecond: writes } = WarmThroughput;
+  if (!reads || !writes) return notRun(`${TableName} is active, but reports no warm throughput`);
+  const detail = `${TableName} is warm for ${reads} read and ${writes} write units a second`;
+  if (reads >= WARM.reads && writes >= WARM.writes) return passed(detail);
+  return warning(
+    detail,
+    `raise it to ${WARM.reads} and ${WARM.writes} with aws dynamodb update-table --warm-throughput`,
+  );
+}
+
+async function layout(account: Account, name: string): Promise<Outcome> {
+  const client = createLayoutClient(name, account.config, createPrometheusMeter());
+  try {
+    const state = await client.read();
+    const detail = describeLayout(name, state);
+    const isCurrent =
+      !state || (state.writableAtMs ? state.version : state.writable) === state.supported;
+    return isCurrent
+      ? passed(detail)
+      : warning(detail, 'deploy this version first: see docs/upgrading.md');
+  } catch (error) {
+    if (Object(error).cause?.name !== 'AccessDeniedException') throw error;
+    return notRun('your credentials need dynamodb:GetItem and dynamodb:Query');
+  } finally {
+    client.close();
+  }
+}

@@ -1,0 +1,67 @@
+/** Deletes a stack that `varve deploy` created, provided that CloudFormation will keep its data. */
+import { setTimeout as pause } from 'node:timers/promises';
+import { DeleteObjectsCommand, paginateListObjectsV2 } from '@aws-sdk/client-s3';
+import { parse } from 'yaml';
+import type { Account } from './account.ts';
+import type { Stage } from './stage.ts';
+
+const CODE_BUCKET = 'ServerlessDeploymentBucket';
+
+/** Changes nothing before `confirm` resolves. */
+export async function removeStage(
+  { account, name }: Stage,
+  confirm: () => Promise<void>,
+): Promise<void> {
+  const call = (action: string, input = {}) =>
+    account.query('cloudformation', action, { StackName: name, ...input });
+  const stack = await call('DescribeStacks');
+  const elsewhere = 'remove a stage from CDK, SAM or Terraform with that tool';
+  if (stack === undefined)
+    throw new Error(
+      `${account.region} has no stack ${name}; check --stage and --region, and ${elsewhere}`,
+    );
+  if (stack('EnableTerminationProtection')[0] === 'true')
+    throw new Error(`${name} has termination protection; turn it off in CloudFormation first`);
+  if (stack('StackStatus')[0]?.match(/^(?!DELETE).*IN_PROGRESS$/))
+    throw new Error(`${name} is being deployed; wait until that has finished`);
+  const [body = '{}'] = (await call('GetTemplate'))?.('TemplateBody') ?? [];
+  const { Resources = {} } = parse(body, { logLevel: 'error' });
+  if (!Resources[CODE_BUCKET]) throw new Error(`varve deploy did not create ${name}; ${elsewhere}`);
+  if (
+    [Resources.Bucket, Resources.Table].some(
+      (data) => data && !data.DeletionPolicy?.startsWith('Retain'),
+    )
+  )
+    throw new Error(
+      `removing ${name} would delete its data; deploy it with deletion_policy: Retain first, or empty its buckets and delete the stack in CloudFormation`,
+    );
+  await confirm();
+
+  const code = await call('DescribeStackResource', { LogicalResourceId: CODE_BUCKET });
+  const bucket = code?.('PhysicalResourceId')[0];
+  if (bucket) await emptyBucket(account, bucket);
+  await call('DeleteStack');
+  for (;;) {
+    await pause(1_000);
+    const left = await call('DescribeStacks');
+    const status = left?.('StackStatus')[0] ?? 'DELETE_COMPLETE';
+    if (status === 'DELETE_COMPLETE') return;
+    if (status !== 'DELETE_IN_PROGRESS')
+      throw new Error(
+        `${name} is ${status}: ${left?.('StackStatusReason')[0] ?? 'see its events'}; fix that, and run varve remove again`,
+      );
+  }
+}
+
+async function emptyBucket({ s3: client }: Account, Bucket: string): Promise<void> {
+  try {
+    for await (const { Contents = [] } of paginateListObjectsV2({ client }, { Bucket })) {
+      const Objects = Contents.map(({ Key }) => ({ Key }));
+      if (Objects.length > 0)
+        await client.send(new DeleteObjectsCommand({ Bucket, Delete: { Objects } }));
+    }
+  } catch (error) {
+    // An earlier removal can have failed after deleting it.
+    if (Object(error).name !== 'NoSuchBucket') throw error;
+  }
+}

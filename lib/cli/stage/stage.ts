@@ -1,0 +1,100 @@
+/** What the checks of a stage share: the form of a result, and look-ups that are made once. */
+import { awsPartition } from '../../core/aws-partition.ts';
+import type { Account } from './account.ts';
+
+export type Outcome =
+  | { readonly status: 'passed' | 'not_run'; readonly detail: string }
+  | { readonly status: 'failed' | 'warning'; readonly detail: string; readonly fix: string };
+
+export type Finding = Outcome & { readonly name: string };
+
+export const passed = (detail: string): Outcome => ({ status: 'passed', detail });
+export const notRun = (detail: string): Outcome => ({ status: 'not_run', detail });
+export const failed = (detail: string, fix: string): Outcome => ({ status: 'failed', detail, fix });
+export const warning = (detail: string, fix: string): Outcome => ({
+  status: 'warning',
+  detail,
+  fix,
+});
+
+/** A check that throws has learnt nothing about the stage, so it counts as not run. */
+export async function check(name: string, run: () => Promise<Outcome>): Promise<Finding> {
+  return { name, ...(await run().catch((error: Error) => notRun(error.message))) };
+}
+
+/** Deploying again is not enough, because CloudFormation compares templates and not resources. */
+export const REPAIR = 'see "Repair a stage" in docs/doctor.md';
+export const FUNCTIONS = ['api', 'deliver', 'maintain', 'push'] as const;
+
+interface DeployedFunction {
+  readonly Configuration: {
+    readonly Role: string;
+    readonly Timeout: number;
+    readonly LastModified: string;
+    readonly State?: string;
+    readonly StateReason?: string;
+    readonly Environment?: { readonly Variables?: Record<string, string> };
+  };
+  readonly Concurrency?: { readonly ReservedConcurrentExecutions?: number };
+  readonly Tags?: Record<string, string>;
+}
+
+export class Stage {
+  readonly account: Account;
+  readonly accountId: string;
+  /** `varve-STAGE`, with which the names of its resources start. */
+  readonly name: string;
+  readonly #functions = new Map<string, Promise<DeployedFunction | undefined>>();
+
+  constructor(account: Account, accountId: string, stage: string) {
+    this.account = account;
+    this.accountId = accountId;
+    this.name = `varve-${stage}`;
+  }
+
+  get bucket(): string {
+    return `${this.name}-${this.accountId}-${this.account.region}`;
+  }
+
+  arn(service: string, resource: string): string {
+    const { region } = this.account;
+    return `arn:${awsPartition(region).name}:${service}:${region}:${this.accountId}:${resource}`;
+  }
+
+  functionArn(name: string): string {
+    return name.startsWith('arn:') ? name : this.arn('lambda', `function:${name}`);
+  }
+
+  find(name: string): Promise<DeployedFunction | undefined> {
+    const path = `/2015-03-31/functions/${encodeURIComponent(name)}`;
+    const found =
+      this.#functions.get(name) ?? this.account.lambda<DeployedFunction>('GetFunction', path);
+    this.#functions.set(name, found);
+    return found;
+  }
+
+  async require(name: string): Promise<DeployedFunction> {
+    const found = await this.find(name);
+    if (found === undefined) throw new Error(`needs the function ${name}`);
+    return found;
+  }
+
+  async variable(name: string): Promise<string | undefined> {
+    const { Environment } = (await this.require(`${this.name}-api`)).Configuration;
+    if (!Environment?.Variables) throw new Error(`cannot read the environment of ${this.name}-api`);
+    return Environment.Variables[name];
+  }
+
+  /** An emulator takes the first label of the host name as a path segment. */
+  async url(): Promise<{ readonly url: string; readonly isSigned: boolean } | undefined> {
+    const { endpoint } = this.account;
+    const found = await this.account.lambda<{ FunctionUrl: string; AuthType: string }>(
+      'GetFunctionUrlConfig',
+      `/2021-10-31/functions/${this.name}-api/url`,
+    );
+    if (found === undefined) return undefined;
+    const [label] = new URL(found.FunctionUrl).hostname.split('.');
+    const url = endpoint ? `${endpoint}/_aws/lambda-url/${label}` : found.FunctionUrl;
+    return { url, isSigned: found.AuthType === 'AWS_IAM' };
+  }
+}
