@@ -57,6 +57,10 @@ custom:
     push_hosts: ${param:push_hosts, self:custom.stages.${sls:stage}.push_hosts, self:custom.stages.default.push_hosts, ''}
     push_backlog_seconds: ${param:push_backlog_seconds, self:custom.stages.${sls:stage}.push_backlog_seconds, self:custom.stages.default.push_backlog_seconds, 900}
     backlog_metrics: ${param:backlog_metrics, self:custom.stages.${sls:stage}.backlog_metrics, self:custom.stages.default.backlog_metrics, ''}
+    vpc_subnets: ${param:vpc_subnets, self:custom.stages.${sls:stage}.vpc_subnets, self:custom.stages.default.vpc_subnets, ''}
+    vpc_security_groups: ${param:vpc_security_groups, self:custom.stages.${sls:stage}.vpc_security_groups, self:custom.stages.default.vpc_security_groups, ''}
+    kms_key: ${param:kms_key, self:custom.stages.${sls:stage}.kms_key, self:custom.stages.default.kms_key, ''}
+    permissions_boundary: ${param:permissions_boundary, self:custom.stages.${sls:stage}.permissions_boundary, self:custom.stages.default.permissions_boundary, ''}
     upgrade: ${param:upgrade, self:custom.stages.${sls:stage}.upgrade, self:custom.stages.default.upgrade, 'true'}
     check_layout: ${param:check_layout, 'true'}
   scoped_api: ${file(infra/scoped-api.yml):${self:custom.settings.scoped_api}}

@@ -23,6 +23,10 @@ default:
   push_hosts: ''
   push_backlog_seconds: 900
   backlog_metrics: ''
+  vpc_subnets: ''
+  vpc_security_groups: ''
+  kms_key: ''
+  permissions_boundary: ''
   upgrade: true
 
 # A LocalStack-compatible emulator, which cannot stream responses.

@@ -2,6 +2,7 @@
  * The osls plugin that checks the table's layout before a deployment, and upgrades it after a successful one. As a
  * plugin it has the deployment's credentials and resolved settings.
  */
+import { applyAccountSettings, parseAccountSettings, type Resources } from './account-settings.ts';
 import {
   createLayoutClient,
   describeFailure,
@@ -28,7 +29,10 @@ interface Settings {
 
 interface Serverless {
   readonly classes: { readonly Error: new (message: string) => Error };
-  readonly service: { readonly custom: { readonly settings: Settings } };
+  readonly service: {
+    readonly custom: { readonly settings: Settings };
+    readonly provider: { readonly compiledCloudFormationTemplate: { Resources: Resources } };
+  };
   getProvider(name: 'aws'): {
     getStage(): string;
     getAwsSdkV3Config(): Promise<Parameters<typeof createLayoutClient>[1]>;
@@ -52,6 +56,11 @@ export class DeployPlugin {
     'before:package:initialize': () => {
       this.#checkPush();
       this.#checkMonitoring();
+    },
+    'after:aws:package:finalize:mergeCustomProviderResources': () => {
+      const { custom, provider } = this.#serverless.service;
+      const settings = parseAccountSettings(custom.settings, (reason) => this.#error(reason));
+      applyAccountSettings(provider.compiledCloudFormationTemplate.Resources, settings);
     },
     'before:deploy:deploy': () => this.#prepare(),
     'before:deploy:function:deploy': () => this.#check(),

@@ -13,6 +13,8 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { pythonTool } from './tools.ts';
 
 const VERSION = '1.5.33';
+/** For SAM templates. boto3 matches the emulator's botocore, or pip would try each newer release first. */
+const EXTRAS = ['aws-sam-translator==1.115.0', 'boto3==1.43.106'];
 /** It starts in about a second; a busy machine may take ten times as long. */
 const START_MS_MAX = 30_000;
 const STOP_MS_MAX = 8_000;
@@ -43,7 +45,7 @@ export interface Emulator {
 /** Returns the path of its program. */
 export function installEmulator(signal?: AbortSignal): Promise<string> {
   const venv = process.env['MINISTACK_VENV'];
-  return pythonTool({ name: 'ministack', version: VERSION, venv, signal });
+  return pythonTool({ name: 'ministack', version: VERSION, extras: EXTRAS, venv, signal });
 }
 
 export async function startEmulator({

@@ -1,6 +1,6 @@
 /** Runs external programs, and installs pinned Python tools into virtual environments on first use. */
 import { type SpawnOptions, spawn } from 'node:child_process';
-import { existsSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import process from 'node:process';
 import { fileURLToPath } from 'node:url';
@@ -31,25 +31,29 @@ export interface PythonTool {
   /** The name of both the package and its program. */
   readonly name: string;
   readonly version: string;
+  /** Further requirements, as pip takes them. */
+  readonly extras?: readonly string[];
   /** A virtual environment to use instead of a cached one. It is never deleted. */
   readonly venv?: string | undefined;
   readonly signal?: AbortSignal | undefined;
 }
 
 /** Returns the path of the tool's program. */
-export async function pythonTool({ name, version, venv, signal }: PythonTool): Promise<string> {
+export async function pythonTool(tool: PythonTool): Promise<string> {
+  const { name, version, extras = [], venv, signal } = tool;
   const folder = venv || join(CACHE, `${name}-${version}`);
   const program = join(folder, 'bin', name);
   const complete = join(folder, `complete-${version}`);
-  if (existsSync(venv ? program : complete)) return program;
+  const installed = existsSync(complete) ? readFileSync(complete, 'utf8') : undefined;
+  if (venv ? existsSync(program) : installed === extras.join()) return program;
 
   // An interrupted installation may have left files.
-  if (!venv) rmSync(folder, { recursive: true, force: true });
+  if (!venv && installed === undefined) rmSync(folder, { recursive: true, force: true });
   process.stderr.write(`installing ${name} ${version} into ${folder} ...\n`);
   try {
     const versionCheck = 'import sys; sys.exit(sys.version if sys.version_info < (3, 10) else 0)';
     await run('python3', ['-c', versionCheck], { signal });
-    await run('python3', ['-m', 'venv', folder], { signal });
+    if (installed === undefined) await run('python3', ['-m', 'venv', folder], { signal });
   } catch (cause) {
     signal?.throwIfAborted();
     throw new Error(
@@ -58,7 +62,7 @@ export async function pythonTool({ name, version, venv, signal }: PythonTool): P
     );
   }
   const install = ['install', '--quiet', '--disable-pip-version-check', `${name}==${version}`];
-  await run(join(folder, 'bin', 'pip'), install, { signal });
-  writeFileSync(complete, '');
+  await run(join(folder, 'bin', 'pip'), [...install, ...extras], { signal });
+  writeFileSync(complete, extras.join());
   return program;
 }

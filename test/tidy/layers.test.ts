@@ -50,7 +50,7 @@ const ALLOWED = {
     ...PURE,
     'lib/client/',
     'lib/health/',
-    'lib/{console-page,flags,version}.ts',
+    'lib/{account-settings,console-page,flags,version}.ts',
     'lib/process/password-hash.ts',
     'commander',
     'csv-parse',
@@ -114,7 +114,8 @@ function violations(file) {
   const layer = Object.keys(ALLOWED).find((pattern) => matches(file.path, pattern));
   if (layer === undefined) return [`${file.path} belongs to no layer`];
   const isAllowed = (target) =>
-    (target !== OPTIONAL_ENTRY || ['lib/cli/', 'lib/cli/stage/', 'lib/programs/'].includes(layer)) &&
+    (target !== OPTIONAL_ENTRY ||
+      ['lib/cli/', 'lib/cli/stage/', 'lib/programs/'].includes(layer)) &&
     [layer, ...ALLOWED[layer]].some((one) => matches(target, one));
   return importsOf(file)
     .filter((target) => !isAllowed(target))

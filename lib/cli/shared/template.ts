@@ -10,6 +10,7 @@ import { basename, join } from 'node:path';
 import process from 'node:process';
 import { promisify } from 'node:util';
 import { parse } from 'yaml';
+import { applyAccountSettings, parseAccountSettings } from '../../account-settings.ts';
 import { BACKLOG_PATTERNS } from '../../flags.ts';
 import { VERSION } from '../../version.ts';
 import { UsageError } from './arguments.ts';
@@ -80,9 +81,11 @@ const parameterName = (setting: string) =>
 export async function writeTemplate(options: TemplateOptions): Promise<string[]> {
   const { out, stage } = options;
   const settings = settingsOf(options);
+  const account = parseAccountSettings(settings, (reason) => new UsageError(reason));
   buildInClone();
   return await withStack(async (folder) => {
     const packaged = await packageStack(folder, settings);
+    applyAccountSettings(packaged.Resources, account);
     const files = new Map<string, Buffer | string>();
     const template = standalone(packaged, (key) => {
       const bytes = readFileSync(join(folder, '.serverless', basename(key)));

@@ -39,6 +39,46 @@ async function lintedResources(...flags: string[]) {
 const propertiesOf = (resources, type) =>
   Object.values(resources).flatMap(({ Type, Properties }) => (Type === type ? [Properties] : []));
 
+const KEYS = ['1', '2'].map(
+  (digit) => `arn:aws:kms:eu-west-1:123456789012:key/${digit}234abcd-12ab-34cd-56ef-1234567890ab`,
+);
+const BOUNDARY = 'arn:aws:iam::123456789012:policy/boundary';
+const COMPANY = [
+  '--param=vpc_subnets=subnet-0a1b2c3d, subnet-1a1b2c3d',
+  '--param=vpc_security_groups=sg-0a1b2c3d',
+  `--param=kms_key=${KEYS}`,
+  `--param=permissions_boundary=${BOUNDARY}`,
+];
+
+function expectCompanySettings(resources) {
+  for (const { VpcConfig } of propertiesOf(resources, 'AWS::Lambda::Function'))
+    expect(VpcConfig).toEqual({
+      SubnetIds: ['subnet-0a1b2c3d', 'subnet-1a1b2c3d'],
+      SecurityGroupIds: ['sg-0a1b2c3d'],
+    });
+  for (const role of propertiesOf(resources, 'AWS::IAM::Role'))
+    expect(role).toMatchObject({
+      PermissionsBoundary: BOUNDARY,
+      ManagedPolicyArns: [{ Ref: 'AccountPolicy' }],
+    });
+  expect(JSON.stringify(resources.Bucket.Properties.BucketEncryption)).toContain(KEYS[0]);
+  expect(resources.Table.Properties.SSESpecification.KMSMasterKeyId).toBe(KEYS[0]);
+  expect(resources.AccountPolicy.Properties.PolicyDocument.Statement).toMatchObject([
+    { Action: expect.arrayContaining(['ec2:CreateNetworkInterface']) },
+    { Resource: KEYS },
+  ]);
+}
+
+test('the emulator deploys a SAM template', async () => {
+  const client = new CloudFormationClient(ownerOf(stageOfRun().endpoint));
+  const stack = { StackName: 'sam', Capabilities: ['CAPABILITY_AUTO_EXPAND'] };
+  const Resources = { Table: { Type: 'AWS::Serverless::SimpleTable' } };
+  const TemplateBody = JSON.stringify({ Transform: 'AWS::Serverless-2016-10-31', Resources });
+  await client.send(new CreateStackCommand({ ...stack, TemplateBody }));
+  const waiter = { client, minDelay: 1, maxDelay: 1, maxWaitTime: 60 };
+  expect(await waitUntilStackCreateComplete(waiter, stack)).toMatchObject({ state: 'SUCCESS' });
+});
+
 test('by default it retains data, expires throttled runs and has no dashboard', async () => {
   const resources = await lintedResources();
 
@@ -59,8 +99,10 @@ test('with all options it has a regional dashboard, and the guide lists every al
     '--param=dashboard=true',
     '--param=http_api=enabled',
     '--param=scoped_api=enabled',
+    ...COMPANY,
   );
 
+  expectCompanySettings(resources);
   const { DashboardName, DashboardBody } = resources.Dashboard.Properties;
   expect(DashboardName['Fn::Sub']).toContain('AWS::Region');
   const [body, { ServingTable }] = DashboardBody['Fn::Sub'];
@@ -104,6 +146,8 @@ test('PU3 PU4: an invalid push setting stops the deployment', async () => {
 });
 
 test.each([
+  ['--param=kms_key=alias/varve', 'the stage setting kms_key must be'],
+  ['--param=vpc_subnets=subnet-0a1b2c3d', 'vpc_subnets and vpc_security_groups'],
   ['--stage=Prod', '--stage must be'],
   ['--param=memory=1', '--param memory is no stage setting'],
   ['--param=push_functions=billing', 'the stage setting push_functions must match'],
@@ -120,6 +164,8 @@ test('varve template passes cfn-lint, and deploys in one step under any stage na
   const flags = [
     '--stage=local',
     '--param=scoped_api=enabled',
+    // The emulator has no such key.
+    ...COMPANY.filter((flag) => !flag.includes('kms')),
     '--param=dashboard=true',
     `--out=${folder.path}`,
     '--json',
@@ -128,6 +174,7 @@ test('varve template passes cfn-lint, and deploys in one step under any stage na
   const file = join(folder.path, 'template.json');
   await run(cfnLint, [file, '--regions', ...REGIONS, '--ignore-checks', 'W3005']);
   const TemplateBody = readFileSync(file, 'utf8');
+  expect(TemplateBody).toContain(BOUNDARY);
   expect(TemplateBody).not.toMatch(/xx[a-z]+xx|varve-local/i);
   expect(Buffer.byteLength(TemplateBody)).toBeLessThan(51_200);
 

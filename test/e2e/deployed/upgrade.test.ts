@@ -69,7 +69,7 @@ test('U5: a deployment upgrades the table unless it is told not to', async () =>
 
   expect(await varve('deploy', '--stage', 'local')).toEqual({
     code: 0,
-    output: expect.stringContaining('new features work from'),
+    output: expect.stringMatching(/warning: Lambda allows 32 .*new features work from/s),
   });
   expect(await layout()).toMatchObject({ version: LAYOUT_VERSION, writable: 4 });
 });

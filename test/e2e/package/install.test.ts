@@ -314,6 +314,9 @@ describe('the serverless guides', () => {
       .toBe(timeless(blocks('text')[0]));
     const group = await (await fetch(`${url}/v1/streams/orders/groups/billing`)).json();
     expect(group).toMatchObject({ committed: 3, inflight: 0, members: [] });
+    expect(await run('npx varve doctor --stage local', ownerEnvironment(emulator))).toMatch(
+      /passed +permission of orders\/billing.* 0 failed/s,
+    );
   });
 
   test('MO1 DV1 DV2: after that, a broken handler is found and fixed, and every valid order is charged', async () => {
