@@ -5,8 +5,8 @@ import { createPrometheusMeter } from '../../http/system/prometheus-meter.ts';
 import type { Account } from './account.ts';
 import {
   check,
-  FUNCTIONS,
   type Finding,
+  FUNCTIONS,
   failed,
   notRun,
   type Outcome,

@@ -35,6 +35,7 @@ export async function removeStage(
     throw new Error(
       `removing ${name} would delete its data; deploy it with deletion_policy: Retain first, or empty its buckets and delete the stack in CloudFormation`,
     );
+  await refuseImported(account, stack('ExportName'));
   await confirm();
 
   const code = await call('DescribeStackResource', { LogicalResourceId: CODE_BUCKET });
@@ -50,6 +51,18 @@ export async function removeStage(
       throw new Error(
         `${name} is ${status}: ${left?.('StackStatusReason')[0] ?? 'see its events'}; fix that, and run varve remove again`,
       );
+  }
+}
+
+/** CloudFormation also refuses, but only after the stage's code is gone. */
+async function refuseImported(account: Account, names: readonly string[]): Promise<void> {
+  for (const ExportName of names) {
+    // The call fails for an export that no stack imports.
+    const imports = await account
+      .query('cloudformation', 'ListImports', { ExportName })
+      .catch(() => undefined);
+    const [user] = imports?.('member') ?? [];
+    if (user) throw new Error(`the stack ${user} imports ${ExportName}; detach or remove it first`);
   }
 }
 

@@ -5,8 +5,8 @@ import { parseTarget } from '../../core/push/parse-target.ts';
 import { checkFunction, matches } from '../../http/push/allowed-targets.ts';
 import {
   check,
-  FUNCTIONS,
   type Finding,
+  FUNCTIONS,
   failed,
   notRun,
   type Outcome,
@@ -131,30 +131,35 @@ async function lastRun(stage: Stage, name: string, event: string): Promise<Outco
 }
 
 async function mayInvoke(stage: Stage, callers: readonly string[], name: string): Promise<Outcome> {
-  const arn = stage.functionArn(name);
   for (const caller of callers) {
-    const { Role } = (await stage.require(`${stage.name}-${caller}`)).Configuration;
-    const result = await stage.account.query('iam', 'SimulatePrincipalPolicy', {
-      PolicySourceArn: Role,
-      'ActionNames.member.1': 'lambda:InvokeFunction',
-      'ResourceArns.member.1': arn,
-    });
-    if (result === undefined) return failed(`${Role} does not exist`, `create it again: ${REPAIR}`);
-    const [decision] = result('EvalDecision');
-    if (decision === 'allowed') continue;
-    const isCapped = ['AllowedByOrganizations', 'AllowedByPermissionsBoundary']
-      .flatMap(result)
-      .includes('false');
-    const isDenied = isCapped || decision === 'explicitDeny';
-    if (!isDenied && isOwn(stage, arn) && (await admits(stage, name, { principal: Role })))
-      continue;
-    return failed(
-      `${caller} has no permission to invoke ${name}`,
-      `allow lambda:InvokeFunction on ${arn} for ${Role}${isDenied ? '; a Deny, a permissions boundary or a service control policy forbids it' : ''}`,
-    );
+    const outcome = await refusal(stage, caller, name);
+    if (outcome) return outcome;
   }
-  if (isOwn(stage, arn)) return passed(`${callers.join(', ')} may invoke ${name}`);
-  return notRun(`the role allows it, but the other account must also grant access to ${arn}`);
+  if (isOwn(stage, stage.functionArn(name)))
+    return passed(`${callers.join(', ')} may invoke ${name}`);
+  return notRun(`the role allows it, but the other account must also grant access to ${name}`);
+}
+
+async function refusal(stage: Stage, caller: string, name: string): Promise<Outcome | undefined> {
+  const arn = stage.functionArn(name);
+  const { Role } = (await stage.require(`${stage.name}-${caller}`)).Configuration;
+  const result = await stage.account.query('iam', 'SimulatePrincipalPolicy', {
+    PolicySourceArn: Role,
+    'ActionNames.member.1': 'lambda:InvokeFunction',
+    'ResourceArns.member.1': arn,
+  });
+  if (result === undefined) return failed(`${Role} does not exist`, `create it again: ${REPAIR}`);
+  const [decision] = result('EvalDecision');
+  if (decision === 'allowed') return undefined;
+  const fix = `allow lambda:InvokeFunction on ${arn} for ${Role}`;
+  // The simulation lacks the context of a real request, on which such policies often depend.
+  if (result('AllowedByOrganizations').includes('false'))
+    return warning(`a service control policy may keep ${caller} from invoking ${name}`, fix);
+  const detail = `${caller} has no permission to invoke ${name}`;
+  if (decision === 'explicitDeny' || result('AllowedByPermissionsBoundary').includes('false'))
+    return failed(detail, `${fix}; a Deny or its permissions boundary forbids it`);
+  const isAdmitted = isOwn(stage, arn) && (await admits(stage, name, { principal: Role }));
+  return isAdmitted ? undefined : failed(detail, fix);
 }
 
 const isOwn = (stage: Stage, arn: string) => arn.split(':')[4] === stage.accountId;
@@ -188,9 +193,7 @@ async function listTargets(
     },
   });
   try {
-    const { groups, queues } = JSON.parse(await client.definitions.export());
-    for (const { name, stream, super_stream: source = stream, push } of [...groups, ...queues])
-      if (push?.function) targets.push({ ...push, owner: source ? `${source}/${name}` : name });
+    targets.push(...functionTargets(await client.definitions.export()));
     return passed(`the API responds; function targets: ${targets.length}`);
   } catch (error) {
     const { status, message } = Object(error);
@@ -202,6 +205,14 @@ async function listTargets(
         : 'needs a --token that may export definitions',
     );
   }
+}
+
+function functionTargets(definitions: string): Target[] {
+  const { groups, queues } = JSON.parse(definitions);
+  return [...groups, ...queues].flatMap(({ name, stream, super_stream, push }) => {
+    const owner = [stream ?? super_stream, name].filter(Boolean).join('/');
+    return push?.function ? { ...push, owner } : [];
+  });
 }
 
 async function* targetChecks(stage: Stage, target: Target): AsyncGenerator<Finding> {
