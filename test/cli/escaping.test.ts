@@ -43,6 +43,8 @@ const OWN_ARGUMENTS = {
   smoke: () => [`--${TEXT}`],
   deploy: () => ['--stage=a', '--region=a', `--${TEXT}`],
   template: () => [`--param=${TEXT}=1`],
+  doctor: () => [`--${TEXT}`],
+  remove: () => ['--stage=a', `--${TEXT}`],
   local: () => [`--${TEXT}`],
   console: () => [`--${TEXT}`],
   token: (path) => ['keygen', '--keys', `${path}-${TEXT}`, '--json'],
