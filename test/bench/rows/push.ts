@@ -43,7 +43,7 @@ async function* measureSingles({ folder, under, baseline }, quick) {
   }
   const rows = [
     [`push: single messages, ${IN_FLIGHT} in flight`, saturated, quick ? 1 : 5],
-    [`push: publish to a loopback URL, ${RATE} a second`, paced, 1],
+    [`push: publish to a loopback URL, ${RATE} a second`, paced, quick ? 1 : 7],
   ];
   for (const [row, round, warmUps] of rows) {
     const entries = Object.entries(rigs).map(([contender, rig]) => ({
