@@ -1,4 +1,4 @@
-/** What a stack does with a stage, whether it deploys the stage or attaches to it: grants, definitions and targets. */
+/** Grants, definitions and push targets for a deployed or attached stage. */
 import { fileURLToPath } from 'node:url';
 import {
   Annotations,

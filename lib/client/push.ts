@@ -28,7 +28,7 @@ export interface PushOptions {
 /** `function` is a Lambda function's name or ARN, with an optional alias. */
 export type PushSettings = PushOptions & ({ readonly function: string } | { readonly url: string });
 
-/** What a push target said about a failure. */
+/** Error details from a push target's response. */
 export interface HandlerError {
   /** The type and the shortened message of a function's error. */
   readonly type?: string;

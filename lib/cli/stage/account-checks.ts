@@ -17,7 +17,7 @@ import {
 
 /** Ten targets at their default concurrency. */
 const CONCURRENCY_MIN = 100;
-/** What a new on-demand table has. */
+/** The default warm throughput of an on-demand table. */
 const WARM = { reads: 12_000, writes: 4_000 };
 const RESTORE = 'see "Restore" in infra/README.md';
 

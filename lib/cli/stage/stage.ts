@@ -1,4 +1,4 @@
-/** What the checks of a stage share: the form of a result, and look-ups that are made once. */
+/** Result types and cached lookups for the stage checks. */
 import { awsPartition } from '../../core/aws-partition.ts';
 import type { Account } from './account.ts';
 

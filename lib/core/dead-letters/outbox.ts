@@ -53,7 +53,7 @@ export interface FanOut {
 /** The part of a plan that describes how its messages died. */
 export interface PlannedDeath extends Pick<CopyPlan, 'atMs' | 'target'> {
   readonly reason: DeathReason;
-  /** Of the message. Required in a group. */
+  /** The message's offset. Required for a group. */
   readonly offset?: number;
 }
 

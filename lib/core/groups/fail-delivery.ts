@@ -27,7 +27,7 @@ export interface Rejection {
   readonly delayMs?: number;
   /** Supplied by the client; may be empty. */
   readonly reason: string;
-  /** What a push target said about a failure. */
+  /** Error details from a push target's response. */
   readonly error?: HandlerError | undefined;
   /** A push target refused the messages, which remember it. Released ones then wait (SPEC PU15). */
   readonly refusal?: Refusal;

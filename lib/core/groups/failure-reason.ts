@@ -47,7 +47,7 @@ export function withoutResponse<Failed extends Pick<Explanation, 'error'>>(faile
   return failed.error ? { ...failed, error: { ...failed.error, response: undefined } } : failed;
 }
 
-/** What failures are counted and selected by. A failure without a typed error has its reason instead. */
+/** The key for counting and selecting failures: the error's type, or else the reason. */
 export function errorTypeOf({ reason, error }: Explanation): string {
   return error?.type || reason;
 }

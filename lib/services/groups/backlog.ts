@@ -9,7 +9,7 @@ import type { GroupReference } from './load-group.ts';
 export interface Backlog {
   /** Includes the messages that a group's filter has yet to pass over. */
   readonly depth: number;
-  /** Of the oldest message, or 0. */
+  /** The age of the oldest message, or 0. */
   readonly ageMs: number;
 }
 

@@ -59,7 +59,7 @@ export async function resolveStart(
   });
 }
 
-/** Of all partitions. Undefined unless one started at another group. */
+/** Sums the counts of all partitions. Undefined unless one started at another group. */
 export function totalLeftBehind(
   starts: readonly { readonly deadLeftBehind?: number | undefined }[],
 ): number | undefined {

@@ -71,7 +71,7 @@ export function groupStep(
   };
 }
 
-/** What the group would start with if it were created now. Its stream need not exist yet. */
+/** Resolves the start of a group without creating it. Its stream need not exist yet. */
 export async function plannedStart(
   components: Components,
   name: StreamName,

@@ -39,8 +39,10 @@ async function reportStream(
     const reference = { stream: survey.stream, group: entry.name };
     const names = logNames(reference);
     reportFailing({ components, telemetry }, reference, status);
-    const { depth, ageMs = 0 } =
-      (await measureBacklog(components, reference).catch(ignoreGone)) ?? {};
+    const backlog = await measureBacklog(components, reference)
+      .catch(ignoreGone)
+      .catch((error: unknown) => void telemetry.error('push_report_failed', { ...names, error }));
+    const { depth, ageMs = 0 } = backlog ?? {};
     if (ageMs >= AGE_MS_MIN)
       telemetry.warn('push_backlog', {
         ...names,

@@ -1,5 +1,6 @@
 import { describe, expect, test, vi } from 'vitest';
 import { createPrometheusMeter } from '../../../lib/http/system/prometheus-meter.ts';
+import { corruptError } from '../../../lib/ports/store-error.ts';
 import { reportTargets } from '../../../lib/services/push/report-targets.ts';
 import { createLogMetrics } from '../../../lib/services/shared/log-metrics.ts';
 import { DONE, FAILED, GROUP, HOOK, pushing, QUEUE } from '../../support/push/pushing.ts';
@@ -101,5 +102,27 @@ test.each(['http_502', 'http_503', 'connection_refused'])(
     await push.api.clock.run(10_000);
 
     expect(await report(push)).toMatchObject({ push_failing: { queue: 'q', code } });
+  },
+);
+
+test.each(['g', 'g2'])(
+  'MO2: damage to group %s hides no other target of its stream',
+  async (damaged) => {
+    const push = Object.assign(pushing({}), { handler: () => FAILED });
+    for (const path of [GROUP, `${GROUP}2`]) {
+      await push.declare(path, { backoff: { base: '1h', cap: '1h' } });
+      await push.request(`PUT ${path}/push`, HOOK);
+    }
+    await push.publish(GROUP, 'a');
+    await push.pass(90_000, 3_000);
+    const { groups } = push.api.components;
+    const { load } = groups;
+    groups.load = (id, name) =>
+      name === damaged ? Promise.reject(corruptError('damaged')) : load(id, name);
+
+    expect(await report(push)).toMatchObject({
+      push_report_failed: { group: damaged },
+      push_backlog: { group: damaged === 'g' ? 'g2' : 'g' },
+    });
   },
 );
