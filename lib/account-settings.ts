@@ -1,7 +1,6 @@
 /**
  * Applies the stage settings for a VPC, a KMS key and a permissions boundary to a packaged template. Resources are
- * selected by type, so that optional functions are covered too. As parameters, the settings would take every template
- * with all options past the size that CloudFormation accepts inline.
+ * selected by type, so that optional functions are covered too.
  */
 import { quote } from './core/quote.ts';
 

@@ -100,7 +100,7 @@ export async function writeTemplate(options: TemplateOptions): Promise<string[]>
       Description: `Varve ${VERSION}`,
       Parameters: parametersOf(stage, settings),
     };
-    // Not indented, to stay below the 51,200 bytes of a template that is passed inline.
+    // Not indented, so that most templates fit the 51,200 bytes that can be passed inline.
     files.set('template.json', `${JSON.stringify({ ...head, ...template })}\n`);
     mkdirSync(out, { recursive: true });
     for (const [name, content] of files) writeFileSync(join(out, name), content);
