@@ -35,6 +35,9 @@ const ID_BYTES = 22;
 /** Reading this many bytes covers all ids. */
 export const DELAYED_HEADER_BYTES_MAX = PREFIX.length + 1 + DELAYED_ITEMS_MAX * ID_BYTES;
 
+/** A record starts here only if it is alone in its object. */
+export const SOLE_RECORD_OFFSET = PREFIX.length + 1 + ID_BYTES;
+
 export function encodeDelayedId(id: DelayedId): Uint8Array {
   return Buffer.from(id, 'hex');
 }

@@ -38,12 +38,17 @@ export const SMALL_LIMITS: readonly Patch[] = [
   },
   limit('aws/publish/value-update.ts', 'VALUES_PER_SCAN', ['32', '2']),
   // Delayed messages with a value are then stored in objects, and a release needs several plans.
-  limit('aws/delayed/delayed-bodies.ts', 'INLINE_BYTES_MAX', ['4_096', '20']),
+  {
+    file: 'lib/aws/delayed/delayed-bodies.ts',
+    find: '+ Buffer.byteLength(message.target.name) > INLINE_BYTES_MAX',
+    replace: '> 20',
+  },
   limit('aws/delayed/release-delayed.ts', 'BYTES_MAX', ['8 * 1024 * 1024', '80']),
   // A fan-out to ten queues then takes three steps.
   limit('core/delayed/release-plan.ts', 'STREAMS_MAX', ['500', '4']),
   // Processes then execute each other's plans at once.
   limit('aws/delayed/release-delayed.ts', 'TAKEOVER_MS', ['1_500', '0']),
+  limit('aws/delayed/release-delayed.ts', 'REPORT_MS', ['750', '50']),
   // A sweep then takes several steps, uses several hints, and often leaves work to the schedule.
   limit('core/queues/expiry-hints.ts', 'HINT_MESSAGES', ['250', '2']),
   limit('core/queues/plan-sweep.ts', 'SHORT_TASK', ['64', '1']),

@@ -20,7 +20,7 @@ import { hasOwnItems, removeEvictedValues, valuePuts } from '../publish/value-up
 import { publisherHash } from '../shared/table-key.ts';
 import type { CachedStream } from '../streams/stream-loader.ts';
 import { bulkKeyOf, isBulk, loadBulk } from './bulk-item.ts';
-import { isInline, storedTimers, timerPuts } from './delayed-bodies.ts';
+import { storedTimers, timerPuts } from './delayed-bodies.ts';
 import { encodeTimer, keyOfTimer } from './timer-item.ts';
 import { wakeForDelayed } from './wake-deliverer.ts';
 
@@ -35,10 +35,10 @@ export type DelayResult =
       readonly changed?: readonly RecordClaim[];
     };
 
-/** True for one inline message that assumes only that the stream exists. */
+/** True for one message that assumes only that the stream exists. */
 export function isSinglePut(plan: CommitPlan): boolean {
   const { parts, timers, changed, hasValues, token, taken } = plan;
-  const isOne = parts.length === 0 && timers.length === 1 && timers.every(isInline);
+  const isOne = parts.length === 0 && timers.length === 1;
   const isUnbound = changed.size === 0 && !hasValues && taken.length === 0;
   return isOne && isUnbound && token === undefined;
 }

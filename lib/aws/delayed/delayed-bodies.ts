@@ -12,35 +12,35 @@ import {
   type DelayedObject,
   decodeDelayedIds,
   encodeDelayedObject,
+  SOLE_RECORD_OFFSET,
 } from '../../format/delayed-object.ts';
 import { delayedObjectName } from '../../format/object-key.ts';
 import type { Ulid } from '../../format/ulid.ts';
 import type { DueMessage } from '../../ports/timers.ts';
 import type { AwsContext } from '../aws-context.ts';
 import { isNewObject, notYetReadable } from '../shared/objects.ts';
+import { allEnded, Slots } from '../shared/slots.ts';
 import type { ItemKey, TransactionStep } from '../shared/table.ts';
 import { timerKey, timerShard } from '../shared/table-key.ts';
 import { bulkPuts, bulkRecords, bulkStateKey, isBulk } from './bulk-item.ts';
 import { hasTarget } from './list-delayed.ts';
 import { encodeTimer, keyOfTimer, type PlannedTimer, type StoredTimer } from './timer-item.ts';
 
-/** A write unit covers 1 KiB, and an S3 put costs about eight units. */
-const INLINE_BYTES_MAX = 4_096;
-/** Moving a record of up to one write unit saves less than reading it back costs. */
-const ONE_UNIT_BYTES = 1_024;
-/** For the other inline records of one commit together, which all count against one partition's throughput. */
-const BATCH_INLINE_BYTES = 8_192;
+/**
+ * For a record and its target's name; the other attributes fill the rest of one write unit. A second unit would halve
+ * the rate of the shard, which is one partition key.
+ */
+const INLINE_BYTES_MAX = 920;
 
-export function isInline({ record }: PlannedTimer): boolean {
-  return record.length <= INLINE_BYTES_MAX;
-}
+/** Concurrent checks of shared objects. */
+const CHECKS_MAX = 16;
 
 /** The timers of one commit whose records are stored in its object. */
 function inObject(timers: readonly PlannedTimer[]): readonly PlannedTimer[] {
-  const medium = timers.filter((timer) => isInline(timer) && timer.record.length > ONE_UNIT_BYTES);
-  const bytes = medium.reduce((sum, { record }) => sum + record.length, 0);
-  const moved = new Set(bytes > BATCH_INLINE_BYTES ? medium : []);
-  return timers.filter((timer) => !isInline(timer) || moved.has(timer));
+  return timers.filter(
+    ({ record, message }) =>
+      record.length + Buffer.byteLength(message.target.name) > INLINE_BYTES_MAX,
+  );
 }
 
 /** Returns undefined if every record is inline. */
@@ -121,7 +121,11 @@ export async function removeBodies(
     needed.set(name, { name, headerBytes, shard: timerShard(message.target.id) });
   }
   try {
-    for (const object of needed.values()) await removeIfUnneeded(context, object);
+    const slots = new Slots(CHECKS_MAX);
+    const checks = [...needed.values()].map((one) => slots.run(() => isUnneeded(context, one)));
+    const unneeded = await allEnded(checks);
+    const names = [...needed.keys()].filter((_, at) => unneeded[at]);
+    if (names.length > 0) await context.objects.deleteMany(names);
   } catch (error) {
     // The object is still deleted with its target.
     context.telemetry.error('removing_held_failed', { error });
@@ -134,14 +138,15 @@ interface NeededObject {
   readonly shard: number;
 }
 
-async function removeIfUnneeded(
+async function isUnneeded(
   { objects, table }: Pick<AwsContext, 'objects' | 'table'>,
   { name, headerBytes, shard }: NeededObject,
-): Promise<void> {
+): Promise<boolean> {
+  if (headerBytes === SOLE_RECORD_OFFSET) return true;
   const header = await objects.getRange(name, { start: 0, end: headerBytes });
-  if (header === undefined) return;
+  if (header === undefined) return false;
   const ids: readonly DelayedId[] = decodeDelayedIds(header, name);
   // A plain read could miss messages of the same batch that are still committing.
   const left = await table.transactGet(ids.map((id) => timerKey(shard, id)));
-  if (left.length === 0) await objects.deleteMany([name]);
+  return left.length === 0;
 }

@@ -3,6 +3,7 @@
 import { assert } from '../../core/assert.ts';
 import type { DueMessage } from '../../ports/timers.ts';
 import type { AwsContext } from '../aws-context.ts';
+import { allEnded, Slots } from '../shared/slots.ts';
 import { getAll } from '../shared/table-reads.ts';
 import { holderKey, withRecord } from './delayed-bodies.ts';
 import { byId, type StoredTimer } from './timer-item.ts';
@@ -13,33 +14,44 @@ export interface LoadedTimer {
 }
 
 /** Concurrent object reads. */
-const READS_MAX = 8;
+const READS_MAX = 64;
 
-/**
- * In release order. Returns undefined if a message was removed concurrently. An empty record means
- * that the target was deleted and its objects swept.
- */
-export async function loadRecords(
-  context: AwsContext,
-  timers: readonly StoredTimer[],
-): Promise<readonly LoadedTimer[] | undefined> {
-  const loaded: LoadedTimer[] = [];
-  const reads = [...Map.groupBy(timers, (timer) => timer.bulk ?? timer).values()];
-  for (let at = 0; at < reads.length; at += READS_MAX)
-    loaded.push(
-      ...(
-        await Promise.all(
-          reads.slice(at, at + READS_MAX).map((some) => readTogether(context, some)),
-        )
-      ).flat(),
-    );
-  loaded.sort((a, b) => byId(a.timer, b.timer));
-  const lost = loaded.filter(({ due: { record } }) => record.length === 0);
-  const exist = await allExist(
-    context,
-    lost.map(({ timer }) => timer),
-  );
-  return exist ? loaded : undefined;
+/** Serves successive plans of one shard, until a read fails. */
+export class RecordReader {
+  readonly #context: AwsContext;
+  readonly #slots = new Slots(READS_MAX);
+  readonly #defer: ((read: Promise<unknown>) => void) | undefined;
+  /** The reads of the last call, by message. A stored message never changes. */
+  #reads = new Map<string, Promise<readonly LoadedTimer[]>>();
+
+  /** `defer` takes over the wait for reads ahead, which no call may come to need. */
+  constructor(context: AwsContext, defer?: (read: Promise<unknown>) => void) {
+    this.#defer = defer;
+    this.#context = context;
+  }
+
+  /**
+   * In release order. Returns undefined if a message was removed concurrently. An empty record means
+   * that the target was deleted and its objects swept. Starts to read `ahead` for the next call.
+   */
+  async load(
+    timers: readonly StoredTimer[],
+    ahead: readonly StoredTimer[] = [],
+  ): Promise<readonly LoadedTimer[] | undefined> {
+    const earlier = this.#reads;
+    this.#reads = new Map();
+    const read = (some: readonly StoredTimer[]) => {
+      const key = some.map(({ message }) => message.id).join();
+      const reading = earlier.get(key) ?? this.#slots.run(() => readTogether(this.#context, some));
+      this.#reads.set(key, reading);
+      return reading;
+    };
+    const reads = [...Map.groupBy(timers, (timer) => timer.bulk ?? timer).values()].map(read);
+    for (const timer of ahead) if (timer.bulk === undefined) this.#defer?.(read([timer]));
+    const loaded = (await allEnded(reads)).flat().sort((a, b) => byId(a.timer, b.timer));
+    const lost = loaded.flatMap(({ timer, due }) => (due.record.length === 0 ? timer : []));
+    return (await allExist(this.#context, lost)) ? loaded : undefined;
+  }
 }
 
 async function allExist({ table }: AwsContext, timers: readonly StoredTimer[]): Promise<boolean> {

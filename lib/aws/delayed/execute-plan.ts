@@ -5,7 +5,7 @@
  */
 import { assert } from '../../core/assert.ts';
 import { dueMsOf } from '../../core/delayed/delayed-id.ts';
-import { commitsAtOnce, deduplicatedIn, type Sending } from '../../core/delayed/release-plan.ts';
+import { deduplicatedIn, type Sending } from '../../core/delayed/release-plan.ts';
 import type { CommitOutcome } from '../../core/log/commit-batch.ts';
 import type { StreamId } from '../../core/log/ids.ts';
 import { releasedRecord } from '../../format/stored-queue.ts';
@@ -15,11 +15,12 @@ import { joinBytes } from '../../wire/bytes.ts';
 import type { AwsContext } from '../aws-context.ts';
 import { commitToStream } from '../publish/commit-stream.ts';
 import { releasePublisher } from '../publish/publisher-entry.ts';
+import { allEnded, Slots } from '../shared/slots.ts';
 import { shardKey, timerKey } from '../shared/table-key.ts';
 import { getAll } from '../shared/table-reads.ts';
 import { loadBulk, pendingTimers, pointedBulk, removeFromBulk } from './bulk-item.ts';
 import { removeBodies } from './delayed-bodies.ts';
-import { type LoadedTimer, loadRecords } from './due-messages.ts';
+import { type LoadedTimer, RecordReader } from './due-messages.ts';
 import { hasTarget } from './list-delayed.ts';
 import { doneUpdate, type OpenPlan, stepUpdate } from './shard-item.ts';
 import { decodeTimer } from './timer-item.ts';
@@ -30,7 +31,14 @@ export interface Execution {
   readonly nowMs: number;
   /** Passed by the plan's author, which read them under the same shard version. */
   readonly covered?: readonly LoadedTimer[];
+  /** Called after each commit. */
+  readonly progressed?: () => Promise<void>;
+  /** Takes over the wait for work that the next plan does not depend on. */
+  readonly defer?: (cleanup: Promise<void>) => void;
 }
+
+/** Concurrent commits. Each holds a copy of its messages, so a large one counts as several. */
+const [COMMITS_MAX, COMMIT_BYTES] = [64, 512 * 1024];
 
 /** Concurrent batches of 25 deletes. */
 const DELETES_MAX = 8;
@@ -45,7 +53,9 @@ export async function executePlan(
   const sent = messages === undefined ? undefined : await sendAll(context, execution, messages);
   const lost = await lostIndexes(context, messages ?? []);
   await removeMessages(context, execution);
-  await removeBodies(context, messages?.map(({ timer }) => timer) ?? []);
+  const cleanup = removeBodies(context, messages?.map(({ timer }) => timer) ?? []);
+  if (execution.defer) execution.defer(cleanup);
+  else await cleanup;
   const done = await context.table.update(doneUpdate(shard, plan.seq), 'harmless');
   return done.kind === 'done' ? releasedBy(plan, sent, lost) : undefined;
 }
@@ -120,7 +130,7 @@ async function loadCovered(
       ),
     );
   if (timers.length < ids.length) return undefined;
-  return await loadRecords(context, timers);
+  return await new RecordReader(context).load(timers);
 }
 
 interface SentTo {
@@ -134,21 +144,16 @@ async function sendAll(
   execution: Execution,
   messages: readonly LoadedTimer[],
 ): Promise<readonly SentTo[]> {
-  const { sendings } = execution.plan;
-  const sent: SentTo[] = [];
-  const width = commitsAtOnce(messages.reduce((sum, { due }) => sum + due.bytes, 0));
-  for (let at = 0; at < sendings.length; at += width) {
-    const wave = sendings.slice(at, at + width).map(async (sending) => {
-      return { sending, outcome: await send(context, execution, { sending, messages }) };
-    });
-    // Wait for every commit before throwing, so that none overlaps with the retry.
-    const settled = await Promise.allSettled(wave);
-    for (const one of settled) {
-      if (one.status === 'rejected') throw one.reason;
-      sent.push(one.value);
-    }
-  }
-  return sent;
+  const slots = new Slots(COMMITS_MAX);
+  return await allEnded(
+    execution.plan.sendings.map(async (sending) => {
+      const bytes = sending.indexes.reduce((sum, index) => sum + dueAt(messages, index).bytes, 0);
+      const commit = () => send(context, execution, { sending, messages });
+      const outcome = await slots.run(commit, Math.ceil(bytes / COMMIT_BYTES) || 1);
+      await execution.progressed?.();
+      return { sending, outcome };
+    }),
+  );
 }
 
 async function send(

@@ -5,7 +5,7 @@
  */
 
 import { delayedIdAfter, dueMsOf, storedDelayedId } from '../../core/delayed/delayed-id.ts';
-import { RELEASED_MAX } from '../../core/delayed/release-plan.ts';
+import { RELEASED_MAX, STREAM_BYTES_MAX } from '../../core/delayed/release-plan.ts';
 import { unavailableError } from '../../ports/store-error.ts';
 import type { ReleaseOptions, ReleaseReport } from '../../ports/timers.ts';
 import type { AwsContext } from '../aws-context.ts';
@@ -21,15 +21,17 @@ import {
   pointedBulk,
   removeDanglingPointer,
 } from './bulk-item.ts';
-import { type LoadedTimer, loadRecords } from './due-messages.ts';
+import { type LoadedTimer, RecordReader } from './due-messages.ts';
 import { executePlan, executeStep } from './execute-plan.ts';
 import { BEYOND_IDS, FIRST_ID } from './list-delayed.ts';
-import { decodeShard, newShard, type OpenPlan, planUpdate } from './shard-item.ts';
+import { decodeShard, newShard, type OpenPlan, planUpdate, progressUpdate } from './shard-item.ts';
 import { byId, decodeTimer, type StoredTimer } from './timer-item.ts';
 import type { WakeFlags } from './wake-deliverer.ts';
 
 /** Bounds the memory of one plan, which always takes at least one message. */
 const BYTES_MAX = 8 * 1024 * 1024;
+/** A plan and the records that are read while it runs. */
+const LISTED_BYTES_MAX = 2 * BYTES_MAX;
 
 /** Each bulk in a plan costs reads of its index and a transaction. */
 const BULKS_MAX = 10;
@@ -41,11 +43,16 @@ export interface ReleaseDependencies {
   readonly context: AwsContext;
   readonly flags: WakeFlags;
   /** By shard, the last plan that this process wrote or found open, and when it may execute it on the elapsed clock. */
-  readonly plans: Map<number, { readonly seq: number; readonly fromMs: number }>;
+  readonly plans: Map<
+    number,
+    { readonly seq: number; readonly reports?: number; readonly fromMs: number }
+  >;
 }
 
 /** Executing another process's plan only repeats its writes, unless it has stopped. So processes divide the shards. */
 const TAKEOVER_MS = 1_500;
+/** A report rewrites the shard's item, so most plans should end before the first. */
+const REPORT_MS = 750;
 /** How soon a shard that another process is working on is read again. */
 const YIELD_MS = 250;
 
@@ -85,8 +92,8 @@ export async function releaseDelayed(
 }
 
 interface ShardSummary {
-  /** The number of the open plan. */
-  readonly plan?: number;
+  /** The shard's item, if it has an open plan. */
+  readonly plan?: Item;
   readonly firstDueMs: number | undefined;
   readonly first?: Item | undefined;
   /** Changes whenever any process makes progress on the shard. */
@@ -99,7 +106,12 @@ class ShardRun {
   readonly #plans: ReleaseDependencies['plans'];
   readonly #shard: number;
   readonly #options: ReleaseOptions;
+  readonly #records: RecordReader;
   #released = 0;
+  #deferred: Promise<unknown> = Promise.resolve();
+  readonly #defer = (work: Promise<unknown>) => {
+    this.#deferred = Promise.allSettled([this.#deferred, work]).then(() => undefined);
+  };
 
   constructor(
     { context, flags, plans }: ReleaseDependencies,
@@ -111,6 +123,7 @@ class ShardRun {
     this.#plans = plans;
     this.#shard = shard;
     this.#options = options;
+    this.#records = new RecordReader(context, this.#defer);
   }
 
   async run(beforeBatch: () => void): Promise<ReleaseReport> {
@@ -130,6 +143,8 @@ class ShardRun {
     } catch (error) {
       this.#context.telemetry.error('release_failed', { shard: this.#shard, error });
       return this.#report(summary, 1);
+    } finally {
+      await this.#deferred;
     }
   }
 
@@ -144,12 +159,14 @@ class ShardRun {
   }
 
   /** Whether another process is probably still executing the plan. */
-  #isOthers(seq: number | undefined): boolean {
-    if (seq === undefined) return false;
+  #isOthers(item: Item | undefined): boolean {
+    if (item === undefined) return false;
+    const [seq, reports] = [numberOf(item, 'q'), item['t'] ? numberOf(item, 't') : 0];
     const nowMs = this.#context.clock.elapsedMs();
     const known = this.#plans.get(this.#shard);
-    const fromMs = known?.seq === seq ? known.fromMs : nowMs + TAKEOVER_MS;
-    this.#plans.set(this.#shard, { seq, fromMs });
+    const isSame = known?.seq === seq && (known.fromMs === 0 || known.reports === reports);
+    const fromMs = isSame ? known.fromMs : nowMs + TAKEOVER_MS;
+    this.#plans.set(this.#shard, { seq, reports, fromMs });
     return nowMs < fromMs;
   }
 
@@ -179,7 +196,7 @@ class ShardRun {
     const first = items.find((item) => item['v'] === undefined);
     this.#flags.seen(this.#shard, own !== undefined && numberOf(own, 'w') > 0);
     return {
-      ...(own?.['p'] && { plan: numberOf(own, 'q') }),
+      ...(own?.['p'] && { plan: own }),
       firstDueMs: first && dueMsOf(storedDelayedId(textOf(first, 's'))),
       first,
       position: `version ${own ? numberOf(own, 'v') : 0}, message ${first && textOf(first, 's')}`,
@@ -192,12 +209,13 @@ class ShardRun {
     const item = await table.get(shardKey(this.#shard));
     const state = decodeShard(item);
     if (state.plan !== undefined)
-      return this.#isOthers(state.seq) ? 'taken' : await this.#execute(state.plan);
+      return this.#isOthers(item) ? 'taken' : await this.#execute(state.plan);
 
     await awaitTracked(this.#context, item);
     const listed = await this.#listDue();
     if (await this.#missesPredecessor(listed)) return;
-    const due = await loadRecords(this.#context, listed);
+    const next = withinOneCommit(withinOnePlan(listed));
+    const due = await this.#records.load(next, listed.slice(next.length));
     if (due === undefined || due.length === 0) return;
     const { count, ...routed } = await this.#options.plan(due.map(({ due: one }) => one));
     const covered = due.slice(0, count);
@@ -219,6 +237,8 @@ class ShardRun {
       shard: this.#shard,
       plan,
       nowMs: this.#options.nowMs(),
+      progressed: this.#progressReporter(plan),
+      defer: this.#defer,
       ...(covered && { covered }),
     };
     const { sentThrough } = plan;
@@ -231,6 +251,17 @@ class ShardRun {
     this.#options.released(released);
   }
 
+  /** Best effort: without a report, another process only repeats the plan's writes. */
+  #progressReporter({ seq }: OpenPlan): () => Promise<void> {
+    const { clock, table } = this.#context;
+    let reportedMs = clock.elapsedMs();
+    return async () => {
+      if (clock.elapsedMs() - reportedMs < REPORT_MS) return;
+      reportedMs = clock.elapsedMs();
+      await Promise.allSettled([table.update(progressUpdate(this.#shard, seq), 'harmless')]);
+    };
+  }
+
   /** A Query may see only part of a batch that is still committing. Releasing that part would reorder the batch. */
   async #missesPredecessor(listed: readonly StoredTimer[]): Promise<boolean> {
     const ids = new Set(listed.map(({ message }) => message.id));
@@ -240,7 +271,7 @@ class ShardRun {
     return (await getAll(this.#context.table, unseen, 'transactGet')).length > 0;
   }
 
-  /** Oldest first, up to the count and size limits of a plan. */
+  /** Oldest first: the messages of a plan, and those to read ahead. */
   async #listDue(): Promise<readonly StoredTimer[]> {
     const { table } = this.#context;
     const timers: StoredTimer[] = [];
@@ -264,15 +295,31 @@ class ShardRun {
         break;
       }
     }
-    return withinOnePlan(timers.sort(byId)).filter(({ message }) => message.id < end);
+    return withinOnePlan(timers.sort(byId), LISTED_BYTES_MAX).filter(
+      ({ message }) => message.id < end,
+    );
   }
 }
 
 /** The leading messages within the count and size limits of a plan. */
-export function withinOnePlan(timers: readonly StoredTimer[]): readonly StoredTimer[] {
+export function withinOnePlan(
+  timers: readonly StoredTimer[],
+  bytesMax = BYTES_MAX,
+): readonly StoredTimer[] {
   let bytes = 0;
   return timers.slice(0, RELEASED_MAX).filter(({ message }, at) => {
     bytes += message.bytes;
-    return at === 0 || bytes <= BYTES_MAX;
+    return at === 0 || bytes <= bytesMax;
   });
+}
+
+/** A plan ends where a stream's commit is full, so it need not wait for the records after that. */
+function withinOneCommit(timers: readonly StoredTimer[]): readonly StoredTimer[] {
+  const sums = new Map<string, number>();
+  const end = timers.findIndex(({ message: { target, bytes } }, at) => {
+    const sum = (sums.get(target.id) ?? 0) + bytes;
+    sums.set(target.id, sum);
+    return at > 0 && sum > STREAM_BYTES_MAX;
+  });
+  return end < 0 ? timers : timers.slice(0, end);
 }

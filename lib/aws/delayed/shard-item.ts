@@ -2,6 +2,7 @@
  * A delay shard's state (PROTOCOL R12): v version, bumped by each plan, completion and
  * cancellation; q plan number; w wake flag. An open plan adds d message ids, p the message indexes
  * for each stream, u its bulks, and x drop counts by reason. A step of a fan-out adds f.
+ * t counts the reports of progress on slow plans.
  */
 
 import type { DelayedId } from '../../core/delayed/delayed-id.ts';
@@ -119,6 +120,11 @@ function writePlan(
       ...(fanOut && { ':fanOut': fanOut }),
     },
   };
+}
+
+/** The version cannot show progress, because cancellations advance it too. */
+export function progressUpdate(shard: number, seq: number): UpdateRequest {
+  return { ...doneUpdate(shard, seq), update: 'ADD #t :one' };
 }
 
 export function doneUpdate(shard: number, seq: number): UpdateRequest {

@@ -47,7 +47,7 @@ export interface PlannedMessage {
 /** The most ids that fit in a release item (PROTOCOL R12). */
 export const RELEASED_MAX = 1_000;
 /** Per stream; equals the publish limit. */
-const STREAM_BYTES_MAX = 4 * 1024 * 1024;
+export const STREAM_BYTES_MAX = 4 * 1024 * 1024;
 /** Message copies across all streams. */
 const COPIES_MAX = 10_000;
 /** Keeps the release item, which includes stream names, below 400 KB. */

@@ -88,14 +88,14 @@ export const OPERATION_UNITS = {
   bind: units({ writeUnits: 7 }),
   unbind: units({ writeUnits: 5 }),
   routeByExchange: units({ readUnits: 1 }),
-  /** One delayed message, including the read of its stream. Add a write unit per further KiB. */
+  /** One delayed message, including the read of its stream. */
   delayOne: units({ writeUnits: 1, readUnits: 1 }),
-  /** Several delayed messages, or a named publisher's. Add 2 units per KiB of each message. */
+  /** Several delayed messages, or a named publisher's. Add 2 units for each message. */
   holdTogether: units({ writeUnits: 2 }),
-  /** A delayed message over 4 KiB. Add 2 units per further one in the request. Its release also costs more. */
-  holdLarge: units({ puts: 1, writeUnits: 4 }),
-  dropLarge: units({ gets: 2 }),
-  /** Writes and completes the plan. Add a unit per KiB of each message, and a publish without its PUT. */
+  /** One delayed message over about 900 bytes, and what its release costs in addition. */
+  holdLarge: units({ puts: 1, writeUnits: 1, readUnits: 1 }),
+  dropLarge: units({ gets: 1 }),
+  /** Writes and completes the plan. Add a unit for each message, and a publish without its PUT. */
   release: units({ writeUnits: 3 }),
   cancelHeld: units({ writeUnits: 5 }),
   /** A poll that finds nothing due. */

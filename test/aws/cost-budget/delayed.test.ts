@@ -58,24 +58,16 @@ const plus = (a: Units, b: Partial<Units>): Units => ({
 });
 
 describe('a single delayed message', () => {
-  test.each([
-    [900, 1],
-    [940, 1],
-    [945, 2],
-    [1_900, 2],
-    [4_000, 4],
-  ])('of %i bytes is delayed and released for 2 units per KiB plus 3', async (bytes, units) => {
+  test.each([256, 900])('of %i bytes is delayed and released for 5 units', async (bytes) => {
     const store = await openHolding();
-    const delayed = await store.costOf(() => delay(store, bodyOf(bytes)));
-    expect(delayed).toEqual(plus(delayOne, { writeUnits: units - 1 }));
+    expect(await store.costOf(() => delay(store, bodyOf(bytes)))).toEqual(delayOne);
     const released = await store.costOf(() => releaseAll(store));
-    expect(released).toMatchObject({ writeUnits: release.writeUnits + units, puts: 1, gets: 0 });
-    expect(delayed.writeUnits + released.writeUnits).toBe(2 * units + 3);
+    expect(released).toMatchObject({ writeUnits: release.writeUnits + 1, puts: 1, gets: 0 });
   });
 
-  test('of more than 4 KiB is stored in an object', async () => {
+  test.each([945, 1_126, 4_000, 100_000])('of %i bytes adds only an object', async (bytes) => {
     const store = await openHolding();
-    expect(await store.costOf(() => delay(store, bodyOf(100_000)))).toEqual(holdLarge);
+    expect(await store.costOf(() => delay(store, bodyOf(bytes)))).toEqual(holdLarge);
     const { gets, writeUnits } = plus(plus(release, dropLarge), { writeUnits: 1 });
     const released = await store.costOf(() => releaseAll(store));
     expect(released).toMatchObject({ gets, writeUnits, puts: publish.puts });
@@ -124,18 +116,18 @@ describe('several delayed messages of one request', () => {
   });
 });
 
-test.each([
-  [900, 1],
-  [4_000, 4],
-])('L10: cancelling a message of %i bytes is one transaction', async (bytes, units) => {
-  const store = await openHolding();
-  const [id = heldIdOf(0, 0)] = await delay(store, bodyOf(bytes));
-  const { writeUnits, puts } = await store.costOf(() => store.timers.cancel(id));
-  expect({ writeUnits, puts }).toEqual({
-    writeUnits: cancelHeld.writeUnits + 2 * (units - 1),
-    puts: 0,
-  });
-});
+test.each([900, 4_000])(
+  'L10: cancelling a message of %i bytes is one transaction',
+  async (bytes) => {
+    const store = await openHolding();
+    const [id = heldIdOf(0, 0)] = await delay(store, bodyOf(bytes));
+    const { writeUnits, puts } = await store.costOf(() => store.timers.cancel(id));
+    expect({ writeUnits, puts }).toEqual({
+      writeUnits: cancelHeld.writeUnits,
+      puts: 0,
+    });
+  },
+);
 
 describe('a poll that finds nothing due', () => {
   test('is one read unit per shard', async () => {

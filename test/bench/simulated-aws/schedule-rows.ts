@@ -1,5 +1,6 @@
 /** Rows for the work of `deliver` and `maintain` under load. They run in virtual time. */
 
+import { createHash } from 'node:crypto';
 import { tailKey } from '../../../lib/aws/shared/table-key.ts';
 import { decodeTail } from '../../../lib/aws/streams/tail-item.ts';
 import { ANYONE } from '../../../lib/core/access/permission.ts';
@@ -17,17 +18,12 @@ import { range } from '../../support/read/read-steps.ts';
 import { createStage, type Stage } from './stage.ts';
 
 const [SECOND, MINUTE, HOUR, DAY] = [1_000, 60_000, 3_600_000, 86_400_000];
+const DUE_DIGITS = 13;
 const NEVER = new AbortController().signal;
 
 export const SCHEDULE_ROWS = rowsOf({
   '200 delayed publishes a second and a burst of 5 000': (stage) =>
     measureDelays(stage, { perSecond: 200, streams: 1, seconds: 30, burst: 5_000 }),
-  '400 delayed publishes a second to one stream': (stage) =>
-    measureDelays(stage, { perSecond: 400, streams: 1, seconds: 15 }),
-  '800 delayed publishes a second to 100 streams': (stage) =>
-    measureDelays(stage, { perSecond: 800, streams: 100, seconds: 10 }),
-  '1 200 delayed publishes a second to 100 streams': (stage) =>
-    measureDelays(stage, { perSecond: 1_200, streams: 100, seconds: 10 }),
   'a 1 s delay after a release into a queue with a TTL': measureWakeUp,
   'an expiry beside a partly restored bulk': measurePartialRestore,
   'flushes of 1 000 express streams': (stage) => measureFlushes(stage, 1_000),
@@ -36,14 +32,12 @@ export const SCHEDULE_ROWS = rowsOf({
     measureNewTtl(stage, { publishes: 6_000, settings: { message_ttl: MINUTE } }),
   'setting a byte limit on 6 000 publishes': (stage) =>
     measureNewTtl(stage, { publishes: 6_000, settings: { max_length_bytes: 1e9 } }),
-  '8 publishers to a plain queue': (stage) => measureUnconsumed(stage, {}),
-  '8 publishers to a queue with a TTL': (stage) => measureUnconsumed(stage, { message_ttl: DAY }),
   '8 publishers to a priority queue': (stage) => measureUnconsumed(stage, { max_priority: 5 }),
   '3 workers that always hold a claim': measureOpenClaims,
 });
 
 /** These take most of a minute each, so a quick run leaves them out. */
-export const LONG_SCHEDULE_ROWS = rowsOf({
+const LONG_ROWS = rowsOf({
   'a dead letter to 2 000 queues': (stage) => measureFanOut(stage, killWide, 2_000),
   'a 1 s delay to 2 000 queues': (stage) => measureFanOut(stage, delayWide, 2_000),
   'a 5 s delay beside 1 000 queues': (stage) => measureBesideQueues(stage, 1_000),
@@ -51,6 +45,44 @@ export const LONG_SCHEDULE_ROWS = rowsOf({
   'checks of 2 000 queues that are due together': (stage) => measureCheckRate(stage, 2_000),
   'retention of 400 streams with hourly publishes': (stage) => measureRetention(stage, 400),
 });
+
+const DELAY_RATES = [
+  ...[100, 1_000, 10_000].map((streams) => ({ perSecond: 1_000, streams, bytes: 256 })),
+  ...[256, 850, 900, 1_126, 2_048, 4_096, 65_536].map((bytes) => ({
+    perSecond: 300,
+    streams: 1,
+    bytes,
+  })),
+];
+
+const RATE_ROWS = rowsOf(
+  Object.fromEntries([
+    ...DELAY_RATES.map((rate) => [
+      `${rate.perSecond} delayed publishes a second of ${rate.bytes} B to ${rate.streams} stream(s)`,
+      (stage) => measureDelays(stage, { ...rate, seconds: 60 }),
+    ]),
+    ['8 publishers to a plain queue', (stage) => measureUnconsumed(stage, {})],
+    ...[100, 3_000, 30_000, DAY].map((ms) => [
+      `8 publishers to a queue with a TTL of ${ms / SECOND} s`,
+      (stage) => measureUnconsumed(stage, { message_ttl: ms }),
+    ]),
+  ]),
+);
+
+export const LONG_SCHEDULE_ROWS = { ...LONG_ROWS, ...worstOfTwoSeeds(RATE_ROWS) };
+
+/** For rows in which every figure is better when it is lower. */
+function worstOfTwoSeeds(rows) {
+  const worst =
+    (measure) =>
+    async ({ seed }) => {
+      const [one, other] = [await measure({ seed }), await measure({ seed: seed + 1 })];
+      return Object.fromEntries(
+        Object.keys(one).map((key) => [key, Math.max(one[key], other[key])]),
+      );
+    };
+  return Object.fromEntries(Object.entries(rows).map(([row, measure]) => [row, worst(measure)]));
+}
 
 function rowsOf(measures: Record<string, (stage: Stage) => Promise<object>>) {
   return Object.fromEntries(
@@ -80,9 +112,12 @@ async function measureFanOut(stage: Stage, send, count: number) {
 }
 
 /** Single publishes that are each delayed by 2 s. The burst is one request, due after 4 s. */
-async function measureDelays(stage: Stage, { perSecond, streams, seconds, burst = 0 }) {
+export async function measureDelays(
+  stage: Stage,
+  { perSecond, streams, seconds, bytes = 256, burst = 0 },
+) {
   const names = await declareStreams(stage, streams, {});
-  const arrivals = watchArrivals(stage, names);
+  const arrivals = watchArrivals(stage, names, bytes);
   if (burst > 0)
     await publishMessages(stage.fastApi, { stream: 's0', ...arrivals.delay(4_000, burst) });
   const times = await paced(
@@ -100,6 +135,7 @@ async function measureDelays(stage: Stage, { perSecond, streams, seconds, burst 
   const busiest = Math.max(...stage.takeUsage().byPartition.values());
   return {
     'busiest partition, write units/s': (SECOND * busiest) / stage.clock.elapsedMs(),
+    'GETs/publish': stage.objects.calls.get / times.length,
     ...requestFigures('publish', times),
     ...(await arrivals.figures('delay')),
   };
@@ -250,12 +286,15 @@ async function measureNewTtl(stage: Stage, { publishes, settings = { message_ttl
   };
 }
 
-async function measureUnconsumed(stage: Stage, settings) {
+export async function measureUnconsumed(stage: Stage, settings, forMs = MINUTE) {
   await declare(stage, 'q', settings);
   const times = [];
   await Promise.all(
     range(0, 8).map(async () => {
-      while (times.length < 4_000) times.push(await stage.request((api) => publish(api, 'q')));
+      while (stage.clock.elapsedMs() < forMs) {
+        const body = noise(times.length, 256);
+        times.push(await stage.request((api) => publish(api, 'q', body)));
+      }
     }),
   );
   return { ...requestFigures('publish', times), GETs: stage.objects.calls.get };
@@ -275,8 +314,8 @@ async function measureOpenClaims(stage: Stage) {
   return {};
 }
 
-/** Measures when messages become readable in their targets. The body of each is its due time. */
-function watchArrivals(stage: Stage, names: readonly string[]) {
+/** Measures when messages become readable in their targets. The body of each begins with its due time. */
+function watchArrivals(stage: Stage, names: readonly string[], bytes = DUE_DIGITS) {
   const { clock, table, setUp } = stage;
   const arrivals = new Map(names.map((name) => [tailKey(name).k, []]));
   table.watch(({ key, after }) => {
@@ -295,7 +334,10 @@ function watchArrivals(stage: Stage, names: readonly string[]) {
   const dueIn = (ms: number, count = 1) => {
     const dueMs = clock.nowMs() + ms;
     expect(dueMs, count);
-    return { dueMs, batch: batchOf(...Array(count).fill(`${dueMs}`)) };
+    const bodies = range(0, count).map((at) =>
+      Buffer.concat([Buffer.from(`${dueMs}`), noise(expected - at, bytes - DUE_DIGITS)]),
+    );
+    return { dueMs, batch: batchOf(...bodies) };
   };
   return {
     dueIn,
@@ -312,7 +354,7 @@ function watchArrivals(stage: Stage, names: readonly string[]) {
       const late = [];
       for (const name of names) {
         const times = arrivals.get(tailKey(name).k);
-        for (const [offset, body] of (await bodiesOf(setUp, name)).entries()) {
+        for (const [offset, body] of (await dueTimesOf(setUp, name)).entries()) {
           late.push(times[offset] - Number(body));
           expect(Number(body), -1);
         }
@@ -347,14 +389,20 @@ async function watchExpiries(stage: Stage) {
   };
 }
 
-async function bodiesOf({ log }, name: string): Promise<string[]> {
+/** Incompressible, and the same for a seed. */
+function noise(seed: number, bytes: number): Buffer {
+  return createHash('shake128', { outputLength: bytes }).update(`${seed}`).digest();
+}
+
+async function dueTimesOf({ log }, name: string): Promise<string[]> {
   const { streamId, next: end } = await log.tail(name);
   const bodies = [];
   while (bodies.length < end) {
     const chunks = await log.readChunks({ streamId, from: bodies.length, end, bytesMax: 1 << 20 });
     for (const { records, count } of chunks) {
       const reader = new VarintReader(records);
-      for (let at = 0; at < count; at++) bodies.push(`${Buffer.from(decodeRecord(reader).body)}`);
+      for (let at = 0; at < count; at++)
+        bodies.push(`${Buffer.from(decodeRecord(reader).body.subarray(0, DUE_DIGITS))}`);
     }
   }
   return bodies;
@@ -385,8 +433,8 @@ function declare({ fastApi }: Stage, queue: string, settings = {}) {
   return declareQueue(fastApi, queue, { principal: ANYONE, settings });
 }
 
-function publish(api, queue: string) {
-  return publishToQueue(api, { queue, principal: ANYONE, batch: batchOf('work') });
+function publish(api, queue: string, body: string | Buffer = 'work') {
+  return publishToQueue(api, { queue, principal: ANYONE, batch: batchOf(body) });
 }
 
 async function receive(api, queue: string, member = 'worker') {

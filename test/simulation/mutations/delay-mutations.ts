@@ -162,8 +162,8 @@ export const DELAY_MUTATIONS: readonly Mutation[] = [
     patches: [
       {
         file: EXECUTE,
-        find: 'sendings.slice(at, at + width)',
-        replace: 'sendings.slice(0, 1)',
+        find: 'plan.sendings.map(',
+        replace: 'plan.sendings.slice(0, 1).map(',
       },
     ],
   },
@@ -261,7 +261,40 @@ export const DELAY_MUTATIONS: readonly Mutation[] = [
     what: 'deletes an object that still contains other delayed messages',
     scenario: 'delaying',
     seedsMax: 1_000,
-    patches: [{ file: BODIES, find: 'if (left.length === 0) await', replace: 'await' }],
+    patches: [{ file: BODIES, find: 'return left.length === 0;', replace: 'return true;' }],
+  },
+  {
+    name: 'shared-object-as-sole',
+    what: 'takes the first of two records in an object for its only one',
+    scenario: 'delaying',
+    seedsMax: 1_000,
+    patches: [
+      { file: BODIES, find: '=== SOLE_RECORD_OFFSET', replace: '<= 2 * SOLE_RECORD_OFFSET' },
+    ],
+  },
+  {
+    name: 'read-ahead-released',
+    what: 'releases the records that it read ahead, although they are no longer listed',
+    scenario: 'delaying',
+    seedsMax: 1_000,
+    patches: [
+      {
+        file: 'lib/aws/delayed/due-messages.ts',
+        find: 'for (const timer of ahead) if (timer.bulk === undefined) this.#defer?.(read([timer]));',
+        replace: `reads.push(...(this.kept ?? []).filter((one) => !reads.includes(one)));
+          this.kept = ahead.filter(({ bulk }) => !bulk).map((timer) => read([timer]));
+          for (const one of this.kept) this.#defer(one);`,
+      },
+    ],
+  },
+  {
+    name: 'progress-renumbers-plan',
+    what: 'reports progress by advancing the number of the open plan',
+    scenario: 'delaying',
+    seedsMax: 1_000,
+    patches: [
+      { file: 'lib/aws/delayed/shard-item.ts', find: 'ADD #t :one', replace: 'ADD #q :one' },
+    ],
   },
   {
     name: 'orphans-unrequested',
