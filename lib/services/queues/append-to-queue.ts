@@ -1,6 +1,7 @@
 /** Appends to a queue within its limits. Every route into a queue goes through here (SPEC Q5, Q6). */
 
 import { isDefaultExchange } from '../../core/dead-letters/target.ts';
+import { FOLLOW_UP_MS } from '../../core/groups/next-check.ts';
 import type { CommitOutcome } from '../../core/log/commit-batch.ts';
 import type { StreamId, StreamName } from '../../core/log/ids.ts';
 import { admissionOf, type Origin } from '../../core/queues/admission.ts';
@@ -159,7 +160,13 @@ async function isSweepUrgent(
   const isCheckedInTime = untilCheckMs > 0 && untilCheckMs <= lifetimeMs && expiries.length > 0;
   const isWatchedInTime =
     untilWatchMs >= WATCH_LEFT_MS_MIN && untilWatchMs + WATCH_LATE_MS_MAX <= lifetimeMs;
-  return !isCheckedInTime && !isWatchedInTime;
+  // An earlier expiry keeps the schedule running, and its check looks for new messages when it ends.
+  const isBeingChecked =
+    untilCheckMs <= 0 &&
+    untilCheckMs > -FOLLOW_UP_MS &&
+    lifetimeMs > 0 &&
+    expiries.some(({ dueMs }) => dueMs <= nowMs + lifetimeMs);
+  return !isCheckedInTime && !isBeingChecked && !isWatchedInTime;
 }
 
 /** Records the exchange that routed the messages. */

@@ -7,12 +7,12 @@ import { FOLLOW_UP_MS, scheduleTime } from '../../core/groups/next-check.ts';
 import { nextStructure } from '../../core/groups/plan-maintenance.ts';
 import { type Offset, offset, type StreamName } from '../../core/log/ids.ts';
 import { type QueueView, queueView, withQueueState } from '../../core/queues/plan-sweep.ts';
-import { isRegulated } from '../../core/queues/queue-state.ts';
+import { isExpiring, isRegulated } from '../../core/queues/queue-state.ts';
 import type { Components } from '../components.ts';
 import { hasDeadLetters } from '../dead-letters/forward-dead.ts';
 import { loadGroup, viewWithoutRows } from '../groups/load-group.ts';
 import { retryGroupUpdate, saveChange } from '../groups/save-change.ts';
-import { drainDeadLetters, sweepUnlessAbandoned } from './enforce-queue.ts';
+import { checkNow, drainDeadLetters, sweepUnlessAbandoned } from './enforce-queue.ts';
 import type { QueueSnapshot } from './queued-messages.ts';
 import { loadQueue, nextQueueCheckMs, sweepLimit } from './sweep-queue.ts';
 
@@ -61,8 +61,26 @@ export async function checkQueue(components: Components, name: StreamName): Prom
           )
         : change,
     );
-    return saved && isBehind;
+    return saved && (isBehind || (await followArrivals(components, { loaded, view })));
   });
+}
+
+/**
+ * Publishers leave their messages to a check that is due (PROTOCOL R23). So once it has scheduled its successor, it looks
+ * for messages that its sweep missed and that may expire first. Returns true if another check is due for them.
+ */
+async function followArrivals(
+  components: Components,
+  { loaded, view: { rules, queue } }: QueueSnapshot,
+): Promise<boolean> {
+  const mayExpireFirst = rules.hasExpirations || queue.expiries.length === 0;
+  if (!isExpiring(rules) || !mayExpireFirst) return false;
+  const { stream, state } = await loadGroup(components, loaded.reference);
+  if (stream.next <= queue.indexed) return false;
+  const isSoon =
+    (state.leaseDueMs ?? Number.POSITIVE_INFINITY) <= components.clock.nowMs() + CHECK_GAP_MS;
+  if (!isSoon) await checkNow(components, loaded.reference);
+  return true;
 }
 
 /** The expiries of settled messages need no check. */

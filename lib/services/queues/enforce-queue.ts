@@ -88,7 +88,7 @@ export async function drainDeadLetters(
 }
 
 /** Hands unfinished work to the schedule, which would otherwise allow this process time to finish it. */
-function checkNow(components: Components, reference: GroupReference): Promise<unknown> {
+export function checkNow(components: Components, reference: GroupReference): Promise<unknown> {
   return retryGroupUpdate(components, async () => {
     const loaded = await loadGroup(components, reference);
     const view = viewWithoutRows(components, loaded);

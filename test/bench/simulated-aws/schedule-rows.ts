@@ -62,7 +62,7 @@ const RATE_ROWS = rowsOf(
       (stage) => measureDelays(stage, { ...rate, seconds: 60 }),
     ]),
     ['8 publishers to a plain queue', (stage) => measureUnconsumed(stage, {})],
-    ...[100, 3_000, 30_000, DAY].map((ms) => [
+    ...[100, 500, 3_000, 30_000, DAY].map((ms) => [
       `8 publishers to a queue with a TTL of ${ms / SECOND} s`,
       (stage) => measureUnconsumed(stage, { message_ttl: ms }),
     ]),

@@ -1,7 +1,8 @@
 /** The scheduled check of a queue that never becomes idle. */
 import { expect, onTestFinished, test, vi } from 'vitest';
+import { checkQueue } from '../../../lib/services/queues/check-queue.ts';
 import { createApi } from '../../support/api.ts';
-import { elapse, newQueue, withBackOff } from '../../support/queues/queue-steps.ts';
+import { deadTo, elapse, newQueue, withBackOff } from '../../support/queues/queue-steps.ts';
 
 async function setUp() {
   const api = createApi({ store: 'aws' });
@@ -32,4 +33,41 @@ test('Q10: a concurrent claim does not prevent trimming', async () => {
   });
   await withBackOff(api, elapse(api, 30_000));
   expect(await log.tail('q')).toMatchObject({ first: 10 });
+});
+
+async function setUpExpiring() {
+  const api = createApi({ store: 'aws' });
+  onTestFinished(() => api.close());
+  await newQueue(api, 'dead');
+  const q = await newQueue(api, 'q', { message_ttl: 10_000, ...deadTo('dead') });
+  await q.publish('m');
+  return { api, q, countDead: async () => (await api.components.log.tail('dead')).next };
+}
+
+test.each([
+  [100, 0],
+  [5_000, 1],
+])('Q6: beside a check that is %i ms overdue, a publish expires %i messages', async (ms, dead) => {
+  const { api, q, countDead } = await setUpExpiring();
+  await api.clock.advance(10_000 + ms);
+  await q.publish('m');
+  expect(await countDead()).toBe(dead);
+});
+
+test('Q6: a message that arrives just before a check ends expires on time', async () => {
+  const { api, q, countDead } = await setUpExpiring();
+  const { groups } = api.components;
+  await q.post('get', { mode: 'remove' });
+  await api.clock.advance(5_000);
+  const change = groups.change.bind(groups);
+  const spy = vi.spyOn(groups, 'change').mockImplementation(async (...args) => {
+    if (args.some((one) => one?.structure?.queue?.expiries.length === 0)) {
+      spy.mockRestore();
+      await q.publish('late');
+    }
+    return await change(...args);
+  });
+  const isBehind = await checkQueue(api.components, 'q');
+  await elapse(api, 10_000);
+  expect({ isBehind, dead: await countDead() }).toEqual({ isBehind: true, dead: 1 });
 });
