@@ -9,6 +9,7 @@ import { createAllTurns } from '../lib/http/shared/turns.ts';
 import { createUnsentResponses } from '../lib/http/shared/unsent-responses.ts';
 import { createHttpMetrics } from '../lib/http/system/http-metrics.ts';
 import type { AuditLog } from '../lib/ports/telemetry.ts';
+import { registerStartTime } from '../lib/process-metrics.ts';
 import { Authenticator } from '../lib/services/access/authenticator.ts';
 import { VERSION } from '../lib/version.ts';
 import { functionDependencies, oncePerInstance } from './components.ts';
@@ -21,6 +22,7 @@ const api = oncePerInstance(async () => {
   const bodies = createBodyBudget();
   const metrics = createHttpMetrics(meter, bodies);
   const about = { version: VERSION, store: store.kind, startedMs: components.clock.nowMs() };
+  registerStartTime(meter, about.startedMs);
   const { insecure } = settings;
   const crossOrigin = createCrossOrigin(settings.corsOrigins ?? []);
   const closing = new AbortController().signal;

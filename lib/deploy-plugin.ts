@@ -2,6 +2,7 @@
  * The osls plugin that checks the table's layout before a deployment, and upgrades it after a successful one. As a
  * plugin it has the deployment's credentials and resolved settings.
  */
+import { env } from 'node:process';
 import { applyAccountSettings, parseAccountSettings, type Resources } from './account-settings.ts';
 import {
   createLayoutClient,
@@ -11,6 +12,8 @@ import {
   type LayoutClient,
 } from './aws/sdk/layout-client.ts';
 import { LAYOUT_MIN } from './aws/shared/table-layout.ts';
+import { Account } from './cli/stage/account.ts';
+import { concurrency } from './cli/stage/account-checks.ts';
 import { BACKLOG_PATTERNS } from './flags.ts';
 import { parseList } from './http/push/allowed-targets.ts';
 import { createPrometheusMeter } from './http/system/prometheus-meter.ts';
@@ -33,9 +36,10 @@ interface Serverless {
     readonly custom: { readonly settings: Settings };
     readonly provider: { readonly compiledCloudFormationTemplate: { Resources: Resources } };
   };
+  readonly pluginManager: { spawn(command: string): Promise<void> };
   getProvider(name: 'aws'): {
     getStage(): string;
-    getAwsSdkV3Config(): Promise<Parameters<typeof createLayoutClient>[1]>;
+    getAwsSdkV3Config(): Promise<Account['config']>;
   };
 }
 
@@ -52,6 +56,9 @@ export class DeployPlugin {
   readonly #serverless: Serverless;
   readonly #options: Options;
   readonly #output: Output;
+  #isTableMissing = false;
+  /** The properties of a table whose protection is still to be deployed. */
+  #unprotected: Record<string, unknown> | undefined;
   readonly hooks = {
     'before:package:initialize': () => {
       this.#checkPush();
@@ -64,6 +71,7 @@ export class DeployPlugin {
     },
     'before:deploy:deploy': () => this.#prepare(),
     'before:deploy:function:deploy': () => this.#check(),
+    'after:deploy:deploy': () => this.#protect(),
     'after:deploy:finalize': () => this.#upgrade(),
   };
 
@@ -109,13 +117,48 @@ export class DeployPlugin {
     // osls skips a deployment whose files are already uploaded, even if CloudFormation then restored the older build.
     if (upgrades && (state === undefined || state.version < state.supported))
       this.#options.force = true;
+    this.#deferProtection();
+    // Credentials that cannot read the quota may still deploy.
+    await this.#warnOfQuota().catch((error: Error) =>
+      this.#output.log.notice(`The concurrency quota was not checked: ${error.message}`),
+    );
+  }
+
+  async #warnOfQuota(): Promise<void> {
+    const { region, credentials } = await this.#serverless.getProvider('aws').getAwsSdkV3Config();
+    const quota = await concurrency(new Account(region, env, credentials));
+    if (quota.status === 'warning')
+      this.#output.log.notice(`warning: ${quota.detail}; ${quota.fix}`);
+  }
+
+  /** A rollback cannot delete a table that was created protected, and that table would block the next deployment. */
+  #deferProtection(): void {
+    const { custom, provider } = this.#serverless.service;
+    const table = provider.compiledCloudFormationTemplate.Resources['Table']?.Properties;
+    if (!table || !this.#isTableMissing || custom.settings.serving_table) return;
+    // Otherwise osls would skip the retry of a failed deployment, whose files are already uploaded.
+    this.#options.force = true;
+    if (String(table['DeletionProtectionEnabled']) !== 'true') return;
+    table['DeletionProtectionEnabled'] = false;
+    this.#unprotected = table;
+  }
+
+  /** Through CloudFormation, so that a later rollback returns to a protected table. */
+  async #protect(): Promise<void> {
+    if (this.#unprotected === undefined) return;
+    this.#output.log.notice(
+      "Turning on the table's deletion protection. If this stops, deploy again.",
+    );
+    this.#unprotected['DeletionProtectionEnabled'] = true;
+    await this.#serverless.pluginManager.spawn('aws:deploy:deploy');
   }
 
   /** Returns undefined if the table is new or was not checked. */
   async #check(): Promise<LayoutState | undefined> {
     if (!this.#isOn('check_layout')) return undefined;
     const state = await this.#use((client) => client.read()).catch((error: unknown) => {
-      if (isMissingTable(error)) return undefined;
+      this.#isTableMissing = isMissingTable(error);
+      if (this.#isTableMissing) return undefined;
       throw this.#error(`Cannot deploy on table ${this.#table}: ${describeFailure(error)}`);
     });
     if (state === undefined || state.version >= LAYOUT_MIN) return state;

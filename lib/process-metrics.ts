@@ -30,14 +30,7 @@ export function registerProcessMetrics(
     },
     () => 1,
   );
-  meter.reading(
-    {
-      name: 'varve_process_start_time_seconds',
-      help: 'Process start time in seconds since the Unix epoch.',
-      kind: 'gauge',
-    },
-    () => startedMs / 1000,
-  );
+  registerStartTime(meter, startedMs);
   registerUsage(meter, process);
 }
 
@@ -103,4 +96,16 @@ export function createClockCheck(clock: Clock, telemetry: Telemetry): () => void
     if (Math.abs(stepMs) >= CLOCK_STEP_MS_MIN) telemetry.warn('clock_stepped', { step_ms: stepMs });
     lastMs = originMs;
   };
+}
+
+/** Also tells the scrapes of function instances apart. */
+export function registerStartTime(meter: Meter, startedMs: number): void {
+  meter.reading(
+    {
+      name: 'varve_process_start_time_seconds',
+      help: 'Process start time in seconds since the Unix epoch.',
+      kind: 'gauge',
+    },
+    () => startedMs / 1000,
+  );
 }

@@ -39,6 +39,8 @@ const REQUEST_MS_MAX = 10_000;
 const APPLY_MS_MAX = 12 * 60_000;
 /** The whole response may have 4,096 bytes. */
 const REASON_CHARS_MAX = 1_000;
+/** An older table outlives the rollback: a `jwt` stage of 0.2 gets this resource in an update. */
+const NEW_TABLE_MS = 12 * 3_600_000;
 const EMPTY = '{}';
 
 /** The document was rejected before anything changed. */
@@ -77,7 +79,8 @@ function stepsOf(event: ResourceEvent, isRollback: boolean): (() => Promise<unkn
   const { Document, Attached, Table } = event.ResourceProperties;
   const isDelete = event.RequestType === 'Delete';
   // CloudFormation is about to delete the table that the failed deployment created.
-  if (isDelete && !Attached) return isRollback && Table ? [() => protect(Table.Name, false)] : [];
+  if (isDelete && !Attached)
+    return isRollback && Table ? [() => protect(Table.Name, false, NEW_TABLE_MS)] : [];
   const [from, to] = isDelete
     ? [Document, EMPTY]
     : [event.OldResourceProperties?.Document ?? EMPTY, Document];
@@ -161,7 +164,7 @@ async function isRollingBack(StackName: string): Promise<boolean> {
   return /<StackStatus>\w*ROLLBACK/.test(xml);
 }
 
-async function protect(TableName: string, isOn: boolean): Promise<void> {
+async function protect(TableName: string, isOn: boolean, ageMsMax = Infinity): Promise<void> {
   const call = (action: string, fields?: object) =>
     callAws('dynamodb', {
       headers: {
@@ -171,6 +174,7 @@ async function protect(TableName: string, isOn: boolean): Promise<void> {
       body: JSON.stringify({ TableName, ...fields }),
     });
   const { Table } = JSON.parse(await call('DescribeTable'));
+  if (Date.now() - Table.CreationDateTime * 1_000 > ageMsMax) return;
   if (Boolean(Table.DeletionProtectionEnabled) !== isOn)
     await call('UpdateTable', { DeletionProtectionEnabled: isOn });
 }

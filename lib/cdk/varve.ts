@@ -70,10 +70,10 @@ export class Varve extends VarveStage {
     }
     for (const name of emulator ? ['Bucket', 'Table'] : [])
       this.resources.getResource(name).applyRemovalPolicy(RemovalPolicy.DESTROY);
-    if (this.#template.Resources['ApiLambdaFunctionUrl']?.Properties['AuthType'] === 'AWS_IAM')
-      this.#applyDefinitions();
-    else if (props.definitions)
+    const url = this.#template.Resources['ApiLambdaFunctionUrl'];
+    if (props.definitions && url?.Properties['AuthType'] !== 'AWS_IAM')
       throw new Error('definitions need url_authorizer aws_iam; with tokens, use varve apply');
+    this.#applyDefinitions();
   }
 
   protected override output(name: string): string {

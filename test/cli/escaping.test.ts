@@ -43,6 +43,7 @@ const OWN_ARGUMENTS = {
   smoke: () => [`--${TEXT}`],
   deploy: () => ['--stage=a', '--region=a', `--${TEXT}`],
   template: () => [`--param=${TEXT}=1`],
+  qualify: () => [`--${TEXT}`],
   doctor: () => [`--${TEXT}`],
   remove: () => ['--stage=a', `--${TEXT}`],
   local: () => [`--${TEXT}`],

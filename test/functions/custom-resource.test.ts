@@ -35,7 +35,12 @@ function createStack(properties = {}) {
     if (!request.headers.has('x-amz-target'))
       return new Response(`<StackStatus>${aws.status}_IN_PROGRESS</StackStatus>`);
     aws.isProtected = (await request.json()).DeletionProtectionEnabled ?? aws.isProtected;
-    return Response.json({ Table: { DeletionProtectionEnabled: aws.isProtected } });
+    return Response.json({
+      Table: {
+        DeletionProtectionEnabled: aws.isProtected,
+        CreationDateTime: aws.createdSeconds ?? Date.now() / 1_000,
+      },
+    });
   });
   const of = (document) => document && { ...properties, Document: JSON.stringify(document) };
   const send = (status, RequestType) => async (document, old) => {
@@ -173,6 +178,14 @@ test('CDK1: only the rollback of its creation lifts the protection of the table'
     await stack[step]({}, {});
     expect(stack.aws.isProtected, step).toBe(step !== 'undoCreate');
   }
+});
+
+test('CDK1: without definitions it needs no API, and its rollback leaves an older table protected', async () => {
+  await using stack = createStack({ Table: { Name: 't', Protected: 'true' } });
+  Object.assign(stack.aws, { isApiGone: true, createdSeconds: Date.now() / 1_000 - 86_400 });
+  expect(await stack.create({})).toBe('SUCCESS');
+  await stack.undoCreate({});
+  expect(stack.aws.isProtected).toBe(true);
 });
 
 const errorsIn = (document) => definitionErrors(document, (value) => value === '<token>');

@@ -46,6 +46,16 @@ const ALLOWED = {
     'yaml',
     'node:timers/promises',
   ],
+  'lib/cli/qualify/': [
+    'lib/cli/{shared,stage}/*',
+    'lib/client/',
+    'lib/health/',
+    'lib/programs/',
+    'lib/version.ts',
+    '@aws-sdk/client-s3',
+    'node:*',
+    'node:*/*',
+  ],
   'lib/cli/': [
     ...PURE,
     'lib/client/',
@@ -93,6 +103,7 @@ const ALLOWED = {
   ],
   'lib/aws/': [...STORE, 'lib/process/', '@aws-sdk/', '@smithy/', 'node:{crypto,http,https}'],
   'lib/config.ts': ['lib/core/', 'lib/{store,access,push}-config.ts', 'zod'],
+  'lib/deploy-plugin.ts': [...WIRING, 'lib/cli/stage/'],
   'lib/*.ts': [
     ...WIRING,
     'lib/embedded/',
@@ -115,7 +126,7 @@ function violations(file) {
   if (layer === undefined) return [`${file.path} belongs to no layer`];
   const isAllowed = (target) =>
     (target !== OPTIONAL_ENTRY ||
-      ['lib/cli/', 'lib/cli/stage/', 'lib/programs/'].includes(layer)) &&
+      ['lib/cli/', 'lib/cli/stage/', 'lib/cli/qualify/', 'lib/programs/'].includes(layer)) &&
     [layer, ...ALLOWED[layer]].some((one) => matches(target, one));
   return importsOf(file)
     .filter((target) => !isAllowed(target))

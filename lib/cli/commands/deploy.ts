@@ -40,7 +40,6 @@ export function addDeploy(program: Command, context: Context): void {
     )
     .action(async (options: DeployOptions) => {
       if (options.printStages) return context.write(readFileSync(DEFAULT_STAGES));
-      if (!options.package) await warnOfQuota(context, options.region);
       await deploy(options);
     });
   program
@@ -58,16 +57,6 @@ export function addDeploy(program: Command, context: Context): void {
         ? context.print({ files })
         : context.write(`${files.join('\n')}\n`));
     });
-}
-
-/** Credentials that cannot read the quota may still deploy. */
-async function warnOfQuota(context: Context, region: string): Promise<void> {
-  const { Account } = await import('../stage/account.ts');
-  const { concurrency } = await import('../stage/account-checks.ts');
-  const quota = await concurrency(new Account(region, context.host.env)).catch((error: Error) =>
-    context.warn(`the concurrency quota was not checked: ${error.message}`),
-  );
-  if (quota?.status === 'warning') context.warn(`warning: ${quota.detail}; ${quota.fix}`);
 }
 
 async function deploy({

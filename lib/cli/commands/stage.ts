@@ -1,9 +1,10 @@
-/** `varve doctor` and `varve remove`. They load the AWS SDK only when they run. */
+/** `varve doctor`, `varve qualify` and `varve remove`. They load the AWS SDK only when they run. */
+import { randomBytes } from 'node:crypto';
 import type { Command } from 'commander';
-import { printable } from '../../core/quote.ts';
-import { examples, UsageError, withYes } from '../shared/arguments.ts';
+import type { QualifyOptions } from '../qualify/qualify.ts';
+import { examples, pairs, UsageError, withYes } from '../shared/arguments.ts';
 import type { Context } from '../shared/context.ts';
-import { type Finding, Stage } from '../stage/stage.ts';
+import { describeFinding, type Finding, Stage, tally } from '../stage/stage.ts';
 
 interface StageOptions {
   readonly stage: string;
@@ -19,6 +20,20 @@ export function addStage(program: Command, context: Context): void {
     .option('--region <name>', 'AWS region', 'us-east-1')
     .addHelpText('after', examples('doctor --stage prod --region eu-west-1'))
     .action(async (options: StageOptions) => doctor(context, await openStage(context, options)));
+  withYes(program.command('qualify'))
+    .description('deploy a disposable stage to your AWS account, test it, and remove it')
+    .option('--region <name>', 'AWS region', 'us-east-1')
+    .option('--stages <file>', 'your own stage settings')
+    .option('--like <stage>', 'the stage whose settings to copy')
+    .option('--param <name=value>', 'a stage setting; repeatable', pairs)
+    .option('--long', "also try a five-minute call and a runner's handover")
+    .option('--out <file>', 'where to write the report')
+    .option('--remove <stack>', 'only remove what a killed run left')
+    .addHelpText(
+      'after',
+      examples('qualify --region eu-west-1', 'qualify --stages stages.yml --like prod --long'),
+    )
+    .action((options) => qualify(context, options));
   withYes(program.command('remove'))
     .description('remove a stage from your AWS account, and keep its bucket and table')
     .requiredOption('--stage <name>', 'the stage')
@@ -44,30 +59,42 @@ async function* examine(stage: Stage, token: string | undefined): AsyncGenerator
 
 async function doctor(context: Context, stage: Stage): Promise<void> {
   const checks: Finding[] = [];
-  const counts = { passed: 0, failed: 0, warning: 0, not_run: 0 };
   for await (const finding of examine(stage, context.token)) {
-    const { status, name, detail } = finding;
     checks.push(finding);
-    counts[status]++;
-    if (context.options.json) continue;
-    await context.write(
-      `${status.replace('_', ' ').padEnd(9)}${printable(`${name}: ${detail}`)}\n`,
-    );
-    if ('fix' in finding) await context.write(`         fix: ${printable(finding.fix)}\n`);
+    if (!context.options.json) await context.write(describeFinding(finding));
   }
-  const { passed, failed, warning, not_run } = counts;
-  await context.print(
-    { ...counts, checks },
-    `${passed} passed, ${failed} failed, ${warning} with a warning, ${not_run} not run`,
-  );
+  const { counts, summary } = tally(checks);
+  const { passed, failed } = counts;
+  await context.print({ ...counts, checks }, summary);
   if (failed > 0) throw new Error(`${stage.name} failed ${failed} of ${checks.length} checks`);
   if (passed === 0) throw new Error('no check passed; see "Permissions" in docs/doctor.md');
 }
 
+function requireConsent({ host }: Context, yes: boolean | undefined, verb: string): void {
+  if (!yes && !(host.stdin.isTTY && host.stderr.isTTY))
+    throw new UsageError(`there is no terminal to ask on; add --yes to ${verb} the stage`);
+}
+
+async function qualify(
+  context: Context,
+  options: QualifyOptions & { readonly region: string; readonly remove?: string },
+): Promise<void> {
+  const { region, yes, remove: left } = options;
+  const name = left?.replace(/^varve-/, '') ?? `qualify-${randomBytes(5).toString('hex')}`;
+  if (!/^qualify-[0-9a-f]{10}$/.test(name))
+    throw new UsageError(
+      '--remove takes a stack that qualify created, such as varve-qualify-0a1b2c3d4e',
+    );
+  requireConsent(context, yes, left ? 'remove' : 'create');
+  const stage = await openStage(context, { stage: name, region });
+  if (!left) return (await import('../qualify/qualify.ts')).qualify(context, stage, options);
+  await context.confirm(`Remove ${stage.name} with its data?`, yes);
+  await (await import('../qualify/disposable-stage.ts')).deleteStage(stage);
+  await context.print({ removed: stage.name }, `${region} has nothing left of ${stage.name}`);
+}
+
 async function remove(context: Context, options: StageOptions): Promise<void> {
-  const { stdin, stderr } = context.host;
-  if (!options.yes && !(stdin.isTTY && stderr.isTTY))
-    throw new UsageError('there is no terminal to ask on; add --yes to remove the stage');
+  requireConsent(context, options.yes, 'remove');
   const stage = await openStage(context, options);
   const { name, bucket, accountId } = stage;
   const { removeStage } = await import('../stage/remove-stage.ts');

@@ -78,8 +78,7 @@ async function functionUrls(stage: Stage): Promise<Outcome> {
 }
 
 async function stack(stage: Stage, isDeployed: boolean): Promise<Outcome> {
-  const api = await stage.find(`${stage.name}-api`).catch(() => undefined);
-  const StackName = api?.Tags?.['aws:cloudformation:stack-name'] ?? stage.name;
+  const StackName = await stage.stackName();
   const found = await stage.account.query('cloudformation', 'DescribeStacks', { StackName });
   const status = found?.('StackStatus')[0];
   if (status === undefined) return (isDeployed ? notRun : passed)(`no stack is named ${StackName}`);
@@ -103,14 +102,22 @@ async function leftovers(stage: Stage): Promise<Outcome> {
     'DescribeLogGroups',
     { logGroupNamePrefix: prefix },
   );
+  const hasTable = await account.json('dynamodb', 'DescribeTable', { TableName: name });
   const found = [
-    (await account.json('dynamodb', 'DescribeTable', { TableName: name })) && `table ${name}`,
+    hasTable && `table ${name}`,
     (await hasBucket(stage)) && `bucket ${stage.bucket}`,
     ...[...FUNCTIONS, 'gateway']
       .filter((own) => logs?.logGroups?.some(({ logGroupName }) => logGroupName === prefix + own))
       .map((own) => `log group ${prefix}${own}`),
   ].filter(Boolean);
   if (found.length === 0) return passed('none');
+  const flags = `--table-name ${name} --region ${account.region}`;
+  // A removed stage would have left its bucket too.
+  if (hasTable && found.length === 1)
+    return failed(
+      `a deployment would collide with table ${name}`,
+      `if a failed first deployment left it, run aws dynamodb update-table ${flags} --no-deletion-protection-enabled, then aws dynamodb delete-table ${flags}; to keep its data, see "Remove" in infra/README.md`,
+    );
   return failed(
     `a deployment would collide with ${found.join(', ')}`,
     'import or delete them: see "Remove" in infra/README.md',

@@ -9,6 +9,7 @@ import { UsageError } from '../shared/arguments.ts';
 const QUERY_VERSIONS = {
   cloudformation: '2010-05-15',
   iam: '2010-05-08',
+  monitoring: '2010-08-01',
   sns: '2010-03-31',
   sts: '2011-06-15',
 };
@@ -19,6 +20,8 @@ const ENTITIES: Record<string, string> = { amp: '&', lt: '<', gt: '>', quot: '"'
 /** The texts of the XML elements with this name. */
 export type Elements = (name: string) => string[];
 
+export class MissingPermission extends Error {}
+
 /** Each call returns undefined if its resource does not exist. */
 export class Account {
   readonly region: string;
@@ -28,13 +31,13 @@ export class Account {
   readonly config: { region: string; credentials: ReturnType<typeof defaultProvider> };
   readonly s3: S3Client;
 
-  constructor(region: string, env: NodeJS.ProcessEnv) {
+  constructor(region: string, env: NodeJS.ProcessEnv, credentials = defaultProvider()) {
     if (!/^[a-z]+(?:-[a-z]+)+-[0-9]+$/.test(region))
       throw new UsageError('--region must be an AWS region, such as eu-west-1');
     const endpoint = env['AWS_ENDPOINT_URL']?.replace(/\/+$/, '') || undefined;
     this.region = region;
     this.endpoint = endpoint;
-    this.config = { region, credentials: defaultProvider(), ...(endpoint && { endpoint }) };
+    this.config = { region, credentials, ...(endpoint && { endpoint }) };
     this.s3 = new S3Client({ ...this.config, forcePathStyle: endpoint !== undefined });
   }
 
@@ -90,7 +93,9 @@ export class Account {
       if (response.ok) return text;
       const reason = reasonOf(response, text);
       if (/AccessDenied|AuthorizationError/.test(reason))
-        throw new Error(`your credentials need ${action}`);
+        throw new MissingPermission(
+          `your credentials need ${action.replace('monitoring', 'cloudwatch')}`,
+        );
       if (/NotFound|NoSuchEntity|^ValidationError.*does not exist/.test(reason)) return undefined;
       const isTransient = response.status >= 429 || reason.includes('Throttl');
       if (!isTransient || attempt === 4) throw new Error(`${action} failed with ${reason}`);

@@ -8,13 +8,9 @@ import type { Stage } from './stage.ts';
 const CODE_BUCKET = 'ServerlessDeploymentBucket';
 
 /** Changes nothing before `confirm` resolves. */
-export async function removeStage(
-  { account, name }: Stage,
-  confirm: () => Promise<void>,
-): Promise<void> {
-  const call = (action: string, input = {}) =>
-    account.query('cloudformation', action, { StackName: name, ...input });
-  const stack = await call('DescribeStacks');
+export async function removeStage(stage: Stage, confirm: () => Promise<void>): Promise<void> {
+  const { account, name } = stage;
+  const stack = await stage.stack('DescribeStacks');
   const elsewhere = 'remove a stage from CDK, SAM or Terraform with that tool';
   if (stack === undefined)
     throw new Error(
@@ -24,7 +20,7 @@ export async function removeStage(
     throw new Error(`${name} has termination protection; turn it off in CloudFormation first`);
   if (stack('StackStatus')[0]?.match(/^(?!DELETE).*IN_PROGRESS$/))
     throw new Error(`${name} is being deployed; wait until that has finished`);
-  const [body = '{}'] = (await call('GetTemplate'))?.('TemplateBody') ?? [];
+  const [body = '{}'] = (await stage.stack('GetTemplate'))?.('TemplateBody') ?? [];
   const { Resources = {} } = parse(body, { logLevel: 'error' });
   if (!Resources[CODE_BUCKET]) throw new Error(`varve deploy did not create ${name}; ${elsewhere}`);
   if (
@@ -38,19 +34,23 @@ export async function removeStage(
   await refuseImported(account, stack('ExportName'));
   await confirm();
 
-  const code = await call('DescribeStackResource', { LogicalResourceId: CODE_BUCKET });
+  const code = await stage.stack('DescribeStackResource', { LogicalResourceId: CODE_BUCKET });
   const bucket = code?.('PhysicalResourceId')[0];
   if (bucket) await emptyBucket(account, bucket);
-  await call('DeleteStack');
+  await stage.stack('DeleteStack');
+  const status = await settledStatus(stage);
+  if (status === 'DELETE_COMPLETE') return;
+  const [reason = 'see its events'] =
+    (await stage.stack('DescribeStacks'))?.('StackStatusReason') ?? [];
+  throw new Error(`${name} is ${status}: ${reason}; fix that, and run varve remove again`);
+}
+
+/** Waits until no operation on the stack is in progress. */
+export async function settledStatus(stage: Stage, signal?: AbortSignal): Promise<string> {
   for (;;) {
-    await pause(1_000);
-    const left = await call('DescribeStacks');
-    const status = left?.('StackStatus')[0] ?? 'DELETE_COMPLETE';
-    if (status === 'DELETE_COMPLETE') return;
-    if (status !== 'DELETE_IN_PROGRESS')
-      throw new Error(
-        `${name} is ${status}: ${left?.('StackStatusReason')[0] ?? 'see its events'}; fix that, and run varve remove again`,
-      );
+    await pause(1_000, undefined, { signal });
+    const status = (await stage.stack('DescribeStacks'))?.('StackStatus')[0] ?? 'DELETE_COMPLETE';
+    if (!status.endsWith('IN_PROGRESS')) return status;
   }
 }
 

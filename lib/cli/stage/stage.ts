@@ -1,6 +1,7 @@
 /** Result types and cached lookups for the stage checks. */
 import { awsPartition } from '../../core/aws-partition.ts';
-import type { Account } from './account.ts';
+import { printable } from '../../core/quote.ts';
+import type { Account, Elements } from './account.ts';
 
 export type Outcome =
   | { readonly status: 'passed' | 'not_run'; readonly detail: string }
@@ -22,6 +23,19 @@ export async function check(name: string, run: () => Promise<Outcome>): Promise<
   return { name, ...(await run().catch((error: Error) => notRun(error.message))) };
 }
 
+export function describeFinding(finding: Finding): string {
+  const { status, name, detail } = finding;
+  const fix = 'fix' in finding ? `         fix: ${printable(finding.fix)}\n` : '';
+  return `${status.replace('_', ' ').padEnd(9)}${printable(`${name}: ${detail}`)}\n${fix}`;
+}
+
+export function tally(findings: readonly Finding[]) {
+  const counts = { passed: 0, failed: 0, warning: 0, not_run: 0 };
+  for (const { status } of findings) counts[status]++;
+  const summary = `${counts.passed} passed, ${counts.failed} failed, ${counts.warning} with a warning, ${counts.not_run} not run`;
+  return { counts, summary };
+}
+
 /** Deploying again is not enough, because CloudFormation compares templates and not resources. */
 export const REPAIR = 'see "Repair a stage" in docs/doctor.md';
 export const FUNCTIONS = ['api', 'deliver', 'maintain', 'push'] as const;
@@ -37,6 +51,11 @@ interface DeployedFunction {
   };
   readonly Concurrency?: { readonly ReservedConcurrentExecutions?: number };
   readonly Tags?: Record<string, string>;
+}
+
+interface LogLine {
+  readonly timestamp: number;
+  readonly message: string;
 }
 
 export class Stage {
@@ -73,6 +92,33 @@ export class Stage {
     return found;
   }
 
+  /** Clears the cache after a deployment. */
+  forget(): void {
+    this.#functions.clear();
+  }
+
+  stack(action: string, input: Record<string, string> = {}): Promise<Elements | undefined> {
+    return this.account.query('cloudformation', action, { StackName: this.name, ...input });
+  }
+
+  /** Another tool's stack can have any name. */
+  async stackName(): Promise<string> {
+    const api = await this.find(`${this.name}-api`).catch(() => undefined);
+    return api?.Tags?.['aws:cloudformation:stack-name'] ?? this.name;
+  }
+
+  async logged(name: string, filterPattern?: string, startTime?: number): Promise<LogLine[]> {
+    const filter = { logGroupName: `/aws/lambda/${name}`, filterPattern, startTime };
+    const lines: LogLine[] = [];
+    let page: { events?: LogLine[]; nextToken?: string } | undefined;
+    do {
+      const input = { ...filter, nextToken: page?.nextToken };
+      page = await this.account.json('logs', 'FilterLogEvents', input);
+      lines.push(...(page?.events ?? []));
+    } while (page?.nextToken);
+    return lines;
+  }
+
   async require(name: string): Promise<DeployedFunction> {
     const found = await this.find(name);
     if (found === undefined) throw new Error(`needs the function ${name}`);
@@ -86,11 +132,13 @@ export class Stage {
   }
 
   /** An emulator takes the first label of the host name as a path segment. */
-  async url(): Promise<{ readonly url: string; readonly isSigned: boolean } | undefined> {
+  async url(
+    name = 'api',
+  ): Promise<{ readonly url: string; readonly isSigned: boolean } | undefined> {
     const { endpoint } = this.account;
     const found = await this.account.lambda<{ FunctionUrl: string; AuthType: string }>(
       'GetFunctionUrlConfig',
-      `/2021-10-31/functions/${this.name}-api/url`,
+      `/2021-10-31/functions/${this.name}-${name}/url`,
     );
     if (found === undefined) return undefined;
     const [label] = new URL(found.FunctionUrl).hostname.split('.');

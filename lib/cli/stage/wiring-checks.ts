@@ -32,6 +32,7 @@ export async function* wiringChecks(stage: Stage, token?: string): AsyncGenerato
   const own = (name: string) => `${stage.name}-${name}`;
   for (const name of FUNCTIONS)
     yield check(`function ${name}`, () => runnable(stage, own(name), `create it again: ${REPAIR}`));
+  yield check('function scoped', () => scoped(stage));
   for (const [name, event] of Object.entries(RUN_EVENTS)) {
     yield check(`schedule ${name}`, () => schedule(stage, own(name)));
     yield check(`last run of ${name}`, () => lastRun(stage, own(name), event));
@@ -58,6 +59,18 @@ async function runnable(stage: Stage, name: string, ifMissing: string): Promise<
     `${name} has a reserved concurrency of 0`,
     `aws lambda delete-function-concurrency --function-name '${name}' --region ${stage.account.region}`,
   );
+}
+
+async function scoped(stage: Stage): Promise<Outcome> {
+  const [name, fix] = [`${stage.name}-scoped`, `create it again: ${REPAIR}`];
+  if (!(await stage.find(name))) {
+    const stack = await stage.stack('DescribeStacks', { StackName: await stage.stackName() });
+    if (!stack) return notRun('found neither the function nor a stack that would declare it');
+    if (!stack('ExportName').includes(`${stage.name}-ScopedUrl`)) return passed('not enabled');
+  }
+  const outcome = await runnable(stage, name, fix);
+  if (outcome.status !== 'passed' || (await stage.url('scoped'))?.isSigned) return outcome;
+  return failed(`${name} has no Function URL with AWS_IAM`, fix);
 }
 
 async function schedule(stage: Stage, name: string): Promise<Outcome> {
@@ -110,23 +123,15 @@ async function admits(
 async function lastRun(stage: Stage, name: string, event: string): Promise<Outcome> {
   const { LastModified } = (await stage.require(name)).Configuration;
   const startTime = Date.now() - RUN_AGE_MS_MAX;
-  const filter = { logGroupName: `/aws/lambda/${name}`, filterPattern: event, startTime };
-  let page: { events?: { timestamp: number; message: string }[]; nextToken?: string } | undefined;
   let lastMs = 0;
-  do {
-    page = await stage.account.json('logs', 'FilterLogEvents', {
-      ...filter,
-      nextToken: page?.nextToken,
-    });
-    for (const { timestamp, message } of page?.events ?? [])
-      if (message.includes(`"event":"${event}"`)) lastMs = Math.max(lastMs, timestamp);
-  } while (page?.nextToken);
+  for (const { timestamp, message } of await stage.logged(name, event, startTime))
+    if (message.includes(`"event":"${event}"`)) lastMs = Math.max(lastMs, timestamp);
   if (lastMs > 0) return passed(`finished at ${new Date(lastMs).toISOString()}`);
   if (Date.parse(LastModified) > startTime)
     return notRun(`${name} was just deployed; check again in five minutes`);
   return failed(
     `${name} has finished no run for five minutes`,
-    `check its schedule and its throttles, and read the log ${filter.logGroupName}`,
+    `check its schedule and its throttles, and read the log /aws/lambda/${name}`,
   );
 }
 

@@ -1,6 +1,6 @@
 /** What the push runners of a workload use in a month. Publishes are assumed to arrive at random times. */
 import { OPERATION_UNITS, sumUnits, type Units } from './operation-units.ts';
-import { meanMs, STORE_LATENCY } from './store-latency.ts';
+import { INVOKE_LATENCY, meanMs, STORE_LATENCY } from './store-latency.ts';
 import { copiesOf, SECONDS_PER_MONTH, volumeOf } from './volume.ts';
 import type { Workload } from './workload.ts';
 
@@ -18,8 +18,6 @@ const CONCURRENCY = 10;
 /** As in lib/services/push/push-runner.ts and functions/push.ts. */
 const QUIET_SECONDS = 0.25;
 const CLAIMING_SECONDS = 9 * 60;
-/** Assumed, for an asynchronous invocation. */
-const INVOKE_MS = 30;
 
 export function pushUsage(workload: Workload): PushUsage {
   const { push, streams, batch } = workload;
@@ -54,5 +52,10 @@ export function pushUsage(workload: Workload): PushUsage {
     [pushCall, calls * targets - runs],
     [pushTenSeconds, (runnerSeconds - runs * QUIET_SECONDS) / 10],
   ]);
-  return { units, runs, runnerSeconds, apiSeconds: (wakeUps * (2 * writeMs + INVOKE_MS)) / 1_000 };
+  return {
+    units,
+    runs,
+    runnerSeconds,
+    apiSeconds: (wakeUps * (2 * writeMs + INVOKE_LATENCY.callMs)) / 1_000,
+  };
 }

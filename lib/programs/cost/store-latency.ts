@@ -1,6 +1,6 @@
 /**
- * Lognormal latency models for S3 and DynamoDB, used to estimate billed function time and by `npm run bench --
- * --simulate-aws`.
+ * The latencies that are assumed of AWS, lognormal for S3 and DynamoDB. `varve cost` and the fleet model use them, and
+ * `varve qualify` measures them.
  */
 
 export interface Latency {
@@ -16,6 +16,9 @@ export const STORE_LATENCY = {
   dynamodbWrite: { medianMs: 5, p99Ms: 20 },
   dynamodbRead: { medianMs: 3, p99Ms: 15 },
 } as const satisfies { readonly [call: string]: Latency };
+
+/** An asynchronous invocation is accepted after `callMs`, and starts `startMs` later. A synchronous one starts after `handlerMs`. */
+export const INVOKE_LATENCY = { callMs: 30, startMs: 100, handlerMs: 20 } as const;
 
 /** Standard deviations between the median and the 99th percentile. */
 const Z_99 = 2.326_347_874;

@@ -9,6 +9,7 @@ export interface CheckContext {
   /** The path of a new, empty stream. */
   readonly stream: string;
   readonly signal: AbortSignal;
+  readonly isEmulated?: boolean;
 }
 
 export interface Check {
@@ -21,7 +22,7 @@ export interface Check {
 /** Thrown if a check does not apply to this kind of deployment. */
 export class Skipped extends Error {}
 
-interface Page {
+export interface Page {
   readonly messages: readonly {
     offset: number;
     timestamp: number;
@@ -84,6 +85,7 @@ export const CHECKS: readonly Check[] = [
     async run(context) {
       const { target, stream } = context;
       if (target.address.service === 'execute-api') throw new Skipped('an HTTP API decodes paths');
+      if (context.isEmulated) throw new Skipped("the emulator's Function URL decodes paths");
       const name = encodeURIComponent('a/b+c %2F:é');
       await publish(context, { text: 'first' }, { text: 'second' });
       await target.json(`PUT ${stream}/consumers/${name}`, { next: 1 });
@@ -146,7 +148,7 @@ export const CHECKS: readonly Check[] = [
   },
 ];
 
-function publish(
+export function publish(
   { target, stream }: CheckContext,
   ...messages: readonly object[]
 ): Promise<{ held?: readonly { due: number }[] }> {
@@ -171,11 +173,11 @@ async function* messageEvents({ body }: Response): AsyncGenerator<string, undefi
   }
 }
 
-function texts({ messages }: Page): readonly (string | undefined)[] {
+export function texts({ messages }: Page): readonly (string | undefined)[] {
   return messages.map(({ text }) => text);
 }
 
-function expectEqual(subject: string, actual: unknown, expected: unknown): void {
+export function expectEqual(subject: string, actual: unknown, expected: unknown): void {
   if (isDeepStrictEqual(actual, expected)) return;
   throw new Error(`${subject}: expected ${inspect(expected)}, got ${inspect(actual)}`);
 }

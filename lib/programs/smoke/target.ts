@@ -29,9 +29,9 @@ export class Target implements AsyncDisposable {
   readonly #created = new Map<string, Promise<unknown>>();
   #disposed = false;
 
-  constructor(address: Address, purpose: string) {
+  constructor(address: Address, purpose: string, send = fetchFor(address)) {
     this.address = address;
-    this.fetch = fetchFor(address);
+    this.fetch = send;
     this.#prefix = `${purpose}-${randomBytes(6).toString('hex')}`;
   }
 

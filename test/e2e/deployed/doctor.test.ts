@@ -173,7 +173,26 @@ test.each(['push', 'maintain'])('DR1: it names a deleted %s', async (name) => {
   await expectFailure(`function ${name}`, `${STACK}-${name} does not exist; create it again`);
 });
 
+test('DR1: it names the commands that delete the table of a failed first deployment', async () => {
+  const [tables, TableName] = [new DynamoDB(owner), 'varve-failed'];
+  const { KeySchema, AttributeDefinitions } = (await tables.describeTable({ TableName: STACK }))
+    .Table;
+  await tables.createTable({
+    TableName,
+    KeySchema,
+    AttributeDefinitions,
+    BillingMode: 'PAY_PER_REQUEST',
+  });
+  onTestFinished(() => tables.deleteTable({ TableName }));
+  expect((await doctor({ stage: 'failed' })).failed.leftovers).toMatch(
+    /--no-deletion-protection-enabled.*delete-table --table-name varve-failed/,
+  );
+});
+
 test.each([
+  ['qualify', 2, 'add --yes'],
+  ['qualify --remove varve-local --yes', 2, 'a stack that qualify created'],
+  ['qualify --param serving_table=varve-local --yes', 2, 'sets serving_table itself'],
   ['remove --stage local', 2, 'add --yes'],
   ['remove --stage local --yes', 1, 'would delete its data'],
   ['remove --stage absent --yes', 1, 'has no stack varve-absent'],

@@ -7,12 +7,17 @@ import {
   ListExportsCommand,
   waitUntilStackCreateComplete,
 } from '@aws-sdk/client-cloudformation';
-import { InvokeCommand, LambdaClient } from '@aws-sdk/client-lambda';
+import {
+  DeleteFunctionCommand,
+  DeleteFunctionUrlConfigCommand,
+  InvokeCommand,
+  LambdaClient,
+} from '@aws-sdk/client-lambda';
 import { CreateBucketCommand, PutObjectCommand, S3Client } from '@aws-sdk/client-s3';
 import { expect, test } from 'vitest';
 import { signedFetch } from '../../../lib/client/aws.ts';
 import { connect } from '../../../lib/client/connect.ts';
-import { osls, ownerOf, REGION } from '../../../scripts/local/deploy.ts';
+import { osls, ownerEnvironment, ownerOf, REGION } from '../../../scripts/local/deploy.ts';
 import { pythonTool, run } from '../../../scripts/local/tools.ts';
 import { IS_FULL } from '../../support/full-run.ts';
 import { runScript } from '../../support/run-script.ts';
@@ -224,4 +229,20 @@ test('varve template passes cfn-lint, and deploys in one step under any stage na
   await expect(
     lambda.send(new InvokeCommand({ FunctionName: 'varve-app-scoped' })),
   ).rejects.toMatchObject({ $metadata: { httpStatusCode: 403 } });
+
+  const doctor = async () =>
+    (
+      await runScript(['lib/cli/varve.ts', 'doctor', '--stage=app'], ownerEnvironment(endpoint))
+        .result
+    ).output;
+  expect(await doctor()).toContain('varve-app-scoped exists');
+  for (const [Command, detail] of [
+    [DeleteFunctionUrlConfigCommand, 'has no Function URL'],
+    [DeleteFunctionCommand, 'does not exist'],
+  ]) {
+    await new LambdaClient(ownerOf(endpoint)).send(
+      new Command({ FunctionName: 'varve-app-scoped' }),
+    );
+    expect(await doctor()).toContain(`failed   function scoped: varve-app-scoped ${detail}`);
+  }
 });

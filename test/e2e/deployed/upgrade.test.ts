@@ -3,11 +3,12 @@ import { execFile } from 'node:child_process';
 import { appendFileSync, cpSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { DynamoDBClient, PutItemCommand } from '@aws-sdk/client-dynamodb';
+import { DescribeTableCommand, DynamoDBClient, PutItemCommand } from '@aws-sdk/client-dynamodb';
 import { expect, test } from 'vitest';
 import { LAYOUT_KEY, LAYOUT_VERSION } from '../../../lib/aws/shared/table-layout.ts';
 import { osls, ownerEnvironment, ownerOf } from '../../../scripts/local/deploy.ts';
 import { ROOT } from '../../../scripts/local/tools.ts';
+import { IS_FULL } from '../../support/full-run.ts';
 import { runScript } from '../../support/run-script.ts';
 import { temporaryFolder } from '../../support/temporary-folder.ts';
 import { stageOfRun } from './stage.ts';
@@ -41,8 +42,7 @@ test.each([
   await expect(osls(['deploy'], endpoint)).rejects.toThrow(reason);
 });
 
-test('U5: a failed deployment leaves the layout as it is', async () => {
-  await setLayout(4);
+async function failDeployment(stage) {
   using folder = temporaryFolder();
   const at = (name) => join(folder.path, name);
   for (const name of ['serverless.yml', 'infra', 'dist'])
@@ -51,14 +51,38 @@ test('U5: a failed deployment leaves the layout as it is', async () => {
   // Fails after the functions have been updated.
   const broken = `{ Type: AWS::S3::BucketPolicy, DependsOn: ApiLambdaFunction, Properties: { Bucket: !GetAtt Bucket.Missing } }`;
   appendFileSync(at('serverless.yml'), `  - Resources: { Broken: ${broken} }\n`);
-  const deployed = promisify(execFile)(process.execPath, [OSLS, 'deploy', '--stage', 'local'], {
+  const deployed = promisify(execFile)(process.execPath, [OSLS, 'deploy', '--stage', stage], {
     cwd: folder.path,
     env: { HOME: folder.path, ...environment },
   });
 
   await expect(deployed).rejects.toMatchObject({
     stdout: expect.stringContaining('UPDATE_FAILED: Broken'),
+    stderr: expect.stringContaining('warning: Lambda allows 32'),
   });
+}
+
+test.runIf(IS_FULL)(
+  'a failed first deployment leaves no table, and the second protects its own',
+  async () => {
+    const describe = () =>
+      new DynamoDBClient(ownerOf(endpoint)).send(
+        new DescribeTableCommand({ TableName: 'varve-first' }),
+      );
+    await failDeployment('first');
+    await expect
+      .poll(() => describe().catch(({ name }) => name), { timeout: 20_000 })
+      .toBe('ResourceNotFoundException');
+
+    await osls(['deploy'], endpoint, { stage: 'first' });
+    expect((await describe()).Table.DeletionProtectionEnabled).toBe(true);
+    expect(await varve('remove', '--stage=first', '--yes')).toMatchObject({ code: 0 });
+  },
+);
+
+test('U5: a failed deployment leaves the layout as it is', async () => {
+  await setLayout(4);
+  await failDeployment('local');
   expect(await layout()).toMatchObject({ version: 4 });
 });
 

@@ -78,7 +78,8 @@ export default defineConfig({
       part({ name: 'upgrade', files: 'test/e2e/deployed/upgrade.test.ts', order: 6 }),
       part({ name: 'removal', files: 'test/e2e/deployed/removal.test.ts', order: 7 }),
       part({ name: 'template', files: 'test/e2e/deployed/template.test.ts', order: 8 }),
-      part({ name: 'local', files: 'test/e2e/deployed/local-stack.test.ts', order: 9 }),
+      part({ name: 'qualify', files: 'test/e2e/deployed/qualify.test.ts', order: 9 }),
+      part({ name: 'local', files: 'test/e2e/deployed/local-stack.test.ts', order: 10 }),
     ],
   },
 });

@@ -411,6 +411,34 @@ describe('the serverless guides', () => {
     expect(await receipts()).toHaveLength(1);
   });
 
+  test.runIf(IS_FULL)(
+    'DR3 DR4: varve qualify passes, except for what only AWS can show',
+    { timeout: 600_000 },
+    async () => {
+      await run('npx varve qualify --yes --out report.json', ownerEnvironment(emulator));
+      const text = readFileSync(at(project, 'report.json'), 'utf8');
+      const { checks, figures } = JSON.parse(text);
+      const named = (status) =>
+        checks.filter((one) => one.status === status).map(({ name }) => name);
+
+      expect(named('passed')).toEqual(
+        expect.arrayContaining([
+          'group',
+          'express flush',
+          'delay of 90 s',
+          'audit',
+          'logs',
+          'removal',
+        ]),
+      );
+      expect(named('not_run')).toEqual(
+        expect.arrayContaining(['alarm', 'rollback', 'cold starts']),
+      );
+      expect(figures.filter(({ measured }) => !(measured > 0))).toEqual([]);
+      expect(text).not.toMatch(/\d{12}|arn:/);
+    },
+  );
+
   test('the construct fits an application of several stacks, and passes cdk-nag', async () => {
     cpSync(join(import.meta.dirname, 'cdk-stacks.mjs'), at(project, 'stacks.mjs'));
     const { data, worker, nagged, warned, errors } = JSON.parse(await run('node stacks.mjs'));
@@ -477,9 +505,18 @@ describe('the serverless guides', () => {
         () => add().push({ queue: 'emails' }, {}),
       ].map((use) => { try { use(); } catch ({ message }) { return message; } });
       const template = assertions.Template.fromStack(Stack.of(add({ parameters: { MemoryMb: 2048 } })));
-      console.log(JSON.stringify({ errors, ...template.toJSON() }));`,
+      const jwt = assertions.Template.fromStack(Stack.of(add({ template: 'jwt' }))).toJSON().Resources;
+      console.log(JSON.stringify({ errors, jwt, ...template.toJSON() }));`,
     );
-    const { errors, Parameters, Resources } = JSON.parse(await run('node props.mjs'));
+    await run(
+      `cp -r ../node_modules/varve/build/template jwt; sed -i 's/"AWS_IAM"/"NONE"/g' jwt/template.json`,
+    );
+    const { errors, jwt, Parameters, Resources } = JSON.parse(await run('node props.mjs'));
+    expect(jwt.VarveStackTable04640444.Properties).not.toHaveProperty('DeletionProtectionEnabled');
+    expect(jwt.VarveDefinitionsB0E41D05.Properties).toMatchObject({
+      Document: '{}',
+      Table: { Protected: 'true' },
+    });
 
     expect(errors).toEqual(
       [

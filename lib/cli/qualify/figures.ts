@@ -1,0 +1,147 @@
+/** Measures a stage. Times are taken inside AWS, so they exclude the network of the machine that asks. */
+import { setTimeout as pause } from 'node:timers/promises';
+import { OPERATION_UNITS, PUBLISHES_PER_SPILL } from '../../programs/cost/operation-units.ts';
+import {
+  INVOKE_LATENCY,
+  type Latency,
+  meanMs,
+  STORE_LATENCY,
+} from '../../programs/cost/store-latency.ts';
+import { type Page, publish, Skipped } from '../../programs/smoke/checks.ts';
+import { FUNCTIONS } from '../stage/stage.ts';
+import { echoes, pushToEcho, type Trial, type TrialContext, until } from './trial.ts';
+
+export interface Figure {
+  readonly figure: string;
+  /** Null without samples. */
+  readonly measured: number | null;
+  readonly assumed: number;
+  readonly samples: number;
+}
+
+const { s3Put, s3Get, dynamodbWrite, dynamodbRead } = STORE_LATENCY;
+const PUBLISH_MS = s3Put.medianMs + dynamodbWrite.medianMs;
+const PUBLISHES = 2 * PUBLISHES_PER_SPILL;
+const ROUNDS = 7;
+
+function figureOf(
+  figure: string,
+  [value, samples]: readonly [number, number],
+  assumed: number,
+): Figure {
+  const round = (number: number) => Number(number.toPrecision(3));
+  return { figure, measured: samples ? round(value) : null, assumed: round(assumed), samples };
+}
+
+const median = (values: number[]) =>
+  [values.toSorted((a, b) => a - b)[values.length >> 1] ?? 0, values.length] as const;
+
+async function timedPublish({ target, stream }: TrialContext): Promise<number> {
+  const request = { headers: { 'content-type': 'text/plain' }, body: 'x'.repeat(256) };
+  const response = await target.request(`POST ${stream}/messages`, request);
+  await response.arrayBuffer();
+  const [, ms] = /total;dur=([\d.]+)/.exec(response.headers.get('server-timing') ?? '') ?? [];
+  if (ms === undefined) throw new Error('the response has no Server-Timing header');
+  return Number(ms);
+}
+
+/** Each instance has its own counters, and Lambda chooses the one that answers a scrape. */
+export function increase(scrapes: readonly string[], series: string): number {
+  const read = (text: string, name: string) =>
+    Number(new RegExp(`^varve_${name}\\S* (\\S+)`, 'm').exec(text)?.[1] ?? 0);
+  const byInstance = (texts: readonly string[]) =>
+    new Map(texts.map((text) => [read(text, 'process_start_time_seconds'), read(text, series)]));
+  const [first, last] = [byInstance(scrapes.toReversed()), byInstance(scrapes)];
+  return [...last].reduce((sum, [instance, value]) => sum + value - (first.get(instance) ?? 0), 0);
+}
+
+const scrape = async ({ target }: TrialContext) => (await target.request('GET ../metrics')).text();
+
+function latencyOf(scrapes: readonly string[], operation: string, assumed: Latency): Figure {
+  const total = (part: string) =>
+    increase(scrapes, `aws_request_seconds_${part}\\S*"${operation}"`);
+  const ms = (1_000 * total('sum')) / total('count');
+  return figureOf(`${operation}, mean ms`, [ms, total('count')], meanMs(assumed));
+}
+
+/** Reads messages that `deliver` stored, because an instance caches what it wrote. */
+async function reading(context: TrialContext): Promise<Figure[]> {
+  const scrapes = [await scrape(context)];
+  for (let offset = 0; offset < ROUNDS; offset++) {
+    const read = `GET ${context.stream}/messages?from=${offset}`;
+    await publish(context, { text: 'later', delay_ms: 500 });
+    await until(context, async () => (await context.target.json<Page>(read)).messages[0]);
+    scrapes.push(await scrape(context));
+  }
+  return [latencyOf(scrapes, 'GetObject', s3Get), latencyOf(scrapes, 'GetItem', dynamodbRead)];
+}
+
+async function publishing(context: TrialContext): Promise<Figure[]> {
+  const { target, stream } = context;
+  const [standard, express, scrapes]: [number[], number[], string[]] = [[], [], []];
+  while (scrapes.length <= PUBLISHES) {
+    standard.push(await timedPublish(context));
+    scrapes.push(await scrape(context));
+  }
+  await target.json(`PATCH ${stream}`, { storage_class: 'express' });
+  while (express.length < PUBLISHES) express.push(await timedPublish(context));
+  const put = latencyOf(scrapes, 'PutObject', s3Put);
+  const puts = put.samples;
+  const units = increase(scrapes, 'aws_consumed_units_total\\S*"write"');
+  const { publish: each, spill } = OPERATION_UNITS;
+  return [
+    figureOf('publish, median ms', median(standard), PUBLISH_MS),
+    figureOf('express publish, median ms', median(express), 2 * dynamodbWrite.medianMs),
+    put,
+    latencyOf(scrapes, 'UpdateItem', dynamodbWrite),
+    figureOf(
+      'write units per publish',
+      [units / puts, units && puts],
+      each.writeUnits + spill.writeUnits / PUBLISHES_PER_SPILL,
+    ),
+  ];
+}
+
+async function wakeUps(context: TrialContext): Promise<Figure[]> {
+  const settled = await pushToEcho(context);
+  for (let count = 1; count <= ROUNDS; count++) {
+    await pause(1_000, undefined, { signal: context.signal });
+    await publish(context, { json: {} });
+    await settled(count);
+  }
+  const times = (await echoes(context, ROUNDS)).map(({ late_ms }) => late_ms);
+  const [ms] = median(times);
+  // The schedule also starts runners, and would hide wake-ups that never arrive.
+  if (ms > 10_000) throw new Error(`the median wake-up took ${ms} ms`);
+  const { callMs, startMs, handlerMs } = INVOKE_LATENCY;
+  const assumed = PUBLISH_MS + callMs + startMs + handlerMs;
+  return [figureOf('publish to a sleeping target, median ms', median(times), assumed)];
+}
+
+async function coldStarts({ stage }: TrialContext): Promise<Figure[]> {
+  const figures: Figure[] = [];
+  for (const name of FUNCTIONS) {
+    const lines = await stage.logged(`${stage.name}-${name}`, '"Init Duration"');
+    const times = lines.flatMap(
+      ({ message }) => /Init Duration: ([\d.]+)/.exec(message)?.[1] ?? [],
+    );
+    figures.push(figureOf(`cold start of ${name}, median ms`, median(times.map(Number)), 0));
+  }
+  if (figures.some(({ samples }) => samples)) return figures;
+  throw new Skipped('the logs report no Init Duration');
+}
+
+/** Trials that add to `figures`. */
+export function measurements(figures: Figure[]) {
+  const trial = (name: string, measure: typeof publishing): Trial => ({
+    name,
+    hint: "see the report's errors, and the concurrency quota",
+    run: async (context) => void figures.push(...(await measure(context))),
+  });
+  return {
+    publishing: trial('timed publishes', publishing),
+    reading: trial('timed reads', reading),
+    wakeUps: trial('push from sleep', wakeUps),
+    coldStarts: trial('cold starts', coldStarts),
+  };
+}

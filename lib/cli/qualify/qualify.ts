@@ -1,0 +1,216 @@
+/** `varve qualify`: deploys a disposable stage, tries it, removes it and writes a report. */
+import { writeFileSync } from 'node:fs';
+import { homedir } from 'node:os';
+import { setTimeout as pause } from 'node:timers/promises';
+import { signedFetch } from '../../client/aws.ts';
+import { describeError, interruptSignal } from '../../programs/command.ts';
+import { CHECKS } from '../../programs/smoke/checks.ts';
+import { Target } from '../../programs/smoke/target.ts';
+import { VERSION } from '../../version.ts';
+import type { Context } from '../shared/context.ts';
+import { accountChecks } from '../stage/account-checks.ts';
+import {
+  check,
+  describeFinding,
+  type Finding,
+  FUNCTIONS,
+  failed,
+  notRun,
+  type Outcome,
+  passed,
+  type Stage,
+  tally,
+  warning,
+} from '../stage/stage.ts';
+import { wiringChecks } from '../stage/wiring-checks.ts';
+import {
+  codeBucket,
+  createStage,
+  deleteStage,
+  type Files,
+  packageStage,
+} from './disposable-stage.ts';
+import { type Figure, measurements } from './figures.ts';
+import { runTrial, type Trial } from './trial.ts';
+import { ALARM, AUDIT, LONG_TRIALS, rollback, TRIALS } from './trials.ts';
+
+export interface QualifyOptions {
+  readonly like?: string;
+  readonly stages?: string;
+  readonly param?: Record<string, string>;
+  readonly out?: string;
+  readonly long?: boolean;
+  readonly yes?: boolean;
+}
+
+const ACCOUNT_CHECKS = ['concurrency', 'function URLs'];
+/** ARNs, addresses, account and network ids, access keys, and anything as long as a secret key. */
+const PRIVATE =
+  /(?:arn:aws|https?:\/\/)[^\s"',;]+|\w+\.lambda-url[\w.-]+|\b(?:\d{12}|(?:subnet|sg|vpc)-[0-9a-f]+|A[KS]IA\w{16})\b|[A-Za-z0-9+/=%]{40,}|[\w-]{80,}/g;
+
+export const redact = (text: string) =>
+  text.replaceAll(`${homedir()}/`, '~/').replace(PRIVATE, '[removed]');
+
+export async function qualify(
+  context: Context,
+  stage: Stage,
+  options: QualifyOptions,
+): Promise<void> {
+  const { name, accountId } = stage;
+  const { region, endpoint } = stage.account;
+  const { out = `${name}.json`, like = endpoint ? 'local' : 'dev', long = false } = options;
+  context.warn('packaging the functions');
+  const files = await packageStage(stage, { ...options, stage: like });
+  context.warn(
+    `this creates the stack ${name} (Varve's functions, an echo function, IAM roles, a table, a bucket, schedules, logs and alarms) and the bucket ${codeBucket(stage)} ${endpoint ? `on the emulator ${endpoint}` : `in account ${accountId} in ${region}, at AWS's usual prices`}, and removes them afterwards`,
+  );
+  await context.confirm('Continue?', options.yes);
+  // Fails now rather than after the run.
+  writeFileSync(out, '', { flag: 'a' });
+  const run = new Qualification(context, stage, files);
+  const started = new Date().toISOString();
+  await run.complete(long);
+  const { checks, figures, errors, signal } = run;
+  const { counts, summary } = tally(checks);
+  const about = { version: VERSION, started, region, emulator: Boolean(endpoint) };
+  const report = JSON.stringify(
+    { ...about, interrupted: signal.aborted, ...counts, checks, figures, errors },
+    (_, value) => (typeof value === 'string' ? redact(value) : value),
+    2,
+  );
+  writeFileSync(out, `${report}\n`);
+  if (figures.length > 0 && !context.options.json) {
+    if (endpoint) await context.write('These figures describe the emulator, not AWS.\n');
+    await context.list(figures, 'figure measured assumed samples');
+  }
+  await context.print(JSON.parse(report), `${summary}; the report is ${out}`);
+  signal.throwIfAborted();
+  if (counts.failed > 0) throw new Error(`${counts.failed} of ${checks.length} checks failed`);
+}
+
+/** Progress goes to stderr, because a closed stdout would end the process before the removal. */
+class Qualification {
+  readonly checks: Finding[] = [];
+  readonly figures: Figure[] = [];
+  /** From the functions' logs, which are removed with the stage. */
+  readonly errors: string[] = [];
+  readonly signal = interruptSignal();
+  readonly #context: Context;
+  readonly #stage: Stage;
+  readonly #files: Files;
+
+  constructor(context: Context, stage: Stage, files: Files) {
+    this.#context = context;
+    this.#stage = stage;
+    this.#files = files;
+  }
+
+  async complete(isLong: boolean): Promise<void> {
+    const stage = this.#stage;
+    // Also proves that the removal will be able to see the stack.
+    if (await stage.stack('DescribeStacks')) throw new Error(`${stage.name} exists; run it again`);
+    for await (const found of accountChecks(stage))
+      if ([...ACCOUNT_CHECKS, 'leftovers'].includes(found.name)) this.#add(found.name, found);
+    if (this.checks.some(({ status }) => status === 'failed')) return;
+    const command = `varve qualify --remove ${stage.name} --region ${stage.account.region}`;
+    try {
+      this.#step(`deploying, which takes some minutes; if this process is killed, run ${command}`);
+      await createStage(stage, this.#files, this.signal);
+      stage.forget();
+      const target = await this.#connect();
+      this.#add('deployment', passed('the API responds'));
+      await this.#try(target, isLong);
+    } catch (error) {
+      if (!this.signal.aborted)
+        this.#add(
+          'deployment',
+          failed(describeError(error), 'see "Permissions" in docs/qualify.md'),
+        );
+    }
+    if (!this.signal.aborted) this.#add('logs', await check('logs', () => this.#readErrors()));
+    this.#context.warn(`removing ${stage.name}, which takes some minutes`);
+    const removal = await retried(3, () => deleteStage(stage)).then(
+      () => passed('the stack and both buckets are gone'),
+      (error) => failed(describeError(error), `fix that, and run ${command}`),
+    );
+    this.#add('removal', removal);
+  }
+
+  async #try(target: Target, isLong: boolean): Promise<void> {
+    const stage = this.#stage;
+    const subject = {
+      stage,
+      target,
+      signal: this.signal,
+      isEmulated: Boolean(stage.account.endpoint),
+    };
+    const inTurn = async (...trials: Trial[]) => {
+      for (const trial of trials) this.#add(trial.name, await runTrial(trial, subject));
+    };
+    const { publishing, reading, wakeUps, coldStarts } = measurements(this.figures);
+    this.#step('measuring the idle stage');
+    await inTurn(publishing, reading, wakeUps);
+    this.#step(`trying the features, which takes about ${isLong ? 'ten' : 'three'} minutes`);
+    for (const { name } of isLong ? [] : LONG_TRIALS) this.#add(name, notRun('needs --long'));
+    await Promise.all([
+      inTurn(...CHECKS.map((smoke) => ({ ...smoke, minutesMax: 1 }))),
+      ...[...TRIALS, ...(isLong ? LONG_TRIALS : [])].map((trial) => inTurn(trial)),
+    ]);
+    this.#step('examining the stage');
+    for (const checks of [accountChecks, wiringChecks])
+      for await (const found of checks(stage))
+        if (![...ACCOUNT_CHECKS, 'alarm subscriber'].includes(found.name))
+          this.#add(found.name, found);
+    this.#step('failing an update on purpose, and waiting for an alarm');
+    await Promise.all([inTurn(ALARM), inTurn(coldStarts, rollback(this.#files))]);
+    await inTurn(AUDIT);
+  }
+
+  async #connect(): Promise<Target> {
+    const signed = signedFetch({ ...this.#stage.account.config, service: 'lambda' });
+    // A new account's quota of 10 throttles concurrent trials. Such a request never reached Varve.
+    const send: typeof fetch = async (input, init) => {
+      const signal = AbortSignal.any([this.signal, init?.signal ?? this.signal]);
+      const response = await signed(input, { ...init, signal });
+      if (response.status !== 429) return response;
+      await response.arrayBuffer();
+      await pause(500, undefined, { signal });
+      return send(input, init);
+    };
+    const url = (await this.#stage.url())?.url.replace(/\/$/, '') ?? '';
+    const target = new Target({ url, service: 'lambda' }, 'qualify', send);
+    // New roles can take a minute to work.
+    await retried(12, () => target.checkAccess(), this.signal);
+    return target;
+  }
+
+  async #readErrors(): Promise<Outcome> {
+    for (const name of FUNCTIONS) {
+      const lines = await this.#stage.logged(`${this.#stage.name}-${name}`);
+      const errors = lines.filter(({ message }) =>
+        /"level":"error"|push_unavailable|errorType|Status: (?:error|timeout)/.test(message),
+      );
+      this.errors.push(...errors.slice(0, 10).map(({ message }) => `${name}: ${message.trim()}`));
+    }
+    if (this.errors.length === 0) return passed('no function logged an error');
+    return warning('functions logged errors', "see the report's errors");
+  }
+
+  #step(text: string): void {
+    this.signal.throwIfAborted();
+    this.#context.warn(text);
+  }
+
+  #add(name: string, outcome: Outcome): void {
+    this.checks.push({ name, ...outcome });
+    this.#context.host.stderr.write(describeFinding({ name, ...outcome }));
+  }
+}
+
+function retried(attempts: number, work: () => Promise<void>, signal?: AbortSignal): Promise<void> {
+  return work().catch(async (error: unknown) => {
+    if (attempts === 1) throw error;
+    await pause(5_000, undefined, { signal });
+    await retried(attempts - 1, work, signal);
+  });
+}
