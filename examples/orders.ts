@@ -20,7 +20,9 @@ const billing = varve.group({ stream: 'shop-orders', name: 'billing' });
 await varve
   .stream('shop-orders')
   .declare({ maxAge: '30D', deduplication: { header: 'order', cacheSize: 10_000 } });
-await varve.stream('shop-shipments').declare({ deduplication: { header: 'order' } });
+await varve
+  .stream('shop-shipments')
+  .declare({ deduplication: { header: 'order', cacheSize: 10_000 } });
 await shop.declare({ type: 'topic' });
 await shop.bind({ destination: 'shop-orders', routingKey: 'order.placed' });
 await shop.bind({ destination: 'shop-shipments', routingKey: 'order.paid' });

@@ -2,6 +2,7 @@
  * The store on S3 and DynamoDB. Its only local state is caches, so any number of processes can
  * share it.
  */
+
 import type { DirectReads } from '../ports/direct-reads.ts';
 import type { Maintenance } from '../ports/maintenance.ts';
 import type { StorePorts } from '../ports/store-ports.ts';
@@ -17,6 +18,7 @@ import { createAwsPolicies } from './policies/aws-policies.ts';
 import { createAwsPush } from './push/aws-push.ts';
 import { createDirectReads } from './read/plan-direct-reads.ts';
 import type { StreamVersions } from './read/polling-waker.ts';
+import { createAwsSchedules } from './schedules/aws-schedules.ts';
 import { createAwsCatalog } from './streams/aws-catalog.ts';
 import { createAwsLog } from './streams/aws-log.ts';
 import { createAwsSuperStreams } from './super-streams/aws-super-streams.ts';
@@ -45,6 +47,7 @@ export function createAwsStore(options: AwsStoreOptions): AwsStore {
     mqtt: createAwsMqttItems(context.table),
     layout: context.layout,
     timers: createAwsTimers(context, wakeFlags),
+    schedules: createAwsSchedules(context),
     wakeFlags,
     maintenance: createAwsMaintenance(context),
     directReads: createDirectReads(context),

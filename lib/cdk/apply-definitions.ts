@@ -1,6 +1,6 @@
 /**
- * The custom resource of `varve/cdk`. It applies the definitions, and deletes the push targets that it set and that are
- * no longer declared. It never deletes a stream, queue or group, and never fails a rollback (SPEC CDK1).
+ * The custom resource of `varve/cdk`. It applies the definitions, and deletes the push targets and schedules that it set
+ * and that are no longer declared. It never deletes a stream, queue or group, and never fails a rollback (SPEC CDK1).
  */
 import { env, stdout } from 'node:process';
 import timers from 'node:timers/promises';
@@ -85,7 +85,7 @@ function stepsOf(event: ResourceEvent, isRollback: boolean): (() => Promise<unkn
     ? [Document, EMPTY]
     : [event.OldResourceProperties?.Document ?? EMPTY, Document];
   const table = async () => Table && (await protect(Table.Name, Table.Protected === 'true'));
-  const remove = () => deleteTargets(varve, from, to);
+  const remove = () => deleteUndeclared(varve, from, to);
   if (!isRollback) return [table, () => check(varve, from, to), () => apply(varve, to), remove];
   // A refused document has set no target.
   const undo = () =>
@@ -98,11 +98,19 @@ function stepsOf(event: ResourceEvent, isRollback: boolean): (() => Promise<unkn
 /** Also refuses to replace a target from elsewhere, because a rollback could not restore its secrets. */
 async function check(varve: Client, from: string, to: string): Promise<void> {
   if (to === EMPTY) return;
-  const { unsupported } = await varve.definitions.apply(to, { dryRun: true }).catch((cause) => {
-    const isInvalid = cause instanceof ClientError && !cause.retryable && cause.status !== 403;
-    throw isInvalid ? new Refusal(cause.message, { cause }) : cause;
-  });
+  const { unsupported, changes } = await varve.definitions
+    .apply(to, { dryRun: true })
+    .catch((cause) => {
+      const isInvalid = cause instanceof ClientError && !cause.retryable && cause.status !== 403;
+      throw isInvalid ? new Refusal(cause.message, { cause }) : cause;
+    });
   if (unsupported[0]) throw new Refusal(`${unsupported[0].path}: ${unsupported[0].reason}`);
+  const added = schedulesOnlyIn(to, from);
+  for (const { section, name, before } of changes)
+    if (section === 'schedules' && before && added.has(name))
+      throw new Refusal(
+        `the schedule ${JSON.stringify(name)} exists, and this stack did not set it; delete it first`,
+      );
   for (const entry of targetsOnlyIn(to, from))
     if ((await liveTarget(varve, entry)) === 'other')
       throw new Refusal(
@@ -117,7 +125,9 @@ async function apply(varve: Client, document: string): Promise<void> {
     log({ section, name, backlog, dead_left_behind });
 }
 
-async function deleteTargets(varve: Client, from: string, to: string): Promise<void> {
+async function deleteUndeclared(varve: Client, from: string, to: string): Promise<void> {
+  for (const name of schedulesOnlyIn(from, to))
+    await varve.schedule(name).delete({ ifExists: true });
   for (const entry of targetsOnlyIn(from, to))
     if ((await liveTarget(varve, entry)) === 'declared')
       await sourceOf(varve, entry).push.delete({ ifExists: true });
@@ -142,6 +152,12 @@ function targetsOnlyIn(document: string, other: string): Entry[] {
   };
   const names = new Set(targetsOf(other).map(nameOf));
   return targetsOf(document).filter((entry) => !names.has(nameOf(entry)));
+}
+
+function schedulesOnlyIn(document: string, other: string): ReadonlySet<string> {
+  const namesOf = (text: string) =>
+    new Set<string>(JSON.parse(text).schedules?.map(({ name }: Entry) => name));
+  return namesOf(document).difference(namesOf(other));
 }
 
 function nameOf({ stream, super_stream, name }: Entry): string {

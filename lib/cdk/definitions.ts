@@ -1,4 +1,5 @@
 /** The types of a definitions document and its check at synthesis, both derived from the API's parsers (SPEC CDK2). */
+
 import type { EXCHANGE_FIELDS } from '../core/exchanges/parse-exchange.ts';
 import type { GROUP_FIELDS } from '../core/groups/parse-group.ts';
 import { type DeclaredOf, type FieldTable, isFields, tryParse } from '../core/log/field-table.ts';
@@ -7,6 +8,7 @@ import { type BINDING_FIELDS, parseDefinitions } from '../core/policies/parse-de
 import type { POLICY_FIELDS } from '../core/policies/policy.ts';
 import type { PUSH_FIELDS } from '../core/push/parse-target.ts';
 import type { QUEUE_FIELDS } from '../core/queues/queue-settings.ts';
+import type { SCHEDULE_FIELDS } from '../core/schedules/parse-schedule.ts';
 
 /** Fields as in the HTTP API, in snake_case. */
 export type Fields = { readonly [field: string]: unknown };
@@ -46,11 +48,21 @@ export type Definitions = {
   >;
   exchanges?: Entries<typeof EXCHANGE_FIELDS>;
   bindings?: readonly Settings<typeof BINDING_FIELDS>[];
+  schedules?: Entries<typeof SCHEDULE_FIELDS, { message: Fields }>;
   policies?: Entries<typeof POLICY_FIELDS>;
   operator_policies?: Entries<typeof POLICY_FIELDS>;
 };
 
-const NAMES = ['name', 'stream', 'super_stream', 'source', 'destination', 'function'];
+const NAMES = [
+  'name',
+  'stream',
+  'super_stream',
+  'queue',
+  'exchange',
+  'source',
+  'destination',
+  'function',
+];
 /** The errors that no value of another field could prevent. */
 const CERTAIN =
   /unknown field|must be (?:an integer|a number|true or false|one of).*, not (?!null)/;

@@ -17,6 +17,7 @@ import { addPublish } from './commands/publish.ts';
 import { addPush } from './commands/push.ts';
 import { addQueues } from './commands/queues.ts';
 import { addRead } from './commands/read.ts';
+import { addSchedules } from './commands/schedules.ts';
 import { addStage } from './commands/stage.ts';
 import { addStatus } from './commands/status.ts';
 import { addStreams } from './commands/streams.ts';
@@ -40,6 +41,7 @@ const COMMAND_GROUPS = [
   addDev,
   addExchanges,
   addDelayed,
+  addSchedules,
   addPolicies,
   addDefinitions,
   addConsole,

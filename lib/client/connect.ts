@@ -2,6 +2,7 @@
  * The client library: `connect({ url })` publishes, reads and follows over HTTP. It uses `fetch`, web
  * streams and one timer, so it runs in Node 20 and newer, browsers and Deno.
  */
+
 import { invalid } from './client-error.ts';
 import {
   type ConsumeOptions,
@@ -30,6 +31,7 @@ import {
   type RetryPolicy,
   retried,
 } from './retry.ts';
+import { Schedule, type ScheduleEntry } from './schedule.ts';
 import type { SchemaOptions } from './schema.ts';
 import { Service } from './service.ts';
 import { Stream, type StreamEntry, type StreamMethods } from './stream.ts';
@@ -65,6 +67,7 @@ export type {
 export type { Queue, QueueInfo, QueueSettings, Redriven, RedriveOptions } from './queue.ts';
 export type { ReadOptions } from './read.ts';
 export type { DeliveredMessage } from './received.ts';
+export type { ScheduleDeclaration, ScheduleDescription, ScheduleEntry } from './schedule.ts';
 export type { Schema } from './schema.ts';
 export type { SegmentInfo, Stream, StreamInfo, StreamSettings } from './stream.ts';
 export type { SuperStream, SuperStreamSettings } from './super-stream.ts';
@@ -109,6 +112,8 @@ export interface Client {
   exchanges(options?: ListOptions): Listing<ExchangeInfo>;
   superStreams(options?: ListOptions): Listing<SuperStreamEntry>;
   readonly delayed: DelayedMessages;
+  schedule(name: string): Schedule;
+  schedules(options?: ListOptions): Listing<ScheduleEntry>;
   policy(name: string): Policy;
   policies(options?: ListOptions): Listing<PolicyEntry>;
   operatorPolicy(name: string): Policy;
@@ -170,6 +175,8 @@ export function connect(given?: ConnectOptions): Client {
     superStream: (name) => new SuperStream(tools, name),
     superStreams: (list = {}) => api.at('super-streams').list(list),
     delayed: new DelayedMessages(api.at('delayed')),
+    schedule: (name) => new Schedule(api.at('schedules', name)),
+    schedules: (list = {}) => api.at('schedules').list(list),
     policy: (name) => new Policy(api.at('policies', name)),
     policies: (list = {}) => api.at('policies').list(list),
     operatorPolicy: (name) => new Policy(api.at('operator-policies', name)),

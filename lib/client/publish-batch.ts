@@ -119,14 +119,16 @@ export function culprit(error: ClientError, count: number): number | undefined {
   return index >= 0 && index < count ? index : undefined;
 }
 
-/** Reports messages that were skipped for their ids and may never have been stored (SPEC D14). */
-export function reportOutOfOrder(response: unknown, warn: Warn | undefined): void {
+/** Reports messages that were skipped as duplicates and may never have been stored (SPEC D14). */
+export function reportSkipped(response: unknown, warn: Warn | undefined): void {
   reportWarning(response, 'publishing_id_out_of_order', warn);
+  // A duplicate by publishing id is usually this client's own retry.
+  if (Object(response).deduplicated?.length) reportWarning(response, 'delayed_duplicate', warn);
 }
 
 export function parsePublishAnswer(bytes: Uint8Array, count: number, warn?: Warn): PublishAnswer {
   const response = parseObject(new TextDecoder().decode(bytes));
-  reportOutOfOrder(response, warn);
+  reportSkipped(response, warn);
   const [stored, duplicates] = [response['stored'], response['duplicates']];
   const [start, end] = [response['start'], response['end']];
   const held = delayedByIndex(response['held']);

@@ -7,7 +7,7 @@ import { parseText } from './group-request.ts';
 import { normalize } from './options.ts';
 import { writeDelay } from './outgoing-delay.ts';
 import { encodeMessage, type OutgoingMessage } from './outgoing-message.ts';
-import { type BatchEntry, encodeBatch, reportOutOfOrder } from './publish-batch.ts';
+import { type BatchEntry, encodeBatch, reportSkipped } from './publish-batch.ts';
 import type { Resource } from './resource.ts';
 import { pauseBeforeRetry } from './retry.ts';
 import type { ClientRequest } from './transport.ts';
@@ -62,7 +62,7 @@ export async function publishRequest<Result>(
       });
       mayBeStored = true;
       const result = parseResult<Result>(bytes);
-      reportOutOfOrder(result, warn);
+      reportSkipped(result, warn);
       check(result);
       return result;
     } catch (error) {

@@ -1,4 +1,5 @@
 /** The console's entry point: sign-in, navigation and the choice of view. */
+
 import { render, type VNode } from 'preact';
 import { useErrorBoundary, useLayoutEffect, useRef } from 'preact/hooks';
 import { optional } from '../health/loading.ts';
@@ -9,6 +10,7 @@ import { QueueView } from './queues/queue.tsx';
 import { Delayed } from './routing/delayed.tsx';
 import { Exchanges, ExchangeView } from './routing/exchanges.tsx';
 import { Policies } from './routing/policies.tsx';
+import { Schedules } from './routing/schedules.tsx';
 import { time } from './shared/format.ts';
 import { Form, Toast } from './shared/forms.tsx';
 import { Await, Heading, Problem, Tabs } from './shared/layout.tsx';
@@ -34,6 +36,7 @@ const SECTIONS = {
   'Super streams': '#/super-streams',
   Exchanges: '#/exchanges',
   Delayed: '#/delayed',
+  Schedules: '#/schedules',
   Policies: '#/policies',
 };
 
@@ -53,6 +56,8 @@ function View({ path: [section = '', name, tab, group] }: { path: readonly strin
       return name ? <ExchangeView name={name} /> : <Exchanges />;
     case 'delayed':
       return <Delayed />;
+    case 'schedules':
+      return <Schedules />;
     case 'policies':
       return <Policies isOperator={name === 'operator'} />;
     default:

@@ -2,6 +2,7 @@
  * The single-machine store: a folder with a SQLite database and segment files, or an in-memory database. Changes
  * are made one at a time, inline or in a worker. Reads run on the caller's thread.
  */
+
 import type { DatabaseSync } from 'node:sqlite';
 import type { Clock } from '../ports/clock.ts';
 import type { Maintenance } from '../ports/maintenance.ts';
@@ -20,6 +21,7 @@ import { MqttTable } from './mqtt/mqtt-table.ts';
 import { loadPolicies } from './policies/policy-table.ts';
 import { PushTable, WakeUps } from './push/embedded-push.ts';
 import { LatestCommit } from './read/latest-commit.ts';
+import { ScheduleTable } from './schedules/schedule-table.ts';
 import { DueSegments } from './segments/due-segments.ts';
 import { requireDatabase, requireMatchingFiles } from './segments/file-survey.ts';
 import { createInlinePacker, createThreadPacker, type Packer } from './segments/packer.ts';
@@ -119,7 +121,7 @@ function withBallast(writer: StoreWriter, ballast: Ballast): StoreWriter {
   return {
     call(method, ...args) {
       const writing = writer.call(method, ...args);
-      if (method === 'commit' || method === 'release') return writing;
+      if (method === 'commit' || method === 'release' || method === 'saveSchedules') return writing;
       return writing.catch((error) => {
         if (isDiskFull(error) && ballast.release()) return writer.call(method, ...args);
         throw error;
@@ -247,6 +249,7 @@ function assemble(
       superStreams: new SuperStreamTable(reading),
       loadPolicies: () => loadPolicies(reading),
       mqtt: new MqttTable(reading),
+      schedules: new ScheduleTable(reading),
       delayed: new DelayedTable(reading),
       groups: new GroupTable(reading),
       holders: new GroupHolders(reading),

@@ -1,4 +1,5 @@
 /** Implements the store ports on the reader and writer. Caches are invalidated before a write resolves (SPEC P8). */
+
 import type { CommitOutcome } from '../core/log/commit-batch.ts';
 import type { Catalog, StreamEntry } from '../ports/catalog.ts';
 import type { Clock } from '../ports/clock.ts';
@@ -8,6 +9,7 @@ import { UNSHARED_LAYOUT } from '../ports/layout.ts';
 import type { Append, LogStore } from '../ports/log-store.ts';
 import type { ItemSwap, MqttItems } from '../ports/mqtt-items.ts';
 import type { StoredPolicies } from '../ports/policies.ts';
+import type { Schedules, ScheduleWrite } from '../ports/schedules.ts';
 import type { StorePorts } from '../ports/store-ports.ts';
 import type { SuperStreams } from '../ports/super-streams.ts';
 import type { Timers } from '../ports/timers.ts';
@@ -19,6 +21,7 @@ import type { GroupHolders, GroupTable } from './groups/group-table.ts';
 import { createGroups } from './groups/groups.ts';
 import type { MqttTable } from './mqtt/mqtt-table.ts';
 import { createPush, type PushDependencies } from './push/embedded-push.ts';
+import type { ScheduleTable } from './schedules/schedule-table.ts';
 import { Guard } from './shared/guard.ts';
 import { SaveQueue } from './shared/save-queue.ts';
 import type { LogReader } from './streams/log-reader.ts';
@@ -30,6 +33,7 @@ export interface StorePortsDependencies extends PushDependencies {
   readonly exchanges: ExchangeReader;
   readonly superStreams: SuperStreamTable;
   readonly delayed: DelayedTable;
+  readonly schedules: ScheduleTable;
   readonly groups: GroupTable;
   readonly holders: GroupHolders;
   readonly mqtt: MqttTable;
@@ -51,6 +55,7 @@ export function createStorePorts(dependencies: StorePortsDependencies): StorePor
     exchanges: exchangesOf(dependencies, guard),
     superStreams: superStreamsOf(dependencies, guard),
     timers: timersOf(dependencies, guard),
+    schedules: schedulesOf(dependencies, guard),
     groups: createGroups(dependencies, guard),
     push: createPush(dependencies, guard),
     mqtt: mqttOf(dependencies, guard),
@@ -108,6 +113,19 @@ function timersOf(dependencies: StorePortsDependencies, guard: Guard): Timers {
         dropped(count);
       }
     },
+  };
+}
+
+function schedulesOf({ schedules, writer }: StorePortsDependencies, guard: Guard): Schedules {
+  const saves = new SaveQueue<ScheduleWrite, boolean>((some) =>
+    guard.write(() => writer.call('saveSchedules', some)),
+  );
+  return {
+    gapMs: 0,
+    load: (name) => guard.read(() => schedules.load(name)),
+    list: (query) => guard.read(() => schedules.list(query)),
+    wakes: (untilMs, limit) => guard.read(() => schedules.wakes(untilMs, limit)),
+    save: (write) => saves.submit(write),
   };
 }
 

@@ -1,4 +1,5 @@
 /** Counts, sizes and durations for people to read. */
+import type { ScheduleEntry } from '../client/connect.ts';
 
 const NUMBER = new Intl.NumberFormat('en', { maximumFractionDigits: 1 });
 const UNITS = [
@@ -32,4 +33,9 @@ export function backlogNote(backlog: number): string {
 
 export function leftBehindNote(dead: number): string {
   return `it leaves ${plural(dead, 'dead message')} behind in the other group`;
+}
+
+export function timingText({ every, cron, timezone }: ScheduleEntry): string {
+  if (cron) return `${cron} ${timezone}`;
+  return every ? `every ${every}` : 'once';
 }

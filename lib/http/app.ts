@@ -22,6 +22,7 @@ import { pushRoutes } from './push/push.routes.ts';
 import { queueRoutes } from './queues/queues.routes.ts';
 import { readRoutes } from './read/read.routes.ts';
 import { readPlanRoute } from './read/read-plan.routes.ts';
+import { scheduleRoutes } from './schedules/schedules.routes.ts';
 import { retentionRoutes } from './segments/segments.routes.ts';
 import { problemResponse } from './shared/problem.ts';
 import {
@@ -65,6 +66,7 @@ export const ROUTES: readonly Route[] = [
   superStreamPublishRoute,
   ...superGroupRoutes,
   ...delayedRoutes,
+  ...scheduleRoutes,
   ...policyRoutes,
   ...definitionRoutes,
   ...systemRoutes,

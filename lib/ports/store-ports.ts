@@ -1,4 +1,5 @@
 /** The ports that every store provides, and the dependencies needed to open one. */
+
 import type { Catalog } from './catalog.ts';
 import type { Clock } from './clock.ts';
 import type { Consumers } from './consumers.ts';
@@ -11,6 +12,7 @@ import type { MqttItems } from './mqtt-items.ts';
 import type { Policies } from './policies.ts';
 import type { Push } from './push.ts';
 import type { Random } from './random.ts';
+import type { Schedules } from './schedules.ts';
 import type { SuperStreams } from './super-streams.ts';
 import type { Telemetry } from './telemetry.ts';
 import type { Timers } from './timers.ts';
@@ -22,6 +24,7 @@ export interface StorePorts {
   readonly exchanges: Exchanges;
   readonly superStreams: SuperStreams;
   readonly timers: Timers;
+  readonly schedules: Schedules;
   readonly groups: Groups;
   readonly push: Push;
   readonly policies: Policies;

@@ -29,6 +29,7 @@ export interface Components extends StorePorts {
   readonly appends: AppendQueue;
   readonly delayedIds: DelayedIds;
   readonly dueAlarm: DueAlarm;
+  readonly scheduleAlarm: DueAlarm;
   readonly leaseAlarm: DueAlarm;
   readonly pushAlarm: DueAlarm;
   readonly pushCaller: PushCaller;

@@ -48,6 +48,8 @@ export function createComponents(dependencies: ComponentDependencies): Component
     pushAlarm: new DueAlarm(clock),
     policies: store.policies,
     mqtt: store.mqtt,
+    schedules: store.schedules,
+    scheduleAlarm: new DueAlarm(clock),
     layout: store.layout,
     groupWatches,
     receiveBatchers: new ReceiveBatchers({ log, groups, openRows, groupWatches, clock, metrics }),

@@ -39,6 +39,7 @@ export const ERROR_CODES = {
   member_not_found: kind(404, 'The group has no such member'),
   publisher_not_found: kind(404, 'The publisher is not known on this stream'),
   policy_not_found: kind(404, 'The policy does not exist'),
+  schedule_not_found: kind(404, 'The schedule does not exist'),
   delayed_not_found: kind(404, 'The delayed message does not exist'),
   super_stream_not_found: kind(404, 'The super stream does not exist'),
   no_route: kind(404, 'No binding matches the routing key'),

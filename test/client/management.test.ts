@@ -7,6 +7,15 @@ import { all, clientOf, fetchOf, interceptedFetch } from '../support/client/clie
 const test = inProcess('the client calls the API directly');
 const names = async (listing) => (await all(listing)).map(({ name }) => name);
 
+async function useSchedules(varve) {
+  const schedule = varve.schedule('n');
+  await schedule.set({ exchange: 'amq.topic', every: '1h', message: { text: 'a' } });
+  await schedule.pause();
+  expect(await schedule.describe()).toMatchObject({ state: 'paused' });
+  expect(await names(varve.schedules())).toEqual(['n']);
+  await schedule.delete();
+}
+
 async function usePolicies(varve) {
   for (const [policy, list] of [
     [varve.policy('p'), varve.policies],
@@ -172,7 +181,15 @@ test('the client calls every operation of the API, except for its documentation'
     onWarning,
     fetch: interceptedFetch(api, (call) => void calls.push(call)),
   });
-  for (const use of [useStreams, useQueues, usePolicies, useSuperStreams, useExchanges, useService])
+  for (const use of [
+    useStreams,
+    useQueues,
+    usePolicies,
+    useSuperStreams,
+    useExchanges,
+    useService,
+    useSchedules,
+  ])
     await use(varve);
 
   const { paths } = JSON.parse(readFileSync('test/golden/openapi.json', 'utf8'));

@@ -245,3 +245,22 @@ test('CDK2: a token is allowed as any value, and hides no mistake beside it', ()
   expect(withQueue({ maxLength: t })).toContain('queues[1] ("q"): unknown field "maxLength"');
   expect(withQueue({ max_length: -1 })).toContain('max_length: must be an integer');
 });
+
+test('SC6: a stack deletes the schedules that it no longer declares, and leaves those from elsewhere', async () => {
+  await using stack = createStack();
+  const schedule = (name) => ({ name, queue: 'q', every: '1h', message: { text: 'a' } });
+  const of = (...names) => ({ queues: [{ name: 'q' }], schedules: names.map(schedule) });
+  const names = async () =>
+    (await stack.api.call('GET /v1/schedules')).json().items.map(({ name }) => name);
+  await stack.create(of('a'));
+  await stack.api.call('PUT /v1/schedules/theirs', { body: { ...schedule(), every: '2h' } });
+  await stack.update(of('b'), of('a'));
+  expect(await names()).toEqual(['b', 'theirs']);
+  await stack.undoUpdate(of('a'), of('b'));
+  expect(await stack.update(of('a', 'theirs'), of('a'))).toBe('FAILED');
+  await stack.undoUpdate(of('a'), of('a', 'theirs'));
+  expect(await names()).toEqual(['a', 'theirs']);
+  expect(definitionErrors({ schedules: [{ ...schedule('a'), every: 5 }] }, () => false)[0]).toMatch(
+    /every: must be at least 1s/,
+  );
+});

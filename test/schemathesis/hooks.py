@@ -165,7 +165,7 @@ def use_known_names(case):
         # Once a path was changed it is judged anew, as it is encoded: the wrong U+001F would be a right %1F.
         return None
     use_known_exchange(names)
-    for name, known in (("publisher", PUBLISHER), ("consumer", CONSUMER), ("member", MEMBER), ("policy", "limits")):
+    for name, known in (("publisher", PUBLISHER), ("consumer", CONSUMER), ("member", MEMBER), ("policy", "limits"), ("schedule", "nightly")):
         if name in names:
             names[name] = known
     if is_known(names, "queue") or ("queue" in names and case.method == "POST"):
@@ -396,6 +396,9 @@ def keep_together(case):
             if operation == ROUTE:
                 drop_delays(case)
             type_data(case.body)
+        case "PUT /v1/schedules/{schedule}":
+            # A schema cannot describe cron expressions or the fields that exclude each other.
+            case.body = {"exchange": "amq.match", "cron": "@yearly", "paused": case.body.get("paused"), "message": {"text": "a"}}
         case "POST /v1/definitions":
             # The schema leaves entries open, because they can be in a broker's format.
             case.body = {"streams": [{"name": "invoices"}]}

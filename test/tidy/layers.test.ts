@@ -18,7 +18,7 @@ const WIRING = [
 
 /** The first matching row applies. A folder may also import itself. */
 const ALLOWED = {
-  'lib/core/': ['re2js'],
+  'lib/core/': ['croner', 'lru-cache', 're2js'],
   'lib/wire/': [],
   'lib/client/aws.ts': ['lib/client/', '@aws-sdk/credential-provider-node', '@smithy/'],
   'lib/client/': ['lib/wire/'],

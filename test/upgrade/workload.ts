@@ -319,6 +319,18 @@ async function writeError(call) {
   return [`${group}/deliveries`, `${group}/errors`];
 }
 
+async function writeSchedules(call) {
+  const common = { queue: 'returns', message: { json: { job: 1 }, key: 'k' } };
+  await call('PUT schedules/reminder', { ...common, at: '2036-01-01T00:00:00Z' });
+  await call('PUT schedules/job', {
+    ...common,
+    cron: '@daily',
+    timezone: 'Asia/Tokyo',
+    paused: true,
+  });
+  return ['schedules', 'schedules/reminder', 'schedules/job'];
+}
+
 /** The features that each folder format added, from format 1 on. Each returns the paths to record. */
 export const FEATURES = [
   writeLog,
@@ -337,5 +349,6 @@ export const FEATURES = [
     ...(await writeHeadersAndJitter(call)),
     ...(await writeReturn(call)),
     ...(await writeError(call)),
+    ...(await writeSchedules(call)),
   ],
 ];

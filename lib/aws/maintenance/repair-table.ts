@@ -8,6 +8,7 @@ import type { AwsContext } from '../aws-context.ts';
 import { repairBulks } from '../delayed/bulk-item.ts';
 import { createAwsPush } from '../push/aws-push.ts';
 import { wakeRunner } from '../push/wake-runner.ts';
+import { repairSchedules } from '../schedules/aws-schedules.ts';
 import { withRef } from '../segments/seal-segments.ts';
 import { encodeSegment, type SegmentSpan } from '../segments/segment-item.ts';
 import { segmentHolding } from '../segments/stream-segments.ts';
@@ -48,6 +49,7 @@ export async function* repairTable(context: AwsContext): AsyncGenerator<string> 
     yield `stream ${JSON.stringify(stream.name)}: removed its tombstone; delete the stream again if that was intended`;
   }
   yield* repairBulks(table);
+  yield* repairSchedules(table);
 }
 
 async function* repairStream(table: Table, entry: RegistryEntry): AsyncGenerator<string> {

@@ -219,7 +219,7 @@ function contentOf(body: Buffer, format: Format): OutgoingMessage & { readonly b
   return format === 'messages' ? printedMessage(body) : { body, contentType };
 }
 
-function contentTypeOf(body: Buffer, format: Format): string {
+export function contentTypeOf(body: Buffer, format: Format): string {
   if (format === 'raw') return 'application/octet-stream';
   if (!isUtf8(body))
     throw new Error('not valid UTF-8; name its --encoding, or use --format raw for binary data');

@@ -11,7 +11,11 @@ import { Pager, usePage } from '../shared/paging.tsx';
 import { usePoll } from '../shared/polling.ts';
 import { client } from '../shared/session.ts';
 
-function targetOf({ stream, queue, exchange = '' }: DelayedEntry): [kind: string, name: string] {
+export function targetOf({
+  stream,
+  queue,
+  exchange = '',
+}: Pick<DelayedEntry, 'stream' | 'queue' | 'exchange'>): [kind: string, name: string] {
   if (queue !== undefined) return ['queues', queue];
   return stream === undefined ? ['exchanges', exchange] : ['streams', stream];
 }

@@ -40,3 +40,15 @@ export function delayedIdAfter(nowMs: number): string {
     .toString(16)
     .padStart(DUE_DIGITS, '0');
 }
+
+/** The first digit after the two times, which is 0 or 1 in a generated id. */
+const MARK_DIGIT = 24;
+
+/** Marks the occurrence of a schedule, which no destination may deduplicate (SPEC SC3). */
+export function asOccurrence(id: DelayedId): DelayedId {
+  return storedDelayedId(`${id.slice(0, MARK_DIGIT)}f${id.slice(MARK_DIGIT + 1)}`);
+}
+
+export function isOccurrence(id: DelayedId): boolean {
+  return id[MARK_DIGIT] === 'f';
+}

@@ -15,7 +15,7 @@ export type DueRouting =
   | {
       readonly kind: 'to';
       readonly destinations: readonly StreamDestination[];
-      /** The message was published to the stream itself, which already recorded its deduplication value (SPEC L3). */
+      /** Skips deduplication: the stream itself has recorded the value (SPEC L3), or a schedule sent the message. */
       readonly isDirect: boolean;
     }
   | { readonly kind: 'dropped'; readonly reason: DropReason };
@@ -101,7 +101,7 @@ export function planStep(
       // A message that has reached some destinations is not unroutable.
       if (routing.kind === 'dropped' && routing.reason !== 'unroutable') return { bytes, routing };
       const destinations = destinationsOf(routing).filter(({ id }) => taken.has(id));
-      return { bytes, routing: { kind: 'to', destinations, isDirect: false } };
+      return { bytes, routing: { isDirect: false, ...routing, kind: 'to', destinations } };
     }),
   );
   assert(plan.count === messages.length, 'a step must cover every message of its fan-out');

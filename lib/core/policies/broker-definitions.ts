@@ -85,7 +85,12 @@ export class BrokerTranslator {
   translate({ section, path, fields }: BrokerEntry): Translated | 'left out' | undefined {
     const skip = (field: string, reason: string) =>
       void this.#unsupported.push({ path: path + field, reason });
-    if (section === undefined || section === 'groups' || section.endsWith('streams'))
+    if (
+      section === undefined ||
+      section === 'groups' ||
+      section === 'schedules' ||
+      section.endsWith('streams')
+    )
       return skip('', 'only queues, exchanges, bindings and policies are imported');
     if ((fields['vhost'] ?? this.#vhost) !== this.#vhost)
       return skip('', 'it belongs to another virtual host; select one with vhost');

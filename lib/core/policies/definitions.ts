@@ -1,4 +1,5 @@
 /** A definitions document, before and after parsing (SPEC POL7, POL9). */
+
 import type { Dialect } from '../amqp/dialect.ts';
 import type { BindingArguments, DestinationName } from '../exchanges/binding.ts';
 import type { ExchangeName, ExchangeSettings } from '../exchanges/exchange.ts';
@@ -6,6 +7,7 @@ import type { Fields } from '../log/field-table.ts';
 import type { StreamName } from '../log/ids.ts';
 import type { StreamSettings } from '../log/settings.ts';
 import type { QueueSettings } from '../queues/queue-settings.ts';
+import type { ScheduleDeclaration } from '../schedules/schedule.ts';
 import type { SuperStreamDeclaration, SuperStreamName } from '../super-streams/super-stream.ts';
 import type { GroupDefinition } from './group-definition.ts';
 import type { Policy } from './policy.ts';
@@ -33,6 +35,7 @@ export interface Definitions {
   readonly exchanges: Entry<ExchangeName, ExchangeSettings>[];
   readonly bindings: BindingDefinition[];
   readonly targets: TargetDefinition[];
+  readonly schedules: Entry<string, ScheduleDeclaration>[];
   readonly policies: Policy[];
   readonly unsupported: Unsupported[];
   /** Set for a broker's export. */
@@ -49,6 +52,7 @@ export const SECTIONS = [
   'bindings',
   'policies',
   'operator_policies',
+  'schedules',
 ] as const;
 export type Section = (typeof SECTIONS)[number];
 
@@ -58,7 +62,7 @@ export interface DefinitionsDocument {
   hasField(name: string, section?: Section): boolean;
   /** The value of a key, if it is a short string. */
   text(key: string): string | undefined;
-  /** Parses the entries on demand. Empty for a missing section, and undefined if it is not an array. A group's `filter` is its source text. */
+  /** Parses the entries on demand. Empty for a missing section, and undefined if it is not an array. A group's `filter` is its source text, and a schedule's `message` is encoded. */
   list(key: string): Iterable<unknown> | undefined;
 }
 

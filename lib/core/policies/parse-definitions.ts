@@ -25,6 +25,7 @@ import { parseSettings } from '../log/parse-settings.ts';
 import { QUEUE_GROUP } from '../queues/queue.ts';
 import { parseQueueSettings } from '../queues/queue-settings.ts';
 import { quote } from '../quote.ts';
+import { parseSchedule } from '../schedules/parse-schedule.ts';
 import { parseSuperStream } from '../super-streams/parse-super-stream.ts';
 import {
   parseSuperStreamName,
@@ -173,6 +174,7 @@ class DefinitionsParser {
     exchanges: [],
     bindings: [],
     targets: [],
+    schedules: [],
     policies: [],
     unsupported: [],
   };
@@ -222,7 +224,7 @@ class DefinitionsParser {
     if (earlier !== undefined)
       throw invalidSetting('name', `is already defined at ${earlier}; remove one entry`);
     this.#paths.set(key, path);
-    const { streams, superStreams, exchanges, policies } = this.result;
+    const { streams, superStreams, exchanges, policies, schedules } = this.result;
     if (section === 'streams')
       streams.push({
         path,
@@ -236,6 +238,8 @@ class DefinitionsParser {
         settings: this.#countPartitions(unwrap(parseSuperStream(fields)).declaration),
       });
     else if (section === 'queues') this.#addQueue(entry, nameOf(name, parseStreamName));
+    else if (section === 'schedules')
+      schedules.push({ path, name: nameOf(name, parseName), settings: parseSchedule(fields) });
     else if (section === 'exchanges')
       exchanges.push({
         path,

@@ -2,7 +2,9 @@
  * Changes exchanges and bindings. Cascades run in the same transaction: deleting either end of a binding deletes it
  * (SPEC T13), and an auto-delete exchange is deleted with its last binding (SPEC X9).
  */
+
 import type { DatabaseSync, StatementSync } from 'node:sqlite';
+import type { DelayTarget } from '../../core/delayed/delayed-message.ts';
 import { type DelayScope, delayScope } from '../../core/delayed/delayed-message.ts';
 import type { Binding, BindingName, Destination } from '../../core/exchanges/binding.ts';
 import type { ExchangeId } from '../../core/exchanges/exchange.ts';
@@ -103,7 +105,7 @@ export class ExchangeWriter {
       this.#database
         .prepare('UPDATE exchange SET settings = ?, revision = revision + 1 WHERE no = ?')
         .run(encodeExchangeSettings(withExchangePolicy(entry.settings, policy)), stored.no);
-      if (!hasDelayScope(entry.settings)) this.#createDelayScope(entry);
+      this.#createDelayScope(entry);
       return true;
     });
   }
@@ -115,10 +117,19 @@ export class ExchangeWriter {
     this.#changed(sources);
   }
 
+  /** The row of the stream that holds a target's delayed messages. Any exchange gets one when a schedule needs it. */
+  delayPlace({ kind, id }: DelayTarget): number | undefined {
+    if (kind === 'stream') return this.#streams.byId(id)?.no;
+    const stored = this.#exchanges.byId(id);
+    if (stored) this.#createDelayScope(stored.entry);
+    return this.#streams.byId(delayScope(id).id)?.no;
+  }
+
   /** Creates the hidden stream that accepts the exchange's delayed messages (SPEC L9). */
   #createDelayScope({ exchangeId, createdMs }: ExchangeEntry): void {
     const { name, id } = delayScope(exchangeId);
-    this.#streams.insert({ name, createdMs, state: newStreamState(id, {}) });
+    if (!this.#streams.byId(id))
+      this.#streams.insert({ name, createdMs, state: newStreamState(id, {}) });
   }
 
   #destinationNo({ kind, id }: Destination): number | undefined {

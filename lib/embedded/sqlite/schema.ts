@@ -11,8 +11,19 @@ export const APPLICATION_ID = 0x56_41_52_56;
 /** Increment when an older version could not read what this one writes. */
 export const FORMAT_VERSION = 12;
 
-/** The progress of a delayed message's fan-out. */
-export const FORMAT_12_CHANGES = 'ALTER TABLE held ADD COLUMN sent_through TEXT;';
+/** The progress of a delayed message's fan-out, and schedules with their state as JSON. */
+export const FORMAT_12_CHANGES = `
+  ALTER TABLE held ADD COLUMN sent_through TEXT;
+  CREATE TABLE schedule (
+    name TEXT PRIMARY KEY,
+    tag TEXT NOT NULL,
+    wake_ms INTEGER,
+    state TEXT NOT NULL,
+    json_checked INTEGER NOT NULL,
+    record BLOB NOT NULL
+  ) STRICT;
+  CREATE INDEX schedule_wake ON schedule (wake_ms) WHERE wake_ms IS NOT NULL;
+`;
 
 /** No query needs the index, and it doubled the pages that an ack writes. */
 export const FORMAT_11_CHANGES = 'DROP INDEX consumer_group_committed;';

@@ -3,8 +3,11 @@
  * Every public method of the writers below is an entry, so their names must be distinct.
  * Arguments and results must be structured-cloneable, because the writer may run in a worker.
  */
+
 import type { DatabaseSync } from 'node:sqlite';
 import type { DelayedId } from '../../core/delayed/delayed-id.ts';
+import type { ScheduleWrite } from '../../ports/schedules.ts';
+import type { DueMessage } from '../../ports/timers.ts';
 import { ConsumerWriter } from '../consumers/consumer-writer.ts';
 import { DelayedRows } from '../delayed/delayed-table.ts';
 import { ExchangeWriter } from '../exchanges/exchange-writer.ts';
@@ -14,6 +17,7 @@ import { type RemovalOptions, RemovalQueue } from '../maintenance/removal-queue.
 import { MqttTable } from '../mqtt/mqtt-table.ts';
 import { savePolicies } from '../policies/policy-table.ts';
 import { CommitWriter, type CommitWriterDependencies } from '../publish/commit-writer.ts';
+import { ScheduleTable } from '../schedules/schedule-table.ts';
 import { PackedSegments } from '../segments/packed-segment.ts';
 import { SegmentRetention } from '../segments/segment-retention.ts';
 import { releaseFreePages } from '../sqlite/disk-space.ts';
@@ -55,11 +59,17 @@ export function createLogWriter(database: DatabaseSync, options: LogWriterOption
       removed: (no): void => streamRemoved(no),
     }),
   );
-  const { streamRemoved, ...exchanges } = methodsOf(
+  const { streamRemoved, delayPlace, ...exchanges } = methodsOf(
     new ExchangeWriter(database, { removals, removeStream }),
   );
   const delayed = new DelayedRows(database);
   const mqtt = new MqttTable(database);
+  const schedules = new ScheduleTable(database);
+  const delay = (message: DueMessage) => {
+    const place = delayPlace(message.target);
+    if (place !== undefined) delayed.insert(place, message);
+    return place !== undefined;
+  };
   return {
     ...commits,
     ...streams,
@@ -71,6 +81,13 @@ export function createLogWriter(database: DatabaseSync, options: LogWriterOption
     ...methodsOf(new SuperStreamWriter(database, { removeStream })),
     savePolicies: savePolicies.bind(undefined, database),
     swapMqttItems: mqtt.swap.bind(mqtt),
+    saveSchedules: (writes: readonly ScheduleWrite[]) => {
+      const added = writes.flatMap(
+        ({ after, message, occurrence }) => (after && (message ?? occurrence)) ?? [],
+      );
+      if (added.length > 0) checkSpace(added.reduce((sum, { record }) => sum + record.length, 0));
+      return transact(database, () => writes.map((write) => schedules.save(write, delay)));
+    },
     cancelDelayed: (id: DelayedId) => transact(database, () => delayed.cancel(id)),
     dropOrphans: (): number => {
       const count = transact(database, () => delayed.deleteOrphans());

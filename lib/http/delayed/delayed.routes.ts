@@ -114,8 +114,11 @@ function targetOf({ stream, queue, exchange }: z.output<ReturnType<typeof delaye
   return { kind: 'exchange', name: validName(parseExchangeName(exchange), 'exchange') } as const;
 }
 
-function messageJson(delayed: DueMessage): RawJson {
-  const record = withoutBlindCopiesIn(decodeRecord(new VarintReader(delayed.record)));
+export function messageJson(
+  delayed: Pick<DueMessage, 'record' | 'jsonChecked'>,
+  shown = withoutBlindCopiesIn,
+): RawJson {
+  const record = shown(decodeRecord(new VarintReader(delayed.record)));
   const writer = new ByteWriter();
   const form = { base64: false, oneLine: false };
   writeMessageFields(writer, record, { form, jsonChecked: delayed.jsonChecked });

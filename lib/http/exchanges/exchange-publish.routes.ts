@@ -1,6 +1,7 @@
 /** Publishing through an exchange (SPEC X2-X4, X7, X8, X11, D13). Super streams share its parsing and outcomes. */
 
 import { permitsByKey } from '../../core/access/permission.ts';
+import { DELAY_HEADER } from '../../core/delayed/delay.ts';
 import type { PublisherClaim } from '../../core/log/publisher.ts';
 import { publicKind } from '../../core/queues/queue.ts';
 import { isDiskFull, StoreError } from '../../ports/store-error.ts';
@@ -11,6 +12,7 @@ import type {
 import { publishToExchange } from '../../services/exchanges/publish-to-exchange.ts';
 import type { BuiltBatch } from '../../services/publish/batch-builder.ts';
 import type { DelayedReceipt } from '../../services/publish/publish-messages.ts';
+import { mentions } from '../../services/shared/record-headers.ts';
 import type { SideEffects } from '../../wire/error-codes.ts';
 import { parsePublish } from '../body/parse-publish.ts';
 import { checkUnusedDelay } from '../body/publish-builder.ts';
@@ -27,7 +29,8 @@ import {
   PUBLISH_BODY,
   serializePublish,
   serializeReceipts,
-  warnOutOfOrder,
+  warnDelayedDuplicate,
+  warnSkipped,
 } from '../publish/publish.schemas.ts';
 import { CODE_OF_STORE, logFields, storeDetail } from '../shared/problem.ts';
 import type { RouteRequest } from '../shared/request.ts';
@@ -61,14 +64,20 @@ export const exchangePublishRoute = defineRoute({
     body: '{"messages":[{"json":{"magnitude":5.1},"routing_key":"eu.quake"}]}',
   },
   async handle({ principal, request, params: { exchange }, query }) {
-    const result = await takeRoutedPublish(request, query, (routed) =>
-      publishToExchange(request.components, {
+    const result = await takeRoutedPublish(request, query, async (routed) => {
+      const published = await publishToExchange(request.components, {
         exchange,
         principal,
         ...routed,
         takeTurn: () => request.turns.pages.take(),
-      }),
-    );
+      });
+      if (
+        published.deduplicated.length > 0 &&
+        (routed.delayed.length > 0 || mentions(routed.batch, `"${DELAY_HEADER}"`))
+      )
+        warnDelayedDuplicate(request.warnings);
+      return published;
+    });
     // The response is 200, so these failures are not logged anywhere else.
     for (const error of failuresOf(result)) {
       request.telemetry.error('destination_failed', { ...logFields(request), exchange, error });
@@ -76,7 +85,7 @@ export const exchangePublishRoute = defineRoute({
     if (result.destinations.every(({ destination }) => destination.kind === 'stream')) {
       checkUnusedDelay(request.raw.headers, request.warnings);
     }
-    warnOutOfOrder(
+    warnSkipped(
       request.warnings,
       result.destinations.map(({ outcome }) => outcome),
     );

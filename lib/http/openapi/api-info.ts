@@ -53,6 +53,7 @@ const TAG_DESCRIPTIONS: { readonly [Name in Tag]: string } = {
   Exchanges: 'Exchanges route messages to bound streams and queues by routing key or headers.',
   'Super streams': 'Partitioned streams. Messages with the same key stay in order.',
   Delayed: 'List, count and cancel messages scheduled for later delivery.',
+  Schedules: 'Named messages that are published once or repeatedly.',
   Policies: 'Settings by name pattern, and the export and import of all definitions.',
   Service: 'Health, metrics and API documentation.',
 };

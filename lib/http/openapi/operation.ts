@@ -16,6 +16,7 @@ export type Tag =
   | 'Exchanges'
   | 'Super streams'
   | 'Delayed'
+  | 'Schedules'
   | 'Policies'
   | 'Service';
 

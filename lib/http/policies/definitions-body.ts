@@ -2,6 +2,7 @@
  * Reads the body of an import. Its entries are counted and measured as bytes, and then parsed one at a time, because
  * a parsed document can take hundreds of times its size (SPEC POL10).
  */
+
 import type { DefinitionsDocument } from '../../core/policies/definitions.ts';
 import { ENTRIES_MAX } from '../../core/policies/parse-definitions.ts';
 import { quote } from '../../core/quote.ts';
@@ -18,6 +19,8 @@ import {
   requireJson,
   utf8Text,
 } from '../body/json-body.ts';
+import { DECLARATION_BYTES_MAX, withEncodedMessage } from '../schedules/schedule.schemas.ts';
+import { fieldText } from '../shared/control-body.ts';
 import type { Warnings } from '../shared/warnings.ts';
 
 /** Fits a super stream with the most and the longest binding keys. */
@@ -35,9 +38,9 @@ export function definitionsDocument(bytes: Uint8Array, warnings: Warnings): Defi
       const [path, text] = [`${key}[${at}]`, bytes.subarray(start, end)];
       const entry = parseExactJson(text, path);
       warnings.checkSettings(entry, `${path}.`);
-      if (!isObjectAt(bytes, { start })) yield entry;
-      else if (key === 'groups') yield { ...Object(entry), ...filterText(text) };
-      else yield key === 'bindings' ? withDigits(text, path) : entry;
+      yield isObjectAt(bytes, { start })
+        ? withVerbatimParts(key, Object(entry), { text, path })
+        : entry;
     }
   }
   return {
@@ -55,6 +58,17 @@ export function definitionsDocument(bytes: Uint8Array, warnings: Warnings): Defi
       return entries && parse(key, entries);
     },
   };
+}
+
+function withVerbatimParts(
+  section: string,
+  entry: Record<string, unknown>,
+  { text, path }: { readonly text: Uint8Array; readonly path: string },
+): unknown {
+  if (section === 'groups') return { ...entry, ...filterText(text) };
+  if (section === 'schedules')
+    return withEncodedMessage(entry, fieldText(text, 'message'), `${path}.message`);
+  return section === 'bindings' ? withDigits(text, path) : entry;
 }
 
 type Entries = readonly JsonPiece[] | undefined;
@@ -78,18 +92,19 @@ function scanSections(bytes: Uint8Array) {
         `an import may have ${ENTRIES_MAX} entries, but ${quote(name)} brings it to ${entryCount}; split the definitions`,
         { code: 'request_too_large', details: { limit: ENTRIES_MAX, actual: entryCount } },
       );
-    for (const [at, { start, end }] of elements.entries())
-      if (end - start > ENTRY_BYTES_MAX) throw entryTooLarge(name, at, end - start);
+    for (const [at, { start, end }] of elements.entries()) checkEntrySize(name, at, end - start);
     sections.set(name, elements);
   });
   return { sections, scalars };
 }
 
-function entryTooLarge(section: string, at: number, actual: number): LogError {
+function checkEntrySize(section: string, at: number, actual: number): void {
+  const limit = section === 'schedules' ? DECLARATION_BYTES_MAX : ENTRY_BYTES_MAX;
+  if (actual <= limit) return;
   const field = `${section.slice(0, 64)}[${at}]`;
-  return new LogError(`${field} has ${actual} bytes; an entry may have ${ENTRY_BYTES_MAX}`, {
+  throw new LogError(`${field} has ${actual} bytes; an entry may have ${limit}`, {
     code: 'request_too_large',
-    details: { field, limit: ENTRY_BYTES_MAX, actual },
+    details: { field, limit, actual },
   });
 }
 

@@ -13,15 +13,23 @@ import {
   MISSING,
 } from '../../core/policies/target-definition.ts';
 import type { PushTarget } from '../../core/push/target.ts';
+import { scheduleFields } from '../../core/schedules/parse-schedule.ts';
+import { isExpired } from '../../core/schedules/schedule.ts';
 import { exportDefinitions } from '../../services/policies/export-definitions.ts';
 import { importDefinitions } from '../../services/policies/import-definitions.ts';
 import type { DefinitionChange } from '../../services/policies/import-step.ts';
+import {
+  EXPORTED_ONE_OFFS_MAX,
+  exportSchedules,
+} from '../../services/policies/schedule-definitions.ts';
 import { invalid, LogError } from '../../services/shared/log-error.ts';
 import { paced } from '../../services/shared/paced.ts';
 import { REQUEST_BYTES_MAX } from '../../wire/request-limits.ts';
+import { messageJson } from '../delayed/delayed.routes.ts';
 import { leftBehindField } from '../groups/group.schemas.ts';
 import { STORE_ERRORS } from '../openapi/operation.ts';
 import { backlogField } from '../push/push.schemas.ts';
+import { warnExpired } from '../schedules/schedule.schemas.ts';
 import { lazy } from '../schemas/lazy.ts';
 import { accepted, readJsonBytes } from '../shared/control-body.ts';
 import { deleteQuery } from '../shared/lists.ts';
@@ -116,7 +124,7 @@ export const definitionRoutes: readonly Route[] = [
     tag: 'Policies',
     summary: 'Export definitions',
     description:
-      'Returns streams, queues, groups, exchanges, bindings and policies, without messages or positions, and push targets without their secrets.',
+      'Returns streams, queues, groups, exchanges, bindings, policies and schedules, without messages or positions, and push targets without their secrets.',
     response: json('The definitions.', definitions),
     errors: STORE_ERRORS,
     async handle({ components, request }) {
@@ -125,6 +133,7 @@ export const definitionRoutes: readonly Route[] = [
         target && pushField(target, request.warnings);
       return {
         ...exported,
+        schedules: await scheduleSection(request),
         queues: exported.queues.map(({ fields, target }) => ({ ...fields, ...push(target) })),
         groups: exported.groups.map(({ fields, filter, target }) => ({
           ...fields,
@@ -161,6 +170,7 @@ export const definitionRoutes: readonly Route[] = [
       'invalid_name',
       'invalid_setting',
       'setting_not_supported',
+      'message_too_large',
       'name_taken',
       'settings_mismatch',
     ],
@@ -180,6 +190,9 @@ export const definitionRoutes: readonly Route[] = [
       const document = definitionsDocument(body, request.warnings);
       const parsed = await paced(components.clock, parseDefinitions(document, vhost)).catch(reject);
       checkDialect(parsed, request);
+      for (const { path, settings } of parsed.schedules)
+        if (isExpired(settings.timing, components.clock.nowMs()))
+          warnExpired(request.warnings, `${path}.at`);
       const digest = digestOf(body, dialect ? [vhost, dialect] : [vhost]);
       const { done, total, ...result } = await importDefinitions(components, parsed, {
         principal,
@@ -210,6 +223,23 @@ function checkDialect({ broker, streams }: Definitions, request: RouteRequest): 
     streams[0]?.path ?? '',
     `AMQP consumers of the streams get the broker's default offset and filter matching only from a server with --amqp-dialect ${broker.name}`,
   );
+}
+
+/** Absent if empty, because an older version refuses the section. */
+async function scheduleSection({ components, warnings }: RouteRequest) {
+  const { exported, omitted } = await exportSchedules(components);
+  if (omitted > 0)
+    warnings.add(
+      'schedules_omitted',
+      'schedules',
+      `${omitted} of the schedules are left out: those whose destination was deleted, and all one-off schedules if there are more than ${EXPORTED_ONE_OFFS_MAX}; list them at /v1/schedules`,
+    );
+  if (exported.length === 0) return undefined;
+  return exported.map(({ schedule, message }) => ({
+    name: schedule.name,
+    ...scheduleFields(schedule),
+    message: message && messageJson(message, (record) => record),
+  }));
 }
 
 function pushField(target: PushTarget, warnings: Warnings) {

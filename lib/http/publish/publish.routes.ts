@@ -15,12 +15,7 @@ import { lazy } from '../schemas/lazy.ts';
 import { listOf, listOptions, listQuery, serializePage } from '../shared/lists.ts';
 import type { Route } from '../shared/route.ts';
 import { cacheableJson, defineRoute, json } from '../shared/route.ts';
-import {
-  PUBLISH_BODY,
-  publishResult,
-  serializePublish,
-  warnOutOfOrder,
-} from './publish.schemas.ts';
+import { PUBLISH_BODY, publishResult, serializePublish, warnSkipped } from './publish.schemas.ts';
 export const publishRoute = defineRoute({
   id: 'publishMessages',
   method: 'POST',
@@ -64,7 +59,7 @@ export const publishRoute = defineRoute({
       const publish = publishRequest({ stream, create }, built, mergeOptions(query, given));
       const result = await publishMessages(request.components, publish);
       if (built.delayed.length === 0) checkUnusedDelay(request.raw.headers, request.warnings);
-      warnOutOfOrder(request.warnings, [{ published: result }]);
+      warnSkipped(request.warnings, [{ published: result }]);
       return serializePublish(result);
     } finally {
       body.release();

@@ -118,7 +118,9 @@ export function serializeReceipts(held: readonly DelayedReceipt[]) {
 }
 
 /** Takes the result of each destination (SPEC D14). */
-export function warnOutOfOrder(warnings: Warnings, outcomes: readonly Outcome[]): void {
+export function warnSkipped(warnings: Warnings, outcomes: readonly Outcome[]): void {
+  if (outcomes.some(({ published }) => published?.hasDelayedDuplicate))
+    warnDelayedDuplicate(warnings);
   const most = outcomes.reduce(
     (max, { published }) => Math.max(max, published?.outOfOrder ?? 0),
     0,
@@ -129,6 +131,15 @@ export function warnOutOfOrder(warnings: Warnings, outcomes: readonly Outcome[])
     'publishing_id_out_of_order',
     'publishing_id',
     `${skipped} skipped because the publisher has already used a higher publishing id. Unless you are resending stored messages, they are lost: send one request at a time with increasing ids, or use the deduplication setting instead of ids`,
+  );
+}
+
+/** A value stays recorded after its message is cancelled, so cancelling and publishing again loses a reminder. */
+export function warnDelayedDuplicate(warnings: Warnings): void {
+  warnings.add(
+    'delayed_duplicate',
+    'messages',
+    'a delayed message was dropped as a duplicate, even if the earlier one was cancelled; to move or replace a reminder, use schedules: PUT /v1/schedules/{name}',
   );
 }
 

@@ -33,7 +33,7 @@ import {
   PUBLISH_BODY,
   publishResult,
   serializePublish,
-  warnOutOfOrder,
+  warnSkipped,
 } from '../publish/publish.schemas.ts';
 import { ByteWriter } from '../read/byte-writer.ts';
 import { accepted, jsonBody, parsedBody, requireChanges } from '../shared/control-body.ts';
@@ -199,7 +199,7 @@ export const queueRoutes: readonly Route[] = [
       takeRoutedPublish(request, query, async (publish) => {
         if (publish.delayed.length === 0) checkUnusedDelay(request.raw.headers, request.warnings);
         const published = await publishToQueue(components, { queue, principal, ...publish });
-        warnOutOfOrder(request.warnings, [{ published }]);
+        warnSkipped(request.warnings, [{ published }]);
         return serializePublish(published);
       }),
   }),

@@ -26,6 +26,7 @@ export const problem = lazy(() =>
       stream: z.string().optional().describe('The missing or conflicting stream.'),
       queue: z.string().optional().describe('The missing, conflicting or full queue.'),
       delayed: z.string().optional().describe('The id of the missing delayed message.'),
+      schedule: z.string().optional().describe('The name of the missing schedule.'),
       exchange: z.string().optional().describe('The exchange that does not exist, or is internal.'),
       super_stream: z
         .string()

@@ -14,7 +14,7 @@ import { PublishBuilder } from '../body/publish-builder.ts';
 import { publishRequest } from '../body/publish-options.ts';
 import { pathTemplate } from '../openapi/parameters.ts';
 import { publishRoute } from '../publish/publish.routes.ts';
-import { serializePublish, warnOutOfOrder } from '../publish/publish.schemas.ts';
+import { serializePublish, warnSkipped } from '../publish/publish.schemas.ts';
 import { FREE_BYTES_MAX } from '../shared/body-budget.ts';
 import { reportedError } from '../shared/not-found.ts';
 import { parametersOf } from '../shared/path-parameters.ts';
@@ -97,7 +97,7 @@ async function publish(request: FastRequest, body: Uint8Array, options: HttpOpti
     // Skipping leaveStore saves a clock read: the headers are built right after the commit.
     timing.enterStore();
     const published = await publishMessages(options.components, append);
-    if (published.outOfOrder > 0) warnOutOfOrder(warnings, [{ published }]);
+    if (published.outOfOrder > 0) warnSkipped(warnings, [{ published }]);
     const text = JSON.stringify(Object.assign(serializePublish(published), warnings.fields));
     const own = { 'content-type': 'application/json', 'content-length': sizeOf(text) };
     return { status: 200, headers: responseHeaders(request, own), text };

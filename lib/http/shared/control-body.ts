@@ -59,7 +59,7 @@ function readJsonDocument(
 }
 
 /** The last duplicate wins, as in `JSON.parse`. */
-function fieldText(source: Uint8Array, name: string): string | undefined {
+export function fieldText(source: Uint8Array, name: string): string | undefined {
   const found = scanFields(source, 0).findLast((field) => field.name === name);
   return found && utf8Text(source.subarray(found.value.start, found.value.end), name);
 }

@@ -34,6 +34,7 @@ export interface PathParams {
   readonly group: GroupName;
   readonly member: MemberName;
   readonly policy: string;
+  readonly schedule: string;
   readonly exchange: ExchangeReference;
   readonly super_stream: SuperStreamName;
   readonly kind: string;
@@ -112,6 +113,7 @@ export const PATH_PARAMETERS: {
     },
   },
   policy: named('policy', 'limits', parseName),
+  schedule: named('schedule', 'nightly', parseName),
   member: named('member', 'ada', parseMemberName),
   exchange: {
     description:

@@ -34,7 +34,7 @@ import {
   PUBLISH_BODY,
   serializePublish,
   serializeReceipts,
-  warnOutOfOrder,
+  warnSkipped,
 } from '../publish/publish.schemas.ts';
 import type { Json } from '../schemas/lazy.ts';
 import { accepted, parsedBody } from '../shared/control-body.ts';
@@ -211,7 +211,7 @@ export const superStreamPublishRoute = defineRoute({
       const fields = { ...logFields(request), super_stream: superStream, error };
       request.telemetry.error('partition_failed', fields);
     }
-    warnOutOfOrder(
+    warnSkipped(
       request.warnings,
       result.partitions.map(({ outcome }) => outcome),
     );

@@ -3,8 +3,9 @@
 import type { Principal } from '../../core/access/permission.ts';
 import { permits, readablePrefixes, readsEverything } from '../../core/access/permission.ts';
 import type { DelayedMessage } from '../../core/delayed/delayed-message.ts';
-import type { Binding, Destination } from '../../core/exchanges/binding.ts';
+import type { Binding, Destination, DestinationName } from '../../core/exchanges/binding.ts';
 import { publicKind } from '../../core/queues/queue.ts';
+import type { Schedule } from '../../core/schedules/schedule.ts';
 import type { ListQuery } from '../../ports/log-store.ts';
 import type { Components } from '../components.ts';
 import type { DelayedListQuery, DelayedPage } from '../delayed/list-delayed.ts';
@@ -12,7 +13,7 @@ import { listDelayed } from '../delayed/list-delayed.ts';
 import { listBindings } from '../exchanges/bindings.ts';
 import type { ExchangeReference } from '../exchanges/exchanges.ts';
 import { listQueues, type QueueEntry } from '../queues/queue-catalog.ts';
-import type { ListPage } from '../shared/list-page.ts';
+import { type ListPage, listPage } from '../shared/list-page.ts';
 import { invalid } from '../shared/log-error.ts';
 import { authorize } from './authorize.ts';
 import { authorizeOwner, foreignQueues, isForeign, usesEveryQueue } from './exclusive-queues.ts';
@@ -88,6 +89,29 @@ export async function listReadableDelayed(
   return { ...page, count };
 }
 
+export async function listReadableSchedules(
+  components: Components,
+  principal: Principal,
+  query: ListQuery,
+): Promise<ListPage<Schedule>> {
+  const list = (part: Cursor) =>
+    listPage({ ...query, ...part }, (page) => components.schedules.list(page));
+  if (seesEverything(principal)) return await list(query);
+  const filter = new TargetFilter(components, principal, (item: Schedule) => item.destination);
+  const schedules = scan(
+    query,
+    (part) => filter.prepare(list(part)),
+    ({ name }) => name,
+  );
+  return await firstPage(visible(schedules, filter.isVisible, 'prefix'), query.limit);
+}
+
+type Target = Destination | DestinationName;
+
+function isQueue(target: Target): boolean {
+  return ('id' in target ? publicKind(target) : target.kind) === 'queue';
+}
+
 function seesEverything(principal: Principal): boolean {
   return readsEverything(principal) && usesEveryQueue(principal);
 }
@@ -96,10 +120,10 @@ function seesEverything(principal: Principal): boolean {
 class TargetFilter<Item> {
   readonly #components: Components;
   readonly #principal: Principal;
-  readonly #targetOf: (item: Item) => Destination;
+  readonly #targetOf: (item: Item) => Target;
   readonly #isForeign = new Map<string, boolean>();
 
-  constructor(components: Components, principal: Principal, targetOf: (item: Item) => Destination) {
+  constructor(components: Components, principal: Principal, targetOf: (item: Item) => Target) {
     this.#components = components;
     this.#principal = principal;
     this.#targetOf = targetOf;
@@ -112,7 +136,7 @@ class TargetFilter<Item> {
       page.items
         .filter((item) => this.isVisible(item))
         .map(this.#targetOf)
-        .filter((target) => publicKind(target) === 'queue' && !this.#isForeign.has(target.name))
+        .filter((target) => isQueue(target) && !this.#isForeign.has(target.name))
         .map(({ name }) => name),
     );
     const foreign = await foreignQueues(this.#components, this.#principal, [...unknown]);
@@ -122,7 +146,7 @@ class TargetFilter<Item> {
 
   readonly isVisible = (item: Item): boolean => {
     const target = this.#targetOf(item);
-    const isForeignQueue = publicKind(target) === 'queue' && this.#isForeign.get(target.name);
+    const isForeignQueue = isQueue(target) && this.#isForeign.get(target.name);
     return !isForeignQueue && permits(this.#principal, 'read', target.name);
   };
 }

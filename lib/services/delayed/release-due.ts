@@ -4,6 +4,7 @@
  */
 
 import { assert } from '../../core/assert.ts';
+import { isOccurrence } from '../../core/delayed/delayed-id.ts';
 import type { DelayTarget } from '../../core/delayed/delayed-message.ts';
 import {
   type DueRouting,
@@ -116,6 +117,11 @@ export async function planDueMessages(
   return planRelease([{ ...first, routing: { ...routing, ...queues } }]);
 }
 
+export async function isRoutable(components: Components, message: DueMessage): Promise<boolean> {
+  const graphs = await graphsOf(components, [message]);
+  return routeDue(message, graphs, Number.POSITIVE_INFINITY).kind === 'to';
+}
+
 function isLargeMessage({ record }: DueMessage): boolean {
   return (
     record.length > MESSAGE_BYTES_MAX && decodeBatch({ records: record, count: 1 }).some(isLarge)
@@ -150,7 +156,7 @@ function* planned(
 
 /** The publisher can no longer be notified, so a message without a destination is dropped. */
 function routeDue(
-  { record, target }: DueMessage,
+  { id, record, target }: DueMessage,
   graphs: ReadonlyMap<string, RoutingGraph | undefined>,
   destinationsMax: number,
 ): DueRouting | { readonly kind: 'too_many' } {
@@ -163,7 +169,7 @@ function routeDue(
     const routed = routeMessage(graph, message, { gone: new Set(), destinationsMax });
     if (routed.kind === 'too_many') return routed;
     if (routed.kind !== 'ok' || routed.destinations.length === 0) break;
-    return { kind: 'to', destinations: routed.destinations, isDirect: false };
+    return { kind: 'to', destinations: routed.destinations, isDirect: isOccurrence(id) };
   }
   return { kind: 'dropped', reason: 'unroutable' };
 }

@@ -109,7 +109,7 @@ export function nameRouter(
   };
 }
 
-function internalExchange(name: ExchangeName): LogError {
+export function internalExchange(name: ExchangeName): LogError {
   return new LogError(
     `exchange ${JSON.stringify(name)} is internal; publish to an exchange that routes to it`,
     { code: 'internal_exchange', details: { exchange: name } },

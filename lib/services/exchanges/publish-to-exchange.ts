@@ -253,7 +253,7 @@ async function openAuthorizedRouter(
 }
 
 /** Includes `CC` and `BCC`. */
-function* keysOf(batch: Batch): Generator<string> {
+export function* keysOf(batch: Batch): Generator<string> {
   for (const { keys } of routedMessages(batch, NEVER_DELAY)) yield* keys;
 }
 

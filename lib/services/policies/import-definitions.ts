@@ -33,6 +33,7 @@ import {
 } from './import-plan.ts';
 import type { DefinitionChange, Step } from './import-step.ts';
 import { ownerOf } from './import-targets.ts';
+import { loadSchedules } from './schedule-definitions.ts';
 
 export interface ImportOptions {
   /** Needs the permissions of each push target. Everything else applies to every name (SPEC A4). */
@@ -137,13 +138,13 @@ function* itemsOf(definitions: Definitions, principal: Principal): Generator<voi
     items.push({ kind: 'binding', entry: namedBinding(binding) });
     yield;
   }
-  // Last, so that the routes of dead letters exist before the first call.
+  // Late, so that the routes of dead letters exist before the first call.
   for (const target of definitions.targets) {
     authorizeTarget(principal, ownerOf(target));
     items.push({ kind: 'target', entry: target });
     yield;
   }
-  return items;
+  return items.concat(definitions.schedules.map((entry) => ({ kind: 'schedule', entry })));
 }
 
 /** The items of a wave are applied concurrently. */
@@ -209,6 +210,13 @@ function bindingsIn(items: readonly Item[]): NamedBinding[] {
   return items.flatMap(({ kind, entry }) => (kind === 'binding' ? entry : []));
 }
 
+function schedulesOf(components: Components, items: readonly Item[]) {
+  return loadSchedules(
+    components,
+    items.flatMap(({ kind, entry }) => (kind === 'schedule' ? entry.name : [])),
+  );
+}
+
 async function loadAll(components: Components, items: readonly Item[]): Promise<Inventory> {
   const inventory = await loadInventory(components);
   const sources = new Set(bindingsIn(items).map(({ source }) => source));
@@ -221,11 +229,12 @@ async function loadAll(components: Components, items: readonly Item[]): Promise<
       ] as const,
   );
   const groups = await loadGroups(components, inventory, { items, isNamedOnly: false });
-  return { ...inventory, bindings, groups };
+  return { ...inventory, bindings, groups, schedules: await schedulesOf(components, items) };
 }
 
 function resourcesOf({ kind, entry }: Item): readonly { kind: string; name: string }[] {
   if (kind === 'policies') return [];
+  if (kind === 'schedule') return [entry.settings.destination];
   if (kind === 'group' || kind === 'target') return [entry.source];
   if (kind === 'binding') return [{ kind: 'exchange', name: entry.source }, entry.destination];
   return [{ kind, name: entry.name }];
@@ -247,5 +256,5 @@ async function loadNamed(components: Components, items: readonly Item[]): Promis
     return [source, found ?? []] as const;
   });
   const groups = await loadGroups(components, inventory, { items, isNamedOnly: true });
-  return { ...inventory, bindings, groups };
+  return { ...inventory, bindings, groups, schedules: await schedulesOf(components, items) };
 }

@@ -40,6 +40,7 @@ import {
 } from '../../core/super-streams/super-stream.ts';
 import type { StreamEntry } from '../../ports/catalog.ts';
 import type { GroupEntry } from '../../ports/groups.ts';
+import type { StoredSchedule } from '../../ports/schedules.ts';
 import type { SuperStreamEntry } from '../../ports/super-streams.ts';
 import type { Components } from '../components.ts';
 import { bindExchange, propertiesKeyOf } from '../exchanges/bindings.ts';
@@ -59,6 +60,7 @@ import { declaredFields, type loadInventory, policyFields } from './export-defin
 import { groupStep } from './import-groups.ts';
 import { difference, type Step } from './import-step.ts';
 import { targetStep } from './import-targets.ts';
+import { scheduleStep } from './schedule-definitions.ts';
 
 export interface NamedBinding extends BindingDefinition {
   readonly name: BindingName;
@@ -78,11 +80,13 @@ export type Item =
   | { readonly kind: 'stream'; readonly entry: Definitions['streams'][number] }
   | { readonly kind: 'queue'; readonly entry: Definitions['queues'][number] }
   | { readonly kind: 'superStream'; readonly entry: Definitions['superStreams'][number] }
+  | { readonly kind: 'schedule'; readonly entry: Definitions['schedules'][number] }
   | { readonly kind: 'group'; readonly entry: GroupDefinition }
   | { readonly kind: 'target'; readonly entry: TargetDefinition }
   | { readonly kind: 'binding'; readonly entry: NamedBinding };
 
 export interface Inventory extends Awaited<ReturnType<typeof loadInventory>> {
+  readonly schedules: readonly StoredSchedule[];
   /** By source. */
   readonly bindings: readonly (readonly [ExchangeName, readonly { readonly name: string }[]])[];
   /** By stream or partition. */
@@ -104,6 +108,7 @@ export class ImportPlan {
   readonly #components: Components;
   readonly #options: PlanOptions;
   readonly #policies: readonly Policy[];
+  readonly #schedules: ReadonlyMap<string, StoredSchedule>;
   readonly #streams: ReadonlyMap<string, StreamEntry>;
   readonly #superStreams: ReadonlyMap<string, SuperStreamEntry>;
   /** The streams, queues, exchanges and bindings as they will be after the import. */
@@ -119,13 +124,14 @@ export class ImportPlan {
 
   constructor(
     components: Components,
-    { streams, superStreams, exchanges, policies, bindings, groups }: Inventory,
+    { streams, superStreams, exchanges, policies, bindings, groups, schedules }: Inventory,
     options: PlanOptions,
   ) {
     this.#components = components;
     this.#policies = policies;
     this.#streams = byName(streams);
     this.#superStreams = byName(superStreams);
+    this.#schedules = new Map(schedules.map((one) => [one.schedule.name, one]));
     this.#options = options;
     this.#partitions = new Map(superStreams.map(({ name, layout }) => [name, layout.partitions]));
     this.#groups = new Map(groups.map(([stream, all]) => [stream, byName(all)]));
@@ -154,6 +160,7 @@ export class ImportPlan {
     if (kind === 'stream') return this.#stream(entry);
     if (kind === 'queue') return this.#queue(entry);
     if (kind === 'target') return this.#target(entry);
+    if (kind === 'schedule') return this.#schedule(entry);
     if (kind === 'group') return this.#group(entry);
     return kind === 'binding' ? this.#binding(entry) : this.#superStream(entry);
   }
@@ -335,6 +342,20 @@ export class ImportPlan {
         : this.#definedGroups.get(JSON.stringify([stream, name])),
     }));
     return targetStep(this.#components, { ...definition, groups }, existing);
+  }
+
+  #schedule(entry: Definitions['schedules'][number]): Step | undefined {
+    const { kind, name } = entry.settings.destination;
+    if (
+      kind === 'exchange'
+        ? this.#settingsOf(name)?.internal === false
+        : this.#kinds.get(name) === kind
+    )
+      return scheduleStep(this.#components, entry, this.#schedules.get(entry.name));
+    throw invalid(
+      `${entry.path}.${kind}`,
+      `${entry.path}: there is no ${kind} ${quote(name)} to publish to; add it to the definitions`,
+    );
   }
 
   #streamsOf({

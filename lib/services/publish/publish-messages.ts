@@ -46,6 +46,7 @@ export interface PublishResult {
   /** Duplicates by publishing id that may never have been stored (SPEC D14). */
   readonly outOfOrder: number;
   readonly held: readonly DelayedReceipt[];
+  readonly hasDelayedDuplicate?: true | undefined;
   readonly streamId: StreamId;
 }
 
@@ -131,6 +132,7 @@ export function publishResultOf(
     byValue,
     outOfOrder: outcome.outOfOrder ?? 0,
     held,
+    hasDelayedDuplicate: (duplicates > 0 && held.length < delays.length) || undefined,
     streamId: id,
   };
 }

@@ -4,6 +4,7 @@ import type { Components } from '../components.ts';
 import { releaseDue } from '../delayed/release-due.ts';
 import { expireLeases, hasTimedCheck } from '../groups/expire-leases.ts';
 import { startDueRunners } from '../push/start-runners.ts';
+import { runSchedules } from '../schedules/run-schedules.ts';
 import type { DueAlarm } from '../shared/due-alarm.ts';
 
 export interface WorkPass {
@@ -45,6 +46,13 @@ export const DELAYED_MESSAGES: DueWork = {
   },
 };
 
+export const SCHEDULES: DueWork = {
+  overdueField: 'overdue_ms',
+  failure: 'schedule_failed',
+  alarm: ({ scheduleAlarm }) => scheduleAlarm,
+  run: runSchedules,
+};
+
 const GROUP_CHECKS: DueWork = {
   overdueField: 'checks_overdue_ms',
   failure: 'leases_failed',
@@ -60,4 +68,9 @@ const PUSH_WAKE_UPS: DueWork = {
   run: startDueRunners,
 };
 
-export const DUE_WORK: readonly DueWork[] = [DELAYED_MESSAGES, GROUP_CHECKS, PUSH_WAKE_UPS];
+export const DUE_WORK: readonly DueWork[] = [
+  SCHEDULES,
+  DELAYED_MESSAGES,
+  GROUP_CHECKS,
+  PUSH_WAKE_UPS,
+];

@@ -38,6 +38,7 @@ export interface LogMetrics {
   readonly storedOffsets: Counter;
   readonly heldMessages: Counter;
   readonly releasedMessages: Counter;
+  readonly occurrences: { with(labels: { readonly outcome: string }): Counter };
   /** See SPEC L11. */
   readonly releaseLateSeconds: Histogram;
   /** By source. `again` counts claims replayed for a retried request (SPEC S2). */
@@ -71,6 +72,7 @@ export interface LogMetrics {
   }): void;
   /** Logs that the scheduled check of a queue or group failed (SPEC S20). */
   reportFailedCheck(details: Parameters<Telemetry['error']>[1]): void;
+  reportFailedSchedule(details: Parameters<Telemetry['error']>[1]): void;
   /** Logs that a stream's timestamps are ahead of this instance's clock (SPEC O18). */
   reportTimestampAhead(details: { readonly stream: string; readonly ahead_ms: number }): void;
 }
@@ -122,6 +124,7 @@ export function createLogMetrics(meter: Meter, telemetry?: Telemetry): LogMetric
     ...pushMetrics(meter),
     ...dropMetrics(meter, telemetry),
     reportFailedCheck: (details) => telemetry?.error('leases_failed', details),
+    reportFailedSchedule: (details) => telemetry?.error('schedule_failed', details),
     reportTimestampAhead: (details) => telemetry?.warn('timestamp_ahead', details),
   };
 }
@@ -205,6 +208,11 @@ function timerMetrics(meter: Meter) {
     releasedMessages: meter.counter({
       name: 'varve_released_messages_total',
       help: 'Delayed messages released, including those dropped on release.',
+    }),
+    occurrences: meter.counters({
+      name: 'varve_schedule_occurrences_total',
+      help: 'Occurrences of schedules, by outcome: published, unroutable, destination_missing or missed.',
+      labels: ['outcome'],
     }),
     releaseLateSeconds: meter.histogram({
       name: 'varve_release_late_seconds',

@@ -3,6 +3,7 @@
  * measures the overhead that the service adds. Overlapping store calls of one request count once, and the linger
  * counts as store time. The AWS SDK and the network are not included.
  */
+import { NAMED_SCHEDULE_ROWS } from './named-schedule-rows.ts';
 import { STORE_LATENCY } from '../../../lib/programs/cost/store-latency.ts';
 import type { Result } from '../results.ts';
 import { measureBare } from './bare-rows.ts';
@@ -93,7 +94,11 @@ function* steps(options: RowOptions): Generator<Step> {
     ...SCHEDULE_ROWS,
     ...PUSH_ROWS,
     ...MQTT_ROWS,
-    ...(options.seconds >= FLEET_SECONDS && { ...LONG_FLEET_ROWS, ...LONG_SCHEDULE_ROWS }),
+    ...(options.seconds >= FLEET_SECONDS && {
+      ...LONG_FLEET_ROWS,
+      ...LONG_SCHEDULE_ROWS,
+      ...NAMED_SCHEDULE_ROWS,
+    }),
   };
   // Their latencies cannot be scaled.
   for (const [row, measure] of options.scale === 1 ? Object.entries(fleetRows) : [])

@@ -27,6 +27,8 @@ const BODIES = [
   [':super_stream', { partitions: 2 }],
   [':stream', {}],
   [':policy', { pattern: '', definition: {} }],
+  ['PATCH /v1/schedules/:schedule', { paused: true }],
+  [':schedule', { stream: 's', every: '1h', message: { text: 'a' } }],
   ['/definitions', {}],
   [':exchange', { type: 'topic' }],
   ['/bindings', { destination_type: 'stream', destination: 's' }],
@@ -43,7 +45,7 @@ const FAULTS = [
 /** Every route, with its path parameters filled in and a valid body. */
 const LINES = ROUTES.map(({ method, path }) => ({
   line: `${method} ${namedPath(path)}`,
-  body: BODIES.find(([end]) => path.endsWith(end) && method !== 'GET')?.[1],
+  body: BODIES.find(([end]) => `${method} ${path}`.endsWith(end) && method !== 'GET')?.[1],
 }));
 
 describe.each(LINES)('$line', ({ line, body }) => {
@@ -116,6 +118,7 @@ function brokenApi(kind: StoreErrorKind, line: string) {
   Object.assign(api.components.catalog, { load: fail, list: fail });
   Object.assign(api.components.exchanges, { load: fail, list: fail, routes: fail });
   Object.assign(api.components.policies, { load: fail });
+  Object.assign(api.components.schedules, { load: fail, list: fail });
   const { superStreams } = api.components;
   Object.assign(superStreams, { load: fail, recall: fail, list: fail, remove: fail });
   Object.assign(api.components.timers, { load: fail, list: fail, cancel: fail });

@@ -224,10 +224,26 @@ async function preparedApi(line = '') {
   }
   if (line.includes('/push') && !line.includes('?#'))
     await api.call(`PUT ${/ ([^?]*)/.exec(line)[1]}`, TARGET);
+  if (line.includes('/schedules')) await api.call('PUT /v1/schedules/n', SCHEDULE);
   const policies = /\/v1\/[\w-]*policies/.exec(line);
   if (policies) await api.call(`PUT ${policies[0]}/p`, POLICY);
   return api;
 }
+
+const SCHEDULE = { body: { stream: 's', every: '1h', message: { text: 'a' } } };
+const PAUSE = { body: { paused: true } };
+const SCHEDULE_REQUESTS: readonly Request[] = [
+  ...[SCHEDULE, PAUSE, XML, { body: ' '.repeat(2 ** 21) }].flatMap((call) =>
+    ['PUT', 'PATCH'].map((method) => ({ line: `${method} /v1/schedules/n`, call })),
+  ),
+  ...[{}, { stream: 'missing' }, { stream: null, exchange: 'internal' }].map((fields) => ({
+    line: 'PUT /v1/schedules/new',
+    call: { body: { ...SCHEDULE.body, ...fields } },
+  })),
+  { line: 'PATCH /v1/schedules/missing', call: PAUSE },
+  { line: 'GET /v1/schedules/missing' },
+  ...['n', 'missing', 'n?x=1'].map((end) => ({ line: `DELETE /v1/schedules/${end}` })),
+];
 
 const POLICY = { body: { pattern: '', definition: { expires: 1_000 } } };
 const POLICY_REQUESTS: readonly Request[] = [
@@ -275,6 +291,7 @@ const PUSH_REQUESTS: readonly Request[] = [
 
 const ALL_REQUESTS: readonly Request[] = [
   ...POLICY_REQUESTS,
+  ...SCHEDULE_REQUESTS,
   ...PUSH_REQUESTS,
   ...REQUESTS,
   ...OF_EVERY_GET,

@@ -255,6 +255,7 @@ const NOT_BUILT: readonly ErrorCode[] = [
   'unauthenticated',
   'setting_not_supported',
   'policy_not_found',
+  'schedule_not_found',
   'super_stream_not_found',
   'no_route',
   'not_supported',

@@ -206,3 +206,24 @@ test('an offline MQTT session is healthy, and offers only what it allows', async
   await textOf(page.locator('main')).toMatch(/MQTT session.*healthy\s+Purge\s+Delete\s+Ready\s+1/s);
   await audit(page, 'mqtt');
 });
+
+test('create, pause and delete a schedule', async ({ page, url, varve }) => {
+  await varve.queue('jobs').declare();
+  await page.goto(`${url}/#/schedules`);
+  await act(page, 'Create schedule', {
+    Name: '<b>nightly',
+    Destination: 'jobs',
+    Cron: '30 25 * * *',
+  });
+  await rejected(page, 'Cron', /hour/);
+  await page.getByLabel('Cron', { exact: true }).fill('30 2 * * *');
+  await press(page.getByRole('dialog'), 'Create schedule');
+  await follow(page, '<b>nightly');
+  await varve.queue('jobs').delete();
+  await textOf(region(page, '<b>nightly')).toContain('the queue was deleted');
+  await audit(page, 'schedules');
+  await act(page, 'Pause');
+  await textOf(rows(page)).toContain('paused');
+  await act(page, 'Delete');
+  await expect.poll(() => Array.fromAsync(varve.schedules())).toEqual([]);
+});

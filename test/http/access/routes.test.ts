@@ -18,6 +18,7 @@ const RULES = [
   [/v1\/(operator-policies|definitions)/, ['tag:administrator']],
   [/^GET /, ['read']],
   [/\/push$/, ['configure', 'read', 'tag:push']],
+  [/:schedule$/, ['write', 'configure']],
   [/\/bindings/, ['read', 'write']],
   [/\/messages$|:delayed$/, ['write']],
   [/:consumer|:member$|\/(read|read-plan|receive|ack|nack|release|extend)$/, ['read']],

@@ -60,6 +60,16 @@ const WORKLOADS = {
     },
     done: (api) => api.published('good'),
   },
+  schedule_failed: {
+    count: 4,
+    async prepare(api, queue) {
+      await newQueue(api, queue, { message_ttl: '1h' });
+      await api.call(`PUT /v1/schedules/${queue}`, {
+        body: { queue, every: '1s', message: { text: '' } },
+      });
+    },
+    done: async (api) => (await ok(api, 'GET /v1/delayed?queue=good')).items.length,
+  },
   push_failed: {
     count: 4,
     async prepare(api, name) {

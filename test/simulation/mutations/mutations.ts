@@ -21,6 +21,7 @@ import { RECOVERY_MUTATIONS } from './recovery-mutations.ts';
 import { RETURN_MUTATIONS } from './return-mutations.ts';
 import { ROUTING_MUTATIONS } from './routing-mutations.ts';
 import { ROW_MUTATIONS } from './row-mutations.ts';
+import { SCHEDULE_MUTATIONS } from './schedule-mutations.ts';
 import { SEGMENT_MUTATIONS } from './segment-mutations.ts';
 import { UPGRADE_MUTATIONS } from './upgrade-mutations.ts';
 import { VALUE_MUTATIONS } from './value-mutations.ts';
@@ -41,6 +42,7 @@ export const MUTATIONS: readonly Mutation[] = [
   ...CONSUMER_MUTATIONS,
   ...ROUTING_MUTATIONS,
   ...DELAY_MUTATIONS,
+  ...SCHEDULE_MUTATIONS,
   ...FAN_OUT_MUTATIONS,
   ...RETURN_MUTATIONS,
   ...GROUP_MUTATIONS,

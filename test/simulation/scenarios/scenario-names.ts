@@ -24,6 +24,7 @@ export const SCENARIO_NAMES = [
   'delaying',
   'orphaning',
   'waking',
+  'scheduling',
   'fanning-out',
   'returning',
   'race-returns',

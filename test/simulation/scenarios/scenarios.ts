@@ -37,6 +37,7 @@ import { RACE_SCENARIOS } from './race-scenarios.ts';
 import { readPages } from './read-pages.ts';
 import { ROUTING_SCENARIOS } from './routing-scenarios.ts';
 import { named, type Scenario } from './scenario.ts';
+import { SCHEDULE_SCENARIO } from './schedule-scenario.ts';
 import { SEGMENT_SCENARIOS } from './segment-scenarios.ts';
 import { beginUpgrade } from './upgrade-scenario.ts';
 import { VISIBILITY_SCENARIOS } from './visibility-scenarios.ts';
@@ -189,6 +190,7 @@ export const SCENARIOS: readonly Scenario[] = [
   },
   ...DELAY_SCENARIOS,
   WAKE_SCENARIO,
+  SCHEDULE_SCENARIO,
   FAN_OUT_SCENARIO,
   ...RETURN_SCENARIOS,
   ...GROUP_SCENARIOS,

@@ -22,7 +22,7 @@ import type { Scenario } from './scenario.ts';
 const { signal } = new AbortController();
 const telemetry = { error: () => {}, warn: () => {} };
 
-function createInstance(process: Process, wakeDeliverer?: () => Promise<void>) {
+export function createInstance(process: Process, wakeDeliverer?: () => Promise<void>) {
   const { clock, random } = process;
   const meter = createPrometheusMeter();
   const store = createAwsStore({ ...process, meter, telemetry, wakeDeliverer });

@@ -106,6 +106,7 @@ export function namedPath(path: string): string {
     .replace(':member', 'm')
     .replace(':exchange', 'e')
     .replace(':delayed', '019ad0c4e3a0019ad0c4e3a00123456789abcdef0123')
+    .replace(':schedule', 'n')
     .replace(':kind', 'stream')
     .replace(':destination', 's')
     .replace(':properties_key', 'k');

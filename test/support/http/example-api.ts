@@ -28,6 +28,12 @@ export async function createExampleApi(route, options = {}) {
     await api.call(`PUT ${route.path.replace(':policy', 'limits')}`, {
       body: { pattern: '^logs', definition: {} },
     });
+  if (route.path.includes('schedules')) {
+    await api.call('PUT /v1/queues/jobs');
+    await api.call('PUT /v1/schedules/nightly', {
+      body: { queue: 'jobs', every: '1D', message: { text: 'a' } },
+    });
+  }
   if (needs('delayed')) await holdExample(api, 'orders');
   const who = { group: 'workers', member: 'ada' };
   if (route.path.includes(':super_stream')) {

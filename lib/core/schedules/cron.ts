@@ -1,0 +1,107 @@
+/**
+ * The times of a cron expression in a time zone (SPEC SC4). The library parses the expression and finds its days on the
+ * wall clock. Times are listed by day, so that counting those of a long downtime does not take a step for each.
+ */
+// biome-ignore-all lint/style/noRestrictedGlobals: converts given times without reading the clock.
+import { Cron, CronPattern } from 'croner';
+import { LRUCache } from 'lru-cache';
+
+export const DAY_MS = 86_400_000;
+const OPTIONS = { utcOffset: 0, mode: '5-or-6-parts', sloppyRanges: true } as const;
+
+interface Expression {
+  readonly calendar: Cron;
+  /** Ascending ms after midnight. */
+  readonly times: readonly number[];
+  /** It runs in both passes through an hour that the clock repeats. */
+  readonly isFrequent: boolean;
+}
+
+const expressions = new LRUCache<string, Expression>({ max: 50, memoMethod: compile });
+const zones = new LRUCache<string, Intl.DateTimeFormat>({
+  max: 500,
+  memoMethod: (timeZone) =>
+    new Intl.DateTimeFormat('en-US', { timeZone, timeZoneName: 'longOffset' }),
+});
+
+function compile(text: string): Expression {
+  const { hour, minute, second } = new CronPattern(text, undefined, OPTIONS);
+  const values = (flags: number[], unitMs: number) =>
+    flags.flatMap((isSet, value) => (isSet ? value * unitMs : []));
+  const [hours, minutes] = [values(hour, 3_600_000), values(minute, 60_000)];
+  const inHour = minutes.flatMap((m) => values(second, 1_000).map((s) => m + s));
+  return {
+    calendar: new Cron(text, OPTIONS),
+    times: hours.flatMap((h) => inHour.map((ms) => h + ms)),
+    isFrequent:
+      hours.length === 24 || minutes.length === 60 || !!text.split(' ').at(-5)?.startsWith('*'),
+  };
+}
+
+/** Takes fields that are separated by single spaces. */
+export function cronError(text: string): string | undefined {
+  const fields = text.split(' ');
+  // The library would read the minutes of this form as seconds.
+  if (fields.length === 6 && (fields[2] === '?' || fields[4] === '?'))
+    return 'it ends with a year, as in EventBridge; remove that field, and write weekdays as names';
+  if (!text.startsWith('@') && (fields.length < 5 || fields.length > 6))
+    return 'it needs five fields (minute, hour, day, month, weekday), or six with the second first';
+  try {
+    return cronDays(text, 'UTC', 2 * DAY_MS).next().done ? 'no date matches it' : undefined;
+  } catch (error) {
+    return Object(error).message.replace(/^CronPattern: /, '');
+  }
+}
+
+/** Refuses abbreviations, which are ambiguous: to `Intl`, BST is the time of Bangladesh. */
+export function isTimeZone(name: string): boolean {
+  try {
+    return zones.memo(name) && /^(?:UTC|GMT|.{4,})$/i.test(name);
+  } catch {
+    return false;
+  }
+}
+
+function offsetAt(zone: string, ms: number): number {
+  if (zone === 'UTC') return 0;
+  const [, sign, hours = 0, minutes = 0] =
+    /GMT(.)(\d+):(\d+)/.exec(zones.memo(zone).format(ms)) ?? [];
+  return (sign === '+' ? 1 : -1) * (Number(hours) * 60 + Number(minutes)) * 60_000;
+}
+
+export interface CronDay {
+  readonly baseMs: number;
+  /** Ascending, and relative to `baseMs`. */
+  readonly times: readonly number[];
+}
+
+/** The matching days, from the one that contains `fromMs`. */
+export function* cronDays(text: string, zone: string, fromMs: number): Generator<CronDay> {
+  const expression = expressions.memo(text);
+  const midnight = (ms: number) => ms - (ms % DAY_MS);
+  for (let day = midnight(fromMs + offsetAt(zone, fromMs)); ; day += DAY_MS) {
+    const match = expression.calendar.nextRun(new Date(day - 1_000));
+    if (match === null) return;
+    day = midnight(match.getTime());
+    yield timesOn(day, expression, zone);
+  }
+}
+
+/** `day` is its midnight on the wall clock. A time that the clock skips falls on the moment of the change. */
+function timesOn(day: number, { times, isFrequent }: Expression, zone: string): CronDay {
+  let [earlierMs, changeMs] = [day - DAY_MS, day + 2 * DAY_MS];
+  const [before, after] = [offsetAt(zone, earlierMs), offsetAt(zone, changeMs)];
+  if (before === after) return { baseMs: day - before, times };
+  while (changeMs - earlierMs > 1) {
+    const middle = Math.floor((earlierMs + changeMs) / 2);
+    if (offsetAt(zone, middle) === before) earlierMs = middle;
+    else changeMs = middle;
+  }
+  const instants = times.flatMap((time) => {
+    const [first, second] = [day + time - before, day + time - after];
+    if (first < changeMs) return isFrequent && second >= changeMs ? [first, second] : first;
+    if (second >= changeMs) return second;
+    return isFrequent ? [] : changeMs;
+  });
+  return { baseMs: 0, times: [...new Set(instants)].sort((a, b) => a - b) };
+}

@@ -1,0 +1,122 @@
+/** Parses and formats the declaration of a schedule (SPEC SC1). */
+import { DELAY_MS_MAX, parseDeliverAt } from '../delayed/delay.ts';
+import type { DestinationName } from '../exchanges/binding.ts';
+import { DEFAULT_EXCHANGE, parseExchangeName } from '../exchanges/exchange.ts';
+import { formatDuration } from '../log/duration.ts';
+import {
+  customType,
+  durationType,
+  type Fields,
+  type FieldTable,
+  flagType,
+  invalidSetting,
+  isFields,
+  parseDeclared,
+  pickFields,
+  textType,
+} from '../log/field-table.ts';
+import { parseQueueName, parseStreamName } from '../log/ids.ts';
+import { quote } from '../quote.ts';
+import { cronError, isTimeZone } from './cron.ts';
+import type {
+  ScheduleDeclaration,
+  ScheduledMessage,
+  ScheduleSettings,
+  Timing,
+} from './schedule.ts';
+
+/** Fits in one table item. */
+export const SCHEDULED_BYTES_MAX = 256 * 1024;
+
+const text = textType({ min: 1, max: 255 });
+
+export const SCHEDULE_FIELDS = {
+  stream: { type: text, description: 'The stream to publish to.' },
+  queue: { type: text, description: 'The queue to publish to.' },
+  exchange: { type: text, description: 'The exchange that routes each occurrence.' },
+  at: {
+    type: customType((input, path) => {
+      const parsed = parseDeliverAt(input);
+      if (parsed.kind === 'reject') throw invalidSetting(path, parsed.reason);
+      return parsed.delay.ms;
+    }),
+    description: 'Publishes once, at this time: ms since 1970 or RFC 3339, up to 10 years ahead.',
+  },
+  every: {
+    type: durationType({ min: 1_000, max: DELAY_MS_MAX }),
+    description: 'Publishes at this interval, starting one interval from now.',
+  },
+  cron: {
+    type: text,
+    description:
+      'Minute, hour, day, month and weekday, optionally after the second. Also `@daily` and the like.',
+  },
+  timezone: { type: text, description: 'The IANA time zone of `cron`, UTC by default.' },
+  paused: { type: flagType, default: false, description: 'Skips all occurrences.' },
+  message: {
+    type: customType((input) => input),
+    description: 'A message as in a publish, of at most 256 KiB, without a delay or publishing id.',
+  },
+} satisfies FieldTable;
+
+const NAME_PARSERS = {
+  stream: parseStreamName,
+  queue: parseQueueName,
+  exchange: parseExchangeName,
+};
+
+/** The caller has encoded `message` from its source text. Throws FieldError. */
+export function parseSchedule(input: Fields): ScheduleDeclaration {
+  const fields = parseDeclared(SCHEDULE_FIELDS, input);
+  const kind = onlyOne(fields, ['stream', 'queue', 'exchange']);
+  if (fields.exchange === DEFAULT_EXCHANGE)
+    throw invalidSetting(
+      kind,
+      'the default exchange takes no schedules; set stream or queue instead',
+    );
+  const parsed = NAME_PARSERS[kind](fields[kind] ?? '');
+  if (parsed.kind === 'reject') throw invalidSetting(kind, parsed.reason);
+  const { cron, timezone, paused = false, message } = fields;
+  const timing = pickFields(fields, [onlyOne(fields, ['at', 'every', 'cron'])]) as Timing;
+  if (timezone !== undefined && cron === undefined)
+    throw invalidSetting('timezone', 'applies only to cron; remove it');
+  if (!isFields(message))
+    throw invalidSetting('message', 'is required, such as {"json": {"job": "report"}}');
+  return {
+    destination: { kind, name: parsed.name } as DestinationName,
+    timing: cron === undefined ? timing : cronTiming(cron.trim().replace(/\s+/g, ' '), timezone),
+    paused,
+    message: message as Fields & ScheduledMessage,
+  };
+}
+
+function onlyOne<Name extends string>(fields: Fields, names: readonly [Name, Name, Name]): Name {
+  const [first, second] = names.filter((name) => name in fields);
+  if (first !== undefined && second === undefined) return first;
+  throw invalidSetting(
+    second ?? names[0],
+    `set exactly one of ${names[0]}, ${names[1]} and ${names[2]}`,
+  );
+}
+
+function cronTiming(cron: string, timezone = 'UTC'): Timing {
+  const error = cronError(cron);
+  if (error !== undefined)
+    throw invalidSetting(
+      'cron',
+      `${quote(cron)} is not an expression such as "30 2 * * MON-FRI": ${error}`,
+    );
+  if (isTimeZone(timezone)) return { cron, timezone };
+  throw invalidSetting(
+    'timezone',
+    `must be an IANA name such as "Europe/Berlin", not ${quote(timezone)}`,
+  );
+}
+
+export function scheduleFields({ destination, timing, paused }: ScheduleSettings) {
+  return {
+    [destination.kind]: destination.name,
+    ...('every' in timing ? { every: formatDuration(timing.every) } : timing),
+    paused,
+  };
+}

@@ -1,0 +1,46 @@
+/** Stores schedules, with optimistic locking. Failures are StoreErrors. */
+import type { Schedule, ScheduledMessage } from '../core/schedules/schedule.ts';
+import type { ListQuery } from './log-store.ts';
+import type { DueMessage } from './timers.ts';
+
+export interface ScheduleVersion extends Schedule {
+  /** Unique to one write. */
+  readonly tag: string;
+}
+
+export interface StoredSchedule {
+  readonly schedule: ScheduleVersion;
+  /** Undefined if the store has lost it. */
+  readonly message: ScheduledMessage | undefined;
+}
+
+export interface ScheduleWrite {
+  readonly name: string;
+  /** Undefined if the schedule must not exist. */
+  readonly before: ScheduleVersion | undefined;
+  /** Undefined deletes the schedule. */
+  readonly after: ScheduleVersion | undefined;
+  /** Set if it changes. */
+  readonly message?: ScheduledMessage | undefined;
+  /** Becomes a delayed message in the same transaction. */
+  readonly occurrence?: DueMessage | undefined;
+}
+
+export interface ScheduleWake {
+  readonly name: string;
+  readonly tag: string;
+  readonly wakeMs: number;
+}
+
+export interface Schedules {
+  /** The mean time to leave between the occurrences of a burst. */
+  readonly gapMs: number;
+  load(name: string): Promise<StoredSchedule | undefined>;
+  list(query: ListQuery): Promise<readonly Schedule[]>;
+  /** Returns false, changing nothing, if the caller must read again. */
+  save(write: ScheduleWrite): Promise<boolean>;
+  /** The earliest schedules that need work by `untilMs`, in order. */
+  wakes(untilMs: number, limit: number): Promise<readonly ScheduleWake[]>;
+  /** Call if `load` has found another version. A restored table can hold such an entry. */
+  dropWake?(wake: ScheduleWake): Promise<void>;
+}

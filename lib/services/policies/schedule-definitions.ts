@@ -1,0 +1,67 @@
+/** Exports schedules, and plans the step that imports one (SPEC SC6). */
+import { ANYONE } from '../../core/access/permission.ts';
+import type { Definitions } from '../../core/policies/definitions.ts';
+import { scheduleFields } from '../../core/schedules/parse-schedule.ts';
+import type { StoredSchedule } from '../../ports/schedules.ts';
+import type { Components } from '../components.ts';
+import {
+  checkSchedule,
+  isSameSchedule,
+  setSchedule,
+  withoutDestination,
+} from '../schedules/manage-schedule.ts';
+import { inWaves } from '../shared/in-waves.ts';
+import { LogError } from '../shared/log-error.ts';
+import { listAll } from './export-definitions.ts';
+import { change, type Step } from './import-step.ts';
+
+/** An application can have a reminder for each of its users, and more would not fit in an import. */
+export const EXPORTED_ONE_OFFS_MAX = 10_000;
+
+export async function loadSchedules(
+  { schedules }: Components,
+  names: readonly string[],
+): Promise<readonly StoredSchedule[]> {
+  return (await inWaves(names, (name) => schedules.load(name))).flatMap((one) => one ?? []);
+}
+
+/** Finished schedules are left out without being counted. */
+export async function exportSchedules(
+  components: Components,
+): Promise<{ readonly exported: readonly StoredSchedule[]; readonly omitted: number }> {
+  const all = await listAll((query) => components.schedules.list(query));
+  const pending = all.filter(({ dueMs }) => dueMs !== undefined);
+  const recurring = pending.filter(({ timing }) => !('at' in timing));
+  const chosen = pending.length - recurring.length > EXPORTED_ONE_OFFS_MAX ? recurring : pending;
+  const missing = await withoutDestination(components, chosen);
+  const names = chosen.flatMap((one) => (missing.has(one) ? [] : one.name));
+  return {
+    exported: await loadSchedules(components, names),
+    omitted: pending.length - names.length,
+  };
+}
+
+export function scheduleStep(
+  components: Components,
+  { path, name, settings }: Definitions['schedules'][number],
+  stored: StoredSchedule | undefined,
+): Step | undefined {
+  if (isSameSchedule(stored, settings)) return undefined;
+  const isKept =
+    stored && isSameSchedule(stored, { ...stored.schedule, message: settings.message });
+  const before = stored && { ...scheduleFields(stored.schedule), message: '(stored)' };
+  const after = { ...scheduleFields(settings), message: isKept ? '(stored)' : '(new)' };
+  return {
+    changes: [change('schedules', name, [before, after])],
+    check: () =>
+      checkSchedule(components, settings).catch((cause: unknown) => {
+        if (!(cause instanceof LogError)) throw cause;
+        throw new LogError(`${path}: ${cause.message}`, {
+          code: cause.code,
+          details: { field: path },
+          cause,
+        });
+      }),
+    run: () => setSchedule(components, { name, principal: ANYONE }, settings),
+  };
+}

@@ -1,0 +1,201 @@
+/** Sets, pauses, deletes and describes schedules. A schedule has the permissions of its destination (SPEC SC2, SC5). */
+import { type Principal, permits } from '../../core/access/permission.ts';
+import { planDue } from '../../core/delayed/delay.ts';
+import { compareFields } from '../../core/log/field-table.ts';
+import { quote } from '../../core/quote.ts';
+import { scheduleFields } from '../../core/schedules/parse-schedule.ts';
+import {
+  declared,
+  type Schedule,
+  type ScheduleDeclaration,
+  type ScheduledMessage,
+  type ScheduleSettings,
+} from '../../core/schedules/schedule.ts';
+import type { StoredSchedule } from '../../ports/schedules.ts';
+import { ignoreCorrupt } from '../../ports/store-error.ts';
+import {
+  authorize,
+  authorizeExchange,
+  authorizeKeys,
+  authorizeRedirects,
+} from '../access/authorize.ts';
+import { foreignQueues } from '../access/exclusive-queues.ts';
+import type { Components } from '../components.ts';
+import { standardSettings } from '../exchanges/exchanges.ts';
+import { keysOf } from '../exchanges/publish-to-exchange.ts';
+import { EMPTY_BATCH } from '../publish/batch-builder.ts';
+import { inWaves } from '../shared/in-waves.ts';
+import { invalid, LogError } from '../shared/log-error.ts';
+import { requireLayout } from '../shared/require-layout.ts';
+import { retryOnConflict } from '../shared/retry-on-conflict.ts';
+import { findTarget, loadTarget, planRun, saveSchedule } from './run-schedules.ts';
+
+interface Request {
+  readonly name: string;
+  readonly principal: Principal;
+}
+
+type Wanted = ScheduleSettings & Pick<StoredSchedule, 'message'>;
+
+interface Changed {
+  readonly before: Schedule | undefined;
+  readonly after: Schedule | undefined;
+  readonly isChanged: boolean;
+}
+
+export async function setSchedule(
+  components: Components,
+  request: Request,
+  wanted: ScheduleDeclaration,
+): Promise<Changed> {
+  await authorizeChange(components, request.principal, wanted);
+  await checkSchedule(components, wanted);
+  return await changeSchedule(components, request, async (stored) => {
+    const kept = stored?.schedule.destination;
+    if (compareFields(wanted.destination, kept ?? {}))
+      await loadTarget(components, wanted.destination);
+    return wanted;
+  });
+}
+
+/** The checks that need no destination, which an import may have yet to create. */
+export async function checkSchedule(
+  components: Components,
+  { timing, destination, message }: ScheduleDeclaration,
+): Promise<void> {
+  // An older `deliver` function would never run it.
+  await requireLayout(components, 8, 'a schedule');
+  if (destination.kind === 'exchange') Array.from(keysOf(batchOf(message)));
+  if (
+    'at' in timing &&
+    planDue({ kind: 'at', ms: timing.at }, components.clock.nowMs()).kind === 'reject'
+  )
+    throw invalid(
+      'at',
+      'at must be at most 10 years ahead; a number means milliseconds since 1970',
+    );
+}
+
+export function pauseSchedule(
+  components: Components,
+  request: Request,
+  paused: boolean,
+): Promise<Changed> {
+  return changeSchedule(
+    components,
+    request,
+    async (stored) => stored && { ...stored.schedule, message: stored.message, paused },
+  );
+}
+
+export function deleteSchedule(components: Components, request: Request): Promise<Changed> {
+  return changeSchedule(components, request, async () => undefined);
+}
+
+/** Runs a due occurrence in the same write, so that a deployment at the time of a nightly job does not skip it. */
+function changeSchedule(
+  components: Components,
+  { name, principal }: Request,
+  want: (stored: StoredSchedule | undefined) => Promise<Wanted | undefined>,
+): Promise<Changed> {
+  return retryOnConflict(
+    'schedule',
+    async () => {
+      const stored = await components.schedules.load(name);
+      const before = stored?.schedule;
+      if (stored)
+        await authorizeChange(components, principal, {
+          ...stored.schedule,
+          message: stored.message,
+        }).catch(hideDestination);
+      const wanted = await want(stored);
+      if (isSameSchedule(stored, wanted)) return { before, after: before, isChanged: false };
+      const nowMs = components.clock.nowMs();
+      const run = stored && (await planRun(components, stored, nowMs));
+      const after = wanted && declared(run?.after, { ...wanted, name }, nowMs);
+      const message = isSameMessage(stored?.message, wanted?.message) ? undefined : wanted?.message;
+      const isSaved = await saveSchedule(components, { ...run, name, before, after, message });
+      return isSaved ? { before, after, isChanged: true } : undefined;
+    },
+    { attemptsMax: 32 },
+  );
+}
+
+export function isSameSchedule(
+  stored: StoredSchedule | undefined,
+  wanted: Wanted | undefined,
+): boolean {
+  if (!stored || !wanted) return !stored && !wanted;
+  const difference = compareFields(scheduleFields(wanted), scheduleFields(stored.schedule));
+  return difference === undefined && isSameMessage(stored.message, wanted.message);
+}
+
+function isSameMessage(a?: ScheduledMessage, b?: ScheduledMessage): boolean {
+  return a && b ? Buffer.compare(a.record, b.record) === 0 : a === b;
+}
+
+function batchOf(message: ScheduledMessage | undefined) {
+  return { ...EMPTY_BATCH.batch, ...(message && { records: message.record, count: 1 }) };
+}
+
+async function authorizeChange(
+  { exchanges }: Components,
+  principal: Principal,
+  { destination: { kind, name }, timing, message }: Wanted,
+): Promise<void> {
+  const batch = batchOf(message);
+  if (kind === 'exchange' && message && !permits(principal, 'write', name)) {
+    authorizeExchange(principal, 'write', name);
+    const { type = 'topic' } =
+      (await exchanges.load(name))?.settings ?? standardSettings(name) ?? {};
+    authorizeKeys(principal, { grant: 'write', exchange: name, type, keys: keysOf(batch) });
+  } else authorize(principal, 'write', name);
+  if (kind !== 'stream') authorizeRedirects(principal, batch);
+  if (!('at' in timing)) authorize(principal, 'configure', name);
+}
+
+function hideDestination(error: unknown): never {
+  if (!(error instanceof LogError) || error.code !== 'forbidden') throw error;
+  throw new LogError(
+    'changing this schedule needs the permission to publish its current message, and configure on its destination if it recurs',
+    { code: 'forbidden' },
+  );
+}
+
+export async function showSchedule(
+  components: Components,
+  { name, principal }: Request,
+): Promise<StoredSchedule> {
+  const stored = await components.schedules.load(name);
+  if (stored === undefined) throw scheduleNotFound(name);
+  const { destination } = stored.schedule;
+  const queues = destination.kind === 'queue' ? [destination.name] : [];
+  if (
+    !permits(principal, 'read', destination.name) ||
+    (await foreignQueues(components, principal, queues)).length > 0
+  )
+    authorize(principal, 'read');
+  return stored;
+}
+
+/** Looks each destination up once. A damaged one counts as existing. */
+export async function withoutDestination(
+  components: Components,
+  schedules: readonly Schedule[],
+): Promise<ReadonlySet<Schedule>> {
+  const groups = Map.groupBy(schedules, ({ destination }) => JSON.stringify(destination));
+  const missing = await inWaves([...groups], ([destination, some]) =>
+    findTarget(components, JSON.parse(destination)).then(
+      (target) => (target ? [] : some),
+      ignoreCorrupt,
+    ),
+  );
+  return new Set(missing.flatMap((some) => some ?? []));
+}
+
+export function scheduleNotFound(name: string): LogError {
+  return new LogError(`schedule ${quote(name)} does not exist`, {
+    code: 'schedule_not_found',
+    details: { schedule: name },
+  });
+}
