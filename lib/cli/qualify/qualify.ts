@@ -171,7 +171,9 @@ class Qualification {
     // A new account's quota of 10 throttles concurrent trials. Such a request never reached Varve.
     const send: typeof fetch = async (input, init) => {
       const signal = AbortSignal.any([this.signal, init?.signal ?? this.signal]);
-      const response = await signed(input, { ...init, signal });
+      const response = await signed(input, { ...init, signal }).catch((cause) => {
+        throw new Error(`${init?.method} ${new URL(String(input)).pathname}`, { cause });
+      });
       if (response.status !== 429) return response;
       await response.arrayBuffer();
       await pause(500, undefined, { signal });

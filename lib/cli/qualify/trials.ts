@@ -181,11 +181,9 @@ export const LONG_TRIALS: readonly Trial[] = [
       const bodies = range(30).map(() => ({ seconds: 20 }));
       const once = bodies.map((_, offset) => `${offset}/1`);
       await expectCalls(context, bodies, once);
-      const lines = await context.stage.logged(`${context.stage.name}-push`, '"push_started"');
-      const starts = lines.flatMap((one) =>
-        one.message.includes(context.name) ? one.timestamp : [],
-      );
-      expectEqual('a successor started', Math.max(...starts) - Math.min(...starts) > 300_000, true);
+      const lines = await context.stage.logged(`${context.stage.name}-push`, 'pushed');
+      const times = lines.map(({ message }) => Number(/"took_ms":(\d+)/.exec(message)?.[1] ?? 0));
+      expectEqual('minutes of the longest runner', Math.floor(Math.max(...times) / 60_000), 9);
     },
   },
 ];
