@@ -4,6 +4,7 @@ import { appendFileSync, cpSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { DescribeTableCommand, DynamoDBClient, PutItemCommand } from '@aws-sdk/client-dynamodb';
+import { S3 } from '@aws-sdk/client-s3';
 import { expect, test } from 'vitest';
 import { LAYOUT_KEY, LAYOUT_VERSION } from '../../../lib/aws/shared/table-layout.ts';
 import { osls, ownerEnvironment, ownerOf } from '../../../scripts/local/deploy.ts';
@@ -70,6 +71,18 @@ test.runIf(IS_FULL)(
         new DescribeTableCommand({ TableName: 'varve-first' }),
       );
     await failDeployment('first');
+    // The emulator's rollback would also delete a protected table, so the template is checked too.
+    const s3 = new S3({ ...ownerOf(endpoint), forcePathStyle: true });
+    const { Name: Bucket } = (await s3.listBuckets({})).Buckets.find(({ Name }) =>
+      Name.startsWith('varve-first-serverless'),
+    );
+    const { Key } = (await s3.listObjectsV2({ Bucket })).Contents.find((one) =>
+      one.Key.endsWith('template.json'),
+    );
+    const { Resources } = JSON.parse(
+      await (await s3.getObject({ Bucket, Key })).Body.transformToString(),
+    );
+    expect(Resources.Table.Properties.DeletionProtectionEnabled).toBe(false);
     await expect
       .poll(() => describe().catch(({ name }) => name), { timeout: 20_000 })
       .toBe('ResourceNotFoundException');
