@@ -1,5 +1,6 @@
-/** Runs the push runner of one stream. The API, `deliver` and a predecessor invoke it with the stream's id. */
+/** Runs push runners. The API, `deliver` and a predecessor invoke it for one stream, or for a slot that many share. */
 import { streamId } from '../lib/core/log/ids.ts';
+import type { PushEvent } from '../lib/ports/push.ts';
 import { runInvocation } from '../lib/services/push/start-runners.ts';
 import { writeLogLine } from './log-lines.ts';
 import type { RuntimeContext } from './runtime.ts';
@@ -8,7 +9,7 @@ import { scheduled } from './scheduled.ts';
 /** Leaves the rest of the function's 15 minutes to calls, which can take five. */
 const CLAIMING_MS = 9 * 60_000;
 
-export function handler(event: { readonly stream_id: string }, context: RuntimeContext) {
+export function handler(event: PushEvent, context: RuntimeContext) {
   // A crash or a timeout logs no name, so this line precedes it.
   const onNamed = (stream: string) =>
     writeLogLine({
@@ -19,7 +20,7 @@ export function handler(event: { readonly stream_id: string }, context: RuntimeC
     });
   const run = scheduled('pushed', async (dependencies, abandon) => {
     const invocation = {
-      streamId: streamId(event.stream_id),
+      event: { ...event, stream_id: streamId(event.stream_id) },
       claimingMs: CLAIMING_MS,
       abandon,
       onNamed,

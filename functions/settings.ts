@@ -16,6 +16,8 @@ export interface FunctionSettings extends Endpoints {
   readonly deliverFunction?: string;
   /** The function that runs push runners. */
   readonly pushFunction?: string;
+  /** The limit of its concurrent invocations (SPEC PU19). */
+  readonly pushInvocations?: number;
   readonly push: PushConfig;
   /** The streams and queues whose depth and age go to CloudWatch (SPEC MO3). */
   readonly backlogMetrics?: { readonly namespace: string; readonly patterns: readonly string[] };
@@ -62,6 +64,7 @@ export function parseFunctionSettings(environment: Environment): FunctionSetting
     ...endpoints,
     ...(deliverFunction !== '' && { deliverFunction }),
     ...(pushFunction !== '' && { pushFunction }),
+    ...pushInvocations(environment),
     push: push.config,
     ...backlogMetrics(environment),
     ...roles(environment),
@@ -79,6 +82,13 @@ export function parseFunctionSettings(environment: Environment): FunctionSetting
 
 export function readFunctionSettings(): FunctionSettings {
   return parseFunctionSettings(env);
+}
+
+function pushInvocations(environment: Environment): Pick<FunctionSettings, 'pushInvocations'> {
+  const value = environment['VARVE_PUSH_INVOCATIONS'];
+  if (!value) return {};
+  if (/^[1-9]\d{0,3}$/.test(value)) return { pushInvocations: Number(value) };
+  throw new Error(`VARVE_PUSH_INVOCATIONS must be from 1 to 9999, not ${JSON.stringify(value)}`);
 }
 
 function backlogMetrics(environment: Environment): Pick<FunctionSettings, 'backlogMetrics'> {

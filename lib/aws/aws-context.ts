@@ -4,6 +4,7 @@ import type { LRUCache } from 'lru-cache';
 import type { StreamId } from '../core/log/ids.ts';
 import type { Clock } from '../ports/clock.ts';
 import type { Layout } from '../ports/layout.ts';
+import type { PushEvent } from '../ports/push.ts';
 import type { Random } from '../ports/random.ts';
 import type { Telemetry } from '../ports/telemetry.ts';
 import type { ChunkReader } from './read/chunk-reader.ts';
@@ -24,7 +25,10 @@ export interface PackingLimits {
 
 /** Where push runners start: in a function, or in this process. */
 export interface RunnerStarter {
-  invoke?: ((streamId: StreamId) => Promise<void>) | undefined;
+  readonly invoke: ((event: PushEvent) => Promise<boolean>) | undefined;
+  readonly invocationsMax: number;
+  /** The stream that this process last started, if its partition had no other wake item. */
+  alone?: { readonly id: StreamId; readonly untilMs: number } | undefined;
   listener?: (streamId: StreamId) => void;
   /** By stream name, the time of this process's last commit if that woke a runner. */
   readonly wokenMs: LRUCache<string, number>;
@@ -52,6 +56,6 @@ export interface AwsContext {
   /**
    * Invokes the delivery function. Absent when a long-running process delivers delayed messages.
    */
-  readonly wakeDeliverer?: () => Promise<void>;
+  readonly wakeDeliverer?: (() => Promise<boolean>) | undefined;
   readonly runners: RunnerStarter;
 }

@@ -1,11 +1,13 @@
 /** Builds the store's context. Create one per process, because it owns the caches. */
 
+import { INVOCATIONS_DEFAULT } from '../core/push/invocations.ts';
 import type { Clock } from '../ports/clock.ts';
 import { type Layout, UNSHARED_LAYOUT } from '../ports/layout.ts';
 import type { Meter } from '../ports/meter.ts';
+import type { PushEvent } from '../ports/push.ts';
 import type { Random } from '../ports/random.ts';
 import type { Telemetry } from '../ports/telemetry.ts';
-import type { AwsContext, PackingLimits, RunnerStarter } from './aws-context.ts';
+import type { AwsContext, PackingLimits } from './aws-context.ts';
 import { scheduleSegments } from './maintenance/due-work.ts';
 import { ChunkReader } from './read/chunk-reader.ts';
 import { RefCache } from './read/ref-cache.ts';
@@ -14,6 +16,7 @@ import { SegmentCache } from './segments/segment-cache.ts';
 import { SegmentReader } from './segments/segment-reader.ts';
 import type { Objects } from './shared/objects.ts';
 import { recentEntries } from './shared/recent-entries.ts';
+import { retryInvoke } from './shared/retry-invoke.ts';
 import type { Table } from './shared/table.ts';
 import { createStoreMetrics } from './store-metrics.ts';
 import { StreamLoader } from './streams/stream-loader.ts';
@@ -36,13 +39,16 @@ export interface AwsStoreOptions {
   readonly maintainEveryMs?: number | undefined;
   readonly wakeDeliverer?: () => Promise<void>;
   /** Invokes the push function. Absent when this process runs the push runners. */
-  readonly invokeRunner?: RunnerStarter['invoke'];
+  readonly invokeRunner?: ((event: PushEvent) => Promise<void>) | undefined;
+  readonly pushInvocations?: number | undefined;
 }
 
 export function createAwsContext({
   cacheBytes,
   meter,
+  wakeDeliverer,
   invokeRunner,
+  pushInvocations = INVOCATIONS_DEFAULT,
   layout = UNSHARED_LAYOUT,
   packing = PACKING_LIMITS,
   ...options
@@ -53,7 +59,12 @@ export function createAwsContext({
     ...options,
     layout,
     packing,
-    runners: { invoke: invokeRunner, wokenMs: recentEntries(1_000) },
+    wakeDeliverer: wakeDeliverer && retryInvoke<void>(wakeDeliverer, options),
+    runners: {
+      invoke: invokeRunner && retryInvoke(invokeRunner, options),
+      invocationsMax: pushInvocations,
+      wokenMs: recentEntries(1_000),
+    },
     metrics: createStoreMetrics(meter),
     superStreams,
     streams: new StreamLoader({ table: options.table, superStreams, scheduleWork }),

@@ -22,6 +22,7 @@ export interface AwsLocation extends AwsSettings {
   readonly deliverFunction?: string;
   /** The Lambda function that runs push runners. Without one, this process runs them. */
   readonly pushFunction?: string;
+  readonly pushInvocations?: number;
 }
 
 export interface OpenedAws extends StorePorts {
@@ -60,7 +61,8 @@ export function openAws(location: AwsLocation, dependencies: StoreDependencies):
     objects,
     ...dependencies,
     ...(wakeDeliverer && { wakeDeliverer }),
-    invokeRunner: invokePush && ((id) => invokePush(JSON.stringify({ stream_id: id }))),
+    invokeRunner: invokePush && ((event) => invokePush(JSON.stringify(event))),
+    pushInvocations: location.pushInvocations,
   });
   const waker = createPollingWaker({
     local: createLocalWaker(),

@@ -38,11 +38,35 @@ export interface Sleep {
   readonly dueMs: number | undefined;
   /** Whether an append must wake the runner. */
   readonly awaitsAppend: boolean;
+  /** Only long backoffs end at `dueMs`, so no function need keep running for it (SPEC PU20). */
+  readonly canWait: boolean;
 }
 
 export interface WakeUp {
   readonly streamId: StreamId;
   readonly dueMs: number;
+  readonly canWait?: true;
+}
+
+/** One of the stage's shared invocations (PROTOCOL R28a). */
+export interface Slot {
+  readonly index: number;
+  readonly holder: string;
+}
+
+/** The event of the push function. With a slot, `stream_id` is for earlier releases, which read nothing else. */
+export interface PushEvent {
+  readonly stream_id: StreamId;
+  readonly slot?: Slot;
+}
+
+export interface SlotInbox {
+  /** The stage's limit. */
+  readonly invocationsMax: number;
+  /** Removes streams whose runners must start, and keeps the slot. Undefined if the slot was lost. */
+  take(max: number): Promise<readonly StreamId[] | undefined>;
+  /** Frees the slot, or invokes a successor if streams are waiting. */
+  leave(): Promise<void>;
 }
 
 export interface Push {
@@ -77,6 +101,9 @@ export interface Push {
 
   /** Starts a runner, here or in a function. Only a hint: it may be lost, late or duplicated. */
   start(streamId: StreamId): Promise<void>;
+
+  /** Absent from a store that no function uses. */
+  inbox?(slot: Slot): SlotInbox;
 
   /** Sets what {@link start} calls if no function is configured. */
   onStart(listener: (streamId: StreamId) => void): void;

@@ -68,7 +68,7 @@ async function startStage(environment = {}) {
   vi.stubGlobal('sharedAws', {
     table: stage.table,
     objects: createMemoryObjects(),
-    invokeRunner: async (id) => stage.woken.push(id),
+    invokeRunner: async (event) => stage.woken.push(event),
   });
   const { now } = Date;
   vi.spyOn(Date, 'now').mockImplementation(() => now() + stage.aheadMs);
@@ -119,7 +119,7 @@ describe('the alarms', { tags: 'slow', timeout: 60_000 }, () => {
 
     for (const path of ['streams/orders/groups/billing', 'queues/mail']) {
       await request(`PUT ${path}/push`, { url: `http://127.0.0.1:${hook.address().port}` });
-      await invoke('push', { stream_id: stage.woken.at(-1) });
+      await invoke('push', stage.woken.at(-1));
     }
     stage.aheadMs = 901_000;
     await invoke('deliver');

@@ -39,11 +39,8 @@ export async function wakeForDeadlines(
   try {
     for (const shard of shards) {
       if (!(await setWakeFlag(table, shard))) continue;
-      await wakeDeliverer().catch(async (error: unknown) => {
-        // Otherwise the flag would suppress the next wake-up.
-        await clearWakeFlag(table, shard);
-        throw error;
-      });
+      // Otherwise the flag would suppress the next wake-up.
+      if (!(await wakeDeliverer())) return await clearWakeFlag(table, shard);
     }
   } catch (error) {
     telemetry.error('waking_failed', { error });

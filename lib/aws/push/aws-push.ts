@@ -14,6 +14,7 @@ import { getAll, queryAll } from '../shared/table-reads.ts';
 import { awaitTracked, getConfirmed, transactTracked } from '../shared/transaction-visibility.ts';
 import { streamIdOf } from '../streams/stream-loader.ts';
 import { decodeTail } from '../streams/tail-item.ts';
+import { openInbox } from './slot-item.ts';
 import { createWakeUpList, leaseWakeItem, resignWakeItem, sleepRunner } from './wake-item.ts';
 import { startRunner, wakeRunner, writeWaking } from './wake-runner.ts';
 
@@ -33,6 +34,7 @@ export function createAwsPush(context: AwsContext): Push {
     resign: (id, resignation) => resignWakeItem(context, id, resignation),
     ...createWakeUpList(context),
     start: (id) => startRunner(context, id),
+    inbox: (slot) => openInbox(context, slot),
     onStart(listener) {
       runners.listener = listener;
     },

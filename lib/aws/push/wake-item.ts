@@ -35,7 +35,7 @@ export async function leaseWakeItem(
 export async function sleepRunner(
   context: AwsContext,
   survey: Survey,
-  { runner, dueMs, awaitsAppend }: Sleep,
+  { runner, dueMs, awaitsAppend, canWait }: Sleep,
 ): Promise<boolean> {
   const { table } = context;
   if (!(await markTail(table, survey, awaitsAppend))) return false;
@@ -44,10 +44,13 @@ export async function sleepRunner(
   const values = { ':runner': textValue(runner), ':generation': numberValue(survey.generation) };
   if (dueMs === undefined)
     return (await table.delete({ key, condition, values }, 'harmless')).kind === 'done';
-  const update = 'SET #d = :due REMOVE #r, #l';
+  const waits = canWait && context.runners.invoke !== undefined;
+  const update = waits
+    ? 'SET #d = :due, #z = :due REMOVE #r, #l'
+    : 'SET #d = :due REMOVE #r, #l, #z';
   const request = { key, update, condition, values: { ...values, ':due': numberValue(dueMs) } };
   if ((await table.update(request, 'harmless')).kind === 'conflict') return false;
-  await wakeForDeadlines(context, [{ id: survey.streamId, dueMs }]);
+  if (!waits) await wakeForDeadlines(context, [{ id: survey.streamId, dueMs }]);
   return true;
 }
 
@@ -118,5 +121,7 @@ function leaseEndOf(item: Item): number {
 
 /** A runner that lost its lease may have started before the due time, and left work behind. */
 function decodeWakeUp(item: Item): WakeUp {
-  return { streamId: streamId(textOf(item, 's')), dueMs: leaseEndOf(item) || numberOf(item, 'd') };
+  const dueMs = leaseEndOf(item) || numberOf(item, 'd');
+  const canWait = item['z'] !== undefined && numberOf(item, 'z') === dueMs;
+  return { streamId: streamId(textOf(item, 's')), dueMs, ...(canWait && { canWait }) };
 }

@@ -3,7 +3,7 @@
  * awake, or follows the wake item and requires that the runner has not tried to sleep since. The invoke is only a hint.
  *
  * The tail has `o`, the generation, and `q` while the runner sleeps. The wake item has `g` a generation, `d` the due
- * time, and `r` and `l` the id and lease of its runner.
+ * time, `r` and `l` the id and lease of its runner, and `z` a due time that can wait for the schedule.
  */
 import type { StreamId, StreamName } from '../../core/log/ids.ts';
 import { unavailableError } from '../../ports/store-error.ts';
@@ -14,11 +14,15 @@ import type { Expression, Item, UpdateRequest } from '../shared/table.ts';
 import { wakeKey } from '../shared/table-key.ts';
 import { type CachedStream, streamIdOf } from '../streams/stream-loader.ts';
 import { decodeTail, type Tail } from '../streams/tail-item.ts';
+import { placeRunner } from './slot-item.ts';
 
 /** Best effort: the schedule finds the wake item anyway. */
-export async function startRunner({ runners, telemetry }: AwsContext, id: StreamId): Promise<void> {
+export async function startRunner(context: AwsContext, id: StreamId): Promise<void> {
+  const { runners, telemetry } = context;
   if (runners.invoke === undefined) return runners.listener?.(id);
-  await runners.invoke(id).catch((error: unknown) => telemetry.error('waking_failed', { error }));
+  await placeRunner(context, id).catch((error: unknown) =>
+    telemetry.error('waking_failed', { error }),
+  );
 }
 
 /** A runner stays awake for at least this long. */

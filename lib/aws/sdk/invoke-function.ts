@@ -6,7 +6,7 @@ import { defaultProvider } from '@aws-sdk/credential-provider-node';
 import { Sha256 } from '@smithy/core/checksum';
 import { SignatureV4 } from '@smithy/signature-v4';
 import { awsPartition } from '../../core/aws-partition.ts';
-import { StoreError } from '../../ports/store-error.ts';
+import { InvokeRefused } from '../shared/retry-invoke.ts';
 
 export interface InvokeOptions {
   readonly region: string;
@@ -77,9 +77,7 @@ export function createInvoke(options: InvokeOptions): (event?: string) => Promis
     });
     await response.body?.cancel();
     if (response.ok) return;
-    throw new StoreError(`invoking ${functionName} failed with status ${response.status}`, {
-      kind: 'unavailable',
-      sideEffects: 'possible',
-    });
+    const Failure = response.status === 403 || response.status === 404 ? InvokeRefused : Error;
+    throw new Failure(`invoking ${functionName} failed with status ${response.status}`);
   };
 }

@@ -253,6 +253,10 @@ export function wakeKey(id: StreamId): ItemKey {
   return { k: wakePartition(Number.parseInt(id.slice(-1), 16) % WAKE_SHARDS), s: id };
 }
 
+export function slotKey(index: number): ItemKey {
+  return { k: `WS${index}`, s: 's' };
+}
+
 export function offsetSortKey(offset: number): string {
   return String(offset).padStart(OFFSET_DIGITS, '0');
 }

@@ -99,6 +99,9 @@ export interface Moment {
 /** A runner waits out a shorter interval before it stops. */
 export const UNSTORED_SPACING_MS = 1_000;
 
+/** The interval of the schedule, which is left to end backoffs of at least this length (SPEC PU20). */
+export const LONG_WAIT_MS = 60_000;
+
 const REFUSALS_IN_DOUBT = 3;
 const REPORTED_CALLS_MIN = 3;
 const FAILURES_MAX = 20;

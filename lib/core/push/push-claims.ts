@@ -7,7 +7,7 @@ import {
   FRESH,
   runsOfRows,
 } from '../groups/delivery-row.ts';
-import type { GroupSettings } from '../groups/group.ts';
+import { BACK_OFF_DEFAULT, backOffMs, type GroupSettings } from '../groups/group.ts';
 import { type GroupChange, rowChanges } from '../groups/group-change.ts';
 import { type Claim, expiriesAfter, isExpired } from '../groups/group-state.ts';
 import {
@@ -32,10 +32,10 @@ import {
   takeLowest,
 } from '../groups/offset-runs.ts';
 import { nextStructure } from '../groups/plan-maintenance.ts';
-import { OPEN_ROWS_MAX } from '../groups/plan-parking.ts';
+import { OPEN_ROWS_MAX, PARKED_PAGE } from '../groups/plan-parking.ts';
 import { offset } from '../log/ids.ts';
 import { nextFromRows, ranked } from '../queues/queue-order.ts';
-import type { Choice } from './pace.ts';
+import { type Choice, LONG_WAIT_MS } from './pace.ts';
 import { isSuspect, refusalsOf, refusedMsOf, refusedSizeOf, wasRefusedAlone } from './refusals.ts';
 
 export interface PushLimits {
@@ -269,4 +269,19 @@ function choose(
   );
   const found = parts.find(({ runs }) => hasOffset(runs, end - 1));
   return found && { ...found, runs: belowOffset(found.runs, end) };
+}
+
+/** The earliest time at which anything but a long backoff may end (SPEC PU20). */
+export function promptMsOf({ settings, rows, parked = [], nowMs }: GroupView): number {
+  if (parked === 'stale') return nowMs;
+  // Rows beyond the page are due later, and may have any delay.
+  const unreadMs = parked[PARKED_PAGE - 1]?.dueMs ?? Number.POSITIVE_INFINITY;
+  const backOff = settings.backOff.baseMs > 0 ? settings.backOff : BACK_OFF_DEFAULT;
+  return [...rows, ...parked].reduce((earliest, { state, dueMs, failures, delays, history }) => {
+    // A queue does not record when a message failed.
+    const last = history.at(-1);
+    const waitMs = last ? dueMs - last.atMs : failures && backOffMs(backOff, failures);
+    const isLong = delays === 0 && waitMs >= LONG_WAIT_MS;
+    return state !== 'ready' || isLong ? earliest : Math.min(earliest, dueMs);
+  }, unreadMs);
 }

@@ -4,6 +4,7 @@
  */
 import type { GroupId } from '../../core/groups/group.ts';
 import type { StreamId, StreamName } from '../../core/log/ids.ts';
+import { LONG_WAIT_MS } from '../../core/push/pace.ts';
 import type { Survey } from '../../ports/push.ts';
 import { DueAlarm } from '../shared/due-alarm.ts';
 import { type PushDependencies, TargetPump } from './target-pump.ts';
@@ -17,6 +18,7 @@ const QUIET_MS = 250;
 /** Sleeping for less would cost more than waiting. */
 const SLEEP_MS_MIN = 2_000;
 const AFTER_FAILURE_MS = 1_000;
+const STARTING_MS_MAX = 1_000;
 const FAILURES_MAX = 10;
 
 /** The wake-up stays due after `stopped`, for a successor, and after `failed`, for the schedule. */
@@ -32,6 +34,7 @@ export class PushRunner {
   readonly #dependencies: PushDependencies;
   readonly #streamId: StreamId;
   readonly #id: string;
+  readonly #beganMs: number;
   readonly #alarm: DueAlarm;
   readonly #pumps = new Map<GroupId, TargetPump>();
   /** Pumps of deleted targets, whose calls may be open. */
@@ -48,7 +51,14 @@ export class PushRunner {
     this.#dependencies = dependencies;
     this.#streamId = streamId;
     this.#id = random.hex128();
+    this.#beganMs = clock.elapsedMs();
     this.#alarm = new DueAlarm(clock);
+  }
+
+  /** Until its first call has ended, or has proved slow. */
+  get isStarting(): boolean {
+    const ageMs = this.#dependencies.components.clock.elapsedMs() - this.#beganMs;
+    return this.calls === 0 && ageMs < STARTING_MS_MAX;
   }
 
   /** Makes the runner look at the stream without waiting for its next poll. */
@@ -199,6 +209,7 @@ export class PushRunner {
       runner: this.#id,
       dueMs: Number.isFinite(dueMs) ? Math.ceil(dueMs) : undefined,
       awaitsAppend: this.#pumps.values().some((pump) => pump.awaitsAppend),
+      canWait: this.#pumps.values().every((pump) => pump.promptMs >= dueMs + LONG_WAIT_MS),
     });
     if (isAsleep) pushAlarm.notice(dueMs);
     return isAsleep;

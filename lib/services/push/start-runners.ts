@@ -1,7 +1,9 @@
 /** Starts push runners: on schedule for wake-ups that are due, and inside a server or a function (PROTOCOL R28). */
 import { LRUCache } from 'lru-cache';
 import type { StreamId } from '../../core/log/ids.ts';
-import type { Push, WakeUp } from '../../ports/push.ts';
+import { isFull } from '../../core/push/invocations.ts';
+import { LONG_WAIT_MS } from '../../core/push/pace.ts';
+import type { Push, PushEvent, SlotInbox, WakeUp } from '../../ports/push.ts';
 import { linkAbort } from '../../wire/linked-abort.ts';
 import type { Components } from '../components.ts';
 import { inWaves } from '../shared/in-waves.ts';
@@ -41,75 +43,155 @@ export async function startDueRunners(
   for (const one of starting) started.set(keyOf(one), nowMs);
   await inWaves(starting, ({ streamId }) => push.start(streamId));
   const againMs = nowMs + (waiting.length > starting.length ? BACKLOG_PASS_MS : RECHECK_MS);
-  const nextDueMs = Math.min(due[0] ? againMs : untilMs, wakeUps[due.length]?.dueMs ?? untilMs);
-  const overdueMs = nowMs - (due[0]?.dueMs ?? nowMs);
+  const next = wakeUps.slice(due.length).find(({ canWait }) => !canWait);
+  const nextDueMs = Math.min(due[0] ? againMs : untilMs, next?.dueMs ?? untilMs);
+  const overdueMs = due.reduce(
+    (worst, { dueMs, canWait }) => Math.max(worst, nowMs - dueMs - (canWait ? LONG_WAIT_MS : 0)),
+    0,
+  );
   return { done: starting.length, overdueMs, ...(nextDueMs < untilMs && { nextDueMs }) };
 }
 
 type HostDependencies = Pick<PushDependencies, 'components' | 'telemetry'>;
+
+interface PoolOptions {
+  /** Ends the open calls. */
+  readonly abandon: AbortSignal;
+  readonly onNamed?: PushRunner['onNamed'];
+}
+
+/** The runners of one server or invocation. */
+class RunnerPool {
+  readonly held = { bytes: 0, calls: 0, targets: 0, streams: 0 };
+  calls = 0;
+  readonly #host: HostDependencies & PoolOptions;
+  readonly #isInvocation: boolean;
+  readonly #claiming = new Map<StreamId, { readonly runner: PushRunner; stop(): void }>();
+  readonly #running = new Set<Promise<void>>();
+  #isStopped = false;
+
+  constructor(host: HostDependencies & PoolOptions, kind: 'server' | 'invocation') {
+    this.#host = host;
+    this.#isInvocation = kind === 'invocation';
+  }
+
+  get starting(): number {
+    return [...this.#claiming.values()].filter(({ runner }) => runner.isStarting).length;
+  }
+
+  start(id: StreamId): void {
+    const known = this.#claiming.get(id);
+    known?.runner.nudge();
+    if (known || this.#isStopped) return;
+    const ended = this.#run(id).finally(() => this.#running.delete(ended));
+    this.#running.add(ended);
+  }
+
+  async #run(id: StreamId): Promise<void> {
+    const runner = new PushRunner({ ...this.#host, held: this.held }, id);
+    runner.onNamed = this.#host.onNamed;
+    // A signal of its own, because one signal with thousands of listeners is slow.
+    const own = linkAbort();
+    this.#claiming.set(id, { runner, stop: own.end });
+    this.#count(1);
+    const end = await runner.run(own.signal);
+    this.#claiming.delete(id);
+    // The nudge is a wake-up that came while the runner was ending.
+    if (end === 'stopped' || runner.isNudged) {
+      if (this.#isStopped && this.#isInvocation) await this.#host.components.push.start(id);
+      else this.start(id);
+    }
+    await runner.callsEnded();
+    this.calls += runner.calls;
+    this.#count(-1);
+  }
+
+  #count(runners: number): void {
+    this.#host.components.metrics.pushRunners.add(runners);
+    if (this.#isInvocation) this.held.streams += runners;
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    for (const one of this.#claiming.values()) one.stop();
+  }
+
+  async ended(): Promise<void> {
+    while (this.#running.size > 0) await Promise.all(this.#running);
+  }
+}
 
 /** At shutdown, open calls get this long before their messages are returned. */
 const GRACE_MS = 5_000;
 
 /** Runs the runners of a long-lived process. Resolves after `stop` aborts and their calls have ended. */
 export async function hostRunners(host: HostDependencies, stop: AbortSignal): Promise<void> {
-  const { push, clock, metrics } = host.components;
+  const { push, clock } = host.components;
   const abandon = linkAbort();
-  const dependencies = { ...host, held: { bytes: 0, targets: 0 }, abandon: abandon.signal };
-  const claiming = new Map<StreamId, PushRunner>();
-  const running = new Map<PushRunner, { stop(): void; readonly ended: Promise<void> }>();
-  const run = async (streamId: StreamId, runner: PushRunner, signal: AbortSignal) => {
-    metrics.pushRunners.add(1);
-    await runner.run(signal);
-    claiming.delete(streamId);
-    // A wake-up that came while the runner was ending.
-    if (runner.isNudged) start(streamId);
-    await runner.callsEnded();
-    metrics.pushRunners.add(-1);
-    running.delete(runner);
-  };
-  const start = (streamId: StreamId): void => {
-    const known = claiming.get(streamId);
-    known?.nudge();
-    if (known || stop.aborted) return;
-    const runner = new PushRunner(dependencies, streamId);
-    // A signal of its own, because one signal with thousands of listeners is slow.
-    const own = linkAbort();
-    claiming.set(streamId, runner);
-    running.set(runner, { stop: own.end, ended: run(streamId, runner, own.signal) });
-  };
-  push.onStart(start);
+  const pool = new RunnerPool({ ...host, abandon: abandon.signal }, 'server');
+  push.onStart((id) => pool.start(id));
   if (!stop.aborted)
     await new Promise((resolve) => stop.addEventListener('abort', resolve, { once: true }));
   const cancel = clock.alarm(GRACE_MS, abandon.end);
-  for (const one of running.values()) one.stop();
-  await Promise.all(running.values().map(({ ended }) => ended));
+  pool.stop();
+  await pool.ended();
   cancel();
 }
 
-export interface Invocation {
-  readonly streamId: StreamId;
-  /** After this long, the runner hands over to a successor and finishes its calls. */
+export interface Invocation extends PoolOptions {
+  readonly event: PushEvent;
+  /** After this long, the runners hand over to successors and finish their calls. */
   readonly claimingMs: number;
-  /** Aborts shortly before the function times out. */
-  readonly abandon: AbortSignal;
-  readonly onNamed?: PushRunner['onNamed'];
 }
 
-/** Runs one runner in a function. Returns the number of its calls. */
+/** Runs the runners of the event's stream or slot in a function. Returns the number of their calls. */
 export async function runInvocation(
   host: HostDependencies,
-  { streamId, claimingMs, abandon, onNamed }: Invocation,
+  { event: { stream_id, slot }, claimingMs, ...options }: Invocation,
 ): Promise<number> {
   const { push, clock } = host.components;
-  const runner = new PushRunner({ ...host, held: { bytes: 0, targets: 0 }, abandon }, streamId);
-  runner.onNamed = onNamed;
-  const stop = linkAbort(abandon);
+  const pool = new RunnerPool({ ...host, ...options }, 'invocation');
+  const stop = linkAbort(options.abandon);
   const cancel = clock.alarm(claimingMs, stop.end);
-  const end = await runner.run(stop.signal);
+  const inbox = slot && push.inbox?.(slot);
+  if (inbox) await serveSlot(host, { pool, inbox }, stop.signal);
+  else pool.start(stream_id);
+  if (stop.signal.aborted) pool.stop();
+  stop.signal.addEventListener('abort', () => pool.stop());
+  await pool.ended();
   cancel();
   stop.end();
-  if (end === 'stopped') await push.start(streamId);
-  await runner.callsEnded();
-  return runner.calls;
+  return pool.calls;
+}
+
+const INBOX_POLL_MS = 100;
+/** Few enough that their first claims cannot exhaust the invocation. */
+const STARTS_PER_POLL = 16;
+/** An invocation that stays full for this long leaves new streams to a successor. */
+const FULL_MS_MAX = 1_000;
+
+async function serveSlot(
+  { components: { clock }, telemetry }: HostDependencies,
+  { pool, inbox }: { readonly pool: RunnerPool; readonly inbox: SlotInbox },
+  stop: AbortSignal,
+): Promise<void> {
+  const failed = (error: unknown) => void telemetry.error('push_failed', { error });
+  let roomMs = clock.elapsedMs();
+  do {
+    const hasRoom = !isFull(pool.held);
+    if (hasRoom) roomMs = clock.elapsedMs();
+    else if (clock.elapsedMs() - roomMs >= FULL_MS_MAX) {
+      telemetry.warn('push_invocation_full', { ...pool.held });
+      break;
+    }
+    // A low limit means a small quota, which the handlers of a burst must not take from the API.
+    const room = hasRoom ? Math.max(inbox.invocationsMax - pool.starting, 0) : 0;
+    const ids = await inbox
+      .take(Math.min(room, STARTS_PER_POLL))
+      .catch((error) => failed(error) ?? []);
+    if (ids === undefined) return;
+    for (const id of ids) pool.start(id);
+    await clock.wait(INBOX_POLL_MS, stop);
+  } while (!stop.aborted && pool.held.streams > 0);
+  await inbox.leave().catch(failed);
 }

@@ -1,8 +1,10 @@
 /** Keeps one target supplied with claims, and knows when it next has work (SPEC PU7, PU11). */
 import { pushRequest } from '../../core/groups/group-state.ts';
+import { type Held, roomFor } from '../../core/push/invocations.ts';
 import {
   choiceOf,
   isProbing,
+  LONG_WAIT_MS,
   nextCallMs,
   spacingMs,
   statusWhenFinished,
@@ -25,8 +27,7 @@ import { ACK_DELAY_MS, type CallDependencies, CLAIM_LEAD_MS, TargetCalls } from 
 import { TargetState } from './target-state.ts';
 
 export interface PushDependencies extends CallDependencies {
-  /** The size of the claims that all runners of this process hold, and the number of targets that hold any. */
-  readonly held: { bytes: number; targets: number };
+  readonly held: Held;
 }
 
 export interface PumpEvents {
@@ -39,8 +40,6 @@ export interface PumpEvents {
   outdated(): void;
 }
 
-/** Beyond this, a target claims only while it holds less than an equal share, so hanging ones starve no other. */
-const HELD_BYTES_MAX = 64 * 1024 * 1024;
 const AFTER_FAILURE_MS = 1_000;
 /** Another member can settle its claim at any time, and wakes no runner. */
 const CLAIM_RECHECK_MS = 60_000;
@@ -54,7 +53,7 @@ export class TargetPump {
   readonly #request: string;
   /** Receives, calls and writes. */
   readonly #tasks = new Set<Promise<void>>();
-  #heldBytes = 0;
+  readonly #load = { bytes: 0, calls: 0 };
   #receiving = 0;
   /** The calls that the open receives ask for. */
   #ordered = 0;
@@ -72,6 +71,7 @@ export class TargetPump {
   /** The latest receive took every message, so none is waiting for an ack. */
   #isCaughtUp = false;
   #againMs = NEVER_MS;
+  #promptMs = 0;
   #failedUntilMs = 0;
   #windowEndMs: number | undefined;
 
@@ -91,8 +91,8 @@ export class TargetPump {
         this.#changes++;
         return events.settled();
       },
-      finished: ({ bytes, claimed }) => {
-        this.#hold(-bytes);
+      finished: ({ bytes, calls, claimed }) => {
+        this.#hold(-bytes, -calls.length);
         if (claimed.isProbe) this.#hasProbe = false;
         if (!this.#isCaughtUp) this.#changes++;
       },
@@ -129,6 +129,14 @@ export class TargetPump {
       nextCallMs(status),
       this.#failedUntilMs,
     );
+  }
+
+  /** Like {@link dueMs}, but without the long backoffs of messages and of an outage. */
+  get promptMs(): number {
+    const { outage } = this.#state.status;
+    const waitMs = this.dueMs - this.#dependencies.components.clock.nowMs();
+    if (outage && waitMs >= LONG_WAIT_MS) return NEVER_MS;
+    return Math.max(this.dueMs, this.#hasWork ? 0 : this.#promptMs);
   }
 
   /** Until then, a successor would not know that it must wait for the rate. */
@@ -169,12 +177,10 @@ export class TargetPump {
 
   /** How many calls the next claim should feed: the free slots, and those that are about to be free. */
   #wanted(nowMs: number): number {
-    const { held } = this.#dependencies;
     const { status } = this.#state;
     const { slots, open, unsent, spacingMs: spacing, lastCallMs } = this.#calls;
-    const isOverShare =
-      held.bytes >= HELD_BYTES_MAX && this.#heldBytes * held.targets >= HELD_BYTES_MAX;
-    if (this.#receiving >= this.#receivesMax || this.#hasProbe || isOverShare) return 0;
+    const room = roomFor(this.#load, this.#dependencies.held);
+    if (this.#receiving >= this.#receivesMax || this.#hasProbe || room <= 0) return 0;
     const waiting = unsent + this.#ordered;
     const free = slots - open - waiting;
     if (spacing > 0 || isProbing(status) || choiceOf(status, nowMs) || this.#callsPerClaim === 1) {
@@ -182,7 +188,7 @@ export class TargetPump {
       return callMs <= nowMs + CLAIM_LEAD_MS ? Math.min(free, 1) : 0;
     }
     const ahead = Math.min(this.#calls.paceAt(nowMs), this.#callsPerClaim);
-    return Math.min(free + (waiting <= ahead / 2 ? ahead : 0), this.#callsPerClaim);
+    return Math.min(free + (waiting <= ahead / 2 ? ahead : 0), this.#callsPerClaim, room);
   }
 
   #orderOf(calls: number, nowMs: number): ClaimOrder {
@@ -230,14 +236,16 @@ export class TargetPump {
     this.#receiving += sign;
     this.#ordered += sign * limits.calls;
     this.#hasProbe ||= isProbe && sign > 0;
-    this.#hold(sign * CLAIM_BYTES_MAX);
+    this.#hold(sign * CLAIM_BYTES_MAX, sign * limits.calls);
   }
 
-  #hold(bytes: number): void {
+  #hold(bytes: number, calls: number): void {
     const { held } = this.#dependencies;
-    held.targets += Math.sign(this.#heldBytes + bytes) - Math.sign(this.#heldBytes);
-    held.bytes += bytes;
-    this.#heldBytes += bytes;
+    held.targets += Math.sign(this.#load.bytes + bytes) - Math.sign(this.#load.bytes);
+    for (const load of [held, this.#load]) {
+      load.bytes += bytes;
+      load.calls += calls;
+    }
   }
 
   #take(claim: HeldClaim, changes: number): void {
@@ -257,7 +265,7 @@ export class TargetPump {
       this.#drainedAt = Math.max(this.#drainedAt, changes);
       this.#againMs = Math.min(this.#againMs, clock.nowMs() + ACK_DELAY_MS);
     }
-    this.#hold(claim.bytes);
+    this.#hold(claim.bytes, claim.calls.length);
     this.#calls.add(claim);
   }
 
@@ -276,6 +284,7 @@ export class TargetPump {
       againMs,
       this.#windowEndMs ?? (isUncertain ? nowMs + CLAIM_RECHECK_MS : NEVER_MS),
     );
+    this.#promptMs = isUncertain || this.#state.status.outage ? 0 : push.promptMs;
     if (limits.choice === 'untried') this.#againMs = this.#state.status.outage?.retryAtMs ?? nowMs;
     if (push.idle !== 'finished') return;
     this.#againMs = NEVER_MS;

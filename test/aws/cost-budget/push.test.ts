@@ -62,7 +62,7 @@ test('PU14: a wake-up, a run, and each further call and second', async () => {
     );
   const run = () =>
     store.costOf(async () => {
-      const invocation = { streamId: STREAM_ID, claimingMs: 600_000, abandon: signal };
+      const invocation = { event: { stream_id: STREAM_ID }, claimingMs: 600_000, abandon: signal };
       let isRunning = true;
       const running = runInvocation({ components: runner, telemetry: console }, invocation).finally(
         () => {

@@ -49,7 +49,7 @@ export const PUSH_ROWS = Object.fromEntries(
   ]),
 );
 
-async function declare({ fastApi }: Stage, stream: string) {
+export async function declare({ fastApi }: Stage, stream: string) {
   await declareStream(fastApi, stream, {});
   const owner = { stream, group: 'g' };
   const start = { position: { kind: 'first' } };
@@ -57,13 +57,16 @@ async function declare({ fastApi }: Stage, stream: string) {
   return owner;
 }
 
-function setFunction({ fastApi }: Stage, owner, fields = {}) {
+export function setFunction({ fastApi }: Stage, owner, fields = {}) {
   return setTarget(fastApi, owner, { principal: ANYONE, fields: { function: 'f', ...fields } });
 }
 
-function handleWith(stage: Stage, handle: (bodies: string[]) => void): void {
+/** The target is a function in the stage's account. */
+export function handleWith(stage: Stage, handle: (bodies: string[]) => void): void {
   stage.push.call = async ({ chunks }) => {
     await stage.sleep(CALL_MS);
+    const release = stage.account.occupy('target');
+    if (!release) return { kind: 'unavailable', code: 'lambda_TooManyRequestsException' };
     handle(
       chunks.flatMap(({ count, records }) => {
         const reader = new VarintReader(records);
@@ -73,6 +76,7 @@ function handleWith(stage: Stage, handle: (bodies: string[]) => void): void {
       }),
     );
     await stage.sleep(HANDLER_MS);
+    release();
     return { kind: 'done', failures: [] };
   };
 }
@@ -131,7 +135,7 @@ async function measureAwakePublish(stage: Stage) {
       requests++;
       return send();
     });
-    const invokeRunner = async (id) => {
+    const invokeRunner = async ({ stream_id: id }) => {
       requests++;
       await stage.fastApi.push.start(id);
     };
@@ -165,7 +169,7 @@ async function measureThroughput(stage: Stage, concurrency: number) {
   return { 'messages/s': (handled - before) / 10 };
 }
 
-function percentiles(what: string, values: readonly number[]) {
+export function percentiles(what: string, values: readonly number[]) {
   const sorted = values.toSorted((a, b) => a - b);
   const at = (share: number) => sorted[Math.ceil(share * sorted.length) - 1];
   return { [`${what} p50 ms`]: at(0.5), [`${what} p99 ms`]: at(0.99) };

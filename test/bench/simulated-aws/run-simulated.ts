@@ -6,6 +6,7 @@
 import { NAMED_SCHEDULE_ROWS } from './named-schedule-rows.ts';
 import { STORE_LATENCY } from '../../../lib/programs/cost/store-latency.ts';
 import type { Result } from '../results.ts';
+import { ACCOUNT_ROWS } from './account-rows.ts';
 import { measureBare } from './bare-rows.ts';
 import { FLEET_ROWS, LONG_FLEET_ROWS } from './fleet-rows.ts';
 import { measureBacklog, measureGroupTurns } from './group-rows.ts';
@@ -98,6 +99,7 @@ function* steps(options: RowOptions): Generator<Step> {
       ...LONG_FLEET_ROWS,
       ...LONG_SCHEDULE_ROWS,
       ...NAMED_SCHEDULE_ROWS,
+      ...ACCOUNT_ROWS,
     }),
   };
   // Their latencies cannot be scaled.

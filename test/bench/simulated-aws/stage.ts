@@ -8,6 +8,7 @@ import type { Components } from '../../../lib/services/components.ts';
 import { withOrphanRemoval } from '../../../lib/services/delayed/drop-orphans.ts';
 import { withPolicyRollout } from '../../../lib/services/policies/change-policies.ts';
 import { runInvocation } from '../../../lib/services/push/start-runners.ts';
+import { createAccount } from './account.ts';
 import {
   type Call,
   deployedFunction,
@@ -27,15 +28,16 @@ const FIRST_RUN_MS = { deliver: 500, maintain: 35_000 };
 
 const WORK = {
   deliver: deliverMessages,
-  push: (instance, abandon, streamId) =>
-    runInvocation(instance, { streamId, claimingMs: 540_000, abandon }).then(() => ({})),
+  push: (instance, abandon, event) =>
+    runInvocation(instance, { event, claimingMs: 540_000, abandon }).then(() => ({})),
   maintain: ({ store, components }, signal) =>
     withPolicyRollout(withOrphanRemoval(store.maintenance, components), components).run(signal),
 };
 
-export function createStage(seed: number) {
+export function createStage(seed: number, { pushInvocations } = {}) {
   const fleet = createFleet(seed);
   const { clock } = fleet;
+  const account = createAccount(fleet);
   const functions = Object.fromEntries(
     (['api', 'deliver', 'maintain', 'push'] as const).map((name) => [
       name,
@@ -55,6 +57,7 @@ export function createStage(seed: number) {
     const { allows, wakes } = functions[name];
     const admit = async (calls: Call[]) => {
       if (instance.isKilled) await new Promise(() => {});
+      if (calls.some(([action]) => account.isDown(action))) await account.fail();
       const denied = calls.find((call) => !allows(...call));
       if (denied === undefined) return;
       counts['denied calls']++;
@@ -70,14 +73,15 @@ export function createStage(seed: number) {
       counts['wake-ups']++;
       clock.alarm(INVOKE.startMs, () => invoke('deliver'));
     };
-    const invokeRunner = async (streamId) => {
+    const invokeRunner = async (event) => {
       await admit([invokeOf('push')]);
       await fleet.sleep(INVOKE.callMs);
       push.invocations++;
-      clock.alarm(INVOKE.startMs, () => invoke('push', streamId));
+      clock.alarm(INVOKE.startMs, () => invoke('push', event));
     };
     const instance = fleet.open({
       invokeRunner,
+      pushInvocations,
       pushCaller: push,
       ...guardStores(stores, admit),
       telemetry: { error: (_, { error }) => logError(error), warn: () => {} },
@@ -86,12 +90,16 @@ export function createStage(seed: number) {
     return instance;
   }
 
-  async function invoke(name: keyof typeof WORK, event?: string): Promise<void> {
+  async function invoke(name: keyof typeof WORK, event?: object): Promise<void> {
+    const release = account.occupy(name) ?? (await account.retryEvent(name));
+    if (!release) return;
     const deployed = functions[name];
     const instance = deployed.idle.pop() ?? start(name);
     const run = { beganMs: clock.elapsedMs() };
     const end = () => {
-      if (deployed.running.delete(run)) deployed.endedMs += clock.elapsedMs() - run.beganMs;
+      if (!deployed.running.delete(run)) return;
+      deployed.endedMs += clock.elapsedMs() - run.beganMs;
+      release();
     };
     deployed.running.add(run);
     const stop = new AbortController();
@@ -127,6 +135,7 @@ export function createStage(seed: number) {
 
   return {
     ...fleet,
+    account,
     push,
     busySeconds,
     /** Takes effect after the next run. */
@@ -135,8 +144,10 @@ export function createStage(seed: number) {
     },
     /** An API instance without latency or limits, for background load. It wakes `deliver` like any other. */
     fastApi: start('api', { table: fleet.table, objects: fleet.objects }).components,
-    /** Serves one request on an idle API instance, or on a new one. Returns undefined for a 503. */
+    /** Serves one request on an idle API instance, or on a new one. Returns undefined for a 429 or 503. */
     async request(serve: (api: Components) => Promise<unknown>): Promise<number | undefined> {
+      const release = account.occupy('api');
+      if (!release) return undefined;
       const { idle } = functions.api;
       const [instance, beganMs] = [idle.pop() ?? start('api'), clock.elapsedMs()];
       try {
@@ -147,6 +158,7 @@ export function createStage(seed: number) {
         return undefined;
       } finally {
         idle.push(instance);
+        release();
       }
     },
     /** What the scheduled functions did so far. Throws if any function failed for another reason than a store. */

@@ -39,11 +39,11 @@ async function stage(fields: object, { callMs = 0, claimingMs = 540_000 } = {}) 
       return DONE;
     },
   };
-  const invokeRunner = async (streamId) => {
+  const invokeRunner = async (event) => {
     seen.invokes++;
     if (seen.dropsInvokes) return;
     const host = { components: instance(), telemetry };
-    void runInvocation(host, { streamId, claimingMs, abandon: signal });
+    void runInvocation(host, { event, claimingMs, abandon: signal });
   };
   function instance() {
     const parts = { clock, random: createSystemRandom(), meter: createPrometheusMeter() };

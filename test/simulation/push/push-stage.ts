@@ -112,7 +112,7 @@ export class PushStage extends Cluster<Instance> {
       await this.#interfere(process, call);
       return await send();
     });
-    const invokeRunner = async (id) => this.#invoke(id);
+    const invokeRunner = async (event) => this.#invoke(event);
     const store = createAwsStore({ ...process, table, meter, telemetry, invokeRunner });
     const components = createComponents({
       // Simulated time is in whole milliseconds.
@@ -146,7 +146,7 @@ export class PushStage extends Cluster<Instance> {
     await table.update(...this.#raises[this.chance.below(this.#raises.length)].args);
   }
 
-  #invoke(streamId): void {
+  #invoke(event): void {
     const isFaulty = this.isUnreliable && !this.#isCalm;
     const copies = isFaulty ? [0, 1, 1, 1, 1, 1, 2][this.chance.below(7)] : 1;
     for (let copy = 0; copy < copies; copy++) {
@@ -157,7 +157,7 @@ export class PushStage extends Cluster<Instance> {
       process.run(async () => {
         await process.clock.wait(delayMs, signal);
         const host = { components: this.#instance(process), telemetry };
-        await runInvocation(host, { streamId, claimingMs, abandon: signal });
+        await runInvocation(host, { event, claimingMs, abandon: signal });
       });
     }
   }

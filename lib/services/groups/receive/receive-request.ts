@@ -8,7 +8,7 @@ import { hasOffset } from '../../../core/groups/offset-runs.ts';
 import type { ReceiveStep } from '../../../core/groups/plan-receive.ts';
 import type { Offset } from '../../../core/log/ids.ts';
 import type { Gap } from '../../../core/log/position.ts';
-import { drainedTo, type PushLimits } from '../../../core/push/push-claims.ts';
+import { drainedTo, type PushLimits, promptMsOf } from '../../../core/push/push-claims.ts';
 import type { Horizon } from '../../../core/queues/plan-sweep.ts';
 import { SESSION_MEMBER } from '../../../core/queues/queue.ts';
 import type { GroupEntry } from '../../../ports/groups.ts';
@@ -65,6 +65,8 @@ export interface PushReceipt {
   /** Why nothing was delivered: no message is unfinished, a batch is not full yet, or messages must wait. */
   readonly idle?: 'finished' | 'filling' | 'waiting';
   readonly hasClaims: boolean;
+  /** Without a claim: when anything but a long backoff may next end. */
+  readonly promptMs: number;
   /** Set if no message below this offset is waiting. */
   readonly drainedTo: number | undefined;
   /** The history of the claim's first message, if it has a row. */
@@ -77,6 +79,7 @@ export function pushReceiptOf(view: GroupView, claim: Claim | undefined): PushRe
     epoch: state.epoch,
     settings,
     hasClaims: state.claims.size > 0 || state.lanes !== undefined,
+    promptMs: claim ? 0 : promptMsOf(view),
     drainedTo: drainedTo(view),
     past: claim?.ofRows ? rows.find(({ runs }) => hasOffset(runs, claim.first)) : undefined,
   };

@@ -1,0 +1,122 @@
+/**
+ * Keeps the invocations of the push function within the stage's limit (PROTOCOL R28a). A slot item has `h` and `l`, the
+ * id and lease of the invocation that holds it, and `w`, the streams whose runners that invocation has yet to start.
+ */
+import { type StreamId, streamId } from '../../core/log/ids.ts';
+import { splitInvocations } from '../../core/push/invocations.ts';
+import type { Slot, SlotInbox } from '../../ports/push.ts';
+import type { AwsContext } from '../aws-context.ts';
+import { numberOf, numberValue, setOf, textOf, textValue } from '../shared/attribute.ts';
+import type { Attribute, Item } from '../shared/table.ts';
+import { slotKey, WAKE_SHARDS, wakeKey } from '../shared/table-key.ts';
+
+const LEASE_MS = 10_000;
+const RENEWAL_MS = 3_000;
+/** A process that wakes only one stream, and found it alone, looks again after this long. */
+const ALONE_MS = 300_000;
+
+/** Call after the stream's wake item is written. */
+export async function placeRunner(context: AwsContext, id: StreamId): Promise<void> {
+  const { table, clock, random, runners } = context;
+  const { own, slots } = splitInvocations(runners.invocationsMax);
+  if (own > 0 && (await hasRoom(context, id, own / WAKE_SHARDS)))
+    return void (await runners.invoke?.({ stream_id: id }));
+  // The partitions of a super stream differ in their last digits.
+  const slot = { index: Number.parseInt(id.slice(-8), 16) % slots, holder: random.hex128() };
+  const { item = {} } = await table.update(
+    {
+      key: slotKey(slot.index),
+      update: 'SET #h = if_not_exists(#h, :holder), #l = if_not_exists(#l, :until) ADD #w :ids',
+      values: { ...leaseOf(context, slot), ':ids': idSet([id]) },
+    },
+    'harmless',
+  );
+  const holder = textOf(item, 'h');
+  if (holder === slot.holder) await invokeHolder(context, slot, id);
+  else if (numberOf(item, 'l') <= clock.nowMs()) await passOn(context, { ...slot, holder }, id);
+}
+
+/** Whether the stream's partition has at most `max` wake items, including its own. */
+async function hasRoom(context: AwsContext, id: StreamId, max: number): Promise<boolean> {
+  const { table, clock, runners } = context;
+  if (runners.alone?.id === id && clock.nowMs() < runners.alone.untilMs) return true;
+  const { items } = await table.query({ k: wakeKey(id).k, limit: max + 1 });
+  runners.alone = items.length > 1 ? undefined : { id, untilMs: clock.nowMs() + ALONE_MS };
+  return items.length <= max;
+}
+
+function idSet(ids: readonly StreamId[]): Attribute {
+  return { BS: ids.map((id) => Buffer.from(id, 'hex')) };
+}
+
+function waitingOf(item: Item): readonly StreamId[] {
+  const ids = setOf(item, 'w').map((bytes) => streamId(Buffer.from(bytes).toString('hex')));
+  return ids.sort();
+}
+
+function leaseOf({ clock }: AwsContext, { holder }: Slot): Item {
+  return { ':holder': textValue(holder), ':until': numberValue(clock.nowMs() + LEASE_MS) };
+}
+
+/** Gives the slot to a new invocation, unless another process has done so. */
+async function passOn(context: AwsContext, { index, holder }: Slot, id: StreamId): Promise<void> {
+  const slot = { index, holder: context.random.hex128() };
+  const { kind } = await context.table.update(
+    {
+      key: slotKey(index),
+      update: 'SET #h = :holder, #l = :until',
+      condition: '#h = :before OR #h = :holder',
+      values: { ...leaseOf(context, slot), ':before': textValue(holder) },
+    },
+    'harmless',
+  );
+  if (kind === 'done') await invokeHolder(context, slot, id);
+}
+
+async function invokeHolder(context: AwsContext, slot: Slot, id: StreamId): Promise<void> {
+  if (await context.runners.invoke?.({ stream_id: id, slot })) return;
+  // Otherwise the lease would suppress the next invoke.
+  const values = { ':holder': textValue(slot.holder), ':zero': numberValue(0) };
+  const request = { update: 'SET #l = :zero', condition: '#h = :holder', values };
+  await context.table.update({ key: slotKey(slot.index), ...request }, 'harmless');
+}
+
+export function openInbox(context: AwsContext, slot: Slot): SlotInbox {
+  const { table, clock } = context;
+  const key = slotKey(slot.index);
+  const isHeld = (item?: Item): item is Item => !!item && textOf(item, 'h') === slot.holder;
+  let last = '';
+  return {
+    invocationsMax: context.runners.invocationsMax,
+    async take(max) {
+      const item = await table.get(key);
+      if (!isHeld(item)) return undefined;
+      // A set has no order of arrival, so the streams take turns.
+      const all = waitingOf(item);
+      const ids = [...all.filter((id) => id > last), ...all.filter((id) => id <= last)].slice(
+        0,
+        max,
+      );
+      last = ids.at(-1) ?? last;
+      const isFresh = numberOf(item, 'l') - clock.nowMs() > LEASE_MS - RENEWAL_MS;
+      if (ids.length === 0 && isFresh) return [];
+      const { kind } = await table.update(
+        {
+          key,
+          update: ids.length > 0 ? 'SET #l = :until DELETE #w :ids' : 'SET #l = :until',
+          condition: '#h = :holder',
+          values: { ...leaseOf(context, slot), ...(ids.length > 0 && { ':ids': idSet(ids) }) },
+        },
+        'harmless',
+      );
+      return kind === 'done' ? ids : undefined;
+    },
+    async leave() {
+      const condition = '#h = :holder AND attribute_not_exists(#w)';
+      const values = { ':holder': textValue(slot.holder) };
+      const { kind, item } = await table.delete({ key, condition, values }, 'harmless');
+      const [waiting] = kind === 'conflict' && isHeld(item) ? waitingOf(item) : [];
+      if (waiting) await passOn(context, slot, waiting);
+    },
+  };
+}

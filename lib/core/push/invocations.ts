@@ -1,0 +1,44 @@
+/** How streams share the invocations of the push function, and the resources of one process (SPEC PU7, PU19). */
+
+/** A tenth of Lambda's default quota. */
+export const INVOCATIONS_DEFAULT = 100;
+
+/**
+ * Up to half of the limit goes to streams that start an invocation of their `own`, which is cheaper while few are awake.
+ * That is a multiple of the four wake partitions, and few enough to count with one read unit.
+ */
+export function splitInvocations(max: number): { readonly own: number; readonly slots: number } {
+  const own = 4 * Math.min(Math.floor(max / 8), 32);
+  return { own, slots: max - own };
+}
+
+/** The size of some claims, and their calls. */
+export interface Load {
+  bytes: number;
+  calls: number;
+}
+
+/** What all runners of a process hold. */
+export interface Held extends Load {
+  /** The targets that hold any claim. */
+  targets: number;
+  /** The streams that share an invocation. Zero elsewhere, where calls have no common limit. */
+  streams: number;
+}
+
+const BYTES_MAX = 64 * 1024 * 1024;
+/** Twice this, and the SDK's 512 connections, fit into Lambda's 1,024 file descriptors. */
+const CALLS_MAX = 200;
+const STREAMS_MAX = 128;
+
+/** How many more calls a target may claim. Beyond a limit it still gets an equal share, so hanging ones starve no other. */
+export function roomFor(own: Load, { bytes, calls, targets, streams }: Held): number {
+  const shares = Math.max(targets, streams);
+  if (bytes >= BYTES_MAX && own.bytes * shares >= BYTES_MAX) return 0;
+  if (streams <= 1) return Number.POSITIVE_INFINITY;
+  return Math.max(CALLS_MAX - calls, Math.ceil(CALLS_MAX / shares) - own.calls);
+}
+
+export function isFull({ bytes, calls, streams }: Held): boolean {
+  return bytes >= BYTES_MAX || calls >= CALLS_MAX || streams >= STREAMS_MAX;
+}
