@@ -16,7 +16,7 @@ export interface FunctionSettings extends Endpoints {
   readonly deliverFunction?: string;
   /** The function that runs push runners. */
   readonly pushFunction?: string;
-  /** The limit of its concurrent invocations (SPEC PU19). */
+  /** The limit of its concurrent invocations (SPEC PU21). */
   readonly pushInvocations?: number;
   readonly push: PushConfig;
   /** The streams and queues whose depth and age go to CloudWatch (SPEC MO3). */

@@ -1,6 +1,7 @@
 /** The deliver function's timing: it keeps running for messages that are due soon, and is woken for new ones. */
 import { beforeEach, describe, expect, test } from 'vitest';
 import { deliverMessages } from '../../functions/deliver-messages.ts';
+import { InvokeRefused } from '../../lib/aws/shared/retry-invoke.ts';
 import { createPrometheusMeter } from '../../lib/http/system/prometheus-meter.ts';
 import { createLocalWaker } from '../../lib/process/local-waker.ts';
 import { createSystemRandom } from '../../lib/process/system-random.ts';
@@ -45,7 +46,7 @@ beforeEach(async () => {
       },
     }),
     wakeDeliverer: async () => {
-      if (isInvokeFailing) throw new Error('throttled');
+      if (isInvokeFailing) throw new InvokeRefused();
       woken++;
     },
   });

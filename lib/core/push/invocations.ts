@@ -1,4 +1,4 @@
-/** How streams share the invocations of the push function, and the resources of one process (SPEC PU7, PU19). */
+/** How streams share the invocations of the push function, and the resources of one process (SPEC PU7, PU21). */
 
 /** A tenth of Lambda's default quota. */
 export const INVOCATIONS_DEFAULT = 100;

@@ -69,6 +69,8 @@ export const NONSTANDARD = 'nonstandard_report';
 const TOO_LARGE = 'payload_too_large';
 /** Short, because it also applies after the target is deleted or the queue gets a dead-letter exchange. */
 const TOO_LARGE_WAIT_MS = 120_000;
+/** A default queue retries without end, and each attempt is billed. This many take an hour. */
+const STUCK = { attempts: 16, waitMs: 900_000 };
 
 export function planCall(before: PushStatus, call: EndedCall): CallPlan {
   const { result, nowMs } = call;
@@ -279,7 +281,9 @@ function rejectionOf(
   if (delayMs !== undefined) return { kind: 'delayed', delayMs, reason };
   if (!lacksBackOff(settings, message) || settings.mode === 'single_active')
     return { kind: 'failed', ...why };
-  return { kind: 'failed', delayMs: backOffMs(BACK_OFF_DEFAULT, message.attempt), ...why };
+  const { attempt } = message;
+  const waitMs = attempt < STUCK.attempts ? backOffMs(BACK_OFF_DEFAULT, attempt) : STUCK.waitMs;
+  return { kind: 'failed', delayMs: waitMs, ...why };
 }
 
 interface Rejected {

@@ -1,4 +1,5 @@
 /** What the push runners of a workload use in a month. Publishes are assumed to arrive at random times. */
+import { INVOCATIONS_DEFAULT, splitInvocations } from '../../core/push/invocations.ts';
 import { OPERATION_UNITS, sumUnits, type Units } from './operation-units.ts';
 import { INVOKE_LATENCY, meanMs, STORE_LATENCY } from './store-latency.ts';
 import { copiesOf, SECONDS_PER_MONTH, volumeOf } from './volume.ts';
@@ -45,7 +46,15 @@ export function pushUsage(workload: Workload): PushUsage {
   const runnerSeconds = streams * SECONDS_PER_MONTH * (1 - asleep);
   const runs = wakeUps + runnerSeconds / CLAIMING_SECONDS;
   const { pushWakeUp, pushRun, pushCall, pushTenSeconds } = OPERATION_UNITS;
+  const awake = runnerSeconds / SECONDS_PER_MONTH;
+  const { own, slots } = splitInvocations(INVOCATIONS_DEFAULT);
+  // Approximates the share of wake-ups that find no room for an invocation of their own.
+  const shared = Math.min(Math.max(awake / own - 0.5, 0), 1);
+  const vacant = Math.exp((-awake * shared) / slots);
+  const slotSeconds = slots * (1 - vacant) * SECONDS_PER_MONTH;
   const units = sumUnits([
+    [{ ...pushWakeUp, writeUnits: 2 * shared, readUnits: streams > 1 ? 1 : 0 }, wakeUps],
+    [pushTenSeconds, slotSeconds / 10],
     [pushWakeUp, wakeUps],
     // A run includes one call and the polls of its quiet time.
     [{ ...pushRun, gets: 0 }, runs],
@@ -54,8 +63,8 @@ export function pushUsage(workload: Workload): PushUsage {
   ]);
   return {
     units,
-    runs,
-    runnerSeconds,
+    runs: runs * (1 - shared * (1 - vacant)),
+    runnerSeconds: runnerSeconds * (1 - shared) + slotSeconds,
     apiSeconds: (wakeUps * (2 * writeMs + INVOKE_LATENCY.callMs)) / 1_000,
   };
 }

@@ -44,7 +44,8 @@ export async function startDueRunners(
   await inWaves(starting, ({ streamId }) => push.start(streamId));
   const againMs = nowMs + (waiting.length > starting.length ? BACKLOG_PASS_MS : RECHECK_MS);
   const next = wakeUps.slice(due.length).find(({ canWait }) => !canWait);
-  const nextDueMs = Math.min(due[0] ? againMs : untilMs, next?.dueMs ?? untilMs);
+  const looksAgain = waiting.length > starting.length || due.some(({ canWait }) => !canWait);
+  const nextDueMs = Math.min(looksAgain ? againMs : untilMs, next?.dueMs ?? untilMs);
   const overdueMs = due.reduce(
     (worst, { dueMs, canWait }) => Math.max(worst, nowMs - dueMs - (canWait ? LONG_WAIT_MS : 0)),
     0,

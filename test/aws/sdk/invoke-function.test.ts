@@ -5,6 +5,7 @@ import { createServer, type IncomingHttpHeaders } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { createInvoke } from '../../../lib/aws/sdk/invoke-function.ts';
+import { InvokeRefused } from '../../../lib/aws/shared/retry-invoke.ts';
 
 const CREDENTIALS = {
   accessKeyId: 'AKIDEXAMPLE',
@@ -86,6 +87,7 @@ describe('an invocation', () => {
   test('that is rejected throws with the status', async () => {
     const { invoke, close } = await serve(403);
     await expect(invoke()).rejects.toThrow('invoking varve-dev-deliver failed with status 403');
+    await expect(invoke()).rejects.toBeInstanceOf(InvokeRefused);
     close();
   });
 });

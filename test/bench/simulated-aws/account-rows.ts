@@ -78,7 +78,7 @@ export async function pushedStreams(stage: Stage, count: number, { chance, field
   };
 }
 
-/** The functions and table requests of half an hour at the longest backoff, less those of an idle one. */
+/** The functions and table requests of 48 minutes, in the first hour of failures and after it, less those of an idle stage. */
 async function measureFailing(stage: Stage, { queues, chance }) {
   const { fastApi, sleep, totals, account, busySeconds } = stage;
   let calls = 0;
@@ -97,8 +97,8 @@ async function measureFailing(stage: Stage, { queues, chance }) {
     await sleep(1_200_000);
     calls = 0;
     const before = dollars();
-    await sleep(1_800_000);
-    return ((dollars() - before) * SECONDS_PER_MONTH) / 1_800;
+    await sleep(2_880_000);
+    return ((dollars() - before) * SECONDS_PER_MONTH) / 2_880;
   };
   for (let at = 0; at < queues; at++) {
     await declareQueue(fastApi, `q${at}`, { principal, settings: {} });
@@ -110,8 +110,9 @@ async function measureFailing(stage: Stage, { queues, chance }) {
     stage.clock.alarm(300_000 * chance(), () => publishToQueue(fastApi, request));
   }
   return {
+    '$/month in the first hour': (await monthly()) - idle,
     '$/month above idle': (await monthly()) - idle,
-    's between attempts': (20 * 1_800) / calls,
+    's between attempts': (20 * 2_880) / calls,
   };
 }
 

@@ -7,6 +7,7 @@ import { StoreError } from '../../../lib/ports/store-error.ts';
 import type { Components } from '../../../lib/services/components.ts';
 import { withOrphanRemoval } from '../../../lib/services/delayed/drop-orphans.ts';
 import { withPolicyRollout } from '../../../lib/services/policies/change-policies.ts';
+import { reportTargets } from '../../../lib/services/push/report-targets.ts';
 import { runInvocation } from '../../../lib/services/push/start-runners.ts';
 import { createAccount } from './account.ts';
 import {
@@ -27,14 +28,18 @@ const RESERVED_MS = 5_000;
 const FIRST_RUN_MS = { deliver: 500, maintain: 35_000 };
 
 const WORK = {
-  deliver: deliverMessages,
-  push: (instance, abandon, event) =>
-    runInvocation(instance, { event, claimingMs: 540_000, abandon }).then(() => ({})),
+  async deliver(instance, signal) {
+    const summary = await deliverMessages(instance, signal);
+    await reportTargets(instance, signal);
+    return summary;
+  },
+  push: (instance, abandon, invocation) =>
+    runInvocation(instance, { ...invocation, abandon }).then(() => ({})),
   maintain: ({ store, components }, signal) =>
     withPolicyRollout(withOrphanRemoval(store.maintenance, components), components).run(signal),
 };
 
-export function createStage(seed: number, { pushInvocations } = {}) {
+export function createStage(seed: number, { pushInvocations, claimingMs = 540_000 } = {}) {
   const fleet = createFleet(seed);
   const { clock } = fleet;
   const account = createAccount(fleet);
@@ -77,7 +82,7 @@ export function createStage(seed: number, { pushInvocations } = {}) {
       await admit([invokeOf('push')]);
       await fleet.sleep(INVOKE.callMs);
       push.invocations++;
-      clock.alarm(INVOKE.startMs, () => invoke('push', event));
+      clock.alarm(INVOKE.startMs, () => invoke('push', { event, claimingMs }));
     };
     const instance = fleet.open({
       invokeRunner,

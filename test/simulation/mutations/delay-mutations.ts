@@ -66,7 +66,9 @@ export const DELAY_MUTATIONS: readonly Mutation[] = [
     what: 'leaves the wake flag set after an invocation failed',
     scenario: 'waking',
     seedsMax: 500,
-    patches: [{ file: WAKE, find: 'await clearWakeFlag(table, shard);', replace: '' }],
+    patches: [
+      { file: WAKE, find: 'return await clearWakeFlag(table, shard);', replace: 'return;' },
+    ],
   },
   {
     name: 'stall-unnoticed',

@@ -5,6 +5,8 @@ const COMMIT = 'lib/aws/publish/commit-stream.ts';
 const UPDATE = 'lib/aws/publish/commit-update.ts';
 const WRITER = 'lib/aws/push/wake-runner.ts';
 const RUNNER = 'lib/aws/push/wake-item.ts';
+const SLOT = 'lib/aws/push/slot-item.ts';
+const POOL = 'lib/services/push/start-runners.ts';
 
 function withoutRevival(attribute: string, field: string) {
   const find = `builder.condition(\`#${attribute} = \${builder.value(numberValue(change.revival.${field}))}\`);`;
@@ -131,6 +133,55 @@ export const PUSH_MUTATIONS: readonly Mutation[] = [
         replace: 'if (false) await startRunner(',
       },
     ],
+  },
+  {
+    name: 'slot-freed-blindly',
+    what: 'frees a slot for which streams are waiting',
+    scenario: 'push-sharing-calmly',
+    seedsMax: 500,
+    patches: [{ file: SLOT, find: ' AND attribute_not_exists(#w)', replace: '' }],
+  },
+  {
+    name: 'slot-without-successor',
+    what: 'leaves the waiting streams of a slot without a successor',
+    scenario: 'push-sharing-calmly',
+    seedsMax: 500,
+    patches: [{ file: SLOT, find: 'if (waiting) await', replace: 'if (false) await' }],
+  },
+  {
+    name: 'slot-emptied',
+    what: 'removes streams from a slot that it does not start',
+    scenario: 'push-sharing-calmly',
+    seedsMax: 500,
+    patches: [{ file: SLOT, find: 'idSet(ids) }', replace: 'idSet(all) }' }],
+  },
+  {
+    name: 'slot-always-taken',
+    what: 'takes a slot whose lease has not ended',
+    scenario: 'push-sharing-calmly',
+    seedsMax: 500,
+    patches: [{ file: SLOT, find: "numberOf(item, 'l') <= clock.nowMs()", replace: 'true' }],
+  },
+  {
+    name: 'slot-never-taken',
+    what: 'waits forever for the holder of a slot',
+    scenario: 'push-sharing',
+    seedsMax: 500,
+    patches: [{ file: SLOT, find: "numberOf(item, 'l') <= clock.nowMs()", replace: 'false' }],
+  },
+  {
+    name: 'slot-nudge-forgotten',
+    what: 'forgets a wake-up that came while its runner was ending',
+    scenario: 'push-sharing-calmly',
+    seedsMax: 500,
+    patches: [{ file: POOL, find: ' || runner.isNudged', replace: '' }],
+  },
+  {
+    name: 'slot-handover-forgotten',
+    what: 'stops a runner without starting its successor',
+    scenario: 'push-sharing-calmly',
+    seedsMax: 500,
+    patches: [{ file: POOL, find: "end === 'stopped' || ", replace: '' }],
   },
   {
     name: 'probe-forgets-skipped',

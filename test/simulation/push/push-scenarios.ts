@@ -21,6 +21,7 @@ import { CALM, STORM } from '../faults.ts';
 import { demand } from '../oracle/violation.ts';
 import type { Scenario, Work } from '../scenarios/scenario.ts';
 import { PushStage, STREAM } from './push-stage.ts';
+import { SLOT_SCENARIOS } from './slot-scenarios.ts';
 
 const { signal } = new AbortController();
 const DONE: CallResult = { kind: 'done', failures: [] };
@@ -291,4 +292,5 @@ export const PUSH_SCENARIOS: readonly Scenario<PushStage>[] = [
       { work: toggle, clients: 1, rounds: 2 },
     ],
   },
+  ...SLOT_SCENARIOS,
 ];

@@ -49,6 +49,7 @@ export class PushStage extends Cluster<Instance> {
   readonly handled = new Set<string>();
   handler: (call: PushCall, offsets: readonly number[]) => CallResult;
   isUnreliable: boolean;
+  pushInvocations: number | undefined;
   tail: Item | undefined;
   wakeItem: Item | undefined;
   readonly entries = new Map<string, Item>();
@@ -61,7 +62,7 @@ export class PushStage extends Cluster<Instance> {
   #violation: unknown;
 
   constructor(world: World, { isUnreliable, ...options }: PushOptions) {
-    super(world, { ...options, startsLazily: true }, (process) => this.#instance(process));
+    super(world, { ...options, startsLazily: true }, (process) => this.instance(process));
     this.isUnreliable = isUnreliable;
     world.table.watch((change) => this.#apply(change));
   }
@@ -82,7 +83,7 @@ export class PushStage extends Cluster<Instance> {
   async calmly(work: (instance: Instance) => Promise<void>): Promise<void> {
     this.#isCalm = true;
     const process = this.#process('calm');
-    process.run(() => work(this.#instance(process)));
+    process.run(() => work(this.instance(process)));
     await runOut(this);
     this.#isCalm = false;
   }
@@ -105,15 +106,22 @@ export class PushStage extends Cluster<Instance> {
     return this.world.process(`${name} ${++this.#processes}`, options);
   }
 
-  #instance(process: Process): Instance {
+  instance(process: Process): Instance {
     const { clock, random } = process;
     const meter = createPrometheusMeter();
     const table = interceptTable(process.table, async (call, send) => {
-      await this.#interfere(process, call);
+      await this.interfere(process, call);
       return await send();
     });
-    const invokeRunner = async (event) => this.#invoke(event);
-    const store = createAwsStore({ ...process, table, meter, telemetry, invokeRunner });
+    const invokeRunner = async (event) => this.invoke(event);
+    const store = createAwsStore({
+      ...process,
+      table,
+      meter,
+      telemetry,
+      invokeRunner,
+      pushInvocations: this.pushInvocations,
+    });
     const components = createComponents({
       // Simulated time is in whole milliseconds.
       clock: { ...clock, wait: (ms, until) => clock.wait(Math.ceil(ms), until) },
@@ -122,7 +130,7 @@ export class PushStage extends Cluster<Instance> {
       metrics: { ...createLogMetrics(meter), reportFailedCheck: rethrow },
       pushCaller: {
         refusal: async () => undefined,
-        call: (call) => this.#handle(process, call).catch((error) => this.#violated(error)),
+        call: (call) => this.handle(process, call).catch((error) => this.#violated(error)),
       },
       defer: queueMicrotask,
       lanes: 'stream',
@@ -131,7 +139,7 @@ export class PushStage extends Cluster<Instance> {
   }
 
   /** Widens the gaps between the steps of the protocol, and lets an old write to the wake item arrive in one. */
-  async #interfere({ clock, table }: Process, call: TableCall): Promise<void> {
+  async interfere({ clock, table }: Process, call: TableCall): Promise<void> {
     const [request] = call.args;
     const isWrite = ['update', 'delete', 'transact'].includes(call.method);
     const keys = [request].flat().map((one) => one.key?.k ?? '');
@@ -146,7 +154,7 @@ export class PushStage extends Cluster<Instance> {
     await table.update(...this.#raises[this.chance.below(this.#raises.length)].args);
   }
 
-  #invoke(event): void {
+  invoke(event): void {
     const isFaulty = this.isUnreliable && !this.#isCalm;
     const copies = isFaulty ? [0, 1, 1, 1, 1, 1, 2][this.chance.below(7)] : 1;
     for (let copy = 0; copy < copies; copy++) {
@@ -156,13 +164,13 @@ export class PushStage extends Cluster<Instance> {
       const delayMs = isFaulty && this.chance.percent(20) ? this.chance.delayMs() : 0;
       process.run(async () => {
         await process.clock.wait(delayMs, signal);
-        const host = { components: this.#instance(process), telemetry };
+        const host = { components: this.instance(process), telemetry };
         await runInvocation(host, { event, claimingMs, abandon: signal });
       });
     }
   }
 
-  async #handle({ clock }: Process, call: PushCall): Promise<CallResult> {
+  async handle({ clock }: Process, call: PushCall): Promise<CallResult> {
     const offsets = call.chunks.flatMap(({ base, count }) =>
       Array.from({ length: count }, (_, at) => base + at),
     );

@@ -76,6 +76,8 @@ export const SCENARIO_NAMES = [
   'reviving',
   'retargeting',
   'pushing-calmly',
+  'push-sharing',
+  'push-sharing-calmly',
   'mqtt-sessions',
   'mqtt-retained',
   'upgrading',

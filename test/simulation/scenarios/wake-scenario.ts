@@ -4,6 +4,7 @@
  */
 import { deliverMessages } from '../../../functions/deliver-messages.ts';
 import { createAwsStore } from '../../../lib/aws/aws-store.ts';
+import { InvokeRefused } from '../../../lib/aws/shared/retry-invoke.ts';
 import { createPrometheusMeter } from '../../../lib/http/system/prometheus-meter.ts';
 import { unavailableError } from '../../../lib/ports/store-error.ts';
 import { createLocalWaker } from '../../../lib/process/local-waker.ts';
@@ -78,7 +79,7 @@ class WakeStage {
     if (this.chance.percent(15)) {
       this.failures++;
       this.isWakeOwed = false;
-      throw unavailableError('throttled');
+      throw this.chance.percent(50) ? unavailableError('throttled') : new InvokeRefused();
     }
     this.start((instance) => deliverMessages(instance, signal));
   }
