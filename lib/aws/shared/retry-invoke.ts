@@ -15,25 +15,22 @@ export function retryInvoke<Event>(
   { clock, telemetry }: { readonly clock: Clock; readonly telemetry: Telemetry },
 ): (event: Event) => Promise<boolean> {
   let restedMs = 0;
-  return async (event) => {
-    const isResting = clock.nowMs() < restedMs;
-    const endMs = clock.elapsedMs() + WAIT_MS.total;
-    for (let waitMs = WAIT_MS.first; ; waitMs = Math.min(2 * waitMs, WAIT_MS.max)) {
-      const isLast = isResting || clock.elapsedMs() >= endMs;
-      try {
-        await invoke(event);
-        return true;
-      } catch (error) {
-        const isRefused = error instanceof InvokeRefused;
-        if (isRefused || isLast) {
-          if (isRefused) telemetry.error('waking_failed', { error });
-          else telemetry.warn('waking_failed', { reason: String(error) });
-          break;
-        }
+  const attempt = async (event: Event, endMs: number, waitMs: number): Promise<boolean> => {
+    const isLast = clock.elapsedMs() >= endMs;
+    try {
+      await invoke(event);
+      return true;
+    } catch (error) {
+      if (error instanceof InvokeRefused) telemetry.error('waking_failed', { error });
+      else if (isLast) telemetry.warn('waking_failed', { reason: String(error) });
+      else {
+        await clock.wait(waitMs, new AbortController().signal);
+        return await attempt(event, endMs, Math.min(2 * waitMs, WAIT_MS.max));
       }
-      await clock.wait(waitMs, new AbortController().signal);
+      if (clock.nowMs() >= restedMs) restedMs = clock.nowMs() + REST_MS;
+      return false;
     }
-    if (!isResting) restedMs = clock.nowMs() + REST_MS;
-    return false;
   };
+  return (event) =>
+    attempt(event, clock.nowMs() < restedMs ? 0 : clock.elapsedMs() + WAIT_MS.total, WAIT_MS.first);
 }

@@ -156,7 +156,8 @@ async function measureStreams(stage: Stage, options) {
   stage.account.quota = 1_000;
   stage.takeUsage();
   const [beganMs, busyBefore, publishing] = [clock.elapsedMs(), busySeconds('push'), []];
-  for (let atMs = 0; atMs < 1_000 * seconds; atMs -= (1_000 * Math.log(1 - chance())) / perSecond) {
+  const gapMs = () => (-1_000 * Math.log(1 - chance())) / perSecond;
+  for (let atMs = 0; atMs < 1_000 * seconds; atMs += gapMs()) {
     const leftMs = beganMs + atMs - clock.elapsedMs();
     if (leftMs >= 1) await sleep(leftMs);
     publishing.push(stage.request((api) => publish(api, names[Math.floor(chance() * streams)])));

@@ -31,18 +31,22 @@ async function onStage({ streams, fields, ...options }, work) {
   return pushed.figures();
 }
 
-test.for([2, 8])('PU21: a burst over many streams stays within a limit of %i', { tags: 'slow' }, async (limit) => {
-  const figures = await onStage({ streams: 24, pushInvocations: limit }, async (stage) => {
-    await Promise.all(stage.names.map(stage.send));
-    await stage.sleep(5_000);
-    const totals = { ...stage.totals };
-    await stage.sleep(20_000);
-    expect(stage.totals).toEqual(totals);
-  });
+test.for([2, 8])(
+  'PU21: a burst over many streams stays within a limit of %i',
+  { tags: 'slow' },
+  async (limit) => {
+    const figures = await onStage({ streams: 24, pushInvocations: limit }, async (stage) => {
+      await Promise.all(stage.names.map(stage.send));
+      await stage.sleep(5_000);
+      const totals = { ...stage.totals };
+      await stage.sleep(20_000);
+      expect(stage.totals).toEqual(totals);
+    });
 
-  expect(figures.unhandled).toBe(0);
-  expect(figures['push invocations at once']).toBeLessThanOrEqual(limit);
-});
+    expect(figures.unhandled).toBe(0);
+    expect(figures['push invocations at once']).toBeLessThanOrEqual(limit);
+  },
+);
 
 test.for(['slow', 'failing', 'damaged'])(
   'PU21: a %s stream delays no other in its invocation',

@@ -9,6 +9,7 @@ import { declareStream } from '../../../lib/services/streams/declare-stream.ts';
 import { batchOf } from '../../support/batches.ts';
 import { CALM } from '../faults.ts';
 import { demand } from '../oracle/violation.ts';
+import { interceptTable } from '../scenarios/intercept.ts';
 import type { Scenario, Work } from '../scenarios/scenario.ts';
 import { PushStage } from './push-stage.ts';
 
@@ -49,7 +50,13 @@ class SlotStage extends PushStage {
       // Time would leap to the nine-minute handovers faster than runners could finish. The early ones remain.
       alarm: (ms, ring) => (ms < 540_000 ? alarm(ms, ring) : () => {}),
     };
-    return super.instance({ ...process, clock });
+    // The next wake-up can then reach an invocation whose runner has not heard that it sleeps.
+    const table = interceptTable(process.table, async ({ method }, send) => {
+      const result = await send();
+      if (method === 'delete' && this.chance.percent(40)) await clock.wait(4_000, signal);
+      return result;
+    });
+    return super.instance({ ...process, clock, table });
   }
 
   async interfere(process, call) {
