@@ -23,6 +23,7 @@ provider:
     VARVE_PUSH_FUNCTION: varve-${sls:stage}-push
     VARVE_PUSH_FUNCTIONS: ${self:custom.settings.push_functions}
     VARVE_PUSH_ALLOW: ${self:custom.settings.push_allow}
+    VARVE_PUSH_INVOCATIONS: ${self:custom.settings.push_invocations}
     VARVE_PUSH_HOSTS: ${self:custom.settings.push_hosts}
     VARVE_FUNCTION_WAIT_MAX: ${self:custom.settings.function_wait_max}
     VARVE_FUNCTION_FOLLOW_MAX: ${self:custom.settings.function_follow_max}
@@ -55,6 +56,7 @@ custom:
     push_functions: ${param:push_functions, self:custom.stages.${sls:stage}.push_functions, self:custom.stages.default.push_functions, ''}
     push_allow: ${param:push_allow, self:custom.stages.${sls:stage}.push_allow, self:custom.stages.default.push_allow, ''}
     push_hosts: ${param:push_hosts, self:custom.stages.${sls:stage}.push_hosts, self:custom.stages.default.push_hosts, ''}
+    push_invocations: ${param:push_invocations, self:custom.stages.${sls:stage}.push_invocations, self:custom.stages.default.push_invocations, 100}
     push_backlog_seconds: ${param:push_backlog_seconds, self:custom.stages.${sls:stage}.push_backlog_seconds, self:custom.stages.default.push_backlog_seconds, 900}
     backlog_metrics: ${param:backlog_metrics, self:custom.stages.${sls:stage}.backlog_metrics, self:custom.stages.default.backlog_metrics, ''}
     vpc_subnets: ${param:vpc_subnets, self:custom.stages.${sls:stage}.vpc_subnets, self:custom.stages.default.vpc_subnets, ''}

@@ -4,6 +4,7 @@ import { env } from 'node:process';
 import type { AccessConfig } from '../lib/access-config.ts';
 import { parseAccessConfig, parseOrigins } from '../lib/access-config.ts';
 import { parseDuration } from '../lib/core/log/duration.ts';
+import { INVOCATIONS_PATTERN } from '../lib/core/push/invocations.ts';
 import { type PushConfig, parsePushConfig } from '../lib/push-config.ts';
 import { type Endpoints, parseEndpoints } from '../lib/service-config.ts';
 import type { RoleSettings } from './role-scopes.ts';
@@ -87,7 +88,7 @@ export function readFunctionSettings(): FunctionSettings {
 function pushInvocations(environment: Environment): Pick<FunctionSettings, 'pushInvocations'> {
   const value = environment['VARVE_PUSH_INVOCATIONS'];
   if (!value) return {};
-  if (/^[1-9]\d{0,3}$/.test(value)) return { pushInvocations: Number(value) };
+  if (INVOCATIONS_PATTERN.test(value)) return { pushInvocations: Number(value) };
   throw new Error(`VARVE_PUSH_INVOCATIONS must be from 1 to 9999, not ${JSON.stringify(value)}`);
 }
 

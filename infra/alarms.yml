@@ -465,7 +465,7 @@ Resources:
     Type: AWS::CloudWatch::Alarm
     Properties:
       AlarmName: varve-${sls:stage}-push-crashes
-      AlarmDescription: The push function crashed, timed out or ran out of memory. In its log, push_started names the stream.
+      AlarmDescription: The push function crashed, timed out or ran out of memory. In its log, push_started names the streams.
       Namespace: AWS/Lambda
       MetricName: Errors
       Dimensions: [{ Name: FunctionName, Value: 'varve-${sls:stage}-push' }]

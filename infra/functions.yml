@@ -52,7 +52,7 @@ deliver:
 
 push:
   handler: dist/push.handler
-  description: Calls the push targets of one stream or queue
+  description: Calls push targets
   role: PushRole
   memorySize: 512
   # A runner claims for nine minutes, and a call can take five.

@@ -21,6 +21,7 @@ default:
   push_functions: ''
   push_allow: ''
   push_hosts: ''
+  push_invocations: 100
   push_backlog_seconds: 900
   backlog_metrics: ''
   vpc_subnets: ''

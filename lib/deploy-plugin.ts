@@ -14,6 +14,7 @@ import {
 import { LAYOUT_MIN } from './aws/shared/table-layout.ts';
 import { Account } from './cli/stage/account.ts';
 import { concurrency } from './cli/stage/account-checks.ts';
+import { INVOCATIONS_PATTERN } from './core/push/invocations.ts';
 import { BACKLOG_PATTERNS } from './flags.ts';
 import { parseList } from './http/push/allowed-targets.ts';
 import { createPrometheusMeter } from './http/system/prometheus-meter.ts';
@@ -23,6 +24,7 @@ interface Settings {
   readonly push_functions: unknown;
   readonly push_allow: unknown;
   readonly push_hosts: unknown;
+  readonly push_invocations: unknown;
   readonly push_backlog_seconds: unknown;
   readonly backlog_metrics: unknown;
   readonly serving_table: string;
@@ -89,6 +91,8 @@ export class DeployPlugin {
 
   /** The functions would not start with an invalid setting. */
   #checkPush(): void {
+    if (!INVOCATIONS_PATTERN.test(`${this.#serverless.service.custom.settings.push_invocations}`))
+      throw this.#error('the stage setting push_invocations must be a whole number from 1 to 9999');
     for (const setting of ['functions', 'allow', 'hosts'] as const) {
       const name = `the stage setting push_${setting}`;
       const text = this.#serverless.service.custom.settings[`push_${setting}`];

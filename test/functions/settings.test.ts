@@ -22,12 +22,14 @@ test('set variables override the defaults', () => {
     VARVE_FUNCTION_WAIT_MAX: '2s',
     VARVE_FUNCTION_FOLLOW_MAX: '500ms',
     VARVE_INSECURE: 'true',
+    VARVE_PUSH_INVOCATIONS: '2',
     AWS_ENDPOINT_URL: 'http://127.0.0.1:4566',
   };
 
   expect(parseFunctionSettings(environment)).toMatchObject({
     waitMsMax: 2_000,
     followMsMax: 500,
+    pushInvocations: 2,
     insecure: true,
     endpoint: 'http://127.0.0.1:4566',
   });
@@ -46,6 +48,7 @@ test.each([
     'VARVE_FUNCTION_FOLLOW_MAX must be at most 55000 ms, not 60000 ms',
   ],
   [{ VARVE_FUNCTION_WAIT_MAX: '5' }, /^VARVE_FUNCTION_WAIT_MAX: "5" is not a duration/],
+  [{ VARVE_PUSH_INVOCATIONS: '0' }, 'VARVE_PUSH_INVOCATIONS must be from 1 to 9999, not "0"'],
   [{ VARVE_INSECURE: 'yes' }, 'VARVE_INSECURE must be true or false, not "yes"'],
 ])('%j is rejected with a one-line error', (change, message) => {
   expect(() => parseFunctionSettings({ ...REQUIRED, ...change })).toThrow(message);

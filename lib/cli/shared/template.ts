@@ -11,6 +11,7 @@ import process from 'node:process';
 import { promisify } from 'node:util';
 import { parse } from 'yaml';
 import { applyAccountSettings, parseAccountSettings } from '../../account-settings.ts';
+import { INVOCATIONS_PATTERN } from '../../core/push/invocations.ts';
 import { BACKLOG_PATTERNS } from '../../flags.ts';
 import { VERSION } from '../../version.ts';
 import { UsageError } from './arguments.ts';
@@ -58,6 +59,7 @@ const PARAMETERS: Record<string, Fields> = {
   ),
   push_allow: listOf('Private CIDR ranges that push may call', '[0-9a-fA-F.:]+(/[0-9]{1,3})?'),
   push_hosts: listOf('The only hosts that push may call', '(\\*\\.)?[\\w-]+(\\.[\\w-]+)*'),
+  push_invocations: text('Concurrency of push', { AllowedPattern: INVOCATIONS_PATTERN.source }),
   push_backlog_seconds: count('Age of an unpushed message that raises an alarm', { MinValue: 60 }),
   backlog_metrics: text('Streams and queues with CloudWatch metrics, such as orders,jobs-* or *', {
     AllowedPattern: BACKLOG_PATTERNS,

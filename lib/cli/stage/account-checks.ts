@@ -62,7 +62,7 @@ export async function concurrency(account: Account): Promise<Outcome> {
   if (free >= CONCURRENCY_MIN) return passed(detail);
   return warning(
     `${detail}, so waiting readers and push calls can block publishing`,
-    `raise "Concurrent executions" to at least ${CONCURRENCY_MIN} in Service Quotas`,
+    `raise "Concurrent executions" to at least ${CONCURRENCY_MIN} in Service Quotas, and until then lower the stage setting push_invocations to ${Math.ceil(Math.sqrt(free) / 2) || 1}`,
   );
 }
 

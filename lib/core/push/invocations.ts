@@ -2,6 +2,7 @@
 
 /** A tenth of Lambda's default quota. */
 export const INVOCATIONS_DEFAULT = 100;
+export const INVOCATIONS_PATTERN = /^[1-9][0-9]{0,3}$/;
 
 /**
  * Up to half of the limit goes to streams that start an invocation of their `own`, which is cheaper while few are awake.

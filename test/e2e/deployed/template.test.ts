@@ -153,6 +153,7 @@ test('PU3 PU4: an invalid push setting stops the deployment', async () => {
 test.each([
   ['--param=kms_key=alias/varve', 'the stage setting kms_key must be'],
   ['--param=vpc_subnets=subnet-0a1b2c3d', 'vpc_subnets and vpc_security_groups'],
+  ['--param=push_invocations=0', 'the stage setting push_invocations must match'],
   ['--stage=Prod', '--stage must be'],
   ['--param=memory=1', '--param memory is no stage setting'],
   ['--param=push_functions=billing', 'the stage setting push_functions must match'],

@@ -152,6 +152,20 @@ test('the model matches the deployment templates', () => {
   expect(FLAG_DEFAULTS['undelete-days']).toBe(setting('stages.yml', /undelete_days: ([0-9]+)/));
 });
 
+test('thousands of pushed streams are billed for the invocations that they share', () => {
+  const { lines } = varveBill({
+    ...tracked(1),
+    streams: 3_000,
+    messagesPerSecond: 1_500,
+    batch: 1,
+    push: { batchSize: 10, handlerMs: 10_000 },
+  });
+  const { quantity } = lines.find(({ label }) => label === 'Push GiB-seconds');
+
+  expect(quantity / 0.5 / SECONDS_PER_MONTH).toBeGreaterThan(52);
+  expect(quantity / 0.5 / SECONDS_PER_MONTH).toBeLessThan(100);
+});
+
 test('a queue reads each batch once, and writes for its claim, its ack and a check every 30 s', () => {
   const [stream, queue] = [tracked(1), { ...tracked(1), queue: true }].map((workload) =>
     monthlyUnits(workload, volumeOf(workload)),
