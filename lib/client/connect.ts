@@ -3,6 +3,8 @@
  * streams and one timer, so it runs in Node 20 and newer, browsers and Deno.
  */
 
+import { isPlainFetch, PublishCombiner } from './combine-publishes.ts';
+import { within } from './timer.ts';
 import { invalid } from './client-error.ts';
 import {
   type ConsumeOptions,
@@ -225,15 +227,28 @@ function typed<Payload>(messages: Reading<Message>): Reading<Message<Payload>> {
 
 type Located = ConnectOptions & { readonly url: string };
 
-function createTools(options: Located): ConsumerTools & FollowTools {
+function createTools(
+  options: Located,
+): ConsumerTools & FollowTools & { combiner: PublishCombiner } {
   const { headers = {}, timer = systemTimer, onWarning: warn = warnOnConsole } = options;
   const url = baseUrl(options.url);
+  const ms = options.timeoutMs ?? TIMEOUT_MS_DEFAULT;
   const transport = createTransport({
     url,
     fetch: authenticatedFetch(options),
     headers: typeof headers === 'function' ? headers : () => headers,
-    timeoutMs: options.timeoutMs ?? TIMEOUT_MS_DEFAULT,
+    timeoutMs: ms,
     timer,
+  });
+  const combiner = new PublishCombiner({
+    transport,
+    timer,
+    isAllowed: () => isPlainFetch(options.fetch),
+    ...(typeof headers === 'function' && {
+      headersOf: async (signal) => ({
+        ...(await within({ timer, ms, signal, fault: 'timed out' }, Promise.resolve(headers()))),
+      }),
+    }),
   });
   const warnOfOutage = ({ error, failures }: RetryEvent) => {
     if (failures === FAILURES_BEFORE_WARNING) warn(`still retrying ${url}: ${error.message}`);
@@ -251,7 +266,7 @@ function createTools(options: Located): ConsumerTools & FollowTools {
   );
   const load: LoadPage = (query, signal) =>
     retried(retrying, signal, () => loadPage(transport, query, signal));
-  return { transport, retrying, polling, timer, load, warn, signal: NEVER_ABORTED };
+  return { transport, combiner, retrying, polling, timer, load, warn, signal: NEVER_ABORTED };
 }
 
 function authenticatedFetch(options: Located): typeof fetch {

@@ -61,7 +61,7 @@ export function signedFetch(options: SigningOptions = {}, defaults = ENVIRONMENT
       throw signingError(`no AWS credentials (${reason}); ${defaults.remedy}`, details);
     }
   };
-  return async (input, init) => {
+  const signed: typeof fetch = async (input, init) => {
     const request = new Request(input, init);
     const url = new URL(request.url);
     // Verifiers disagree on whether "+" is a space; "%20" is unambiguous.
@@ -87,6 +87,7 @@ export function signedFetch(options: SigningOptions = {}, defaults = ENVIRONMENT
       body,
     });
   };
+  return Object.assign(signed, { signsFor: options.fetch });
 }
 
 type Bytes = Uint8Array<ArrayBuffer>;

@@ -84,7 +84,7 @@ const PAGES =
   'stream key filter match matchUnfiltered fromDefault onGap pageBytes=max_bytes signal';
 const START = `${PAGES} from consumer commit track onFuture ifStreamId`;
 const MEMBER = 'member max lease onLost onGap signal';
-const BATCH = 'publisher firstId=publishing_id epoch';
+const BATCH = 'publisher firstId=publishing_id epoch signal';
 
 export const normalize = {
   connect: accepting(

@@ -159,7 +159,7 @@ function delayedByIndex(value: unknown): ReadonlyMap<number, Held> {
   return held;
 }
 
-function parseObject(text: string): { readonly [member: string]: unknown } {
+export function parseObject(text: string): { readonly [member: string]: unknown } {
   try {
     const value: unknown = JSON.parse(text);
     return typeof value === 'object' && value !== null ? { ...value } : {};

@@ -2,6 +2,7 @@
  * Sends one batch with retries. A named batch is always safe to retry because the server deduplicates its ids; an
  * unnamed one is retried only if nothing can have been stored (SPEC P7, D2, D7).
  */
+import type { PublishCombiner } from './combine-publishes.ts';
 import { ClientError } from './client-error.ts';
 import type { Warn } from './options.ts';
 import {
@@ -31,6 +32,7 @@ export type Delivery =
 
 export interface DeliveryTools {
   readonly warn?: Warn;
+  readonly combiner?: PublishCombiner;
   readonly transport: Transport;
   readonly retrying: Retrying;
   readonly signal: AbortSignal;

@@ -2,12 +2,12 @@
  * Publishes an array of messages as one request. A named request is retried until every destination
  * succeeds; an unnamed one only if nothing can have been stored (SPEC P7, SS5).
  */
-import { badAnswer, ClientError, invalid } from './client-error.ts';
-import { parseText } from './group-request.ts';
+import { ClientError, invalid } from './client-error.ts';
+import { sendPublish } from './combine-publishes.ts';
 import { normalize } from './options.ts';
 import { writeDelay } from './outgoing-delay.ts';
 import { encodeMessage, type OutgoingMessage } from './outgoing-message.ts';
-import { type BatchEntry, encodeBatch, reportSkipped } from './publish-batch.ts';
+import { type BatchEntry, reportSkipped } from './publish-batch.ts';
 import type { Resource } from './resource.ts';
 import { pauseBeforeRetry } from './retry.ts';
 import type { ClientRequest } from './transport.ts';
@@ -23,6 +23,8 @@ export interface BatchOptions {
   readonly firstId?: number;
   /** Fences publishers with the same name and a lower epoch (SPEC D11). */
   readonly epoch?: number;
+  /** Rejects the call with its reason. Messages that have been sent may still be stored. */
+  readonly signal?: AbortSignal;
 }
 
 /** A message that will be delivered at `due`, and its position in the request. */
@@ -36,39 +38,36 @@ interface PublishRequest<Result> {
   readonly messages: OutgoingMessages;
   readonly options: BatchOptions;
   readonly query?: ClientRequest['query'];
+  /** The request has no condition, and goes to one stream or queue. */
+  readonly mayShare?: boolean;
   /** Throws if a 2xx response is incomplete or reports a failed destination. */
   check(result: Result): void;
 }
 
 export async function publishRequest<Result>(
-  { tools: { transport, retrying, signal, warn }, path }: Resource,
-  { messages, options, query, check }: PublishRequest<Result>,
+  { tools, path }: Resource,
+  { messages, options, query, mayShare, check }: PublishRequest<Result>,
 ): Promise<Result> {
+  const { transport, retrying, warn } = tools;
   const entries = [messages]
     .flat()
     .map((one, index) => entryOf(normalize.message(one, warn), index, options));
-  const { body, contentType } = encodeBatch(entries);
   const { publisher, epoch } = options;
+  const signal = options.signal ?? tools.signal;
+  const call = { path: `${path}/messages`, query: { publisher, epoch, ...query }, entries, signal };
+  const combiner = mayShare && publisher === undefined ? tools.combiner : undefined;
   let mayBeStored = false;
   for (let failures = 1; ; failures++) {
     try {
-      const { bytes } = await transport.exchange({
-        method: 'POST',
-        path: `${path}/messages`,
-        query: { publisher, epoch, ...query },
-        headers: { 'content-type': contentType },
-        body,
-        signal,
-      });
+      const result = (await (combiner?.publish(call) ?? sendPublish(transport, call))) as Result;
       mayBeStored = true;
-      const result = parseResult<Result>(bytes);
       reportSkipped(result, warn);
       check(result);
       return result;
     } catch (error) {
       if (!(error instanceof ClientError)) throw error;
       // A later rejection does not prove that an earlier attempt stored nothing.
-      mayBeStored ||= error.sideEffects === 'possible';
+      mayBeStored ||= error.sideEffects === 'possible' || error.code === 'bad_answer';
       const isSafe = publisher !== undefined || !mayBeStored;
       if (!(isSafe && error.retryable && failures < retrying.policy.attempts)) {
         throw mayBeStored
@@ -77,14 +76,6 @@ export async function publishRequest<Result>(
       }
       await pauseBeforeRetry(retrying, { error, failures }, signal);
     }
-  }
-}
-
-function parseResult<Result>(bytes: Uint8Array): Result {
-  try {
-    return Object(parseText(bytes));
-  } catch (cause) {
-    throw badAnswer('the body is not valid JSON', cause);
   }
 }
 

@@ -152,7 +152,12 @@ export class Queue<Payload = unknown, Input = Payload> extends Receiver<Payload>
     const options = normalize.routedBatch(batch, this.#resource.tools.warn);
     const schema = this.#schema;
     if (schema) await Promise.all([messages].flat().map(async (one) => checkOutgoing(schema, one)));
-    return await publishRequest(this.#resource, { messages, options, check: checkStored });
+    return await publishRequest(this.#resource, {
+      messages,
+      options,
+      mayShare: true,
+      check: checkStored,
+    });
   }
 
   /** Returns the next waiting messages without a lease. With `remove`, a lost response loses them. */

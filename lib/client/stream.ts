@@ -163,6 +163,7 @@ export class Stream<Payload = unknown, Input = Payload> {
       messages,
       options,
       query: { expected_offset: expectedOffset, fencing_token: fencingToken, create },
+      mayShare: expectedOffset === undefined && fencingToken === undefined,
       check: checkStored,
     });
   }

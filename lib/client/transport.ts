@@ -27,6 +27,8 @@ export interface ClientRequest {
   /** Undefined values are left out. */
   readonly query?: { readonly [name: string]: string | number | boolean | undefined };
   readonly headers?: ClientHeaders;
+  /** The result of the client's `headers`, if the caller has it already. */
+  readonly clientHeaders?: ClientHeaders | undefined;
   readonly body?: Uint8Array<ArrayBuffer>;
   /** Marks a read-only POST. */
   readonly changesNothing?: boolean;
@@ -104,7 +106,7 @@ async function send(
   const { method, headers, body } = request;
   const response = await options.fetch(address(options.url, request), {
     method,
-    headers: { ...(await options.headers()), ...headers },
+    headers: { ...(request.clientHeaders ?? (await options.headers())), ...headers },
     ...(body && { body }),
     signal,
   });

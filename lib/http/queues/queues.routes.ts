@@ -1,5 +1,6 @@
 /** Routes that manage, fill and consume queues (SPEC Q1-Q9). */
 
+import * as z from 'zod';
 import { permits } from '../../core/access/permission.ts';
 import { runsOf } from '../../core/groups/offset-runs.ts';
 import { parseQueueName, parseStreamName, type StreamName } from '../../core/log/ids.ts';
@@ -180,7 +181,14 @@ export const queueRoutes: readonly Route[] = [
     summary: 'Publish to a queue',
     description:
       'Stores all messages or none, and responds once they are durable. A full queue with `reject-publish` returns 409 `queue_full`. Formats, delays and named publishers work as for streams.',
-    query: () => publishExchangeQuerySchema,
+    query: () =>
+      publishExchangeQuerySchema.extend({
+        dead_letter: z.boolean().optional().meta({
+          description:
+            'If false, `reject-publish-dlx` does not dead-letter a refused request, so that you can send it again in parts.',
+          default: true,
+        }),
+      }),
     body: PUBLISH_BODY,
     response: json('The messages were stored or recognized as duplicates.', publishResult),
     errors: [
@@ -198,7 +206,12 @@ export const queueRoutes: readonly Route[] = [
     handle: ({ principal, request, components, params: { queue }, query }) =>
       takeRoutedPublish(request, query, async (publish) => {
         if (publish.delayed.length === 0) checkUnusedDelay(request.raw.headers, request.warnings);
-        const published = await publishToQueue(components, { queue, principal, ...publish });
+        const published = await publishToQueue(components, {
+          queue,
+          principal,
+          deadLetters: query.dead_letter,
+          ...publish,
+        });
         warnSkipped(request.warnings, [{ published }]);
         return serializePublish(published);
       }),

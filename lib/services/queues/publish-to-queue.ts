@@ -27,13 +27,14 @@ import { enforceQueue, leaveToSchedule } from './enforce-queue.ts';
 
 export interface QueuePublish extends Pick<PublishRequest, 'batch' | 'publisher' | 'delayed'> {
   readonly queue: StreamName;
+  readonly deadLetters?: boolean | undefined;
   /** The caller has authorized it for the queue itself. */
   readonly principal: Principal;
 }
 
 export async function publishToQueue(
   components: Components,
-  { queue, principal, batch: submitted, publisher, delayed = [] }: QueuePublish,
+  { queue, principal, batch: submitted, publisher, delayed = [], deadLetters }: QueuePublish,
 ): Promise<PublishResult> {
   authorizeRedirects(principal, submitted);
   const stream = await loadQueueStream(components, queue);
@@ -55,7 +56,11 @@ export async function publishToQueue(
     ...(publisher && { publisher }),
     ...(delays.length > 0 && { delays }),
   };
-  const { outcome } = await appendPublished(components, append, { origin: 'publish', stream });
+  const { outcome } = await appendPublished(components, append, {
+    origin: 'publish',
+    stream,
+    deadLetters,
+  });
   if (outcome.kind === 'reject')
     throw outcome.code === 'stream_not_found'
       ? queueNotFound(queue)
@@ -69,13 +74,13 @@ export async function publishToQueue(
 export async function appendPublished(
   components: Components,
   append: QueueAppend,
-  options: AppendOptions,
+  { deadLetters = true, ...options }: AppendOptions & Pick<QueuePublish, 'deadLetters'>,
 ): Promise<QueueAppendResult> {
   const { stream: name, batch } = append;
   const result = await appendToQueue(components, append, options);
   const { outcome, count } = result;
   const stored = outcome.kind === 'reject' && outcome.code === 'queue_full' ? 0 : count;
-  if (result.deadLettersRejected && stored < batch.count) {
+  if (deadLetters && result.deadLettersRejected && stored < batch.count) {
     const { jsonChecked } = batch;
     const letters = decodeBatch(batch).map((record) => ({ record, jsonChecked }));
     await forwardRejected(components, name, letters.slice(stored)).catch(leaveToSchedule);

@@ -1,0 +1,222 @@
+/**
+ * Lets concurrent `publish()` calls to one stream or queue share a request, and gives each its part of the response
+ * (SPEC P13). It makes one attempt: retries stay with each call.
+ */
+import { badAnswer, ClientError } from './client-error.ts';
+import { linkAbort } from './linked-abort.ts';
+import { type BatchEntry, encodeBatch, entryBytes, parseObject } from './publish-batch.ts';
+import type { Timer } from './timer.ts';
+import type { ClientHeaders, ClientRequest, Transport } from './transport.ts';
+
+/** The most that a large deduplication cache takes in one request. */
+const MESSAGES_MAX = 99;
+const BYTES_MAX = 1024 * 1024;
+/** While this many requests are open, calls gather until one ends, but no longer than `HOLD_MS`. */
+const OPEN_MAX = 2;
+const HOLD_MS = 10;
+
+export interface PublishCall
+  extends Pick<ClientRequest, 'path' | 'query' | 'signal' | 'clientHeaders'> {
+  readonly entries: readonly BatchEntry[];
+}
+
+type Result = { readonly [field: string]: unknown };
+
+export async function sendPublish(
+  transport: Transport,
+  { entries, ...call }: PublishCall,
+): Promise<Result> {
+  const { body, contentType } = encodeBatch(entries);
+  const headers = { 'content-type': contentType };
+  const { bytes } = await transport.exchange({ ...call, method: 'POST', headers, body });
+  return parseObject(new TextDecoder().decode(bytes));
+}
+
+interface Member {
+  readonly call: PublishCall;
+  /** Undefined asks the call to send itself. */
+  resolve(result: Result | undefined): void;
+  reject(error: unknown): void;
+}
+
+interface Gathering {
+  readonly members: Member[];
+  messages: number;
+  bytes: number;
+  /** Set while it is held. */
+  leave?: () => void;
+}
+
+/** The calls that have the same address and headers. */
+interface Lane {
+  gathering?: Gathering | undefined;
+  open: number;
+}
+
+export interface CombinerOptions {
+  readonly transport: Transport;
+  readonly timer: Timer;
+  /** Whether the `fetch` in use treats all callers alike. */
+  isAllowed(): boolean;
+  /** Set if the headers can differ between calls. */
+  readonly headersOf?: ((signal: AbortSignal) => Promise<ClientHeaders>) | undefined;
+}
+
+export class PublishCombiner {
+  readonly #options: CombinerOptions;
+  readonly #lanes = new Map<string, Lane>();
+  /** An older server would dead-letter all of a request that a full queue refuses. */
+  #combinesForQueues = true;
+
+  constructor(options: CombinerOptions) {
+    this.#options = options;
+  }
+
+  async publish(given: PublishCall): Promise<Result> {
+    const { transport, isAllowed, headersOf } = this.#options;
+    // On a table, one request for several delayed messages takes twice the write capacity.
+    const isPlain = given.entries.length > 0 && !given.entries.some(({ delay }) => delay);
+    if (!isPlain || !isAllowed() || (isQueue(given) && !this.#combinesForQueues))
+      return await sendPublish(transport, given);
+    const clientHeaders = headersOf && (await headersOf(given.signal).catch(() => undefined));
+    const call = { ...given, clientHeaders };
+    const result = headersOf && !clientHeaders ? undefined : await this.#join(call);
+    return result ?? (await sendPublish(transport, call));
+  }
+
+  async #join(call: PublishCall): Promise<Result | undefined> {
+    const { path, query, clientHeaders, entries, signal } = call;
+    signal.throwIfAborted();
+    const key = JSON.stringify([path, query, clientHeaders]);
+    const bytes = entries.reduce((sum, entry) => sum + entryBytes(entry), 0);
+    const gathering = this.#gatheringWithRoom(key, entries.length, bytes);
+    gathering.messages += entries.length;
+    gathering.bytes += bytes;
+    let abort = () => {};
+    try {
+      return await new Promise((resolve, reject) => {
+        gathering.members.push({ call, resolve, reject });
+        abort = () => reject(signal.reason);
+        signal.addEventListener('abort', abort);
+      });
+    } finally {
+      signal.removeEventListener('abort', abort);
+    }
+  }
+
+  #gatheringWithRoom(key: string, messages: number, bytes: number): Gathering {
+    const lane = this.#lanes.get(key) ?? { open: 0 };
+    const { gathering: last } = lane;
+    if (last && last.messages + messages <= MESSAGES_MAX && last.bytes + bytes <= BYTES_MAX)
+      return last;
+    last?.leave?.();
+    const gathering = { members: [], messages: 0, bytes: 0 };
+    lane.gathering = gathering;
+    this.#lanes.set(key, lane);
+    void this.#depart(key, lane, gathering);
+    return gathering;
+  }
+
+  /** Never rejects. */
+  async #depart(key: string, lane: Lane, gathering: Gathering): Promise<void> {
+    // Lets the other calls of this turn join.
+    await undefined;
+    if (lane.open >= OPEN_MAX && lane.gathering === gathering) {
+      let cancel = () => {};
+      await new Promise<void>((resolve) => {
+        gathering.leave = resolve;
+        cancel = this.#options.timer.after(HOLD_MS, resolve);
+      });
+      cancel();
+    }
+    if (lane.gathering === gathering) lane.gathering = undefined;
+    lane.open++;
+    await this.#send(gathering.members.filter(({ call }) => !call.signal.aborted));
+    lane.open--;
+    if (lane.gathering) lane.gathering.leave?.();
+    else if (lane.open === 0) this.#lanes.delete(key);
+  }
+
+  async #send(members: readonly Member[]): Promise<void> {
+    const { transport } = this.#options;
+    const [first, second] = members;
+    if (first === undefined) return;
+    if (second === undefined)
+      return await sendPublish(transport, first.call).then(first.resolve, first.reject);
+    try {
+      const entries = members.flatMap(({ call }) => call.entries);
+      const query = { ...first.call.query, ...(isQueue(first.call) && { dead_letter: false }) };
+      const whole = await sendPublish(transport, {
+        ...first.call,
+        entries,
+        query,
+        signal: linkAbort().signal,
+      });
+      if (Number(whole['stored']) + Number(whole['duplicates']) !== entries.length)
+        throw badAnswer('the publish result does not account for every message');
+      let from = 0;
+      for (const { call, resolve } of members) {
+        resolve(partOf(whole, from, from + call.entries.length));
+        from += call.entries.length;
+      }
+    } catch (error) {
+      if (Object(error).details?.field === 'dead_letter') this.#combinesForQueues = false;
+      for (const { resolve, reject } of members)
+        if (mayDependOnMessages(error)) resolve(undefined);
+        else reject(error);
+    }
+  }
+}
+
+function isQueue({ path }: PublishCall): boolean {
+  return path.startsWith('/v1/queues/');
+}
+
+/** Each call gets any other error as its own. */
+function mayDependOnMessages(error: unknown): boolean {
+  return (
+    error instanceof ClientError &&
+    error.sideEffects === 'none' &&
+    [400, 403, 409, 413].includes(error.status ?? 0)
+  );
+}
+
+/** The response that the messages in `[from, to)` would have got alone. */
+function partOf({ deduplicated, warnings, ...whole }: Result, from: number, to: number): Result {
+  const skipped: number[] = Array.isArray(deduplicated) ? deduplicated : [];
+  const own = skipped.filter((at) => at >= from && at < to).map((at) => at - from);
+  const stored = to - from - own.length;
+  const start = Number(whole['start']) + from - skipped.filter((at) => at < from).length;
+  const ownWarnings = (Array.isArray(warnings) ? warnings : []).flatMap((one) => {
+    const [, at, rest] = /^messages\[(\d+)\](.*)/s.exec(one.message) ?? [];
+    if (at === undefined) return one;
+    return Number(at) < from || Number(at) >= to
+      ? []
+      : { ...one, message: `messages[${Number(at) - from}]${rest}` };
+  });
+  return {
+    ...whole,
+    ...(stored > 0 ? { start, end: start + stored } : { start: null, end: null, timestamp: null }),
+    stored,
+    duplicates: own.length,
+    held: [],
+    ...(own.length > 0 && { deduplicated: own }),
+    ...(ownWarnings.length > 0 && { warnings: ownWarnings }),
+  };
+}
+
+/** The source text of `fetch` in a browser, and in the versions of Node. */
+const BUILT_IN = /^function fetch\(\) \{\s+\[native code\]|internal\/deps\/undici|lazyUndici\(\)/;
+
+/**
+ * A tracer that wraps `fetch` or listens to Node's adds the caller's context to each request, and a mock expects each
+ * request. `signedFetch` names the function that it wraps.
+ */
+export function isPlainFetch(given: typeof fetch | undefined): boolean {
+  const send = given ?? fetch;
+  if ('signsFor' in send) return isPlainFetch(send.signsFor as typeof fetch | undefined);
+  if (send !== fetch || !BUILT_IN.test(Function.prototype.toString.call(send))) return false;
+  const { process } = Object(globalThis);
+  const channels = process?.getBuiltinModule?.('node:diagnostics_channel');
+  return channels ? !channels.hasSubscribers('undici:request:create') : !process?.versions?.node;
+}

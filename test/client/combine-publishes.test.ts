@@ -1,0 +1,194 @@
+/** Concurrent `publish()` calls share requests, through the real `fetch` and a proxy that can fail. */
+import { AsyncLocalStorage } from 'node:async_hooks';
+import { subscribe, unsubscribe } from 'node:diagnostics_channel';
+import { once } from 'node:events';
+import { createServer } from 'node:http';
+import { buffer } from 'node:stream/consumers';
+import { expect, onTestFinished, test } from 'vitest';
+import { connect } from '../../lib/client/connect.ts';
+import { signedFetch } from '../../lib/client/lambda.ts';
+import { createApi } from '../support/api.ts';
+
+const SIGNING = { region: 'eu-west-1', credentials: { accessKeyId: 'a', secretAccessKey: 'b' } };
+
+async function start(options = {}) {
+  const api = createApi();
+  const rig = { posts: [], via: (pass) => pass() };
+  const server = createServer(async (request, response) => {
+    const { method, url, headers } = request;
+    const body = method === 'GET' ? undefined : await buffer(request);
+    if (method === 'POST') rig.posts.push(url);
+    const pass = () => api.call(`${method} ${url}`, { headers, body });
+    const reply = await (method === 'POST' ? rig.via(pass, url) : pass());
+    if (!reply) return void response.destroy();
+    response.writeHead(reply.status, Object.fromEntries(reply.headers)).end(reply.bytes);
+  });
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  onTestFinished(() => server.close().closeAllConnections() ?? api.close());
+  const varve = connect({
+    url: `http://127.0.0.1:${server.address().port}`,
+    retry: { attempts: 2, firstMs: 1 },
+    ...options,
+  });
+  const [stream, queue] = [varve.stream('s'), varve.queue('q')];
+  await stream.declare({ deduplication: { header: 'id' } });
+  await queue.declare();
+  const read = () => Array.fromAsync(stream.read());
+  return Object.assign(rig, { api, varve, stream, queue, read });
+}
+
+const times = (count, call) =>
+  Promise.all(Array.from({ length: count }, (_, at) => call(at).catch((error) => error)));
+const problem = (status, fields) => ({
+  status,
+  headers: [],
+  bytes: JSON.stringify({ side_effects: 'none', ...fields }),
+});
+
+test('P13: each call gets the result that it would get alone', async () => {
+  const message = (id, more?) => ({ text: id, headers: { id, ...more } });
+  const calls = [
+    message('a'),
+    message('a'),
+    ['b', 'a', 'c'].map((id) => message(id)),
+    message('d', { 'X-Delay': 1 }),
+  ];
+  const [together, alone] = [await start(), await start()];
+  const results = await times(4, (at) => together.stream.publish(calls[at]));
+  for (const [at, call] of calls.entries())
+    expect(results[at]).toEqual({
+      ...(await alone.stream.publish(call)),
+      tail: 4,
+      stream_id: results[0].stream_id,
+    });
+  expect(together.posts).toHaveLength(1);
+});
+
+const wrapped = (...request) => fetch(...request);
+
+test.for([
+  ['signed calls', 1, { fetch: signedFetch(SIGNING) }],
+  ['calls with a token', 1, { token: async () => 't' }],
+  ['calls through another fetch', 3, { fetch: wrapped }],
+  ['signed calls through another fetch', 3, { fetch: signedFetch({ ...SIGNING, fetch: wrapped }) }],
+  ['named calls', 3, {}, { publisher: 'p', firstId: 1 }],
+  ['calls with an offset', 3, {}, { expectedOffset: 0 }],
+  ['fenced calls', 3, {}, { fencingToken: 't' }],
+  ['delayed calls', 3, {}, {}, { delay: 5 }],
+  ['large calls', 2, {}, {}, { text: 'a'.repeat(400_000) }],
+])('P13: three %s make %i requests', async ([, count, options, batch, message]) => {
+  const { stream, posts } = await start(options);
+  await times(3, () => stream.publish({ text: 'a', ...message }, batch));
+  expect(posts).toHaveLength(count);
+});
+
+test('P13: a tracer that wraps or watches fetch sees every call', async () => {
+  const { queue, posts } = await start();
+  const [real, listen] = [fetch, () => {}];
+  const publish = () => times(3, () => queue.publish({ text: 'a' }));
+  globalThis.fetch = real.bind(globalThis);
+  await publish();
+  globalThis.fetch = real;
+  subscribe('undici:request:create', listen);
+  await publish();
+  unsubscribe('undici:request:create', listen);
+  await publish();
+  expect(posts).toHaveLength(7);
+});
+
+test('P13: only calls with the same headers share a request', async () => {
+  const context = new AsyncLocalStorage();
+  const traceOf = (id) => `00-${`${id}`.repeat(32)}-${'1'.repeat(16)}-01`;
+  const { stream, posts, read } = await start({
+    headers: async () => ({ traceparent: traceOf(context.getStore()) }),
+  });
+  await times(6, (at) =>
+    context.run(1 + (at % 2), () => stream.publish({ text: '', key: `${1 + (at % 2)}` })),
+  );
+  expect((await read()).map(({ key, trace }) => trace.traceparent === traceOf(key))).toEqual(
+    Array(6).fill(true),
+  );
+  expect(posts).toHaveLength(2);
+});
+
+test('P13: a bad message fails only its own call', async () => {
+  const { stream, read } = await start();
+  const results = await times(3, (at) =>
+    stream.publish({ text: 'a', headers: { CC: at === 1 ? 5 : [] } }),
+  );
+  expect(results).toMatchObject([
+    { stored: 1 },
+    { details: { field: 'messages[0].headers.CC' } },
+    { stored: 1 },
+  ]);
+  expect(await read()).toHaveLength(2);
+});
+
+test('P13: a full queue takes the calls that fit, and dead-letters the others once', async () => {
+  const { queue, read } = await start({ retry: { attempts: 1 } });
+  await queue.update({
+    maxLength: 2,
+    overflow: 'reject-publish-dlx',
+    deadLetterExchange: '',
+    deadLetterRoutingKey: 's',
+  });
+  const results = await times(3, () => queue.publish({ text: 'a' }));
+  expect(results.map(({ code, stored }) => code ?? stored).sort()).toEqual([1, 1, 'queue_full']);
+  expect(await read()).toHaveLength(1);
+});
+
+test('P13: calls are sent again only if nothing was stored', async () => {
+  const rig = await start();
+  const publish = () => times(2, () => rig.stream.publish({ text: 'a' }));
+  rig.via = (pass) =>
+    rig.posts.length === 1 ? problem(503, { code: 'unavailable', retryable: true }) : pass();
+  expect(await publish()).toMatchObject([{ stored: 1 }, { stored: 1 }]);
+  for (const reply of [
+    undefined,
+    problem(200, { stored: 1, duplicates: 0 }),
+    problem(409, { code: 'x', side_effects: 'possible' }),
+  ]) {
+    rig.via = (pass) => pass().then(() => reply);
+    expect(await publish()).toMatchObject(Array(2).fill({ sideEffects: 'possible' }));
+  }
+  expect(await rig.read()).toHaveLength(8);
+});
+
+test('P13: an older server gets the calls to a queue singly', async () => {
+  const rig = await start();
+  rig.via = (pass, url) =>
+    url.includes('?') ? problem(400, { code: 'invalid_request', field: 'dead_letter' }) : pass();
+  for (const requests of [3, 5]) {
+    expect(await times(2, () => rig.queue.publish({ text: 'a' }))).toMatchObject([
+      { stored: 1 },
+      { stored: 1 },
+    ]);
+    expect(rig.posts).toHaveLength(requests);
+  }
+});
+
+test('P13: an abort ends only its own call, which is not sent if it was still waiting', async () => {
+  const rig = await start();
+  const aborts = [0, 1, 2].map(() => new AbortController());
+  rig.via = (pass) => aborts[0].abort('late') ?? pass();
+  const calls = times(3, (at) =>
+    rig.stream.publish({ text: '', key: `${at}` }, { signal: aborts[at].signal }),
+  );
+  aborts[1].abort('early');
+  expect(await calls).toMatchObject(['late', 'early', { start: 1 }]);
+  expect((await rig.read()).map(({ key }) => key)).toEqual(['0', '2']);
+});
+
+test('P13: calls gather behind two open requests, but do not wait for ones that hang', async () => {
+  const rig = await start();
+  rig.via = (pass) => (rig.posts.length > 2 ? pass() : new Promise(() => {}));
+  const publish = () => rig.queue.publish({ text: 'a' });
+  for (const count of [1, 2]) {
+    publish().catch(() => {});
+    await expect.poll(() => rig.posts).toHaveLength(count);
+  }
+  const first = publish();
+  for (let ticks = 0; ticks < 20; ticks++) await undefined;
+  expect(await Promise.all([first, publish()])).toMatchObject([{ start: 0 }, { start: 1 }]);
+  expect(rig.posts).toHaveLength(3);
+});
