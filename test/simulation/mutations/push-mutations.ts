@@ -118,7 +118,7 @@ export const PUSH_MUTATIONS: readonly Mutation[] = [
     name: 'redrive-despite-seek',
     what: 'redrives although a seek has begun since it read the group',
     scenario: 'reviving',
-    seedsMax: 2_000,
+    seedsMax: 10_000,
     patches: [withoutRevival('e', 'epoch')],
   },
   {
