@@ -84,6 +84,8 @@ async function stack(stage: Stage, isDeployed: boolean): Promise<Outcome> {
   if (status === undefined) return (isDeployed ? notRun : passed)(`no stack is named ${StackName}`);
   const detail = `${StackName} is ${status}`;
   const cause = "fix the cause that the stack's events name";
+  if (status === 'REVIEW_IN_PROGRESS')
+    return failed(detail, 'execute its change set, or delete the stack and deploy again');
   if (status.endsWith('IN_PROGRESS')) return warning(detail, 'wait, and check again');
   if (status === 'UPDATE_ROLLBACK_FAILED')
     return failed(detail, `${cause}, and run aws cloudformation continue-update-rollback`);

@@ -1,5 +1,5 @@
 /** Signed calls to AWS's control plane. Seven more SDK clients would be installed for a call or two each. */
-import { setTimeout as pause } from 'node:timers/promises';
+import timers from 'node:timers/promises';
 import { S3Client } from '@aws-sdk/client-s3';
 import { defaultProvider } from '@aws-sdk/credential-provider-node';
 import { signedFetch } from '../../client/aws.ts';
@@ -15,6 +15,7 @@ const QUERY_VERSIONS = {
 };
 const JSON_TARGETS = { dynamodb: 'DynamoDB_20120810', events: 'AWSEvents', logs: 'Logs_20140328' };
 const IAM_HOSTS: Record<string, string> = { aws: 'iam', 'aws-us-gov': 'iam.us-gov' };
+const ATTEMPTS_MAX = 4;
 const ENTITIES: Record<string, string> = { amp: '&', lt: '<', gt: '>', quot: '"', apos: "'" };
 
 /** The texts of the XML elements with this name. */
@@ -85,6 +86,8 @@ export class Account {
       const response = await send(url, { ...init, signal: AbortSignal.timeout(15_000) }).catch(
         (cause) => {
           if (cause.code === 'signing_failed') throw cause;
+          // Retried like a server error, because a deployment is polled for minutes.
+          if (attempt < ATTEMPTS_MAX) return new Response('', { status: 503 });
           const reason = cause.cause?.message || cause.message;
           throw new Error(`cannot reach ${new URL(url).host}: ${reason}`, { cause });
         },
@@ -98,8 +101,9 @@ export class Account {
         );
       if (/NotFound|NoSuchEntity|^ValidationError.*does not exist/.test(reason)) return undefined;
       const isTransient = response.status >= 429 || reason.includes('Throttl');
-      if (!isTransient || attempt === 4) throw new Error(`${action} failed with ${reason}`);
-      await pause(200 * 2 ** attempt);
+      if (!isTransient || attempt === ATTEMPTS_MAX)
+        throw new Error(`${action} failed with ${reason}`);
+      await timers.setTimeout(200 * 2 ** attempt);
     }
   }
 }

@@ -1,5 +1,5 @@
 /** Deletes a stack that `varve deploy` created, provided that CloudFormation will keep its data. */
-import { setTimeout as pause } from 'node:timers/promises';
+import timers from 'node:timers/promises';
 import { DeleteObjectsCommand, paginateListObjectsV2 } from '@aws-sdk/client-s3';
 import { parse } from 'yaml';
 import type { Account } from './account.ts';
@@ -22,7 +22,10 @@ export async function removeStage(stage: Stage, confirm: () => Promise<void>): P
     throw new Error(`${name} is being deployed; wait until that has finished`);
   const [body = '{}'] = (await stage.stack('GetTemplate'))?.('TemplateBody') ?? [];
   const { Resources = {} } = parse(body, { logLevel: 'error' });
-  if (!Resources[CODE_BUCKET]) throw new Error(`varve deploy did not create ${name}; ${elsewhere}`);
+  // Every Serverless service has the code bucket. After a failed first deployment, a stage has nothing else.
+  const isBare = Object.keys(Resources).every((id) => id.startsWith(CODE_BUCKET));
+  if (!Resources[CODE_BUCKET] || !(isBare || (Resources.Bucket && Resources.Table)))
+    throw new Error(`varve deploy did not create ${name}; ${elsewhere}`);
   if (
     [Resources.Bucket, Resources.Table].some(
       (data) => data && !data.DeletionPolicy?.startsWith('Retain'),
@@ -31,14 +34,15 @@ export async function removeStage(stage: Stage, confirm: () => Promise<void>): P
     throw new Error(
       `removing ${name} would delete its data; deploy it with deletion_policy: Retain first, or empty its buckets and delete the stack in CloudFormation`,
     );
-  await refuseImported(account, stack('ExportName'));
   await confirm();
 
   const code = await stage.stack('DescribeStackResource', { LogicalResourceId: CODE_BUCKET });
   const bucket = code?.('PhysicalResourceId')[0];
-  if (bucket) await emptyBucket(account, bucket);
-  await stage.stack('DeleteStack');
-  const status = await settledStatus(stage);
+  const attempt = () => stage.stack('DeleteStack').then(() => settledStatus(stage));
+  // The code goes last: if the deletion is denied or an output is imported, the stack needs it for a rollback.
+  let status = await attempt();
+  if (status === 'DELETE_FAILED' && bucket)
+    status = await emptyBucket(account, bucket).then(attempt);
   if (status === 'DELETE_COMPLETE') return;
   const [reason = 'see its events'] =
     (await stage.stack('DescribeStacks'))?.('StackStatusReason') ?? [];
@@ -48,21 +52,9 @@ export async function removeStage(stage: Stage, confirm: () => Promise<void>): P
 /** Waits until no operation on the stack is in progress. */
 export async function settledStatus(stage: Stage, signal?: AbortSignal): Promise<string> {
   for (;;) {
-    await pause(1_000, undefined, { signal });
+    await timers.setTimeout(1_000, undefined, { signal });
     const status = (await stage.stack('DescribeStacks'))?.('StackStatus')[0] ?? 'DELETE_COMPLETE';
     if (!status.endsWith('IN_PROGRESS')) return status;
-  }
-}
-
-/** CloudFormation also refuses, but only after the stage's code is gone. */
-async function refuseImported(account: Account, names: readonly string[]): Promise<void> {
-  for (const ExportName of names) {
-    // The call fails for an export that no stack imports.
-    const imports = await account
-      .query('cloudformation', 'ListImports', { ExportName })
-      .catch(() => undefined);
-    const [user] = imports?.('member') ?? [];
-    if (user) throw new Error(`the stack ${user} imports ${ExportName}; detach or remove it first`);
   }
 }
 
