@@ -62,8 +62,16 @@ test.each([
   `ASIA${'A'.repeat(16)}`,
   'aB3/+'.repeat(8),
   'subnet-0a1b2c3d',
+  'vpce-0a1b2c3d',
+  '10.20.0.7',
 ])('DR4: the report omits %s', (text) => {
   expect(redact(`denied for varve-${text}, try again`)).toBe(
     'denied for varve-[removed], try again',
+  );
+});
+
+test('DR4: the report omits an account id inside a name, and keeps a timestamp', () => {
+  expect(redact('ci_123456789012_admin at 1798399808026')).toBe(
+    'ci_[removed]_admin at 1798399808026',
   );
 });

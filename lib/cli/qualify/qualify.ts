@@ -1,13 +1,16 @@
 /** `varve qualify`: deploys a disposable stage, tries it, removes it and writes a report. */
-import { writeFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { setTimeout as pause } from 'node:timers/promises';
+import { parse } from 'yaml';
 import { signedFetch } from '../../client/aws.ts';
 import { describeError, interruptSignal } from '../../programs/command.ts';
 import { CHECKS } from '../../programs/smoke/checks.ts';
 import { Target } from '../../programs/smoke/target.ts';
 import { VERSION } from '../../version.ts';
+import { UsageError } from '../shared/arguments.ts';
 import type { Context } from '../shared/context.ts';
+import { DEFAULT_STAGES } from '../shared/stack.ts';
 import { accountChecks } from '../stage/account-checks.ts';
 import {
   check,
@@ -46,7 +49,7 @@ export interface QualifyOptions {
 const ACCOUNT_CHECKS = ['concurrency', 'function URLs'];
 /** ARNs, addresses, account and network ids, access keys, and anything as long as a secret key. */
 const PRIVATE =
-  /(?:arn:aws|https?:\/\/)[^\s"',;]+|\w+\.lambda-url[\w.-]+|\b(?:\d{12}|(?:subnet|sg|vpc)-[0-9a-f]+|A[KS]IA\w{16})\b|[A-Za-z0-9+/=%]{40,}|[\w-]{80,}/g;
+  /(?:arn:aws|https?:\/\/)[^\s"',;]+|\w+\.lambda-url[\w.-]+|(?<!\d)\d{12}(?!\d)|\b(?:\d+(?:\.\d+){3}|(?:subnet|sg|vpce?)-[0-9a-f]+|A[KS]IA\w{16})\b|[A-Za-z0-9+/=%]{40,}|[\w-]{80,}/g;
 
 export const redact = (text: string) =>
   text.replaceAll(`${homedir()}/`, '~/').replace(PRIVATE, '[removed]');
@@ -59,6 +62,10 @@ export async function qualify(
   const { name, accountId } = stage;
   const { region, endpoint } = stage.account;
   const { out = `${name}.json`, like = endpoint ? 'local' : 'dev', long = false } = options;
+  if (options.like && !parse(readFileSync(options.stages ?? DEFAULT_STAGES, 'utf8'))?.[like])
+    throw new UsageError(
+      `--like ${like} has no settings; name a stage of the --stages file, or default`,
+    );
   context.warn('packaging the functions');
   const files = await packageStage(stage, { ...options, stage: like });
   context.warn(

@@ -193,6 +193,7 @@ test.each([
   ['qualify', 2, 'add --yes'],
   ['qualify --remove varve-local --yes', 2, 'a stack that qualify created'],
   ['qualify --param serving_table=varve-local --yes', 2, 'sets serving_table itself'],
+  ['qualify --like prdo --yes', 2, '--like prdo has no settings'],
   ['remove --stage local', 2, 'add --yes'],
   ['remove --stage local --yes', 1, 'would delete its data'],
   ['remove --stage absent --yes', 1, 'has no stack varve-absent'],
