@@ -75,7 +75,8 @@ export async function startEmulator({
       PERSIST_STATE: '0',
       S3_PERSIST: '0',
       LOG_LEVEL: 'ERROR',
-      NODE_OPTIONS: `--import=${PROMPT_LOG}${log ? ` --import=${log.preload}` : ''}`,
+      // The emulator's own worker calls url.parse, which would warn at every cold start.
+      NODE_OPTIONS: `--disable-warning=DEP0169 --import=${PROMPT_LOG}${log ? ` --import=${log.preload}` : ''}`,
       ...(auth && { AUTH: 'true', AWS_ACCESS_KEY_ID: 'test', AWS_SECRET_ACCESS_KEY: 'test' }),
     },
   });
