@@ -39,7 +39,7 @@ export interface StageProps {
   /** Resources are named `varve-<stage>`. Changing it starts an empty store. */
   readonly stage: string;
   /** The document of `varve apply`. Add `satisfies Definitions` to have the compiler check it. */
-  readonly definitions?: Definitions | Sections;
+  readonly definitions?: (Definitions & Sections) | Sections;
 }
 
 export type PushSource =
@@ -340,7 +340,11 @@ function timeoutFor(target: IFunction, given: unknown): string | undefined {
   const resource = (Object(target).lambda ?? target).node.defaultChild;
   const seconds = resource && (resource.timeout ?? 3);
   if (seconds === undefined || Token.isUnresolved(seconds)) {
-    if (!given) warn("the function's timeout is unknown; pass a timeout above it to push");
+    // Not a warning: nothing is known to be wrong, and it would fail `cdk synth --strict`.
+    if (!given)
+      Annotations.of(target).addInfo(
+        "Varve cannot see this function's timeout; if it is over 30s, pass a longer timeout to push",
+      );
     return undefined;
   }
   const parsed = parseDuration(typeof given === 'number' ? given : String(given));

@@ -110,21 +110,18 @@ export class Varve extends VarveStage {
   #applyDefinitions(): void {
     const table = this.resources.getResource('Table') as CfnTable;
     const resolve = (value: unknown) => Stack.of(this).resolve(value);
-    const Protected = String(resolve(table.deletionProtectionEnabled));
     table.addPropertyDeletionOverride('DeletionProtectionEnabled');
-    // An update of the table may reset the protection, so it must also update the custom resource.
+    // At synthesis, because the application can change the table through `resources`.
     const produce = () => {
-      const parts = [
-        this.#template.Resources['Table'],
-        table.tags.renderTags(),
-        Stack.of(this).tags.renderTags(),
-        table.sseSpecification,
-      ];
-      return createHash('sha256')
-        .update(JSON.stringify(resolve(parts)))
-        .digest('hex');
+      const rendered = resolve(Object(table)._toCloudFormation()).Resources;
+      const { Properties } = rendered[resolve(table.logicalId)];
+      const isOn = resolve(Properties.DeletionProtectionEnabled ?? table.deletionProtectionEnabled);
+      // An update of the table may reset the protection, so it must also update the custom resource.
+      const state = JSON.stringify([Properties, resolve(Stack.of(this).tags.renderTags())]);
+      const Revision = createHash('sha256').update(state).digest('hex');
+      return { Name: table.ref, Protected: typeof isOn === 'object' ? isOn : `${isOn}`, Revision };
     };
-    const Table = { Name: table.ref, Protected, Revision: Lazy.uncachedString({ produce }) };
+    const Table = Lazy.uncachedAny({ produce });
     const { apply, resource } = this.applyDefinitions({ Table });
     apply.addToRolePolicy(allow(['dynamodb:DescribeTable', 'dynamodb:UpdateTable'], table.attrArn));
     const key = Object(table.sseSpecification).kmsMasterKeyId;

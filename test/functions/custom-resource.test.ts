@@ -162,14 +162,15 @@ test('CDK1: removing a target leaves its replacement, and accepts a deleted queu
   expect(await stack.targets()).toEqual({ replaced: 'theirs' });
 });
 
-test('CDK1: a rollback succeeds without the API, and its response is retried', async () => {
-  await using stack = createStack();
+test('CDK1: a rollback or deletion succeeds without the API, and its response is retried', async () => {
+  await using stack = createStack({ Attached: 'true' });
   const [old, next] = [{ queues: [pushed('a')] }, { queues: [pushed('b')] }];
   stack.aws.isApiGone = true;
 
   expect(await stack.update(next, old)).toBe('FAILED');
   stack.aws.lostResponses = 3;
   expect(await stack.undoUpdate(old, next)).toBe('SUCCESS');
+  expect(await stack.delete(old)).toBe('SUCCESS');
 });
 
 test('CDK1: only the rollback of its creation lifts the protection of the table', async () => {

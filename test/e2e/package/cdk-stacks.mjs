@@ -32,6 +32,13 @@ varve.grantConsume(both, 'jobs');
 varve.connect(short);
 Varve.attach(data, { stage: 'other' }).connect(short);
 
+const tableIn = (id, parameters) =>
+  new Varve(new Stack(app, id), 'Varve', { stage: 'prod', parameters }).resources.getResource(
+    'Table',
+  );
+tableIn('on', { DeletionProtection: false }).deletionProtectionEnabled = true;
+tableIn('off').addPropertyOverride('DeletionProtectionEnabled', false);
+
 const { stacks } = app.synth();
 const nagged = new AwsSolutionsChecks(app)
   .validateScope(app)

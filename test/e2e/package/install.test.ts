@@ -328,6 +328,7 @@ describe('the serverless guides', () => {
     const account = { ...ownerEnvironment(emulator), ...OSLS };
     const soon = (read) => expect.poll(read, { timeout: 100_000, interval: 250 });
     const varve = connect({ url });
+    expect(output).not.toContain('url.parse');
     output = '';
 
     await run(incident, account);
@@ -441,7 +442,9 @@ describe('the serverless guides', () => {
 
   test('the construct fits an application of several stacks, and passes cdk-nag', async () => {
     cpSync(join(import.meta.dirname, 'cdk-stacks.mjs'), at(project, 'stacks.mjs'));
-    const { data, worker, nagged, warned, errors } = JSON.parse(await run('node stacks.mjs'));
+    const { data, worker, on, off, nagged, warned, errors } = JSON.parse(
+      await run('node stacks.mjs'),
+    );
     const find = (stack, prefix) =>
       Object.entries(stack).find(([id]) => id.startsWith(prefix))[1].Properties;
     const timeouts = ({ Document }) =>
@@ -458,7 +461,7 @@ describe('the serverless guides', () => {
       'plain default',
     ]);
     expect(timeouts(find(worker, 'VarveStageprodDefinitions'))).toEqual(['worker default']);
-    expect(warned).toEqual(['Short', 'Longest', 'Explicit', 'Imported']);
+    expect(warned).toEqual(['Short', 'Longest', 'Explicit']);
     expect(errors.join()).toContain('unknown field "maxLength"');
     expect(nagged.filter((finding) => /Varve|DefaultPolicy/.test(finding))).toEqual([]);
     expect(nagged.join()).toContain('data/Short/');
@@ -478,7 +481,9 @@ describe('the serverless guides', () => {
       VARVE_INSECURE: 'false',
       VARVE_ROLES_PATH: expect.anything(),
     });
-    expect(find(data, 'VarveDefinitions').Table.Protected).toBe('true');
+    const tables = [data, on, off].map((stack) => find(stack, 'VarveDefinitions').Table);
+    expect(tables.map(({ Protected }) => Protected)).toEqual(['true', 'true', 'false']);
+    expect(tables[2].Revision).not.toBe(tables[0].Revision);
     expect(find(data, 'VarveStackTable')).not.toHaveProperty('DeletionProtectionEnabled');
     // The ids of 0.2.0. With others, an update would replace these resources.
     expect(Object.keys(data)).toEqual(
@@ -490,6 +495,18 @@ describe('the serverless guides', () => {
         'VarvePushTargetsB9860103',
       ]),
     );
+  });
+
+  test.runIf(IS_FULL)('the properties keep their released types', async () => {
+    writeFileSync(
+      at(project, 'types.mts'),
+      `import type { Definitions, Fields, VarveProps } from 'varve/cdk';
+      const definitions: Definitions = { queues: [{ name: 'q' }] };
+      const props: VarveProps = { stage: 'prod', definitions };
+      export const of = (section: string): readonly Fields[] | undefined => props.definitions?.[section];`,
+    );
+    const flags = '--noEmit --strict --skipLibCheck --module nodenext';
+    expect(await run(`"$ROOT"/node_modules/.bin/tsc ${flags} types.mts`)).toBe('');
   });
 
   test('the construct explains wrong properties, and keeps the data of a production stack', async () => {
