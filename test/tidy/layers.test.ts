@@ -47,6 +47,7 @@ const ALLOWED = {
     'node:timers/promises',
   ],
   'lib/cli/qualify/': [
+    'yaml',
     'lib/cli/{shared,stage}/*',
     'lib/client/',
     'lib/health/',
