@@ -3,7 +3,7 @@ import { createHash } from 'node:crypto';
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { Fn, Lazy, RemovalPolicy, Stack, Token } from 'aws-cdk-lib';
+import { AspectPriority, Aspects, Fn, Lazy, RemovalPolicy, Stack, Token } from 'aws-cdk-lib';
 import type { CfnTable } from 'aws-cdk-lib/aws-dynamodb';
 import { type CfnRole, PolicyStatement } from 'aws-cdk-lib/aws-iam';
 import type { CfnFunction } from 'aws-cdk-lib/aws-lambda';
@@ -124,8 +124,15 @@ export class Varve extends VarveStage {
     const Table = Lazy.uncachedAny({ produce });
     const { apply, resource } = this.applyDefinitions({ Table });
     apply.addToRolePolicy(allow(['dynamodb:DescribeTable', 'dynamodb:UpdateTable'], table.attrArn));
-    const key = Object(table.sseSpecification).kmsMasterKeyId;
-    if (key) apply.addToRolePolicy(allow(['kms:Decrypt'], key));
+    const visit = () => {
+      const key = Object(table.sseSpecification).kmsMasterKeyId;
+      // A policy needs the key's ARN, but a table also takes an id or an alias.
+      const isArn = /:key\/|"Arn"/.test(JSON.stringify(resolve(key)));
+      const decrypt = allow(['kms:Decrypt'], isArn ? key : '*');
+      decrypt.addCondition('StringLike', { 'kms:ViaService': 'dynamodb.*' });
+      if (key) apply.addToRolePolicy(decrypt);
+    };
+    Aspects.of(table).add({ visit }, { priority: AspectPriority.MUTATING });
     const { permissionsBoundary } = this.resources.getResource('PushRole') as CfnRole;
     if (typeof resolve(permissionsBoundary) === 'string')
       Object(apply.role?.node.defaultChild).permissionsBoundary = permissionsBoundary;

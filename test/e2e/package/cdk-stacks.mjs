@@ -36,7 +36,14 @@ const tableIn = (id, parameters) =>
   new Varve(new Stack(app, id), 'Varve', { stage: 'prod', parameters }).resources.getResource(
     'Table',
   );
-tableIn('on', { DeletionProtection: false }).deletionProtectionEnabled = true;
+Object.assign(tableIn('on', { DeletionProtection: false }), {
+  deletionProtectionEnabled: true,
+  sseSpecification: {
+    sseEnabled: true,
+    sseType: 'KMS',
+    kmsMasterKeyId: 'arn:aws:kms:eu-west-1:123456789012:key/a',
+  },
+});
 tableIn('off').addPropertyOverride('DeletionProtectionEnabled', false);
 
 const { stacks } = app.synth();

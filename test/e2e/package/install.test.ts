@@ -483,6 +483,9 @@ describe('the serverless guides', () => {
     });
     const tables = [data, on, off].map((stack) => find(stack, 'VarveDefinitions').Table);
     expect(tables.map(({ Protected }) => Protected)).toEqual(['true', 'true', 'false']);
+    expect(JSON.stringify(find(on, 'VarveApplyDefinitionsServiceRoleDefaultPolicy'))).toMatch(
+      /kms:Decrypt.*:key\/a/,
+    );
     expect(tables[2].Revision).not.toBe(tables[0].Revision);
     expect(find(data, 'VarveStackTable')).not.toHaveProperty('DeletionProtectionEnabled');
     // The ids of 0.2.0. With others, an update would replace these resources.
