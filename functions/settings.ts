@@ -19,6 +19,8 @@ export interface FunctionSettings extends Endpoints {
   readonly pushFunction?: string;
   /** The limit of its concurrent invocations (SPEC PU21). */
   readonly pushInvocations?: number;
+  /** Whether busy queues use express storage by themselves (SPEC T19). The default is true. */
+  readonly autoExpress?: boolean;
   readonly push: PushConfig;
   /** The streams and queues whose depth and age go to CloudWatch (SPEC MO3). */
   readonly backlogMetrics?: { readonly namespace: string; readonly patterns: readonly string[] };
@@ -66,6 +68,9 @@ export function parseFunctionSettings(environment: Environment): FunctionSetting
     ...(deliverFunction !== '' && { deliverFunction }),
     ...(pushFunction !== '' && { pushFunction }),
     ...pushInvocations(environment),
+    ...(environment['VARVE_AUTO_EXPRESS'] && {
+      autoExpress: flag('VARVE_AUTO_EXPRESS', environment),
+    }),
     push: push.config,
     ...backlogMetrics(environment),
     ...roles(environment),

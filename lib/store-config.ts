@@ -15,6 +15,7 @@ export type StoreConfig =
       readonly region: string;
       /** Runs push runners in this Lambda function instead of the server. */
       readonly pushFunction?: string;
+      readonly autoExpress?: boolean;
       /** Creates the bucket and the table if they are missing. */
       readonly createStore?: boolean;
     });
@@ -62,7 +63,14 @@ function parseAws(source: SettingSource) {
   const endpoints = parseEndpoints(source.environment);
   if (typeof endpoints === 'string') return reject(endpoints);
   const pushFunction = source.environment['VARVE_PUSH_FUNCTION'];
-  const optional = { ...endpoints, ...(pushFunction && { pushFunction }) };
+  const auto = source.environment['VARVE_AUTO_EXPRESS'] || 'true';
+  if (auto !== 'true' && auto !== 'false')
+    return reject(`VARVE_AUTO_EXPRESS must be true or false, not ${show(auto)}`);
+  const optional = {
+    ...endpoints,
+    ...(auto === 'false' && { autoExpress: false }),
+    ...(pushFunction && { pushFunction }),
+  };
   const store = { kind: 'aws' as const, bucket, table, region, ...optional };
   const createStore = source.flags['create-store'] === true;
   return { kind: 'ok' as const, store: { ...store, ...(createStore && { createStore }) } };

@@ -50,6 +50,12 @@ export interface AwsContext {
   readonly refCache: RefCache;
   /** The due time of the express flush that this process last scheduled, by stream id. */
   readonly scheduledFlushes: LRUCache<string, number>;
+  /** Whether busy queues use express storage by themselves. */
+  readonly autoExpress: boolean;
+  /** By stream id. */
+  readonly expressDecisions: LRUCache<string, { isExpress: boolean; untilMs: number }>;
+  /** The elapsed time at which the table last throttled this process. */
+  readonly throttledMs: () => number;
   readonly packing: PackingLimits;
   /** The interval between maintenance runs. Defaults to a minute. */
   readonly maintainEveryMs?: number | undefined;

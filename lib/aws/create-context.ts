@@ -41,6 +41,8 @@ export interface AwsStoreOptions {
   /** Invokes the push function. Absent when this process runs the push runners. */
   readonly invokeRunner?: ((event: PushEvent) => Promise<void>) | undefined;
   readonly pushInvocations?: number | undefined;
+  readonly autoExpress?: boolean | undefined;
+  readonly throttledMs?: () => number;
 }
 
 export function createAwsContext({
@@ -49,6 +51,8 @@ export function createAwsContext({
   wakeDeliverer,
   invokeRunner,
   pushInvocations = INVOCATIONS_DEFAULT,
+  autoExpress = true,
+  throttledMs = () => Number.NEGATIVE_INFINITY,
   layout = UNSHARED_LAYOUT,
   packing = PACKING_LIMITS,
   ...options
@@ -59,6 +63,9 @@ export function createAwsContext({
     ...options,
     layout,
     packing,
+    autoExpress,
+    throttledMs,
+    expressDecisions: recentEntries(10_000),
     wakeDeliverer: wakeDeliverer && retryInvoke<void>(wakeDeliverer, options),
     runners: {
       invoke: invokeRunner && retryInvoke(invokeRunner, options),

@@ -23,6 +23,7 @@ export interface AwsLocation extends AwsSettings {
   /** The Lambda function that runs push runners. Without one, this process runs them. */
   readonly pushFunction?: string;
   readonly pushInvocations?: number;
+  readonly autoExpress?: boolean;
 }
 
 export interface OpenedAws extends StorePorts {
@@ -49,7 +50,8 @@ export function openAwsAudit(
 }
 
 export function openAws(location: AwsLocation, dependencies: StoreDependencies): OpenedAws {
-  const { table: unguarded, objects, invoke, close } = createAws({ ...location, ...dependencies });
+  const aws = createAws({ ...location, ...dependencies });
+  const { table: unguarded, objects, invoke, throttledMs, close } = aws;
   const { table, layout, check, lastState } = guardLayout(unguarded, dependencies.clock);
   showLayout(dependencies.meter, lastState);
   const { deliverFunction, pushFunction } = location;
@@ -63,6 +65,8 @@ export function openAws(location: AwsLocation, dependencies: StoreDependencies):
     ...(wakeDeliverer && { wakeDeliverer }),
     invokeRunner: invokePush && ((event) => invokePush(JSON.stringify(event))),
     pushInvocations: location.pushInvocations,
+    autoExpress: location.autoExpress,
+    throttledMs,
   });
   const waker = createPollingWaker({
     local: createLocalWaker(),

@@ -31,6 +31,8 @@ export interface Append extends Omit<AppendCommand, 'count' | 'bytesFrom' | 'val
   readonly createAs?: StreamId;
   /** Restricts the append to this incarnation. */
   readonly ifStreamId?: StreamId;
+  /** With any other revision of the settings, the stream counts as not found. */
+  readonly ifRevision?: number;
   /** Set when appending to an exchange's delay scope: the messages are released to this exchange. */
   readonly heldFor?: ExchangeDestination;
 }
@@ -156,6 +158,9 @@ export interface LogStore extends TailWrites {
 
   /** The state that the latest commit left, or undefined when there is no such stream. */
   tail(stream: StreamName): Promise<StreamState | undefined>;
+
+  /** A state that this process saw a moment ago, where {@link tail} is billed. Append with `ifRevision`. */
+  recentTail?(stream: StreamName): Promise<StreamState | undefined>;
 
   /**
    * Empty if `from` is no longer stored or the stream is gone (SPEC O16). Call {@link tail} first, because the store

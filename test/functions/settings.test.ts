@@ -23,6 +23,7 @@ test('set variables override the defaults', () => {
     VARVE_FUNCTION_FOLLOW_MAX: '500ms',
     VARVE_INSECURE: 'true',
     VARVE_PUSH_INVOCATIONS: '2',
+    VARVE_AUTO_EXPRESS: 'false',
     AWS_ENDPOINT_URL: 'http://127.0.0.1:4566',
   };
 
@@ -30,6 +31,7 @@ test('set variables override the defaults', () => {
     waitMsMax: 2_000,
     followMsMax: 500,
     pushInvocations: 2,
+    autoExpress: false,
     insecure: true,
     endpoint: 'http://127.0.0.1:4566',
   });

@@ -71,6 +71,7 @@ export const SMALL_LIMITS: readonly Patch[] = [
   limit('aws/exchanges/exchange-cache.ts', 'BINDINGS_PER_READ_UNIT', ['25', '0']),
   // Some publishes are then too large for express storage, and a flush takes several runs.
   limit('aws/express/put-express.ts', 'EXPRESS_BYTES_MAX', ['4_000', '100']),
+  limit('aws/express/auto-express.ts', 'BUSY_COMMITS', ['48', '10']),
   limit('aws/express/bundle.ts', 'BUNDLES_PER_BATCH', ['32', '2']),
   limit('aws/express/bundle.ts', 'QUERIED_ITEMS_MIN', ['4', '2']),
   limit('aws/publish/spill-refs.ts', 'EXPRESS_REFS_PER_INDEX_ITEM', ['32', '4']),
@@ -80,6 +81,7 @@ export const SMALL_LIMITS: readonly Patch[] = [
   limit('aws/express/bundle.ts', 'FLUSH_LAG_MS', ['30_000', '0']),
   // Safety must not depend on these durations, which exceed the length of a run.
   limit('aws/shared/objects.ts', 'NEW_OBJECT_MS', ['15 * 60_000', '0']),
+  limit('aws/streams/aws-log.ts', 'RECENT_MS', ['300', '60_000']),
   limit('aws/streams/horizon.ts', 'GRACE_MS', ['3_600_000', '300']),
   limit('aws/segments/pack-segments.ts', 'LEASE_MS', ['60_000', '500']),
   limit('aws/maintenance/due-work.ts', 'SOON_MS', ['5_000', '300']),

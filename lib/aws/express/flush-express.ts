@@ -106,10 +106,14 @@ async function flushBatch(
   { bundles, end }: { readonly bundles: readonly Bundle[]; readonly end: number },
 ): Promise<void> {
   const { table } = context;
-  const known = await queryBundled(table, streamId, bundles);
+  // A stream keeps its dropped chunks, because only a whole segment can be packed.
+  const stream = await context.streams.cachedById(streamId);
+  const settled = stream?.settings.queue ? stream.tail.first : 0;
+  const needed = bundles.filter((bundle) => bundle.end > settled);
+  const known = await queryBundled(table, streamId, needed);
   await Promise.all(
     bundles.map(async (bundle) => {
-      if (!(await putBundle(context, streamId, { ...bundle, known })))
+      if (needed.includes(bundle) && !(await putBundle(context, streamId, { ...bundle, known })))
         await requireUnneeded(context, streamId, bundle);
       await table.deleteMany(bundle.ulids.map((ulid) => expressKey(streamId, ulid)));
     }),

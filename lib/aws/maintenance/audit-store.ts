@@ -45,7 +45,7 @@ export function createAwsAudit(dependencies: AwsContext): Audit {
         watcher.progress({ streams: 1 });
         await reportingCorruption(watcher, () => auditStream(context, stream, watcher));
         await reportingCorruption(watcher, () => auditObjects(context, streamId, watcher));
-        if (stream.settings.storage_class === 'express')
+        if (stream.settings.storage_class === 'express' || stream.settings.queue)
           await reportingCorruption(watcher, () => auditExpressItems(context, streamId, watcher));
       }
       await auditForeign(context, { alive, watcher, signal });

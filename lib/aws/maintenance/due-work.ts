@@ -133,6 +133,16 @@ export async function findDue(table: Table, nowMs: number): Promise<readonly Due
   return (await Promise.all(Array.from({ length: SHARDS }, (_, shard) => readShard(shard)))).flat();
 }
 
+/** Fit in one read unit. */
+const SAMPLED_TASKS = 32;
+
+/** Whether the stream's shard has any flush due by then. A backlog that could hide one counts too. */
+export async function hasFlushDue(table: Table, id: StreamId, dueMs: number): Promise<boolean> {
+  const { k, s: to } = dueKey({ kind: 'express', streamId: id, dueMs });
+  const { items } = await table.query({ k, to, limit: SAMPLED_TASKS });
+  return items.length === SAMPLED_TASKS || items.some((one) => decodeDue(one)?.kind === 'express');
+}
+
 /** Keeps a task that was rewritten since it was read. */
 export async function deleteDue(table: Table, { key, version }: DueItem): Promise<void> {
   await table.delete(

@@ -2,11 +2,13 @@
  * Uploads a commit's chunk object and large delayed bodies before anything references them
  * (PROTOCOL, invariant 1). A retry reuses the objects if their content is unchanged.
  */
-import { encodeChunkObject } from '../../format/chunk-object.ts';
+import { encodeChunkObject, type ObjectPart } from '../../format/chunk-object.ts';
 import { chunkObjectName } from '../../format/object-key.ts';
 import { compareBytes, isSameUlid, type Ulid } from '../../format/ulid.ts';
+import { StoreError } from '../../ports/store-error.ts';
 import type { AwsContext } from '../aws-context.ts';
 import { putDelayedObject } from '../delayed/delayed-bodies.ts';
+import { prefersExpress } from '../express/auto-express.ts';
 import { fitsExpress, putExpress } from '../express/put-express.ts';
 import type { CachedStream } from '../streams/stream-loader.ts';
 import type { CommitPlan } from './commit-plan.ts';
@@ -21,25 +23,43 @@ export interface PutObject {
 
 export async function putCommitObject(
   context: AwsContext,
-  { tail, settings }: CachedStream,
+  stream: CachedStream,
   { plan, earlier }: { readonly plan: CommitPlan; readonly earlier: PutObject | undefined },
 ): Promise<PutObject> {
+  const { tail } = stream;
   if (earlier && isUsable(earlier.ulid, tail) && isSameContent(earlier.plan, plan)) return earlier;
 
   const { streamId } = tail;
   const ulid = mintUlid(context, tail.horizon);
-  const { parts, timers } = plan;
-  const puts = [putDelayedObject(context, timers, { streamId, ulid })];
-  let isExpress = false;
-  if (parts.length > 0) {
-    const content = parts.map(({ part }) => part);
-    const bytes = encodeChunkObject(content);
-    isExpress = settings.storage_class === 'express' && fitsExpress(content, bytes);
-    if (isExpress) puts.push(putExpress(context, tail, { ulid, bytes }));
-    else puts.push(context.objects.put(chunkObjectName({ streamId, ulid }), bytes));
-  }
-  await Promise.all(puts);
+  const parts = plan.parts.map(({ part }) => part);
+  const [, isExpress] = await Promise.all([
+    putDelayedObject(context, plan.timers, { streamId, ulid }),
+    parts.length > 0 && putChunks(context, stream, { ulid, parts }),
+  ]);
   return { ulid, plan, isExpress };
+}
+
+/** Returns true if they are in the table. */
+async function putChunks(
+  context: AwsContext,
+  stream: CachedStream,
+  { ulid, parts }: { readonly ulid: Ulid; readonly parts: readonly ObjectPart[] },
+): Promise<boolean> {
+  const { tail, settings } = stream;
+  const bytes = encodeChunkObject(parts);
+  const isChosen = settings.storage_class === 'express';
+  const fits = fitsExpress(parts, bytes);
+  try {
+    if (fits && (isChosen || (await prefersExpress(context, stream, bytes.length)))) {
+      await putExpress(context, tail, { ulid, bytes });
+      return true;
+    }
+  } catch (error) {
+    // A standard queue must not fail for the sake of a saving.
+    if (isChosen || !(error instanceof StoreError)) throw error;
+  }
+  await context.objects.put(chunkObjectName({ streamId: tail.streamId, ulid }), bytes);
+  return false;
 }
 
 function isUsable(ulid: Ulid, { horizon, cancelled }: CachedStream['tail']): boolean {

@@ -25,6 +25,8 @@ export interface AwsCalls {
   operation(service: AwsService, name: string): AwsOperation;
   /** Backs off before resending the unprocessed part of a batch. `round` starts at 1. */
   pause(round: number): Promise<void>;
+  /** The elapsed time at which DynamoDB last throttled a request. */
+  throttledMs(): number;
   /** Fails all requests that are waiting to retry. */
   close(): void;
 }
@@ -64,6 +66,7 @@ interface Operation {
 
 export function createAwsCalls({ clock, random, metrics }: AwsCallOptions): AwsCalls {
   const closing = new AbortController();
+  let throttledMs = Number.NEGATIVE_INFINITY;
 
   async function run<Result>(operation: Operation, request: AwsRequest<Result>): Promise<Result> {
     const startMs = clock.elapsedMs();
@@ -107,6 +110,8 @@ export function createAwsCalls({ clock, random, metrics }: AwsCallOptions): AwsC
       }
       const failure = failureOf(cause);
       end(failure.outcome);
+      if (failure.outcome === 'throttled' && operation.service === 'dynamodb')
+        throttledMs = clock.elapsedMs();
       return { kind: 'failed', failure, cause };
     }
   }
@@ -118,6 +123,7 @@ export function createAwsCalls({ clock, random, metrics }: AwsCallOptions): AwsC
     },
     pause: (round) =>
       clock.wait(jittered(backoffMs(BACKOFFS.later, round), random), closing.signal),
+    throttledMs: () => throttledMs,
     close: () => closing.abort(),
   };
 }

@@ -26,6 +26,7 @@ export interface Aws {
   /** Returns a function that invokes the Lambda function asynchronously. */
   invoke(functionName: string): (event?: string) => Promise<void>;
   /** Closes connections and fails requests that are waiting to retry. */
+  throttledMs(): number;
   close(): void;
 }
 
@@ -45,6 +46,7 @@ export function createAws(options: AwsOptions): Aws {
         ...(endpoint !== undefined && { endpoint }),
         credentials: clients.credentials,
       }),
+    throttledMs: calls.throttledMs,
     close() {
       calls.close();
       clients.close();

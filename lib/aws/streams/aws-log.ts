@@ -14,12 +14,21 @@ import { createTailWrites } from './change-tail.ts';
 import { streamStateOf } from './stream-loader.ts';
 import { listSegments, streamUsage } from './stream-usage.ts';
 
+/** Later, the push runner may have gone to sleep, and a rejected commit costs five times as much as a read. */
+const RECENT_MS = 300;
+
 export function createAwsLog(context: AwsContext): LogStore {
   return {
     commit: (appends) => commitAll(context, appends),
     async tail(name) {
       const stream = await context.streams.load(name);
       return stream && streamStateOf(stream);
+    },
+    recentTail(name) {
+      const stream = context.streams.cached(name);
+      const state = stream && streamStateOf(stream);
+      const isRecent = state && context.clock.nowMs() - state.timeMs < RECENT_MS;
+      return Promise.resolve(isRecent ? state : undefined);
     },
     readChunks: (range) => readChunks(context, range),
     readBlocks: (range) => readBlocks(context, range),

@@ -14,6 +14,7 @@ export interface CreatingAppend extends AppendCommand {
   readonly createAs?: StreamId;
   /** Restricts the append to this incarnation of the stream (SPEC T13). */
   readonly ifStreamId?: StreamId;
+  readonly ifRevision?: number;
 }
 
 export type CommitOutcome =
@@ -103,9 +104,10 @@ function noteChange(
 
 /** A queue accepts only appends that name its incarnation, which hides it from stream publishes. */
 function isOtherIncarnation(
-  { streamId, settings }: StreamState,
-  { ifStreamId }: CreatingAppend,
+  { streamId, settings, revision }: StreamState,
+  { ifStreamId, ifRevision = revision }: CreatingAppend,
 ): boolean {
+  if (ifRevision !== revision) return true;
   return ifStreamId === undefined ? settings.queue !== undefined : ifStreamId !== streamId;
 }
 

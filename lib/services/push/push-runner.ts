@@ -13,6 +13,9 @@ const LEASE_MS = 30_000;
 const RENEWAL_MS = 10_000;
 /** The interval at which a runner looks for appends by other processes. */
 const POLL_MS = 100;
+/** The same while appends keep arriving. A shorter one costs more reads, and more claims. */
+const BUSY_POLL_MS = 70;
+const BUSY_MS = 500;
 /** Also gives a writer whose wake-up started this runner the time to commit. */
 const QUIET_MS = 250;
 /** Sleeping for less would cost more than waiting. */
@@ -43,6 +46,7 @@ export class PushRunner {
   #isOutdated = false;
   #renewalMs = 0;
   #pollMs = 0;
+  #busyUntilMs = 0;
   #quietMs = 0;
   #isSucceeded = false;
 
@@ -150,13 +154,15 @@ export class PushRunner {
     const before = this.#isOutdated ? undefined : this.#survey;
     this.isNudged = false;
     this.#isOutdated = false;
-    this.#pollMs = waker.polls ? clock.nowMs() + POLL_MS : Number.POSITIVE_INFINITY;
+    const everyMs = clock.nowMs() < this.#busyUntilMs ? BUSY_POLL_MS : POLL_MS;
+    this.#pollMs = waker.polls ? clock.nowMs() + everyMs : Number.POSITIVE_INFINITY;
     const survey = await push.survey(this.#streamId, before).catch((error: unknown) => {
       this.#isOutdated ||= before === undefined;
       throw error;
     });
     if (survey && !this.#survey) this.onNamed?.(survey.stream);
     this.#survey = survey;
+    if (before && survey?.next !== before.next) this.#busyUntilMs = clock.nowMs() + BUSY_MS;
     if (survey && (survey.next !== before?.next || survey.revision !== before.revision))
       this.#refresh(survey);
   }

@@ -249,7 +249,7 @@ export class TargetPump {
   }
 
   #take(claim: HeldClaim, changes: number): void {
-    const { clock, waker } = this.#dependencies.components;
+    const { clock } = this.#dependencies.components;
     const { receipt, limits, delivered } = claim.claimed;
     const isDrained = (receipt.drainedTo ?? -1) >= this.#next;
     const isShort = claim.calls.length < limits.calls && !isDrained;
@@ -259,8 +259,7 @@ export class TargetPump {
     const isCapped = !isDrained && claim.calls.length >= this.#callsPerClaim;
     this.#receivesMax = isCapped ? Math.min(this.#receivesMax * 2, limits.concurrency) : 1;
     this.#windowEndMs = undefined;
-    // A runner that polls finds new messages sooner by receiving.
-    this.#isCaughtUp = isDrained && !waker.polls;
+    this.#isCaughtUp = isDrained;
     if (this.#isCaughtUp) {
       this.#drainedAt = Math.max(this.#drainedAt, changes);
       this.#againMs = Math.min(this.#againMs, clock.nowMs() + ACK_DELAY_MS);

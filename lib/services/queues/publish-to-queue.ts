@@ -2,7 +2,8 @@
 
 import type { Principal } from '../../core/access/permission.ts';
 import type { StreamName } from '../../core/log/ids.ts';
-import { isSessionQueue } from '../../core/queues/queue-settings.ts';
+import { isSessionQueue, queueRulesOf } from '../../core/queues/queue-settings.ts';
+import { isRegulated } from '../../core/queues/queue-state.ts';
 import { authorizeRedirects } from '../access/authorize.ts';
 import type { Components } from '../components.ts';
 import { forwardRejected } from '../dead-letters/forward-rejected.ts';
@@ -22,6 +23,7 @@ import {
   appendToQueue,
   type QueueAppend,
   type QueueAppendResult,
+  shortestExpiration,
 } from './append-to-queue.ts';
 import { enforceQueue, leaveToSchedule } from './enforce-queue.ts';
 
@@ -37,6 +39,10 @@ export async function publishToQueue(
   { queue, principal, batch: submitted, publisher, delayed = [], deadLetters }: QueuePublish,
 ): Promise<PublishResult> {
   authorizeRedirects(principal, submitted);
+  const isPlain = !publisher && delayed.length === 0 && submitted.count > 0;
+  const stored =
+    isPlain && components.log.recentTail && (await appendUnread(components, queue, submitted));
+  if (stored) return stored;
   const stream = await loadQueueStream(components, queue);
   if (isSessionQueue(stream.definition)) throw sessionOnly('publish to');
   const { streamId, next } = stream;
@@ -68,6 +74,22 @@ export async function publishToQueue(
   const result = publishResultOf(outcome, delays);
   notifyDelayed(components, result);
   return result;
+}
+
+/** Saves the read of a busy queue that has no limits to apply. Returns undefined if it stored nothing. */
+async function appendUnread(
+  { log, appends, clock }: Components,
+  stream: StreamName,
+  batch: QueuePublish['batch'],
+): Promise<PublishResult | undefined> {
+  const state = await log.recentTail?.(stream);
+  const definition = state?.settings.queue;
+  if (!definition || definition.is_deleted || isSessionQueue(definition)) return undefined;
+  if (isRegulated(queueRulesOf(definition)) || Number.isFinite(shortestExpiration(batch)))
+    return undefined;
+  const conditions = { ifStreamId: state.streamId, ifRevision: state.revision };
+  const outcome = await appends.submit({ stream, batch, timeMs: clock.nowMs(), ...conditions });
+  return outcome.kind === 'reject' ? undefined : publishResultOf(outcome, []);
 }
 
 /** Appends a publisher's messages, and applies the queue's limits to them. */

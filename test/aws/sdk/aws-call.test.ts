@@ -265,3 +265,11 @@ function countsOf(exposition: string): string[] {
   const total = lines.filter((line) => line.startsWith('varve_aws_requests_total{'));
   return [...total, ...lines.filter((line) => line.startsWith('varve_aws_request_seconds_count'))];
 }
+
+test('T19: only throttling is remembered, even if the retry succeeds', async () => {
+  const { calls, clock, send } = createCalls(0);
+  await Promise.all([send(failing([CONFLICT], 'once')), clock.advance(100)]);
+  expect(calls.throttledMs()).toBe(Number.NEGATIVE_INFINITY);
+  await Promise.all([send(failing([NO_EFFECT], 'once')), clock.advance(100)]);
+  expect(calls.throttledMs()).toBeGreaterThanOrEqual(100);
+});

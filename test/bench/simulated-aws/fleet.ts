@@ -84,6 +84,11 @@ export function createFleet(seed: number) {
     open,
     /** The stores with their latencies and limits. */
     slow,
+    /** The same for one instance, which learns when it is throttled. */
+    connect() {
+      const seen = { throttled: Number.NEGATIVE_INFINITY };
+      return { ...slow, table: limited.port(seen), throttledMs: () => seen.throttled };
+    },
     maintenance: () => open(slow).store.maintenance,
     table,
     objects,
@@ -176,11 +181,11 @@ class LimitedTable {
     return usage;
   }
 
-  port(): Table {
+  port(seen = {}): Table {
     const call =
       (name, kind, keysOf) =>
       (...given) =>
-        this.#retry({ name, kind, given, keys: keysOf(given[0]) });
+        this.#retry({ name, kind, given, seen, keys: keysOf(given[0]) });
     const one = (request) => [keyOf(request)];
     return {
       get: call('get', 'read', (key) => [key]),
@@ -206,6 +211,7 @@ class LimitedTable {
       await sleep(halfMs);
       if (obstacle === undefined) return result;
       this.#usage[obstacle]++;
+      request.seen[obstacle] = clock.elapsedMs();
       const [baseMs, capMs] = BACKOFFS[obstacle];
       await sleep(chance() * Math.min(capMs, baseMs * 2 ** attempt));
     }

@@ -3,7 +3,7 @@
  * measures the overhead that the service adds. Overlapping store calls of one request count once, and the linger
  * counts as store time. The AWS SDK and the network are not included.
  */
-import { NAMED_SCHEDULE_ROWS } from './named-schedule-rows.ts';
+
 import { STORE_LATENCY } from '../../../lib/programs/cost/store-latency.ts';
 import type { Result } from '../results.ts';
 import { ACCOUNT_ROWS } from './account-rows.ts';
@@ -11,10 +11,12 @@ import { measureBare } from './bare-rows.ts';
 import { FLEET_ROWS, LONG_FLEET_ROWS } from './fleet-rows.ts';
 import { measureBacklog, measureGroupTurns } from './group-rows.ts';
 import { MQTT_ROWS } from './mqtt-rows.ts';
+import { NAMED_SCHEDULE_ROWS } from './named-schedule-rows.ts';
 import { batchRequest, measurePublishes, type RowOptions, SINGLE } from './publish-rows.ts';
 import { PUSH_ROWS } from './push-rows.ts';
 import { measureDelivery, measurePages } from './read-rows.ts';
 import { LONG_SCHEDULE_ROWS, SCHEDULE_ROWS } from './schedule-rows.ts';
+import { SINGLE_ROWS } from './single-rows.ts';
 
 export const CONTENDER = 'simulated AWS';
 export const SIMULATED_SEED = 20_261_130;
@@ -94,6 +96,7 @@ function* steps(options: RowOptions): Generator<Step> {
     ...FLEET_ROWS,
     ...SCHEDULE_ROWS,
     ...PUSH_ROWS,
+    ...SINGLE_ROWS,
     ...MQTT_ROWS,
     ...(options.seconds >= FLEET_SECONDS && {
       ...LONG_FLEET_ROWS,

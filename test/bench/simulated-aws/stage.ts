@@ -39,7 +39,10 @@ const WORK = {
     withPolicyRollout(withOrphanRemoval(store.maintenance, components), components).run(signal),
 };
 
-export function createStage(seed: number, { pushInvocations, claimingMs = 540_000 } = {}) {
+export function createStage(
+  seed: number,
+  { pushInvocations, autoExpress, claimingMs = 540_000 } = {},
+) {
   const fleet = createFleet(seed);
   const { clock } = fleet;
   const account = createAccount(fleet);
@@ -58,7 +61,7 @@ export function createStage(seed: number, { pushInvocations, claimingMs = 540_00
     if (!isUnavailable(error)) bugs.push(error);
   };
 
-  function start(name: FunctionName, stores = fleet.slow) {
+  function start(name: FunctionName, stores = fleet.connect()) {
     const { allows, wakes } = functions[name];
     const admit = async (calls: Call[]) => {
       if (instance.isKilled) await new Promise(() => {});
@@ -87,6 +90,8 @@ export function createStage(seed: number, { pushInvocations, claimingMs = 540_00
     const instance = fleet.open({
       invokeRunner,
       pushInvocations,
+      autoExpress,
+      throttledMs: stores.throttledMs,
       pushCaller: push,
       ...guardStores(stores, admit),
       telemetry: { error: (_, { error }) => logError(error), warn: () => {} },

@@ -1,16 +1,20 @@
 /** Queues and groups with their dead letters, served by the real services. */
+import { createAwsContext } from '../../../lib/aws/create-context.ts';
+import { flushExpress } from '../../../lib/aws/express/flush-express.ts';
 import { ANYONE } from '../../../lib/core/access/permission.ts';
+import { createPrometheusMeter } from '../../../lib/http/system/prometheus-meter.ts';
 import { bindExchange } from '../../../lib/services/exchanges/bindings.ts';
 import { declareExchange } from '../../../lib/services/exchanges/exchanges.ts';
 import { declareGroup } from '../../../lib/services/groups/declare-group.ts';
 import { type GroupReference, queueReference } from '../../../lib/services/groups/load-group.ts';
-import { declareQueue } from '../../../lib/services/queues/manage-queue.ts';
+import { changeQueue, declareQueue } from '../../../lib/services/queues/manage-queue.ts';
 import { updateDefinition } from '../../../lib/services/queues/queue-catalog.ts';
 import { declareStream } from '../../../lib/services/streams/declare-stream.ts';
 import { settingsOf } from '../../support/exchanges/exchange-steps.ts';
 import { groupSettings } from '../../support/groups/stored-groups.ts';
 import type { Chance } from '../chance.ts';
 import { CALM } from '../faults.ts';
+import { demand } from '../oracle/violation.ts';
 import type { Scenario, Work } from '../scenarios/scenario.ts';
 import {
   describe,
@@ -181,6 +185,28 @@ async function makeRoom(stage: DeliveryStage): Promise<void> {
   await stage.call((instance) => removeWaiting(instance, stage.subjects[1]));
 }
 
+/** The check first trims what is settled. */
+async function flush(stage: DeliveryStage): Promise<void> {
+  await stage.pause(stage.chance.below(90_000));
+  await schedule(stage);
+  await stage.call(async ({ process, clock }) => {
+    const context = createAwsContext({ ...process, meter: createPrometheusMeter() });
+    const { tail } = await context.streams.load('jobs');
+    await flushExpress(context, { streamId: tail.streamId, dueMs: clock.nowMs() });
+  });
+}
+
+/** The other instances still have the queue without its limit in their caches. */
+async function fillThenClose(stage: DeliveryStage): Promise<void> {
+  for (let sent = 0; sent < 30; sent++) await send(stage, [{}]);
+  const change = () => ({ max_length: 0, overflow: 'reject-publish' });
+  const heard = await stage.call((one) => changeQueue(one, 'jobs', { principal: ANYONE, change }));
+  if (heard.kind !== 'answer') return;
+  await send(stage, [{}]);
+  const text = [...stage.sentMs.keys()].at(-1);
+  demand(stage.log('jobs').copiesOf(text) === 0, 'STORED_PAST_LIMIT', () => text);
+}
+
 const RACING = {
   faults: { ...CALM, split: 100 },
   waitsForResponses: true,
@@ -214,6 +240,19 @@ export const DELIVERY_SCENARIOS: readonly Scenario<DeliveryStage>[] = [
       { work: schedule, clients: 1, rounds: 8 },
     ],
   },
+  ...[
+    { name: 'busy-queue', ...COMMON },
+    { name: 'busy-queue-calmly', ...RACING },
+  ].map((conditions) => ({
+    ...conditions,
+    ...queue(() => ({}), [0]),
+    cast: [
+      { work: fillThenClose, clients: 1, rounds: 1 },
+      { work: work(['ack']), clients: 1, rounds: 16 },
+      { work: take, clients: 1, rounds: 8 },
+      { work: flush, clients: 2, rounds: 2 },
+    ],
+  })),
   {
     name: 'backing-off',
     ...COMMON,

@@ -33,16 +33,22 @@ export class StoredLog {
   isTrimmed = false;
   /** The objects that the bucket has lost. */
   readonly lost = new Set<string>();
+  readonly #bundled = new Set<string>();
 
   constructor({ table, objects }: World, name: string, nowMs: () => number) {
     this.name = name;
     const chunks = new Map<string, ObjectChange>();
     objects.watch((change) => {
-      const ulid = parseChunkObjectName(change.name)?.ulid;
-      if (ulid && change.bytes) chunks.set(formatUlid(ulid), change);
+      const { ulid, bundled } = parseChunkObjectName(change.name) ?? {};
+      if (ulid && !bundled && change.bytes) chunks.set(formatUlid(ulid), change);
+      if (!bundled || !change.bytes) return;
+      for (const { body } of decodeChunkObject(change.bytes, change.name).flatMap(decodeBatch))
+        this.#bundled.add(Buffer.from(body).toString());
     });
     const { k, s } = tailKey(name);
     table.watch(({ key, after }) => {
+      if (key.k.startsWith('Z') && after) chunks.set(key.s, { name: key.s, bytes: after.b.B });
+      if (key.k.startsWith('Z') && !after) this.#requireBundled(key.s);
       if (key.k === k && key.s === s && after) this.#apply(decodeTail(after), chunks, nowMs());
     });
   }
@@ -57,6 +63,11 @@ export class StoredLog {
 
   copiesOf(text: string): number {
     return this.messages.filter((message) => message.text === text).length;
+  }
+
+  #requireBundled(item: string): void {
+    for (const { object, text } of this.messages.slice(this.first))
+      demand(object !== item || this.#bundled.has(text), 'LIVE_OBJECT_GONE', () => text);
   }
 
   #apply({ first, next, refs }: Tail, chunks: ReadonlyMap<string, ObjectChange>, storedMs: number) {

@@ -132,4 +132,30 @@ export const EXPRESS_MUTATIONS: readonly Mutation[] = [
       },
     ],
   },
+  {
+    name: 'express-skips-unsettled',
+    what: 'skips a bundle of which only the start is settled',
+    scenario: 'busy-queue-calmly',
+    seedsMax: 300,
+    patches: [
+      {
+        file: 'lib/aws/express/flush-express.ts',
+        find: 'bundle.end > settled',
+        replace: 'bundle.base >= settled',
+      },
+    ],
+  },
+  {
+    name: 'publish-by-stale-settings',
+    what: 'publishes to a cached queue whatever its revision',
+    scenario: 'busy-queue-calmly',
+    seedsMax: 300,
+    patches: [
+      {
+        file: 'lib/core/log/commit-batch.ts',
+        find: 'if (ifRevision !== revision) return true;',
+        replace: '',
+      },
+    ],
+  },
 ];

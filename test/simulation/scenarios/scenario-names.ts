@@ -48,6 +48,8 @@ export const SCENARIO_NAMES = [
   'race-eviction',
   'race-pruning',
   'queueing',
+  'busy-queue',
+  'busy-queue-calmly',
   'backing-off',
   'redriving',
   'expiring',

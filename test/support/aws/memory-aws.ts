@@ -28,6 +28,8 @@ export interface AwsLayers {
   readonly objects?: (objects: Objects) => Objects;
   readonly packing?: PackingLimits;
   readonly wakeDeliverer?: () => Promise<void>;
+  readonly autoExpress?: boolean;
+  readonly throttledMs?: () => number;
 }
 
 export function openMemoryAws(layers: AwsLayers = {}): MemoryAws {
@@ -50,6 +52,8 @@ function openOn(
     objects: layers.objects?.(parts.objects) ?? parts.objects,
     ...(layers.packing && { packing: layers.packing }),
     ...(layers.wakeDeliverer && { wakeDeliverer: layers.wakeDeliverer }),
+    autoExpress: layers.autoExpress,
+    throttledMs: layers.throttledMs,
     clock: parts.clock,
     random: createSystemRandom(),
     meter,

@@ -1,0 +1,95 @@
+/** When a standard queue uses the table. Unless a test says otherwise, a new instance serves each publish. */
+import { randomBytes } from 'node:crypto';
+import { beforeEach, expect, test } from 'vitest';
+import { ANYONE as principal } from '../../../lib/core/access/permission.ts';
+import { StoreError } from '../../../lib/ports/store-error.ts';
+import { changeQueue, declareQueue } from '../../../lib/services/queues/manage-queue.ts';
+import { publishToQueue } from '../../../lib/services/queues/publish-to-queue.ts';
+import { createFleet } from '../../bench/simulated-aws/fleet.ts';
+import { openMemoryAws } from '../../support/aws/memory-aws.ts';
+import { batchOf, idOf } from '../../support/batches.ts';
+
+const streamId = idOf(1);
+const { signal } = new AbortController();
+let store = null;
+
+async function open(settings) {
+  store = openMemoryAws();
+  await store.catalog.create({ name: 'q', streamId, settings, createdMs: store.clock.nowMs() });
+}
+
+beforeEach(() => open({ queue: { declared: {} } }));
+
+const items = () => store.table.items().filter(({ k }) => k.S.startsWith('Z')).length;
+
+/** Returns how many went to the table. */
+async function publish(count, { gapMs = 100, sizes = [256], ...layers } = {}) {
+  const before = items();
+  for (let at = 0; at < count; at++) {
+    await store.clock.advance(gapMs);
+    const batch = batchOf(randomBytes(sizes[at % sizes.length]));
+    const append = { stream: 'q', ifStreamId: streamId, batch, timeMs: store.clock.nowMs() };
+    expect(await store.another(layers).log.commit([append])).toMatchObject([{ kind: 'stored' }]);
+  }
+  return items() - before;
+}
+
+test('T19: a queue uses the table from its 49th publish in a minute, until it is quiet', async () => {
+  expect([await publish(48), await publish(40)]).toEqual([0, 40]);
+  expect(await publish(1, { gapMs: 20_000 })).toBe(0);
+});
+
+test.each([
+  ['rare publishes', { gapMs: 1_500 }],
+  ['large publishes', { sizes: [3_100] }],
+  ['small publishes between large ones', { sizes: [256, 256, 5_000] }],
+  ['auto_express off', { autoExpress: false }],
+  ['a throttled table', { throttledMs: () => 0 }],
+])('T19: a queue stays on S3 with %s', async (_, options) => {
+  expect(await publish(66, options)).toBe(0);
+});
+
+test('T19: a busy stream stays on S3', async () => {
+  await open({});
+  expect(await publish(60)).toBe(0);
+});
+
+test('T19: a queue returns to S3 while flushes are late', async () => {
+  await publish(50);
+  await store.clock.advance(240_000);
+  expect(await publish(60)).toBe(0);
+  await store.maintenance.run(signal);
+  expect(await publish(5)).toBe(5);
+});
+
+test('T19: a publish that the table refuses goes to S3', async () => {
+  await publish(48);
+  const refusal = new StoreError('throttled', { kind: 'unavailable', sideEffects: 'none' });
+  const table = (inner) => ({ ...inner, put: () => Promise.reject(refusal) });
+  expect(await publish(1, { table })).toBe(0);
+  expect(await store.log.readChunks({ streamId, from: 48, end: 49, bytesMax: 1 })).toHaveLength(1);
+});
+
+test('T19: a flush copies only bundles with unsettled messages', async () => {
+  await publish(48 + 64);
+  await store.log.trim(streamId, 111);
+  await store.clock.advance(91_000);
+  await store.maintenance.run(signal);
+  expect([items(), store.objects.names().length]).toEqual([0, 48 + 1]);
+  const range = { streamId, from: 111, end: 112, bytesMax: 1 };
+  expect(await store.another().log.readChunks(range)).toHaveLength(1);
+});
+
+test('Q5: a busy instance publishes without a read, and still obeys a new limit', async () => {
+  const { setUp, instance, run, takeUsage } = createFleet(1);
+  const api = instance();
+  const send = () => run(publishToQueue(api, { queue: 'q', principal, batch: batchOf('m') }));
+  await declareQueue(setUp, 'q', { principal, settings: undefined });
+  await send();
+  takeUsage();
+  await send();
+  expect(takeUsage().read).toBe(0);
+  const change = () => ({ max_length: 2, overflow: 'reject-publish' });
+  await run(changeQueue(setUp, 'q', { principal, change }));
+  await expect(send()).rejects.toMatchObject({ code: 'queue_full' });
+});
