@@ -27,6 +27,7 @@ provider:
     VARVE_PUSH_HOSTS: ${self:custom.settings.push_hosts}
     VARVE_FUNCTION_WAIT_MAX: ${self:custom.settings.function_wait_max}
     VARVE_FUNCTION_FOLLOW_MAX: ${self:custom.settings.function_follow_max}
+    VARVE_AUTO_EXPRESS: '${self:custom.settings.auto_express}'
     VARVE_INSECURE: '${self:custom.settings.insecure}'
   httpApi:
     name: varve-${sls:stage}
@@ -57,6 +58,10 @@ custom:
     push_allow: ${param:push_allow, self:custom.stages.${sls:stage}.push_allow, self:custom.stages.default.push_allow, ''}
     push_hosts: ${param:push_hosts, self:custom.stages.${sls:stage}.push_hosts, self:custom.stages.default.push_hosts, ''}
     push_invocations: ${param:push_invocations, self:custom.stages.${sls:stage}.push_invocations, self:custom.stages.default.push_invocations, 100}
+    push_memory_mb: ${param:push_memory_mb, self:custom.stages.${sls:stage}.push_memory_mb, self:custom.stages.default.push_memory_mb, 512}
+    auto_express: ${param:auto_express, self:custom.stages.${sls:stage}.auto_express, self:custom.stages.default.auto_express, 'true'}
+    table_read_units: ${param:table_read_units, self:custom.stages.${sls:stage}.table_read_units, self:custom.stages.default.table_read_units, 0}
+    table_write_units: ${param:table_write_units, self:custom.stages.${sls:stage}.table_write_units, self:custom.stages.default.table_write_units, 0}
     push_backlog_seconds: ${param:push_backlog_seconds, self:custom.stages.${sls:stage}.push_backlog_seconds, self:custom.stages.default.push_backlog_seconds, 900}
     backlog_metrics: ${param:backlog_metrics, self:custom.stages.${sls:stage}.backlog_metrics, self:custom.stages.default.backlog_metrics, ''}
     vpc_subnets: ${param:vpc_subnets, self:custom.stages.${sls:stage}.vpc_subnets, self:custom.stages.default.vpc_subnets, ''}

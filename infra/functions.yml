@@ -54,7 +54,7 @@ push:
   handler: dist/push.handler
   description: Calls push targets
   role: PushRole
-  memorySize: 512
+  memorySize: ${self:custom.settings.push_memory_mb}
   # A runner claims for nine minutes, and a call can take five.
   timeout: 900
   # deliver starts a runner again if its invocation is lost.

@@ -22,6 +22,10 @@ default:
   push_allow: ''
   push_hosts: ''
   push_invocations: 100
+  push_memory_mb: 512
+  auto_express: true
+  table_read_units: 0
+  table_write_units: 0
   push_backlog_seconds: 900
   backlog_metrics: ''
   vpc_subnets: ''

@@ -1,5 +1,6 @@
 Conditions:
   ServesOtherTable: !Not [!Equals ['${self:custom.settings.serving_table}', '']]
+  OnDemand: !Equals ['${self:custom.settings.table_read_units}/${self:custom.settings.table_write_units}', 0/0]
 
 Resources:
   Table:
@@ -8,7 +9,12 @@ Resources:
     UpdateReplacePolicy: ${self:custom.settings.deletion_policy}
     Properties:
       TableName: varve-${sls:stage}
-      BillingMode: PAY_PER_REQUEST
+      BillingMode: !If [OnDemand, PAY_PER_REQUEST, PROVISIONED]
+      ProvisionedThroughput: !If
+        - OnDemand
+        - !Ref AWS::NoValue
+        - ReadCapacityUnits: ${self:custom.settings.table_read_units}
+          WriteCapacityUnits: ${self:custom.settings.table_write_units}
       AttributeDefinitions:
         - { AttributeName: k, AttributeType: S }
         - { AttributeName: s, AttributeType: S }

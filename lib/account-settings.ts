@@ -55,6 +55,19 @@ export function parseAccountSettings(
   return settings;
 }
 
+/** Otherwise CloudFormation, or the functions, would reject these only during the deployment. */
+export function checkCostSettings(stage: object, error: (reason: string) => Error): void {
+  const { auto_express, push_memory_mb: mb, table_read_units, table_write_units } = Object(stage);
+  if (!/^(?:true|false)$/.test(auto_express))
+    throw error('the stage setting auto_express must be true or false');
+  if (!/^\d+$/.test(mb) || mb < 256 || mb > 10_240)
+    throw error('the stage setting push_memory_mb must be a whole number from 256 to 10240');
+  if (!/^(?:0 0|[1-9]\d* [1-9]\d*)$/.test(`${table_read_units} ${table_write_units}`))
+    throw error(
+      'set table_read_units and table_write_units both to whole numbers above 0, or both to 0',
+    );
+}
+
 export function applyAccountSettings(resources: Resources, settings: AccountSettings): void {
   const { vpc_subnets: SubnetIds, vpc_security_groups: SecurityGroupIds, kms_key: keys } = settings;
   const set = (type: string, fields: Fields) => {

@@ -3,7 +3,12 @@
  * plugin it has the deployment's credentials and resolved settings.
  */
 import { env } from 'node:process';
-import { applyAccountSettings, parseAccountSettings, type Resources } from './account-settings.ts';
+import {
+  applyAccountSettings,
+  checkCostSettings,
+  parseAccountSettings,
+  type Resources,
+} from './account-settings.ts';
 import {
   createLayoutClient,
   describeFailure,
@@ -65,6 +70,7 @@ export class DeployPlugin {
     'before:package:initialize': () => {
       this.#checkPush();
       this.#checkMonitoring();
+      checkCostSettings(this.#serverless.service.custom.settings, (reason) => this.#error(reason));
     },
     'after:aws:package:finalize:mergeCustomProviderResources': () => {
       const { custom, provider } = this.#serverless.service;

@@ -10,7 +10,11 @@ import { basename, join } from 'node:path';
 import process from 'node:process';
 import { promisify } from 'node:util';
 import { parse } from 'yaml';
-import { applyAccountSettings, parseAccountSettings } from '../../account-settings.ts';
+import {
+  applyAccountSettings,
+  checkCostSettings,
+  parseAccountSettings,
+} from '../../account-settings.ts';
 import { INVOCATIONS_PATTERN } from '../../core/push/invocations.ts';
 import { BACKLOG_PATTERNS } from '../../flags.ts';
 import { VERSION } from '../../version.ts';
@@ -60,6 +64,10 @@ const PARAMETERS: Record<string, Fields> = {
   push_allow: listOf('Private CIDR ranges that push may call', '[0-9a-fA-F.:]+(/[0-9]{1,3})?'),
   push_hosts: listOf('The only hosts that push may call', '(\\*\\.)?[\\w-]+(\\.[\\w-]+)*'),
   push_invocations: text('Concurrency of push', { AllowedPattern: INVOCATIONS_PATTERN.source }),
+  push_memory_mb: count('Memory of push', { MinValue: 256, MaxValue: 10_240 }),
+  auto_express: toggle('Busy queues use the table'),
+  table_read_units: count('0 is on demand', { MinValue: 0 }),
+  table_write_units: count('Set both or neither', { MinValue: 0 }),
   push_backlog_seconds: count('Age of an unpushed message that raises an alarm', { MinValue: 60 }),
   backlog_metrics: text('Streams and queues with CloudWatch metrics, such as orders,jobs-* or *', {
     AllowedPattern: BACKLOG_PATTERNS,
@@ -72,6 +80,7 @@ const PLACEHOLDER = /xx([A-Z][A-Za-z]+)xx/g;
 /** osls accepts only valid values for these, so they are recognized by their property as well. */
 const TYPED: Record<string, readonly [property: string, value: unknown]> = {
   memory_mb: ['MemorySize', 10_239],
+  push_memory_mb: ['MemorySize', 10_238],
   log_days: ['RetentionInDays', 3_653],
   invoke_mode: ['InvokeMode', 'RESPONSE_STREAM'],
 };
@@ -84,6 +93,7 @@ export async function writeTemplate(options: TemplateOptions): Promise<string[]>
   const { out, stage } = options;
   const settings = settingsOf(options);
   const account = parseAccountSettings(settings, (reason) => new UsageError(reason));
+  checkCostSettings(settings, (reason) => new UsageError(reason));
   buildInClone();
   return await withStack(async (folder) => {
     const packaged = await packageStack(folder, settings);

@@ -4,7 +4,7 @@ import { parseArgs } from 'node:util';
 import { printableLines } from '../../core/quote.ts';
 import { peerBills } from './peer-bills.ts';
 import { costReport } from './report.ts';
-import { varveBill } from './varve-bill.ts';
+import { STAGE, varveBill } from './varve-bill.ts';
 import { FLAG_DEFAULTS, parseWorkload } from './workload.ts';
 
 const USAGE = `Usage: varve cost [flags], or npm run cost -- [flags]. Defaults are in parentheses.
@@ -25,6 +25,9 @@ const USAGE = `Usage: varve cost [flags], or npm run cost -- [flags]. Defaults a
   --push-batch N            batch_size of a target (${FLAG_DEFAULTS['push-batch']})
   --handler DURATION        how long a target takes for a call (${FLAG_DEFAULTS.handler})
   --express                 storage_class express, for publishes of up to about 4 KB (off)
+  --no-auto-express         the stage has auto_express: false, so busy queues stay on S3 (off)
+  --push-memory MB          of the push function (${STAGE.pushMemoryMb})
+  --provisioned             the table has provisioned capacity, 70% used (off)
   --dashboard               the stage has the CloudWatch dashboard (off)
   --json                    print JSON
   --help
@@ -54,6 +57,9 @@ function main(): void {
       'push-batch': flag,
       handler: flag,
       express: { type: 'boolean' },
+      'no-auto-express': { type: 'boolean' },
+      'push-memory': flag,
+      provisioned: { type: 'boolean' },
       dashboard: { type: 'boolean' },
       json: { type: 'boolean' },
       help: { type: 'boolean', short: 'h', default: false },

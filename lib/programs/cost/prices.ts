@@ -18,6 +18,8 @@ export const AWS_PRICES = {
   s3GibMonth: 0.023,
   writeUnit: 0.625 * MILLION,
   readUnit: 0.125 * MILLION,
+  writeUnitHour: 0.000_65,
+  readUnitHour: 0.000_13,
   tableGibMonth: 0.25,
   lambdaRequest: 0.2 * MILLION,
   /** On arm64. */

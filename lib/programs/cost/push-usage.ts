@@ -2,7 +2,7 @@
 import { INVOCATIONS_DEFAULT, splitInvocations } from '../../core/push/invocations.ts';
 import { OPERATION_UNITS, sumUnits, type Units } from './operation-units.ts';
 import { INVOKE_LATENCY, meanMs, STORE_LATENCY } from './store-latency.ts';
-import { copiesOf, SECONDS_PER_MONTH, volumeOf } from './volume.ts';
+import { copiesOf, publishRate, SECONDS_PER_MONTH, volumeOf } from './volume.ts';
 import type { Workload } from './workload.ts';
 
 export interface PushUsage {
@@ -18,6 +18,8 @@ export interface PushUsage {
 const CONCURRENCY = 10;
 /** As in lib/services/push/push-runner.ts and functions/push.ts. */
 const QUIET_SECONDS = 0.25;
+const POLLS_PER_SECOND = { idle: 10, busy: 1_000 / 70 };
+const BUSY_SECONDS = 0.5;
 const CLAIMING_SECONDS = 9 * 60;
 
 export function pushUsage(workload: Workload): PushUsage {
@@ -32,14 +34,18 @@ export function pushUsage(workload: Workload): PushUsage {
   const callsPerPublish = Math.ceil(batch / push.batchSize);
   // While every call is open, later publishes share a batch.
   const callsMax = (streams * SECONDS_PER_MONTH * CONCURRENCY) / callSeconds;
+  const publishesPerSecond = publishRate(workload);
+  const { idle, busy } = POLLS_PER_SECOND;
+  // So do the publishes that one poll finds.
+  const finds = streams * SECONDS_PER_MONTH * busy * -Math.expm1(-publishesPerSecond / busy);
+  const busyShare = -Math.expm1(-publishesPerSecond * BUSY_SECONDS);
   const calls = Math.min(
-    publishes * callsPerPublish,
+    Math.max(finds * callsPerPublish, messages / push.batchSize),
     Math.max(callsMax, messages / push.batchSize),
   );
 
   const busySeconds =
     meanMs(STORE_LATENCY.s3Get) / 1_000 + Math.ceil(callsPerPublish / CONCURRENCY) * callSeconds;
-  const publishesPerSecond = publishes / streams / SECONDS_PER_MONTH;
   const isSaturated = calls >= callsMax;
   const asleep = isSaturated ? 0 : Math.exp(-publishesPerSecond * (busySeconds + QUIET_SECONDS));
   const wakeUps = publishes * asleep;
@@ -56,6 +62,7 @@ export function pushUsage(workload: Workload): PushUsage {
     [{ ...pushWakeUp, writeUnits: 2 * shared, readUnits: streams > 1 ? 1 : 0 }, wakeUps],
     [pushTenSeconds, slotSeconds / 10],
     [pushWakeUp, wakeUps],
+    [OPERATION_UNITS.tailRead, runnerSeconds * busyShare * (busy - idle)],
     // A run includes one call and the polls of its quiet time.
     [{ ...pushRun, gets: 0 }, runs],
     [pushCall, calls * targets - runs],

@@ -1,11 +1,16 @@
 /** Explains which services are cheaper for a workload, and the drawbacks that the bill does not show. */
 import type { Bill } from './bill.ts';
 import { formatUsd } from './format-number.ts';
+import {
+  PUBLISHERS_IN_TAIL_MAX,
+  PUBLISHES_PER_SPILL,
+  publishWriteUnits,
+} from './operation-units.ts';
 import { kinesisOnDemand } from './peer-bills.ts';
 import { INTERNET_GIB } from './prices.ts';
 import { STORE_LATENCY } from './store-latency.ts';
 import { isExpress, varveBill } from './varve-bill.ts';
-import { SECONDS_PER_MONTH, volumeOf } from './volume.ts';
+import { publishRate, SECONDS_PER_MONTH, volumeOf } from './volume.ts';
 import type { Workload } from './workload.ts';
 
 /** DynamoDB's per-partition limit, which also bounds a single item. */
@@ -93,9 +98,12 @@ function latency(): string {
 }
 
 function tooFast(workload: Workload): readonly string[] {
-  const perStream = workload.messagesPerSecond / workload.batch / workload.streams;
-  if (perStream <= WRITE_UNITS_PER_SECOND) return [];
+  const perStream = publishRate(workload);
+  // Spills write the tail too, and named publishers enlarge it.
+  const units = publishWriteUnits(Math.min(workload.publishers, PUBLISHERS_IN_TAIL_MAX));
+  const ceiling = Math.floor(WRITE_UNITS_PER_SECOND / (units * (1 + 1 / PUBLISHES_PER_SPILL)));
+  if (perStream <= ceiling) return [];
   return [
-    `${Math.round(perStream).toLocaleString('en')} publishes per second on one stream exceed DynamoDB's limit for one item (${WRITE_UNITS_PER_SECOND.toLocaleString('en')}); use larger batches or more streams.`,
+    `${Math.round(perStream).toLocaleString('en')} publishes per second on one stream exceed DynamoDB's limit for one item (at most ${ceiling} publishes), and throttled functions are billed; use larger batches, or more streams or queues.`,
   ];
 }

@@ -1,10 +1,11 @@
 /** Computes Varve's AWS bill from monthly operation counts and their unit costs (operation-units.ts). */
 
+import { AUTO_BYTES_MAX, BUSY_COMMITS } from '../../aws/express/auto-express.ts';
 import { BUNDLES_PER_BATCH, QUERIED_ITEMS_MIN } from '../../aws/express/bundle.ts';
 import { EXPRESS_BYTES_MAX } from '../../aws/express/put-express.ts';
 import { PACKING_LIMITS } from '../../aws/segments/pack-segment.ts';
 import { SEGMENT_BYTES_DEFAULT } from '../../core/log/limits.ts';
-import { type Bill, billOf, line } from './bill.ts';
+import { type Bill, type BillLine, billOf, line } from './bill.ts';
 import {
   EXPRESS_PUBLISHES_PER_SPILL,
   OPERATION_UNITS,
@@ -23,6 +24,7 @@ import {
   copiesOf,
   GIB,
   HOURS_PER_MONTH,
+  publishRate,
   SECONDS_PER_MONTH,
   type Volume,
   volumeOf,
@@ -51,6 +53,9 @@ const PACK_CONCURRENCY = 32;
 export const STAGE = { alarms: 15, metrics: 6, deliverMemoryMb: 512, pushMemoryMb: 512 } as const;
 /** `deliver` queries the delayed messages, the leases and the push runners, each with the units of `pollDue`. */
 const LOOKUPS_PER_DELIVER_PASS = 3;
+/** It also makes two queries for named schedules, of one unit each. */
+const SCHEDULE_READS_PER_DELIVER_PASS = 2;
+const PROVISIONED_USE = 0.7;
 const BUSY_DELIVER_PASSES_PER_SECOND = 2;
 const IDLE_DELIVER_RUN_SECONDS = 0.02;
 /** With this many checks scheduled, `deliver` keeps running (lib/services/groups/expire-leases.ts). */
@@ -79,8 +84,8 @@ export function varveBill(workload: Workload): Bill {
       line('S3 GET', gets, AWS_PRICES.s3Get),
       line('S3 GiB-months', volume.gibStored, AWS_PRICES.s3GibMonth),
       line('S3 noncurrent GiB-months', noncurrentGib(workload, volume), AWS_PRICES.s3GibMonth),
-      line('DynamoDB write units', writeUnits, AWS_PRICES.writeUnit),
-      line('DynamoDB read units', readUnits, AWS_PRICES.readUnit),
+      tableLine(workload, 'write', writeUnits),
+      tableLine(workload, 'read', readUnits),
       line('DynamoDB GiB-months', indexGib, AWS_PRICES.tableGibMonth),
       line('Backup GiB-months', indexGib, backupGib),
       line('Lambda requests', requests, AWS_PRICES.lambdaRequest),
@@ -93,7 +98,9 @@ export function varveBill(workload: Workload): Bill {
       line('Deliver GiB-seconds', deliverGibSeconds(workload), AWS_PRICES.lambdaGibSecond),
       line(
         'Push GiB-seconds',
-        (push.runnerSeconds * STAGE.pushMemoryMb + push.apiSeconds * workload.memoryMb) / 1_024,
+        (push.runnerSeconds * (workload.pushMemoryMb ?? STAGE.pushMemoryMb) +
+          push.apiSeconds * workload.memoryMb) /
+          1_024,
         AWS_PRICES.lambdaGibSecond,
       ),
       line('CloudWatch alarms', STAGE.alarms, alarm),
@@ -101,6 +108,13 @@ export function varveBill(workload: Workload): Bill {
       line('CloudWatch dashboard', Number(workload.dashboard), dashboard),
     ],
   });
+}
+
+/** A provisioned line is named after its stage setting, and has the value to set. */
+function tableLine({ provisioned }: Workload, kind: 'read' | 'write', units: number): BillLine {
+  if (!provisioned) return line(`DynamoDB ${kind} units`, units, AWS_PRICES[`${kind}Unit`]);
+  const capacity = Math.ceil(units / SECONDS_PER_MONTH / PROVISIONED_USE);
+  return line(`table_${kind}_units`, capacity, AWS_PRICES[`${kind}UnitHour`] * HOURS_PER_MONTH);
 }
 
 /** Excludes reads of history. */
@@ -128,6 +142,7 @@ export function monthlyUnits(workload: Workload, volume: Volume): Units {
     [pushUsage(workload).units, 1],
     [OPERATION_UNITS.maintenancePass, SCHEDULED_RUNS / 2],
     [OPERATION_UNITS.pollDue, deliverPasses * LOOKUPS_PER_DELIVER_PASS],
+    [OPERATION_UNITS.tailRead, deliverPasses * SCHEDULE_READS_PER_DELIVER_PASS],
   ]);
 }
 
@@ -142,7 +157,10 @@ function chunkBytes({ batch, messageBytes }: Workload): number {
 }
 
 export function isExpress(workload: Workload): boolean {
-  return workload.express === true && chunkBytes(workload) <= EXPRESS_BYTES_MAX;
+  const { express, queue = false, autoExpress = true } = workload;
+  if (express) return chunkBytes(workload) <= EXPRESS_BYTES_MAX;
+  const isBusy = 60 * publishRate(workload) >= BUSY_COMMITS;
+  return queue && autoExpress && isBusy && chunkBytes(workload) <= AUTO_BYTES_MAX;
 }
 
 /** The difference from standard storage, with one publishing instance and readers that keep up. */
@@ -153,11 +171,13 @@ function expressUnits(workload: Workload, { publishes }: Volume): Units {
   const perSpill = workload.publishers <= 1 ? EXPRESS_PUBLISHES_PER_SPILL : PUBLISHES_PER_SPILL;
   const bundles = flushes * Math.ceil(publishes / flushes / perSpill);
   const extraSpills = bundles - publishes / PUBLISHES_PER_SPILL;
+  // A flush skips what a queue has already trimmed.
+  const copied = workload.queue ? Math.min(workload.retentionMs / 60_000, 1) : 1;
   const itemKib = Math.ceil((chunkBytes(workload) + EXPRESS_KEY_BYTES) / 1_024);
   return sumUnits([
     [{ ...expressChunk, puts: -1, writeUnits: expressChunk.writeUnits * itemKib }, publishes],
-    [OPERATION_UNITS.expressRead, flushes * flushReads(workload, publishes / flushes)],
-    [expressBundle, bundles],
+    [OPERATION_UNITS.expressRead, copied * flushes * flushReads(workload, publishes / flushes)],
+    [expressBundle, copied * bundles],
     [expressFlush, flushes],
     [spill, extraSpills],
     [removeIndexItem, extraSpills],
@@ -192,6 +212,11 @@ function queueUnits(workload: Workload, volume: Volume): Units {
   return sumUnits([
     [publish, -publishes],
     [queuePublish, publishes],
+    // An unnamed publish within 0.3 s of the last one does not read the queue.
+    [
+      OPERATION_UNITS.tailRead,
+      workload.publishers ? 0 : publishes * Math.expm1(-0.3 * publishRate(workload)),
+    ],
     [queueReceive, finds],
     [queueAck, finds],
     [queueCheck, queueChecks(workload)],

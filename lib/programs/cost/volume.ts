@@ -42,3 +42,8 @@ export function volumeOf(workload: Workload): Volume {
 export function copiesOf({ queue, readers }: Workload): number {
   return queue ? Math.min(readers, 1) : readers;
 }
+
+/** Publishes a second to one stream. */
+export function publishRate({ messagesPerSecond, batch, streams }: Workload): number {
+  return messagesPerSecond / batch / streams;
+}

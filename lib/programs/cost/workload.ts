@@ -31,6 +31,9 @@ export interface Workload {
   /** The streams are plain queues, whose readers share the messages and receive one publish at a time. */
   readonly queue?: true;
   readonly express?: true;
+  readonly autoExpress?: false;
+  readonly provisioned?: true;
+  readonly pushMemoryMb?: number;
   /** The readers are push targets with the default concurrency. */
   readonly push?: { readonly batchSize: number; readonly handlerMs: number };
 }
@@ -52,6 +55,7 @@ export const FLAG_DEFAULTS = {
   'undelete-days': '35',
   'deliver-hours': '0',
   'push-batch': '10',
+  'push-memory': '512',
   handler: '100ms',
 } as const;
 
@@ -60,6 +64,8 @@ export type Flags = { readonly [Name in FlagName]?: string | undefined } & {
   readonly 'long-poll'?: boolean | undefined;
   readonly queue?: boolean | undefined;
   readonly express?: boolean | undefined;
+  readonly 'no-auto-express'?: boolean | undefined;
+  readonly provisioned?: boolean | undefined;
   readonly push?: boolean | undefined;
   readonly dashboard?: boolean | undefined;
 };
@@ -106,6 +112,9 @@ function readFlags(flags: Flags): Workload {
     dashboard: flags.dashboard ?? false,
     ...(flags.queue && { queue: true }),
     ...(flags.express && { express: true }),
+    ...(flags['no-auto-express'] && { autoExpress: false }),
+    ...(flags.provisioned && { provisioned: true }),
+    ...(flags['push-memory'] && { pushMemoryMb: whole('push-memory', 256, MEMORY_MB.max) }),
     ...(flags.push && {
       push: {
         batchSize: whole('push-batch', 1, PUSH_BATCH_MAX),
@@ -118,7 +127,7 @@ function readFlags(flags: Flags): Workload {
 function checkPush(flags: Flags): Flags {
   const others = flags.push
     ? (['long-poll', 'read-every'] as const)
-    : (['push-batch', 'handler'] as const);
+    : (['push-batch', 'push-memory', 'handler'] as const);
   const unused = others.find((name) => flags[name] !== undefined);
   if (unused === undefined) return flags;
   throw new FlagError(`--${unused} ${flags.push ? 'has no effect with' : 'needs'} --push`);

@@ -154,6 +154,8 @@ test.each([
   ['--param=kms_key=alias/varve', 'the stage setting kms_key must be'],
   ['--param=vpc_subnets=subnet-0a1b2c3d', 'vpc_subnets and vpc_security_groups'],
   ['--param=push_invocations=0', 'the stage setting push_invocations must match'],
+  ['--param=table_read_units=5', 'set table_read_units and table_write_units both'],
+  ['--param=push_memory_mb=128', 'the stage setting push_memory_mb must be'],
   ['--stage=Prod', '--stage must be'],
   ['--param=memory=1', '--param memory is no stage setting'],
   ['--param=push_functions=billing', 'the stage setting push_functions must match'],

@@ -58,5 +58,6 @@ test('warns when the publish rate exceeds the throughput of one DynamoDB item', 
   expect(report(1, { messagesPerSecond: 5_000 })).toContain(
     '5,000 publishes per second on one stream exceed DynamoDB',
   );
-  expect(report(1, { messagesPerSecond: 5_000, streams: 5 })).not.toContain('exceed DynamoDB');
+  expect(report(1, { messagesPerSecond: 5_000, streams: 5 })).toContain('exceed DynamoDB');
+  expect(report(1, { messagesPerSecond: 5_000, streams: 6 })).not.toContain('exceed DynamoDB');
 });

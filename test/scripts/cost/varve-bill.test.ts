@@ -123,8 +123,8 @@ test('retained data is billed at the S3 storage price', () => {
 test.each([
   // 3 readers of 0.5 GiB wait 95 % of 2.628 million seconds ($50.00), with a read unit a second ($0.94).
   [{ longPoll: true }, 50.9],
-  // 0.5 GiB all month ($17.52) and 24 read units a second ($7.88).
-  [{ deliverHours: 24 }, 25.4],
+  // 0.5 GiB all month ($17.52) and 28 read units a second ($9.20).
+  [{ deliverHours: 24 }, 26.7],
   // 8.24 GiB a day, as chunks and as pieces, for 35 days at $0.023.
   [{ undeleteDays: 35 }, 13.3],
   [{ dashboard: true }, 3],
@@ -146,7 +146,7 @@ test('the model matches the deployment templates', () => {
   expect(STAGE).toEqual({
     alarms: alarms.match(/AWS::CloudWatch::Alarm/g).length,
     metrics: new Set(alarms.match(/(?<=^ {10}MetricName: )(?!Dropped|Dead|Push)\w+/gm)).size,
-    pushMemoryMb: Number(setting('functions.yml', /^push:.*?memorySize: ([0-9]+)/ms)),
+    pushMemoryMb: Number(setting('stages.yml', /push_memory_mb: ([0-9]+)/)),
     deliverMemoryMb: Number(setting('functions.yml', /^deliver:.*?memorySize: ([0-9]+)/ms)),
   });
   expect(FLAG_DEFAULTS['undelete-days']).toBe(setting('stages.yml', /undelete_days: ([0-9]+)/));
@@ -167,8 +167,8 @@ test('thousands of pushed streams are billed for the invocations that they share
 });
 
 test('a queue reads each batch once, and writes for its claim, its ack and a check every 30 s', () => {
-  const [stream, queue] = [tracked(1), { ...tracked(1), queue: true }].map((workload) =>
-    monthlyUnits(workload, volumeOf(workload)),
+  const [stream, queue] = [tracked(1), { ...tracked(1), queue: true, autoExpress: false }].map(
+    (workload) => monthlyUnits(workload, volumeOf(workload)),
   );
   expect(stream.gets - queue.gets).toBeCloseTo(2 * PUBLISHES);
   expect(queue.writeUnits - stream.writeUnits).toBeCloseTo(
@@ -191,10 +191,10 @@ test.each([
 test.each([
   // 26,280 messages, each with 7 write units, 11 read units, a GET, an invocation, 0.4 s of runner and 41 ms of the API.
   [{ messagesPerSecond: 0.01, batch: 1 }, 0.25],
-  // Half a GiB all month ($17.52), its polls ($3.51), 262.8 million calls ($394.20) and 26.28 million GETs ($10.51).
-  [{ messagesPerSecond: 1_000, batch: 100, push: { batchSize: 10, handlerMs: 10 } }, 425.7],
+  // Half a GiB all month ($17.52), its polls ($4.91), 262.8 million calls ($394.20) and 26.28 million GETs ($10.51).
+  [{ messagesPerSecond: 1_000, batch: 100, push: { batchSize: 10, handlerMs: 10 } }, 427.1],
   // Ten calls of 10 s are always open, so batches grow instead: only 2.6 million calls ($3.93).
-  [{ messagesPerSecond: 10, batch: 1, push: { batchSize: 100, handlerMs: 10_000 } }, 35.5],
+  [{ messagesPerSecond: 10, batch: 1, push: { batchSize: 100, handlerMs: 10_000 } }, 36.9],
   [{ readers: 0 }, 0],
 ])('push with %j adds %f dollars a month', (change, usd) => {
   const workload = {
@@ -207,4 +207,19 @@ test.each([
     varveBill(workload).usd - varveBill({ ...workload, push: undefined, readers: 0 }).usd;
 
   expect(Math.abs(added - usd)).toBeLessThanOrEqual(usd / 50);
+});
+
+test('the bill follows auto_express, provisioned capacity and the memory of push', () => {
+  const push = { batchSize: 10, handlerMs: 100 };
+  const busy = { ...tracked(1), queue: true, batch: 1, messageBytes: 256, push };
+  const used = (name, change = {}) =>
+    varveBill({ ...busy, ...change }).lines.find(({ label }) => label === name).quantity;
+
+  expect(used('S3 PUT')).toBeLessThan(used('S3 PUT', { autoExpress: false }) / 10);
+  expect(used('Push GiB-seconds', { pushMemoryMb: 256 }) / used('Push GiB-seconds')).toBeCloseTo(
+    0.5,
+  );
+  expect(used('table_write_units', { provisioned: true })).toBe(
+    Math.ceil(used('DynamoDB write units') / SECONDS_PER_MONTH / 0.7),
+  );
 });
