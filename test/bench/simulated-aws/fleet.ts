@@ -92,8 +92,8 @@ export function createFleet(seed: number) {
     maintenance: () => open(slow).store.maintenance,
     table,
     objects,
-    /** An instance without latency or limits, for preparing data. */
-    setUp: instance({ table, objects }),
+    /** An instance without latency or limits, for preparing data. Its backlogs are on S3, the slower case. */
+    setUp: instance({ table, objects, autoExpress: false }),
     /** All capacity units so far. */
     totals: limited.totals,
     /** The usage since the previous call. */

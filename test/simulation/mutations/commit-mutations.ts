@@ -134,8 +134,8 @@ export const COMMIT_MUTATIONS: readonly Mutation[] = [
     patches: [
       {
         file: 'lib/aws/publish/commit-object.ts',
-        find: '  await Promise.all(puts);',
-        replace: '  void Promise.all(puts);',
+        find: 'await context.objects.put(',
+        replace: 'void context.objects.put(',
       },
     ],
   },
