@@ -1,6 +1,6 @@
 Conditions:
   ServesOtherTable: !Not [!Equals ['${self:custom.settings.serving_table}', '']]
-  OnDemand: !Equals ['${self:custom.settings.table_read_units}/${self:custom.settings.table_write_units}', 0/0]
+  OnDemand: !Equals ['${self:custom.settings.table_write_units}', '0']
 
 Resources:
   Table:
