@@ -5,8 +5,10 @@
 import type { Components } from '../lib/services/components.ts';
 import {
   AFTER_FAILURE_MS,
+  DELAYED_MESSAGES,
   DUE_WORK,
   type DueWork,
+  SCHEDULES,
   type WorkPass,
 } from '../lib/services/scheduled/due-work.ts';
 import { linkAbort } from '../lib/wire/linked-abort.ts';
@@ -49,6 +51,8 @@ class DeliveryRun {
   /** The kinds that are in a pass, or have work worth waiting for. */
   readonly #active = new Set<DueWork>();
   readonly #waiting = new Set<DueWork>();
+  /** Schedules have stored occurrences since the last release began. */
+  #hasOccurrences = false;
 
   constructor(components: Components, signal: AbortSignal) {
     this.#components = components;
@@ -75,6 +79,8 @@ class DeliveryRun {
     };
     await Promise.all(DUE_WORK.map(loop));
     idle.end();
+    // At the end of a run, the next one may already have found nothing to wait for.
+    if (this.#hasOccurrences) await this.#pass(DELAYED_MESSAGES);
   }
 
   /** Returns the time until the next pass. */
@@ -82,7 +88,9 @@ class DeliveryRun {
     // Looks past the end of this run. Clearing the flags just before it would start up to one new run per shard.
     const untilMs = this.#components.clock.nowMs() + RUN_MS;
     try {
+      if (work === DELAYED_MESSAGES) this.#hasOccurrences = false;
       const pass = await work.run(this.#components, untilMs, this.#signal);
+      this.#hasOccurrences ||= work === SCHEDULES && pass.done > 0;
       this.#record(work, pass);
       this.#waiting.delete(work);
       if (pass.isBlocked || (await this.#isWorthWaiting(work, pass, untilMs)))

@@ -111,6 +111,19 @@ describe('a run', () => {
     expect(run.report).toEqual({ done: 1, failed: 0, overdue: ON_TIME });
   });
 
+  test('SC3: releases the occurrence that it stores in its last moment', async () => {
+    const at = store.clock.nowMs() + 61_750;
+    const destination = { kind: 'stream', name: STREAM };
+    const after = { name: 'n', tag: '0', destination, timing: { at }, dueMs: at, missed: 0 };
+    const message = { record: holding({ body: 'last', dueMs: at }).batch.records };
+    await store.schedules.save({ name: 'n', after, message });
+    const { ended } = deliver();
+    await settle();
+    await pass(63_000);
+    await ended;
+    expect(await bodies()).toEqual(['last']);
+  });
+
   test('L11: picks up an earlier message that arrives while it waits', async () => {
     await delay('last', 50_000);
     const { ended } = deliver();

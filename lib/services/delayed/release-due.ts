@@ -134,13 +134,14 @@ async function graphsOf(
   due: readonly DueMessage[],
 ): Promise<ReadonlyMap<string, RoutingGraph | undefined>> {
   const targets = new Map<string, DelayTarget>(due.map(({ target }) => [target.id, target]));
-  const graphs = new Map<string, RoutingGraph | undefined>();
-  for (const target of targets.values()) {
-    if (target.kind !== 'exchange') continue;
-    const graph = await exchanges.routes(target.name);
-    graphs.set(target.id, graph?.start.id === target.id ? graph : undefined);
-  }
-  return graphs;
+  const graphs = await inWaves(
+    [...targets.values()].filter((target) => target.kind === 'exchange'),
+    async ({ name, id }) => {
+      const graph = await exchanges.routes(name);
+      return [id, graph?.start.id === id ? graph : undefined] as const;
+    },
+  );
+  return new Map(graphs);
 }
 
 function* planned(

@@ -1,6 +1,7 @@
 /** Rows for push delivery on a deployed stage. They run in virtual time. */
 
 import { ANYONE } from '../../../lib/core/access/permission.ts';
+import { INVOKE_LATENCY } from '../../../lib/programs/cost/store-latency.ts';
 import { changeGroup, declareGroup } from '../../../lib/services/groups/declare-group.ts';
 import { publishMessages } from '../../../lib/services/publish/publish-messages.ts';
 import { setTarget } from '../../../lib/services/push/manage-target.ts';
@@ -13,7 +14,7 @@ import { SITUATIONS } from '../../support/push/situations.ts';
 import { createStage, type Stage } from './stage.ts';
 
 /** Assumed: a synchronous invoke reaches a warm handler after this long. */
-const CALL_MS = 20;
+const CALL_MS = INVOKE_LATENCY.handlerMs;
 const HANDLER_MS = 100;
 
 const MEASURES: Record<string, (stage: Stage) => Promise<object>> = {

@@ -4,6 +4,7 @@
  */
 import { deliverMessages } from '../../../functions/deliver-messages.ts';
 import { StoreError } from '../../../lib/ports/store-error.ts';
+import { INVOKE_LATENCY as INVOKE } from '../../../lib/programs/cost/store-latency.ts';
 import type { Components } from '../../../lib/services/components.ts';
 import { withOrphanRemoval } from '../../../lib/services/delayed/drop-orphans.ts';
 import { withPolicyRollout } from '../../../lib/services/policies/change-policies.ts';
@@ -20,8 +21,6 @@ import {
 } from './deployment.ts';
 import { createFleet } from './fleet.ts';
 
-/** Assumed: an asynchronous invocation is accepted after `callMs`, and starts `startMs` later. */
-const INVOKE = { callMs: 30, startMs: 100 };
 /** As in functions/scheduled.ts. */
 const RESERVED_MS = 5_000;
 /** EventBridge does not align schedules with each other or with the minute. */
