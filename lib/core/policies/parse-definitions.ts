@@ -239,7 +239,12 @@ class DefinitionsParser {
       });
     else if (section === 'queues') this.#addQueue(entry, nameOf(name, parseStreamName));
     else if (section === 'schedules')
-      schedules.push({ path, name: nameOf(name, parseName), settings: parseSchedule(fields) });
+      schedules.push({
+        path,
+        name: nameOf(name, parseName),
+        settings: parseSchedule(fields),
+        setsPaused: (fields['paused'] ?? null) !== null,
+      });
     else if (section === 'exchanges')
       exchanges.push({
         path,

@@ -43,9 +43,12 @@ export async function exportSchedules(
 
 export function scheduleStep(
   components: Components,
-  { path, name, settings }: Definitions['schedules'][number],
+  { path, name, settings: declared, setsPaused }: Definitions['schedules'][number],
   stored: StoredSchedule | undefined,
 ): Step | undefined {
+  // A deployment must not resume what an operator has paused.
+  const settings =
+    stored && !setsPaused ? { ...declared, paused: stored.schedule.paused } : declared;
   if (isSameSchedule(stored, settings)) return undefined;
   const isKept =
     stored && isSameSchedule(stored, { ...stored.schedule, message: settings.message });

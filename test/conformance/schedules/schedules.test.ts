@@ -299,6 +299,20 @@ test('SC6: an export can be imported again, with its message byte for byte', asy
   ]);
 });
 
+test('SC6: an import resumes a paused schedule only if it says so', async ({ on }) => {
+  const apply = (fields?) =>
+    on.call('POST definitions', {
+      schedules: [{ name: 'n', stream: 's', every: '1h', message: MESSAGE, ...fields }],
+    });
+  await apply();
+  await on.call('PATCH schedules/n', { paused: true });
+  expect((await apply()).changes).toEqual([]);
+  await apply({ every: '2h' });
+  expect(await on.get()).toMatchObject({ state: 'paused', every: '2h' });
+  await apply({ paused: false });
+  expect(await on.get()).toMatchObject({ state: 'active' });
+});
+
 test.for([
   ['streams/t', {}],
   ['queues/q', {}],
