@@ -31,7 +31,8 @@ const JSON_HEADERS = { 'content-type': 'application/json' };
 const SECRET_PREFIX = 'whsec_';
 /** Many servers refuse more than 8 KiB or 100 headers. */
 const [EVENT_HEADERS_BYTES_MAX, EVENT_HEADER_BYTES_MIN] = [4_096, 80];
-const ENCODING_LENGTH_MAX = 255;
+const VALUE_LENGTH_MAX = 255;
+const OCCURRENCE_HEADERS = ['x-schedule', 'x-scheduled-at', 'x-schedule-missed'];
 
 /** Signing with a key object saves importing the key for each call. */
 const signingKeys = new WeakMap<readonly string[], readonly KeyObject[]>();
@@ -77,16 +78,23 @@ function rawPayload(call: PushCall): Payload {
   const values = new Map(headerValues(headers));
   const trace = parseTraceparent(values.get('traceparent'));
   const tracestate = trace && parseTracestate(values.get('tracestate'));
+  const occurrence = OCCURRENCE_HEADERS.flatMap((name) => {
+    const value = values.get(name);
+    return value && Buffer.byteLength(value) <= VALUE_LENGTH_MAX
+      ? [[name, percentEncoded(value)]]
+      : [];
+  });
   return {
     body,
     headers: {
+      ...Object.fromEntries(occurrence),
       'content-type': contentType,
       'varve-stream': encodeURIComponent(call.stream),
       'varve-offset': String(message.offset),
       'varve-attempt': attemptOf(message, call),
       'varve-origin-id': originOf(message, call),
       ...(typeof encoding === 'string' &&
-        encoding.length <= ENCODING_LENGTH_MAX && {
+        encoding.length <= VALUE_LENGTH_MAX && {
           'varve-content-encoding': percentEncoded(encoding),
         }),
       ...(values.has('ce-id') && eventHeaders(message.record, values)),

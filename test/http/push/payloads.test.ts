@@ -48,6 +48,19 @@ test('PU6: raw sends the body with its type and position, and of its headers onl
   expect(headers).not.toHaveProperty('region');
 });
 
+test.each([
+  ['é\r\n1', '%C3%A9%0D%0A1'],
+  ['n'.repeat(256), undefined],
+])('PU6: raw sends the headers of an occurrence (%#)', async (name, sent) => {
+  const own = { 'x-schedule': name, 'x-scheduled-at': 5, 'x-schedule-missed': 0 };
+  const { headers } = await receive({ format: 'raw' }, [
+    { body: '1', headers: JSON.stringify(own) },
+  ]);
+
+  expect(headers['x-schedule']).toBe(sent);
+  expect(headers).toMatchObject({ 'x-scheduled-at': '5', 'x-schedule-missed': '0' });
+});
+
 test.each(['"00-1\\r\\nx: y"', '7'])('raw omits the traceparent %s', async (value) => {
   const sent = { body: '1', headers: `{"traceparent":${value}}` };
 
