@@ -36,6 +36,13 @@ test('applies YAML as editors save it, and shows the difference', async () => {
 
 const fromYaml = async (text) => JSON.parse(await definitionsJson(Buffer.from(text), 'a.yaml'));
 
+test('keeps the numbers of a message in YAML', async () => {
+  const text = 'json: { id: 12345678901234567891, 7: 0x10, pattern: 3 }\nrouting_key: 007';
+  expect(await definitionsJson(Buffer.from(text), 'a.yaml')).toBe(
+    '{"json":{"7":16,"id":12345678901234567891,"pattern":3},"routing_key":"007"}',
+  );
+});
+
 test('expands any number of YAML aliases and merges', async () => {
   const rest = Array.from({ length: 500 }, (_, n) => `  - { <<: *base, name: q${n}, expires: *t }`);
 

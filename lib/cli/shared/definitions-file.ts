@@ -27,7 +27,7 @@ export async function definitionsJson(bytes: Buffer, file: string): Promise<stri
 
 function fromYaml(yaml: typeof Yaml, text: string): string {
   const lineOf = (node: Yaml.Node) => `line ${text.slice(0, node.range?.[0]).split('\n').length}`;
-  const documents = yaml.parseAllDocuments(text, { merge: true });
+  const documents = yaml.parseAllDocuments(text, { merge: true, intAsBigInt: true });
   const [error] = documents.flatMap(({ errors }) => errors);
   for (const document of documents) requireQuotes(yaml, document, lineOf);
   if (error) throw error;
@@ -35,7 +35,10 @@ function fromYaml(yaml: typeof Yaml, text: string): string {
     inlineAliases(yaml, document.contents, lineOf);
     return document.toJS();
   });
-  return JSON.stringify(values.filter((value) => value !== null).reduce(merged, null));
+  return JSON.stringify(
+    values.filter((value) => value !== null).reduce(merged, null),
+    (_, value) => (typeof value === 'bigint' ? Object(JSON).rawJSON(String(value)) : value),
+  );
 }
 
 type LineOf = (node: Yaml.Node) => string;
@@ -57,14 +60,14 @@ function merged(before: unknown, next: unknown): unknown {
 
 /** In YAML, `#` starts a comment and `*` an alias, but in a routing key both are wildcards. */
 function requireQuotes(
-  { visit, isScalar, isAlias }: typeof Yaml,
+  { visit, isScalar, isAlias, isPair }: typeof Yaml,
   document: Yaml.Document,
   lineOf: LineOf,
 ): void {
   const anchors = new Set<string | undefined>();
   visit(document, {
     Node: (_, node) => void anchors.add(node.anchor),
-    Pair(_, { key, value }) {
+    Pair(_, { key, value }, path) {
       if (!isScalar(key) || !/^(?:(?:dead.letter.)?routing.key|pattern)$/.test(String(key.value)))
         return;
       const fail = (problem: string, text: string) => {
@@ -80,8 +83,9 @@ function requireQuotes(
           'has no value, and # starts a comment',
           `#${value.comment?.split('\n')[0]?.trimEnd() ?? ''}`,
         );
-      // Such a key is text, so 1.10 must not become 1.1.
-      if (typeof value.value === 'number' || typeof value.value === 'boolean')
+      // Such a key is text, so 1.10 must not become 1.1. In the body of a message, it is the user's data.
+      const isData = path.some((node) => isPair(node) && String(node.key) === 'json');
+      if (!isData && ['number', 'bigint', 'boolean'].includes(typeof value.value))
         value.value = value.source;
     },
   });
