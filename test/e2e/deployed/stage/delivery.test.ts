@@ -75,6 +75,16 @@ test('L5 L11: a message that is due soon wakes the deliver function', async () =
   await expect.poll(() => readTexts(api), { timeout: 45_000, interval: 250 }).toEqual([LARGE]);
 });
 
+test('SC3: the deliver function publishes a schedule', async () => {
+  const api = functionUrlApi();
+  await createStream(api);
+  const { name: stream } = (await api.call(`GET ${STREAM}`)).json();
+  const body = { stream, at: Date.now() + 1_000, message: { text: LARGE } };
+  expect((await api.call('PUT /v1/schedules/soon', { body })).status).toBe(201);
+  await expect.poll(() => readTexts(api), { timeout: 45_000, interval: 250 }).toEqual([LARGE]);
+  expect((await api.call('DELETE /v1/schedules/soon')).status).toBe(204);
+});
+
 test('L10: cancelling a delayed message deletes its object', async () => {
   const api = functionUrlApi();
   await createStream(api);
