@@ -6,7 +6,7 @@ import { scopePrefixOf, type TokenPolicy } from './core/access/token-claims.ts';
 import { parseDuration } from './core/log/duration.ts';
 import type { KeyLocation } from './process/key-source.ts';
 import { createKeySource, isSecureUrl } from './process/key-source.ts';
-import { matchesHash } from './process/password-hash.ts';
+import { matchesHash, matchesSecret } from './process/password-hash.ts';
 import { Authenticator } from './services/access/authenticator.ts';
 import type { TokenVerifier, VerifierDependencies } from './services/access/token-verifier.ts';
 import { UserDirectory } from './services/access/user-directory.ts';
@@ -137,7 +137,7 @@ async function openUsers(
   { path, vhost }: UsersConfig,
   dependencies: Dependencies,
 ): Promise<UserDirectory> {
-  const source = { load: () => readFile(path, 'utf8'), matches: matchesHash };
+  const source = { load: () => readFile(path, 'utf8'), matches: matchesHash, matchesSecret };
   const users = new UserDirectory(vhost, { ...dependencies, source });
   await users.load().catch((cause: NodeJS.ErrnoException) => {
     const reason =

@@ -5,4 +5,6 @@ export interface UserSource {
   load(): Promise<string>;
   /** Slow by design, but never blocks the event loop. A mismatch takes as long without a hash as with one. */
   matches(password: string, hash: string | undefined): Promise<boolean>;
+  /** Quick, and true only for a generated secret, which is too long to guess. */
+  matchesSecret(password: string, hash: string | undefined): boolean;
 }

@@ -51,6 +51,17 @@ test('A12: add, ls and rm edit the file, and keep its mode', async () => {
   expect((await users('rm shop')).err).toContain('another command');
 });
 
+test('A13: add prints a generated secret, and stores only its hash', async () => {
+  const { users, stored } = setUp();
+  const { out } = await users('add d --scope read:*/a --generate-secret');
+  expect(stored()[0].password_hash).toMatch(/^\$rabbit-sha256\$/);
+  expect(await matchesHash(out.trim(), stored()[0].password_hash)).toBe(true);
+  const { secret } = JSON.parse((await users('add d --generate-secret --json')).out);
+  expect(secret).not.toBe(out.trim());
+  expect((await users('add d --generate-secret --password-stdin', 'x')).code).toBe(2);
+  expect(await matchesHash(secret, stored()[0].password_hash)).toBe(true);
+});
+
 test('A14: import keeps the passwords, skips guest and lists what it leaves out', async () => {
   const { path, users, stored } = setUp();
   const entries = Object.entries(HASHES).map(([name, [, password_hash]]) => ({

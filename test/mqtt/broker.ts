@@ -12,7 +12,7 @@ import { until } from '../amqp/broker.ts';
 
 export const STORES = ['embedded', 'aws'];
 
-/** A server with its own services. `cut(true)` makes it lose the store, and `calls` lists its use of it. */
+/** A server with its own services. `cut(true)` makes it lose the store, and `calls` lists its use of it. `before` precedes each call. */
 export async function startServer(api, options = {}) {
   const state = { isCut: false, calls: [] };
   const store = { ...api.components };
@@ -23,6 +23,7 @@ export async function startServer(api, options = {}) {
         async (...args) => {
           if (state.isCut)
             throw new StoreError('unreachable', { kind: 'unavailable', sideEffects: 'none' });
+          if (options.before) await options.before(`${name}.${key}`, ...args);
           state.calls.push(`${name}.${key}`);
           return await port[key](...args);
         },

@@ -120,7 +120,7 @@ test('MT14: a client needs a valid token, keeps its id from others, and ends wit
   const { api, audit, server, as } = await secured();
   expect((await server.connect('d')).returnCode).toBe(4);
   const exp = Math.floor(api.clock.nowMs() / 1_000) + 600;
-  const device = await as('d', { sub: 'device', exp });
+  const device = await as('d', { sub: 'device', exp, scope: 'write:*/mqtt.default' });
   expect((await as('d', { sub: 'other' }, { clean: true })).returnCode).toBe(5);
   expect(audit).toMatchObject([
     { status: 401 },

@@ -17,6 +17,7 @@ export const SMALL_LIMITS: readonly Patch[] = [
   limit('aws/publish/publisher-side.ts', 'KEPT_IN_TAIL', ['16', '2']),
   limit('aws/publish/publisher-side.ts', 'EVICTED_MAX', ['64', '2']),
   limit('aws/publish/fence-ulid.ts', 'CANCELLED_MAX', ['8', '2']),
+  limit('services/mqtt/outbox.ts', 'SPILL_BYTES', ['MIB', '500']),
   // A segment then has several pieces of several blocks each, and some end inside an index item.
   member('aws/segments/pack-segment.ts', 'pieceObjectsMax', ['4096', '4']),
   member('aws/segments/pack-segment.ts', 'pieceBytes', ['24 * 1024 * 1024', '150']),

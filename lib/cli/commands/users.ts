@@ -13,7 +13,7 @@ import {
   userNameError,
 } from '../../core/access/users.ts';
 import { quote } from '../../core/quote.ts';
-import { hashPassword } from '../../process/password-hash.ts';
+import { generateSecret, hashPassword } from '../../process/password-hash.ts';
 import { commandGroup, deleteCommand, UsageError } from '../shared/arguments.ts';
 import type { Context } from '../shared/context.ts';
 import { scopes } from './token.ts';
@@ -35,6 +35,7 @@ export function addUsers(program: Command, context: Context): void {
     .description('add a user, or replace its password or scopes')
     .option('--scope <scopes>', "such as 'read:*/orders*' or tag:monitoring; repeatable", scopes)
     .option('--password-stdin', 'read the password from standard input')
+    .option('--generate-secret', 'print a random password that is quick to check')
     .action((name, options) => add(context, name, options));
   withFile(group.command('list').alias('ls'))
     .description('list users and their scopes')
@@ -68,13 +69,16 @@ function pathOf({ host, options }: Context, { users }: FileOptions): string {
 async function add(
   context: Context,
   name: string,
-  options: FileOptions & { readonly scope?: string[]; readonly passwordStdin?: boolean },
+  options: FileOptions & { scope?: string[]; passwordStdin?: boolean; generateSecret?: boolean },
 ): Promise<void> {
   const [path, nameError] = [pathOf(context, options), userNameError(name)];
   if (nameError !== undefined) throw new UsageError(nameError);
-  if (!options.scope && !options.passwordStdin)
-    throw new UsageError('add --scope, --password-stdin or both');
-  const hash = options.passwordStdin ? await hashPassword(await readPassword(context)) : undefined;
+  if (options.passwordStdin && options.generateSecret)
+    throw new UsageError('use either --password-stdin or --generate-secret');
+  let { secret, hash } = options.generateSecret ? generateSecret() : {};
+  if (options.passwordStdin) hash = await hashPassword(await readPassword(context));
+  if (!options.scope && !hash)
+    throw new UsageError('add --scope, --password-stdin or --generate-secret');
   const result = edit(path, (users) => {
     const before = users.get(name);
     const [password_hash, scopes] = [
@@ -82,11 +86,11 @@ async function add(
       options.scope ?? before?.scopes,
     ];
     if (!password_hash || !scopes)
-      throw new UsageError('a new user needs both --scope and --password-stdin');
+      throw new UsageError('a new user needs --scope, and --password-stdin or --generate-secret');
     users.set(name, { name, password_hash, scopes });
-    return { name, scopes, created: !before };
+    return { name, scopes, created: !before, secret };
   });
-  await context.print(result, `${result.created ? 'added' : 'updated'} user ${name}`);
+  await context.print(result, secret ?? `${result.created ? 'added' : 'updated'} user ${name}`);
 }
 
 async function readPassword(context: Context): Promise<string> {

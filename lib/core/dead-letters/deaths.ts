@@ -108,6 +108,12 @@ export function deathHeaders(earlier: readonly Death[], death: Omit<Death, 'coun
   };
 }
 
+/** The deaths since the last rejection or publish. */
+export function unattendedDeaths(deaths: readonly Death[]): readonly Death[] {
+  const end = deaths.findIndex((one) => one.reason === 'rejected' || one.republished);
+  return end < 0 ? deaths : deaths.slice(0, end);
+}
+
 /**
  * The destinations that would close a loop without a rejection or a publish in it: those where the message died for this reason.
  * If this death is itself a repeat, any reason counts, which also ends loops of alternating reasons.
@@ -117,8 +123,7 @@ export function cyclicDestinations(
   { queue, reason }: Pick<Death, 'queue' | 'reason'>,
 ): ReadonlySet<string> {
   if (reason === 'rejected') return new Set();
-  const end = earlier.findIndex((one) => one.reason === 'rejected' || one.republished);
-  const since = end < 0 ? earlier : earlier.slice(0, end);
+  const since = unattendedDeaths(earlier);
   const alike = since.filter((one) => one.reason === reason);
   const hasDiedHere = alike.some((one) => one.queue === queue);
   return new Set([queue, ...(hasDiedHere ? since : alike).map((one) => one.queue)]);

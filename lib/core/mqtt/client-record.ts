@@ -1,7 +1,7 @@
 /** The stored record of one MQTT client id (SPEC MT6). */
-import type { Principal } from '../access/permission.ts';
+import { hasScopeOn, type Principal, permits } from '../access/permission.ts';
 import type { StreamId } from '../log/ids.ts';
-import { permitsTopic } from './topics.ts';
+import { MQTT_EXCHANGE, permitsTopic } from './topics.ts';
 
 /** Subscriptions are granted at most QoS 1. */
 export type Qos = 0 | 1;
@@ -48,6 +48,10 @@ export interface ClientRecord {
   readonly is_expired?: true;
 }
 
+export function newRecord(isClean: boolean): ClientRecord {
+  return { owner: '', is_persistent: !isClean, subscriptions: [], generation: 0, position: 0 };
+}
+
 /** Returns the same record if nothing changes. */
 export function withSubscriptions(
   record: ClientRecord,
@@ -57,8 +61,13 @@ export function withSubscriptions(
   return { ...record, subscriptions, generation: record.generation + 1 };
 }
 
-/** A client id belongs to the subject that uses it, for as long as its record exists (SPEC MT14). */
-export function permitsClient(principal: Principal, record: ClientRecord | undefined): boolean {
+/** A client id belongs to the subject that uses it. An administrator can end its session, but not resume it (SPEC MT14). */
+export function permitsClient(
+  principal: Principal,
+  record: ClientRecord | undefined,
+  isClean: boolean,
+): boolean {
+  if (isClean && permits(principal, 'administrator')) return true;
   return principal.kind !== 'token' || (record?.subject ?? principal.subject) === principal.subject;
 }
 
@@ -74,7 +83,8 @@ export function connectedRecord(
   const allowed = record.subscriptions.filter(({ filter }) =>
     permitsTopic(principal, 'read', filter),
   );
-  const subject = principal.kind === 'token' ? principal.subject : undefined;
+  const isHeld = hasScopeOn(principal, MQTT_EXCHANGE) || record.subject !== undefined;
+  const subject = principal.kind === 'token' && isHeld ? principal.subject : undefined;
   return { ...withSubscriptions(record, allowed), owner, subject, will, offline_ms: undefined };
 }
 

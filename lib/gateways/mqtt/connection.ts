@@ -25,6 +25,8 @@ const MIB = 1024 * 1024;
 const BACKLOG_BYTES_MAX = MIB;
 /** The memory of a waiting command besides its bytes. */
 const COMMAND_BYTES = 256;
+/** Reading also pauses at this much in all connections, except for a little in each, such as pings and PUBACKs. */
+const SERVER_BACKLOG = { bytesMax: 8 * MIB, exemptBytes: 4096 };
 /** Deliveries pause at this much unsent output, and reading at four times as much. */
 const OUTPUT_BYTES_MAX = MIB;
 /** How long a peer has to read the last packets. */
@@ -34,6 +36,8 @@ const SUBSCRIPTION_REFUSED = 0x80;
 
 export interface Gateway extends ListenerOptions {
   readonly log: SharedLog;
+  /** The unprocessed input of all connections, and those that wait for it to shrink, in order. */
+  readonly backlog: { bytes: number; readonly waiting: Set<Connection> };
   /** Resolves with the stream that carries the packets, or with undefined if the socket was closed. */
   open(socket: Socket): Promise<Duplex | undefined>;
   readonly delivered: { add(count: number): void } | undefined;
@@ -50,12 +54,16 @@ interface Command {
   readonly bytes: number;
 }
 
+/** A client may publish and leave without waiting for its CONNACK. */
+const needsNoSession = (packet: Packet) => packet.cmd === 'publish' && packet.qos < 2;
+
 export class Connection implements Link {
   /** Resolves when the socket is closed and the session has been told. */
   readonly ended: Promise<void>;
   principal: Principal = ANONYMOUS;
   isGraceful = false;
   wasRefused = false;
+  startedMs = 0;
   readonly #gateway: Gateway;
   readonly #sessions: Sessions;
   readonly #socket: Socket;
@@ -85,6 +93,10 @@ export class Connection implements Link {
     const closed = new Promise((resolve) => socket.once('close', resolve));
     // A WebSocket may still hold packets when its socket closes.
     this.ended = Promise.all([opened, closed]).then(() => this.#release());
+  }
+
+  get isAbandoned(): boolean {
+    return !this.#socket.writable || (this.#isClosing && !this.isGraceful);
   }
 
   get canSend(): boolean {
@@ -145,6 +157,12 @@ export class Connection implements Link {
   #read(chunk: Buffer): void {
     if (this.#isClosing) return;
     this.#heardMs = this.#gateway.components.clock.elapsedMs();
+    const { bytes: total, waiting } = this.#gateway.backlog;
+    const isExempt = this.#backlogBytes + chunk.length <= SERVER_BACKLOG.exemptBytes;
+    if (total >= SERVER_BACKLOG.bytesMax && !isExempt) {
+      waiting.add(this);
+      return void this.#stream?.pause().unshift(chunk);
+    }
     try {
       this.#reader.read(chunk, (packet, bytes) => this.#onPacket(packet, bytes));
     } catch (error) {
@@ -163,7 +181,7 @@ export class Connection implements Link {
       this.stop();
     } else {
       this.#commands.push({ packet, bytes: bytes + COMMAND_BYTES });
-      this.#backlogBytes += bytes + COMMAND_BYTES;
+      this.#addBacklog(bytes + COMMAND_BYTES);
       this.#running ??= this.#run();
     }
   }
@@ -175,10 +193,10 @@ export class Connection implements Link {
       const batch = this.#takeBatch();
       try {
         await this.#execute(batch.map(({ packet }) => packet));
-        for (const { bytes } of batch) this.#backlogBytes -= bytes;
+        for (const { bytes } of batch) this.#addBacklog(-bytes);
       } catch (error) {
         this.#commands = [];
-        this.#backlogBytes = 0;
+        this.#addBacklog(-this.#backlogBytes);
         // A client that has left, as after a QoS 0 publish, can only learn of the failure from the log.
         if (this.#isClosing) this.#report(error);
         else this.close(error);
@@ -205,16 +223,14 @@ export class Connection implements Link {
     const [packet] = packets;
     const session = this.#session;
     if (packet?.cmd === 'connect') return await this.#connect(packet);
-    if (!session || !packet) return;
+    if (packet?.cmd === 'publish') this.#authorize(packet.topic);
+    if (!session || !packet) return await this.#publish(new Map(), packets.filter(needsNoSession));
     if (packet.cmd === 'pingreq') this.#write(generate({ cmd: 'pingresp' }));
     else if (packet.cmd === 'subscribe') await this.#subscribe(session, packet);
     else if (packet.cmd === 'unsubscribe') {
       await this.#sessions.unsubscribe(session, this, packet.unsubscriptions);
       if (session.link === this) this.#respond('unsuback', packet);
-    } else {
-      if (packet.cmd === 'publish') this.#authorize(packet.topic);
-      await this.#publish(session, packets);
-    }
+    } else await this.#publish(session.received, packets);
   }
 
   async #connect(packet: IConnectPacket): Promise<void> {
@@ -227,8 +243,11 @@ export class Connection implements Link {
         CONNACK.identifier,
       );
     this.#clientId = clientId;
-    const login = { name, password: password.toString(), address: this.#address };
-    this.principal = access ? await access.authenticator.logIn(login) : ANYONE;
+    this.startedMs = this.#heardMs;
+    const isAbandoned = () =>
+      this.isAbandoned && !this.#commands.some((next) => needsNoSession(next.packet));
+    const login = { name, password: password.toString(), address: this.#address, isAbandoned };
+    this.principal = (await access?.authenticator.logIn({ ...login, lane: 'mqtt' })) ?? ANYONE;
     if (packet.will) this.#authorize(packet.will.topic);
     await this.#sessions.connect({
       clientId,
@@ -272,7 +291,7 @@ export class Connection implements Link {
   }
 
   /** Responds once everything is durable, including an earlier copy of a repeated QoS 2 publish. */
-  async #publish({ received }: Session, packets: readonly Packet[]): Promise<void> {
+  async #publish(received: Session['received'], packets: readonly Packet[]): Promise<void> {
     const stored = Promise.withResolvers<void>();
     const earlier: Promise<void>[] = [];
     const isNew = ({ qos, messageId = 0 }: IPublishPacket) => {
@@ -292,7 +311,7 @@ export class Connection implements Link {
       throw error;
     });
     await Promise.all(earlier);
-    this.#acknowledge(packets);
+    if (this.#session) this.#acknowledge(packets);
   }
 
   #acknowledge(packets: readonly Packet[]): void {
@@ -322,9 +341,20 @@ export class Connection implements Link {
     if (wasFull && this.canSend) this.#ownOutbox?.send();
   }
 
+  #addBacklog(bytes: number): void {
+    const { backlog } = this.#gateway;
+    this.#backlogBytes += bytes;
+    backlog.bytes += bytes;
+    if (backlog.bytes >= SERVER_BACKLOG.bytesMax) return;
+    for (const next of backlog.waiting) if (backlog.waiting.delete(next)) next.#regulate();
+  }
+
+  get #isWaiting(): boolean {
+    return this.#backlogBytes >= BACKLOG_BYTES_MAX || this.#gateway.backlog.waiting.has(this);
+  }
+
   #regulate(): void {
-    const isFull =
-      this.#backlogBytes >= BACKLOG_BYTES_MAX || this.#unsentBytes >= 4 * OUTPUT_BYTES_MAX;
+    const isFull = this.#isWaiting || this.#unsentBytes >= 4 * OUTPUT_BYTES_MAX;
     if (isFull && !this.#isClosing) this.#stream?.pause();
     else if (this.#stream?.isPaused()) {
       this.#heardMs = this.#gateway.components.clock.elapsedMs();
@@ -334,8 +364,8 @@ export class Connection implements Link {
 
   /** Silence does not count while a slow store pauses reading. */
   #watchSilence(limitMs: number): void {
-    const isWaiting = this.#backlogBytes >= BACKLOG_BYTES_MAX;
-    const silentMs = isWaiting ? 0 : this.#gateway.components.clock.elapsedMs() - this.#heardMs;
+    const { clock } = this.#gateway.components;
+    const silentMs = this.#isWaiting ? 0 : clock.elapsedMs() - this.#heardMs;
     if (silentMs < limitMs) this.#setTimer(limitMs - silentMs, () => this.#watchSilence(limitMs));
     else {
       this.close('the client was silent for 1.5 keep-alive intervals');

@@ -34,6 +34,7 @@ export async function listenMqtt(options: MqttOptions): Promise<Listener> {
   const gateway: Gateway = {
     ...options,
     log,
+    backlog: { bytes: 0, waiting: new Set() },
     open: createOpener(options.checkOrigin),
     delivered: meter?.counter({
       name: 'varve_mqtt_deliveries_total',

@@ -7,7 +7,7 @@ import type { Clock } from '../../ports/clock.ts';
 import type { Telemetry } from '../../ports/telemetry.ts';
 import type { UserSource } from '../../ports/user-source.ts';
 import { KeyedMutex } from '../shared/keyed-mutex.ts';
-import { LogError } from '../shared/log-error.ts';
+import { invalid, LogError } from '../shared/log-error.ts';
 import { unauthenticated } from './authorize.ts';
 import { createRateLimiter, type RateLimiter } from './rate-limiter.ts';
 
@@ -19,6 +19,10 @@ export interface Login {
   readonly password: string;
   /** The peer's IP address. */
   readonly address: string | undefined;
+  /** Logins wait only for those of the same lane. */
+  readonly lane?: 'mqtt';
+  /** If true at its turn, the login fails without a hash and is not counted. */
+  isAbandoned?(): boolean;
 }
 
 interface DirectoryDependencies {
@@ -80,7 +84,7 @@ export class UserDirectory {
     const principal =
       this.#loggedIn(login) ??
       (await this.#turns.run(
-        `address ${login.address}`,
+        `address ${login.lane} ${login.address}`,
         async () => this.#loggedIn(login) ?? (await this.#check(login)),
       ));
     return this.isCurrent(principal) ? principal : await this.verify(login);
@@ -134,7 +138,10 @@ export class UserDirectory {
   #loggedIn(login: Login): TokenPrincipal | undefined {
     const account = this.#accounts.get(login.name);
     const isKnown = account && this.#logins.get(clientOf(login)) === account.principal;
-    return isKnown && account.verified.has(login.password) ? account.principal : undefined;
+    const isValid =
+      (isKnown && account.verified.has(login.password)) ||
+      this.#dependencies.source.matchesSecret(login.password, account?.user.password_hash);
+    return isValid ? account?.principal : undefined;
   }
 
   async #check(login: Login): Promise<TokenPrincipal> {
@@ -146,7 +153,7 @@ export class UserDirectory {
       });
     }
     const account = this.#accounts.get(login.name);
-    if ((await this.#matches(login.password, account)) && account) {
+    if ((await this.#matches(login, account)) && account) {
       account.verified.add(login.password);
       this.#logins.set(client, account.principal);
       return account.principal;
@@ -156,13 +163,16 @@ export class UserDirectory {
     throw unauthenticated('the user name or the password is wrong');
   }
 
-  async #matches(password: string, account: Account | undefined): Promise<boolean> {
+  async #matches(login: Login, account: Account | undefined): Promise<boolean> {
+    const { password } = login;
     if (account?.verified.has(password)) return true;
     if (password === '' || password.length > PASSWORD_BYTES_MAX) return false;
-    // One hash at a time, because file access needs the same thread pool.
-    return await this.#turns.run('hash', () =>
-      this.#dependencies.source.matches(password, account?.user.password_hash),
-    );
+    // One hash at a time per lane, because file access needs the same thread pool.
+    return await this.#turns.run(`hash ${login.lane}`, async () => {
+      if (login.isAbandoned?.())
+        throw invalid('password', 'the connection ended while its password waited to be checked');
+      return await this.#dependencies.source.matches(password, account?.user.password_hash);
+    });
   }
 }
 

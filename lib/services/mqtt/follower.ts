@@ -1,4 +1,4 @@
-/** Reads the log for the sessions of one server run: once for all live messages, and again for sessions that it takes over. */
+/** Reads the log for the sessions of one server run: once for all live messages, and again for sessions that it takes over or that are behind. */
 import { MQTT_STREAM } from '../../core/log/ids.ts';
 import type { Gap } from '../../core/log/position.ts';
 import { forEachSubscriber, type Subscription } from '../../core/mqtt/client-record.ts';
@@ -7,7 +7,7 @@ import type { Components } from '../components.ts';
 import type { ReadPage } from '../read/read-page.ts';
 import { inWaves } from '../shared/in-waves.ts';
 import { coalesce, recordsOf } from '../subscriptions/consumer.ts';
-import { type LoggedMessage, toMessage, topicOf } from './messages.ts';
+import { isCycle, type LoggedMessage, toMessage, topicOf } from './messages.ts';
 import type { Outbox } from './outbox.ts';
 import { type SharedLog, TAKEOVER_TYPE } from './shared-log.ts';
 
@@ -22,10 +22,14 @@ export interface Reader {
   readonly liveFrom: number;
 }
 
-export interface Replay {
+interface Range {
+  readonly queue: string | undefined;
   readonly subscriptions: readonly Subscription[];
   readonly from: number;
   readonly to: number;
+}
+
+export interface Replay extends Range {
   /** Gets the matching QoS 1 messages, a page at a time. */
   store(messages: readonly LoggedMessage[]): Promise<unknown>;
 }
@@ -34,8 +38,8 @@ export interface FollowerEvents<Session> {
   takeTurn(): Promise<void>;
   /** The client may have moved to another server. */
   moved(clientId: string): void;
-  /** Holds back the log until the session has emptied its outbox. */
-  spill(session: Session): Promise<void>;
+  /** The session's outbox is full. The log does not wait for it. */
+  spill(session: Session): void;
 }
 
 export class Follower<Session extends Reader> {
@@ -45,7 +49,6 @@ export class Follower<Session extends Reader> {
   readonly #components: Components;
   readonly #log: SharedLog;
   readonly #events: FollowerEvents<Session>;
-  readonly #full = new Set<Session>();
   readonly #replayAll = coalesce(() => this.#scan(this.#replays.splice(0)));
   readonly #replays: Replay[] = [];
   readonly #failures = new WeakMap<Replay, unknown>();
@@ -62,7 +65,6 @@ export class Follower<Session extends Reader> {
 
   /** Reads one page, and returns whether it was the last. */
   async advance(): Promise<boolean> {
-    await this.#spillFull();
     const page = await this.#log.read(this.cursor, PAGE);
     this.#reportGap(page.gap);
     const nowMs = this.#components.clock.elapsedMs();
@@ -106,6 +108,8 @@ export class Follower<Session extends Reader> {
     const message = toMessage(at, record, topic);
     forEachSubscriber(matches, at, (session, qos) => {
       if (at < session.liveFrom) return;
+      if (isCycle(message, session.outbox.queue?.name))
+        return this.#components.metrics.dropped.cycle.add(1);
       session.outbox.offer(message, message.qos && qos, nowMs);
       touched.add(session);
     });
@@ -115,32 +119,36 @@ export class Follower<Session extends Reader> {
     if (touched.size === 0) return;
     for (const session of touched) {
       session.outbox.send();
-      if (session.outbox.mustSpill) this.#full.add(session);
+      if (session.outbox.fullness === 1) this.#events.spill(session);
     }
     touched.clear();
     await this.#events.takeTurn();
-    await this.#spillFull();
   }
 
-  async #spillFull(): Promise<void> {
-    await inWaves([...this.#full], async (session) => {
-      if (session.outbox.mustSpill) await this.#events.spill(session);
-      this.#full.delete(session);
-    });
+  /** A pass of its own, so that a slow queue delays no other. */
+  async *reread(range: Range): AsyncGenerator<LoggedMessage[]> {
+    for await (const matched of this.#pages([range])) yield* matched.values();
   }
 
   async #scan(replays: readonly Replay[]): Promise<void> {
-    const filters = new FilterTrie<Replay, Subscription>();
+    for await (const matched of this.#pages(replays)) {
+      await inWaves([...matched], async ([replay, messages]) => {
+        if (!this.#failures.has(replay))
+          await replay.store(messages).catch((error) => this.#failures.set(replay, error));
+      });
+      if (replays.every((replay) => this.#failures.has(replay))) return;
+    }
+  }
+
+  async *#pages<One extends Range>(replays: readonly One[]) {
+    const filters = new FilterTrie<One, Subscription>();
     for (const replay of replays)
       for (const one of replay.subscriptions) if (one.qos > 0) filters.set(one.filter, replay, one);
     const end = Math.max(...replays.map(({ to }) => to));
     for (let at = Math.min(...replays.map(({ from }) => from)); at < end; ) {
       const page = await this.#log.read(at, PAGE);
       this.#reportGap(page.gap);
-      await inWaves([...matchPage(page, filters)], async ([replay, messages]) => {
-        if (!this.#failures.has(replay))
-          await replay.store(messages).catch((error) => this.#failures.set(replay, error));
-      });
+      yield matchPage(page, filters);
       if (page.next >= page.state.next) return;
       at = page.next;
       await this.#events.takeTurn();
@@ -160,11 +168,11 @@ export class Follower<Session extends Reader> {
   }
 }
 
-function matchPage(
+function matchPage<One extends Range>(
   { chunks }: ReadPage,
-  filters: FilterTrie<Replay, Subscription>,
-): Map<Replay, LoggedMessage[]> {
-  const matched = new Map<Replay, LoggedMessage[]>();
+  filters: FilterTrie<One, Subscription>,
+): Map<One, LoggedMessage[]> {
+  const matched = new Map<One, LoggedMessage[]>();
   for (const [at, record] of recordsOf(chunks)) {
     const topic = topicOf(record);
     const matches = topic === undefined ? [] : filters.match(topic);
@@ -172,6 +180,7 @@ function matchPage(
     const message = toMessage(at, record, topic);
     forEachSubscriber(matches, at, (replay) => {
       if (message.qos === 0 || at < replay.from || at >= replay.to) return;
+      if (isCycle(message, replay.queue)) return;
       const messages = matched.get(replay) ?? [];
       if (messages.push(message) === 1) matched.set(replay, messages);
     });

@@ -3,7 +3,8 @@ import { type ConsumerName, offset } from '../../core/log/ids.ts';
 import { LIST_LIMIT_MAX } from '../../core/log/limits.ts';
 import type { Telemetry } from '../../ports/telemetry.ts';
 import type { Presence } from '../subscriptions/presence.ts';
-import { recordOf, Sessions } from './sessions.ts';
+import { recordOf } from './messages.ts';
+import { Sessions } from './sessions.ts';
 import type { LogDependencies, SharedLog } from './shared-log.ts';
 
 const TEND_EVERY_MS = 1_000;
@@ -44,13 +45,14 @@ export class Hub {
       cursor,
       run: this.#run,
       signal: this.#abandoned.signal,
-      report: (error) => this.#report(error),
+      report: (error, client) => this.#report(error, client),
     });
     this.#loops = [
       this.#follow(),
-      this.#repeat(TEND_EVERY_MS, () => this.sessions.tendAll()),
+      this.#repeat(TEND_EVERY_MS, async () => void this.sessions.tendAll()),
       this.#repeat(MARK_EVERY_MS, () => this.#saveMark()),
       this.#repeat(BIND_EVERY_MS, () => dependencies.log.bind()),
+      this.#repeat(BIND_EVERY_MS, () => dependencies.log.retain(dependencies.expiryMs)),
     ];
   }
 
@@ -178,9 +180,9 @@ export class Hub {
     }
   }
 
-  #report(error: unknown): void {
+  #report(error: unknown, client?: string): void {
     if (!this.#abandoned.signal.aborted)
-      this.#dependencies.telemetry.error('mqtt_failed', { error });
+      this.#dependencies.telemetry.error('mqtt_failed', { error, client });
   }
 }
 

@@ -1,6 +1,8 @@
-/** Maps MQTT messages to stored ones and back, and stores the retained ones (SPEC MT1, MT12). */
-import type { Qos, Will } from '../../core/mqtt/client-record.ts';
+/** Maps MQTT messages and client records to stored ones and back, and stores the retained ones (SPEC MT1, MT12). */
+import { unattendedDeaths } from '../../core/dead-letters/deaths.ts';
+import type { ClientRecord, Qos, Will } from '../../core/mqtt/client-record.ts';
 import { FilterTrie, isTopic, rangeOf, swapSeparators } from '../../core/mqtt/topics.ts';
+import type { MqttItem } from '../../ports/mqtt-items.ts';
 import type { WireRecord } from '../../wire/record.ts';
 import type { Components } from '../components.ts';
 import { inWaves } from '../shared/in-waves.ts';
@@ -26,6 +28,8 @@ export interface LoggedMessage extends Message {
   /** In the log, or in the queue that it was read from. */
   readonly offset: number;
   readonly record: WireRecord;
+  /** The session queues that it was dead-lettered from. */
+  readonly diedIn: readonly string[] | undefined;
 }
 
 const decoder = new TextDecoder('utf-8', { ignoreBOM: true });
@@ -61,8 +65,22 @@ export function toMessage(offset: number, stored: WireRecord, topic: string): Lo
     ...(headers && { headers: Buffer.from(headers) }),
     ...(properties && { properties: Buffer.from(properties) }),
   };
-  const isQos0 = headers && (QOS_0.equals(headers) || parsePart(headers)[QOS_HEADER] === 0);
-  return { topic, payload: record.body, qos: isQos0 ? 0 : 1, retain: false, offset, record };
+  const isPlain = !headers || QOS_0.equals(headers);
+  const { [QOS_HEADER]: stated, 'x-death': deaths } = parsePart(isPlain ? undefined : headers);
+  const qos = (headers && isPlain) || stated === 0 ? 0 : 1;
+  const diedIn = Array.isArray(deaths)
+    ? unattendedDeaths(deaths).flatMap(({ queue }) => (/^mqtt[.-]/.test(queue) ? queue : []))
+    : undefined;
+  return { topic, payload: record.body, qos, retain: false, offset, record, diedIn };
+}
+
+/** Without the limit of two deaths, n sessions would pass each other n! copies (SPEC MT19). */
+export function isCycle({ diedIn }: LoggedMessage, queue: string | undefined): boolean {
+  return !!diedIn && !!queue && (diedIn.length > 1 || diedIn.includes(queue));
+}
+
+export function recordOf({ value }: MqttItem): ClientRecord {
+  return JSON.parse(decoder.decode(value));
 }
 
 export function toWill({ payload, ...rest }: Message): Will {

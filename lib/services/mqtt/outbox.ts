@@ -13,7 +13,7 @@ import type { SessionQueue } from './session-queue.ts';
 const MIB = 1024 * 1024;
 /** Deliveries pause at this many unacknowledged messages, or bytes. */
 const WINDOW = { messages: 256, bytes: MIB };
-/** Beyond this, a persistent session moves its waiting messages to its queue. */
+/** Beyond this, a persistent session moves its waiting messages to its queue, and leaves further ones in the log. */
 const SPILL_BYTES = MIB;
 /** Beyond this, QoS 0 is dropped, and QoS 1 disconnects a clean session. */
 const WAITING_BYTES_MAX = 8 * MIB;
@@ -26,6 +26,10 @@ export interface Link {
   readonly principal: Principal;
   /** The client sent DISCONNECT. */
   readonly isGraceful: boolean;
+  /** No CONNACK can reach the client any more. */
+  readonly isAbandoned: boolean;
+  /** When its CONNECT arrived. */
+  readonly startedMs: number;
   readonly canSend: boolean;
   /** Without a packet id, the QoS is 0. */
   send(message: Message, packetId: number | undefined, isRepeat: boolean): void;
@@ -50,6 +54,15 @@ interface LiveEntry extends Entry<LoggedMessage> {
   readonly arrivedMs: number;
 }
 
+/** A range of the log whose QoS 1 messages the outbox had no room for. */
+interface Skipped {
+  from: number;
+  readonly to: number;
+  count: number;
+}
+
+type Reread = (range: Skipped) => AsyncIterable<readonly LoggedMessage[]>;
+
 function sizeOf({ message }: LiveEntry): number {
   return recordBytes(message.record) + ENTRY_BYTES;
 }
@@ -71,6 +84,9 @@ export class Outbox {
   readonly #inFlight = new Map<number, Entry>();
   /** The queued messages that were sent, by their offset in the queue. */
   readonly #copies = new Map<number, Flight>();
+  /** These precede and follow the unsafe messages. */
+  #before: Skipped | undefined;
+  #after: Skipped | undefined;
   #waiting: LiveEntry[] = [];
   /** The unsent rest of a page of stored messages. */
   #stored: Entry[] = [];
@@ -93,11 +109,18 @@ export class Outbox {
   }
 
   get unsafeCount(): number {
-    return this.#unsafe.size;
+    return this.#unsafe.size + (this.#before?.count ?? 0) + (this.#after?.count ?? 0);
   }
 
-  get mustSpill(): boolean {
-    return this.#unsafe.size > 0 && this.#waitingBytes > SPILL_BYTES;
+  /** The first offset of the log that the session still needs. */
+  get neededFrom(): number | undefined {
+    return this.#before?.from ?? this.oldestUnsafe?.message.offset ?? this.#after?.from;
+  }
+
+  /** From 0 to 1, at which the session must spill. */
+  get fullness(): number {
+    if (this.#before || this.#after) return 1;
+    return this.#unsafe.size > 0 ? Math.min(this.#waitingBytes / SPILL_BYTES, 1) : 0;
   }
 
   /** Call after {@link spill}. */
@@ -121,8 +144,14 @@ export class Outbox {
   /** Call {@link send} afterwards. */
   offer(message: LoggedMessage, qos: Qos, arrivedMs: number): void {
     const entry = { message, qos, arrivedMs };
-    if (qos > 0 && this.queue) this.#unsafe.add(entry);
-    else if (!this.link) return;
+    if (qos > 0 && this.queue) {
+      if (this.#after || this.#waitingBytes > SPILL_BYTES) {
+        const { from = message.offset, count = 0 } = this.#after ?? {};
+        this.#after = { from, to: message.offset + 1, count: count + 1 };
+        return;
+      }
+      this.#unsafe.add(entry);
+    } else if (!this.link) return;
     else if (this.#waitingBytes > WAITING_BYTES_MAX) return void this.#overflow(qos);
     this.#waiting.push(entry);
     this.#waitingBytes += sizeOf(entry);
@@ -146,12 +175,32 @@ export class Outbox {
     if (this.#feeding) {
       this.#sendFrom(this.#stored, link);
       if (this.#stored.length + this.#inFlight.size === 0) this.#onDrained?.();
-    } else if (!this.#isSpilling)
+    } else if (!this.#isSpilling && !this.#before)
       for (const entry of this.#sendFrom(this.#waiting, link)) this.#waitingBytes -= sizeOf(entry);
   }
 
-  /** Moves the unsafe messages to the queue. Calls must not overlap. */
-  async spill(generation: number): Promise<void> {
+  /** Moves the unsafe and the skipped messages to the queue, in log order. Calls must not overlap. */
+  async spill(generation: number, reread: Reread): Promise<void> {
+    if (this.#before) await this.#catchUp(this.#before, generation, reread);
+    await this.#spillUnsafe(generation);
+    if (!this.#after || this.#unsafe.size > 0) return;
+    [this.#before, this.#after] = [this.#after, undefined];
+    await this.#catchUp(this.#before, generation, reread);
+  }
+
+  async #catchUp(range: Skipped, generation: number, reread: Reread): Promise<void> {
+    for await (const messages of reread(range)) {
+      await this.queue?.append(messages, generation);
+      range.from = (messages.at(-1) as LoggedMessage).offset + 1;
+      range.count -= messages.length;
+      this.#hasBacklog = true;
+      this.send();
+    }
+    this.#before = undefined;
+    this.send();
+  }
+
+  async #spillUnsafe(generation: number): Promise<void> {
     const entries = [...this.#unsafe];
     if (!this.queue || entries.length === 0) return;
     this.#isSpilling = true;

@@ -2,32 +2,35 @@
  * The sessions that one server run owns, and the changes to their client records. A run forgets a persistent session
  * only after the record has changed or the session has ended, because its watermark speaks for it (PROTOCOL R29).
  */
+import { hasScopeOn } from '../../core/access/permission.ts';
 import type { ConsumerName } from '../../core/log/ids.ts';
 import {
   addSubscriptions,
   type ClientRecord,
   connectedRecord,
+  newRecord,
   permitsClient,
   type Qos,
   withSubscriptions,
 } from '../../core/mqtt/client-record.ts';
-import { isFilter, permitsTopic } from '../../core/mqtt/topics.ts';
+import { isFilter, MQTT_EXCHANGE, permitsTopic } from '../../core/mqtt/topics.ts';
 import { quote } from '../../core/quote.ts';
 import type { MqttItem } from '../../ports/mqtt-items.ts';
 import { StoreError } from '../../ports/store-error.ts';
 import type { Components } from '../components.ts';
-import { inWaves } from '../shared/in-waves.ts';
 import { KeyedMutex } from '../shared/keyed-mutex.ts';
 import { isMissing, LogError } from '../shared/log-error.ts';
 import { retryOnConflict } from '../shared/retry-on-conflict.ts';
 import { Follower } from './follower.ts';
-import { fromWill, type Message, toWill } from './messages.ts';
+import { fromWill, type Message, recordOf, toWill } from './messages.ts';
 import { type Link, Outbox } from './outbox.ts';
 import { createSessionQueue, SessionQueue } from './session-queue.ts';
 import type { LogDependencies, SharedLog } from './shared-log.ts';
 
 /** A connected client has this long to acknowledge a message before it goes to the queue. */
 const PROMPT_MS = 5_000;
+/** A slower write gives up its lane, so that a stalled queue blocks no other. */
+const LANE_MS_MAX = 2_000;
 const RETRY_MS = 250;
 const TAKEN_OVER = 'another connection has taken over the client id';
 
@@ -38,7 +41,7 @@ export interface SessionsDependencies extends LogDependencies {
   readonly expiryMs: number;
   /** Aborts when the run may no longer write. */
   readonly signal: AbortSignal;
-  report(error: unknown): void;
+  report(error: unknown, client?: string): void;
 }
 
 export interface Session {
@@ -54,6 +57,8 @@ export interface Session {
   link: Link | undefined;
   /** The will was published, or the client sent DISCONNECT. */
   isWillDone: boolean;
+  /** Its background work. After a failure, only {@link Sessions.tendAll} starts it again. */
+  tending?: Promise<void> | 'failed' | undefined;
 }
 
 export interface Connect {
@@ -61,7 +66,7 @@ export interface Connect {
   readonly isClean: boolean;
   readonly will: Message | undefined;
   readonly link: Link;
-  /** Called before the first delivery. */
+  /** Called before the first delivery, unless the link is abandoned. */
   accept(session: Session, isResumed: boolean): void;
 }
 
@@ -77,16 +82,14 @@ interface Stored {
   readonly record: ClientRecord;
 }
 
-export function recordOf({ value }: MqttItem): ClientRecord {
-  return JSON.parse(Buffer.from(value).toString());
-}
-
 export class Sessions {
   readonly follower: Follower<Session>;
   readonly #dependencies: SessionsDependencies;
   readonly #components: Components;
   readonly #byId = new Map<string, Session>();
   readonly #mutex = new KeyedMutex();
+  readonly #lanes = new KeyedMutex();
+  #turn = 0;
 
   constructor(dependencies: SessionsDependencies) {
     this.#dependencies = dependencies;
@@ -94,7 +97,7 @@ export class Sessions {
     this.follower = new Follower(dependencies, {
       takeTurn: dependencies.takeTurn,
       moved: (id) => void this.#recheck(id).catch(dependencies.report),
-      spill: (session) => this.#change(session, () => this.#tend(session)),
+      spill: (session) => void (session.tending ?? this.#tendSoon(session)),
     });
   }
 
@@ -106,7 +109,7 @@ export class Sessions {
   get watermark(): number {
     let lowest = this.follower.cursor;
     for (const { outbox } of this.#byId.values())
-      lowest = Math.min(lowest, outbox.oldestUnsafe?.message.offset ?? lowest);
+      lowest = Math.min(lowest, outbox.neededFrom ?? lowest);
     return lowest;
   }
 
@@ -135,6 +138,8 @@ export class Sessions {
     await this.#change(session, async () => {
       if (session.link !== link) return;
       const { outbox, record } = session;
+      // Skipped messages are matched again, which a lower QoS would prevent.
+      if (outbox.fullness === 1) await this.#enqueue(session);
       const from = await this.#dependencies.log.end();
       let added = filters
         .filter(({ filter }) => isFilter(filter) && permitsTopic(link.principal, 'read', filter))
@@ -176,16 +181,36 @@ export class Sessions {
 
   /** Writes the late messages, completes disconnections and expires sessions. */
   async tendAll(): Promise<void> {
+    const due = [...this.#byId.values().filter((session) => this.#isDue(session))];
+    await Promise.all(due.map((session) => this.#tendSoon(session)));
+  }
+
+  #isDue({ link, outbox: { oldestUnsafe, fullness }, record }: Session): boolean {
+    if (!link) return fullness > 0 || record.offline_ms === undefined || this.#isExpired(record);
     const lateMs = this.#components.clock.elapsedMs() - PROMPT_MS;
-    const isDue = ({ link, outbox: { oldestUnsafe }, record }: Session) =>
-      link
-        ? oldestUnsafe && oldestUnsafe.arrivedMs <= lateMs
-        : oldestUnsafe || record.offline_ms === undefined || this.#isExpired(record);
-    await inWaves([...this.#byId.values().filter(isDue)], (session) =>
-      this.#change(session, async () => {
-        if (isDue(session)) await this.#tend(session);
-      }).catch(this.#dependencies.report),
-    );
+    return fullness === 1 || (oldestUnsafe !== undefined && oldestUnsafe.arrivedMs <= lateMs);
+  }
+
+  /** Few large writes run at a time, because a live publish waits behind them (SPEC MT18). */
+  #tendSoon(session: Session): Promise<void> {
+    if (session.tending instanceof Promise) return session.tending;
+    const { promise, resolve } = Promise.withResolvers<void>();
+    session.tending = promise;
+    const width = session.outbox.fullness > 1 / 16 ? 2 : 32;
+    const tend = async (release: (value?: never) => void) => {
+      const cancel = this.#components.clock.alarm(LANE_MS_MAX, release);
+      try {
+        await this.#change(session, async () => this.#isDue(session) && this.#tend(session));
+        session.tending = undefined;
+      } catch (error) {
+        session.tending = 'failed';
+        this.#dependencies.report(error, session.id);
+      }
+      for (const end of [cancel, release, resolve]) end();
+    };
+    const lane = `${!session.link} ${width} ${this.#turn++ % width}`;
+    void this.#lanes.run(lane, () => new Promise((release) => void tend(release)));
+    return promise;
   }
 
   #isExpired({ offline_ms, is_expired }: ClientRecord): boolean {
@@ -214,20 +239,15 @@ export class Sessions {
   }
 
   /** Undefined after a conflict. */
-  async #connect({
-    clientId: id,
-    isClean,
-    will,
-    link,
-    accept,
-  }: Connect): Promise<true | undefined> {
+  async #connect(request: Connect): Promise<true | undefined> {
+    const { clientId: id, will, link, accept } = request;
     const { run, log, report } = this.#dependencies;
     const stored = await this.#load(id);
-    if (!permitsClient(link.principal, stored?.record))
-      throw new LogError(`the client id ${quote(id)} belongs to another user`, {
-        code: 'forbidden',
-      });
+    await this.#admit(request, stored?.record);
+    if (link.isAbandoned) return true;
     const local = this.#byId.get(id);
+    const isClean =
+      request.isClean || !(hasScopeOn(link.principal, MQTT_EXCHANGE) || stored?.record.queue);
     if (local) this.#unlink(local, TAKEN_OVER);
     await this.#publishWill(local ?? { record: stored?.record, isWillDone: false });
     const backlog = await this.#keepOrEnd(id, stored?.record, isClean);
@@ -235,7 +255,11 @@ export class Sessions {
     const session =
       stored && backlog
         ? (local ?? (await this.#resume(id, stored)))
-        : this.#create(id, { tag: stored?.tag, isClean });
+        : this.#register(
+            id,
+            { tag: stored?.tag, record: newRecord(isClean) },
+            this.follower.cursor,
+          );
     const record = connectedRecord(session.record, {
       owner: run,
       principal: link.principal,
@@ -245,11 +269,22 @@ export class Sessions {
     // The client has no will before its CONNACK.
     session.isWillDone = true;
     if (stored && stored.record.owner !== run) log.announceTakeover(id).catch(report);
-    await session.outbox.spill(record.generation);
-    Object.assign(session, { link, isWillDone: false });
+    await this.#enqueue(session);
+    Object.assign(session, { link, isWillDone: link.isAbandoned });
     accept(session, backlog !== undefined);
     session.outbox.attach(link, session !== local || backlog?.depth !== 0);
     return true;
+  }
+
+  /** A deleted queue has ended its session, which frees the id. */
+  async #admit({ clientId: id, link, isClean }: Connect, record?: ClientRecord): Promise<void> {
+    const current = this.#byId.get(id)?.link ?? link;
+    if (current.startedMs > link.startedMs && !link.isAbandoned)
+      throw new LogError(TAKEN_OVER, { code: 'invalid_request' });
+    if (permitsClient(link.principal, record, isClean)) return;
+    const queue = record?.queue && new SessionQueue(this.#dependencies, id, record.queue);
+    if (queue && !(await queue.inspect())) return;
+    throw new LogError(`the client id ${quote(id)} belongs to another user`, { code: 'forbidden' });
   }
 
   /** Returns the backlog of a session that goes on. The queue of any other is deleted before its record changes. */
@@ -265,18 +300,6 @@ export class Sessions {
     if ((await queue?.delete()) && count)
       this.#components.metrics.reportDrop({ reason: 'queue_expired', count, queue: queue?.name });
     return undefined;
-  }
-
-  #create(id: string, { tag, isClean }: { tag: string | undefined; isClean: boolean }): Session {
-    const owner = '';
-    const record = {
-      owner,
-      is_persistent: !isClean,
-      subscriptions: [],
-      generation: 0,
-      position: 0,
-    };
-    return this.#register(id, { tag, record }, this.follower.cursor);
   }
 
   /** Matches live messages from now on, and appends the earlier ones that may be missing to the queue (SPEC MT9). */
@@ -295,7 +318,7 @@ export class Sessions {
     try {
       const store = (messages: Parameters<SessionQueue['append']>[0]) =>
         queue.append(messages, record.generation);
-      await this.follower.replay({ subscriptions: record.subscriptions, from, to, store });
+      await this.follower.replay({ ...record, queue: queue.name, from, to, store });
       const wasConnected = record.offline_ms === undefined;
       outbox.sentBelow = (wasConnected ? (await queue.inspect())?.next : record.sent_below) ?? 0;
     } catch (error) {
@@ -377,7 +400,7 @@ export class Sessions {
     const { outbox, liveFrom } = session;
     const record = changed && {
       ...changed,
-      position: Math.max(outbox.oldestUnsafe?.message.offset ?? this.follower.cursor, liveFrom),
+      position: Math.max(outbox.neededFrom ?? this.follower.cursor, liveFrom),
       sent_below: outbox.sentBelow,
       owed: [...new Set([...outbox.owed.keys(), ...owed])],
     };
@@ -417,7 +440,7 @@ export class Sessions {
     const { id, outbox, record } = session;
     const isLeaving = !session.link && record.offline_ms === undefined;
     // The announcement of a takeover may have been lost.
-    if (outbox.oldestUnsafe || (isLeaving && record.will && !session.isWillDone))
+    if (outbox.neededFrom !== undefined || (isLeaving && record.will && !session.isWillDone))
       await this.#load(id);
     if (this.#byId.get(id) !== session) return;
     if (isLeaving) await this.#publishWill(session);
@@ -435,11 +458,16 @@ export class Sessions {
     }
   }
 
+  #enqueue({ outbox, record: { generation, subscriptions } }: Session): Promise<void> {
+    const own = { subscriptions, queue: outbox.queue?.name };
+    return outbox.spill(generation, (range) => this.follower.reread({ ...range, ...own }));
+  }
+
   /** Returns false if the queue was deleted, which ends the session. */
   async #spill(session: Session): Promise<boolean> {
     const { outbox, record } = session;
     try {
-      await outbox.spill(record.generation);
+      await this.#enqueue(session);
       return true;
     } catch (error) {
       if (!isMissing(error)) throw error;

@@ -2,7 +2,11 @@
 import { ANYONE } from '../../core/access/permission.ts';
 import { NO_ARGUMENTS } from '../../core/exchanges/binding.ts';
 import { MQTT_STREAM, offset, type StreamId } from '../../core/log/ids.ts';
-import { MESSAGES_PER_REQUEST_MAX, REQUEST_BYTES_MAX } from '../../core/log/limits.ts';
+import {
+  LIST_LIMIT_MAX,
+  MESSAGES_PER_REQUEST_MAX,
+  REQUEST_BYTES_MAX,
+} from '../../core/log/limits.ts';
 import { MQTT_EXCHANGE } from '../../core/mqtt/topics.ts';
 import { recordBytes, type WireRecord } from '../../wire/record.ts';
 import type { Components } from '../components.ts';
@@ -34,19 +38,12 @@ interface Request extends PromiseWithResolvers<void> {
   readonly records: readonly WireRecord[];
 }
 
-/** The log must keep its messages for as long as a session that no server tends can be resumed. */
 export async function openLog(dependencies: LogDependencies, expiryMs: number): Promise<SharedLog> {
   const { components } = dependencies;
   await requireLayout(components, 7, '--mqtt-port');
   await declareStream(components, MQTT_STREAM, undefined);
-  const { streamId, settings: current } = await loadStream(components, MQTT_STREAM);
-  const settings = {
-    max_age: Math.max(expiryMs, RETENTION_MS_MIN),
-    storage_class: 'express',
-  } as const;
-  if (current.max_age !== settings.max_age)
-    await changeStream(components, MQTT_STREAM, { settings, reset: [] });
-  const log = new SharedLog(dependencies, streamId);
+  const log = new SharedLog(dependencies, (await loadStream(components, MQTT_STREAM)).streamId);
+  await log.retain(expiryMs);
   await log.bind();
   return log;
 }
@@ -61,6 +58,25 @@ export class SharedLog {
   constructor(dependencies: LogDependencies, streamId: StreamId) {
     this.#dependencies = dependencies;
     this.streamId = streamId;
+  }
+
+  /**
+   * The log keeps its messages for as long as a session that no server tends can be resumed, and a multiple of that
+   * while a watermark is behind (SPEC MT18).
+   */
+  async retain(expiryMs: number): Promise<void> {
+    const { components } = this.#dependencies;
+    const { next: end, settings: current } = await loadStream(components, MQTT_STREAM);
+    const all = { prefix: '', startAfter: '', limit: LIST_LIMIT_MAX };
+    const marks = await components.consumers.list(this.streamId, all);
+    const from = Math.min(...marks.map(({ stored }) => stored.next));
+    const [oldest] = from < end ? (await this.read(from, { limit: 1, bytesMax: 1 })).chunks : [];
+    const ageMs = oldest ? Math.max(components.clock.nowMs() - oldest.timeMs, 0) : 0;
+    const stepMs = Math.max(expiryMs, RETENTION_MS_MIN);
+    const max_age = stepMs * (1 + Math.round(ageMs / stepMs));
+    const settings = { max_age, storage_class: 'express' } as const;
+    if (current.max_age !== max_age)
+      await changeStream(components, MQTT_STREAM, { settings, reset: [] });
   }
 
   /** Also restores a deleted exchange. */

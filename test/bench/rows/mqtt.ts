@@ -3,8 +3,13 @@
  * those that reach a persistent subscriber, and mosquitto none.
  */
 import { randomBytes } from 'node:crypto';
+import { once } from 'node:events';
+import { mkdirSync, writeFileSync } from 'node:fs';
+import { dirname } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
-import { connectAsync } from 'mqtt';
+import { connect, connectAsync } from 'mqtt';
+import { generate } from 'mqtt-packet';
+import { generateSecret } from '../../../lib/process/password-hash.ts';
 import { startServerProcess } from '../../support/server-process.ts';
 import { Missing } from '../contender.ts';
 import { startMosquitto } from '../contenders/mosquitto-process.ts';
@@ -15,12 +20,34 @@ import { median } from '../load.ts';
 import { memoryOf } from '../memory.ts';
 
 const BODY = randomBytes(256);
-const FULL = { runs: 3, messages: 50_000, broadcasts: 500, idle: 10_000, filters: 10_000 };
-const QUICK = { runs: 1, messages: 10_000, broadcasts: 100, idle: 1_000, filters: 1_000 };
+const FULL = {
+  runs: 3,
+  messages: 50_000,
+  broadcasts: 500,
+  idle: 10_000,
+  filters: 10_000,
+  offline: 600,
+  flooders: 800,
+  floodMs: 20_000,
+};
+const QUICK = {
+  runs: 1,
+  messages: 10_000,
+  broadcasts: 100,
+  idle: 1_000,
+  filters: 1_000,
+  offline: 60,
+  flooders: 200,
+  floodMs: 3_000,
+};
 
 export async function* measureMqtt({ folder, under }, { quick, peers, only }) {
   const starts = {
-    varve: (at) => startServerProcess({ data: at, under, flags: ['--mqtt-port=0'] }),
+    varve: async (at, measure) => {
+      const logins = measure === measureStorm && writeUsers(`${at}.json`, size.idle + 1);
+      const flags = ['--mqtt-port=0', ...(logins ? [`--users=${at}.json`] : [])];
+      return { ...(await startServerProcess({ data: at, under, flags })), logins };
+    },
     ...(peers && {
       mosquitto: (at) => startMosquitto({ folder: at, under }),
       rabbitmq: async (at) => {
@@ -37,15 +64,19 @@ export async function* measureMqtt({ folder, under }, { quick, peers, only }) {
     'mqtt QoS 0, 1 publisher to 1,000 clients': (server) => measureFanOut(server, size, 0),
     'mqtt QoS 1, 1 publisher to 1,000 clients': (server) => measureFanOut(server, size, 1),
     'mqtt ten times the other filters': measureMatching,
+    [`mqtt fleet, ${size.idle.toLocaleString('en')} devices log in at once`]: measureStorm,
+    [`mqtt fleet, 1.2 MB to ${size.offline} offline sessions`]: measureBroadcast,
+    [`mqtt fleet, ${size.flooders} publishers flood at QoS 0`]: measureFlood,
   };
   for (const [contender, start] of Object.entries(starts)) {
     for (const [index, [row, measure]] of Object.entries(rows)
       .filter(([name]) => name.includes(only))
+      .filter(([name]) => contender === 'varve' || !name.includes('fleet'))
       // RabbitMQ is here as the peer that syncs, which it does only for a persistent subscriber.
       .filter(([, measure]) => contender !== 'rabbitmq' || measure === measureFanIn)
       .entries()) {
       try {
-        const server = await start(`${folder}/mqtt-${contender}-${index}`);
+        const server = await start(`${folder}/mqtt-${contender}-${index}`, measure);
         yield {
           row,
           contender,
@@ -161,4 +192,93 @@ async function measureMatching(server, { messages, runs, filters }) {
     [`CPU µs with ${10 * filters}`]: many,
     times: many / few,
   };
+}
+
+function writeUsers(path, length) {
+  const secrets = Array.from({ length }, generateSecret);
+  const scopes = ['read:*/mqtt.default', 'write:*/mqtt.default'];
+  const users = secrets.map(({ hash }, n) => ({ name: `d${n}`, password_hash: hash, scopes }));
+  mkdirSync(dirname(path), { recursive: true });
+  writeFileSync(path, JSON.stringify({ users }));
+  return secrets.map(({ secret }, n) => ({
+    clientId: `d${n}`,
+    username: `d${n}`,
+    password: secret,
+  }));
+}
+
+/** Each device has a persistent session and a will, and retries as MQTT.js does by default. */
+async function measureStorm({ mqttUrl, clients, logins: [own, ...logins] }) {
+  const watcher = await connectAsync(mqttUrl, own);
+  clients.push(watcher);
+  let wills = 0;
+  await watcher.on('message', () => wills++).subscribeAsync('will');
+  const startMs = performance.now();
+  await Promise.all(
+    logins.map((login) => {
+      const client = connect(mqttUrl, {
+        ...login,
+        clean: false,
+        will: { topic: 'will', payload: 'gone' },
+      });
+      clients.push(client.on('error', () => {}));
+      return new Promise((resolve) => client.once('connect', resolve));
+    }),
+  );
+  const seconds = (performance.now() - startMs) / 1_000;
+  await setTimeout(2_000);
+  return { seconds, 'false wills': wills };
+}
+
+/** The longest that `probe` takes while `work` runs. */
+async function slowestMs(probe, work) {
+  let slowest = 0;
+  do {
+    const startMs = performance.now();
+    await probe();
+    slowest = Math.max(slowest, performance.now() - startMs);
+  } while (await Promise.race([work.then(() => false), setTimeout(20, true)]));
+  return slowest;
+}
+
+async function measureBroadcast(server, { offline }) {
+  const devices = await open(server, offline, { subscribe: () => 'all/#', clean: false });
+  await Promise.all(devices.map((device) => device.endAsync()));
+  const [live] = await open(server, 1, { subscribe: () => 'live' });
+  const [sender] = await open(server, 1);
+  const depthOf = async (n) =>
+    (await (await fetch(`${server.url}/v1/queues/mqtt.c${n}`)).json()).depth;
+  const broadcast = async () => {
+    for (let n = 0; n < 6; n++)
+      await sender.publishAsync('all/x', randomBytes(200_000), { qos: 1 });
+    for (let n = 0; n < offline; n++) while ((await depthOf(n)) !== 6) await setTimeout(100);
+  };
+  const probe = () => once(live.publish('live', 'x', { qos: 1 }), 'message');
+  await Promise.all([probe(), depthOf(0)]);
+  const startMs = performance.now();
+  return {
+    'slowest live delivery ms': await slowestMs(probe, broadcast()),
+    'seconds until queued': (performance.now() - startMs) / 1_000,
+  };
+}
+
+async function measureFlood(server, { flooders, floodMs }) {
+  const packet = generate({ cmd: 'publish', topic: 'flood', payload: randomBytes(200) });
+  const burst = Buffer.concat(new Array(500).fill(packet));
+  const url = `${server.url}/v1/streams/other`;
+  await fetch(url, { method: 'PUT' });
+  const clients = await open(server, flooders);
+  for (const { stream } of clients) {
+    const write = (error) => error || setImmediate(() => stream.write(burst, write));
+    write();
+  }
+  const probe = async () => {
+    const [headers, body] = [{ 'content-type': 'application/json' }, '{"messages":[{"text":"x"}]}'];
+    const response = await fetch(`${url}/messages`, { method: 'POST', headers, body });
+    const text = await response.text();
+    if (!response.ok) throw new Error(text);
+  };
+  const slowest = await slowestMs(probe, setTimeout(floodMs));
+  if (!clients.every(({ connected }) => connected)) throw new Error('it dropped connections');
+  return { 'peak MiB': (await memoryOf(server.pid)).peakMib, 'slowest HTTP publish ms': slowest };
 }

@@ -1,7 +1,7 @@
 /** Password checks, their cache and their limits, without a protocol. */
 import { expect, test, vi } from 'vitest';
 import { parseUsers } from '../../../lib/core/access/users.ts';
-import { matchesHash } from '../../../lib/process/password-hash.ts';
+import { generateSecret, matchesHash, matchesSecret } from '../../../lib/process/password-hash.ts';
 import { UserDirectory } from '../../../lib/services/access/user-directory.ts';
 import { createManualClock } from '../../support/manual-clock.ts';
 import { cheapHash, PASSWORD, usersText } from '../../support/users.ts';
@@ -13,7 +13,11 @@ async function setUp() {
   const load = vi.fn(async () => usersText(USERS));
   const matches = vi.fn(async (password, hash) => !!hash && (await matchesHash(password, hash)));
   const error = vi.fn();
-  const users = new UserDirectory('/', { source: { load, matches }, clock, telemetry: { error } });
+  const users = new UserDirectory('/', {
+    source: { load, matches, matchesSecret },
+    clock,
+    telemetry: { error },
+  });
   await users.load();
   const logIn = (name, password = PASSWORD, address = 'here') =>
     users.verify({ name, password, address }).then(
@@ -30,7 +34,7 @@ async function setUp() {
     load.mockResolvedValue(text);
     return clock.advance(1_000);
   };
-  return { clock, matches, error, logIn, many, change };
+  return { users, clock, matches, error, logIn, many, change };
 }
 
 test('A13: a correct password is hashed once, and an unknown name like a known one', async () => {
@@ -104,4 +108,32 @@ test.each([
   [usersText(USERS).replace('"b"', '"a"'), 'users[1]: "a" is listed twice'],
 ])('A12: names the fault of invalid file %#', (text, reason) => {
   expect(() => parseUsers(text)).toThrow(reason);
+});
+
+test('A13: a generated secret needs no turn, and failing neighbors do not block it', async () => {
+  const { logIn, many, matches, change } = await setUp();
+  const { secret, hash } = generateSecret();
+  await change(usersText(USERS, hash));
+  matches.mockResolvedValue(false);
+  expect(await logIn('a', generateSecret().secret)).toBe('unauthenticated');
+  await many(40, (at) => logIn(`name${at}`));
+  expect([await logIn('a', secret), await logIn('c', secret)]).toEqual([
+    'read:*/a',
+    'rate_limited',
+  ]);
+});
+
+test('A13: other logins pass those of MQTT, and abandoned ones are neither hashed nor counted', async () => {
+  const { users, logIn, matches } = await setUp();
+  const slow = Promise.withResolvers();
+  matches.mockReturnValueOnce(slow.promise);
+  const login = { name: 'a', password: 'wrong', address: 'here', lane: 'mqtt' };
+  const storm = Array.from({ length: 40 }, (_, at) =>
+    users.verify({ ...login, isAbandoned: () => at > 0 }),
+  );
+  expect(await logIn('b')).toBe('read:*/b');
+  slow.resolve(false);
+  await Promise.allSettled(storm);
+  expect(matches).toHaveBeenCalledTimes(2);
+  expect(await logIn('a')).toBe('read:*/a');
 });

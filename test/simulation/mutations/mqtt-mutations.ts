@@ -3,6 +3,7 @@ import { always, type Mutation } from './mutation.ts';
 
 const SESSIONS = 'lib/services/mqtt/sessions.ts';
 const QUEUE = 'lib/services/mqtt/session-queue.ts';
+const OUTBOX = 'lib/services/mqtt/outbox.ts';
 const LOG = 'lib/services/mqtt/shared-log.ts';
 
 function ofSessions(name: string, what: string, ...patches: Mutation['patches']): Mutation {
@@ -12,13 +13,23 @@ function ofSessions(name: string, what: string, ...patches: Mutation['patches'])
 export const MQTT_MUTATIONS: readonly Mutation[] = [
   ofSessions('watermark-at-cursor', 'lets its watermark pass unacknowledged messages', {
     file: SESSIONS,
-    find: 'outbox.oldestUnsafe?.message.offset ?? lowest',
+    find: 'outbox.neededFrom ?? lowest',
     replace: 'lowest',
   }),
   ofSessions('position-at-cursor', "stores a session's position beyond unacknowledged messages", {
     file: SESSIONS,
-    find: 'outbox.oldestUnsafe?.message.offset ?? this.follower.cursor',
+    find: 'outbox.neededFrom ?? this.follower.cursor',
     replace: 'this.follower.cursor',
+  }),
+  ofSessions('skipped-range-unclaimed', 'lets its watermark pass the messages left in the log', {
+    file: OUTBOX,
+    find: 'this.#before?.from ?? this.oldestUnsafe?.message.offset ?? this.#after?.from',
+    replace: 'this.oldestUnsafe?.message.offset',
+  }),
+  ofSessions('skipped-range-overtaken', 'appends later messages after a failed catch-up', {
+    file: OUTBOX,
+    find: 'if (this.#before) await',
+    replace: 'if (false) await',
   }),
   ofSessions('takeover-without-replay', 'takes over a session without reading the log again', {
     file: SESSIONS,

@@ -1,0 +1,132 @@
+/** Clients that must not harm each other: abandoned logins, stuck queues, floods, loops and held ids. */
+import { describe, expect, test, vi } from 'vitest';
+import { ANYONE } from '../../lib/core/access/permission.ts';
+import { openLog } from '../../lib/services/mqtt/shared-log.ts';
+import { numbers, passSeconds, runningApi, until } from '../amqp/broker.ts';
+import { ok } from '../support/queues/queue-steps.ts';
+import { requireTokens, sign } from '../support/tokens.ts';
+import { Client, depthOf, STORES, startServer } from './broker.ts';
+
+test.each(['abandoned', 'overtaken'])(
+  'MT9 MT11: an %s CONNECT displaces nobody and has no will',
+  async (kind) => {
+    const api = runningApi();
+    const slow = Promise.withResolvers();
+    const logIn = vi.fn(async () => ANYONE).mockReturnValueOnce(slow.promise);
+    const server = await startServer(api, { access: { authenticator: { logIn, watch() {} } } });
+    const will = { topic: 't', payload: 'will' };
+    const old = new Client(server.port);
+    old.send({ cmd: 'connect', clientId: 'd', will }, { cmd: 'publish', topic: 't', payload: 'a' });
+    await until(() => expect(logIn).toHaveBeenCalled());
+    await api.clock.advance(10);
+    if (kind === 'abandoned') old.socket.destroy();
+    const device = await server.connect('d', { will });
+    await device.subscribe('t');
+    slow.resolve(ANYONE);
+    await old.closed;
+    if (kind === 'abandoned') expect(await device.text(1)).toBe('a');
+    await device.publish('t', 'z');
+    expect(await device.text(1)).toBe('z');
+  },
+);
+
+test('MT14: no scope holds no id, and deleting the queue or an administrator frees one', async () => {
+  const api = runningApi();
+  await requireTokens(api);
+  const server = await startServer(api);
+  const as = async (sub, scope = 'read:*/mqtt.default', clean = false) =>
+    server.connect('d', { clean, username: 'u', password: await sign({ sub, scope }) });
+  await (await as('stranger', 'read:*/nothing')).leave();
+  const first = await as('first');
+  expect(first).toMatchObject({ returnCode: 0, sessionPresent: false });
+  await first.subscribe('t');
+  expect((await as('second')).returnCode).toBe(5);
+  const headers = { authorization: `Bearer ${await sign({ scope: 'configure:*/*' })}` };
+  await api.call('DELETE /v1/queues/mqtt.d', { headers });
+  expect(await (await as('second')).subscribe('t')).toEqual([1]);
+  expect((await as('root', 'tag:administrator')).returnCode).toBe(5);
+  await (await as('root', 'tag:administrator', true)).leave();
+  expect(await as('first')).toMatchObject({ returnCode: 0, sessionPresent: false });
+});
+
+test('MT17: connections share one budget for input, which small packets pass', {
+  tags: 'slow',
+}, async () => {
+  let stall = {};
+  const server = await startServer(runningApi(), {
+    before: (call) => call === 'log.commit' && stall.promise,
+  });
+  const [quiet, late, ...flood] = await Promise.all(numbers(11).map((id) => server.connect(id)));
+  stall = Promise.withResolvers();
+  const ping = (client, bytes) =>
+    client.send({ cmd: 'publish', topic: 't', payload: Buffer.alloc(bytes) }, { cmd: 'pingreq' });
+  for (const client of flood) {
+    ping(client, 1_000_000);
+    await client.next();
+  }
+  ping(late, 10_000);
+  for (const _ of 'abc') {
+    ping(quiet, 1);
+    await quiet.next();
+  }
+  const early = [...late.packets];
+  stall.resolve();
+  expect(early).toEqual([]);
+  expect(await late.next()).toMatchObject({ cmd: 'pingresp' });
+});
+
+describe.each(STORES)('%s', (store) => {
+  test.for(['repair', 'restart'])(
+    'MT18: a damaged queue delays nobody, and is complete after a %s',
+    { tags: 'slow' },
+    async (end) => {
+      const api = runningApi({ store });
+      let isDamaged = false;
+      const before = (call, name) => {
+        if (isDamaged && call === 'log.tail' && name === 'mqtt.d') throw new Error('damaged');
+      };
+      let server = await startServer(api, { before });
+      const [device, app] = [await server.resume('d'), await server.connect('app')];
+      await Promise.all([device.subscribe('t'), app.subscribe('t')]);
+      await device.leave();
+      isDamaged = true;
+      for (const number of numbers(8)) {
+        await app.publish('t', [number.padEnd(400_000)]);
+        await app.take(1);
+      }
+      expect(api.errors[0]).toMatchObject({ client: 'd' });
+      if (end === 'restart') {
+        await server.close();
+        await api.clock.advance(50 * 60_000);
+        await openLog(api.http, 1_000);
+        expect((await api.components.log.tail('varve.mqtt')).settings.max_age).toBe(2 * 3_600_000);
+        server = await startServer(api);
+      }
+      isDamaged = false;
+      const resumed = await server.resume('d');
+      await resumed.publish('t', '8');
+      expect((await resumed.take(9)).map(({ text }) => text.trim())).toEqual(numbers(9));
+    },
+  );
+
+  test('MT19: dead letters of sessions stop circulating', async () => {
+    const api = runningApi({ store });
+    const server = await startServer(api);
+    const definition = { 'max-length': 0, 'dead-letter-exchange': 'mqtt.default' };
+    await ok(api, 'PUT /v1/policies/p', { pattern: '^mqtt', apply_to: 'queues', definition });
+    for (const id of 'abc') {
+      const device = await server.resume(id);
+      await device.subscribe('t');
+      await device.leave();
+    }
+    const app = await server.connect('app');
+    await app.subscribe(['t', 'end']);
+    await app.publish('t', 'x');
+    for (const copies of [1, 3, 6, 0]) {
+      await app.take(copies);
+      await passSeconds(api, 2);
+    }
+    await app.publish('end', 'z');
+    expect([await app.text(1), await depthOf(api, 'a')]).toEqual(['z', 0]);
+  });
+});
