@@ -3,6 +3,7 @@
  * response, together with a bare `node:http` server and other servers. Compare rows within one run, and runs with
  * `--compare`, because machines differ and drift. This is never a test.
  */
+
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
@@ -16,6 +17,7 @@ import { loadBodies, randomBodies } from './messages.ts';
 import { pinSides } from './pinning.ts';
 import { describeRun, formatResult, loadReport, type Result, saveReport } from './results.ts';
 import { measureAmqp } from './rows/amqp.ts';
+import { measureClients } from './rows/clients.ts';
 import { CROWD_ROWS } from './rows/crowds.ts';
 import { measureExpiries } from './rows/expiries.ts';
 import { measureColdPublish, measureFunctionStart } from './rows/function-start.ts';
@@ -62,6 +64,7 @@ const GROUPS = {
   amqp: measureAmqp,
   mqtt: measureMqtt,
   jobs: measureJobs,
+  clients: measureClients,
   queues: measureQueues,
   expiries: measureExpiries,
   push: measurePush,

@@ -18,6 +18,7 @@ const BODY_BYTES = 256;
 const CONNECTIONS = 16;
 const STREAM = '/v1/streams/s';
 const QUEUE = '/v1/queues/q';
+const EXPIRING = '/v1/queues/expiring';
 const IN_FLIGHT = 64;
 const RELAY = fileURLToPath(new URL('../bare-server.ts', import.meta.url));
 
@@ -31,34 +32,37 @@ export async function* measurePush(place, { quick }) {
   });
 }
 
-/** Both rows use the same servers, so the first one warms them up for the second. */
+/** The rows use the same servers, so the first one warms them up for the others. */
 async function* measureSingles({ folder, under, baseline }, quick) {
   await using stack = new AsyncDisposableStack();
   const rigs = { relay: stack.use(await startRig({ data: folder, under, entry: RELAY })) };
   for (const [name, entry] of [['varve'], ...(baseline ? [[BASELINE, baseline]] : [])]) {
     const rig = stack.use(await startRig({ data: `${folder}/push-${name}`, under, entry }));
-    await rig.call('PUT', QUEUE, {});
-    await rig.call('PUT', `${QUEUE}/push`, { url: rig.url });
+    for (const queue of [QUEUE, EXPIRING]) {
+      await rig.call('PUT', queue, queue === QUEUE ? {} : { message_ttl: '1h' });
+      await rig.call('PUT', `${queue}/push`, { url: rig.url });
+    }
     rigs[name] = rig;
   }
   const rows = [
     [`push: single messages, ${IN_FLIGHT} in flight`, saturated, quick ? 1 : 5],
+    [`push: single messages with a TTL, ${IN_FLIGHT} in flight`, saturated, 1, EXPIRING],
     [`push: publish to a loopback URL, ${RATE} a second`, paced, quick ? 1 : 7],
   ];
-  for (const [row, round, warmUps] of rows) {
+  for (const [row, round, warmUps, queue = QUEUE] of rows) {
     const entries = Object.entries(rigs).map(([contender, rig]) => ({
       row,
       contender,
       pid: rig.pid,
       isPeer: false,
-      open: () => ({ round: () => timed(rig, round) }),
+      open: () => ({ round: () => timed(rig, round, queue) }),
     }));
     yield* await runRounds(entries, { rounds: quick ? 1 : 5, warmUps });
   }
 }
 
 /** A latency is from before the publish request to the handler having read the message. */
-async function timed(rig, round) {
+async function timed(rig, round, queue) {
   const [latencies, waiting, startMs] = [[], [], performance.now()];
   rig.handle = ({ id }) => waiting[id]();
   await round(async () => {
@@ -68,7 +72,7 @@ async function timed(rig, round) {
       text: randomBytes(BODY_BYTES / 2 - 10).toString('hex'),
     };
     const handled = promise.then(() => latencies.push(performance.now() - sentMs));
-    await Promise.all([handled, rig.call('POST', `${QUEUE}/messages`, message)]);
+    await Promise.all([handled, rig.call('POST', `${queue}/messages`, message)]);
   });
   return { perSecond: (1_000 * latencies.length) / (performance.now() - startMs), latencies };
 }
