@@ -58,6 +58,8 @@ export interface Horizon {
   readonly nowMs: number;
   /** Puts off long index tasks, unless they affect this many messages at the head of the queue. */
   readonly enough?: number;
+  /** Only asks whether a receive must sweep first. */
+  readonly isForReceive?: true;
 }
 
 export function queueView(view: GroupView, horizon: Horizon = view): QueueView {
@@ -183,14 +185,20 @@ function uncountedRuns(view: QueueView): OffsetRuns {
   return queue.uncounted.length === 0 ? [] : common(queue.uncounted, heldRuns(view));
 }
 
-function indexTasks(view: QueueView, { nowMs }: Horizon): readonly IndexTask[] {
+/** Under one TTL, fresh messages expire after the indexed ones, and the check for those will index them. */
+function isCoveredByEarlierExpiry({ rules, queue }: QueueView): boolean {
+  const isAlike = !rules.hasExpirations && rules.maxPriority === 0 && rules.maxBytes === null;
+  return isAlike && !dependsOnCredit(rules) && queue.expiries.length > 0;
+}
+
+function indexTasks(view: QueueView, { nowMs, isForReceive }: Horizon): readonly IndexTask[] {
   const { queue, next } = view;
   if (queue.key === '') return [];
   const returned = queue.overdue.length === 0 ? [] : without(queue.overdue, heldRuns(view));
   const task = (cause: IndexTask['cause'], first: number, end: number) =>
     first < end ? [{ kind: 'index', cause, first, end } as const] : [];
   return [
-    ...task('fresh', queue.indexed, next),
+    ...(isForReceive && isCoveredByEarlierExpiry(view) ? [] : task('fresh', queue.indexed, next)),
     ...task('returned', firstOf(returned) ?? 0, endOfRuns(returned)),
     ...queue.expiries.flatMap(({ first, end, dueMs }) =>
       dueMs <= nowMs ? task('due', first, end) : [],

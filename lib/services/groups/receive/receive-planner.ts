@@ -223,7 +223,10 @@ export class ReceivePlanner implements Planner<Outcome> {
     if (!snapshot.view.settings.queue) return await this.#takeNext(snapshot, receiver, before);
     const horizon = this.#horizon ?? snapshot.view;
     const view = queueView(snapshot.view, horizon);
-    if (!nextSweepTask(view, horizon) && !isUseUnrecorded(view, horizon.nowMs))
+    if (
+      !nextSweepTask(view, { ...horizon, isForReceive: true }) &&
+      !isUseUnrecorded(view, horizon.nowMs)
+    )
       return await this.#takeNext({ ...snapshot, view }, receiver, before);
     if (!snapshot.isFresh) return { kind: 'stale' };
     return before.change
