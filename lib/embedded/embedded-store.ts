@@ -116,12 +116,19 @@ export function openMemory(options: MemoryOptions): EmbeddedStore {
   return assemble({ ...parts, reading: database, packing: undefined }, options);
 }
 
+const APPENDING: ReadonlySet<string> = new Set([
+  'commit',
+  'commitWithChanges',
+  'release',
+  'saveSchedules',
+]);
+
 /** Gives up the ballast for a write that found the disk full. Appends are rejected earlier, and must not use it. */
 function withBallast(writer: StoreWriter, ballast: Ballast): StoreWriter {
   return {
     call(method, ...args) {
       const writing = writer.call(method, ...args);
-      if (method === 'commit' || method === 'release' || method === 'saveSchedules') return writing;
+      if (APPENDING.has(method)) return writing;
       return writing.catch((error) => {
         if (isDiskFull(error) && ballast.release()) return writer.call(method, ...args);
         throw error;

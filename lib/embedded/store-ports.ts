@@ -26,6 +26,7 @@ import { Guard } from './shared/guard.ts';
 import { SaveQueue } from './shared/save-queue.ts';
 import type { LogReader } from './streams/log-reader.ts';
 import type { SuperStreamTable } from './super-streams/super-stream-table.ts';
+import { createSharedSync, type SharedSync } from './writer/shared-sync.ts';
 import type { StoreWriter } from './writer/store-writer.ts';
 
 export interface StorePortsDependencies extends PushDependencies {
@@ -48,15 +49,16 @@ export interface StorePortsDependencies extends PushDependencies {
 
 export function createStorePorts(dependencies: StorePortsDependencies): StorePorts {
   const guard = new Guard(dependencies);
+  const sync = createSharedSync(dependencies.writer, guard);
   return {
-    log: logOf(dependencies, guard),
+    log: logOf(dependencies, guard, sync),
     catalog: catalogOf(dependencies, guard),
     consumers: consumersOf(dependencies, guard),
     exchanges: exchangesOf(dependencies, guard),
     superStreams: superStreamsOf(dependencies, guard),
     timers: timersOf(dependencies, guard),
     schedules: schedulesOf(dependencies, guard),
-    groups: createGroups(dependencies, guard),
+    groups: createGroups(dependencies, guard, sync),
     push: createPush(dependencies, guard),
     mqtt: mqttOf(dependencies, guard),
     layout: UNSHARED_LAYOUT,
@@ -129,11 +131,10 @@ function schedulesOf({ schedules, writer }: StorePortsDependencies, guard: Guard
   };
 }
 
-function logOf(dependencies: StorePortsDependencies, guard: Guard): LogStore {
+function logOf(dependencies: StorePortsDependencies, guard: Guard, sync: SharedSync): LogStore {
   const { reader, writer } = dependencies;
   return {
-    commit: (appends) =>
-      committing(dependencies, appends, () => guard.write(() => writer.call('commit', appends))),
+    commit: (appends) => committing(dependencies, appends, () => sync.commit(appends)),
     trim: (streamId, before) => guard.change(() => writer.call('trim', streamId, before)),
     retain: (streamId, nowMs) => guard.change(() => writer.call('retain', streamId, nowMs)),
     setFencingToken: (streamId, token) =>

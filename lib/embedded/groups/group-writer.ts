@@ -164,15 +164,18 @@ export class GroupWriter {
 
   /** A conflict rejects only the affected change, not the whole transaction. */
   changeGroups(saves: readonly GroupSave[]): readonly ChangeOutcome[] {
-    return transact(this.#database, () => {
-      // Each group is decoded, encoded and copied to the calling thread once, however many changes it has.
-      const changed = new Map<GroupId, Changed>();
-      const kinds = saves.map((save) => [this.#change(save, changed), save.group.groupId] as const);
-      for (const { found, state } of changed.values()) this.#saveState(found, state);
-      return kinds.map(([kind, id]) => {
-        const state = changed.get(id)?.state;
-        return kind === 'done' && state ? { kind, state } : { kind };
-      });
+    return transact(this.#database, () => this.changeGroupsIn(saves));
+  }
+
+  /** Within the caller's transaction. */
+  changeGroupsIn(saves: readonly GroupSave[]): readonly ChangeOutcome[] {
+    // Each group is decoded, encoded and copied to the calling thread once, however many changes it has.
+    const changed = new Map<GroupId, Changed>();
+    const kinds = saves.map((save) => [this.#change(save, changed), save.group.groupId] as const);
+    for (const { found, state } of changed.values()) this.#saveState(found, state);
+    return kinds.map(([kind, id]) => {
+      const state = changed.get(id)?.state;
+      return kind === 'done' && state ? { kind, state } : { kind };
     });
   }
 

@@ -1,13 +1,12 @@
 /** Implements the `Groups` port on SQLite, without caching. */
 import type { StreamId } from '../../core/log/ids.ts';
-import type { ChangeOutcome, GroupKey, Groups } from '../../ports/groups.ts';
+import type { GroupKey, Groups } from '../../ports/groups.ts';
 import type { WakeUps } from '../push/embedded-push.ts';
 import type { Guard } from '../shared/guard.ts';
-import { SaveQueue } from '../shared/save-queue.ts';
 import type { LogReader } from '../streams/log-reader.ts';
+import type { SharedSync } from '../writer/shared-sync.ts';
 import type { StoreWriter } from '../writer/store-writer.ts';
 import type { GroupHolders, GroupTable } from './group-table.ts';
-import type { GroupSave } from './group-writer.ts';
 
 export interface GroupDependencies {
   readonly groups: GroupTable;
@@ -23,10 +22,8 @@ const ROOT_SIZE = 256;
 export function createGroups(
   { groups, holders, reader, writer, wakeUps }: GroupDependencies,
   guard: Guard,
+  sync: SharedSync,
 ): Groups {
-  const saves = new SaveQueue<GroupSave, ChangeOutcome>((some) =>
-    guard.write(() => writer.call('changeGroups', some)),
-  );
   const noOf = ({ groupId }: GroupKey) => groups.numberOf(groupId);
   const reviving = <Result>({ streamId }: GroupKey, writing: Promise<Result>) =>
     writing.finally(() => wakeUps.revived(streamId));
@@ -59,7 +56,7 @@ export function createGroups(
         return new Map(indexes.map((index) => [index, groups.lane(no, index)]));
       }),
     change(group, change) {
-      const saving = saves.submit({ group, change });
+      const saving = sync.change({ group, change });
       return change.revival ? reviving(group, saving) : saving;
     },
     seek: (group, request) =>

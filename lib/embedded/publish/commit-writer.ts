@@ -74,9 +74,12 @@ export class CommitWriter {
     this.#dataVersion = database.prepare('PRAGMA data_version');
   }
 
-  /** Returns outcomes in append order. An error in any append rolls back all of them. */
-  commit(appends: readonly Append[]): readonly CommitOutcome[] {
-    return this.#change(appends, () => this.#commitAll(appends));
+  /** Returns outcomes in append order. An error in any append rolls back all of them, and the work of `first`. */
+  commit(appends: readonly Append[], first?: () => void): readonly CommitOutcome[] {
+    return this.#change(appends, () => {
+      first?.();
+      return this.#commitAll(appends);
+    });
   }
 
   /** Appends due messages and deletes their rows. Returns undefined, changing nothing, if one was cancelled. */

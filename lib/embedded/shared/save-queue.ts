@@ -14,6 +14,8 @@ export class SaveQueue<Save, Outcome> {
   readonly #write: (saves: readonly Save[]) => Promise<readonly Outcome[]>;
   #waiting: Waiting<Save, Outcome>[] = [];
   #isWriting = false;
+  /** Makes the next batch wait for one more turn, in which another write may take it along. */
+  expectsCompany = false;
 
   constructor(write: (saves: readonly Save[]) => Promise<readonly Outcome[]>) {
     this.#write = write;
@@ -30,14 +32,23 @@ export class SaveQueue<Save, Outcome> {
     this.#isWriting = true;
     while (this.#waiting.length > 0) {
       await new Promise((resolve) => setImmediate(resolve));
-      await this.#writeSome(this.#waiting.splice(0, SAVES_MAX));
+      if (this.expectsCompany) await new Promise((resolve) => setImmediate(resolve));
+      this.expectsCompany = false;
+      await this.writeWith(this.#write);
     }
     this.#isWriting = false;
   }
 
-  async #writeSome(some: readonly Waiting<Save, Outcome>[]): Promise<void> {
+  get isEmpty(): boolean {
+    return this.#waiting.length === 0;
+  }
+
+  /** Writes the next batch now. Never rejects. */
+  async writeWith(write: (saves: readonly Save[]) => Promise<readonly Outcome[]>): Promise<void> {
+    const some = this.#waiting.splice(0, SAVES_MAX);
+    if (some.length === 0) return;
     try {
-      const outcomes = await this.#write(some.map(({ save }) => save));
+      const outcomes = await write(some.map(({ save }) => save));
       assert(outcomes.length === some.length, 'a save without an outcome');
       for (const [index, outcome] of outcomes.entries()) some[index]?.resolve(outcome);
     } catch (error) {

@@ -6,7 +6,7 @@
 import type { Append } from '../../ports/log-store.ts';
 import type { StoreWriter } from './store-writer.ts';
 
-const SMALL_BYTES_MAX = 128 * 1024;
+export const SMALL_BYTES_MAX = 128 * 1024;
 /** How long a small commit may block the event loop on average. */
 const SMALL_MS_MAX = 2;
 /** The weight of the latest small commit in that average. */
@@ -134,6 +134,7 @@ type SmallKind = 'commit' | 'groups';
 
 function smallKindOf(method: string, argument: unknown): SmallKind | undefined {
   if (method === 'changeGroups') return 'groups';
-  const [only, other] = method === 'commit' ? (argument as readonly Append[]) : [];
+  const isCommit = method === 'commit' || method === 'commitWithChanges';
+  const [only, other] = isCommit ? (argument as readonly Append[]) : [];
   return only && !other && only.batch.records.length <= SMALL_BYTES_MAX ? 'commit' : undefined;
 }

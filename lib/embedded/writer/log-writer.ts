@@ -6,13 +6,15 @@
 
 import type { DatabaseSync } from 'node:sqlite';
 import type { DelayedId } from '../../core/delayed/delayed-id.ts';
+import type { ChangeOutcome } from '../../ports/groups.ts';
+import type { Append } from '../../ports/log-store.ts';
 import type { ScheduleWrite } from '../../ports/schedules.ts';
 import type { DueMessage } from '../../ports/timers.ts';
 import { ConsumerWriter } from '../consumers/consumer-writer.ts';
 import { DelayedRows } from '../delayed/delayed-table.ts';
 import { ExchangeWriter } from '../exchanges/exchange-writer.ts';
 import { RecordWriter } from '../exchanges/record-writer.ts';
-import { GroupWriter } from '../groups/group-writer.ts';
+import { type GroupSave, GroupWriter } from '../groups/group-writer.ts';
 import { type RemovalOptions, RemovalQueue } from '../maintenance/removal-queue.ts';
 import { MqttTable } from '../mqtt/mqtt-table.ts';
 import { savePolicies } from '../policies/policy-table.ts';
@@ -62,6 +64,7 @@ export function createLogWriter(database: DatabaseSync, options: LogWriterOption
   const { streamRemoved, delayPlace, ...exchanges } = methodsOf(
     new ExchangeWriter(database, { removals, removeStream }),
   );
+  const { changeGroupsIn, ...groups } = methodsOf(new GroupWriter(database, removals));
   const delayed = new DelayedRows(database);
   const mqtt = new MqttTable(database);
   const schedules = new ScheduleTable(database);
@@ -77,7 +80,12 @@ export function createLogWriter(database: DatabaseSync, options: LogWriterOption
     ...methodsOf(new PackedSegments(database, removals)),
     ...methodsOf(new ConsumerWriter(database)),
     ...methodsOf(new RecordWriter(database)),
-    ...methodsOf(new GroupWriter(database, removals)),
+    ...groups,
+    commitWithChanges(appends: readonly Append[], saves: readonly GroupSave[]) {
+      const changes: ChangeOutcome[] = [];
+      const outcomes = commits.commit(appends, () => changes.push(...changeGroupsIn(saves)));
+      return { outcomes, changes };
+    },
     ...methodsOf(new SuperStreamWriter(database, { removeStream })),
     savePolicies: savePolicies.bind(undefined, database),
     swapMqttItems: mqtt.swap.bind(mqtt),

@@ -51,9 +51,18 @@ async function close(thread: ThreadCalls<WriteJob>): Promise<void> {
 /** Appends are packed; all other arguments are cloned. */
 async function send(thread: ThreadCalls<WriteJob>, call: WriteCall): Promise<unknown> {
   if (call.kind === 'commit') {
-    const job = packCommit(...call.args);
+    const job = packCommit(call.args[0]);
     const isLarge = job.records.length > COPIED_BYTES_MAX;
     return unpackOutcomes(await thread.call<string>(job, isLarge ? [job.records.buffer] : []));
+  }
+  if (call.kind === 'commitWithChanges') {
+    const [appends, saves] = call.args;
+    const result = await thread.call<{ outcomes: string }>({
+      kind: call.kind,
+      saves,
+      commit: packCommit(appends),
+    });
+    return { ...result, outcomes: unpackOutcomes(result.outcomes) };
   }
   if (call.kind === 'release') {
     const [steps, appends] = call.args;

@@ -2,6 +2,7 @@
 
 import { StoreError } from '../../ports/store-error.ts';
 import type { ReleaseStep } from '../delayed/delayed-table.ts';
+import type { GroupSave } from '../groups/group-writer.ts';
 import type { LogWriter } from './log-writer.ts';
 import type { PackedCommit } from './packed-commit.ts';
 
@@ -13,7 +14,12 @@ export type WriteCall = {
 }[keyof LogWriter];
 
 export type WriteJob =
-  | Exclude<WriteCall, { readonly kind: 'commit' | 'release' }>
+  | Exclude<WriteCall, { readonly kind: 'commit' | 'commitWithChanges' | 'release' }>
+  | {
+      readonly kind: 'commitWithChanges';
+      readonly saves: readonly GroupSave[];
+      readonly commit: PackedCommit;
+    }
   | PackedCommit
   | {
       readonly kind: 'release';

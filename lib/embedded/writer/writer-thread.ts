@@ -57,6 +57,10 @@ function perform(job: WriteJob): unknown {
   switch (job.kind) {
     case 'commit':
       return packOutcomes(writer.commit(unpackCommit(job)));
+    case 'commitWithChanges': {
+      const { outcomes, changes } = writer.commitWithChanges(unpackCommit(job.commit), job.saves);
+      return { outcomes: packOutcomes(outcomes), changes };
+    }
     case 'release': {
       const outcomes = writer.release(job.steps, unpackCommit(job.commit));
       return outcomes && packOutcomes(outcomes);
