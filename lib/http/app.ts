@@ -4,7 +4,7 @@ import { type Context, Hono } from 'hono';
 import { ANONYMOUS, ANYONE } from '../core/access/permission.ts';
 import { LogError } from '../services/shared/log-error.ts';
 import { parseTraceparent } from '../wire/trace-context.ts';
-import type { BodySource } from './body/read-body.ts';
+import type { PlainRequest } from './body/read-body.ts';
 import { consumerRoutes } from './consumers/consumers.routes.ts';
 import { delayedRoutes } from './delayed/delayed.routes.ts';
 import { bindingRoutes } from './exchanges/bindings.routes.ts';
@@ -73,14 +73,18 @@ export const ROUTES: readonly Route[] = [
   ...descriptionRoutes(() => ROUTES),
 ];
 
-interface Connection extends Pick<BodySource, 'arrivedBody'> {
+interface Connection {
   /** The raw path. `request.url` has its dot segments resolved. */
   readonly target: string | undefined;
   readonly address: string | undefined;
 }
 
 export interface App {
-  fetch(request: Request, connection?: Connection, ingress?: Ingress): Promise<Response> | Response;
+  fetch(
+    request: PlainRequest,
+    connection?: Connection,
+    ingress?: Ingress,
+  ): Promise<Response> | Response;
 }
 
 interface AppEnv {
@@ -101,7 +105,9 @@ export function createApp(options: HttpOptions): App {
   router ??= createRouter();
   const { fetch } = router;
   return {
-    fetch: (request, connection, ingress) => fetch(request, { options, connection, ingress }),
+    // The router reads only the method and the URL.
+    fetch: (request, connection, ingress) =>
+      fetch(request as Request, { options, connection, ingress }),
   };
 }
 
@@ -170,13 +176,24 @@ function routeRequest(context: AppContext): RouteRequest {
   const { components, crossOrigin } = options;
   const timing = new RequestTiming(components.clock);
   const trace = parseTraceparent(raw.headers.get('traceparent'));
+  const cors = crossOrigin.responseHeaders(raw.headers.get('origin'));
+  // Spreading the options and then adding fields would be several times slower.
   return {
-    ...options,
+    telemetry: options.telemetry,
+    bodies: options.bodies,
+    metrics: options.metrics,
+    about: options.about,
+    vhost: options.vhost,
+    access: options.access,
+    rateLimiter: options.rateLimiter,
+    unsent: options.unsent,
+    turns: options.turns,
+    closing: options.closing,
+    crossOrigin,
     components: timedComponents(components, timing),
     raw,
     target: connection?.target,
     address: connection?.address,
-    arrivedBody: connection?.arrivedBody,
     principal: options.access ? ANONYMOUS : ANYONE,
     ingress,
     insecure: options.insecure || options.access !== undefined || ingress?.authenticated === true,
@@ -184,11 +201,13 @@ function routeRequest(context: AppContext): RouteRequest {
     timing,
     trace,
     warnings: new Warnings(),
-    extraHeaders: {
-      ...crossOrigin.responseHeaders(raw.headers.get('origin')),
-      ...(trace && { traceparent: trace.traceparent }),
-      ...(ingress && { 'varve-wait-billed': 'true' }),
-    },
+    extraHeaders: !(trace || ingress)
+      ? cors
+      : {
+          ...cors,
+          ...(trace && { traceparent: trace.traceparent }),
+          ...(ingress && { 'varve-wait-billed': 'true' }),
+        },
     param: (name) => context.req.param(name) ?? '',
   };
 }

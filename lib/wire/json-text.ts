@@ -47,7 +47,9 @@ export function visitFields(
     const nameEnd = skipString(source, position);
     position = skipSpace(source, skipSpace(source, nameEnd) + 1);
     const end = skipValue(source, position);
-    const name = decodeName(source.subarray(nameStart, nameEnd));
+    const name =
+      plainName(source, nameStart + 1, nameEnd - 1) ??
+      decodeName(source.subarray(nameStart, nameEnd));
     visit({ name, nameStart, value: { start: position, end } });
     position = skipComma(source, end);
   }
@@ -111,6 +113,18 @@ export function dropFields(source: Uint8Array, names: ReadonlySet<string>): Uint
   }
   target[length] = CLOSE_OBJECT;
   return target;
+}
+
+/** A short ASCII name without escapes, for which a decoder costs several times as much. */
+function plainName(source: Uint8Array, start: number, end: number): string | undefined {
+  if (end - start > 12) return undefined;
+  let name = '';
+  for (let at = start; at < end; at++) {
+    const byte = source[at] ?? BACKSLASH;
+    if (byte === BACKSLASH || byte > 0x7f) return undefined;
+    name += String.fromCharCode(byte);
+  }
+  return name;
 }
 
 function decodeName(quoted: Uint8Array): string {

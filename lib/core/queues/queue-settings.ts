@@ -222,11 +222,16 @@ export function parseQueueSettings(
 }
 
 /** The settings in force. All queue behaviour reads them through this function. */
-export function effectiveQueueSettings({
-  declared,
-  policy,
-}: QueueDefinition): EffectiveQueueSettings {
-  return withDefaults(QUEUE_FIELDS, withPolicy(declared, policy));
+/** A publish or receive asks several times, and a definition never changes. */
+const EFFECTIVE = new WeakMap<QueueDefinition, EffectiveQueueSettings>();
+
+export function effectiveQueueSettings(queue: QueueDefinition): EffectiveQueueSettings {
+  let settings = EFFECTIVE.get(queue);
+  if (settings === undefined) {
+    settings = withDefaults(QUEUE_FIELDS, withPolicy(queue.declared, queue.policy));
+    EFFECTIVE.set(queue, settings);
+  }
+  return settings;
 }
 
 /**

@@ -39,20 +39,24 @@ export async function authenticate(request: RouteRequest): Promise<RouteRequest>
   const { access, address, bodies } = request;
   const credentials = credentialsOf(request);
   if (credentials && 'password' in credentials) rejectForeignPage(request);
-  const principal =
-    (await request.ingress?.identify?.()) ??
-    (access && credentials ? await access.authenticator.verify(credentials) : request.principal);
+  const identify = request.ingress?.identify;
+  let { principal } = request;
+  if (identify) principal = await identify();
+  else if (access && credentials)
+    principal =
+      access.authenticator.cached(credentials) ?? (await access.authenticator.verify(credentials));
   return { ...request, principal, bodies: bodies.forClient(clientKey(principal, address)) };
 }
 
 /** A browser resends Basic credentials, even with a request that another site's page makes (SPEC A6). */
 function rejectForeignPage({ raw: { headers, url }, crossOrigin }: RouteRequest): void {
   const [origin, site] = [headers.get('origin'), headers.get('sec-fetch-site')];
+  if (origin === null && site === null) return;
   // An image or a link sends no Origin, and a proxy may rewrite Host or end TLS.
   const { host, origin: own } = new URL(url);
   const isOwn =
     site === null
-      ? origin === null || origin === own || origin === `https://${host}`
+      ? origin === own || origin === `https://${host}`
       : site === 'same-origin' || site === 'none';
   if (isOwn || (origin !== null && crossOrigin.lists(origin))) return;
   throw new LogError(

@@ -2,6 +2,7 @@
  * Parses a binary-mode CloudEvent (HTTP binding 1.0, SPEC CE5). Attributes are headers, so all values are
  * strings.
  */
+
 import {
   DATA_TYPE,
   PARTITION_KEY,
@@ -13,6 +14,7 @@ import { ATTRIBUTE_PREFIX, holdsJson, isJsonData } from '../shared/event-data.ts
 import { addEvent, EventAttributes } from './event-message.ts';
 import { PublishBuilder, type PublishContext, sentText } from './publish-builder.ts';
 import type { ParsedPublish, PublishQuery } from './publish-options.ts';
+import type { RequestHeaders } from './read-body.ts';
 
 /** Default content types for events with and without data. */
 const UNTYPED_DATA = 'text/plain; charset=utf-8';
@@ -21,7 +23,7 @@ const NO_DATA = 'application/json';
 /** Any one of these marks an event, so a missing attribute is reported instead of storing a plain message. */
 const EVENT_HEADERS = REQUIRED_ATTRIBUTES.map((name) => `${ATTRIBUTE_PREFIX}${name}`);
 
-export function hasEventHeaders(headers: Headers): boolean {
+export function hasEventHeaders(headers: RequestHeaders): boolean {
   return EVENT_HEADERS.some((name) => headers.has(name));
 }
 
@@ -50,15 +52,15 @@ export function parseBinaryEvent(
   return { built: builder.finish(), options: {} };
 }
 
-function headerAttributes(headers: Headers, { key }: PublishQuery): EventAttributes {
+function headerAttributes(headers: RequestHeaders, { key }: PublishQuery): EventAttributes {
   const attributes = new EventAttributes((name) => fieldOf(name, key !== undefined));
-  headers.forEach((value, name) => {
-    if (!name.startsWith(ATTRIBUTE_PREFIX)) return;
+  for (const name of [...headers.keys()].sort()) {
+    if (!name.startsWith(ATTRIBUTE_PREFIX)) continue;
     const attribute = name.slice(ATTRIBUTE_PREFIX.length);
     if (attribute === DATA_TYPE)
       throw invalid(name, `${name} is not allowed in binary mode; use Content-Type`);
-    attributes.add(attribute, attributeText(attribute, value));
-  });
+    attributes.add(attribute, attributeText(attribute, headers.get(name) ?? ''));
+  }
   if (key !== undefined) attributes.add(PARTITION_KEY, key);
   return attributes;
 }

@@ -29,21 +29,30 @@ const UNTYPED = new Set(['', 'application/x-www-form-urlencoded']);
 export const TEXT_TYPE = 'text/plain; charset=utf-8';
 
 export function parsePublish(body: Uint8Array, context: PublishContext): ParsedPublish {
-  const { built, options } = parseByType(body, context);
-  const type = essence(context.headers.get('content-type') ?? '');
-  const areEvents = type.startsWith(EVENT_TYPES) || hasEventHeaders(context.headers);
-  return { built: { ...built, batch: withTrace(built.batch, context, areEvents) }, options };
-}
-
-function parseByType(body: Uint8Array, context: PublishContext): ParsedPublish {
   const declared = context.headers.get('content-type') ?? '';
   const type = essence(declared);
-  if (!context.query.raw && isBinaryEvent(type, context.headers))
-    return parseBinaryEvent(body, { ...context, contentType: declared });
+  const [isStructured, hasAttributes] = [
+    type.startsWith(EVENT_TYPES),
+    hasEventHeaders(context.headers),
+  ];
+  const parsed =
+    hasAttributes && !isStructured && !context.query.raw
+      ? parseBinaryEvent(body, { ...context, contentType: declared })
+      : parseByType(body, context, { declared, type });
+  const { built, options } = parsed;
+  const batch = withTrace(built.batch, context, isStructured || hasAttributes);
+  return batch === built.batch ? parsed : { built: { ...built, batch }, options };
+}
+
+function parseByType(
+  body: Uint8Array,
+  context: PublishContext,
+  { declared, type }: Record<'declared' | 'type', string>,
+): ParsedPublish {
   const builder = new PublishBuilder(context);
   if (!context.query.raw) {
     if (type === MESSAGES_TYPE) return parseBinaryBatch(body, builder);
-    const parse = JSON_LINES_TYPE.test(type) ? parseNdjson : JSON_PARSERS.get(type);
+    const parse = JSON_PARSERS.get(type) ?? (JSON_LINES_TYPE.test(type) ? parseNdjson : undefined);
     if (parse !== undefined)
       return parse(decodeJsonBody(body, declared, REQUEST_BYTES_MAX), builder);
     rejectEventFormat(type);
@@ -56,7 +65,7 @@ function parseByType(body: Uint8Array, context: PublishContext): ParsedPublish {
 
 /** Warns if a body stored as one text message is an envelope (SPEC IN4). */
 export function checkUntypedBody(body: Uint8Array, contentType: string, warnings: Warnings): void {
-  if (!isEnvelope(body) || essence(contentType) !== 'text/plain') return;
+  if (essence(contentType) !== 'text/plain' || !isEnvelope(body)) return;
   warnings.add(
     'envelope_stored_as_text',
     'Content-Type',
@@ -66,10 +75,6 @@ export function checkUntypedBody(body: Uint8Array, contentType: string, warnings
 
 /** Prefix of the structured-mode types, which ignore `ce-` headers. */
 const EVENT_TYPES = 'application/cloudevents';
-
-function isBinaryEvent(type: string, headers: Headers): boolean {
-  return !type.startsWith(EVENT_TYPES) && hasEventHeaders(headers);
-}
 
 /** Formats such as Avro would be stored as bytes and not be readable as events. */
 function rejectEventFormat(type: string): void {

@@ -2,6 +2,7 @@
  * Builds a publish's batch, applying the request's HTTP headers and query parameters to every message and warning
  * about headers that cannot work (SPEC IN1-IN5, IN11). A message's own value always wins.
  */
+
 import { isUtf8 } from 'node:buffer';
 import { DELAY_HEADER, parseDelayMs, parseDeliverAt } from '../../core/delayed/delay.ts';
 import { unusableCoordinates } from '../../core/filter/filter-headers.ts';
@@ -20,8 +21,10 @@ import { REQUEST_BYTES_MAX } from '../../wire/request-limits.ts';
 import { Warnings } from '../shared/warnings.ts';
 import { bufferOf, type JsonObject } from './json-body.ts';
 import type { PublishQuery } from './publish-options.ts';
+import type { RequestHeaders } from './read-body.ts';
 
 const PREFIX = 'varve-header-';
+const PREFIXED_DELAY = PREFIX + DELAY_HEADER;
 const DEDUPLICATION = 'x-deduplication-header';
 const FILTER_VALUE = 'x-stream-filter-value';
 /** The headers that Varve acts on. They need no prefix. */
@@ -37,7 +40,7 @@ const RESERVED = new Set([
 const PARAMETERS = ['key', 'routing_key', 'delay_ms', 'deliver_at'] as const;
 
 export interface PublishContext {
-  readonly headers: Headers;
+  readonly headers: RequestHeaders;
   readonly query: PublishQuery;
   readonly warnings?: Warnings;
 }
@@ -88,6 +91,7 @@ export class PublishBuilder extends BatchBuilder {
   override finish(): BuiltBatch {
     this.#flushFirst();
     const built = super.finish();
+    if (this.#headers.size === 0) return built;
     const isDelayed = built.delayed.length > 0 || this.#headers.has(DELAY_HEADER);
     if (
       this.#headers.has(DEDUPLICATION) &&
@@ -146,12 +150,19 @@ export class PublishBuilder extends BatchBuilder {
   }
 }
 
-function messageHeaders(headers: Headers | undefined): ReadonlyMap<string, string> {
+const NO_HEADERS: ReadonlyMap<string, string> = new Map();
+
+function messageHeaders(headers: RequestHeaders | undefined): ReadonlyMap<string, string> {
+  const names: string[] = [];
+  for (const name of headers?.keys() ?? [])
+    if (name.startsWith(PREFIX) || RESERVED.has(name)) names.push(name);
+  if (names.length === 0) return NO_HEADERS;
   const found = new Map<string, string>();
-  headers?.forEach((value, name) => {
-    if (name.startsWith(PREFIX)) found.set(name.slice(PREFIX.length), sentText(value));
-    else if (RESERVED.has(name) && !found.has(name)) found.set(name, sentText(value));
-  });
+  for (const name of names.sort()) {
+    const value = sentText(headers?.get(name) ?? '');
+    if (name.startsWith(PREFIX)) found.set(name.slice(PREFIX.length), value);
+    else if (!found.has(name)) found.set(name, value);
+  }
   return found;
 }
 
@@ -162,8 +173,8 @@ export function sentText(value: string): string {
 }
 
 /** Call if the publish delayed no message. */
-export function checkUnusedDelay(headers: Headers, warnings: Warnings): void {
-  const value = headers.get(PREFIX + DELAY_HEADER) ?? headers.get(DELAY_HEADER);
+export function checkUnusedDelay(headers: RequestHeaders, warnings: Warnings): void {
+  const value = headers.get(PREFIXED_DELAY) ?? headers.get(DELAY_HEADER);
   if (value === null || Number(value) <= 0) return;
   warnings.add(
     'header_ignored',

@@ -79,21 +79,12 @@ export function parseEnvelopeOptions(fields: Readonly<Record<string, unknown>>):
 }
 
 export function mergeOptions(query: PublishQuery, envelope: PublishOptions): PublishOptions {
-  const {
-    create: _,
-    raw: _raw,
-    key: _key,
-    routing_key: _routingKey,
-    delay_ms: _delay,
-    deliver_at: _at,
-    ...options
-  } = query;
   for (const name of Object.keys(envelope)) {
-    if (Object.hasOwn(options, name)) {
+    if (Object.hasOwn(query, name)) {
       throw invalid(name, `${name} appears in both the query and the body; send it once`);
     }
   }
-  return { ...options, ...envelope };
+  return { ...query, ...envelope };
 }
 
 /** The named publisher's ids and epoch, if any (SPEC D2, D4, D7). */

@@ -11,11 +11,20 @@ export interface BufferedBody {
   release(): void;
 }
 
+/** Takes and returns lower-case names. */
+export interface RequestHeaders extends Pick<Headers, 'get' | 'has'> {
+  keys(): Iterable<string>;
+}
+
+/** The part of `Request` that routes use. */
+export interface PlainRequest extends Pick<Request, 'method' | 'url' | 'signal' | 'body'> {
+  readonly headers: RequestHeaders;
+  bytes(): Uint8Array | Promise<Uint8Array>;
+}
+
 export interface BodySource {
-  readonly raw: Request;
+  readonly raw: PlainRequest;
   readonly bodies: BodyBudget;
-  /** Takes the body if all its bytes have arrived, which is much cheaper than reading it from `raw`. */
-  readonly arrivedBody?: ((length: number) => Uint8Array | undefined) | undefined;
 }
 
 /** An oversized body is drained up to this size, or the client would see a connection reset instead of 413. */
@@ -45,16 +54,20 @@ function hasZlibHeader([method = 0, flags = 0]: Uint8Array): boolean {
 }
 
 export async function readBody(
-  { raw: request, bodies: budget, arrivedBody }: BodySource,
+  { raw: request, bodies: budget }: BodySource,
   limit = REQUEST_BYTES_MAX,
 ): Promise<BufferedBody> {
   rejectTransferCoding(request);
   const encoding = contentEncoding(request);
   const length = declaredLength(request);
   if (length !== undefined && length > limit) await rejectLong(request, length, limit);
-  const isSmall = encoding === undefined && length !== undefined && length <= FREE_BYTES_MAX;
-  const arrived = isSmall ? arrivedBody?.(length) : undefined;
-  if (arrived !== undefined) return { bytes: arrived, release() {} };
+  if (encoding === undefined && length !== undefined && length <= FREE_BYTES_MAX) {
+    const bytes = request.bytes();
+    return {
+      bytes: bytes instanceof Promise ? await bytes.catch(incompleteBody) : bytes,
+      release() {},
+    };
+  }
 
   // A body of unknown length uses the budget only once it grows large.
   const expected = encoding === undefined ? (length ?? 0) : limit;
@@ -66,28 +79,29 @@ export async function readBody(
         ? await receiveStream(request.body, limit, async () => {
             if (expected === 0) hold.release = await budget.acquire(limit);
           })
-        : new Uint8Array(await request.arrayBuffer());
+        : await request.bytes();
     return { bytes: encoding === undefined ? sent : await inflate(sent, encoding, limit), release };
   } catch (error) {
     release();
-    throw error instanceof LogError ? error : incompleteBody(error);
+    if (error instanceof LogError) throw error;
+    return incompleteBody(error);
   }
 }
 
-async function rejectLong(request: Request, length: number, limit: number): Promise<never> {
+async function rejectLong(request: PlainRequest, length: number, limit: number): Promise<never> {
   if (length <= SENT_BYTES_MAX) await discard(request.body);
   throw tooLarge(limit, length);
 }
 
-function incompleteBody(cause: unknown): LogError {
-  return new LogError('the connection closed before the body was complete', {
+function incompleteBody(cause: unknown): never {
+  throw new LogError('the connection closed before the body was complete', {
     code: 'invalid_request',
     cause,
   });
 }
 
 /** Node decodes only `chunked`; a body with another coding would be stored encoded. */
-function rejectTransferCoding({ headers }: Request): void {
+function rejectTransferCoding({ headers }: PlainRequest): void {
   const coding = headers.get('transfer-encoding')?.trim().toLowerCase() ?? 'chunked';
   if (coding === 'chunked') return;
   throw new LogError(
@@ -96,7 +110,7 @@ function rejectTransferCoding({ headers }: Request): void {
   );
 }
 
-function contentEncoding({ headers }: Request): string | undefined {
+function contentEncoding({ headers }: PlainRequest): string | undefined {
   const encoding = headers.get('content-encoding')?.trim().toLowerCase() ?? 'identity';
   if (encoding === 'identity' || encoding === '') return undefined;
   if (Object.hasOwn(INFLATE, encoding)) return encoding;
@@ -106,7 +120,7 @@ function contentEncoding({ headers }: Request): string | undefined {
   );
 }
 
-function declaredLength({ headers }: Request): number | undefined {
+function declaredLength({ headers }: PlainRequest): number | undefined {
   if (headers.get('transfer-encoding') !== null) return undefined;
   const length = headers.get('content-length');
   return length === null ? undefined : Number(length);
@@ -116,7 +130,7 @@ async function discard(body: Request['body']): Promise<void> {
   try {
     for await (const _ of body ?? []);
   } catch (cause) {
-    throw incompleteBody(cause);
+    incompleteBody(cause);
   }
 }
 
@@ -185,5 +199,6 @@ export function tooLarge(limit: number, actual: number): LogError {
 }
 
 export function essence(contentType: string): string {
-  return (contentType.split(';', 1)[0] ?? '').trim().toLowerCase();
+  const end = contentType.indexOf(';');
+  return (end < 0 ? contentType : contentType.slice(0, end)).trim().toLowerCase();
 }

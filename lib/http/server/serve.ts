@@ -1,9 +1,14 @@
 /** The Node HTTP server: connection limits, parser errors and graceful shutdown. */
 
-import { createServer, type IncomingHttpHeaders, type Server, ServerResponse } from 'node:http';
+import {
+  createServer,
+  type IncomingHttpHeaders,
+  type IncomingMessage,
+  type Server,
+  ServerResponse,
+} from 'node:http';
 import { createServer as createTlsServer } from 'node:https';
 import type { AddressInfo, Socket } from 'node:net';
-import type { Readable } from 'node:stream';
 import { getRequestListener, RequestError } from '@hono/node-server';
 import { RESPONSE_ALREADY_SENT } from '@hono/node-server/utils/response';
 import { createApp } from '../app.ts';
@@ -16,6 +21,7 @@ import { piecesOf, writePieces } from '../shared/response.ts';
 import { createAllTurns } from '../shared/turns.ts';
 import { createUnsentResponses } from '../shared/unsent-responses.ts';
 import { createFastPublish } from './fast-publish.ts';
+import { NodeRequest } from './node-request.ts';
 import { inOrder, watchResponseOrder } from './request-order.ts';
 
 /** Exceeds the URL limit, so that a long URL gets 414. */
@@ -89,10 +95,9 @@ function createNodeServer(options: HttpOptions, { tls, collectBuffers }: ServeOp
       const { url: target, headers } = incoming;
       if (!isUnambiguousUrl(request.url, { target, headers }))
         throw new RequestError('invalid or ambiguous URL');
-      const response = await app.fetch(request, {
+      const response = await app.fetch(new NodeRequest(request, incoming as IncomingMessage), {
         target,
         address: incoming.socket.remoteAddress,
-        arrivedBody: (length) => takeArrived(incoming, length),
       });
       if (!(outgoing instanceof ServerResponse)) return response;
       const [pieces, live] = [piecesOf(response), liveBodyOf(response)];
@@ -130,14 +135,6 @@ function createNodeServer(options: HttpOptions, { tls, collectBuffers }: ServeOp
   return server;
 }
 
-function takeArrived(incoming: Readable, length: number): Uint8Array | undefined {
-  if (length === 0 || incoming.readableLength !== length) return undefined;
-  const body = incoming.read(length);
-  // Lets the stream end.
-  incoming.resume();
-  return body;
-}
-
 /** A parser error has no response object, so this writes to the socket. */
 function sendParserError(
   error: Error & { readonly code?: string },
@@ -160,6 +157,9 @@ const STATUS_OF_PARSER: { readonly [code: string]: string } = {
   ERR_HTTP_REQUEST_TIMEOUT: '408 Request Timeout',
 };
 
+/** Any path can be parsed, so only a new host needs the check. */
+let lastValidHost: string | null = null;
+
 /** An absolute request target must match `Host`, or it would bypass the host check (SPEC A6). */
 function isUnambiguousUrl(
   url: string,
@@ -168,6 +168,9 @@ function isUnambiguousUrl(
     headers,
   }: { readonly target: string | undefined; readonly headers: IncomingHttpHeaders },
 ): boolean {
-  if (target?.startsWith('/')) return URL.canParse(url);
-  return URL.parse(url)?.host === URL.parse(`http://${headers.host}`)?.host;
+  if (!target?.startsWith('/'))
+    return URL.parse(url)?.host === URL.parse(`http://${headers.host}`)?.host;
+  if (headers.host !== lastValidHost && !URL.canParse(url)) return false;
+  lastValidHost = headers.host ?? null;
+  return true;
 }

@@ -1,4 +1,5 @@
 /** CORS (SPEC A6). Only origins listed with `--cors-origin` are allowed, and never with cookies. */
+import type { RequestHeaders } from '../body/read-body.ts';
 import type { ResponseHeaders } from './response.ts';
 
 export interface CrossOrigin {
@@ -7,7 +8,7 @@ export interface CrossOrigin {
   lists(origin: string): boolean;
   responseHeaders(origin: string | null): ResponseHeaders;
   /** Empty unless the request is a preflight from an allowed origin. */
-  preflightHeaders(headers: Headers, methods: string): ResponseHeaders;
+  preflightHeaders(headers: RequestHeaders, methods: string): ResponseHeaders;
 }
 
 const EXPOSED = [
@@ -62,7 +63,7 @@ export function createCrossOrigin(origins: readonly string[]): CrossOrigin {
   };
 }
 
-function preflightHeaders(headers: Headers, methods: string): ResponseHeaders {
+function preflightHeaders(headers: RequestHeaders, methods: string): ResponseHeaders {
   // `varve-header-…` names are arbitrary, so allow all requested headers.
   const names = headers.get('access-control-request-headers')?.trim() ?? '';
   return {

@@ -76,6 +76,7 @@ export function timedComponents(components: Components, timing: RequestTiming): 
     superStreams: timed(components.superStreams),
     policies: timed(components.policies),
     timers: timed(components.timers),
+    schedules: timed(components.schedules),
     groups: timed(components.groups),
     appends: timed(components.appends),
   };

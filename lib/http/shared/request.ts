@@ -7,7 +7,7 @@ import type { RateLimiter } from '../../services/access/rate-limiter.ts';
 import type { Components } from '../../services/components.ts';
 import { LogError } from '../../services/shared/log-error.ts';
 import type { TraceContext } from '../../wire/trace-context.ts';
-import type { BodySource } from '../body/read-body.ts';
+import type { BodySource, RequestHeaders } from '../body/read-body.ts';
 import type { HttpMetrics } from '../system/http-metrics.ts';
 import type { BodyBudget } from './body-budget.ts';
 import type { CrossOrigin } from './cross-origin.ts';
@@ -39,7 +39,7 @@ export interface HttpOptions {
   readonly metrics: HttpMetrics;
   readonly about: About;
   /** The management API accepts it in addition to `/`. */
-  readonly vhost?: string;
+  readonly vhost?: string | undefined;
   /** Serves any host and origin (SPEC A6). */
   readonly insecure: boolean;
   readonly crossOrigin: CrossOrigin;
@@ -58,7 +58,7 @@ export interface About {
   readonly startedMs: number;
 }
 
-export interface RouteRequest extends HttpOptions, ResponseContext, BodySource {
+export interface RouteRequest extends Required<HttpOptions>, ResponseContext, BodySource {
   readonly principal: Principal;
   /** The peer's IP address, if known. */
   readonly address: string | undefined;
@@ -123,7 +123,11 @@ function rejectMalformedPath(url: string): void {
 const LOOPBACK_HOST = /^(?:localhost|127\.0\.0\.1|\[::1\])(?::[0-9]{1,5})?$/i;
 
 /** Keeps web pages away from an unauthenticated server: they cannot forge `Host` or `Origin` (SPEC A6). */
-export function rejectForeign(headers: Headers, crossOrigin: CrossOrigin, scheme = 'http'): void {
+export function rejectForeign(
+  headers: RequestHeaders,
+  crossOrigin: CrossOrigin,
+  scheme = 'http',
+): void {
   const host = headers.get('host');
   if (host !== null && !isLoopbackHost(host)) {
     throw foreign('Host', host, 'start with --insecure to allow other hosts');

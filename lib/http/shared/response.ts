@@ -5,6 +5,7 @@
 
 import { createHash } from 'node:crypto';
 import type { ServerResponse } from 'node:http';
+import type { PlainRequest } from '../body/read-body.ts';
 import type { RequestTiming } from './request-timing.ts';
 
 export type ResponseHeaders = { readonly [name: string]: string };
@@ -50,7 +51,7 @@ export function createEntity(text: string, headers: ResponseHeaders): Entity {
 }
 
 export function entityResponse(
-  request: ResponseContext & { readonly raw: Request },
+  request: ResponseContext & { readonly raw: PlainRequest },
   { text, headers }: Entity,
 ): Response {
   const all = responseHeaders(request, headers);
@@ -59,7 +60,7 @@ export function entityResponse(
     : new Response(text, { headers: all });
 }
 
-export function matchesEtag({ raw }: { readonly raw: Request }, etag: string): boolean {
+export function matchesEtag({ raw }: { readonly raw: PlainRequest }, etag: string): boolean {
   return matches(raw.headers.get('if-none-match'), etag);
 }
 
@@ -128,5 +129,8 @@ export function stringify(value: unknown): string {
 
 function containsRawJson(value: unknown): value is object {
   if (typeof value !== 'object' || value === null) return false;
-  return value instanceof RawJson || Object.values(value).some(containsRawJson);
+  if (value instanceof RawJson) return true;
+  if (Array.isArray(value)) return value.some(containsRawJson);
+  for (const name in value) if (containsRawJson(value[name as keyof object])) return true;
+  return false;
 }

@@ -99,10 +99,12 @@ export function defineRoute<Path extends string, Query extends z.ZodObject, Body
     const { url } = request.raw;
     const params: Record<string, unknown> = {};
     for (const [name, { parse }] of parameters) params[name] = parse(request.param(name), name);
+    const parsedQuery = ignoresQuery || !url.includes('?') ? emptyQuery() : queryOf(url);
+    const reading = body?.read(request);
     const result = await definition.handle({
       params: params as ParamsOf<Path>,
-      query: ignoresQuery || !url.includes('?') ? emptyQuery() : queryOf(url),
-      body: (await body?.read(request)) as Body,
+      query: parsedQuery,
+      body: (reading instanceof Promise ? await reading : reading) as Body,
       components: request.components,
       principal: request.principal,
       request,
@@ -154,7 +156,8 @@ function guarded(
       if (permission !== 'open') {
         request = await authenticate(request);
         enforceRateLimit(request);
-        await admit(request, resource && request.param(resource));
+        if (request.principal.kind !== 'anyone')
+          await admit(request, resource && request.param(resource));
       }
     } catch (error) {
       // No existence check here: it would tell an unauthorized caller which names exist.
