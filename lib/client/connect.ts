@@ -3,9 +3,8 @@
  * streams and one timer, so it runs in Node 20 and newer, browsers and Deno.
  */
 
-import { isPlainFetch, PublishCombiner } from './combine-publishes.ts';
-import { within } from './timer.ts';
 import { invalid } from './client-error.ts';
+import { isPlainFetch, PublishCombiner } from './combine-publishes.ts';
 import {
   type ConsumeOptions,
   Consumer,
@@ -38,7 +37,7 @@ import type { SchemaOptions } from './schema.ts';
 import { Service } from './service.ts';
 import { Stream, type StreamEntry, type StreamMethods } from './stream.ts';
 import { SuperStream, type SuperStreamEntry } from './super-stream.ts';
-import { systemTimer, type Timer } from './timer.ts';
+import { systemTimer, type Timer, within } from './timer.ts';
 import { loginOf, type TokenSource, withLogin, withToken } from './token.ts';
 import { type ClientHeaders, createTransport } from './transport.ts';
 

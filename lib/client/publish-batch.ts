@@ -122,8 +122,7 @@ export function culprit(error: ClientError, count: number): number | undefined {
 /** Reports messages that were skipped as duplicates and may never have been stored (SPEC D14). */
 export function reportSkipped(response: unknown, warn: Warn | undefined): void {
   reportWarning(response, 'publishing_id_out_of_order', warn);
-  // A duplicate by publishing id is usually this client's own retry.
-  if (Object(response).deduplicated?.length) reportWarning(response, 'delayed_duplicate', warn);
+  reportWarning(response, 'delayed_duplicate', warn);
 }
 
 export function parsePublishAnswer(bytes: Uint8Array, count: number, warn?: Warn): PublishAnswer {

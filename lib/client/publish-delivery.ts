@@ -2,8 +2,9 @@
  * Sends one batch with retries. A named batch is always safe to retry because the server deduplicates its ids; an
  * unnamed one is retried only if nothing can have been stored (SPEC P7, D2, D7).
  */
-import type { PublishCombiner } from './combine-publishes.ts';
+
 import { ClientError } from './client-error.ts';
+import type { PublishCombiner } from './combine-publishes.ts';
 import type { Warn } from './options.ts';
 import {
   type BatchEntry,

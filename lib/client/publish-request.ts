@@ -52,14 +52,14 @@ export async function publishRequest<Result>(
   const entries = [messages]
     .flat()
     .map((one, index) => entryOf(normalize.message(one, warn), index, options));
-  const { publisher, epoch } = options;
-  const signal = options.signal ?? tools.signal;
+  const { publisher, epoch, signal = tools.signal } = options;
   const call = { path: `${path}/messages`, query: { publisher, epoch, ...query }, entries, signal };
   const combiner = mayShare && publisher === undefined ? tools.combiner : undefined;
+  const send = () => combiner?.publish(call) ?? sendPublish(transport, call);
   let mayBeStored = false;
   for (let failures = 1; ; failures++) {
     try {
-      const result = (await (combiner?.publish(call) ?? sendPublish(transport, call))) as Result;
+      const result = (await send()) as Result;
       mayBeStored = true;
       reportSkipped(result, warn);
       check(result);
@@ -70,13 +70,17 @@ export async function publishRequest<Result>(
       mayBeStored ||= error.sideEffects === 'possible' || error.code === 'bad_answer';
       const isSafe = publisher !== undefined || !mayBeStored;
       if (!(isSafe && error.retryable && failures < retrying.policy.attempts)) {
-        throw mayBeStored
-          ? new ClientError(error.message, { ...error, sideEffects: 'possible', cause: error })
-          : error;
+        throw finalError(error, mayBeStored);
       }
       await pauseBeforeRetry(retrying, { error, failures }, signal);
     }
   }
+}
+
+function finalError(error: ClientError, mayBeStored: boolean): ClientError {
+  return mayBeStored
+    ? new ClientError(error.message, { ...error, sideEffects: 'possible', cause: error })
+    : error;
 }
 
 function entryOf(

@@ -132,7 +132,7 @@ export function publishResultOf(
     byValue,
     outOfOrder: outcome.outOfOrder ?? 0,
     held,
-    hasDelayedDuplicate: (duplicates > 0 && held.length < delays.length) || undefined,
+    hasDelayedDuplicate: (byValue.length > 0 && held.length < delays.length) || undefined,
     streamId: id,
   };
 }
