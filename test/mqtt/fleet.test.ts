@@ -129,4 +129,22 @@ describe.each(STORES)('%s', (store) => {
     await app.publish('end', 'z');
     expect([await app.text(1), await depthOf(api, 'a')]).toEqual(['z', 0]);
   });
+
+  test('MT3: the repeat of a refused publish goes only to the destinations that lack it', async () => {
+    const api = runningApi({ store });
+    const server = await startServer(api);
+    await api.call('PUT /v1/queues/q', { body: { max_length: 1, overflow: 'reject-publish' } });
+    const body = { destination_type: 'queue', destination: 'q', routing_key: 't' };
+    await api.call('POST /v1/exchanges/mqtt.default/bindings', { body });
+    const app = await server.connect('app');
+    await app.subscribe('#');
+    const attempt = async (payloads) => (await server.connect('d')).publish('t', payloads);
+    expect([await attempt('ab'), await attempt('ab')]).toEqual([0, 0]);
+    await api.call('PATCH /v1/queues/q', { body: { max_length: 3 } });
+    expect([await attempt('ab'), await attempt('a')]).toEqual([2, 1]);
+    expect([await attempt('c'), await attempt('d')]).toEqual([0, 0]);
+    expect(await app.text(5)).toBe('abacd');
+    const peeked = await ok(api, 'POST /v1/queues/q/get', { mode: 'peek', max: 9 });
+    expect(peeked.messages.map(({ text }) => text)).toEqual([...'aba']);
+  });
 });

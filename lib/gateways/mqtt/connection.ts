@@ -303,9 +303,12 @@ export class Connection implements Link {
     const messages: Message[] = [];
     for (const packet of packets) {
       if (packet.cmd === 'pubrel') received.delete(packet.messageId ?? 0);
-      else if (packet.cmd === 'publish' && isNew(packet)) messages.push(messageOf(packet));
+      else if (packet.cmd === 'publish' && isNew(packet))
+        messages.push(messageOf(packet, packet.messageId));
     }
-    stored.resolve(messages.length > 0 ? this.#gateway.log.publish(messages) : undefined);
+    stored.resolve(
+      messages.length > 0 ? this.#gateway.log.publish(messages, this.#clientId) : undefined,
+    );
     await stored.promise.catch((error) => {
       for (const [id, first] of received) if (first === stored.promise) received.delete(id);
       throw error;

@@ -159,8 +159,11 @@ function checkPublish({ topic, payload, retain, qos = 0 }: Published): void {
     throw new ProtocolError(`a retained payload can have at most ${RETAINED_BYTES_MAX} bytes`);
 }
 
-export function messageOf({ topic, payload, qos, retain = false }: Published): Message {
-  return { topic, payload: payload as Buffer, qos: qos ? 1 : 0, retain };
+export function messageOf(
+  { topic, payload, qos, retain = false }: Published,
+  packetId?: number,
+): Message {
+  return { topic, payload: payload as Buffer, qos: qos ? 1 : 0, retain, packetId };
 }
 
 /** A message is encoded once per QoS, however many clients get it. */

@@ -24,7 +24,12 @@ import { LogError } from '../shared/log-error.ts';
 import type { ExchangeReference } from './exchanges.ts';
 import type { OpenRouter } from './open-router.ts';
 import { openRouter } from './open-router.ts';
-import { type DuplicateCount, type RoutedRequest, routeRequest } from './route-request.ts';
+import {
+  type DuplicateCount,
+  type RoutedRequest,
+  type RoutingRequest,
+  routeRequest,
+} from './route-request.ts';
 import { BatchCutter, NEVER_DELAY, routedMessages } from './routed-batch.ts';
 import { NO_REQUEST_VALUES, type RequestValues, requestValues } from './routed-values.ts';
 import {
@@ -38,7 +43,7 @@ import {
 /** Routing repeats after a conflict on a deduplication value or the deletion of a destination. */
 const ROUNDS_MAX = 1_024;
 
-export interface ExchangePublish {
+export interface ExchangePublish extends Pick<RoutingRequest, 'storedIn'> {
   readonly exchange: ExchangeReference;
   readonly principal: Principal;
   readonly batch: Batch;
@@ -86,7 +91,7 @@ export async function publishToExchange(
   components: Components,
   request: ExchangePublish,
 ): Promise<ExchangeResult> {
-  const { batch, publisher, takeTurn } = request;
+  const { batch, publisher, storedIn, takeTurn } = request;
   const router = await openAuthorizedRouter(components, request);
   const { deduplicating } = router;
   const values = deduplicating
@@ -95,7 +100,7 @@ export async function publishToExchange(
   const nowMs = components.clock.nowMs();
   const holds = new RequestedDelays(request.delayed ?? [], nowMs, request.followsBrokers);
   if (router.holding === undefined) holds.rejectDelayFields(request.exchange);
-  const routing = { router, batch, values, holds, takeTurn: () => takeTurn() };
+  const routing = { router, batch, values, holds, storedIn, takeTurn: () => takeTurn() };
   const sending = {
     cutter: new BatchCutter(batch),
     publisher,

@@ -37,6 +37,8 @@ export interface RoutingRequest {
   readonly batch: Batch;
   readonly values: RequestValues;
   readonly holds: RequestedDelays;
+  /** By request index, the ids of the destinations that an earlier attempt reached. */
+  readonly storedIn?: readonly (ReadonlySet<string> | undefined)[] | undefined;
   /** Yields to other requests. */
   takeTurn(): Promise<void>;
 }
@@ -81,7 +83,7 @@ export async function routeRequest(
     const own = valued.get(index);
     if (repeats.has(index)) routed.deduplicated.push(index);
     else if (own !== undefined) leads.push({ index, own, destinations });
-    else routed.add(index, destinations);
+    else routed.add(index, destinations, request.storedIn?.[index]);
   });
   const { deduplicating, name } = request.router;
   const recorded = deduplicating && (await recordLeads(components, deduplicating, leads));
@@ -130,9 +132,15 @@ class Routed {
     return [...routed.destinations, ...routed.holds.map(({ id }) => delayScope(id))];
   }
 
-  add(index: number, destinations: readonly StreamDestination[]): void {
+  add(
+    index: number,
+    destinations: readonly StreamDestination[],
+    storedIn?: ReadonlySet<string>,
+  ): void {
     if (destinations.length === 0) this.#unrouted.push(index);
-    for (const destination of destinations) this.#sending(destination).indexes.push(index);
+    for (const destination of destinations)
+      if (storedIn?.has(destination.id)) this.#addDuplicate(destination);
+      else this.#sending(destination).indexes.push(index);
   }
 
   addLead(

@@ -22,6 +22,8 @@ export interface Message {
   readonly payload: Uint8Array;
   readonly qos: Qos;
   readonly retain: boolean;
+  /** The publisher's, which a repeat has too. */
+  readonly packetId?: number | undefined;
 }
 
 export interface LoggedMessage extends Message {

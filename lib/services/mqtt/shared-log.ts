@@ -1,4 +1,6 @@
 /** The log that all MQTT sessions share: a hidden stream that is bound to the exchange (SPEC MT2, MT3). */
+import { createHash } from 'node:crypto';
+import { LRUCache } from 'lru-cache';
 import { ANYONE } from '../../core/access/permission.ts';
 import { NO_ARGUMENTS } from '../../core/exchanges/binding.ts';
 import { MQTT_STREAM, offset, type StreamId } from '../../core/log/ids.ts';
@@ -27,6 +29,8 @@ import { type Message, saveRetained, toRecord } from './messages.ts';
 export const TAKEOVER_TYPE = 'application/vnd.varve.takeover';
 
 const RETENTION_MS_MIN = 3_600_000;
+/** After this long without a repeat, a publish that equals a refused one is a new one. */
+const REPEAT_MS_MAX = 600_000;
 
 export interface LogDependencies {
   readonly components: Components;
@@ -36,6 +40,8 @@ export interface LogDependencies {
 interface Request extends PromiseWithResolvers<void> {
   readonly messages: readonly Message[];
   readonly records: readonly WireRecord[];
+  /** The destinations that have each message. */
+  storedIn: (Set<string> | undefined)[];
 }
 
 export async function openLog(dependencies: LogDependencies, expiryMs: number): Promise<SharedLog> {
@@ -53,6 +59,11 @@ export class SharedLog {
   readonly #dependencies: LogDependencies;
   readonly #waiting: Request[] = [];
   readonly #topics = new KeyedMutex();
+  /** The destinations that stored a refused publish, so that its repeat goes only to the others (SPEC MT3). */
+  readonly #refused = new LRUCache<string, { digest: string; untilMs: number; ids: Set<string> }>({
+    maxSize: 200_000,
+    sizeCalculation: ({ ids }) => 1 + ids.size,
+  });
   #isPublishing = false;
 
   constructor(dependencies: LogDependencies, streamId: StreamId) {
@@ -124,13 +135,34 @@ export class SharedLog {
    * Resolves once every destination has stored the messages, which the caller has authorized and checked for size.
    * The publishes of all connections share one request at a time.
    */
-  async publish(messages: readonly Message[]): Promise<void> {
-    if (messages.some(({ retain }) => retain))
-      await saveRetained(this.#dependencies.components, messages, this.#topics);
-    const request = { ...Promise.withResolvers<void>(), messages, records: messages.map(toRecord) };
-    this.#waiting.push(request);
-    if (!this.#isPublishing) void this.#publishAll();
-    await request.promise;
+  async publish(messages: readonly Message[], client = ''): Promise<void> {
+    const nowMs = this.#dependencies.components.clock.elapsedMs();
+    const keyOf = ({ packetId }: Message) => `${packetId} ${client}`;
+    const storedIn = messages.map((one) => {
+      const refused = this.#refused.size > 0 && this.#refused.get(keyOf(one));
+      if (!refused) return undefined;
+      this.#refused.delete(keyOf(one));
+      return nowMs < refused.untilMs && refused.digest === digestOf(one) ? refused.ids : undefined;
+    });
+    const records = messages.map(toRecord);
+    const request = { ...Promise.withResolvers<void>(), messages, records, storedIn };
+    try {
+      const retained = messages.filter(
+        ({ retain }, at) => retain && !storedIn[at]?.has(this.streamId),
+      );
+      if (retained.length > 0)
+        await saveRetained(this.#dependencies.components, retained, this.#topics);
+      this.#waiting.push(request);
+      if (!this.#isPublishing) void this.#publishAll();
+      await request.promise;
+    } catch (error) {
+      for (const [at, one] of messages.entries()) {
+        const [ids, untilMs] = [request.storedIn[at], nowMs + REPEAT_MS_MAX];
+        if (ids && one.packetId)
+          this.#refused.set(keyOf(one), { digest: digestOf(one), untilMs, ids });
+      }
+      throw error;
+    }
   }
 
   async announceTakeover(clientId: string): Promise<void> {
@@ -149,7 +181,7 @@ export class SharedLog {
       await this.#dependencies.takeTurn();
       const requests = this.#takeRequests();
       try {
-        this.#respond(requests, await this.#store(requests.flatMap(({ records }) => records)));
+        this.#respond(requests, await this.#store(requests));
       } catch (error) {
         for (const { reject } of requests) reject(error);
       }
@@ -167,18 +199,28 @@ export class SharedLog {
     return this.#waiting.splice(0, end < 0 ? this.#waiting.length : end);
   }
 
-  async #store(records: readonly WireRecord[]): Promise<ExchangeResult> {
+  async #store(requests: readonly Request[]): Promise<ExchangeResult> {
+    const records = requests.flatMap((request) => request.records);
+    const storedIn = requests.flatMap((request) => request.storedIn);
     const { components, takeTurn } = this.#dependencies;
     const result = await publishToExchange(components, {
       exchange: MQTT_EXCHANGE,
       principal: ANYONE,
       batch: encodeBatch(records, true),
+      storedIn,
       storesPrefix: true,
       followsBrokers: true,
       takeTurn,
     }).catch((error) => {
       if (!isMissing(error)) throw error;
     });
+    if (result?.undelivered.size) {
+      for (const { destination, outcome, indexes } of result.destinations)
+        if ('published' in outcome)
+          for (const at of new Set(indexes).difference(new Set(outcome.overflow)))
+            storedIn[at] = (storedIn[at] ?? new Set()).add(destination.id);
+      for (const request of requests) request.storedIn = storedIn.splice(0, request.records.length);
+    }
     if (result?.destinations.some(({ destination }) => destination.id === this.streamId))
       return result;
     await this.bind();
@@ -207,4 +249,8 @@ export class SharedLog {
       }
     }
   }
+}
+
+function digestOf({ topic, payload, retain }: Message): string {
+  return createHash('sha256').update(`${retain} ${topic}\0`).update(payload).digest('base64');
 }

@@ -75,7 +75,7 @@ export const MQTT_MUTATIONS: readonly Mutation[] = [
     scenario: 'mqtt-retained',
     seedsMax: 300,
     patches: [
-      { file: LOG, find: 'messages.some(({ retain }) => retain)', replace: 'false' },
+      { file: LOG, find: 'retained.length > 0', replace: 'false' },
       {
         file: LOG,
         find: 'await request.promise;',
