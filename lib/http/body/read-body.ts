@@ -83,7 +83,6 @@ export async function readBody(
     return { bytes: encoding === undefined ? sent : await inflate(sent, encoding, limit), release };
   } catch (error) {
     release();
-    if (error instanceof LogError) throw error;
     return incompleteBody(error);
   }
 }
@@ -94,6 +93,7 @@ async function rejectLong(request: PlainRequest, length: number, limit: number):
 }
 
 function incompleteBody(cause: unknown): never {
+  if (cause instanceof LogError) throw cause;
   throw new LogError('the connection closed before the body was complete', {
     code: 'invalid_request',
     cause,
