@@ -141,8 +141,8 @@ export async function saveSchedule(
   if (!(await schedules.save({ ...write, after: after && { ...after, tag } }))) return false;
   scheduleAlarm.notice((after && wakeMsOf(after)) ?? Number.POSITIVE_INFINITY);
   if (ran === undefined) return true;
-  metrics.occurrences.with({ outcome: ran.outcome }).add(1);
-  metrics.occurrences.with({ outcome: 'missed' }).add(ran.missed);
+  metrics.occurrences.get(ran.outcome)?.add(1);
+  metrics.occurrences.get('missed')?.add(ran.missed);
   if (write.occurrence) {
     metrics.heldMessages.add(1);
     dueAlarm.notice(ran.dueMs);

@@ -38,7 +38,7 @@ export interface LogMetrics {
   readonly storedOffsets: Counter;
   readonly heldMessages: Counter;
   readonly releasedMessages: Counter;
-  readonly occurrences: { with(labels: { readonly outcome: string }): Counter };
+  readonly occurrences: ReadonlyMap<string, Counter>;
   /** See SPEC L11. */
   readonly releaseLateSeconds: Histogram;
   /** By source. `again` counts claims replayed for a retried request (SPEC S2). */
@@ -200,6 +200,12 @@ function dropMetrics(
 }
 
 function timerMetrics(meter: Meter) {
+  const outcomes = ['published', 'unroutable', 'destination_missing', 'missed'];
+  const occurrences = meter.counters({
+    name: 'varve_schedule_occurrences_total',
+    help: 'Occurrences of schedules, by outcome.',
+    labels: ['outcome'],
+  });
   return {
     heldMessages: meter.counter({
       name: 'varve_held_messages_total',
@@ -209,11 +215,7 @@ function timerMetrics(meter: Meter) {
       name: 'varve_released_messages_total',
       help: 'Delayed messages released, including those dropped on release.',
     }),
-    occurrences: meter.counters({
-      name: 'varve_schedule_occurrences_total',
-      help: 'Occurrences of schedules, by outcome: published, unroutable, destination_missing or missed.',
-      labels: ['outcome'],
-    }),
+    occurrences: new Map(outcomes.map((outcome) => [outcome, occurrences.with({ outcome })])),
     releaseLateSeconds: meter.histogram({
       name: 'varve_release_late_seconds',
       help: 'Time from the earliest due time in a release to the release.',

@@ -73,23 +73,10 @@ function openStore(stores: SlowStores) {
   // A separate meter, because its metric names would collide with the server's.
   const meter = createPrometheusMeter();
   const { table, objects } = stores;
-  const { log, catalog, consumers, exchanges, superStreams, policies, groups, timers, versions } =
-    createAwsStore({
-      ...own,
-      table,
-      objects,
-      meter,
-    });
+  const { versions, ...ports } = createAwsStore({ ...own, table, objects, meter });
   return {
     ...own,
-    log,
-    catalog,
-    consumers,
-    exchanges,
-    superStreams,
-    policies,
-    groups,
-    timers,
+    ...ports,
     versions: {
       ...versions,
       current: (streamId: Parameters<typeof versions.current>[0]) =>

@@ -1,7 +1,7 @@
 /** A queue's TTL costs no write per receive, and the messages that this leaves unindexed still expire. */
 import { expect, vi } from 'vitest';
 import { inProcess } from '../../support/api-test.ts';
-import { deadTo, expiring, newQueue, textsIn } from '../../support/queues/queue-steps.ts';
+import { deadTo, expiring, newQueue, textsIn, urgent } from '../../support/queues/queue-steps.ts';
 
 const test = inProcess('its hand on the clock');
 
@@ -32,15 +32,30 @@ test('Q6: a receive under a TTL writes once, and its messages expire on time', a
   expect(await dead.texts()).toEqual(['waiting', 'held']);
 });
 
+test('Q6: an expired message is not delivered, even if no check has indexed it', async ({
+  api,
+}) => {
+  const queue = await newQueue(api, 'q', { message_ttl: '1h' });
+  await queue.publish('a');
+  await queue.post('ack', { claim: (await queue.receive()).claim });
+  await api.clock.advance(3_600_000);
+  await api.expire();
+  await queue.publish('b');
+  await api.clock.advance(3_600_000);
+  expect(textsIn(await queue.receive())).toEqual([]);
+});
+
 test.for([
-  ['a', 10_000],
-  [expiring('a', '5'), 5],
+  [{}, expiring('b', '600000'), ['a']],
+  [{ max_priority: 5 }, urgent('b', 5), ['b', 'a']],
 ])(
-  'Q6: %j is not delivered after %i ms, even if no check has run',
-  async ([message, ms], { api }) => {
-    const { queue } = await busyQueue(api);
+  'Q6: beside a TTL, a receive still sees expirations and priorities: %j',
+  async ([settings, message, texts], { api }) => {
+    const queue = await newQueue(api, 'q', { message_ttl: '1D', ...settings });
+    await queue.publish(message.properties.expiration ? expiring('a', '9000000') : 'a');
+    await queue.describe();
     await queue.publish(message);
-    await api.clock.advance(ms);
-    expect(textsIn(await queue.receive())).toEqual([]);
+    await api.clock.advance(600_000);
+    expect(textsIn(await queue.receive({ max: 2 }))).toEqual(texts);
   },
 );
