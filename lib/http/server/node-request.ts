@@ -36,11 +36,15 @@ export class NodeRequest implements PlainRequest {
     }
     return new Promise((resolve, reject) => {
       const parts: Buffer[] = [];
-      const close = () => incoming.readableEnded || reject(new Error('the upload was aborted'));
+      const add = (part: Buffer) => parts.push(part);
+      const close = () => reject(new Error('the upload was aborted'));
       if (incoming.destroyed) close();
-      incoming.on('data', (part: Buffer) => parts.push(part)).on('close', close);
-      // The connection keeps its last request, and with it these listeners.
-      incoming.on('end', () => resolve(Buffer.concat(parts.splice(0))));
+      incoming.on('data', add).on('close', close);
+      incoming.once('end', () => {
+        // The connection keeps its last request, whose listeners would keep the body.
+        incoming.off('data', add).off('close', close);
+        resolve(Buffer.concat(parts));
+      });
     });
   }
 }
