@@ -117,8 +117,8 @@ export const PUSH_MUTATIONS: readonly Mutation[] = [
   {
     name: 'redrive-despite-seek',
     what: 'redrives although a seek has begun since it read the group',
-    scenario: 'reviving',
-    seedsMax: 10_000,
+    scenario: 'race-reviving',
+    seedsMax: 2_000,
     patches: [withoutRevival('e', 'epoch')],
   },
   {

@@ -79,6 +79,23 @@ const seek: Work<PushStage> = async (stage) => {
   await stage.call((instance) => seekGroup(instance, GROUP, { position: { kind: 'first' } }));
 };
 
+/** A seek begins between the redrive's read and its write. */
+const redriveDuringSeek: Work<PushStage> = async (stage) => {
+  await stage.call((instance) => {
+    const change = async (...args) => {
+      await new Promise((begun) => {
+        stage.world.table.watch(({ key, after }) => key.s === 'h' && after?.q && begun());
+        stage.client(() => seek(stage).then(begun));
+      });
+      return await instance.openRows.change(...args);
+    };
+    const openRows = new Proxy(instance.openRows, {
+      get: (rows, name) => (name === 'change' ? change : rows[name].bind(rows)),
+    });
+    return redriveGroup({ ...instance, openRows }, GROUP, {});
+  });
+};
+
 const toggle: Work<PushStage> = async (stage) => {
   const fields = { paused: stage.chance.percent(40) };
   const owner = anyOwner(stage);
@@ -269,6 +286,15 @@ export const PUSH_SCENARIOS: readonly Scenario<PushStage>[] = [
       { work: redrive, clients: 2, rounds: 4 },
       { work: seek, clients: 1, rounds: 2 },
       { work: schedule, clients: 1, rounds: 6 },
+    ],
+  },
+  {
+    name: 'race-reviving',
+    ...pushing({ isUnreliable: true, ...DYING }),
+    faults: CALM,
+    cast: [
+      { work: publish, clients: 1, rounds: 2 },
+      { work: redriveDuringSeek, clients: 1, rounds: 5 },
     ],
   },
   {

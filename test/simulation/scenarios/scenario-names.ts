@@ -76,6 +76,7 @@ export const SCENARIO_NAMES = [
   'push-refused',
   'push-waking',
   'reviving',
+  'race-reviving',
   'retargeting',
   'pushing-calmly',
   'push-sharing',
