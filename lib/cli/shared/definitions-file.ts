@@ -1,5 +1,6 @@
 /** Converts a JSON or YAML file of definitions to the body of an import. */
 import { isUtf8 } from 'node:buffer';
+import { randomUUID } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
 import type * as Yaml from 'yaml';
 import { REQUEST_BYTES_MAX } from '../../wire/request-limits.ts';
@@ -35,10 +36,12 @@ function fromYaml(yaml: typeof Yaml, text: string): string {
     inlineAliases(yaml, document.contents, lineOf);
     return document.toJS();
   });
+  // Keeps the digits of large integers. Node 20 has no `JSON.rawJSON`.
+  const mark = randomUUID();
   return JSON.stringify(
     values.filter((value) => value !== null).reduce(merged, null),
-    (_, value) => (typeof value === 'bigint' ? Object(JSON).rawJSON(String(value)) : value),
-  );
+    (_, value) => (typeof value === 'bigint' ? `${mark}${value}` : value),
+  ).replace(new RegExp(`"${mark}(-?\\d+)"`, 'g'), '$1');
 }
 
 type LineOf = (node: Yaml.Node) => string;
