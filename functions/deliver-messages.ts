@@ -80,7 +80,7 @@ class DeliveryRun {
     await Promise.all(DUE_WORK.map(loop));
     idle.end();
     // At the end of a run, the next one may already have found nothing to wait for.
-    if (false) await this.#pass(DELAYED_MESSAGES);
+    if (this.#hasOccurrences) await this.#pass(DELAYED_MESSAGES);
   }
 
   /** Returns the time until the next pass. */
