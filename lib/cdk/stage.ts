@@ -113,6 +113,9 @@ export class VarveStage extends Construct {
   }
 
   /** Lets the function call the whole API, and sets its `VARVE_URL`. */
+  connect(client: LambdaFunction, options: ConnectOptions | undefined): void;
+  /** This signature can be passed to `forEach`. */
+  connect(client: LambdaFunction): void;
   connect(client: LambdaFunction, options: ConnectOptions = {}): void {
     this.grant(client);
     this.#setUrl(client, 'Url', options);
