@@ -5,13 +5,7 @@ import { ROUTING_KEY_BYTES_MAX, WEIGHT_MAX } from '../../core/exchanges/binding.
 import { ARGUMENT_FIELDS, EXCHANGE_FIELDS } from '../../core/exchanges/parse-exchange.ts';
 import { delayedReceipt } from '../delayed/delayed.schemas.ts';
 import { lazy, verbatim } from '../schemas/lazy.ts';
-import {
-  EXCHANGE_NAME_FORM,
-  NAME_FORM,
-  offsetValue,
-  streamIdValue,
-  timeValue,
-} from '../schemas/log-values.ts';
+import { NAME_FORM, offsetValue, streamIdValue, timeValue } from '../schemas/log-values.ts';
 import { requestFields, requestSchema, responseFields } from '../schemas/settings.ts';
 import { listOf } from '../shared/lists.ts';
 import { warningList } from '../shared/warnings.ts';
@@ -43,7 +37,7 @@ export const exchangeDeclaration = lazy(() =>
 export const exchange = lazy(() =>
   z
     .object({
-      name: z.string().meta({ ...EXCHANGE_NAME_FORM }),
+      name: z.string(),
       ...responseFields(EXCHANGE_FIELDS, {
         type: requestSchema(EXCHANGE_FIELDS.type),
         delayed: z.boolean(),

@@ -63,10 +63,9 @@ export const CONSUMER_NAME_FORM = {
   pattern: '^(?!\\.{1,2}$|amq\\.(?!ctag-)|varve\\.)[^\\u0000-\\u001f\\u007f-\\u009f]+$',
 } as const;
 
-/** Also allows the default and the standard exchanges (SPEC X5). */
+/** Also allows the default exchange (SPEC X5). */
 export const EXCHANGE_NAME_FORM = {
   minLength: 1,
   maxLength: 255,
-  pattern:
-    '^(?!\\.{1,2}$|amq\\.(?!(?:default|direct|fanout|topic|headers|match)$)|varve\\.)[^\\u0000-\\u001f\\u007f-\\u009f]+$',
+  pattern: '^(?!\\.{1,2}$|amq\\.(?!default$)|varve\\.)[^\\u0000-\\u001f\\u007f-\\u009f]+$',
 } as const;
