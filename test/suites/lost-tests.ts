@@ -11,7 +11,6 @@ export interface FileResult {
 const SAMPLED_FILES = [
   'test/aws/emulator/{filtered-history,killed-push}.test.ts',
   'test/contract/thread-*.test.ts',
-  'test/e2e/deployed/{qualify,upgrade}.test.ts',
   'test/e2e/localstack/store-contract.test.ts',
   'test/e2e/package/{install,other-languages}.test.ts',
 ];

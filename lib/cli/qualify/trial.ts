@@ -15,7 +15,7 @@ export interface TrialContext extends CheckContext {
 export interface Trial {
   readonly name: string;
   readonly hint: string;
-  /** Of its stream. */
+  /** The settings of the trial's stream. */
   readonly settings?: object;
   readonly minutesMax?: number;
   run(context: TrialContext): Promise<void>;

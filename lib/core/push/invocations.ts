@@ -19,7 +19,7 @@ export interface Load {
   calls: number;
 }
 
-/** What all runners of a process hold. */
+/** The combined load of all runners in a process. */
 export interface Held extends Load {
   /** The targets that hold any claim. */
   targets: number;

@@ -2,10 +2,17 @@
 
 import * as z from 'zod';
 import { ROUTING_KEY_BYTES_MAX, WEIGHT_MAX } from '../../core/exchanges/binding.ts';
+import { STANDARD_EXCHANGES } from '../../core/exchanges/exchange.ts';
 import { ARGUMENT_FIELDS, EXCHANGE_FIELDS } from '../../core/exchanges/parse-exchange.ts';
 import { delayedReceipt } from '../delayed/delayed.schemas.ts';
 import { lazy, verbatim } from '../schemas/lazy.ts';
-import { NAME_FORM, offsetValue, streamIdValue, timeValue } from '../schemas/log-values.ts';
+import {
+  EXCHANGE_NAME_FORM,
+  NAME_FORM,
+  offsetValue,
+  streamIdValue,
+  timeValue,
+} from '../schemas/log-values.ts';
 import { requestFields, requestSchema, responseFields } from '../schemas/settings.ts';
 import { listOf } from '../shared/lists.ts';
 import { warningList } from '../shared/warnings.ts';
@@ -37,7 +44,10 @@ export const exchangeDeclaration = lazy(() =>
 export const exchange = lazy(() =>
   z
     .object({
-      name: z.string(),
+      name: z.union([
+        z.string().meta({ ...EXCHANGE_NAME_FORM }),
+        z.enum([...STANDARD_EXCHANGES.keys()]),
+      ]),
       ...responseFields(EXCHANGE_FIELDS, {
         type: requestSchema(EXCHANGE_FIELDS.type),
         delayed: z.boolean(),

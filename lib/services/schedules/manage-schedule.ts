@@ -114,8 +114,11 @@ function changeSchedule(
       const run = stored && (await planRun(components, stored, nowMs));
       const after = wanted && declared(run?.after, { ...wanted, name }, nowMs);
       const message = isSameMessage(stored?.message, wanted?.message) ? undefined : wanted?.message;
-      const isSaved = await saveSchedule(components, { ...run, name, before, after, message });
-      return isSaved ? { before, after, isChanged: true } : undefined;
+      if (!(await saveSchedule(components, { ...run, name, before, after, message })))
+        return undefined;
+      if (run?.after?.failure && after?.dueMs !== run.after.dueMs)
+        components.metrics.reportDrop({ reason: 'lost', count: 1, schedule: name });
+      return { before, after, isChanged: true };
     },
     { attemptsMax: 32 },
   );

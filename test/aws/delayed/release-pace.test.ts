@@ -1,4 +1,4 @@
-/** What a release does concurrently, and when another process takes it over (PROTOCOL R12). */
+/** The concurrency of a release, and its takeover by another process (PROTOCOL R12). */
 import { expect, test } from 'vitest';
 import { append, publish } from '../../contract/contract-steps.ts';
 import { bodiesIn, holding, releaseAt } from '../../contract/delayed/timer-steps.ts';

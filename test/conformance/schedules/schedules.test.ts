@@ -187,6 +187,25 @@ describe.for(['embedded', 'aws'])('on the %s store', (store) => {
     expect(await on.times()).toEqual([2, 1]);
   });
 
+  test('SC3: a change that gives up a postponed occurrence reports the drop', async ({
+    api,
+    on,
+  }) => {
+    const names = ['redirected', 'moved', 'deleted'];
+    const at = START_MS + 1;
+    for (const name of names) await on.set({ stream: null, exchange: 'amq.fanout', at }, name);
+    vi.spyOn(api.components.exchanges, 'load').mockRejectedValue(corruptError('broken'));
+    await on.pass(1);
+    await on.set({ at }, 'redirected');
+    await on.set({ at: at + DAY }, 'moved');
+    await on.call('DELETE schedules/deleted');
+    await on.pass(0);
+    expect(await on.times()).toEqual([1]);
+    expect(api.warnings).toMatchObject(
+      names.slice(1).map((schedule) => ({ event: 'messages_dropped', schedule })),
+    );
+  });
+
   test('SC1: lists in pages', async ({ on }) => {
     for (const name of ['a', 'b%201', 'b%202', 'c']) await on.set({ every: '1s' }, name);
     expect(await on.call('GET schedules?prefix=b&limit=1')).toMatchObject({

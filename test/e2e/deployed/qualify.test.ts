@@ -84,7 +84,7 @@ test.each(['passed   timed publishes', ...(IS_FULL ? ['varve: deploying'] : [])]
   },
 );
 
-test.runIf(IS_FULL)('DR3: the command that it prints removes what a killed run left', async () => {
+test('DR3: the command that it prints removes what a killed run left', async () => {
   const before = await inventory();
   const { output } = await stopAt('SIGKILL', 'passed   deployment');
   expect(await inventory()).not.toEqual(before);

@@ -9,7 +9,6 @@ import { expect, test } from 'vitest';
 import { LAYOUT_KEY, LAYOUT_VERSION } from '../../../lib/aws/shared/table-layout.ts';
 import { osls, ownerEnvironment, ownerOf } from '../../../scripts/local/deploy.ts';
 import { ROOT } from '../../../scripts/local/tools.ts';
-import { IS_FULL } from '../../support/full-run.ts';
 import { runScript } from '../../support/run-script.ts';
 import { temporaryFolder } from '../../support/temporary-folder.ts';
 import { stageOfRun } from './stage.ts';
@@ -63,35 +62,32 @@ async function failDeployment(stage) {
   });
 }
 
-test.runIf(IS_FULL)(
-  'a failed first deployment leaves no table, and the second protects its own',
-  async () => {
-    const describe = () =>
-      new DynamoDBClient(ownerOf(endpoint)).send(
-        new DescribeTableCommand({ TableName: 'varve-first' }),
-      );
-    await failDeployment('first');
-    // The emulator's rollback would also delete a protected table, so the template is checked too.
-    const s3 = new S3({ ...ownerOf(endpoint), forcePathStyle: true });
-    const { Name: Bucket } = (await s3.listBuckets({})).Buckets.find(({ Name }) =>
-      Name.startsWith('varve-first-serverless'),
+test('a failed first deployment leaves no table, and the second protects its own', async () => {
+  const describe = () =>
+    new DynamoDBClient(ownerOf(endpoint)).send(
+      new DescribeTableCommand({ TableName: 'varve-first' }),
     );
-    const { Key } = (await s3.listObjectsV2({ Bucket })).Contents.find((one) =>
-      one.Key.endsWith('template.json'),
-    );
-    const { Resources } = JSON.parse(
-      await (await s3.getObject({ Bucket, Key })).Body.transformToString(),
-    );
-    expect(Resources.Table.Properties.DeletionProtectionEnabled).toBe(false);
-    await expect
-      .poll(() => describe().catch(({ name }) => name), { timeout: 20_000 })
-      .toBe('ResourceNotFoundException');
+  await failDeployment('first');
+  // The emulator's rollback would also delete a protected table, so the template is checked too.
+  const s3 = new S3({ ...ownerOf(endpoint), forcePathStyle: true });
+  const { Name: Bucket } = (await s3.listBuckets({})).Buckets.find(({ Name }) =>
+    Name.startsWith('varve-first-serverless'),
+  );
+  const { Key } = (await s3.listObjectsV2({ Bucket })).Contents.find((one) =>
+    one.Key.endsWith('template.json'),
+  );
+  const { Resources } = JSON.parse(
+    await (await s3.getObject({ Bucket, Key })).Body.transformToString(),
+  );
+  expect(Resources.Table.Properties.DeletionProtectionEnabled).toBe(false);
+  await expect
+    .poll(() => describe().catch(({ name }) => name), { timeout: 20_000 })
+    .toBe('ResourceNotFoundException');
 
-    await osls(['deploy'], endpoint, { stage: 'first' });
-    expect((await describe()).Table.DeletionProtectionEnabled).toBe(true);
-    expect(await varve('remove', '--stage=first', '--yes')).toMatchObject({ code: 0 });
-  },
-);
+  await osls(['deploy'], endpoint, { stage: 'first' });
+  expect((await describe()).Table.DeletionProtectionEnabled).toBe(true);
+  expect(await varve('remove', '--stage=first', '--yes')).toMatchObject({ code: 0 });
+});
 
 test('U5: a failed deployment leaves the layout as it is', async () => {
   await setLayout(4);
