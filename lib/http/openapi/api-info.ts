@@ -19,7 +19,7 @@ parameters, are rejected. Responses may gain fields, so clients should ignore un
 has \`warnings\` if the request succeeded but probably contains a mistake.
 
 If the service is configured for tokens, send \`Authorization: Bearer <JWT>\`. If it has users, send HTTP Basic
-credentials with the first request, because there is no Basic challenge.
+credentials with the first request, because these routes send no Basic challenge.
 
 Errors use \`application/problem+json\`, with a stable \`code\`, a \`retryable\` flag, and \`side_effects\`, which
 says whether anything may have changed. Every \`GET\` route supports \`HEAD\`, and every path supports \`OPTIONS\`.

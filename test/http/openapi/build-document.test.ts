@@ -4,6 +4,7 @@ import { ROUTES } from '../../../lib/http/app.ts';
 import { buildDocument } from '../../../lib/http/openapi/build-document.ts';
 import { examplePath } from '../../../lib/http/openapi/curl-sample.ts';
 import { ERROR_CODES, type ErrorCode } from '../../../lib/wire/error-codes.ts';
+import { httpPage } from '../../docs/http-page.ts';
 import { describeAnswer } from '../../support/http/described-answer.ts';
 import { createExampleApi } from '../../support/http/example-api.ts';
 
@@ -18,6 +19,9 @@ test('matches the golden file', async () => {
     'the description of the API has changed: if that is meant, update it with `npx vitest run test/http/openapi -u` and look at the difference';
 
   await expect(`${text}\n`, hint).toMatchFileSnapshot('../../golden/openapi.json');
+  await expect(httpPage(JSON.parse(text)), hint).toMatchFileSnapshot(
+    '../../../docs/reference/http.md',
+  );
 });
 
 test('has every route, and nothing else', () => {
