@@ -1,44 +1,58 @@
 /** Runs the guides' examples against one server, as a reader would, and checks the output that they show. */
 import { execFile } from 'node:child_process';
 import { existsSync } from 'node:fs';
-import { dirname, join } from 'node:path';
+import { dirname, join, matchesGlob } from 'node:path';
 import { promisify } from 'node:util';
-import { beforeAll, expect, test } from 'vitest';
+import { beforeAll, expect, onTestFinished, test } from 'vitest';
 import { type ServerProcess, startServerProcess } from '../support/server-process.ts';
 import { temporaryFolder } from '../support/temporary-folder.ts';
-import { filesAtTop, filesBelow } from '../tidy/source-files.ts';
+import { filesAtTop, filesBelow, readSource } from '../tidy/source-files.ts';
 
 const ADDRESS = 'http://127.0.0.1:4600';
-const EXAMPLE = /^```(sh|ts)\n([\s\S]*?)^```\n(?:```json\n([\s\S]*?)^```)?/gm;
+const EXAMPLE = /^```(sh|ts)\n([\s\S]*?)^```\n(?:```(json|text)\n([\s\S]*?)^```)?/gm;
 /** Fails on an error status, and separates responses with a carriage return. */
 const CURL =
   'set -e; curl() { printf "\\r"; command curl -sS --noproxy "*" --fail-with-body "$@"; }';
 
 const pages = [
   ...filesAtTop(['.md']),
-  ...['docs', 'lib', 'infra'].flatMap((folder) => filesBelow(folder, ['.md'])),
+  ...['docs', 'lib', 'infra', 'test', 'examples'].flatMap((folder) => filesBelow(folder, ['.md'])),
 ];
 const guides = pages
   .map(({ path, text }) => ({
     path,
-    examples: [...text.matchAll(EXAMPLE)].filter(
-      ([, , code, shown]) => code.includes(ADDRESS) && (shown || code.startsWith('curl')),
-    ),
+    examples: [...text.matchAll(EXAMPLE)]
+      .map(([, language, code, format, shown]) => ({ language, code, format, shown }))
+      .filter(
+        ({ language, code, format }) =>
+          code.includes(ADDRESS) &&
+          (language === 'ts' || format === 'json' || code.startsWith('curl')),
+      ),
   }))
-  .filter(({ examples }) => examples.some(([, , , shown]) => shown));
+  .filter(({ path }) => !path.startsWith('docs/reference/'))
+  .filter(({ examples }) => examples.some(({ language, shown }) => shown || language === 'ts'));
 
-async function run(language, code) {
-  const [command, ...flags] =
-    language === 'sh'
-      ? ['bash', '-c', `${CURL}\n${code}`]
-      : [
-          process.execPath,
-          '--input-type=module-typescript',
-          '-e',
-          code.replace('varve/client', './lib/client/connect.ts'),
-        ];
-  const { stdout } = await promisify(execFile)(command, flags);
+async function runShell(code) {
+  const { stdout } = await promisify(execFile)('bash', ['-c', `${CURL}\n${code}`]);
   return stdout.split('\r').at(-1);
+}
+
+/** A program must end without a warning. One that runs "until Ctrl-C" gets that after its first output. */
+async function runProgram(code) {
+  const program = code.replace('varve/client', './lib/client/connect.ts');
+  const running = promisify(execFile)(
+    process.execPath,
+    ['--input-type=module-typescript', '-e', program],
+    { env: {} },
+  );
+  const { child } = running;
+  onTestFinished(() => child.kill());
+  if (code.includes('until Ctrl-C')) child.stdout.once('data', () => child.kill('SIGINT'));
+  const { stdout, stderr } = await running.catch((error) =>
+    child.killed ? error : Promise.reject(error),
+  );
+  expect(stderr).toBe('');
+  return stdout;
 }
 
 let server: ServerProcess;
@@ -58,9 +72,11 @@ test.each(guides)(
     const values = {};
     const filled = (text) => text.replace(/<(\w+)>/g, (all, name) => values[name] ?? all);
 
-    for (const [, language, code, shown] of examples) {
-      const output = await run(language, filled(code).replaceAll(ADDRESS, server.url));
-      if (shown === undefined) continue;
+    for (const { language, code, format, shown } of examples) {
+      const run = language === 'sh' ? runShell : runProgram;
+      const output = await run(filled(code).replaceAll(ADDRESS, server.url));
+      if (format === 'text') expect(output).toBe(shown);
+      if (format !== 'json') continue;
       // A placeholder such as "<claim>" takes the value of the field with that name.
       for (const [, name] of shown.matchAll(/"<(\w+)>"/g))
         values[name] = new RegExp(`"${name}":"([^"]+)"`).exec(output)?.[1];
@@ -82,4 +98,41 @@ test('links and source paths in the documentation exist', () => {
   );
 
   expect(missing).toEqual([]);
+});
+
+const links = pages.flatMap(({ path, text }) =>
+  [...text.matchAll(/\]\((?!https?:)([^)#]*)(?:#([^)]+))?\)/g)].map(([, file, anchor]) => ({
+    path,
+    target: file ? join(dirname(path), file) : path,
+    anchor,
+  })),
+);
+
+/** As GitHub names headings, which numbers repeated ones. */
+function anchorsOf(text) {
+  const names = [...text.matchAll(/^#+ (.+)/gm)].map(([, title]) =>
+    title
+      .toLowerCase()
+      .replace(/[^\w -]/g, '')
+      .replaceAll(' ', '-'),
+  );
+  return Object.values(Object.groupBy(names, String)).flatMap((same) =>
+    same.map((name, index) => (index ? `${name}-${index}` : name)),
+  );
+}
+
+test('links to sections name a heading', () => {
+  const anchors = new Map(pages.map(({ path, text }) => [path, anchorsOf(text)]));
+
+  expect(
+    links.filter(({ target, anchor }) => anchor && !anchors.get(target)?.includes(anchor)),
+  ).toEqual([]);
+});
+
+test('the pages of the package link only to its own files', () => {
+  const patterns = ['README.md', 'LICENSE', ...JSON.parse(readSource('package.json').text).files];
+  const isPacked = (path) =>
+    patterns.some((one) => path.startsWith(`${one}/`) || matchesGlob(path, one));
+
+  expect(links.filter(({ path, target }) => isPacked(path) && !isPacked(target))).toEqual([]);
 });

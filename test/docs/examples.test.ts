@@ -1,0 +1,76 @@
+/** Type-checks every TypeScript example of the manual, as one program. test/e2e/guides.test.ts runs the complete ones. */
+import { resolve } from 'node:path';
+import ts from 'typescript';
+import { expect, test } from 'vitest';
+import { filesAtTop, filesBelow, readSource } from '../tidy/source-files.ts';
+
+/** The names that a fragment takes from an earlier example, the reader's application or OpenTelemetry. */
+const SURROUNDINGS = `
+declare const connect: typeof import('varve/client').connect;
+declare const varve: import('varve/client').Client;
+declare const billing: import('varve/client').Group;
+declare const publisher: import('varve/client').Publisher;
+declare const signal: AbortSignal;
+declare const order: { id: number };
+declare function charge(...values: unknown[]): Promise<void>;
+declare function send(address: string): Promise<void>;
+declare const context: { active(): object; with<T>(context: object, run: () => T): T };
+declare const propagation: Record<'inject' | 'extract', (context: object, carrier: object) => object>;
+`;
+
+const examples = [
+  ...filesAtTop(['.md']),
+  ...['docs', 'infra', 'examples'].flatMap((folder) => filesBelow(folder, ['.md'])),
+]
+  .filter(({ path }) => !path.startsWith('docs/reference/'))
+  .flatMap(({ path, text }) =>
+    [...text.matchAll(/^ *```(?:ts|typescript)\b.*\n([\s\S]*?)^ *```/gm)].map(
+      ({ 1: code, index }) => ({
+        path,
+        code,
+        line: text.slice(0, index).split('\n').length,
+      }),
+    ),
+  );
+
+test('an example that imports connect has the address, so that it runs as pasted', () => {
+  const programs = examples.filter(({ code }) => /import \{.*\bconnect\b/.test(code));
+
+  expect(programs).not.toEqual([]);
+  expect(programs.filter(({ code }) => !code.includes('http://127.0.0.1:4600'))).toEqual([]);
+});
+
+test('every TypeScript example compiles', { tags: 'slow' }, () => {
+  const files = new Map([
+    [resolve('docs/surroundings.d.ts'), SURROUNDINGS],
+    // The padding gives an error the line number of its page.
+    ...examples.map(({ path, code, line }) => [
+      resolve(`${path}.${line}.mts`),
+      '\n'.repeat(line) + code,
+    ]),
+  ]);
+  const paths = Object.entries(JSON.parse(readSource('package.json').text).exports).map(
+    ([name, built]) => [
+      name.replace('.', 'varve'),
+      [resolve(built.replace('build/', '').replace(/\.js$/, '.ts'))],
+    ],
+  );
+  const options = {
+    strict: true,
+    noEmit: true,
+    allowImportingTsExtensions: true,
+    module: ts.ModuleKind.NodeNext,
+    lib: ['lib.esnext.d.ts'],
+    types: ['node'],
+    paths: Object.fromEntries(paths),
+  };
+  const host = ts.createCompilerHost(options);
+  host.readFile = (path) => files.get(path) ?? ts.sys.readFile(path);
+  const program = ts.createProgram([...files.keys()], options, host);
+
+  const errors = [...files.keys()].flatMap((path) =>
+    ts.getPreEmitDiagnostics(program, program.getSourceFile(path)),
+  );
+
+  expect(ts.formatDiagnostics(errors, host)).toBe('');
+});
