@@ -1,6 +1,10 @@
 /** The HTTP application: the route table, and the responses for unknown paths and methods. */
 
-import { type Context, Hono } from 'hono';
+import { HonoRequest } from 'hono/request';
+import { METHOD_NAME_ALL, type Result, type Router } from 'hono/router';
+import { RegExpRouter } from 'hono/router/reg-exp-router';
+import { TrieRouter } from 'hono/router/trie-router';
+import { getPath } from 'hono/utils/url';
 import { ANONYMOUS, ANYONE } from '../core/access/permission.ts';
 import { LogError } from '../services/shared/log-error.ts';
 import { parseTraceparent } from '../wire/trace-context.ts';
@@ -23,6 +27,7 @@ import { queueRoutes } from './queues/queues.routes.ts';
 import { readRoutes } from './read/read.routes.ts';
 import { readPlanRoute } from './read/read-plan.routes.ts';
 import { scheduleRoutes } from './schedules/schedules.routes.ts';
+import { lazy } from './schemas/lazy.ts';
 import { retentionRoutes } from './segments/segments.routes.ts';
 import { problemResponse } from './shared/problem.ts';
 import {
@@ -33,7 +38,7 @@ import {
   requestIdFrom,
 } from './shared/request.ts';
 import { RequestTiming, timedComponents } from './shared/request-timing.ts';
-import { emptyResponse } from './shared/response.ts';
+import { emptyResponse, type PlainResponse } from './shared/response.ts';
 import type { Route } from './shared/route.ts';
 import { Warnings } from './shared/warnings.ts';
 import { fencingTokenRoutes, streamRoutes } from './streams/streams.routes.ts';
@@ -80,99 +85,91 @@ interface Connection {
 }
 
 export interface App {
-  fetch(
-    request: PlainRequest,
-    connection?: Connection,
-    ingress?: Ingress,
-  ): Promise<Response> | Response;
+  handle(request: PlainRequest, connection?: Connection, ingress?: Ingress): Promise<PlainResponse>;
 }
 
-interface AppEnv {
-  Bindings: {
-    readonly options: HttpOptions;
-    readonly connection?: Connection | undefined;
-    readonly ingress?: Ingress | undefined;
-  };
+interface Endpoint {
+  /** The route's label in metrics. */
+  readonly template: string;
+  run(request: RouteRequest): Promise<PlainResponse> | PlainResponse;
 }
-
-type AppContext = Context<AppEnv>;
-type Handler = (request: RouteRequest) => Promise<Response> | Response;
-
-/** Compiled once per process. Each request brings the options of its application. */
-let router: Hono<AppEnv> | undefined;
 
 export function createApp(options: HttpOptions): App {
-  router ??= createRouter();
-  const { fetch } = router;
   return {
-    // The router reads only the method and the URL.
-    fetch: (request, connection, ingress) =>
-      fetch(request as Request, { options, connection, ingress }),
+    async handle(raw, connection, ingress) {
+      const { inFlight, route } = options.metrics;
+      const { endpoint, param } = match(raw);
+      const request = routeRequest(options, { raw, param, connection, ingress });
+      let response: PlainResponse;
+      inFlight.add(1);
+      try {
+        response = await endpoint.run(request);
+      } catch (error) {
+        response = problemResponse(error, request);
+      } finally {
+        inFlight.add(-1);
+      }
+      const { status, headers } = response;
+      route(endpoint.template).record(raw.method, status, request.timing.headMs());
+      return raw.method === 'HEAD' ? { status, headers } : response;
+    },
   };
 }
 
-function createRouter(): Hono<AppEnv> {
-  const hono = new Hono<AppEnv>();
-  for (const route of ROUTES) {
-    hono.on(route.method, route.path, counted(pathTemplate(route.path), route.run));
-  }
-  // Hono runs a lone match directly, and several as a chain of middleware.
-  let fallback: Hono<AppEnv> | undefined;
-  hono.notFound(({ req, env }) => {
-    fallback ??= createFallback();
-    return fallback.fetch(req.raw, env);
-  });
-  return hono.onError(failed);
+function match(raw: PlainRequest): Pick<RouteRequest, 'param'> & { readonly endpoint: Endpoint } {
+  // Hono reads only the URL of the request.
+  const path = getPath(raw as Request);
+  const method = raw.method === 'HEAD' ? 'GET' : raw.method;
+  let result = apiRouter().match(method, path);
+  if (result[0].length === 0) result = fallbackRouter().match(method, path);
+  const matched = new HonoRequest(raw as Request, path, result as Result<never>);
+  return {
+    endpoint: result[0][0]?.[0] ?? { template: NO_ROUTE, run: noRoute },
+    param: (name) => matched.param(name) ?? '',
+  };
 }
 
+const apiRouter = lazy((): Router<Endpoint> => {
+  const router = new RegExpRouter<Endpoint>();
+  for (const { method, path, run } of ROUTES)
+    router.add(method, path, { template: pathTemplate(path), run });
+  return router;
+});
+
 /** Serves the requests that match no route of the API. */
-function createFallback(): Hono<AppEnv> {
-  const hono = new Hono<AppEnv>();
+const fallbackRouter = lazy((): Router<Endpoint> => {
+  const router = new TrieRouter<Endpoint>();
   for (const path of new Set(ROUTES.map((route) => route.path))) {
     const allow = allowed(path);
-    hono.all(
-      path,
-      counted(pathTemplate(path), (request) => otherMethod(request, allow)),
-    );
+    router.add(METHOD_NAME_ALL, path, {
+      template: pathTemplate(path),
+      run: (request) => otherMethod(request, allow),
+    });
   }
   // Another product's API, so the OpenAPI document leaves it out.
-  hono.all(MANAGEMENT_PATH, counted(MANAGEMENT_PATH, managementResponse));
+  router.add(METHOD_NAME_ALL, MANAGEMENT_PATH, {
+    template: MANAGEMENT_PATH,
+    run: managementResponse,
+  });
   // The console is not part of the API: to programs, `/` is an unknown route.
-  hono.get(
-    '/',
-    counted(NO_ROUTE, (request) =>
+  router.add('GET', '/', {
+    template: NO_ROUTE,
+    run: (request) =>
       accepts(request.raw.headers.get('accept'), 'text/html')
         ? consoleResponse(request)
         : noRoute(request),
-    ),
-  );
-  hono.notFound(counted(NO_ROUTE, noRoute));
-  return hono.onError(failed);
+  });
+  return router;
+});
+
+interface MatchedRequest extends Pick<RouteRequest, 'raw' | 'param' | 'ingress'> {
+  readonly connection: Connection | undefined;
 }
 
-function failed(error: Error, context: AppContext): Promise<Response> {
-  return counted(NO_ROUTE, (request) => problemResponse(error, request))(context);
-}
-
-/** Wraps a handler with request metrics. */
-function counted(template: string, handle: Handler) {
-  return async (context: AppContext): Promise<Response> => {
-    const request = routeRequest(context);
-    const { inFlight, route } = request.metrics;
-    inFlight.add(1);
-    try {
-      const response = await handle(request);
-      route(template).record(request.raw.method, response.status, request.timing.headMs());
-      return response;
-    } finally {
-      inFlight.add(-1);
-    }
-  };
-}
-
-function routeRequest(context: AppContext): RouteRequest {
-  const { raw } = context.req;
-  const { options, connection, ingress } = context.env;
+function routeRequest(
+  options: HttpOptions,
+  { raw, param, connection, ingress }: MatchedRequest,
+): RouteRequest {
   const { components, crossOrigin } = options;
   const timing = new RequestTiming(components.clock);
   const trace = parseTraceparent(raw.headers.get('traceparent'));
@@ -208,7 +205,7 @@ function routeRequest(context: AppContext): RouteRequest {
           ...(trace && { traceparent: trace.traceparent }),
           ...(ingress && { 'varve-wait-billed': 'true' }),
         },
-    param: (name) => context.req.param(name) ?? '',
+    param,
   };
 }
 
@@ -219,32 +216,29 @@ function allowed(path: string): string {
   return [...methods, ...(methods.includes('GET') ? ['HEAD'] : []), 'OPTIONS'].join(', ');
 }
 
-function otherMethod(request: RouteRequest, allow: string): Response {
-  return guarded(request, () => {
-    if (request.raw.method === 'OPTIONS') {
-      const preflight = request.crossOrigin.preflightHeaders(request.raw.headers, allow);
-      return emptyResponse(request, { allow, ...preflight });
-    }
+function otherMethod(request: RouteRequest, allow: string): PlainResponse {
+  checkRequest(request);
+  if (request.raw.method === 'OPTIONS') {
+    const preflight = request.crossOrigin.preflightHeaders(request.raw.headers, allow);
+    return emptyResponse(request, { allow, ...preflight });
+  }
 
-    const problem = new LogError(
-      `method ${request.raw.method} is not allowed on this path; use ${allow}`,
-      {
-        code: 'method_not_allowed',
-        details: { allow },
-      },
-    );
-    const response = problemResponse(problem, request);
-    response.headers.set('allow', allow);
-    return response;
-  });
+  const problem = new LogError(
+    `method ${request.raw.method} is not allowed on this path; use ${allow}`,
+    {
+      code: 'method_not_allowed',
+      details: { allow },
+    },
+  );
+  const response = problemResponse(problem, request);
+  return { ...response, headers: { ...response.headers, allow } };
 }
 
-function noRoute(request: RouteRequest): Response {
-  return guarded(request, () => {
-    rejectEmptyName(request.raw.url);
-    throw new LogError(`no such route; ${routeHint(new URL(request.raw.url).pathname)}`, {
-      code: 'not_found',
-    });
+function noRoute(request: RouteRequest): PlainResponse {
+  checkRequest(request);
+  rejectEmptyName(request.raw.url);
+  throw new LogError(`no such route; ${routeHint(new URL(request.raw.url).pathname)}`, {
+    code: 'not_found',
   });
 }
 
@@ -256,15 +250,6 @@ function rejectEmptyName(url: string): void {
     code: 'invalid_name',
     details: { field: kind },
   });
-}
-
-function guarded(request: RouteRequest, handle: () => Response): Response {
-  try {
-    checkRequest(request);
-    return handle();
-  } catch (error) {
-    return problemResponse(error, request);
-  }
 }
 
 function routeHint(path: string): string {

@@ -2,7 +2,7 @@
 import { randomBytes } from 'node:crypto';
 import { describe, expect, test } from 'vitest';
 import { UploadTurns } from '../../lib/gateways/amqp/upload-turns.ts';
-import { createApp } from '../../lib/http/app.ts';
+import { createFetchApp } from '../support/http/fetch-app.ts';
 import { HOOK, pushing } from '../support/push/pushing.ts';
 import { codeOf, passSeconds, runningApi, send, startBroker } from './broker.ts';
 
@@ -83,7 +83,7 @@ describe.each(['embedded', 'aws'])('%s', (store) => {
 
 test('AM19: a function passes over a large message, which stays for a server', async () => {
   const { api, ch, isNext } = await start(runningApi({ store: 'aws' }));
-  const app = createApp(api.http);
+  const app = createFetchApp(api.http);
   const call = async (action, body) => {
     const init = {
       method: 'POST',

@@ -5,8 +5,8 @@ import fc from 'fast-check';
 import { expect, test, vi } from 'vitest';
 import { handler } from '../../lib/cdk/apply-definitions.ts';
 import { definitionErrors } from '../../lib/cdk/definitions.ts';
-import { createApp } from '../../lib/http/app.ts';
 import { createApi } from '../support/api.ts';
+import { createFetchApp } from '../support/http/fetch-app.ts';
 import { runs } from '../support/property-runs.ts';
 
 const AWS = 'http://127.0.0.1:1';
@@ -14,7 +14,7 @@ const later = timers.setTimeout;
 
 function createStack(properties = {}) {
   const api = createApi();
-  const app = createApp(api.http);
+  const app = createFetchApp(api.http);
   const aws = { status: '', isProtected: false, isApiGone: false, lostResponses: 0, response: {} };
   for (const name of ['ACCESS_KEY_ID', 'SECRET_ACCESS_KEY', 'REGION'])
     vi.stubEnv(`AWS_${name}`, 'test');

@@ -3,7 +3,6 @@
  * (url-api.ts); `LocalApi` adds what is only possible in process.
  */
 import process from 'node:process';
-import { createApp } from '../../lib/http/app.ts';
 import { createBodyBudget } from '../../lib/http/shared/body-budget.ts';
 import { createCrossOrigin } from '../../lib/http/shared/cross-origin.ts';
 import type { HttpOptions } from '../../lib/http/shared/request.ts';
@@ -26,6 +25,7 @@ import { withOrphanRemoval } from '../../lib/services/delayed/drop-orphans.ts';
 import { releaseDue } from '../../lib/services/delayed/release-due.ts';
 import { expireLeases, type LeaseReport } from '../../lib/services/groups/expire-leases.ts';
 import { createLogMetrics } from '../../lib/services/shared/log-metrics.ts';
+import { createFetchApp } from './http/fetch-app.ts';
 import { createManualClock, type ManualClock } from './manual-clock.ts';
 import { openStoreInMemory, type StoreKind } from './memory-store.ts';
 
@@ -148,7 +148,7 @@ export function createApi(options: ApiOptions = {}): LocalApi {
     unsent: createUnsentResponses(),
     turns: createAllTurns(),
   };
-  const app = createApp(http);
+  const app = createFetchApp(http);
   const open = async (line: string, call: CallOptions = {}) => await app.fetch(request(line, call));
   return {
     clock,

@@ -1,5 +1,7 @@
 /** Triggers garbage collection where V8's own schedule wastes memory or time. */
+import { createHook } from 'node:async_hooks';
 import { performance } from 'node:perf_hooks';
+import { nextTick } from 'node:process';
 import { getHeapStatistics, setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 
@@ -28,6 +30,7 @@ const SMALL_HEAP_GROWTH_PERCENT = 300;
 
 /** Returns a function to call before work that may allocate large buffers. Does not keep the process alive. */
 export function startGarbageCollection(residentBytes: () => number): () => void {
+  keepTickShape();
   const collect = exposeCollector();
   const collectIfIdle = createIdleCollector({
     collect,
@@ -41,6 +44,21 @@ export function startGarbageCollection(residentBytes: () => number): () => void 
     collectIfIdle();
   }, INTERVAL_MS).unref();
   return createBufferCollector(collect);
+}
+
+const keptTicks: object[] = [];
+
+/**
+ * A collection while no tick is pending frees the shape of Node's tick objects. From then on V8 builds each one in its
+ * runtime, which makes every tick five times slower and a small request about 7%. A hook is the only way to reach one.
+ */
+function keepTickShape(): void {
+  const hook = createHook({
+    trackPromises: false,
+    init: (...[, , , tick]) => keptTicks.push(tick),
+  }).enable();
+  nextTick(() => {});
+  hook.disable();
 }
 
 function exposeCollector(): NodeJS.GCFunction {

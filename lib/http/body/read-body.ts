@@ -17,7 +17,8 @@ export interface RequestHeaders extends Pick<Headers, 'get' | 'has'> {
 }
 
 /** The part of `Request` that routes use. */
-export interface PlainRequest extends Pick<Request, 'method' | 'url' | 'signal' | 'body'> {
+export interface PlainRequest extends Pick<Request, 'method' | 'url' | 'signal'> {
+  readonly body: AsyncIterable<Uint8Array> | null;
   readonly headers: RequestHeaders;
   bytes(): Uint8Array | Promise<Uint8Array>;
 }
@@ -126,7 +127,7 @@ function declaredLength({ headers }: PlainRequest): number | undefined {
   return length === null ? undefined : Number(length);
 }
 
-async function discard(body: Request['body']): Promise<void> {
+async function discard(body: PlainRequest['body']): Promise<void> {
   try {
     for await (const _ of body ?? []);
   } catch (cause) {
@@ -136,7 +137,7 @@ async function discard(body: Request['body']): Promise<void> {
 
 /** Awaits `grows` once, when the body exceeds `FREE_BYTES_MAX`. */
 async function receiveStream(
-  body: Request['body'],
+  body: PlainRequest['body'],
   limit: number,
   grows: () => Promise<void>,
 ): Promise<Uint8Array> {

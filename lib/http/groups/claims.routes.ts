@@ -15,7 +15,7 @@ import type { Json } from '../schemas/lazy.ts';
 import { waitMs } from '../schemas/wait.ts';
 import { jsonBody } from '../shared/control-body.ts';
 import type { RouteRequest } from '../shared/request.ts';
-import { JSON_HEADERS, responseHeaders } from '../shared/response.ts';
+import { JSON_HEADERS, okResponse, responseHeaders } from '../shared/response.ts';
 import type { Route } from '../shared/route.ts';
 import { defineRoute, describeJson, json, noContent, rawResponse } from '../shared/route.ts';
 import {
@@ -97,7 +97,7 @@ export function claimRoutes<Reference>(target: ClaimTarget<Reference>): Route[] 
           waited: waitMs(body.wait) > 0,
           bytesMax: request.ingress?.responseBytesMax,
         });
-        return new Response(bytes, { headers: responseHeaders(request, JSON_HEADERS) });
+        return okResponse(bytes, responseHeaders(request, JSON_HEADERS));
       },
     }),
     ...settlementRoutes(target),

@@ -3,7 +3,7 @@
  * it is shorter than the escaped text.
  */
 import { isUtf8 } from 'node:buffer';
-import type { ResponseHeaders } from '../shared/response.ts';
+import { type PlainResponse, piecesOf, type ResponseHeaders } from '../shared/response.ts';
 
 export interface BufferedResponse {
   readonly statusCode: number;
@@ -18,12 +18,12 @@ const ENCODED_BYTES_MAX = 5.5 * 1024 * 1024;
 /** Base64 is the worst case. */
 export const BUFFERED_BODY_BYTES_MAX = (ENCODED_BYTES_MAX / 4) * 3;
 
-export async function bufferResponse(response: Response): Promise<BufferedResponse> {
-  const bytes = Buffer.from(await response.arrayBuffer());
+/** Routes return no live body behind a buffering gateway. */
+export function bufferResponse(response: PlainResponse): BufferedResponse {
   return {
     statusCode: response.status,
-    headers: Object.fromEntries(response.headers),
-    ...encodeBody(bytes),
+    headers: response.headers,
+    ...encodeBody(Buffer.concat(piecesOf(response))),
   };
 }
 

@@ -2,10 +2,12 @@
  * Runs the application in Lambda, streamed for a Function URL or buffered for an HTTP API (SPEC LR4). Long polls
  * and live reads are capped, because time is billed and invocations time out.
  */
+
 import type { Principal } from '../../core/access/permission.ts';
 import { type App, createApp } from '../app.ts';
 import { malformedResponse } from '../shared/problem.ts';
 import type { HttpOptions, Ingress } from '../shared/request.ts';
+import type { PlainResponse } from '../shared/response.ts';
 import type { BufferedResponse } from './buffered-response.ts';
 import { BUFFERED_BODY_BYTES_MAX, bufferResponse } from './buffered-response.ts';
 import { type EventRequest, type HttpEvent, requestOf } from './http-event.ts';
@@ -57,7 +59,7 @@ export function createLambdaApp(
         signal: new AbortController().signal,
       };
       const whole = { ...ingress(event, context), responseBytesMax: BUFFERED_BODY_BYTES_MAX };
-      return await bufferResponse(await handleEvent({ app, http }, input, whole));
+      return bufferResponse(await handleEvent({ app, http }, input, whole));
     },
     async stream(event, context, output) {
       const gone = new AbortController();
@@ -82,14 +84,14 @@ async function handleEvent(
   { app, http }: { readonly app: App; readonly http: HttpOptions },
   { event, requestId, signal }: EventContext,
   ingress: Ingress,
-): Promise<Response> {
+): Promise<PlainResponse> {
   let input: EventRequest;
   try {
     input = requestOf(event, { requestId, signal });
   } catch {
     return malformedResponse('400 Bad Request', http);
   }
-  return await app.fetch(
+  return await app.handle(
     input.request,
     { target: input.target, address: event.requestContext.http.sourceIp },
     ingress,

@@ -3,16 +3,9 @@
  * so there is always one, even if empty.
  */
 import type { Clock } from '../../ports/clock.ts';
-import {
-  drained,
-  type LiveBody,
-  liveBodyOf,
-  type PieceSink,
-  writeAll,
-  writeLivePieces,
-} from '../read/live-body.ts';
+import { drained, type PieceSink, writeAll, writeLivePieces } from '../read/live-body.ts';
 import type { ResponseHeaders } from '../shared/response.ts';
-import { piecesOf } from '../shared/response.ts';
+import { type LiveBody, type PlainResponse, piecesOf } from '../shared/response.ts';
 
 /** The runtime's response stream. Never destroy it: the runtime does not handle the error and exits. */
 export interface ResponseStream extends PieceSink {
@@ -46,23 +39,22 @@ const SSE_COMMENT = ':\n';
 
 /** Resolves when the whole response is written; rejects when producing the body fails. */
 export async function streamResponse(
-  response: Response,
+  response: PlainResponse,
   output: StreamOutput,
   invocation: Invocation,
 ): Promise<void> {
-  const head = { statusCode: response.status, headers: Object.fromEntries(response.headers) };
-  const live = liveBodyOf(response);
+  const { status: statusCode, headers } = response;
+  const live = response.live && { ...response.live, headers };
   if (live?.headers['content-type']?.startsWith('text/plain')) {
-    await streamLiveText(output, { ...live, headers: head.headers }, invocation);
+    await streamLiveText(output, live, invocation);
     return;
   }
-  const stream = sendHead(output, head);
+  const stream = sendHead(output, { statusCode, headers });
   if (live !== undefined) {
     await streamLiveBody(stream, live, invocation);
     return;
   }
-  const pieces = piecesOf(response)?.pieces ?? [new Uint8Array(await response.arrayBuffer())];
-  writeAll(stream, pieces);
+  writeAll(stream, piecesOf(response));
   stream.end();
 }
 
@@ -75,7 +67,7 @@ function sendHead({ begin }: StreamOutput, head: ResponseHead): ResponseStream {
 /** In text, padding would read as a message. So the head waits for one, and is 204 if none comes (SPEC LR9). */
 async function streamLiveText(
   output: StreamOutput,
-  body: LiveBody,
+  body: LiveBody & Pick<ResponseHead, 'headers'>,
   invocation: Invocation,
 ): Promise<void> {
   let stream: ResponseStream | undefined;
@@ -90,7 +82,7 @@ async function streamLiveText(
 
 async function streamLiveBody(
   stream: ResponseStream,
-  body: LiveBody,
+  body: LiveBody & Pick<ResponseHead, 'headers'>,
   invocation: Invocation,
 ): Promise<void> {
   const isEventStream = body.headers['content-type']?.startsWith('text/event-stream');

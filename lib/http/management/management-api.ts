@@ -15,9 +15,15 @@ import { inWaves } from '../../services/shared/in-waves.ts';
 import { exchangeNotFound, LogError, queueNotFound } from '../../services/shared/log-error.ts';
 import { listStreams } from '../../services/streams/describe-stream.ts';
 import { auditRequest, authenticate, enforceRateLimit } from '../access/guard.ts';
-import { renderProblem } from '../shared/problem.ts';
+import { problemResponse } from '../shared/problem.ts';
 import { checkRequest, type RouteRequest } from '../shared/request.ts';
-import { JSON_HEADERS, responseHeaders, stringify } from '../shared/response.ts';
+import {
+  JSON_HEADERS,
+  okResponse,
+  type PlainResponse,
+  responseHeaders,
+  stringify,
+} from '../shared/response.ts';
 import {
   activityJson,
   bindingJson,
@@ -77,7 +83,7 @@ const HANDLERS = Object.entries<Handler>({
   ([path, handle]) => [new RegExp(`^/api/${path.replaceAll('*', '([^/]+)')}/*$`), handle] as const,
 );
 
-export async function managementResponse(unverified: RouteRequest): Promise<Response> {
+export async function managementResponse(unverified: RouteRequest): Promise<PlainResponse> {
   let request = unverified;
   try {
     checkRequest(request);
@@ -94,7 +100,7 @@ export async function managementResponse(unverified: RouteRequest): Promise<Resp
         { code: 'not_found' },
       );
     const json = await handle({ ...request, vhost, query }, names);
-    return new Response(stringify(json), { headers: responseHeaders(request, JSON_HEADERS) });
+    return okResponse(stringify(json), responseHeaders(request, JSON_HEADERS));
   } catch (error) {
     return failure(error, request);
   }
@@ -129,24 +135,21 @@ function withTokenFromPassword(request: RouteRequest): RouteRequest {
 }
 
 /** A problem document with the two fields that RabbitMQ's errors have. */
-function failure(error: unknown, request: RouteRequest): Response {
-  const { method, url } = request.raw;
-  const { status, headers, text } = renderProblem(error, request, {
-    method,
-    path: new URL(url).pathname,
-  });
+function failure(error: unknown, request: RouteRequest): PlainResponse {
+  const { status, headers, body } = problemResponse(error, request);
   auditRequest(request, { operation: 'management', isAdministrative: false, status, error });
-  const problem = JSON.parse(text);
+  const problem = JSON.parse(body);
   const asksForPassword = status === 401 && request.access?.authenticator.users;
-  return new Response(JSON.stringify({ error: problem.code, reason: problem.detail, ...problem }), {
+  return {
     status,
+    body: JSON.stringify({ error: problem.code, reason: problem.detail, ...problem }),
     headers: {
       ...headers,
       ...JSON_HEADERS,
       ...(status === 405 && { allow: 'GET, HEAD' }),
       ...(asksForPassword && { 'www-authenticate': 'Basic realm="varve"' }),
     },
-  });
+  };
 }
 
 function list({ query, components }: Call, rows: readonly Row[]): Promise<unknown> {

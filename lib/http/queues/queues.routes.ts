@@ -40,7 +40,7 @@ import { ByteWriter } from '../read/byte-writer.ts';
 import { accepted, jsonBody, parsedBody, requireChanges } from '../shared/control-body.ts';
 import { deleteQuery, listOf, listOptions, listQuery, serializePage } from '../shared/lists.ts';
 import { validName } from '../shared/path-parameters.ts';
-import { JSON_HEADERS, responseHeaders } from '../shared/response.ts';
+import { JSON_HEADERS, okResponse, responseHeaders } from '../shared/response.ts';
 import {
   cacheableJson,
   defineRoute,
@@ -269,9 +269,7 @@ export const queueRoutes: readonly Route[] = [
       };
       const bytes = render(query.body === 'base64');
       const fits = bytes.length <= (request.ingress?.responseBytesMax ?? bytes.length);
-      return new Response(fits ? bytes : render(true), {
-        headers: responseHeaders(request, JSON_HEADERS),
-      });
+      return okResponse(fits ? bytes : render(true), responseHeaders(request, JSON_HEADERS));
     },
   }),
   defineRoute({

@@ -1,7 +1,7 @@
 /** Encodes server-sent events (SPEC LR3). Bodies with line breaks use base64, so they cannot inject events. */
 
 import type { FollowEvent, Progress } from '../../services/read/follow-stream.ts';
-import type { EventBytes } from './live-body.ts';
+import type { EventBytes } from '../shared/response.ts';
 import type { BodyEncoding } from './message-json.ts';
 import { serializeGap } from './page-response.ts';
 import { batchEvent } from './shared-batch.ts';

@@ -13,6 +13,7 @@ import type { LinkedAbort } from '../../wire/linked-abort.ts';
 import { linkAbort } from '../../wire/linked-abort.ts';
 import { describeProblem, logFields } from '../shared/problem.ts';
 import type { RouteRequest } from '../shared/request.ts';
+import type { PlainResponse, WriteEvent } from '../shared/response.ts';
 import {
   type EventPosition,
   encodeDone,
@@ -20,7 +21,6 @@ import {
   encodeEvent,
   parseEventId,
 } from './event-stream.ts';
-import { liveResponse, type WriteEvent } from './live-body.ts';
 import { type BodyEncoding, bodyEncoding } from './message-json.ts';
 import { metadataHeaders } from './page-response.ts';
 import type { ReadFormat } from './read-format.ts';
@@ -36,7 +36,7 @@ interface FollowResponseOptions {
 export async function followResponse(
   request: RouteRequest,
   { start, format, parameters }: FollowResponseOptions,
-): Promise<Response> {
+): Promise<PlainResponse> {
   const resume = format === 'sse' ? resumption(request) : undefined;
   if (resume?.streamId && start.ifStreamId !== undefined && resume.streamId !== start.ifStreamId) {
     // At most one of them names the current stream, and both must.
@@ -51,15 +51,20 @@ export async function followResponse(
     ...(resume?.streamId && { ifStreamId: resume.streamId }),
   });
   const encoding = bodyEncoding(parameters.body);
-  return liveResponse({
+  return {
+    status: 200,
     headers: metadataHeaders(request, following.metadata, { format }),
-    closing: request.closing,
-    async run(signal, write) {
-      await request.turns.live.take();
-      const output = { following, encoding, signal, write };
-      await (format === 'sse' ? writeEvents(request, output) : writeLines(request, output, format));
+    live: {
+      closing: request.closing,
+      async run(signal, write) {
+        await request.turns.live.take();
+        const output = { following, encoding, signal, write };
+        await (format === 'sse'
+          ? writeEvents(request, output)
+          : writeLines(request, output, format));
+      },
     },
-  });
+  };
 }
 
 function resumption({ raw }: RouteRequest): EventPosition | undefined {

@@ -9,7 +9,13 @@ import { VERSION } from '../../version.ts';
 import { encodeFrameHeader } from '../../wire/frame.ts';
 import type { RouteRequest } from '../shared/request.ts';
 import type { ResponseHeaders } from '../shared/response.ts';
-import { piecesResponse, responseHeaders, sha256 } from '../shared/response.ts';
+import {
+  okResponse,
+  type PlainResponse,
+  piecesResponse,
+  responseHeaders,
+  sha256,
+} from '../shared/response.ts';
 import type { Warning } from '../shared/warnings.ts';
 import { ByteWriter } from './byte-writer.ts';
 import { writeEventArray } from './event-json.ts';
@@ -43,7 +49,7 @@ export function pageResponse(
   request: RouteRequest,
   page: MessagePage,
   options: PageResponseOptions,
-): Response {
+): PlainResponse {
   const { format, etag } = options;
   const headers = () => metadataHeaders(request, page, { format, ...(etag && { etag }) });
   if (page.blocks !== undefined) return piecesResponse(page.blocks.flatMap(blockFrame), headers());
@@ -54,13 +60,13 @@ export function pageResponse(
     if (format === 'binary') return piecesResponse([emptyFrame(page.next)], headers());
     if (format === 'ndjson' || format === 'text') {
       const { 'content-type': _, ...metadata } = headers();
-      return new Response(null, { status: 204, headers: metadata });
+      return { status: 204, headers: metadata };
     }
   }
   if (format === 'binary') return piecesResponse(framePieces(page.chunks), headers());
 
   const body = renderPage(page, { ...options, format });
-  return new Response(body, { headers: headers() });
+  return okResponse(body, headers());
 }
 
 function blockFrame({ base, count, timeMs, encoded }: StoredBlock): Uint8Array[] {

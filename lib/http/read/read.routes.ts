@@ -17,7 +17,7 @@ import type { JsonDocument } from '../shared/control-body.ts';
 import { parsedBody } from '../shared/control-body.ts';
 import { validate } from '../shared/query.ts';
 import type { Ingress, RouteRequest } from '../shared/request.ts';
-import { matchesEtag, notModifiedResponse } from '../shared/response.ts';
+import { matchesEtag, notModifiedResponse, type PlainResponse } from '../shared/response.ts';
 import { defineRoute, json, type Route, rawResponse } from '../shared/route.ts';
 import { fitPage } from './fitted-page.ts';
 import { followResponse } from './follow.ts';
@@ -132,7 +132,7 @@ async function read(
   request: RouteRequest,
   stream: StreamName,
   { parameters, source }: ReadInput,
-): Promise<Response> {
+): Promise<PlainResponse> {
   const filter = withKey(readFilter(parameters, source), parameters.key);
   // A round of scanning costs as much as a large page.
   const filtering = filter && { filter, takeTurn: () => request.turns.pages.take() };
@@ -176,7 +176,11 @@ async function read(
   }
 }
 
-function respond(request: RouteRequest, page: MessagePage, options: PageResponseOptions): Response {
+function respond(
+  request: RouteRequest,
+  page: MessagePage,
+  options: PageResponseOptions,
+): PlainResponse {
   const { format, etag } = options;
   if (etag !== undefined && matchesEtag(request, etag)) {
     return notModifiedResponse(metadataHeaders(request, page, { format, etag }));

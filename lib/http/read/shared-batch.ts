@@ -2,8 +2,8 @@
 
 import type { StoredChunk } from '../../ports/log-store.ts';
 import type { FollowEvent } from '../../services/read/follow-stream.ts';
+import type { EventBytes } from '../shared/response.ts';
 import { ByteWriter } from './byte-writer.ts';
-import type { EventBytes } from './live-body.ts';
 import {
   type BodyEncoding,
   writeBodyLines,

@@ -1,28 +1,64 @@
-/** Reads the headers and body of a request directly from Node's, which costs a fraction of doing so through `Request`. */
-import type { IncomingMessage } from 'node:http';
+/** Presents Node's request to the routes, which costs a fraction of building a `Request`. */
+import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { PlainRequest, RequestHeaders } from '../body/read-body.ts';
+
+/** Parsing would leave such a target as it is. */
+const PLAIN_TARGET = /^(?:\/[\w~-][\w%~.-]*)+(?:\?[\w%~.=&+-]*)?$/;
+/** Parsing would turn it into a slash, and so address another resource. */
+const BACKSLASH_IN_PATH = /^[^?]*\\/;
+
+/** The function returns a request's URL, or undefined if that is invalid or ambiguous. */
+export function createUrlParser(
+  scheme: 'http' | 'https',
+): (incoming: IncomingMessage) => string | undefined {
+  let lastHost: string | undefined;
+  let origin: string | undefined;
+  return ({ url: target = '', headers: { host } }) => {
+    if (host !== lastHost) {
+      lastHost = host;
+      origin =
+        host && !/[/\\?#@%\s]/.test(host) ? URL.parse(`${scheme}://${host}`)?.origin : undefined;
+    }
+    if (origin === undefined) return undefined;
+    if (PLAIN_TARGET.test(target)) return origin + target;
+    if (BACKSLASH_IN_PATH.test(target)) return undefined;
+    if (target.startsWith('/')) return URL.parse(origin + target)?.href;
+    // An absolute target must match `Host`, or it would bypass the host check (SPEC A6).
+    const url = /^https?:\/\//.test(target) ? URL.parse(target) : null;
+    return url?.host === new URL(origin).host ? url.href : undefined;
+  };
+}
 
 export class NodeRequest implements PlainRequest {
   readonly method: string;
   readonly url: string;
   readonly headers: RequestHeaders;
-  readonly #request: Request;
   readonly #incoming: IncomingMessage;
+  readonly #outgoing: ServerResponse;
+  #signal: AbortSignal | undefined;
 
-  constructor(request: Request, incoming: IncomingMessage) {
-    this.method = request.method;
-    this.url = request.url;
+  constructor(url: string, incoming: IncomingMessage, outgoing: ServerResponse) {
+    this.method = incoming.method ?? 'GET';
+    this.url = url;
     this.headers = new NodeHeaders(incoming.rawHeaders);
-    this.#request = request;
     this.#incoming = incoming;
+    this.#outgoing = outgoing;
   }
 
+  /** Aborts if the connection closes before the response is sent. */
   get signal(): AbortSignal {
-    return this.#request.signal;
+    if (this.#signal) return this.#signal;
+    const [gone, outgoing] = [new AbortController(), this.#outgoing];
+    const close = () => outgoing.writableFinished || gone.abort();
+    if (outgoing.destroyed) close();
+    else outgoing.once('close', close);
+    this.#signal = gone.signal;
+    return gone.signal;
   }
 
   get body(): PlainRequest['body'] {
-    return this.#request.body;
+    // A reader that stops early still sends a response.
+    return this.#incoming.iterator({ destroyOnReturn: false });
   }
 
   bytes(): Uint8Array | Promise<Uint8Array> {

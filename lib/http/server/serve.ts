@@ -1,27 +1,18 @@
 /** The Node HTTP server: connection limits, parser errors and graceful shutdown. */
 
-import {
-  createServer,
-  type IncomingHttpHeaders,
-  type IncomingMessage,
-  type Server,
-  ServerResponse,
-} from 'node:http';
+import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import { createServer as createTlsServer } from 'node:https';
 import type { AddressInfo, Socket } from 'node:net';
-import { getRequestListener, RequestError } from '@hono/node-server';
-import { RESPONSE_ALREADY_SENT } from '@hono/node-server/utils/response';
 import { createApp } from '../app.ts';
-import { liveBodyOf, writeLive } from '../read/live-body.ts';
+import { writeAll, writeLive } from '../read/live-body.ts';
 import type { MalformedOptions } from '../shared/problem.ts';
-import { malformedResponse, renderMalformed } from '../shared/problem.ts';
+import { malformedResponse } from '../shared/problem.ts';
 import type { HttpOptions } from '../shared/request.ts';
 import { URL_BYTES_MAX } from '../shared/request.ts';
-import { piecesOf, writePieces } from '../shared/response.ts';
+import { type PlainResponse, sizeOf } from '../shared/response.ts';
 import { createAllTurns } from '../shared/turns.ts';
 import { createUnsentResponses } from '../shared/unsent-responses.ts';
-import { createFastPublish } from './fast-publish.ts';
-import { NodeRequest } from './node-request.ts';
+import { createUrlParser, NodeRequest } from './node-request.ts';
 import { inOrder, watchResponseOrder } from './request-order.ts';
 
 /** Exceeds the URL limit, so that a long URL gets 414. */
@@ -35,6 +26,8 @@ const IDLE_TIMEOUT_MS = 60_000;
 /** Grace period for in-flight requests at shutdown. */
 const CLOSE_MS_MAX = 5_000;
 const IDLE_CHECK_MS = 20;
+/** How long the rest of a refused upload is discarded, so that its client can read the response. */
+const DISCARD_MS_MAX = 500;
 
 export interface RunningServer {
   readonly address: AddressInfo;
@@ -89,31 +82,22 @@ function countConnection(socket: Socket, { metrics: { connections } }: Malformed
 
 function createNodeServer(options: HttpOptions, { tls, collectBuffers }: ServeOptions): Server {
   const app = createApp(options);
-  const tryFastPublish = createFastPublish(options, collectBuffers);
-  const listener = getRequestListener(
-    async (request, { incoming, outgoing }) => {
-      const { url: target, headers } = incoming;
-      if (!isUnambiguousUrl(request.url, { target, headers }))
-        throw new RequestError('invalid or ambiguous URL');
-      const response = await app.fetch(new NodeRequest(request, incoming as IncomingMessage), {
-        target,
-        address: incoming.socket.remoteAddress,
-      });
-      if (!(outgoing instanceof ServerResponse)) return response;
-      const [pieces, live] = [piecesOf(response), liveBodyOf(response)];
-      if (pieces !== undefined) writePieces(outgoing, pieces);
-      else if (live !== undefined) void writeLive(outgoing, live);
-      else return response;
-      return RESPONSE_ALREADY_SENT;
-    },
-    // The application handles all errors of requests with a valid URL.
-    {
-      errorHandler: (error) =>
-        error instanceof RequestError
+  const urlOf = createUrlParser(tls ? 'https' : 'http');
+  async function respond(incoming: IncomingMessage, outgoing: ServerResponse): Promise<void> {
+    try {
+      const url = urlOf(incoming);
+      const connection = { target: incoming.url, address: incoming.socket.remoteAddress };
+      const response =
+        url === undefined
           ? malformedResponse('400 Bad Request', options)
-          : new Response(null, { status: 500 }),
-    },
-  );
+          : await app.handle(new NodeRequest(url, incoming, outgoing), connection);
+      send(outgoing, response);
+      if (!incoming.complete) outgoing.once('finish', () => discardUpload(incoming));
+    } catch (error) {
+      options.telemetry.error('request_failed', { method: incoming.method, error });
+      outgoing.destroy();
+    }
+  }
   const limits = {
     maxHeaderSize: HEADERS_BYTES_MAX,
     requestTimeout: REQUEST_MS_MAX,
@@ -121,10 +105,9 @@ function createNodeServer(options: HttpOptions, { tls, collectBuffers }: ServeOp
     noDelay: true,
   };
   const handle = inOrder((incoming, outgoing) => {
-    if (tryFastPublish(incoming, outgoing)) return;
     collectBuffers?.();
     options.unsent.watch(incoming.socket);
-    void listener(incoming, outgoing);
+    void respond(incoming, outgoing);
   });
   const server = tls
     ? createTlsServer({ ...limits, ...tls, handshakeTimeout: CLOSE_MS_MAX }, handle)
@@ -133,6 +116,26 @@ function createNodeServer(options: HttpOptions, { tls, collectBuffers }: ServeOp
   server.prependListener('tlsClientError', (_error: Error, socket: Socket) => socket.destroy());
   server.setTimeout(IDLE_TIMEOUT_MS);
   return server;
+}
+
+function send(outgoing: ServerResponse, { status, headers, body, live }: PlainResponse): void {
+  const fields: string[] = [];
+  for (const name in headers) fields.push(name, headers[name] as string);
+  if (body !== undefined && !('content-length' in headers))
+    fields.push('content-length', `${sizeOf(body)}`);
+  outgoing.writeHead(status, fields);
+  if (live) void writeLive(outgoing, live);
+  else if (typeof body === 'object') {
+    outgoing.cork();
+    writeAll(outgoing, body);
+    outgoing.end();
+  } else outgoing.end(body);
+}
+
+function discardUpload(incoming: IncomingMessage): void {
+  incoming.resume();
+  if (incoming.complete) return;
+  setTimeout(() => incoming.complete || incoming.socket.destroySoon(), DISCARD_MS_MAX).unref();
 }
 
 /** A parser error has no response object, so this writes to the socket. */
@@ -146,31 +149,13 @@ function sendParserError(
     return;
   }
   const status = STATUS_OF_PARSER[error.code ?? ''] ?? '400 Bad Request';
-  const { headers, text } = renderMalformed(status, options);
-  const all = { ...headers, 'content-length': text.length, connection: 'close' };
+  const { headers, body } = malformedResponse(status, options);
+  const all = { ...headers, 'content-length': body.length, connection: 'close' };
   const lines = Object.entries(all).map(([name, value]) => `${name}: ${value}\r\n`);
-  socket.end(`HTTP/1.1 ${status}\r\n${lines.join('')}\r\n${text}`);
+  socket.end(`HTTP/1.1 ${status}\r\n${lines.join('')}\r\n${body}`);
 }
 
 const STATUS_OF_PARSER: { readonly [code: string]: string } = {
   HPE_HEADER_OVERFLOW: '431 Request Header Fields Too Large',
   ERR_HTTP_REQUEST_TIMEOUT: '408 Request Timeout',
 };
-
-/** Any path can be parsed, so only a new host needs the check. */
-let lastValidHost: string | null = null;
-
-/** An absolute request target must match `Host`, or it would bypass the host check (SPEC A6). */
-function isUnambiguousUrl(
-  url: string,
-  {
-    target,
-    headers,
-  }: { readonly target: string | undefined; readonly headers: IncomingHttpHeaders },
-): boolean {
-  if (!target?.startsWith('/'))
-    return URL.parse(url)?.host === URL.parse(`http://${headers.host}`)?.host;
-  if (headers.host !== lastValidHost && !URL.canParse(url)) return false;
-  lastValidHost = headers.host ?? null;
-  return true;
-}

@@ -3,11 +3,10 @@
 import { DISK_FULL_ADVICE, StoreError, type StoreErrorKind } from '../../ports/store-error.ts';
 import { LogError } from '../../services/shared/log-error.ts';
 import { ERROR_CODES, type ErrorCode, type SideEffects } from '../../wire/error-codes.ts';
-import type { TraceContext } from '../../wire/trace-context.ts';
 import { NO_ROUTE } from '../system/http-metrics.ts';
 import type { HttpOptions, RouteRequest } from './request.ts';
-import type { ResponseContext, ResponseHeaders } from './response.ts';
-import { responseHeaders } from './response.ts';
+import type { ResponseHeaders } from './response.ts';
+import { type PlainResponse, responseHeaders } from './response.ts';
 
 export interface Problem {
   readonly status: number;
@@ -101,27 +100,14 @@ function retryAfterSeconds({
   return typeof reported === 'number' ? reported : RETRY_AFTER_SECONDS;
 }
 
-export function problemResponse(error: unknown, request: RouteRequest): Response {
-  const { method, url } = request.raw;
-  const { status, headers, text } = renderProblem(error, request, {
-    method,
-    path: new URL(url).pathname,
-  });
-  return new Response(text, { status, headers });
-}
-
-export type FailedRequest = ResponseContext &
-  Pick<HttpOptions, 'telemetry' | 'metrics'> & { readonly trace?: TraceContext | undefined };
+type ProblemResponse = PlainResponse & { readonly body: string };
 
 /** Also counts the error, and logs it if it is a server error. */
-export function renderProblem(
-  error: unknown,
-  request: FailedRequest,
-  { method, path }: { readonly method: string; readonly path: string },
-) {
+export function problemResponse(error: unknown, request: RouteRequest): ProblemResponse {
+  const { method, url } = request.raw;
   const problem = describeProblem(error, {
     id: request.requestId,
-    instance: path.slice(0, 1024),
+    instance: new URL(url).pathname.slice(0, 1024),
     changes: method !== 'GET' && method !== 'HEAD',
   });
   const { code, status, sideEffects, fields, isServerError, retryAfterS } = problem;
@@ -135,23 +121,21 @@ export function renderProblem(
     ...(status === 401 && { 'www-authenticate': 'Bearer realm="varve"' }),
     ...(retryAfterS !== undefined && { 'retry-after': String(retryAfterS) }),
   });
-  return { status, headers, text: JSON.stringify(fields) };
+  return { status, headers, body: JSON.stringify(fields) };
 }
 
 /** Correlation ids for log lines. */
-export function logFields({ requestId, trace }: Pick<FailedRequest, 'requestId' | 'trace'>) {
+export function logFields({ requestId, trace }: Pick<RouteRequest, 'requestId' | 'trace'>) {
   return { request_id: requestId, ...(trace && { trace_id: trace.traceId }) };
 }
 
 export type MalformedOptions = Pick<HttpOptions, 'components' | 'metrics'>;
 
-export function malformedResponse(statusLine: string, options: MalformedOptions): Response {
-  const { status, headers, text } = renderMalformed(statusLine, options);
-  return new Response(text, { status, headers });
-}
-
 /** For input that is not a valid HTTP request. `statusLine` is, for example, `400 Bad Request`. */
-export function renderMalformed(statusLine: string, { components, metrics }: MalformedOptions) {
+export function malformedResponse(
+  statusLine: string,
+  { components, metrics }: MalformedOptions,
+): ProblemResponse {
   const status = Number(statusLine.slice(0, 3));
   const requestId = components.random.hex128();
   const code = status === 431 ? 'headers_too_large' : 'invalid_request';
@@ -166,6 +150,6 @@ export function renderMalformed(statusLine: string, { components, metrics }: Mal
       { requestId, extraHeaders: {} },
       { 'content-type': 'application/problem+json' },
     ),
-    text: JSON.stringify({ ...fields, status }),
+    body: JSON.stringify({ ...fields, status }),
   };
 }

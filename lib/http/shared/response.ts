@@ -4,11 +4,36 @@
  */
 
 import { createHash } from 'node:crypto';
-import type { ServerResponse } from 'node:http';
 import type { PlainRequest } from '../body/read-body.ts';
 import type { RequestTiming } from './request-timing.ts';
 
 export type ResponseHeaders = { readonly [name: string]: string };
+
+/** The result of a route, which the Node server or the Lambda runtime sends. */
+export interface PlainResponse {
+  readonly status: number;
+  /** With lower-case names. */
+  readonly headers: ResponseHeaders;
+  /** Pieces are sent as they are, because joining them costs almost as much as sending them. */
+  readonly body?: string | readonly Uint8Array[];
+  /** Replaces `body`. */
+  readonly live?: LiveBody;
+}
+
+/**
+ * The bytes of one event. Small events are latin1 strings, which a socket sends without a buffer. A buffer per follower
+ * would cause a full garbage collection every few seconds.
+ */
+export type EventBytes = string | readonly Uint8Array[];
+
+/** The next write must wait for a returned promise. */
+export type WriteEvent = (event: EventBytes) => Promise<void> | undefined;
+
+export interface LiveBody {
+  readonly closing: AbortSignal;
+  /** Resolves when the body is complete. The signal aborts on disconnect or shutdown. */
+  run(signal: AbortSignal, write: WriteEvent): Promise<void>;
+}
 
 export interface ResponseContext {
   readonly requestId: string;
@@ -37,8 +62,8 @@ export function responseHeaders(
   return headers;
 }
 
-export function emptyResponse(request: ResponseContext, own?: ResponseHeaders): Response {
-  return new Response(null, { status: 204, headers: responseHeaders(request, own) });
+export function emptyResponse(request: ResponseContext, own?: ResponseHeaders): PlainResponse {
+  return { status: 204, headers: responseHeaders(request, own) };
 }
 
 export interface Entity {
@@ -53,19 +78,22 @@ export function createEntity(text: string, headers: ResponseHeaders): Entity {
 export function entityResponse(
   request: ResponseContext & { readonly raw: PlainRequest },
   { text, headers }: Entity,
-): Response {
+): PlainResponse {
   const all = responseHeaders(request, headers);
   return matchesEtag(request, headers['etag'] ?? '')
     ? notModifiedResponse(all)
-    : new Response(text, { headers: all });
+    : okResponse(text, all);
 }
 
 export function matchesEtag({ raw }: { readonly raw: PlainRequest }, etag: string): boolean {
   return matches(raw.headers.get('if-none-match'), etag);
 }
 
-export function notModifiedResponse({ 'content-type': _, ...headers }: ResponseHeaders): Response {
-  return new Response(null, { status: 304, headers });
+export function notModifiedResponse({
+  'content-type': _,
+  ...headers
+}: ResponseHeaders): PlainResponse {
+  return { status: 304, headers };
 }
 
 export function sha256(text: string): string {
@@ -78,31 +106,25 @@ function matches(header: string | null, etag: string): boolean {
   return tags.includes(etag) || tags.includes('*');
 }
 
-export interface Pieces {
-  readonly headers: ResponseHeaders;
-  readonly pieces: readonly Uint8Array[];
+export function okResponse(body: string | Uint8Array, headers: ResponseHeaders): PlainResponse {
+  return { status: 200, headers, body: typeof body === 'string' ? body : [body] };
 }
 
-const PIECES_OF = new WeakMap<Response, Pieces>();
-
-/** Servers write the pieces directly, because joining them costs almost as much as sending them. */
-export function piecesResponse(pieces: readonly Uint8Array[], headers: ResponseHeaders): Response {
-  const size = pieces.reduce((sum, { length }) => sum + length, 0);
-  const sized = { ...headers, 'content-length': String(size) };
-  const response = new Response(ReadableStream.from(pieces), { headers: sized });
-  PIECES_OF.set(response, { headers: sized, pieces });
-  return response;
+export function piecesResponse(
+  body: readonly Uint8Array[],
+  headers: ResponseHeaders,
+): PlainResponse {
+  return { status: 200, headers: { ...headers, 'content-length': `${sizeOf(body)}` }, body };
 }
 
-export function piecesOf(response: Response): Pieces | undefined {
-  return PIECES_OF.get(response);
+export function sizeOf(body: string | readonly Uint8Array[]): number {
+  return typeof body === 'string'
+    ? Buffer.byteLength(body)
+    : body.reduce((sum, { length }) => sum + length, 0);
 }
 
-export function writePieces(outgoing: ServerResponse, { headers, pieces }: Pieces): void {
-  outgoing.writeHead(200, headers);
-  outgoing.cork();
-  for (const piece of pieces) outgoing.write(piece);
-  outgoing.end();
+export function piecesOf({ body = [] }: PlainResponse): readonly Uint8Array[] {
+  return typeof body === 'string' ? [Buffer.from(body)] : body;
 }
 
 export const JSON_HEADERS: ResponseHeaders = { 'content-type': 'application/json' };

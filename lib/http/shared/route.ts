@@ -29,6 +29,7 @@ import {
   emptyResponse,
   entityResponse,
   JSON_HEADERS,
+  type PlainResponse,
   responseHeaders,
   stringify,
 } from './response.ts';
@@ -38,7 +39,7 @@ export interface Route {
   /** `configure`, `write` and `read` are checked against the first resource in the path. */
   readonly permission: Permission;
   readonly operation: Operation;
-  run(request: RouteRequest): Promise<Response>;
+  run(request: RouteRequest): Promise<PlainResponse>;
 }
 
 type ParamNames<Path extends string> = Path extends `${string}:${infer Name}/${infer Rest}`
@@ -95,7 +96,7 @@ export function defineRoute<Path extends string, Query extends z.ZodObject, Body
     parseQuery<z.ZodObject>(url, (query ?? noFields)()) as z.output<Query>;
   const emptyQuery = lazy(() => Object.freeze(queryOf('')) as z.output<Query>);
 
-  async function handle(request: RouteRequest): Promise<Response> {
+  async function handle(request: RouteRequest): Promise<PlainResponse> {
     const { url } = request.raw;
     const params: Record<string, unknown> = {};
     for (const [name, { parse }] of parameters) params[name] = parse(request.param(name), name);
@@ -182,7 +183,7 @@ function guarded(
     if (queue.kind === 'ok') await authorizeOwner(components, principal, queue.name);
   }
 
-  function fail(request: RouteRequest, error: unknown): Response {
+  function fail(request: RouteRequest, error: unknown): PlainResponse {
     const response = problemResponse(error, request);
     auditRequest(request, { operation, isAdministrative, status: response.status, error });
     return response;
@@ -194,19 +195,17 @@ const ADMINISTRATIVE: readonly Permission[] = ['configure', 'policymaker', 'admi
 /** Documents a route's successful responses and fixes the type that its handler returns. */
 interface ResponseDefinition<Result> {
   readonly described: Operation['responses'];
-  send(request: RouteRequest, result: Result): Response;
+  send(request: RouteRequest, result: Result): PlainResponse;
 }
 
 export function describeJson(description: string, schema: Schema): DescribedResponse {
   return { description, content: { 'application/json': { schema: lazy(schema) } } };
 }
 
-function sendJson(request: RouteRequest, value: unknown, status = 200): Response {
+function sendJson(request: RouteRequest, value: unknown, status = 200): PlainResponse {
   const warnings = request.warnings.fields;
-  return new Response(stringify(warnings ? Object.assign({}, value, warnings) : value), {
-    status,
-    headers: responseHeaders(request, JSON_HEADERS),
-  });
+  const body = stringify(warnings ? Object.assign({}, value, warnings) : value);
+  return { status, headers: responseHeaders(request, JSON_HEADERS), body };
 }
 
 export function json<Make extends Schema>(
@@ -250,6 +249,6 @@ export function noContent(description: string): ResponseDefinition<void> {
 }
 
 /** For message data and other bodies that the handler encodes itself. */
-export function rawResponse(described: Operation['responses']): ResponseDefinition<Response> {
+export function rawResponse(described: Operation['responses']): ResponseDefinition<PlainResponse> {
   return { described, send: (_request, response) => response };
 }

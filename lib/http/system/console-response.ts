@@ -3,7 +3,13 @@ import { gunzipSync } from 'node:zlib';
 import { loadConsolePage } from '../../console-page.ts';
 import { problemResponse } from '../shared/problem.ts';
 import { checkRequest, type RouteRequest } from '../shared/request.ts';
-import { matchesEtag, notModifiedResponse, responseHeaders } from '../shared/response.ts';
+import {
+  matchesEtag,
+  notModifiedResponse,
+  okResponse,
+  type PlainResponse,
+  responseHeaders,
+} from '../shared/response.ts';
 
 /** Whether an `Accept` or `Accept-Encoding` header names the value. Wildcards do not count. */
 export function accepts(header: string | null | undefined, value: string): boolean {
@@ -13,7 +19,7 @@ export function accepts(header: string | null | undefined, value: string): boole
     .some((entry) => entry.split(';')[0]?.trim() === value && !/;\s*q=0(?:\.0*)?\s*$/.test(entry));
 }
 
-export async function consoleResponse(request: RouteRequest): Promise<Response> {
+export async function consoleResponse(request: RouteRequest): Promise<PlainResponse> {
   try {
     checkRequest(request);
     const page = await loadConsolePage();
@@ -21,8 +27,8 @@ export async function consoleResponse(request: RouteRequest): Promise<Response> 
     if (matchesEtag(request, headers['etag']?.replace('W/', '') ?? ''))
       return notModifiedResponse(headers);
     return accepts(request.raw.headers.get('accept-encoding'), 'gzip')
-      ? new Response(page.gzipped, { headers: { ...headers, 'content-encoding': 'gzip' } })
-      : new Response(gunzipSync(page.gzipped), { headers });
+      ? okResponse(page.gzipped, { ...headers, 'content-encoding': 'gzip' })
+      : okResponse(gunzipSync(page.gzipped), headers);
   } catch (error) {
     return problemResponse(error, request);
   }

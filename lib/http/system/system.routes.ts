@@ -7,7 +7,7 @@ import { authenticate } from '../access/guard.ts';
 import { STORE_ERRORS } from '../openapi/operation.ts';
 import { lazy } from '../schemas/lazy.ts';
 import { timeValue } from '../schemas/log-values.ts';
-import { responseHeaders } from '../shared/response.ts';
+import { okResponse, responseHeaders } from '../shared/response.ts';
 import type { Route } from '../shared/route.ts';
 import { cacheableJson, defineRoute, json, rawResponse } from '../shared/route.ts';
 import { layoutJson } from './layout-json.ts';
@@ -117,7 +117,7 @@ export const systemRoutes: readonly Route[] = [
         { requestId, extraHeaders },
         { 'content-type': EXPOSITION_TYPE },
       );
-      return new Response(metrics.exposition(), { headers });
+      return okResponse(metrics.exposition(), headers);
     },
   }),
   defineRoute({

@@ -1,7 +1,6 @@
 /** Group responses that need several requests to set up, checked against the OpenAPI document. */
 import { expect } from 'vitest';
 import { CLAIMS_MAX } from '../../../lib/core/groups/group-state.ts';
-import { createApp } from '../../../lib/http/app.ts';
 import type { Ingress } from '../../../lib/http/shared/request.ts';
 import { type Answer, type LocalApi, readAnswer } from '../../support/api.ts';
 import { inProcess } from '../../support/api-test.ts';
@@ -13,6 +12,7 @@ import {
   receivedIn,
 } from '../../support/groups/group-steps.ts';
 import { describeAnswer } from '../../support/http/described-answer.ts';
+import { createFetchApp } from '../../support/http/fetch-app.ts';
 import { settle } from '../../support/manual-clock.ts';
 import { createStream, publish } from '../../support/publish/publish-steps.ts';
 import { publishEach } from '../../support/read/read-steps.ts';
@@ -123,5 +123,5 @@ async function callThroughIngress(
     method: 'POST',
     body: new TextEncoder().encode(JSON.stringify(body)),
   });
-  return await readAnswer(await createApp(api.http).fetch(request, undefined, front));
+  return await readAnswer(await createFetchApp(api.http).fetch(request, undefined, front));
 }

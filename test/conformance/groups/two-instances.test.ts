@@ -1,11 +1,11 @@
 /** Delivery order when requests alternate between instances that share only the store. */
 import { describe, expect } from 'vitest';
-import { createApp } from '../../../lib/http/app.ts';
 import { createComponents } from '../../../lib/services/create-components.ts';
 import { type Api, type LocalApi, readAnswer, sentOf } from '../../support/api.ts';
 import { GROUP, offsetsIn, receive } from '../../support/groups/group-steps.ts';
 import { groupTest, STORES } from '../../support/groups/group-test.ts';
 import { SUPER_GROUP } from '../../support/groups/super-group-steps.ts';
+import { createFetchApp } from '../../support/http/fetch-app.ts';
 import { ok } from '../../support/queues/queue-steps.ts';
 
 const QUEUE = '/v1/queues/q';
@@ -19,7 +19,7 @@ function otherInstance({ components, http, clock }: LocalApi, skewMs = 0) {
     clock: { ...components.clock, nowMs: () => clock.nowMs() + skewMs },
     defer: setImmediate,
   });
-  const app = createApp({ ...http, components: other });
+  const app = createFetchApp({ ...http, components: other });
   return {
     components: other,
     async call(line, options = {}) {

@@ -3,30 +3,20 @@ import { createServer } from 'node:http';
 import { connect } from 'node:net';
 import { text } from 'node:stream/consumers';
 import { expect, test } from 'vitest';
-import { liveResponse, writeLive } from '../../../lib/http/read/live-body.ts';
-
-test('LR5: a live body holds no listener before it is read or after it ends', async () => {
-  const { signal: closing } = new AbortController();
-  const body = { headers: {}, closing, run: async (_, write) => write([new Uint8Array()]) };
-  liveResponse(body);
-  expect(getEventListeners(closing, 'abort')).toEqual([]);
-
-  await liveResponse(body).arrayBuffer();
-  await liveResponse(body).body?.cancel();
-  expect(getEventListeners(closing, 'abort')).toEqual([]);
-});
+import { writeLive } from '../../../lib/http/read/live-body.ts';
 
 /** Serves one live body, and returns everything that a raw client receives after the headers. */
 async function served(run, { version = '1.1', whilePaused = async () => {} } = {}) {
   const closing = new AbortController().signal;
   await using server = createServer((_, outgoing) =>
-    writeLive(outgoing, { headers: {}, closing, run }),
+    writeLive(outgoing.writeHead(200), { closing, run }),
   );
   await once(server.listen(0, '127.0.0.1'), 'listening');
   const socket = connect(server.address().port, '127.0.0.1').pause();
   socket.write(`GET / HTTP/${version}\r\nhost: localhost\r\nconnection: close\r\n\r\n`);
   await whilePaused();
   const response = await text(socket);
+  expect(getEventListeners(closing, 'abort')).toEqual([]);
   return response.slice(response.indexOf('\r\n\r\n') + 4);
 }
 

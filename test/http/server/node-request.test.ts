@@ -1,4 +1,5 @@
-/** The fast and general publish paths must give indistinguishable responses. */
+/** A publish must have the same result from a socket as from a `Request`, which Lambda uses. */
+
 import { once } from 'node:events';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { StoreError } from '../../../lib/ports/store-error.ts';
@@ -6,11 +7,10 @@ import { encodeFrame, MESSAGES_TYPE } from '../../../lib/wire/frame.ts';
 import { encodeRecords } from '../../../lib/wire/record.ts';
 import { type Api, createApi } from '../../support/api.ts';
 import { createFaultyApi } from '../../support/faulty-api.ts';
+import { createFetchApp } from '../../support/http/fetch-app.ts';
 import { type Listening, listen } from '../../support/http/listen.ts';
 import { exchange, openSocket, requestText } from '../../support/http/raw-exchange.ts';
 
-/** A header that has no effect on a publish, but forces the general path. */
-const LONG_WAY = 'x-unheard-of: 1';
 const TYPES = [
   [],
   ['content-type: text/plain'],
@@ -20,63 +20,81 @@ const TYPES = [
   ['content-type: application/x-www-form-urlencoded'],
 ];
 
-let ways: { readonly api: Api; readonly server: Listening; readonly extra: readonly string[] }[];
+let served: Api;
+let direct: Api;
+let server: Listening;
 
 beforeAll(async () => {
-  ways = await Promise.all(
-    [[], [LONG_WAY]].map(async (extra) => {
-      const api = createApi();
-      await api.call('PUT /v1/streams/s');
-      await api.call('PUT /v1/queues/q');
-      await api.call('PUT /v1/super-streams/super', { body: { partitions: 2 } });
-      return { api, server: await listen(api), extra };
-    }),
-  );
+  [served, direct] = [createApi(), createApi()];
+  for (const api of [served, direct]) {
+    await api.call('PUT /v1/streams/s');
+    await api.call('PUT /v1/queues/q');
+    await api.call('PUT /v1/super-streams/super', { body: { partitions: 2 } });
+  }
+  server = await listen(served);
 });
 
 afterAll(async () => {
-  for (const { api, server } of ways) {
-    await server[Symbol.asyncDispose]();
-    await api.close();
-  }
+  await server[Symbol.asyncDispose]();
+  for (const api of [served, direct]) await api.close();
 });
 
-/** Masks the values that always differ between two servers: generated ids and the date. */
-function comparable({ head, body }: { readonly head: string; readonly body: string }) {
-  return {
-    head: head
-      .toLowerCase()
-      .replace(/date: .*/, 'date')
-      .split('\r\n')
-      .sort(),
-    body: body.replace(/"stream_id":"[0-9a-f]{32}"/, '"stream_id":"…"'),
-  };
-}
+const withoutIds = (text) => text.replace(/"stream_id":"[0-9a-f]{32}"/, '');
 
-const bytesOf = (...parts) => Buffer.concat(parts.map((part) => Buffer.from(part)));
-
-async function both(line: string, headers: readonly string[], body: string | Uint8Array) {
-  const sized = [...headers, `content-length: ${Buffer.byteLength(body)}`, 'x-request-id: r-1'];
-  const answers = await Promise.all(
-    ways.map(({ server, extra }) =>
-      exchange(server.port, bytesOf(requestText(line, [...sized, ...extra]), body)),
-    ),
+/** Returns the status. */
+async function expectSame(line, headers, content) {
+  const [[method, target], body] = [line.split(' '), Buffer.from(content)];
+  const sized = [...headers, `content-length: ${body.length}`, 'x-request-id: r-1'];
+  const answer = await exchange(
+    server.port,
+    Buffer.concat([Buffer.from(requestText(line, sized)), body]),
   );
-  const reads = await Promise.all(ways.map(({ api }) => api.call('GET /v1/streams/s/messages')));
-  return { answers, shown: answers.map(comparable), reads: reads.map(({ text }) => text) };
+  const request = new Request(`http://127.0.0.1${target}`, {
+    method,
+    body,
+    headers: sized.map((header) => header.split(': ')),
+  });
+  const expected = await createFetchApp(direct.http).fetch(request, { target });
+  const stored = async (api) => withoutIds((await api.call('GET /v1/streams/s/messages')).text);
+
+  expect(answer.status).toBe(expected.status);
+  for (const header of expected.headers) expect(answer.head).toContain(header.join(': '));
+  expect(withoutIds(answer.body)).toBe(withoutIds(await expected.text()));
+  expect(await stored(served)).toBe(await stored(direct));
+  return answer.status;
 }
 
-describe('P1: a publish on the fast path', () => {
+test.for([
+  ['/v1/streams/s', 'LOCALHOST:80', 200],
+  ['/v1/streams/%73?', '[::1]:4600', 200],
+  ['http://localhost/v1/streams/s', 'localhost', 200],
+  ['/v1\\streams/s', 'localhost', 400],
+  ['/streams/s', 'localhost/v1', 400],
+  ['/v1/streams/s', 'user@localhost', 400],
+  ['/v1/streams/s', 'localhost:99999', 400],
+  ['/v1/streams/s', '', 400],
+  ['ftp://localhost/v1/streams/s', 'localhost', 400],
+  ['*', 'localhost', 400],
+])('A6: the target %s at the host "%s" gets %i', async ([target, host, status]) => {
+  const text = `GET ${target} HTTP/1.1\r\nhost: ${host}\r\nconnection: close\r\n\r\n`;
+
+  expect((await exchange(server.port, text)).status).toBe(status);
+});
+
+test('a refused upload that never ends gets its response, and is disconnected', {
+  tags: 'slow',
+}, async () => {
+  const text = 'POST /v1/nothing HTTP/1.1\r\nhost: localhost\r\ncontent-length: 9\r\n\r\nhalf';
+
+  expect((await exchange(server.port, text)).status).toBe(404);
+});
+
+describe('P1: a publish from a socket', () => {
   test.for(TYPES)(
-    'has the same response and stored message as on the general path: %s',
+    'has the same response and stored message as from a Request: %s',
     async (headers) => {
       for (const body of ['', 'x', 'grün\r\n\u0000', 'y'.repeat(64 * 1024)]) {
-        const { answers, shown, reads } = await both('POST /v1/streams/s/messages', headers, body);
-        expect(answers.map(({ status }) => status)).toEqual([200, 200]);
-        expect(shown[0]).toEqual(shown[1]);
-        expect(comparable({ head: '', body: reads[0] ?? '' })).toEqual(
-          comparable({ head: '', body: reads[1] ?? '' }),
-        );
+        expect(await expectSame('POST /v1/streams/s/messages', headers, body)).toBe(200);
       }
     },
   );
@@ -100,51 +118,29 @@ describe('P1: a publish on the fast path', () => {
     [`POST /v1/streams/${'n'.repeat(256)}/messages?create=true`, []],
     ['POST /v1/streams/%2E%2E/messages', []],
     ['PUT /v1/streams/s/messages', []],
-  ] as const)(
-    'P11: %s %s gets the same response as on the general path',
-    async ([line, headers]) => {
-      const { shown, reads } = await both(line, headers, 'body');
-
-      expect(shown[0]).toEqual(shown[1]);
-      expect(reads[0]?.length).toBe(reads[1]?.length);
-    },
-  );
-
-  test('P12: creates a missing stream with create=true', async () => {
-    const { answers, shown } = await both('POST /v1/streams/new/messages?create=true', [], 'x');
-
-    expect(answers.map(({ status }) => status)).toEqual([200, 200]);
-    expect(shown[0]).toEqual(shown[1]);
+  ] as const)('P11: %s %s gets the same response as from a Request', async ([line, headers]) => {
+    await expectSame(line, headers, 'body');
   });
 
-  test('P7: reports a store failure like the general path', async () => {
-    const texts = await Promise.all(
-      [[], [LONG_WAY]].map(async (extra) => {
-        const { api, store } = createFaultyApi();
-        await api.call('PUT /v1/streams/s');
-        store.failNext(
-          'before',
-          new StoreError('full', { kind: 'unavailable', sideEffects: 'none' }),
-        );
-        await using server = await listen(api);
-        const headers = ['content-length: 1', 'x-request-id: r-2', ...extra];
-        return await exchange(
-          server.port,
-          requestText('POST /v1/streams/s/messages', headers, 'x'),
-        );
-      }),
-    );
-    expect(texts.map(({ status }) => status)).toEqual([503, 503]);
-    const [short, long] = texts.map(comparable);
-    expect(short).toEqual(long);
+  test('P12: creates a missing stream with create=true', async () => {
+    expect(await expectSame('POST /v1/streams/new/messages?create=true', [], 'x')).toBe(200);
+  });
+
+  test('P7: reports a store failure', async () => {
+    const { api, store } = createFaultyApi();
+    await api.call('PUT /v1/streams/s');
+    store.failNext('before', new StoreError('full', { kind: 'unavailable', sideEffects: 'none' }));
+    await using server = await listen(api);
+    const text = requestText('POST /v1/streams/s/messages', ['content-length: 1'], 'x');
+
+    expect((await exchange(server.port, text)).status).toBe(503);
   });
 
   test('A6: is rejected for a foreign host', async () => {
-    const [{ server } = { server: undefined }] = ways;
     const text =
       'POST /v1/streams/s/messages HTTP/1.1\r\nhost: example.com\r\nconnection: close\r\ncontent-length: 1\r\n\r\nx';
 
-    expect((await exchange(server?.port ?? 0, text)).status).toBe(403);
+    expect((await exchange(server.port, text)).status).toBe(403);
   });
 
   test('P1: is not stored when its body is truncated', async () => {
@@ -162,7 +158,7 @@ describe('P1: a publish on the fast path', () => {
   });
 });
 
-describe('P1: frames on the fast path', () => {
+describe('P1: frames from a socket', () => {
   const FRAMES = [`content-type: ${MESSAGES_TYPE}`];
   const frame = (messages, ids = undefined) =>
     encodeFrame(
@@ -175,7 +171,7 @@ describe('P1: frames on the fast path', () => {
     );
   const MIB = 1024 * 1024;
   const gauge = (name) => async () => {
-    const metrics = await fetch(`http://127.0.0.1:${ways[0].server.port}/metrics`);
+    const metrics = await fetch(`http://127.0.0.1:${server.port}/metrics`);
     return Number(new RegExp(`^${name} (\\d+)`, 'm').exec(await metrics.text())[1]);
   };
   const held = gauge('varve_http_held_body_bytes');
@@ -201,16 +197,11 @@ describe('P1: frames on the fast path', () => {
     ['missing/messages?create=false', 'damaged', 404],
     ['missing/messages?create=true', 'damaged', 400],
     ['super/messages', frame([{}]), 404],
-  ])('get the same response as on the general path: %$', async ([path, body, status]) => {
-    const { answers, shown, reads } = await both(`POST /v1/streams/${path}`, FRAMES, body);
-
-    expect(shown[0]).toEqual(shown[1]);
-    expect(answers[0].status).toBe(status);
-    expect(reads[0].length).toBe(reads[1].length);
+  ])('get the same response as from a Request: %$', async ([path, body, status]) => {
+    expect(await expectSame(`POST /v1/streams/${path}`, FRAMES, body)).toBe(status);
   });
 
   test('A10: count as in flight and hold their share of the body budget until they are stored or aborted', async () => {
-    const [{ server }] = ways;
     const headers = [...FRAMES, `content-length: ${LARGE.length}`];
     const head = requestText('POST /v1/streams/s/messages', headers);
 
@@ -227,7 +218,6 @@ describe('P1: frames on the fast path', () => {
   });
 
   test('A10: return their share if the client leaves while it waits for one', async () => {
-    const [{ server }] = ways;
     const head = requestText('POST /v1/streams/s/messages', [
       ...FRAMES,
       `content-length: ${4 * MIB}`,
