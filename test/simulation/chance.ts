@@ -35,10 +35,12 @@ export function createChance(seed: number, purpose: string): Chance {
 
 /** Generates 32-bit words with a hash in counter mode, so that sequences are independent. */
 function createWords(key: string): () => number {
-  let [block, used, count] = [Buffer.alloc(0), 0, 0];
+  const block = Buffer.alloc(32);
+  let [used, count] = [block.length, 0];
   return () => {
     if (used === block.length) {
-      block = hash('sha256', `${key} ${count++}`, 'buffer');
+      // A new buffer would cost more than the hash.
+      block.write(hash('sha256', `${key} ${count++}`, 'latin1'), 'latin1');
       used = 0;
     }
     used += 4;
