@@ -82,8 +82,7 @@ const ALLOWED = {
     'lib/ports/',
     'lib/services/',
     'lib/{console-page,version}.ts',
-    'hono',
-    '@hono/',
+    'hono/',
     'zod',
     'node:{buffer,crypto,http,https,net,stream,util,zlib}',
     'node:dns/promises',
@@ -100,7 +99,7 @@ const ALLOWED = {
   'lib/gateways/': [...PURE, 'lib/ports/', 'lib/services/', 'node:{buffer,crypto,events,net,tls}'],
   'lib/embedded/': [
     ...STORE,
-    'node:{crypto,fs,fs/promises,os,path,perf_hooks,sqlite,stream/promises,v8,vm,worker_threads}',
+    'node:{async_hooks,crypto,fs,fs/promises,os,path,perf_hooks,process,sqlite,stream/promises,v8,vm,worker_threads}',
   ],
   'lib/aws/': [...STORE, 'lib/process/', '@aws-sdk/', '@smithy/', 'node:{crypto,http,https}'],
   'lib/config.ts': ['lib/core/', 'lib/{store,access,push}-config.ts', 'zod'],

@@ -19,14 +19,17 @@ export function createUrlParser(
       origin =
         host && !/[/\\?#@%\s]/.test(host) ? URL.parse(`${scheme}://${host}`)?.origin : undefined;
     }
-    if (origin === undefined) return undefined;
-    if (PLAIN_TARGET.test(target)) return origin + target;
-    if (BACKSLASH_IN_PATH.test(target)) return undefined;
-    if (target.startsWith('/')) return URL.parse(origin + target)?.href;
-    // An absolute target must match `Host`, or it would bypass the host check (SPEC A6).
-    const url = /^https?:\/\//.test(target) ? URL.parse(target) : null;
-    return url?.host === new URL(origin).host ? url.href : undefined;
+    return origin && resolve(target, origin);
   };
+}
+
+function resolve(target: string, origin: string): string | undefined {
+  if (PLAIN_TARGET.test(target)) return origin + target;
+  if (BACKSLASH_IN_PATH.test(target)) return undefined;
+  if (target.startsWith('/')) return URL.parse(origin + target)?.href;
+  // An absolute target must match `Host`, or it would bypass the host check (SPEC A6).
+  const url = /^https?:\/\//.test(target) ? URL.parse(target) : null;
+  return url?.host === new URL(origin).host ? url.href : undefined;
 }
 
 export class NodeRequest implements PlainRequest {
