@@ -73,6 +73,16 @@ test('is it healthy: a stream with failures comes first, even from another page'
   await textOf(rows(region(page, 'Streams')).first()).toMatch(/^orders\s+waiting/);
   await varve.stream('orders').publish(orders(40));
   await textOf(page.locator('figure.lag strong')).toBe('40');
+  const endOfText = (locator) =>
+    locator.first().evaluate((element) => {
+      const range = element.ownerDocument.createRange();
+      range.selectNode(element.firstChild);
+      return range.getBoundingClientRect().right;
+    });
+  expect(await endOfText(page.locator('.trend.size'))).toBeCloseTo(
+    await endOfText(page.getByRole('columnheader', { name: 'Size' })),
+    0,
+  );
   await audit(page, 'overview');
 
   await follow(page, 'Next page');
