@@ -22,6 +22,8 @@ function typesOf(schema) {
   if (alternatives && !schema.type) return alternatives.flatMap(typesOf);
   if (schema?.type === 'array') return [`array of ${typeOf(schema.items)}`];
   const isBounded = schema?.minimum !== undefined && schema.maximum < Number.MAX_SAFE_INTEGER;
+  if (isBounded && schema.minimum <= Number.MIN_SAFE_INTEGER)
+    return [`${schema.type} (up to ${schema.maximum})`];
   if (isBounded) return [`${schema.type} (${schema.minimum} to ${schema.maximum})`];
   return [schema?.type ?? 'any'].flat();
 }
