@@ -88,6 +88,15 @@ export const QUEUE_MUTATIONS: readonly Mutation[] = [
     ],
   },
   {
+    name: 'unlike-messages-unindexed',
+    what: 'leaves fresh messages to an earlier expiry although they have their own expirations or priorities',
+    scenario: 'expiring',
+    seedsMax: 500,
+    patches: [
+      { file: 'lib/core/queues/plan-sweep.ts', find: 'return isAlike && ', replace: 'return ' },
+    ],
+  },
+  {
     name: 'priorities-unswept',
     what: 'delivers from a priority queue whose fresh messages are not all indexed',
     scenario: 'taking',
