@@ -1,6 +1,8 @@
 Conditions:
   ServesOtherTable: !Not [!Equals ['${self:custom.settings.serving_table}', '']]
-  OnDemand: !Equals ['${self:custom.settings.table_write_units}', '0']
+  OnDemand: !And
+    - !Equals ['${self:custom.settings.table_read_units}', '0']
+    - !Equals ['${self:custom.settings.table_write_units}', '0']
 
 Resources:
   Table:

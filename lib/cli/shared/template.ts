@@ -66,7 +66,7 @@ const PARAMETERS: Record<string, Fields> = {
   push_invocations: text('Concurrency of push', { AllowedPattern: INVOCATIONS_PATTERN.source }),
   push_memory_mb: count('Memory of push', { MinValue: 256, MaxValue: 10_240 }),
   auto_express: toggle('Busy queues use the table'),
-  table_read_units: count('Required with TableWriteUnits, and unused without', { MinValue: 0 }),
+  table_read_units: count('Set together with TableWriteUnits', { MinValue: 0 }),
   table_write_units: count('Provisioned capacity, or 0 for on demand', { MinValue: 0 }),
   push_backlog_seconds: count('Age of an unpushed message that raises an alarm', { MinValue: 60 }),
   backlog_metrics: text('Streams and queues with CloudWatch metrics, such as orders,jobs-* or *', {
