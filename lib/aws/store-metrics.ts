@@ -1,10 +1,11 @@
-/** Counters for data loss and for commit recovery, and the gauge of the table's layout. */
+/** Counters for data loss, commit recovery and express storage, and the gauge of the table's layout. */
 import type { LayoutState } from '../ports/layout.ts';
 import type { Counter, Meter } from '../ports/meter.ts';
 
 export interface StoreMetrics {
   readonly lostObjects: Counter;
   readonly auditErrors: Counter;
+  readonly expressWrites: Counter;
   readonly lostResponses: { readonly [Outcome in RecoveryOutcome]: Counter };
 }
 
@@ -25,6 +26,10 @@ export function createStoreMetrics(meter: Meter): StoreMetrics {
     auditErrors: meter.counter({
       name: 'varve_audit_faults_total',
       help: 'Corrupt or missing data found by reads and background sampling.',
+    }),
+    expressWrites: meter.counter({
+      name: 'varve_aws_express_writes_total',
+      help: 'Commits written to the table instead of S3.',
     }),
     lostResponses: {
       stored: recoveries.with({ outcome: 'stored' }),

@@ -52,6 +52,7 @@ async function putChunks(
   try {
     if (fits && (isChosen || (await prefersExpress(context, stream, bytes.length)))) {
       await putExpress(context, tail, { ulid, bytes });
+      context.metrics.expressWrites.add(1);
       return true;
     }
   } catch (error) {

@@ -93,3 +93,14 @@ test('Q5: a busy instance publishes without a read, and still obeys a new limit'
   await run(changeQueue(setUp, 'q', { principal, change }));
   await expect(send()).rejects.toMatchObject({ code: 'queue_full' });
 });
+
+test('T19: a metric counts only the commits that go to the table', async () => {
+  const commit = () =>
+    store.log.commit([
+      { stream: 'q', batch: batchOf('x'), ifStreamId: streamId, timeMs: store.clock.nowMs() },
+    ]);
+  for (let count = 0; count < 50; count++) await commit();
+
+  expect(items()).toBe(2);
+  expect(store.metrics()).toContain('varve_aws_express_writes_total 2\n');
+});
