@@ -2,50 +2,133 @@
  * Makes the checkout runnable before an npm script starts. Installs missing dependencies and checks that `node` is
  * the packaged Node 24, because older versions cannot run the TypeScript in lib/.
  *
+ * With `--light`, it installs only what the server and the command line need, and keeps any tools that are there.
+ *
  * Runs before node_modules exists and under any Node from 18 on: plain JavaScript, no dependency.
  */
 import { spawnSync } from 'node:child_process';
-import { existsSync, realpathSync, statSync } from 'node:fs';
+import fs from 'node:fs';
 import { delimiter, dirname, join, sep } from 'node:path';
+import { setTimeout } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 
 const NODE_MAJOR = 24;
+/** The development dependencies of a light install: Node, the console's build, and the clients of `varve local`. */
+const LIGHT =
+  /^(?:node|esbuild|preact|uplot|@tsconfig\/.*|@aws-sdk\/client-(?:cloudformation|lambda))$/;
+const IS_WINDOWS = process.platform === 'win32';
+
 const root = dirname(dirname(fileURLToPath(import.meta.url)));
 const modules = join(root, 'node_modules');
-const localNode = join(modules, '.bin', 'node');
+const hiddenLock = join(modules, '.package-lock.json');
+const localNode = join(modules, IS_WINDOWS ? 'node/bin/node.exe' : '.bin/node');
+const manifest = JSON.parse(fs.readFileSync(join(root, 'package.json'), 'utf8'));
+const tools = Object.keys(manifest.devDependencies).filter((name) => !LIGHT.test(name));
+const isLight = process.argv.includes('--light');
 
-if (!isInstalled()) install();
+if (!isInstalled()) {
+  await takeTurn();
+  if (!isInstalled()) install();
+}
 requireNode();
+// The scripts start with `exec`, so that signals reach the program. cmd.exe has no such command.
+if (IS_WINDOWS && !has('.bin/exec.cmd'))
+  fs.writeFileSync(join(modules, '.bin/exec.cmd'), '@%*\r\n');
 
-/** npm writes its hidden lock file last, so a newer package-lock.json was never installed in full. */
+function has(name) {
+  return fs.existsSync(join(modules, name));
+}
+
 function isInstalled() {
   // `npm ci --omit=dev` leaves out Node 24.
-  if (!existsSync(join(modules, 'node')) && !process.version.startsWith(`v${NODE_MAJOR}.`))
-    return false;
-  const installed = statSync(join(modules, '.package-lock.json'), { throwIfNoEntry: false });
-  const wanted = statSync(join(root, 'package-lock.json'));
+  const hasNode = has('node') || process.version.startsWith(`v${NODE_MAJOR}.`);
+  return hasNode && isCurrent() && (isLight || tools.every(has));
+}
+
+/** npm writes its hidden lock file last, so a newer package-lock.json was never installed in full. */
+function isCurrent() {
+  const installed = fs.statSync(hiddenLock, { throwIfNoEntry: false });
+  const wanted = fs.statSync(join(root, 'package-lock.json'));
   return installed !== undefined && installed.mtimeMs >= wanted.mtimeMs;
 }
 
-function install() {
-  say('installing dependencies, including Node 24 and the development tools ...');
-  const npm = spawnSync(
-    'npm',
-    ['ci', '--include=dev', '--no-audit', '--no-fund', '--loglevel=error'],
-    {
-      cwd: root,
-      env: { ...process.env, PATH: pathOutsideModules() },
-      // Standard output is reserved for the server.
-      stdio: ['ignore', 2, 2],
-    },
-  );
-  if (npm.error) stop(`npm could not be started (${npm.error.message}): install npm 10 or newer.`);
-  if (npm.status !== 0) {
-    stop(
-      `"npm ci" failed with ${npm.signal ?? `exit code ${npm.status}`}, for the reason npm gives above.`,
-      'It needs to reach a package registry; the next run tries again.',
-    );
+/** `npm start` and `npm test` may begin together, in two terminals. */
+async function takeTurn() {
+  const lock = join(root, '.install.lock');
+  for (let attempt = 0; ; attempt++) {
+    try {
+      fs.writeFileSync(lock, String(process.pid), { flag: 'wx' });
+      process.on('exit', () => fs.rmSync(lock, { force: true }));
+      return;
+    } catch (error) {
+      if (error.code !== 'EEXIST') stop(`cannot install dependencies: ${error.message}`);
+    }
+    if (attempt === 1) say(`waiting for another installation; if there is none, delete ${lock}`);
+    await setTimeout(500);
+    if (isAbandoned(lock)) fs.rmSync(lock, { force: true });
   }
+}
+
+function isAbandoned(lock) {
+  try {
+    const holder = Number(fs.readFileSync(lock, 'utf8'));
+    // A restarted container reuses process ids.
+    return !holder || holder === process.pid || !process.kill(holder, 0);
+  } catch (error) {
+    return error.code === 'ESRCH';
+  }
+}
+
+function install() {
+  if (isLight && !has('vitest')) return installLight();
+  say('installing dependencies, including Node 24 and the development tools ...');
+  // `npm ci` would first delete the files of a running server.
+  const command = isCurrent() ? 'install --no-save' : 'ci';
+  // After an interruption, the next run starts afresh.
+  fs.rmSync(hiddenLock, { force: true });
+  npm(command, root);
+}
+
+/** npm cannot omit single packages, so it gets a shorter manifest with the same lock file. */
+function installLight() {
+  say('installing the dependencies of the server, including Node 24 ...');
+  // The folder itself may be a mount point.
+  for (const name of has('.') ? fs.readdirSync(modules) : [])
+    fs.rmSync(join(modules, name), { recursive: true });
+  const staging = join(modules, '.light');
+  fs.mkdirSync(staging, { recursive: true });
+  const kept = Object.entries(manifest.devDependencies).filter(([name]) => LIGHT.test(name));
+  const { dependencies, allowScripts } = manifest;
+  fs.writeFileSync(
+    join(staging, 'package.json'),
+    JSON.stringify({ dependencies, allowScripts, devDependencies: Object.fromEntries(kept) }),
+  );
+  for (const name of ['package-lock.json', '.npmrc'])
+    if (fs.existsSync(join(root, name))) fs.copyFileSync(join(root, name), join(staging, name));
+  npm('ci', staging);
+  const staged = join(staging, 'node_modules');
+  // Node's headers, and a second link to its executable.
+  fs.rmSync(join(staged, 'node/node_modules'), { recursive: true, force: true });
+  const names = fs.readdirSync(staged).filter((name) => name !== '.package-lock.json');
+  for (const name of [...names, '.package-lock.json'])
+    fs.renameSync(join(staged, name), join(modules, name));
+  fs.rmSync(staging, { recursive: true });
+}
+
+function npm(command, cwd) {
+  // On Windows, npm is a batch file, which needs a shell.
+  const run = spawnSync(`npm ${command} --include=dev --no-audit --no-fund --loglevel=error`, {
+    cwd,
+    shell: true,
+    env: { ...process.env, PATH: pathOutsideModules() },
+    // Standard output is reserved for the server.
+    stdio: ['ignore', 2, 2],
+  });
+  if (run.status === 0) return;
+  stop(
+    `"npm ${command}" failed with ${run.error?.message ?? run.signal ?? `exit code ${run.status}`}, for the reason above.`,
+    'It needs npm 10 or newer and a package registry; the next run tries again.',
+  );
 }
 
 /** npm ci deletes node_modules, so npm itself must not run on the Node inside it. */
@@ -67,7 +150,7 @@ function requireNode() {
 
 /** The version that `node` means inside npm scripts, which search node_modules/.bin first. */
 function nodeVersion() {
-  if (!existsSync(localNode) || realpathSync(localNode) === process.execPath) {
+  if (!fs.existsSync(localNode) || fs.realpathSync(localNode) === process.execPath) {
     return process.version;
   }
   const run = spawnSync(localNode, ['--version'], { encoding: 'utf8' });
