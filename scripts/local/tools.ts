@@ -41,6 +41,7 @@ export interface PythonTool {
 /** Returns the path of the tool's program. */
 export async function pythonTool(tool: PythonTool): Promise<string> {
   const { name, version, extras = [], venv, signal } = tool;
+  if (process.platform === 'win32') throw new Error(`Varve cannot run ${name} on Windows; use WSL`);
   const folder = venv || join(CACHE, `${name}-${version}`);
   const program = join(folder, 'bin', name);
   const complete = join(folder, `complete-${version}`);

@@ -97,7 +97,9 @@ async function cached(name: string, version: string, reason: string): Promise<st
 
 /** Forwards signals to the child and adopts its exit code. */
 export async function supervise(child: ChildProcess): Promise<void> {
-  for (const name of ['SIGINT', 'SIGTERM'] as const) process.on(name, () => child.kill(name));
+  // On Windows, Ctrl-C reaches the child too, and `kill` would end it at once.
+  for (const name of ['SIGINT', 'SIGTERM'] as const)
+    process.on(name, () => process.platform === 'win32' || child.kill(name));
   await once(child, 'exit');
   process.exitCode = child.exitCode ?? 128 + constants.signals[child.signalCode ?? 'SIGKILL'];
 }

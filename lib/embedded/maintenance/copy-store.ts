@@ -22,7 +22,7 @@ import { pipeline } from 'node:stream/promises';
 import { SCOPE_PREFIX } from '../../core/delayed/delayed-message.ts';
 import { markFiles, neededPieces, requireOwnFiles, surveyFiles } from '../segments/file-survey.ts';
 import { isMissing, SegmentFiles } from '../segments/segment-files.ts';
-import { openForCopy } from '../sqlite/database.ts';
+import { FLUSH_DRIVE, openForCopy } from '../sqlite/database.ts';
 import { FolderError } from '../sqlite/folder-error.ts';
 import { integerOf } from '../sqlite/row-values.ts';
 import { createFolder, syncFolder } from '../sqlite/synced-folder.ts';
@@ -190,6 +190,7 @@ class StoreCopy {
     const path = join(this.#options.to, DATABASE);
     await backup(this.#database, path, { rate: 4_096 });
     using copy = new DatabaseSync(path);
+    copy.exec(FLUSH_DRIVE);
     // Without a write-ahead log, the copy can be read from read-only media.
     copy.exec('PRAGMA journal_mode = DELETE');
     const row =

@@ -26,6 +26,9 @@ const CHECKPOINT_PAGES = (16 * 1024 * 1024) / PAGE_BYTES;
 /** The write-ahead log is truncated to this size after a burst. */
 const WAL_BYTES_KEPT = 64 * 1024 * 1024;
 
+/** On macOS, a plain fsync leaves the data in the drive's cache. Node's own syncs flush it already. */
+export const FLUSH_DRIVE = 'PRAGMA fullfsync = ON';
+
 /** Throws {@link FolderError} unless the file is new or a supported Varve database. */
 export function openDatabase(location: string): DatabaseSync {
   const database = new DatabaseSync(location, { timeout: BUSY_WAIT_MS });
@@ -95,6 +98,7 @@ function addMissingTables(database: DatabaseSync): void {
 }
 
 function prepare(database: DatabaseSync, location: string): void {
+  database.exec(FLUSH_DRIVE);
   const isNew = pragma(database, 'schema_version') === 0;
   // These settings must precede the first write.
   if (isNew) database.exec(`PRAGMA page_size = ${PAGE_BYTES}; PRAGMA auto_vacuum = INCREMENTAL`);

@@ -6,6 +6,7 @@
 import { chmodSync, closeSync, openSync, statSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
+import { FLUSH_DRIVE } from './database.ts';
 import { FolderError } from './folder-error.ts';
 import { isBusy, toDiskFull } from './sqlite-error.ts';
 import { createFolder } from './synced-folder.ts';
@@ -90,7 +91,8 @@ function recordInode(database: DatabaseSync, inode: string): void {
 function requireUnused(location: string): void {
   using database = new DatabaseSync(location);
   try {
-    database.exec('PRAGMA locking_mode = EXCLUSIVE; PRAGMA schema_version');
+    // Closing this connection can run a checkpoint.
+    database.exec(`PRAGMA locking_mode = EXCLUSIVE; ${FLUSH_DRIVE}; PRAGMA schema_version`);
   } catch (error) {
     if (isBusy(error)) throw error;
   }

@@ -1,7 +1,8 @@
 import { statSync } from 'node:fs';
 import { join } from 'node:path';
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { openDatabase, pragma } from '../../../lib/embedded/sqlite/database.ts';
+import { syncFolder } from '../../../lib/embedded/sqlite/synced-folder.ts';
 import { transact } from '../../../lib/embedded/sqlite/transaction.ts';
 import { temporaryFolder } from '../../support/temporary-folder.ts';
 
@@ -11,8 +12,15 @@ test('P2: a commit is synced before it returns: write-ahead log, synchronous FUL
   const mode = database.prepare('PRAGMA journal_mode').get();
 
   expect(pragma(database, 'synchronous')).toBe(2);
+  expect(pragma(database, 'fullfsync')).toBe(1);
   expect(mode).toEqual({ journal_mode: 'wal' });
   database.close();
+});
+
+test('a folder is opened for a sync, except on Windows', () => {
+  expect(() => syncFolder('missing')).toThrow('ENOENT');
+  using _ = vi.spyOn(process, 'platform', 'get').mockReturnValue('win32');
+  expect(() => syncFolder('missing')).not.toThrow();
 });
 
 test('many small commits reuse the start of the write-ahead log', () => {
