@@ -1,24 +1,29 @@
-# The server on S3 and DynamoDB: docker run -p 4600:4600 -e AWS_REGION=… varve --bucket … --table …
-# Without token settings (docs/access.md), anyone who reaches its port may read, write and delete.
+# On a folder:        docker run -p 127.0.0.1:4600:4600 -v varve:/data varve
+# On S3 and DynamoDB: docker run -p 127.0.0.1:4600:4600 -e AWS_REGION=… varve --bucket … --table …
+# Without users or tokens (docs/access.md), anyone who reaches its port may read, write and delete.
 FROM node:24-bookworm-slim AS console
 WORKDIR /varve
 COPY package.json package-lock.json tsconfig.json ./
-RUN npm ci --ignore-scripts
+COPY scripts/bootstrap.mjs scripts/build-console.ts scripts/
+RUN npm run prestart
 COPY lib lib
-COPY scripts/build-console.ts scripts/
 RUN node scripts/build-console.ts > console-page.ts
 
 FROM node:24-bookworm-slim
 ENV NODE_ENV=production
+# Writable even if the root file system is read-only.
+ENV VARVE_ADDRESS_FILE=/dev/shm/varve-address
 WORKDIR /varve
-COPY package.json package-lock.json ./
+COPY package.json package-lock.json LICENSE ./
 RUN npm ci --omit=dev --ignore-scripts && npm cache clean --force
 COPY lib lib
+COPY scripts/container.ts scripts/
 COPY --from=console /varve/console-page.ts lib/
+RUN install -d -o node -m 700 /data
+VOLUME /data
 USER node
-EXPOSE 4600
-HEALTHCHECK --interval=10s --timeout=3s \
-  CMD ["node", "-e", "fetch('http://127.0.0.1:4600/health/ready').then((r) => process.exit(r.ok ? 0 : 1), () => process.exit(1))"]
+EXPOSE 4600 5672 1883
+HEALTHCHECK --interval=10s --timeout=3s CMD ["node", "scripts/container.ts", "health"]
 # On SIGTERM, the server finishes its in-flight requests.
 STOPSIGNAL SIGTERM
-ENTRYPOINT ["node", "lib/server.ts", "--store", "aws", "--host", "0.0.0.0", "--insecure"]
+ENTRYPOINT ["node", "scripts/container.ts"]
