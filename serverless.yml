@@ -82,7 +82,7 @@ custom:
 package:
   individually: true
   excludeDevDependencies: false
-  patterns: ['!**']
+  patterns: ['!**', 'dist/NOTICES.txt']
 
 functions:
   - ${file(infra/functions.yml)}

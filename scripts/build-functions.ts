@@ -9,7 +9,8 @@ import { gzipSync } from 'node:zlib';
 import { build, type Metafile, type Plugin } from 'esbuild';
 import { ROUTES } from '../lib/http/app.ts';
 import { buildDocument } from '../lib/http/openapi/build-document.ts';
-import { prebuiltConsole } from './build-console.ts';
+import { LIBRARIES, prebuiltConsole } from './build-console.ts';
+import { writeNotices } from './notices.ts';
 
 const ROOT = fileURLToPath(new URL('..', import.meta.url));
 export const FUNCTIONS = ['api', 'deliver', 'maintain', 'push'] as const;
@@ -56,6 +57,7 @@ export async function bundleForLambda(
   });
   // Makes Node load the bundles as CommonJS locally too, as it does on Lambda.
   writeFileSync(join(outdir, 'package.json'), '{ "type": "commonjs" }\n');
+  writeNotices(outdir, metafile, 'lib/console-page.ts' in metafile.inputs ? LIBRARIES : []);
   return metafile;
 }
 

@@ -7,6 +7,7 @@ import { build, type Plugin } from 'esbuild';
 import ts from 'typescript';
 import { prebuiltConsole } from './build-console.ts';
 import { buildFunctions, bundleForLambda } from './build-functions.ts';
+import { writeNotices } from './notices.ts';
 
 const ROOT = fileURLToPath(new URL('..', import.meta.url));
 const OUT = join(ROOT, 'build');
@@ -52,7 +53,7 @@ const compiledLibrary: Plugin = {
 
 /** Includes the SDK clients that only `varve local` needs, so that they are no dependencies of the package. */
 async function bundleLocal(): Promise<void> {
-  const { outputFiles } = await build({
+  const { outputFiles, metafile } = await build({
     absWorkingDir: ROOT,
     entryPoints: ['scripts/local/local.ts'],
     outdir: join(OUT, 'scripts/local'),
@@ -64,9 +65,11 @@ async function bundleLocal(): Promise<void> {
     format: 'esm',
     target: 'node24',
     mainFields: ['module', 'main'],
+    metafile: true,
     write: false,
   });
   for (const { path, text } of outputFiles) write(path, text);
+  writeNotices(join(OUT, 'scripts/local'), metafile);
 }
 
 /** The construct cannot run osls or a bundler while a stack is synthesized. */

@@ -24,6 +24,15 @@ test.each(FUNCTIONS)('the %s bundle is reproducible', (name) => {
   expect(bytes(outdirs[0], name)).toBe(bytes(outdirs[1], name));
 });
 
+test('the notices have the licences of the bundled libraries, including those of the console', () => {
+  const notices = readFileSync(join(outdirs[0], 'NOTICES.txt'), 'utf8');
+
+  for (const name of ['hono', 'zod', 're2js', 'preact', 'uplot', '@aws-sdk/client-s3']) {
+    expect(notices).toContain(`\n${name} `);
+    expect(notices).toContain(readFileSync(`node_modules/${name}/LICENSE`, 'utf8').trim());
+  }
+});
+
 test('no bundle contains tests, scripts or the embedded store', () => {
   const inputs = Object.keys(metafile.inputs);
 

@@ -93,7 +93,7 @@ beforeAll(async () => {
 
 async function checkInstallation(project) {
   expect(readdirSync(at(project, 'node_modules/.bin'))).not.toContain('node');
-  expect(existsSync(at(project, 'node_modules/varve/test'))).toBe(false);
+  expect(readdirSync(at(project, 'node_modules/varve/test'))).toEqual(['README.md']);
   const isCached = existsSync(at('cache'));
   const { url, output } = await serve(project, 'npx --no-install varve');
   expect(output.includes('this needs Node 24')).toBe(!isCached);
@@ -133,6 +133,16 @@ describe('from a tarball', () => {
     expect(await sh('client', `${tsc} app.ts; node app.js; ls node_modules`)).toBe(
       '1\nvarve-client',
     );
+  });
+
+  test('has licence notices beside each bundle and in each archive', () => {
+    const built = (...names) => at('tarball/node_modules/varve/build', ...names);
+    for (const name of ['dist', 'cdk', 'scripts/local'])
+      expect(readFileSync(built(name, 'NOTICES.txt'), 'utf8')).toContain('Apache License');
+    const archives = readdirSync(built('template')).filter((name) => name.endsWith('.zip'));
+    expect(archives.length).toBeGreaterThanOrEqual(4);
+    for (const name of archives)
+      expect(readFileSync(built('template', name)).includes('dist/NOTICES.txt'), name).toBe(true);
   });
 
   test('is clean under publint and attw', async () => {

@@ -1,0 +1,41 @@
+import { existsSync, readFileSync } from 'node:fs';
+import { expect, test } from 'vitest';
+import { parse } from 'yaml';
+import { LAYOUT_VERSION } from '../../lib/aws/shared/table-layout.ts';
+import { FORMAT_VERSION } from '../../lib/embedded/sqlite/schema.ts';
+import { VERSION } from '../../lib/version.ts';
+import { fixturePath } from './fixture-file.ts';
+
+/** Add a row for each version, and never change one. */
+const RELEASES = {
+  '0.2.0': { format: 11, layout: 7 },
+  '0.3.0': { format: 12, layout: 8 },
+};
+
+const read = (name) => readFileSync(new URL(`../../${name}`, import.meta.url), 'utf8');
+
+test('a version has one folder format and one table layout', () => {
+  expect(
+    { format: FORMAT_VERSION, layout: LAYOUT_VERSION },
+    'a new format or layout needs a new version; see Releasing in CONTRIBUTING.md',
+  ).toEqual(RELEASES[VERSION]);
+  expect(JSON.parse(read('package-lock.json')).version).toBe(VERSION);
+});
+
+test.for(Object.entries(RELEASES))(
+  'release %# has its fixtures, and the changelog names their formats',
+  ([version, { format, layout }]) => {
+    const sections = read('CHANGELOG.md').split('\n## ');
+    expect(sections.find((text) => text.startsWith(version))).toContain(
+      `Folder format ${format}, table layout ${layout}.`,
+    );
+    for (const name of [`folder-format-${format}`, `aws-layout-${layout}`])
+      expect(existsSync(fixturePath(name)), name).toBe(true);
+  },
+);
+
+test('the workflow runs every lane of .ci/run', () => {
+  const { lane } = parse(read('.github/workflows/ci.yml')).jobs.lane.strategy.matrix;
+
+  expect(read('.ci/run')).toContain(`\nlanes=(${lane.join(' ')})\n`);
+});
