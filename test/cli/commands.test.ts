@@ -98,7 +98,14 @@ describe('publish', () => {
       /record 2: .* line 2, column 7.*1 stored/,
     );
     expect(await ok(`${records} -f ${path}`)).toBe('1 stored, 1 duplicates');
-    await ok('publish items --format csv --key-field u', { input: ['u;v\n3;x\n'] });
+    expect(
+      await varve('publish items --format csv --key-field u --comment # --literal-quotes', {
+        input: ['# a\nu;v\n3;x\n'],
+      }),
+    ).toMatchObject({
+      code: 0,
+      err: expect.stringContaining(`delimiter ';'; columns from row 2: "u", "v"`),
+    });
     expect(await ok('read items --from 1')).toMatch(
       /\[1\].*\n.*\[2\].*\n.*\[3\] +\{"u":"3","v":"x"\}$/,
     );

@@ -31,7 +31,9 @@ async function read(content, split) {
 
 const json = (content) => read(content, (chunks) => jsonRecords(utf8(chunks)));
 const csv = (content, options = {}) =>
-  read(content, (chunks, warn) => csvRecords(orWindows1252(utf8(chunks), warn), options, warn));
+  read(content, (chunks, warn) =>
+    csvRecords(orWindows1252(utf8(chunks), warn), options, { warn, note() {} }),
+  );
 
 describe('JSON records', () => {
   test('are the items of an array, at any indentation', () =>
@@ -94,6 +96,9 @@ describe('CSV rows', () => {
     ['windows-1252', Buffer.from(semicolons, 'latin1'), /windows-1252/],
     ['a title', `Sales, 2026\n\n${semicolons}`, /skipped row 1 .* header in row 3/],
     ['a padded title', `Sales;\n;\n${semicolons}`, /skipped row 1/],
+    ['a title as wide as the table', `Report;Stock\n\n${semicolons}`, /skipped row 1/],
+    ['a comment', `# source: meters; hourly\n${semicolons}`, /comments through row 1/],
+    ['many comments', `${'#a;"b\r\n'.repeat(120)}${semicolons}`, /comments through row 120/],
     ['a repeated header', `${semicolons}id;note\n`, /row 4, which repeats/],
   ])('with %s', async ([, content, warning]) => {
     expect(await csv(content)).toEqual({
@@ -105,6 +110,13 @@ describe('CSV rows', () => {
   test.for([
     ['a,b\n"x\r\n""y""",5" disk', {}, { a: 'x\r\n"y"', b: '5" disk' }],
     ['a,a,\n1,2,3', {}, { a: '1', a_2: '2', column_3: '3' }],
+    ['width, cm;height, cm\n1,5;2,5', {}, { 'width, cm': '1,5', 'height, cm': '2,5' }],
+    ['## v1\n#id,name\nx,bolt', {}, { '#id': 'x', name: 'bolt' }],
+    ['#,name\n1,bolt', {}, { '#': '1', name: 'bolt' }],
+    ['hex,name\n#f00,red', {}, { hex: '#f00', name: 'red' }],
+    ['item,count\n\nbolt,n/a', {}, { item: 'bolt', count: 'n/a' }],
+    ['! x,"y\na,b\n! z\n1,!2\n! end', { comment: '!' }, { a: '1', b: '!2' }],
+    ['a\tb\n"\t"', { literalQuotes: true }, { a: '"', b: '"' }],
     ['1,2', { columns: ['a', 'b'] }, { a: '1', b: '2' }],
     ['x,y\na,b\n1,2', { headerRow: 2 }, { a: '1', b: '2' }],
     [
@@ -121,6 +133,7 @@ describe('CSV rows', () => {
     ['a,b\n1,2\n1,2,3\n1,2', {}, /^3: 3 values, but 2 columns/],
     ['a,b\n1,2\n1,"x\n2,y', {}, /^3: .*no closing quote/],
     ['a,b\n1,2\n1,"x\n2,"y"', {}, /^3: .*no closing quote/],
+    ['# x\na,b\n1,2\n# y\n1,2,3', { comment: '#', headerRow: 2 }, /^5: 3 values/],
     ['a;b\n1;2\n1,234;2', { numbers: ['a'] }, /^3: "1,234" in column a .*--decimal-comma/],
     [Buffer.from('a,b\n\xc3\xa9,2\n\xe9,2', 'latin1'), {}, /^3: not valid UTF-8/],
   ])('end at a bad one: %j', async ([content, options, error]) => {
@@ -132,11 +145,30 @@ describe('CSV rows', () => {
 
   test.for([
     ['a,b\n1,2\nTotal,2', /row 3 looks like a total/],
-    ['Who,,Sum\nid,name,amount\n1,a,2', /column 2, which has no name.*--header-row/],
+    ['Who,,Place\nid,name,town\nx,a,b', /column 2, which has no name.*--header-row/],
     ['a,b\n1,2\n1\n2', /row 3 has only 1 of 2/],
     ['1,2\n3,4', /--columns/],
+    ['2026-03-04T10:00:00Z,login\n2026-03-04T11:00:00Z,logout', /like a record.*--columns/],
+    ['A-17,open\nA-18,closed', /--columns/],
+    ['ada,admin\nbob,guest\neve,admin', /--columns/],
+    ['Report,Stock\nYear,2026\n\nitem,count\nbolt,1', /--header-row 4/],
+    ['Report,Stock\nitem,count\nbolt,1', /--header-row 2/],
+    ['Report,Staff\n\nname,town\nada,York', /--header-row 3/],
+    ['a,b\n1,2\n# paused, then resumed', /row 3 looks like a comment.*--comment/],
+    ['w, cm;h, cm\n1,5;2,5', /both ';' and ','.*--delimiter/],
+    ['id name\n1 bolt', /one column.*--delimiter/],
+    ['id\ttitle\n1\t"Best of\n2\tPlain\n3\tSingle 12"', /row 2 .*several rows.*--literal-quotes/],
+    ['id,town\n1,York\n2,"\n3,"', /row 3 .*--literal-quotes/],
+    ['id\ttitle\n1\t"Heroes"', /removed.*--literal-quotes/],
   ])('that may be no records get one warning: %j', async ([content, warning]) => {
     expect((await csv(content)).warnings).toEqual([expect.stringMatching(warning)]);
+  });
+
+  test("of a spreadsheet's TSV keep their quoting, without a warning", async () => {
+    expect(await csv('a\tb\n"two\nlines"\t"12"" disk"')).toEqual({
+      records: [JSON.stringify({ a: 'two\nlines', b: '12" disk' })],
+      warnings: [],
+    });
   });
 
   test('are not guessed to be Western if they are Cyrillic', async () => {

@@ -1,58 +1,57 @@
 /** Converts the rows of a CSV or TSV file to JSON objects. Rows are numbered as in a spreadsheet. */
 import { Buffer, isUtf8 } from 'node:buffer';
 import { CsvError, parse } from 'csv-parse';
-import { parse as parseAll } from 'csv-parse/sync';
 import { MESSAGE_BYTES_MAX } from '../../wire/request-limits.ts';
 import { LineError } from '../shared/upload.ts';
+import {
+  blanked,
+  COMMENT,
+  type CsvOptions,
+  dialectOf,
+  type Layout,
+  layoutOf,
+  type Row,
+  sampleOf,
+  shown,
+  type Warn,
+  widthOf,
+} from './csv-layout.ts';
 import { peek } from './encoding.ts';
 import { tooLarge } from './json-records.ts';
 
-export interface CsvOptions {
-  readonly delimiter?: string | undefined;
-  readonly headerRow?: number;
-  readonly columns?: readonly string[];
-  readonly numbers?: readonly string[];
-  readonly decimalComma?: boolean;
+export interface Reporter {
+  readonly warn: Warn;
+  /** For a choice that is not in doubt. */
+  readonly note: Warn;
 }
 
-type Row = readonly string[];
-type Warn = (message: string) => void;
-
-/** Latin-1 keeps every byte, so that invalid UTF-8 is reported instead of replaced. */
-const DIALECT = {
-  encoding: 'latin1',
-  record_delimiter: ['\r\n', '\n', '\r'] as string[],
-  relax_column_count: true,
-  relax_quotes: true,
-} as const;
-const DELIMITERS = ['\t', ';', ',', '|'];
-/** Fixed, so that a resumed run finds the same layout however the input is chunked. */
-const SAMPLE = { lines: 100, bytes: 256 * 1024 };
 const SKIPPED = Buffer.alloc(0);
 
 /** Yields an empty body for each row that is no record. Yields the rows before a bad one, and then throws. */
 export async function* csvRecords(
   chunks: AsyncIterable<Buffer>,
   options: CsvOptions,
-  warn: Warn,
+  reporter: Reporter,
 ): AsyncGenerator<Buffer[]> {
   const isKnown = options.delimiter && (options.columns ?? options.headerRow);
   const { head, all } = await peek(
     chunks,
     (bytes) => Boolean(isKnown) || sampleOf(bytes).length < bytes.length,
   );
-  const layout = layoutOf(sampleOf(head), options);
-  const table = new Table({ ...options, ...layout }, warn);
+  const layout = layoutOf(sampleOf(head), options, reporter.warn);
+  const table = new Table({ ...options, ...layout }, reporter);
   const found: Buffer[] = [];
+  let comments = 0;
   const parser = parse({
-    ...DIALECT,
+    ...dialectOf(options),
     delimiter: layout.delimiter,
     ltrim: layout.isSpaced,
     max_record_size: MESSAGE_BYTES_MAX,
     raw: true,
-    on_record(parsed: unknown) {
+    on_record(parsed: unknown, { comment_lines }) {
       const { record, raw } = parsed as { record: Row; raw: string };
-      found.push(table.add(record.map((cell) => textOf(cell, raw))));
+      for (; comments < comment_lines; comments++) found.push(table.add([]));
+      found.push(table.add(record, raw));
       return null;
     },
   }).on('error', () => {});
@@ -63,20 +62,22 @@ export async function* csvRecords(
     yield found.splice(0);
     if (error) throw new LineError(table.rows + 1, { cause: explained(error) });
   }
+  if (layout.comments) yield* feed(Buffer.from(blanked(layout.comments)));
   // Small pieces bound the objects that short rows with long column names expand to.
   for await (const chunk of all)
-    for (let at = 0; at < chunk.length; at += 128 * 1024)
+    for (let at = chunk === head ? layout.comments.length : 0; at < chunk.length; at += 128 * 1024)
       yield* feed(chunk.subarray(at, at + 128 * 1024));
   yield* feed();
 }
 
-const OPEN_QUOTE = 'a quoted value has no closing quote; write a quote inside a value as ""';
+const LITERAL_QUOTES = 'if quotes are ordinary text in this file, add --literal-quotes';
+const OPEN_QUOTE = `a quoted value has no closing quote; write a quote inside a value as "", or, ${LITERAL_QUOTES}`;
 
 function explained(error: unknown): unknown {
   if (!(error instanceof CsvError)) return error;
   if (error.code === 'CSV_QUOTE_NOT_CLOSED') return new Error(OPEN_QUOTE);
   return error.code === 'CSV_MAX_RECORD_SIZE'
-    ? new Error(`${tooLarge('csv')}; check that its quotes are closed`)
+    ? new Error(`${tooLarge('csv')}; check that its quotes are closed, or, ${LITERAL_QUOTES}`)
     : error;
 }
 
@@ -96,80 +97,48 @@ function textOf(cell: string, raw: string): string {
   throw new Error('not valid UTF-8; name the encoding with --encoding');
 }
 
-function sampleOf(head: Buffer): string {
-  const text = head.toString('latin1', 0, SAMPLE.bytes);
-  const end = [...text.matchAll(/\r\n?|\n/g)][SAMPLE.lines];
-  return text.slice(0, end?.index);
-}
-
-/** The number of cells up to the last filled one. */
-function widthOf(row: Row): number {
-  return row.findLastIndex((cell) => cell.trim() !== '') + 1;
-}
-
-/** The most frequent value, and among those the largest. */
-function mode(values: readonly number[]): { value: number; count: number } {
-  const counted = values.map((value) => ({
-    value,
-    count: values.filter((one) => one === value).length,
-  }));
-  return (
-    counted.sort((a, b) => b.count - a.count || b.value - a.value)[0] ?? { value: 0, count: 0 }
-  );
-}
-
-/** The delimiter is the one that gives most rows the same length. Titles are much narrower than the table. */
-function layoutOf(
-  sample: string,
-  options: CsvOptions,
-): { delimiter: string; headerRow: number; isSpaced: boolean } {
-  const declared = options.delimiter ?? /^"?sep=(.)"?[\r\n]/i.exec(sample)?.[1];
-  const candidates = (declared ? [declared] : DELIMITERS).map((delimiter) => {
-    const rows: Row[] = parseAll(Buffer.from(sample, 'latin1'), {
-      ...DIALECT,
-      delimiter,
-      skip_records_with_error: true,
-    });
-    const lengths = rows.filter((row) => widthOf(row) > 0).map((row) => row.length);
-    const { value, count } = mode(lengths.filter((length) => length > 1));
-    // A delimiter in half of the rows at most belongs to the values of a single column.
-    const isTable =
-      2 * count > lengths.length || lengths.slice(-2).every((length) => length === value);
-    return { delimiter, rows, value, count: isTable ? count : 0 };
-  });
-  const [likeliest] = candidates.toSorted((a, b) => b.count - a.count || b.value - a.value);
-  const best = likeliest?.count
-    ? likeliest
-    : (candidates.find(({ rows }) => Number(rows[0]?.length) > 1) ??
-      candidates.find((one) => one.delimiter === (declared ?? ',')));
-  const { delimiter = ',', rows = [] } = best ?? {};
-  const width = mode(rows.map(widthOf).filter((one) => one > Math.min(best?.count ?? 0, 1))).value;
-  const isHeader = (row: Row) => 2 * widthOf(row) > width && !/^sep=.?$/i.test(row[0] ?? '');
-  const headerRow = options.headerRow ?? (options.columns ? 0 : rows.findIndex(isHeader) + 1 || 1);
-  // As in "id, name".
-  const later = rows[headerRow - 1]?.slice(1) ?? [];
-  const isSpaced =
-    delimiter !== '\t' && later.length > 0 && later.every((name) => name.startsWith(' '));
-  return { delimiter, headerRow, isSpaced };
-}
-
 class Table {
   rows = 0;
-  readonly #options: CsvOptions & { readonly headerRow: number };
+  readonly #options: CsvOptions & Layout;
   readonly #warn: Warn;
+  readonly #note: Warn;
   #header: Row = [];
   #names: Row = [];
+  #hasQuotedHeader = false;
   readonly #doubts = new Set<string>();
 
-  constructor(options: CsvOptions & { readonly headerRow: number }, warn: Warn) {
+  constructor(options: CsvOptions & Layout, { warn, note }: Reporter) {
     this.#options = options;
     this.#warn = warn;
+    this.#note = note;
   }
 
-  add(row: Row): Buffer {
+  /** Takes the cells and their source as Latin-1. */
+  add(cells: Row, raw = ''): Buffer {
+    const row = cells.map((cell) => textOf(cell, raw));
+    if (!this.#options.literalQuotes && raw.includes('"')) this.#reviewQuotes(row, raw);
     const body = this.#body(row, this.rows + 1);
     this.rows++;
     return body;
+  }
+
+  /** Many TSV files have no quoting, so their quotes are text. */
+  #reviewQuotes(row: Row, raw: string): void {
+    const { delimiter, headerRow } = this.#options;
+    const isTsv = delimiter === '\t';
+    this.#hasQuotedHeader ||= this.rows + 1 === headerRow;
+    const isRow = (line: string) => !line || line.split(delimiter).length === row.length;
+    const joins = row.some((cell) => /[\r\n]/.test(cell)) && raw.split(/[\r\n]/).every(isRow);
+    this.#doubt({
+      joined:
+        (joins || (isTsv && row.some((cell) => cell.includes('\t')))) &&
+        `has a quoted value that spans what look like several rows or values; ${LITERAL_QUOTES}`,
+      unquoted:
+        isTsv &&
+        !this.#hasQuotedHeader &&
+        /(?:^|\t)"[^"\t\r\n,;]+"(?:\t|$)/m.test(raw) &&
+        `has a value in quotes, which are removed; ${LITERAL_QUOTES}`,
+    });
   }
 
   #body(row: Row, number: number): Buffer {
@@ -190,11 +159,11 @@ class Table {
       this.#warn(`skipped row ${number}, which repeats the header`);
       return SKIPPED;
     }
-    return this.#record(row, number);
+    return this.#record(row);
   }
 
   #name(header: Row): void {
-    const { columns, numbers = [] } = this.#options;
+    const { columns, delimiter, headerRow, numbers = [] } = this.#options;
     const names = new Set<string>();
     for (const [at, given] of header.entries()) {
       let name = given || `column_${at + 1}`;
@@ -204,10 +173,9 @@ class Table {
       names.add(name);
     }
     [this.#header, this.#names] = [header, [...names]];
-    if (!columns && header.some((name) => /^-?\d[\d.,:/ -]*$/.test(name)))
-      this.#warn(
-        `the columns are named ${header.slice(0, 5).join(', ')}; if the file has no header, add --columns`,
-      );
+    this.#note(
+      `delimiter ${shown(delimiter)}; columns from ${columns ? '--columns' : `row ${headerRow}`}: ${this.#names.map((name) => JSON.stringify(name)).join(', ')}`,
+    );
     const unknown = numbers.find((name) => !names.has(name));
     if (unknown !== undefined)
       throw new Error(
@@ -215,13 +183,13 @@ class Table {
       );
   }
 
-  #record(row: Row, number: number): Buffer {
+  #record(row: Row): Buffer {
     const names = this.#names;
+    this.#review(row);
     if (widthOf(row) > names.length)
       throw new Error(
         `${widthOf(row)} values, but ${names.length} columns; quote values that contain the delimiter, or set --delimiter or --header-row`,
       );
-    this.#review(row, number);
     const fields = names.flatMap((name, at) => {
       const cell = row[at];
       if (cell === undefined || (cell === '' && this.#header[at] === '')) return [];
@@ -233,11 +201,14 @@ class Table {
     return Buffer.from(`{${fields.join()}}`);
   }
 
-  /** Warns once about each kind of row that is published but may be no record. */
-  #review(row: Row, number: number): void {
+  /** Finds rows that are not skipped but may be no record. */
+  #review(row: Row): void {
     const unnamed = row.findIndex((cell, at) => at > 0 && cell !== '' && this.#header[at] === '');
-    const doubts = {
+    const [mark] = COMMENT.exec(row[0] ?? '') ?? [];
+    this.#doubt({
+      comment: mark && `looks like a comment; to skip such rows, add --comment='${mark}'`,
       short:
+        !mark &&
         row.length < widthOf(this.#header) &&
         `has only ${row.length} of ${this.#names.length} values; such rows lack the last fields`,
       unnamed:
@@ -246,11 +217,15 @@ class Table {
       total:
         /^(?:(?:grand |sub)?total|sum)\W*$/i.test(row[0] ?? '') &&
         'looks like a total, and is published like any other',
-    };
+    });
+  }
+
+  /** Warns once about each kind. */
+  #doubt(doubts: Record<string, string | false | undefined>): void {
     for (const [kind, doubt] of Object.entries(doubts)) {
       if (!doubt || this.#doubts.has(kind)) continue;
       this.#doubts.add(kind);
-      this.#warn(`row ${number} ${doubt}`);
+      this.#warn(`row ${this.rows + 1} ${doubt}`);
     }
   }
 

@@ -6,7 +6,8 @@ import { createGunzip } from 'node:zlib';
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import { integer, UsageError } from '../shared/arguments.ts';
 import type { Context } from '../shared/context.ts';
-import type { CsvOptions } from './csv.ts';
+import type { Reporter } from './csv.ts';
+import type { CsvOptions, Warn } from './csv-layout.ts';
 import { orWindows1252, utf8 } from './encoding.ts';
 import { jsonRecords } from './json-records.ts';
 import { lines, whole } from './lines.ts';
@@ -26,7 +27,15 @@ const UNITS = {
 } as const;
 export type Format = keyof typeof UNITS;
 
-const CSV_FLAGS = ['delimiter', 'headerRow', 'columns', 'numbers', 'decimalComma'] as const;
+const CSV_FLAGS = [
+  'delimiter',
+  'headerRow',
+  'columns',
+  'numbers',
+  'decimalComma',
+  'comment',
+  'literalQuotes',
+] as const;
 
 /** One read usually becomes one request. */
 const CHUNK_BYTES = 1024 * 1024;
@@ -62,6 +71,8 @@ export function withSource(command: Command): Command {
     .option('--delimiter <character>', 'CSV: separates values (default: detected)', delimiter)
     .option('--header-row <number>', 'CSV: the row of column names (default: detected)', integer)
     .option('--columns <names>', 'CSV: comma-separated names, for a file without a header', names)
+    .option('--comment <prefix>', 'CSV: skip every line that starts with this', comment)
+    .option('--literal-quotes', 'CSV: quotes are ordinary text, as in many TSV files')
     .option('--numbers <columns>', 'CSV: store these comma-separated columns as numbers', names)
     .option('--decimal-comma', 'CSV: those numbers are written as 1,5');
 }
@@ -81,6 +92,11 @@ function delimiter(text: string): string {
   if (/^(?:\\t|tab)$/.test(text)) return '\t';
   if (/^[\t -!#-~]$/.test(text)) return text;
   throw new InvalidArgumentError("Expected one ASCII character, such as ';', or tab.");
+}
+
+function comment(text: string): string {
+  if (/^[ !#-~]+$/.test(text)) return text;
+  throw new InvalidArgumentError("Expected ASCII text without quotes, such as '#'.");
 }
 
 export function formatOf(options: SourceOptions): Format {
@@ -111,7 +127,7 @@ export function open(context: Context, options: SourceOptions): Input {
   // Errors and interrupts surface when the chunks are read.
   pipeline(source, addAbortSignal(context.interrupt(), chunks), () => {});
   const warn = (message: string) => context.warn(`warning: ${message}`);
-  const bodies = split(chunks, options, warn);
+  const bodies = split(chunks, options, { warn, note: (message) => context.warn(message) });
   return {
     unit: UNITS[formatOf(options)],
     bodies: options.format ? bodies : advised(bodies, file, warn),
@@ -119,12 +135,10 @@ export function open(context: Context, options: SourceOptions): Input {
   };
 }
 
-type Warn = (message: string) => void;
-
 async function* split(
   chunks: AsyncIterable<Buffer>,
   options: SourceOptions,
-  warn: Warn,
+  reporter: Reporter,
 ): AsyncGenerator<Buffer[]> {
   const format = formatOf(options);
   if (format === 'raw') return yield* whole(chunks);
@@ -133,9 +147,9 @@ async function* split(
     return yield* { line: lines, record: jsonRecords, message: whole }[UNITS[format]](text);
   const { csvRecords } = await import('./csv.ts');
   yield* csvRecords(
-    options.encoding ? text : orWindows1252(text, warn),
+    options.encoding ? text : orWindows1252(text, reporter.warn),
     { ...(format === 'tsv' && { delimiter: '\t' }), ...options },
-    warn,
+    reporter,
   );
 }
 

@@ -1,0 +1,220 @@
+/** Guesses the delimiter and the header of a table from its first lines, and reports each doubt. */
+import { Buffer } from 'node:buffer';
+import { parse } from 'csv-parse/sync';
+
+export interface CsvOptions {
+  readonly delimiter?: string | undefined;
+  readonly headerRow?: number;
+  readonly columns?: readonly string[];
+  readonly numbers?: readonly string[];
+  readonly decimalComma?: boolean;
+  readonly comment?: string;
+  readonly literalQuotes?: boolean;
+}
+
+export interface Layout {
+  readonly delimiter: string;
+  /** 0 without a header. */
+  readonly headerRow: number;
+  /** As in "id, name". */
+  readonly isSpaced: boolean;
+  /** The comment lines that the input starts with. They are not parsed, because their quotes mean nothing. */
+  readonly comments: string;
+}
+
+export type Row = readonly string[];
+export type Warn = (message: string) => void;
+
+const DELIMITERS = ['\t', ';', ',', '|'];
+/** Fixed, so that a resumed run finds the same layout however the input is chunked. */
+const SAMPLE = { lines: 100, bytes: 256 * 1024 };
+const PREAMBLE_ROWS_MAX = 20;
+const LEADING_COMMENTS = /^(?:[\r\n]*(?:#|\/\/|% |-- )[^\r\n]*)*/;
+/** Unlike "#ff0000" and "#12". */
+export const COMMENT = /^(?:#(?=[ #]|[a-z]\S* )|(?:\/\/|%|--)(?= ))/i;
+/** Numbers, amounts, times, truth values, addresses and ids, which rarely name a column. */
+const VALUE =
+  /^(?:[^\w\s#]{0,4}\d[\d.,:/ TZe+%-]*|true|false|[^\s@]+@[\w.-]+|https?:\/\/.*|[\da-f-]{32,})$/i;
+const MISSING = /^(?:[-?.]*|n\/?a|nan|null|none|unknown|\\N)$/i;
+
+const isValue = (cell = ''): boolean => VALUE.test(cell.trim());
+const isMissing = (cell = ''): boolean => MISSING.test(cell.trim());
+const isFilled = (row: Row): boolean => widthOf(row) > 0;
+
+/** Latin-1 keeps every byte, so that invalid UTF-8 is reported instead of replaced. */
+export function dialectOf({ comment, literalQuotes }: CsvOptions) {
+  return {
+    encoding: 'latin1' as const,
+    record_delimiter: ['\r\n', '\n', '\r'],
+    relax_column_count: true,
+    relax_quotes: true,
+    ...(literalQuotes && { quote: false }),
+    ...(comment && { comment, comment_no_infix: true }),
+  };
+}
+
+export function sampleOf(head: Buffer): string {
+  const text = head.toString('latin1', 0, SAMPLE.bytes);
+  const start = LEADING_COMMENTS.exec(text)?.[0].length ?? 0;
+  const end = [...text.slice(start).matchAll(/\r\n?|\n/g)][SAMPLE.lines];
+  return text.slice(0, end && start + end.index);
+}
+
+/** The number of cells up to the last filled one. */
+export function widthOf(row: Row): number {
+  return row.findLastIndex((cell) => cell.trim() !== '') + 1;
+}
+
+/** Keeps the row numbers. */
+export function blanked(lines: string): string {
+  return lines.replace(/[^\r\n]+/g, '');
+}
+
+export function shown(delimiter: string): string {
+  return delimiter === '\t' ? 'tab' : `'${delimiter}'`;
+}
+
+export function layoutOf(sample: string, options: CsvOptions, warn: Warn): Layout {
+  const given = options.headerRow ?? (options.columns && 0);
+  const comments = given === undefined && !options.comment ? commentsOf(sample, options) : '';
+  if (comments)
+    warn(
+      `skipped the comments through row ${comments.split(/\r\n?|\n/).length}; if one is the header, add --header-row`,
+    );
+  const [best, ...others] = readingsOf(blanked(comments) + sample.slice(comments.length), options);
+  const { delimiter, rows } = best;
+  const headerRow = given ?? headerOf(best, warn) + 1;
+  const top = headerRow ? headerRow - 1 : rows.findIndex(isFilled);
+  const rival = others.find((one) => one.count > 0 && one.rows[top]?.length === one.length);
+  if (rival)
+    warn(
+      `both ${shown(delimiter)} and ${shown(rival.delimiter)} could separate the values; for the second, add --delimiter ${shown(rival.delimiter)}`,
+    );
+  const later = rows[headerRow - 1]?.slice(1) ?? [];
+  const isSpaced =
+    delimiter !== '\t' && later.length > 0 && later.every((name) => name.startsWith(' '));
+  return { delimiter, headerRow, isSpaced, comments };
+}
+
+/** The last line may be the header instead, as in "#id,name". */
+function commentsOf(sample: string, options: CsvOptions): string {
+  const comments = LEADING_COMMENTS.exec(sample)?.[0] ?? '';
+  const rest = sample.slice(comments.length);
+  if (!comments || !rest.trim()) return '';
+  const [{ delimiter, rows }] = readingsOf(rest, options);
+  const [first = [], ...below] = rows.filter(isFilled);
+  const last = comments.split(/[\r\n]/).at(-1) ?? '';
+  const isHeader =
+    Number(rowsOf(last, delimiter, options)[0]?.length) >= first.length &&
+    !namesValues(first, below) &&
+    (isRecord(first, below) || !COMMENT.test(last));
+  return isHeader ? comments.slice(0, -last.length).trimEnd() : comments;
+}
+
+function rowsOf(text: string, delimiter: string, options: CsvOptions): Row[] {
+  const rows: Row[] = [];
+  let records = 0;
+  parse(Buffer.from(text, 'latin1'), {
+    ...dialectOf(options),
+    delimiter,
+    skip_records_with_error: true,
+    on_record(row, { comment_lines }) {
+      rows[records++ + comment_lines] = row;
+      return null;
+    },
+  });
+  return Array.from(rows, (row) => row ?? []);
+}
+
+/** The most frequent value, and among those the largest. */
+function mode(values: readonly number[]): { value: number; count: number } {
+  const counts = new Map<number, number>();
+  for (const value of values) counts.set(value, (counts.get(value) ?? 0) + 1);
+  const [value = 0, count = 0] = [...counts].sort((a, b) => b[1] - a[1] || b[0] - a[0])[0] ?? [];
+  return { value, count };
+}
+
+/** With this delimiter, `count` rows have the same `length`. */
+interface Reading {
+  readonly delimiter: string;
+  readonly rows: readonly Row[];
+  readonly length: number;
+  readonly count: number;
+}
+
+/** The likeliest comes first: the one that gives most rows the same length. */
+function readingsOf(sample: string, options: CsvOptions): [Reading, ...Reading[]] {
+  const read = (delimiter: string): Reading => {
+    const rows = rowsOf(sample, delimiter, options);
+    const lengths = rows.filter(isFilled).map((row) => row.length);
+    const { value, count } = mode(lengths.filter((length) => length > 1));
+    // A delimiter in half of the rows at most belongs to the values of a single column.
+    const isTable =
+      2 * count > lengths.length || lengths.slice(-2).every((length) => length === value);
+    return { delimiter, rows, length: value, count: isTable ? count : 0 };
+  };
+  const declared = options.delimiter ?? /^"?sep=(.)"?[\r\n]/i.exec(sample)?.[1];
+  if (declared) return [read(declared)];
+  const all = DELIMITERS.map(read);
+  // Commas that only mark decimals or precede a space lose a tie.
+  const isPunctuation = !/\D,[^ ]|,[^\d ]/.test(sample);
+  const weight = (one: Reading) => (one.delimiter === ',' && isPunctuation ? 0 : one.length);
+  const [best, ...others] = all.toSorted((a, b) => b.count - a.count || weight(b) - weight(a));
+  if (best?.count) return [best, ...others];
+  return [all.find(({ rows }) => Number(rows.find(isFilled)?.length) > 1) ?? read(',')];
+}
+
+/** The row has only words, and one of them stands above a column of values. */
+function namesValues(row: Row, below: readonly Row[]): boolean {
+  const isNamed = (name: string, at: number) => {
+    const cells = below.map((one) => one[at]).filter((cell) => !isMissing(cell));
+    return !isMissing(name) && cells.length > 0 && cells.every(isValue);
+  };
+  return !row.some(isValue) && row.some(isNamed);
+}
+
+/** A cell is a value, or recurs in its column, apart from its digits. */
+function isRecord(row: Row, below: readonly Row[]): boolean {
+  const shape = (cell = '') => cell.replace(/\d+/g, '0').trim();
+  // Joined files repeat their header, perhaps with a byte order mark.
+  const text = row.join();
+  const others = below.filter((one) => !one.join().endsWith(text));
+  const recurs = (own: string, at: number) => own && others.some((one) => shape(one[at]) === own);
+  return row.some(isValue) || (row.map(shape).some(recurs) && !namesValues(row, others));
+}
+
+/** Titles are much narrower than the table, or an empty row sets them apart from an evident header. */
+function headerOf({ rows, count }: Reading, warn: Warn): number {
+  const width = mode(rows.map(widthOf).filter((one) => one > Math.min(count, 1))).value;
+  const wide = rows.flatMap((row, at) =>
+    2 * widthOf(row) > width && !/^sep=.?$/i.test(row[0] ?? '') ? { row, at } : [],
+  );
+  const below = (index: number) => wide.filter(({ at }) => at > index).map(({ row }) => row);
+  const [first, ...later] = wide.slice(0, PREAMBLE_ROWS_MAX);
+  if (!first) return 0;
+  const isApart = ({ at }: typeof first) => !isFilled(rows[at - 1] ?? []);
+  const rivals = later.filter(
+    ({ row }) => !row.some(isValue) && !row.join().endsWith(first.row.join()),
+  );
+  const evident = rivals.find(({ row, at }) => namesValues(row, below(at)));
+  // Some files have an empty row after every row.
+  const apart = later.length > 1 && later.every(isApart) ? undefined : rivals.find(isApart);
+  if (evident && evident === apart && evident === later[0]) return evident.at;
+  const rival = evident ?? apart;
+  const doubt = rival
+    ? `but row ${rival.at + 1} looks like one too; if it is, add --header-row ${rival.at + 1}`
+    : headerDoubt(first.row, below(first.at));
+  if (doubt) warn(`row ${first.at + 1} is taken as the header, ${doubt}`);
+  return first.at;
+}
+
+function headerDoubt(row: Row, below: readonly Row[]): string | undefined {
+  const [name = ''] = row;
+  if (COMMENT.test(name))
+    return 'but looks like a comment; if it is, add --comment with --header-row or --columns';
+  if (isRecord(row, below))
+    return 'but looks like a record; if the file has no header, add --columns';
+  return row.length === 1 && /[\s,;:|^~]/.test(name.trim())
+    ? 'and has one column; if the table has more, add --delimiter or --header-row'
+    : undefined;
+}
