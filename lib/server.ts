@@ -23,6 +23,7 @@ import { rejectForeign } from './http/shared/request.ts';
 import { createTurns } from './http/shared/turns.ts';
 import { createHttpMetrics } from './http/system/http-metrics.ts';
 import { createPrometheusMeter, type PrometheusMeter } from './http/system/prometheus-meter.ts';
+import { nodeFigures } from './node-figures.ts';
 import { type OpenedStore, openStore } from './open-store.ts';
 import type { Meter } from './ports/meter.ts';
 import { StoreError } from './ports/store-error.ts';
@@ -43,6 +44,7 @@ import type { Components } from './services/components.ts';
 import { createComponents } from './services/create-components.ts';
 import { withOrphanRemoval } from './services/delayed/drop-orphans.ts';
 import { runMaintenanceLoop } from './services/maintenance/maintenance-loop.ts';
+import type { NodeView, OpenConnection } from './services/management/broker-view.ts';
 import { withPolicyRollout } from './services/policies/change-policies.ts';
 import { runReportLoop } from './services/push/report-targets.ts';
 import { hostRunners } from './services/push/start-runners.ts';
@@ -101,8 +103,9 @@ async function main(): Promise<void> {
     maintainEveryMs: config.maintainEveryMs,
   });
   const components = assemble(config, store, parts);
-  const gateways = await serveGateways(config, { store, components, security }, parts);
-  const server = await serve(config, { store, components, security }, parts);
+  const served: Served = { store, components, security, directory: new Set() };
+  const gateways = await serveGateways(config, served, parts);
+  const server = await serve(config, served, parts);
   process.stdout.write(printableLines(greeting(config, server.address, gateways)));
   const ending = new AbortController();
   const maintenance = { ...parts, waker: store.waker, everyMs: config.maintainEveryMs };
@@ -146,6 +149,7 @@ interface Served {
   readonly security: Security;
   readonly store: OpenedStore;
   readonly components: Components;
+  readonly directory: Set<() => OpenConnection>;
 }
 
 interface Gateways {
@@ -156,7 +160,7 @@ interface Gateways {
 /** Starts the protocols that have a port. They share one presence record, which outlasts their connections. */
 async function serveGateways(
   config: ServerConfig,
-  { store, components, security }: Served,
+  { store, components, security, directory }: Served,
   { meter, telemetry }: ServerParts,
 ): Promise<Gateways | undefined> {
   const wanted = GATEWAYS.filter(({ port }) => config[port] !== undefined);
@@ -170,6 +174,7 @@ async function serveGateways(
     ...security,
     components,
     presence,
+    directory,
     meter,
     telemetry,
     host: config.host,
@@ -197,12 +202,17 @@ async function serveGateways(
 
 async function serve(
   config: ServerConfig,
-  { store, components, security }: Served,
+  { store, components, security, directory }: Served,
   { meter, telemetry }: ServerParts,
 ): Promise<RunningServer> {
   const { host, port, insecure, corsOrigins } = config;
   const bodies = createBodyBudget();
   const startedMs = components.clock.nowMs();
+  const node: NodeView = {
+    figures: () => nodeFigures(config.store),
+    connections: () => Array.from(directory, (describe) => describe()),
+  };
+  const about = { version: VERSION, store: config.store.kind, startedMs, node };
   countProcess(meter, startedMs);
   setInterval(createClockCheck(components.clock, telemetry), POLL_MS).unref();
   try {
@@ -212,7 +222,7 @@ async function serve(
       telemetry,
       bodies,
       metrics: createHttpMetrics(meter, bodies),
-      about: { version: VERSION, store: config.store.kind, startedMs },
+      about,
       vhost: config.vhost,
       insecure,
       crossOrigin: createCrossOrigin(corsOrigins),

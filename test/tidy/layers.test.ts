@@ -108,7 +108,7 @@ const ALLOWED = {
     ...WIRING,
     'lib/embedded/',
     'lib/gateways/',
-    'node:{fs,fs/promises,path,tls,url,util}',
+    'node:{fs,fs/promises,os,path,tls,url,util}',
     'pino',
   ],
   'functions/role-scopes.ts': [...WIRING, 'lib/client/lambda.ts', 'lru-cache'],

@@ -1,5 +1,6 @@
 /** The state machine of a connection: handshake, channels, loss of access and closing (SPEC AM1, AM2). */
 import type { Socket } from 'node:net';
+import type { Principal } from '../../core/access/permission.ts';
 import { quote } from '../../core/quote.ts';
 import { HANDSHAKE_MS_MAX } from '../shared/listener.ts';
 import { Channel } from './channel.ts';
@@ -80,6 +81,14 @@ export class Connection {
   /** The server closed the connection before it was open. */
   get wasRefused(): boolean {
     return this.#hasFailed && this.#channelMax === 0;
+  }
+
+  get principal(): Principal {
+    return this.#context.identity.principal;
+  }
+
+  get channels(): readonly number[] {
+    return [...this.#channels.keys()];
   }
 
   fail(error: unknown, cause?: MethodName): void {

@@ -2,10 +2,12 @@
 import { once } from 'node:events';
 import { type AddressInfo, createServer, type DropArgument, type Socket } from 'node:net';
 import { createServer as createTlsServer } from 'node:tls';
+import type { Principal } from '../../core/access/permission.ts';
 import type { Meter } from '../../ports/meter.ts';
 import type { Telemetry } from '../../ports/telemetry.ts';
 import type { Access } from '../../services/access/authenticator.ts';
 import type { Components } from '../../services/components.ts';
+import { type OpenConnection, ratesOf } from '../../services/management/broker-view.ts';
 import type { Presence } from '../../services/subscriptions/presence.ts';
 import { type Protocol, Refusals } from './refusals.ts';
 
@@ -23,6 +25,8 @@ export interface ListenerOptions {
   readonly port: number;
   readonly tls?: { readonly cert: Buffer | string; readonly key: Buffer | string } | undefined;
   readonly connectionsMax?: number;
+  /** Holds a function that describes each open connection, for the management API. */
+  readonly directory?: Set<() => OpenConnection>;
   /** Yields to the event loop. */
   takeTurn(): Promise<void>;
 }
@@ -38,6 +42,8 @@ interface Connection {
   readonly ended: Promise<void>;
   /** The server closed the connection before it was open. */
   readonly wasRefused: boolean;
+  readonly principal: Principal;
+  readonly channels?: readonly number[];
 }
 
 interface Handler<Open extends Connection> {
@@ -78,6 +84,7 @@ export async function listen<Open extends Connection>(
     accepted?.add(1);
     const connection = handler.connect(socket);
     connections.add(connection);
+    enlist(options, { protocol, socket, connection });
     const address = socket.remoteAddress;
     void connection.ended.then(() => {
       connections.delete(connection);
@@ -99,6 +106,23 @@ export async function listen<Open extends Connection>(
       await disconnectAll('the server is shutting down');
     },
   };
+}
+
+function enlist(
+  { directory, components: { clock } }: ListenerOptions,
+  { protocol, socket, connection }: { protocol: Protocol; socket: Socket; connection: Connection },
+): void {
+  const name = `${socket.remoteAddress}:${socket.remotePort} -> ${socket.localAddress}:${socket.localPort}`;
+  const start = { totals: {}, atMs: clock.elapsedMs() };
+  const history = { older: start, newer: start };
+  const describe = (): OpenConnection => {
+    const { principal, channels = [] } = connection;
+    const totals = { recv_oct: socket.bytesRead, send_oct: socket.bytesWritten };
+    const rates = ratesOf(history, { totals, atMs: clock.elapsedMs() });
+    return { name, protocol, principal, channels, totals, rates };
+  };
+  directory?.add(describe);
+  void connection.ended.then(() => directory?.delete(describe));
 }
 
 function tlsServer(

@@ -1,4 +1,4 @@
-/** The read-only part of RabbitMQ's management API, for monitors and autoscalers (SPEC MG1-MG4). */
+/** The read-only part of RabbitMQ's management API, for monitors and autoscalers (SPEC MG1-MG5). */
 import { ANYONE } from '../../core/access/permission.ts';
 import { NAME_BYTES_MAX } from '../../core/log/limits.ts';
 import { quote } from '../../core/quote.ts';
@@ -6,6 +6,7 @@ import type { StreamEntry } from '../../ports/catalog.ts';
 import { authorize } from '../../services/access/authorize.ts';
 import {
   activityOf,
+  type NodeView,
   type VisibleBinding,
   visibleBindings,
   visibleExchanges,
@@ -27,10 +28,13 @@ import {
 import {
   activityJson,
   bindingJson,
+  channelsJson,
+  connectionJson,
   consumersOf,
   exchangeJson,
   NODE,
   queueJson,
+  userJson,
 } from './management-json.ts';
 import { COUNTED_MAX, itemsJson, listJson, type Row } from './management-list.ts';
 
@@ -40,6 +44,7 @@ export const MANAGEMENT_PATH = '/api/*';
 const API_VERSION = '3.10.0';
 
 interface Call extends RouteRequest {
+  readonly about: RouteRequest['about'] & { readonly node?: NodeView };
   readonly vhost: string;
   readonly query: URLSearchParams;
 }
@@ -49,6 +54,15 @@ type Handler = (call: Call, names: readonly string[]) => Promise<unknown>;
 /** The first group of a pattern is the virtual host, and the others are names. */
 const HANDLERS = Object.entries<Handler>({
   overview,
+  whoami: async ({ principal }) => userJson(principal),
+  vhosts: (call) => list(call, [{ fields: { name: call.vhost } }]),
+  'vhosts/*': async ({ vhost }) => ({ name: vhost }),
+  nodes: async (call) => list(call, [await nodeRow(call)]),
+  // Monitors derive the name from the host that they call.
+  [`nodes/(?:${NODE}|rabbit(?:@|%40)[^/]+)`]: async (call) =>
+    (await itemsJson([await nodeRow(call)], call.query))[0],
+  '(?:vhosts/*/)?connections': (call) => connections(call, connectionJson),
+  '(?:vhosts/*/)?channels': (call) => connections(call, channelsJson),
   'queues(?:/*)?': async (call) => list(call, await queueRows(call)),
   'queues/*/*': async (call, [name = '']) => {
     const [found] = await itemsJson([await queueRow(call, name)], call.query);
@@ -110,7 +124,7 @@ function handlerFor(method: string, path: string): [Handler, readonly string[]] 
   const [pattern, handle] = HANDLERS.find(([one]) => one.test(path)) ?? [];
   if (!pattern || !handle)
     throw new LogError(
-      "Varve serves only a read-only part of RabbitMQ's management API: /api/overview, /api/queues, /api/exchanges, /api/bindings and /api/health/checks/alarms. For everything else, see /v1/docs",
+      "Varve serves only a read-only part of RabbitMQ's management API: /api/overview, /api/queues, /api/exchanges, /api/bindings, /api/vhosts, /api/nodes, /api/connections, /api/channels and /api/health/checks/alarms. For everything else, see /v1/docs",
       { code: 'not_found' },
     );
   if (method !== 'GET' && method !== 'HEAD')
@@ -147,7 +161,8 @@ function failure(error: unknown, request: RouteRequest): PlainResponse {
       ...headers,
       ...JSON_HEADERS,
       ...(status === 405 && { allow: 'GET, HEAD' }),
-      ...(asksForPassword && { 'www-authenticate': 'Basic realm="varve"' }),
+      // Some monitors send their password only to this realm.
+      ...(asksForPassword && { 'www-authenticate': 'Basic realm="RabbitMQ Management"' }),
     },
   };
 }
@@ -208,6 +223,35 @@ async function bindings(call: Call, { from, to }: Ends): Promise<unknown> {
 async function health({ components }: Call): Promise<unknown> {
   await listStreams(components, { prefix: '', startAfter: '', limit: 1 });
   return { status: 'ok' };
+}
+
+async function nodeRow(call: Call): Promise<Row> {
+  const { principal, about, components } = call;
+  authorize(principal, 'monitoring');
+  await health(call);
+  const fields = {
+    name: NODE,
+    running: true,
+    uptime: components.clock.nowMs() - about.startedMs,
+    // Servers form no cluster and have no memory alarm. Only a folder can fill up.
+    partitions: [],
+    mem_alarm: false,
+    disk_free_alarm: false,
+    ...(await about.node?.figures()),
+  };
+  return { fields };
+}
+
+function connections(
+  call: Call,
+  render: typeof connectionJson | typeof channelsJson,
+): Promise<unknown> {
+  authorize(call.principal, 'monitoring');
+  const rows = (call.about.node?.connections() ?? [])
+    .filter(({ principal }) => principal.kind !== 'anonymous')
+    .flatMap<Row['fields']>((connection) => render(connection, call))
+    .map((fields) => ({ fields }));
+  return list(call, rows);
 }
 
 async function overview({ components, principal, about, query }: Call): Promise<unknown> {

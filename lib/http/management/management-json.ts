@@ -8,6 +8,7 @@ import type { AppliedPolicy } from '../../core/policies/applied-policy.ts';
 import type { StreamEntry } from '../../ports/catalog.ts';
 import type {
   Activity,
+  OpenConnection,
   VisibleBinding,
   VisibleExchange,
 } from '../../services/management/broker-view.ts';
@@ -73,13 +74,18 @@ export function queueJson(entry: StreamEntry, { principal, vhost }: Viewer): Fie
   };
 }
 
+function ratesJson(rates: Fields): Fields {
+  return Object.fromEntries(
+    Object.entries(rates).map(([name, rate]) => [`${name}_details`, { rate }]),
+  );
+}
+
 export function activityJson({ ready, unacknowledged, totals, rates }: Activity): Fields {
-  const details = Object.entries(rates).map(([name, rate]) => [`${name}_details`, { rate }]);
   return {
     messages: ready + unacknowledged,
     messages_ready: ready,
     messages_unacknowledged: unacknowledged,
-    message_stats: { ...totals, ...Object.fromEntries(details) },
+    message_stats: { ...totals, ...ratesJson(rates) },
   };
 }
 
@@ -107,4 +113,37 @@ export function bindingJson(binding: VisibleBinding, { vhost }: Viewer): Fields 
     arguments: new RawJson(binding.arguments),
     properties_key: binding.propertiesKey,
   };
+}
+
+export function userJson(principal: Principal): { name: string; tags: readonly string[] } {
+  return principal.kind === 'token'
+    ? { name: principal.subject, tags: principal.rights.tags }
+    : { name: 'guest', tags: ['administrator'] };
+}
+
+export function connectionJson(connection: OpenConnection, { vhost }: Viewer): Fields {
+  return {
+    name: connection.name,
+    vhost,
+    node: NODE,
+    user: userJson(connection.principal).name,
+    state: 'running',
+    protocol: { amqp: 'AMQP 0-9-1', mqtt: 'MQTT 3.1.1' }[connection.protocol],
+    channels: connection.channels.length,
+    ...connection.totals,
+    ...ratesJson(connection.rates),
+  };
+}
+
+export function channelsJson(
+  { name, principal, channels }: OpenConnection,
+  { vhost }: Viewer,
+): Fields[] {
+  const shared = {
+    vhost,
+    node: NODE,
+    user: userJson(principal).name,
+    connection_details: { name },
+  };
+  return channels.map((number) => ({ name: `${name} (${number})`, number, ...shared }));
 }

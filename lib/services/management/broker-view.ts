@@ -7,6 +7,7 @@ import {
   type ExchangeSettings,
   STANDARD_EXCHANGES,
 } from '../../core/exchanges/exchange.ts';
+import type { Fields } from '../../core/log/field-table.ts';
 import { isHiddenStream } from '../../core/log/ids.ts';
 import type { StreamEntry } from '../../ports/catalog.ts';
 import type { ExchangeEntry } from '../../ports/exchanges.ts';
@@ -122,33 +123,52 @@ export async function activityOf(
   ).catch(ignoreGone);
   if (counts === undefined) return undefined;
   const sample = { totals: counts.totals, atMs: components.clock.elapsedMs() };
-  return { ...counts, rates: ratesOf(streamId, sample) };
+  const history = samples.get(streamId) ?? { older: sample, newer: sample };
+  samples.set(streamId, history);
+  return { ...counts, rates: ratesOf(history, sample) };
 }
 
 interface Sample {
-  readonly totals: Partial<Totals>;
+  readonly totals: Readonly<Record<string, number>>;
   readonly atMs: number;
 }
+
+type History = Record<'older' | 'newer', Sample>;
 
 /** RabbitMQ's default. */
 const SAMPLE_EVERY_MS = 5_000;
 
 /** By stream id. The totals come from the store, so any instance computes the rate of all instances together. */
-const samples = new LRUCache<string, { readonly older: Sample; readonly newer: Sample }>({
-  max: 10_000,
-});
+const samples = new LRUCache<string, History>({ max: 10_000 });
 
-function ratesOf(id: string, now: Sample): Partial<Totals> {
-  const known = samples.get(id) ?? { older: now, newer: now };
-  const isDue = now.atMs - known.newer.atMs >= SAMPLE_EVERY_MS;
-  const { older, newer } = isDue ? { older: known.newer, newer: now } : known;
-  samples.set(id, { older, newer });
+/** Also adds the sample to the history, if one is due. */
+export function ratesOf(history: History, now: Sample): Sample['totals'] {
+  if (now.atMs - history.newer.atMs >= SAMPLE_EVERY_MS)
+    Object.assign(history, { older: history.newer, newer: now });
+  const { older } = history;
   const seconds = (now.atMs - older.atMs) / 1_000;
   if (seconds <= 0) return {};
   return Object.fromEntries(
     Object.entries(now.totals).map(([name, total]) => {
-      const added = total - (older.totals[name as keyof Totals] ?? 0);
+      const added = total - (older.totals[name] ?? 0);
       return [name, Math.max(added, 0) / seconds];
     }),
   );
+}
+
+/** What a server knows about itself. A function has none (SPEC MG5). */
+export interface NodeView {
+  figures(): Promise<Fields>;
+  connections(): readonly OpenConnection[];
+}
+
+export interface OpenConnection {
+  /** Both addresses. */
+  readonly name: string;
+  readonly protocol: 'amqp' | 'mqtt';
+  readonly principal: Principal;
+  readonly channels: readonly number[];
+  /** Bytes received and sent. */
+  readonly totals: Sample['totals'];
+  readonly rates: Sample['totals'];
 }

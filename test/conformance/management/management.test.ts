@@ -125,7 +125,7 @@ test('MG2: lists can be sorted, paged and cut to columns', async () => {
 test.each([
   ['GET /api/health/checks/alarms', 200, 'ok'],
   ['GET /api/aliveness-test/%2F', 200, 'ok'],
-  ['GET /api/nodes', 404, 'only a read-only part'],
+  ['GET /api/shovels', 404, 'only a read-only part'],
   ['PUT /api/queues/%2F/new', 405, 'read-only'],
   ['GET /api/queues/other', 404, 'virtual host'],
   ['GET /api/queues/%2F/job', 404, 'job'],
@@ -155,7 +155,7 @@ test('MG1: a password or token sees only what it may read', async () => {
   const refused = await api.call('GET /api/queues');
   expect([refused.status, refused.headers.get('www-authenticate')]).toEqual([
     401,
-    'Basic realm="varve"',
+    'Basic realm="RabbitMQ Management"',
   ]);
   expect(await get('queues', basic('app', 'wrong'))).toMatchObject({ status: 401 });
   expect(await names('queues', basic('app'))).toEqual(['a/b', 'jobs']);
@@ -170,4 +170,19 @@ test('MG1: a password or token sees only what it may read', async () => {
     expect(await get(path, basic('app'))).toMatchObject({ status: 403 });
   expect((await get('overview', basic('ops'))).queue_totals.messages).toBe(3);
   expect(audit.filter(({ operation }) => operation === 'management')).toHaveLength(6);
+});
+
+test('MG5: a function is one node without process figures, which only monitors see', async () => {
+  const { api, get, names } = await start('aws');
+  await requireUsers(api, { app: 'read:*/jobs', ops: 'tag:monitoring' });
+
+  const [node] = await get('nodes', basic('ops'));
+  expect(node).toMatchObject({ name: 'varve', running: true, partitions: [] });
+  expect(node).not.toHaveProperty('mem_used');
+  expect(await get('nodes/rabbit@host', basic('ops'))).toMatchObject({ name: 'varve' });
+  expect(await get('connections', basic('ops'))).toEqual([]);
+  expect(await get('whoami', basic('ops'))).toEqual({ name: 'ops', tags: ['monitoring'] });
+  expect(await names('vhosts', basic('app'))).toEqual(['/']);
+  for (const path of ['nodes', 'nodes/varve', 'connections', 'channels'])
+    expect(await get(path, basic('app'))).toMatchObject({ status: 403 });
 });
