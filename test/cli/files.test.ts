@@ -96,7 +96,7 @@ describe('CSV rows', () => {
     ['windows-1252', Buffer.from(semicolons, 'latin1'), /windows-1252/],
     ['a title', `Sales, 2026\n\n${semicolons}`, /skipped row 1 .* header in row 3/],
     ['a padded title', `Sales;\n;\n${semicolons}`, /skipped row 1/],
-    ['a title as wide as the table', `Report;Stock\n\n${semicolons}`, /skipped row 1/],
+    ['a padded comment', `# meters;\n${semicolons}`, /comments through row 1/],
     ['a comment', `# source: meters; hourly\n${semicolons}`, /comments through row 1/],
     ['many comments', `${'#a;"b\r\n'.repeat(120)}${semicolons}`, /comments through row 120/],
     ['a repeated header', `${semicolons}id;note\n`, /row 4, which repeats/],
@@ -112,6 +112,9 @@ describe('CSV rows', () => {
     ['a,a,\n1,2,3', {}, { a: '1', a_2: '2', column_3: '3' }],
     ['width, cm;height, cm\n1,5;2,5', {}, { 'width, cm': '1,5', 'height, cm': '2,5' }],
     ['## v1\n#id,name\nx,bolt', {}, { '#id': 'x', name: 'bolt' }],
+    ['Report,Stock\n\na,b,c\n1,2,3', {}, { a: '1', b: '2', c: '3' }],
+    ['# a\n# b, c\nname,town\nada,York', {}, { name: 'ada', town: 'York' }],
+    ['a, b|c, d\nw, x|y, z', {}, { a: 'w', 'b|c': 'x|y', d: 'z' }],
     ['#,name\n1,bolt', {}, { '#': '1', name: 'bolt' }],
     ['hex,name\n#f00,red', {}, { hex: '#f00', name: 'red' }],
     ['item,count\n\nbolt,n/a', {}, { item: 'bolt', count: 'n/a' }],
@@ -153,6 +156,9 @@ describe('CSV rows', () => {
     ['ada,admin\nbob,guest\neve,admin', /--columns/],
     ['Report,Stock\nYear,2026\n\nitem,count\nbolt,1', /--header-row 4/],
     ['Report,Stock\nitem,count\nbolt,1', /--header-row 2/],
+    ['Report,Stock\n\nitem,count\nbolt,1', /--header-row 3/],
+    ['# staff, by town\nname,town\nada,York', /like a comment.*--comment/],
+    ['#by,me\n#for,you\nname,town\nada,York', /like a comment.*--comment/],
     ['Report,Staff\n\nname,town\nada,York', /--header-row 3/],
     ['a,b\n1,2\n# paused, then resumed', /row 3 looks like a comment.*--comment/],
     ['w, cm;h, cm\n1,5;2,5', /both ';' and ','.*--delimiter/],
@@ -162,6 +168,20 @@ describe('CSV rows', () => {
     ['id\ttitle\n1\t"Heroes"', /removed.*--literal-quotes/],
   ])('that may be no records get one warning: %j', async ([content, warning]) => {
     expect((await csv(content)).warnings).toEqual([expect.stringMatching(warning)]);
+  });
+
+  test.for([
+    '# name,town\nada,York\nbob,Rome',
+    '% done,task\nsome,a\n5,b',
+    '#hex,name\n#f00,red\n#0f0,green\nnone,clear',
+    '#id,weight\na,pending\nb,2',
+    'id,weight\n\na,pending\nb,2',
+  ])('are all kept if the first can be the header: %j', async (content) => {
+    const [[a, b], ...rows] = content.split(/\n+/).map((line) => line.split(','));
+
+    expect((await csv(content)).records).toEqual(
+      rows.map((row) => JSON.stringify({ [a]: row[0], [b]: row[1] })),
+    );
   });
 
   test("of a spreadsheet's TSV keep their quoting, without a warning", async () => {

@@ -96,19 +96,25 @@ export function layoutOf(sample: string, options: CsvOptions, warn: Warn): Layou
   return { delimiter, headerRow, isSpaced, comments };
 }
 
-/** The last line may be the header instead, as in "#id,name". */
+/** Lines that fit the table may be its header and first records, as in "% done,task" and "#f00,red". In doubt, they stay. */
 function commentsOf(sample: string, options: CsvOptions): string {
   const comments = LEADING_COMMENTS.exec(sample)?.[0] ?? '';
   const rest = sample.slice(comments.length);
   if (!comments || !rest.trim()) return '';
   const [{ delimiter, rows }] = readingsOf(rest, options);
   const [first = [], ...below] = rows.filter(isFilled);
-  const last = comments.split(/[\r\n]/).at(-1) ?? '';
-  const isHeader =
-    Number(rowsOf(last, delimiter, options)[0]?.length) >= first.length &&
-    !namesValues(first, below) &&
-    (isRecord(first, below) || !COMMENT.test(last));
-  return isHeader ? comments.slice(0, -last.length).trimEnd() : comments;
+  const fits = (line: string) => {
+    const [row = []] = rowsOf(line, delimiter, options);
+    return row.length >= first.length && 2 * widthOf(row) > widthOf(first);
+  };
+  const lines = [...comments.matchAll(/[^\r\n]+/g)];
+  const fitting = lines.slice(lines.findLastIndex(([line]) => !fits(line)) + 1);
+  const top = fitting.findLast(([line]) => COMMENT.test(line)) ?? fitting[0];
+  if (!top) return comments;
+  const isComment = namesValues(first, below)
+    ? lines.length > 1 || (COMMENT.test(top[0]) && /[:,;] /.test(top[0]))
+    : top !== lines[0] && COMMENT.test(top[0]) && !isRecord(first, below);
+  return isComment ? comments : comments.slice(0, top.index).trimEnd();
 }
 
 function rowsOf(text: string, delimiter: string, options: CsvOptions): Row[] {
@@ -157,7 +163,7 @@ function readingsOf(sample: string, options: CsvOptions): [Reading, ...Reading[]
   if (declared) return [read(declared)];
   const all = DELIMITERS.map(read);
   // Commas that only mark decimals or precede a space lose a tie.
-  const isPunctuation = !/\D,[^ ]|,[^\d ]/.test(sample);
+  const isPunctuation = /\d,\d/.test(sample) && !/\D,[^ ]|,[^\d ]/.test(sample);
   const weight = (one: Reading) => (one.delimiter === ',' && isPunctuation ? 0 : one.length);
   const [best, ...others] = all.toSorted((a, b) => b.count - a.count || weight(b) - weight(a));
   if (best?.count) return [best, ...others];
@@ -183,7 +189,7 @@ function isRecord(row: Row, below: readonly Row[]): boolean {
   return row.some(isValue) || (row.map(shape).some(recurs) && !namesValues(row, others));
 }
 
-/** Titles are much narrower than the table, or an empty row sets them apart from an evident header. */
+/** Titles are much narrower than the table, or narrower than an evident header and set apart by an empty row. */
 function headerOf({ rows, count }: Reading, warn: Warn): number {
   const width = mode(rows.map(widthOf).filter((one) => one > Math.min(count, 1))).value;
   const wide = rows.flatMap((row, at) =>
@@ -199,7 +205,8 @@ function headerOf({ rows, count }: Reading, warn: Warn): number {
   const evident = rivals.find(({ row, at }) => namesValues(row, below(at)));
   // Some files have an empty row after every row.
   const apart = later.length > 1 && later.every(isApart) ? undefined : rivals.find(isApart);
-  if (evident && evident === apart && evident === later[0]) return evident.at;
+  const isWider = evident && widthOf(evident.row) > first.row.length;
+  if (isWider && evident === apart && evident === later[0]) return evident.at;
   const rival = evident ?? apart;
   const doubt = rival
     ? `but row ${rival.at + 1} looks like one too; if it is, add --header-row ${rival.at + 1}`
@@ -210,7 +217,7 @@ function headerOf({ rows, count }: Reading, warn: Warn): number {
 
 function headerDoubt(row: Row, below: readonly Row[]): string | undefined {
   const [name = ''] = row;
-  if (COMMENT.test(name))
+  if (COMMENT.test(name) || (name.startsWith('#') && below[0]?.[0]?.startsWith('#')))
     return 'but looks like a comment; if it is, add --comment with --header-row or --columns';
   if (isRecord(row, below))
     return 'but looks like a record; if the file has no header, add --columns';
