@@ -116,8 +116,11 @@ function installLight() {
 }
 
 function npm(command, cwd) {
+  const line = `npm ${command} --include=dev --no-audit --no-fund --loglevel=error`;
+  // After Ctrl-C, npm deletes what it has installed. Keep the lock until it has finished.
+  process.once('SIGINT', () => process.exit(130));
   // On Windows, npm is a batch file, which needs a shell.
-  const run = spawnSync(`npm ${command} --include=dev --no-audit --no-fund --loglevel=error`, {
+  const run = spawnSync(IS_WINDOWS ? line : `exec ${line}`, {
     cwd,
     shell: true,
     env: { ...process.env, PATH: pathOutsideModules() },
