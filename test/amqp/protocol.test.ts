@@ -1,5 +1,5 @@
 import { once } from 'node:events';
-import { connect, Socket } from 'node:net';
+import { connect } from 'node:net';
 import { expect, vi } from 'vitest';
 import { encodeObject } from '../../lib/gateways/amqp/codec/field-table.ts';
 import {
@@ -9,10 +9,11 @@ import {
   PROTOCOL_HEADER,
 } from '../../lib/gateways/amqp/codec/frames.ts';
 import { decodeMethod } from '../../lib/gateways/amqp/codec/methods.ts';
+import { connectionJson } from '../../lib/http/management/management-json.ts';
 import { Chance } from '../fuzz/chance.ts';
 import { mutateBytes } from '../fuzz/mutate-bytes.ts';
 import { encodeProperties } from '../support/amqp-properties.ts';
-import { consume, drain, numbers, passSeconds, send, test, until } from './broker.ts';
+import { consume, drain, numbers, passSeconds, send, startBroker, test, until } from './broker.ts';
 
 const method = (name, { channel = 1, ...fields } = {}, content = undefined) =>
   new FrameWriter().method(channel, { name, ...fields }, content).take();
@@ -214,11 +215,13 @@ test('AM11: a publish that fails while the client closes is reported', async ({
   expect(api.errors.splice(0)).toHaveLength(1);
 });
 
-test('AM16: a slow store pauses reading without ending the connection', async ({
+test('AM16, MG5: a slow store pauses reading without ending the connection', async ({
   api,
-  broker,
   ch,
 }) => {
+  const directory = new Set();
+  const broker = await startBroker(api, { directory });
+  const states = () => [...directory].map((describe) => connectionJson(describe(), {}).state);
   await ch.assertQueue('q');
   const { appends } = api.components;
   const [submit, gate] = [appends.submit.bind(appends), Promise.withResolvers()];
@@ -226,15 +229,15 @@ test('AM16: a slow store pauses reading without ending the connection', async ({
     gate.promise.then(() => submit(append)),
   );
   const { call, socket } = await rawClient(broker, 4);
-  using pause = vi.spyOn(Socket.prototype, 'pause');
   const declared = call(
     'declare-ok',
     ...Array(10).fill(publish(Buffer.alloc(1_000_000))),
     method('queue.declare', { queue: 'q', passive: true }),
   );
-  await until(() => expect(pause).toHaveBeenCalled())
+  await until(() => expect(states()).toEqual(['flow']))
     .then(() => passSeconds(api, 12))
     .finally(gate.resolve);
   expect((await declared).messageCount).toBe(10);
+  expect(states()).toEqual(['running']);
   socket.destroy();
 });

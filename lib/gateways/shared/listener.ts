@@ -119,7 +119,7 @@ function enlist(
     const { principal, channels = [] } = connection;
     const totals = { recv_oct: socket.bytesRead, send_oct: socket.bytesWritten };
     const rates = ratesOf(history, { totals, atMs: clock.elapsedMs() });
-    return { name, protocol, principal, channels, totals, rates };
+    return { name, protocol, principal, channels, totals, rates, isPaused: socket.isPaused() };
   };
   directory?.add(describe);
   void connection.ended.then(() => directory?.delete(describe));

@@ -127,7 +127,7 @@ export function connectionJson(connection: OpenConnection, { vhost }: Viewer): F
     vhost,
     node: NODE,
     user: userJson(connection.principal).name,
-    state: 'running',
+    state: connection.isPaused ? 'flow' : 'running',
     protocol: { amqp: 'AMQP 0-9-1', mqtt: 'MQTT 3.1.1' }[connection.protocol],
     channels: connection.channels.length,
     ...connection.totals,

@@ -168,6 +168,8 @@ export interface OpenConnection {
   readonly protocol: 'amqp' | 'mqtt';
   readonly principal: Principal;
   readonly channels: readonly number[];
+  /** The server has stopped reading, to slow the client down. */
+  readonly isPaused: boolean;
   /** Bytes received and sent. */
   readonly totals: Sample['totals'];
   readonly rates: Sample['totals'];
