@@ -3,7 +3,6 @@
  * (SPEC P13). It makes one attempt: retries stay with each call.
  */
 import { badAnswer, ClientError } from './client-error.ts';
-import { linkAbort } from './linked-abort.ts';
 import { type BatchEntry, encodeBatch, entryBytes, parseObject } from './publish-batch.ts';
 import type { Timer } from './timer.ts';
 import type { ClientHeaders, ClientRequest, Transport } from './transport.ts';
@@ -43,6 +42,8 @@ interface Gathering {
   readonly members: Member[];
   messages: number;
   bytes: number;
+  /** Set once its calls share a request, which is aborted with the last of them. */
+  request?: AbortController;
   /** Set while it is held. */
   leave?: () => void;
 }
@@ -96,7 +97,10 @@ export class PublishCombiner {
     try {
       return await new Promise((resolve, reject) => {
         gathering.members.push({ call, resolve, reject });
-        abort = () => reject(signal.reason);
+        abort = () => {
+          reject(signal.reason);
+          if (gathering.members.every(isAborted)) gathering.request?.abort();
+        };
         signal.addEventListener('abort', abort);
       });
     } finally {
@@ -131,18 +135,20 @@ export class PublishCombiner {
     }
     if (lane.gathering === gathering) lane.gathering = undefined;
     lane.open++;
-    await this.#send(gathering.members.filter(({ call }) => !call.signal.aborted));
+    await this.#send(gathering);
     lane.open--;
     if (lane.gathering) lane.gathering.leave?.();
     else if (lane.open === 0) this.#lanes.delete(key);
   }
 
-  async #send(members: readonly Member[]): Promise<void> {
+  async #send(gathering: Gathering): Promise<void> {
     const { transport } = this.#options;
+    const members = gathering.members.filter((member) => !isAborted(member));
     const [first, second] = members;
     if (first === undefined) return;
     if (second === undefined)
       return await sendPublish(transport, first.call).then(first.resolve, first.reject);
+    gathering.request = new AbortController();
     try {
       const entries = members.flatMap(({ call }) => call.entries);
       const query = { ...first.call.query, ...(isQueue(first.call) && { dead_letter: false }) };
@@ -150,7 +156,7 @@ export class PublishCombiner {
         ...first.call,
         entries,
         query,
-        signal: linkAbort().signal,
+        signal: gathering.request.signal,
       });
       if (Number(whole['stored']) + Number(whole['duplicates']) !== entries.length)
         throw badAnswer('the publish result does not account for every message');
@@ -163,9 +169,18 @@ export class PublishCombiner {
       if (Object(error).details?.field === 'dead_letter') this.#combinesForQueues = false;
       for (const { resolve, reject } of members)
         if (mayDependOnMessages(error)) resolve(undefined);
-        else reject(error);
+        else reject(copyOf(error));
     }
   }
+}
+
+function isAborted({ call }: Member): boolean {
+  return call.signal.aborted;
+}
+
+/** Callers add their own context to an error. */
+function copyOf(error: unknown): unknown {
+  return error instanceof ClientError ? new ClientError(error.message, error) : error;
 }
 
 function isQueue({ path }: PublishCall): boolean {

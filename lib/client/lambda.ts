@@ -87,6 +87,8 @@ export function signedFetch(options: SigningOptions = {}, defaults = ENVIRONMENT
       body,
     });
   };
+  // A provider can return other credentials for each caller, so publishes must not share a request.
+  if (typeof options.credentials === 'function') return signed;
   return Object.assign(signed, { signsFor: options.fetch });
 }
 

@@ -52,7 +52,8 @@ export async function publishRequest<Result>(
   const entries = [messages]
     .flat()
     .map((one, index) => entryOf(normalize.message(one, warn), index, options));
-  const { publisher, epoch, signal = tools.signal } = options;
+  const { publisher, epoch } = options;
+  const signal = signalOf(options) ?? tools.signal;
   const call = { path: `${path}/messages`, query: { publisher, epoch, ...query }, entries, signal };
   const combiner = mayShare && publisher === undefined ? tools.combiner : undefined;
   const send = () => combiner?.publish(call) ?? sendPublish(transport, call);
@@ -81,6 +82,12 @@ function finalError(error: ClientError, mayBeStored: boolean): ClientError {
   return mayBeStored
     ? new ClientError(error.message, { ...error, sideEffects: 'possible', cause: error })
     : error;
+}
+
+function signalOf({ signal }: BatchOptions): AbortSignal | undefined {
+  if (signal && typeof signal.throwIfAborted !== 'function')
+    throw invalid('signal', 'signal must be an AbortSignal, such as controller.signal');
+  return signal;
 }
 
 function entryOf(

@@ -25,16 +25,13 @@ async function start(options = {}) {
   });
   await once(server.listen(0, '127.0.0.1'), 'listening');
   onTestFinished(() => server.close().closeAllConnections() ?? api.close());
-  const varve = connect({
-    url: `http://127.0.0.1:${server.address().port}`,
-    retry: { attempts: 2, firstMs: 1 },
-    ...options,
-  });
+  const url = `http://127.0.0.1:${server.address().port}`;
+  const varve = connect({ url, retry: { attempts: 2, firstMs: 1 }, ...options });
   const [stream, queue] = [varve.stream('s'), varve.queue('q')];
   await stream.declare({ deduplication: { header: 'id' } });
   await queue.declare();
   const read = () => Array.fromAsync(stream.read());
-  return Object.assign(rig, { api, varve, stream, queue, read });
+  return Object.assign(rig, { api, url, varve, stream, queue, read });
 }
 
 const times = (count, call) =>
@@ -71,6 +68,11 @@ test.for([
   ['calls with a token', 1, { token: async () => 't' }],
   ['calls through another fetch', 3, { fetch: wrapped }],
   ['signed calls through another fetch', 3, { fetch: signedFetch({ ...SIGNING, fetch: wrapped }) }],
+  [
+    'calls with a credentials provider',
+    3,
+    { fetch: signedFetch({ ...SIGNING, credentials: async () => SIGNING.credentials }) },
+  ],
   ['named calls', 3, {}, { publisher: 'p', firstId: 1 }],
   ['calls with an offset', 3, {}, { expectedOffset: 0 }],
   ['fenced calls', 3, {}, { fencingToken: 't' }],
@@ -191,4 +193,30 @@ test('P13: calls gather behind two open requests, but do not wait for ones that 
   for (let ticks = 0; ticks < 20; ticks++) await undefined;
   expect(await Promise.all([first, publish()])).toMatchObject([{ start: 0 }, { start: 1 }]);
   expect(rig.posts).toHaveLength(3);
+});
+
+test('P13: a request is not sent once all of its calls are aborted', async () => {
+  const [abort, loading] = [new AbortController(), Promise.withResolvers()];
+  const { url, read } = await start();
+  const stream = connect({ url, token: () => abort.abort('late') ?? loading.promise }).stream('s');
+  const results = await times(2, () => stream.publish({ text: 'a' }, { signal: abort.signal }));
+  expect(results).toEqual(['late', 'late']);
+  loading.resolve('t');
+  await stream.publish({ text: 'b' });
+  expect(await read()).toHaveLength(1);
+});
+
+test('P13: each call gets its own error object', async () => {
+  const { varve } = await start();
+  const errors = await times(2, () => varve.queue('missing').publish({ text: 'a' }));
+  expect(errors).toMatchObject(Array(2).fill({ code: 'queue_not_found', status: 404 }));
+  expect(errors[0]).not.toBe(errors[1]);
+});
+
+test('a null signal is ignored, and a controller in its place is refused', async () => {
+  const { queue } = await start();
+  const signals = [null, new AbortController()];
+  expect(
+    await times(2, (at) => queue.publish({ text: 'a' }, { signal: signals[at] })),
+  ).toMatchObject([{ stored: 1 }, { details: { field: 'signal' } }]);
 });
