@@ -31,6 +31,8 @@ interface Parameter {
   readonly Default?: string;
   readonly AllowedPattern?: string;
   readonly AllowedValues?: readonly string[];
+  readonly MinValue?: number;
+  readonly MaxValue?: number;
 }
 
 interface Template {
@@ -151,7 +153,7 @@ function parametersOf({ Parameters }: Template, { stage, parameters = {}, emulat
   const local = emulator ? parse(readFileSync(built('infra/stages.yml'), 'utf8')).local : {};
   const fixed = { Stage: stage, CodeBucket: '', PushFunctions: '' };
   const given: Fields = { ...parameters, ...fixed };
-  return Object.fromEntries(
+  const values = Object.fromEntries(
     Object.entries(Parameters).map(([name, { AllowedPattern, AllowedValues, Type, Default }]) => {
       const setting = name.replace(/\B[A-Z]/g, '_$&').toLowerCase();
       const value = String(given[name] ?? local[setting] ?? Default);
@@ -164,6 +166,19 @@ function parametersOf({ Parameters }: Template, { stage, parameters = {}, emulat
       return [name, Type === 'Number' ? Number(value) : value];
     }),
   );
+  checkNumbers(Parameters, values);
+  return values;
+}
+
+/** CloudFormation never sees these parameters, so it applies neither their ranges nor the template's rule. */
+function checkNumbers(declared: Template['Parameters'], values: Fields): void {
+  for (const [name, { MinValue: min, MaxValue: max }] of Object.entries(declared)) {
+    const value = Number(values[name]);
+    if (min && value < min) throw new Error(`parameters.${name} must be at least ${min}`);
+    if (max && value > max) throw new Error(`parameters.${name} must be at most ${max}`);
+  }
+  if (!values['TableReadUnits'] !== !values['TableWriteUnits'])
+    throw new Error('set parameters.TableReadUnits and TableWriteUnits both above 0, or both to 0');
 }
 
 /** Decides the conditions first, because CDK warns about constant ones, which fails `cdk synth --strict`. */
@@ -174,9 +189,13 @@ function include(
 ): CfnInclude {
   const evaluate = (node: unknown): unknown => {
     const { Ref, 'Fn::Sub': text, 'Fn::Not': not, 'Fn::Equals': equals } = Object(node);
+    const { 'Fn::And': all } = Object(node);
+    if (all) return all.every(evaluate);
     if (not) return !evaluate(not[0]);
     if (equals) return evaluate(equals[0]) === evaluate(equals[1]);
     if (text) return text.replace(/\$\{(\w+)\}/g, (_: string, name: string) => parameters[name]);
+    if (!Ref && typeof node === 'object')
+      throw new Error(`the template has an unsupported condition: ${JSON.stringify(node)}`);
     return String(Ref ? parameters[Ref] : node);
   };
   const decided = JSON.stringify(

@@ -74,6 +74,22 @@ const PARAMETERS: Record<string, Fields> = {
   }),
 };
 
+const NO_CAPACITY = ['TableReadUnits', 'TableWriteUnits'].map((Ref) => ({
+  'Fn::Equals': [{ Ref }, '0'],
+}));
+/** Stops a deployment before it changes a resource. */
+const RULES = {
+  Capacity: {
+    RuleCondition: { 'Fn::Or': NO_CAPACITY },
+    Assertions: [
+      {
+        Assert: { 'Fn::And': NO_CAPACITY },
+        AssertDescription: 'Set TableReadUnits and TableWriteUnits both above 0, or both to 0',
+      },
+    ],
+  },
+};
+
 /** Short enough for the bucket's name in every region. */
 const STAGE = '[a-z0-9]([a-z0-9-]{0,26}[a-z0-9])?';
 const PLACEHOLDER = /xx([A-Z][A-Za-z]+)xx/g;
@@ -111,6 +127,7 @@ export async function writeTemplate(options: TemplateOptions): Promise<string[]>
       AWSTemplateFormatVersion: '2010-09-09',
       Description: `Varve ${VERSION}`,
       Parameters: parametersOf(stage, settings),
+      Rules: RULES,
     };
     // Not indented, so that most templates fit the 51,200 bytes that can be passed inline.
     files.set('template.json', `${JSON.stringify({ ...head, ...template })}\n`);

@@ -204,6 +204,10 @@ test('varve template passes cfn-lint, and deploys in one step under any stage na
   );
   const stack = { StackName: 'app', Capabilities: ['CAPABILITY_IAM'] };
   const TemplateURL = `${endpoint}/code/varve/template.json`;
+  const readsOnly = [...Parameters, { ParameterKey: 'TableReadUnits', ParameterValue: '4' }];
+  await expect(
+    client.send(new CreateStackCommand({ ...stack, TemplateURL, Parameters: readsOnly })),
+  ).rejects.toThrow('TableWriteUnits both');
   await client.send(new CreateStackCommand({ ...stack, TemplateURL, Parameters }));
   await waitUntilStackCreateComplete({ client, minDelay: 1, maxDelay: 1, maxWaitTime: 60 }, stack);
 

@@ -532,9 +532,11 @@ describe('the serverless guides', () => {
         () => add({ stage: 'Prod' }),
         () => add({ parameters: { Memory: 1 } }),
         () => add({ parameters: { TlsOnly: 'yes' } }),
+        () => add({ parameters: { PushMemoryMb: 128 } }),
+        () => add({ parameters: { TableReadUnits: 4 } }),
         () => add().push({ queue: 'emails' }, {}),
       ].map((use) => { try { use(); } catch ({ message }) { return message; } });
-      const template = assertions.Template.fromStack(Stack.of(add({ parameters: { MemoryMb: 2048 } })));
+      const template = assertions.Template.fromStack(Stack.of(add({ parameters: { MemoryMb: 2048, TableReadUnits: 4, TableWriteUnits: 9 } })));
       const jwt = assertions.Template.fromStack(Stack.of(add({ template: 'jwt' }))).toJSON().Resources;
       console.log(JSON.stringify({ errors, jwt, ...template.toJSON() }));`,
     );
@@ -553,9 +555,14 @@ describe('the serverless guides', () => {
         'stage must match',
         'parameters.Memory is not',
         'parameters.TlsOnly must',
+        'parameters.PushMemoryMb must be at least 256',
+        'TableWriteUnits both',
         'to definitions.queues',
       ].map((text) => expect.stringContaining(text)),
     );
+    expect(jwt.VarveStackTable04640444.Properties.BillingMode).toBe('PAY_PER_REQUEST');
+    const { ProvisionedThroughput } = Resources.VarveStackTable04640444.Properties;
+    expect(ProvisionedThroughput).toEqual({ ReadCapacityUnits: 4, WriteCapacityUnits: 9 });
     expect(Object.keys(Parameters)).toEqual(['BootstrapVersion']);
     expect(Object.values(Resources)).toEqual(
       expect.arrayContaining([
