@@ -27,7 +27,7 @@ export const SERVER_FLAGS = {
   'amqp-port': text('number', 'also serve AMQP 0-9-1, usually on 5672 (VARVE_AMQP_PORT)'),
   'amqp-dialect': text('name', 'lavinmq or rabbitmq (VARVE_AMQP_DIALECT, default lavinmq)'),
   'amqp-max-message-size': text('size', 'for queues, up to 32MiB (VARVE_AMQP_MAX_MESSAGE_SIZE)'),
-  'mqtt-port': text('number', 'also serve MQTT 3.1.1, usually on 1883 (VARVE_MQTT_PORT)'),
+  'mqtt-port': text('number', 'also serve MQTT, usually on 1883 (VARVE_MQTT_PORT)'),
   'mqtt-session-expiry': text(
     'time',
     'how long a session lasts offline (VARVE_MQTT_SESSION_EXPIRY)',

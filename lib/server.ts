@@ -12,7 +12,10 @@ import { pino } from 'pino';
 import { AccessConfigError, openAuthenticator } from './access-config.ts';
 import { parseConfig, type ServerConfig } from './config.ts';
 import { printableLines } from './core/quote.ts';
-import { startGarbageCollection } from './embedded/shared/garbage-collection.ts';
+import {
+  createOverloadCollector,
+  startGarbageCollection,
+} from './embedded/shared/garbage-collection.ts';
 import { FolderError } from './embedded/sqlite/folder-error.ts';
 import { SERVER_FLAGS, SERVER_USAGE } from './flags.ts';
 import type { Listener, ListenerOptions } from './gateways/shared/listener.ts';
@@ -72,13 +75,14 @@ const GATEWAYS = [
       }),
   },
   {
-    title: 'MQTT 3.1.1',
+    title: 'MQTT',
     scheme: 'mqtt',
     port: 'mqttPort',
     listen: async (options: ListenerOptions, config: ServerConfig) =>
       (await import('./gateways/mqtt/listener.ts')).listenMqtt({
         ...options,
         expiryMs: config.mqttExpiryMs,
+        onOverload: createOverloadCollector(),
         // A page cannot borrow the browser's credentials, because MQTT sends its own.
         checkOrigin: (headers) => {
           if (!config.insecure && !options.access)

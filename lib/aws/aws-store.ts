@@ -44,7 +44,7 @@ export function createAwsStore(options: AwsStoreOptions): AwsStore {
     groups: createAwsGroups(context),
     push: createAwsPush(context),
     policies: createAwsPolicies(context.table),
-    mqtt: createAwsMqttItems(context.table),
+    mqtt: createAwsMqttItems(context),
     layout: context.layout,
     timers: createAwsTimers(context, wakeFlags),
     schedules: createAwsSchedules(context),

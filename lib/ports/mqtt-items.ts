@@ -5,6 +5,7 @@ export type ItemKind = 'client' | 'retained';
 export interface ItemVersion {
   /** Unique to one write. */
   readonly tag: string;
+  /** Up to 400 KB, and from table layout 8 on 3 MiB once compressed. */
   readonly value: Uint8Array;
 }
 
@@ -24,6 +25,8 @@ export interface ItemSwap {
 export interface ItemQuery {
   /** Inclusive bounds on the key, in UTF-8 order. */
   readonly range?: { readonly from: string; readonly to: string } | undefined;
+  /** The store may leave out the other keys, to save reads. */
+  readonly isWanted?: (key: string) => boolean;
   /** The previous page's `next`. */
   readonly page?: string | undefined;
 }

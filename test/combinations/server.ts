@@ -6,7 +6,7 @@ import amqp from 'amqplib';
 import { vi } from 'vitest';
 import { Connection } from '../../lib/gateways/amqp/connection.ts';
 import { OutgoingMapper } from '../../lib/gateways/amqp/message-mapping.ts';
-import { UploadTurns } from '../../lib/gateways/amqp/upload-turns.ts';
+import { UploadTurns } from '../../lib/gateways/shared/upload-turns.ts';
 import type { PushCaller } from '../../lib/ports/push-caller.ts';
 import type { Random } from '../../lib/ports/random.ts';
 import { hostRunners } from '../../lib/services/push/start-runners.ts';

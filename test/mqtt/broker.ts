@@ -54,6 +54,9 @@ export async function startServer(api, options = {}) {
     calls: state.calls,
     cut: (isCut) => Object.assign(state, { isCut }),
     connect: (clientId, fields) => new Client(port).logIn(clientId, fields),
+    /** `asked` are the properties of the CONNECT. */
+    connect5: (clientId, asked, fields) =>
+      new Client(port, 5).logIn(clientId, { clean: !clientId, properties: asked, ...fields }),
     resume: (clientId, fields) => new Client(port).logIn(clientId, { clean: false, ...fields }),
   };
 }
@@ -65,10 +68,11 @@ export class Client {
   acknowledges = true;
   #lastId = 0;
 
-  constructor(port) {
+  constructor(port, protocolVersion = 4) {
+    this.options = { protocolVersion };
     this.socket = connect({ host: '127.0.0.1', port, noDelay: true }).on('error', () => {});
     this.closed = new Promise((resolve) => this.socket.once('close', resolve));
-    const packets = parser().on('packet', (packet) => {
+    const packets = parser(this.options).on('packet', (packet) => {
       if (packet.cmd !== 'publish') return void this.packets.push(packet);
       this.messages.push({ ...packet, text: String(packet.payload) });
       if (packet.qos > 0 && this.acknowledges) this.acknowledge(packet);
@@ -78,7 +82,7 @@ export class Client {
   }
 
   send(...packets) {
-    this.socket.write(Buffer.concat(packets.map((packet) => generate(packet))));
+    this.socket.write(Buffer.concat(packets.map((packet) => generate(packet, this.options))));
   }
 
   /** Undefined if the connection closes first. */
@@ -88,14 +92,19 @@ export class Client {
   }
 
   async logIn(clientId, fields) {
-    this.send({ cmd: 'connect', clientId, ...fields });
-    const { returnCode, sessionPresent } = (await this.next()) ?? {};
-    return Object.assign(this, { returnCode, sessionPresent });
+    this.send({ cmd: 'connect', clientId, ...this.options, ...fields });
+    const { returnCode, reasonCode, sessionPresent, properties } = (await this.next()) ?? {};
+    return Object.assign(this, { returnCode, reasonCode, sessionPresent, properties });
   }
 
-  async subscribe(filters, qos = 1) {
-    const subscriptions = [filters].flat().map((topic) => ({ topic, qos }));
-    this.send({ cmd: 'subscribe', messageId: ++this.#lastId, subscriptions });
+  async subscribe(filters, qos = 1, { id, ...options } = {}) {
+    const subscriptions = [filters].flat().map((topic) => ({ topic, qos, ...options }));
+    this.send({
+      cmd: 'subscribe',
+      messageId: ++this.#lastId,
+      subscriptions,
+      properties: { subscriptionIdentifier: id },
+    });
     return (await this.next()).granted;
   }
 
@@ -128,8 +137,8 @@ export class Client {
     return (await this.take(count)).map(({ text }) => text).join('');
   }
 
-  async leave() {
-    this.send({ cmd: 'disconnect' });
+  async leave(fields) {
+    this.send({ cmd: 'disconnect', ...fields });
     await once(this.socket, 'close');
   }
 }

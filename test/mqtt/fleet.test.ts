@@ -1,11 +1,14 @@
 /** Clients that must not harm each other: abandoned logins, stuck queues, floods, loops and held ids. */
-import { describe, expect, test, vi } from 'vitest';
+import { once } from 'node:events';
+import { generate } from 'mqtt-packet';
+import { describe, expect, onTestFinished, test, vi } from 'vitest';
+import { WebSocket } from 'ws';
 import { ANYONE } from '../../lib/core/access/permission.ts';
 import { openLog } from '../../lib/services/mqtt/shared-log.ts';
 import { numbers, passSeconds, runningApi, until } from '../amqp/broker.ts';
 import { ok } from '../support/queues/queue-steps.ts';
 import { requireTokens, sign } from '../support/tokens.ts';
-import { Client, depthOf, STORES, startServer } from './broker.ts';
+import { Client, depthOf, drops, STORES, startServer } from './broker.ts';
 
 test.each(['abandoned', 'overtaken'])(
   'MT9 MT11: an %s CONNECT displaces nobody and has no will',
@@ -75,6 +78,35 @@ test('MT17: connections share one budget for input, which small packets pass', {
   expect(await late.next()).toMatchObject({ cmd: 'pingresp' });
 });
 
+test.for(['tcp', 'ws'])(
+  'MT17: large packets over %s take turns, which a stalled one loses',
+  { tags: 'slow' },
+  async (kind) => {
+    const api = runningApi();
+    const server = await startServer(api);
+    const packet = generate({ cmd: 'publish', topic: 't', payload: Buffer.alloc(500_000) });
+    const upload = async (clientId, end) => {
+      const bytes = packet.subarray(0, end);
+      if (kind === 'tcp') return (await server.connect(clientId)).socket.write(bytes);
+      const socket = new WebSocket(`ws://127.0.0.1:${server.port}`, 'mqtt');
+      onTestFinished(() => socket.terminate());
+      await once(socket, 'open');
+      socket.send(generate({ cmd: 'connect', clientId }));
+      await once(socket, 'message');
+      socket.send(bytes, { fin: !end });
+    };
+    const app = await server.connect('app');
+    await app.subscribe('t');
+    for (const id of numbers(32)) await upload(id, 100_000);
+    await upload('late');
+    for (const text of 'abc') await app.publish('t', text);
+    expect((await app.text(3)).length).toBe(3);
+    await passSeconds(api, 20);
+    expect((await app.text(1)).length).toBe(500_000);
+    expect(api.warnings).toMatchObject([{ reason: expect.stringContaining('stalled') }]);
+  },
+);
+
 describe.each(STORES)('%s', (store) => {
   test.for(['repair', 'restart'])(
     'MT18: a damaged queue delays nobody, and is complete after a %s',
@@ -109,6 +141,54 @@ describe.each(STORES)('%s', (store) => {
     },
   );
 
+  test.for(['is repaired', 'expires'])(
+    'MT18: the watermark passes a damaged queue, and the log keeps its messages until it %s',
+    { tags: 'slow' },
+    async (end) => {
+      const api = runningApi({ store });
+      const { log, consumers } = api.components;
+      let isDamaged = false;
+      const before = (call, name) => {
+        if (isDamaged && call === 'log.tail' && name === 'mqtt.d') throw new Error('damaged');
+      };
+      const marks = async () => {
+        const all = await consumers.list((await log.tail('varve.mqtt')).streamId, {
+          prefix: '',
+          startAfter: '',
+          limit: 9,
+        });
+        return all.map(({ stored }) => stored.next);
+      };
+      const age = async (minutes) => {
+        await api.clock.advance(minutes * 60_000);
+        // Retention drops only sealed segments, and a publish seals one.
+        await (await openLog({ ...api.http, takeTurn() {} }, 1_000)).publish([
+          { topic: 'other', payload: Buffer.of() },
+        ]);
+        await api.maintain();
+      };
+      let server = await startServer(api, { before });
+      const device = Object.assign(await server.resume('d'), { acknowledges: false });
+      await device.subscribe('t');
+      isDamaged = true;
+      await device.publish('t', 'ab');
+      await device.take(2);
+      await server.close();
+      expect(await marks()).toEqual([2, 0]);
+      await (await startServer(api, { before })).close();
+      expect(await marks()).toEqual([2, 0]);
+      for (const _ of 'abc') await age(120);
+      expect((await log.tail('varve.mqtt')).first).toBe(0);
+      isDamaged = end === 'expires';
+      server = await startServer(api, { before, expiryMs: isDamaged ? 1_000 : undefined });
+      if (!isDamaged) expect(await (await server.resume('d')).text(2)).toBe('ab');
+      await server.close();
+      if (isDamaged) expect(drops(api)).toMatchObject([{ reason: 'queue_expired', count: 2 }]);
+      for (const _ of 'abc') await age(120);
+      expect((await log.tail('varve.mqtt')).first).toBeGreaterThan(1);
+    },
+  );
+
   test('MT19: dead letters of sessions stop circulating', async () => {
     const api = runningApi({ store });
     const server = await startServer(api);
@@ -138,12 +218,13 @@ describe.each(STORES)('%s', (store) => {
     await api.call('POST /v1/exchanges/mqtt.default/bindings', { body });
     const app = await server.connect('app');
     await app.subscribe('#');
-    const attempt = async (payloads) => (await server.connect('d')).publish('t', payloads);
+    const attempt = async (payloads, dup = true) =>
+      (await server.connect('d')).publish('t', payloads, { dup });
     expect([await attempt('ab'), await attempt('ab')]).toEqual([0, 0]);
     await api.call('PATCH /v1/queues/q', { body: { max_length: 3 } });
     expect([await attempt('ab'), await attempt('a')]).toEqual([2, 1]);
-    expect([await attempt('c'), await attempt('d')]).toEqual([0, 0]);
-    expect(await app.text(5)).toBe('abacd');
+    expect([await attempt('c'), await attempt('d'), await attempt('d', false)]).toEqual([0, 0, 0]);
+    expect(await app.text(6)).toBe('abacdd');
     const peeked = await ok(api, 'POST /v1/queues/q/get', { mode: 'peek', max: 9 });
     expect(peeked.messages.map(({ text }) => text)).toEqual([...'aba']);
   });

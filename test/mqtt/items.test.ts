@@ -1,10 +1,14 @@
+import { randomBytes } from 'node:crypto';
 import { describe, expect, onTestFinished, test } from 'vitest';
+import { createAwsMqttItems } from '../../lib/aws/mqtt/aws-mqtt-items.ts';
 import { parseConfig } from '../../lib/config.ts';
+import { createSystemRandom } from '../../lib/process/system-random.ts';
 import { numbers } from '../amqp/broker.ts';
 import { createApi } from '../support/api.ts';
+import { loadAws } from '../upgrade/fixture-file.ts';
 import { STORES } from './broker.ts';
 
-const version = (tag, bytes = 1) => ({ tag, value: new Uint8Array(bytes) });
+const version = (tag, bytes = 1) => ({ tag, value: randomBytes(bytes) });
 
 describe.each(STORES)('%s', (store) => {
   function open() {
@@ -13,37 +17,70 @@ describe.each(STORES)('%s', (store) => {
     return api.components.mqtt;
   }
 
-  test('a swap needs the current tag, and can be repeated', async () => {
-    const items = open();
-    const swap = (expected, tag) =>
-      items.swap({ kind: 'client', key: 'k', expected, next: tag && version(tag) });
-    for (const [expected, tag, result, stored] of [
-      ['a', 'b', false, undefined],
-      [undefined, 'a', true, 'a'],
-      [undefined, 'a', true, 'a'],
-      [undefined, 'b', false, 'a'],
-      ['a', 'b', true, 'b'],
-      ['a', undefined, false, 'b'],
-      ['b', undefined, true, undefined],
-      ['b', undefined, true, undefined],
-    ])
-      expect([await swap(expected, tag), (await items.load('client', 'k'))?.tag]).toEqual([
-        result,
-        stored,
-      ]);
-  });
+  test.each([{}, { a: 500_000 }, { a: 800_000, b: 500_000 }])(
+    'a swap needs the current tag, and can be repeated: %j',
+    async (sizes) => {
+      const items = open();
+      const swap = (expected, tag) =>
+        items.swap({ kind: 'client', key: 'k', expected, next: tag && version(tag, sizes[tag]) });
+      for (const [expected, tag, result, stored] of [
+        ['a', 'b', false, undefined],
+        [undefined, 'a', true, 'a'],
+        [undefined, 'a', true, 'a'],
+        [undefined, 'b', false, 'a'],
+        ['a', 'b', true, 'b'],
+        ['a', undefined, false, 'b'],
+        ['b', undefined, true, undefined],
+        ['b', undefined, true, undefined],
+      ])
+        expect([await swap(expected, tag), (await items.load('client', 'k'))?.tag]).toEqual([
+          result,
+          stored,
+        ]);
+    },
+  );
 
   test.each(['client', 'retained'])('the pages of a list hold each %s item once', async (kind) => {
     const items = open();
     const keys = numbers(20);
     for (const key of keys)
-      await items.swap({ kind, key, expected: undefined, next: version(key, 200_000) });
+      await items.swap({
+        kind,
+        key,
+        expected: undefined,
+        next: { tag: key, value: new Uint8Array(200_000) },
+      });
     const pages = [await items.list(kind, {})];
     while (pages.at(-1).next !== undefined)
       pages.push(await items.list(kind, { page: pages.at(-1).next }));
     expect(pages.length).toBeGreaterThan(2);
     expect(pages.flatMap((page) => page.items.map(({ key }) => key)).sort()).toEqual(keys.sort());
   });
+});
+
+test('MT20: the table deflates and splits items from layout 8 on, and leaves no part behind', async () => {
+  const { table } = await loadAws({});
+  const tags = [];
+  for (const [at, bytes, field, parts] of [
+    [7, 200_000, 'd', 0],
+    [8, 800_000, 'n', 3],
+    [8, 400_000, 'n', 2],
+    [8, 20_000, 'z', 0],
+  ]) {
+    const items = createAwsMqttItems({
+      table,
+      random: createSystemRandom(),
+      layout: { writable: (needed) => needed <= at },
+    });
+    const next = version(`${bytes}`, bytes);
+    await items.swap({ kind: 'retained', key: 't', expected: tags.at(-1), next });
+    tags.push(next.tag);
+    expect(next.value.equals((await items.load('retained', 't')).value)).toBe(true);
+    expect(Object.keys(await table.get({ k: 'mqtt.retained.0', s: 't' }))).toContain(field);
+    expect(
+      await table.getMany(numbers(4).map((n) => ({ k: `mqtt.retained.0.${n}.t`, s: 'part' }))),
+    ).toHaveLength(parts);
+  }
 });
 
 test('MT13: the session expiry is a duration', () => {

@@ -123,8 +123,6 @@ describe.each(STORES)('%s', (store) => {
     await b.publish('s', ['unheard']);
     await b.publish('s/1', ['one']);
     expect(await a.take(1)).toMatchObject([{ text: 'one', qos: 0 }]);
-    const many = Array.from({ length: 100 }, (_, index) => `f${index}`);
-    expect((await a.subscribe(many)).slice(-2)).toEqual([1, 0x80]);
   });
 
   test('MT12: the last retained message of a topic goes to each new subscription', async () => {

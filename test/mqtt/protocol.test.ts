@@ -44,7 +44,7 @@ test('MT17: an invalid packet closes only its own connection, and the log says w
     [generate({ cmd: 'connect', clientId: 'again' }), 'unexpected packet'],
     [publish({ topic: 'a/+' }), 'no wildcard'],
     [publish({ topic: 'é'.repeat(128) }), '255 bytes'],
-    [publish({ retain: true, payload: Buffer.alloc(256 * 1024 + 1) }), 'retained payload'],
+    [publish({ retain: true, payload: Buffer.alloc(1024 * 1024 - 36) }), 'message limit'],
   ]) {
     await api.clock.advance(10_000);
     const client = await server.connect('bad');
@@ -62,11 +62,17 @@ test('MT17: an invalid packet closes only its own connection, and the log says w
   expect(api.errors).toEqual([]);
 });
 
-test('MT17: a connection starts with a CONNECT of 3.1.1, within ten seconds', async () => {
+test('MT17: a connection starts with a CONNECT of a known version, within ten seconds', async () => {
   const api = runningApi();
   const server = await startServer(api);
-  for (const version of [{ protocolVersion: 5 }, { protocolId: 'MQIsdp', protocolVersion: 3 }])
-    expect((await server.connect('c', version)).returnCode).toBe(1);
+  const future = new Client(server.port);
+  future.socket.write(generate({ cmd: 'connect', clientId: 'c' }).fill(6, 8, 9));
+  expect((await future.next()).returnCode).toBe(1);
+  await server.resume('old');
+  const old = await server.resume('old', { protocolId: 'MQIsdp', protocolVersion: 3 });
+  expect(old).toMatchObject({ returnCode: 0, sessionPresent: false });
+  old.socket.write(Buffer.from('8a06000100017401', 'hex'));
+  expect((await old.next()).granted).toEqual([1]);
   const [rude, mute, eager] = Array.from({ length: 3 }, () => new Client(server.port));
   rude.send({ cmd: 'pingreq' });
   expect(await rude.next()).toBeUndefined();

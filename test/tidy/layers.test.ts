@@ -101,7 +101,7 @@ const ALLOWED = {
     ...STORE,
     'node:{async_hooks,crypto,fs,fs/promises,os,path,perf_hooks,process,sqlite,stream/promises,v8,vm,worker_threads}',
   ],
-  'lib/aws/': [...STORE, 'lib/process/', '@aws-sdk/', '@smithy/', 'node:{crypto,http,https}'],
+  'lib/aws/': [...STORE, 'lib/process/', '@aws-sdk/', '@smithy/', 'node:{crypto,http,https,zlib}'],
   'lib/config.ts': ['lib/core/', 'lib/{store,access,push}-config.ts', 'zod'],
   'lib/deploy-plugin.ts': [...WIRING, 'lib/cli/stage/'],
   'lib/*.ts': [

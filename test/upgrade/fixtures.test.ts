@@ -6,6 +6,7 @@ import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { createAwsStore } from '../../lib/aws/aws-store.ts';
 import { createAwsContext } from '../../lib/aws/create-context.ts';
 import { createAwsAudit } from '../../lib/aws/maintenance/audit-store.ts';
+import { UPGRADE_WAIT_MS, upgradeLayout } from '../../lib/aws/shared/table-layout.ts';
 import { openFolder } from '../../lib/embedded/embedded-store.ts';
 import { openFolderAudit } from '../../lib/embedded/maintenance/audit-folder.ts';
 import { openDatabase } from '../../lib/embedded/sqlite/database.ts';
@@ -17,7 +18,15 @@ import { createApi } from '../support/api.ts';
 import { openStoreInMemory } from '../support/memory-store.ts';
 import { temporaryFolder } from '../support/temporary-folder.ts';
 import { fixturePath, loadAws, readFixture } from './fixture-file.ts';
-import { fromPublisher, HOUR_MS, LARGE_TEXT, texts, toStream, withValues } from './workload.ts';
+import {
+  fromPublisher,
+  HOUR_MS,
+  LARGE_RETAINED,
+  LARGE_TEXT,
+  texts,
+  toStream,
+  withValues,
+} from './workload.ts';
 
 vi.mock('../support/memory-store.ts');
 
@@ -298,14 +307,24 @@ function testFixture(fixture) {
     expect((await call('POST queues/full/get')).messages).toMatchObject([{ text: 'stalled' }]);
   });
 
-  test('resumes an MQTT session, and keeps a retained message', async () => {
-    const server = await startServer(api, { ownsStore: true });
-    const device = await server.resume('device');
-    expect(await device.take(1)).toMatchObject([{ topic: 'commands/v1.2', retain: false }]);
-    await device.subscribe('+/+');
-    expect(await device.take(1)).toMatchObject([{ text: 'queued', retain: true }]);
-    await server.close();
-  });
+  test.each([4, 5])(
+    'resumes an MQTT session at level %i, and keeps a retained message',
+    async (level) => {
+      if (level === 5 && api.table) {
+        await upgradeLayout(api.table, api.clock);
+        await api.clock.advance(UPGRADE_WAIT_MS);
+      }
+      const server = await startServer(api, { ownsStore: true });
+      const device = await (level === 5 ? server.connect5 : server.resume)('device');
+      expect(await device.take(1)).toMatchObject([{ topic: 'commands/v1.2', retain: false }]);
+      await device.publish('commands/new', 'x');
+      expect(await device.text(1)).toBe('x');
+      await device.subscribe('+/+');
+      expect(await device.take(1)).toMatchObject([{ text: 'queued', retain: true }]);
+      await device.leave();
+      await server.close();
+    },
+  );
 
   if (format < 11) return;
 
@@ -317,6 +336,20 @@ function testFixture(fixture) {
   });
 
   if (format < 12) return;
+
+  test('resumes an MQTT 5 session, and keeps a large retained message', async () => {
+    const server = await startServer(api, { ownsStore: true });
+    const hub = await server.connect5('hub');
+    await hub.subscribe('large');
+    await hub.publish('hub/x/399', 'x', { retain: true });
+    const [{ payload, properties }, live] = await hub.take(2);
+    expect([payload.equals(LARGE_RETAINED), properties]).toEqual([
+      true,
+      { userProperties: { a: 'b' } },
+    ]);
+    expect(live).toMatchObject({ retain: true, properties: { subscriptionIdentifier: 7 } });
+    await server.close();
+  });
 
   test('finishes a fan-out', async () => {
     await call('PATCH queues/narrow', { max_length: null });

@@ -265,6 +265,30 @@ async function writeMqtt({ mqttUrl }) {
   return [];
 }
 
+export const LARGE_RETAINED = Buffer.alloc(500_000, 'retained');
+
+/** Leaves a session with many filters, options and a delayed will, and a large retained message with properties. */
+async function writeMqtt5({ mqttUrl }) {
+  const properties = { userProperties: { a: 'b' } };
+  const hub = await connectAsync(mqttUrl, {
+    clientId: 'hub',
+    protocolVersion: 5,
+    properties: { sessionExpiryInterval: 86_400 },
+    will: {
+      topic: 'gone',
+      payload: 'hub',
+      properties: { ...properties, willDelayInterval: 86_400 },
+    },
+  });
+  await hub.subscribeAsync(
+    Array.from({ length: 400 }, (_, at) => `hub/x/${at}`),
+    { qos: 1, rap: true, properties: { subscriptionIdentifier: 7 } },
+  );
+  await hub.publishAsync('large', LARGE_RETAINED, { qos: 1, retain: true, properties });
+  await hub.endAsync(true);
+  return [];
+}
+
 /** Leaves the last step of a fan-out, which waits for a full queue. */
 async function writeFanOut(call) {
   await call('PUT queues/narrow', { max_length: 0, overflow: 'reject-publish' });
@@ -345,6 +369,7 @@ export const FEATURES = [
   async (call) => [...(await writeBrokerSettings(call)), ...(await writeMqtt(call))],
   writeScatteredRuns,
   async (call) => [
+    ...(await writeMqtt5(call)),
     ...(await writeFanOut(call)),
     ...(await writeHeadersAndJitter(call)),
     ...(await writeReturn(call)),

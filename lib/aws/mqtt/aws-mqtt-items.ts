@@ -1,9 +1,33 @@
-/** The MqttItems port. An item has g its tag and d its value. */
+/** The MqttItems port. An item has g its tag, and d its value, z its deflated value or n the number of its parts (PROTOCOL R29). */
 import { createHash } from 'node:crypto';
-import type { ItemKind, MqttItem, MqttItems } from '../../ports/mqtt-items.ts';
-import { bytesOf, bytesValue, textOf, textValue } from '../shared/attribute.ts';
-import type { Item, ItemKey, Table } from '../shared/table.ts';
+import { deflateSync, inflateSync } from 'node:zlib';
+import { MQTT_5_LAYOUT } from '../../core/mqtt/client-record.ts';
+import type {
+  ItemKind,
+  ItemPage,
+  ItemQuery,
+  ItemSwap,
+  ItemVersion,
+  MqttItem,
+  MqttItems,
+} from '../../ports/mqtt-items.ts';
+import { StoreError } from '../../ports/store-error.ts';
+import type { AwsContext } from '../aws-context.ts';
+import {
+  bytesOf,
+  bytesValue,
+  numberOf,
+  numberValue,
+  textOf,
+  textValue,
+} from '../shared/attribute.ts';
+import type { Item, ItemKey, Table, TransactionStep } from '../shared/table.ts';
 
+/** A write costs a unit per KB, and the filters of a hub deflate well. */
+const PLAIN_BYTES_MAX = 16_000;
+/** An item holds 400 KB. */
+const PART_BYTES = 350_000;
+const PAGE_BYTES = 1024 * 1024;
 /** Every connect writes a client record. Retained messages share a partition, so that a filter is one query. */
 const SHARDS = { client: 16, retained: 1 };
 
@@ -18,43 +42,116 @@ function keyOf(kind: ItemKind, key: string): ItemKey {
   };
 }
 
-function itemOf(item: Item): MqttItem {
-  return { key: textOf(item, 's'), tag: textOf(item, 'g'), value: bytesOf(item, 'd') };
+/** Each part has its own partition, because one takes only 1,000 write units a second. */
+function partKey({ k, s }: ItemKey, index: number): ItemKey {
+  return { k: `${k}.${index}.${s}`, s: 'part' };
 }
 
-export function createAwsMqttItems(table: Table): MqttItems {
+function partCount(head: Item | undefined): number {
+  return head?.['n'] ? numberOf(head, 'n') : 0;
+}
+
+const tagOf = (item: Item | undefined) => item && textOf(item, 'g');
+
+/** An item with parts is read again with them, so the result can be newer, or gone. */
+async function assemble(table: Table, head: Item | undefined): Promise<MqttItem | undefined> {
+  if (!head) return undefined;
+  const key = { k: textOf(head, 'k'), s: textOf(head, 's') };
+  const named = { key: key.s, tag: textOf(head, 'g') };
+  if (!head['n'])
+    return { ...named, value: head['z'] ? inflateSync(bytesOf(head, 'z')) : bytesOf(head, 'd') };
+  const keys = Array.from({ length: partCount(head) }, (_, index) => partKey(key, index));
+  const found = new Map(
+    (await table.transactGet([key, ...keys])).map((item) => [textOf(item, 'k'), item]),
+  );
+  const current = found.get(key.k);
+  if (tagOf(current) !== named.tag) return await assemble(table, current);
+  const parts = keys.map(({ k }) => {
+    const part = found.get(k);
+    if (part) return bytesOf(part, 'z');
+    throw new StoreError(`the item ${k} is missing`, { kind: 'corrupt', sideEffects: 'none' });
+  });
+  return { ...named, value: inflateSync(Buffer.concat(parts)) };
+}
+
+/** The item, and then its parts. */
+async function split(
+  { layout }: AwsContext,
+  key: ItemKey,
+  { tag, value }: ItemVersion,
+): Promise<Item[]> {
+  const at = ({ k, s }: ItemKey) => ({ k: textValue(k), s: textValue(s) });
+  const head = { ...at(key), g: textValue(tag) };
+  if (value.length <= PLAIN_BYTES_MAX || !(await layout.writable(MQTT_5_LAYOUT)))
+    return [{ ...head, d: bytesValue(value) }];
+  const deflated = deflateSync(value, { level: 1 });
+  const length = Math.ceil(deflated.length / PART_BYTES);
+  if (length === 1) return [{ ...head, z: bytesValue(deflated) }];
+  const parts = Array.from({ length }, (_, index) => ({
+    ...at(partKey(key, index)),
+    z: bytesValue(deflated.subarray(index * PART_BYTES, (index + 1) * PART_BYTES)),
+  }));
+  return [{ ...head, n: numberValue(length) }, ...parts];
+}
+
+async function swap(
+  context: AwsContext,
+  { kind, key: name, expected, next }: ItemSwap,
+): Promise<boolean> {
+  const { table, random } = context;
+  const key = keyOf(kind, name);
+  const guard =
+    expected === undefined
+      ? { condition: 'attribute_not_exists(#k)' }
+      : { condition: '#g = :read', values: { ':read': textValue(expected) } };
+  const [item, ...parts] = next ? await split(context, key, next) : [];
+  let current: Item | undefined;
+  if (parts.length > 0) [current] = await table.transactGet([key]);
+  else {
+    const alone = { ...guard, condition: `${guard.condition} AND attribute_not_exists(#n)` };
+    const result = await (item
+      ? table.put({ item, ...alone }, 'harmless')
+      : table.delete({ key, ...alone }, 'harmless'));
+    if (result.kind === 'done') return true;
+    current = result.item;
+  }
+  if (tagOf(current) !== expected) return tagOf(current) === next?.tag;
+  const steps: TransactionStep[] = [
+    item ? { kind: 'put', item, ...guard } : { kind: 'delete', key, ...guard },
+    ...parts.map((part) => ({ kind: 'put' as const, item: part })),
+  ];
+  for (let index = parts.length; index < partCount(current); index++)
+    steps.push({ kind: 'delete', key: partKey(key, index) });
+  const result = await table.transact(steps, random.hex128());
+  return result.kind === 'done' || tagOf(result.steps[0]?.item) === next?.tag;
+}
+
+async function list(
+  table: Table,
+  kind: ItemKind,
+  { range, isWanted, page = '[0]' }: ItemQuery,
+): Promise<ItemPage> {
+  const [shard, start]: [number, ({ page: string } | { from: string })?] = JSON.parse(page);
+  const found = await table.query({ k: partitionOf(kind, shard), ...range, ...start });
+  const items: MqttItem[] = [];
+  let bytes = 0;
+  for (const head of found.items.filter((one) => isWanted?.(textOf(one, 's')) ?? true)) {
+    if (bytes >= PAGE_BYTES)
+      return { items, next: JSON.stringify([shard, { from: textOf(head, 's') }]) };
+    const item = await assemble(table, head);
+    if (item) items.push(item);
+    bytes += item?.value.length ?? 0;
+  }
+  if (found.next !== undefined)
+    return { items, next: JSON.stringify([shard, { page: found.next }]) };
+  return shard + 1 < SHARDS[kind] ? { items, next: `[${shard + 1}]` } : { items };
+}
+
+export function createAwsMqttItems(context: AwsContext): MqttItems {
+  const { table } = context;
   return {
-    async load(kind, key) {
-      const item = await table.get(keyOf(kind, key));
-      return item && itemOf(item);
-    },
-    async swap({ kind, key: name, expected, next }) {
-      const key = keyOf(kind, name);
-      const guard =
-        expected === undefined
-          ? { condition: 'attribute_not_exists(#k)' }
-          : { condition: '#g = :read', values: { ':read': textValue(expected) } };
-      const item = next && {
-        k: textValue(key.k),
-        s: textValue(key.s),
-        g: textValue(next.tag),
-        d: bytesValue(next.value),
-      };
-      const result = await (item
-        ? table.put({ item, ...guard }, 'harmless')
-        : table.delete({ key, ...guard }, 'harmless'));
-      return result.kind === 'done' || (result.item && textOf(result.item, 'g')) === next?.tag;
-    },
-    async list(kind, { range, page: position = '[0]' }) {
-      const [shard, page]: [number, string?] = JSON.parse(position);
-      const found = await table.query({
-        k: partitionOf(kind, shard),
-        ...range,
-        ...(page !== undefined && { page }),
-      });
-      const items = found.items.map(itemOf);
-      if (found.next !== undefined) return { items, next: JSON.stringify([shard, found.next]) };
-      return shard + 1 < SHARDS[kind] ? { items, next: `[${shard + 1}]` } : { items };
-    },
+    load: async (kind, key) => await assemble(table, await table.get(keyOf(kind, key))),
+    swap: (request) => swap(context, request),
+    list: (kind, query) => list(table, kind, query),
   };
 }

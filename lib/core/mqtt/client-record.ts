@@ -1,25 +1,43 @@
 /** The stored record of one MQTT client id (SPEC MT6). */
 import { hasScopeOn, type Principal, permits } from '../access/permission.ts';
 import type { StreamId } from '../log/ids.ts';
-import { MQTT_EXCHANGE, permitsTopic } from './topics.ts';
+import { isFilter, MQTT_EXCHANGE, permitsTopic } from './topics.ts';
 
 /** Subscriptions are granted at most QoS 1. */
 export type Qos = 0 | 1;
 
-const SUBSCRIPTIONS_MAX = 100;
+/** From this table layout on, no server adopts a session whose record it would misread (SPEC MT20). */
+export const MQTT_5_LAYOUT = 8;
+export const SUBSCRIPTIONS_MAX = { upgraded: 5_000, before: 100 };
 
 export interface Subscription {
   readonly filter: string;
   readonly qos: Qos;
   /** The first offset of the log that it covers. */
   readonly from: number;
+  /** Leaves out the client's own publishes. */
+  readonly no_local?: true;
+  /** Live messages keep their publisher's retain flag. */
+  readonly keeps_retain?: true;
+  /** Sent with each message that it matches. */
+  readonly id?: number;
 }
+
+export interface WantedSubscription extends Omit<Subscription, 'from'> {
+  /** When it gets the retained messages. The default is always. */
+  readonly retained?: 'if_new' | 'never' | undefined;
+}
+
+export type FilterRefusal = 'invalid' | 'shared' | 'denied' | 'limit' | 'queue_name';
 
 export interface Will {
   readonly topic: string;
   readonly base64: string;
   readonly qos: Qos;
   readonly retain: boolean;
+  /** Its record without the body, in base64, if it has properties. */
+  readonly metadata?: string | undefined;
+  readonly delay_ms?: number | undefined;
 }
 
 /** Stored as JSON under these field names. */
@@ -46,6 +64,10 @@ export interface ClientRecord {
   readonly offline_ms?: number | undefined;
   /** Set before the queue of an expired session is deleted, so that no server resumes it meanwhile. */
   readonly is_expired?: true;
+  /** The session's own expiry, which the server's caps. */
+  readonly expiry_ms?: number | undefined;
+  /** Its queue has failed, so its owner's watermark does not speak for it (SPEC MT18). */
+  readonly is_held?: true | undefined;
 }
 
 export function newRecord(isClean: boolean): ClientRecord {
@@ -57,7 +79,10 @@ export function withSubscriptions(
   record: ClientRecord,
   subscriptions: readonly Subscription[],
 ): ClientRecord {
-  if (JSON.stringify(subscriptions) === JSON.stringify(record.subscriptions)) return record;
+  const before = record.subscriptions;
+  const isSame = (one: Subscription, at: number) =>
+    one === before[at] || JSON.stringify(one) === JSON.stringify(before[at]);
+  if (subscriptions.length === before.length && subscriptions.every(isSame)) return record;
   return { ...record, subscriptions, generation: record.generation + 1 };
 }
 
@@ -88,30 +113,66 @@ export function connectedRecord(
   return { ...withSubscriptions(record, allowed), owner, subject, will, offline_ms: undefined };
 }
 
-/** A repeated filter keeps its start. Filters beyond the limit are left out. */
+function refusalOf(filter: string, principal: Principal): FilterRefusal | undefined {
+  if (!permitsTopic(principal, 'read', filter)) return 'denied';
+  if (filter.startsWith('$share/')) return 'shared';
+  return isFilter(filter) ? undefined : 'invalid';
+}
+
+/** A repeated filter keeps its start. `owed` get the retained messages. */
 export function addSubscriptions(
   record: ClientRecord,
-  added: readonly Subscription[],
-): ClientRecord {
+  wanted: readonly WantedSubscription[],
+  { from, max, principal }: { from: number; max: number; principal: Principal },
+): { next: ClientRecord; outcomes: (Qos | FilterRefusal)[]; owed: Subscription[] } {
   const all = new Map(record.subscriptions.map((one) => [one.filter, one]));
-  for (const { filter, qos, from } of added)
-    if (all.has(filter) || all.size < SUBSCRIPTIONS_MAX)
-      all.set(filter, { filter, qos, from: all.get(filter)?.from ?? from });
-  return withSubscriptions(record, [...all.values()]);
+  const owed: Subscription[] = [];
+  const outcomes = wanted.map(({ retained, ...options }) => {
+    const earlier = all.get(options.filter);
+    const refusal = refusalOf(options.filter, principal);
+    if (refusal || (!earlier && all.size >= max)) return refusal ?? 'limit';
+    const one = { ...options, from: earlier?.from ?? from };
+    all.set(one.filter, one);
+    if (retained === undefined || (retained === 'if_new' && !earlier)) owed.push(one);
+    return one.qos;
+  });
+  return { next: withSubscriptions(record, [...all.values()]), outcomes, owed };
+}
+
+/** For a record whose connection has ended, if only just now. */
+export function isExpired(
+  record: ClientRecord,
+  nowMs: number,
+  expiryMsMax = Number.POSITIVE_INFINITY,
+): boolean {
+  const { offline_ms = nowMs, expiry_ms = expiryMsMax } = record;
+  return record.is_expired || Math.max(nowMs - offline_ms, 0) >= Math.min(expiry_ms, expiryMsMax);
+}
+
+/** For such a record too. The end of the session also ends the delay (SPEC MT24). */
+export function isWillDue(
+  { will, is_persistent, offline_ms }: ClientRecord,
+  nowMs: number,
+): boolean {
+  return !!will && (!is_persistent || nowMs - (offline_ms ?? nowMs) >= (will.delay_ms ?? 0));
+}
+
+export function isEcho({ no_local }: Subscription, clientId: string, origin: unknown): boolean {
+  return no_local === true && origin === clientId;
 }
 
 /** Overlapping filters deliver one copy, at the highest of their QoS (SPEC MT5). */
-export function forEachSubscriber<Key>(
+export function forEachSubscriber<Key extends { readonly id: string }>(
   matches: readonly ReadonlyMap<Key, Subscription>[],
-  at: number,
+  { offset, origin }: { readonly offset: number; readonly origin: unknown },
   deliver: (key: Key, qos: Qos) => void,
 ): void {
   const highest = matches.length > 1 ? new Map<Key, Qos>() : undefined;
   for (const subscriptions of matches) {
-    for (const [key, { qos, from }] of subscriptions) {
-      if (at < from) continue;
-      if (highest) highest.set(key, highest.get(key) || qos);
-      else deliver(key, qos);
+    for (const [key, one] of subscriptions) {
+      if (offset < one.from || isEcho(one, key.id, origin)) continue;
+      if (highest) highest.set(key, highest.get(key) || one.qos);
+      else deliver(key, one.qos);
     }
   }
   for (const [key, qos] of highest ?? []) deliver(key, qos);

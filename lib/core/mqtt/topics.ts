@@ -2,6 +2,7 @@
 import { type Principal, permits, permitsByKey } from '../access/permission.ts';
 import type { ExchangeName } from '../exchanges/exchange.ts';
 import { NAME_BYTES_MAX } from '../log/limits.ts';
+import { quote } from '../quote.ts';
 
 export const MQTT_EXCHANGE = 'mqtt.default' as ExchangeName;
 
@@ -30,6 +31,16 @@ export function swapSeparators(text: string): string {
   if (!text.includes('.')) return text.replaceAll('/', '.');
   if (!text.includes('/')) return text.replaceAll('.', '/');
   return text.replace(/[./]/g, (separator) => (separator === '.' ? '/' : '.'));
+}
+
+/** A key with dots and slashes, such as `firmware.v1/2`, is taken to be meant, unless it has MQTT's wildcards (SPEC MT22). */
+export function bindingKeyWarning(exchange: unknown, key: unknown): string | undefined {
+  if (exchange !== MQTT_EXCHANGE || typeof key !== 'string') return undefined;
+  const hasSlashes = key.includes('/') && (!key.includes('.') || /\/[+#]|\+\//.test(key));
+  const words = (hasSlashes ? swapSeparators(key) : key).split('.');
+  const meant = words.map((word) => (word === '+' ? '*' : word)).join('.');
+  if (meant === key) return undefined;
+  return `routing_key ${quote(key)} looks like an MQTT filter, but bindings use . for / and * for +; use ${JSON.stringify(meant)}`;
 }
 
 /** A filter's wildcards count as literal text, so only a wildcard of the scope covers them. */

@@ -27,6 +27,7 @@ const BUFFER_CHECK_MS = 2;
 const SMALL_HEAP_BYTES_MAX = 48 * MIB;
 /** The most that V8 would choose itself. */
 const SMALL_HEAP_GROWTH_PERCENT = 300;
+const OVERLOAD_GROWTH = 1.3;
 
 /** Returns a function to call before work that may allocate large buffers. Does not keep the process alive. */
 export function startGarbageCollection(residentBytes: () => number): () => void {
@@ -70,6 +71,28 @@ function exposeCollector(): NodeJS.GCFunction {
 /** For a worker thread. Its heap is small, so it can afford to free buffers sooner than the main thread. */
 export function createThreadCollector(): () => void {
   return createBufferCollector(exposeCollector(), THREAD_BUFFER_BYTES_MAX);
+}
+
+/**
+ * Input that waits for its turn survives minor collections, so V8 would fill a young generation of 128 MiB and keep
+ * about as much old garbage. Call the result often during an overload, which then trades some speed for memory.
+ */
+export function createOverloadCollector(): () => void {
+  const collect = exposeCollector();
+  const usedBytes = () => {
+    const { used_heap_size, external_memory } = getHeapStatistics();
+    return used_heap_size + external_memory;
+  };
+  let [afterMinor, afterMajor] = [0, Number.POSITIVE_INFINITY];
+  return () => {
+    const bytes = usedBytes();
+    afterMinor = Math.min(afterMinor, bytes);
+    if (bytes - afterMinor < BUFFER_BYTES_MAX) return;
+    const isMajor = afterMinor > afterMajor * OVERLOAD_GROWTH;
+    collect({ type: isMajor ? 'major' : 'minor' });
+    afterMinor = usedBytes();
+    afterMajor = isMajor ? afterMinor : Math.min(afterMajor, afterMinor);
+  };
 }
 
 /** Returns the event loop's utilization since the previous call. */

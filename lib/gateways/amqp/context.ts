@@ -3,12 +3,12 @@ import type { Components } from '../../services/components.ts';
 import type * as subscriptions from '../../services/subscriptions/consumer.ts';
 import type { Presence } from '../../services/subscriptions/presence.ts';
 import type { Dispatchers } from '../../services/subscriptions/queue-dispatcher.ts';
+import type { UploadTurns } from '../shared/upload-turns.ts';
 import type { Content } from './codec/frames.ts';
 import type { MethodName, OutgoingMethod } from './codec/methods.ts';
 import type { Identity, IdentityDependencies } from './identity.ts';
 import type { OutgoingMessage } from './message-mapping.ts';
 import type { Transport } from './transport.ts';
-import type { UploadTurns } from './upload-turns.ts';
 
 export type Consumer = subscriptions.Consumer<OutgoingMessage>;
 export type Delivery = subscriptions.Delivery<OutgoingMessage>;

@@ -1,7 +1,9 @@
 /** Exchange and binding methods, with the permissions of their HTTP routes (SPEC AM3). */
+
 import { hasScopeOn } from '../../core/access/permission.ts';
 import { type DestinationName, parseArguments } from '../../core/exchanges/binding.ts';
 import { DEFAULT_EXCHANGE, parseExchangeName } from '../../core/exchanges/exchange.ts';
+import { bindingKeyWarning } from '../../core/mqtt/topics.ts';
 import { quote } from '../../core/quote.ts';
 import { authorize, authorizeBinding } from '../../services/access/authorize.ts';
 import {
@@ -94,7 +96,7 @@ export async function exchangeBinding(
 
 /** Unbinding succeeds if either end is missing, so the caller must authorize both first. */
 export async function changeBinding(
-  { components, identity: { principal } }: ConnectionContext,
+  { components, telemetry, identity: { principal } }: ConnectionContext,
   method: Method<`${'exchange' | 'queue'}.${'bind' | 'unbind'}`>,
   findDestination: () => Promise<DestinationName>,
 ): Promise<void> {
@@ -108,6 +110,8 @@ export async function changeBinding(
     if (isBind)
       await bindExchange(components, { ...ends, ...binding, dialect: components.dialect });
     else await unbindExchange(components, { ...ends, propertiesKey: propertiesKeyOf(binding) });
+    const reason = isBind && bindingKeyWarning(source, method.routingKey);
+    if (reason) telemetry.warn('key_looks_like_mqtt_filter', { reason });
   } catch (error) {
     if (isBind) throw error;
     ignoreMissing(error);

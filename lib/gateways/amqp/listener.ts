@@ -1,11 +1,11 @@
 /** The AMQP 0-9-1 listener: a second protocol over the same services as HTTP (SPEC AM1). */
 import { Dispatchers } from '../../services/subscriptions/queue-dispatcher.ts';
 import { type Listener, type ListenerOptions, listen } from '../shared/listener.ts';
+import { UploadTurns } from '../shared/upload-turns.ts';
 import { AmqpError } from './codec/amqp-error.ts';
 import { Connection } from './connection.ts';
 import type { GatewayDependencies } from './context.ts';
 import { OutgoingMapper } from './message-mapping.ts';
-import { UploadTurns } from './upload-turns.ts';
 
 const CONNECTIONS_MAX = 4_096;
 

@@ -1,6 +1,7 @@
 /** The socket of one connection: framing, write batching, heartbeats and backpressure (SPEC AM1, AM16). */
 import type { Socket } from 'node:net';
 import type { Clock } from '../../ports/clock.ts';
+import type { Turn, UploadTurns } from '../shared/upload-turns.ts';
 import { AmqpError } from './codec/amqp-error.ts';
 import { NO_BYTES } from './codec/bytes.ts';
 import {
@@ -12,7 +13,6 @@ import {
   PROTOCOL_HEADER,
 } from './codec/frames.ts';
 import type { OutgoingMethod } from './codec/methods.ts';
-import type { Turn, UploadTurns } from './upload-turns.ts';
 
 const MIB = 1024 * 1024;
 /** Reading pauses at this much unprocessed input. */

@@ -1,8 +1,10 @@
-/** The MQTT 3.1.1 listener (SPEC MT1). */
+/** The MQTT listener (SPEC MT1). */
 import { startHub } from '../../services/mqtt/hub.ts';
 import { openLog } from '../../services/mqtt/shared-log.ts';
 import { type Listener, type ListenerOptions, listen } from '../shared/listener.ts';
 import { Connection, type Gateway } from './connection.ts';
+import { REASON } from './reasons.ts';
+import { InputBudget } from './transport.ts';
 import { type CheckOrigin, createOpener } from './websocket.ts';
 
 const CONNECTIONS_MAX = 20_000;
@@ -17,6 +19,8 @@ export interface MqttOptions extends ListenerOptions {
   /** How long a persistent session outlives its connection. */
   readonly expiryMs?: number | undefined;
   readonly checkOrigin: CheckOrigin;
+  /** Called repeatedly while connections wait for the input budget. */
+  onOverload?(): void;
 }
 
 export async function listenMqtt(options: MqttOptions): Promise<Listener> {
@@ -34,19 +38,24 @@ export async function listenMqtt(options: MqttOptions): Promise<Listener> {
   const gateway: Gateway = {
     ...options,
     log,
-    backlog: { bytes: 0, waiting: new Set() },
+    expiryMs,
+    budget: new InputBudget(() => {
+      options.onOverload?.();
+      return options.takeTurn();
+    }),
     open: createOpener(options.checkOrigin),
     delivered: meter?.counter({
       name: 'varve_mqtt_deliveries_total',
       help: 'Messages sent to MQTT subscribers, including redeliveries.',
     }),
-    closed: reportClosures(options),
+    warn: reportRefusals(options),
   };
   const { address, close } = await listen(options, {
     protocol: 'mqtt',
     connectionsMax: CONNECTIONS_MAX,
+    highWaterMark: 4096,
     connect: (socket) => new Connection(socket, gateway, hub.current.sessions),
-    disconnect: (connection) => connection.stop(),
+    disconnect: (connection, text) => connection.stop({ code: REASON.shutdown, text }),
   }).catch(async (error) => {
     await hub.current.stop();
     throw error;
@@ -62,16 +71,18 @@ export async function listenMqtt(options: MqttOptions): Promise<Listener> {
   };
 }
 
-function reportClosures({ components, telemetry, meter }: MqttOptions): Gateway['closed'] {
+function reportRefusals({ components, telemetry, meter }: MqttOptions): Gateway['warn'] {
   const counter = meter?.counter({
     name: 'varve_mqtt_closed_connections_total',
     help: 'MQTT connections that the server closed for a protocol error, silence, a takeover or a rejected publish.',
   });
-  let period = { endMs: Number.NEGATIVE_INFINITY, lines: 0 };
-  return (details) => {
-    counter?.add(1);
+  const periods = new Map<string, { endMs: number; lines: number }>();
+  return (event, details) => {
+    if (event === 'mqtt_connection_closed') counter?.add(1);
     const nowMs = components.clock.elapsedMs();
-    if (nowMs >= period.endMs) period = { endMs: nowMs + LOG.everyMs, lines: 0 };
-    if (period.lines++ < LOG.linesMax) telemetry.warn('mqtt_connection_closed', details);
+    let period = periods.get(event);
+    if (!period || nowMs >= period.endMs) period = { endMs: nowMs + LOG.everyMs, lines: 0 };
+    periods.set(event, period);
+    if (period.lines++ < LOG.linesMax) telemetry.warn(event, details);
   };
 }

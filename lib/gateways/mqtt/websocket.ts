@@ -2,10 +2,11 @@
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
-import { createWebSocketStream, WebSocketServer } from 'ws';
+import { createWebSocketStream, type WebSocket, WebSocketServer } from 'ws';
 import { REQUEST_BYTES_MAX } from '../../core/log/limits.ts';
 
 const GET = 'G'.charCodeAt(0);
+const CONTROL_HEADER_BYTES = 6;
 
 /** Throws if the `Host` or `Origin` is not allowed. */
 export type CheckOrigin = (headers: Headers) => void;
@@ -19,7 +20,7 @@ export function createOpener(
     clientTracking: false,
     autoPong: false,
     maxPayload: REQUEST_BYTES_MAX,
-    handleProtocols: (offered) => offered.has('mqtt') && 'mqtt',
+    handleProtocols: (offered) => ['mqtt', 'mqttv3.1'].find((name) => offered.has(name)) ?? false,
     verifyClient: ({ req }: { req: IncomingMessage }, done) => {
       const { host = '', origin } = req.headers;
       try {
@@ -35,7 +36,7 @@ export function createOpener(
       webSocket.on('message', (_, isBinary) => isBinary || webSocket.terminate());
       // Pongs would pile up for a peer that does not read.
       webSocket.on('ping', (data) => webSocket.bufferedAmount === 0 && webSocket.pong(data));
-      opening.get(socket)?.(createWebSocketStream(webSocket));
+      opening.get(socket)?.(streamOf(webSocket, socket));
     }),
   );
   return (socket) =>
@@ -49,6 +50,24 @@ export function createOpener(
         socket.resume();
       });
     });
+}
+
+/** ws collects a whole message even for a paused stream. This one pauses, and emits the `incomplete` bytes to within a read. */
+function streamOf(webSocket: WebSocket, socket: Duplex): Duplex {
+  const stream = createWebSocketStream(webSocket).on('resume', () => webSocket.resume());
+  let bytes = 0;
+  const count = (added: number) => {
+    bytes = Math.max(bytes + added, 0);
+  };
+  socket.prependListener('data', ({ length }) => count(length));
+  webSocket.on('message', () => count(-bytes));
+  for (const event of ['ping', 'pong'])
+    webSocket.on(event, ({ length }) => count(-length - CONTROL_HEADER_BYTES));
+  socket.on('data', () => {
+    stream.emit('incomplete', bytes);
+    if (stream.isPaused()) webSocket.pause();
+  });
+  return stream;
 }
 
 function refuse(_request: IncomingMessage, response: ServerResponse): void {

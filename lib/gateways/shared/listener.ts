@@ -49,6 +49,8 @@ interface Connection {
 interface Handler<Open extends Connection> {
   readonly protocol: Protocol;
   readonly connectionsMax: number;
+  /** A paused socket reads ahead until it holds this much. */
+  readonly highWaterMark?: number;
   connect(socket: Socket): Open;
   disconnect(connection: Open, reason: string): void;
 }
@@ -91,7 +93,10 @@ export async function listen<Open extends Connection>(
       if (connection.wasRefused && server.listening) refusals.add('handshake', { address });
     });
   };
-  const server = tls ? tlsServer(tls, accept, refusals) : createServer(SOCKET_OPTIONS, accept);
+  const sockets = { ...SOCKET_OPTIONS, highWaterMark: handler.highWaterMark };
+  const server = tls
+    ? tlsServer({ ...sockets, ...tls }, accept, refusals)
+    : createServer(sockets, accept);
   server.maxConnections = connectionsMax;
   server.on('drop', (peer?: DropArgument) =>
     refusals.add('connection_limit', { address: peer?.remoteAddress, limit: connectionsMax }),
@@ -130,12 +135,12 @@ function tlsServer(
   accept: (socket: Socket) => void,
   refusals: Refusals,
 ) {
-  return createTlsServer(
-    { ...SOCKET_OPTIONS, ...tls, handshakeTimeout: HANDSHAKE_MS_MAX },
-    accept,
-  ).on('tlsClientError', ({ code }: NodeJS.ErrnoException, socket) => {
-    // A health check that only opens and closes the socket has another code.
-    if (code?.startsWith('ERR_SSL_')) refusals.add('tls', { code });
-    socket.destroy();
-  });
+  return createTlsServer({ ...tls, handshakeTimeout: HANDSHAKE_MS_MAX }, accept).on(
+    'tlsClientError',
+    ({ code }: NodeJS.ErrnoException, socket) => {
+      // A health check that only opens and closes the socket has another code.
+      if (code?.startsWith('ERR_SSL_')) refusals.add('tls', { code });
+      socket.destroy();
+    },
+  );
 }

@@ -74,10 +74,17 @@ export const bindingRoutes: readonly Route[] = [
     response: upserted('binding', binding),
     errors: [...EXCHANGE_ERRORS, 'forbidden', 'stream_not_found', 'queue_not_found'],
     example: { body: JSON.stringify(EXAMPLE) },
-    async handle({ principal, components, params: { exchange: source }, body }) {
+    async handle({
+      principal,
+      components,
+      params: { exchange: source },
+      body,
+      request: { warnings },
+    }) {
       const request = { principal, source, ...body };
       await authorizeQueue(components, request);
       const bound = await bindExchange(components, request);
+      warnings.checkBinding({ source, routing_key: body.routingKey });
       return { created: bound.created, value: serializeBinding(source, bound.binding) };
     },
   }),

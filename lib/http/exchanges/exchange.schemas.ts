@@ -116,6 +116,7 @@ export const binding = lazy(() =>
         .describe(
           'Derived from the key and arguments. Distinguishes bindings to the same destination.',
         ),
+      warnings: warningList(),
     })
     .meta({ id: 'Binding' }),
 );

@@ -38,6 +38,7 @@ export function definitionsDocument(bytes: Uint8Array, warnings: Warnings): Defi
       const [path, text] = [`${key}[${at}]`, bytes.subarray(start, end)];
       const entry = parseExactJson(text, path);
       warnings.checkSettings(entry, `${path}.`);
+      if (key === 'bindings') warnings.checkBinding(Object(entry), `${path}.`);
       yield isObjectAt(bytes, { start })
         ? withVerbatimParts(key, Object(entry), { text, path })
         : entry;

@@ -5,6 +5,7 @@ import { parseGroup } from '../../core/groups/parse-group.ts';
 import { formatDuration } from '../../core/log/duration.ts';
 import { EARLIEST_INTEGER_MS } from '../../core/log/instant.ts';
 import { parsePosition } from '../../core/log/position-syntax.ts';
+import { bindingKeyWarning } from '../../core/mqtt/topics.ts';
 import { lazy } from '../schemas/lazy.ts';
 
 export interface Warning {
@@ -79,6 +80,14 @@ export class Warnings {
       parsed.unmatchable,
       `${parsed.unmatchable} compares a header with an object or array and never matches; use a string, number or boolean, or one of geo-within-radius, geo-bbox and geo-polygon`,
     );
+  }
+
+  checkBinding(
+    { source, routing_key }: { source?: unknown; routing_key?: unknown },
+    path = '',
+  ): void {
+    const message = bindingKeyWarning(source, routing_key);
+    if (message) this.add('key_looks_like_mqtt_filter', `${path}routing_key`, path + message);
   }
 
   /** Also checks a policy's `definition`. */

@@ -7,7 +7,7 @@ import type { Components } from '../components.ts';
 import type { ReadPage } from '../read/read-page.ts';
 import { inWaves } from '../shared/in-waves.ts';
 import { coalesce, recordsOf } from '../subscriptions/consumer.ts';
-import { isCycle, type LoggedMessage, toMessage, topicOf } from './messages.ts';
+import { isCycle, type Logged, type LoggedMessage, toMessage, topicOf } from './messages.ts';
 import type { Outbox } from './outbox.ts';
 import { type SharedLog, TAKEOVER_TYPE } from './shared-log.ts';
 
@@ -17,12 +17,14 @@ const LIVE_PAGE = { limit: 256, bytesMax: 256 * 1024 };
 const PAGE = { limit: 10_000, bytesMax: 1024 * 1024 };
 
 export interface Reader {
+  readonly id: string;
   readonly outbox: Outbox;
   /** The first offset that it gets live. */
   readonly liveFrom: number;
 }
 
 interface Range {
+  readonly id: string;
   readonly queue: string | undefined;
   readonly subscriptions: readonly Subscription[];
   readonly from: number;
@@ -70,9 +72,10 @@ export class Follower<Session extends Reader> {
     const nowMs = this.#components.clock.elapsedMs();
     const touched = new Set<Session>();
     let [count, bytes] = [0, 0];
-    for (const [at, record] of recordsOf(page.chunks)) {
+    for (const logged of recordsOf(page.chunks)) {
+      const [at, record] = logged;
       const topic = topicOf(record);
-      if (topic !== undefined) this.#offer({ at, record, topic, nowMs }, touched);
+      if (topic !== undefined) this.#offer({ logged, topic, nowMs }, touched);
       else if (record.contentType === TAKEOVER_TYPE)
         this.#events.moved(Buffer.from(record.body).toString());
       this.cursor = at + 1;
@@ -95,19 +98,14 @@ export class Follower<Session extends Reader> {
   }
 
   #offer(
-    {
-      at,
-      record,
-      topic,
-      nowMs,
-    }: { at: number; record: LoggedMessage['record']; topic: string; nowMs: number },
+    { logged, topic, nowMs }: { logged: Logged; topic: string; nowMs: number },
     touched: Set<Session>,
   ): void {
     const matches = this.filters.match(topic);
     if (matches.length === 0) return;
-    const message = toMessage(at, record, topic);
-    forEachSubscriber(matches, at, (session, qos) => {
-      if (at < session.liveFrom) return;
+    const message = toMessage(logged, topic);
+    forEachSubscriber(matches, message, (session, qos) => {
+      if (message.offset < session.liveFrom) return;
       if (isCycle(message, session.outbox.queue?.name))
         return this.#components.metrics.dropped.cycle.add(1);
       session.outbox.offer(message, message.qos && qos, nowMs);
@@ -173,12 +171,13 @@ function matchPage<One extends Range>(
   filters: FilterTrie<One, Subscription>,
 ): Map<One, LoggedMessage[]> {
   const matched = new Map<One, LoggedMessage[]>();
-  for (const [at, record] of recordsOf(chunks)) {
+  for (const logged of recordsOf(chunks)) {
+    const [at, record] = logged;
     const topic = topicOf(record);
     const matches = topic === undefined ? [] : filters.match(topic);
     if (topic === undefined || matches.length === 0) continue;
-    const message = toMessage(at, record, topic);
-    forEachSubscriber(matches, at, (replay) => {
+    const message = toMessage(logged, topic);
+    forEachSubscriber(matches, message, (replay) => {
       if (message.qos === 0 || at < replay.from || at >= replay.to) return;
       if (isCycle(message, replay.queue)) return;
       const messages = matched.get(replay) ?? [];

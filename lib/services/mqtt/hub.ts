@@ -2,6 +2,7 @@
 import { type ConsumerName, offset } from '../../core/log/ids.ts';
 import { LIST_LIMIT_MAX } from '../../core/log/limits.ts';
 import type { Telemetry } from '../../ports/telemetry.ts';
+import { coalesce } from '../subscriptions/consumer.ts';
 import type { Presence } from '../subscriptions/presence.ts';
 import { recordOf } from './messages.ts';
 import { Sessions } from './sessions.ts';
@@ -16,6 +17,8 @@ const SWEEP_EVERY_MS = 3_600_000;
 const POLL_MS = 200;
 /** These share one pass over the log. */
 const ADOPTIONS_MAX = 500;
+/** Ends the name of a run's second offset, which only extends the log's retention (SPEC MT18). */
+const HELD = '.held';
 
 export interface HubDependencies extends LogDependencies {
   readonly log: SharedLog;
@@ -33,6 +36,8 @@ export class Hub {
   /** Ends all writes. */
   readonly #abandoned = new AbortController();
   readonly #loops: Promise<void>[];
+  readonly #saveHeld = coalesce(() => this.#writeHeld());
+  #savedHeld: number | undefined;
   #savedMark: number | undefined;
   #sweptMs = Number.NEGATIVE_INFINITY;
 
@@ -112,7 +117,8 @@ export class Hub {
 
   async #saveMark(): Promise<void> {
     const { components, log } = this.#dependencies;
-    const mark = this.sessions.watermark;
+    const mark = this.sessions.owned.takeWatermark();
+    await this.#saveHeld();
     if (mark === this.#savedMark || this.#abandoned.signal.aborted) return;
     const change = {
       kind: 'advance',
@@ -121,6 +127,23 @@ export class Hub {
     } as const;
     await components.consumers.save(log.streamId, this.#run, change);
     this.#savedMark = mark;
+  }
+
+  async #writeHeld(): Promise<void> {
+    const { components, log } = this.#dependencies;
+    const { consumers, clock } = components;
+    const [name, from] = [(this.#run + HELD) as ConsumerName, this.sessions.owned.heldFrom];
+    if (from === this.#savedHeld || this.#abandoned.signal.aborted) return;
+    // Equals nothing, so that a write with an unknown outcome is made up for.
+    this.#savedHeld = Number.NaN;
+    await (from === undefined
+      ? consumers.remove(log.streamId, name)
+      : consumers.save(log.streamId, name, {
+          kind: 'set',
+          next: offset(from),
+          nowMs: clock.nowMs(),
+        }));
+    this.#savedHeld = from;
   }
 
   /** Only the first of the live runs adopts, which keeps wills from being published by each. */
@@ -137,12 +160,13 @@ export class Hub {
     const ended: ConsumerName[] = [];
     const all = { prefix: '', startAfter: '', limit: LIST_LIMIT_MAX };
     for (const { name } of await consumers.list(log.streamId, all)) {
-      if (!(await isAlive(name))) ended.push(name);
+      if (!(await isAlive(name.replace(HELD, '')))) ended.push(name);
       else if (name < this.#run) return;
     }
     if (ended.length === 0 && clock.elapsedMs() - this.#sweptMs < SWEEP_EVERY_MS) return;
     if (!(await this.#adoptAll(isAlive))) return;
     this.#sweptMs = clock.elapsedMs();
+    await this.#saveHeld();
     // Removed last, so that an interrupted adoption is repeated.
     for (const name of ended) await consumers.remove(log.streamId, name);
   }

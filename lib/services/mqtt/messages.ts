@@ -3,19 +3,31 @@ import { unattendedDeaths } from '../../core/dead-letters/deaths.ts';
 import type { ClientRecord, Qos, Will } from '../../core/mqtt/client-record.ts';
 import { FilterTrie, isTopic, rangeOf, swapSeparators } from '../../core/mqtt/topics.ts';
 import type { MqttItem } from '../../ports/mqtt-items.ts';
-import type { WireRecord } from '../../wire/record.ts';
+import { encodeRecords, type WireRecord } from '../../wire/record.ts';
 import type { Components } from '../components.ts';
+import { deliveryProperties } from '../queues/queued-messages.ts';
 import { inWaves } from '../shared/in-waves.ts';
 import type { KeyedMutex } from '../shared/keyed-mutex.ts';
-import { parsePart } from '../shared/record-headers.ts';
+import { decodeBatch, parsePart } from '../shared/record-headers.ts';
 import { retryOnConflict } from '../shared/retry-on-conflict.ts';
 
-/** A retained message is one item of the table, which holds 400 KB. */
-export const RETAINED_BYTES_MAX = 256 * 1024;
-
-/** RabbitMQ's name. A message without it has QoS 1. */
-const QOS_HEADER = 'x-mqtt-publish-qos';
-const QOS_0 = Buffer.from(JSON.stringify({ [QOS_HEADER]: 0 }));
+/** The headers for what a record has no field for. `qos` is RabbitMQ's name, and a message without it has QoS 1. */
+export const HEADER = {
+  qos: 'x-mqtt-publish-qos',
+  retain: 'x-mqtt-retain',
+  origin: 'x-mqtt-origin',
+  isText: 'x-mqtt-utf8',
+} as const;
+export const IMPLIED_TYPE = {
+  text: 'text/plain; charset=utf-8',
+  binary: 'application/octet-stream',
+};
+const QOS_0 = Buffer.from(JSON.stringify({ [HEADER.qos]: 0 }));
+/** MQTT counts whole seconds, and even a live message takes a moment. */
+const LIFETIME_MS_MIN = 1_000;
+/** In place of the QoS, this first byte of a retained message announces a time and a record. */
+const WITH_RECORD = 2;
+const RECORD_AT = 9;
 
 export interface Message {
   readonly topic: string;
@@ -24,12 +36,20 @@ export interface Message {
   readonly retain: boolean;
   /** The publisher's, which a repeat has too. */
   readonly packetId?: number | undefined;
+  /** The publisher's DUP flag. */
+  readonly isRepeat?: boolean | undefined;
+  /** Absent if the other fields say everything. */
+  readonly record?: WireRecord | undefined;
+  readonly expiresMs?: number | undefined;
 }
 
 export interface LoggedMessage extends Message {
   /** In the log, or in the queue that it was read from. */
   readonly offset: number;
   readonly record: WireRecord;
+  /** The publisher's client id, if it does not want its own messages. */
+  readonly origin: unknown;
+  readonly wasRetained: boolean;
   /** The session queues that it was dead-lettered from. */
   readonly diedIn: readonly string[] | undefined;
 }
@@ -41,13 +61,25 @@ function isText(bytes: Uint8Array): boolean {
 }
 
 /** Text is labelled, so that HTTP readers need not decode base64. */
-export function toRecord({ topic, payload, qos }: Message): WireRecord {
+export function toRecord({ topic, payload, qos, retain, record }: Message): WireRecord {
+  if (record) return record;
+  const headers = retain
+    ? Buffer.from(JSON.stringify({ ...(qos === 0 && { [HEADER.qos]: 0 }), [HEADER.retain]: true }))
+    : qos === 0 && QOS_0;
   return {
     body: payload,
-    contentType: isText(payload) ? 'text/plain; charset=utf-8' : 'application/octet-stream',
+    contentType: isText(payload) ? IMPLIED_TYPE.text : IMPLIED_TYPE.binary,
     routingKey: Buffer.from(swapSeparators(topic)),
-    ...(qos === 0 && { headers: QOS_0 }),
+    ...(headers && { headers }),
   };
+}
+
+/** A queue counts an expiration from the append, so the time in the log is deducted. */
+export function toQueued({ record, expiresMs }: LoggedMessage, nowMs: number): WireRecord {
+  if (expiresMs === undefined) return record;
+  const leftMs = Math.min(Math.max(expiresMs - nowMs, 0), deliveryProperties(record).expirationMs);
+  const properties = { ...parsePart(record.properties), expiration: String(leftMs) };
+  return { ...record, properties: Buffer.from(JSON.stringify(properties)) };
 }
 
 /** Undefined if the routing key is no topic, which other protocols can cause. */
@@ -56,8 +88,10 @@ export function topicOf({ routingKey }: WireRecord): string | undefined {
   return isTopic(topic) ? topic : undefined;
 }
 
+export type Logged = readonly [offset: number, WireRecord, timeMs: number];
+
 /** Copies the record, so that a waiting message does not keep its whole page in memory. */
-export function toMessage(offset: number, stored: WireRecord, topic: string): LoggedMessage {
+export function toMessage([offset, stored, timeMs]: Logged, topic: string): LoggedMessage {
   const { body, contentType, key, routingKey, headers, properties } = stored;
   const record = {
     body: Buffer.from(body),
@@ -68,12 +102,31 @@ export function toMessage(offset: number, stored: WireRecord, topic: string): Lo
     ...(properties && { properties: Buffer.from(properties) }),
   };
   const isPlain = !headers || QOS_0.equals(headers);
-  const { [QOS_HEADER]: stated, 'x-death': deaths } = parsePart(isPlain ? undefined : headers);
+  const {
+    [HEADER.qos]: stated,
+    [HEADER.retain]: retain,
+    [HEADER.origin]: origin,
+    'x-death': deaths,
+  } = parsePart(isPlain ? undefined : headers);
   const qos = (headers && isPlain) || stated === 0 ? 0 : 1;
   const diedIn = Array.isArray(deaths)
     ? unattendedDeaths(deaths).flatMap(({ queue }) => (/^mqtt[.-]/.test(queue) ? queue : []))
     : undefined;
-  return { topic, payload: record.body, qos, retain: false, offset, record, diedIn };
+  const endMs =
+    properties && timeMs + Math.max(deliveryProperties(record).expirationMs, LIFETIME_MS_MIN);
+  const expiresMs = Number.isSafeInteger(endMs) ? endMs : undefined;
+  return {
+    topic,
+    payload: record.body,
+    qos,
+    retain: false,
+    offset,
+    record,
+    diedIn,
+    origin,
+    wasRetained: retain === true,
+    expiresMs,
+  };
 }
 
 /** Without the limit of two deaths, n sessions would pass each other n! copies (SPEC MT19). */
@@ -85,12 +138,41 @@ export function recordOf({ value }: MqttItem): ClientRecord {
   return JSON.parse(decoder.decode(value));
 }
 
-export function toWill({ payload, ...rest }: Message): Will {
-  return { ...rest, base64: Buffer.from(payload).toString('base64') };
+const decodeOne = (records: Uint8Array) => decodeBatch({ records, count: 1 })[0] as WireRecord;
+const toBase64 = (bytes: Uint8Array) => Buffer.from(bytes).toString('base64');
+
+export function toWill({ topic, payload, qos, retain, record }: Message, delayMs?: number): Will {
+  const metadata = record && toBase64(encodeRecords([{ ...record, body: new Uint8Array() }]));
+  return {
+    topic,
+    qos,
+    retain,
+    base64: toBase64(payload),
+    metadata,
+    delay_ms: delayMs || undefined,
+  };
 }
 
-export function fromWill({ base64, ...rest }: Will): Message {
-  return { ...rest, payload: Buffer.from(base64, 'base64') };
+export function fromWill({ topic, qos, retain, base64, metadata }: Will): Message {
+  const payload = Buffer.from(base64, 'base64');
+  const record = metadata
+    ? { ...decodeOne(Buffer.from(metadata, 'base64')), body: payload }
+    : undefined;
+  return { topic, qos, retain, payload, record };
+}
+
+function toRetained({ qos, payload, record }: Message, nowMs: number): Uint8Array {
+  if (!record) return Buffer.concat([Buffer.of(qos), payload]);
+  const head = Buffer.alloc(RECORD_AT, WITH_RECORD);
+  head.writeDoubleBE(nowMs, 1);
+  return Buffer.concat([head, encodeRecords([record])]);
+}
+
+function fromRetained({ key: topic, value }: MqttItem): Message {
+  if (value[0] !== WITH_RECORD)
+    return { topic, payload: value.subarray(1), qos: value[0] ? 1 : 0, retain: true };
+  const timeMs = new DataView(value.buffer, value.byteOffset).getFloat64(1);
+  return { ...toMessage([0, decodeOne(value.subarray(RECORD_AT)), timeMs], topic), retain: true };
 }
 
 /**
@@ -98,41 +180,44 @@ export function fromWill({ base64, ...rest }: Will): Message {
  * An empty payload deletes the topic's message.
  */
 export async function saveRetained(
-  { mqtt, random }: Components,
+  { mqtt, random, clock }: Components,
   messages: readonly Message[],
   topics: KeyedMutex,
 ): Promise<void> {
   const latest = new Map(messages.filter(({ retain }) => retain).map((one) => [one.topic, one]));
-  await inWaves([...latest], ([key, { payload, qos }]) =>
+  await inWaves([...latest], ([key, message]) =>
     topics.run(key, () =>
       retryOnConflict('retained message', async () => {
         const expected = (await mqtt.load('retained', key))?.tag;
-        const value = Buffer.concat([Buffer.of(qos), payload]);
-        const next = payload.length > 0 ? { tag: random.hex128(), value } : undefined;
+        const value = toRetained(message, clock.nowMs());
+        const next = message.payload.length > 0 ? { tag: random.hex128(), value } : undefined;
         return (await mqtt.swap({ kind: 'retained', key, expected, next })) || undefined;
       }),
     ),
   );
 }
 
-/** Yields a page at a time. */
+/** Yields a page at a time, and deletes the expired messages that it finds. */
 export async function* readRetained(
-  { mqtt }: Components,
+  { mqtt, clock }: Components,
   filter: string,
 ): AsyncGenerator<Message[]> {
   const trie = new FilterTrie<true, true>();
   trie.set(filter, true, true);
+  const isWanted = (key: string) => trie.match(key).length > 0;
   let page: string | undefined;
   do {
-    const { items, next } = await mqtt.list('retained', { range: rangeOf(filter), page });
-    yield items
-      .filter(({ key }) => trie.match(key).length > 0)
-      .map(({ key, value }) => ({
-        topic: key,
-        payload: value.subarray(1),
-        qos: value[0] ? 1 : 0,
-        retain: true,
-      }));
+    const { items, next } = await mqtt.list('retained', { range: rangeOf(filter), isWanted, page });
+    const found = items
+      .filter(({ key }) => isWanted(key))
+      .map((item) => ({ ...item, message: fromRetained(item) }));
+    const { expired = [], live = [] } = Object.groupBy(found, ({ message: { expiresMs } }) =>
+      expiresMs !== undefined && expiresMs <= clock.nowMs() ? 'expired' : 'live',
+    );
+    yield live.map(({ message }) => message);
+    await inWaves(expired, ({ key, tag }) =>
+      mqtt.swap({ kind: 'retained', key, expected: tag, next: undefined }),
+    );
     page = next;
   } while (page !== undefined);
 }

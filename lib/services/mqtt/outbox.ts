@@ -3,8 +3,8 @@
  * ones. A live message that is acknowledged promptly is never written (SPEC MT7).
  */
 import type { Principal } from '../../core/access/permission.ts';
-import type { Qos } from '../../core/mqtt/client-record.ts';
-import { permitsTopic } from '../../core/mqtt/topics.ts';
+import { isEcho, type Qos, type Subscription } from '../../core/mqtt/client-record.ts';
+import { isTopic, permitsTopic } from '../../core/mqtt/topics.ts';
 import { recordBytes } from '../../wire/record.ts';
 import type { Components } from '../components.ts';
 import { type LoggedMessage, type Message, readRetained } from './messages.ts';
@@ -20,6 +20,14 @@ const WAITING_BYTES_MAX = 8 * MIB;
 /** The memory of a waiting message besides its record. */
 const ENTRY_BYTES = 256;
 const RETRY_MS = 1_000;
+/** A hub subscribes to thousands of single topics, whose retained messages are read this many at a time. */
+const TOPICS_AT_ONCE = 16;
+
+/** A message as one client gets it. */
+export interface Delivery extends Message {
+  readonly subscriptionIds?: number[];
+  readonly leftMs?: number | undefined;
+}
 
 /** A client's connection. */
 export interface Link {
@@ -31,8 +39,12 @@ export interface Link {
   /** When its CONNECT arrived. */
   readonly startedMs: number;
   readonly canSend: boolean;
-  /** Without a packet id, the QoS is 0. */
-  send(message: Message, packetId: number | undefined, isRepeat: boolean): void;
+  /** The unacknowledged messages that the client takes. */
+  readonly receiveMax: number | undefined;
+  /** The session expiry that an MQTT 5 client has asked for last. */
+  readonly expiryMs: number | undefined;
+  /** Without a packet id, the QoS is 0. Returns false if the packet is too large for the client. */
+  send(message: Delivery, packetId: number | undefined, isRepeat: boolean): boolean;
   /** `reason` is a text or an error. */
   close(reason: unknown): void;
 }
@@ -47,7 +59,10 @@ interface Entry<Sent extends Message = Message> {
   readonly message: Sent;
   readonly qos: Qos;
   readonly isRepeat?: boolean;
+  /** Of a retained message. */
+  readonly subscription?: Subscription;
   flight?: Flight | undefined;
+  isDropped?: boolean;
 }
 
 interface LiveEntry extends Entry<LoggedMessage> {
@@ -74,7 +89,9 @@ export class Outbox {
   /** Below this offset of the queue, messages may have been sent. */
   sentBelow = 0;
   /** The filters whose retained messages are not acknowledged yet. */
-  readonly owed = new Map<string, { readonly qos: Qos }>();
+  readonly owed = new Map<string, Subscription>();
+  /** Finds the subscriptions for a topic. Set if any has an option that changes its deliveries. */
+  matching: ((topic: string) => Subscription[]) | undefined;
   /** Resolves when no stored messages are being sent or settled. */
   fed: Promise<void> = Promise.resolve();
   readonly #components: Components;
@@ -95,6 +112,7 @@ export class Outbox {
   #lastPacketId = 0;
   #hasBacklog = false;
   #isSpilling = false;
+  #hasLoggedDrop = false;
   /** Set while stored messages go ahead of live ones. */
   #feeding: AbortController | undefined;
   #onDrained: (() => void) | undefined;
@@ -126,6 +144,7 @@ export class Outbox {
   /** Call after {@link spill}. */
   attach(link: Link, hasBacklog: boolean): void {
     this.link = link;
+    this.#hasLoggedDrop = false;
     this.#hasBacklog ||= hasBacklog && this.queue !== undefined;
     this.send();
   }
@@ -139,6 +158,11 @@ export class Outbox {
     this.#stored = [];
     this.#onDrained?.();
     this.#setWaiting([...this.#unsafe]);
+  }
+
+  /** Leaves a range of the log, which precedes every live message, to the next {@link spill}. */
+  postpone(range: Skipped): void {
+    if (range.count > 0) this.#before = range;
   }
 
   /** Call {@link send} afterwards. */
@@ -161,10 +185,13 @@ export class Outbox {
     const entry = this.#inFlight.get(packetId);
     if (!entry?.flight) return;
     entry.flight.isAcknowledged = true;
-    this.#inFlight.delete(packetId);
-    this.#inFlightBytes -= entry.message.payload.length;
-    this.#unsafe.delete(entry as LiveEntry);
+    this.#land(entry, packetId);
     this.send();
+  }
+
+  #land(entry: Entry, packetId = 0): void {
+    if (this.#inFlight.delete(packetId)) this.#inFlightBytes -= entry.message.payload.length;
+    this.#unsafe.delete(entry as LiveEntry);
   }
 
   /** Sends what the window and the connection accept. */
@@ -244,15 +271,48 @@ export class Outbox {
 
   /** Removes and returns the entries that it sent. */
   #sendFrom<Sent extends Entry>(entries: Sent[], link: Link): Sent[] {
+    const windowSize = Math.min(link.receiveMax ?? WINDOW.messages, WINDOW.messages);
     let count = 0;
     for (const entry of entries) {
-      const isFull = this.#inFlight.size >= WINDOW.messages || this.#inFlightBytes >= WINDOW.bytes;
+      const isFull = this.#inFlight.size >= windowSize || this.#inFlightBytes >= WINDOW.bytes;
       if (!link.canSend || (entry.qos > 0 && isFull)) break;
-      const isRepeat = entry.isRepeat || entry.flight !== undefined;
-      link.send(entry.message, entry.qos > 0 ? this.#launch(entry) : undefined, isRepeat);
+      this.#sendOne(entry, link);
       count++;
     }
     return entries.splice(0, count);
+  }
+
+  #sendOne(entry: Entry, link: Link): void {
+    const delivery = this.#deliveryOf(entry);
+    const isRepeat = entry.isRepeat || entry.flight !== undefined;
+    const packetId = entry.qos > 0 ? this.#launch(entry) : undefined;
+    const isExpired = delivery.leftMs === 0;
+    if (!isExpired && link.send(delivery, packetId, isRepeat)) return;
+    entry.isDropped = true;
+    this.#land(entry, packetId);
+    const { metrics } = this.#components;
+    const reason = isExpired ? 'expired' : 'packet_too_large';
+    if (isExpired || this.#hasLoggedDrop) return void metrics.dropped[reason].add(1);
+    this.#hasLoggedDrop = true;
+    metrics.reportDrop({ reason, count: 1, client: this.#clientId, topic: delivery.topic });
+  }
+
+  /** Most clients get the message itself, and so share its encoding. */
+  #deliveryOf({
+    message,
+    subscription,
+  }: Entry<Message & Partial<Omit<LoggedMessage, 'record'>>>): Delivery {
+    const { topic, expiresMs, origin, wasRetained = false } = message;
+    if (!this.matching && expiresMs === undefined) return message;
+    const matched = subscription
+      ? [subscription]
+      : (this.matching?.(topic) ?? []).filter((one) => !isEcho(one, this.#clientId, origin));
+    return {
+      ...message,
+      retain: message.retain || (wasRetained && matched.some(({ keeps_retain }) => keeps_retain)),
+      subscriptionIds: matched.flatMap(({ id }) => id ?? []),
+      leftMs: expiresMs && Math.max(expiresMs - this.#components.clock.nowMs(), 0),
+    };
   }
 
   /** A redelivery keeps its packet id. */
@@ -294,14 +354,34 @@ export class Outbox {
   }
 
   async #sendRetained(signal: AbortSignal): Promise<void> {
-    for (const [filter, owed] of this.owed) {
-      for await (const messages of readRetained(this.#components, filter)) {
-        if (this.owed.get(filter) !== owed) break;
-        const entries = messages.map((message) => ({ message, qos: message.qos && owed.qos }));
-        if (entries.length > 0) await this.#sendAll(entries, signal);
-        if (signal.aborted) return;
-      }
-      if (this.owed.get(filter) === owed) this.owed.delete(filter);
+    const next = [...this.owed.values().take(TOPICS_AT_ONCE)];
+    const wildcard = next.findIndex(({ filter }) => !isTopic(filter));
+    const isOwed = (one: Subscription) => this.owed.get(one.filter) === one;
+    const readers = next
+      .slice(0, wildcard < 0 ? undefined : Math.max(wildcard, 1))
+      .map((subscription) => ({
+        subscription,
+        pages: readRetained(this.#components, subscription.filter),
+      }));
+    while (!signal.aborted && readers.some(({ subscription }) => isOwed(subscription))) {
+      const read = await Promise.all(
+        readers.map(async ({ subscription, pages }) => ({
+          subscription,
+          page: await pages.next(),
+        })),
+      );
+      const entries = read.flatMap(({ subscription, page }) => {
+        if (!isOwed(subscription)) return [];
+        if (!page.done)
+          return page.value.map((message) => ({
+            message,
+            qos: message.qos && subscription.qos,
+            subscription,
+          }));
+        this.owed.delete(subscription.filter);
+        return [];
+      });
+      if (entries.length > 0) await this.#sendAll(entries, signal);
     }
   }
 
@@ -319,7 +399,7 @@ export class Outbox {
     }
     this.#hasBacklog = true;
     if (claimed === 'later') return await clock.wait(RETRY_MS, signal);
-    const entries = claimed.messages.map((message) => ({
+    const entries: Entry<LoggedMessage>[] = claimed.messages.map((message) => ({
       message,
       qos: 1 as const,
       isRepeat: message.offset < this.sentBelow || claimed.again.has(message.offset),
@@ -330,7 +410,7 @@ export class Outbox {
       permitsTopic(principal, 'read', topic) || permitsTopic(principal, 'read', `${topic}/#`);
     const denied = new Set(entries.filter((entry) => !isAllowed(entry)));
     const isDone = (entry: (typeof entries)[number]) =>
-      denied.has(entry) || entry.flight?.isAcknowledged;
+      denied.has(entry) || entry.isDropped || entry.flight?.isAcknowledged;
     await this.#sendAll(
       entries.filter((entry) => !isDone(entry)),
       signal,

@@ -29,7 +29,7 @@ import { loadQueue } from '../queues/sweep-queue.ts';
 import { ignoreMissing, LogError, queueNotFound } from '../shared/log-error.ts';
 import { encodeBatch } from '../shared/record-headers.ts';
 import { recordsOf } from '../subscriptions/consumer.ts';
-import { type LoggedMessage, toMessage, topicOf } from './messages.ts';
+import { type LoggedMessage, toMessage, topicOf, toQueued } from './messages.ts';
 import type { LogDependencies } from './shared-log.ts';
 
 /** Needs no extension, because the next connection requeues every open claim. */
@@ -119,7 +119,7 @@ export class SessionQueue {
       stream: this.name,
       ifStreamId: this.streamId,
       batch: encodeBatch(
-        part.map(({ record }) => record),
+        part.map((message) => toQueued(message, clock.nowMs())),
         false,
       ),
       timeMs: clock.nowMs(),
@@ -154,8 +154,8 @@ export class SessionQueue {
     const { delivered } = await receiveFromQueue(this.#components, request, signal);
     if (!delivered) return 'later';
     const claimed = { token: delivered.token, again: delivered.again };
-    const messages = Array.from(recordsOf(delivered.chunks), ([at, record]) =>
-      toMessage(at, record, topicOf(record) ?? ''),
+    const messages = Array.from(recordsOf(delivered.chunks), (logged) =>
+      toMessage(logged, topicOf(logged[1]) ?? ''),
     );
     // The name may now belong to the queue of a newer session.
     if (parseToken(claimed.token).groupId === queueGroupId(this.streamId))

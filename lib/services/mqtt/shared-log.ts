@@ -9,8 +9,10 @@ import {
   MESSAGES_PER_REQUEST_MAX,
   REQUEST_BYTES_MAX,
 } from '../../core/log/limits.ts';
+import { isJsonType } from '../../core/log/message.ts';
+import { MQTT_5_LAYOUT } from '../../core/mqtt/client-record.ts';
 import { MQTT_EXCHANGE } from '../../core/mqtt/topics.ts';
-import { recordBytes, type WireRecord } from '../../wire/record.ts';
+import { encodeRecords, recordBytes, type WireRecord } from '../../wire/record.ts';
 import type { Components } from '../components.ts';
 import { bindExchange } from '../exchanges/bindings.ts';
 import { declareExchange } from '../exchanges/exchanges.ts';
@@ -23,14 +25,19 @@ import { requireLayout } from '../shared/require-layout.ts';
 import { changeStream } from '../streams/change-stream.ts';
 import { declareStream } from '../streams/declare-stream.ts';
 import { loadStream } from '../streams/load-stream.ts';
-import { type Message, saveRetained, toRecord } from './messages.ts';
+import { IMPLIED_TYPE, type Message, saveRetained, toRecord } from './messages.ts';
 
 /** Marks a record whose body is the id of a client that has moved to another server. */
 export const TAKEOVER_TYPE = 'application/vnd.varve.takeover';
 
 const RETENTION_MS_MIN = 3_600_000;
-/** After this long without a repeat, a publish that equals a refused one is a new one. */
+/** How long the destinations of a refused publish are remembered. */
 const REPEAT_MS_MAX = 600_000;
+/** Before the upgrade, a retained message is one item of the table. */
+const RETAINED_ITEM_BYTES_MAX = 256 * 1024;
+
+/** Takes a message that will not be stored everywhere, in place of a failure of its whole request. */
+type Refuse = (message: Message, error: LogError) => void;
 
 export interface LogDependencies {
   readonly components: Components;
@@ -40,6 +47,7 @@ export interface LogDependencies {
 interface Request extends PromiseWithResolvers<void> {
   readonly messages: readonly Message[];
   readonly records: readonly WireRecord[];
+  readonly refuse: Refuse | undefined;
   /** The destinations that have each message. */
   storedIn: (Set<string> | undefined)[];
 }
@@ -135,21 +143,29 @@ export class SharedLog {
    * Resolves once every destination has stored the messages, which the caller has authorized and checked for size.
    * The publishes of all connections share one request at a time.
    */
-  async publish(messages: readonly Message[], client = ''): Promise<void> {
+  async publish(messages: readonly Message[], client = '', refuse?: Refuse): Promise<void> {
     const nowMs = this.#dependencies.components.clock.elapsedMs();
     const keyOf = ({ packetId }: Message) => `${packetId} ${client}`;
     const storedIn = messages.map((one) => {
       const refused = this.#refused.size > 0 && this.#refused.get(keyOf(one));
       if (!refused) return undefined;
       this.#refused.delete(keyOf(one));
-      return nowMs < refused.untilMs && refused.digest === digestOf(one) ? refused.ids : undefined;
+      return one.isRepeat && nowMs < refused.untilMs && refused.digest === digestOf(one)
+        ? refused.ids
+        : undefined;
     });
     const records = messages.map(toRecord);
-    const request = { ...Promise.withResolvers<void>(), messages, records, storedIn };
+    const request = { ...Promise.withResolvers<void>(), messages, records, storedIn, refuse };
     try {
       const retained = messages.filter(
         ({ retain }, at) => retain && !storedIn[at]?.has(this.streamId),
       );
+      if (retained.some(({ payload }) => payload.length > RETAINED_ITEM_BYTES_MAX))
+        await requireLayout(
+          this.#dependencies.components,
+          MQTT_5_LAYOUT,
+          'a retained payload over 256 KiB',
+        );
       if (retained.length > 0)
         await saveRetained(this.#dependencies.components, retained, this.#topics);
       this.#waiting.push(request);
@@ -179,14 +195,41 @@ export class SharedLog {
     this.#isPublishing = true;
     while (this.#waiting.length > 0) {
       await this.#dependencies.takeTurn();
-      const requests = this.#takeRequests();
-      try {
-        this.#respond(requests, await this.#store(requests));
-      } catch (error) {
-        for (const { reject } of requests) reject(error);
-      }
+      await this.#publishTogether(this.#takeRequests());
     }
     this.#isPublishing = false;
+  }
+
+  /** Routing can refuse a header before anything is stored, which must not fail the other clients. */
+  async #publishTogether(requests: readonly Request[]): Promise<void> {
+    try {
+      this.#respond(requests, await this.#store(requests));
+    } catch (error) {
+      for (const request of requests) {
+        if (!isInvalid(error)) request.reject(error);
+        else if (requests.length > 1) await this.#publishTogether([request]);
+        else await this.#publishSingly(request).then(request.resolve, request.reject);
+      }
+    }
+  }
+
+  async #publishSingly({ messages, storedIn, refuse }: Request): Promise<void> {
+    for (const [at, message] of messages.entries()) {
+      const one = {
+        ...Promise.withResolvers<void>(),
+        messages: [message],
+        records: [toRecord(message)],
+        storedIn: [storedIn[at]],
+        refuse,
+      };
+      try {
+        this.#respond([one], await this.#store([one]));
+        await one.promise;
+      } catch (error) {
+        if (!refuse || message.qos === 0 || !isInvalid(error)) throw error;
+        refuse(message, error);
+      }
+    }
   }
 
   #takeRequests(): Request[] {
@@ -206,7 +249,12 @@ export class SharedLog {
     const result = await publishToExchange(components, {
       exchange: MQTT_EXCHANGE,
       principal: ANYONE,
-      batch: encodeBatch(records, true),
+      batch: encodeBatch(
+        records,
+        !records.some(
+          ({ contentType }) => contentType !== IMPLIED_TYPE.binary && isJsonType(contentType),
+        ),
+      ),
       storedIn,
       storesPrefix: true,
       followsBrokers: true,
@@ -237,20 +285,29 @@ export class SharedLog {
         ? [outcome.reason]
         : [];
     });
+    const full = () =>
+      new LogError(`a queue bound to ${MQTT_EXCHANGE} is full`, { code: 'queue_full' });
     let index = 0;
-    for (const { messages, resolve, reject } of requests) {
+    for (const { messages, resolve, reject, refuse } of requests) {
       const missed = messages.filter(() => undelivered.has(index++));
+      const told = missed.filter(({ qos }) => qos > 0);
       if (missed.length > 0 && errors.length > 0) reject(errors[0]);
-      else if (missed.some(({ qos }) => qos > 0))
-        reject(new LogError(`a queue bound to ${MQTT_EXCHANGE} is full`, { code: 'queue_full' }));
+      else if (told.length > 0 && !refuse) reject(full());
       else {
-        dropped.queue_full.add(missed.length);
+        for (const message of told) refuse?.(message, full());
+        dropped.queue_full.add(missed.length - told.length);
         resolve();
       }
     }
   }
 }
 
-function digestOf({ topic, payload, retain }: Message): string {
-  return createHash('sha256').update(`${retain} ${topic}\0`).update(payload).digest('base64');
+function isInvalid(error: unknown): error is LogError {
+  return error instanceof LogError && error.code === 'invalid_request';
+}
+
+function digestOf(message: Message): string {
+  return createHash('sha256')
+    .update(encodeRecords([toRecord(message)]))
+    .digest('base64');
 }

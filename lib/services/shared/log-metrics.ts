@@ -20,6 +20,7 @@ type DroppedAs =
   | 'queue_expired'
   | 'queue_full'
   | 'slow_subscriber'
+  | 'packet_too_large'
   | 'access_revoked';
 
 export interface LogMetrics {
@@ -180,6 +181,7 @@ function dropMetrics(
     queue_expired: counters.with({ reason: 'queue_expired' }),
     queue_full: counters.with({ reason: 'queue_full' }),
     slow_subscriber: counters.with({ reason: 'slow_subscriber' }),
+    packet_too_large: counters.with({ reason: 'packet_too_large' }),
     access_revoked: counters.with({ reason: 'access_revoked' }),
   };
   const logLoss = throttledLog(telemetry, 1);

@@ -59,10 +59,10 @@ export interface Subscription {
 
 export function* recordsOf(
   chunks: readonly StoredChunk[],
-): Generator<[offset: number, WireRecord], void> {
-  for (const { base, count, records } of chunks) {
+): Generator<[offset: number, WireRecord, timeMs: number], void> {
+  for (const { base, count, records, timeMs } of chunks) {
     const reader = new VarintReader(records);
-    for (let index = 0; index < count; index++) yield [base + index, decodeRecord(reader)];
+    for (let index = 0; index < count; index++) yield [base + index, decodeRecord(reader), timeMs];
   }
 }
 

@@ -2,7 +2,7 @@
 import { mkdir, writeFile } from 'node:fs/promises';
 import { freePort, startPeer } from './peer-process.ts';
 
-export async function startMosquitto({ folder, under = [] }) {
+export async function startMosquitto({ folder, under = [], more = [] }) {
   const port = await freePort();
   const settings = [
     `listener ${port} 127.0.0.1`,
@@ -10,6 +10,7 @@ export async function startMosquitto({ folder, under = [] }) {
     'max_queued_messages 0',
     'max_inflight_messages 256',
     'set_tcp_nodelay true',
+    ...more,
   ];
   await mkdir(folder, { recursive: true });
   await writeFile(`${folder}/mosquitto.conf`, `${settings.join('\n')}\n`);

@@ -1,4 +1,5 @@
 /** Rows for two MQTT servers on one table. They run in virtual time, without sockets. */
+import { createHash } from 'node:crypto';
 import { ANYONE } from '../../../lib/core/access/permission.ts';
 import { startHub } from '../../../lib/services/mqtt/hub.ts';
 import { openLog } from '../../../lib/services/mqtt/shared-log.ts';
@@ -13,6 +14,7 @@ export const MQTT_ROWS = Object.fromEntries(
     'idle servers': measureIdle,
     'a message to another server': measureLatency,
     [`a broadcast to ${SESSIONS} sessions`]: measureBroadcast,
+    'a hub': measureHub,
   }).map(([row, measure]) => [
     `mqtt: ${row}`,
     ({ seed }) => {
@@ -36,20 +38,25 @@ async function startServer(fleet) {
   await presence.start();
   const log = await openLog(shared, shared.expiryMs);
   const { sessions } = (await startHub({ ...shared, log })).current;
-  const publish = () =>
-    log.publish([{ topic: 't', payload: Buffer.alloc(200), qos: 1, retain: false }]);
-  async function connect(clientId, receive = () => {}) {
+  const publish = (fields) =>
+    log.publish([{ topic: 't', payload: Buffer.alloc(200), qos: 1, retain: false, ...fields }]);
+  async function connect(clientId, receive = () => {}, topics = ['t']) {
     let session = null;
     const send = (_, packetId) => {
       receive();
       components.clock.alarm(20, () => session.outbox.acknowledge(packetId));
+      return true;
     };
     const link = { principal: ANYONE, isGraceful: true, canSend: true, send, close() {} };
     const accept = (accepted) => {
       session = accepted;
     };
     await sessions.connect({ clientId, isClean: false, link, accept });
-    await sessions.subscribe(session, { link, filters: [{ filter: 't', qos: 1 }], accept() {} });
+    await sessions.subscribe(session, {
+      link,
+      filters: topics.map((filter) => ({ filter, qos: 1 })),
+      accept() {},
+    });
     return () => sessions.disconnect(session, link);
   }
   return { publish, connect };
@@ -119,5 +126,27 @@ async function measureBroadcast(fleet, first, second) {
     'write units a session, offline': offline.writes / SESSIONS,
     'write units a session, resuming elsewhere': resumed.writes / SESSIONS,
     'read units a session, resuming elsewhere': resumed.reads / SESSIONS,
+  };
+}
+
+async function measureHub(fleet, first, second) {
+  const noise = (seed, outputLength) =>
+    createHash('shake128', { outputLength }).update(`${seed}`).digest();
+  const topics = Array.from(
+    { length: 5_000 },
+    (_, at) => `zigbee2mqtt/0x${noise(at, 8).toString('hex')}/state`,
+  );
+  const retained = await unitsOf(fleet, () =>
+    first.publish({ topic: topics.at(-1), payload: noise(0, 1_000_000), retain: true }),
+  );
+  const [startMs, last] = [fleet.clock.elapsedMs(), Promise.withResolvers()];
+  const subscribed = await unitsOf(fleet, () =>
+    second.connect('hub', last.resolve, topics).then(() => last.promise),
+  );
+  return {
+    'write units to retain 1 MB': retained.writes,
+    'write units for 5,000 filters': subscribed.writes,
+    'read units for 5,000 filters': subscribed.reads,
+    'ms until the last retained message': fleet.clock.elapsedMs() - startMs,
   };
 }

@@ -1,4 +1,5 @@
 /** MQTT sessions that move between servers which crash and stall (PROTOCOL R29). */
+import { createHash } from 'node:crypto';
 import { readRetained } from '../../../lib/services/mqtt/messages.ts';
 import { recordsOf } from '../../../lib/services/subscriptions/consumer.ts';
 import { CALM, STORM } from '../faults.ts';
@@ -98,6 +99,34 @@ async function raceRetained(stage: MqttStage): Promise<void> {
   link.leave();
 }
 
+/** Up to four parts that do not deflate, and that follow from the tag. */
+function bytesFor(tag: string): Buffer {
+  return createHash('shake128', { outputLength: 1 + (Number(tag) % 5) * 1_200 })
+    .update(tag)
+    .digest();
+}
+
+/** An item is read whole, and each version of it is replaced at most once. */
+async function replaceLarge(stage: MqttStage): Promise<void> {
+  const server = stage.anyServer();
+  if (!server) return;
+  const { mqtt } = server.components;
+  const read = await stage.on(server, () =>
+    mqtt.load('retained', 'large').then((item) => ({ ...item })),
+  );
+  if (!read) return;
+  const [expected, tag] = [read.tag, `${stage.newNumber()}`];
+  demand(
+    !expected || bytesFor(expected).equals(read.value),
+    'RETAINED_LOST',
+    () => `${expected} is torn`,
+  );
+  const swap = { kind: 'retained', key: 'large', expected, next: { tag, value: bytesFor(tag) } };
+  if (!(await stage.on(server, () => mqtt.swap(swap)))) return;
+  demand(!stage.replaced.has(expected), 'RETAINED_LOST', () => `${expected} was replaced twice`);
+  stage.replaced.add(expected);
+}
+
 /** Servers never fall idle, so one client runs all the work and then ends them. */
 function story(
   parts: readonly (readonly [
@@ -123,6 +152,7 @@ function story(
 
 async function begin(world, { seed }): Promise<MqttStage> {
   const stage = Object.assign(new MqttStage(world, seed), {
+    replaced: new Set(),
     devices: ['x', 'y'].map((id) => new Device(id)),
   });
   stage.client(() => stage.startServer(CALMLY).then(() => stage.crashAll()));
@@ -186,6 +216,13 @@ export const MQTT_SCENARIOS: readonly Scenario<MqttStage>[] = [
       [publish, 30, 1_500],
       [replaceServer, 2, 20_000],
     ]),
+  },
+  {
+    name: 'mqtt-parts',
+    begin,
+    finish,
+    faults: ROUGH,
+    cast: story(new Array(3).fill([replaceLarge, 10, 100])),
   },
   {
     name: 'mqtt-retained',

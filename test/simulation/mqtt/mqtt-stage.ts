@@ -135,10 +135,11 @@ export class MqttStage {
       server,
       sessions,
       send: (message, packetId) => {
-        if (!receive(message, link) || packetId === undefined) return;
+        if (!receive(message, link) || packetId === undefined) return true;
         server.process.clock.alarm(this.chance.below(300), () => {
           if (link.session.outbox.link === link) link.session.outbox.acknowledge(packetId);
         });
+        return true;
       },
       close: (reason) => {
         this.#expect(reason);

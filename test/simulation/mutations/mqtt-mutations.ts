@@ -1,7 +1,8 @@
 /** Breaks the ownership of MQTT sessions, their queues, wills and retained messages (PROTOCOL R29). */
 import { always, type Mutation } from './mutation.ts';
 
-const SESSIONS = 'lib/services/mqtt/sessions.ts';
+const SESSIONS = 'lib/services/mqtt/owned-sessions.ts';
+const ITEMS = 'lib/aws/mqtt/aws-mqtt-items.ts';
 const QUEUE = 'lib/services/mqtt/session-queue.ts';
 const OUTBOX = 'lib/services/mqtt/outbox.ts';
 const LOG = 'lib/services/mqtt/shared-log.ts';
@@ -18,8 +19,8 @@ export const MQTT_MUTATIONS: readonly Mutation[] = [
   }),
   ofSessions('position-at-cursor', "stores a session's position beyond unacknowledged messages", {
     file: SESSIONS,
-    find: 'outbox.neededFrom ?? this.follower.cursor',
-    replace: 'this.follower.cursor',
+    find: 'outbox.neededFrom ?? Math.max(',
+    replace: 'Math.max(',
   }),
   ofSessions('skipped-range-unclaimed', 'lets its watermark pass the messages left in the log', {
     file: OUTBOX,
@@ -33,13 +34,13 @@ export const MQTT_MUTATIONS: readonly Mutation[] = [
   }),
   ofSessions('takeover-without-replay', 'takes over a session without reading the log again', {
     file: SESSIONS,
-    find: 'await this.follower.replay(',
+    find: 'await this.#follower.replay(',
     replace: 'void (',
   }),
   ofSessions(
     'client-record-overwritten',
     "writes a client's record whoever has changed it",
-    always('lib/aws/mqtt/aws-mqtt-items.ts', '#g = :read'),
+    always(ITEMS, '#g = :read'),
   ),
   ofSessions(
     'takeover-in-doubt-forgotten',
@@ -65,10 +66,35 @@ export const MQTT_MUTATIONS: readonly Mutation[] = [
     },
   ),
   ofSessions('will-replaced', 'replaces the will of a connection that it takes over', {
-    file: SESSIONS,
-    find: '{ record: stored?.record, isWillDone: false }',
-    replace: '{ isWillDone: true }',
+    file: 'lib/services/mqtt/sessions.ts',
+    find: '{ record, isWillDone: false }',
+    replace: '{ record, isWillDone: true }',
   }),
+  ofSessions(
+    'held-under-watermark',
+    'resumes a held session from the watermark that has passed it',
+    {
+      file: SESSIONS,
+      find: ' && !record.is_held',
+      replace: '',
+    },
+  ),
+  {
+    name: 'parts-of-newer-item',
+    what: 'joins the parts of an item that has changed since it was read',
+    scenario: 'mqtt-parts',
+    seedsMax: 100,
+    patches: [{ file: ITEMS, find: 'tagOf(current) !== named.tag', replace: 'false' }],
+  },
+  {
+    name: 'parts-overwritten',
+    what: 'writes an item with parts whoever has changed it',
+    scenario: 'mqtt-parts',
+    seedsMax: 100,
+    patches: [
+      { file: ITEMS, find: "{ kind: 'put', item, ...guard }", replace: "{ kind: 'put', item }" },
+    ],
+  },
   {
     name: 'retained-after-log',
     what: 'stores a retained message after it is in the log',

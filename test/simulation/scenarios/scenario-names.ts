@@ -83,6 +83,7 @@ export const SCENARIO_NAMES = [
   'push-sharing-calmly',
   'mqtt-sessions',
   'mqtt-retained',
+  'mqtt-parts',
   'upgrading',
   'everything',
 ] as const;
