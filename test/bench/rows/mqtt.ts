@@ -41,13 +41,17 @@ const QUICK = {
   floodMs: 3_000,
 };
 
-export async function* measureMqtt({ folder, under }, { quick, peers, only }) {
+export async function* measureMqtt({ folder, under, baseline }, { quick, peers, only }) {
   const starts = {
     varve: async (at, measure) => {
       const logins = measure === measureStorm && writeUsers(`${at}.json`, size.idle + 1);
       const flags = ['--mqtt-port=0', ...(logins ? [`--users=${at}.json`] : [])];
       return { ...(await startServerProcess({ data: at, under, flags })), logins };
     },
+    ...(baseline && {
+      baseline: (data) =>
+        startServerProcess({ data, under, flags: ['--mqtt-port=0'], entry: baseline }),
+    }),
     ...(peers && {
       mosquitto: (at) => startMosquitto({ folder: at, under }),
       rabbitmq: async (at) => {
