@@ -167,7 +167,7 @@ const PIECES = utf8Pieces(
   ],
 );
 
-/** A valid text publish, with or without an unknown header. */
+/** A valid text publish, through the fast path or the general path. */
 export function plainPublish(chance: Chance, stream: string, text: string): Uint8Array {
   const header = chance.oneIn(2) ? [] : ['x-anything: 1'];
   const body = new TextEncoder().encode(text);

@@ -30,7 +30,7 @@ function credentialsOf({ access, raw, address }: RouteRequest): Credentials | un
 }
 
 /** Identifies a client for rate limits and the body budget. */
-function clientKey(principal: Principal, address: string | undefined): string {
+export function clientKey(principal: Principal, address: string | undefined): string {
   return principal.kind === 'token' ? `subject ${principal.subject}` : `address ${address}`;
 }
 

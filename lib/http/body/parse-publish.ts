@@ -64,7 +64,7 @@ function parseByType(
 }
 
 /** Warns if a body stored as one text message is an envelope (SPEC IN4). */
-function checkUntypedBody(body: Uint8Array, contentType: string, warnings: Warnings): void {
+export function checkUntypedBody(body: Uint8Array, contentType: string, warnings: Warnings): void {
   if (essence(contentType) !== 'text/plain' || !isEnvelope(body)) return;
   warnings.add(
     'envelope_stored_as_text',

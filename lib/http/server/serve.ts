@@ -12,6 +12,7 @@ import { URL_BYTES_MAX } from '../shared/request.ts';
 import { type PlainResponse, sizeOf } from '../shared/response.ts';
 import { createAllTurns } from '../shared/turns.ts';
 import { createUnsentResponses } from '../shared/unsent-responses.ts';
+import { createFastPublish } from './fast-publish.ts';
 import { createUrlParser, NodeRequest } from './node-request.ts';
 import { inOrder, watchResponseOrder } from './request-order.ts';
 
@@ -82,6 +83,7 @@ function countConnection(socket: Socket, { metrics: { connections } }: Malformed
 
 function createNodeServer(options: HttpOptions, { tls, collectBuffers }: ServeOptions): Server {
   const app = createApp(options);
+  const tryFastPublish = createFastPublish(options, collectBuffers);
   const urlOf = createUrlParser(tls ? 'https' : 'http');
   async function respond(incoming: IncomingMessage, outgoing: ServerResponse): Promise<void> {
     try {
@@ -105,6 +107,7 @@ function createNodeServer(options: HttpOptions, { tls, collectBuffers }: ServeOp
     noDelay: true,
   };
   const handle = inOrder((incoming, outgoing) => {
+    if (tryFastPublish(incoming, outgoing)) return;
     collectBuffers?.();
     options.unsent.watch(incoming.socket);
     void respond(incoming, outgoing);

@@ -5,7 +5,7 @@ import { LogError } from '../../services/shared/log-error.ts';
 import { ERROR_CODES, type ErrorCode, type SideEffects } from '../../wire/error-codes.ts';
 import { NO_ROUTE } from '../system/http-metrics.ts';
 import type { HttpOptions, RouteRequest } from './request.ts';
-import type { ResponseHeaders } from './response.ts';
+import type { ResponseContext, ResponseHeaders } from './response.ts';
 import { type PlainResponse, responseHeaders } from './response.ts';
 
 export interface Problem {
@@ -102,8 +102,15 @@ function retryAfterSeconds({
 
 type ProblemResponse = PlainResponse & { readonly body: string };
 
+interface FailedRequest
+  extends ResponseContext,
+    Pick<HttpOptions, 'telemetry' | 'metrics'>,
+    Partial<Pick<RouteRequest, 'trace'>> {
+  readonly raw: Pick<Request, 'method' | 'url'>;
+}
+
 /** Also counts the error, and logs it if it is a server error. */
-export function problemResponse(error: unknown, request: RouteRequest): ProblemResponse {
+export function problemResponse(error: unknown, request: FailedRequest): ProblemResponse {
   const { method, url } = request.raw;
   const problem = describeProblem(error, {
     id: request.requestId,
@@ -125,7 +132,7 @@ export function problemResponse(error: unknown, request: RouteRequest): ProblemR
 }
 
 /** Correlation ids for log lines. */
-export function logFields({ requestId, trace }: Pick<RouteRequest, 'requestId' | 'trace'>) {
+export function logFields({ requestId, trace }: Pick<FailedRequest, 'requestId' | 'trace'>) {
   return { request_id: requestId, ...(trace && { trace_id: trace.traceId }) };
 }
 

@@ -129,13 +129,17 @@ export function rejectForeign(
   scheme = 'http',
 ): void {
   const host = headers.get('host');
-  if (host !== null && !LOOPBACK_HOST.test(host)) {
+  if (host !== null && !isLoopbackHost(host)) {
     throw foreign('Host', host, 'start with --insecure to allow other hosts');
   }
   const origin = headers.get('origin');
   if (origin === null || isLoopbackOrigin(origin, host, scheme) || crossOrigin.admits(origin))
     return;
   throw foreign('Origin', origin, 'start with --cors-origin to allow this origin');
+}
+
+export function isLoopbackHost(host: string): boolean {
+  return LOOPBACK_HOST.test(host);
 }
 
 /** Same origin only: another port is another site. */

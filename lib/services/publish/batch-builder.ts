@@ -123,6 +123,15 @@ export class BatchBuilder {
   }
 }
 
+/**
+ * Fast path for one message without metadata. The caller guarantees a valid non-JSON content type and a body within
+ * the size limit.
+ */
+export function bodyBatch(body: Uint8Array, contentType: string): Batch {
+  const records = encodeRecords([{ body, contentType }]);
+  return { count: 1, records, bytes: body.length, jsonChecked: true };
+}
+
 /** Messages that share their properties pass the same object. */
 type EncodedProperties = Map<JsonObject, Uint8Array | undefined>;
 const ENCODED_PROPERTIES_MAX = 64;

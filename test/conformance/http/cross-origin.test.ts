@@ -161,7 +161,7 @@ describe('with listed origins', () => {
   });
 
   test.for([[], ['x-unheard-of: 1']])(
-    'A6: a publish without Origin gets Vary: Origin: %s',
+    'A6: a publish without Origin gets Vary: Origin on the fast and general paths: %s',
     async (extra, { api }) => {
       await createStream(api);
       await using server = await listen(api);

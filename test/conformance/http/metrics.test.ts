@@ -16,6 +16,7 @@ const test = inProcess('a look behind the API');
 
 const MESSAGES = '/v1/streams/{stream}/messages';
 
+/** Publishes on the fast path, or on the general path if `extra` has an unknown header. */
 async function post(port: number, body: string, extra: readonly string[] = []): Promise<number> {
   const headers = [`content-length: ${body.length}`, ...extra];
   const text = requestText(`POST ${STREAM}/messages`, headers, body);
@@ -154,7 +155,7 @@ test('concurrent publishes count as one commit, whose duration is recorded', asy
   expect(values.get('varve_commit_duration_seconds_bucket{le="0.05"}')).toBe(2);
 });
 
-test('request duration runs until the response head', async () => {
+test('request duration runs until the response head, on the fast and general paths', async () => {
   const { api, store } = createFaultyApi();
   await createStream(api);
   await using server = await listen(api);

@@ -207,7 +207,7 @@ test.each([
   await done;
 });
 
-test('A5 A10: a publish over a socket checks scopes, expiry and the rate limit', async () => {
+test('A5 A10: the fast path checks scopes, expiry and the rate limit', async () => {
   const { api } = await setUp();
   api.http.rateLimiter = createRateLimiter(5, api.clock);
   const verify = vi.spyOn(api.http.access.authenticator, 'verify');

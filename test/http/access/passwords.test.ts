@@ -1,4 +1,4 @@
-/** HTTP Basic: origins, the audit log and the client. */
+/** HTTP Basic: origins, the audit log, the fast path and the client. */
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { parseAccessConfig } from '../../../lib/access-config.ts';
 import { connect } from '../../../lib/client/connect.ts';
@@ -71,7 +71,7 @@ test('A11 A13: failed logins are audited, without the password or an unknown nam
   expect(JSON.stringify(audit)).not.toContain('secret');
 });
 
-test('A12: the client logs in, and its publishes reuse the login until the user is removed', async () => {
+test('A12: the client logs in, and its publishes take the fast path until the user is removed', async () => {
   const { api, write } = await setUp();
   const verify = vi.spyOn(api.http.access.authenticator, 'verify');
   await using server = await listen(api);

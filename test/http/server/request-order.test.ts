@@ -11,7 +11,7 @@ test('P3: pipelined requests take effect in order', async () => {
   const api = createApi();
   await api.call('PUT /v1/streams/s');
   await using server = await listen(api);
-  // Alternate requests with and without a header, which have different latencies.
+  // Alternate the general and fast paths, which have different latencies.
   const requests = Array.from({ length: 60 }, (_, index) =>
     publish(String(index), index % 3 === 0 ? 'varve-header-a: 1\r\n' : ''),
   );
