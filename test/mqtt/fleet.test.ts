@@ -79,12 +79,12 @@ test('MT17: connections share one budget for input, which small packets pass', {
 });
 
 test.for(['tcp', 'ws'])(
-  'MT17: large packets over %s take turns, which a stalled one loses',
+  'MT17: large packets over %s share a pool and then take turns, which a stalled one loses',
   { tags: 'slow' },
   async (kind) => {
     const api = runningApi();
     const server = await startServer(api);
-    const packet = generate({ cmd: 'publish', topic: 't', payload: Buffer.alloc(500_000) });
+    const packet = generate({ cmd: 'publish', topic: 't', payload: Buffer.alloc(1_040_000) });
     const upload = async (clientId, end) => {
       const bytes = packet.subarray(0, end);
       if (kind === 'tcp') return (await server.connect(clientId)).socket.write(bytes);
@@ -97,13 +97,16 @@ test.for(['tcp', 'ws'])(
     };
     const app = await server.connect('app');
     await app.subscribe('t');
-    for (const id of numbers(32)) await upload(id, 100_000);
+    for (const id of numbers(40)) await upload(id, 1_000_000);
+    await upload('early');
+    expect((await app.text(1)).length).toBe(1_040_000);
+    for (const id of numbers(30)) await upload(`more-${id}`, 1_000_000);
     await upload('late');
     for (const text of 'abc') await app.publish('t', text);
     expect((await app.text(3)).length).toBe(3);
     await passSeconds(api, 20);
-    expect((await app.text(1)).length).toBe(500_000);
-    expect(api.warnings).toMatchObject([{ reason: expect.stringContaining('stalled') }]);
+    expect((await app.text(1)).length).toBe(1_040_000);
+    expect(api.warnings[0].reason).toContain('stalled');
   },
 );
 

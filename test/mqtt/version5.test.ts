@@ -1,5 +1,6 @@
 import { generate } from 'mqtt-packet';
 import { describe, expect, test } from 'vitest';
+import { connectionJson } from '../../lib/http/management/management-json.ts';
 import { passSeconds, runningApi, until } from '../amqp/broker.ts';
 import { ok } from '../support/queues/queue-steps.ts';
 import { requireTokens, sign } from '../support/tokens.ts';
@@ -140,6 +141,47 @@ test('MT25: a header that routing refuses fails no other publish', async () => {
   expect(await answer(good, publish())).toMatchObject({ cmd: 'puback', reasonCode: 0 });
   for (const reasonCode of [0x83, 0])
     expect(await bad.next()).toMatchObject({ cmd: 'puback', reasonCode });
+});
+
+test('MT25: the user properties of a publish and of a will keep their order', async () => {
+  const server = await startServer(runningApi());
+  const app = await server.connect5('app');
+  await app.subscribe('t');
+  const chunks = [];
+  app.socket.on('data', (chunk) => chunks.push(chunk));
+  const userProperties = [{ b: '1' }, { 2: 'é' }, { ['__proto__']: '' }, { b: '3' }];
+  const will = publish({ qos: 0, payload: 'x', properties: { userProperties } });
+  const device = await server.connect5('d', { userProperties: { 2: 'login' } }, { will });
+  device.send(will);
+  await device.leave({ reasonCode: 4 });
+  await app.take(2);
+  const sent = generate(will, app.options);
+  expect(Buffer.concat(chunks)).toEqual(Buffer.concat([sent, sent]));
+});
+
+test('MT21: No Local passes a reply that copies the headers of its request', async () => {
+  const api = runningApi();
+  const bridge = await (await startServer(api)).connect5('bridge');
+  await bindQueue(api, {});
+  await bridge.subscribe('#', 1, { nl: true });
+  await bridge.publish('t', 'q');
+  const [{ headers }] = (await ok(api, 'POST /v1/queues/q/get', {})).messages;
+  const messages = [
+    { routing_key: 'reply', text: 'a', headers },
+    { routing_key: 'end', text: '.' },
+  ];
+  await ok(api, 'POST /v1/exchanges/mqtt.default/messages', { messages });
+  expect(await bridge.text(1)).toBe('a');
+});
+
+test('the management API names the version of each connection', async () => {
+  const directory = new Set();
+  const server = await startServer(runningApi(), { directory });
+  await server.connect('a', { protocolId: 'MQIsdp', protocolVersion: 3 });
+  await server.connect('b');
+  await server.connect5('c');
+  const names = [...directory].map((view) => connectionJson(view(), {}).protocol);
+  expect(names).toEqual(['MQTT 3.1', 'MQTT 3.1.1', 'MQTT 5.0']);
 });
 
 describe.each(STORES)('%s', (store) => {

@@ -9,12 +9,17 @@ import { isTopic, MQTT_EXCHANGE, permitsTopic, swapSeparators } from '../../core
 import { printable, quote } from '../../core/quote.ts';
 import { authorizeKeys, authorizeRedirects } from '../../services/access/authorize.ts';
 import { keysOf } from '../../services/exchanges/publish-to-exchange.ts';
-import { HEADER, IMPLIED_TYPE, type Message, toRecord } from '../../services/mqtt/messages.ts';
+import {
+  HEADER,
+  IMPLIED_TYPE,
+  type Message,
+  toRecord,
+  userPropertiesOf,
+} from '../../services/mqtt/messages.ts';
 import type { Delivery } from '../../services/mqtt/outbox.ts';
 import { BatchBuilder, type MessageInput } from '../../services/publish/batch-builder.ts';
 import { invalid, LogError } from '../../services/shared/log-error.ts';
 import { decodeBatch, parsePart } from '../../services/shared/record-headers.ts';
-import { scanFields } from '../../wire/json-text.ts';
 import { recordBytes, type WireRecord } from '../../wire/record.ts';
 import type { Published } from './packets.ts';
 
@@ -44,7 +49,7 @@ export function messageOf(packet: Published, principal: Principal, origin?: stri
   const fits = !retain || recordBytes(toRecord(message)) <= MESSAGE_BYTES_MAX;
   if (!properties && origin === undefined && fits) return message;
   const builder = new BatchBuilder();
-  builder.add(inputOf(message, properties ?? {}, origin), 'message');
+  builder.add(inputOf(message, packet, origin), 'message');
   const { batch } = builder.finish();
   authorizeRedirects(principal, batch);
   authorizeKeys(principal, {
@@ -56,7 +61,11 @@ export function messageOf(packet: Published, principal: Principal, origin?: stri
   return { ...message, record: decodeBatch(batch)[0] };
 }
 
-function inputOf(message: Message, given: Properties, origin: string | undefined): MessageInput {
+function inputOf(
+  message: Message,
+  { properties: given = {}, names }: Published,
+  origin: string | undefined,
+): MessageInput {
   const {
     userProperties = {},
     contentType,
@@ -71,7 +80,8 @@ function inputOf(message: Message, given: Properties, origin: string | undefined
   const parsed = {
     ...userProperties,
     ...parsePart(plain.headers),
-    ...(origin !== undefined && { [HEADER.origin]: origin }),
+    ...(origin !== undefined && { [HEADER.origin]: [origin, message.topic] }),
+    ...(names && { [HEADER.names]: names }),
     ...(given.payloadFormatIndicator && { [HEADER.isText]: true }),
   };
   const isOwnType = contentType !== undefined && !checkContentType(contentType);
@@ -101,19 +111,6 @@ export function sendable(text: string): string {
   return printable(text).replace(/\p{Noncharacter_Code_Point}/gu, '\ufffd');
 }
 
-/** A value that is neither a string nor a list of them is sent as its JSON text. */
-function userPropertiesOf(headers: Uint8Array): UserProperties {
-  const [source, found] = [Buffer.from(headers), Object.create(null)];
-  for (const { name, value } of scanFields(headers, 0)) {
-    if (name === 'BCC' || RESERVED.includes(name)) continue;
-    const json = source.toString('utf8', value.start, value.end);
-    const values = [JSON.parse(json)].flat();
-    const isText = values.length > 0 && values.every((one) => typeof one === 'string');
-    found[sendable(name)] = (isText ? values : [json]).map(sendable);
-  }
-  return found;
-}
-
 /** Undefined if a field from another protocol is too long for MQTT. */
 function propertiesOf({
   headers,
@@ -140,8 +137,15 @@ function propertiesOf({
       correlationData: Buffer.from(correlation, binary ? 'base64' : 'utf8'),
     }),
   };
-  const userProperties = headers ? userPropertiesOf(headers) : {};
-  const values = [...Object.values(fields), ...Object.entries(userProperties).flat(2)];
+  const { own, others } = userPropertiesOf(headers);
+  const pairs = [...own, ...others].map(
+    ([name, value]) => [sendable(name), sendable(value)] as const,
+  );
+  // mqtt-packet writes a list of objects in order, which its types do not say.
+  const userProperties = pairs.map(([name, value]) => ({
+    [name]: value,
+  })) as unknown as UserProperties;
+  const values = [...Object.values(fields), ...pairs.flat()];
   if (values.some((value) => Buffer.byteLength(value) > FIELD_BYTES_MAX)) return undefined;
   return {
     ...fields,

@@ -135,12 +135,22 @@ function checkLength(type: number, length: number, version: number): number {
 }
 
 let decoded: Packet | Error | undefined;
+/** Of the user properties in the packet being decoded. */
+const names: string[] = [];
 
 function newParser(protocolVersion?: number) {
   const keep = (result: Packet | Error) => {
     decoded = result;
   };
-  return parser({ protocolVersion }).on('packet', keep).on('error', keep);
+  const created = parser({ protocolVersion }).on('packet', keep).on('error', keep);
+  // The parser groups user properties by name, and has no public way to get their order.
+  const parsePair: () => { name: string } = Object(created)._parseStringPair.bind(created);
+  Object(created)._parseStringPair = () => {
+    const pair = parsePair();
+    names.push(pair.name);
+    return pair;
+  };
+  return created;
 }
 
 /** All connections share them, because they only ever see whole packets. A CONNECT would change their settings. */
@@ -150,6 +160,7 @@ function decode(frame: Buffer, version: number): Packet {
   const type = frame.readUInt8(0) >> 4;
   if (version === 3 && REPEATED_TYPES.has(type)) frame.writeUInt8(frame.readUInt8(0) & ~0x08);
   const shared = version === 5 ? parser5 : parser3;
+  names.length = 0;
   (type === TYPE.connect ? newParser() : shared).parse(frame);
   const packet = decoded;
   decoded = undefined;
@@ -163,8 +174,11 @@ function decode(frame: Buffer, version: number): Packet {
       checkProperties('will', will?.properties),
     frame,
   );
-  if (packet.cmd === 'publish') checkPublish(packet);
-  if (will) checkPublish(will);
+  const message: Published | undefined = packet.cmd === 'publish' ? packet : will;
+  if (message) checkPublish(message);
+  // Those of a will follow those of its CONNECT.
+  if (message?.properties?.userProperties)
+    message.names = names.slice(-Object.values(message.properties.userProperties).flat().length);
   return packet;
 }
 
@@ -218,7 +232,10 @@ function checkProperties(kind: string, properties: Record<string, unknown> | und
 }
 
 export type Published = NonNullable<IConnectPacket['will']> &
-  Partial<Pick<IPublishPacket, 'messageId' | 'dup'>>;
+  Partial<Pick<IPublishPacket, 'messageId' | 'dup'>> & {
+    /** Of its user properties, in order. */
+    names?: readonly string[];
+  };
 
 function checkPublish({ topic, qos = 0, properties }: Published): void {
   checkTopic(topic);

@@ -11,14 +11,24 @@ const MIB = 1024 * 1024;
 export const BACKLOG_BYTES_MAX = MIB;
 /** Reading also pauses at this much in all connections, except for a little in each, such as pings and PUBACKs. */
 const SERVER_BACKLOG = { bytesMax: 8 * MIB, publishesMax: 5_000, exemptBytes: 4096 };
-/** More of an incomplete packet than one read of a socket needs a turn. While others wait for one, it must keep arriving. */
-const UPLOAD = { exemptBytes: 64 * 1024, turns: 32, checkMs: 10_000, progressBytes: 32 * 1024 };
+/**
+ * More of an incomplete packet than one read of a socket needs room in a pool, or else a turn.
+ * Turns let packets complete when the pool is full. While others wait for one, a packet must keep arriving.
+ */
+const UPLOAD = {
+  exemptBytes: 64 * 1024,
+  poolBytes: 32 * MIB,
+  turns: 32,
+  checkMs: 10_000,
+  progressBytes: 32 * 1024,
+};
 /** Deliveries pause at this much unsent output, and reading at four times as much. */
 const OUTPUT_BYTES_MAX = MIB;
 
 /** The unprocessed input of all connections. */
 export class InputBudget {
   readonly uploads = new UploadTurns(UPLOAD.turns);
+  pooledBytes = 0;
   /** In order of arrival. */
   readonly waiting = new Set<Transport>();
   readonly #takeTurn: () => Promise<void>;
@@ -73,6 +83,7 @@ export class Transport {
   #backlogBytes = 0;
   /** Of an incomplete WebSocket message. */
   #frameBytes = 0;
+  #pooledBytes = 0;
   #turn: Turn | undefined;
   #cancelCheck: (() => void) | undefined;
 
@@ -121,7 +132,7 @@ export class Transport {
   stopReading(): void {
     this.isClosing = true;
     this.#budget.waiting.delete(this);
-    this.#endTurn();
+    this.#endUpload();
   }
 
   addBacklog(bytes: number, publishes: number): void {
@@ -146,12 +157,14 @@ export class Transport {
   }
 
   regulate(): void {
-    // A complete WebSocket message keeps its turn until the reader has taken it.
+    // A complete WebSocket message keeps its room until the reader has taken it.
+    const isUploading = this.#turn !== undefined || this.#pooledBytes > 0;
     const heldBytes =
       this.#incompleteBytes +
-      (this.#turn && this.#budget.waiting.has(this) ? (this.stream?.readableLength ?? 0) : 0);
-    if (heldBytes <= UPLOAD.exemptBytes || this.isClosing) this.#endTurn();
-    else this.#turn ??= this.#budget.uploads.take(() => this.regulate());
+      (isUploading && this.#budget.waiting.has(this) ? (this.stream?.readableLength ?? 0) : 0);
+    if (heldBytes <= UPLOAD.exemptBytes || this.isClosing) this.#endUpload();
+    else if (!this.#turn) this.#findRoom(heldBytes - UPLOAD.exemptBytes);
+    if (this.#turn?.isGranted) this.#pool(0);
     if (this.#turn?.isGranted && !this.#cancelCheck) this.#checkProgress();
     const isFull = this.isWaiting || this.#unsentBytes >= 4 * OUTPUT_BYTES_MAX;
     if (isFull && !this.isClosing) this.stream?.pause();
@@ -172,7 +185,7 @@ export class Transport {
     }
     try {
       this.reader.read(chunk, (packet, bytes) => {
-        this.#endTurn();
+        this.#endUpload();
         this.#peer.receive(packet, bytes);
       });
     } catch (error) {
@@ -181,7 +194,19 @@ export class Transport {
     this.regulate();
   }
 
-  #endTurn(): void {
+  #findRoom(bytes: number): void {
+    const fits = this.#budget.pooledBytes - this.#pooledBytes + bytes <= UPLOAD.poolBytes;
+    if (fits) this.#pool(bytes);
+    else this.#turn = this.#budget.uploads.take(() => this.regulate());
+  }
+
+  #pool(bytes: number): void {
+    this.#budget.pooledBytes += bytes - this.#pooledBytes;
+    this.#pooledBytes = bytes;
+  }
+
+  #endUpload(): void {
+    this.#pool(0);
     const turn = this.#turn;
     if (!turn) return;
     this.#cancelCheck?.();

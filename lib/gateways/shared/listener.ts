@@ -43,6 +43,7 @@ interface Connection {
   /** The server closed the connection before it was open. */
   readonly wasRefused: boolean;
   readonly principal: Principal;
+  readonly version?: number;
   readonly channels?: readonly number[];
 }
 
@@ -121,10 +122,19 @@ function enlist(
   const start = { totals: {}, atMs: clock.elapsedMs() };
   const history = { older: start, newer: start };
   const describe = (): OpenConnection => {
-    const { principal, channels = [] } = connection;
+    const { principal, version, channels = [] } = connection;
     const totals = { recv_oct: socket.bytesRead, send_oct: socket.bytesWritten };
     const rates = ratesOf(history, { totals, atMs: clock.elapsedMs() });
-    return { name, protocol, principal, channels, totals, rates, isPaused: socket.isPaused() };
+    return {
+      name,
+      protocol,
+      version,
+      principal,
+      channels,
+      totals,
+      rates,
+      isPaused: socket.isPaused(),
+    };
   };
   directory?.add(describe);
   void connection.ended.then(() => directory?.delete(describe));

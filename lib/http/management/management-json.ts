@@ -122,13 +122,14 @@ export function userJson(principal: Principal): { name: string; tags: readonly s
 }
 
 export function connectionJson(connection: OpenConnection, { vhost }: Viewer): Fields {
+  const version = { 3: '3.1', 4: '3.1.1', 5: '5.0' }[connection.version ?? 4];
   return {
     name: connection.name,
     vhost,
     node: NODE,
     user: userJson(connection.principal).name,
     state: connection.isPaused ? 'flow' : 'running',
-    protocol: { amqp: 'AMQP 0-9-1', mqtt: 'MQTT 3.1.1' }[connection.protocol],
+    protocol: { amqp: 'AMQP 0-9-1', mqtt: `MQTT ${version}` }[connection.protocol],
     channels: connection.channels.length,
     ...connection.totals,
     ...ratesJson(connection.rates),

@@ -2,8 +2,10 @@
 
 import { createHmac, createSecretKey, hash, type KeyObject } from 'node:crypto';
 import { PARTITION_KEY, REQUIRED_ATTRIBUTES } from '../../core/log/event-attribute.ts';
+import type { AmqpProperties } from '../../core/log/properties.ts';
 import { ORIGIN_HEADER } from '../../core/push/target.ts';
 import type { PushCall } from '../../ports/push-caller.ts';
+import { HEADER, userPropertiesOf } from '../../services/mqtt/messages.ts';
 import { mentions, parsePart } from '../../services/shared/record-headers.ts';
 import { decodeRecord, type WireRecord } from '../../wire/record.ts';
 import { parseTraceparent, parseTracestate } from '../../wire/trace-context.ts';
@@ -31,6 +33,7 @@ const JSON_HEADERS = { 'content-type': 'application/json' };
 const SECRET_PREFIX = 'whsec_';
 /** Many servers refuse more than 8 KiB or 100 headers. */
 const [EVENT_HEADERS_BYTES_MAX, EVENT_HEADER_BYTES_MIN] = [4_096, 80];
+const PROPERTY_HEADERS_BYTES_MAX = 2_048;
 const VALUE_LENGTH_MAX = 255;
 const OCCURRENCE_HEADERS = ['x-schedule', 'x-scheduled-at', 'x-schedule-missed'];
 
@@ -74,7 +77,8 @@ function rawPayload(call: PushCall): Payload {
   const [message, ...others] = messagesOf(call);
   if (message === undefined || others.length > 0) throw new Error('a raw call has one message');
   const { body, contentType, key, routingKey, headers, properties } = message.record;
-  const encoding = parsePart(properties)['content_encoding'];
+  const parsed = parsePart(properties);
+  const encoding = parsed['content_encoding'];
   const values = new Map(headerValues(headers));
   const trace = parseTraceparent(values.get('traceparent'));
   const tracestate = trace && parseTracestate(values.get('tracestate'));
@@ -97,6 +101,7 @@ function rawPayload(call: PushCall): Payload {
         encoding.length <= VALUE_LENGTH_MAX && {
           'varve-content-encoding': percentEncoded(encoding),
         }),
+      ...propertyHeaders(parsed, values.has(HEADER.names) ? userPropertiesOf(headers).own : []),
       ...(values.has('ce-id') && eventHeaders(message.record, values)),
       ...(key && { 'varve-key': encodeURIComponent(textOf(key)) }),
       ...(routingKey && { 'varve-routing-key': encodeURIComponent(textOf(routingKey)) }),
@@ -104,6 +109,32 @@ function rawPayload(call: PushCall): Payload {
       ...(tracestate && { tracestate }),
     },
   };
+}
+
+/** What a handler needs to answer a request. `varve-omitted` names the headers that do not fit. */
+function propertyHeaders(
+  { reply_to, correlation_id, amqp }: Readonly<Record<string, unknown>>,
+  userProperties: [string, string][],
+): Record<string, string> {
+  const encoded = (value: unknown) => typeof value === 'string' && percentEncoded(value);
+  const wanted = {
+    'varve-reply-to': encoded(reply_to),
+    'varve-correlation-id': encoded(correlation_id),
+    'varve-correlation-id-base64': encoded(
+      (amqp as AmqpProperties | undefined)?.base64?.['correlation_id'],
+    ),
+    'varve-user-properties':
+      userProperties.length > 0 && String(new URLSearchParams(userProperties)),
+  };
+  const sent: Record<string, string> = {};
+  const omitted: string[] = [];
+  let room = PROPERTY_HEADERS_BYTES_MAX;
+  for (const [name, value] of Object.entries(wanted)) {
+    if (value === false) continue;
+    if (value.length > room) omitted.push(name);
+    else [sent[name], room] = [value, room - value.length];
+  }
+  return omitted.length > 0 ? { ...sent, 'varve-omitted': omitted.join(', ') } : sent;
 }
 
 /** The binary mode of CloudEvents' HTTP binding. Optional attributes are left out if they would make the headers too large. */

@@ -166,6 +166,8 @@ export interface OpenConnection {
   /** Both addresses. */
   readonly name: string;
   readonly protocol: 'amqp' | 'mqtt';
+  /** MQTT's protocol level. */
+  readonly version: number | undefined;
   readonly principal: Principal;
   readonly channels: readonly number[];
   /** The server has stopped reading, to slow the client down. */

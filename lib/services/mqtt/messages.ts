@@ -3,6 +3,7 @@ import { unattendedDeaths } from '../../core/dead-letters/deaths.ts';
 import type { ClientRecord, Qos, Will } from '../../core/mqtt/client-record.ts';
 import { FilterTrie, isTopic, rangeOf, swapSeparators } from '../../core/mqtt/topics.ts';
 import type { MqttItem } from '../../ports/mqtt-items.ts';
+import { scanFields } from '../../wire/json-text.ts';
 import { encodeRecords, type WireRecord } from '../../wire/record.ts';
 import type { Components } from '../components.ts';
 import { deliveryProperties } from '../queues/queued-messages.ts';
@@ -17,7 +18,9 @@ export const HEADER = {
   retain: 'x-mqtt-retain',
   origin: 'x-mqtt-origin',
   isText: 'x-mqtt-utf8',
+  names: 'x-mqtt-user-properties',
 } as const;
+const UNSENT: readonly string[] = ['BCC', ...Object.values(HEADER)];
 export const IMPLIED_TYPE = {
   text: 'text/plain; charset=utf-8',
   binary: 'application/octet-stream',
@@ -123,10 +126,36 @@ export function toMessage([offset, stored, timeMs]: Logged, topic: string): Logg
     offset,
     record,
     diedIn,
-    origin,
+    // A reply that copies the headers of its request is no echo.
+    origin: Array.isArray(origin) && origin[1] === topic ? origin[0] : undefined,
     wasRetained: retain === true,
     expiresMs,
   };
+}
+
+type Pair = [name: string, value: string];
+
+/**
+ * The user properties that an MQTT publisher set, in its order, and the other headers (SPEC MT25).
+ * A value that is neither a string nor a list of them becomes its JSON text.
+ */
+export function userPropertiesOf(headers: Uint8Array | undefined): { own: Pair[]; others: Pair[] } {
+  if (!headers) return { own: [], others: [] };
+  const left = new Map<unknown, IteratorObject<Pair>>();
+  let names: unknown[] = [];
+  for (const { name, value } of scanFields(headers, 0)) {
+    const json = decoder.decode(headers.subarray(value.start, value.end));
+    const values = [JSON.parse(json)].flat();
+    if (name === HEADER.names) names = values;
+    const areStrings = values.length > 0 && values.every((one) => typeof one === 'string');
+    const pairs = (areStrings ? values : [json]).map((one): Pair => [name, one]);
+    if (!UNSENT.includes(name)) left.set(name, pairs.values());
+  }
+  const own = names.flatMap((name) => {
+    const next = left.get(name)?.next();
+    return next && !next.done ? [next.value] : [];
+  });
+  return { own, others: [...left.values()].flatMap((rest) => [...rest]) };
 }
 
 /** Without the limit of two deaths, n sessions would pass each other n! copies (SPEC MT19). */

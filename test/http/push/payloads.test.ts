@@ -201,6 +201,32 @@ test('PU18: raw sends a CloudEvent in binary mode', async () => {
   ]);
 });
 
+test.each([
+  [{ correlation_id: 'é\n' }, { 'varve-correlation-id': '%C3%A9%0A' }],
+  [{ amqp: { base64: { correlation_id: '/wA=' } } }, { 'varve-correlation-id-base64': '/wA=' }],
+  [{ correlation_id: 'c'.repeat(2_048) }, { 'varve-omitted': 'varve-correlation-id' }],
+])(
+  'PU18: raw sends the properties of an MQTT request, and no other header (%#)',
+  async (given, sent) => {
+    const own = {
+      B: ['1', '&'],
+      a: '\n',
+      other: 'x',
+      'x-mqtt-user-properties': ['B', 'a', 'B', 'B', 7],
+    };
+    const properties = JSON.stringify({ reply_to: 'r.1', ...given });
+    const { headers } = await receive({ format: 'raw' }, [
+      { body: 'x', headers: JSON.stringify(own), properties },
+    ]);
+
+    expect(headers).toMatchObject({
+      ...sent,
+      'varve-reply-to': 'r.1',
+      'varve-user-properties': 'B=1&a=%0A&B=%26',
+    });
+  },
+);
+
 test('PU18: a target gets the properties, and the content headers that it has set', async () => {
   const properties = { content_encoding: 'gzip', correlation_id: 'c' };
   const sent = [{ body: 'x', properties: JSON.stringify(properties) }];
