@@ -338,6 +338,8 @@ function testFixture(fixture) {
   if (format < 12) return;
 
   test('resumes an MQTT 5 session, and keeps a large retained message', async () => {
+    if (api.table)
+      expect(api.table.items().map(({ k }) => k.S)).toContain('mqtt.retained.0.1.large');
     const server = await startServer(api, { ownsStore: true });
     const hub = await server.connect5('hub');
     await hub.subscribe('large');

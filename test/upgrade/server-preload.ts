@@ -22,8 +22,14 @@ globalThis.fixtureAws = {
 
 const source = 'export const createAws = () => globalThis.fixtureAws;';
 registerHooks({
-  load: (url, context, next) =>
-    url.endsWith('/create-aws.ts')
-      ? { format: 'module', source, shortCircuit: true }
-      : next(url, context),
+  load(url, context, next) {
+    if (url.endsWith('/create-aws.ts')) return { format: 'module', source, shortCircuit: true };
+    const loaded = next(url, context);
+    if (!url.endsWith('/aws-mqtt-items.ts')) return loaded;
+    // Readers accept parts of any size, and small ones keep the fixture small.
+    return {
+      ...loaded,
+      source: String(loaded.source).replace(/PART_BYTES = \w+/, 'PART_BYTES = 2_000'),
+    };
+  },
 });
