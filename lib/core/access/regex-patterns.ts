@@ -54,7 +54,7 @@ function atom(tokens: string[]): Sequence[] | undefined {
     const inner = alternatives(tokens);
     return skip(tokens, ')') ? inner : undefined;
   }
-  if (token.startsWith('.*')) return [['*']];
+  if (token.startsWith('.*')) return tokens[0] === '?' ? undefined : [['*']];
   if (token === '^' || token === '$') return tokens[0] === '?' ? undefined : [[token]];
   const match = /^(?:\\([^A-Za-z0-9])|\[(.)\]|([^\\.*+?[\]{}]))$/su.exec(token);
   return match ? [[encodeLiteral(match.slice(1).join(''))]] : undefined;
