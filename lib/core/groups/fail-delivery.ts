@@ -140,7 +140,9 @@ export function isOverLimit({ failures, expiries }: DeliveryHistory, { maxAttemp
 
 export function killDelivery(past: DeliveryHistory, nowMs: number): Moved {
   const { failures, expiries, delays, history } = past;
-  const reason = past.reason === '' ? REASONS.deliveryLimit : past.reason;
+  // An expired lease can use the last attempt, and leaves the reason of an earlier nack.
+  const isUnexplained = past.reason === '' || (expiries > 0 && past.reason === REASONS.rejected);
+  const reason = isUnexplained ? REASONS.deliveryLimit : past.reason;
   return { state: 'dead', dueMs: nowMs, failures, expiries, delays, reason, history };
 }
 
