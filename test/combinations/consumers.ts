@@ -161,6 +161,8 @@ async function consumeByPush(context: Context) {
     for (const [at, verdict] of verdicts.entries()) {
       const leaseMs = staysLeased && verdict === 'return' ? target.timeout + 10_000 : 0;
       settle(context, ids[at], { verdict, leaseMs });
+      // The whole target waits, even if the message dies meanwhile.
+      ledger.allowPause(leaseMs);
     }
     if (failsWhole) {
       ledger.allowPause(PUSH_RECOVERY_MS);

@@ -10,14 +10,20 @@ const SEEDS = Array.from({ length: IS_FULL ? 20 : 1 }, (_, at) => at + 1);
 /** The cases that `npm test` runs. */
 const QUICK = ['1-queue-4-embedded', '1-queue-7-aws', '1-group-2-embedded'];
 
+/** A lease that uses a message's last attempt, and a single active push whose claim has expired. */
+const RARE = ['2-group-5-embedded', '7-group-4-aws'];
+
+const caseNamed = (wanted) =>
+  casesOf(Number.parseInt(wanted, 10)).find(({ name }) => name === wanted);
+
 if (REPLAYED) {
   test(`replay of ${REPLAYED}`, async () => {
-    const replayed = casesOf(Number.parseInt(REPLAYED, 10)).find(({ name }) => name === REPLAYED);
+    const replayed = caseNamed(REPLAYED);
     expect(replayed, 'VARVE_TEST_CASE names no case').toBeDefined();
     await checkCase(replayed);
   });
 } else {
-  const cases = SEEDS.flatMap(casesOf);
+  const cases = [...SEEDS.flatMap(casesOf), ...(IS_FULL ? [] : RARE.map(caseNamed))];
 
   for (const one of cases) {
     const tags = QUICK.includes(one.name) ? [] : ['slow'];

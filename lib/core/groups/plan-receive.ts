@@ -354,17 +354,19 @@ function isAssigned({ state, nowMs }: GroupView, receiver: Receiver, member: Mem
 }
 
 function takeMessages(view: GroupView, { receiver, member, source }: Taking): ReceiveStep {
-  // Taking over the member's own expired claim adds nothing to its messages in flight.
   const replaced = source.kind === 'expired' ? source.claim : undefined;
-  const held = claimsOfMember(view, receiver.key).filter((claim) => claim !== replaced);
+  // An expired claim waits behind this source, so it must not use up a limit.
+  const held = claimsOfMember(view, receiver.key).filter((claim) => !isExpired(claim, view.nowMs));
   const max = Math.min(receiver.max, view.settings.maxInFlight - countOfRows(held));
   if (max <= 0) return idleStep(view, receiver);
   const others = [...laneView(view, laneFor(view, receiver)).state.claims.values()].filter(
     (claim) => claim !== replaced,
   );
-  if (others.length >= CLAIMS_MAX || (replaced === undefined && isFragmented(view, others)))
-    return { kind: 'full', limit: 'claims', againMs: nextMs(view) };
-  return { kind: 'take', source, max, member };
+  if (others.length < CLAIMS_MAX && (replaced !== undefined || !isFragmented(view, others)))
+    return { kind: 'take', source, max, member };
+  const expired = isOffsetOrdered(view.settings) ? expiredClaims(view) : [];
+  if (expired.length === 0) return { kind: 'full', limit: 'claims', againMs: nextMs(view) };
+  return { kind: 'maintenance', change: planWhatFits(expired, (some) => expireClaims(view, some)) };
 }
 
 function isFragmented({ settings, state }: GroupView, claims: readonly Claim[]): boolean {

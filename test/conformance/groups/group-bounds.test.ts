@@ -1,5 +1,7 @@
 /** Groups with more rows, claims and members than fit in one write. */
+
 import { describe, expect } from 'vitest';
+import { CLAIMS_MAX } from '../../../lib/core/groups/group-state.ts';
 
 import type { LocalApi } from '../../support/api.ts';
 import {
@@ -55,6 +57,32 @@ describe.each(STORES)('a large group, in %s', (store) => {
     await failInRows(api, keys, [[0, 41], ...range(1, 41).map((at) => [at])]);
     expect(await drain(api)).toEqual(range(0, 42));
   });
+
+  for (const [limit, claims, max_in_flight] of [
+    ['messages in flight', 2, 4],
+    ...(store === 'embedded' ? [['claims', CLAIMS_MAX, 10_000]] : []),
+  ])
+    test(`S16: expired claims at the limit of ${limit} do not block an earlier retry`, {
+      tags: claims > 2 ? ['slow'] : [],
+    }, async ({ api }) => {
+      await createStream(api);
+      await publish(
+        api,
+        range(0, 2 * claims + 2).map(() => ({ text: 'x' })),
+      );
+      await declareGroup(api, { mode: 'single_active', max_in_flight, lease: 1_000 });
+      const take = () => receive(api, { member: 'a', max: 2 });
+      // The long lease keeps the member active.
+      await nack(api, await receive(api, { member: 'a', max: 2, lease: 60_000 }), { delay: 500 });
+      for (const at of range(1, claims + 1))
+        expect(offsetsIn(await take())).toEqual([2 * at, 2 * at + 1]);
+      await api.clock.advance(1_001);
+
+      expect([offsetsIn(await take()), offsetsIn(await take())]).toEqual([
+        [0, 1],
+        [2, 3],
+      ]);
+    });
 
   test('S3 S13: a settlement may split each row of its claim in three', async ({ api }) => {
     const keys = range(0, 30).flatMap((row) => [`a${row}`, `a${row}`, `b${row}`]);
