@@ -135,6 +135,22 @@ async function consumeByAmqp(context: Context) {
   };
 }
 
+/**
+ * Calls without key order can share a claim. If key order is turned on while they are open, a failure in one returns
+ * the later messages of its key from the others (SPEC S13). Ending a call tells whether it still had the message.
+ */
+function trackSharedClaims(context: Context) {
+  const unordered = new Set<string>();
+  return (ids: string[]) => {
+    const isOrdered = context.ledger.settings.ordering === 'key';
+    for (const id of ids) {
+      if (!isOrdered) unordered.add(id);
+      else if (unordered.delete(id)) settle(context, id, { verdict: 'return' });
+    }
+    return (id: string) => isOrdered || unordered.delete(id);
+  };
+}
+
 async function consumeByPush(context: Context) {
   const { server, chance, ledger, kind, log } = context;
   const target = {
@@ -146,8 +162,10 @@ async function consumeByPush(context: Context) {
   };
   const reports = { delay: { delayMs: DELAY_MS }, reject: { terminal: true } };
   let failedCalls = 0;
+  const beginCall = trackSharedClaims(context);
   const respond = async (call) => {
     const { texts, offsets } = messagesOf(call);
+    const endCall = beginCall(texts.map((text) => text.trim()));
     const ids = receive(context, 'push', texts);
     const { settings } = ledger;
     await work(context);
@@ -158,7 +176,7 @@ async function consumeByPush(context: Context) {
     const verdicts = failsWhole
       ? ids.map(() => 'return')
       : judge(context, ids, ['return', 'delay', 'reject']);
-    for (const [at, verdict] of verdicts.entries()) {
+    for (const [at, verdict] of verdicts.entries().filter(([at]) => endCall(ids[at]))) {
       const leaseMs = staysLeased && verdict === 'return' ? target.timeout + 10_000 : 0;
       settle(context, ids[at], { verdict, leaseMs });
       // The whole target waits, even if the message dies meanwhile.
