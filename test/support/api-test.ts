@@ -3,7 +3,7 @@
  * VARVE_TEST_URL names a deployment, in which case `inProcess` tests are skipped with their reason.
  */
 import process from 'node:process';
-import { test as base, expect } from 'vitest';
+import { test as base, beforeEach, expect } from 'vitest';
 import { type ApiOptions, createApi } from './api.ts';
 import { frontLimit } from './lambda/front-limits.ts';
 import { signingOf } from './lambda/signed-headers.ts';
@@ -66,4 +66,9 @@ export function inProcess(need: Need) {
       onCleanup(() => api.close());
       return api;
     });
+}
+
+/** For a file whose tests all create their own API. */
+export function fileInProcess(need: Need): void {
+  if (url !== undefined) beforeEach(({ skip }) => skip(`in process only: it needs ${need}`));
 }

@@ -1,6 +1,7 @@
 /** Redriving dead messages. */
 import { test as base, describe, expect } from 'vitest';
 import { createApi } from '../../support/api.ts';
+import { fileInProcess } from '../../support/api-test.ts';
 import {
   ack,
   attemptsIn,
@@ -15,6 +16,8 @@ import { groupTest, STORES } from '../../support/groups/group-test.ts';
 import { createStream } from '../../support/publish/publish-steps.ts';
 import { ok, withBackOff } from '../../support/queues/queue-steps.ts';
 import { publishEach } from '../../support/read/read-steps.ts';
+
+fileInProcess('its hand on the clock');
 
 describe.each(STORES)('dead messages, in %s', (store) => {
   const test = groupTest(store);

@@ -1,9 +1,12 @@
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { parseAccessConfig } from '../../../lib/access-config.ts';
 import { createApi } from '../../support/api.ts';
+import { fileInProcess } from '../../support/api-test.ts';
 import { STORES } from '../../support/groups/group-test.ts';
 import { bearer, sign, TOKEN_SETTINGS } from '../../support/tokens.ts';
 import { basic, requireUsers } from '../../support/users.ts';
+
+fileInProcess('options of its own');
 
 const DEFINITIONS = {
   streams: [{ name: 'log', max_age: '7D' }],

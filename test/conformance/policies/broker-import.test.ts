@@ -1,7 +1,10 @@
 /** Imports of a broker's export. test/e2e/amqp/import.test.ts compares them with a running RabbitMQ. */
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { createApi } from '../../support/api.ts';
+import { fileInProcess } from '../../support/api-test.ts';
 import { told } from '../../support/publish/publish-steps.ts';
+
+fileInProcess('options of its own');
 
 const queue = (name, type, args = {}) => ({ name, arguments: { 'x-queue-type': type, ...args } });
 const TYPES = ['classic', 'quorum', 'stream'].map((type) => queue(type, type));

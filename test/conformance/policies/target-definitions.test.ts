@@ -1,9 +1,12 @@
 import { describe, expect, test, vi } from 'vitest';
+import { fileInProcess } from '../../support/api-test.ts';
 import { STORES } from '../../support/groups/group-test.ts';
 import { told } from '../../support/publish/publish-steps.ts';
 import { SECRET } from '../../support/push/calls.ts';
 import { GROUP, pushing, QUEUE } from '../../support/push/pushing.ts';
 import { bearer, requireTokens } from '../../support/tokens.ts';
+
+fileInProcess('options of its own');
 
 const url = 'https://shop.example/hook';
 const SOURCES = { streams: [{ name: 's' }], super_streams: [{ name: 'p', partitions: 2 }] };

@@ -1,6 +1,7 @@
 /** What a push runner calls its target with, and when. */
 import { describe, expect, test } from 'vitest';
 import { corruptError } from '../../../lib/ports/store-error.ts';
+import { fileInProcess } from '../../support/api-test.ts';
 import { STORES } from '../../support/groups/group-test.ts';
 import {
   BUSY,
@@ -14,6 +15,8 @@ import {
   STREAM,
 } from '../../support/push/pushing.ts';
 import { deadTo, urgent } from '../../support/queues/queue-steps.ts';
+
+fileInProcess('its hand on the clock');
 
 const numbers = (count: number) => Array.from({ length: count }, (_, n) => String(n));
 const gaps = (calls) => calls.slice(1).map(({ atMs }, at) => atMs - calls[at].atMs);

@@ -2,10 +2,13 @@
 
 import { describe, expect, test } from 'vitest';
 import { diagnoseGroup } from '../../../lib/health/diagnosis.ts';
+import { fileInProcess } from '../../support/api-test.ts';
 import { STORES } from '../../support/groups/group-test.ts';
 import { DONE, FAILED, failing, GROUP, HOOK, pushing, QUEUE } from '../../support/push/pushing.ts';
 import { deadTo } from '../../support/queues/queue-steps.ts';
 import { bearer, requireTokens } from '../../support/tokens.ts';
+
+fileInProcess('its hand on the clock');
 
 const PAGE = { ...FAILED, error: { response: 'private page' } };
 const thrown = ({ texts: [type] }) => ({

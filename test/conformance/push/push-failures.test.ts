@@ -1,5 +1,6 @@
 /** How push tells a bad message from a failing target, and what it claims ahead. See also services/push/situations.test.ts. */
 import { describe, expect, test } from 'vitest';
+import { fileInProcess } from '../../support/api-test.ts';
 import { STORES } from '../../support/groups/group-test.ts';
 import {
   BUSY,
@@ -13,6 +14,8 @@ import {
   STREAM,
 } from '../../support/push/pushing.ts';
 import { deadTo } from '../../support/queues/queue-steps.ts';
+
+fileInProcess('its hand on the clock');
 
 const MINUTE = 60_000;
 const BAD_GATEWAY = { kind: 'failed', code: 'http_502' };

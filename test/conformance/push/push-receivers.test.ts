@@ -1,8 +1,11 @@
 /** The headers, ids and warnings that a receiver and its operator rely on. */
 import { describe, expect, test } from 'vitest';
+import { fileInProcess } from '../../support/api-test.ts';
 import { STORES } from '../../support/groups/group-test.ts';
 import { DONE, FAILED, GROUP, HOOK, pushing, QUEUE } from '../../support/push/pushing.ts';
 import { deadTo } from '../../support/queues/queue-steps.ts';
+
+fileInProcess('its hand on the clock');
 
 const TARGET = `${QUEUE}/push`;
 const headers = { 'X-Api-Key': 'sesame' };

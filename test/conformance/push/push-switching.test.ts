@@ -1,8 +1,11 @@
 /** Switching a single-active queue or group between push and workers. */
 import { describe, expect, test } from 'vitest';
+import { fileInProcess } from '../../support/api-test.ts';
 import { STORES } from '../../support/groups/group-test.ts';
 import { DONE, FAILED, GROUP, HOOK, pushing, QUEUE } from '../../support/push/pushing.ts';
 import { textsIn } from '../../support/queues/queue-steps.ts';
+
+fileInProcess('its hand on the clock');
 
 const SOURCES = [
   [QUEUE, { single_active_consumer: true }],

@@ -1,8 +1,11 @@
 /** Setting, showing and deleting push targets. */
 import { describe, expect, test } from 'vitest';
+import { fileInProcess } from '../../support/api-test.ts';
 import { STORES } from '../../support/groups/group-test.ts';
 import { SECRET } from '../../support/push/calls.ts';
 import { GROUP, HOOK, pushing, QUEUE, STREAM } from '../../support/push/pushing.ts';
+
+fileInProcess('its hand on the clock');
 
 const SUPER = '/v1/super-streams/o';
 const SUPER_GROUP = `${SUPER}/groups/g`;

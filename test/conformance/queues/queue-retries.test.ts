@@ -2,8 +2,11 @@
 import fc from 'fast-check';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { type ApiOptions, createApi } from '../../support/api.ts';
+import { fileInProcess } from '../../support/api-test.ts';
 import { STORES } from '../../support/groups/group-test.ts';
 import { deadTo, elapse, newQueue, ok, textsIn, urgent } from '../../support/queues/queue-steps.ts';
+
+fileInProcess('its hand on the clock');
 
 const BACKOFF = { backoff: { base: '10s', factor: 2, cap: '30s' } };
 

@@ -18,6 +18,7 @@ const TEXT_CODED =
 /** Apply to every Lambda ingress. */
 const FUNCTION_LIMITS: readonly FrontLimit[] = [
   { file: 'content-encoding', name: /may be encoded as|is rejected/, why: TEXT_CODED },
+  { file: 'bodies', name: /messages as (?:UTF-16BE|Latin-1)|after conversion/, why: TEXT_CODED },
   { file: 'hostile-encodings', why: TEXT_CODED },
   { file: 'hostile-bodies', name: /invalid UTF-8 is rejected: application\/json/, why: TEXT_CODED },
   { file: 'publishing-limits', name: /decoded: JSON (?:gzip|zstd)/, why: TEXT_CODED },
@@ -40,6 +41,8 @@ const EMULATOR_LIMITS: readonly FrontLimit[] = [
   { file: 'event-stream', why: NO_STREAM },
   { file: 'event-stream-gaps', why: NO_STREAM },
   { file: 'event-injection', why: NO_STREAM },
+  { file: 'bodies', name: /body=parsed returns/, why: NO_STREAM },
+  { file: 'values', name: /an event id resumes/, why: NO_STREAM },
   { file: 'following-lines', why: NO_STREAM },
   { file: 'message-bodies', name: /verbatim|unchanged|line-delimited/, why: NO_STREAM },
   {
