@@ -24,7 +24,10 @@ export const START_FORMS: readonly [string, Ask][] = [
 /** Builds the result from the response headers. */
 async function head(api: Api, query: Query): Promise<Record<string, unknown>> {
   const response = await api.open(`GET ${STREAM}/messages?${queryText(query)}`);
-  const { status, headers } = response;
+  const { headers } = response;
+  // A streaming function sends an empty page of lines as 204 (SPEC LR9).
+  const status =
+    response.status === 204 && headers.has('varve-wait-billed') ? 200 : response.status;
   if (status !== 200) return { ...JSON.parse(await response.text()), status };
   await response.body?.cancel();
   return {
