@@ -135,7 +135,7 @@ function checkLength(type: number, length: number, version: number): number {
 }
 
 let decoded: Packet | Error | undefined;
-/** Of the user properties in the packet being decoded. */
+/** The names of the user properties in the packet being decoded. */
 const names: string[] = [];
 
 function newParser(protocolVersion?: number) {
@@ -233,7 +233,7 @@ function checkProperties(kind: string, properties: Record<string, unknown> | und
 
 export type Published = NonNullable<IConnectPacket['will']> &
   Partial<Pick<IPublishPacket, 'messageId' | 'dup'>> & {
-    /** Of its user properties, in order. */
+    /** The names of its user properties, in order. */
     names?: readonly string[];
   };
 

@@ -81,7 +81,7 @@ export class Transport {
   #output: Buffer[] = [];
   #outputBytes = 0;
   #backlogBytes = 0;
-  /** Of an incomplete WebSocket message. */
+  /** The bytes received of an incomplete WebSocket message. */
   #frameBytes = 0;
   #pooledBytes = 0;
   #turn: Turn | undefined;

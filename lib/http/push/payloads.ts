@@ -111,7 +111,7 @@ function rawPayload(call: PushCall): Payload {
   };
 }
 
-/** What a handler needs to answer a request. `varve-omitted` names the headers that do not fit. */
+/** The reply address, correlation id and user properties. `varve-omitted` names the headers that do not fit. */
 function propertyHeaders(
   { reply_to, correlation_id, amqp }: Readonly<Record<string, unknown>>,
   userProperties: [string, string][],

@@ -156,7 +156,7 @@ export function ratesOf(history: History, now: Sample): Sample['totals'] {
   );
 }
 
-/** What a server knows about itself. A function has none (SPEC MG5). */
+/** The state of a server process. A function has none (SPEC MG5). */
 export interface NodeView {
   figures(): Promise<Fields>;
   connections(): readonly OpenConnection[];

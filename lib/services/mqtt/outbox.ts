@@ -59,7 +59,7 @@ interface Entry<Sent extends Message = Message> {
   readonly message: Sent;
   readonly qos: Qos;
   readonly isRepeat?: boolean;
-  /** Of a retained message. */
+  /** The subscription that requested a retained message. */
   readonly subscription?: Subscription;
   flight?: Flight | undefined;
   isDropped?: boolean;

@@ -34,7 +34,7 @@ export interface Session {
   /** The QoS 2 publishes that await their PUBREL, by packet id. Each resolves once it is stored, or with its refusal. */
   readonly received: Map<number, Promise<unknown>>;
   record: ClientRecord;
-  /** Of the stored record. */
+  /** The version tag of the stored record. */
   tag: string | undefined;
   /** The connection that the record describes, until its end is handled. */
   link: Link | undefined;

@@ -19,7 +19,7 @@ const BACKLOG = 3_000;
 
 const ROWS = {
   '64 concurrent publishes': (queue, job) => publishing(queue, job, 64),
-  'publish to handler, 64 under way': (queue, job) => handling(queue, job, 64),
+  'publish to handler, 64 in flight': (queue, job) => handling(queue, job, 64),
   'working off a backlog': backlog,
   'one publish at a time': (queue, job) => publishing(queue, job, 1),
   'publish to handler, one at a time': (queue, job) => handling(queue, job, 1),
