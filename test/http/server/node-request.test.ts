@@ -29,6 +29,8 @@ test.for([
 
 test('a refused upload that never ends gets its response, and is disconnected', {
   tags: 'slow',
+  // Below the server's idle timeout, which would also disconnect it.
+  timeout: 20_000,
 }, async () => {
   const text = 'POST /v1/nothing HTTP/1.1\r\nhost: localhost\r\ncontent-length: 9\r\n\r\nhalf';
 
