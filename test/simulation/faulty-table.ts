@@ -18,7 +18,7 @@ export function createFaultyTable(
   const network = createNetwork(parts);
   const { actor, chance } = parts;
   const write = (kind: 'update' | 'put' | 'delete') => (request, repeat: ResendPolicy) => {
-    const sent = structuredClone(request);
+    const sent = copyOf(request);
     const key = keyOf({ kind, ...sent });
     return network[repeat]({
       label: `${kind} ${keyText(key)}`,
@@ -50,7 +50,7 @@ export function createFaultyTable(
     put: write('put'),
     delete: write('delete'),
     transact(steps, token) {
-      const sent = structuredClone(steps);
+      const sent = copyOf(steps);
       const isSplit = chance.percent(actor.faults.split);
       return network.harmless({
         label: `transact ${sent.map(({ kind }) => kind).join('+')}`,
@@ -68,6 +68,17 @@ export function createFaultyTable(
       await inPieces(keys, chance, (piece) => network.harmless(batch('deleteMany', piece)));
     },
   };
+}
+
+/** Several times faster than `structuredClone`, which also copies the whole buffer behind each view. */
+function copyOf(value) {
+  if (typeof value !== 'object' || value === null) return value;
+  if (value instanceof Uint8Array) return new Uint8Array(value);
+  if (Array.isArray(value)) return value.map(copyOf);
+  const copy = { ...value };
+  for (const name of Object.keys(copy))
+    if (typeof copy[name] === 'object') copy[name] = copyOf(copy[name]);
+  return copy;
 }
 
 function commitLater(

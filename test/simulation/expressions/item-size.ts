@@ -6,7 +6,9 @@ const CONTAINER_BYTES = 3;
 const ELEMENT_BYTES = 1;
 
 export function itemBytes(item: Item): number {
-  return sum(Object.entries(item), ([name, value]) => Buffer.byteLength(name) + valueBytes(value));
+  let bytes = 0;
+  for (const name of Object.keys(item)) bytes += Buffer.byteLength(name) + valueBytes(item[name]);
+  return bytes;
 }
 
 function valueBytes(value: Attribute): number {
@@ -23,9 +25,12 @@ function valueBytes(value: Attribute): number {
 
 /** One byte per two significant digits, plus one, plus one for a minus sign. */
 function numberBytes(text: string): number {
-  const digits = text.replace('-', '').replace(/^0+/, '').replace(/0+$/, '');
-  if (digits === '') return 1;
-  return Math.ceil(digits.length / 2) + 1 + (text.startsWith('-') ? 1 : 0);
+  const signBytes = text[0] === '-' ? 1 : 0;
+  let start = signBytes;
+  let end = text.length;
+  while (start < end && text[start] === '0') start++;
+  while (start < end && text[end - 1] === '0') end--;
+  return start === end ? 1 : Math.ceil((end - start) / 2) + 1 + signBytes;
 }
 
 function sum<Part>(parts: readonly Part[], bytes: (part: Part) => number): number {

@@ -7,7 +7,9 @@ const WHOLE_NUMBER = /^-?[0-9]+$/;
 const SHORT_CANONICAL_NUMBER = /^(?:0|[1-9][0-9]{0,37})$/;
 
 export function storedItem(item: Item): Item {
-  return Object.fromEntries(Object.entries(item).map(([name, value]) => [name, storedForm(value)]));
+  const stored = { ...item };
+  for (const name of Object.keys(stored)) stored[name] = storedForm(stored[name]);
+  return stored;
 }
 
 export function storedForm(value: Attribute): Attribute {

@@ -30,10 +30,13 @@ const TOKEN =
 
 const END: Token = { kind: 'end', text: '' };
 
+/** Values are placeholders, so the same expressions recur. */
+const tokenized = new Map<string, readonly Token[]>();
+
 /** `what` names the expression in errors, for example `ConditionExpression`. */
 export function readTokens(expression: string, what: string): Tokens {
-  checkLength(expression, what);
-  const tokens = tokenize(expression, what);
+  const tokens = tokenized.get(expression) ?? tokenize(expression, what);
+  tokenized.set(expression, tokens);
   let [position, operators] = [0, 0];
   const peek = () => tokens[position] ?? END;
   const is = (token: Token) => peek().kind === token.kind && peek().text === token.text;
@@ -74,6 +77,7 @@ function checkLength(expression: string, what: string): void {
 }
 
 function tokenize(expression: string, what: string): Token[] {
+  checkLength(expression, what);
   const tokens: Token[] = [];
   const pattern = new RegExp(TOKEN);
   while (pattern.lastIndex < expression.length) {

@@ -3,7 +3,8 @@ import { effectiveSettings } from '../../../lib/core/log/settings.ts';
 import type { Incarnation } from './incarnation.ts';
 import { demand } from './violation.ts';
 
-export function checkConsumers({ consumers, log, streamId, ...rest }: Incarnation): void {
+export function checkConsumers(incarnation: Incarnation): void {
+  const { consumers, log, streamId } = incarnation;
   const { stored, count } = consumers;
   demand(count === stored.size, 'COUNTED_WRONG', () => `${count}, not ${stored.size}`);
   for (const [name, { next }] of stored) {
@@ -11,7 +12,7 @@ export function checkConsumers({ consumers, log, streamId, ...rest }: Incarnatio
   }
   if (!consumers.wasSwept) return;
   consumers.wasSwept = false;
-  const least = leastLimit(rest);
+  const least = leastLimit(incarnation);
   demand(stored.size >= least, 'SWEPT_TOO_MANY', () => `${stored.size} left, of ${least}`);
 }
 

@@ -52,7 +52,8 @@ function checkSegment(incarnation: Incarnation, segment: SealedSegment): void {
   const refs = incarnation.log.commits.filter(({ base }) => base >= first && base < end);
   const expected = refs.reduce<SegmentSpan | undefined>(withRef, undefined);
   const span = { first, end, bytes, firstTimeMs, lastTimeMs };
-  demand(canonicalText(expected) === canonicalText(span), 'SEGMENT_WRONG', what);
+  const isSame = Object.keys(span).every((field) => expected?.[field] === span[field]);
+  demand(isSame, 'SEGMENT_WRONG', what);
   demand(bytesThrough === bytesBelow(incarnation, end), 'BYTES_WRONG', what);
   const isWhole = packedEnd(segment) === end;
   demand(packedEnd(segment) <= end, 'PIECES_WRONG', what);
