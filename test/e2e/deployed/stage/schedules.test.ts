@@ -1,6 +1,6 @@
 /** Invokes the scheduled functions on work that became due hours ago. */
 import { InvokeCommand, LambdaClient } from '@aws-sdk/client-lambda';
-import { expect, onTestFinished, test } from 'vitest';
+import { beforeAll, expect, onTestFinished, test } from 'vitest';
 import { openAws } from '../../../../lib/aws/open-aws.ts';
 import { offset, streamId } from '../../../../lib/core/log/ids.ts';
 import { streamPrefix } from '../../../../lib/format/object-key.ts';
@@ -17,6 +17,7 @@ import { functionUrlApi } from '../stage-api.ts';
 
 const { endpoint, bucket, table } = stageOfRun();
 const LATE_MS = 3 * 3_600_000;
+const BACKLOG_MS_MAX = 900_000;
 
 async function invoke(name: 'deliver' | 'maintain') {
   const lambda = new LambdaClient(ownerOf(endpoint));
@@ -48,6 +49,13 @@ function openLate() {
   onTestFinished(() => store.close());
   return store;
 }
+
+// Earlier tests share the stage, and can leave more deleted streams than one invocation sweeps.
+beforeAll(async () => {
+  await expect
+    .poll(async () => (await invoke('maintain')).lines.at(-1), { timeout: BACKLOG_MS_MAX })
+    .toMatchObject({ event: 'maintained', failed: 0, overdue_ms: 0 });
+}, BACKLOG_MS_MAX);
 
 test('T11: maintenance deletes trimmed segments and their objects', async () => {
   const api = functionUrlApi();
