@@ -85,9 +85,8 @@ function createNodeServer(options: HttpOptions, { tls, collectBuffers }: ServeOp
   const app = createApp(options);
   const tryFastPublish = createFastPublish(options, collectBuffers);
   const urlOf = createUrlParser(tls ? 'https' : 'http');
-  async function respond(incoming: IncomingMessage, outgoing: ServerResponse): Promise<void> {
+  async function respond(incoming: IncomingMessage, outgoing: ServerResponse, url?: string) {
     try {
-      const url = urlOf(incoming);
       const connection = { target: incoming.url, address: incoming.socket.remoteAddress };
       const response =
         url === undefined
@@ -107,10 +106,11 @@ function createNodeServer(options: HttpOptions, { tls, collectBuffers }: ServeOp
     noDelay: true,
   };
   const handle = inOrder((incoming, outgoing) => {
-    if (tryFastPublish(incoming, outgoing)) return;
+    const url = urlOf(incoming);
+    if (url !== undefined && tryFastPublish(incoming, outgoing)) return;
     collectBuffers?.();
     options.unsent.watch(incoming.socket);
-    void respond(incoming, outgoing);
+    void respond(incoming, outgoing, url);
   });
   const server = tls
     ? createTlsServer({ ...limits, ...tls, handshakeTimeout: CLOSE_MS_MAX }, handle)

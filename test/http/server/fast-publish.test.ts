@@ -139,6 +139,13 @@ describe('P1: a publish on the fast path', () => {
     expect(short).toEqual(long);
   });
 
+  test('A6: is rejected for a malformed host', async () => {
+    const text =
+      'POST /v1/streams/s/messages HTTP/1.1\r\nhost: localhost:99999\r\nconnection: close\r\ncontent-length: 1\r\n\r\nx';
+
+    expect((await exchange(ways[0].server.port, text)).status).toBe(400);
+  });
+
   test('A6: is rejected for a foreign host', async () => {
     const [{ server } = { server: undefined }] = ways;
     const text =
