@@ -4,7 +4,7 @@
  */
 
 import { isDeepStrictEqual } from 'node:util';
-import type { DeliveryRow } from '../../../lib/core/groups/delivery-row.ts';
+import { type DeliveryRow, partsOfRow } from '../../../lib/core/groups/delivery-row.ts';
 import type { GroupSettings } from '../../../lib/core/groups/group.ts';
 import { totalsAfter } from '../../../lib/core/groups/group-change.ts';
 import {
@@ -251,9 +251,13 @@ export class StoredGroup {
     for (const [other, { claim, row }] of places) {
       const isWaiting = claim === undefined && row !== undefined && row.state !== 'dead';
       const isEarlier = other < at && keyOfMessage(other) === keyOfMessage(at);
-      const isRedriven = row?.failures === 0 && row.history.length > 0;
-      const isPassed = isWaiting && isEarlier && !isRedriven;
+      const isPassed = isWaiting && isEarlier && !isRedriven(row, other);
       demand(!isPassed, 'KEY_OUT_OF_ORDER', () => `${other} waits behind ${at} in ${this.#name}`);
     }
   }
+}
+
+function isRedriven(row: DeliveryRow, at: number): boolean {
+  const { history } = partsOfRow(row).find(({ runs }) => [...offsetsOf(runs)].includes(at));
+  return row.failures === 0 && history.length > 0;
 }
