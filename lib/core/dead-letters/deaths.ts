@@ -3,7 +3,7 @@
 import type { RoutedHeaders } from '../exchanges/headers-matcher.ts';
 import type { RawNumber } from '../filter/raw-json.ts';
 import { type DeliveryRow, partsOfRow, REASONS, runsOfRows } from '../groups/delivery-row.ts';
-import { isOverLimit } from '../groups/fail-delivery.ts';
+import { isLastFailure } from '../groups/fail-delivery.ts';
 import {
   type Explanation,
   explanationOf,
@@ -135,7 +135,7 @@ export function deathReasonOf(row: DeliveryRow, policy: RetryPolicy): DeathReaso
     return DEATH_REASONS.find((reason) => reason === row.reason) ?? 'delivery_limit';
   const isLimit =
     row.reason === REASONS.delayLimit ||
-    (explanationOf(row.reason).reason !== REASONS.rejected && isOverLimit(row, policy));
+    (explanationOf(row.reason).reason !== REASONS.rejected && isLastFailure(row, policy));
   return isLimit ? 'delivery_limit' : 'rejected';
 }
 

@@ -49,8 +49,7 @@ export function rejectDelivery(
   const { policy, nowMs } = context;
   const failures = past.failures + 1;
   const expiries = past.expiries + context.expiries;
-  const isLast = failures + expiries >= policy.maxAttempts;
-  const isDead = isLast || rejection.kind === 'terminal';
+  const isDead = isLastFailure({ failures, expiries }, policy) || rejection.kind === 'terminal';
   const usual = isDead && rejection.kind === 'failed' ? REASONS.deliveryLimit : REASONS.rejected;
   const reason = storedReason({ ...rejection, reason: rejection.reason || usual });
   const dueMs = isDead ? nowMs : nowMs + retryDelayMs(context, failures);
@@ -133,16 +132,25 @@ export function returnDelivery(
   };
 }
 
-/** Whether a lowered `maxAttempts` makes the message dead without another delivery (SPEC S8). */
-export function isOverLimit({ failures, expiries }: DeliveryHistory, { maxAttempts }: RetryPolicy) {
+/** Whether a failure with these counts makes the message dead (SPEC S8). */
+export function isLastFailure(
+  { failures, expiries }: Pick<DeliveryHistory, 'failures' | 'expiries'>,
+  { maxAttempts }: RetryPolicy,
+): boolean {
   return failures > 0 && failures + expiries >= maxAttempts;
+}
+
+/**
+ * Whether a lowered `maxAttempts` makes the message dead without another delivery (SPEC S8). Expiries do not count,
+ * because another message of the batch may have caused them (SPEC S5).
+ */
+export function isOverLimit({ failures }: DeliveryHistory, policy: RetryPolicy): boolean {
+  return isLastFailure({ failures, expiries: 0 }, policy);
 }
 
 export function killDelivery(past: DeliveryHistory, nowMs: number): Moved {
   const { failures, expiries, delays, history } = past;
-  // An expired lease can use the last attempt, and leaves the reason of an earlier nack.
-  const isUnexplained = past.reason === '' || (expiries > 0 && past.reason === REASONS.rejected);
-  const reason = isUnexplained ? REASONS.deliveryLimit : past.reason;
+  const reason = past.reason === '' ? REASONS.deliveryLimit : past.reason;
   return { state: 'dead', dueMs: nowMs, failures, expiries, delays, reason, history };
 }
 

@@ -108,19 +108,21 @@ describe.each(STORES)('messages whose lease expired, in %s', (store) => {
     expect(await statuses(api)).toEqual({ 0: 'dead', 2: 'dead' });
   });
 
-  test('S5 S8: die as delivery_limit if they failed before and their batch is split', async ({
-    api,
-  }) => {
+  test('S5 S8: get an individual attempt even if they failed before', async ({ api }) => {
     await createStream(api);
     await publishEach(api, 2);
     await declareGroup(api, { backoff: { base: 0 } });
     await nack(api, await receive(api, { max: 2 }));
     for (let count = 0; count < 3; count++) await expireOnce(api, 2);
 
-    expect(offsetsIn(await receive(api))).toEqual([]);
-    expect(await deliveries(api, '?status=dead')).toMatchObject(
-      [0, 1].map((offset) => ({ offset, attempt: 4, reason: 'delivery_limit' })),
-    );
+    const healthy = await receive(api, { max: 2 });
+    expect(attemptsIn(healthy)).toEqual({ 0: 5 });
+    await ack(api, healthy);
+    expect(attemptsIn(await expireOnce(api, 2))).toEqual({ 1: 5 });
+    await api.expire();
+    expect(await deliveries(api)).toMatchObject([
+      { offset: 1, status: 'dead', reason: 'lease_expired' },
+    ]);
   });
 
   test('S5 S9: are retried while they have attempts left', async ({ api }) => {
