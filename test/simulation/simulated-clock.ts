@@ -17,6 +17,7 @@ export function createSimulatedClock(parts: NetworkParts, skewMs?: number): Cloc
   }
 
   function alarm(ms: number, ring: () => void): () => void {
+    if (ms === Number.POSITIVE_INFINITY) return () => {};
     const dueMs = scheduler.nowMs() + Math.max(0, ms);
     return scheduler.post({ actor, label: 'wakes', place: 'process', dueMs, run: ring });
   }

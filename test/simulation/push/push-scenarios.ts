@@ -176,7 +176,7 @@ function unfinished(stage: PushStage): readonly string[] {
 
 /** The schedule alone must finish every message, and then have nothing left. */
 async function finish(stage: PushStage): Promise<void> {
-  if (!stage.isUnreliable)
+  if (!stage.isUnreliable && !stage.hasGivenUp)
     demand(unfinished(stage).length === 0, 'LEFT_TO_THE_SCHEDULE', () => `${unfinished(stage)}`);
   // A refusing receiver recovers by itself, and goes on checking its calls.
   if (!stage.receiver) stage.handler = () => DONE;

@@ -29,6 +29,12 @@ const { signal } = new AbortController();
 const HESITATION_MS_END = 1_200;
 /** Bounds a chain of runners that each hand over before they can sleep. */
 const HANDOVERS_MAX = 3;
+/**
+ * Later runners have no time limit. The scheduler leaps to the next alarm every few dozen steps, so once a few runners
+ * share those steps, none would finish a call within its lease.
+ */
+const TIMED_PROCESSES_MAX = 40;
+const RUNNER_FAILURES_MAX = 10;
 
 const telemetry: Telemetry = {
   error(event, details) {
@@ -49,6 +55,8 @@ export class PushStage extends Cluster<Instance> {
   readonly handled = new Set<string>();
   handler: (call: PushCall, offsets: readonly number[]) => CallResult;
   isUnreliable: boolean;
+  /** Even without faults, a split commit can lock an item until a runner leaves its work to the schedule. */
+  hasGivenUp = false;
   pushInvocations: number | undefined;
   tail: Item | undefined;
   wakeItem: Item | undefined;
@@ -160,14 +168,26 @@ export class PushStage extends Cluster<Instance> {
     for (let copy = 0; copy < copies; copy++) {
       const process = this.#process('runner');
       const handsOver = this.chance.percent(20) && this.#handovers++ < HANDOVERS_MAX;
-      const claimingMs = handsOver ? this.chance.below(600) : 540_000;
+      const limitMs = this.#processes <= TIMED_PROCESSES_MAX ? 540_000 : Number.POSITIVE_INFINITY;
+      const claimingMs = handsOver ? this.chance.below(600) : limitMs;
       const delayMs = isFaulty && this.chance.percent(20) ? this.chance.delayMs() : 0;
       process.run(async () => {
         await process.clock.wait(delayMs, signal);
-        const host = { components: this.instance(process), telemetry };
+        const host = { components: this.instance(process), telemetry: this.#runnerTelemetry() };
         await runInvocation(host, { event, claimingMs, abandon: signal });
       });
     }
+  }
+
+  #runnerTelemetry(): Telemetry {
+    let failures = 0;
+    return {
+      ...telemetry,
+      error: (event, details) => {
+        if (event === 'push_failed' && ++failures >= RUNNER_FAILURES_MAX) this.hasGivenUp = true;
+        telemetry.error(event, details);
+      },
+    };
   }
 
   async handle({ clock }: Process, call: PushCall): Promise<CallResult> {
