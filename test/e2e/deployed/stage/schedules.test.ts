@@ -1,6 +1,6 @@
 /** Invokes the scheduled functions on work that became due hours ago. */
 import { InvokeCommand, LambdaClient } from '@aws-sdk/client-lambda';
-import { beforeAll, expect, onTestFinished, test } from 'vitest';
+import { beforeAll, expect, onTestFinished, test, vi } from 'vitest';
 import { openAws } from '../../../../lib/aws/open-aws.ts';
 import { offset, streamId } from '../../../../lib/core/log/ids.ts';
 import { streamPrefix } from '../../../../lib/format/object-key.ts';
@@ -52,9 +52,10 @@ function openLate() {
 
 // Earlier tests share the stage, and can leave more deleted streams than one invocation sweeps.
 beforeAll(async () => {
-  await expect
-    .poll(async () => (await invoke('maintain')).lines.at(-1), { timeout: BACKLOG_MS_MAX })
-    .toMatchObject({ event: 'maintained', failed: 0, overdue_ms: 0 });
+  await vi.waitFor(async () => {
+    const { lines } = await invoke('maintain');
+    expect(lines.at(-1)).toMatchObject({ event: 'maintained', failed: 0, overdue_ms: 0 });
+  }, BACKLOG_MS_MAX);
 }, BACKLOG_MS_MAX);
 
 test('T11: maintenance deletes trimmed segments and their objects', async () => {
