@@ -324,7 +324,9 @@ def make_wrong(case):
     query = case.meta.components.get(ParameterLocation.QUERY)
     if query is not None and not query.mode.is_positive:
         for name, value in list((case.query or {}).items()):
-            if name in NUMERIC_PARAMETERS and value in ("", [""]):
+            # An object is sent as its keys, or as an empty value if it has none.
+            sent = (list(value) or "") if isinstance(value, dict) else value
+            if name in NUMERIC_PARAMETERS and sent in ("", [""]):
                 case.query[name] = "none"
     body = case.meta.components.get(ParameterLocation.BODY)
     if body is None or body.mode.is_positive:
