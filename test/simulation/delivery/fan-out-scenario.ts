@@ -25,7 +25,11 @@ function limit(instance, name: string, max_length: number | null) {
 }
 
 async function begin(world, options) {
-  const stage = Object.assign(new DeliveryStage(world, options), { required: [...DEAD], late: [] });
+  const stage = Object.assign(new DeliveryStage(world, options), {
+    required: [...DEAD],
+    late: [],
+    steps: [],
+  });
   await stage.calmly(async (instance) => {
     stage.names = await declareFanOut(instance, 10);
     const share = stage.chance.below(60);
@@ -40,6 +44,24 @@ async function delay(stage) {
   const texts = [0, 1].map(() => `d${stage.newNumber()}`);
   const { result } = await stage.call((instance) => delayWide(instance, ...texts));
   if (result?.routed) stage.required.push(...texts);
+}
+
+/** A late copy of an earlier step's write can arrive while another plan is open. */
+function release(stage) {
+  const { steps, chance } = stage;
+  return stage.callIntercepted(
+    async ({ args }, send) => {
+      const result = await send();
+      if (!args[0].update?.includes('#p = :sendings')) return result;
+      if (args[0].condition.startsWith('#q')) steps.push(args);
+      if (steps.length > 0 && chance.percent(30))
+        await stage.call(({ process }) =>
+          process.table.update(...steps[chance.below(steps.length)]),
+        );
+      return result;
+    },
+    (instance) => releaseDue(instance, signal),
+  );
 }
 
 async function bindAnother(stage) {
@@ -84,7 +106,8 @@ export const FAN_OUT_SCENARIO = {
   finish,
   cast: [
     { work: delay, clients: 1, rounds: 2 },
-    { work: calling((instance) => releaseDue(instance, signal)), clients: 3, rounds: 4 },
+    { work: calling((instance) => releaseDue(instance, signal)), clients: 1, rounds: 4 },
+    { work: release, clients: 2, rounds: 4 },
     { work: calling((instance) => rejectFromSource(instance, 2)), clients: 2, rounds: 2 },
     { work: schedule, clients: 2, rounds: 4 },
     { work: bindAnother, clients: 1, rounds: 2 },
