@@ -41,8 +41,8 @@ function isComplete(event: { readonly [name: string]: unknown }): boolean {
   const { data, datacontenttype: type, data_base64: base64 } = event;
   const names = Object.keys(event).every((name) => name === 'data_base64' || NAME.test(name));
   const isText = typeof type === 'string' && !isJsonData(type);
-  const isDataTaken = !('data' in event) || !isText || typeof data === 'string' || base64 != null;
-  return names && isDataTaken && !('data' in event && base64 != null);
+  const isDataValid = data == null || (base64 == null && (!isText || typeof data === 'string'));
+  return names && isDataValid;
 }
 
 const NAME = /^[a-z0-9]+$/;

@@ -73,3 +73,12 @@ test('the event schema agrees with the publish parser on arbitrary input', () =>
 
   expect(Math.min(seen.taken, seen.refused)).toBeGreaterThan(300);
 });
+
+test.each([{ datacontenttype: 'text/plain' }, { data_base64: '/w==' }])(
+  'null data counts as absent beside %j',
+  (others) => {
+    const value = { ...REQUIRED, ...others, data: null };
+
+    expect([isPublished(value), cloudEvent().safeParse(value).success]).toEqual([true, true]);
+  },
+);
