@@ -342,3 +342,20 @@ timed(
     expect(await ok(api, `POST ${G}/redrive`, {})).toEqual({ redriven: 1 });
   },
 );
+
+timed('DL9 S5: a message that crashes its batches is copied as delivery_limit', async ({ api }) => {
+  const G = '/v1/streams/s/groups/g';
+  const dead = await newQueue(api, 'dead');
+  await routeToQueues(api, 'dlx', { dead: 's' });
+  await ok(api, 'POST /v1/streams/s/messages?create=true', {
+    messages: [{ text: 'crashing' }, { text: 'healthy' }],
+  });
+  await ok(api, `PUT ${G}`, TO_DLX);
+  for (let attempt = 1; attempt <= 4; attempt++) {
+    await ok(api, `POST ${G}/receive`, { max: 2 });
+    await withBackOff(api, elapse(api, 30_000));
+  }
+
+  expect(await dead.texts()).toEqual(['crashing']);
+  expect(await dead.deaths()).toMatchObject([[{ reason: 'delivery_limit' }]]);
+});
