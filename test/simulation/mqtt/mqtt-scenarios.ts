@@ -11,6 +11,7 @@ import { MqttStage } from './mqtt-stage.ts';
 const TOPICS = ['a', 'b'];
 const CALMLY = { faults: CALM, skewMs: 0 };
 const LONG_MS = 120_000;
+const ADOPTION_ROUNDS_MAX = 12;
 
 /** What one persistent client was promised, and what it has acknowledged. */
 class Device {
@@ -170,17 +171,24 @@ async function loggedTexts({ log }): Promise<Set<string>> {
   return texts;
 }
 
+/** If a leap in time ends the server's presence while it starts, it adopts sessions in a later round. */
+async function awaitWills(stage: MqttStage, server): Promise<void> {
+  for (let round = 0; ; round++) {
+    const missing = stage.wills.difference(
+      await stage.on(server, () => loggedTexts(server), LONG_MS),
+    );
+    if (missing.size === 0) return;
+    demand(round < ADOPTION_ROUNDS_MAX, 'WILL_LOST', () => `${[...missing]}`);
+    await stage.pause(5_000);
+  }
+}
+
 /** A new server must publish every will without any client's help, and then deliver everything. */
 async function finish(stage: MqttStage): Promise<void> {
   stage.client(async () => {
     await stage.pause(40_000);
     const server = await stage.startServer(CALMLY);
-    const logged = await stage.on(server, () => loggedTexts(server), LONG_MS);
-    demand(
-      stage.wills.isSubsetOf(logged),
-      'WILL_LOST',
-      () => `${[...stage.wills.difference(logged)]}`,
-    );
+    await awaitWills(stage, server);
     const pages = await stage.on(
       server,
       () => Array.fromAsync(readRetained(server.components, 'r/+')),
