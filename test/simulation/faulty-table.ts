@@ -70,7 +70,7 @@ export function createFaultyTable(
   };
 }
 
-/** Several times faster than `structuredClone`, which also copies the whole buffer behind each view. */
+/** Faster than `structuredClone`, which also copies the whole buffer behind each view. */
 function copyOf(value) {
   if (typeof value !== 'object' || value === null) return value;
   if (value instanceof Uint8Array) return new Uint8Array(value);

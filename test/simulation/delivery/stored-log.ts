@@ -47,7 +47,8 @@ export class StoredLog {
     });
     const { k, s } = tailKey(name);
     table.watch(({ key, after }) => {
-      if (key.k.startsWith('Z') && after) chunks.set(key.s, { name: key.s, bytes: after.b.B });
+      if (key.k.startsWith('Z') && after)
+        chunks.set(`Z${key.s}`, { name: key.s, bytes: after.b.B });
       if (key.k.startsWith('Z') && !after) this.#requireBundled(key.s);
       if (key.k === k && key.s === s && after) this.#apply(decodeTail(after), chunks, nowMs());
     });
@@ -73,7 +74,9 @@ export class StoredLog {
   #apply({ first, next, refs }: Tail, chunks: ReadonlyMap<string, ObjectChange>, storedMs: number) {
     this.first = first;
     if (next === this.next) return;
-    const { name: object, bytes: content } = chunks.get(formatUlid(refs.at(-1).ulid));
+    // An express write that fails falls back to S3 under the same id, so both copies can exist.
+    const { ulid, isExpress } = refs.at(-1);
+    const { name: object, bytes: content } = chunks.get((isExpress ? 'Z' : '') + formatUlid(ulid));
     for (const part of decodeChunkObject(content, object)) {
       const timeMs = Math.max(part.timeMs, this.messages.at(-1)?.timeMs ?? 0);
       for (const record of decodeBatch(part)) {

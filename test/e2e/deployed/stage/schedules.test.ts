@@ -52,9 +52,10 @@ function openLate() {
 
 // Earlier tests share the stage, and can leave more deleted streams than one invocation sweeps.
 beforeAll(async () => {
-  await vi.waitFor(async () => {
+  await vi.waitUntil(async () => {
     const { lines } = await invoke('maintain');
-    expect(lines.at(-1)).toMatchObject({ event: 'maintained', failed: 0, overdue_ms: 0 });
+    expect(lines.at(-1)).toMatchObject({ event: 'maintained', failed: 0 });
+    return lines.at(-1)['overdue_ms'] === 0;
   }, BACKLOG_MS_MAX);
 }, BACKLOG_MS_MAX);
 
