@@ -85,7 +85,11 @@ function createNodeServer(options: HttpOptions, { tls, collectBuffers }: ServeOp
   const app = createApp(options);
   const tryFastPublish = createFastPublish(options, collectBuffers);
   const urlOf = createUrlParser(tls ? 'https' : 'http');
-  async function respond(incoming: IncomingMessage, outgoing: ServerResponse, url?: string) {
+  async function respond(
+    incoming: IncomingMessage,
+    outgoing: ServerResponse,
+    url?: string,
+  ): Promise<void> {
     try {
       const connection = { target: incoming.url, address: incoming.socket.remoteAddress };
       const response =
