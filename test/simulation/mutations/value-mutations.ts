@@ -73,6 +73,13 @@ export const VALUE_MUTATIONS: readonly Mutation[] = [
     ],
   },
   {
+    name: 'values-removed-early',
+    what: 'deletes the item of the oldest value that is still cached',
+    scenario: 'deduplicating',
+    seedsMax: 1_000,
+    patches: [{ file: UPDATE, find: 'number <= through', replace: 'number <= through + 1' }],
+  },
+  {
     name: 'values-removed-anyway',
     what: 'deletes a deduplication item that was rewritten after it was read',
     scenario: 'deduplicating',

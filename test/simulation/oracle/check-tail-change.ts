@@ -3,6 +3,7 @@ import type { Tail } from '../../../lib/aws/streams/tail-item.ts';
 import type { StreamId } from '../../../lib/core/log/ids.ts';
 import { compareBytes } from '../../../lib/format/ulid.ts';
 import { checkFirst, type TrimCall } from './check-first.ts';
+import { recordCacheSize } from './check-values.ts';
 import type { Incarnation } from './incarnation.ts';
 import type { PublishCall } from './publish-call.ts';
 import { recordCommit } from './record-commit.ts';
@@ -50,6 +51,7 @@ function checkSame(rules: TailRules, before: Tail, after: Tail): void {
   if (after.next > before.next && ref !== undefined) {
     recordCommit(rules, { incarnation, before, ref });
   }
+  if (after.epoch > before.epoch) recordCacheSize(incarnation, after);
   checkCancelled(incarnation, before, after);
   checkFirst(incarnation, { before, after }, rules);
 }

@@ -46,6 +46,16 @@ function remembered(log: readonly LoggedValue[], value: string, size: number) {
 
 function record(log: LoggedValue[], value: string, size: number): void {
   log.push({ value, wasPushedOut: false });
+  evict(log, size);
+}
+
+/** Call when new settings take effect. A smaller cache evicts at once, even if no commit follows. */
+export function recordCacheSize({ settings, log }: Incarnation, { epoch }: Tail): void {
+  const size = settings.get(epoch)?.deduplication?.cache_size;
+  if (size !== undefined) evict(log.values, size);
+}
+
+function evict(log: readonly LoggedValue[], size: number): void {
   for (const one of log.slice(0, -size)) one.wasPushedOut = true;
 }
 
