@@ -77,6 +77,9 @@ export const cloudEvent = lazy(() =>
       description:
         'A CloudEvents 1.0 event. Other fields named with a-z and digits are extensions.',
       propertyNames: { pattern: '^(?:[a-z0-9]+|data_base64)$' },
-      not: { required: ['data', 'data_base64'] },
+      not: {
+        required: ['data', 'data_base64'],
+        properties: { data: { not: { type: 'null' } }, data_base64: { type: 'string' } },
+      },
     }),
 );
