@@ -178,7 +178,8 @@ async function awaitWills(stage: MqttStage, server): Promise<void> {
       await stage.on(server, () => loggedTexts(server), LONG_MS),
     );
     if (missing.size === 0) return;
-    demand(round < ADOPTION_ROUNDS_MAX, 'WILL_LOST', () => `${[...missing]}`);
+    const mayWait = server.hasLostPresence && round < ADOPTION_ROUNDS_MAX;
+    demand(mayWait, 'WILL_LOST', () => `${[...missing]}`);
     await stage.pause(5_000);
   }
 }

@@ -92,6 +92,9 @@ export class MqttStage {
     // A failed start would be retried by a new process, which adds only steps.
     const insist = (step) =>
       step().catch((error) => (isExpected(error) ? insist(step) : Promise.reject(error)));
+    presence.onLost(() => {
+      server.hasLostPresence = true;
+    });
     this.servers.push(server);
     process.run(async () => {
       await insist(() => presence.start());

@@ -65,6 +65,11 @@ export const MQTT_MUTATIONS: readonly Mutation[] = [
       replace: 'true',
     },
   ),
+  ofSessions('start-without-adoption', 'starts without adopting the sessions of ended runs', {
+    file: 'lib/services/mqtt/hub.ts',
+    find: 'await this.#adopt().catch((error) => this.#report(error));',
+    replace: '',
+  }),
   ofSessions('will-replaced', 'replaces the will of a connection that it takes over', {
     file: 'lib/services/mqtt/sessions.ts',
     find: '{ record, isWillDone: false }',
