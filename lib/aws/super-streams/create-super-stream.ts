@@ -15,7 +15,7 @@ import { transactionToken } from '../publish/mint-ulid.ts';
 import type { TransactionResult } from '../shared/table.ts';
 import { listedSteps } from '../streams/create-stream.ts';
 import { ownerOf } from './partition-owner.ts';
-import { abandonCreation, finishRemoval, scheduleSweep } from './remove-super-stream.ts';
+import { abandonCreation, finishRemoval, transactWithSweep } from './remove-super-stream.ts';
 import {
   decodeSuperStream,
   encodeSuperStream,
@@ -50,19 +50,17 @@ async function beginCreation(
   context: AwsContext,
   entry: SuperStreamEntry,
 ): Promise<SuperStreamRecord | SuperStreamCreation> {
-  const { table, superStreams } = context;
-  await scheduleSweep(context, entry);
   const put = {
     kind: 'put',
     item: encodeSuperStream(entry),
     condition: 'attribute_not_exists(#k)',
   } as const;
   for (let attempts = 0; attempts < ATTEMPTS_MAX; attempts++) {
-    const result = await table.transact([put], transactionToken(context));
+    const result = await transactWithSweep(context, entry, put);
     if (result.kind === 'done') return { entry, state: 'creating' };
     const item = result.steps[0]?.item;
     if (item === undefined) continue;
-    const found = superStreams.seen(decodeSuperStream(item));
+    const found = context.superStreams.seen(decodeSuperStream(item));
     if (found.state === 'live') return { kind: 'exists' };
     if (found.state === 'creating') {
       return superStreamDifference(entry, found.entry) === undefined

@@ -12,8 +12,10 @@ import {
 } from '../../core/super-streams/super-stream.ts';
 import type { SuperStreamEntry, SuperStreamRemoval } from '../../ports/super-streams.ts';
 import type { AwsContext } from '../aws-context.ts';
-import { type DueItem, putDue } from '../maintenance/due-work.ts';
+import { type DueItem, dueStep } from '../maintenance/due-work.ts';
+import { transactionToken } from '../publish/mint-ulid.ts';
 import { hexValue } from '../shared/attribute.ts';
+import type { TransactionResult, TransactionStep } from '../shared/table.ts';
 import { superStreamKey, tailKey } from '../shared/table-key.ts';
 import { getAllConfirmed } from '../shared/transaction-visibility.ts';
 import { deleteStream } from '../streams/create-stream.ts';
@@ -33,30 +35,36 @@ export async function removeSuperStream(
   if (record?.state === 'deleting') return await finishRemoval(context, record.entry);
   if (record?.state !== 'live') return { kind: 'gone' };
   const { entry } = record;
-  await scheduleSweep(context, entry);
   const change = stateChange(entry, { from: 'live', to: 'deleting' });
-  const begun = await context.table.update(change, 'harmless');
+  const begun = await transactWithSweep(context, entry, { kind: 'update', ...change });
   // Another deletion started first, so join it.
   if (begun.kind === 'conflict') return await removeSuperStream(context, name);
   context.superStreams.seen({ entry, state: 'deleting' });
   return await finishRemoval(context, entry);
 }
 
-/** Call before any step that a crash could leave incomplete (PROTOCOL R14). */
-export async function scheduleSweep(context: AwsContext, entry: SuperStreamEntry): Promise<void> {
-  const { name, superStreamId: id } = entry;
+/** Begins a creation or deletion. A sweep that was scheduled separately could run before a stalled step applies. */
+export function transactWithSweep(
+  context: AwsContext,
+  { name, superStreamId: id }: SuperStreamEntry,
+  step: TransactionStep,
+): Promise<TransactionResult> {
   const dueMs = context.clock.nowMs() + SWEPT_AFTER_MS;
-  await putDue(context, { kind: 'super_stream', streamId: streamId(id), name, dueMs });
+  const sweep = dueStep(context, { kind: 'super_stream', streamId: streamId(id), name, dueMs });
+  return context.table.transact([step, sweep], transactionToken(context));
 }
 
-/** Marks the creation as failed and deletes its partitions. The sweep removes any leftovers. */
-export async function abandonCreation(context: AwsContext, entry: SuperStreamEntry): Promise<void> {
+/** Marks the creation as failed and deletes its partitions. Returns undefined if the creation had already ended. */
+export async function abandonCreation(
+  context: AwsContext,
+  entry: SuperStreamEntry,
+): Promise<SuperStreamRemoval | undefined> {
   const change = stateChange(entry, { from: 'creating', to: 'failed' });
   const result = await context.table.update(change, 'harmless');
   const now = result.item && decodeSuperStream(result.item);
   // An earlier attempt may have succeeded with its response lost.
   const isFailed = now?.state === 'failed' && now.entry.superStreamId === entry.superStreamId;
-  if (result.kind === 'done' || isFailed) await finishRemoval(context, entry);
+  return result.kind === 'done' || isFailed ? await finishRemoval(context, entry) : undefined;
 }
 
 export async function finishRemoval(
@@ -110,14 +118,12 @@ export async function sweepSuperStream(
   { streamId: id, name }: Pick<DueItem, 'streamId' | 'name'>,
 ): Promise<void> {
   const parsed = parseSuperStreamName(name ?? '');
-  const record = parsed.kind === 'ok' && (await context.superStreams.record(parsed.name));
-  if (!record || streamId(record.entry.superStreamId) !== id) return;
-  const { entry, state } = record;
-  if (state === 'live') return;
-  if (state === 'creating') {
-    await abandonCreation(context, entry);
-    return;
-  }
-  const removal = await finishRemoval(context, entry);
-  if (removal.kind === 'remaining') throw removal.cause;
+  if (parsed.kind !== 'ok') return;
+  // The task can be visible before the record of the same transaction (PROTOCOL R20).
+  const [item] = await context.table.transactGet([superStreamKey(parsed.name)]);
+  if (item === undefined) return;
+  const { entry, state } = context.superStreams.seen(decodeSuperStream(item));
+  if (streamId(entry.superStreamId) !== id || state === 'live') return;
+  const removal = await (state === 'creating' ? abandonCreation : finishRemoval)(context, entry);
+  if (removal?.kind === 'remaining') throw removal.cause;
 }

@@ -151,10 +151,10 @@ export const OPERATION_UNITS = {
    * The cleanup item, the record and its completion. Add `createPartitions` per 24 partitions, and each partition's
    * cost as a stream.
    */
-  createSuperStream: units({ writeUnits: 4 }),
+  createSuperStream: units({ writeUnits: 5 }),
   createPartitions: units({ writeUnits: 2 }),
   /** Add a read and a stream deletion per partition. */
-  deleteSuperStream: units({ writeUnits: 3, readUnits: 1 }),
+  deleteSuperStream: units({ writeUnits: 5, readUnits: 1 }),
   /** Once per process. */
   findSuperStream: units({ readUnits: 1 }),
   /** For a stream whose name has the form of a partition name. */

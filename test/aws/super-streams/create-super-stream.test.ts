@@ -2,6 +2,7 @@
 // @module-tag slow
 import { describe, expect, test } from 'vitest';
 import type { Table } from '../../../lib/aws/shared/table.ts';
+import { SUPER_STREAMS } from '../../../lib/aws/shared/table-key.ts';
 import { StoreError } from '../../../lib/ports/store-error.ts';
 import type { SuperStreamEntry } from '../../../lib/ports/super-streams.ts';
 import { append } from '../../contract/contract-steps.ts';
@@ -21,9 +22,9 @@ const EVERYTHING = { prefix: '', startAfter: '', limit: 1_000 };
 const THREE = (number: number) => superStreamOf('orders', number);
 /** Created in three transactions. */
 const MANY = (number: number) => superStreamOf('orders', number, { partitions: 50 });
-/** The cleanup task, the record, its partitions, and the change to live. */
-const WRITES_OF_THREE = 4;
-const WRITES_OF_MANY = 6;
+/** The record with its cleanup task, its partitions, and the change to live. */
+const WRITES_OF_THREE = 3;
+const WRITES_OF_MANY = 5;
 
 const STEPS = [...ends(THREE, WRITES_OF_THREE), ...ends(MANY, WRITES_OF_MANY)];
 
@@ -99,7 +100,7 @@ async function expectWhole(store: MemoryAws, entry: SuperStreamEntry): Promise<v
 describe.each(STEPS.filter(({ isLast }) => !isLast))(
   'a creation of $partitions partitions that crashes $when its write $write',
   ({ entryOf, write, when }) => {
-    const isBegun = write > 1 || (write === 1 && when === 'after');
+    const isBegun = write > 0 || when === 'after';
 
     test('SS1: is invisible, and keeps the names reserved', async () => {
       const store = openMemoryAws();
@@ -143,7 +144,7 @@ test('SS1 P7: a creation that fails after writing its record reports possible si
     table: (table) => ({
       ...table,
       transact(steps, token) {
-        const isFirst = steps.length === 1;
+        const isFirst = steps[0].kind === 'put';
         if (!isFirst) throw new StoreError('not now', { kind: 'unavailable', sideEffects: 'none' });
         return table.transact(steps, token);
       },
@@ -184,12 +185,12 @@ describe('concurrent creations', () => {
       const outcomes: string[] = [];
       const paused = heldUpAt(write, async () => outcomes.push(await created(store, THREE(2))));
       outcomes.push(await created(store.another({ table: paused }), MANY(1)));
-      expect(outcomes).toEqual(write < 2 ? ['created', 'exists'] : ['in_progress', 'created']);
-      await expectWhole(store, write < 2 ? THREE(2) : MANY(1));
+      expect(outcomes).toEqual(write === 0 ? ['created', 'exists'] : ['in_progress', 'created']);
+      await expectWhole(store, write === 0 ? THREE(2) : MANY(1));
     },
   );
 
-  test.each(writes.slice(2))('SS1: create nothing when swept at write %j', async (write) => {
+  test.each(writes.slice(1))('SS1: create nothing when swept at write %j', async (write) => {
     const store = openMemoryAws();
     const paused = heldUpAt(write, () => sweep(store));
     expect(await created(store.another({ table: paused }), MANY(1))).toBe('swept');
@@ -210,15 +211,15 @@ describe('concurrent creations', () => {
       });
       const outcome = await created(store.another({ table: paused }), MANY(1));
       // Once the record exists, the stream is rejected instead.
-      expect([isMade, outcome]).toEqual(write < 2 ? [true, 'stream_exists'] : [false, 'created']);
-      expect(await streams(store)).toHaveLength(write < 2 ? 1 : 50);
+      expect([isMade, outcome]).toEqual(write === 0 ? [true, 'stream_exists'] : [false, 'created']);
+      expect(await streams(store)).toHaveLength(write === 0 ? 1 : 50);
     },
   );
 });
 
 describe('a deletion', () => {
-  /** The cleanup task, the state, the partitions and the record. */
-  const writes = Array.from({ length: 6 }, (_, write) => write);
+  /** The state with its cleanup task, the partitions and the record. */
+  const writes = Array.from({ length: 5 }, (_, write) => write);
   const steps = writes.flatMap((write) =>
     (['before', 'after'] as const).map((when) => ({ write, when })),
   );
@@ -234,7 +235,7 @@ describe('a deletion', () => {
         () => 'failed',
       );
       expect(await outcome).toMatch(/^(failed|remaining)$/);
-      const isGone = write === 5 && when === 'after';
+      const isGone = write === 4 && when === 'after';
       const isLeft = (await streams(store)).length > 0;
       if (isLeft) expect(await createStream(store, streamName('orders-0'))).toBe(false);
       expect((await store.superStreams.remove(ORDERS)).kind).toBe(isGone ? 'gone' : 'removed');
@@ -252,7 +253,7 @@ describe('a deletion', () => {
       const ending = store.another({ table: endingAt(write, when) });
       await ending.superStreams.remove(ORDERS).catch(() => undefined);
       await sweep(store);
-      const isBegun = write > 1 || (write === 1 && when === 'after');
+      const isBegun = write > 0 || when === 'after';
       expect(await streams(store)).toHaveLength(isBegun ? 0 : 3);
       expect(store.told).toEqual([]);
       if (isBegun) await expectAbsent(store);
@@ -267,7 +268,7 @@ describe('a deletion', () => {
       await store.superStreams.create(THREE(1));
       const ending = store.another({ table: endingAt(write, when) });
       await ending.superStreams.remove(ORDERS).catch(() => undefined);
-      const isBegun = write > 1 || (write === 1 && when === 'after');
+      const isBegun = write > 0 || when === 'after';
       expect(await created(store, MANY(2))).toBe(isBegun ? 'created' : 'exists');
       await expectWhole(store.another(), isBegun ? MANY(2) : THREE(1));
     },
@@ -286,15 +287,63 @@ describe('a deletion', () => {
     expect((await store.superStreams.remove(ORDERS)).kind).toBe('removed');
     expect((await store.superStreams.remove(ORDERS)).kind).toBe('gone');
   });
-
-  function failingFor(table: Table, key: string): Table {
-    return {
-      ...table,
-      transact(steps, token) {
-        const isMeant = steps.some((step) => 'key' in step && step.key.k === key);
-        if (isMeant) throw new Error('not now');
-        return table.transact(steps, token);
-      },
-    };
-  }
 });
+
+describe('maintenance frees the names', () => {
+  const stalling = (store, write) => (table) =>
+    heldUpAt(write, () => sweep(store))(endingAt(write, 'after')(table));
+
+  test.each([0, 1])(
+    'SS1: of a creation that stalls at write %j and then crashes',
+    async (write) => {
+      const store = openMemoryAws();
+      await begin(store, THREE(1), stalling(store, write));
+      await sweep(store);
+      await expectReserved(store, false);
+    },
+  );
+
+  test.each([0, 1])(
+    'SS1: of a deletion that stalls at write %j and then crashes',
+    async (write) => {
+      const store = openMemoryAws();
+      await store.superStreams.create(superStreamOf('orders', 1, { partitions: 1 }));
+      const ending = store.another({ table: stalling(store, write) });
+      await ending.superStreams.remove(ORDERS).catch(() => undefined);
+      await sweep(store);
+      expect(await createStream(store, streamName('orders-0'))).toBe(true);
+    },
+  );
+
+  test('SS1: of a creation whose first cleanup cannot delete a partition', async () => {
+    const store = openMemoryAws();
+    await begin(store, THREE(1), endingAt(WRITES_OF_THREE - 1, 'before'));
+    const { maintenance } = store.another({ table: (table) => failingFor(table, 'T=orders-1') });
+    await store.clock.advance(HOUR_MS);
+    expect(await maintenance.run(new AbortController().signal)).toMatchObject({ failed: 1 });
+    await sweep(store);
+    await expectReserved(store, false);
+  });
+
+  test('SS1: of a creation whose task is visible before its record', async () => {
+    const store = openMemoryAws();
+    await begin(store, THREE(1), endingAt(WRITES_OF_THREE - 1, 'before'));
+    const lagging = (table) => ({
+      ...table,
+      get: async (key) => (key.k === SUPER_STREAMS ? undefined : await table.get(key)),
+    });
+    await sweep(store.another({ table: lagging }));
+    await expectReserved(store, false);
+  });
+});
+
+function failingFor(table: Table, key: string): Table {
+  return {
+    ...table,
+    transact(steps, token) {
+      const isMeant = steps.some((step) => 'key' in step && step.key.k === key);
+      if (isMeant) throw new Error('not now');
+      return table.transact(steps, token);
+    },
+  };
+}

@@ -47,7 +47,26 @@ export const PARTITION_MUTATIONS: readonly Mutation[] = [
     what: 'schedules no cleanup for an interrupted creation',
     scenario: 'dividing',
     seedsMax: 300,
-    patches: [{ file: CREATE, find: '  await scheduleSweep(context, entry);\n', replace: '' }],
+    patches: [
+      {
+        file: CREATE,
+        find: 'transactWithSweep(context, entry, put)',
+        replace: 'context.table.transact([put], transactionToken(context))',
+      },
+    ],
+  },
+  {
+    name: 'deletion-not-swept',
+    what: 'schedules no cleanup for an interrupted deletion',
+    scenario: 'dividing',
+    seedsMax: 1_000,
+    patches: [
+      {
+        file: REMOVE,
+        find: "transactWithSweep(context, entry, { kind: 'update', ...change })",
+        replace: "context.table.update(change, 'harmless')",
+      },
+    ],
   },
   {
     name: 'partitions-not-hidden',
