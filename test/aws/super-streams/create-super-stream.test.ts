@@ -163,6 +163,15 @@ test('SS1: a creation whose last response is lost is complete', async () => {
   await expectWhole(store, THREE(1));
 });
 
+test('SS1: the cleanup of a deleted super stream spares a new creation of the same name', async () => {
+  const store = openMemoryAws();
+  await store.superStreams.create(THREE(1));
+  await store.superStreams.remove(ORDERS);
+  await store.clock.advance(HOUR_MS);
+  const paused = heldUpAt(1, () => store.maintenance.run(new AbortController().signal));
+  expect(await created(store.another({ table: paused }), THREE(2))).toBe('created');
+});
+
 describe('concurrent creations', () => {
   const writes = Array.from({ length: WRITES_OF_MANY }, (_, write) => write);
 
@@ -315,12 +324,15 @@ describe('maintenance frees the names', () => {
     },
   );
 
-  test('SS1: of a creation whose first cleanup cannot delete a partition', async () => {
+  test('SS1: of a creation whose first two cleanups cannot delete a partition', async () => {
     const store = openMemoryAws();
     await begin(store, THREE(1), endingAt(WRITES_OF_THREE - 1, 'before'));
     const { maintenance } = store.another({ table: (table) => failingFor(table, 'T=orders-1') });
-    await store.clock.advance(HOUR_MS);
-    expect(await maintenance.run(new AbortController().signal)).toMatchObject({ failed: 1 });
+    for (const state of ['creating', 'failed']) {
+      await store.clock.advance(HOUR_MS);
+      const { failed } = await maintenance.run(new AbortController().signal);
+      expect(failed, state).toBe(1);
+    }
     await sweep(store);
     await expectReserved(store, false);
   });

@@ -59,7 +59,7 @@ export const PARTITION_MUTATIONS: readonly Mutation[] = [
     name: 'deletion-not-swept',
     what: 'schedules no cleanup for an interrupted deletion',
     scenario: 'dividing',
-    seedsMax: 1_000,
+    seedsMax: 2_000,
     patches: [
       {
         file: REMOVE,
