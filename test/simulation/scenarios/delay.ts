@@ -156,6 +156,7 @@ function planBy({ oracle, streams }: Stage, due: readonly DueMessage[]): Release
     if (routes === 'none' || target.kind !== 'stream')
       return { kind: 'dropped', reason: 'unroutable' };
     const destinations = routes === 'own' ? [target] : all;
+    if (destinations.length === 0) return { kind: 'dropped', reason: 'unroutable' };
     return { kind: 'to', destinations, isDirect: true };
   };
   return planRelease(due.map((one) => ({ bytes: one.bytes, routing: routing(one) })));
