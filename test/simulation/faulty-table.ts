@@ -55,6 +55,7 @@ export function createFaultyTable(
       return network.harmless({
         label: `transact ${sent.map(({ kind }) => kind).join('+')}`,
         isSplit,
+        isInconclusive: ({ kind }) => kind === 'conflict',
         conflicts: () => commits.conflicts(sent.map(keyOf)),
         async land() {
           if (!isSplit) return await table.transact(sent, token);

@@ -58,6 +58,13 @@ test.each<[fault: keyof Faults, kind: string]>([
   expect(seen.answer).toMatchObject({ kind, sideEffects: 'none' });
 });
 
+test('a transaction that fails its condition with a copy in flight has an unknown outcome', async () => {
+  const step = { kind: 'update', ...COUNT, condition: 'attribute_exists(#k)' } as const;
+  const seen = await counted({ lateTwin: 100 }, (table) => table.transact([step], 'token'));
+
+  expect(seen.answer).toMatchObject(LOST);
+});
+
 test('a late put eventually stores its object', async () => {
   const world = createWorld({ seed: 1, faults: { ...CALM, late: 100 } });
   const task = world.process('writer').run(async ({ objects }) => {

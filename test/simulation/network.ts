@@ -17,6 +17,8 @@ export interface Call<Result> {
   readonly conflicts?: () => boolean;
   /** Takes several steps, so the caller may time out while it is partly visible. */
   readonly isSplit?: boolean;
+  /** As in the SDK layer, such a result becomes a timeout while a copy is in flight. */
+  readonly isInconclusive?: (result: Result) => boolean;
 }
 
 export interface Network {
@@ -93,7 +95,7 @@ export function createNetwork({ actor, scheduler, chance }: NetworkParts): Netwo
       repeated: () => land(() => land(succeed, timeOut), refuse),
       lateTwin: () => {
         land(ignore, ignore, chance.delayMs());
-        land(succeed, timeOut);
+        land((result) => (call.isInconclusive?.(result) ? timeOut() : succeed(result)), timeOut);
       },
     };
     ways[fate]();

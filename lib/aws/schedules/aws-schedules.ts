@@ -29,8 +29,6 @@ const STATES = 'schedules';
 const WAKE_PARTITIONS = ['schedules.due.0', 'schedules.due.1'] as const;
 /** All schedules share the wake flag of the first shard of delayed messages. */
 const FLAG_OWNER = streamId('0'.repeat(32));
-/** Far longer than a request can stay in flight. */
-const FENCE_MS = 7 * 86_400_000;
 
 const stateKey = (name: string): ItemKey => ({ k: STATES, s: name });
 const messageKey = (name: string): ItemKey => ({ k: `schedule=${name}`, s: 'm' });
@@ -96,10 +94,7 @@ async function save(context: AwsContext, write: ScheduleWrite): Promise<boolean>
   if (occurrence)
     await putDelayedObject(context, timers, { streamId: streamId(occurrence.target.id), ulid });
   const steps = [...stepsOf(write), ...timerPuts(timers, ulid)];
-  const fence = creationFence(write, context.clock.nowMs());
-  if (fence) steps.push({ kind: 'check', key: fence, condition: 'attribute_not_exists(#s)' });
   if ((await context.table.transact(steps, transactionToken(context))).kind === 'conflict') {
-    if (fence) await context.table.put(put(fence), 'harmless');
     await removeBodies(context, storedTimers(timers, ulid));
     return false;
   }
@@ -109,15 +104,6 @@ async function save(context: AwsContext, write: ScheduleWrite): Promise<boolean>
     wakesOf(after).map(({ wakeMs }) => ({ id: FLAG_OWNER, dueMs: wakeMs })),
   );
   return true;
-}
-
-/**
- * A late copy of a rejected creation would apply once the schedule is deleted, unless this entry exists. No schedule
- * has its tag, so the run that finds it due drops it.
- */
-function creationFence({ name, before, after }: ScheduleWrite, nowMs: number): ItemKey | undefined {
-  if (before || !after) return undefined;
-  return wakeKey({ name, tag: `${after.tag}!`, wakeMs: nowMs + FENCE_MS });
 }
 
 function* stepsOf({ name, before, after, message }: ScheduleWrite): Generator<TransactionStep> {

@@ -16,6 +16,8 @@ export interface AwsRequest<Result> {
   send(signal: AbortSignal): Promise<Result>;
   /** Converts an expected service error, such as a failed condition, to a result. */
   recover?(error: unknown): { readonly response: Result } | undefined;
+  /** Whether an earlier attempt without a response could still apply after this result. That attempt's error is thrown. */
+  isInconclusive?(result: Result): boolean;
 }
 
 export type AwsOperation = <Result>(request: AwsRequest<Result>) => Promise<Result>;
@@ -54,9 +56,13 @@ const BACKOFFS = {
   later: { baseMs: 50, capMs: 1_000 },
 };
 
-type Attempt<Result> =
-  | { readonly kind: 'responded'; readonly response: Result }
-  | { readonly kind: 'failed'; readonly failure: Failure; readonly cause: unknown };
+interface FailedAttempt {
+  readonly kind: 'failed';
+  readonly failure: Failure;
+  readonly cause: unknown;
+}
+
+type Attempt<Result> = { readonly kind: 'responded'; readonly response: Result } | FailedAttempt;
 
 interface Operation {
   readonly service: AwsService;
@@ -70,17 +76,27 @@ export function createAwsCalls({ clock, random, metrics }: AwsCallOptions): AwsC
 
   async function run<Result>(operation: Operation, request: AwsRequest<Result>): Promise<Result> {
     const startMs = clock.elapsedMs();
-    let sideEffects: 'none' | 'possible' = 'none';
+    let unanswered: FailedAttempt | undefined;
+    const errorFor = ({ failure, cause }: FailedAttempt) =>
+      errorOf(failure, {
+        operation: operation.name,
+        sideEffects: unanswered ? 'possible' : 'none',
+        cause,
+      });
+    const conclude = (response: Result) => {
+      if (unanswered && request.isInconclusive?.(response)) throw errorFor(unanswered);
+      return response;
+    };
     const mayRetry = retryBudget(clock);
     for (let attempt = 1; ; attempt++) {
       const result = await tryOnce(operation, request);
-      if (result.kind === 'responded') return result.response;
+      if (result.kind === 'responded') return conclude(result.response);
 
-      const { failure, cause } = result;
-      if (failure.effect === 'unknown' && request.effect !== 'none') sideEffects = 'possible';
+      const { failure } = result;
+      if (failure.effect === 'unknown' && request.effect !== 'none') unanswered = result;
       const pause = pauseBefore(failure, request.effect, attempt);
       const isWaited = pause !== undefined && mayRetry(failure) && (await waited(pause, startMs));
-      if (!isWaited) throw errorOf(failure, { operation: operation.name, sideEffects, cause });
+      if (!isWaited) throw errorFor(result);
     }
   }
 

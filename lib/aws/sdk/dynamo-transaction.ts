@@ -42,6 +42,8 @@ export function createTransact(options: DynamoOptions): Table['transact'] {
     return transactWrite({
       effect: 'repeatable',
       recover: recoverFailedConditions,
+      // The condition may hold again by the time a delayed attempt arrives.
+      isInconclusive: ({ kind }) => kind === 'conflict',
       async send(abortSignal) {
         const { ConsumedCapacity = [] } = await client().send(command, { abortSignal });
         for (const { CapacityUnits = 0 } of ConsumedCapacity) metrics.writeUnits.add(CapacityUnits);

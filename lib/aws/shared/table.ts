@@ -95,7 +95,7 @@ export interface Table {
   update(request: UpdateRequest, resend: ResendPolicy): Promise<WriteResult>;
   put(request: PutRequest, resend: ResendPolicy): Promise<WriteResult>;
   delete(request: DeleteRequest, resend: ResendPolicy): Promise<WriteResult>;
-  /** Atomic, and idempotent for the same token. */
+  /** Atomic, and idempotent for the same token. A conflict is final: if an attempt may still apply, it throws instead. */
   transact(steps: readonly TransactionStep[], token: string): Promise<TransactionResult>;
   /** Unconditional. Ignores missing items. */
   deleteMany(keys: readonly ItemKey[]): Promise<void>;

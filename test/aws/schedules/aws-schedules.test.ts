@@ -5,7 +5,6 @@ import { ANYONE as principal } from '../../../lib/core/access/permission.ts';
 import { setSchedule } from '../../../lib/services/schedules/manage-schedule.ts';
 import { declareStream } from '../../../lib/services/streams/declare-stream.ts';
 import { createStage } from '../../bench/simulated-aws/stage.ts';
-import { openMemoryAws } from '../../support/aws/memory-aws.ts';
 import { batchOf } from '../../support/batches.ts';
 
 /** Begins after the first scheduled run of `deliver`. */
@@ -59,29 +58,3 @@ test('SC3: after a restore, an outdated entry is dropped and a repair adds the m
     expect(await Array.fromAsync(repairSchedules(table))).toHaveLength(1);
     expect(await publishedAfter(60_000)).toBe(1);
   }));
-
-test.each([false, true])(
-  'SC2: a late copy of a rejected creation does not undo a deletion (paused: %j)',
-  async (paused) => {
-    const { schedules, clock, another } = openMemoryAws();
-    let resend = () => expect.unreachable();
-    const loser = another({
-      table: (table) => ({
-        ...table,
-        transact(steps, token) {
-          resend = () => table.transact(steps, token);
-          return resend();
-        },
-      }),
-    });
-    const version = (tag) => ({ name: 'n', tag, paused, dueMs: clock.nowMs() + 1_000 });
-    expect(await schedules.save({ name: 'n', after: version('1') })).toBe(true);
-    expect(await loser.schedules.save({ name: 'n', after: version('2') })).toBe(false);
-    expect(await schedules.save({ name: 'n', before: version('1') })).toBe(true);
-    for (const wake of await schedules.wakes(clock.nowMs() + 86_400_000, 9))
-      await schedules.dropWake(wake);
-    await resend();
-
-    expect(await schedules.load('n')).toBeUndefined();
-  },
-);

@@ -106,6 +106,12 @@ const CASES: readonly Case[] = [
     sent: 1,
   },
   {
+    met: 'a failed condition while its first attempt may still apply',
+    faults: [RESET, THROTTLED, canceled('ConditionalCheckFailed', 'None')],
+    outcome: 'unavailable possible',
+    sent: 3,
+  },
+  {
     met: 'a failed condition and a conflict',
     faults: [
       canceled('ConditionalCheckFailed', 'TransactionConflict'),

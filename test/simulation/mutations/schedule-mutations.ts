@@ -15,12 +15,6 @@ export const SCHEDULE_MUTATIONS: readonly Mutation[] = [
     patches: [always(file, 'attribute_not_exists(#k)')],
   },
   {
-    name: 'schedule-created-late',
-    what: 'lets a late copy of a rejected creation restore a deleted schedule',
-    seedsMax: 2_000,
-    patches: [always(file, 'attribute_not_exists(#s)')],
-  },
-  {
     name: 'schedule-read-in-parts',
     what: 'reads a schedule during its transaction',
     patches: [{ file, find: 'table.transactGet(', replace: 'table.getMany(' }],
@@ -38,4 +32,4 @@ export const SCHEDULE_MUTATIONS: readonly Mutation[] = [
       },
     ],
   },
-].map((mutation) => ({ scenario: 'scheduling', seedsMax: 1_000, ...mutation }));
+].map((mutation) => ({ ...mutation, scenario: 'scheduling', seedsMax: 1_000 }));
