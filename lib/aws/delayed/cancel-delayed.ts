@@ -29,6 +29,8 @@ export async function cancelDelayed(context: AwsContext, id: DelayedId): Promise
       anchor: nextVersion(shard, id),
     });
   }
+  // A release finds a predecessor that is still committing only through this message (PROTOCOL R20).
+  if (timer.previous) await context.table.transactGet([timerKey(shard, timer.previous)]);
   for (let attempts = 0; attempts < ATTEMPTS_MAX; attempts++) {
     const result = await transactTracked(context, nextVersion(shard, id), [
       { kind: 'delete', key: timerKey(shard, id), condition: 'attribute_exists(#k)' },

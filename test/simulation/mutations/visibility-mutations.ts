@@ -174,6 +174,19 @@ export const VISIBILITY_MUTATIONS: readonly Mutation[] = [
     ],
   },
   {
+    name: 'pending-predecessor-unlinked',
+    what: 'cancels a delayed message whose predecessor has not committed',
+    scenario: 'split-delays',
+    seedsMax: 2_000,
+    patches: [
+      {
+        file: 'lib/aws/delayed/cancel-delayed.ts',
+        find: 'if (timer.previous)',
+        replace: 'if (false)',
+      },
+    ],
+  },
+  {
     name: 'pending-body-deleted',
     what: 'deletes the body of a delayed message that has not committed',
     scenario: 'split-delays',

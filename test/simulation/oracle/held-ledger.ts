@@ -156,8 +156,9 @@ export class HeldLedger {
 
   #checkOrder(fate: HeldFate): void {
     const batch = this.#requests.get(fate)?.held?.all ?? [];
-    if (batch.some(({ mayBeCancelled }) => mayBeCancelled)) return;
-    const skipped = batch.find(({ delay, planned }) => delay.id < fate.delay.id && !planned);
+    const skipped = batch.find(
+      ({ delay, planned, isThere }) => delay.id < fate.delay.id && isThere && !planned,
+    );
     demand(
       skipped === undefined,
       'RELEASED_OUT_OF_ORDER',
