@@ -4,8 +4,8 @@ import type { Stage } from './stage.ts';
 
 type Parts = Pick<Stage, 'world' | 'oracle'>;
 
-/** Runs take a few thousand steps, so only a livelock reaches this. */
-const STEPS_MAX = 200_000;
+/** Detects a livelock. Most runs take a few thousand steps, but many overlapping maintenance runs can take 300,000. */
+const STEPS_MAX = 500_000;
 
 export async function runFor({ world, oracle }: Parts, stepsMax: number): Promise<void> {
   await world.run({ stepsMax, check: () => oracle.check() });
