@@ -57,23 +57,32 @@ export async function saveOffset(
 async function saveOnce(context: AwsContext, save: Save): Promise<StoredOffset | undefined> {
   const { change } = save;
   const written = { next: change.next, writtenMs: change.nowMs };
-  const updated = await updateStored(context, save);
+  // A copy of this request can arrive after a rewind, so it must not replace a newer write.
+  let updated = await updateStored(context, save, ['#m <= :now']);
+  // This call has not returned yet, so the newer write was concurrent or its clock is ahead.
+  if (isStillNeeded(change, updated)) updated = await updateStored(context, save, []);
   if (updated.kind === 'done') return written;
   // The stored offset is already at least as high.
   if (updated.item !== undefined) return decodeStored(updated.item);
   return (await storeFirst(context, save, written)) ? written : undefined;
 }
 
+function isStillNeeded(change: OffsetChange, { kind, item }: WriteResult): boolean {
+  if (kind === 'done' || item === undefined) return false;
+  return change.kind === 'set' || decodeStored(item).next < change.next;
+}
+
 async function updateStored(
   { table }: AwsContext,
   { stream, name, change }: Save,
+  conditions: readonly string[],
 ): Promise<WriteResult> {
   const isAdvance = change.kind === 'advance';
   return await table.update(
     {
       key: consumerKey(stream.tail.streamId, name),
       update: 'SET #o = :next, #m = :now',
-      condition: isAdvance ? '#o < :next' : 'attribute_exists(#k)',
+      condition: [isAdvance ? '#o < :next' : 'attribute_exists(#k)', ...conditions].join(' AND '),
       values: { ':next': numberValue(change.next), ':now': numberValue(change.nowMs) },
     },
     isAdvance ? 'harmless' : 'once',

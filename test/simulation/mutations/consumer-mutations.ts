@@ -14,6 +14,20 @@ export const CONSUMER_MUTATIONS: readonly Mutation[] = [
     patches: [always(SAVE, '#o < :next', "'")],
   },
   {
+    name: 'rewind-undone',
+    what: 'lets a late write replace a newer offset',
+    scenario: 'race-rewinding',
+    seedsMax: 50,
+    patches: [always(SAVE, '#m <= :now')],
+  },
+  {
+    name: 'slow-clock-ignored',
+    what: 'drops an acknowledgement when the stored offset has a newer timestamp',
+    scenario: 'consuming',
+    seedsMax: 1_000,
+    patches: [{ file: SAVE, find: 'if (isStillNeeded(change, updated))', replace: 'if (false)' }],
+  },
+  {
     name: 'store-beyond-next',
     what: 'stores an offset beyond the end of the stream',
     scenario: 'consuming',

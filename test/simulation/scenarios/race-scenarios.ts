@@ -3,6 +3,7 @@ import { CALM } from '../faults.ts';
 import { shortSegments } from './change-streams.ts';
 import {
   bindDuringPruning,
+  commitAfterRewind,
   commitDuringRecovery,
   deleteDuringEviction,
   openDuringTask,
@@ -21,6 +22,7 @@ export const RACE_SCENARIOS: readonly Scenario[] = [
     ...scripted('race-eviction', deleteDuringEviction, 2),
     settings: ({ chance }) => ({ consumer_limit: 1 + chance.below(3) }),
   },
+  scripted('race-rewinding', commitAfterRewind, 2),
   scripted('race-pruning', bindDuringPruning, 2),
 ];
 

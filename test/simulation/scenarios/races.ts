@@ -1,14 +1,17 @@
 /**
  * Scripts for races that random scheduling reaches only once in hundreds of seeds. A script fixes the order of the
- * critical requests and the seed chooses the rest. Scripts assert nothing themselves: the oracle checks every step.
+ * critical requests and the seed chooses the rest. The oracle checks every step.
  */
 import { scheduleRemoval } from '../../../lib/aws/maintenance/due-work.ts';
 import { packPiece } from '../../../lib/aws/segments/pack-segment.ts';
 import { sealedSegments } from '../../../lib/aws/segments/stream-segments.ts';
+import type { OffsetChange } from '../../../lib/core/consumers/stored-offset.ts';
 import { exchangeId } from '../../../lib/core/exchanges/exchange.ts';
 import { StoreError } from '../../../lib/ports/store-error.ts';
+import { at, consumerName } from '../../support/batches.ts';
 import { binding, exchangeName, settingsOf } from '../../support/exchanges/exchange-steps.ts';
 import { publish } from '../oracle/check-outcomes.ts';
+import { demand } from '../oracle/violation.ts';
 import { createStream, deleteStream } from './change-streams.ts';
 import { forget, setOffset } from './consume.ts';
 import type { Interceptor, TableCall } from './intercept.ts';
@@ -97,6 +100,36 @@ export async function deleteDuringEviction(stage: Stage): Promise<void> {
   const resumeMaintainer = await suspend(stage, isTransaction, maintaining);
   await repeat(stage, forget, 2);
   await resumeMaintainer();
+}
+
+/** The write of an offset times out, and arrives after the consumer was rewound (PROTOCOL R16). */
+export async function commitAfterRewind(stage: Stage): Promise<void> {
+  const name = consumerName('s0');
+  const saving =
+    (kind: OffsetChange['kind'], next: number): ServiceWork =>
+    async ({ log, consumers, process: { clock } }) => {
+      const { streamId } = await log.tail(stage.stream());
+      await consumers.save(streamId, name, { kind, next: at(next), nowMs: clock.nowMs() });
+    };
+  await createStream(stage);
+  await publishOne(stage);
+  await stage.call(saving('set', 0));
+  let sendLate: () => Promise<unknown>;
+  await stage.callIntercepted(
+    async (call, send) => {
+      if (call.method !== 'update') return await send();
+      sendLate = send;
+      throw new StoreError('the write timed out', { kind: 'timeout', sideEffects: 'possible' });
+    },
+    saving(stage.chance.percent(50) ? 'set' : 'advance', 1),
+  );
+  await stage.pause(TASK_DUE_MS);
+  await stage.call(saving('set', 0));
+  await sendLate();
+  await onStream(stage, async ({ consumers }, { tail }) => {
+    const { next } = await consumers.load(tail.streamId, name);
+    demand(next === 0, 'OFFSET_LOST', () => `${name} at ${next} after a rewind to 0`);
+  });
 }
 
 /** A stream is created and bound again while a publish prunes the binding to its deleted predecessor (PROTOCOL R13). */

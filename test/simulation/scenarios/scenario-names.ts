@@ -46,6 +46,7 @@ export const SCENARIO_NAMES = [
   'race-packing',
   'race-tasks',
   'race-eviction',
+  'race-rewinding',
   'race-pruning',
   'queueing',
   'busy-queue',
