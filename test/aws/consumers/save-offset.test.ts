@@ -8,7 +8,7 @@ const NAME = consumerName('billing');
 const KINDS = ['advance', 'set'];
 
 /** The consumer is at offset 2 since time 100. `copies` sends each later update again. */
-async function open() {
+async function open(beforeUpdate = async () => {}) {
   const first = openMemoryAws();
   await createStream(first);
   await publish(first, append(batchOf(...'xxxxxxxxx')));
@@ -16,9 +16,10 @@ async function open() {
   const { consumers, log } = first.another({
     table: (table) => ({
       ...table,
-      update(...request) {
+      async update(...request) {
         copies.push(() => table.update(...request));
-        return table.update(...request);
+        await beforeUpdate(copies.length, request[1]);
+        return await table.update(...request);
       },
     }),
   });
@@ -66,3 +67,18 @@ test.each([
     expect(copies).toHaveLength(updates);
   },
 );
+
+test('C1: the second update of an acknowledgement does not lower the offset', async () => {
+  const { save, load } = await open((count) => count === 2 && save('advance', 9, 101));
+  await save('advance', 8, 99);
+
+  expect(await load()).toMatchObject({ next: 9 });
+});
+
+test('an overwrite is never resent', async () => {
+  const policies = new Set();
+  const { save } = await open((_, policy) => policies.add(policy));
+  await save('set', 1, 99);
+
+  expect([...policies]).toEqual(['once']);
+});
