@@ -20,7 +20,7 @@ export function createFaultyTable(
   const write = (kind: 'update' | 'put' | 'delete') => (request, repeat: ResendPolicy) => {
     const sent = copyOf(request);
     const key = keyOf({ kind, ...sent });
-    return network[repeat]({
+    return network[repeat === 'once' ? 'once' : 'harmless']({
       label: `${kind} ${keyText(key)}`,
       conflicts: () => commits.conflicts([key]),
       land: () => table[kind](sent, repeat),

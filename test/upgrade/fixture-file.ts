@@ -24,7 +24,7 @@ export function readFixture(path) {
 /** An in-memory table and bucket with the contents of a fixture. */
 export async function loadAws({ items = [], files = {} }) {
   const [table, objects] = [createMemoryTable(), createMemoryObjects()];
-  for (const item of items) await table.put({ item }, 'harmless');
+  for (const item of items) await table.put({ item }, 'repair');
   for (const [name, bytes] of Object.entries(files)) await objects.put(name, bytes);
   return { table, objects };
 }

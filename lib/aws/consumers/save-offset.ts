@@ -85,7 +85,7 @@ async function updateStored(
       condition: [isAdvance ? '#o < :next' : 'attribute_exists(#k)', ...conditions].join(' AND '),
       values: { ':next': numberValue(change.next), ':now': numberValue(change.nowMs) },
     },
-    isAdvance ? 'harmless' : 'once',
+    isAdvance ? 'monotonic' : 'once',
   );
 }
 

@@ -172,7 +172,7 @@ export async function removeDanglingPointer(table: Table, item: Item): Promise<n
     ? countOf(bulk.pending)
     : entries.filter(([id]) => id >= textOf(item, 's')).length;
   for (const rest of [bulkStateKey(key), indexKey(key), keyOf(item)])
-    await table.delete({ key: rest }, 'harmless');
+    await table.delete({ key: rest }, 'obsolete');
   // The pointer itself stands for one message.
   return Math.max(count, 1);
 }
@@ -187,7 +187,7 @@ export async function* repairBulks(table: Table): AsyncGenerator<string> {
   for (const bulk of await listBulks(table)) {
     const item = pointer(bulk, bulk.head);
     heads.set(bulk.key, bulk.head);
-    const written = await table.put({ item, condition: 'attribute_not_exists(#k)' }, 'harmless');
+    const written = await table.put({ item, condition: 'attribute_not_exists(#k)' }, 'repair');
     if (written.kind === 'done') yield `scheduled the delayed messages of bulk ${bulk.key} again`;
   }
   for (let shard = 0; shard < TIMER_SHARDS; shard++)
@@ -204,7 +204,7 @@ async function* repairPointer(
   const key = item['v'] ? undefined : pointedBulk(item);
   if (key === undefined) return;
   if (heads.has(key) && heads.get(key) !== textOf(item, 's')) {
-    await table.delete({ key: keyOf(item) }, 'harmless');
+    await table.delete({ key: keyOf(item) }, 'repair');
     yield `removed an outdated pointer to bulk ${key}`;
     return;
   }

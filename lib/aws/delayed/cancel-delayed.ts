@@ -23,7 +23,7 @@ export async function cancelDelayed(context: AwsContext, id: DelayedId): Promise
   if (timer === undefined || !(await hasTarget(context.table, timer.message))) return false;
   const shard = timerShard(timer.message.target.id);
   if (timer.bulk !== undefined) {
-    await context.table.put(newShard(shard, false), 'harmless');
+    await context.table.put(newShard(shard, false), 'versioned');
     return await removeFromBulk(context, timer.bulk, {
       ids: new Set([id]),
       anchor: nextVersion(shard, id),
@@ -41,7 +41,7 @@ export async function cancelDelayed(context: AwsContext, id: DelayedId): Promise
     }
     const [ofShard, ofTimer] = result.steps;
     if (ofTimer?.conditionFailed || ofShard?.item !== undefined) return false;
-    await context.table.put(newShard(shard, false), 'harmless');
+    await context.table.put(newShard(shard, false), 'versioned');
   }
   throw unavailableError(
     'could not initialize the shard of the delayed message; retry the request',

@@ -41,7 +41,7 @@ export async function requestOrphanScan(table: Table, target: StreamId): Promise
     limit: 1,
   });
   if (items.length === 0) return;
-  await table.put(newShard(shard, false), 'harmless');
+  await table.put(newShard(shard, false), 'versioned');
   await table.update(
     {
       key: shardKey(shard),
@@ -49,7 +49,7 @@ export async function requestOrphanScan(table: Table, target: StreamId): Promise
       condition: 'attribute_exists(#k)',
       values: { ':one': numberValue(1) },
     },
-    'harmless',
+    'hint',
   );
 }
 
@@ -128,7 +128,7 @@ async function scanPage(context: AwsContext, shard: number): Promise<number | un
         ...(last && { ':to': textValue(`${textOf(last, 's')}~`) }),
       },
     },
-    'harmless',
+    'hint',
   );
   return 0;
 }
@@ -144,7 +144,7 @@ async function loadScan(table: Table, shard: number): Promise<Item | undefined> 
     condition: 'attribute_exists(#r) AND attribute_not_exists(#c)',
     values: { ':first': textValue(FIRST_ID) },
   };
-  return (await table.update(start, 'harmless')).item;
+  return (await table.update(start, 'hint')).item;
 }
 
 /** The orphans that have items of their own, or else those of one bulk. */
@@ -189,7 +189,7 @@ async function drop(
     sendings: [],
     dropped: { unroutable: 0, target_deleted: orphans.length },
   };
-  const written = await context.table.update(planUpdate(shard, state, plan), 'harmless');
+  const written = await context.table.update(planUpdate(shard, state, plan), 'versioned');
   if (written.kind === 'conflict') return 0;
   const covered = orphans.map((timer) => ({
     timer,

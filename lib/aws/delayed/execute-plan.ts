@@ -56,7 +56,7 @@ export async function executePlan(
   const cleanup = removeBodies(context, messages?.map(({ timer }) => timer) ?? []);
   if (execution.defer) execution.defer(cleanup);
   else await cleanup;
-  const done = await context.table.update(doneUpdate(shard, plan.seq), 'harmless');
+  const done = await context.table.update(doneUpdate(shard, plan.seq), 'versioned');
   return done.kind === 'done' ? releasedBy(plan, sent, lost) : undefined;
 }
 
@@ -77,7 +77,7 @@ export async function executeStep(
   assert(count === messages.length, 'a step must cover every message of its fan-out');
   const reached = [...reachedBy(plan, sent)].sort((a, b) => a - b);
   const next = { ...routed, seq: plan.seq + 1, ids: plan.ids, bulks: plan.bulks, reached };
-  const written = await context.table.update(stepUpdate(shard, next), 'harmless');
+  const written = await context.table.update(stepUpdate(shard, next), 'versioned');
   if (written.kind !== 'done') return undefined;
   const dropped = { unroutable: 0, target_deleted: 0 };
   return { ...releasedBy(plan, sent, new Set()), messages: 0, dropped };

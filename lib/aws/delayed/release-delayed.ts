@@ -222,10 +222,10 @@ class ShardRun {
     const ids = covered.map(({ timer }) => timer.message.id);
     const bulks = [...new Set(covered.flatMap(({ timer }) => timer.bulk ?? []))];
     const plan = { seq: state.seq + 1, ids, bulks, ...routed };
-    if (item === undefined) await table.put(newShard(this.#shard, false), 'harmless');
+    if (item === undefined) await table.put(newShard(this.#shard, false), 'versioned');
     // Before the write, whose response may be lost.
     this.#plans.set(this.#shard, { seq: plan.seq, fromMs: 0 });
-    const written = await table.update(planUpdate(this.#shard, state, plan), 'harmless');
+    const written = await table.update(planUpdate(this.#shard, state, plan), 'versioned');
     if (written.kind === 'done') return await this.#execute(plan, covered);
     // The next summary shows whether it lost to a plan or to a cancellation.
     this.#plans.delete(this.#shard);
@@ -258,7 +258,7 @@ class ShardRun {
     return async () => {
       if (clock.elapsedMs() - reportedMs < REPORT_MS) return;
       reportedMs = clock.elapsedMs();
-      await Promise.allSettled([table.update(progressUpdate(this.#shard, seq), 'harmless')]);
+      await Promise.allSettled([table.update(progressUpdate(this.#shard, seq), 'hint')]);
     };
   }
 

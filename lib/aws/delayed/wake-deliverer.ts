@@ -52,7 +52,7 @@ async function setWakeFlag(table: Table, shard: number): Promise<boolean> {
   // A failed condition is billed as a write of the whole item, which an open plan makes large.
   const item = await table.get(shardKey(shard));
   if (item === undefined) {
-    if ((await table.put(newShard(shard, true), 'harmless')).kind === 'done') return true;
+    if ((await table.put(newShard(shard, true), 'versioned')).kind === 'done') return true;
   } else if (numberOf(item, 'w') > 0) return false;
   const flagged = await table.update(
     {
@@ -61,7 +61,7 @@ async function setWakeFlag(table: Table, shard: number): Promise<boolean> {
       condition: 'attribute_exists(#k) AND #w < :one',
       values: { ':one': numberValue(1) },
     },
-    'harmless',
+    'hint',
   );
   return flagged.kind === 'done';
 }
@@ -74,7 +74,7 @@ async function clearWakeFlag(table: Table, shard: number): Promise<void> {
       condition: 'attribute_exists(#k) AND #w > :zero',
       values: { ':zero': numberValue(0) },
     },
-    'harmless',
+    'hint',
   );
 }
 

@@ -101,7 +101,7 @@ async function makeRecords(
     // The decision to replace the old record is already made, so plan as if it were absent.
     const plan = planRecord(undefined, attempt, { settings, count: before + at, nowMs });
     if (plan.kind !== 'created') return [];
-    const result = await context.table.put(putRecord(key, plan.record, previous), 'harmless');
+    const result = await context.table.put(putRecord(key, plan.record, previous), 'orphan');
     return result.kind === 'done' ? [[attempt, plan.record] as const] : [];
   });
   const done = (await Promise.all(put)).flat();
@@ -120,7 +120,7 @@ async function allocateNumbers(
       update: 'ADD #c :count',
       values: { ':count': numberValue(count) },
     },
-    'harmless',
+    'hint',
   );
   return countOf(result.item);
 }
@@ -176,6 +176,6 @@ async function remove(table: Table, k: string, item: Item): Promise<void> {
       condition: '#r = :rid',
       values: { ':rid': hexValue(decodeRecord(item).rid) },
     },
-    'harmless',
+    'obsolete',
   );
 }

@@ -125,7 +125,7 @@ async function flushBatch(
       condition: 'attribute_not_exists(#e) OR #e < :end',
       values: { ':end': numberValue(end) },
     },
-    'harmless',
+    'orphan',
   );
 }
 

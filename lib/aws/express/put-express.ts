@@ -33,7 +33,7 @@ export async function putExpress(
   try {
     if (scheduledMs === undefined) await createCursor(context, tail);
     await Promise.all([
-      table.put({ item: { k: textValue(k), s: textValue(s), b: bytesValue(bytes) } }, 'harmless'),
+      table.put({ item: { k: textValue(k), s: textValue(s), b: bytesValue(bytes) } }, 'orphan'),
       scheduledMs !== dueMs && putDue(context, { kind: 'express', streamId, dueMs }),
     ]);
   } catch (cause) {
@@ -53,6 +53,6 @@ async function createCursor({ table }: AwsContext, { streamId, base }: Tail): Pr
       condition: 'attribute_not_exists(#e)',
       values: { ':base': numberValue(base) },
     },
-    'harmless',
+    'orphan',
   );
 }

@@ -87,7 +87,7 @@ interface NamedMember {
 async function saveMemberName(table: Table, id: GroupId, member: NamedMember): Promise<void> {
   const { k, s } = memberNameKey(id, member.key);
   const item = { k: textValue(k), s: textValue(s), n: textValue(member.name) };
-  await table.put({ item }, 'harmless');
+  await table.put({ item }, 'orphan');
 }
 
 async function memberNames(

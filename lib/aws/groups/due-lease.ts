@@ -47,7 +47,7 @@ export async function deleteLease(table: Table, lease: DueLease): Promise<void> 
   const version = hexValue(lease.version ?? '');
   await table.delete(
     { key: leaseKey(lease), condition: '#v = :version', values: { ':version': version } },
-    'harmless',
+    'versioned',
   );
 }
 

@@ -45,7 +45,7 @@ export async function endSeek(context: TableContext, { groupId, state }: HotGrou
       condition: '#e = :epoch AND #q = :target',
       values: { ':epoch': numberValue(epoch), ':target': numberValue(seeking) },
     },
-    'harmless',
+    'versioned',
   );
 }
 

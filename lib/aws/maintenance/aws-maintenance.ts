@@ -298,7 +298,7 @@ export async function endWork(
         ':ended': numberValue(workVersion + 1),
       },
     },
-    'harmless',
+    'versioned',
   );
   return result.kind === 'done';
 }

@@ -147,7 +147,7 @@ export async function hasFlushDue(table: Table, id: StreamId, dueMs: number): Pr
 export async function deleteDue(table: Table, { key, version }: DueItem): Promise<void> {
   await table.delete(
     { key, condition: '#v = :version', values: { ':version': bytesValue(version) } },
-    'harmless',
+    'versioned',
   );
 }
 

@@ -40,7 +40,7 @@ async function* repairGroup(table: Table, id: GroupId): AsyncGenerator<string> {
     const values = Object.fromEntries(
       wrong.map(([name, field]) => [`:${name}`, numberValue(totals[field])]),
     );
-    await table.update({ key: hotKey(id), update, values }, 'harmless');
+    await table.update({ key: hotKey(id), update, values }, 'repair');
     yield 'recounted the rows';
   }
   const wanted = changes
@@ -58,8 +58,8 @@ async function replaceCopies(
   const extra = missingFrom(wanted, stored);
   const missing = missingFrom(stored, wanted);
   for (const item of extra)
-    await table.delete({ key: { k: textOf(item, 'k'), s: textOf(item, 's') } }, 'harmless');
-  for (const item of missing) await table.put({ item }, 'harmless');
+    await table.delete({ key: { k: textOf(item, 'k'), s: textOf(item, 's') } }, 'repair');
+  for (const item of missing) await table.put({ item }, 'repair');
   return extra.length + missing.length > 0;
 }
 

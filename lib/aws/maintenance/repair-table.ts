@@ -45,7 +45,7 @@ export async function* repairTable(context: AwsContext): AsyncGenerator<string> 
     const stream = await streams.loadById(streamId);
     if (stream === undefined) continue;
     await putMissingItems(table, { name: stream.name, streamId, createdMs: deletedMs });
-    await table.delete({ key: tombstoneKey(streamId) }, 'harmless');
+    await table.delete({ key: tombstoneKey(streamId) }, 'repair');
     yield `stream ${JSON.stringify(stream.name)}: removed its tombstone; delete the stream again if that was intended`;
   }
   yield* repairBulks(table);
@@ -56,7 +56,7 @@ async function* repairStream(table: Table, entry: RegistryEntry): AsyncGenerator
   const { name, streamId } = entry;
   const tail = await table.get(tailKey(name));
   if (tail === undefined || streamIdOf(tail) !== streamId) {
-    await table.delete({ key: registryKey(name) }, 'harmless');
+    await table.delete({ key: registryKey(name) }, 'repair');
     yield 'removed its registry entry, because the stream does not exist';
   } else if ((await table.getMany([controlKey(streamId), settingsKey(streamId)])).length < 2) {
     await putMissingItems(table, entry);
@@ -77,7 +77,7 @@ async function wakeTargets(context: AwsContext, { streamId }: RegistryEntry): Pr
 
 async function putMissingItems(table: Table, entry: RegistryEntry): Promise<void> {
   for (const step of listedSteps({ ...entry, settings: {} })) {
-    if (step.kind === 'put') await table.put(step, 'harmless');
+    if (step.kind === 'put') await table.put(step, 'repair');
   }
 }
 
@@ -89,7 +89,7 @@ async function* repairSealing(table: Table, { streamId, first }: Tail): AsyncGen
   const ahead = await segmentHolding(table, streamId, end);
   if (ahead?.bytesThrough !== undefined) {
     const values = { ':end': numberValue(ahead.end), ':bytes': numberValue(ahead.bytesThrough) };
-    await table.update({ key, update: 'SET #se = :end, #sy = :bytes', values }, 'harmless');
+    await table.update({ key, update: 'SET #se = :end, #sy = :bytes', values }, 'repair');
     yield `completed sealing segment [${ahead.first}, ${ahead.end})`;
   }
   if (end <= first || (await segmentHolding(table, streamId, end - 1)) !== undefined) return;
@@ -102,7 +102,7 @@ async function* repairSealing(table: Table, { streamId, first }: Tail): AsyncGen
   if (span?.end !== end) return;
   await table.put(
     { item: encodeSegment(streamId, { ...span, bytesThrough: numberOf(control, 'sy') }) },
-    'harmless',
+    'repair',
   );
   yield `rebuilt segment [${span.first}, ${end}) from the index`;
 }

@@ -96,7 +96,7 @@ export async function sweepTombstone(context: AwsContext, tombstone: Tombstone):
       condition: 'attribute_exists(#k)',
       values: { ':swept': numberValue(1) },
     },
-    'harmless',
+    'hint',
   );
   if (closed.kind === 'conflict') return;
   await awaitTracked(context, closed.item);
@@ -112,7 +112,7 @@ export async function sweepTombstone(context: AwsContext, tombstone: Tombstone):
     (await sweepObjects(context, tombstone.streamId, pass));
   const nowMs = clock.nowMs();
   if (found === 0 && pass.startedMs - tombstone.deletedMs > TOMBSTONE_TTL_MS) {
-    await table.delete({ key }, 'harmless');
+    await table.delete({ key }, 'obsolete');
     return;
   }
   await table.update(
@@ -122,7 +122,7 @@ export async function sweepTombstone(context: AwsContext, tombstone: Tombstone):
       condition: 'attribute_exists(#k)',
       values: { ':again': numberValue(found === 0 ? nowMs + SWEEP_INTERVAL_MS : nowMs) },
     },
-    'harmless',
+    'hint',
   );
 }
 
@@ -144,7 +144,7 @@ async function sweepItems(table: Table, id: StreamId): Promise<number> {
   // Before the group's partition, which holds the marker.
   if (await table.get(laneMarkerKey(id))) {
     for (let index = 1; index <= LANES; index++)
-      await table.delete({ key: laneKey(id, index) }, 'harmless');
+      await table.delete({ key: laneKey(id, index) }, 'obsolete');
   }
   let removed = 0;
   const beforeDelete = (keys: readonly ItemKey[]) => keepMarkers(table, id, keys);
@@ -173,7 +173,7 @@ async function keepMarkers(table: Table, id: StreamId, keys: readonly ItemKey[])
         condition: 'attribute_exists(#d)',
         values: { ':used': numberValue(1) },
       },
-      'harmless',
+      'hint',
     );
   }
 }
@@ -210,7 +210,7 @@ async function sweepObjects(
         condition: 'attribute_exists(#k)',
         values: { ':page': textValue(page), ':started': numberValue(pass.startedMs) },
       },
-      'harmless',
+      'hint',
     );
   }
 }
@@ -231,7 +231,7 @@ async function sweepGroups(
     const tombstone = groupTombstoneKey(groupId(hexOf(item, 'i')));
     const deletedMs = numberValue(clock.nowMs());
     const put = { k: textValue(tombstone.k), s: textValue(tombstone.s), d: deletedMs };
-    await table.put({ item: put }, 'harmless');
+    await table.put({ item: put }, 'orphan');
   };
   let removed = 0;
   for (;;) {

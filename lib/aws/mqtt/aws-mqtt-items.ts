@@ -110,8 +110,8 @@ async function swap(
   else {
     const alone = { ...guard, condition: `${guard.condition} AND attribute_not_exists(#n)` };
     const result = await (item
-      ? table.put({ item, ...alone }, 'harmless')
-      : table.delete({ key, ...alone }, 'harmless'));
+      ? table.put({ item, ...alone }, 'versioned')
+      : table.delete({ key, ...alone }, 'versioned'));
     if (result.kind === 'done') return true;
     current = result.item;
   }

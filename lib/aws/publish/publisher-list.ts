@@ -54,7 +54,7 @@ export async function storeName(table: Table, id: StreamId, name: PublisherName)
   const { k, s } = publisherNameKey(id, publisherHash(name));
   const item = { k: textValue(k), s: textValue(s), n: textValue(name) };
   try {
-    await table.put({ item }, 'harmless');
+    await table.put({ item }, 'orphan');
   } catch (cause) {
     if (!(cause instanceof StoreError)) throw cause;
     // The commit has not been sent, so nothing is visible.

@@ -68,7 +68,7 @@ export async function evictPublishers(
     'once',
   );
   if (isWritten.kind === 'conflict') return;
-  const left = await table.update(leave(stream, version, leaving), 'harmless');
+  const left = await table.update(leave(stream, version, leaving), 'versioned');
   if (left.item !== undefined) await streams.adopt(name, left.item);
 }
 

@@ -49,14 +49,14 @@ async function spillOnce(
       item: encodeIndexItem(tail.streamId, { ...tail, refs: tail.refs.slice(0, count) }),
       condition: 'attribute_not_exists(#k)',
     },
-    'harmless',
+    'orphan',
   );
   // An existing item wins, because readers may have seen it.
   const spilled =
     put.item === undefined ? tail.refs.slice(0, count) : decodeIndexItem(put.item).refs;
   if (spilled.length > tail.refs.length) return await streams.load(name);
 
-  const cut = await table.update(removal(stream, spilled), 'harmless');
+  const cut = await table.update(removal(stream, spilled), 'versioned');
   return cut.item === undefined && cut.kind === 'conflict'
     ? await streams.adopt(name, undefined)
     : await streams.adopt(name, cut.item);

@@ -29,7 +29,7 @@ export async function placeRunner(context: AwsContext, id: StreamId): Promise<vo
       update: 'SET #h = if_not_exists(#h, :holder), #l = if_not_exists(#l, :until) ADD #w :ids',
       values: { ...leaseOf(context, slot), ':ids': idSet([id]) },
     },
-    'harmless',
+    'hint',
   );
   const holder = textOf(item, 'h');
   if (holder === slot.holder) await invokeHolder(context, slot, id);
@@ -68,7 +68,7 @@ async function passOn(context: AwsContext, { index, holder }: Slot, id: StreamId
       condition: '#h = :before OR #h = :holder',
       values: { ...leaseOf(context, slot), ':before': textValue(holder) },
     },
-    'harmless',
+    'hint',
   );
   if (kind === 'done') await invokeHolder(context, slot, id);
 }
@@ -78,7 +78,7 @@ async function invokeHolder(context: AwsContext, slot: Slot, id: StreamId): Prom
   // Otherwise the lease would suppress the next invoke.
   const values = { ':holder': textValue(slot.holder), ':zero': numberValue(0) };
   const request = { update: 'SET #l = :zero', condition: '#h = :holder', values };
-  await context.table.update({ key: slotKey(slot.index), ...request }, 'harmless');
+  await context.table.update({ key: slotKey(slot.index), ...request }, 'hint');
 }
 
 export function openInbox(context: AwsContext, slot: Slot): SlotInbox {
@@ -107,14 +107,14 @@ export function openInbox(context: AwsContext, slot: Slot): SlotInbox {
           condition: '#h = :holder',
           values: { ...leaseOf(context, slot), ...(ids.length > 0 && { ':ids': idSet(ids) }) },
         },
-        'harmless',
+        'hint',
       );
       return kind === 'done' ? ids : undefined;
     },
     async leave() {
       const condition = '#h = :holder AND attribute_not_exists(#w)';
       const values = { ':holder': textValue(slot.holder) };
-      const { kind, item } = await table.delete({ key, condition, values }, 'harmless');
+      const { kind, item } = await table.delete({ key, condition, values }, 'hint');
       const [waiting] = kind === 'conflict' && isHeld(item) ? waitingOf(item) : [];
       if (waiting) await passOn(context, slot, waiting);
     },

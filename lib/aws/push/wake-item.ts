@@ -26,7 +26,7 @@ export async function leaseWakeItem(
         ':now': numberValue(clock.nowMs()),
       },
     },
-    'harmless',
+    'hint',
   );
   return kind === 'done';
 }
@@ -43,13 +43,13 @@ export async function sleepRunner(
   const condition = '#r = :runner AND #g <= :generation';
   const values = { ':runner': textValue(runner), ':generation': numberValue(survey.generation) };
   if (dueMs === undefined)
-    return (await table.delete({ key, condition, values }, 'harmless')).kind === 'done';
+    return (await table.delete({ key, condition, values }, 'versioned')).kind === 'done';
   const waits = canWait && context.runners.invoke !== undefined;
   const update = waits
     ? 'SET #d = :due, #z = :due REMOVE #r, #l'
     : 'SET #d = :due REMOVE #r, #l, #z';
   const request = { key, update, condition, values: { ...values, ':due': numberValue(dueMs) } };
-  if ((await table.update(request, 'harmless')).kind === 'conflict') return false;
+  if ((await table.update(request, 'hint')).kind === 'conflict') return false;
   if (!waits) await wakeForDeadlines(context, [{ id: survey.streamId, dueMs }]);
   return true;
 }
@@ -69,7 +69,7 @@ async function markTail(table: Table, survey: Survey, awaitsAppend: boolean): Pr
         ':groups': numberValue(survey.revision),
       },
     },
-    'harmless',
+    'versioned',
   );
   return kind === 'done';
 }
@@ -83,8 +83,8 @@ export async function resignWakeItem(
   const values = { ':runner': textValue(runner) };
   const due = { ...values, ':now': numberValue(clock.nowMs()) };
   await (isGone
-    ? table.delete({ ...own, values }, 'harmless')
-    : table.update({ ...own, update: 'SET #d = :now REMOVE #r, #l', values: due }, 'harmless'));
+    ? table.delete({ ...own, values }, 'obsolete')
+    : table.update({ ...own, update: 'SET #d = :now REMOVE #r, #l', values: due }, 'hint'));
 }
 
 /** A list stays in use for this long per item, which bounds the cost of polling at about 15 read units a second. */

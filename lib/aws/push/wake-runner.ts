@@ -68,7 +68,7 @@ export async function raiseWakeItem(
       condition: 'attribute_not_exists(#g) OR #g <= :generation',
       values: { ':generation': numberValue(generation), ':now': numberValue(clock.nowMs()) },
     },
-    'harmless',
+    'hint',
   );
 }
 
@@ -138,7 +138,7 @@ export async function wakeRunner(context: AwsContext, stream: CachedStream): Pro
     anchor: bumpGroupsVersion(stream),
     isForced: true,
     async write(anchor) {
-      const { kind, item } = await context.table.update(anchor, 'harmless');
+      const { kind, item } = await context.table.update(anchor, 'hint');
       return { result: undefined, tail: kind === 'conflict' ? item : undefined };
     },
   });

@@ -130,7 +130,7 @@ export async function* repairSchedules(table: Table): AsyncGenerator<string> {
   for await (const item of queryAll(table, { k: STATES }))
     for (const wake of wakesOf(decodeState(item))) {
       if (await table.get(wakeKey(wake))) continue;
-      await table.put(put(wakeKey(wake)), 'harmless');
+      await table.put(put(wakeKey(wake)), 'repair');
       yield `schedule ${JSON.stringify(wake.name)}: restored its next time`;
     }
 }

@@ -127,7 +127,7 @@ async function collectChunks(
         condition: 'attribute_exists(#k)',
         values: { ':position': numberValue(positionMs), ':full': numberValue(fullPassMs) },
       },
-      'harmless',
+      'hint',
     );
 
   let fullPassMs = ulidTimeMs(horizon);
@@ -157,7 +157,7 @@ async function advanceFence(table: Table, streamId: StreamId, horizon: Ulid): Pr
       condition: '#fn < :horizon',
       values: { ':horizon': bytesValue(horizon) },
     },
-    'harmless',
+    'monotonic',
   );
 }
 

@@ -176,7 +176,7 @@ async function advancePackedEnd(
       condition: 'attribute_exists(#k) AND (attribute_not_exists(#pe) OR #pe < :end)',
       values: { ':end': numberValue(end) },
     },
-    'harmless',
+    'monotonic',
   );
 }
 
@@ -207,7 +207,7 @@ async function takeLease(context: AwsContext, streamId: StreamId): Promise<Lease
         ':now': numberValue(nowMs),
       },
     },
-    'harmless',
+    'hint',
   );
   if (result.kind === 'done') return { kind: 'held', holder };
   if (result.item === undefined) return { kind: 'gone' };
@@ -223,6 +223,6 @@ async function endLease({ table }: AwsContext, streamId: StreamId, holder: Ulid)
       condition: '#lo = :holder',
       values: { ':holder': bytesValue(holder) },
     },
-    'harmless',
+    'hint',
   );
 }

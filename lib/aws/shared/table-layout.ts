@@ -110,7 +110,7 @@ export async function upgradeLayout(table: Table, clock: WallClock): Promise<Lay
           ':read': numberValue(read),
         },
       },
-      'harmless',
+      'versioned',
     ));
   }
   if (item?.['w'] === undefined || item['t'] !== undefined) return stateOf(item, clock);
@@ -122,7 +122,7 @@ export async function upgradeLayout(table: Table, clock: WallClock): Promise<Lay
       condition: '#v = :version AND attribute_not_exists(#t)',
       values: { ':version': version, ':at': numberValue(clock.nowMs() + UPGRADE_WAIT_MS) },
     },
-    'harmless',
+    'versioned',
   );
   return stateOf(timed.item, clock);
 }
@@ -139,7 +139,7 @@ async function openLayout(table: Table): Promise<Item | undefined> {
       condition: isNew ? 'attribute_not_exists(#v)' : 'attribute_not_exists(#v) OR #v < :version',
       values: { ':version': numberValue(isNew ? LAYOUT_VERSION : LAYOUT_MIN) },
     },
-    'harmless',
+    'monotonic',
   );
   return versionOf(result.item) >= LAYOUT_MIN ? result.item : await openLayout(table);
 }

@@ -27,10 +27,35 @@ export interface Expression {
   /** Explicit aliases, such as `{'#q0': 'qL3…'}`. */
   readonly names?: { readonly [alias: string]: string };
   readonly values?: { readonly [placeholder: string]: Attribute };
+  /** For a write that is sent once, or any step of a transaction. It is not sent to the table. */
+  readonly lateEffect?: LateEffect;
 }
 
-/** Whether to resend after a lost response. With `once`, the caller must determine the outcome. */
-export type ResendPolicy = 'once' | 'harmless';
+/** Why a copy of a write does no harm if it changes its item after later writes. */
+export type LateEffect =
+  /** The item only decides when or where work is done, so the copy delays or repeats some. */
+  | 'hint'
+  /** The copy at worst restores an item that nothing refers to, and that a sweep removes. */
+  | 'orphan'
+  /** It removes data that is never needed again. */
+  | 'obsolete'
+  /** A publish, receive or settlement. These are not ordered, and an unknown outcome is reported. */
+  | 'concurrent'
+  /** Part of a repair, which runs while the stage is stopped. */
+  | 'repair';
+
+/**
+ * Why a write can be sent again after a lost response. The tests' table verifies that no copy of a write can change
+ * its item later, unless the write states a {@link LateEffect}.
+ */
+export type ResendPolicy =
+  /** It is not sent again, and the caller must determine the outcome. */
+  | 'once'
+  /** The condition names a version, an id or an absence that never returns. */
+  | 'versioned'
+  /** The condition compares with a value that only grows. */
+  | 'monotonic'
+  | Exclude<LateEffect, 'concurrent'>;
 
 export interface UpdateRequest extends Expression {
   readonly key: ItemKey;

@@ -136,7 +136,7 @@ async function removeEntries(
     values: { ':tx': { BS: entries } },
   };
   try {
-    return (await table.update(request, 'harmless')).item;
+    return (await table.update(request, 'obsolete')).item;
   } catch (error) {
     // A leftover entry only costs reads, and a later reader removes it.
     if (error instanceof StoreError) return undefined;
@@ -145,10 +145,13 @@ async function removeEntries(
 }
 
 function encodeEntry(id: Ulid, steps: readonly TransactionStep[]): Uint8Array {
-  const keys = steps
+  return encodeTransactionEntry({ id, keys: writtenKeys(steps) });
+}
+
+export function writtenKeys(steps: readonly TransactionStep[]): ItemKey[] {
+  return steps
     .filter(({ kind }) => kind !== 'check')
     .map((step) => (step.kind === 'put' ? keyOf(step.item) : step.key));
-  return encodeTransactionEntry({ id, keys });
 }
 
 function keyOf(item: Item): ItemKey {

@@ -268,7 +268,7 @@ export async function advanceEpoch(
         ':one': numberValue(1),
       },
     },
-    'harmless',
+    'versioned',
   );
 }
 

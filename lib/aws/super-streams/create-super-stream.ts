@@ -133,7 +133,7 @@ async function makeVisible(
   entry: SuperStreamEntry,
 ): Promise<SuperStreamCreation> {
   const change = stateChange(entry, { from: 'creating', to: 'live' });
-  const result = await context.table.update(change, 'harmless');
+  const result = await context.table.update(change, 'versioned');
   if (result.kind === 'conflict') return await overtaken(context, entry);
   context.superStreams.seen({ entry, state: 'live' });
   return { kind: 'created' };

@@ -60,7 +60,7 @@ export async function abandonCreation(
   entry: SuperStreamEntry,
 ): Promise<SuperStreamRemoval | undefined> {
   const change = stateChange(entry, { from: 'creating', to: 'failed' });
-  const result = await context.table.update(change, 'harmless');
+  const result = await context.table.update(change, 'versioned');
   const now = result.item && decodeSuperStream(result.item);
   // An earlier attempt may have succeeded with its response lost.
   const isFailed = now?.state === 'failed' && now.entry.superStreamId === entry.superStreamId;
@@ -94,7 +94,7 @@ export async function finishRemoval(
       condition: '#i = :id',
       values: { ':id': hexValue(id) },
     },
-    'harmless',
+    'versioned',
   );
   return { kind: 'removed' };
 }

@@ -59,7 +59,7 @@ async function putEntry(table: Table, id: StreamId, entry: JournalEntry): Promis
     ...(expiresMs < NEVER_MS && { [TTL_ATTRIBUTE]: ttl }),
   };
   const condition = 'attribute_not_exists(#k) OR #p < :position';
-  await table.put({ item, condition, values: { ':position': item.p } }, 'harmless');
+  await table.put({ item, condition, values: { ':position': item.p } }, 'orphan');
 }
 
 interface Cleanup {
@@ -92,7 +92,7 @@ export async function removeObsoleteEntries(
         condition: '#p = :position',
         values: { ':position': numberValue(position) },
       },
-      'harmless',
+      'obsolete',
     );
   const slots = new Slots(WRITES_MAX);
   const obsolete = items.map(decodeEntry).filter(isObsolete);

@@ -162,7 +162,7 @@ class LegacyStore implements ValueStore {
               condition: '#n = :number',
               values: { ':number': numberValue(number) },
             },
-            'harmless',
+            'obsolete',
           ),
         ),
       );

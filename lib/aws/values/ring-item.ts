@@ -49,7 +49,7 @@ export async function addToRing(
       condition: 'attribute_not_exists(#k) OR #n < :newest',
       values: { ':newest': numberValue(newest) },
     },
-    'harmless',
+    'orphan',
   );
 }
 

@@ -65,7 +65,7 @@ export async function spillJournal(
       writeItems(context, stream, { entries: forItems, written }),
       addToRing(table, tail.streamId, { entries: forRing, evicted }),
     ]);
-    const cut = await table.update(removal(stream, range, { forItems, forRing }), 'harmless');
+    const cut = await table.update(removal(stream, range, { forItems, forRing }), 'versioned');
     stream = await streams.adopt(name, cut.item);
   }
   const added = [...written.values()];
@@ -106,7 +106,7 @@ async function writeItems(
   if (journal?.itemsThrough === undefined) {
     // Tells the sweep of a deleted stream to look for the items.
     const { k, s } = entryMarkerKey(streamId);
-    await table.put({ item: { k: textValue(k), s: textValue(s) } }, 'harmless');
+    await table.put({ item: { k: textValue(k), s: textValue(s) } }, 'orphan');
   }
   await putEntries(table, streamId, missing);
   for (const entry of missing) written.set(entry.position, entry);

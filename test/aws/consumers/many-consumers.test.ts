@@ -16,10 +16,10 @@ test('C6: only the two oldest of more than 100 000 offsets are evicted', async (
     // The write order differs from the name order.
     const m = { N: `${1 + ((n * 7_919) % COUNT)}` };
     const item = { k: { S: `O${STREAM_ID}` }, s: { S: `=${nameOf(n)}` }, o: { N: '1' }, m };
-    await store.table.put({ item }, 'harmless');
+    await store.table.put({ item }, 'repair');
   }
   const counter = { k: { S: `O${STREAM_ID}` }, s: { S: '!' }, c: { N: `${COUNT}` } };
-  await store.table.put({ item: counter }, 'harmless');
+  await store.table.put({ item: counter }, 'repair');
 
   await store.log.tail(STREAM);
   for (const n of [COUNT, COUNT + 1]) {

@@ -143,5 +143,5 @@ export async function rewriteTail(
 ): Promise<void> {
   const tail = await table.get(tailKey(name));
   if (tail === undefined) throw new Error(`there is no ${name}`);
-  await table.put({ item: { ...tail, ...change(tail) } }, 'harmless');
+  await table.put({ item: { ...tail, ...change(tail) } }, 'repair');
 }

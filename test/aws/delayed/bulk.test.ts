@@ -126,7 +126,7 @@ test.each(['state', 'index'])(
     const { k, s } = fleet.table
       .items()
       .find(({ k }) => k.S.startsWith('bulk') && (k.S === 'bulks') === (missing === 'state'));
-    await fleet.table.delete({ key: { k: k.S, s: s.S } }, 'harmless');
+    await fleet.table.delete({ key: { k: k.S, s: s.S } }, 'repair');
     await fleet.run(fleet.sleep(2_500));
     const errors = [];
     const telemetry = { error: (_, { error }) => errors.push(error.message) };
@@ -151,7 +151,7 @@ test.each(['missing', 'outdated'])('L5: repair restores a pointer that is %s', a
   if (fault === 'outdated') await setUp.timers.cancel(ids.shift());
   const current = table.items().find(({ k, u }) => k.S.startsWith('M') && u?.S);
   await table.deleteMany([{ k: current.k.S, s: current.s.S }]);
-  if (fault === 'outdated') await table.put({ item: pointer }, 'harmless');
+  if (fault === 'outdated') await table.put({ item: pointer }, 'repair');
   const context = createAwsContext({ table, objects, clock, meter: createPrometheusMeter() });
 
   expect(await Array.fromAsync(repairTable(context))).toHaveLength(fault === 'missing' ? 1 : 2);

@@ -70,7 +70,7 @@ test('L12: idle maintenance finishes a scan, and then reads the shards only once
 
 test('L12: keeps the messages of a stream that only lacks its registry entry', async () => {
   const { fleet, drop, stored } = await withOrphans(1);
-  await fleet.table.delete({ key: registryKey('live') }, 'harmless');
+  await fleet.table.delete({ key: registryKey('live') }, 'repair');
 
   expect(await drop()).toEqual([2]);
   expect(stored()).toHaveLength(90);

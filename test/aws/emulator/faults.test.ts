@@ -34,7 +34,7 @@ afterAll(() => store.drop());
 async function counter() {
   const key = { k: `counter-${made++}`, s: 't' };
   const values = { ':one': { N: '1' } };
-  await aws.table.put({ item: { k: { S: key.k }, s: { S: key.s }, n: { N: '0' } } }, 'harmless');
+  await aws.table.put({ item: { k: { S: key.k }, s: { S: key.s }, n: { N: '0' } } }, 'versioned');
   const step = { key, update: 'SET #n = #n + :one', values };
   return {
     step,
@@ -54,8 +54,8 @@ test.each<[string, Fault, ResendPolicy, string, string]>([
   ['an error inside', INTERNAL_ERROR, 'once', 'unavailable possible', '0'],
   ['throttling', THROTTLED, 'once', 'done', '1'],
   ['a transaction', MET_TRANSACTION, 'once', 'done', '1'],
-  ['a lost answer', LOST_ANSWER, 'harmless', 'done', '2'],
-  ['a reset', RESET, 'harmless', 'done', '1'],
+  ['a lost answer', LOST_ANSWER, 'versioned', 'done', '2'],
+  ['a reset', RESET, 'versioned', 'done', '1'],
 ])('%s: %o, sent %s, is %s and counts %s', async (...row) => {
   const [, fault, repeat, outcome, effects] = row;
   const { add, count } = await counter();

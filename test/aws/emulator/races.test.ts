@@ -32,7 +32,7 @@ const append = (racer: number) => ({
 });
 
 test('one of 64 writers at the same position wins each round', async () => {
-  await tables[0]!.put({ item: ITEM }, 'harmless');
+  await tables[0]!.put({ item: ITEM }, 'versioned');
   const winners: number[] = [];
   for (let round = 0; round < ROUNDS; round++) {
     const results = await race((racer, table) => {
@@ -52,7 +52,7 @@ test('one of 64 writers at the same position wins each round', async () => {
 });
 
 test('64 unconditional writers are each counted once', async () => {
-  await tables[0]!.put({ item: ITEM }, 'harmless');
+  await tables[0]!.put({ item: ITEM }, 'versioned');
   const results = await race((racer, table) => table.update(append(racer), 'once'));
   const positions = results.map(({ item }) => JSON.stringify(item?.['n'])).sort();
   const expected = results.map((_, index) => JSON.stringify({ L: [{ N: String(index + 1) }] }));

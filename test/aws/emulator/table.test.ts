@@ -24,7 +24,7 @@ function sortKeyOf({ s }: Item): string {
 
 async function stored(k: string, attributes: Item = {}): Promise<ItemKey> {
   const key = { k, s: 't' };
-  await table.put({ item: itemOf(key, attributes) }, 'harmless');
+  await table.put({ item: itemOf(key, attributes) }, 'versioned');
   return key;
 }
 
@@ -70,7 +70,7 @@ describe('an item', () => {
     });
     expect(await remove('1')).toEqual({ kind: 'done' });
     expect(await remove('1')).toEqual({ kind: 'conflict' });
-    expect(await table.delete({ key }, 'harmless')).toEqual({ kind: 'done' });
+    expect(await table.delete({ key }, 'versioned')).toEqual({ kind: 'done' });
   });
 });
 
@@ -127,7 +127,7 @@ describe('an update', () => {
     const key = await stored('spilled', { r: { L: refs } });
     const update = 'REMOVE #r[2], #r[1], #r[0]';
 
-    expect(await table.update({ key, update }, 'harmless')).toEqual({
+    expect(await table.update({ key, update }, 'versioned')).toEqual({
       kind: 'done',
       item: itemOf(key, { r: { L: [{ B: bytes(4) }] } }),
     });
@@ -137,11 +137,11 @@ describe('an update', () => {
     const key = await stored('canceled');
     const values = { ':u': { BS: [bytes(1)] } };
 
-    expect(await table.update({ key, update: 'ADD #c :u', values }, 'harmless')).toEqual({
+    expect(await table.update({ key, update: 'ADD #c :u', values }, 'versioned')).toEqual({
       kind: 'done',
       item: itemOf(key, { c: { BS: [bytes(1)] } }),
     });
-    expect(await table.update({ key, update: 'DELETE #c :u', values }, 'harmless')).toEqual({
+    expect(await table.update({ key, update: 'DELETE #c :u', values }, 'versioned')).toEqual({
       kind: 'done',
       item: itemOf(key),
     });
@@ -154,7 +154,7 @@ describe('a query', () => {
   const found = (page: { readonly items: readonly Item[] }) => page.items.map(sortKeyOf);
 
   beforeAll(async () => {
-    for (const s of names) await table.put({ item: itemOf({ k, s }) }, 'harmless');
+    for (const s of names) await table.put({ item: itemOf({ k, s }) }, 'versioned');
   });
 
   test.each([
@@ -197,7 +197,7 @@ describe('a query', () => {
   test('ends a page at a megabyte', async () => {
     const large = { b: { B: new Uint8Array(300_000) } };
     for (const s of names)
-      await table.put({ item: itemOf({ k: 'I-large', s }, large) }, 'harmless');
+      await table.put({ item: itemOf({ k: 'I-large', s }, large) }, 'versioned');
     const first = await table.query({ k: 'I-large' });
     const second = await table.query({ k: 'I-large', page: first.next ?? 'no page' });
 
@@ -211,7 +211,7 @@ describe('a batch', () => {
   const keys = Array.from({ length: 60 }, (_, n) => ({ k: 'batch', s: String(n) }));
 
   test('reads and deletes existing items, and ignores missing ones', async () => {
-    for (const key of keys.slice(0, 40)) await table.put({ item: itemOf(key) }, 'harmless');
+    for (const key of keys.slice(0, 40)) await table.put({ item: itemOf(key) }, 'versioned');
     const items = await table.getMany(keys);
     expect(new Map(items.map((item) => [sortKeyOf(item), item]))).toEqual(
       new Map(keys.slice(0, 40).map((key) => [key.s, itemOf(key)])),

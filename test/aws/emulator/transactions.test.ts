@@ -20,7 +20,7 @@ async function partition() {
   const k = `tx-${made++}`;
   const key = (s: string): ItemKey => ({ k, s });
   const item = (s: string, n: number) => ({ k: { S: k }, s: { S: s }, n: { N: String(n) } });
-  for (const s of ['a', 'b', 'c']) await table.put({ item: item(s, 1) }, 'harmless');
+  for (const s of ['a', 'b', 'c']) await table.put({ item: item(s, 1) }, 'versioned');
   const steps = {
     update: {
       kind: 'update',
@@ -53,7 +53,7 @@ test.each([
   '%s that fails its condition is reported with its item, and nothing is written',
   async (_name, s, index) => {
     const { steps, item, content, token } = await partition();
-    await table.put({ item: item(s, 7) }, 'harmless');
+    await table.put({ item: item(s, 7) }, 'versioned');
     const before = await content();
 
     expect(await table.transact(steps, token)).toEqual({
@@ -68,8 +68,8 @@ test.each([
 
 test('a step that fails on a missing item returns no item', async () => {
   const { steps, key, token } = await partition();
-  await table.delete({ key: key('a') }, 'harmless');
-  await table.delete({ key: key('c') }, 'harmless');
+  await table.delete({ key: key('a') }, 'versioned');
+  await table.delete({ key: key('c') }, 'versioned');
 
   expect(await table.transact(steps, token)).toEqual({
     kind: 'conflict',

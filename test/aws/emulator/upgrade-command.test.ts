@@ -15,7 +15,7 @@ test('U2: a slow clock of the caller does not shorten the wait', async () => {
   const values = { ':v': { N: '4' } };
   await store
     .connect()
-    .table.update({ key: LAYOUT_KEY, update: 'SET #v = :v', values }, 'harmless');
+    .table.update({ key: LAYOUT_KEY, update: 'SET #v = :v', values }, 'versioned');
   const CLOCK_SHIFT_FILE = join(folder.path, 'shift');
   writeFileSync(CLOCK_SHIFT_FILE, `${-UPGRADE_WAIT_MS}`);
   const args = `--import ./test/upgrade/shifted-clock.ts lib/upgrade.ts --json --table ${store.table}`;

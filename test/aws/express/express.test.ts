@@ -109,7 +109,7 @@ test.each([[[]], [['new']]])(
     await publish('lost');
     await flush();
     await store.table.deleteMany(store.table.items().map(keyOf));
-    for (const item of backup) await store.table.put({ item }, 'harmless');
+    for (const item of backup) await store.table.put({ item }, 'repair');
     store = store.another();
     expect(await audit()).toEqual([]);
     await publish(...later);
@@ -139,7 +139,7 @@ test('the audit reports an orphaned item, and the next flush deletes it', async 
   await publish('a');
   const [item] = items();
   await flush();
-  await store.table.put({ item: { ...item, s: { S: '0'.repeat(26) } } }, 'harmless');
+  await store.table.put({ item: { ...item, s: { S: '0'.repeat(26) } } }, 'repair');
   await store.clock.advance(5 * 3_600_000);
   expect(await audit()).toEqual(['orphan']);
   await publish('b');

@@ -144,10 +144,10 @@ test("repair recounts a group's rows and rebuilds their index", async () => {
   expect(await repair(store)).toEqual([]);
   const copy = store.table.items().find(({ k, s }) => k.S.startsWith('H') && s.S.startsWith('d'));
   await store.table.deleteMany([{ k: copy.k.S, s: copy.s.S }]);
-  await store.table.put({ item: { ...copy, s: { S: `${copy.s.S}0` } } }, 'harmless');
+  await store.table.put({ item: { ...copy, s: { S: `${copy.s.S}0` } } }, 'repair');
   await store.table.update(
     { key: hotKey(group.groupId), update: 'SET #tp = :none', values: { ':none': { N: '0' } } },
-    'harmless',
+    'repair',
   );
 
   expect(await repair(store)).toHaveLength(2);

@@ -29,13 +29,13 @@ describe.each([
     const table = createMemoryTable();
     const copies = [];
     const resending = (request, resend) => {
-      if (resend === 'harmless') copies.push(request);
+      if (resend !== 'once') copies.push(request);
       return table.put(request, resend);
     };
     await put(contextOf({ put: resending }));
     const [read] = await find(table);
     await put(contextOf(table));
-    for (const copy of copies) await table.put(copy, 'harmless');
+    for (const copy of copies) await table.put(copy, 'repair');
     await end(table, read);
 
     expect(await find(table)).toHaveLength(1);

@@ -194,7 +194,7 @@ test('a task item that is rewritten for the same time is not deleted under its o
           // Any writer that schedules work for the same hour overwrites the item.
           const item = store.table.items().find(({ k }) => k && 'S' in k && k.S === request.key.k);
           if (item === undefined) throw new Error('no item');
-          await table.put({ item: { ...item, v: { B: Uint8Array.of(1, 2, 3) } } }, 'harmless');
+          await table.put({ item: { ...item, v: { B: Uint8Array.of(1, 2, 3) } } }, 'repair');
           const result = await table.delete(request, repeat);
           survived = dueOf(store).length > 0;
           return result;

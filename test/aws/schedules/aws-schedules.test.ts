@@ -49,7 +49,7 @@ test('SC3: after a restore, an outdated entry is dropped and a repair adds the m
     await setIn(1_000);
     const [outdated] = await entries();
     await setIn(50_000);
-    await table.put({ item: outdated }, 'harmless');
+    await table.put({ item: outdated }, 'repair');
     const { k, s } = (await entries()).find((one) => one.s.S !== outdated.s.S);
     await table.deleteMany([{ k: k.S, s: s.S }]);
     expect(await publishedAfter(3_000)).toBe(0);

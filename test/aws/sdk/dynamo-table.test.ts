@@ -69,7 +69,7 @@ test('an update defines every alias that it uses, and requests the new or the co
 
 test('a write without a condition sends no empty names or values', async () => {
   const aws = createOfflineAws();
-  await aws.table.put({ item: { k: { S: 'a' }, s: { S: 'b' } } }, 'harmless');
+  await aws.table.put({ item: { k: { S: 'a' }, s: { S: 'b' } } }, 'versioned');
 
   expect(bodies(aws, 'PutItem')).toEqual([
     {
@@ -157,11 +157,11 @@ test.each([
   const aws = createOfflineAws();
   aws.faults.next('UpdateItem', fault);
 
-  expect(await update(aws, 'harmless')).toEqual({ kind: 'done', item: {} });
+  expect(await update(aws, 'versioned')).toEqual({ kind: 'done', item: {} });
   expect(aws.faults.requests('UpdateItem')).toHaveLength(2);
 });
 
-test.each<ResendPolicy>(['once', 'harmless'])(
+test.each<ResendPolicy>(['once', 'versioned'])(
   'a failed condition (%s) is a result with the current item',
   async (repeat) => {
     const aws = createOfflineAws();

@@ -220,7 +220,7 @@ export const DELAY_MUTATIONS: readonly Mutation[] = [
     what: 'retries the write of a delayed message that may already have been released',
     scenario: 'holding',
     seedsMax: 1_000,
-    patches: [{ file: HELD, find: PUT_ONCE, replace: PUT_ONCE.replace('once', 'harmless') }],
+    patches: [{ file: HELD, find: PUT_ONCE, replace: PUT_ONCE.replace('once', 'hint') }],
   },
   {
     name: 'held-put-twice-if-absent',
@@ -231,10 +231,7 @@ export const DELAY_MUTATIONS: readonly Mutation[] = [
       {
         file: HELD,
         find: PUT_ONCE,
-        replace: PUT_ONCE.replace(
-          "}, 'once'",
-          ", condition: 'attribute_not_exists(#k)' }, 'harmless'",
-        ),
+        replace: PUT_ONCE.replace("}, 'once'", ", condition: 'attribute_not_exists(#k)' }, 'hint'"),
       },
     ],
   },

@@ -23,7 +23,7 @@ export const INCARNATION_MUTATIONS: readonly Mutation[] = [
       {
         file: CREATE,
         find: TRANSACTION,
-        replace: `  await context.table.delete({ key: registryKey(name), ...sameIncarnation }, 'harmless');
+        replace: `  await context.table.delete({ key: registryKey(name), ...sameIncarnation }, 'hint');
 ${TRANSACTION}`,
       },
     ],
@@ -37,7 +37,7 @@ ${TRANSACTION}`,
       {
         file: CREATE,
         find: TRANSACTION,
-        replace: `  await context.table.delete({ key: tailKey(name), ...sameIncarnation }, 'harmless');
+        replace: `  await context.table.delete({ key: tailKey(name), ...sameIncarnation }, 'hint');
 ${TRANSACTION}`,
       },
     ],
@@ -140,7 +140,7 @@ ${TRANSACTION}`,
     // A resend could overwrite another client's newer token and readmit a fenced writer.
     'once',`,
         replace: `    },
-    'harmless',`,
+    'hint',`,
       },
     ],
   },

@@ -8,7 +8,7 @@ const ITEMS = 'lib/aws/values/entry-items.ts';
 const RING = 'lib/aws/values/ring-item.ts';
 
 const CUT =
-  "    const cut = await table.update(removal(stream, range, { forItems, forRing }), 'harmless');\n";
+  "    const cut = await table.update(removal(stream, range, { forItems, forRing }), 'versioned');\n";
 // biome-ignore lint/suspicious/noTemplateCurlyInString: quotes the program's source.
 const ABSENT = '`NOT (${isPresent})`';
 

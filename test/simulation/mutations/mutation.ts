@@ -35,7 +35,7 @@ export function afterTransaction(condition: string): readonly Patch[] {
       file,
       find: "if (result.kind === 'done') return undefined;",
       replace: `if (result.kind === 'done') {
-        for (const { step } of steps.others.filter(${isLate})) await context.table[step.kind](step, 'harmless');
+        for (const { step } of steps.others.filter(${isLate})) await context.table[step.kind](step, 'hint');
         return undefined;
       }`,
     },

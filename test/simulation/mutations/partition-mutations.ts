@@ -64,7 +64,7 @@ export const PARTITION_MUTATIONS: readonly Mutation[] = [
       {
         file: REMOVE,
         find: "transactWithSweep(context, entry, { kind: 'update', ...change })",
-        replace: "context.table.update(change, 'harmless')",
+        replace: "context.table.update(change, 'hint')",
       },
     ],
   },

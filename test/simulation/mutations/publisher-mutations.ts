@@ -26,7 +26,7 @@ export const PUBLISHER_MUTATIONS: readonly Mutation[] = [
       {
         file: SIDE,
         find: '  const isWritten = await table.put(',
-        replace: `  await table.update(leave(stream, version, leaving), 'harmless');
+        replace: `  await table.update(leave(stream, version, leaving), 'hint');
   const isWritten = await table.put(`,
       },
     ],

@@ -34,7 +34,7 @@ export const RECOVERY_MUTATIONS: readonly Mutation[] = [
     patches: [
       {
         file: FENCE,
-        find: `  let result = await table.update(cancel(stream, ulid), 'harmless');`,
+        find: `  let result = await table.update(cancel(stream, ulid), 'monotonic');`,
         replace: `  if (table !== undefined) return await table.get(tailKey(stream.name));
   let result;`,
       },
@@ -197,7 +197,7 @@ export const RECOVERY_MUTATIONS: readonly Mutation[] = [
       {
         file: 'lib/aws/publish/commit-update.ts',
         find: `table.update(update, 'once')`,
-        replace: `table.update(update, 'harmless')`,
+        replace: `table.update(update, 'hint')`,
       },
     ],
   },

@@ -83,7 +83,7 @@ export const SEGMENT_MUTATIONS: readonly Mutation[] = [
       {
         file: SPILL,
         find: '  const put = await table.put(',
-        replace: `  await table.update(removal(stream, tail.refs.slice(0, count)), 'harmless');
+        replace: `  await table.update(removal(stream, tail.refs.slice(0, count)), 'hint');
   const put = await table.put(`,
       },
     ],

@@ -83,7 +83,7 @@ export async function beginUpgrade(
     ...(start === 'empty' ? [] : [itemOf({ k: REGISTRY, s: 'stream' })]),
     ...(start === 'layout 4' ? [itemOf(LAYOUT_KEY, { v: numberValue(OLDER_LAYOUT) })] : []),
   ];
-  for (const item of items) await world.table.put({ item }, 'harmless');
+  for (const item of items) await world.table.put({ item }, 'repair');
   const oracle = new UpgradeOracle(world, start !== 'empty');
   const trueClock = world.process('time', { faults: CALM, skewMs: 0 }).clock;
   const pause = ({ clock }: Process, msEnd: number) =>
@@ -161,7 +161,7 @@ async function raiseToOlder(table: Table): Promise<number> {
       condition: 'attribute_not_exists(#v) OR #v < :version',
       values: { ':version': numberValue(OLDER_LAYOUT) },
     },
-    'harmless',
+    'repair',
   );
   return numberOf(item, 'v');
 }
