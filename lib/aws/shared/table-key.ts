@@ -284,6 +284,22 @@ export function slotKey(index: number): ItemKey {
   return { k: `WS${index}`, s: 's' };
 }
 
+/** As many as for MQTT's client records, whose creation and deletion write a marker each. */
+export const MARKER_SHARDS = 16;
+
+export function markerPartition(shard: number): string {
+  return `marker.${shard}`;
+}
+
+/** The generation of the resource that has this item. Hashed, because both parts of a key can be long. */
+export function markerKey({ k, s }: ItemKey): ItemKey {
+  const digest = hash(`${k}\0${s}`);
+  return {
+    k: markerPartition(digest.readUInt8(0) % MARKER_SHARDS),
+    s: digest.subarray(1, 17).toString('base64url'),
+  };
+}
+
 export function offsetSortKey(offset: number): string {
   return String(offset).padStart(OFFSET_DIGITS, '0');
 }
