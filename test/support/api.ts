@@ -2,6 +2,8 @@
  * The HTTP API in process, on an in-memory store with a manual clock. `Api` is also implemented over a socket
  * (url-api.ts); `LocalApi` adds what is only possible in process.
  */
+import type { Objects } from '../../lib/aws/shared/objects.ts';
+import type { Table } from '../../lib/aws/shared/table.ts';
 import process from 'node:process';
 import { createBodyBudget } from '../../lib/http/shared/body-budget.ts';
 import { createCrossOrigin } from '../../lib/http/shared/cross-origin.ts';
@@ -85,6 +87,9 @@ export interface ApiOptions {
   readonly maintainEveryMs?: number;
   /** For the AWS store. By default every layout is writable. */
   readonly layout?: Layout;
+  /** For the AWS store: a table and a bucket that other instances share. */
+  readonly aws?: { readonly table: Table; readonly objects: Objects };
+  readonly startMs?: number;
   /** Defaults to VARVE_TEST_STORE, or else to the embedded store. */
   readonly store?: StoreKind;
   /** The values of `--cors-origin`. */
@@ -105,7 +110,7 @@ export function createApi(options: ApiOptions = {}): LocalApi {
   if (process.env['VARVE_TEST_URL'])
     throw new Error('VARVE_TEST_URL names another API: see inProcess');
   const kind = options.store ?? storeOfRun();
-  const clock = createManualClock(START_MS);
+  const clock = createManualClock(options.startMs ?? START_MS);
   const errors: Record<string, unknown>[] = [];
   const warnings: Record<string, unknown>[] = [];
   const telemetry: Telemetry = {
@@ -121,6 +126,7 @@ export function createApi(options: ApiOptions = {}): LocalApi {
     meter,
     telemetry,
     maintainEveryMs: options.maintainEveryMs,
+    ...options.aws,
     ...(options.layout && { layout: options.layout }),
   });
   const bodies = createBodyBudget();
