@@ -9,6 +9,8 @@
  */
 import { assert } from '../core/assert.ts';
 import type { DeliveryRow, Failure, RowPart, RowState } from '../core/groups/delivery-row.ts';
+import { AT_ONCE, isQueueRetry } from '../core/groups/delivery-row.ts';
+import { LAST_RANK } from '../core/queues/queue-state.ts';
 import { joinBytes } from '../wire/bytes.ts';
 import { VarintReader } from '../wire/varint.ts';
 import { asCorrupt, CorruptChunk } from './corrupt-chunk.ts';
@@ -17,8 +19,35 @@ import { encodeOffsetSet, readOffsetSet } from './offset-set.ts';
 
 const STATES: readonly RowState[] = ['ready', 'deferred', 'dead'];
 
+/** The stored fields that hold one of several fields of a row, in both stores. */
+interface PackedFields {
+  /** The row's position in the index of parked rows: the rank of a queue's row that is due at once, or else its time. */
+  readonly dueMs: number;
+  /** Set if `dueMs` is a time. */
+  readonly rank: number | undefined;
+  /** `blockedBy` of a dead row. */
+  readonly key: string | undefined;
+}
+
+export function packFields(row: DeliveryRow): PackedFields {
+  const key = row.state === 'dead' ? row.blockedBy : row.key;
+  if (isQueueRetry(row)) return { dueMs: row.dueMs, rank: row.rank, key };
+  return { dueMs: row.rank ?? row.dueMs, rank: undefined, key };
+}
+
+export function unpackFields(
+  state: RowState,
+  { dueMs, rank, key }: PackedFields,
+): Pick<DeliveryRow, 'dueMs' | 'rank' | 'key' | 'blockedBy'> {
+  const named = key ? { [state === 'dead' ? 'blockedBy' : 'key']: key } : {};
+  if (rank !== undefined) return { ...named, dueMs, rank };
+  if (state === 'ready' && dueMs <= LAST_RANK) return { ...named, dueMs: AT_ONCE, rank: dueMs };
+  return { ...named, dueMs };
+}
+
 export function encodeRow(row: DeliveryRow): Uint8Array {
-  const { epoch, state, dueMs, failures, expiries, delays, lane = 0, key = '', merged = [] } = row;
+  const { epoch, state, failures, expiries, delays, lane = 0, merged = [] } = row;
+  const { dueMs, rank, key = '' } = packFields(row);
   const place = 2 * lane + (row.isParked ? 1 : 0);
   const numbers = [epoch, STATES.indexOf(state), dueMs, failures, expiries, delays];
   assert(
@@ -32,7 +61,7 @@ export function encodeRow(row: DeliveryRow): Uint8Array {
         ...encodeText(key),
         encodeVarints([merged.length]),
         ...merged.flatMap(encodePart),
-        encodeVarints(row.rank === undefined ? [] : [row.rank]),
+        encodeVarints(rank === undefined ? [] : [rank]),
       ]
     : [];
   return joinBytes([encodeVarints(numbers), ...encodePart(row), ...extension]);
@@ -64,23 +93,23 @@ function decode(reader: VarintReader): DeliveryRow {
   const failures = reader.next('failures');
   const expiries = reader.next('expiries');
   const delays = reader.next('delays');
-  const row = { ...readPart(reader), state, dueMs, epoch, failures, expiries, delays };
-  if (reader.position === reader.source.length) return row;
+  const row = { ...readPart(reader), state, epoch, failures, expiries, delays };
+  if (reader.position === reader.source.length)
+    return { ...row, ...unpackFields(state, { dueMs, rank: undefined, key: undefined }) };
   const place = reader.next('place');
   const key = readText(reader);
   const merged: RowPart[] = [];
   for (let left = reader.next('parts'); left > 0; left--) merged.push(readPart(reader));
   const isRetry = place === 1 && reader.position < reader.source.length;
-  const rank = isRetry && { rank: reader.next('rank') };
+  const rank = isRetry ? reader.next('rank') : undefined;
   if (reader.position !== reader.source.length || place + key.length + merged.length === 0)
     throw new CorruptChunk('trailing bytes after the row');
   return {
     ...row,
     ...(place % 2 === 1 && { isParked: true }),
     ...(place > 1 && { lane: Math.floor(place / 2) }),
-    ...(key !== '' && { key }),
     ...(merged.length > 0 && { merged }),
-    ...rank,
+    ...unpackFields(state, { dueMs, rank, key }),
   };
 }
 

@@ -8,7 +8,7 @@ import type { DeliveryRow } from '../../core/groups/delivery-row.ts';
 import { classOf, rowOffset } from '../../core/groups/delivery-row.ts';
 import type { GroupId } from '../../core/groups/group.ts';
 import { type RowChange, rowKey } from '../../core/groups/group-change.ts';
-import { decodeRow, encodeRow } from '../../format/stored-row.ts';
+import { decodeRow, encodeRow, packFields } from '../../format/stored-row.ts';
 import type { RowQuery } from '../../ports/groups.ts';
 import { unavailableError } from '../../ports/store-error.ts';
 import { timeText } from '../maintenance/due-work.ts';
@@ -44,7 +44,9 @@ export function rowSteps(id: GroupId, change: RowChange): readonly RowStep[] {
   const k = groupPartition(id);
   const { before, after } = change;
   const [removed, added] = [before, after].map(
-    (row) => row?.isParked && `${DUE_INDEX}${timeText(row.dueMs)}${offsetSortKey(rowOffset(row))}`,
+    (row) =>
+      row?.isParked &&
+      `${DUE_INDEX}${timeText(packFields(row).dueMs)}${offsetSortKey(rowOffset(row))}`,
   );
   const steps = [rowStep(id, change)];
   if (removed && removed !== added) steps.push({ kind: 'delete', key: { k, s: removed } });

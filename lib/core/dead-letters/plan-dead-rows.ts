@@ -31,16 +31,18 @@ export function planDeadRows(
   const losses = [...unrouted].filter(([, why]) => !full.has(why));
   const offsetsIn = (some: typeof losses) => runsOf(some.map(([offset]) => offset));
   // The messages that wait for a second destination stay as they are, for the next plan.
-  const [, key = ''] = waiting[0] ?? [];
-  const held = offsetsIn(waiting.filter(([, why]) => why === key));
+  const [, blockedBy = ''] = waiting[0] ?? [];
+  const held = offsetsIn(waiting.filter(([, why]) => why === blockedBy));
   const finished = without(covered, without(offsetsIn(waiting), held));
-  const marked = rows.flatMap((row) => withRuns({ ...row, key }, common(row.runs, held)) ?? []);
+  const marked = rows.flatMap(
+    (row) => withRuns({ ...row, blockedBy }, common(row.runs, held)) ?? [],
+  );
   // A group keeps what a queue drops.
   const kept = queue ? [] : offsetsIn(losses);
   const left = rows.flatMap((row) =>
     [
       withRuns(row, without(row.runs, finished)) ?? [],
-      withRuns({ ...row, key: UNROUTABLE }, common(row.runs, kept)) ?? [],
+      withRuns({ ...row, blockedBy: UNROUTABLE }, common(row.runs, kept)) ?? [],
     ].flat(),
   );
   const joins = queue && marked.length > 0 ? skipped : [];
@@ -58,7 +60,7 @@ function joined(rows: readonly DeliveryRow[]): readonly DeliveryRow[] {
   const alike = Map.groupBy(rows, (row) => {
     const span = [rowOffset(row), endOfRuns(row.runs) - 1].map((at) => Math.floor(at / ROW_SPAN));
     const stated = row.merged ? rowOffset(row) : row.history.at(-1)?.reason;
-    return JSON.stringify([row.key, row.reason, stated, ...span]);
+    return JSON.stringify([row.blockedBy, row.reason, stated, ...span]);
   });
   return [...alike.values()].flatMap((some) =>
     some.slice(0, 1).map((row) => ({ ...row, runs: runsOfRows(some) })),

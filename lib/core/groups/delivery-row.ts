@@ -33,7 +33,7 @@ export interface Failure {
 export interface DeliveryRow {
   readonly runs: OffsetRuns;
   readonly state: RowState;
-  /** When a `ready` row becomes deliverable; for other states, when the row entered the state. */
+  /** When a `ready` row becomes deliverable, or {@link AT_ONCE}; for other states, when the row entered the state. */
   readonly dueMs: number;
   /** The group's epoch when the row was written (SPEC S12). */
   readonly epoch: number;
@@ -49,15 +49,22 @@ export interface DeliveryRow {
   readonly merged?: readonly RowPart[];
   /** Set on a ready row that is indexed by due time. It must be unparked before it is claimed. */
   readonly isParked?: true;
-  /** Set on a queue's parked row that waits until `dueMs` for a retry: the rank that it then has again. */
+  /** The place of a queue's ready row in the delivery order, from its priority. */
   readonly rank?: number;
   /** The lane whose claim has these messages in flight. */
   readonly lane?: number;
-  /**
-   * Hash of the key, on a deferred row whose messages all have that key. On a dead row, {@link UNROUTABLE} or the id of
-   * the full destination that it waits for.
-   */
+  /** Hash of the key, on a deferred row whose messages all have that key. */
   readonly key?: string;
+  /** Why a dead row was not forwarded: {@link UNROUTABLE}, or the id of the full destination that it waits for. */
+  readonly blockedBy?: string;
+}
+
+/** The due time of a queue's row that has no backoff or delay. It has passed on every clock. */
+export const AT_ONCE = 0;
+
+/** Whether a queue's row was returned with a backoff or delay. Such a row is parked. */
+export function isQueueRetry({ rank, dueMs }: DeliveryRow): boolean {
+  return rank !== undefined && dueMs !== AT_ONCE;
 }
 
 /** Marks a dead row that had no dead-letter destination, so that it is not routed again (SPEC DL9). */
@@ -85,7 +92,7 @@ export type DeliveryHistory = Pick<
   DeliveryRow,
   'failures' | 'expiries' | 'delays' | 'reason' | 'history'
 > &
-  Partial<Pick<DeliveryRow, 'dueMs'>>;
+  Partial<Pick<DeliveryRow, 'dueMs' | 'rank'>>;
 
 export function isIsolated({ expiries }: Pick<DeliveryRow, 'expiries'>): boolean {
   return expiries >= BATCH_EXPIRIES_MAX;

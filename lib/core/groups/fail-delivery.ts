@@ -2,7 +2,14 @@
 
 import { afterRefusal, type Refusal } from '../push/refusals.ts';
 import { LAST_RANK } from '../queues/queue-state.ts';
-import { type DeliveryHistory, type Failure, FRESH, HISTORY_MAX, REASONS } from './delivery-row.ts';
+import {
+  AT_ONCE,
+  type DeliveryHistory,
+  type Failure,
+  FRESH,
+  HISTORY_MAX,
+  REASONS,
+} from './delivery-row.ts';
 import { explanationOf, type HandlerError, storedReason } from './failure-reason.ts';
 import { backOffMs, type RetryPolicy } from './group.ts';
 import type { Moved } from './row-moves.ts';
@@ -85,7 +92,7 @@ function refuseDelivery(
   if (moved.state === 'dead') return moved;
   const { history, dueMs } = afterRefusal(past, { atMs: context.nowMs, reason }, refusal);
   if (kind !== 'released') return { ...moved, history };
-  const parked = context.policy.queue && ({ rank: moved.dueMs, isParked: true } as const);
+  const parked = context.policy.queue && ({ isParked: true } as const);
   return { ...moved, reason, history, dueMs, ...parked };
 }
 
@@ -175,7 +182,7 @@ function rejectInQueue(
   if (isOverLimit(requeued, policy)) return deadInQueue(requeued, REASONS.deliveryLimit, nowMs);
   const waitMs = delayMs ?? retryDelayMs(context, requeued.failures);
   if (waitMs === 0) return requeued;
-  return { ...requeued, dueMs: nowMs + waitMs, rank: requeued.dueMs, isParked: true };
+  return { ...requeued, dueMs: nowMs + waitMs, isParked: true };
 }
 
 /** The row's reason becomes the cause of death, and the reason of its last nack moves to the history. */
@@ -190,13 +197,14 @@ export function deadInQueue(
 
 /** Keeps the message's rank. A queue records only the last reason and the refusals since the last delivery, so that its rows merge. */
 export function requeueInPlace(
-  { failures, delays, reason, history, dueMs = LAST_RANK }: DeliveryHistory,
+  { failures, delays, reason, history, rank = LAST_RANK }: DeliveryHistory,
   deliveries: 0 | 1,
 ): Moved {
   return {
     ...FRESH,
     state: 'ready',
-    dueMs,
+    dueMs: AT_ONCE,
+    rank,
     failures: failures + deliveries,
     delays,
     reason,

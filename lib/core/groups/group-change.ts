@@ -10,6 +10,7 @@ import type { QueueState } from '../queues/queue-state.ts';
 import {
   classOf,
   type DeliveryRow,
+  isQueueRetry,
   type RowClass,
   type RowPart,
   rowOffset,
@@ -155,7 +156,7 @@ export function totalsAfter(totals: RowTotals, changes: readonly RowChange[]): R
     if (kind === 'open') sum.openRows += sign;
     const isCold = kind === 'parked' || kind === 'dead';
     sum[isCold ? kind : 'open'] += sign * countOf(row.runs);
-    if (row.rank !== undefined) sum.retrying += sign * countOf(row.runs);
+    if (isQueueRetry(row)) sum.retrying += sign * countOf(row.runs);
     if (isCold && endOfRuns(row.runs) - rowOffset(row) > ROW_SPAN) sum.wideRows += sign;
   };
   for (const { before, after } of changes) {
@@ -400,6 +401,7 @@ export function equalRows(a: DeliveryRow | undefined, b: DeliveryRow): boolean {
     a.delays === b.delays &&
     a.reason === b.reason &&
     a.key === b.key &&
+    a.blockedBy === b.blockedBy &&
     a.rank === b.rank &&
     equalParts(a.merged ?? [], b.merged ?? []) &&
     equalRuns(a.runs, b.runs) &&

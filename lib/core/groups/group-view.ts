@@ -7,6 +7,7 @@ import {
   classOf,
   countOfRows,
   type DeliveryRow,
+  isQueueRetry,
   keptRow,
   type RowClass,
   rowOffset,
@@ -237,7 +238,7 @@ function parkedAfter(
   );
   const left = parked.filter((row) => !removed.has(rowOffset(row)));
   const { parked: all, retrying } = totalsAfter(state.totals, changes);
-  const retries = left.filter(({ rank }) => rank !== undefined).length;
+  const retries = left.filter(isQueueRetry).length;
   const hasRanks = left.length > retries || all === retrying;
   // A full page of retries may hide further ones that are due.
   const hasRetries =

@@ -28,5 +28,5 @@ export function holdingClasses(
 }
 
 export function holdsRetention(row: DeliveryRow, first: number): boolean {
-  return !isDropped(row, first) && row.key !== UNROUTABLE;
+  return !isDropped(row, first) && row.blockedBy !== UNROUTABLE;
 }

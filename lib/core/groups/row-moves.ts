@@ -20,7 +20,7 @@ export interface RowMove {
   readonly becomes?: (past: DeliveryHistory) => Moved;
 }
 
-export interface Moved extends DeliveryHistory, Pick<DeliveryRow, 'isParked' | 'rank'> {
+export interface Moved extends DeliveryHistory, Pick<DeliveryRow, 'isParked'> {
   readonly state: RowState;
   readonly dueMs: number;
 }

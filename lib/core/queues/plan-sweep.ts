@@ -302,7 +302,11 @@ export function planRemoval(
   const dead = [...Map.groupBy(parts, (part) => part.reason)].flatMap(([stated, alike]) => {
     const own = common(runsOfRows(alike), runs);
     if (!reason || own.length === 0) return [];
-    return { ...waitingRow(view, own), ...deadInQueue({ reason: stated }, reason, view.nowMs) };
+    return {
+      runs: own,
+      epoch: view.state.epoch,
+      ...deadInQueue({ reason: stated }, reason, view.nowMs),
+    };
   });
   return {
     structure: {

@@ -1,8 +1,10 @@
 /** The delivery order of a queue: by priority, then by offset, whether or not a message was requeued (SPEC Q2, Q3). */
 import {
+  AT_ONCE,
   asOpenRow,
   type DeliveryRow,
   FRESH,
+  isQueueRetry,
   rowOffset,
   runsOfRows,
 } from '../groups/delivery-row.ts';
@@ -66,10 +68,10 @@ function waitingParts(
   parked: readonly DeliveryRow[],
   untilMs = view.nowMs,
 ): readonly Part[] {
-  const due = parked.filter(({ rank, dueMs }) => rank === undefined || dueMs <= untilMs);
+  const due = parked.filter(({ dueMs }) => dueMs <= untilMs);
   const rows = [...idleRows(view), ...due.map((row) => ({ row, runs: row.runs }))];
   return [
-    ...rows.map(({ row, runs }) => ({ row, runs, rank: row.rank ?? row.dueMs })),
+    ...rows.map(({ row, runs }) => ({ row, runs, rank: rankOfRow(row) })),
     { row: undefined, runs: unscannedRuns(view), rank: LAST_RANK },
   ].filter(({ runs }) => runs.length > 0);
 }
@@ -130,7 +132,7 @@ export function nextFromRows(view: GroupView, max: number): readonly Run[] {
 export function planQueueRows(view: GroupView, max: number): GroupChange | undefined {
   const { parked = [], rows } = view;
   if (parked === 'stale' || parked.length + rows.length === 0) return undefined;
-  const due = parked.filter(({ rank, dueMs }) => rank !== undefined && dueMs <= view.nowMs);
+  const due = parked.filter((row) => isQueueRetry(row) && row.dueMs <= view.nowMs);
   // A retry beyond a full page of due ones may have a higher priority.
   if (due.length >= PARKED_PAGE && view.settings.queue?.maxPriority) {
     const page = due.slice(0, PARKED_PAGE);
@@ -146,8 +148,8 @@ export function planQueueRows(view: GroupView, max: number): GroupChange | undef
     const waiting = count === max ? sorted : sortedRuns(leadingParts(all, count), count);
     const needed = new Set(leadingRuns(waiting, count, PARKED_PAGE - 1).map(({ row }) => row));
     const before = parked.filter((row) => needed.has(row));
-    const alike = Map.groupBy(before.map(ranked), ({ dueMs, failures, delays, reason, history }) =>
-      [dueMs, failures, delays, reason, history.length, history.at(-1)?.atMs].join(),
+    const alike = Map.groupBy(before.map(ranked), ({ rank, failures, delays, reason, history }) =>
+      [rank, failures, delays, reason, history.length, history.at(-1)?.atMs].join(),
     );
     const after = [...alike.values()].flatMap((some) =>
       some.slice(0, 1).map((row) => ({ ...asOpenRow(row), runs: runsOfRows(some) })),
@@ -163,17 +165,21 @@ export function planQueueRows(view: GroupView, max: number): GroupChange | undef
 }
 
 /** Ends the row's wait for a retry. */
-export function ranked({ rank, ...row }: DeliveryRow): DeliveryRow {
-  return { ...row, dueMs: rank ?? row.dueMs };
+export function ranked(row: DeliveryRow): DeliveryRow {
+  return isQueueRetry(row) ? { ...row, dueMs: AT_ONCE } : row;
+}
+
+export function rankOfRow({ rank = LAST_RANK }: DeliveryRow): number {
+  return rank;
 }
 
 export function waitingRow({ state }: GroupView, runs: OffsetRuns, rank = LAST_RANK): DeliveryRow {
-  return { ...FRESH, state: 'ready', dueMs: rank, epoch: state.epoch, runs };
+  return { ...FRESH, state: 'ready', dueMs: AT_ONCE, rank, epoch: state.epoch, runs };
 }
 
 /** Restores the delivery order of a claim's messages. */
 export function inDeliveryOrder({ rows }: GroupView, runs: OffsetRuns): readonly Run[] {
-  const byRank = [...Map.groupBy(rows, ({ dueMs }) => dueMs)].sort(([a], [b]) => a - b);
+  const byRank = [...Map.groupBy(rows, rankOfRow)].sort(([a], [b]) => a - b);
   return [
     ...byRank.flatMap(([, some]) => common(runs, runsOfRows(some))),
     ...without(runs, runsOfRows(rows)),

@@ -3,10 +3,7 @@ import { type OffsetRuns, without } from '../groups/offset-runs.ts';
 
 export const PRIORITY_MAX = 255;
 
-/**
- * A ready row's `dueMs` holds its rank, unless the row waits for a retry. It is thus always due, and the index of parked
- * rows is in delivery order, followed by the retries in order of time.
- */
+/** Lower ranks are delivered first. The index of parked rows is in order of rank, followed by the retries in order of time. */
 export function rankOf(priority: number): number {
   return PRIORITY_MAX - priority;
 }

@@ -17,6 +17,7 @@ import {
   encodeOutbox,
   encodeQueueState,
 } from '../../format/stored-queue.ts';
+import { packFields, unpackFields } from '../../format/stored-row.ts';
 import { CorruptRow } from '../sqlite/row-values.ts';
 
 /** Pairs of [first, count], or the text of an offset set. */
@@ -165,9 +166,10 @@ export function encodeRow(row: DeliveryRow): string {
 }
 
 function storedRow(row: DeliveryRow) {
+  const { dueMs, key, rank } = packFields(row);
   return {
     state: row.state,
-    dueMs: row.dueMs,
+    dueMs,
     epoch: row.epoch,
     failures: row.failures,
     expiries: row.expiries,
@@ -176,8 +178,8 @@ function storedRow(row: DeliveryRow) {
     merged: row.merged?.map(storedPart),
     isParked: row.isParked,
     lane: row.lane,
-    key: row.key,
-    rank: row.rank,
+    key,
+    rank,
   };
 }
 
@@ -193,7 +195,7 @@ export function decodeRow(text: string): DeliveryRow {
   const stored: ReturnType<typeof storedRow> = JSON.parse(text);
   return {
     state: stored.state,
-    dueMs: stored.dueMs,
+    ...unpackFields(stored.state, stored),
     epoch: stored.epoch,
     failures: stored.failures,
     expiries: stored.expiries,
@@ -202,8 +204,6 @@ export function decodeRow(text: string): DeliveryRow {
     ...(stored.merged && { merged: stored.merged.map(decodePart) }),
     ...(stored.isParked && { isParked: true }),
     ...(stored.lane !== undefined && { lane: stored.lane }),
-    ...(stored.key !== undefined && { key: stored.key }),
-    ...(stored.rank !== undefined && { rank: stored.rank }),
   };
 }
 

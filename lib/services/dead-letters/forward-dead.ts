@@ -194,10 +194,10 @@ async function nextDeadRows(
   let skipped: readonly DeliveryRow[] = [];
   const query = { kind: 'dead', from: 0, limit: PARKED_PAGE } as const;
   for await (const page of hasDeadLetters(loaded) ? rowPages(groups, entry, query) : []) {
-    const isWaiting = ({ key = '' }: DeliveryRow) => full.has(key);
+    const isWaiting = ({ blockedBy = '' }: DeliveryRow) => full.has(blockedBy);
     skipped = [...skipped, ...page.filter(isWaiting)].slice(-1);
     const rows = page
-      .filter((row) => row.key !== UNROUTABLE && !isWaiting(row))
+      .filter((row) => row.blockedBy !== UNROUTABLE && !isWaiting(row))
       .slice(0, PARKED_PAGE);
     const [alike] = Map.groupBy(rows, (row) => deathReasonOf(row, entry.settings)).values();
     if (alike) return { rows: alike, skipped };

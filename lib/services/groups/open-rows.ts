@@ -1,7 +1,7 @@
 /** Caches the rows that receives plan over. They are reloaded only after another process changes them (PROTOCOL R15). */
 
 import { LRUCache } from 'lru-cache';
-import { type DeliveryRow, rowOffset } from '../../core/groups/delivery-row.ts';
+import { type DeliveryRow, isQueueRetry, rowOffset } from '../../core/groups/delivery-row.ts';
 import type { GroupId } from '../../core/groups/group.ts';
 import type { GroupChange } from '../../core/groups/group-change.ts';
 import type { GroupState } from '../../core/groups/group-state.ts';
@@ -136,7 +136,7 @@ export async function firstParked(
     totals.parked > totals.retrying ? groups.dueRows(entry, limit) : [],
     totals.retrying > 0 ? groups.dueRows(entry, limit, RETRIES_FROM) : [],
   ]);
-  return [...ranked.filter(({ rank }) => rank === undefined), ...retries];
+  return [...ranked.filter((row) => !isQueueRetry(row)), ...retries];
 }
 
 /** Almost every group fits in one page. */

@@ -1,6 +1,7 @@
 /** Runs the sweep of `core/queues` and the other writes that need a consistent view of a queue (PROTOCOL R23). */
 
 import type { DeliveryRow } from '../../core/groups/delivery-row.ts';
+import { isQueueRetry } from '../../core/groups/delivery-row.ts';
 import type { GroupChange } from '../../core/groups/group-change.ts';
 import { viewAfter } from '../../core/groups/group-view.ts';
 import { FOLLOW_UP_MS, nextCheckMs } from '../../core/groups/next-check.ts';
@@ -25,7 +26,7 @@ import {
   type SweepTask,
   withQueueState,
 } from '../../core/queues/plan-sweep.ts';
-import { leadingRuns } from '../../core/queues/queue-order.ts';
+import { leadingRuns, rankOfRow } from '../../core/queues/queue-order.ts';
 import { LAST_RANK, type QueueState, RETRIES_FROM, rankOf } from '../../core/queues/queue-state.ts';
 import type { Components } from '../components.ts';
 import {
@@ -222,9 +223,9 @@ async function lowestParked(
   while (parked > retrying && low <= high) {
     const rank = Math.ceil((low + high) / 2);
     const page = await groups.dueRows(loaded.entry, PARKED_PAGE, rank);
-    const rows = page.filter((row) => row.rank === undefined);
+    const rows = page.filter((row) => !isQueueRetry(row));
     if (rows[0] === undefined) high = rank - 1;
-    else [found, low] = [rows, rows[0].dueMs + 1];
+    else [found, low] = [rows, rankOfRow(rows[0]) + 1];
   }
   return found;
 }

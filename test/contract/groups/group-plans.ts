@@ -56,7 +56,7 @@ const claims = fc.record({
 const rows = fc.record({
   made: rarely(few(fc.record({ offsets, state: fc.constantFrom(...STATES) }))),
   removed: rarely(few(place)),
-  changed: maybe(fc.record({ place, dueMs: fc.nat(5_000) })),
+  changed: maybe(fc.record({ place, dueMs: fc.integer({ min: 1_000, max: 5_000 }) })),
 });
 export const groupChange = fc.record({
   age,

@@ -126,7 +126,7 @@ export function describeRows({ ports, restart }: Subject): void {
     const key = await create('g');
     const [one, two] = [rowOf([1, 3], { state: 'dead' }), rowOf([4, 6], { state: 'dead' })];
     await putRows(key, [one, two]);
-    const redriven = rowOf([1, 3], { dueMs: 5 });
+    const redriven = rowOf([1, 3], { dueMs: 5_000 });
     expect((await change(key, { rows: rowChanges([one], [redriven]) })).kind).toBe('done');
     const both = rowChanges([one, two], []);
     expect(await change(key, { rows: both })).toEqual(REFUSED);
