@@ -16,11 +16,11 @@ import {
 } from './group-state.ts';
 import type { GroupView } from './group-view.ts';
 import { claimCheckMs } from './next-check.ts';
-import { runOf } from './offset-runs.ts';
+import { runCountOf, runOf } from './offset-runs.ts';
 import { claimOf } from './plan-claim.ts';
 import { rootSizeFor, toleratesLanes } from './plan-lanes.ts';
 import { nextStructure } from './plan-maintenance.ts';
-import { isFreshNext, type Receiver, runCountOf } from './plan-receive.ts';
+import { isFreshNext, type Receiver } from './plan-receive.ts';
 import { planSettlement, type Settlement } from './plan-settlement.ts';
 
 export interface JointReceive {

@@ -30,6 +30,10 @@ export function countOf(runs: OffsetRuns): number {
   return runs.reduce((sum, { count }) => sum + count, 0);
 }
 
+export function runCountOf(sets: readonly { readonly runs: OffsetRuns }[]): number {
+  return sets.reduce((sum, { runs }) => sum + runs.length, 0);
+}
+
 export function endOf({ first, count }: Run): number {
   return first + count;
 }

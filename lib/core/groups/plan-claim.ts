@@ -5,8 +5,6 @@
 
 import { assert } from '../assert.ts';
 import { type Offset, offset } from '../log/ids.ts';
-import { callSizeOf, chooseAmong, looksAhead } from '../push/push-claims.ts';
-import { nextFromRows } from '../queues/queue-order.ts';
 import { withoutOffers } from '../queues/queue-state.ts';
 import { type DeliveryRow, FRESH, runsOfRows } from './delivery-row.ts';
 import type { GroupChange } from './group-change.ts';
@@ -21,30 +19,20 @@ import {
 } from './group-state.ts';
 import {
   type GroupView,
-  type IdleRow,
-  idleRows,
-  inFlightRuns,
   inLane,
   laneView,
   retainedRuns,
   scannedBetween,
   unscannedRuns,
 } from './group-view.ts';
-import {
-  inKeyOrder,
-  type KeyOf,
-  type KeyOrderInput,
-  nextOfEachKey,
-  offsetsByKey,
-} from './key-order.ts';
+import { type KeyOf, offsetsByKey } from './key-order.ts';
 import { claimCheckMs } from './next-check.ts';
+import { admitFresh } from './next-messages.ts';
 import {
   belowOffset,
-  common,
   countOf,
   endOfRuns,
   firstOf,
-  NO_OFFSETS,
   type OffsetRuns,
   runsOf,
   takeLowest,
@@ -54,7 +42,6 @@ import {
 import { cutClaims, withDrop } from './plan-drops.ts';
 import { handOver, hasReservation, laneFor } from './plan-lanes.ts';
 import { moveRows, nextStructure, requeueExpired } from './plan-maintenance.ts';
-import { GATHERED_MAX, ROWS_PER_CLAIM_MAX } from './plan-parking.ts';
 import type { Receiver } from './plan-receive.ts';
 import { shortHash } from './short-hash.ts';
 
@@ -70,44 +57,6 @@ export interface ClaimContext {
   readonly member: Member;
   /** Set when the group orders by key. */
   readonly keyOf?: KeyOf;
-}
-
-/** Selects candidates from rows. The caller reads their bodies and claims the lowest that fit. */
-export function chooseFromRows(
-  { view, keyOf, receiver }: Pick<ClaimContext, 'view' | 'keyOf'> & Partial<ClaimContext>,
-  candidates: OffsetRuns,
-  max: number,
-): OffsetRuns {
-  if (view.settings.queue) return nextFromRows(view, max);
-  if (keyOf && receiver?.push?.choice && max === 1 && view.settings.mode === 'shared')
-    return chooseAmong(
-      view,
-      nextOfEachKey({ ...openAndInFlight(view, 1), candidates, keyOf }),
-      receiver.push,
-    );
-  const callSize = keyMessagesMax(view, receiver, max);
-  const allowed =
-    keyOf === undefined
-      ? candidates
-      : inKeyOrder({ ...openAndInFlight(view, callSize), candidates, max, callSize, keyOf })
-          .deliverable;
-  return takeLowest(limitToRowBudget(idleRows(view, callSize), allowed), max, GATHERED_MAX);
-}
-
-/** How many messages of one key a claim of `max` can have. A push runner keeps each key within one call (SPEC PU10). */
-function keyMessagesMax(
-  { settings }: GroupView,
-  receiver: Receiver | undefined,
-  max: number,
-): number {
-  return receiver?.push ? Math.min(callSizeOf(settings, receiver.push.batchSize), max) : max;
-}
-
-/** The longest prefix within the row limit. Skipping a message could break key order (SPEC S13). */
-function limitToRowBudget(rows: readonly IdleRow[], candidates: OffsetRuns): OffsetRuns {
-  const firsts = rows.flatMap(({ runs }) => firstOf(common(runs, candidates)) ?? []);
-  const end = firsts.sort((a, b) => a - b)[ROWS_PER_CLAIM_MAX];
-  return end === undefined ? candidates : belowOffset(candidates, end);
 }
 
 export function planRowClaim(context: ClaimContext, taken: OffsetRuns): PlannedClaim {
@@ -151,7 +100,7 @@ export function planFreshClaim(
   const index = laneFor(view, receiver);
   const sourceLane = hasReservation(view, index) ? index : 0;
   const source = laneView(view, sourceLane);
-  const ordered = splitByKey(context, matched, max);
+  const ordered = admitFresh(context, matched, max);
   const claimed = takeLowest(ordered.deliverable, max, CLAIM_RUNS_MAX);
   const isCut = countOf(claimed) + countOf(ordered.blocked) < countOf(matched);
   const end = isCut ? endOfRuns(claimed) : passedTo;
@@ -167,17 +116,6 @@ export function planFreshClaim(
     claim,
     change: inLane(sourceLane, { ...scan, members: [member], claims: [{ after: claim }] }),
   };
-}
-
-function splitByKey(
-  { view, receiver, keyOf }: ClaimContext,
-  candidates: OffsetRuns,
-  max: number,
-): ReturnType<typeof inKeyOrder> {
-  if (keyOf === undefined) return { deliverable: candidates, blocked: NO_OFFSETS };
-  if (looksAhead(view, receiver)) return { deliverable: NO_OFFSETS, blocked: candidates };
-  const callSize = keyMessagesMax(view, receiver, max);
-  return inKeyOrder({ ...openAndInFlight(view, 1), candidates, max, callSize, keyOf });
 }
 
 /** A key gets rows of its own if it has this share of a scan's blocked messages. */
@@ -211,11 +149,6 @@ function deferMessages(view: GroupView, blocked: OffsetRuns, keyOf: KeyOf): read
   }
   const runs = without(blocked, runsOfRows(after));
   return rowChanges(before, runs.length === 0 ? after : [...after, { ...deferred, runs }]);
-}
-
-/** The messages whose keys decide a claim of up to `max` messages from rows. */
-export function openAndInFlight(view: GroupView, max: number): Pick<KeyOrderInput, 'out' | 'open'> {
-  return { out: inFlightRuns(view), open: runsOfRows(idleRows(view, max)) };
 }
 
 function newClaim(

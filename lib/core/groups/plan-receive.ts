@@ -1,19 +1,5 @@
-/**
- * Plans the next step of a receive: replay the claim of a retried request, run maintenance, or select the messages to
- * scan for plan-claim.ts (SPEC S2, S5, S15, S16, PROTOCOL R15).
- */
-import { offset } from '../log/ids.ts';
-import {
-  callsAllowed,
-  claimMaxOf,
-  claimSizeOf,
-  LOOK_AHEAD_MAX,
-  looksAhead,
-  type PushLimits,
-  planChoice,
-} from '../push/push-claims.ts';
-import { nextFromRows, planQueueRows } from '../queues/queue-order.ts';
-import { countOfRows, isIsolated, runsOfRows } from './delivery-row.ts';
+import { planQueueRows } from '../queues/queue-order.ts';
+import { countOfRows } from './delivery-row.ts';
 import type { GroupChange, Structure } from './group-change.ts';
 import { CLAIM_CHANGES_MAX, planWhatFits } from './group-change.ts';
 import {
@@ -34,15 +20,20 @@ import {
 import {
   expiredClaims,
   type GroupView,
-  idleRows,
   inLane,
   laneView,
-  retainedRuns,
   type Source,
   unloadedLanes,
-  unscannedRuns,
 } from './group-view.ts';
-import { endOf, firstOf, type OffsetRuns, takeLowest, unionOf } from './offset-runs.ts';
+import {
+  type Demand,
+  freshSource,
+  type Picker,
+  pickFirst,
+  type ReceiveHints,
+  sourceOf,
+} from './next-messages.ts';
+import { endOf, firstOf, type OffsetRuns, runCountOf } from './offset-runs.ts';
 import {
   hasReservation,
   type LaneRequest,
@@ -54,14 +45,13 @@ import {
   withEntry,
 } from './plan-lanes.ts';
 import {
-  DEFERRED_MAX,
   expireClaims,
   type MaintenancePlan,
   nextStructure,
   planGroupMaintenance,
 } from './plan-maintenance.ts';
 import { planRowPreparation } from './plan-parking.ts';
-import { earliestReturned, isOffsetOrdered } from './single-active.ts';
+import { isOffsetOrdered } from './single-active.ts';
 
 export interface Receiver extends LaneRequest {
   readonly request: string;
@@ -71,7 +61,7 @@ export interface Receiver extends LaneRequest {
   /** Whether the member is assigned this partition. Set for super streams, which store members separately. */
   readonly isAssigned?: boolean;
   /** Set for a push runner. */
-  readonly push?: PushLimits;
+  readonly push?: Picker;
 }
 
 export type ReceiveStep =
@@ -106,14 +96,6 @@ export type ReceiveStep =
       readonly againMs: number | undefined;
     };
 
-/** Bounds the memory of a key-ordered group, whose rows are all open. */
-const OPEN_RUNS_MAX = 250_000;
-
-/** `blocked` means that every due message in rows is waiting for its key (SPEC S13). */
-export interface ReceiveHints {
-  readonly blocked: boolean;
-}
-
 export function planReceive(
   view: GroupView,
   receiver: Receiver,
@@ -128,8 +110,8 @@ export function planReceive(
   if (again !== undefined) return { kind: 'again', claim: again };
   const target = laneView(view, index);
   // Members with a reservation leave the root alone, or they would all contend for its next task.
-  const isLocal = hasReservation(view, index);
-  const preparation = isLocal ? undefined : planPreparation(view, receiver);
+  const isReserved = hasReservation(view, index);
+  const preparation = isReserved ? undefined : planPreparation(view, receiver);
   if (preparation !== undefined) return preparation;
   const member = memberOf(target, receiver);
   if (member === undefined) return { kind: 'full', limit: 'members', againMs: nextMs(view) };
@@ -137,10 +119,25 @@ export function planReceive(
   if (view.state.lanes && !toleratesLanes(view)) return idleStep(view, receiver);
   const activation = planActivation(view, receiver, member);
   if (activation !== undefined) return activation;
-  if (receiver.push) return planPush(view, { receiver, member, push: receiver.push }, hints);
-  const source = isLocal ? freshSource(target) : sourceOf(view, receiver, hints);
-  if (source === undefined) return emptyStep(view, receiver);
-  return takeMessages(view, { receiver, member, source });
+  const picked =
+    receiver.push?.pick(view, claimsOfMember(view, receiver.key), hints) ??
+    pickFirst(isReserved ? freshSource(target) : sourceOf(view, receiver.max, hints), receiver.max);
+  switch (picked.kind) {
+    case 'take':
+      return takeMessages(view, {
+        receiver: { ...receiver, max: picked.max },
+        member,
+        source: picked.source,
+      });
+    case 'maintenance':
+      return picked;
+    case 'empty':
+      return emptyStep(view, receiver);
+    case 'busy':
+      return idleStep(view, receiver);
+    case 'filling':
+      return { ...idleStep(view, receiver), isFilling: true };
+  }
 }
 
 interface Taking {
@@ -149,64 +146,21 @@ interface Taking {
   readonly source: Source;
 }
 
-/** SPEC PU7, PU9, PU11. */
-function planPush(
-  view: GroupView,
-  { receiver, member, push }: Omit<Taking, 'source'> & { readonly push: PushLimits },
-  hints: ReceiveHints,
-): ReceiveStep {
-  const calls = callsAllowed(view, claimsOfMember(view, receiver.key), push);
-  if (calls === 0) return idleStep(view, receiver);
-  const source =
-    chosenSource(view, { push, max: receiver.max }) ??
-    (push.choice === 'untried' ? undefined : sourceOf(view, receiver, hints));
-  if (source === undefined) return emptyStep(view, receiver);
-  if (source.kind === 'maintenance') return source;
-  const max = claimSizeOf(view, {
-    source,
-    calls,
-    max: receiver.max,
-    awaitsFullBatch: push.awaitsFullBatch,
-  });
-  if (max === 0) return { ...idleStep(view, receiver), isFilling: true };
-  return takeMessages(view, { receiver: { ...receiver, max }, member, source });
-}
-
-/** Undefined for the messages that are next in line. Key order allows skipping only those that were scanned. */
-function chosenSource(
-  view: GroupView,
-  claim: Parameters<typeof planChoice>[1],
-): ReturnType<typeof planChoice> {
-  const { choice } = claim.push;
-  if (choice === undefined || view.settings.mode === 'single_active') return undefined;
-  const expired = expiredClaims(view);
-  if (expired.length > 0) {
-    const change = planWhatFits(expired, (some) => expireClaims(view, some));
-    return { kind: 'maintenance', change };
-  }
-  if (view.settings.ordering === 'none') return planChoice(view, claim);
-  if (looksAhead(view, claim) && countOfRows(view.rows) >= LOOK_AHEAD_MAX) return undefined;
-  return choice === 'refused' || isAtDeferralLimit(view) ? undefined : freshSource(view);
-}
-
 /** Whether a receive would take fresh messages without a write before it, if its member may take any. */
 export function isFreshNext(view: GroupView): boolean {
-  const one = { max: 1 };
-  return !planPreparation(view, one) && sourceOf(view, one, { blocked: false })?.kind === 'fresh';
+  return (
+    !planPreparation(view, { max: 1 }) && sourceOf(view, 1, { blocked: false })?.kind === 'fresh'
+  );
 }
 
-function planPreparation(
-  view: GroupView,
-  receiver: Pick<Receiver, 'max' | 'push'>,
-): ReceiveStep | undefined {
-  const { max, push } = receiver;
+function planPreparation(view: GroupView, { max, push }: Demand): ReceiveStep | undefined {
   const maintenance = planGroupMaintenance(view);
   if (maintenance !== undefined) return { kind: 'maintenance', ...maintenance };
   const index = laneToReview(view);
   if (index !== undefined) return reviewStep(view, index);
   const { parked = [], settings } = view;
   const change = settings.queue
-    ? planQueueRows(view, claimMaxOf(receiver))
+    ? planQueueRows(view, push?.claimMax ?? max)
     : planRowPreparation(
         view,
         parked === 'stale' ? [] : parked,
@@ -389,49 +343,6 @@ function storedBytesOf(runs: OffsetRuns): number {
     end = endOf(run);
   }
   return Math.min(bytes, (end - start) / 8);
-}
-
-/** Expired claims first, then rows that are due, then fresh messages (SPEC S2). */
-function sourceOf(
-  view: GroupView,
-  receiver: Pick<Receiver, 'max' | 'push'>,
-  { blocked }: ReceiveHints,
-): Source | undefined {
-  if (isOffsetOrdered(view.settings)) return earliestReturned(view) ?? freshSource(view);
-  const [claim] = expiredClaims(view).toSorted((a, b) => a.first - b.first);
-  if (claim !== undefined) {
-    return { kind: 'expired', claim, candidates: retainedRuns(view, claim.runs) };
-  }
-  const due = blocked ? [] : dueMessages(view, claimMaxOf(receiver));
-  if (due.length > 0) return { kind: 'rows', candidates: due };
-  return isAtDeferralLimit(view) ? undefined : freshSource(view);
-}
-
-function freshSource(view: GroupView): Source | undefined {
-  const [run] = unscannedRuns(view);
-  return run && { kind: 'fresh', from: run.first, end: offset(endOf(run)) };
-}
-
-/** Due messages in rows that are not in flight. A message that must be isolated is returned by itself. */
-function dueMessages(view: GroupView, max: number): OffsetRuns {
-  if (view.settings.queue) return unionOf(nextFromRows(view, max));
-  const due = idleRows(view, max).filter(({ row }) => row.dueMs <= view.nowMs);
-  const isolated = due.find(({ row }) => isIsolated(row));
-  if (isolated !== undefined && isolated === due[0]) return takeLowest(isolated.runs, 1);
-  const batchable = due.filter(({ row }) => !isIsolated(row));
-  return runsOfRows(batchable);
-}
-
-/** Whether a key-ordered group has stopped taking fresh messages. A busy key's rows count as one message. */
-export function isAtDeferralLimit(view: GroupView): boolean {
-  return (
-    view.settings.ordering === 'key' &&
-    (countOfRows(idleRows(view, 1)) >= DEFERRED_MAX || runCountOf(view.rows) >= OPEN_RUNS_MAX)
-  );
-}
-
-export function runCountOf(sets: readonly { readonly runs: OffsetRuns }[]): number {
-  return sets.reduce((sum, { runs }) => sum + runs.length, 0);
 }
 
 function idleStep(

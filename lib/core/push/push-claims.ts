@@ -1,43 +1,28 @@
-/** Decides how many messages a push runner claims, and which ones if it does not take the next in line (SPEC PU7, PU9, PU11). */
+/** Decides how many messages a push runner claims (SPEC PU7, PU9). */
 import {
-  asOpenRow,
   attemptOf,
   countOfRows,
   type DeliveryHistory,
   type DeliveryRow,
-  FRESH,
   runsOfRows,
 } from '../groups/delivery-row.ts';
 import { BACK_OFF_DEFAULT, backOffMs, type GroupSettings } from '../groups/group.ts';
-import { type GroupChange, rowChanges } from '../groups/group-change.ts';
 import { type Claim, expiriesAfter, isExpired } from '../groups/group-state.ts';
+import { expiredClaims, type GroupView, type Source } from '../groups/group-view.ts';
 import {
-  expiredClaims,
-  type GroupView,
-  idleRows,
-  retainedRuns,
-  type Source,
-  unscannedRuns,
-} from '../groups/group-view.ts';
-import {
-  belowOffset,
   common,
   countOf,
-  endOfRuns,
   firstOf,
-  fromOffset,
   hasOffset,
   type OffsetRuns,
   offsetsOf,
-  runOf,
   takeLowest,
 } from '../groups/offset-runs.ts';
-import { nextStructure } from '../groups/plan-maintenance.ts';
-import { OPEN_ROWS_MAX, PARKED_PAGE } from '../groups/plan-parking.ts';
+import { PARKED_PAGE } from '../groups/plan-parking.ts';
 import { type Offset, offset } from '../log/ids.ts';
-import { nextFromRows, ranked } from '../queues/queue-order.ts';
+import { nextFromRows } from '../queues/queue-order.ts';
 import { type Choice, LONG_WAIT_MS } from './pace.ts';
-import { isSuspect, refusalsOf, refusedMsOf, refusedSizeOf, wasRefusedAlone } from './refusals.ts';
+import { isSuspect, refusalsOf, refusedSizeOf } from './refusals.ts';
 
 export interface PushLimits {
   /** Marks the runner's claims, in place of the hash of a request id. */
@@ -59,11 +44,6 @@ export interface PushLimits {
 
 /** Bounds the finished calls that a crash repeats. */
 const SHARED_MESSAGES_MAX = 128;
-/** Each skip adds a run to the group's state. */
-const SKIPPED_RUNS_MAX = 1_024;
-/** How many messages a key-ordered group sets aside to reach newer keys. Each makes its receives slower. */
-export const LOOK_AHEAD_MAX = 1_000;
-
 /** Whether no message is unscanned, in flight or waiting for a retry. Reads no rows, so it is as atomic as the state. */
 export function isFinished({ state, next }: Pick<GroupView, 'state' | 'next'>): boolean {
   return !isActive({ state, next }) && state.totals.parked === 0 && !state.needsRecount;
@@ -166,7 +146,7 @@ export function isTried(row: DeliveryHistory): boolean {
 }
 
 /** The waiting messages of one row, or the unscanned ones. */
-interface Part {
+export interface Part {
   readonly row?: DeliveryRow;
   readonly runs: OffsetRuns;
 }
@@ -211,93 +191,6 @@ function retrySizeOf(
   if (attempt >= Math.min(maxAttempts, 3)) return 1;
   if (attempt === 2) return Math.min(Math.floor(Math.sqrt(size)), Math.ceil(countOf(runs) / 2));
   return isSuspect(row) ? Math.min(Math.ceil(refusedSizeOf(row) / 2), size) : size;
-}
-
-/** The messages of a choice in a group without order, or a change that makes them claimable. */
-export function planChoice(
-  view: GroupView,
-  { push, max }: { readonly push: PushLimits; readonly max: number },
-): Source | { readonly kind: 'maintenance'; readonly change: GroupChange } | undefined {
-  const { parked = [], nowMs, state } = view;
-  const cold = (parked === 'stale' ? [] : parked).map((row) => ({
-    row,
-    runs: retainedRuns(view, row.runs),
-  }));
-  const due = [...idleRows(view), ...cold].filter(({ row }) => row.dueMs <= nowMs);
-  const unscanned = unscannedRuns(view);
-  const fresh =
-    (state.reserved?.length ?? 0) < SKIPPED_RUNS_MAX ? unscanned : takeLowest(unscanned, 1);
-  const parts = [...due, { runs: fresh }];
-  // A refused message would be sent alone.
-  const untried = max > 1 ? choose(view, parts, { ...push, choice: 'untried' }) : undefined;
-  const chosen = untried ?? choose(view, parts, push);
-  if (chosen === undefined) return undefined;
-  const { row, runs } = chosen;
-  if (row?.isParked) {
-    const rows = rowChanges([row], [asOpenRow(ranked(row))]);
-    return { kind: 'maintenance', change: { structure: nextStructure(view), rows } };
-  }
-  const end = offset(endOfRuns(runs));
-  if (row)
-    return {
-      kind: 'rows',
-      candidates: fromOffset(runs, end - (isTried(row) ? 1 : max)),
-      isChosen: true,
-    };
-  const from = Math.max(runs.at(-1)?.first ?? 0, end - Math.max(max, push.scanMax ?? 0));
-  return { kind: 'fresh', from: offset(from), end };
-}
-
-/** With key order, the newest message can be chosen only among scanned ones, so a scan defers all that it finds. */
-export function looksAhead(
-  { settings }: GroupView,
-  { push, max }: { readonly push?: PushLimits; readonly max: number },
-): boolean {
-  return (
-    settings.ordering === 'key' &&
-    settings.mode === 'shared' &&
-    push?.choice === 'newest' &&
-    max === 1
-  );
-}
-
-/** The message of a choice among those that their keys allow. */
-export function chooseAmong(view: GroupView, allowed: OffsetRuns, push: PushLimits): OffsetRuns {
-  const parts = idleRows(view, 1).map(({ row, runs }) => ({ row, runs: common(runs, allowed) }));
-  const end = endOfRuns(choose(view, parts, push)?.runs ?? []);
-  return end === 0 ? [] : runOf(end - 1, end);
-}
-
-/** Returns the part with the chosen message, up to that message. Fewer attempts come first, then earlier refusals. */
-function choose(
-  view: GroupView,
-  all: readonly Part[],
-  { choice, position }: PushLimits,
-): Part | undefined {
-  const criteria: readonly ((part: Part) => number)[] = [
-    ({ row }) => Number(choice === 'refused' && refusalsOf(row ?? FRESH) === 0),
-    ({ row }) => attemptOf(row ?? FRESH, 0),
-    // The refusal of a batch says little about each of its messages.
-    ({ row }) => (row && (choice === 'refused' || wasRefusedAlone(row)) ? refusedMsOf(row) : 0),
-    // Unparking a row reveals the next one.
-    ({ row }) => Number(row?.isParked === true && view.rows.length >= OPEN_ROWS_MAX),
-  ];
-  let parts = all.filter(
-    ({ row, runs }) => runs.length > 0 && (choice !== 'untried' || refusalsOf(row ?? FRESH) === 0),
-  );
-  for (const costOf of criteria) {
-    const least = parts.reduce(
-      (lowest, part) => Math.min(lowest, costOf(part)),
-      Number.POSITIVE_INFINITY,
-    );
-    parts = parts.filter((part) => costOf(part) === least);
-  }
-  const tied = runsOfRows(parts);
-  const end = endOfRuns(
-    choice !== 'random' ? tied : takeLowest(tied, Math.floor(position * countOf(tied)) + 1),
-  );
-  const found = parts.find(({ runs }) => hasOffset(runs, end - 1));
-  return found && { ...found, runs: belowOffset(found.runs, end) };
 }
 
 /** The earliest time at which anything but a long backoff may end (SPEC PU20). */

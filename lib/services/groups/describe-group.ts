@@ -6,7 +6,7 @@ import { countGroup, type GroupCounts, unfinishedCount } from '../../core/groups
 import { isExpired, presentMembers } from '../../core/groups/group-state.ts';
 import type { GroupView } from '../../core/groups/group-view.ts';
 import { allViews } from '../../core/groups/group-view.ts';
-import { isAtDeferralLimit } from '../../core/groups/plan-receive.ts';
+import { isAtDeferralLimit } from '../../core/groups/next-messages.ts';
 import { type Offset, offset, type StreamName } from '../../core/log/ids.ts';
 import type { GroupEntry } from '../../ports/groups.ts';
 import type { ListQuery } from '../../ports/log-store.ts';

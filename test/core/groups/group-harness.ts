@@ -14,6 +14,7 @@ import {
 import { type Claim, NO_REQUEST, newGroupState } from '../../../lib/core/groups/group-state.ts';
 import { type GroupView, viewAfter } from '../../../lib/core/groups/group-view.ts';
 import { joinChanges } from '../../../lib/core/groups/join-changes.ts';
+import { chooseFromRows } from '../../../lib/core/groups/next-messages.ts';
 import {
   belowOffset,
   type OffsetRuns,
@@ -23,12 +24,7 @@ import {
   takeLowest,
 } from '../../../lib/core/groups/offset-runs.ts';
 import { GROUP_DEFAULTS } from '../../../lib/core/groups/parse-group.ts';
-import {
-  chooseFromRows,
-  planFreshClaim,
-  planRowClaim,
-  planTakeover,
-} from '../../../lib/core/groups/plan-claim.ts';
+import { planFreshClaim, planRowClaim, planTakeover } from '../../../lib/core/groups/plan-claim.ts';
 import { planLeave } from '../../../lib/core/groups/plan-leave.ts';
 import { planGroupMaintenance } from '../../../lib/core/groups/plan-maintenance.ts';
 import { planReceive, type Receiver } from '../../../lib/core/groups/plan-receive.ts';

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { parseGroup } from '../../../lib/core/groups/parse-group.ts';
-import { planChoice } from '../../../lib/core/push/push-claims.ts';
+import { planChoice } from '../../../lib/core/push/push-picker.ts';
 
 test.each([
   [1_023, 4_999],

@@ -125,7 +125,7 @@ test('the fields of format 6 have fixed keys', async () => {
     ...row,
     isParked: true,
     lane: 3,
-    key: 'f'.repeat(16),
+    blockedBy: 'f'.repeat(16),
     merged: [{ runs, reason: 'earlier', history: row.history }],
   };
 

@@ -8,7 +8,6 @@ const SEEK = 'lib/aws/groups/seek-group.ts';
 const SEEK_ROWS = 'lib/aws/groups/seek-rows.ts';
 const STEP = 'lib/aws/groups/group-step.ts';
 const RETAIN = 'lib/aws/segments/retain-stream.ts';
-const CLAIM = 'lib/core/groups/plan-claim.ts';
 const RECEIVE = 'lib/core/groups/plan-receive.ts';
 const SETTLE = 'lib/core/groups/plan-settlement.ts';
 
@@ -165,7 +164,7 @@ export const GROUP_MUTATIONS: readonly Mutation[] = [
     seedsMax: 300,
     patches: [
       {
-        file: CLAIM,
+        file: 'lib/core/groups/next-messages.ts',
         find: 'if (keyOf === undefined) return { deliverable: candidates',
         replace: 'return { deliverable: candidates',
       },

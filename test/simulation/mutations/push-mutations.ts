@@ -199,7 +199,7 @@ export const PUSH_MUTATIONS: readonly Mutation[] = [
     seedsMax: 500,
     patches: [
       {
-        file: 'lib/core/groups/plan-receive.ts',
+        file: 'lib/core/push/push-picker.ts',
         find: "if (view.settings.ordering === 'none') return planChoice",
         replace: 'return planChoice',
       },
@@ -212,7 +212,7 @@ export const PUSH_MUTATIONS: readonly Mutation[] = [
     seedsMax: 500,
     patches: [
       {
-        file: 'lib/core/groups/plan-receive.ts',
+        file: 'lib/core/push/push-picker.ts',
         find: "choice === undefined || view.settings.mode === 'single_active'",
         replace: 'choice === undefined',
       },
@@ -238,7 +238,7 @@ export const PUSH_MUTATIONS: readonly Mutation[] = [
     seedsMax: 200,
     patches: [
       {
-        file: 'lib/core/groups/plan-claim.ts',
+        file: 'lib/core/groups/next-messages.ts',
         find: '(view, 1), candidates, max, callSize, keyOf',
         replace: '(view, 1), candidates, max, keyOf',
       },
@@ -251,7 +251,7 @@ export const PUSH_MUTATIONS: readonly Mutation[] = [
     seedsMax: 200,
     patches: [
       {
-        file: 'lib/core/groups/plan-claim.ts',
+        file: 'lib/core/groups/next-messages.ts',
         find: '(view, callSize), candidates, max, callSize, keyOf',
         replace: '(view, callSize), candidates, max, keyOf',
       },
@@ -265,7 +265,7 @@ export const PUSH_MUTATIONS: readonly Mutation[] = [
     patches: [
       {
         file: 'lib/core/groups/plan-receive.ts',
-        find: 'planQueueRows(view, claimMaxOf(receiver))',
+        find: 'planQueueRows(view, push?.claimMax ?? max)',
         replace: 'planQueueRows(view, max)',
       },
     ],

@@ -11,13 +11,9 @@ import {
   viewAfter,
 } from '../../../lib/core/groups/group-view.ts';
 import { joinChanges } from '../../../lib/core/groups/join-changes.ts';
+import { chooseFromRows } from '../../../lib/core/groups/next-messages.ts';
 import { offsetsOf, runOf, takeLowest } from '../../../lib/core/groups/offset-runs.ts';
-import {
-  chooseFromRows,
-  planFreshClaim,
-  planRowClaim,
-  planTakeover,
-} from '../../../lib/core/groups/plan-claim.ts';
+import { planFreshClaim, planRowClaim, planTakeover } from '../../../lib/core/groups/plan-claim.ts';
 import { homeLane } from '../../../lib/core/groups/plan-lanes.ts';
 import { planLeave } from '../../../lib/core/groups/plan-leave.ts';
 import { nextStructure } from '../../../lib/core/groups/plan-maintenance.ts';

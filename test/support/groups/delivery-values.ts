@@ -54,7 +54,7 @@ const reason = fc.oneof(fc.constant('rejected'), fc.string({ unit: 'binary', max
 export const someRow: fc.Arbitrary<DeliveryRow> = fc.record({
   runs: someRuns,
   state: fc.constantFrom('ready', 'deferred', 'dead'),
-  dueMs: timeMs,
+  dueMs: fc.integer({ min: 256, max: 2 ** 46 }),
   epoch: fc.nat(2 ** 40),
   failures: count,
   expiries: count,

@@ -27,6 +27,7 @@ import {
 import { shortHash } from '../../../core/groups/short-hash.ts';
 import type { Gap } from '../../../core/log/position.ts';
 import { isFinished } from '../../../core/push/push-claims.ts';
+import { pushPicker } from '../../../core/push/push-picker.ts';
 import {
   type Horizon,
   isUseUnrecorded,
@@ -278,7 +279,7 @@ export class ReceivePlanner implements Planner<Outcome> {
       rootSize: partition ? undefined : this.#components.groups.rootSize,
       partition: partition?.index ?? 0,
       ...(partition && { isAssigned: partition.isAssigned }),
-      ...(push && { push: { ...push, scanMax: this.#scanMax } }),
+      ...(push && { push: pushPicker({ push: { ...push, scanMax: this.#scanMax }, max }) }),
     };
   }
 

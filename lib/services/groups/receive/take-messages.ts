@@ -10,6 +10,7 @@ import {
   type Source,
 } from '../../../core/groups/group-view.ts';
 import type { KeyOf } from '../../../core/groups/key-order.ts';
+import { chooseFromRows, openAndInFlight } from '../../../core/groups/next-messages.ts';
 import {
   belowOffset,
   common,
@@ -26,8 +27,6 @@ import {
 } from '../../../core/groups/offset-runs.ts';
 import {
   type ClaimContext,
-  chooseFromRows,
-  openAndInFlight,
   type PlannedClaim,
   planFreshClaim,
   planLost,

@@ -1,0 +1,174 @@
+/**
+ * Chooses the messages of the next claim, in three stages (SPEC S2, S13, Q2):
+ *
+ * 1. Order: {@link sourceOf} lists the waiting messages that come first, by offset or by rank.
+ * 2. Admission: under key order, {@link chooseFromRows} and {@link admitFresh} leave out those whose key is busy.
+ * 3. Pick: the claim takes the first ones, unless the receiver has its own {@link Picker}.
+ */
+import { offset } from '../log/ids.ts';
+import { nextFromRows } from '../queues/queue-order.ts';
+import { countOfRows, isIsolated, runsOfRows } from './delivery-row.ts';
+import type { GroupSettings } from './group.ts';
+import type { GroupChange } from './group-change.ts';
+import type { Claim } from './group-state.ts';
+import {
+  expiredClaims,
+  type GroupView,
+  type IdleRow,
+  idleRows,
+  inFlightRuns,
+  retainedRuns,
+  type Source,
+  unscannedRuns,
+} from './group-view.ts';
+import { inKeyOrder, type KeyOf, type KeyOrderInput, type OrderedMessages } from './key-order.ts';
+import {
+  belowOffset,
+  common,
+  endOf,
+  firstOf,
+  NO_OFFSETS,
+  type OffsetRuns,
+  runCountOf,
+  takeLowest,
+  unionOf,
+} from './offset-runs.ts';
+import { DEFERRED_MAX } from './plan-maintenance.ts';
+import { GATHERED_MAX, ROWS_PER_CLAIM_MAX } from './plan-parking.ts';
+import { earliestReturned, isOffsetOrdered } from './single-active.ts';
+
+/** How a receiver that cuts its claims into calls picks and sizes them. A push runner has one. */
+export interface Picker {
+  /** Marks the claims, in place of the hash of a request id. */
+  readonly request: string;
+  /** The most messages that it can claim. */
+  readonly claimMax: number;
+  /** `held` has the receiver's claims. */
+  pick(view: GroupView, held: readonly Claim[], hints: ReceiveHints): Picked;
+  /** Under key order, the messages of a key stay within one call of this size (SPEC PU10). */
+  callSize(settings: GroupSettings): number;
+  /** Under key order, one of the candidates. Undefined takes the first. */
+  pickOne(view: GroupView, candidates: OffsetRuns, keyOf: KeyOf): OffsetRuns | undefined;
+  /** Under key order, whether a scan defers all that it finds, for {@link pickOne}. */
+  looksAhead(view: GroupView): boolean;
+}
+
+export type Picked =
+  | { readonly kind: 'take'; readonly source: Source; readonly max: number }
+  /** Makes the picked messages claimable. */
+  | { readonly kind: 'maintenance'; readonly change: GroupChange }
+  /** No message is available, the receiver has no room, or it waits for a full batch. */
+  | { readonly kind: 'empty' | 'busy' | 'filling' };
+
+export interface Demand {
+  readonly max: number;
+  readonly push?: Picker;
+}
+
+interface Choosing {
+  readonly view: GroupView;
+  readonly receiver?: Demand;
+  /** Set when the group orders by key. */
+  readonly keyOf?: KeyOf;
+}
+
+/** Bounds the memory of a key-ordered group, whose rows are all open. */
+const OPEN_RUNS_MAX = 250_000;
+
+/** `blocked` means that every due message in rows is waiting for its key (SPEC S13). */
+export interface ReceiveHints {
+  readonly blocked: boolean;
+}
+
+export function pickFirst(source: Source | undefined, max: number): Picked {
+  return source ? { kind: 'take', source, max } : { kind: 'empty' };
+}
+
+/** Expired claims first, then rows that are due, then fresh messages (SPEC S2). */
+export function sourceOf(
+  view: GroupView,
+  max: number,
+  { blocked }: ReceiveHints,
+): Source | undefined {
+  if (isOffsetOrdered(view.settings)) return earliestReturned(view) ?? freshSource(view);
+  const [claim] = expiredClaims(view).toSorted((a, b) => a.first - b.first);
+  if (claim !== undefined) {
+    return { kind: 'expired', claim, candidates: retainedRuns(view, claim.runs) };
+  }
+  const due = blocked ? [] : dueMessages(view, max);
+  if (due.length > 0) return { kind: 'rows', candidates: due };
+  return isAtDeferralLimit(view) ? undefined : freshSource(view);
+}
+
+export function freshSource(view: GroupView): Source | undefined {
+  const [run] = unscannedRuns(view);
+  return run && { kind: 'fresh', from: run.first, end: offset(endOf(run)) };
+}
+
+/** Due messages in rows that are not in flight. A message that must be isolated is returned by itself. */
+function dueMessages(view: GroupView, max: number): OffsetRuns {
+  if (view.settings.queue) return unionOf(nextFromRows(view, max));
+  const due = idleRows(view, max).filter(({ row }) => row.dueMs <= view.nowMs);
+  const isolated = due.find(({ row }) => isIsolated(row));
+  if (isolated !== undefined && isolated === due[0]) return takeLowest(isolated.runs, 1);
+  const batchable = due.filter(({ row }) => !isIsolated(row));
+  return runsOfRows(batchable);
+}
+
+/** Whether a key-ordered group has stopped taking fresh messages. A busy key's rows count as one message. */
+export function isAtDeferralLimit(view: GroupView): boolean {
+  return (
+    view.settings.ordering === 'key' &&
+    (countOfRows(idleRows(view, 1)) >= DEFERRED_MAX || runCountOf(view.rows) >= OPEN_RUNS_MAX)
+  );
+}
+
+/** Selects candidates from rows. The caller reads their bodies and claims the lowest that fit. */
+export function chooseFromRows(
+  { view, keyOf, receiver }: Choosing,
+  candidates: OffsetRuns,
+  max: number,
+): OffsetRuns {
+  if (view.settings.queue) return nextFromRows(view, max);
+  const picked = keyOf && max === 1 && receiver?.push?.pickOne(view, candidates, keyOf);
+  if (picked) return picked;
+  const callSize = keyMessagesMax(view, receiver, max);
+  const allowed =
+    keyOf === undefined
+      ? candidates
+      : inKeyOrder({ ...openAndInFlight(view, callSize), candidates, max, callSize, keyOf })
+          .deliverable;
+  return takeLowest(limitToRowBudget(idleRows(view, callSize), allowed), max, GATHERED_MAX);
+}
+
+/** How many messages of one key a claim of `max` can have. */
+function keyMessagesMax(
+  { settings }: GroupView,
+  receiver: Demand | undefined,
+  max: number,
+): number {
+  return Math.min(receiver?.push?.callSize(settings) ?? max, max);
+}
+
+/** The longest prefix within the row limit. Skipping a message could break key order (SPEC S13). */
+function limitToRowBudget(rows: readonly IdleRow[], candidates: OffsetRuns): OffsetRuns {
+  const firsts = rows.flatMap(({ runs }) => firstOf(common(runs, candidates)) ?? []);
+  const end = firsts.sort((a, b) => a - b)[ROWS_PER_CLAIM_MAX];
+  return end === undefined ? candidates : belowOffset(candidates, end);
+}
+
+export function admitFresh(
+  { view, receiver, keyOf }: Choosing,
+  candidates: OffsetRuns,
+  max: number,
+): OrderedMessages {
+  if (keyOf === undefined) return { deliverable: candidates, blocked: NO_OFFSETS };
+  if (receiver?.push?.looksAhead(view)) return { deliverable: NO_OFFSETS, blocked: candidates };
+  const callSize = keyMessagesMax(view, receiver, max);
+  return inKeyOrder({ ...openAndInFlight(view, 1), candidates, max, callSize, keyOf });
+}
+
+/** The messages whose keys decide a claim of up to `max` messages from rows. */
+export function openAndInFlight(view: GroupView, max: number): Pick<KeyOrderInput, 'out' | 'open'> {
+  return { out: inFlightRuns(view), open: runsOfRows(idleRows(view, max)) };
+}
