@@ -9,8 +9,8 @@ export type TraceOptions =
 
 export interface GroupTrace {
   readonly group: string;
-  /** A `passed` message was acknowledged, skipped, discarded or dead-lettered. */
-  readonly state: 'waiting' | 'inflight' | 'retrying' | 'dead' | 'passed';
+  /** A `passed` message was acknowledged, skipped, discarded or dead-lettered. The state in a damaged group is `unknown`. */
+  readonly state: 'waiting' | 'inflight' | 'retrying' | 'dead' | 'passed' | 'unknown';
   readonly delivery?: Delivery;
   /** The group's current filter excludes the message. */
   readonly filtered?: true;

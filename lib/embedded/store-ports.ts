@@ -97,17 +97,22 @@ const ORPHAN_STEPS_MAX = 100;
 
 function timersOf(dependencies: StorePortsDependencies, guard: Guard): Timers {
   const { delayed, writer } = dependencies;
-  const release: ReleaseDependencies['release'] = (steps, appends) =>
+  const release: ReleaseDependencies['release'] = (steps, appends, postponed) =>
     committing(dependencies, appends, () =>
-      guard.write(() => writer.call('release', steps, appends)),
+      guard.write(() => writer.call('release', steps, appends, postponed)),
     );
+  const unreadable: ReleaseDependencies['unreadable'] = (names) =>
+    writer.call('unreadableStreams', names);
   return {
     load: (id) => guard.read(() => delayed.get(id)),
     list: (query) => guard.read(() => delayed.list(query)),
     count: (target) => guard.read(() => delayed.count(target)),
     cancel: (id) => guard.write(() => writer.call('cancelDelayed', id)),
     release: async (options) =>
-      await releaseDelayed({ delayed, release, failed: dependencies.releaseFailed }, options),
+      await releaseDelayed(
+        { delayed, release, unreadable, failed: dependencies.releaseFailed },
+        options,
+      ),
     async dropOrphans({ dropped, signal }) {
       for (let steps = 0; steps < ORPHAN_STEPS_MAX && !signal.aborted; steps++) {
         const count = await guard.write(() => writer.call('dropOrphans'));
@@ -128,6 +133,7 @@ function schedulesOf({ schedules, writer }: StorePortsDependencies, guard: Guard
     list: (query) => guard.read(() => schedules.list(query)),
     wakes: (untilMs, limit) => guard.read(() => schedules.wakes(untilMs, limit)),
     save: (write) => saves.submit(write),
+    dropWake: (wake) => guard.write(() => writer.call('dropScheduleWake', wake)),
   };
 }
 

@@ -204,6 +204,7 @@ function diagnoseBacklog(
 }
 
 const UNTRACKED: Partial<Record<GroupTrace['state'], string>> = {
+  unknown: 'the group is damaged; run varve audit',
   passed: 'finished, skipped or dead-lettered',
   dead: 'its dead letter is being copied',
 };

@@ -35,7 +35,8 @@ export function leftBehindNote(dead: number): string {
   return `it leaves ${plural(dead, 'dead message')} behind in the other group`;
 }
 
-export function timingText({ every, cron, timezone }: ScheduleEntry): string {
+export function timingText({ at, every, cron, timezone }: ScheduleEntry): string {
   if (cron) return `${cron} ${timezone}`;
-  return every ? `every ${every}` : 'once';
+  if (every) return `every ${every}`;
+  return at === undefined ? 'unknown' : 'once';
 }

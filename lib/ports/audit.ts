@@ -8,7 +8,7 @@ export type AuditKind =
   | 'dangling'
   /** No reference covers a range of retained offsets, so messages are lost. */
   | 'hole'
-  /** Stored bytes fail their checksum or do not match their reference. */
+  /** Stored bytes fail their checksum, cannot be decoded or do not match their reference. */
   | 'corrupt'
   /** Unreferenced data that maintenance should already have removed. */
   | 'orphan';
@@ -41,4 +41,25 @@ export interface Audit {
   repair?(): AsyncIterable<string>;
   /** Resolves when the audit completes or `signal` aborts. Throws StoreError if the store is unavailable. */
   run(watcher: AuditWatcher, signal: AbortSignal): Promise<void>;
+}
+
+const RESTORE = 'restore it from a backup';
+
+const REMEDIES = {
+  stream: RESTORE,
+  group: RESTORE,
+  exchange: RESTORE,
+  'super stream': RESTORE,
+  document: RESTORE,
+  schedule: 'set it again or delete it',
+  'push status': 'the next call of the target replaces it',
+  'MQTT client': 'delete the queue of its session, if it has one',
+  'MQTT retained': 'publish a new or an empty retained message to the topic',
+};
+
+export type RecordKind = keyof typeof REMEDIES;
+
+export function damagedRecord(kind: RecordKind, name: string): AuditFinding {
+  const what = `${kind} ${JSON.stringify(name)}: its record is damaged; ${REMEDIES[kind]}`;
+  return { kind: 'corrupt', what };
 }

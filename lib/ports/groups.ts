@@ -105,6 +105,9 @@ export interface Groups {
   /** Ordered by name. Empty if the stream is gone. */
   list(streamId: StreamId, query: ListQuery): Promise<readonly StoredGroup[]>;
 
+  /** Like {@link list}, but decodes no group, so a damaged one does not fail it. */
+  names(streamId: StreamId, query: ListQuery): Promise<readonly Pick<GroupEntry, 'name'>[]>;
+
   /**
    * Returns false, changing nothing, if the group is gone or its revision is not `expected`. Increments the state
    * version, so that claims planned with the old settings conflict.

@@ -1,11 +1,15 @@
 /** Stores the client records and retained messages of MQTT, with optimistic locking. Failures are StoreErrors. */
 
+import { type ClientRecord, isClientRecord } from '../core/mqtt/client-record.ts';
+import { decodeJson } from '../core/stored-json.ts';
+import { isRecord } from '../wire/record.ts';
+
 export type ItemKind = 'client' | 'retained';
 
 export interface ItemVersion {
   /** Unique to one write. */
   readonly tag: string;
-  /** Up to 400 KB, and from table layout 8 on 3 MiB once compressed. */
+  /** Up to 400 KB, and from table layout 8 on 3 MiB once compressed. Empty if the store has lost part of it. */
   readonly value: Uint8Array;
 }
 
@@ -43,4 +47,21 @@ export interface MqttItems {
   swap(swap: ItemSwap): Promise<boolean>;
   /** In no particular order. */
   list(kind: ItemKind, query: ItemQuery): Promise<ItemPage>;
+}
+
+/** In place of the QoS, this first byte of a retained message announces a time and a record. */
+export const WITH_RECORD = 2;
+export const RECORD_AT = 9;
+
+const decoder = new TextDecoder();
+
+/** Undefined if it is damaged. */
+export function decodeClient(value: Uint8Array): ClientRecord | undefined {
+  return decodeJson(decoder.decode(value), isClientRecord);
+}
+
+export function isIntact(kind: ItemKind, value: Uint8Array): boolean {
+  if (kind === 'client') return decodeClient(value) !== undefined;
+  const [first] = value;
+  return first === WITH_RECORD ? isRecord(value.subarray(RECORD_AT)) : first === 0 || first === 1;
 }

@@ -1,5 +1,17 @@
 /** Stores all policies as one document, with optimistic locking. Failures are StoreErrors. */
+
+import { isFields } from '../core/log/field-table.ts';
 import type { Policy } from '../core/policies/policy.ts';
+import {
+  arrayOf,
+  decodeJson,
+  isNumber,
+  isText,
+  oneOf,
+  optional,
+  shape,
+} from '../core/stored-json.ts';
+import { decoded } from './store-error.ts';
 
 /** Stored as JSON under these field names. */
 export interface PolicyDocument {
@@ -25,6 +37,32 @@ export interface StoredPolicies extends PolicyDocument {
 }
 
 export const NO_POLICIES: StoredPolicies = { policies: [], revision: 0 };
+
+const isPolicyDocument = shape<PolicyDocument>({
+  policies: arrayOf(
+    shape<Policy>({
+      kind: isText,
+      name: isText,
+      pattern: isText,
+      apply_to: isText,
+      priority: isNumber,
+      definition: isFields,
+    }),
+  ),
+  rollout: optional(
+    shape<Rollout>({
+      list: oneOf(['streams', 'exchanges']),
+      after: isText,
+      checked: isNumber,
+      changed: isNumber,
+      verify_at: optional(isNumber),
+    }),
+  ),
+});
+
+export function decodePolicies(stored: unknown): PolicyDocument {
+  return decoded('the document of policies', () => decodeJson(stored, isPolicyDocument));
+}
 
 export interface Policies {
   load(): Promise<StoredPolicies>;

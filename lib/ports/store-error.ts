@@ -45,6 +45,20 @@ export function corruptError(message: string, cause?: unknown): StoreError {
   return new StoreError(message, { kind: 'corrupt', sideEffects: 'none', cause });
 }
 
+/** Runs a decoder, and treats any failure or a missing result as damage to the record that `label` names. */
+export function decoded<Value>(label: string, decode: () => Value | undefined): Value {
+  let value: Value | undefined;
+  try {
+    value = decode();
+  } catch (error) {
+    if (isCorrupt(error)) throw error;
+    // A SyntaxError quotes the text, which can hold a secret.
+    if (!(error instanceof SyntaxError)) throw corruptError(`${label} is damaged`, error);
+  }
+  if (value === undefined) throw corruptError(`${label} is damaged`);
+  return value;
+}
+
 export function diskFullError(message: string, cause?: unknown): StoreError {
   const options = { kind: 'unavailable', sideEffects: 'none', isDiskFull: true, cause } as const;
   return new StoreError(message, options);

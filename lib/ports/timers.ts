@@ -6,6 +6,7 @@
 import type { DelayedId } from '../core/delayed/delayed-id.ts';
 import type { DelayedMessage, DelayTarget } from '../core/delayed/delayed-message.ts';
 import type { DropReason, ReleasePlan } from '../core/delayed/release-plan.ts';
+import type { StreamDestination } from '../core/exchanges/route.ts';
 import type { StreamId } from '../core/log/ids.ts';
 
 /** A delayed message and the record to append on release (wire/record). */
@@ -30,6 +31,11 @@ export interface ReleaseOptions {
   nowMs(): number;
   /** Routes a prefix of the due messages using the current bindings. The rest are passed to a later call. */
   plan(due: readonly DueMessage[]): Promise<ReleasePlan>;
+  /**
+   * Returns copies with a later due time, which the store delays in place of a delivery that damage prevents (SPEC L15).
+   * Without `destination`, they keep their exchange.
+   */
+  postpone(due: readonly DueMessage[], destination?: StreamDestination): readonly DueMessage[];
   /** Called for each release that this process commits. */
   released(what: Released): void;
   readonly signal: AbortSignal;

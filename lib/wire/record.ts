@@ -325,3 +325,14 @@ function hasPlainParts(
   reader.position = start;
   return isAccepted;
 }
+
+/** Whether the bytes are exactly one record. */
+export function isRecord(bytes: Uint8Array): boolean {
+  const reader = new VarintReader(bytes);
+  try {
+    decodeRecord(reader);
+  } catch {
+    return false;
+  }
+  return reader.position === bytes.length;
+}

@@ -2,9 +2,10 @@
  * The HTTP API in process, on an in-memory store with a manual clock. `Api` is also implemented over a socket
  * (url-api.ts); `LocalApi` adds what is only possible in process.
  */
+
+import process from 'node:process';
 import type { Objects } from '../../lib/aws/shared/objects.ts';
 import type { Table } from '../../lib/aws/shared/table.ts';
-import process from 'node:process';
 import { createBodyBudget } from '../../lib/http/shared/body-budget.ts';
 import { createCrossOrigin } from '../../lib/http/shared/cross-origin.ts';
 import type { HttpOptions } from '../../lib/http/shared/request.ts';
@@ -92,6 +93,8 @@ export interface ApiOptions {
   readonly startMs?: number;
   /** Defaults to VARVE_TEST_STORE, or else to the embedded store. */
   readonly store?: StoreKind;
+  /** Replaces the empty in-memory store. */
+  readonly openStore?: typeof openStoreInMemory;
   /** The values of `--cors-origin`. */
   readonly corsOrigins?: readonly string[];
 }
@@ -120,7 +123,7 @@ export function createApi(options: ApiOptions = {}): LocalApi {
   const closing = new AbortController();
   const meter = createPrometheusMeter();
   const random = options.random ?? createSystemRandom();
-  const store = openStoreInMemory(kind, {
+  const store = (options.openStore ?? openStoreInMemory)(kind, {
     clock,
     random,
     meter,

@@ -196,6 +196,7 @@ async function drop(
     due: { ...timer.message, jsonChecked: false, record: new Uint8Array() },
   }));
   const released = await executePlan(context, {
+    postpone: () => [],
     shard,
     plan,
     covered,

@@ -7,25 +7,28 @@ import { assert } from '../../core/assert.ts';
 import { dueMsOf } from '../../core/delayed/delayed-id.ts';
 import { deduplicatedIn, type Sending } from '../../core/delayed/release-plan.ts';
 import type { CommitOutcome } from '../../core/log/commit-batch.ts';
-import type { StreamId } from '../../core/log/ids.ts';
+import { type StreamId, streamId } from '../../core/log/ids.ts';
 import { releasedRecord } from '../../format/stored-queue.ts';
 import type { Append } from '../../ports/log-store.ts';
+import { isCorrupt } from '../../ports/store-error.ts';
 import type { DueMessage, Released, ReleaseOptions } from '../../ports/timers.ts';
 import { joinBytes } from '../../wire/bytes.ts';
 import type { AwsContext } from '../aws-context.ts';
 import { commitToStream } from '../publish/commit-stream.ts';
+import { mintUlid, transactionToken } from '../publish/mint-ulid.ts';
 import { releasePublisher } from '../publish/publisher-entry.ts';
 import { allEnded, Slots } from '../shared/slots.ts';
+import type { UpdateRequest } from '../shared/table.ts';
 import { shardKey, timerKey } from '../shared/table-key.ts';
 import { getAll } from '../shared/table-reads.ts';
 import { loadBulk, pendingTimers, pointedBulk, removeFromBulk } from './bulk-item.ts';
-import { removeBodies } from './delayed-bodies.ts';
+import { putDelayedObject, removeBodies, timerPuts } from './delayed-bodies.ts';
 import { type LoadedTimer, RecordReader } from './due-messages.ts';
 import { hasTarget } from './list-delayed.ts';
 import { doneUpdate, type OpenPlan, stepUpdate } from './shard-item.ts';
 import { decodeTimer } from './timer-item.ts';
 
-export interface Execution {
+export interface Execution extends Pick<ReleaseOptions, 'postpone'> {
   readonly shard: number;
   readonly plan: OpenPlan;
   readonly nowMs: number;
@@ -51,6 +54,9 @@ export async function executePlan(
   const { shard, plan } = execution;
   const messages = execution.covered ?? (await loadCovered(context, execution));
   const sent = messages === undefined ? undefined : await sendAll(context, execution, messages);
+  const damaged = sent?.find(({ isDamaged }) => isDamaged);
+  if (messages && sent && damaged)
+    return await postponeSending(context, execution, { messages, sent, damaged });
   const lost = await lostIndexes(context, messages ?? []);
   await removeMessages(context, execution);
   const cleanup = removeBodies(context, messages?.map(({ timer }) => timer) ?? []);
@@ -73,14 +79,68 @@ export async function executeStep(
   const messages = execution.covered ?? (await loadCovered(context, execution));
   if (messages === undefined) return await executePlan(context, execution);
   const sent = await sendAll(context, execution, messages);
-  const { count, ...routed } = await route(messages.map(({ due }) => ({ ...due, sentThrough })));
+  const damaged = sent.find(({ isDamaged }) => isDamaged);
+  if (damaged) return await postponeSending(context, execution, { messages, sent, damaged });
+  const { count, postponed, ...routed } = await route(
+    messages.map(({ due }) => ({ ...due, sentThrough })),
+  );
   assert(count === messages.length, 'a step must cover every message of its fan-out');
   const reached = [...reachedBy(plan, sent)].sort((a, b) => a - b);
   const next = { ...routed, seq: plan.seq + 1, ids: plan.ids, bulks: plan.bulks, reached };
-  const written = await context.table.update(stepUpdate(shard, next), 'versioned');
-  if (written.kind !== 'done') return undefined;
+  const copies = postponed && execution.postpone(postponed.map((index) => dueAt(messages, index)));
+  const isWritten = await storePlan(context, stepUpdate(shard, next), copies);
+  return isWritten ? releasedByStep(plan, sent) : undefined;
+}
+
+function releasedByStep(plan: OpenPlan, sent: readonly SentTo[]): Released {
   const dropped = { unroutable: 0, target_deleted: 0 };
   return { ...releasedBy(plan, sent, new Set()), messages: 0, dropped };
+}
+
+interface BlockedPlan {
+  readonly messages: readonly LoadedTimer[];
+  readonly sent: readonly SentTo[];
+  readonly damaged: SentTo;
+}
+
+/** Delays the copies for one damaged stream again, and leaves a plan with the sendings that remain (SPEC L15). */
+async function postponeSending(
+  context: AwsContext,
+  { shard, plan, postpone }: Execution,
+  { messages, sent, damaged }: BlockedPlan,
+): Promise<Released | undefined> {
+  const { destination, indexes } = damaged.sending;
+  const due = indexes
+    .map((index) => dueAt(messages, index))
+    .filter(({ record }) => record.length > 0)
+    .map((message) => ({ ...message, record: releasedRecord(message, destination.id) }));
+  const next = {
+    ...plan,
+    seq: plan.seq + 1,
+    sendings: sent
+      .filter((one) => one !== damaged && !isAccepted(one))
+      .map(({ sending }) => sending),
+    reached: [...reachedBy(plan, sent).union(new Set(indexes))].sort((a, b) => a - b),
+  };
+  const isWritten = await storePlan(context, stepUpdate(shard, next), postpone(due, destination));
+  return isWritten ? releasedByStep(plan, sent) : undefined;
+}
+
+/** Writes a plan together with the messages that it postpones, which share a target. Returns false after a conflict. */
+export async function storePlan(
+  context: AwsContext,
+  update: UpdateRequest,
+  postponed: readonly DueMessage[] = [],
+): Promise<boolean> {
+  const { table } = context;
+  const [first] = postponed;
+  if (first === undefined) return (await table.update(update, 'versioned')).kind === 'done';
+  const ulid = mintUlid(context);
+  const timers = postponed.map((message) => ({ ...message, message }));
+  await putDelayedObject(context, timers, { streamId: streamId(first.target.id), ulid });
+  const steps = [{ ...update, kind: 'update' } as const, ...timerPuts(timers, ulid)];
+  // After a conflict, the object is deleted with its target.
+  return (await table.transact(steps, transactionToken(context))).kind === 'done';
 }
 
 /** A body is also missing once it was swept with its deleted target, which counts as `target_deleted`. */
@@ -137,6 +197,7 @@ interface SentTo {
   readonly sending: Sending;
   /** Undefined if nothing was sent. */
   readonly outcome: CommitOutcome | undefined;
+  readonly isDamaged?: true;
 }
 
 async function sendAll(
@@ -146,12 +207,17 @@ async function sendAll(
 ): Promise<readonly SentTo[]> {
   const slots = new Slots(COMMITS_MAX);
   return await allEnded(
-    execution.plan.sendings.map(async (sending) => {
+    execution.plan.sendings.map(async (sending): Promise<SentTo> => {
       const bytes = sending.indexes.reduce((sum, index) => sum + dueAt(messages, index).bytes, 0);
       const commit = () => send(context, execution, { sending, messages });
-      const outcome = await slots.run(commit, Math.ceil(bytes / COMMIT_BYTES) || 1);
-      await execution.progressed?.();
-      return { sending, outcome };
+      try {
+        const outcome = await slots.run(commit, Math.ceil(bytes / COMMIT_BYTES) || 1);
+        await execution.progressed?.();
+        return { sending, outcome };
+      } catch (error) {
+        if (!isCorrupt(error)) throw error;
+        return { sending, outcome: undefined, isDamaged: true };
+      }
     }),
   );
 }

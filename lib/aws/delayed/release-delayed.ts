@@ -22,7 +22,7 @@ import {
   removeDanglingPointer,
 } from './bulk-item.ts';
 import { type LoadedTimer, RecordReader } from './due-messages.ts';
-import { executePlan, executeStep } from './execute-plan.ts';
+import { executePlan, executeStep, storePlan } from './execute-plan.ts';
 import { BEYOND_IDS, FIRST_ID } from './list-delayed.ts';
 import { decodeShard, newShard, type OpenPlan, planUpdate, progressUpdate } from './shard-item.ts';
 import { byId, decodeTimer, type StoredTimer } from './timer-item.ts';
@@ -217,7 +217,9 @@ class ShardRun {
     const next = withinOneCommit(withinOnePlan(listed));
     const due = await this.#records.load(next, listed.slice(next.length));
     if (due === undefined || due.length === 0) return;
-    const { count, ...routed } = await this.#options.plan(due.map(({ due: one }) => one));
+    const { count, postponed, ...routed } = await this.#options.plan(
+      due.map(({ due: one }) => one),
+    );
     const covered = due.slice(0, count);
     const ids = covered.map(({ timer }) => timer.message.id);
     const bulks = [...new Set(covered.flatMap(({ timer }) => timer.bulk ?? []))];
@@ -225,8 +227,10 @@ class ShardRun {
     if (item === undefined) await table.put(newShard(this.#shard, false), 'versioned');
     // Before the write, whose response may be lost.
     this.#plans.set(this.#shard, { seq: plan.seq, fromMs: 0 });
-    const written = await table.update(planUpdate(this.#shard, state, plan), 'versioned');
-    if (written.kind === 'done') return await this.#execute(plan, covered);
+    const copies =
+      postponed && this.#options.postpone(postponed.flatMap((index) => covered[index]?.due ?? []));
+    if (await storePlan(this.#context, planUpdate(this.#shard, state, plan), copies))
+      return await this.#execute(plan, covered);
     // The next summary shows whether it lost to a plan or to a cancellation.
     this.#plans.delete(this.#shard);
     return undefined;
@@ -239,6 +243,7 @@ class ShardRun {
       nowMs: this.#options.nowMs(),
       progressed: this.#progressReporter(plan),
       defer: this.#defer,
+      postpone: this.#options.postpone,
       ...(covered && { covered }),
     };
     const { sentThrough } = plan;
@@ -246,7 +251,8 @@ class ShardRun {
       ? await executeStep(this.#context, execution, { sentThrough, route: this.#options.plan })
       : await executePlan(this.#context, execution);
     if (released === undefined) return;
-    if (sentThrough) this.#plans.set(this.#shard, { seq: plan.seq + 1, fromMs: 0 });
+    // Only a step releases no message, and this process has then written the next plan.
+    if (released.messages === 0) this.#plans.set(this.#shard, { seq: plan.seq + 1, fromMs: 0 });
     this.#released += released.messages;
     this.#options.released(released);
   }

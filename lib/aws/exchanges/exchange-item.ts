@@ -19,7 +19,7 @@ import {
 import type { StreamName } from '../../core/log/ids.ts';
 import { streamId } from '../../core/log/ids.ts';
 import type { ExchangeEntry } from '../../ports/exchanges.ts';
-import { corruptError } from '../../ports/store-error.ts';
+import { corruptError, decoded } from '../../ports/store-error.ts';
 import { hexOf, hexValue, numberOf, numberValue, textOf, textValue } from '../shared/attribute.ts';
 import type { Item } from '../shared/table.ts';
 import { bindingKey, exchangeKey, exchangeListKey } from '../shared/table-key.ts';
@@ -55,7 +55,7 @@ export function listedName(item: Item): ExchangeName {
 
 export function decodeExchange(item: Item): StoredExchange {
   const name = textOf(item, 'm') as ExchangeName;
-  const parsed = decodeExchangeSettings(textOf(item, 'd'));
+  const parsed = decoded(`exchange ${name}`, () => decodeExchangeSettings(textOf(item, 'd')));
   if (parsed.kind === 'reject') {
     const message = `exchange ${name} has invalid stored settings: ${parsed.reason}`;
     throw corruptError(message);

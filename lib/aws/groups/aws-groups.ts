@@ -17,7 +17,7 @@ import { createGroup, removeGroup, saveGroupSettings } from './create-group.ts';
 import { deleteLease, findDueLeases, postponeLease } from './due-lease.ts';
 import { GroupCache } from './group-cache.ts';
 import { loadLanes } from './lane-item.ts';
-import { listGroups, loadHolders } from './list-groups.ts';
+import { listGroupNames, listGroups, loadHolders } from './list-groups.ts';
 import { loadDueRows, loadRows } from './row-item.ts';
 import { seekGroup } from './seek-group.ts';
 
@@ -34,6 +34,8 @@ export function createAwsGroups(context: AwsContext): Groups {
       (await streamOf(streamId)) && (await cache.load(streamId, name)),
     list: async (streamId, query) =>
       (await streamOf(streamId)) ? await listGroups(table, cache, { streamId, query }) : [],
+    names: async (streamId, query) =>
+      (await streamOf(streamId)) ? await listGroupNames(table, streamId, query) : [],
     async saveSettings(group, change) {
       const stream = await streamOf(group.streamId);
       if (stream === undefined) return false;

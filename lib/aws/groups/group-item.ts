@@ -8,7 +8,7 @@ import { decodeGroup, encodeGroup } from '../../core/groups/parse-group.ts';
 import type { StreamId } from '../../core/log/ids.ts';
 import { decodeTarget } from '../../core/push/parse-target.ts';
 import type { GroupEntry } from '../../ports/groups.ts';
-import { corruptError } from '../../ports/store-error.ts';
+import { corruptError, decoded } from '../../ports/store-error.ts';
 import { hexOf, hexValue, numberOf, numberValue, textOf, textValue } from '../shared/attribute.ts';
 import type { Item } from '../shared/table.ts';
 import { groupKey } from '../shared/table-key.ts';
@@ -27,12 +27,13 @@ export function encodeGroupItem(entry: GroupEntry): Item {
 
 export function decodeGroupItem(item: Item, streamId: StreamId): GroupEntry {
   const name = textOf(item, 's') as GroupName;
-  const parsed = decodeGroup(textOf(item, 'd'));
+  const parsed = decoded(`group ${name}`, () => decodeGroup(textOf(item, 'd')));
   if (parsed.kind === 'reject') {
     const label = `group ${name} has invalid stored settings: ${parsed.reason}`;
     throw corruptError(label);
   }
-  const push = item['p'] && decodeTarget(textOf(item, 'p'));
+  const push =
+    item['p'] && decoded(`the push target of group ${name}`, () => decodeTarget(textOf(item, 'p')));
   if (push?.kind === 'reject')
     throw corruptError(`group ${name} has an invalid push target: ${push.reason}`);
   return {

@@ -21,6 +21,7 @@ import { encodeVarints } from '../../format/encode-varints.ts';
 import { encodeOffsetSet, readOffsetSet } from '../../format/offset-set.ts';
 import { decodeClaim, encodeClaim, hashBytes } from '../../format/stored-claim.ts';
 import { decodeGap, decodeOutbox, decodeQueueState } from '../../format/stored-queue.ts';
+import { decoded } from '../../ports/store-error.ts';
 import { VarintReader } from '../../wire/varint.ts';
 import {
   asBytes,
@@ -140,6 +141,10 @@ function decodeScaling(item: Item, id: GroupId) {
 }
 
 export function decodeHot(item: Item): HotGroup {
+  return decoded('the state of a group', () => readHot(item));
+}
+
+function readHot(item: Item): HotGroup {
   const id = groupId(textOf(item, 'k').slice(1, 33));
   const optional = (name: string) => (item[name] === undefined ? undefined : numberOf(item, name));
   const [seeking, active, leaseDueMs] = [optional('q'), optional('a'), optional('l')];

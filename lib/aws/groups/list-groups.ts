@@ -5,6 +5,7 @@
  */
 
 import { rowOffset } from '../../core/groups/delivery-row.ts';
+import type { GroupName } from '../../core/groups/group.ts';
 import type { GroupState } from '../../core/groups/group-state.ts';
 import { retentionFloorOf } from '../../core/groups/group-state.ts';
 import { type HoldingClass, holdingClasses, holdsRetention } from '../../core/groups/retry-hold.ts';
@@ -12,7 +13,8 @@ import type { Offset, StreamId } from '../../core/log/ids.ts';
 import type { RetentionHolder } from '../../core/log/retention.ts';
 import type { GroupEntry, StoredGroup } from '../../ports/groups.ts';
 import type { ListQuery } from '../../ports/log-store.ts';
-import type { Table } from '../shared/table.ts';
+import { textOf } from '../shared/attribute.ts';
+import type { Item, Table } from '../shared/table.ts';
 import { groupListPartition, hotKey, tailKey } from '../shared/table-key.ts';
 import { getAll, listByName, queryAll } from '../shared/table-reads.ts';
 import { loadAnchor, type TableContext } from '../shared/transaction-visibility.ts';
@@ -42,6 +44,16 @@ export async function listGroups(
     if (group !== undefined) groups.push(group);
   }
   return groups;
+}
+
+export function listGroupNames(
+  table: Table,
+  streamId: StreamId,
+  query: ListQuery,
+): Promise<readonly Pick<GroupEntry, 'name'>[]> {
+  const entriesOf = (items: readonly Item[]) =>
+    items.map((item) => ({ name: textOf(item, 's') as GroupName }));
+  return listByName(table, { k: groupListPartition(streamId), entriesOf }, query);
 }
 
 export async function loadHolders(

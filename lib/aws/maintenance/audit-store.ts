@@ -11,8 +11,8 @@ import {
   streamPrefix,
 } from '../../format/object-key.ts';
 import { formatUlid, type Ulid, ulidTimeMs } from '../../format/ulid.ts';
-import type { Audit, AuditWatcher } from '../../ports/audit.ts';
-import { StoreError } from '../../ports/store-error.ts';
+import { type Audit, type AuditWatcher, damagedRecord } from '../../ports/audit.ts';
+import { ignoreCorrupt, StoreError } from '../../ports/store-error.ts';
 import type { AwsContext } from '../aws-context.ts';
 import { RefCache } from '../read/ref-cache.ts';
 import { referencedChunks, referencedPieces } from '../segments/collect-objects.ts';
@@ -23,6 +23,7 @@ import { expressPartitions, REGISTRY, tombstoneKey } from '../shared/table-key.t
 import { queryAll } from '../shared/table-reads.ts';
 import { decodeRegistryEntry } from '../streams/create-stream.ts';
 import { GRACE_MS, horizonAt } from '../streams/horizon.ts';
+import { auditGroups, auditRecords } from './audit-records.ts';
 import { auditStream } from './audit-stream.ts';
 import { repairTable } from './repair-table.ts';
 
@@ -40,14 +41,19 @@ export function createAwsAudit(dependencies: AwsContext): Audit {
         const { name, streamId } = decodeRegistryEntry(item);
         if (signal.aborted) return;
         alive.add(streamId);
-        const stream = await context.streams.load(name);
+        const stream = await context.streams.load(name).catch((error: unknown) => {
+          ignoreCorrupt(error);
+          watcher.found(damagedRecord('stream', name));
+        });
         if (stream?.tail.streamId !== streamId) continue;
         watcher.progress({ streams: 1 });
+        await auditGroups(context, stream, watcher);
         await reportingCorruption(watcher, () => auditStream(context, stream, watcher));
         await reportingCorruption(watcher, () => auditObjects(context, streamId, watcher));
         if (stream.settings.storage_class === 'express' || stream.settings.queue)
           await reportingCorruption(watcher, () => auditExpressItems(context, streamId, watcher));
       }
+      await auditRecords(context, watcher, signal);
       await auditForeign(context, { alive, watcher, signal });
     },
   };

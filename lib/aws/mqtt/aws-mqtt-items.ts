@@ -11,7 +11,6 @@ import type {
   MqttItem,
   MqttItems,
 } from '../../ports/mqtt-items.ts';
-import { StoreError } from '../../ports/store-error.ts';
 import type { AwsContext } from '../aws-context.ts';
 import {
   bytesOf,
@@ -53,25 +52,35 @@ function partCount(head: Item | undefined): number {
 
 const tagOf = (item: Item | undefined) => item && textOf(item, 'g');
 
+/** A damaged item keeps its key and tag, so that it fails no list and can be replaced. */
+function emptyIfDamaged(decode: () => Uint8Array): Uint8Array {
+  try {
+    return decode();
+  } catch {
+    return new Uint8Array();
+  }
+}
+
 /** An item with parts is read again with them, so the result can be newer, or gone. */
 async function assemble(table: Table, head: Item | undefined): Promise<MqttItem | undefined> {
   if (!head) return undefined;
   const key = { k: textOf(head, 'k'), s: textOf(head, 's') };
   const named = { key: key.s, tag: textOf(head, 'g') };
   if (!head['n'])
-    return { ...named, value: head['z'] ? inflateSync(bytesOf(head, 'z')) : bytesOf(head, 'd') };
+    return {
+      ...named,
+      value: emptyIfDamaged(() =>
+        head['z'] ? inflateSync(bytesOf(head, 'z')) : bytesOf(head, 'd'),
+      ),
+    };
   const keys = Array.from({ length: partCount(head) }, (_, index) => partKey(key, index));
   const found = new Map(
     (await table.transactGet([key, ...keys])).map((item) => [textOf(item, 'k'), item]),
   );
   const current = found.get(key.k);
   if (tagOf(current) !== named.tag) return await assemble(table, current);
-  const parts = keys.map(({ k }) => {
-    const part = found.get(k);
-    if (part) return bytesOf(part, 'z');
-    throw new StoreError(`the item ${k} is missing`, { kind: 'corrupt', sideEffects: 'none' });
-  });
-  return { ...named, value: inflateSync(Buffer.concat(parts)) };
+  const join = () => Buffer.concat(keys.map(({ k }) => bytesOf(found.get(k) ?? {}, 'z')));
+  return { ...named, value: emptyIfDamaged(() => inflateSync(join())) };
 }
 
 /** The item, and then its parts. */

@@ -1,6 +1,6 @@
 /** The Policies port on one item: r revision, d the document as JSON. */
 
-import { NO_POLICIES, type Policies } from '../../ports/policies.ts';
+import { decodePolicies, NO_POLICIES, type Policies } from '../../ports/policies.ts';
 import { numberOf, numberValue, textOf, textValue } from '../shared/attribute.ts';
 import type { Table } from '../shared/table.ts';
 
@@ -11,7 +11,7 @@ export function createAwsPolicies(table: Table): Policies {
     async load() {
       const item = await table.get(KEY);
       return item
-        ? { ...JSON.parse(textOf(item, 'd')), revision: numberOf(item, 'r') }
+        ? { ...decodePolicies(textOf(item, 'd')), revision: numberOf(item, 'r') }
         : NO_POLICIES;
     },
     async save(document, expected) {

@@ -2,12 +2,14 @@
 import type { StreamId } from '../../core/log/ids.ts';
 import type { PushStatus } from '../../core/push/pace.ts';
 import { encodeTarget } from '../../core/push/parse-target.ts';
+import { decodePushStatus } from '../../format/stored-records.ts';
 import type { GroupEntry, GroupKey } from '../../ports/groups.ts';
 import type { Push, StoredTarget, Survey, TargetChange } from '../../ports/push.ts';
+import { ignoreCorrupt } from '../../ports/store-error.ts';
 import type { AwsContext } from '../aws-context.ts';
 import { decodeGroupItem } from '../groups/group-item.ts';
 import { bumpGroupsVersion, failedTail } from '../groups/group-step.ts';
-import { hexValue, numberValue, textOf, textValue } from '../shared/attribute.ts';
+import { hexValue, numberValue, textIn, textValue } from '../shared/attribute.ts';
 import type { Item, Table, TransactionStep } from '../shared/table.ts';
 import { groupKey, groupListPartition, hotKey, tailKey } from '../shared/table-key.ts';
 import { getAll, queryAll } from '../shared/table-reads.ts';
@@ -111,7 +113,7 @@ async function saveStatus(table: Table, group: GroupEntry, status: PushStatus): 
 }
 
 function statusOf(item: Item | undefined): PushStatus {
-  return item?.['u'] === undefined ? {} : JSON.parse(textOf(item, 'u'));
+  return decodePushStatus(textIn(item, 'u')) ?? {};
 }
 
 async function survey(
@@ -135,8 +137,12 @@ async function loadTargets(context: AwsContext, tail: Item): Promise<readonly St
   await awaitTracked(context, tail);
   const targets: StoredTarget[] = [];
   for await (const item of queryAll(table, { k: groupListPartition(streamId) })) {
-    const { push, ...entry } = decodeGroupItem(item, streamId);
-    if (push) targets.push({ entry: { ...entry, push }, status: statusOf(item) });
+    try {
+      const { push, ...entry } = decodeGroupItem(item, streamId);
+      if (push) targets.push({ entry: { ...entry, push }, status: statusOf(item) });
+    } catch (error) {
+      ignoreCorrupt(error);
+    }
   }
   const hotKeys = targets.map(({ entry }) => hotKey(entry.groupId));
   await getAll(table, hotKeys, 'transactGet');

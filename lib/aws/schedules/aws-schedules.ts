@@ -3,7 +3,13 @@
  * d JSON), its message (b record, or c if its JSON was validated), and an entry that sorts by the time of its next work.
  */
 import { streamId } from '../../core/log/ids.ts';
-import { wakeMsOf } from '../../core/schedules/schedule.ts';
+import {
+  type DamagedSchedule,
+  isDamaged,
+  type ScheduledMessage,
+  wakeMsOf,
+} from '../../core/schedules/schedule.ts';
+import { decodeSchedule, decodeScheduledMessage } from '../../format/stored-records.ts';
 import type {
   Schedules,
   ScheduleVersion,
@@ -19,12 +25,12 @@ import {
 } from '../delayed/delayed-bodies.ts';
 import { wakeForDeadlines, wakeForDelayed } from '../delayed/wake-deliverer.ts';
 import { mintUlid, transactionToken } from '../publish/mint-ulid.ts';
-import { bytesOf, bytesValue, textOf, textValue } from '../shared/attribute.ts';
+import { bytesValue, textIn, textOf, textValue } from '../shared/attribute.ts';
 import type { Item, ItemKey, Table, TransactionStep } from '../shared/table.ts';
 import { offsetSortKey } from '../shared/table-key.ts';
 import { listByName, queryAll } from '../shared/table-reads.ts';
 
-const STATES = 'schedules';
+export const STATES = 'schedules';
 /** An occurrence takes four write units of these partitions, and two of the states' partition. */
 const WAKE_PARTITIONS = ['schedules.due.0', 'schedules.due.1'] as const;
 /** All schedules share the wake flag of the first shard of delayed messages. */
@@ -38,7 +44,9 @@ function wakeKey({ name, tag, wakeMs }: ScheduleWake): ItemKey {
   return { k: WAKE_PARTITIONS[tag < '8' ? 0 : 1], s: `${offsetSortKey(wakeMs)} ${tag} ${name}` };
 }
 
-function wakesOf(schedule: ScheduleVersion | undefined): ScheduleWake[] {
+function wakesOf(schedule: ScheduleWrite['before']): ScheduleWake[] {
+  // Its entry cannot be found, and is dropped when it is due.
+  if (isDamaged(schedule)) return [];
   const wakeMs = schedule && wakeMsOf(schedule);
   return schedule && wakeMs !== undefined ? [{ ...schedule, wakeMs }] : [];
 }
@@ -48,7 +56,14 @@ function decodeWake(item: Item): ScheduleWake {
   return { wakeMs: Number(time), tag, name: name.join(' ') };
 }
 
-const decodeState = (item: Item): ScheduleVersion => JSON.parse(textOf(item, 'd'));
+function decodeState(item: Item): ScheduleVersion | DamagedSchedule {
+  return decodeSchedule(textIn(item, 'd'), { name: textOf(item, 's'), tag: textIn(item, 'g') });
+}
+
+function decodeMessage(item: Item | undefined): ScheduledMessage | undefined {
+  const record = item?.['c'] ?? item?.['b'];
+  return decodeScheduledMessage(record && 'B' in record && record.B, item?.['c'] !== undefined);
+}
 
 function put({ k, s }: ItemKey, attributes?: Item) {
   return { kind: 'put', item: { k: textValue(k), s: textValue(s), ...attributes } } as const;
@@ -61,10 +76,10 @@ export function createAwsSchedules(context: AwsContext): Schedules {
     gapMs: 4.5,
     async load(name) {
       const items = await table.transactGet([stateKey(name), messageKey(name)]);
-      const [state, body] = [items.find((item) => item['d']), items.find((item) => !item['d'])];
-      const jsonChecked = body?.['c'] !== undefined;
-      const message = body && { record: bytesOf(body, jsonChecked ? 'c' : 'b'), jsonChecked };
-      return state && { schedule: decodeState(state), message };
+      const state = items.find((item) => textOf(item, 'k') === STATES);
+      const schedule = state && decodeState(state);
+      if (schedule === undefined || isDamaged(schedule)) return schedule;
+      return { schedule, message: decodeMessage(items.find((item) => item !== state)) };
     },
     list: (query) =>
       listByName(table, { k: STATES, entriesOf: (items) => items.map(decodeState) }, query),
@@ -107,9 +122,10 @@ async function save(context: AwsContext, write: ScheduleWrite): Promise<boolean>
 }
 
 function* stepsOf({ name, before, after, message }: ScheduleWrite): Generator<TransactionStep> {
-  const guard = before
-    ? { condition: '#g = :read', values: { ':read': textValue(before.tag) } }
-    : { condition: 'attribute_not_exists(#k)' };
+  const guard =
+    before?.tag !== undefined
+      ? { condition: '#g = :read', values: { ':read': textValue(before.tag) } }
+      : { condition: 'attribute_not_exists(#g)' };
   if (after)
     yield {
       ...put(stateKey(name), { g: textValue(after.tag), d: textValue(JSON.stringify(after)) }),

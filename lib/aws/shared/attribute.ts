@@ -95,6 +95,12 @@ function where(item: Item, name: string): string {
   return `attribute ${name} of item ${key}`;
 }
 
+/** Undefined if the attribute is missing or not text, for decoders that tolerate damage. */
+export function textIn(item: Item | undefined, name: string): string | undefined {
+  const value = item?.[name];
+  return value && 'S' in value ? value.S : undefined;
+}
+
 function damaged(label: string): StoreError {
   return corruptError(`${label} is missing or has the wrong type`);
 }

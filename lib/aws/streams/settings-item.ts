@@ -12,6 +12,9 @@ import {
   type StreamSettings,
   settingFromNumber,
 } from '../../core/log/settings.ts';
+import { decodeJson } from '../../core/stored-json.ts';
+import { isQueueDefinition } from '../../format/stored-records.ts';
+import { decoded } from '../../ports/store-error.ts';
 import { mapOf, mapValue, numberOf, numberValue, textOf, textValue } from '../shared/attribute.ts';
 import type { Attribute, Item } from '../shared/table.ts';
 import { settingsKey } from '../shared/table-key.ts';
@@ -74,8 +77,14 @@ export function decodeSettings(item: Item): StoredSettings {
     revision: numberOf(item, 'r'),
     settings: {
       ...Object.fromEntries(names.map((name) => [name, decodeSetting(stored, name)])),
-      ...(stored['policy'] && { policy: JSON.parse(textOf(stored, 'policy')) }),
-      ...(stored['queue'] && { queue: JSON.parse(textOf(stored, 'queue')) }),
+      ...(stored['policy'] && {
+        policy: decoded('the policy of a stream', () => JSON.parse(textOf(stored, 'policy'))),
+      }),
+      ...(stored['queue'] && {
+        queue: decoded('the definition of a queue', () =>
+          decodeJson(textOf(stored, 'queue'), isQueueDefinition),
+        ),
+      }),
     },
   };
 }

@@ -8,6 +8,7 @@ import type { CacheTurnover } from '../../core/log/cache-turnover.ts';
 import { type Offset, offset, type StreamId, streamId } from '../../core/log/ids.ts';
 import type { ActiveSegment } from '../../core/log/stream-state.ts';
 import { decodeTailRef, type TailRef } from '../../format/tail-ref.ts';
+import { decoded } from '../../ports/store-error.ts';
 import { decodePublisherEntry, type PublisherEntry } from '../publish/publisher-entry.ts';
 import {
   asBytes,
@@ -68,6 +69,10 @@ export interface Tail {
 }
 
 export function decodeTail(item: Item): Tail {
+  return decoded('the tail of a stream', () => readTail(item));
+}
+
+function readTail(item: Item): Tail {
   const label = () => `the tail of stream ${hexOf(item, 'i')}`;
   return {
     streamId: streamId(hexOf(item, 'i')),

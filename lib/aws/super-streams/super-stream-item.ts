@@ -7,7 +7,7 @@ import {
   superStreamFields,
 } from '../../core/super-streams/parse-super-stream.ts';
 import { type SuperStreamName, superStreamId } from '../../core/super-streams/super-stream.ts';
-import { corruptError } from '../../ports/store-error.ts';
+import { corruptError, decoded } from '../../ports/store-error.ts';
 import type { SuperStreamEntry } from '../../ports/super-streams.ts';
 import { hexOf, hexValue, numberOf, numberValue, textOf, textValue } from '../shared/attribute.ts';
 import type { Item, UpdateRequest } from '../shared/table.ts';
@@ -68,7 +68,7 @@ function decodeDeclaration(item: Item): Record<string, unknown> {
 
 export function decodeSuperStream(item: Item): SuperStreamRecord {
   const name = textOf(item, 's') as SuperStreamName;
-  const parsed = parseSuperStream(decodeDeclaration(item));
+  const parsed = decoded(`super stream ${name}`, () => parseSuperStream(decodeDeclaration(item)));
   const number = numberOf(item, 'g');
   const state = STATE_NAMES.find((one) => STATES[one] === number);
   if (parsed.kind === 'reject' || state === undefined) {

@@ -42,7 +42,10 @@ export function Schedules(): VNode {
               empty="No schedules found. A schedule publishes a message at a set time, or repeatedly."
               columns={[
                 ['Name', ({ name }) => <a href={withQuery({ at: name })}>{name}</a>],
-                ['Destination', (one) => <a href={href(targetOf(one))}>{targetOf(one)[1]}</a>],
+                [
+                  'Destination',
+                  (one) => targetOf(one)[1] && <a href={href(targetOf(one))}>{targetOf(one)[1]}</a>,
+                ],
                 ['Timing', (one) => <code>{timingText(one)}</code>],
                 ['State', ({ state }) => <Badge tone={TONES[state]}>{words(state)}</Badge>],
                 ['Next', ({ next: [due] }) => due && time(due), 'nowrap'],

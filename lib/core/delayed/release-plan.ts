@@ -18,7 +18,9 @@ export type DueRouting =
       /** Skips deduplication: the stream itself has recorded the value (SPEC L3), or a schedule sent the message. */
       readonly isDirect: boolean;
     }
-  | { readonly kind: 'dropped'; readonly reason: DropReason };
+  | { readonly kind: 'dropped'; readonly reason: DropReason }
+  /** The message's exchange cannot be read (SPEC L15). */
+  | { readonly kind: 'postponed'; readonly exchange: string };
 
 export interface Sending {
   readonly destination: StreamDestination;
@@ -35,6 +37,8 @@ export interface ReleasePlan {
   readonly dropped: { readonly [Reason in DropReason]: number };
   /** Set if another step must follow, for the destinations with a higher id. */
   readonly sentThrough?: StreamId;
+  /** The indexes of the messages to delay again, which all have the same exchange. */
+  readonly postponed?: readonly number[];
 }
 
 export interface PlannedMessage {
@@ -98,6 +102,7 @@ export function planStep(
   const taken = new Set(left.slice(0, streamsMax));
   const plan = planLeading(
     messages.map(({ bytes, routing }): PlannedMessage => {
+      if (routing.kind === 'postponed') return { bytes, routing };
       // A message that has reached some destinations is not unroutable.
       if (routing.kind === 'dropped' && routing.reason !== 'unroutable') return { bytes, routing };
       const destinations = destinationsOf(routing).filter(({ id }) => taken.has(id));
@@ -109,12 +114,23 @@ export function planStep(
   return { ...plan, ...(sentThrough && { sentThrough }) };
 }
 
+/** Ends before a fan-out, and before a second unreadable exchange, because one write delays messages for one target. */
+function* combinable(messages: Iterable<PlannedMessage>): Generator<PlannedMessage> {
+  const unreadable = new Set<string>();
+  for (const message of messages) {
+    if (message.routing.kind === 'postponed') unreadable.add(message.routing.exchange);
+    if (isWide(message) || unreadable.size > 1) return;
+    yield message;
+  }
+}
+
 function planLeading(messages: Iterable<PlannedMessage>): ReleasePlan {
   const streams = new Map<StreamId, Draft>();
   const dropped = { unroutable: 0, target_deleted: 0 };
-  let [count, copies] = [0, 0];
-  for (const message of messages) {
-    if (isWide(message)) break;
+  const postponed: number[] = [];
+  let count = 0;
+  let copies = 0;
+  for (const message of combinable(messages)) {
     const { bytes, routing } = message;
     const destinations = destinationsOf(routing);
     copies += destinations.length;
@@ -122,7 +138,8 @@ function planLeading(messages: Iterable<PlannedMessage>): ReleasePlan {
       count >= RELEASED_MAX || copies > COPIES_MAX || !hasCapacity(streams, destinations, bytes);
     if (isFull && count > 0) break;
     if (routing.kind === 'dropped') dropped[routing.reason]++;
-    else
+    if (routing.kind === 'postponed') postponed.push(count);
+    if (routing.kind === 'to')
       for (const one of destinations)
         add(streams, one, { index: count, bytes, isDirect: routing.isDirect });
     count++;
@@ -130,7 +147,7 @@ function planLeading(messages: Iterable<PlannedMessage>): ReleasePlan {
   const sendings = [...streams.values()].map(({ destination, indexes, recordedBefore }) => {
     return { destination, indexes, recordedBefore };
   });
-  return { count, sendings, dropped };
+  return { count, sendings, dropped, ...(postponed.length > 0 && { postponed }) };
 }
 
 /** How many destinations of a plan to append to concurrently. Each append can hold a copy of all its bytes. */

@@ -1,6 +1,7 @@
 /** The stored record of one MQTT client id (SPEC MT6). */
 import { hasScopeOn, type Principal, permits } from '../access/permission.ts';
 import type { StreamId } from '../log/ids.ts';
+import { arrayOf, isBoolean, isNumber, isText, oneOf, optional, shape } from '../stored-json.ts';
 import { isFilter, MQTT_EXCHANGE, permitsTopic } from './topics.ts';
 
 /** Subscriptions are granted at most QoS 1. */
@@ -70,8 +71,53 @@ export interface ClientRecord {
   readonly is_held?: true | undefined;
 }
 
+const isQos = oneOf([0, 1]);
+
+const isSubscription = shape<Subscription>({
+  filter: isText,
+  qos: isQos,
+  from: isNumber,
+  no_local: optional(isBoolean),
+  keeps_retain: optional(isBoolean),
+  id: optional(isNumber),
+});
+
+const isWill = shape<Will>({
+  topic: isText,
+  base64: isText,
+  qos: isQos,
+  retain: isBoolean,
+  metadata: optional(isText),
+  delay_ms: optional(isNumber),
+});
+
+export const isClientRecord = shape<ClientRecord>({
+  owner: isText,
+  subject: optional(isText),
+  will: optional(isWill),
+  is_persistent: isBoolean,
+  subscriptions: arrayOf(isSubscription),
+  generation: isNumber,
+  position: isNumber,
+  queue: optional(isText),
+  sent_below: optional(isNumber),
+  owed: optional(arrayOf(isText)),
+  offline_ms: optional(isNumber),
+  is_expired: optional(isBoolean),
+  expiry_ms: optional(isNumber),
+  is_held: optional(isBoolean),
+});
+
+export const NO_OWNER = '';
+
 export function newRecord(isClean: boolean): ClientRecord {
-  return { owner: '', is_persistent: !isClean, subscriptions: [], generation: 0, position: 0 };
+  return {
+    owner: NO_OWNER,
+    is_persistent: !isClean,
+    subscriptions: [],
+    generation: 0,
+    position: 0,
+  };
 }
 
 /** Returns the same record if nothing changes. */

@@ -64,6 +64,17 @@ export interface Schedule extends ScheduleSettings {
   readonly failure?: { readonly reason: string; readonly retryMs: number } | undefined;
 }
 
+/** What remains of a schedule whose stored state cannot be decoded (SPEC FD6). */
+export interface DamagedSchedule {
+  readonly name: string;
+  readonly tag: string | undefined;
+  readonly isDamaged: true;
+}
+
+export function isDamaged(schedule: object | undefined): schedule is DamagedSchedule {
+  return schedule !== undefined && 'isDamaged' in schedule;
+}
+
 /** Also the age at which a time no longer counts, so a repeated declaration cannot publish again after the removal. */
 const KEEP_MS = DAY_MS;
 

@@ -101,6 +101,7 @@ export class DelayedTable {
 }
 
 const PLACE = 'SELECT no FROM stream WHERE id = :id';
+const NO_PLACE = 0;
 
 /** A step blocks commits, so it is limited to about 10 ms. */
 const STEP_ROWS_MAX = 1_000;
@@ -110,6 +111,7 @@ const STEP_BYTES_MAX = 8 * 1024 * 1024;
 export class DelayedRows {
   readonly #insert: StatementSync;
   readonly #has: StatementSync;
+  readonly #place: StatementSync;
   readonly #advance: StatementSync;
   readonly #delete: StatementSync;
   readonly #deleteLiving: StatementSync;
@@ -117,6 +119,7 @@ export class DelayedRows {
 
   constructor(database: DatabaseSync) {
     this.#insert = database.prepare('INSERT INTO held VALUES (?, ?, ?, ?, ?, ?, NULL)');
+    this.#place = database.prepare(PLACE);
     this.#has = database.prepare('SELECT 1 FROM held WHERE id = ? AND sent_through IS ?');
     this.#advance = database.prepare('UPDATE held SET sent_through = ? WHERE id = ?');
     this.#delete = database.prepare('DELETE FROM held WHERE id = ?');
@@ -135,6 +138,12 @@ export class DelayedRows {
   insert(place: number, held: Omit<DueMessage, 'target'>): void {
     const { id, heldMs, bytes, jsonChecked, record } = held;
     this.#insert.run(encodeDelayedId(id), place, heldMs, bytes, jsonChecked ? 1 : 0, record);
+  }
+
+  /** Does not decode the target, which may be damaged. If it is gone, the row is dropped like any other of a deleted target. */
+  postpone(message: DueMessage): void {
+    const place = this.#place.get({ id: message.target.id });
+    this.insert(place ? integerOf(place, 'no') : NO_PLACE, message);
   }
 
   /** Returns false, changing nothing, if a message was cancelled or another release has taken its step. */

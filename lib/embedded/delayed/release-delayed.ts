@@ -11,8 +11,10 @@ import {
   type Sending,
 } from '../../core/delayed/release-plan.ts';
 import type { CommitOutcome } from '../../core/log/commit-batch.ts';
+import type { StreamName } from '../../core/log/ids.ts';
 import { releasedRecord } from '../../format/stored-queue.ts';
 import type { Append } from '../../ports/log-store.ts';
+import { isCorrupt } from '../../ports/store-error.ts';
 import type { DueMessage, ReleaseOptions, ReleaseReport } from '../../ports/timers.ts';
 import { joinBytes } from '../../wire/bytes.ts';
 import type { DelayedTable, DueRow, ReleaseStep } from './delayed-table.ts';
@@ -26,7 +28,9 @@ export interface ReleaseDependencies {
   release(
     steps: readonly ReleaseStep[],
     appends: readonly Append[],
+    postponed: readonly DueMessage[],
   ): Promise<readonly CommitOutcome[] | undefined>;
+  unreadable(streams: readonly StreamName[]): Promise<readonly StreamName[]>;
   failed(error: unknown): void;
 }
 
@@ -62,7 +66,7 @@ const NOTHING: ReleasePlan = {
 /** Returns the number released, which is 0 after a concurrent cancellation. */
 async function releaseSome(
   dependencies: ReleaseDependencies,
-  { nowMs, plan: planDue, released }: ReleaseOptions,
+  { nowMs, plan: planDue, postpone, released }: ReleaseOptions,
   due: readonly DueRow[],
 ): Promise<number> {
   const [living, orphans] = [due.filter(hasTarget), due.filter((row) => !hasTarget(row))];
@@ -75,8 +79,7 @@ async function releaseSome(
   }));
   const finished = steps.filter(({ to }) => to === undefined).length;
   const timeMs = nowMs();
-  const appends = plan.sendings.map((sending) => appendOf(sending, { going, timeMs }));
-  const outcomes = await dependencies.release(steps, appends);
+  const outcomes = await commitPlan(dependencies, { plan, steps, going, timeMs, postpone });
   if (outcomes === undefined) return 0;
 
   const first = due[0];
@@ -85,9 +88,51 @@ async function releaseSome(
     oldestDueMs: first === undefined ? timeMs : dueMsOf(first.id),
     dropped: droppedBy(plan.sentThrough ? NOTHING : plan, { outcomes, orphans: orphans.length }),
     ...deduplicatedIn(outcomes),
-    stored: outcomes.flatMap((one) => (one.kind === 'stored' ? [one.streamId] : [])),
+    stored: outcomes.flatMap((one) => (one?.kind === 'stored' ? [one.streamId] : [])),
   });
   return finished;
+}
+
+interface PlannedRelease extends Pick<ReleaseOptions, 'postpone'> {
+  readonly plan: ReleasePlan;
+  readonly steps: readonly ReleaseStep[];
+  readonly going: readonly DueMessage[];
+  readonly timeMs: number;
+}
+
+/** One for each sending. Undefined if it was postponed. */
+type Outcomes = readonly (CommitOutcome | undefined)[];
+
+/** A damaged stream fails the transaction, which is then repeated with its copies postponed (SPEC L15). */
+async function commitPlan(
+  { release, unreadable }: ReleaseDependencies,
+  { plan, steps, going, timeMs, postpone }: PlannedRelease,
+): Promise<Outcomes | undefined> {
+  const messagesAt = (indexes: readonly number[]) => indexes.flatMap((index) => going[index] ?? []);
+  const appends = plan.sendings.map((sending) => appendOf(sending, { going, timeMs }));
+  const unrouted = plan.postponed ? postpone(messagesAt(plan.postponed)) : [];
+  try {
+    return await release(steps, appends, unrouted);
+  } catch (error) {
+    const damaged = new Set(
+      isCorrupt(error) ? await unreadable(appends.map(({ stream }) => stream)) : [],
+    );
+    if (damaged.size === 0) throw error;
+    const copies = plan.sendings
+      .filter(({ destination }) => damaged.has(destination.name))
+      .flatMap(({ destination, indexes }) =>
+        postpone(
+          messagesAt(indexes).map((due) => ({
+            ...due,
+            record: releasedRecord(due, destination.id),
+          })),
+          destination,
+        ),
+      );
+    const healthy = appends.filter(({ stream }) => !damaged.has(stream));
+    const outcomes = await release(steps, healthy, [...unrouted, ...copies]);
+    return outcomes && appends.map((append) => outcomes[healthy.indexOf(append)]);
+  }
 }
 
 function hasTarget(row: DueRow): row is DueMessage {
@@ -112,7 +157,7 @@ function appendOf(
 /** A message whose destinations have all been deleted also counts as `target_deleted`. */
 function droppedBy(
   plan: ReleasePlan,
-  { outcomes, orphans }: { readonly outcomes: readonly CommitOutcome[]; readonly orphans: number },
+  { outcomes, orphans }: { readonly outcomes: Outcomes; readonly orphans: number },
 ): ReleasePlan['dropped'] {
   const taken = new Set<number>();
   const missed = new Set<number>();

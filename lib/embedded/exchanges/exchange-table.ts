@@ -12,6 +12,7 @@ import { decodeExchangeSettings } from '../../core/exchanges/parse-exchange.ts';
 import { streamId } from '../../core/log/ids.ts';
 import type { ExchangeEntry } from '../../ports/exchanges.ts';
 import type { ListQuery } from '../../ports/log-store.ts';
+import { decoded } from '../../ports/store-error.ts';
 import { keepPrefix, PAGE } from '../shared/name-page.ts';
 import {
   CorruptRow,
@@ -86,8 +87,10 @@ export class ExchangeTable {
   }
 }
 
-function decodeExchange(row: Row): StoredExchange {
-  const parsed = decodeExchangeSettings(textOf(row, 'settings'));
+export function decodeExchange(row: Row): StoredExchange {
+  const parsed = decoded(`exchange ${row['name']}`, () =>
+    decodeExchangeSettings(textOf(row, 'settings')),
+  );
   if (parsed.kind === 'reject') throw new CorruptRow(`exchange: ${parsed.reason}`);
   return {
     no: integerOf(row, 'no'),

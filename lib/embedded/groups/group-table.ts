@@ -25,7 +25,7 @@ import type { PushTarget } from '../../core/push/target.ts';
 import { RETURNED_KEY } from '../../format/stored-queue.ts';
 import type { DueLease, GroupEntry, RowQuery, StoredGroup } from '../../ports/groups.ts';
 import type { ListQuery } from '../../ports/log-store.ts';
-import { isCorrupt } from '../../ports/store-error.ts';
+import { decoded, isCorrupt } from '../../ports/store-error.ts';
 import { createCache } from '../shared/cache.ts';
 import { keepPrefix, PAGE } from '../shared/name-page.ts';
 import {
@@ -156,6 +156,17 @@ export class GroupTable {
       return { name: entry.name, entry, state };
     });
     return keepPrefix(found, prefix).map(({ entry, state }) => ({ entry, state }));
+  }
+
+  names(
+    id: StreamId,
+    { prefix, startAfter, limit }: ListQuery,
+  ): readonly Pick<GroupEntry, 'name'>[] {
+    const rows = this.#page.all({ id, prefix, startAfter, limit });
+    return keepPrefix(
+      rows.map((row) => ({ name: storedGroupName(textOf(row, 'name')) })),
+      prefix,
+    );
   }
 
   rows(no: number, { kind, from, limit }: RowQuery): readonly DeliveryRow[] {
@@ -298,6 +309,10 @@ function stateOf(id: GroupId, row: Row): GroupState {
 }
 
 export function decodeRowOf(row: Row): GroupRow {
+  return decoded(`group ${row['name']}`, () => readGroupRow(row));
+}
+
+function readGroupRow(row: Row): GroupRow {
   const id = groupId(textOf(row, 'id'));
   return {
     no: integerOf(row, 'no'),

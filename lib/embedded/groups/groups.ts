@@ -37,6 +37,7 @@ export function createGroups(
         return found && { entry: found.entry, state: found.state };
       }),
     list: (streamId, query) => guard.read(() => groups.list(streamId, query)),
+    names: (streamId, query) => guard.read(() => groups.names(streamId, query)),
     saveSettings: (group, { settings, expected }) =>
       guard.write(() => writer.call('saveGroupSettings', group, settings, expected)),
     remove: (group) => guard.write(() => writer.call('removeGroup', group)),

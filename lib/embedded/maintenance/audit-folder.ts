@@ -14,10 +14,9 @@ import { type SegmentFile, SegmentFiles } from '../segments/segment-files.ts';
 import { addSkipped } from '../segments/skipped-table.ts';
 import { openDatabase, openForAudit } from '../sqlite/database.ts';
 import { transact } from '../sqlite/transaction.ts';
-import { StreamTable } from '../streams/stream-table.ts';
+import { auditRecords } from './audit-records.ts';
 import { checkDatabase, type DamageWatcher, MessageVerifier } from './verify-messages.ts';
 
-const STREAMS_PER_PAGE = 100;
 /** A newer file may belong to a segment that is still being packed. */
 const ORPHAN_AGE_MS = 3_600_000;
 /** A busy server leaves few pauses between its commits. */
@@ -42,7 +41,7 @@ export function openFolderAudit(folder: string, clock: Pick<Clock, 'nowMs'>): Fo
           (skipped ?? found)(finding);
         };
         checkDatabase(database, found);
-        decodeStreams(new StreamTable(database));
+        auditRecords(database, watcher);
         await new MessageVerifier(database, files).verify({ damaged, progress }, signal);
         if (!signal.aborted) await auditFiles({ database, files, folder, clock }, watcher);
       },
@@ -55,15 +54,6 @@ function skip(location: string, stream: number, range: OffsetRange): void {
   using database = openDatabase(location);
   database.exec(`PRAGMA busy_timeout = ${BUSY_WAIT_MS}`);
   transact(database, () => addSkipped(database, stream, range));
-}
-
-/** Throws if the row of a stream is invalid. */
-function decodeStreams(streams: StreamTable): void {
-  for (let startAfter: string | undefined = ''; startAfter !== undefined; ) {
-    const page = streams.list({ prefix: '', startAfter, limit: STREAMS_PER_PAGE });
-    for (const { name } of page) streams.byName(name);
-    startAfter = page.at(-1)?.name;
-  }
 }
 
 interface AuditedFiles {

@@ -1,13 +1,18 @@
 /** The one row that holds the policy document. */
 import type { DatabaseSync } from 'node:sqlite';
-import { NO_POLICIES, type PolicyDocument, type StoredPolicies } from '../../ports/policies.ts';
+import {
+  decodePolicies,
+  NO_POLICIES,
+  type PolicyDocument,
+  type StoredPolicies,
+} from '../../ports/policies.ts';
 import { integerOf, textOf } from '../sqlite/row-values.ts';
 import { transact } from '../sqlite/transaction.ts';
 
 export function loadPolicies(database: DatabaseSync): StoredPolicies {
   const row = database.prepare('SELECT revision, document FROM policies').get();
   return row
-    ? { ...JSON.parse(textOf(row, 'document')), revision: integerOf(row, 'revision') }
+    ? { ...decodePolicies(textOf(row, 'document')), revision: integerOf(row, 'revision') }
     : NO_POLICIES;
 }
 

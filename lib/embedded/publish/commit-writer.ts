@@ -14,6 +14,7 @@ import type { PublisherName, StreamName } from '../../core/log/ids.ts';
 import type { PublisherRecord } from '../../core/log/publisher.ts';
 import { appendCommand, withoutSkipped } from '../../format/chunk-content.ts';
 import type { Append } from '../../ports/log-store.ts';
+import { isCorrupt } from '../../ports/store-error.ts';
 import type { DueMessage } from '../../ports/timers.ts';
 import { recordsAt } from '../../wire/record-list.ts';
 import type { ReleaseStep } from '../delayed/delayed-table.ts';
@@ -23,6 +24,7 @@ import type { LatestCommit, StreamCommit } from '../read/latest-commit.ts';
 import type { RetentionMoment, SegmentRetention } from '../segments/segment-retention.ts';
 import { SegmentTable } from '../segments/segment-table.ts';
 import { createCache } from '../shared/cache.ts';
+import { toStoreError } from '../sqlite/sqlite-error.ts';
 import { transact } from '../sqlite/transaction.ts';
 import type { PlacedChunk } from '../streams/run-table.ts';
 import { RunTable } from '../streams/run-table.ts';
@@ -91,14 +93,27 @@ export class CommitWriter {
   release(
     steps: readonly ReleaseStep[],
     appends: readonly Append[],
+    postponed: readonly DueMessage[] = [],
   ): readonly CommitOutcome[] | undefined {
     return this.#change(appends, () => {
       if (!this.#delayed.advance(steps)) return undefined;
+      for (const message of postponed) this.#delayed.postpone(message);
       return this.#commitAll(appends).map((outcome, index) => {
         const append = appends[index];
         const isRejected = outcome.kind === 'reject' && outcome.code !== 'stream_not_found';
         return append && isRejected ? this.#commitReleased(append) : outcome;
       });
+    });
+  }
+
+  unreadableStreams(names: readonly StreamName[]): readonly StreamName[] {
+    return names.filter((name) => {
+      try {
+        this.#streams.byName(name);
+        return false;
+      } catch (error) {
+        return isCorrupt(toStoreError(error, 'reading'));
+      }
     });
   }
 

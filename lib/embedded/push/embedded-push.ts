@@ -5,12 +5,14 @@
 import type { DatabaseSync, StatementSync } from 'node:sqlite';
 import { type StreamId, streamId } from '../../core/log/ids.ts';
 import type { PushStatus } from '../../core/push/pace.ts';
+import { decodePushStatus } from '../../format/stored-records.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { GroupKey } from '../../ports/groups.ts';
 import type { Push, StoredTarget, Survey, WakeUp } from '../../ports/push.ts';
+import { noneIfCorrupt } from '../../ports/store-error.ts';
 import { decodeRowOf, SELECT_GROUP } from '../groups/group-table.ts';
 import type { Guard } from '../shared/guard.ts';
-import { isNull, type Row, textOf } from '../sqlite/row-values.ts';
+import { type Row, textOf } from '../sqlite/row-values.ts';
 import type { LogReader } from '../streams/log-reader.ts';
 import type { StoreWriter } from '../writer/store-writer.ts';
 
@@ -31,8 +33,12 @@ export class PushTable {
 
   targets(id: StreamId): readonly StoredTarget[] {
     return this.#targets.all(id).flatMap((row) => {
-      const { push, ...entry } = decodeRowOf(row).entry;
-      return push ? { entry: { ...entry, push }, status: statusOf(row) } : [];
+      try {
+        const { push, ...entry } = decodeRowOf(row).entry;
+        return push ? { entry: { ...entry, push }, status: statusOf(row) } : [];
+      } catch (error) {
+        return noneIfCorrupt(error);
+      }
     });
   }
 
@@ -46,9 +52,7 @@ export class PushTable {
 }
 
 function statusOf(row: Row | undefined): PushStatus {
-  return row === undefined || isNull(row, 'push_status')
-    ? {}
-    : JSON.parse(textOf(row, 'push_status'));
+  return decodePushStatus(row?.['push_status']) ?? {};
 }
 
 /** The streams that have a target, and when their runners are due. */

@@ -6,8 +6,10 @@ import { offset, type StreamName, streamId } from '../../core/log/ids.ts';
 import { parseSettings } from '../../core/log/parse-settings.ts';
 import type { StreamSettings } from '../../core/log/settings.ts';
 import type { StreamState } from '../../core/log/stream-state.ts';
+import { isQueueDefinition } from '../../format/stored-records.ts';
 import type { StreamEntry } from '../../ports/catalog.ts';
 import type { ListQuery } from '../../ports/log-store.ts';
+import { decoded } from '../../ports/store-error.ts';
 import { keepPrefix, PAGE } from '../shared/name-page.ts';
 import {
   CorruptRow,
@@ -115,7 +117,7 @@ export class StreamTable {
   }
 }
 
-function decodeStream(row: Row): StoredStream {
+export function decodeStream(row: Row): StoredStream {
   return { no: integerOf(row, 'no'), name: decodeName(row), state: decodeState(row) };
 }
 
@@ -158,7 +160,13 @@ function decodeName(row: Row): StreamName {
 }
 
 function decodeSettings(row: Row): StreamSettings {
+  return decoded(`stream ${row['name']}`, () => readSettings(row));
+}
+
+function readSettings(row: Row): StreamSettings {
   const { queue, policy, ...fields } = JSON.parse(textOf(row, 'settings'));
+  if (queue !== undefined && !isQueueDefinition(queue))
+    throw new CorruptRow('definition of a queue');
   const parsed = parseSettings(fields);
   if (parsed.kind === 'reject') throw new CorruptRow(`settings of a stream: ${parsed.reason}`);
   return { ...parsed.settings, ...(queue && { queue }), ...(policy && { policy }) };

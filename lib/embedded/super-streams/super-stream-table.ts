@@ -14,6 +14,7 @@ import {
   superStreamId,
 } from '../../core/super-streams/super-stream.ts';
 import type { ListQuery } from '../../ports/log-store.ts';
+import { decoded } from '../../ports/store-error.ts';
 import type { SuperStreamEntry } from '../../ports/super-streams.ts';
 import { keepPrefix, PAGE } from '../shared/name-page.ts';
 import { CorruptRow, integerOf, type Row, textOf } from '../sqlite/row-values.ts';
@@ -31,11 +32,11 @@ export class SuperStreamTable {
 
   byName(name: SuperStreamName): SuperStreamEntry | undefined {
     const row = this.#byName.get(name);
-    return row && decode(row);
+    return row && decodeSuperStream(row);
   }
 
   list({ prefix, startAfter, limit }: ListQuery): readonly SuperStreamEntry[] {
-    return keepPrefix(this.#page.all({ prefix, startAfter, limit }).map(decode), prefix);
+    return keepPrefix(this.#page.all({ prefix, startAfter, limit }).map(decodeSuperStream), prefix);
   }
 
   /** Returns the super stream that has this stream as a partition. */
@@ -69,8 +70,10 @@ export class SuperStreamRows {
   }
 }
 
-function decode(row: Row): SuperStreamEntry {
-  const parsed = parseSuperStream(JSON.parse(textOf(row, 'declaration')));
+export function decodeSuperStream(row: Row): SuperStreamEntry {
+  const parsed = decoded(`super stream ${row['name']}`, () =>
+    parseSuperStream(JSON.parse(textOf(row, 'declaration'))),
+  );
   if (parsed.kind === 'reject') throw new CorruptRow(`super stream: ${parsed.reason}`);
   const name = parseSuperStreamName(textOf(row, 'name'));
   if (name.kind === 'reject') throw new CorruptRow(`super stream name: ${name.reason}`);

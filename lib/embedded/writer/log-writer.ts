@@ -8,7 +8,7 @@ import type { DatabaseSync } from 'node:sqlite';
 import type { DelayedId } from '../../core/delayed/delayed-id.ts';
 import type { ChangeOutcome } from '../../ports/groups.ts';
 import type { Append } from '../../ports/log-store.ts';
-import type { ScheduleWrite } from '../../ports/schedules.ts';
+import type { ScheduleWake, ScheduleWrite } from '../../ports/schedules.ts';
 import type { DueMessage } from '../../ports/timers.ts';
 import { ConsumerWriter } from '../consumers/consumer-writer.ts';
 import { DelayedRows } from '../delayed/delayed-table.ts';
@@ -89,6 +89,7 @@ export function createLogWriter(database: DatabaseSync, options: LogWriterOption
     ...methodsOf(new SuperStreamWriter(database, { removeStream })),
     savePolicies: savePolicies.bind(undefined, database),
     swapMqttItems: mqtt.swap.bind(mqtt),
+    dropScheduleWake: (wake: ScheduleWake) => transact(database, () => schedules.dropWake(wake)),
     saveSchedules: (writes: readonly ScheduleWrite[]) => {
       const added = writes.flatMap(
         ({ after, message, occurrence }) => (after && (message ?? occurrence)) ?? [],

@@ -26,7 +26,9 @@ const traceList = lazy(() => {
     offset: delivery().shape.offset,
     state: z
       .enum(TRACE_STATES)
-      .describe('A `passed` message was acknowledged, skipped, discarded or dead-lettered.'),
+      .describe(
+        'A `passed` message was acknowledged, skipped, discarded or dead-lettered. The state in a damaged group is `unknown`.',
+      ),
     delivery: delivery().optional(),
     filtered: z.boolean().optional().describe('True if the group’s current filter excludes it.'),
   });

@@ -248,7 +248,7 @@ async function scheduleSection({ components, warnings }: RouteRequest) {
     warnings.add(
       'schedules_omitted',
       'schedules',
-      `${omitted} of the schedules are left out: those whose destination was deleted, and all one-off schedules if there are more than ${EXPORTED_ONE_OFFS_MAX}; list them at /v1/schedules`,
+      `${omitted} of the schedules are left out: those that are damaged or whose destination was deleted, and all one-off schedules if there are more than ${EXPORTED_ONE_OFFS_MAX}; list them at /v1/schedules`,
     );
   if (exported.length === 0) return undefined;
   return exported.map(({ schedule, message }) => ({

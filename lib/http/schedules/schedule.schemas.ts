@@ -11,12 +11,14 @@ import {
 } from '../../core/schedules/parse-schedule.ts';
 import {
   comingTimes,
+  type DamagedSchedule,
   OUTCOMES,
   type Schedule,
   type ScheduleDeclaration,
   type ScheduledMessage,
 } from '../../core/schedules/schedule.ts';
 import { BatchBuilder } from '../../services/publish/batch-builder.ts';
+import { damagedSchedule } from '../../services/schedules/run-schedules.ts';
 import { invalid, LogError } from '../../services/shared/log-error.ts';
 import { parsePart } from '../../services/shared/record-headers.ts';
 import { decodeRecord } from '../../wire/record.ts';
@@ -96,6 +98,13 @@ export function serializeSchedule(schedule: Schedule, isMissing: boolean) {
       : null,
     missed,
   };
+}
+
+export function serializeDamaged({
+  name,
+}: DamagedSchedule): z.output<ReturnType<typeof scheduleEntry>> {
+  const error = damagedSchedule().message;
+  return { name, paused: false, state: 'failing', error, next: [], last: null, missed: 0 };
 }
 
 function stateOf(

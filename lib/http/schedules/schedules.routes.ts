@@ -3,7 +3,7 @@ import * as z from 'zod';
 import { tryParse } from '../../core/log/field-table.ts';
 import { quote } from '../../core/quote.ts';
 import { parseSchedule, withDelayResolved } from '../../core/schedules/parse-schedule.ts';
-import type { Schedule } from '../../core/schedules/schedule.ts';
+import { isDamaged, type Schedule } from '../../core/schedules/schedule.ts';
 import { listReadableSchedules } from '../../services/access/readable-lists.ts';
 import {
   deleteSchedule,
@@ -34,6 +34,7 @@ import {
   scheduleDeclaration,
   scheduleDescription,
   scheduleEntry,
+  serializeDamaged,
   serializeSchedule,
   warnExpired,
   warnOfHeaders,
@@ -69,7 +70,9 @@ export const scheduleRoutes: readonly Route[] = [
     async handle({ principal, components, query }) {
       const page = await listReadableSchedules(components, principal, listOptions(query));
       const missing = await withoutDestination(components, page.items);
-      return serializePage(page, (one) => serializeSchedule(one, missing.has(one)));
+      return serializePage(page, (one) =>
+        isDamaged(one) ? serializeDamaged(one) : serializeSchedule(one, missing.has(one)),
+      );
     },
   }),
   defineRoute({

@@ -5,7 +5,7 @@ import { permits, readablePrefixes, readsEverything } from '../../core/access/pe
 import type { DelayedMessage } from '../../core/delayed/delayed-message.ts';
 import type { Binding, Destination, DestinationName } from '../../core/exchanges/binding.ts';
 import { publicKind } from '../../core/queues/queue.ts';
-import type { Schedule } from '../../core/schedules/schedule.ts';
+import { type DamagedSchedule, isDamaged, type Schedule } from '../../core/schedules/schedule.ts';
 import type { ListQuery } from '../../ports/log-store.ts';
 import type { Components } from '../components.ts';
 import type { DelayedListQuery, DelayedPage } from '../delayed/list-delayed.ts';
@@ -93,11 +93,13 @@ export async function listReadableSchedules(
   components: Components,
   principal: Principal,
   query: ListQuery,
-): Promise<ListPage<Schedule>> {
+): Promise<ListPage<Schedule | DamagedSchedule>> {
   const list = (part: Cursor) =>
     listPage({ ...query, ...part }, (page) => components.schedules.list(page));
   if (seesEverything(principal)) return await list(query);
-  const filter = new TargetFilter(components, principal, (item: Schedule) => item.destination);
+  const filter = new TargetFilter(components, principal, (item: Schedule | DamagedSchedule) =>
+    isDamaged(item) ? undefined : item.destination,
+  );
   const schedules = scan(
     query,
     (part) => filter.prepare(list(part)),
@@ -120,10 +122,14 @@ function seesEverything(principal: Principal): boolean {
 class TargetFilter<Item> {
   readonly #components: Components;
   readonly #principal: Principal;
-  readonly #targetOf: (item: Item) => Target;
+  readonly #targetOf: (item: Item) => Target | undefined;
   readonly #isForeign = new Map<string, boolean>();
 
-  constructor(components: Components, principal: Principal, targetOf: (item: Item) => Target) {
+  constructor(
+    components: Components,
+    principal: Principal,
+    targetOf: (item: Item) => Target | undefined,
+  ) {
     this.#components = components;
     this.#principal = principal;
     this.#targetOf = targetOf;
@@ -135,7 +141,7 @@ class TargetFilter<Item> {
     const unknown = new Set(
       page.items
         .filter((item) => this.isVisible(item))
-        .map(this.#targetOf)
+        .flatMap((item) => this.#targetOf(item) ?? [])
         .filter((target) => isQueue(target) && !this.#isForeign.has(target.name))
         .map(({ name }) => name),
     );
@@ -146,6 +152,7 @@ class TargetFilter<Item> {
 
   readonly isVisible = (item: Item): boolean => {
     const target = this.#targetOf(item);
+    if (target === undefined) return readsEverything(this.#principal);
     const isForeignQueue = isQueue(target) && this.#isForeign.get(target.name);
     return !isForeignQueue && permits(this.#principal, 'read', target.name);
   };

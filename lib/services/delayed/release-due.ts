@@ -4,7 +4,7 @@
  */
 
 import { assert } from '../../core/assert.ts';
-import { isOccurrence } from '../../core/delayed/delayed-id.ts';
+import { asOccurrence, isOccurrence } from '../../core/delayed/delayed-id.ts';
 import type { DelayTarget } from '../../core/delayed/delayed-message.ts';
 import {
   type DueRouting,
@@ -18,7 +18,7 @@ import type { StreamName } from '../../core/log/ids.ts';
 import { MESSAGE_BYTES_MAX } from '../../core/log/limits.ts';
 import { isQueueId } from '../../core/queues/queue.ts';
 import { isRegulated } from '../../core/queues/queue-state.ts';
-import { isCorrupt } from '../../ports/store-error.ts';
+import { corruptError, ignoreCorrupt, isCorrupt } from '../../ports/store-error.ts';
 import type { DueMessage, Released, ReleaseReport } from '../../ports/timers.ts';
 import type { Components } from '../components.ts';
 import { NEVER_DELAY, routedMessages } from '../exchanges/routed-batch.ts';
@@ -34,6 +34,11 @@ import {
 import { inWaves } from '../shared/in-waves.ts';
 import { decodeBatch } from '../shared/record-headers.ts';
 import { loadQueueStream } from '../streams/load-stream.ts';
+
+/** Each attempt rewrites the messages. */
+const POSTPONED_MS = 300_000;
+
+type Graphs = ReadonlyMap<string, RoutingGraph | 'damaged' | undefined>;
 
 export async function releaseDue(
   components: Components,
@@ -59,6 +64,7 @@ export async function releaseDue(
       });
       return plan;
     },
+    postpone: (due, destination) => postponedCopies(components, due, destination),
     released(released) {
       lateMs = Math.max(lateMs, clock.nowMs() - released.oldestDueMs);
       countReleased(components, released);
@@ -67,6 +73,37 @@ export async function releaseDue(
   });
   await inWaves([...queues], (name) => enforceQueue(components, name).catch(leaveToSchedule));
   return { ...report, overdueMs: Math.max(report.overdueMs, lateMs) };
+}
+
+function postponedCopies(
+  { clock, delayedIds, metrics }: Components,
+  due: readonly DueMessage[],
+  destination: StreamDestination | undefined,
+): readonly DueMessage[] {
+  const nowMs = clock.nowMs();
+  const stream =
+    destination && ({ kind: 'stream', name: destination.name, id: destination.id } as const);
+  // A store may keep one flag for all of them.
+  const jsonChecked = due.every((message) => message.jsonChecked);
+  const copies = due.map(({ id, target, heldMs, bytes, record }) => {
+    const later = delayedIds.mint(nowMs + POSTPONED_MS, nowMs);
+    return {
+      id: isOccurrence(id) ? asOccurrence(later) : later,
+      target: stream ?? target,
+      heldMs,
+      bytes,
+      record,
+      jsonChecked,
+    };
+  });
+  metrics.reportFailedRelease({
+    destination: copies[0]?.target.name,
+    count: copies.length,
+    error: corruptError(
+      'the destination is damaged, so its messages are postponed; run varve audit',
+    ),
+  });
+  return copies;
 }
 
 /** Returns whether the queue needs a sweep after the release. Delayed messages were accepted, so a full queue takes them. */
@@ -119,7 +156,7 @@ export async function planDueMessages(
 
 export async function isRoutable(components: Components, message: DueMessage): Promise<boolean> {
   const graphs = await graphsOf(components, [message]);
-  return routeDue(message, graphs, Number.POSITIVE_INFINITY).kind === 'to';
+  return routeDue(message, graphs, Number.POSITIVE_INFINITY).kind !== 'dropped';
 }
 
 function isLargeMessage({ record }: DueMessage): boolean {
@@ -132,13 +169,15 @@ function isLargeMessage({ record }: DueMessage): boolean {
 async function graphsOf(
   { exchanges }: Pick<Components, 'exchanges'>,
   due: readonly DueMessage[],
-): Promise<ReadonlyMap<string, RoutingGraph | undefined>> {
+): Promise<Graphs> {
   const targets = new Map<string, DelayTarget>(due.map(({ target }) => [target.id, target]));
   const graphs = await inWaves(
     [...targets.values()].filter((target) => target.kind === 'exchange'),
     async ({ name, id }) => {
-      const graph = await exchanges.routes(name);
-      return [id, graph?.start.id === id ? graph : undefined] as const;
+      const graph = await exchanges
+        .routes(name)
+        .catch((error: unknown) => ignoreCorrupt(error) ?? ('damaged' as const));
+      return [id, graph === 'damaged' || graph?.start.id === id ? graph : undefined] as const;
     },
   );
   return new Map(graphs);
@@ -158,7 +197,7 @@ function* planned(
 /** The publisher can no longer be notified, so a message without a destination is dropped. */
 function routeDue(
   { id, record, target }: DueMessage,
-  graphs: ReadonlyMap<string, RoutingGraph | undefined>,
+  graphs: Graphs,
   destinationsMax: number,
 ): DueRouting | { readonly kind: 'too_many' } {
   if (target.kind === 'stream') return { kind: 'to', destinations: [target], isDirect: true };
@@ -166,6 +205,7 @@ function routeDue(
   if (graph === undefined) return { kind: 'dropped', reason: 'target_deleted' };
   // The store reports a message whose body is lost.
   if (record.length === 0) return { kind: 'to', destinations: [], isDirect: false };
+  if (graph === 'damaged') return { kind: 'postponed', exchange: target.id };
   for (const message of routedMessages({ records: record, count: 1 }, NEVER_DELAY)) {
     const routed = routeMessage(graph, message, { gone: new Set(), destinationsMax });
     if (routed.kind === 'too_many') return routed;

@@ -11,6 +11,7 @@ import {
 } from '../../core/groups/offset-runs.ts';
 import type { StreamName } from '../../core/log/ids.ts';
 import type { ListQuery } from '../../ports/log-store.ts';
+import { ignoreCorrupt } from '../../ports/store-error.ts';
 import { encodeRecords } from '../../wire/record.ts';
 import { VarintReader } from '../../wire/varint.ts';
 import type { Components } from '../components.ts';
@@ -30,7 +31,14 @@ import {
 } from './load-group.ts';
 import { groupScan } from './receive/collect-messages.ts';
 
-export const TRACE_STATES = ['waiting', 'inflight', 'retrying', 'dead', 'passed'] as const;
+export const TRACE_STATES = [
+  'waiting',
+  'inflight',
+  'retrying',
+  'dead',
+  'passed',
+  'unknown',
+] as const;
 
 interface Traced {
   readonly offset: number;
@@ -51,17 +59,15 @@ export async function traceMessages(
   stream: StreamName,
   { runs, ...query }: ListQuery & { readonly runs: OffsetRuns },
 ): Promise<ListPage<GroupTrace>> {
-  const { streamId } = await loadStream(components, stream);
-  const page = await listPage(query, async (wider) =>
-    (await components.groups.list(streamId, wider)).map(({ entry }) => entry),
-  );
+  const { streamId, first, next } = await loadStream(components, stream);
+  const page = await listPage(query, (wider) => components.groups.names(streamId, wider));
   let heads: ReturnType<typeof readHeads> | undefined;
   const scanning = { takeTurn: async () => {}, signal: new AbortController().signal };
-  const items = await inWaves(page.items, async ({ name, settings }) => {
+  const traceGroup = async (name: GroupName): Promise<GroupTrace> => {
     const found = await confirmedStates(components, { stream, group: name }, runs).catch(
       ignoreGone,
     );
-    const scan = groupScan(components, settings, scanning);
+    const scan = found && groupScan(components, found.loaded.entry.settings, scanning);
     if (!found || !scan) return { name, messages: found?.messages ?? [] };
     heads ??= readHeads(
       components,
@@ -77,7 +83,15 @@ export async function traceMessages(
       };
     });
     return { name, messages };
-  });
+  };
+  const unknown = Array.from(offsetsOf(runs))
+    .filter((offset) => offset >= first && offset < next)
+    .map((offset): Traced => ({ offset, state: 'unknown' }));
+  const items = await inWaves(
+    page.items,
+    async ({ name }) =>
+      (await traceGroup(name).catch(ignoreCorrupt)) ?? { name, messages: unknown },
+  );
   return { ...page, items };
 }
 

@@ -1,10 +1,11 @@
 /** The background work of one server run: follows the log, stores its watermark and adopts the sessions of ended runs (SPEC MT8, MT10). */
 import { type ConsumerName, offset } from '../../core/log/ids.ts';
 import { LIST_LIMIT_MAX } from '../../core/log/limits.ts';
+import { NO_OWNER } from '../../core/mqtt/client-record.ts';
+import { decodeClient, type MqttItem } from '../../ports/mqtt-items.ts';
 import type { Telemetry } from '../../ports/telemetry.ts';
 import { coalesce } from '../subscriptions/consumer.ts';
 import type { Presence } from '../subscriptions/presence.ts';
-import { recordOf } from './messages.ts';
 import { Sessions } from './sessions.ts';
 import type { LogDependencies, SharedLog } from './shared-log.ts';
 
@@ -174,13 +175,15 @@ export class Hub {
   /** Returns whether it adopted every session without a live owner. */
   async #adoptAll(isAlive: (run: string) => Promise<boolean>): Promise<boolean> {
     let isComplete = true;
-    const adopt = async (item: Parameters<typeof recordOf>[0]) => {
+    const adopt = async ({ key, value }: MqttItem) => {
+      const record = decodeClient(value);
       try {
-        const { owner } = recordOf(item);
-        if (!(await isAlive(owner))) await this.sessions.adopt(item.key, owner);
+        if (!record || !(await isAlive(record.owner)))
+          await this.sessions.adopt(key, record?.owner ?? NO_OWNER);
       } catch (error) {
-        if (isComplete) this.#report(error);
-        isComplete = false;
+        if (isComplete) this.#report(error, key);
+        // No retry can adopt a damaged record, so it must not keep the watermarks of ended runs.
+        if (record) isComplete = false;
       }
     };
     let page: string | undefined;

@@ -1,8 +1,8 @@
-/** Maps MQTT messages and client records to stored ones and back, and stores the retained ones (SPEC MT1, MT12). */
+/** Maps MQTT messages to stored ones and back, and stores the retained ones (SPEC MT1, MT12). */
 import { unattendedDeaths } from '../../core/dead-letters/deaths.ts';
-import type { ClientRecord, Qos, Will } from '../../core/mqtt/client-record.ts';
+import type { Qos, Will } from '../../core/mqtt/client-record.ts';
 import { FilterTrie, isTopic, rangeOf, swapSeparators } from '../../core/mqtt/topics.ts';
-import type { MqttItem } from '../../ports/mqtt-items.ts';
+import { isIntact, type MqttItem, RECORD_AT, WITH_RECORD } from '../../ports/mqtt-items.ts';
 import { scanFields } from '../../wire/json-text.ts';
 import { encodeRecords, type WireRecord } from '../../wire/record.ts';
 import type { Components } from '../components.ts';
@@ -28,9 +28,6 @@ export const IMPLIED_TYPE = {
 const QOS_0 = Buffer.from(JSON.stringify({ [HEADER.qos]: 0 }));
 /** MQTT counts whole seconds, and even a live message takes a moment. */
 const LIFETIME_MS_MIN = 1_000;
-/** In place of the QoS, this first byte of a retained message announces a time and a record. */
-const WITH_RECORD = 2;
-const RECORD_AT = 9;
 
 export interface Message {
   readonly topic: string;
@@ -163,10 +160,6 @@ export function isCycle({ diedIn }: LoggedMessage, queue: string | undefined): b
   return !!diedIn && !!queue && (diedIn.length > 1 || diedIn.includes(queue));
 }
 
-export function recordOf({ value }: MqttItem): ClientRecord {
-  return JSON.parse(decoder.decode(value));
-}
-
 const decodeOne = (records: Uint8Array) => decodeBatch({ records, count: 1 })[0] as WireRecord;
 const toBase64 = (bytes: Uint8Array) => Buffer.from(bytes).toString('base64');
 
@@ -226,7 +219,7 @@ export async function saveRetained(
   );
 }
 
-/** Yields a page at a time, and deletes the expired messages that it finds. */
+/** Yields a page at a time, and deletes the expired messages that it finds. Passes over damaged ones. */
 export async function* readRetained(
   { mqtt, clock }: Components,
   filter: string,
@@ -238,7 +231,7 @@ export async function* readRetained(
   do {
     const { items, next } = await mqtt.list('retained', { range: rangeOf(filter), isWanted, page });
     const found = items
-      .filter(({ key }) => isWanted(key))
+      .filter(({ key, value }) => isWanted(key) && isIntact('retained', value))
       .map((item) => ({ ...item, message: fromRetained(item) }));
     const { expired = [], live = [] } = Object.groupBy(found, ({ message: { expiresMs } }) =>
       expiresMs !== undefined && expiresMs <= clock.nowMs() ? 'expired' : 'live',

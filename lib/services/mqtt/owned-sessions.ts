@@ -3,15 +3,15 @@
  * only after the record has changed or the session has ended, because its watermark speaks for it (PROTOCOL R29).
  */
 import type { ConsumerName } from '../../core/log/ids.ts';
-import type { ClientRecord } from '../../core/mqtt/client-record.ts';
-import type { MqttItem } from '../../ports/mqtt-items.ts';
-import { StoreError } from '../../ports/store-error.ts';
+import { type ClientRecord, newRecord } from '../../core/mqtt/client-record.ts';
+import { quote } from '../../core/quote.ts';
+import { decodeClient, type MqttItem } from '../../ports/mqtt-items.ts';
+import { corruptError, StoreError } from '../../ports/store-error.ts';
 import type { Components } from '../components.ts';
 import { isMissing, LogError } from '../shared/log-error.ts';
 import type { Follower } from './follower.ts';
-import { recordOf } from './messages.ts';
 import { type Link, Outbox } from './outbox.ts';
-import { SessionQueue } from './session-queue.ts';
+import { findSessionQueue, SessionQueue } from './session-queue.ts';
 import type { LogDependencies, SharedLog } from './shared-log.ts';
 
 const RETRY_MS = 250;
@@ -92,12 +92,21 @@ export class OwnedSessions {
     return lowest;
   }
 
-  /** Forgets the session if its record has changed. */
+  /** Forgets the session if its record has changed. A damaged record without a queue counts as that of an ended connection. */
   async load(id: string): Promise<Stored | undefined> {
     const item = await this.#components.mqtt.load('client', id);
     const local = this.#byId.get(id);
     if (local && local.tag !== item?.tag) this.forget(local, TAKEN_OVER);
-    return item && { tag: item.tag, record: recordOf(item) };
+    if (item === undefined) return undefined;
+    const record = decodeClient(item.value) ?? this.#byId.get(id)?.record;
+    if (record) return { tag: item.tag, record };
+    // Without the record, nothing shows which user may read or delete the queue (SPEC FD6).
+    const queue = await findSessionQueue(this.#components, id);
+    if (queue)
+      throw corruptError(
+        `the record of the session is damaged; delete its queue ${quote(queue)} to end it`,
+      );
+    return { tag: item.tag, record: newRecord(true) };
   }
 
   /** Matches live messages from now on, and appends the earlier ones that may be missing to the queue (SPEC MT9). */

@@ -66,6 +66,14 @@ export async function createSessionQueue(
   return isSessionQueue(entry?.definition) ? entry?.streamId : undefined;
 }
 
+export async function findSessionQueue(
+  components: Components,
+  clientId: string,
+): Promise<StreamName | undefined> {
+  const name = nameOf(clientId);
+  return isSessionQueue((await findQueue(components, name))?.definition) ? name : undefined;
+}
+
 /** Its methods throw `queue_not_found` once the queue is deleted. */
 export class SessionQueue {
   readonly name: StreamName;

@@ -2,7 +2,7 @@
 import { ANYONE } from '../../core/access/permission.ts';
 import type { Definitions } from '../../core/policies/definitions.ts';
 import { scheduleFields } from '../../core/schedules/parse-schedule.ts';
-import { withStoredPause } from '../../core/schedules/schedule.ts';
+import { isDamaged, withStoredPause } from '../../core/schedules/schedule.ts';
 import type { StoredSchedule } from '../../ports/schedules.ts';
 import type { Components } from '../components.ts';
 import {
@@ -19,11 +19,13 @@ import { change, type Step } from './import-step.ts';
 /** An application can have a reminder for each of its users, and more would not fit in an import. */
 export const EXPORTED_ONE_OFFS_MAX = 10_000;
 
+/** Leaves out damaged schedules, so an import replaces them. */
 export async function loadSchedules(
   { schedules }: Components,
   names: readonly string[],
 ): Promise<readonly StoredSchedule[]> {
-  return (await inWaves(names, (name) => schedules.load(name))).flatMap((one) => one ?? []);
+  const found = await inWaves(names, (name) => schedules.load(name));
+  return found.flatMap((one) => (one === undefined || isDamaged(one) ? [] : one));
 }
 
 /** Finished schedules are left out without being counted. */
@@ -31,15 +33,15 @@ export async function exportSchedules(
   components: Components,
 ): Promise<{ readonly exported: readonly StoredSchedule[]; readonly omitted: number }> {
   const all = await listAll((query) => components.schedules.list(query));
-  const pending = all.filter(({ dueMs }) => dueMs !== undefined);
+  const pending = all.flatMap((one) => (isDamaged(one) || one.dueMs === undefined ? [] : one));
   const recurring = pending.filter(({ timing }) => !('at' in timing));
   const chosen = pending.length - recurring.length > EXPORTED_ONE_OFFS_MAX ? recurring : pending;
   const missing = await withoutDestination(components, chosen);
   const names = chosen.flatMap((one) => (missing.has(one) ? [] : one.name));
-  return {
-    exported: await loadSchedules(components, names),
-    omitted: pending.length - names.length,
-  };
+  const loaded = await loadSchedules(components, names);
+  const exported = loaded.filter(({ message }) => message !== undefined);
+  const damaged = all.filter(isDamaged).length + loaded.length - exported.length;
+  return { exported, omitted: pending.length - names.length + damaged };
 }
 
 /** The entries that do not set `paused`, and whose schedule is paused. */

@@ -5,14 +5,16 @@ import { compareFields } from '../../core/log/field-table.ts';
 import { quote } from '../../core/quote.ts';
 import { scheduleFields } from '../../core/schedules/parse-schedule.ts';
 import {
+  type DamagedSchedule,
   declared,
+  isDamaged,
   type Schedule,
   type ScheduleDeclaration,
   type ScheduledMessage,
   type ScheduleSettings,
   withStoredPause,
 } from '../../core/schedules/schedule.ts';
-import type { StoredSchedule } from '../../ports/schedules.ts';
+import type { ScheduleWrite, StoredSchedule } from '../../ports/schedules.ts';
 import { ignoreCorrupt } from '../../ports/store-error.ts';
 import {
   authorize,
@@ -29,7 +31,7 @@ import { inWaves } from '../shared/in-waves.ts';
 import { invalid, LogError } from '../shared/log-error.ts';
 import { requireLayout } from '../shared/require-layout.ts';
 import { retryOnConflict } from '../shared/retry-on-conflict.ts';
-import { findTarget, loadTarget, planRun, saveSchedule } from './run-schedules.ts';
+import { damagedSchedule, findTarget, loadTarget, planRun, saveSchedule } from './run-schedules.ts';
 
 interface Request {
   readonly name: string;
@@ -39,7 +41,7 @@ interface Request {
 type Wanted = ScheduleSettings & Pick<StoredSchedule, 'message'>;
 
 interface Changed {
-  readonly before: Schedule | undefined;
+  readonly before: Schedule | DamagedSchedule | undefined;
   readonly after: Schedule | undefined;
   readonly isChanged: boolean;
 }
@@ -82,11 +84,10 @@ export function pauseSchedule(
   request: Request,
   paused: boolean,
 ): Promise<Changed> {
-  return changeSchedule(
-    components,
-    request,
-    async (stored) => stored && { ...stored.schedule, message: stored.message, paused },
-  );
+  return changeSchedule(components, request, async (stored, before) => {
+    if (isDamaged(before)) throw damagedSchedule();
+    return stored && { ...stored.schedule, message: stored.message, paused };
+  });
 }
 
 export function deleteSchedule(components: Components, request: Request): Promise<Changed> {
@@ -97,20 +98,18 @@ export function deleteSchedule(components: Components, request: Request): Promis
 function changeSchedule(
   components: Components,
   { name, principal }: Request,
-  want: (stored: StoredSchedule | undefined) => Promise<Wanted | undefined>,
+  want: (
+    stored: StoredSchedule | undefined,
+    before: Changed['before'],
+  ) => Promise<Wanted | undefined>,
 ): Promise<Changed> {
   return retryOnConflict(
     'schedule',
     async () => {
-      const stored = await components.schedules.load(name);
-      const before = stored?.schedule;
-      if (stored)
-        await authorizeChange(components, principal, {
-          ...stored.schedule,
-          message: stored.message,
-        }).catch(hideDestination);
-      const wanted = await want(stored);
-      if (isSameSchedule(stored, wanted)) return { before, after: before, isChanged: false };
+      const { stored, before } = await loadForChange(components, { name, principal });
+      const wanted = await want(stored, before);
+      if (!isDamaged(before) && isSameSchedule(stored, wanted))
+        return { before, after: before, isChanged: false };
       const nowMs = components.clock.nowMs();
       const run = stored && (await planRun(components, stored, nowMs));
       const after = wanted && declared(run?.after, { ...wanted, name }, nowMs);
@@ -123,6 +122,24 @@ function changeSchedule(
     },
     { attemptsMax: 32 },
   );
+}
+
+async function loadForChange(
+  components: Components,
+  { name, principal }: Request,
+): Promise<{ stored: StoredSchedule | undefined; before: ScheduleWrite['before'] }> {
+  const stored = await components.schedules.load(name);
+  if (isDamaged(stored)) {
+    // It could have had any destination.
+    authorize(principal, 'configure');
+    return { stored: undefined, before: stored };
+  }
+  if (stored)
+    await authorizeChange(components, principal, {
+      ...stored.schedule,
+      message: stored.message,
+    }).catch(hideDestination);
+  return { stored, before: stored?.schedule };
 }
 
 export function isSameSchedule(
@@ -187,6 +204,10 @@ export async function showSchedule(
 ): Promise<StoredSchedule> {
   const stored = await components.schedules.load(name);
   if (stored === undefined) throw scheduleNotFound(name);
+  if (isDamaged(stored)) {
+    authorize(principal, 'read');
+    throw damagedSchedule();
+  }
   const { destination } = stored.schedule;
   const queues = destination.kind === 'queue' ? [destination.name] : [];
   if (
@@ -200,9 +221,10 @@ export async function showSchedule(
 /** Looks each destination up once. A damaged one counts as existing. */
 export async function withoutDestination(
   components: Components,
-  schedules: readonly Schedule[],
+  schedules: readonly (Schedule | DamagedSchedule)[],
 ): Promise<ReadonlySet<Schedule>> {
-  const groups = Map.groupBy(schedules, ({ destination }) => JSON.stringify(destination));
+  const intact = schedules.flatMap((one) => (isDamaged(one) ? [] : one));
+  const groups = Map.groupBy(intact, ({ destination }) => JSON.stringify(destination));
   const missing = await inWaves([...groups], ([destination, some]) =>
     findTarget(components, JSON.parse(destination)).then(
       (target) => (target ? [] : some),

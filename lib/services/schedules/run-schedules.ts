@@ -9,6 +9,7 @@ import { isSessionQueue } from '../../core/queues/queue-settings.ts';
 import {
   afterOccurrence,
   dueOccurrence,
+  isDamaged,
   type PastOccurrence,
   type Schedule,
   wakeMsOf,
@@ -69,7 +70,10 @@ export async function runSchedules(components: Components, untilMs: number): Pro
 
 async function runOne(components: Components, wake: ScheduleWake): Promise<void> {
   const stored = await components.schedules.load(wake.name);
-  if (stored?.schedule.tag !== wake.tag) return await components.schedules.dropWake?.(wake);
+  if (isDamaged(stored))
+    components.metrics.reportFailedSchedule({ schedule: wake.name, error: damagedSchedule() });
+  if (isDamaged(stored) || stored?.schedule.tag !== wake.tag)
+    return await components.schedules.dropWake(wake);
   const { schedule: before } = stored;
   const plan =
     before.dueMs === undefined
@@ -126,9 +130,13 @@ export async function planRun(
   }
 }
 
+export function damagedSchedule(): StoreError {
+  return corruptError('the stored schedule is damaged; set it again or delete it');
+}
+
 function lostMessage(): StoreError {
   return corruptError(
-    'the message of the schedule is missing from the store; set the schedule again',
+    'the message of the schedule is missing from the store or damaged; set the schedule again',
   );
 }
 

@@ -74,6 +74,7 @@ export interface LogMetrics {
   }): void;
   /** Logs that the scheduled check of a queue or group failed (SPEC S20). */
   reportFailedCheck(details: Parameters<Telemetry['error']>[1]): void;
+  reportFailedRelease(details: Parameters<Telemetry['error']>[1]): void;
   reportFailedSchedule(details: Parameters<Telemetry['error']>[1]): void;
   /** Logs that a stream's timestamps are ahead of this instance's clock (SPEC O18). */
   reportTimestampAhead(details: { readonly stream: string; readonly ahead_ms: number }): void;
@@ -126,6 +127,7 @@ export function createLogMetrics(meter: Meter, telemetry?: Telemetry): LogMetric
     ...pushMetrics(meter),
     ...dropMetrics(meter, telemetry),
     reportFailedCheck: (details) => telemetry?.error('leases_failed', details),
+    reportFailedRelease: (details) => telemetry?.error('release_failed', details),
     reportFailedSchedule: (details) => telemetry?.error('schedule_failed', details),
     reportTimestampAhead: (details) => telemetry?.warn('timestamp_ahead', details),
   };

@@ -12,13 +12,16 @@ import {
 } from '../../core/log/settings.ts';
 import { type SettingSource, settingSource } from '../../core/policies/applied-policy.ts';
 import type { StreamEntry } from '../../ports/catalog.ts';
+import type { Groups, StoredGroup } from '../../ports/groups.ts';
 import type { ListQuery } from '../../ports/log-store.ts';
+import { ignoreCorrupt, noneIfCorrupt } from '../../ports/store-error.ts';
 import type { Components } from '../components.ts';
 import {
   explainRetention,
   isLimited,
   type RetentionExplanation,
 } from '../segments/explain-retention.ts';
+import { inWaves } from '../shared/in-waves.ts';
 import { listCatalog } from '../shared/list-page.ts';
 import { streamNotFound, wrongKind } from '../shared/log-error.ts';
 
@@ -60,8 +63,8 @@ export async function describeStream(
   const { streamId } = state;
   const [usage, named, holders] = await Promise.all([
     log.usage(streamId),
-    groups.list(streamId, { prefix: '', startAfter: '', limit: GROUPS_SHOWN_MAX }),
-    isLimited(settings) ? groups.holders(streamId) : [],
+    readableGroups(groups, streamId),
+    isLimited(settings) ? groups.holders(streamId).catch(noneIfCorrupt) : [],
   ]);
   return {
     ...describeEntry(entry),
@@ -136,4 +139,15 @@ export async function showOverview({ catalog }: Components): Promise<Overview> {
   const query = { prefix: '', startAfter: '', limit: LIST_LIMIT_MAX };
   const { items, hasMore } = await listCatalog(catalog, 'stream', query);
   return { streams: { count: items.length, hasMore } };
+}
+
+/** Leaves out damaged groups, whose own requests report the damage. */
+async function readableGroups(groups: Groups, streamId: StreamId): Promise<readonly StoredGroup[]> {
+  const query = { prefix: '', startAfter: '', limit: GROUPS_SHOWN_MAX };
+  const all = await groups.list(streamId, query).catch(ignoreCorrupt);
+  if (all) return all;
+  const loaded = await inWaves(await groups.names(streamId, query), ({ name }) =>
+    groups.load(streamId, name).catch(ignoreCorrupt),
+  );
+  return loaded.flatMap((group) => group ?? []);
 }

@@ -12,7 +12,7 @@ export const SCHEDULE_MUTATIONS: readonly Mutation[] = [
   {
     name: 'schedule-created-twice',
     what: 'creates a schedule over one that has run',
-    patches: [always(file, 'attribute_not_exists(#k)')],
+    patches: [always(file, 'attribute_not_exists(#g)')],
   },
   {
     name: 'schedule-read-in-parts',
