@@ -33,6 +33,7 @@ import {
   type RetryPolicy,
   retried,
 } from './retry.ts';
+import { RunningReaders } from './running-readers.ts';
 import { Schedule, type ScheduleEntry } from './schedule.ts';
 import { checkedReading, type Schema, type SchemaOptions } from './schema.ts';
 import { Service } from './service.ts';
@@ -169,7 +170,7 @@ const NEVER_ABORTED: AbortSignal = Object.assign(new AbortController().signal, {
 export function connect(options: ConnectOptions = {}): Client {
   requireObject(options, 'options', "connect({ url: 'http://127.0.0.1:4600' }), or set VARVE_URL");
   const tools = createTools(normalize.connect(options, options.onWarning));
-  const { load, warn } = tools;
+  const { load, warn, readers } = tools;
   const api = new Resource(tools, '/v1');
   const readOptions = (settings: ReadOptions) =>
     requiring(normalize.read(settings, warn), 'stream');
@@ -201,12 +202,18 @@ export function connect(options: ConnectOptions = {}): Client {
     service: new Service(new Resource(tools, '')),
     publisher: (settings) =>
       new Publisher(tools, requiring(normalize.publisher(settings, warn), 'stream')),
-    read: (settings) => typed(reading(readOptions(settings), (bound) => readMessages(load, bound))),
-    pages: (settings) => reading(readOptions(settings), (bound) => readPages(load, bound)),
+    read: (settings) =>
+      typed(
+        reading(readOptions(settings), (bound) =>
+          readers.run(bound, (run) => readMessages(load, run)),
+        ),
+      ),
+    pages: (settings) =>
+      reading(readOptions(settings), (bound) => readers.run(bound, (run) => readPages(load, run))),
     follow: (settings) =>
       typed(
         reading(requiring(normalize.follow(settings, warn), 'stream'), (bound) =>
-          followMessages(tools, bound),
+          readers.run(bound, (run) => followMessages(tools, run)),
         ),
       ),
     consumer: (settings) =>
@@ -256,7 +263,7 @@ function typed<Payload>(messages: Reading<Message>): Reading<Message<Payload>> {
 
 function createTools(
   options: ConnectOptions,
-): ConsumerTools & FollowTools & { combiner: PublishCombiner } {
+): ConsumerTools & FollowTools & { combiner: PublishCombiner; readers: RunningReaders } {
   const { headers = {}, timer = systemTimer, onWarning: warn = warnOnConsole } = options;
   const endpoint = endpointOf(options);
   const ms = options.timeoutMs ?? TIMEOUT_MS_DEFAULT;
@@ -296,7 +303,18 @@ function createTools(
   );
   const load: LoadPage = (query, signal) =>
     retried(retrying, signal, () => loadPage(transport, query, signal));
-  return { transport, combiner, retrying, polling, timer, load, warn, signal: NEVER_ABORTED };
+  const readers = new RunningReaders();
+  return {
+    transport,
+    combiner,
+    readers,
+    retrying,
+    polling,
+    timer,
+    load,
+    warn,
+    signal: NEVER_ABORTED,
+  };
 }
 
 /** JavaScript callers have no type check, and often pass a name in place of the options. */

@@ -4,12 +4,14 @@
  */
 import { ClientError, invalid } from './client-error.ts';
 import type { ReadFilterOptions } from './filter.ts';
-import { type Warn, warnOnConsole } from './options.ts';
+import { decodedAnswer } from './message-object.ts';
+import { type Warn, warnOnConsole, withWarnings } from './options.ts';
 import { integer, loadPage, type Page, type PageQuery } from './page.ts';
 import { Poller, type Polling } from './polling.ts';
-import { firstQuery, type LoadPage, type StartOptions } from './read.ts';
+import { firstQuery, type LoadPage, type ReportsGeneration, type StartOptions } from './read.ts';
 import { type DeleteOptions, Resource } from './resource.ts';
 import { brief, lasting, type Retrying, retried } from './retry.ts';
+import type { RunningReaders } from './running-readers.ts';
 import { StopDeadline } from './stop-deadline.ts';
 import { streamPath, type Transport } from './transport.ts';
 
@@ -32,6 +34,8 @@ export interface ConsumerInfo {
   readonly next: number;
   readonly processed: number | null;
   readonly updated_at: number;
+  /** Changes with each rewind. */
+  readonly generation?: number;
   readonly lag: { readonly messages: number; readonly ms?: number };
 }
 
@@ -41,6 +45,7 @@ export interface ConsumerTools {
   readonly retrying: Retrying;
   readonly polling?: Polling;
   readonly load: LoadPage;
+  readonly readers?: RunningReaders;
   readonly signal: AbortSignal;
 }
 
@@ -70,9 +75,14 @@ export class Consumer {
     return this.#request('PUT', this.#path, { next });
   }
 
-  /** Advances the offset past this message. Never moves back, so duplicate and late acks are safe. */
-  ack(through: number): Promise<number> {
-    return this.#request('POST', `${this.#path}/ack`, { through });
+  /**
+   * Advances the offset past this message. Never moves back, so duplicate and late acks are safe. Rejects with
+   * `consumer_rewound` after a rewind since `generation`, by default that of this client's running reader.
+   */
+  ack(through: number, options?: { readonly generation?: number | undefined }): Promise<number> {
+    const { stream, name } = this.#options;
+    const generation = options?.generation ?? this.#tools.readers?.generationOf(stream, name);
+    return this.#request('POST', `${this.#path}/ack`, { through, generation });
   }
 
   describe(): Promise<ConsumerInfo> {
@@ -88,9 +98,18 @@ export class Consumer {
   ): AsyncGenerator<Page, void, void> {
     if (!options?.signal)
       throw invalid('signal', 'pages() requires a signal; use consume() instead');
+    const { stream, name: consumer } = this.#options;
+    const reader = { ...options, stream, consumer };
+    yield* this.#tools.readers?.run(reader, (run) => this.#pages(run)) ?? this.#pages(options);
+  }
+
+  async *#pages(
+    options: ConsumeOptions & ReportsGeneration & { readonly signal: AbortSignal },
+  ): AsyncGenerator<Page, void, void> {
     const poller = new Poller(this.#tools.polling);
     let page = await this.#next(options, poller, undefined);
     while (page !== undefined) {
+      if (page.generation !== undefined) options.onGeneration?.(page.generation);
       if (page.gap !== undefined) options.onGap?.(page.gap);
       const current: Page = page;
       let isExhausted = false;
@@ -159,6 +178,7 @@ export class Consumer {
       limit: options.pageMessages,
       streamId: before?.streamId,
       commit: before?.next,
+      generation: before?.generation,
     };
   }
 
@@ -174,6 +194,11 @@ export class Consumer {
       }),
     );
     const text = new TextDecoder().decode(response.bytes);
-    return integer(/"next":([0-9]+)[,}]/.exec(text)?.[1], 'next');
+    const next = integer(/"next":([0-9]+)[,}]/.exec(text)?.[1], 'next');
+    withWarnings(
+      decodedAnswer('the body', () => JSON.parse(text)),
+      this.#tools.warn,
+    );
+    return next;
   }
 }

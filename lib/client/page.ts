@@ -32,6 +32,8 @@ export interface Page {
   /** Whether the page reached the tail. */
   readonly isUpToDate: boolean;
   readonly streamId: string;
+  /** Set if the page starts at a consumer's stored offset. A commit that has it cannot undo a rewind. */
+  readonly generation?: number;
   /** Messages missing before this page. */
   readonly gap?: Gap;
 }
@@ -49,6 +51,7 @@ export interface PageQuery extends ReadFilterOptions {
   readonly until?: number | string | undefined;
   readonly consumer?: string | undefined;
   readonly commit?: number | undefined;
+  readonly generation?: number | undefined;
   readonly track?: boolean | undefined;
   readonly fromDefault?: number | string | undefined;
   /** How long to wait for the first message. */
@@ -74,7 +77,7 @@ export async function loadPage(
 
 /** Query parameters shared by pages and event streams. */
 export function startQuery({ from, streamId, onGap, onFuture, ...query }: PageQuery) {
-  const { consumer, commit, track, fromDefault } = query;
+  const { consumer, commit, generation, track, fromDefault } = query;
   return {
     from,
     on_gap: onGap,
@@ -82,6 +85,7 @@ export function startQuery({ from, streamId, onGap, onFuture, ...query }: PageQu
     if_stream_id: streamId,
     consumer,
     commit,
+    generation,
     track,
     from_default: fromDefault,
   };
@@ -113,6 +117,7 @@ function decodePage({ headers, bytes }: WholeAnswer, query: PageQuery): Page {
     next,
     isUpToDate: headers.get('varve-up-to-date') === 'true',
     streamId,
+    ...(headers.has('varve-generation') && { generation: Number(headers.get('varve-generation')) }),
     ...(gap && { gap }),
   };
 }

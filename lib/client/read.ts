@@ -17,6 +17,8 @@ export interface StartOptions extends ReadFilterOptions {
   readonly consumer?: string;
   /** Advances the consumer's stored offset to this value before reading. */
   readonly commit?: number;
+  /** The `generation` of the page that `commit` refers to. */
+  readonly generation?: number;
   /** Prefers the consumer's stored offset, using `from` only when there is none. */
   readonly track?: boolean;
   /** Where a consumer without a stored offset starts; `first` by default. */
@@ -37,6 +39,10 @@ export interface ReadOptions extends StartOptions {
   readonly limit?: number;
   /** Ends before the first message of this time or later: milliseconds, or RFC 3339. */
   readonly until?: number | string;
+}
+
+export interface ReportsGeneration {
+  readonly onGeneration?: (generation: number) => void;
 }
 
 export type LoadPage = (query: PageQuery, signal: AbortSignal) => Promise<Page>;
@@ -79,13 +85,13 @@ export function firstQuery(options: ReadOptions): PageQuery {
   return pageQuery(options, startOf(options));
 }
 
-function consumerQuery({ consumer, commit, track, fromDefault }: StartOptions) {
-  return { consumer, commit, track, fromDefault };
+function consumerQuery({ consumer, commit, generation, track, fromDefault }: StartOptions) {
+  return { consumer, commit, generation, track, fromDefault };
 }
 
 export async function* readPages(
   load: LoadPage,
-  options: ReadOptions & { readonly signal: AbortSignal },
+  options: ReadOptions & ReportsGeneration & { readonly signal: AbortSignal },
   cursor: ReadCursor = startOf(options),
 ): AsyncGenerator<Page, void, void> {
   const abort = linkAbort(options.signal);
@@ -96,6 +102,7 @@ export async function* readPages(
     let prefetch: Promise<Page> | undefined = left > 0 ? loadAt(cursor) : undefined;
     while (prefetch !== undefined) {
       const page: Page = await prefetch;
+      if (page.generation !== undefined) options.onGeneration?.(page.generation);
       left -= page.count;
       const behind = { from: page.next, streamId: page.streamId };
       prefetch = isLast(page, left) ? undefined : loadAt(behind);

@@ -1,4 +1,5 @@
 import { expect } from 'vitest';
+import { store, storedOf } from '../support/consumers/consumer-steps.ts';
 import { codeOf, consume, send, test } from './broker.ts';
 
 const declare = (ch, args, options) =>
@@ -74,6 +75,27 @@ test('AM14: tracking stores the lowest unacknowledged offset', async ({ api, bro
   ]).toEqual([0, 1, 5, 2]);
   expect((await api.call('GET /v1/streams/s/consumers/me')).json().next).toBe(3);
 });
+
+for (const trigger of ['an ack', 'a heartbeat'])
+  test(`C9: a consumer continues from a rewind after ${trigger}`, async ({ api, ch }) => {
+    await declare(ch);
+    await send(ch, 's', 'abcd');
+    await store(api, 'me', 2);
+    await ch.prefetch(2);
+    const reader = await consume(ch, 's', { consumerTag: 'me' });
+    const [, last] = await reader.take(2);
+    await store(api, 'me', 0);
+    if (trigger === 'a heartbeat') await api.clock.advance(20_000);
+    ch.ack(last, true);
+
+    const replayed = await reader.take(2);
+    expect(offsets(replayed)).toEqual([0, 1]);
+    expect(await storedOf(api, 'me')).toBe(0);
+    ch.ack(replayed[0]);
+    expect(offsets(await reader.take(1))).toEqual([2]);
+    await ch.close();
+    expect(await storedOf(api, 'me')).toBe(1);
+  });
 
 test('AM14: value, header and geo filters', async ({ ch }) => {
   await declare(ch);

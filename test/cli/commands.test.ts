@@ -286,6 +286,18 @@ test('queues redrive suggests --groups, and feeds a full queue as it gets room',
   expect([texts, (await moving).code]).toEqual(['bcdeg', 0]);
 });
 
+test('C8: read --consumer --follow replays after a seek', async () => {
+  const client = connect({ url });
+  const stream = client.stream('replayed');
+  await stream.publish([{ text: 'a' }, { text: 'b' }], { create: true });
+  const reading = ok('read replayed --consumer me -f -n 6 --raw');
+  await expect.poll(() => client.consumer({ stream: 'replayed', name: 'me' }).get()).toBe(2);
+  await ok('consumers seek replayed me first --yes');
+  await stream.publish({ text: 'c' });
+
+  expect((await reading).split('\n')).toEqual([...'abcabc']);
+});
+
 test('read --consumer continues where it stopped', async () => {
   await ok('publish diary --create a b c');
   const next = () => ok('read diary --consumer me -n 2 --raw');

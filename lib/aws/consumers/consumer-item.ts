@@ -1,25 +1,61 @@
 /**
- * A consumer's item has o offset and m write time. The stream's counter item has c count, l limit
- * and r the settings revision of that limit.
+ * A consumer's item has o offset and m write time, and since layout 9 t tag, g generation and u (0 unless the last commit
+ * had no generation). The stream's counter item has c count, l limit and r the settings revision of that limit.
  */
 import type { StoredOffset } from '../../core/consumers/stored-offset.ts';
 import { type ConsumerName, offset, type StreamId } from '../../core/log/ids.ts';
 import type { StoredConsumer } from '../../ports/consumers.ts';
-import { numberOf, numberValue, textOf, textValue } from '../shared/attribute.ts';
-import type { Item } from '../shared/table.ts';
+import { hexOf, hexValue, numberOf, numberValue, textOf, textValue } from '../shared/attribute.ts';
+import type { Expression, Item } from '../shared/table.ts';
 import { CONSUMER_PREFIX, consumerKey } from '../shared/table-key.ts';
+
+export interface OffsetItem {
+  readonly stored: StoredOffset;
+  /** Random, and replaced by every `set`. Undefined if none has followed the upgrade to layout 9. */
+  readonly tag: string | undefined;
+}
 
 export function encodeConsumer(
   id: StreamId,
   name: ConsumerName,
-  { next, writtenMs }: StoredOffset,
+  { stored, tag }: OffsetItem,
 ): Item {
   const { k, s } = consumerKey(id, name);
-  return { k: textValue(k), s: textValue(s), o: numberValue(next), m: numberValue(writtenMs) };
+  return {
+    k: textValue(k),
+    s: textValue(s),
+    o: numberValue(stored.next),
+    m: numberValue(stored.writtenMs),
+    ...(tag !== undefined && {
+      t: hexValue(tag),
+      g: numberValue(stored.generation),
+      u: numberValue(Number(stored.hasUnfencedReader)),
+    }),
+  };
 }
 
 export function decodeStored(item: Item): StoredOffset {
-  return { next: offset(numberOf(item, 'o')), writtenMs: numberOf(item, 'm') };
+  return {
+    next: offset(numberOf(item, 'o')),
+    writtenMs: numberOf(item, 'm'),
+    generation: item['g'] === undefined ? 0 : numberOf(item, 'g'),
+    hasUnfencedReader: item['u'] === undefined || numberOf(item, 'u') === 1,
+  };
+}
+
+export function decodeOffsetItem(item: Item): OffsetItem {
+  return { stored: decodeStored(item), tag: decodeTag(item) };
+}
+
+export function decodeTag(item: Item): string | undefined {
+  return item['t'] && hexOf(item, 't');
+}
+
+/** Adds the tag to a condition, so that the write cannot apply after a later `set` (PROTOCOL R16). */
+export function underTag(tag: string | undefined, condition: string, values?: Item): Expression {
+  return tag === undefined
+    ? { condition: `${condition} AND attribute_not_exists(#t)`, ...(values && { values }) }
+    : { condition: `${condition} AND #t = :tag`, values: { ...values, ':tag': hexValue(tag) } };
 }
 
 export function decodeConsumer(item: Item): StoredConsumer {

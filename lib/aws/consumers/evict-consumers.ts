@@ -18,7 +18,7 @@ import {
   loadCounter,
   setConsumerLimit,
 } from './consumer-counter.ts';
-import { decodeConsumer, decodeCounter } from './consumer-item.ts';
+import { decodeConsumer, decodeCounter, decodeTag, underTag } from './consumer-item.ts';
 
 const FIRST_EPOCH = 1;
 /** The counter takes the last of a transaction's 100 steps. */
@@ -27,6 +27,7 @@ const BATCH_SIZE_MAX = 99;
 interface Victim {
   readonly name: ConsumerName;
   readonly writtenMs: number;
+  readonly tag: string | undefined;
 }
 
 /** Returns false if concurrent writes left work for another run. */
@@ -63,7 +64,7 @@ async function storedConsumers(
   const found = new Map<ConsumerName, Victim>();
   for await (const item of queryAll(table, { k: consumerPartition(id), from: CONSUMER_PREFIX })) {
     const { name, stored } = decodeConsumer(item);
-    found.set(name, { name, writtenMs: stored.writtenMs });
+    found.set(name, { name, writtenMs: stored.writtenMs, tag: decodeTag(item) });
   }
   return found;
 }
@@ -109,11 +110,10 @@ async function removeBatch(
   return await context.table.transact(steps, transactionToken(context));
 }
 
-function removeIfUnchanged(id: StreamId, { name, writtenMs }: Victim): TransactionStep {
+function removeIfUnchanged(id: StreamId, { name, writtenMs, tag }: Victim): TransactionStep {
   return {
     kind: 'delete',
     key: consumerKey(id, name),
-    condition: '#m = :written',
-    values: { ':written': numberValue(writtenMs) },
+    ...underTag(tag, '#m = :written', { ':written': numberValue(writtenMs) }),
   };
 }

@@ -1,32 +1,55 @@
 /**
  * Stores a consumer's offset (PROTOCOL R16) with one update, or a counting transaction for a new
- * name. Advancing is idempotent and may be resent; overwriting is sent only once.
+ * name. An update is planned against the item as last seen, and a failed condition returns the current one.
  */
-import type {
-  OffsetChange,
-  OffsetOutcome,
-  StoredOffset,
+import type { LRUCache } from 'lru-cache';
+import {
+  applyOffsetChange,
+  changedOffset,
+  isRewound,
+  OFFSET_GENERATION_LAYOUT,
+  type OffsetChange,
+  type OffsetOutcome,
 } from '../../core/consumers/stored-offset.ts';
-import type { ConsumerName, StreamId } from '../../core/log/ids.ts';
+import { type ConsumerName, offset, type StreamId } from '../../core/log/ids.ts';
 import { effectiveSettings } from '../../core/log/settings.ts';
 import { unavailableError } from '../../ports/store-error.ts';
 import type { AwsContext } from '../aws-context.ts';
 import { dueStep } from '../maintenance/due-work.ts';
 import { transactionToken } from '../publish/mint-ulid.ts';
-import { numberValue } from '../shared/attribute.ts';
+import { hexValue, numberValue } from '../shared/attribute.ts';
+import { underGeneration } from '../shared/generations.ts';
 import type { Item, TransactionStep, WriteResult } from '../shared/table.ts';
 import { consumerKey } from '../shared/table-key.ts';
 import type { CachedStream } from '../streams/stream-loader.ts';
 import { countUp, countUpWithin } from './consumer-counter.ts';
-import { decodeStored, encodeConsumer } from './consumer-item.ts';
+import { decodeOffsetItem, encodeConsumer, type OffsetItem, underTag } from './consumer-item.ts';
 
-/** A retry follows a concurrent creation or deletion of the consumer. */
-const ATTEMPTS_MAX = 8;
+/** A retry follows a concurrent `set`, creation or deletion of the consumer. */
+export const ATTEMPTS_MAX = 32;
+/** The third tag that a call sees replaced the second, so its writer was running during the call. */
+const TAGS_UNTIL_OVERWRITTEN = 3;
 
-interface Save {
-  readonly stream: CachedStream;
+/** Stands in for an item that this instance has not seen. */
+const UNSEEN: OffsetItem = {
+  stored: { next: offset(0), writtenMs: 0, generation: 0, hasUnfencedReader: true },
+  tag: undefined,
+};
+
+/** By stream id and name. */
+export type SeenOffsets = LRUCache<string, OffsetItem>;
+
+interface SaveRequest {
   readonly name: ConsumerName;
   readonly change: OffsetChange;
+  readonly seen: SeenOffsets;
+}
+
+interface Save extends SaveRequest {
+  readonly stream: CachedStream;
+  /** The tag that a `set` or a creation stores. */
+  readonly tag: string;
+  readonly isUpgraded: boolean;
 }
 
 /**
@@ -36,67 +59,126 @@ interface Save {
 export async function saveOffset(
   context: AwsContext,
   id: StreamId,
-  { name, change }: Omit<Save, 'stream'>,
+  request: SaveRequest,
 ): Promise<OffsetOutcome | undefined> {
+  const { change } = request;
   // `next` only increases, so a cached tail can validate the offset (PROTOCOL, invariant 6).
   const stream = await context.streams.covering(id, change.next);
   if (stream === undefined) return undefined;
   const { next } = stream.tail;
   if (change.next > next) return { kind: 'beyond', next };
 
-  for (let attempts = 0; attempts < ATTEMPTS_MAX; attempts++) {
-    const stored = await saveOnce(context, { stream, name, change });
-    if (stored !== undefined) return { kind: 'stored', stored };
+  const isUpgraded = await context.layout.writable(OFFSET_GENERATION_LAYOUT);
+  return await saveValid(context, { ...request, stream, isUpgraded, tag: context.random.hex128() });
+}
+
+async function saveValid(context: AwsContext, save: Save): Promise<OffsetOutcome> {
+  const { stream, name, change, seen } = save;
+  const seenKey = stream.tail.streamId + name;
+  const cached = seen.get(seenKey);
+  let expected = cached && !isRewound(cached.stored, change.generation) ? cached : UNSEEN;
+  const tags = new Set<string | undefined>();
+  for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
+    const { kind, item } = await updateStored(context, save, expected);
+    const current = item ? decodeOffsetItem(item) : await createOffset(context, save);
+    if (current === undefined) continue;
+    seen.set(seenKey, current);
+    const { stored } = current;
+    if (item === undefined) return { kind: 'stored', stored };
+    // A resent update conflicts with its own first copy.
+    if (kind === 'done' || current.tag === save.tag)
+      return { kind: 'stored', stored, ...(isRewind(change, expected) && { isRewind: true }) };
+    const outcome = withoutWrite(save, current, tags.add(current.tag).size);
+    if (outcome !== undefined) return outcome;
+    expected = current;
   }
   throw unavailableError(
     `saving the offset conflicted with other updates ${ATTEMPTS_MAX} times; retry the request`,
   );
 }
 
-/** Returns undefined on a conflict. */
-async function saveOnce(context: AwsContext, save: Save): Promise<StoredOffset | undefined> {
-  const { change } = save;
-  const written = { next: change.next, writtenMs: change.nowMs };
-  // A copy of this request can arrive after a rewind, so it must not replace a newer write.
-  let updated = await updateStored(context, save, ['#m <= :now']);
-  // This call has not returned yet, so the newer write was concurrent or its clock is ahead.
-  if (isStillNeeded(change, updated)) updated = await updateStored(context, save, []);
-  if (updated.kind === 'done') return written;
-  // The stored offset is already at least as high.
-  if (updated.item !== undefined) return decodeStored(updated.item);
-  return (await storeFirst(context, save, written)) ? written : undefined;
+/** The outcome, if the change needs no write in view of the current item. */
+function withoutWrite(
+  { stream, change }: Save,
+  { stored }: OffsetItem,
+  tagsSeen: number,
+): OffsetOutcome | undefined {
+  // It counts as overwritten by a concurrent request, so that many of them do not take turns.
+  if (change.kind === 'set')
+    return tagsSeen < TAGS_UNTIL_OVERWRITTEN ? undefined : { kind: 'stored', stored };
+  const outcome = applyOffsetChange(stored, change, stream.tail);
+  return outcome.kind === 'stored' && outcome.stored !== stored ? undefined : outcome;
 }
 
-function isStillNeeded(change: OffsetChange, { kind, item }: WriteResult): boolean {
-  if (kind === 'done' || item === undefined) return false;
-  return change.kind === 'set' || decodeStored(item).next < change.next;
+function isRewind(change: OffsetChange, { stored }: OffsetItem): boolean {
+  return change.kind === 'set' && change.next < stored.next;
+}
+
+function offsetCondition(change: OffsetChange, expected: OffsetItem): string {
+  if (change.kind === 'advance') return '#o < :next';
+  return isRewind(change, expected) ? '#o > :next' : '#o <= :next';
 }
 
 async function updateStored(
   { table }: AwsContext,
-  { stream, name, change }: Save,
-  conditions: readonly string[],
+  save: Save,
+  expected: OffsetItem,
 ): Promise<WriteResult> {
-  const isAdvance = change.kind === 'advance';
+  const { stream, name, change } = save;
+  const key = consumerKey(stream.tail.streamId, name);
+  const condition = offsetCondition(change, expected);
+  const update = 'SET #o = :next, #m = :now';
+  const values = { ':next': numberValue(change.next), ':now': numberValue(change.nowMs) };
+  if (!save.isUpgraded && expected.tag === undefined) {
+    // Without tags, only the time fences a late copy. A clock that is behind must not block the write.
+    const fence = expected.stored.writtenMs > change.nowMs ? '' : ' AND #m <= :now';
+    const request = { key, update, ...underTag(undefined, condition + fence, values) };
+    return await table.update(request, change.kind === 'advance' ? 'monotonic' : 'once');
+  }
+  const added = addedAttributes(save, expected);
   return await table.update(
     {
-      key: consumerKey(stream.tail.streamId, name),
-      update: 'SET #o = :next, #m = :now',
-      condition: [isAdvance ? '#o < :next' : 'attribute_exists(#k)', ...conditions].join(' AND '),
-      values: { ':next': numberValue(change.next), ':now': numberValue(change.nowMs) },
+      key,
+      update: `${update}, ${added.update}`,
+      ...underTag(expected.tag, condition, { ...values, ...added.values }),
     },
-    isAdvance ? 'monotonic' : 'once',
+    'versioned',
   );
 }
 
+/** The attributes of layout 9 that a change writes. */
+function addedAttributes(
+  { change, tag }: Save,
+  { stored }: OffsetItem,
+): { readonly update: string; readonly values: Item } {
+  const { generation, hasUnfencedReader } = changedOffset(stored, change);
+  return change.kind === 'advance'
+    ? { update: '#u = :unfenced', values: { ':unfenced': numberValue(Number(hasUnfencedReader)) } }
+    : {
+        update: '#t = :newTag, #g = :generation',
+        values: { ':newTag': hexValue(tag), ':generation': numberValue(generation) },
+      };
+}
+
+/** Returns undefined if the consumer now exists. */
+async function createOffset(context: AwsContext, save: Save): Promise<OffsetItem | undefined> {
+  const {
+    stream: { tail },
+    name,
+    change,
+  } = save;
+  const item = encodeConsumer(tail.streamId, name, {
+    stored: changedOffset(undefined, change),
+    tag: save.isUpgraded ? save.tag : undefined,
+  });
+  const guarded = underGeneration(context, consumerKey(tail.streamId, name));
+  return (await storeFirst(guarded, save, item)) ? decodeOffsetItem(item) : undefined;
+}
+
 /** Returns false if the consumer now exists. */
-async function storeFirst(
-  context: AwsContext,
-  { stream, name }: Save,
-  stored: StoredOffset,
-): Promise<boolean> {
+async function storeFirst(context: AwsContext, { stream }: Save, item: Item): Promise<boolean> {
   const { streamId } = stream.tail;
-  const put = putFirst(encodeConsumer(streamId, name, stored));
+  const put = putFirst(item);
   const { consumer_limit } = effectiveSettings(stream.settings);
   const counted = await transact(context, [put, countUpWithin(streamId, consumer_limit)]);
   if (counted.kind === 'done') return true;

@@ -2,6 +2,7 @@
 
 import { Buffer, isUtf8 } from 'node:buffer';
 import type { Command } from 'commander';
+import { ClientError } from '../../client/client-error.ts';
 import type { Message } from '../../client/message.ts';
 import type { Gap } from '../../client/page.ts';
 import type { ReadOptions } from '../../client/read.ts';
@@ -96,34 +97,87 @@ async function read(
       `offsets ${gap.requested} to ${gap.firstAvailable - 1} ${gap.lost ? 'are lost' : 'are no longer retained'}`,
     );
   };
-  const consumer =
-    name === undefined ? undefined : context.client.consumer({ stream: flags.stream, name });
-  const from = await consumer?.get();
   const options = {
     ...flags,
-    ...(from !== undefined && { from }),
     ...(header && { filter: [flags.filter ?? [], header].flat() }),
     onGap,
   };
-  const batches: AsyncIterable<{ messages: Iterable<Message>; next: number }> =
-    follow && limit > 0
-      ? singly(context.client.follow(options), limit)
-      : context.client.pages({ ...options, limit });
-  for await (const { messages, next } of batches) {
-    await context.write(render([...messages]), consumer !== undefined);
-    await (next > 0 ? consumer?.ack(next - 1) : consumer?.set(0));
-  }
+  const source = { options, limit, isLive: follow === true && limit > 0 };
+  const batches =
+    name === undefined ? plainBatches(context, source) : consumerBatches(context, name, source);
+  for await (const messages of batches) await context.write(render(messages), name !== undefined);
   if (lost > 0) throw new Error(`${lost} messages are missing from storage; run "varve audit"`);
 }
 
-async function* singly(
-  live: AsyncIterable<Message>,
-  limit: number,
-): AsyncGenerator<{ messages: Message[]; next: number }> {
+interface Source {
+  readonly options: ReadOptions;
+  readonly limit: number;
+  readonly isLive: boolean;
+}
+
+async function* plainBatches(
+  { client }: Context,
+  { options, limit, isLive }: Source,
+): AsyncGenerator<Message[]> {
+  if (!isLive) {
+    for await (const page of client.pages({ ...options, limit })) yield [...page.messages];
+    return;
+  }
   let count = 0;
-  for await (const message of live) {
-    yield { messages: [message], next: message.offset + 1 };
+  for await (const message of client.follow(options)) {
+    yield [message];
     if (++count === limit) return;
+  }
+}
+
+/** Commits a batch once it is printed. After a rewind, it continues from the stored offset. */
+async function* consumerBatches(
+  context: Context,
+  name: string,
+  source: Source,
+): AsyncGenerator<Message[]> {
+  let left = source.limit;
+  while (left > 0) {
+    try {
+      const read = source.isLive ? consumeLive : consumeToTail;
+      for await (const messages of read(context, name, { ...source, limit: left })) {
+        left -= messages.length;
+        yield messages;
+      }
+      return;
+    } catch (error) {
+      if (!(error instanceof ClientError && error.code === 'consumer_rewound')) throw error;
+    }
+  }
+}
+
+async function* consumeToTail(
+  { client }: Context,
+  name: string,
+  { options, limit }: Source,
+): AsyncGenerator<Message[]> {
+  const consumer = client.consumer({ stream: options.stream, name });
+  for await (const page of client.pages({ ...options, consumer: name, track: true, limit })) {
+    yield [...page.messages];
+    await (page.next > 0 ? consumer.ack(page.next - 1) : consumer.set(0));
+  }
+}
+
+async function* consumeLive(
+  { client }: Context,
+  name: string,
+  { options: { from = 'first', ...options }, limit }: Source,
+): AsyncGenerator<Message[]> {
+  let left = limit;
+  for await (const page of client.consume({ ...options, name, fromDefault: from })) {
+    const messages = [...page.messages].slice(0, left);
+    yield messages;
+    const last = messages[left - 1];
+    if (last !== undefined) {
+      await client.consumer({ stream: options.stream, name }).ack(last.offset);
+      return;
+    }
+    left -= messages.length;
   }
 }
 

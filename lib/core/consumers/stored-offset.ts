@@ -4,10 +4,17 @@
  */
 import type { ConsumerName, Offset } from '../log/ids.ts';
 
+/** The table layout that stores generations. */
+export const OFFSET_GENERATION_LAYOUT = 9;
+
 export interface StoredOffset {
   /** The first unread offset. */
   readonly next: Offset;
   readonly writtenMs: number;
+  /** Changes with each rewind, which makes it positive (SPEC C8). Until then it is an `initialGeneration`. */
+  readonly generation: number;
+  /** The last stored commit had no generation, so its reader may overwrite a rewind. */
+  readonly hasUnfencedReader: boolean;
 }
 
 /** `set` can move the offset back; `advance` cannot (SPEC C1). */
@@ -15,12 +22,30 @@ export interface OffsetChange {
   readonly kind: 'set' | 'advance';
   readonly next: Offset;
   readonly nowMs: number;
+  /** For an `advance`: the generation in which its reader started. */
+  readonly generation?: number | undefined;
 }
 
 export type OffsetOutcome =
-  | { readonly kind: 'stored'; readonly stored: StoredOffset }
+  | { readonly kind: 'stored'; readonly stored: StoredOffset; readonly isRewind?: true }
+  /** The commit is from before a rewind, and was ignored. */
+  | { readonly kind: 'stale'; readonly stored: StoredOffset }
   /** The offset is past the stream's `next`; nothing is stored (SPEC C4). */
   | { readonly kind: 'beyond'; readonly next: Offset };
+
+/**
+ * The generation of a consumer that has no stored offset and starts at `start`. It is the negated offset, which tells
+ * whether the first stored offset is a checkpoint or a rewind for that reader.
+ */
+export function initialGeneration(start: Offset): number {
+  return 0 - start;
+}
+
+/** Whether the offset was moved back after a reader got this generation. */
+export function isRewound(stored: StoredOffset, generation: number | undefined): boolean {
+  if (generation === undefined) return false;
+  return generation > 0 ? stored.generation !== generation : stored.generation > generation;
+}
 
 /** An `advance` that does not move the offset is a no-op, so polling at the tail costs no writes. */
 export function applyOffsetChange(
@@ -29,10 +54,36 @@ export function applyOffsetChange(
   { next }: { readonly next: Offset },
 ): OffsetOutcome {
   if (change.next > next) return { kind: 'beyond', next };
-  if (change.kind === 'advance' && before !== undefined && before.next >= change.next) {
-    return { kind: 'stored', stored: before };
+  if (change.kind === 'advance' && before !== undefined) {
+    if (isRewound(before, change.generation)) return { kind: 'stale', stored: before };
+    if (before.next >= change.next) return { kind: 'stored', stored: before };
   }
-  return { kind: 'stored', stored: { next: change.next, writtenMs: change.nowMs } };
+  const isRewind = before !== undefined && change.next < before.next;
+  return { kind: 'stored', stored: changedOffset(before, change), ...(isRewind && { isRewind }) };
+}
+
+/** The result of a change that applies. */
+export function changedOffset(
+  before: StoredOffset | undefined,
+  change: OffsetChange,
+): StoredOffset {
+  return {
+    next: change.next,
+    writtenMs: change.nowMs,
+    generation: generationAfter(before, change),
+    hasUnfencedReader:
+      change.kind === 'set' ? before?.hasUnfencedReader === true : change.generation === undefined,
+  };
+}
+
+function generationAfter(before: StoredOffset | undefined, change: OffsetChange): number {
+  if (before === undefined) return change.generation ?? initialGeneration(change.next);
+  if (change.next >= before.next) return before.generation;
+  // A plain counter would repeat its values after a deletion.
+  const generation = Math.max(change.nowMs, 1);
+  return before.generation < Number.MAX_SAFE_INTEGER
+    ? Math.max(before.generation + 1, generation)
+    : generation;
 }
 
 /** The consumers to evict when over the limit: least recently written first, then by name (SPEC C6). */

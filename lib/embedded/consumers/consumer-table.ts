@@ -46,9 +46,9 @@ export class ConsumerRows {
   readonly #dropCount: StatementSync;
 
   constructor(database: DatabaseSync) {
-    this.#insert = database.prepare('INSERT INTO consumer VALUES (?, ?, ?, ?)');
+    this.#insert = database.prepare('INSERT INTO consumer VALUES (?, ?, ?, ?, ?, ?)');
     this.#update = database.prepare(
-      'UPDATE consumer SET next = ?, written_ms = ? WHERE stream = ? AND name = ?',
+      'UPDATE consumer SET next = ?, written_ms = ?, generation = ?, unfenced = ? WHERE stream = ? AND name = ?',
     );
     this.#delete = database.prepare('DELETE FROM consumer WHERE stream = ? AND name = ?');
     this.#deleteOldest = database.prepare(
@@ -67,13 +67,13 @@ export class ConsumerRows {
     this.#dropCount = database.prepare('DELETE FROM consumer_count WHERE stream = ?');
   }
 
-  insert(no: number, name: ConsumerName, { next, writtenMs }: StoredOffset): void {
-    this.#insert.run(no, name, next, writtenMs);
+  insert(no: number, name: ConsumerName, stored: StoredOffset): void {
+    this.#insert.run(no, name, ...columnsOf(stored));
     this.#addCount.run(no, 1);
   }
 
-  update(no: number, name: ConsumerName, { next, writtenMs }: StoredOffset): void {
-    this.#update.run(next, writtenMs, no, name);
+  update(no: number, name: ConsumerName, stored: StoredOffset): void {
+    this.#update.run(...columnsOf(stored), no, name);
   }
 
   /** Returns false if no offset was stored. */
@@ -102,8 +102,17 @@ export class ConsumerRows {
   }
 }
 
+function columnsOf({ next, writtenMs, generation, hasUnfencedReader }: StoredOffset): number[] {
+  return [next, writtenMs, generation, Number(hasUnfencedReader)];
+}
+
 function decodeStored(row: Row): StoredOffset {
-  return { next: offset(integerOf(row, 'next')), writtenMs: integerOf(row, 'written_ms') };
+  return {
+    next: offset(integerOf(row, 'next')),
+    writtenMs: integerOf(row, 'written_ms'),
+    generation: integerOf(row, 'generation'),
+    hasUnfencedReader: integerOf(row, 'unfenced') === 1,
+  };
 }
 
 function decodeName(row: Row): ConsumerName {

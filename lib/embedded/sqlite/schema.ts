@@ -11,7 +11,7 @@ export const APPLICATION_ID = 0x56_41_52_56;
 /** Increment when an older version could not read what this one writes. */
 export const FORMAT_VERSION = 13;
 
-/** The turnover of a stream's deduplication cache as JSON, and idempotency keys as truncated hashes. */
+/** The turnover of a stream's deduplication cache as JSON, idempotency keys as truncated hashes, and the generations of stored offsets. */
 export const FORMAT_13_CHANGES = `
   ALTER TABLE stream ADD COLUMN turnover TEXT;
   CREATE TABLE idempotency_key (
@@ -21,6 +21,8 @@ export const FORMAT_13_CHANGES = `
     PRIMARY KEY (stream, key)
   ) STRICT, WITHOUT ROWID;
   CREATE INDEX idempotency_key_expiry ON idempotency_key (expires_ms);
+  ALTER TABLE consumer ADD COLUMN generation INTEGER NOT NULL DEFAULT 0;
+  ALTER TABLE consumer ADD COLUMN unfenced INTEGER NOT NULL DEFAULT 1;
 `;
 
 /** The progress of a delayed message's fan-out, and schedules with their state as JSON. */

@@ -5,7 +5,7 @@ import type { StreamState } from '../../core/log/stream-state.ts';
 import { storeOffset } from '../../services/consumers/stored-offsets.ts';
 import { type Following, followStream } from '../../services/read/follow-stream.ts';
 import { readPage } from '../../services/read/read-page.ts';
-import { ignoreMissing } from '../../services/shared/log-error.ts';
+import { ignoreMissing, LogError } from '../../services/shared/log-error.ts';
 import { parsePart } from '../../services/shared/record-headers.ts';
 import { loadStream } from '../../services/streams/load-stream.ts';
 import {
@@ -26,6 +26,8 @@ interface Source {
   readonly stream: StreamName;
   readonly state: StreamState;
   readonly trackedAs: ConsumerName | undefined;
+  /** Starts a read, at the stored offset if it is tracked. */
+  readonly follow: () => Promise<Following>;
   readonly following: Following;
 }
 
@@ -37,16 +39,18 @@ export async function consumeStream(
   const { components, takeTurn } = gateway;
   const { position, trackedAs, filter } = streamOptions(method, components.dialect);
   const state = await loadStream(components, stream);
-  const following = await followStream(components, {
-    stream,
-    position,
-    ifStreamId: state.streamId,
-    onGap: 'continue',
-    onFuture: 'clamp',
-    ...(trackedAs && { consumer: { name: trackedAs, track: true, otherwise: { position } } }),
-    ...(filter && { filtering: { filter, takeTurn } }),
-  });
-  return new StreamSubscription(gateway, { stream, state, trackedAs, following }, consumer);
+  const follow = () =>
+    followStream(components, {
+      stream,
+      position,
+      ifStreamId: state.streamId,
+      onGap: 'continue',
+      onFuture: 'clamp',
+      ...(trackedAs && { consumer: { name: trackedAs, track: true, otherwise: { position } } }),
+      ...(filter && { filtering: { filter, takeTurn } }),
+    });
+  const source = { stream, state, trackedAs, follow, following: await follow() };
+  return new StreamSubscription(gateway, source, consumer);
 }
 
 function exchangeOf({ properties }: WireRecord): string {
@@ -65,6 +69,8 @@ class StreamSubscription implements Subscription {
   readonly #open = new Set<number>();
   readonly #requeued = new Set<number>();
   readonly #save = coalesce(() => this.#storeOffset().catch(ignoreMissing));
+  /** Takes over after a rewind. Open deliveries of this subscription then only return their credit. */
+  #successor: Promise<Subscription | undefined> | undefined;
   #next = 0;
   #isRedelivering = false;
   #resume = () => {};
@@ -73,17 +79,34 @@ class StreamSubscription implements Subscription {
     this.#gateway = gateway;
     this.#source = source;
     this.#consumer = consumer;
-    this.#follow().catch(consumer.fail);
+    this.#follow().catch((error) => {
+      if (error instanceof LogError && error.code === 'consumer_rewound') this.#restart();
+      else consumer.fail(error);
+    });
   }
 
   wake(): void {
-    if (this.#requeued.size === 0) this.#resume();
+    if (this.#successor) void this.#successor.then((successor) => successor?.wake());
+    else if (this.#requeued.size === 0) this.#resume();
     else if (!this.#isRedelivering) this.#redeliver().catch(this.#consumer.fail);
   }
 
   async cancel(): Promise<void> {
     this.#cancelled.abort();
     this.#resume();
+    await (await this.#successor)?.cancel();
+  }
+
+  /** Continues from the stored offset (SPEC C9). */
+  #restart(): void {
+    if (this.#cancelled.signal.aborted) return;
+    this.#cancelled.abort();
+    this.#resume();
+    this.#successor = this.#source.follow().then(
+      (following) =>
+        new StreamSubscription(this.#gateway, { ...this.#source, following }, this.#consumer),
+      (error) => void this.#consumer.fail(error),
+    );
   }
 
   get #isBlocked(): boolean {
@@ -132,7 +155,7 @@ class StreamSubscription implements Subscription {
         bytesMax: 1,
         firstBytesMax: Number.POSITIVE_INFINITY,
       });
-      if (this.#consumer.credit() === 0) break;
+      if (this.#consumer.credit() === 0 || this.#successor) break;
       const [found] = recordsOf(page.chunks);
       this.#requeued.delete(at);
       // Retention may have dropped the message.
@@ -178,15 +201,17 @@ class StreamSubscription implements Subscription {
   }
 
   async #storeOffset(): Promise<void> {
-    const { stream, state, trackedAs: name } = this.#source;
+    const { stream, state, trackedAs: name, following } = this.#source;
     const [next = this.#next] = this.#open;
-    if (name)
-      await storeOffset(this.#gateway.components, state, {
-        stream,
-        name,
-        kind: 'advance',
-        next,
-        input: { field: 'x-stream-offset', value: next },
-      });
+    if (name === undefined || this.#successor) return;
+    const { kind } = await storeOffset(this.#gateway.components, state, {
+      stream,
+      name,
+      kind: 'advance',
+      next,
+      generation: following.metadata.generation,
+      input: { field: 'x-stream-offset', value: next },
+    });
+    if (kind === 'stale') this.#restart();
   }
 }

@@ -1,4 +1,4 @@
-/** Routes for stored consumer offsets (SPEC C1-C7). */
+/** Routes for stored consumer offsets (SPEC C1-C8). */
 
 import * as z from 'zod';
 import type { ConsumerName } from '../../core/log/ids.ts';
@@ -18,6 +18,7 @@ import { jsonBody } from '../shared/control-body.ts';
 import { deleteQuery, listOf, listOptions, listQuery, serializePage } from '../shared/lists.ts';
 import type { Route } from '../shared/route.ts';
 import { cacheableJson, defineRoute, json, noContent } from '../shared/route.ts';
+import { warningList } from '../shared/warnings.ts';
 
 const LIST = '/v1/streams/:stream/consumers';
 
@@ -47,6 +48,13 @@ const consumer = lazy(() =>
       processed: offsetValue('`next` minus 1, or null if `next` is 0.').nullable(),
       updated_at: timeValue('Last update'),
       lag: lag(),
+      generation: z
+        .int()
+        .optional()
+        .describe(
+          'An opaque value that changes with each rewind. On AWS it needs `varve upgrade`.',
+        ),
+      warnings: warningList(),
     })
     .meta({ id: 'Consumer', description: 'A consumer’s stored offset.' }),
 );
@@ -100,7 +108,7 @@ export const consumerRoutes: readonly Route[] = [
     tag: 'Consumers',
     summary: 'Store an offset',
     description:
-      'Replaces the stored offset, which may move backwards. Send either `next` or `processed`. An offset past the tail gets 400.',
+      'Replaces the stored offset. A lower one is a rewind, which starts a new generation. Send either `next` or `processed`. An offset past the tail gets 400.',
     body: jsonBody(
       () =>
         z.strictObject({
@@ -112,9 +120,12 @@ export const consumerRoutes: readonly Route[] = [
     response: json('The updated consumer.', consumer),
     errors: STREAM_ERRORS,
     example: { body: '{"next":1}' },
-    async handle({ components, params: { stream, consumer: name }, body }) {
+    async handle({ components, params: { stream, consumer: name }, body, request }) {
       const change = { stream, name, kind: 'set', ...wantedOffset(body) } as const;
-      return serializeConsumer(await saveOffset(components, change));
+      const saved = await saveOffset(components, change);
+      if (saved.isUnprotectedRewind)
+        request.warnings.add('rewind_unprotected', change.input.field, unprotectedRewind(saved));
+      return serializeConsumer(saved);
     },
   }),
   defineRoute({
@@ -126,15 +137,35 @@ export const consumerRoutes: readonly Route[] = [
     summary: 'Acknowledge an offset',
     description:
       'Stores `through` + 1 unless a higher offset is stored, so acknowledgements can be retried or reordered. An offset past the tail gets 400.',
-    body: jsonBody(() => z.strictObject({ through: messageValue('The last processed offset.') }), {
-      example: { through: 0 },
-    }),
+    body: jsonBody(
+      () =>
+        z.strictObject({
+          through: messageValue('The last processed offset.'),
+          generation: z
+            .int()
+            .optional()
+            .describe(
+              'The generation in which the message was read. If the consumer was rewound since, the ack gets 409 `consumer_rewound`.',
+            ),
+        }),
+      {
+        example: { through: 0 },
+      },
+    ),
     response: json('The updated consumer.', consumer),
-    errors: STREAM_ERRORS,
+    errors: [...STREAM_ERRORS, 'consumer_rewound'],
     example: { body: '{"through":0}' },
-    async handle({ components, params: { stream, consumer: name }, body: { through } }) {
+    async handle({ components, params: { stream, consumer: name }, body }) {
+      const { through, generation } = body;
       const input = { field: 'through', value: through };
-      const change = { stream, name, kind: 'advance', next: through + 1, input } as const;
+      const change = {
+        stream,
+        name,
+        kind: 'advance',
+        next: through + 1,
+        generation,
+        input,
+      } as const;
       return serializeConsumer(await saveOffset(components, change));
     },
   }),
@@ -176,7 +207,20 @@ function wantedOffset({
   return { next, input: { field: 'next', value: next } };
 }
 
-function serializeConsumer({ name, stored, lag }: ConsumerDescription): Json<typeof consumer> {
+function unprotectedRewind({ name, generation }: ConsumerDescription): string {
+  const cause =
+    generation === undefined
+      ? 'until "varve upgrade" has taken effect'
+      : 'because its last commit had no generation';
+  return `a running reader of consumer ${JSON.stringify(name)} can overwrite this rewind ${cause}; if one is running, stop it and rewind again`;
+}
+
+function serializeConsumer({
+  name,
+  stored,
+  lag,
+  generation,
+}: ConsumerDescription): Json<typeof consumer> {
   return {
     name,
     consumer: name,
@@ -184,6 +228,7 @@ function serializeConsumer({ name, stored, lag }: ConsumerDescription): Json<typ
     processed: stored.next === 0 ? null : stored.next - 1,
     updated_at: stored.writtenMs,
     lag,
+    generation,
   };
 }
 

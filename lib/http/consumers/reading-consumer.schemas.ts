@@ -26,6 +26,12 @@ export const CONSUMER_PARAMETERS = {
     .describe(
       'Stores this offset unless a higher one is stored, then reads from there. Pass the previous `next` once that page is processed.',
     ),
+  generation: z
+    .int()
+    .optional()
+    .describe(
+      'The `generation` of the page that `commit` refers to. If the consumer was rewound since, nothing is stored: the read starts at the stored offset, or with `from` gets 409 `consumer_rewound`.',
+    ),
   track: z.boolean().optional().meta({
     description: 'Prefers the stored offset, so that `from` applies only to the first read.',
     default: false,
@@ -44,7 +50,7 @@ export const CONSUMER_PARAMETERS = {
 type ConsumerParameters = z.output<z.ZodObject<typeof CONSUMER_PARAMETERS>>;
 
 export function readingConsumer(parameters: ConsumerParameters): ReadingConsumer | undefined {
-  const { consumer, commit, track = false, from_default } = parameters;
+  const { consumer, commit, generation, track = false, from_default } = parameters;
   if (consumer === undefined) {
     rejectWithoutConsumer(parameters);
     return undefined;
@@ -59,6 +65,7 @@ export function readingConsumer(parameters: ConsumerParameters): ReadingConsumer
   return {
     name,
     ...(commit !== undefined && { commit }),
+    ...(generation !== undefined && { generation }),
     track,
     otherwise: otherwise(from_default),
   };
@@ -66,8 +73,13 @@ export function readingConsumer(parameters: ConsumerParameters): ReadingConsumer
 
 /** Ignoring these would let a reader rely on an offset that was never stored. */
 function rejectWithoutConsumer(parameters: ConsumerParameters): void {
-  const defaults = { commit: undefined, track: false, from_default: 'first' };
-  for (const field of ['commit', 'track', 'from_default'] as const) {
+  const defaults = {
+    commit: undefined,
+    generation: undefined,
+    track: false,
+    from_default: 'first',
+  };
+  for (const field of ['commit', 'generation', 'track', 'from_default'] as const) {
     if (parameters[field] === undefined || parameters[field] === defaults[field]) continue;
     throw invalid(field, `${field} requires the consumer parameter`);
   }

@@ -82,6 +82,7 @@ export type ResponseHeader =
   | 'Varve-Tail?'
   | 'Varve-Up-To-Date?'
   | 'Varve-Gap?'
+  | 'Varve-Generation?'
   | 'Varve-Clamped?';
 
 /** A request that succeeds against the fixture in `test/support/http/example-api.ts`. */
@@ -110,6 +111,7 @@ export const POSITION_ERRORS: readonly ErrorCode[] = [
   'invalid_offset',
   'setting_not_supported',
   'stream_recreated',
+  'consumer_rewound',
   'offset_trimmed',
   'offset_past_tail',
 ];

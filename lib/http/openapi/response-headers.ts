@@ -58,6 +58,11 @@ export function describeHeaders(schemas: JsonSchemas): { readonly [name: string]
       required: false,
       schema: json(gap),
     },
+    'Varve-Generation': {
+      description: 'For a read from a consumer’s stored offset: the `generation` to commit with.',
+      required: false,
+      schema: { type: 'integer' },
+    },
     'Varve-Clamped': {
       description: 'The requested offset was past the tail.',
       required: false,

@@ -8,12 +8,18 @@ import { batchEvent } from './shared-batch.ts';
 
 export type SentEvent = Exclude<FollowEvent, { kind: 'advance' }>;
 
+/** The part of an event's id that is the same for the whole response. */
+interface EventOrigin {
+  readonly streamId: string;
+  readonly generation?: number | undefined;
+}
+
 export function encodeEvent(
   event: SentEvent,
-  streamId: string,
+  origin: EventOrigin,
   encoding: BodyEncoding,
 ): EventBytes {
-  const id = idLine(event.progress, streamId);
+  const id = idLine(event.progress, origin);
   switch (event.kind) {
     case 'batch': {
       const shared = batchEvent(event, encoding);
@@ -26,35 +32,56 @@ export function encodeEvent(
   }
 }
 
-export function encodeErrorEvent(position: Required<EventPosition>, problem: object): EventBytes {
-  const id = idLine(position, position.streamId);
+export function encodeErrorEvent(
+  progress: Progress,
+  origin: EventOrigin,
+  problem: object,
+): EventBytes {
+  const id = idLine(progress, origin);
   return [Buffer.from(`${id}event: error\ndata: ${JSON.stringify(problem)}\n\n`)];
 }
 
 /** EventSource reconnects after any end, so a completed read postpones that by a day (SPEC IN9). */
-export function encodeDone(position: Required<EventPosition>, isComplete: boolean): EventBytes {
+export function encodeDone(
+  progress: Progress,
+  origin: EventOrigin,
+  isComplete: boolean,
+): EventBytes {
   const retry = isComplete ? 'retry: 86400000\n' : '';
-  return `${idLine(position, position.streamId)}${retry}data: [DONE]\n\n`;
+  return `${idLine(progress, origin)}${retry}data: [DONE]\n\n`;
 }
 
 export interface EventPosition extends Progress {
   /** Keeps a resume from continuing in a recreated stream. Absent in ids issued by version 0.1. */
   readonly streamId?: string;
+  /** Lets a resume notice that its consumer was rewound (SPEC C9). */
+  readonly generation?: number;
 }
 
-function idLine({ covered, count, bytes }: Progress, streamId: string): string {
-  return `id: ${covered},${count},${bytes},${streamId}\n`;
+function idLine(
+  { covered, count, bytes }: Progress,
+  { streamId, generation }: EventOrigin,
+): string {
+  const suffix = generation === undefined ? '' : `,${generation}`;
+  return `id: ${covered},${count},${bytes},${streamId}${suffix}\n`;
 }
 
 /** Undefined for a malformed id. */
 export function parseEventId(text: string): EventPosition | undefined {
-  const match = /^(-1|[0-9]{1,16}),([0-9]{1,16}),([0-9]{1,16})(?:,([0-9a-f]{32}))?$/.exec(
-    text.trim(),
-  );
+  const match =
+    /^(-1|[0-9]{1,16}),([0-9]{1,16}),([0-9]{1,16})(?:,([0-9a-f]{32})(?:,(-?[0-9]{1,16}))?)?$/.exec(
+      text.trim(),
+    );
   if (match === null) return undefined;
   const [covered = 0, count = 0, bytes = 0] = match.slice(1).map(Number);
   const isExact = [covered, count, bytes].every(Number.isSafeInteger);
   return isExact && covered < Number.MAX_SAFE_INTEGER
-    ? { covered, count, bytes, ...(match[4] && { streamId: match[4] }) }
+    ? {
+        covered,
+        count,
+        bytes,
+        ...(match[4] && { streamId: match[4] }),
+        ...(match[5] && { generation: Number(match[5]) }),
+      }
     : undefined;
 }

@@ -86,7 +86,7 @@ async function writeEvents(
   request: RouteRequest,
   { following, encoding, signal, write }: LiveOutput,
 ): Promise<void> {
-  const { streamId } = following.metadata;
+  const { metadata } = following;
   let progress = following.start;
   let isComplete = false;
   const lifetime = followLifetime(request, signal);
@@ -95,18 +95,18 @@ async function writeEvents(
       progress = event.progress;
       if (event.kind === 'advance') return undefined;
       if (event.kind === 'batch') request.metrics.read('sse', event.chunks);
-      return paced(request, event, write(encodeEvent(event, streamId, encoding)));
+      return paced(request, event, write(encodeEvent(event, metadata, encoding)));
     });
     if (lifetime.denial !== undefined) throw unauthenticated(lifetime.denial);
     isComplete = !lifetime.signal.aborted;
   } catch (error) {
-    await write(encodeErrorEvent({ ...progress, streamId }, reportedProblem(error, request)));
+    await write(encodeErrorEvent(progress, metadata, reportedProblem(error, request)));
   } finally {
     lifetime.end();
   }
   // No end marker on shutdown or loss of access, so that clients reconnect.
   if (!signal.aborted && lifetime.denial === undefined)
-    await write(encodeDone({ ...progress, streamId }, isComplete));
+    await write(encodeDone(progress, metadata, isComplete));
 }
 
 /** A follower with a backlog takes turns with other requests. At the tail, the waker paces it. */

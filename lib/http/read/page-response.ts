@@ -134,6 +134,7 @@ function metadataFields(page: MessagePage, { waited, etag, warnings }: PageRespo
     ...(etag === undefined && { first: page.first, tail: page.tail, up_to_date: page.upToDate }),
     resolved: page.resolved,
     stream_id: page.streamId,
+    generation: page.generation,
     ...(page.gap && { gap: serializeGap(page.gap) }),
     ...(page.clamped && { clamped: true }),
     poll_after_ms: page.upToDate && !waited ? POLL_AFTER_MS : 0,
@@ -161,6 +162,7 @@ export function metadataHeaders(
       ? mutableHeaders(metadata)
       : { etag, 'cache-control': immutableCacheControl(request) }),
     ...(metadata.gap && { 'varve-gap': JSON.stringify(serializeGap(metadata.gap)) }),
+    ...(metadata.generation !== undefined && { 'varve-generation': String(metadata.generation) }),
     ...(metadata.clamped && { 'varve-clamped': 'true' }),
   });
 }

@@ -63,6 +63,10 @@ export const messagePage = lazy(() =>
       first: offsetValue('The first retained offset.').optional(),
       tail: offsetValue('The offset of the next message to be published.').optional(),
       up_to_date: z.boolean().optional().describe('Whether the page reaches the tail.'),
+      generation: z
+        .int()
+        .optional()
+        .describe('For a read from a consumer’s stored offset: pass this with `commit`.'),
       poll_after_ms: z.int().min(0).describe('Suggested delay before the next request.'),
     })
     .meta({ id: 'MessagePage', description: 'A page of messages and the stream’s state.' }),
@@ -119,6 +123,7 @@ export const READ_RESPONSES: { readonly [status: string]: DescribedResponse } = 
       'Varve-Up-To-Date?',
       'Varve-Gap?',
       'Varve-Clamped?',
+      'Varve-Generation?',
       'ETag?',
     ],
     content: Object.fromEntries(

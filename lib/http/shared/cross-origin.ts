@@ -20,6 +20,7 @@ const EXPOSED = [
   'Varve-Clamped',
   'Varve-First',
   'Varve-Gap',
+  'Varve-Generation',
   'Varve-Next',
   'Varve-Resolved',
   'Varve-Stream-Id',

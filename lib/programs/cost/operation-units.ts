@@ -78,10 +78,10 @@ export const OPERATION_UNITS = {
   packedPage: units({ gets: 2, readUnits: 2 }),
   nextPackedPage: units({ gets: 1 }),
   /** Includes the conditional write that finds no existing offset. */
-  storeFirstOffset: units({ writeUnits: 5 }),
+  storeFirstOffset: units({ writeUnits: 7, readUnits: 1 }),
   storeOffset: units({ writeUnits: 1 }),
   findOffset: units({ readUnits: 1 }),
-  removeOffset: units({ writeUnits: 4 }),
+  removeOffset: units({ writeUnits: 6, readUnits: 2 }),
   /** Exchanges. A publish pays for each reachable exchange, and for a publish to each destination. */
   declareExchange: units({ writeUnits: 4 }),
   deleteExchange: units({ writeUnits: 6, readUnits: 1 }),
@@ -144,7 +144,7 @@ export const OPERATION_UNITS = {
   /** A runner that is awake polls the tail and renews its lease. */
   pushTenSeconds: units({ writeUnits: 1, readUnits: 102 }),
   /** Beyond the consumer limit: the rejected transaction, and the retry that schedules eviction. */
-  storeBeyondLimit: units({ writeUnits: 11 }),
+  storeBeyondLimit: units({ writeUnits: 15, readUnits: 2 }),
   /** Once per settings change, in addition to the segment check. Later checks pay only for the read. */
   keepChangedLimit: units({ writeUnits: 1, readUnits: 1 }),
   createStream: units({ writeUnits: 8 }),

@@ -1,5 +1,10 @@
-/** Stores, shows, lists and removes the offsets of consumers on a stream (SPEC C1-C7). */
-import type { OffsetChange, StoredOffset } from '../../core/consumers/stored-offset.ts';
+/** Stores, shows, lists and removes the offsets of consumers on a stream (SPEC C1-C8). */
+import {
+  OFFSET_GENERATION_LAYOUT,
+  type OffsetChange,
+  type OffsetOutcome,
+  type StoredOffset,
+} from '../../core/consumers/stored-offset.ts';
 import { type ConsumerName, isNeverStored, offset, type StreamName } from '../../core/log/ids.ts';
 import type { StreamState } from '../../core/log/stream-state.ts';
 import type { StoredConsumer } from '../../ports/consumers.ts';
@@ -12,6 +17,13 @@ import { loadStream } from '../streams/load-stream.ts';
 
 export interface ConsumerDescription extends StoredConsumer {
   readonly lag: ConsumerLag;
+  /** Undefined until the table is upgraded. */
+  readonly generation: number | undefined;
+}
+
+export interface SavedConsumer extends ConsumerDescription {
+  /** The offset moved back, but a running reader may overwrite it. */
+  readonly isUnprotectedRewind: boolean;
 }
 
 /** The retained messages that a consumer has not read. */
@@ -27,6 +39,7 @@ export interface SaveOffsetRequest {
   readonly kind: OffsetChange['kind'];
   /** The first unread offset. */
   readonly next: number;
+  readonly generation?: number | undefined;
   /** The field and value that the client sent, for error messages. */
   readonly input: { readonly field: string; readonly value: number };
 }
@@ -34,26 +47,42 @@ export interface SaveOffsetRequest {
 export async function saveOffset(
   components: Components,
   request: SaveOffsetRequest,
-): Promise<ConsumerDescription> {
+): Promise<SavedConsumer> {
   const { stream, name } = request;
   const state = await loadStream(components, stream);
-  const stored = await storeOffset(components, state, request);
-  return { name, stored, lag: lagOf(state, stored) };
+  const outcome = await storeOffset(components, state, request);
+  const { stored } = outcome;
+  if (outcome.kind === 'stale') throw consumerRewound(name, stored);
+  return {
+    name,
+    stored,
+    lag: lagOf(state, stored),
+    generation: await visibleGeneration(components, stored.generation),
+    isUnprotectedRewind: outcome.isRewind === true && stored.hasUnfencedReader,
+  };
 }
 
-/** Returns the offset that is stored afterwards. */
+/** Clients send back the generation that they get, and an older build on the same table would reject it. */
+export async function visibleGeneration(
+  { layout }: Components,
+  generation: number,
+): Promise<number | undefined> {
+  return (await layout.writable(OFFSET_GENERATION_LAYOUT)) ? generation : undefined;
+}
+
+/** The outcome has the offset that is stored afterwards. */
 export async function storeOffset(
   { consumers, clock, metrics }: Components,
   { streamId }: StreamState,
-  { stream, name, kind, next, input }: SaveOffsetRequest,
-): Promise<StoredOffset> {
+  { stream, name, kind, next, generation, input }: SaveOffsetRequest,
+): Promise<Exclude<OffsetOutcome, { kind: 'beyond' }>> {
   if (isNeverStored(name)) throw neverStored(name);
-  const change = { kind, next: offset(next), nowMs: clock.nowMs() };
+  const change = { kind, next: offset(next), nowMs: clock.nowMs(), generation };
   const outcome = await consumers.save(streamId, name, change);
   if (outcome === undefined) throw streamNotFound(stream);
   if (outcome.kind === 'beyond') throw beyond(input, outcome.next);
-  metrics.storedOffsets.add(1);
-  return outcome.stored;
+  if (outcome.kind === 'stored') metrics.storedOffsets.add(1);
+  return outcome;
 }
 
 export async function loadOffset(
@@ -77,7 +106,8 @@ export async function showConsumer(
       { code: 'no_stored_offset', details: { consumer: name } },
     );
   }
-  return { name, stored, lag: await timedLag(components, state, stored) };
+  const generation = await visibleGeneration(components, stored.generation);
+  return { name, stored, generation, lag: await timedLag(components, state, stored) };
 }
 
 export async function listConsumers(
@@ -87,10 +117,13 @@ export async function listConsumers(
 ): Promise<ListPage<ConsumerDescription>> {
   const state = await loadStream(components, stream);
   const page = await listPage(query, (wider) => components.consumers.list(state.streamId, wider));
-  return {
-    ...page,
-    items: page.items.map(({ name, stored }) => ({ name, stored, lag: lagOf(state, stored) })),
-  };
+  const items = page.items.map(async ({ name, stored }) => ({
+    name,
+    stored,
+    lag: lagOf(state, stored),
+    generation: await visibleGeneration(components, stored.generation),
+  }));
+  return { ...page, items: await Promise.all(items) };
 }
 
 /** Returns false if no offset was stored. */
@@ -122,6 +155,13 @@ async function timedLag(
   // The message was lost or dropped concurrently, so its age is unknown.
   if (chunk === undefined) return lag;
   return { ...lag, ms: Math.max(clock.nowMs() - chunk.timeMs, 0) };
+}
+
+export function consumerRewound(name: ConsumerName, { next }: StoredOffset): LogError {
+  return new LogError(
+    `consumer ${JSON.stringify(name)} was rewound after this reader started; read again from its stored offset, ${next}`,
+    { code: 'consumer_rewound', details: { consumer: name, next } },
+  );
 }
 
 function neverStored(name: ConsumerName): LogError {

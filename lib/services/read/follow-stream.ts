@@ -3,11 +3,15 @@
  * asynchronous generators cost a follower more than its socket write.
  */
 
+import { isRewound } from '../../core/consumers/stored-offset.ts';
 import { type Offset, offset, type StreamId } from '../../core/log/ids.ts';
 import type { Gap } from '../../core/log/position.ts';
+import type { StreamState } from '../../core/log/stream-state.ts';
 import type { StoredChunk } from '../../ports/log-store.ts';
 import type { StreamWatch } from '../../ports/waker.ts';
 import type { Components } from '../components.ts';
+import { loadOffset } from '../consumers/stored-offsets.ts';
+import { watchRewind } from '../consumers/watch-rewind.ts';
 import { loadStream } from '../streams/load-stream.ts';
 import { detached } from './detached-chunk.ts';
 import { HeartbeatTimer } from './heartbeat-timer.ts';
@@ -15,7 +19,7 @@ import { offsetTrimmed } from './locate-start.ts';
 import type { PageMetadata, ReadRequest } from './read-messages.ts';
 import type { PageRequest, ReadPage } from './read-page.ts';
 import { createScan, readMatchingPage, type Scan } from './scan-page.ts';
-import { startReader } from './start-reader.ts';
+import { type StartedReader, startReader } from './start-reader.ts';
 
 /** About one socket buffer, so that a hundred slow followers use only a few MiB. */
 const EVENT_BYTES_MAX = 64 * 1024;
@@ -32,8 +36,8 @@ export interface FollowRequest extends Omit<ReadRequest, 'limit' | 'bytesMax' | 
   /** Total across all events, including those before a resume. Unlimited if absent. */
   readonly limit?: number;
   readonly bytesMax?: number;
-  /** Progress of an earlier connection. Overrides the position. */
-  readonly resume?: Progress;
+  /** Progress of an earlier connection. Overrides the position, unless its consumer was rewound. */
+  readonly resume?: Progress & { readonly generation?: number | undefined };
 }
 
 export type FollowEvent = { readonly progress: Progress } & (
@@ -67,23 +71,29 @@ export async function followStream(
   request: FollowRequest,
 ): Promise<Following> {
   const loaded = await loadStream(components, request.stream, request.ifStreamId);
-  const { state, start } = await startReader(components, loaded, startRequest(request));
+  const { state, start } = await startOrResume(components, loaded, request);
   const progress = { count: 0, bytes: 0, ...request.resume, covered: start.offset - 1 };
   const from = start.gap === undefined ? start.offset : offset(start.gap.requested);
   const metadata: PageMetadata = {
     streamId: state.streamId,
     resolved: start.resolved,
+    ...(start.generation !== undefined && { generation: start.generation }),
     ...(start.gap && { gap: start.gap }),
     ...(start.clamped && { clamped: true }),
     first: state.first,
     tail: state.next,
     ...reach(start.offset, state.next, request),
   };
-  const { filtering } = request;
+  const { filtering, consumer } = request;
+  const { generation } = start;
   return {
     metadata,
     start: progress,
-    async run(signal, send) {
+    async run(signal, sendEvent) {
+      const send =
+        consumer === undefined || generation === undefined
+          ? sendEvent
+          : watchRewind(components, { state, name: consumer.name, generation }, sendEvent);
       const scan = filtering && createScan(filtering, components.clock, signal);
       const options = { components, request, streamId: state.streamId, signal, send, scan };
       await new Follower(options, { from, progress }).run();
@@ -99,11 +109,31 @@ function reach(start: Offset, tail: Offset, { limit, resume }: FollowRequest) {
 }
 
 /** A resume skips the consumer's commit, which the first connection stored. */
-function startRequest(request: FollowRequest): FollowRequest {
-  if (request.resume === undefined) return request;
-  const { consumer: _, ...rest } = request;
-  const from = request.resume.covered + 1;
-  return { ...rest, position: { kind: 'offset', offset: from } as const, from: String(from) };
+async function startOrResume(
+  components: Components,
+  loaded: StreamState,
+  request: FollowRequest,
+): Promise<StartedReader> {
+  const { consumer, resume, ...rest } = request;
+  if (resume === undefined) return await startReader(components, loaded, request);
+  const { generation } = resume;
+  if (consumer !== undefined && generation !== undefined) {
+    const { name, otherwise } = consumer;
+    const stored = await loadOffset(components, loaded, name);
+    if (stored !== undefined && isRewound(stored, generation))
+      return await startReader(components, loaded, {
+        ...rest,
+        consumer: { name, otherwise, track: true },
+      });
+  }
+  const from = resume.covered + 1;
+  const position = { kind: 'offset', offset: from } as const;
+  const { state, start } = await startReader(components, loaded, {
+    ...rest,
+    position,
+    from: String(from),
+  });
+  return { state, start: { ...start, generation } };
 }
 
 interface FollowerOptions {

@@ -22,6 +22,8 @@ export interface StartRequest {
 
 export interface LocatedStart extends Start {
   readonly resolved: { readonly from: string; readonly offset: Offset; readonly why: string };
+  /** The consumer's generation, if the read asked for its stored offset (SPEC C8). */
+  readonly generation?: number | undefined;
 }
 
 export async function locateStart(

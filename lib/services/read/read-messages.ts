@@ -33,6 +33,7 @@ export interface ReadRequest extends ReaderRequest {
 export interface PageMetadata {
   readonly streamId: StreamId;
   readonly resolved: LocatedStart['resolved'];
+  readonly generation?: number;
   readonly gap?: Gap;
   readonly clamped?: true;
   readonly first: Offset;
@@ -178,6 +179,7 @@ function messagePage(page: Omit<ReadPage, 'count' | 'bytes'>, start: LocatedStar
   return {
     streamId: state.streamId,
     resolved: start.resolved,
+    ...(start.generation !== undefined && { generation: start.generation }),
     ...(gap && { gap }),
     ...(start.clamped && { clamped: true }),
     first: state.first,

@@ -1,14 +1,19 @@
 /**
  * Determines where a read starts. For a named consumer, stores its commit and then uses the stored offset or the
- * requested position (SPEC O10, O14, C4, C5).
+ * requested position (SPEC O10, O14, C4, C5, C8).
  */
-import type { StoredOffset } from '../../core/consumers/stored-offset.ts';
+import { initialGeneration, type StoredOffset } from '../../core/consumers/stored-offset.ts';
 import type { ConsumerName, StreamName } from '../../core/log/ids.ts';
 import type { Position } from '../../core/log/position.ts';
 import type { StreamState } from '../../core/log/stream-state.ts';
 import { StoreError } from '../../ports/store-error.ts';
 import type { Components } from '../components.ts';
-import { loadOffset, storeOffset } from '../consumers/stored-offsets.ts';
+import {
+  consumerRewound,
+  loadOffset,
+  storeOffset,
+  visibleGeneration,
+} from '../consumers/stored-offsets.ts';
 import { LogError } from '../shared/log-error.ts';
 import { loadStream } from '../streams/load-stream.ts';
 import { type LocatedStart, locateStart, type StartRequest } from './locate-start.ts';
@@ -22,6 +27,8 @@ export interface ReadingConsumer {
   readonly name: ConsumerName;
   /** Stored before reading, unless the stored offset is higher. */
   readonly commit?: number;
+  /** The commit is not stored if the consumer was rewound since this generation. */
+  readonly generation?: number;
   /** Prefer the stored offset to the requested position. */
   readonly track: boolean;
   /** The fallback position if no offset is stored. */
@@ -57,7 +64,10 @@ async function startAtRequested(
   request: ConsumerRequest,
 ): Promise<StartedReader> {
   const start = await locateStart(components, state, request);
-  if (request.consumer.commit !== undefined) await commit(components, state, request);
+  if (request.consumer.commit !== undefined) {
+    const { kind, stored } = await commit(components, state, request);
+    if (kind === 'stale') throw consumerRewound(request.consumer.name, stored);
+  }
   return { state, start };
 }
 
@@ -70,12 +80,17 @@ async function startAtStored(
   const stored =
     consumer.commit === undefined
       ? await loadOffset(components, before, consumer.name)
-      : await commit(components, before, request);
+      : (await commit(components, before, request)).stored;
   return await afterOffsetCommit(consumer, async () => {
     // A publish and a commit happened after the stream was loaded.
     const isOlder = stored !== undefined && stored.next > before.next;
     const state = isOlder ? await loadStream(components, stream, before.streamId) : before;
-    return { state, start: await locateStored(components, state, { request, stored }) };
+    const start = await locateStored(components, state, { request, stored });
+    const generation = await visibleGeneration(
+      components,
+      stored?.generation ?? initialGeneration(start.offset),
+    );
+    return { state, start: { ...start, generation } };
   });
 }
 
@@ -106,10 +121,17 @@ async function locateStored(
 async function commit(
   components: Components,
   state: StreamState,
-  { stream, consumer: { name, commit: next = 0 } }: ConsumerRequest,
-): Promise<StoredOffset> {
+  { stream, consumer: { name, commit: next = 0, generation } }: ConsumerRequest,
+): ReturnType<typeof storeOffset> {
   const input = { field: 'commit', value: next };
-  return await storeOffset(components, state, { stream, name, kind: 'advance', next, input });
+  return await storeOffset(components, state, {
+    stream,
+    name,
+    kind: 'advance',
+    next,
+    generation,
+    input,
+  });
 }
 
 /** Marks errors as having possible side effects if an offset was already committed (SPEC P7). */

@@ -26,7 +26,7 @@ const save = (
 ) => consumers.save(STREAM_ID, name, { kind, next: at(next), nowMs: clock.nowMs() });
 
 test.each(['c', 'x'.repeat(255)].map(consumerName))(
-  'C6: the first offset of %s is a transaction over two items, and a later one is a write',
+  'C6: the first offset of %s is a transaction over three items, and a later one is a write',
   async (name) => {
     const store = await openWithMessages();
 

@@ -56,6 +56,7 @@ describe('a stored offset', () => {
       processed: 41,
       updated_at: api.timeNow(),
       lag: { messages: 58 },
+      generation: expect.any(Number),
     };
 
     expect(await ack(api, 'c', 41)).toEqual(expected);
@@ -242,6 +243,7 @@ describe('a consumer', () => {
           processed: 9,
           updated_at: api.timeNow(),
           lag: { messages: 10 },
+          generation: expect.any(Number),
         },
       ],
       has_more: false,

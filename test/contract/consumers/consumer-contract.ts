@@ -48,7 +48,7 @@ export function describeConsumers({ ports, restart }: Subject): void {
     test('C1: the last offset set is stored, also after a restart', async () => {
       await withMessages(9);
       for (const next of [8, 2, 9, 4]) {
-        expect(await save('set', next)).toEqual({
+        expect(await save('set', next)).toMatchObject({
           kind: 'stored',
           stored: { next, writtenMs: nowMs },
         });
@@ -56,7 +56,10 @@ export function describeConsumers({ ports, restart }: Subject): void {
       }
       await restart();
 
-      expect(await ports().consumers.load(STREAM_ID, C)).toEqual({ next: 4, writtenMs: nowMs });
+      expect(await ports().consumers.load(STREAM_ID, C)).toMatchObject({
+        next: 4,
+        writtenMs: nowMs,
+      });
     });
 
     test('C1: advancing never lowers the offset, and returns the stored one', async () => {
@@ -64,11 +67,32 @@ export function describeConsumers({ ports, restart }: Subject): void {
       await save('advance', 5);
       const writtenMs = nowMs;
 
-      expect(await save('advance', 3)).toEqual({ kind: 'stored', stored: { next: 5, writtenMs } });
-      expect(await save('advance', 5)).toEqual({ kind: 'stored', stored: { next: 5, writtenMs } });
+      expect(await save('advance', 3)).toMatchObject({
+        kind: 'stored',
+        stored: { next: 5, writtenMs },
+      });
+      expect(await save('advance', 5)).toMatchObject({
+        kind: 'stored',
+        stored: { next: 5, writtenMs },
+      });
       expect(await save('advance', 6)).toMatchObject({ stored: { next: 6, writtenMs: nowMs } });
       await restart();
       expect(await nextOf()).toBe(6);
+    });
+
+    test('C8: only a rewind refuses earlier generations, also after a restart', async () => {
+      await withMessages(9);
+      const commit = (next, { stored: { generation } }) =>
+        ports().consumers.save(STREAM_ID, C, { ...change('advance', next), generation });
+      const first = await save('advance', 2);
+      await save('set', 3);
+      expect(await commit(5, first)).toMatchObject({ kind: 'stored', stored: { next: 5 } });
+      const rewound = await save('set', 4);
+      expect(rewound).toMatchObject({ isRewind: true, stored: { hasUnfencedReader: false } });
+      await restart();
+
+      expect(await commit(8, first)).toMatchObject({ kind: 'stale', stored: { next: 4 } });
+      expect(await commit(6, rewound)).toMatchObject({ kind: 'stored', stored: { next: 6 } });
     });
 
     test('C1: concurrent advances leave the highest offset', async () => {

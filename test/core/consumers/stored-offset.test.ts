@@ -21,7 +21,7 @@ describe('a change of a stored offset', () => {
     ['C1 C6: advance to a lower offset writes nothing', stored(4), 'advance', 3, stored(4, 1)],
     ['C4: the end itself can be stored', stored(4), 'set', 10, stored(10, 5)],
   ] as const)('%s', (...[, before, kind, next, after]) => {
-    expect(applyOffsetChange(before, change(kind, next), END)).toEqual({
+    expect(applyOffsetChange(before, change(kind, next), END)).toMatchObject({
       kind: 'stored',
       stored: after,
     });

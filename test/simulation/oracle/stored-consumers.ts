@@ -4,6 +4,7 @@ import { decodeCounter, decodeStored } from '../../../lib/aws/consumers/consumer
 import { numberOf } from '../../../lib/aws/shared/attribute.ts';
 import type { Item } from '../../../lib/aws/shared/table.ts';
 import type { StoredOffset } from '../../../lib/core/consumers/stored-offset.ts';
+import { OffsetCalls } from './offset-calls.ts';
 import { demand } from './violation.ts';
 
 /** Consumers with this name prefix only ever advance their offsets. */
@@ -15,6 +16,7 @@ export class StoredConsumers {
   readonly removals = new Map<string, number>();
   /** Names whose removal was requested. Any other removal must be an eviction. */
   readonly asked = new Set<string>();
+  readonly calls = new OffsetCalls();
   hasCounter = false;
   count = 0;
   revision = 0;
@@ -52,6 +54,7 @@ export class StoredConsumers {
       'WENT_BACK',
       () => `offset of ${name} from ${before?.next} to ${after.next}`,
     );
+    if (item['t'] !== undefined) this.calls.checkWrite(name, after);
     this.stored.set(name, after);
   }
 

@@ -14,7 +14,8 @@ export function watchedConsumers(consumers: Consumers, oracle: Oracle): Consumer
     ...consumers,
     async save(streamId, name, change) {
       const before = look(streamId, name);
-      const outcome = await consumers.save(streamId, name, change);
+      const { calls } = oracle.stored.incarnation(streamId).consumers;
+      const outcome = await calls.save(name, change, () => consumers.save(streamId, name, change));
       if (isStored(outcome) && name.startsWith(RAISING)) {
         const { next } = outcome.stored;
         demand(next >= change.next, 'RAISED_TOO_LITTLE', () => `${next}, not ${change.next}`);
@@ -34,8 +35,9 @@ export function watchedConsumers(consumers: Consumers, oracle: Oracle): Consumer
       return stored;
     },
     async remove(streamId, name) {
-      oracle.stored.incarnation(streamId).consumers.asked.add(name);
-      return await consumers.remove(streamId, name);
+      const { asked, calls } = oracle.stored.incarnation(streamId).consumers;
+      asked.add(name);
+      return await calls.remove(name, () => consumers.remove(streamId, name));
     },
   };
 }

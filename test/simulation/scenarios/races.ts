@@ -102,33 +102,44 @@ export async function deleteDuringEviction(stage: Stage): Promise<void> {
   await resumeMaintainer();
 }
 
-/** The write of an offset times out, and arrives after the consumer was rewound (PROTOCOL R16). */
+/** A write of an offset times out, and arrives after later requests have succeeded (PROTOCOL R16). */
 export async function commitAfterRewind(stage: Stage): Promise<void> {
+  const { chance } = stage;
   const name = consumerName('s0');
-  const saving =
-    (kind: OffsetChange['kind'], next: number): ServiceWork =>
+  const changing =
+    (kind: OffsetChange['kind'] | 'remove', next = 0): ServiceWork =>
     async ({ log, consumers, process: { clock } }) => {
       const { streamId } = await log.tail(stage.stream());
-      await consumers.save(streamId, name, { kind, next: at(next), nowMs: clock.nowMs() });
+      await consumers.load(streamId, name);
+      if (kind === 'remove') await consumers.remove(streamId, name);
+      else await consumers.save(streamId, name, { kind, next: at(next), nowMs: clock.nowMs() });
     };
   await createStream(stage);
   await publishOne(stage);
-  await stage.call(saving('set', 0));
-  let sendLate: () => Promise<unknown>;
+  await stage.call(changing('set'));
+  const isCreation = chance.percent(30);
+  if (isCreation) await stage.call(changing('remove'));
+  const kind = (['set', 'advance', 'remove'] as const)[chance.below(3)];
+  const lateMethod = isCreation || kind === 'remove' ? 'transact' : 'update';
+  let sendLate: (() => Promise<unknown>) | undefined;
   await stage.callIntercepted(
     async (call, send) => {
-      if (call.method !== 'update') return await send();
-      sendLate = send;
+      if (sendLate === undefined && call.method !== lateMethod) return await send();
+      sendLate ??= send;
       throw new StoreError('the write timed out', { kind: 'timeout', sideEffects: 'possible' });
     },
-    saving(stage.chance.percent(50) ? 'set' : 'advance', 1),
+    changing(kind, 1),
   );
-  await stage.pause(TASK_DUE_MS);
-  await stage.call(saving('set', 0));
+  await stage.call(changing('set'));
+  if (isCreation) await stage.call(changing('remove'));
   await sendLate();
   await onStream(stage, async ({ consumers }, { tail }) => {
-    const { next } = await consumers.load(tail.streamId, name);
-    demand(next === 0, 'OFFSET_LOST', () => `${name} at ${next} after a rewind to 0`);
+    const next = (await consumers.load(tail.streamId, name))?.next;
+    demand(
+      next === (isCreation ? undefined : 0),
+      'OFFSET_LOST',
+      () => `${name} at ${next} after a late ${kind}`,
+    );
   });
 }
 

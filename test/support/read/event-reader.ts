@@ -72,10 +72,10 @@ function parseEvent(fields: readonly string[], streamId: string | null): StreamE
     return [field.slice(0, colon), field.slice(colon + 2)];
   });
   const { data, id, retry: _, ...rest } = Object.fromEntries(pairs);
-  if (!id.endsWith(`,${streamId}`)) throw new Error(`event id ${id} lacks the stream id`);
+  if (!id.includes(`,${streamId}`)) throw new Error(`event id ${id} lacks the stream id`);
   return {
     ...rest,
-    id: id.slice(0, id.lastIndexOf(',')),
+    id: id.slice(0, id.indexOf(`,${streamId}`)),
     data: data === '[DONE]' ? data : JSON.parse(data),
   };
 }
