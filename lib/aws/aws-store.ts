@@ -43,7 +43,7 @@ export function createAwsStore(options: AwsStoreOptions): AwsStore {
     superStreams: createAwsSuperStreams(context),
     groups: createAwsGroups(context),
     push: createAwsPush(context),
-    policies: createAwsPolicies(context.table),
+    policies: createAwsPolicies(context),
     mqtt: createAwsMqttItems(context),
     layout: context.layout,
     timers: createAwsTimers(context, wakeFlags),

@@ -22,6 +22,8 @@ export interface ScheduleWrite {
   readonly after: ScheduleVersion | undefined;
   /** Set if it changes. */
   readonly message?: ScheduledMessage | undefined;
+  /** Set for a caller's change, as opposed to a run. */
+  readonly isRequested?: boolean;
   /** Becomes a delayed message in the same transaction. */
   readonly occurrence?: DueMessage | undefined;
 }

@@ -2,6 +2,7 @@
  * An in-memory table that behaves like DynamoDB and records the cost of each call. Calls take effect immediately and
  * atomically. It injects no faults.
  */
+
 import type {
   Item,
   ItemKey,
@@ -14,6 +15,7 @@ import { canonicalText } from './canonical-text.ts';
 import { type OperationCost, pageUnits, readUnits, total, writeUnits } from './consumed-units.ts';
 import { checkedKey, keyOf, planWrite } from './expressions/plan-write.ts';
 import { storedItem } from './expressions/stored-form.ts';
+import { LateCopies } from './late-copies.ts';
 import { checkManyKeys } from './many-keys.ts';
 import { createStoredItems, type ItemChange, type StoredItems } from './stored-items.ts';
 import { applyTransaction, checkTransaction } from './transaction.ts';
@@ -25,18 +27,22 @@ export interface MemoryTable extends Table {
   items(): readonly Item[];
   /** Reports each later change when it takes effect. */
   watch(tell: (change: ItemChange) => void): void;
+  /** From now on, a write throws if a copy of an earlier one could follow it and do harm. */
+  checkLateCopies(nowMs: () => number): void;
 }
 
 export function createMemoryTable(): MemoryTable {
   const stored = createStoredItems();
   const costs: OperationCost[] = [];
   const done = new Map<string, string>();
+  let copies: LateCopies | undefined;
   const charge = (operation: keyof Table, units: { write?: number; read?: number }) => {
     costs.push({ operation, writeUnits: units.write ?? 0, readUnits: units.read ?? 0 });
   };
-  const write = async (step: TransactionStep & { kind: WriteName }) => {
+  const write = async (step: TransactionStep & { kind: WriteName }, resend) => {
     const { result, units } = applyWrite(stored, step);
     charge(step.kind, { write: units });
+    copies?.afterWrite([step], { resend, isDone: result.kind === 'done' });
     return result;
   };
 
@@ -50,6 +56,9 @@ export function createMemoryTable(): MemoryTable {
   return {
     costs,
     watch: stored.watch,
+    checkLateCopies(nowMs) {
+      copies = new LateCopies(stored, nowMs);
+    },
     items: () => stored.all().map(storedItem),
 
     async get(key) {
@@ -66,9 +75,9 @@ export function createMemoryTable(): MemoryTable {
       return { ...page, items: page.items.map(storedItem) };
     },
 
-    update: (request) => write({ kind: 'update', ...request }),
-    put: (request) => write({ kind: 'put', ...request }),
-    delete: (request) => write({ kind: 'delete', ...request }),
+    update: (request, resend) => write({ kind: 'update', ...request }, resend),
+    put: (request, resend) => write({ kind: 'put', ...request }, resend),
+    delete: (request, resend) => write({ kind: 'delete', ...request }, resend),
 
     async transact(steps, token): Promise<TransactionResult> {
       checkTransaction(steps, token);
@@ -83,12 +92,15 @@ export function createMemoryTable(): MemoryTable {
       const { result, units } = applyTransaction(stored, steps);
       if (result.kind === 'done') done.set(token, content);
       charge('transact', { write: units });
+      copies?.afterWrite(steps, { isDone: result.kind === 'done' });
       return result;
     },
 
     async deleteMany(keys) {
       const before = keys.map((key) => stored.get(checkedKey(key)));
       for (const key of keys) stored.set(key, undefined);
+      const steps = keys.map((key) => ({ kind: 'delete', key }));
+      copies?.afterWrite(steps, { resend: 'obsolete', isDone: true });
       charge('deleteMany', { write: total(before.map((item) => writeUnits(item))) });
     },
   };

@@ -67,11 +67,13 @@ export interface World {
 export interface WorldOptions {
   readonly seed: number;
   readonly faults?: Faults;
+  readonly checksLateCopies?: boolean;
 }
 
-export function createWorld({ seed, faults = STORM }: WorldOptions): World {
+export function createWorld({ seed, faults = STORM, checksLateCopies }: WorldOptions): World {
   const scheduler = createScheduler(createChance(seed, 'schedule'));
   const table = createMemoryTable();
+  if (checksLateCopies) table.checkLateCopies(scheduler.nowMs);
   const commits = new SplitCommits(table);
   const objects = createMemoryObjects();
   const names = new Set<string>();

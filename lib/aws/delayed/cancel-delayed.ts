@@ -2,11 +2,13 @@
  * Cancels a delayed message (PROTOCOL R12): one transaction deletes it and bumps the shard's
  * version. A message in an open plan cannot be cancelled, since it may be delivered already.
  */
+
 import type { DelayedId } from '../../core/delayed/delayed-id.ts';
 import { encodeDelayedId } from '../../format/delayed-object.ts';
 import { unavailableError } from '../../ports/store-error.ts';
 import type { AwsContext } from '../aws-context.ts';
 import { bytesValue, numberValue } from '../shared/attribute.ts';
+import { underGeneration } from '../shared/generations.ts';
 import type { UpdateRequest } from '../shared/table.ts';
 import { shardKey, timerKey, timerShard } from '../shared/table-key.ts';
 import { transactTracked } from '../shared/transaction-visibility.ts';
@@ -22,9 +24,10 @@ export async function cancelDelayed(context: AwsContext, id: DelayedId): Promise
   const timer = await findTimer(context.table, id);
   if (timer === undefined || !(await hasTarget(context.table, timer.message))) return false;
   const shard = timerShard(timer.message.target.id);
+  const fenced = underGeneration(context, timerKey(shard, id));
   if (timer.bulk !== undefined) {
     await context.table.put(newShard(shard, false), 'versioned');
-    return await removeFromBulk(context, timer.bulk, {
+    return await removeFromBulk(fenced, timer.bulk, {
       ids: new Set([id]),
       anchor: nextVersion(shard, id),
     });
@@ -32,7 +35,7 @@ export async function cancelDelayed(context: AwsContext, id: DelayedId): Promise
   // A release finds a predecessor that is still committing only through this message (PROTOCOL R20).
   if (timer.previous) await context.table.transactGet([timerKey(shard, timer.previous)]);
   for (let attempts = 0; attempts < ATTEMPTS_MAX; attempts++) {
-    const result = await transactTracked(context, nextVersion(shard, id), [
+    const result = await transactTracked(fenced, nextVersion(shard, id), [
       { kind: 'delete', key: timerKey(shard, id), condition: 'attribute_exists(#k)' },
     ]);
     if (result.kind === 'done') {

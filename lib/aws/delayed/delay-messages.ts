@@ -60,7 +60,7 @@ async function delayByPut(
   const [timer] = storedTimers(plan.timers, ulid);
   if (timer === undefined) return { kind: 'done' };
   try {
-    await context.table.put({ item: encodeTimer(timer) }, 'once');
+    await context.table.put({ item: encodeTimer(timer), lateEffect: 'concurrent' }, 'once');
   } catch (error) {
     const isHeld = isLost(error) && (await isAnyStored(context, plan, ulid).catch(() => false));
     if (!isHeld) throw error;

@@ -14,6 +14,7 @@ import type { ListQuery } from '../../ports/log-store.ts';
 import type { AwsContext } from '../aws-context.ts';
 import { transactionToken } from '../publish/mint-ulid.ts';
 import { hexOf, hexValue, numberValue, textValue } from '../shared/attribute.ts';
+import { underGeneration } from '../shared/generations.ts';
 import type { Item, TransactionStep } from '../shared/table.ts';
 import {
   bindingKey,
@@ -98,7 +99,8 @@ async function create(context: AwsContext, entry: ExchangeEntry): Promise<boolea
     return { kind: 'put', item, condition: 'attribute_not_exists(#k)' };
   });
   const all = hasDelayScope(entry.settings) ? [...steps, ...delayScopeSteps(entry)] : steps;
-  return (await context.table.transact(all, transactionToken(context))).kind === 'done';
+  const { table } = underGeneration(context, exchangeKey(entry.name));
+  return (await table.transact(all, transactionToken(context))).kind === 'done';
 }
 
 async function savePolicy(
@@ -124,10 +126,9 @@ async function savePolicy(
       ':settings': textValue(encodeExchangeSettings(withExchangePolicy(settings, policy))),
     },
   };
-  return (
-    (await transactTracked(context, update, hasDelayScope(settings) ? [] : delayScopeSteps(entry)))
-      .kind === 'done'
-  );
+  const steps = hasDelayScope(settings) ? [] : delayScopeSteps(entry);
+  const result = await transactTracked(underGeneration(context, update.key), update, steps);
+  return result.kind === 'done';
 }
 
 /** Creates the internal stream through which the exchange delays messages (SPEC L9). */
@@ -159,7 +160,8 @@ async function remove(
   const values = { ':id': hexValue(id) };
   // A first policy sets y and creates a delay scope, which this deletion would leave behind.
   const scopeCheck = hasDelayScope(entry.settings) ? '' : ' AND attribute_not_exists(#y)';
-  const result = await deleteWithTombstone(context, exchangeTombstoneKey(id), [
+  const fenced = underGeneration(context, exchangeKey(name));
+  const result = await deleteWithTombstone(fenced, exchangeTombstoneKey(id), [
     {
       kind: 'delete',
       key: exchangeKey(name),
@@ -184,7 +186,8 @@ async function unbind(
   { name: source, exchangeId: id, settings }: ExchangeEntry,
   name: BindingName,
 ): Promise<UnbindOutcome> {
-  const result = await transactTracked(context, nextRevision(source, id), [
+  const fenced = underGeneration(context, bindingKey(id, name));
+  const result = await transactTracked(fenced, nextRevision(source, id), [
     { kind: 'delete', key: bindingKey(id, name), condition: 'attribute_exists(#k)' },
   ]);
   if (result.kind === 'conflict' && result.steps[0]?.conditionFailed) return 'source_gone';

@@ -2,13 +2,15 @@
  * Creates a binding (PROTOCOL R13). One transaction bumps the source's revision, writes the binding
  * and checks the destination's incarnation. It replaces a binding to an earlier incarnation.
  */
+
 import type { Binding, Destination } from '../../core/exchanges/binding.ts';
 import type { ExchangeId, ExchangeName } from '../../core/exchanges/exchange.ts';
 import type { BindOutcome, ExchangeEntry } from '../../ports/exchanges.ts';
 import type { AwsContext } from '../aws-context.ts';
-import { hexValue, numberValue, textOf, textValue } from '../shared/attribute.ts';
+import { hexOf, hexValue, numberValue, textOf, textValue } from '../shared/attribute.ts';
+import { GENERATIONS_LAYOUT, underGeneration } from '../shared/generations.ts';
 import type { Item, ItemKey, TransactionStep, UpdateRequest } from '../shared/table.ts';
-import { exchangeKey, registryKey } from '../shared/table-key.ts';
+import { bindingKey, exchangeKey, registryKey } from '../shared/table-key.ts';
 import { transactTracked } from '../shared/transaction-visibility.ts';
 import { decodeExchange, encodeBinding } from './exchange-item.ts';
 
@@ -31,8 +33,17 @@ export async function bindTo(
   const isItself = destination.kind === 'exchange' && destination.name === name;
   if (isItself && destination.id !== source) return await oneIsGone(context, name, source);
   if (!isItself) steps.push(checkDestination(destination));
+  const key = bindingKey(source, binding.name);
+  const required: IdentifiedItem[] = [
+    { key: exchangeKey(name), id: source },
+    { key, id: destination.id },
+    ...(isItself ? [] : [{ key: destinationKey(destination), id: destination.id }]),
+  ];
+  // Clients repeat their bindings at every start, which should stay one request.
+  if ((await context.layout.writable(GENERATIONS_LAYOUT)) && (await allExist(context, required)))
+    return 'already_bound';
   const result = await transactTracked(
-    context,
+    underGeneration(context, key),
     nextRevision(name, source, textOf(item, 's')),
     steps,
   );
@@ -41,6 +52,22 @@ export async function bindTo(
   if (from?.conditionFailed) return 'source_gone';
   if (to?.conditionFailed) return 'destination_gone';
   return put?.conditionFailed ? 'already_bound' : 'destination_gone';
+}
+
+interface IdentifiedItem {
+  readonly key: ItemKey;
+  readonly id: string;
+}
+
+/** The items must be in different partitions. */
+async function allExist(
+  { table }: AwsContext,
+  wanted: readonly IdentifiedItem[],
+): Promise<boolean> {
+  const items = await table.transactGet(wanted.map(({ key }) => key));
+  return wanted.every(({ key, id }) =>
+    items.some((item) => textOf(item, 'k') === key.k && hexOf(item, 'i') === id),
+  );
 }
 
 /** The exchange item's latest revisions, newest first: the sort key of an added binding, or empty for any other change. */

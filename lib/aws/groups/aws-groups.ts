@@ -42,7 +42,8 @@ export function createAwsGroups(context: AwsContext): Groups {
       return await saveGroupSettings(context, stream, { group, ...change });
     },
     async remove(group) {
-      return (await streamOf(group.streamId)) !== undefined && (await removeGroup(context, group));
+      const stream = await streamOf(group.streamId);
+      return stream !== undefined && (await removeGroup(context, stream, group));
     },
     rows: ({ groupId, asOf }, query) =>
       loadRows(context, groupId, { ...query, anchor: cache.anchorOf(asOf) }),

@@ -3,6 +3,7 @@
  * change too. Every write is conditional, so a retried transaction takes effect once. A plain
  * update is never resent: after a lost response, its outcome is inferred from the item.
  */
+
 import { assert } from '../../core/assert.ts';
 import { type GroupChange, ROW_CHANGES_MAX } from '../../core/groups/group-change.ts';
 import type { ChangeOutcome, GroupKey } from '../../ports/groups.ts';
@@ -10,6 +11,7 @@ import { StoreError, withPossibleEffects } from '../../ports/store-error.ts';
 import type { AwsContext } from '../aws-context.ts';
 import { writeWaking } from '../push/wake-runner.ts';
 import { textOf } from '../shared/attribute.ts';
+import { GENERATIONS_LAYOUT } from '../shared/generations.ts';
 import type { Item, TransactionStep, UpdateRequest, WriteResult } from '../shared/table.ts';
 import { hotKey } from '../shared/table-key.ts';
 import {
@@ -20,7 +22,7 @@ import {
 import type { CachedStream } from '../streams/stream-loader.ts';
 import { putLease } from './due-lease.ts';
 import { loadHot } from './group-cache.ts';
-import { bumpGroupsVersion, failedTail, isAbsent } from './group-step.ts';
+import { bumpGroupsVersion, failedTail, isAbsent, underGroupGeneration } from './group-step.ts';
 import { groupUpdate, showsChange } from './group-update.ts';
 import { decodeHot } from './hot-item.ts';
 import { laneSteps, loadLaneStates } from './lane-item.ts';
@@ -45,21 +47,24 @@ export async function changeGroup(
   const steps = rows.flatMap((one) => rowSteps(group.groupId, one));
   const lanes = laneSteps(group.groupId, change);
   if (hasDuplicateKeys(steps)) return { kind: 'conflict' };
+  const isFenced =
+    change.isRequested === true && (await context.layout.writable(GENERATIONS_LAYOUT));
+  const writer = isFenced ? underGroupGeneration(context, stream, group) : context;
   try {
     if (lanes.length > 0 && steps.length === 0)
-      return await writeLanes(context, { update, steps: lanes });
-    const writes = { update, steps: [...steps, ...lanes] };
+      return await writeLanes(writer, { update, steps: lanes });
+    const writes = { update, steps: [...steps, ...lanes], isFenced };
     const first = change.revival?.first;
     const anchor = bumpGroupsVersion(stream, first);
     const held = (tail: UpdateRequest) => first !== undefined && { ...writes, tail };
     if (!change.revival?.hasTarget)
-      return (await write(context, group, held(anchor) || writes)).result;
+      return (await write(writer, group, held(anchor) || writes)).result;
     return await writeWaking(context, stream, {
       anchor,
       isForced: false,
       write: (tail) =>
         write(
-          context,
+          writer,
           group,
           held(tail) || { update, steps: [...writes.steps, { kind: 'update', ...tail }] },
         ),
@@ -84,6 +89,8 @@ interface Writes {
   readonly steps: readonly TransactionStep[];
   /** Set if retention, which starts at the tail, must see the change. */
   readonly tail?: UpdateRequest;
+  /** Only a transaction can advance the generation. */
+  readonly isFenced?: boolean;
 }
 
 /** Needs no tracking: every plan that relies on both the root and a lane is conditional on both. */
@@ -104,10 +111,10 @@ async function writeLanes(
 async function write(
   context: TableContext,
   group: GroupKey,
-  { update, steps, tail }: Writes,
+  { update, steps, tail, isFenced }: Writes,
 ): Promise<{ readonly result: ChangeOutcome; readonly tail?: Item | undefined }> {
   if (update === undefined) return { result: await current(context, group) };
-  if (steps.length === 0)
+  if (steps.length === 0 && !isFenced)
     return { result: outcomeOfUpdate(await context.table.update(update, 'once')) };
   const written = tail
     ? await transactTrackedTwice(context, [update, tail], steps)

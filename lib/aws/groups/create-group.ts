@@ -15,7 +15,7 @@ import { transactTracked } from '../shared/transaction-visibility.ts';
 import { deleteWithTombstone } from '../streams/create-stream.ts';
 import type { CachedStream } from '../streams/stream-loader.ts';
 import { encodeGroupItem } from './group-item.ts';
-import { bumpGroupsVersion, isStreamGone } from './group-step.ts';
+import { bumpGroupsVersion, isStreamGone, underGroupGeneration } from './group-step.ts';
 import { encodeNewHot } from './hot-item.ts';
 
 const FIRST_REVISION = 1;
@@ -27,7 +27,8 @@ export async function createGroup(
 ): Promise<CreateGroupOutcome> {
   const { claimed, first, ...named } = group;
   const state = newGroupState(claimed, group.createdMs);
-  const result = await transactTracked(context, bumpGroupsVersion(stream, first), [
+  const fenced = underGroupGeneration(context, stream, group);
+  const result = await transactTracked(fenced, bumpGroupsVersion(stream, first), [
     putNew(encodeGroupItem({ ...named, revision: FIRST_REVISION })),
     putNew(encodeNewHot(hotKey(group.groupId), state, FIRST_REVISION)),
   ]);
@@ -41,8 +42,13 @@ export async function createGroup(
  * The tombstone schedules the removal of rows and member names (PROTOCOL R10). Returns false if
  * this incarnation is already gone.
  */
-export async function removeGroup(context: AwsContext, group: GroupKey): Promise<boolean> {
-  const result = await deleteWithTombstone(context, groupTombstoneKey(group.groupId), [
+export async function removeGroup(
+  context: AwsContext,
+  stream: CachedStream,
+  group: GroupKey,
+): Promise<boolean> {
+  const fenced = underGroupGeneration(context, stream, group);
+  const result = await deleteWithTombstone(fenced, groupTombstoneKey(group.groupId), [
     { kind: 'delete', key: groupKey(group.streamId, group.name), ...sameIncarnation(group) },
     { kind: 'delete', key: hotKey(group.groupId), condition: 'attribute_exists(#k)' },
   ]);
@@ -61,7 +67,8 @@ export async function saveGroupSettings(
 ): Promise<boolean> {
   const { group, settings, expected } = change;
   const next = numberValue(expected + 1);
-  const result = await transactTracked(context, bumpGroupsVersion(stream), [
+  const fenced = underGroupGeneration(context, stream, group);
+  const result = await transactTracked(fenced, bumpGroupsVersion(stream), [
     {
       kind: 'update',
       key: groupKey(group.streamId, group.name),

@@ -2,10 +2,14 @@
  * The tail update that accompanies any change that makes groups retain more (PROTOCOL T8). It bumps
  * a version on which retention conditions its trim.
  */
+
 import type { Offset } from '../../core/log/ids.ts';
+import type { GroupKey } from '../../ports/groups.ts';
+import type { AwsContext } from '../aws-context.ts';
 import { hexValue, numberValue } from '../shared/attribute.ts';
+import { underGeneration } from '../shared/generations.ts';
 import type { Item, TransactionResult, UpdateRequest } from '../shared/table.ts';
-import { tailKey } from '../shared/table-key.ts';
+import { groupKey, tailKey } from '../shared/table-key.ts';
 import { type CachedStream, streamIdOf } from '../streams/stream-loader.ts';
 
 /** The condition fails if the stream is gone or no longer starts at `first`. */
@@ -20,6 +24,16 @@ export function bumpGroupsVersion({ name, tail }: CachedStream, first?: Offset):
       ...(first !== undefined && { ':first': numberValue(first) }),
     },
   };
+}
+
+/** A queue is one resource, so its group shares the generation of its stream (PROTOCOL R33). */
+export function underGroupGeneration(
+  context: AwsContext,
+  stream: CachedStream,
+  { streamId, name }: GroupKey,
+): AwsContext {
+  const resource = stream.settings.queue ? tailKey(stream.name) : groupKey(streamId, name);
+  return underGeneration(context, resource);
 }
 
 type StepResult = Extract<TransactionResult, { kind: 'conflict' }>['steps'][number];

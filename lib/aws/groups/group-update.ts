@@ -59,7 +59,10 @@ export function groupUpdate(key: ItemKey, change: GroupChange): UpdateRequest | 
     builder.condition(`#r = ${builder.value(numberValue(change.revival.revision))}`);
   }
   addTotals(builder, change);
-  return builder.isEmpty ? undefined : builder.request(key);
+  if (builder.isEmpty) return undefined;
+  // A late renewal can only end a membership early.
+  const isRenewal = structure === undefined && members.length > 0 && claims.length === 0;
+  return { ...builder.request(key), ...(isRenewal && { lateEffect: 'concurrent' }) };
 }
 
 /** The hot item's part in a seek's row changes. It can be empty, so it needs the clause that tracking adds. */

@@ -13,7 +13,13 @@ import { hotKey } from '../shared/table-key.ts';
 import { transactTracked } from '../shared/transaction-visibility.ts';
 import type { CachedStream } from '../streams/stream-loader.ts';
 import { loadHot } from './group-cache.ts';
-import { bumpGroupsVersion, failedTail, isAbsent, isStreamGone } from './group-step.ts';
+import {
+  bumpGroupsVersion,
+  failedTail,
+  isAbsent,
+  isStreamGone,
+  underGroupGeneration,
+} from './group-step.ts';
 import { endSeek } from './seek-rows.ts';
 
 export interface Seek {
@@ -32,11 +38,12 @@ async function beginSeek(
   context: AwsContext,
   { stream, group, request }: Seek,
 ): Promise<SeekOutcome> {
+  const fenced = underGroupGeneration(context, stream, group);
   const result = await writeWaking(context, stream, {
     anchor: bumpGroupsVersion(stream, request.first),
     isForced: false,
     async write(anchor) {
-      const written = await transactTracked(context, anchor, [seekStep(group, request)]);
+      const written = await transactTracked(fenced, anchor, [seekStep(group, request)]);
       return { result: written, tail: failedTail(written, 0) };
     },
   });

@@ -54,7 +54,7 @@ export async function auditRecords(
     const stored = await schedules.load(name);
     return stored === undefined || (!isDamaged(stored) && stored.message);
   });
-  const policies = await createAwsPolicies(table).load().catch(ignoreCorrupt);
+  const policies = await createAwsPolicies(context).load().catch(ignoreCorrupt);
   if (!policies) watcher.found(damagedRecord('document', 'policies'));
   await auditMqtt(createAwsMqttItems(context), watcher, signal);
 }

@@ -23,6 +23,7 @@ import type { CachedStream } from '../streams/stream-loader.ts';
 import { sweepSuperStream } from '../super-streams/remove-super-stream.ts';
 import { auditSample } from './audit-sample.ts';
 import { type DueItem, type DueKind, deleteDue, findDue, laterMs, putDue } from './due-work.ts';
+import { MarkerSweep } from './sweep-markers.ts';
 import { dueTombstones, sweepTombstone } from './sweep-streams.ts';
 
 interface WorkDone {
@@ -44,7 +45,26 @@ const WORK: {
 };
 
 export function createAwsMaintenance(context: AwsContext): Maintenance {
-  return { run: (signal) => new DueRun(context, signal).run() };
+  const markers = new MarkerSweep();
+  /** Returns the number of failures. */
+  async function sweepMarkers(signal: AbortSignal): Promise<number> {
+    try {
+      await markers.run({ ...context, table: callsUntil(context.table, signal) });
+      return 0;
+    } catch (error) {
+      if (signal.aborted) return 0;
+      context.telemetry.error('maintenance_failed', { error });
+      return 1;
+    }
+  }
+  return {
+    async run(signal) {
+      const work = [new DueRun(context, signal).run(), sweepMarkers(signal)] as const;
+      await Promise.allSettled(work);
+      const [report, failures] = await Promise.all(work);
+      return { ...report, failed: report.failed + failures };
+    },
+  };
 }
 
 /** The streams that each lane works on at once. Lanes run side by side, so a backlog in one delays no other. */

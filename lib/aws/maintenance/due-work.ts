@@ -71,7 +71,7 @@ const PUTS_MAX = 3;
 export async function putTask(table: Table, newItem: () => Item): Promise<void> {
   for (let attempt = 1; ; attempt++) {
     try {
-      await table.put({ item: newItem() }, 'once');
+      await table.put({ item: newItem(), lateEffect: 'hint' }, 'once');
       return;
     } catch (error) {
       const isUnanswered = error instanceof StoreError && error.sideEffects === 'possible';

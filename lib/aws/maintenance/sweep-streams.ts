@@ -2,6 +2,7 @@
  * Deletes the items and objects of deleted streams (PROTOCOL R10). A tombstone stays for a week,
  * and until a sweep finds nothing, because nothing else would find a write that arrives late.
  */
+
 import { assert } from '../../core/assert.ts';
 import { groupId } from '../../core/groups/group.ts';
 import { LANES } from '../../core/groups/group-state.ts';
@@ -50,6 +51,8 @@ export interface Tombstone {
   readonly deletedMs: number;
   /** The time of the next sweep. */
   readonly dueMs: number;
+  /** The number of sweeps that have begun. */
+  readonly sweeps: number;
 }
 
 export function decodeTombstone(item: Item): Tombstone {
@@ -58,6 +61,7 @@ export function decodeTombstone(item: Item): Tombstone {
     streamId: streamId(textOf(item, 's')),
     deletedMs,
     dueMs: item['n'] === undefined ? deletedMs : numberOf(item, 'n'),
+    sweeps: item['w'] === undefined ? 0 : numberOf(item, 'w'),
   };
 }
 
@@ -73,7 +77,7 @@ export async function dueTombstones(table: Table, nowMs: number): Promise<readon
 /** Written before a publish creates a stream, so that its upload is swept if the creation fails. */
 export function encodeTombstone(
   id: StreamId,
-  { deletedMs, dueMs }: Omit<Tombstone, 'streamId'>,
+  { deletedMs, dueMs }: Pick<Tombstone, 'deletedMs' | 'dueMs'>,
 ): Item {
   const { k, s } = tombstoneKey(id);
   return {
@@ -88,13 +92,13 @@ export function encodeTombstone(
 export async function sweepTombstone(context: AwsContext, tombstone: Tombstone): Promise<void> {
   const { table, clock } = context;
   const key = tombstoneKey(tombstone.streamId);
-  // Blocks any creation that is still in flight.
+  // Blocks any creation that is still in flight. Of the runs that have listed the tombstone, only the first continues.
   const closed = await table.update(
     {
       key,
       update: 'SET #w = :swept',
-      condition: 'attribute_exists(#k)',
-      values: { ':swept': numberValue(1) },
+      condition: 'attribute_exists(#k) AND (attribute_not_exists(#w) OR #w < :swept)',
+      values: { ':swept': numberValue(tombstone.sweeps + 1) },
     },
     'hint',
   );

@@ -1,4 +1,5 @@
 /** The MqttItems port. An item has g its tag, and d its value, z its deflated value or n the number of its parts (PROTOCOL R29). */
+
 import { createHash } from 'node:crypto';
 import { deflateSync, inflateSync } from 'node:zlib';
 import { MQTT_5_LAYOUT } from '../../core/mqtt/client-record.ts';
@@ -20,6 +21,7 @@ import {
   textOf,
   textValue,
 } from '../shared/attribute.ts';
+import { underGeneration, writeUnderGeneration } from '../shared/generations.ts';
 import type { Item, ItemKey, Table, TransactionStep } from '../shared/table.ts';
 
 /** A write costs a unit per KB, and the filters of a hub deflate well. */
@@ -107,26 +109,29 @@ async function swap(
   context: AwsContext,
   { kind, key: name, expected, next }: ItemSwap,
 ): Promise<boolean> {
-  const { table, random } = context;
   const key = keyOf(kind, name);
+  // A replacement needs no marker, because its tag is never reused.
+  const isReplacement = expected !== undefined && next !== undefined;
+  const { table, random } = isReplacement ? context : underGeneration(context, key);
   const guard =
     expected === undefined
       ? { condition: 'attribute_not_exists(#k)' }
       : { condition: '#g = :read', values: { ':read': textValue(expected) } };
   const [item, ...parts] = next ? await split(context, key, next) : [];
+  const write = item ? ({ kind: 'put', item } as const) : ({ kind: 'delete', key } as const);
   let current: Item | undefined;
   if (parts.length > 0) [current] = await table.transactGet([key]);
   else {
     const alone = { ...guard, condition: `${guard.condition} AND attribute_not_exists(#n)` };
-    const result = await (item
+    const result = await (item && isReplacement
       ? table.put({ item, ...alone }, 'versioned')
-      : table.delete({ key, ...alone }, 'versioned'));
+      : writeUnderGeneration(context, key, { ...write, ...alone, resend: 'versioned' }));
     if (result.kind === 'done') return true;
     current = result.item;
   }
   if (tagOf(current) !== expected) return tagOf(current) === next?.tag;
   const steps: TransactionStep[] = [
-    item ? { kind: 'put', item, ...guard } : { kind: 'delete', key, ...guard },
+    { ...write, ...guard },
     ...parts.map((part) => ({ kind: 'put' as const, item: part })),
   ];
   for (let index = parts.length; index < partCount(current); index++)

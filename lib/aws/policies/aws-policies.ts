@@ -2,14 +2,14 @@
 
 import { decodePolicies, NO_POLICIES, type Policies } from '../../ports/policies.ts';
 import { numberOf, numberValue, textOf, textValue } from '../shared/attribute.ts';
-import type { Table } from '../shared/table.ts';
+import { type GenerationContext, writeUnderGeneration } from '../shared/generations.ts';
 
 const KEY = { k: 'policies', s: 'p' };
 
-export function createAwsPolicies(table: Table): Policies {
+export function createAwsPolicies(context: GenerationContext): Policies {
   return {
     async load() {
-      const item = await table.get(KEY);
+      const item = await context.table.get(KEY);
       return item
         ? { ...decodePolicies(textOf(item, 'd')), revision: numberOf(item, 'r') }
         : NO_POLICIES;
@@ -21,14 +21,13 @@ export function createAwsPolicies(table: Table): Policies {
         r: numberValue(expected + 1),
         d: textValue(JSON.stringify(document)),
       };
-      const result = await table.put(
-        {
-          item,
-          condition: 'attribute_not_exists(#k) OR #r = :read',
-          values: { ':read': numberValue(expected) },
-        },
-        'once',
-      );
+      const result = await writeUnderGeneration(context, KEY, {
+        kind: 'put',
+        item,
+        condition: 'attribute_not_exists(#k) OR #r = :read',
+        values: { ':read': numberValue(expected) },
+        resend: 'once',
+      });
       return result.kind === 'done';
     },
   };

@@ -39,7 +39,7 @@ export async function transactCommit(
   steps: { readonly tail: TransactionStep; readonly others: readonly LabelledStep[] },
 ): Promise<CommitConflict | undefined> {
   const result = await context.table.transact(
-    [steps.tail, ...steps.others.map(({ step }) => step)],
+    [{ ...steps.tail, lateEffect: 'concurrent' }, ...steps.others.map(({ step }) => step)],
     // Not the object's id: a replanned commit may reuse its object but needs a new token.
     transactionToken(context),
   );

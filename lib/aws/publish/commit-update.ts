@@ -46,7 +46,7 @@ async function sendUpdate(
   { stream: before, ulid }: PlannedCommit,
   update: UpdateRequest,
 ): Promise<Sent> {
-  const result = await table.update(update, 'once');
+  const result = await table.update({ ...update, lateEffect: 'concurrent' }, 'once');
   if (result.kind === 'conflict')
     return { kind: 'conflict', stream: await streams.adopt(before.name, result.item), changed: [] };
   assert(result.item !== undefined, 'a commit returned no tail');

@@ -101,7 +101,10 @@ async function putTombstone({ table, clock }: AwsContext, streamId: StreamId): P
   const item = encodeTombstone(streamId, { deletedMs, dueMs: deletedMs + GRACE_MS });
   try {
     // A resend could arrive after the stream is live.
-    const result = await table.put({ item, condition: 'attribute_not_exists(#w)' }, 'once');
+    const result = await table.put(
+      { item, condition: 'attribute_not_exists(#w)', lateEffect: 'orphan' },
+      'once',
+    );
     if (result.kind === 'conflict')
       throw new StoreError('stream creation expired; retry the request', UNTOUCHED);
   } catch (cause) {

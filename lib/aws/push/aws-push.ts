@@ -8,7 +8,7 @@ import type { Push, StoredTarget, Survey, TargetChange } from '../../ports/push.
 import { ignoreCorrupt } from '../../ports/store-error.ts';
 import type { AwsContext } from '../aws-context.ts';
 import { decodeGroupItem } from '../groups/group-item.ts';
-import { bumpGroupsVersion, failedTail } from '../groups/group-step.ts';
+import { bumpGroupsVersion, failedTail, underGroupGeneration } from '../groups/group-step.ts';
 import { hexValue, numberValue, textIn, textValue } from '../shared/attribute.ts';
 import type { Item, Table, TransactionStep } from '../shared/table.ts';
 import { groupKey, groupListPartition, hotKey, tailKey } from '../shared/table-key.ts';
@@ -51,11 +51,12 @@ async function saveTarget(
   const stream = await context.streams.cachedById(group.streamId);
   if (stream === undefined) return false;
   const steps = targetSteps(group, change, context.clock.nowMs());
+  const fenced = underGroupGeneration(context, stream, group);
   return await writeWaking(context, stream, {
     anchor: bumpGroupsVersion(stream),
     isForced: true,
     async write(anchor) {
-      const result = await transactTracked(context, anchor, steps);
+      const result = await transactTracked(fenced, anchor, steps);
       return { result: result.kind === 'done', tail: failedTail(result, 0) };
     },
   });
@@ -100,6 +101,7 @@ async function saveStatus(table: Table, group: GroupEntry, status: PushStatus): 
   await table.update(
     {
       key: groupKey(group.streamId, group.name),
+      lateEffect: 'hint',
       update: 'SET #u = :status',
       condition: '#i = :id AND #r = :revision',
       values: {

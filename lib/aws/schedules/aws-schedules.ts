@@ -2,6 +2,7 @@
  * The Schedules port (PROTOCOL R32). A schedule has three items, which change in one transaction: its state (g tag,
  * d JSON), its message (b record, or c if its JSON was validated), and an entry that sorts by the time of its next work.
  */
+
 import { streamId } from '../../core/log/ids.ts';
 import {
   type DamagedSchedule,
@@ -26,6 +27,7 @@ import {
 import { wakeForDeadlines, wakeForDelayed } from '../delayed/wake-deliverer.ts';
 import { mintUlid, transactionToken } from '../publish/mint-ulid.ts';
 import { bytesValue, textIn, textOf, textValue } from '../shared/attribute.ts';
+import { underGeneration } from '../shared/generations.ts';
 import type { Item, ItemKey, Table, TransactionStep } from '../shared/table.ts';
 import { offsetSortKey } from '../shared/table-key.ts';
 import { listByName, queryAll } from '../shared/table-reads.ts';
@@ -109,7 +111,10 @@ async function save(context: AwsContext, write: ScheduleWrite): Promise<boolean>
   if (occurrence)
     await putDelayedObject(context, timers, { streamId: streamId(occurrence.target.id), ulid });
   const steps = [...stepsOf(write), ...timerPuts(timers, ulid)];
-  if ((await context.table.transact(steps, transactionToken(context))).kind === 'conflict') {
+  // The tag is enough for a run that keeps the schedule.
+  const isFenced = write.isRequested || !write.before || !after;
+  const { table } = isFenced ? underGeneration(context, stateKey(write.name)) : context;
+  if ((await table.transact(steps, transactionToken(context))).kind === 'conflict') {
     await removeBodies(context, storedTimers(timers, ulid));
     return false;
   }

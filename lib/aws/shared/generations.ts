@@ -7,6 +7,7 @@ import type { AwsContext } from '../aws-context.ts';
 import { hexOf, hexValue, textValue } from './attribute.ts';
 import type {
   Attribute,
+  Expression,
   ItemKey,
   PutRequest,
   ResendPolicy,
@@ -144,7 +145,11 @@ function unknownIfUnavailable(error: unknown): 'unknown' {
 /** Replaces the whole item, so that its age counts from the start again. */
 function markerPut({ marker, read, next }: Advance): PutRequest {
   const item = { k: textValue(marker.k), s: textValue(marker.s), g: hexValue(next) };
+  return { item, ...atGeneration(read) };
+}
+
+export function atGeneration(read: Attribute | undefined): Expression {
   return read === undefined
-    ? { item, condition: 'attribute_not_exists(#g)' }
-    : { item, condition: '#g = :read', values: { ':read': read } };
+    ? { condition: 'attribute_not_exists(#g)' }
+    : { condition: '#g = :read', values: { ':read': read } };
 }

@@ -2,6 +2,7 @@
  * The stream registry and settings (PROTOCOL R10, R11). The registry is one partition keyed by
  * name, so listings are strongly consistent and in byte order.
  */
+
 import type { StreamId } from '../../core/log/ids.ts';
 import { effectiveSettings, type StreamSettings } from '../../core/log/settings.ts';
 import { partitionRef } from '../../core/super-streams/super-stream.ts';
@@ -10,8 +11,9 @@ import type { AwsContext } from '../aws-context.ts';
 import { setConsumerLimit } from '../consumers/consumer-counter.ts';
 import { mintUlid } from '../publish/mint-ulid.ts';
 import { numberValue } from '../shared/attribute.ts';
+import { writeUnderGeneration } from '../shared/generations.ts';
 import type { Item, Table } from '../shared/table.ts';
-import { REGISTRY, registryKey, settingsKey } from '../shared/table-key.ts';
+import { REGISTRY, registryKey, settingsKey, tailKey } from '../shared/table-key.ts';
 import { listByName } from '../shared/table-reads.ts';
 import { getAllConfirmed, getConfirmed } from '../shared/transaction-visibility.ts';
 import {
@@ -94,26 +96,25 @@ interface SettingsChange {
  * Writes the settings, then the tail's epoch, which invalidates commits planned under the old ones.
  */
 async function saveRevision(
-  { table, streams }: AwsContext,
+  context: AwsContext,
   stream: CachedStream,
   change: SettingsChange,
 ): Promise<boolean> {
   const { streamId } = stream.tail;
   const revision = change.expected + 1;
   const settings = settingsValue(change.settings);
-  const saved = await table.update(
-    {
-      key: settingsKey(streamId),
-      update: 'SET #r = :revision, #d = :settings',
-      condition: '#r = :expected',
-      values: {
-        ':revision': numberValue(revision),
-        ':settings': settings,
-        ':expected': numberValue(change.expected),
-      },
+  const saved = await writeUnderGeneration(context, tailKey(stream.name), {
+    kind: 'update',
+    key: settingsKey(streamId),
+    update: 'SET #r = :revision, #d = :settings',
+    condition: '#r = :expected',
+    values: {
+      ':revision': numberValue(revision),
+      ':settings': settings,
+      ':expected': numberValue(change.expected),
     },
-    'once',
-  );
+    resend: 'once',
+  });
   if (saved.kind === 'conflict') return false;
-  return await streams.advanceEpoch(stream, revision);
+  return await context.streams.advanceEpoch(stream, revision);
 }

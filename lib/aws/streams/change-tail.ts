@@ -1,10 +1,13 @@
 /** Trims (PROTOCOL R6) and fencing token updates. */
+
 import type { Offset, StreamId } from '../../core/log/ids.ts';
 import type { TailWrites, TrimOutcome } from '../../ports/log-store.ts';
 import { unavailableError } from '../../ports/store-error.ts';
 import type { AwsContext } from '../aws-context.ts';
 import { scheduleRemoval } from '../maintenance/due-work.ts';
 import { hexValue, numberValue, textValue } from '../shared/attribute.ts';
+import { writeUnderGeneration } from '../shared/generations.ts';
+import type { UpdateRequest } from '../shared/table.ts';
 import { tailKey } from '../shared/table-key.ts';
 import type { CachedStream } from './stream-loader.ts';
 import { decodeTail, type Tail } from './tail-item.ts';
@@ -13,26 +16,26 @@ import { decodeTail, type Tail } from './tail-item.ts';
 const ATTEMPTS_MAX = 16;
 
 export function createTailWrites(context: AwsContext): TailWrites {
-  const { table, streams } = context;
+  const { streams } = context;
   return {
     trim: (streamId, before) => trimStream(context, streamId, before),
 
     async setFencingToken(streamId, token) {
       const stream = await streams.cachedById(streamId);
       if (stream === undefined) return false;
-      const result = await table.update(
-        {
-          key: tailKey(stream.name),
-          update: token === undefined ? 'REMOVE #f' : 'SET #f = :token',
-          condition: '#i = :id',
-          values: {
-            ':id': hexValue(streamId),
-            ...(token !== undefined && { ':token': textValue(token) }),
-          },
+      const key = tailKey(stream.name);
+      const result = await writeUnderGeneration(context, key, {
+        kind: 'update',
+        key,
+        update: token === undefined ? 'REMOVE #f' : 'SET #f = :token',
+        condition: '#i = :id',
+        values: {
+          ':id': hexValue(streamId),
+          ...(token !== undefined && { ':token': textValue(token) }),
         },
         // A resend could overwrite another client's newer token and readmit a fenced writer.
-        'once',
-      );
+        resend: 'once',
+      });
       await streams.adopt(stream.name, result.item);
       return result.kind === 'done';
     },
@@ -49,14 +52,19 @@ async function trimStream(
     const stream = await context.streams.loadById(streamId);
     if (stream === undefined) return undefined;
     const { first, next } = stream.tail;
+    // A purge ends at the offset that it read, so a late copy cannot remove later messages.
     const target = before === 'next' ? next : before;
     if (target > next) return { kind: 'beyond', next };
     if (target <= first) return { kind: 'trimmed', first, dropped: 0 };
 
-    const advanced = await advanceFirst(context, stream, { before, respectGroups: false });
-    if (advanced !== undefined) {
-      return { kind: 'trimmed', first: advanced.first, dropped: advanced.first - first };
-    }
+    const update = await prepareTrim(context, stream, { before: target, respectGroups: false });
+    // A queue trims only finished messages, and on no request.
+    const result = await (stream.settings.queue
+      ? context.table.update(update, 'once')
+      : writeUnderGeneration(context, update.key, { kind: 'update', ...update, resend: 'once' }));
+    if (result.kind === 'conflict') continue;
+    await context.streams.adopt(stream.name, result.item);
+    return { kind: 'trimmed', first: target, dropped: target - first };
   }
   throw unavailableError(
     `the trim conflicted with other updates ${ATTEMPTS_MAX} times; retry the request`,
@@ -66,32 +74,41 @@ async function trimStream(
 /** Fails if a group began to retain more since the tail was read (PROTOCOL T8). */
 const GROUPS_UNCHANGED = ' AND #j = :groups';
 
-/** Returns undefined on a conflict. */
+interface Trim {
+  readonly before: Offset;
+  readonly respectGroups: boolean;
+}
+
+/** The trim of retention. Returns undefined on a conflict. */
 export async function advanceFirst(
   context: AwsContext,
-  { name, tail }: CachedStream,
-  { before, respectGroups }: { readonly before: Offset | 'next'; readonly respectGroups: boolean },
+  stream: CachedStream,
+  trim: Trim,
 ): Promise<Tail | undefined> {
-  const { table, streams } = context;
-  const isPurge = before === 'next';
-  await scheduleRemoval(context, tail.streamId);
-  const result = await table.update(
-    {
-      key: tailKey(name),
-      update: `SET #t = ${isPurge ? '#n[0]' : ':before'}, #w = #w + :one`,
-      condition: `#i = :id AND #t = :first AND #w = :work${respectGroups ? GROUPS_UNCHANGED : ''}`,
-      values: {
-        ':id': hexValue(tail.streamId),
-        ':first': numberValue(tail.first),
-        ':work': numberValue(tail.workVersion),
-        ':one': numberValue(1),
-        ...(!isPurge && { ':before': numberValue(before) }),
-        ...(respectGroups && { ':groups': numberValue(tail.groups) }),
-      },
-    },
-    'once',
-  );
+  const result = await context.table.update(await prepareTrim(context, stream, trim), 'once');
   if (result.kind === 'conflict' || result.item === undefined) return undefined;
-  await streams.adopt(name, result.item);
+  await context.streams.adopt(stream.name, result.item);
   return decodeTail(result.item);
+}
+
+/** Schedules the removal of the data, and returns the update of the tail that must follow (PROTOCOL R14). */
+async function prepareTrim(
+  context: AwsContext,
+  { name, tail }: CachedStream,
+  { before, respectGroups }: Trim,
+): Promise<UpdateRequest> {
+  await scheduleRemoval(context, tail.streamId);
+  return {
+    key: tailKey(name),
+    update: 'SET #t = :before, #w = #w + :one',
+    condition: `#i = :id AND #t = :first AND #w = :work${respectGroups ? GROUPS_UNCHANGED : ''}`,
+    values: {
+      ':id': hexValue(tail.streamId),
+      ':first': numberValue(tail.first),
+      ':work': numberValue(tail.workVersion),
+      ':one': numberValue(1),
+      ':before': numberValue(before),
+      ...(respectGroups && { ':groups': numberValue(tail.groups) }),
+    },
+  };
 }

@@ -9,6 +9,7 @@ import type { Ulid } from '../../format/ulid.ts';
 import type { NewStreamEntry } from '../../ports/catalog.ts';
 import type { AwsContext } from '../aws-context.ts';
 import { bytesValue, hexValue, numberOf, numberValue, textValue } from '../shared/attribute.ts';
+import { underGeneration } from '../shared/generations.ts';
 import type { Item, ItemKey, TransactionResult, TransactionStep } from '../shared/table.ts';
 import { controlKey, registryKey, tailKey, tombstoneKey } from '../shared/table-key.ts';
 import { type TableContext, transactWithNewAnchor } from '../shared/transaction-visibility.ts';
@@ -29,14 +30,15 @@ export interface RegistryEntry {
 
 /** Returns false if the name is taken or reserved for a partition (PROTOCOL R19). */
 export async function createStream(
-  { table, superStreams }: AwsContext,
+  context: AwsContext,
   stream: NewStream,
   { token, first }: { readonly token: Ulid; readonly first?: FirstRef },
 ): Promise<boolean> {
   const { name, streamId } = stream;
-  if ((await superStreams.reserving(name)) !== undefined) return false;
+  if ((await context.superStreams.reserving(name)) !== undefined) return false;
   const puts = listedSteps(stream, first);
   const steps = first === undefined ? puts : [...puts, removeTombstoneStep(streamId)];
+  const { table } = underGeneration(context, tailKey(name));
   const result = await table.transact(steps, Buffer.from(token).toString('hex'));
   return result.kind === 'done';
 }
@@ -74,7 +76,8 @@ export async function deleteStream(
   streamId: StreamId,
 ): Promise<boolean> {
   const sameIncarnation = { condition: '#i = :id', values: { ':id': hexValue(streamId) } };
-  const result = await deleteWithTombstone(context, tombstoneKey(streamId), [
+  const fenced = underGeneration(context, tailKey(name));
+  const result = await deleteWithTombstone(fenced, tombstoneKey(streamId), [
     { kind: 'delete', key: tailKey(name), ...sameIncarnation },
     { kind: 'delete', key: registryKey(name), ...sameIncarnation },
   ]);

@@ -3,6 +3,7 @@
  * partitions in batches, then makes them visible with one update. After a crash, an identical
  * request resumes the work or a sweep removes it.
  */
+
 import {
   type Partition,
   partitionsOf,
@@ -12,6 +13,7 @@ import { StoreError, unavailableError, withPossibleEffects } from '../../ports/s
 import type { SuperStreamCreation, SuperStreamEntry } from '../../ports/super-streams.ts';
 import type { AwsContext } from '../aws-context.ts';
 import { transactionToken } from '../publish/mint-ulid.ts';
+import { writeUnderGeneration } from '../shared/generations.ts';
 import type { TransactionResult } from '../shared/table.ts';
 import { listedSteps } from '../streams/create-stream.ts';
 import { ownerOf } from './partition-owner.ts';
@@ -133,7 +135,11 @@ async function makeVisible(
   entry: SuperStreamEntry,
 ): Promise<SuperStreamCreation> {
   const change = stateChange(entry, { from: 'creating', to: 'live' });
-  const result = await context.table.update(change, 'versioned');
+  const result = await writeUnderGeneration(context, change.key, {
+    kind: 'update',
+    ...change,
+    resend: 'versioned',
+  });
   if (result.kind === 'conflict') return await overtaken(context, entry);
   context.superStreams.seen({ entry, state: 'live' });
   return { kind: 'created' };

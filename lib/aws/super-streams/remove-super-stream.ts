@@ -15,6 +15,7 @@ import type { AwsContext } from '../aws-context.ts';
 import { type DueItem, dueStep } from '../maintenance/due-work.ts';
 import { transactionToken } from '../publish/mint-ulid.ts';
 import { hexValue } from '../shared/attribute.ts';
+import { underGeneration, writeUnderGeneration } from '../shared/generations.ts';
 import type { TransactionResult, TransactionStep } from '../shared/table.ts';
 import { superStreamKey, tailKey } from '../shared/table-key.ts';
 import { getAllConfirmed } from '../shared/transaction-visibility.ts';
@@ -51,7 +52,8 @@ export function transactWithSweep(
 ): Promise<TransactionResult> {
   const dueMs = context.clock.nowMs() + SWEPT_AFTER_MS;
   const sweep = dueStep(context, { kind: 'super_stream', streamId: streamId(id), name, dueMs });
-  return context.table.transact([step, sweep], transactionToken(context));
+  const { table } = underGeneration(context, superStreamKey(name));
+  return table.transact([step, sweep], transactionToken(context));
 }
 
 /** Marks the creation as failed and deletes its partitions. Returns undefined if the creation had already ended. */
@@ -88,14 +90,14 @@ export async function finishRemoval(
     return { kind: 'remaining', partitions: [...failures.keys()], cause };
   }
   const { name, superStreamId: id } = entry;
-  await context.table.delete(
-    {
-      key: superStreamKey(name),
-      condition: '#i = :id',
-      values: { ':id': hexValue(id) },
-    },
-    'versioned',
-  );
+  const key = superStreamKey(name);
+  await writeUnderGeneration(context, key, {
+    kind: 'delete',
+    key,
+    condition: '#i = :id',
+    values: { ':id': hexValue(id) },
+    resend: 'versioned',
+  });
   return { kind: 'removed' };
 }
 

@@ -102,6 +102,8 @@ export interface GroupChange extends StateChange {
     /** For rows that hold retention, in a versioned change: conflicts unless the stream still starts here (PROTOCOL R31). */
     readonly first?: Offset;
   };
+  /** Set for a purge, discard or redrive, which must not take effect after a later request (PROTOCOL R33). */
+  readonly isRequested?: boolean;
   /** To report once the change is written. Stores ignore it. */
   readonly drops?: readonly Drop[];
 }

@@ -83,10 +83,10 @@ export const OPERATION_UNITS = {
   findOffset: units({ readUnits: 1 }),
   removeOffset: units({ writeUnits: 6, readUnits: 2 }),
   /** Exchanges. A publish pays for each reachable exchange, and for a publish to each destination. */
-  declareExchange: units({ writeUnits: 4 }),
-  deleteExchange: units({ writeUnits: 6, readUnits: 1 }),
-  bind: units({ writeUnits: 7 }),
-  unbind: units({ writeUnits: 5 }),
+  declareExchange: units({ writeUnits: 6, readUnits: 1 }),
+  deleteExchange: units({ writeUnits: 8, readUnits: 2 }),
+  bind: units({ writeUnits: 9, readUnits: 7 }),
+  unbind: units({ writeUnits: 7, readUnits: 1 }),
   routeByExchange: units({ readUnits: 1 }),
   /** One delayed message, including the read of its stream. */
   delayOne: units({ writeUnits: 1, readUnits: 1 }),
@@ -97,7 +97,7 @@ export const OPERATION_UNITS = {
   dropLarge: units({ gets: 1 }),
   /** Writes and completes the plan. Add a unit for each message, and a publish without its PUT. */
   release: units({ writeUnits: 3 }),
-  cancelHeld: units({ writeUnits: 5 }),
+  cancelHeld: units({ writeUnits: 7 }),
   /** A poll that finds nothing due. */
   pollDue: units({ readUnits: 4 }),
   /** Looks up an idempotency key or a value of a large cache, and writes its item. */
@@ -109,11 +109,11 @@ export const OPERATION_UNITS = {
   /** Per destination: a transaction that also updates the routing record, then a read of the offsets. */
   publishRecorded: units({ puts: 1, writeUnits: 4, readUnits: 1 }),
   /** Group creation and updates are transactions that include the tail's counter. */
-  createGroup: units({ writeUnits: 7 }),
-  changeGroupSettings: units({ writeUnits: 7 }),
-  deleteGroup: units({ writeUnits: 6 }),
+  createGroup: units({ writeUnits: 9, readUnits: 1 }),
+  changeGroupSettings: units({ writeUnits: 9, readUnits: 1 }),
+  deleteGroup: units({ writeUnits: 8, readUnits: 1 }),
   /** The transaction, reads of the state and rows, and completion. Add a unit per truncated row. */
-  seekGroup: units({ writeUnits: 6, readUnits: 6 }),
+  seekGroup: units({ writeUnits: 8, readUnits: 7 }),
   /** A receive's reads of the stream, the group and its rows. */
   pollGroup: units({ readUnits: 3 }),
   /** For up to 8 claims of 8 runs and 8 members, with or without a settlement. */
@@ -147,28 +147,32 @@ export const OPERATION_UNITS = {
   storeBeyondLimit: units({ writeUnits: 15, readUnits: 2 }),
   /** Once per settings change, in addition to the segment check. Later checks pay only for the read. */
   keepChangedLimit: units({ writeUnits: 1, readUnits: 1 }),
-  createStream: units({ writeUnits: 8 }),
+  createStream: units({ writeUnits: 10, readUnits: 1 }),
   /** Includes the record that lets maintenance remove the object if the publish fails. */
-  createByPublish: units({ puts: 1, writeUnits: 11, readUnits: 5 }),
-  deleteStream: units({ writeUnits: 6 }),
+  createByPublish: units({ puts: 1, writeUnits: 13, readUnits: 6 }),
+  deleteStream: units({ writeUnits: 8, readUnits: 1 }),
   /**
    * The cleanup item, the record and its completion. Add `createPartitions` per 24 partitions, and each partition's
    * cost as a stream.
    */
-  createSuperStream: units({ writeUnits: 5 }),
+  createSuperStream: units({ writeUnits: 10, readUnits: 2 }),
   createPartitions: units({ writeUnits: 2 }),
   /** Add a read and a stream deletion per partition. */
-  deleteSuperStream: units({ writeUnits: 5, readUnits: 1 }),
+  deleteSuperStream: units({ writeUnits: 10, readUnits: 3 }),
   /** Once per process. */
   findSuperStream: units({ readUnits: 1 }),
   /** For a stream whose name has the form of a partition name. */
   findReserved: units({ readUnits: 1 }),
   /** Updates the tail and schedules the removal. */
-  trim: units({ writeUnits: 2, readUnits: 1 }),
-  setFencingToken: units({ writeUnits: 1 }),
-  changeSettings: units({ writeUnits: 3, readUnits: 2 }),
+  trim: units({ writeUnits: 5, readUnits: 2 }),
+  setFencingToken: units({ writeUnits: 4, readUnits: 1 }),
+  changeSettings: units({ writeUnits: 6, readUnits: 3 }),
   /** Once a minute, in an idle deployment. */
   maintenancePass: units({ readUnits: 9 }),
+  /** Once an hour, in an idle deployment. */
+  markerSweep: units({ readUnits: 16 }),
+  /** Dates and then deletes the marker of a resource that was created, changed or deleted. */
+  removeMarker: units({ writeUnits: 2 }),
 } as const satisfies { readonly [operation: string]: Units };
 
 /** Each named publisher adds 40 bytes to the tail item, which every publish writes. */

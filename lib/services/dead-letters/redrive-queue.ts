@@ -169,7 +169,8 @@ async function openRedrive(
   const removal = await removalOf(components, snapshot, { runs, parked });
   const plan = { reason: 'redrive', atMs: view.nowMs, target: undefined, copies } as const;
   const structure = removal.structure && { ...removal.structure, outbox: { ...outbox, plan } };
-  return structure && (await saveQueueChange(components, snapshot, { ...removal, structure }))
+  return structure &&
+    (await saveQueueChange(components, snapshot, { ...removal, structure, isRequested: true }))
     ? { ...step, hasPlan: true }
     : undefined;
 }

@@ -45,6 +45,7 @@ export async function redriveGroup(
       const saved = await saveChange(components, loaded, {
         rows: parkNewRows({ ...view, state }, rows, runs),
         revival,
+        isRequested: true,
       });
       if (saved === undefined) return undefined;
       state = saved;

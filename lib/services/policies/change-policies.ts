@@ -24,7 +24,7 @@ import { inWaves } from '../shared/in-waves.ts';
 import { afterWrite, LogError } from '../shared/log-error.ts';
 import { requireLayout, requireSettingsLayout } from '../shared/require-layout.ts';
 import { retryOnConflict } from '../shared/retry-on-conflict.ts';
-import { isSamePolicy, loadMatcher, matchedSettings } from './match-policies.ts';
+import { isSamePolicy, loadMatcher, matchedSettings, matcherOf } from './match-policies.ts';
 
 /** Half of DynamoDB's item size. */
 const DOCUMENT_BYTES_MAX = 200_000;
@@ -99,7 +99,7 @@ export async function changePolicies(
         !progressOf(stored).complete &&
         JSON.stringify(policies) === JSON.stringify(stored.policies);
       return isRetry || (await store.save({ policies, rollout: START }, stored.revision))
-        ? stored.policies
+        ? stored
         : undefined;
     },
     {
@@ -108,10 +108,45 @@ export async function changePolicies(
         backOffWithJitter(components, { attempts }, new AbortController().signal),
     },
   );
+  await fenceUnfinishedPage(components, before).catch(afterWrite);
   return {
-    before,
+    before: before.policies,
     progress: await rollOutPolicies(components, () => clock.elapsedMs() >= endMs).catch(afterWrite),
   };
+}
+
+/**
+ * A write of the replaced rollout may still arrive, and the new one skips a resource that already has the right values. So
+ * this writes each resource that the earlier one had yet to change, with the values that it has (PROTOCOL R25).
+ */
+async function fenceUnfinishedPage(
+  components: Components,
+  replaced: PolicyDocument,
+): Promise<void> {
+  if (replaced.rollout === undefined || progressOf(replaced).complete) return;
+  const { catalog, exchanges, clock } = components;
+  const page = await listPage(components, replaced.rollout);
+  const match = await matcherOf(clock, replaced.policies);
+  // A conflict means that another write has had the same effect.
+  await inWaves(page, async (entry) => {
+    if ('streamId' in entry) {
+      const { streamId, settings, revision: expected } = entry;
+      if (matchedSettings(match, entry) !== settings)
+        await catalog.saveSettings(streamId, { settings, expected });
+    } else if (!isSamePolicy(match('exchanges', entry.name), entry.settings.policy))
+      await exchanges.savePolicy(entry, entry.settings.policy ?? {});
+  });
+}
+
+function listPage(
+  { catalog, exchanges }: Components,
+  { list, after }: Rollout,
+): Promise<readonly (StreamEntry | ExchangeEntry)[]> {
+  return (list === 'streams' ? catalog : exchanges).list({
+    prefix: '',
+    startAfter: after,
+    limit: PAGE,
+  });
 }
 
 /** No queue has this name. */
@@ -143,11 +178,7 @@ export async function rollOutPolicies(
 
 /** Reads the resources before the policies, so that older policies never replace newer ones. */
 async function applyPage(components: Components, rollout: Rollout): Promise<Rollout | undefined> {
-  const query = { prefix: '', startAfter: rollout.after, limit: PAGE };
-  const page: readonly (StreamEntry | ExchangeEntry)[] = await (rollout.list === 'streams'
-    ? components.catalog
-    : components.exchanges
-  ).list(query);
+  const page = await listPage(components, rollout);
   const match = await loadMatcher(components);
   const outcomes = await inWaves(page, (entry) =>
     'streamId' in entry

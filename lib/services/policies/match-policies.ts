@@ -1,11 +1,18 @@
 /** Gives new streams, queues and exchanges the policies that match them (SPEC POL6). */
+
 import { LRUCache } from 'lru-cache';
 import { isHiddenStream, type StreamName } from '../../core/log/ids.ts';
 import type { StreamSettings } from '../../core/log/settings.ts';
 import type { AppliedPolicy } from '../../core/policies/applied-policy.ts';
-import { compilePolicies, type PolicyMatcher, queueKind } from '../../core/policies/policy.ts';
+import {
+  compilePolicies,
+  type Policy,
+  type PolicyMatcher,
+  queueKind,
+} from '../../core/policies/policy.ts';
 import { streamSettingsOf } from '../../core/queues/queue-settings.ts';
 import type { NewStreamEntry, StreamEntry } from '../../ports/catalog.ts';
+import type { Clock } from '../../ports/clock.ts';
 import type { Components } from '../components.ts';
 import { inWaves } from '../shared/in-waves.ts';
 import { paced } from '../shared/paced.ts';
@@ -19,6 +26,10 @@ export async function loadMatcher({
   clock,
 }: Pick<Components, 'policies' | 'clock'>): Promise<PolicyMatcher> {
   const { policies } = await store.load();
+  return await matcherOf(clock, policies);
+}
+
+export async function matcherOf(clock: Clock, policies: readonly Policy[]): Promise<PolicyMatcher> {
   const key = JSON.stringify(policies);
   const matcher = matchers.get(key) ?? paced(clock, compilePolicies(policies));
   matchers.set(key, matcher);

@@ -145,7 +145,8 @@ export async function purgeQueue(components: Components, name: StreamName): Prom
       if (runs.length === 0) return purged;
       // Indexing the remainder again is cheaper than reading the sizes of the purged messages.
       const change = withQueueState(view, EMPTY_INDEX, planRemoval(view, { runs, parked }));
-      if (!(await saveQueueChange(components, snapshot, change))) return undefined;
+      if (!(await saveQueueChange(components, snapshot, { ...change, isRequested: true })))
+        return undefined;
       purged += countOf(runs);
     }
   }).catch((error: unknown) => (purged > 0 ? afterWrite(error) : Promise.reject(error)));
@@ -169,7 +170,8 @@ export async function discardFromQueue(
       const runs = unionOf(leadingRuns(waiting, countOf(selected)));
       if (runs.length === 0) return discarded;
       const change = await removalOf(components, snapshot, { runs, parked });
-      if (!(await saveQueueChange(components, snapshot, change))) return undefined;
+      if (!(await saveQueueChange(components, snapshot, { ...change, isRequested: true })))
+        return undefined;
       discarded += countOf(runs);
       components.metrics.discardedDead.add(countOf(runs));
     }

@@ -114,7 +114,16 @@ function changeSchedule(
       const run = stored && (await planRun(components, stored, nowMs));
       const after = wanted && declared(run?.after, { ...wanted, name }, nowMs);
       const message = isSameMessage(stored?.message, wanted?.message) ? undefined : wanted?.message;
-      if (!(await saveSchedule(components, { ...run, name, before, after, message })))
+      if (
+        !(await saveSchedule(components, {
+          ...run,
+          name,
+          before,
+          after,
+          message,
+          isRequested: true,
+        }))
+      )
         return undefined;
       if (run?.after?.failure && after?.dueMs !== run.after.dueMs)
         components.metrics.reportDrop({ reason: 'lost', count: 1, schedule: name });

@@ -16,13 +16,13 @@ import {
 const { createStream, deleteStream, trim, setFencingToken, changeSettings, maintenancePass } =
   OPERATION_UNITS;
 
-test('a stream is created by one transaction over four items', async () => {
+test('a stream is created by one transaction over five items', async () => {
   const store = openCountedStore();
 
   expect(await store.costOf(() => create(store))).toEqual(createStream);
 });
 
-test('a stream is deleted by one transaction over three items', async () => {
+test('a stream is deleted by one transaction over four items', async () => {
   const store = await openStream();
   await publishTimes(store, 5);
 
@@ -49,7 +49,7 @@ test('a trim that drops nothing costs no write', async () => {
 });
 
 test.each([['a token'], [undefined]])(
-  'setting a fencing token to %s is one write',
+  'setting a fencing token to %s is one transaction',
   async (token) => {
     const store = await openStream();
 

@@ -53,6 +53,12 @@ function openOn({ chance, ...parts }: Parts): CountedStore {
   const { table, objects } = parts;
   const store = createAwsStore({
     ...parts,
+    // The hourly sweep of markers has its own budget, in late-writes/generations.test.ts.
+    table: {
+      ...table,
+      query: async (request) =>
+        request.k.startsWith('marker.') ? { items: [] } : await table.query(request),
+    },
     random: withChance(chance),
     meter: createPrometheusMeter(),
     telemetry: {

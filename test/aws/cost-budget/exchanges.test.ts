@@ -53,7 +53,7 @@ test('X10: an exchange is created and deleted by one transaction each', async ()
   expect(await store.costOf(remove)).toEqual(deleteExchange);
 });
 
-test('X6: a bind is a transaction over three items, and an unbind over two', async () => {
+test('X6: a bind is a transaction over four items, and an unbind over three', async () => {
   const store = await openChain(1);
   const [entry, one] = [entryOf('e0', 1), binding(TO_STREAM, 'eu.*')];
   expect(await store.costOf(() => store.exchanges.bind(entry, one))).toEqual(bind);
@@ -90,7 +90,7 @@ test('X7 T13: a deleted destination stream is looked up and pruned once', async 
   const graph = await route(store);
   const gone = [{ name: STREAM, id: STREAM_ID }];
   const cost = await store.costOf(async () => await graph?.pruneBindings(gone));
-  expect(cost).toMatchObject({ writeUnits: unbind.writeUnits });
+  expect(cost).toMatchObject({ writeUnits: 5 });
   expect(
     await other.costOf(async () => await (await route(other))?.pruneBindings([])),
   ).toMatchObject({

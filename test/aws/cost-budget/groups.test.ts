@@ -60,7 +60,7 @@ async function openBusy(claims: number) {
 }
 
 describe('a group', () => {
-  test('S1: is created, changed and deleted by one transaction over three items each', async () => {
+  test('S1: is created, changed and deleted by one transaction over four items each', async () => {
     const { store, steps, key, groups } = await openGroup();
     const other = steps.newGroup('h');
     expect(await store.costOf(() => groups.create(other))).toEqual(units.createGroup);

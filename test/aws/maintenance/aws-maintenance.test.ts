@@ -96,7 +96,7 @@ describe('dropped data', () => {
 });
 
 describe('a deleted stream', () => {
-  test('T13: leaves only its tombstone, which stays for a week', async () => {
+  test('T13: leaves only its marker for a day, and its tombstone for a week', async () => {
     const store = openMemoryAws();
     await publishSegments(store);
     const publisher = { name: publisherName('p'), ids: [1] };
@@ -105,7 +105,7 @@ describe('a deleted stream', () => {
     await store.catalog.remove(STREAM, STREAM_ID);
     // Two sealed segments, a sweep, and a second sweep that finds nothing.
     expect(await run(store)).toMatchObject({ done: 4, failed: 0 });
-    expect(keys(store)).toEqual([`X ${STREAM_ID}`]);
+    expect(keys(store)).toEqual([`X ${STREAM_ID}`, expect.stringMatching(/^marker/)]);
     expect(store.objects.names()).toEqual([]);
 
     await store.clock.advance(7 * DAY_MS);

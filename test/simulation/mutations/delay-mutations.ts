@@ -10,7 +10,8 @@ const BODIES = 'lib/aws/delayed/delayed-bodies.ts';
 const DELETE = '  await removeMessages(context, execution);\n';
 const LATE_READ = 'decodeShard(await table.get(shardKey(this.#shard)))';
 const ONE = "':one': numberValue(1), ':id'";
-const PUT_ONCE = "await context.table.put({ item: encodeTimer(timer) }, 'once');";
+const PUT_ONCE =
+  "await context.table.put({ item: encodeTimer(timer), lateEffect: 'concurrent' }, 'once');";
 const WAKE = 'lib/aws/delayed/wake-deliverer.ts';
 const DELIVER = 'functions/deliver-messages.ts';
 const ORPHANS = 'lib/aws/delayed/drop-orphans.ts';

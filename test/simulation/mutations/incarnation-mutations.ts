@@ -76,9 +76,9 @@ ${TRANSACTION}`,
     patches: [
       {
         file: CATALOG,
-        find: '  const saved = await table.update(',
-        replace: `  await streams.advanceEpoch(stream, revision);
-  const saved = await table.update(`,
+        find: '  const saved = await writeUnderGeneration(',
+        replace: `  await context.streams.advanceEpoch(stream, revision);
+  const saved = await writeUnderGeneration(`,
       },
     ],
   },
@@ -116,7 +116,7 @@ ${TRANSACTION}`,
     patches: [
       {
         file: CATALOG,
-        find: 'return await streams.advanceEpoch(stream, revision);',
+        find: 'return await context.streams.advanceEpoch(stream, revision);',
         replace: 'return true;',
       },
     ],
@@ -136,11 +136,8 @@ ${TRANSACTION}`,
     patches: [
       {
         file: 'lib/aws/streams/change-tail.ts',
-        find: `    },
-    // A resend could overwrite another client's newer token and readmit a fenced writer.
-    'once',`,
-        replace: `    },
-    'hint',`,
+        find: "resend: 'once' }); await streams.adopt(",
+        replace: "resend: 'hint' }); await streams.adopt(",
       },
     ],
   },

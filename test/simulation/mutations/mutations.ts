@@ -6,6 +6,7 @@ import { DELAY_MUTATIONS } from './delay-mutations.ts';
 import { DROP_MUTATIONS } from './drop-mutations.ts';
 import { EXPRESS_MUTATIONS } from './express-mutations.ts';
 import { FAN_OUT_MUTATIONS } from './fan-out-mutations.ts';
+import { GENERATION_MUTATIONS } from './generation-mutations.ts';
 import { GROUP_MUTATIONS } from './group-mutations.ts';
 import { INCARNATION_MUTATIONS } from './incarnation-mutations.ts';
 import { JOURNAL_MUTATIONS } from './journal-mutations.ts';
@@ -39,6 +40,7 @@ export const MUTATIONS: readonly Mutation[] = [
   ...KEEPING_MUTATIONS,
   ...PUBLISHER_MUTATIONS,
   ...INCARNATION_MUTATIONS,
+  ...GENERATION_MUTATIONS,
   ...VALUE_MUTATIONS,
   ...JOURNAL_MUTATIONS,
   ...CONSUMER_MUTATIONS,

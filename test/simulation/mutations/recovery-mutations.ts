@@ -196,8 +196,8 @@ export const RECOVERY_MUTATIONS: readonly Mutation[] = [
     patches: [
       {
         file: 'lib/aws/publish/commit-update.ts',
-        find: `table.update(update, 'once')`,
-        replace: `table.update(update, 'hint')`,
+        find: `'concurrent' }, 'once')`,
+        replace: `'concurrent' }, 'hint')`,
       },
     ],
   },

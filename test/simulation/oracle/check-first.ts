@@ -7,10 +7,13 @@ import { retainedSegments } from './check-segments.ts';
 import type { Incarnation } from './incarnation.ts';
 import { demand } from './violation.ts';
 
-/** A trim call with any outcome, because it may take effect late. */
 export interface TrimCall {
   readonly streamId: StreamId;
   readonly before: number | 'next';
+  /** It may still take effect. */
+  readonly isOpen: boolean;
+  /** The end of the stream when the call returned. A purge never removes a later message. */
+  readonly nextAtEnd: number;
 }
 
 /** The upper bound of clock skew. */
@@ -30,7 +33,8 @@ export function checkFirst(
   const isTrimmed = trims.some(
     (trim) =>
       trim.streamId === after.streamId &&
-      (trim.before === 'next' ? after.next : trim.before) === after.first,
+      trim.isOpen &&
+      (trim.before === 'next' ? after.first <= trim.nextAtEnd : after.first === trim.before),
   );
   if (isTrimmed) return;
   // An earlier evaluation saw no more messages and no later time.

@@ -14,12 +14,12 @@ import { checkTailChange } from './check-tail-change.ts';
 import { HeldLedger, HeldRequest, isOfHeld } from './held-ledger.ts';
 import { batchOfCall } from './message-body.ts';
 import type { CheckedAppend, PublishCall } from './publish-call.ts';
+import { RequestOrder } from './request-order.ts';
 import { StoredExchanges } from './stored-exchanges.ts';
 import { StoredGroups } from './stored-groups.ts';
 import { StoredRecords } from './stored-records.ts';
 import { StoredStreams } from './stored-streams.ts';
 import { StoredSuperStreams } from './stored-super-streams.ts';
-import { TokenHistory } from './token-history.ts';
 
 /** An append without its batch. The oracle generates the bodies. */
 export type Request = Omit<Append, 'batch'> & {
@@ -50,7 +50,7 @@ export class Oracle {
   readonly calls: PublishCall[] = [];
   readonly removals = new Set<StreamId>();
   readonly trims: TrimCall[] = [];
-  readonly tokens = new TokenHistory();
+  readonly requests = new RequestOrder();
   readonly held = new HeldLedger(this.stored);
   /** The true time. */
   readonly #nowMs: () => number;
@@ -71,6 +71,7 @@ export class Oracle {
       this.#changes.push(() => {
         (isHeld ? this.held : this.stored).applyItem(change);
         this.exchanges.applyItem(change);
+        this.requests.itemChanged(change);
         this.groups.applyItem(change);
         this.records.applyItem(change);
         this.superStreams.applyItem(change);
@@ -108,8 +109,7 @@ export class Oracle {
     for (const change of tails) {
       checkTailChange(rules, change);
       this.groups.checkFirst(change);
-      const { before, after } = change;
-      if (before && after && before.fencingToken !== after.fencingToken) this.tokens.changed(after);
+      this.requests.tailChanged(change);
       this.#note(change.name, change.after);
     }
     for (const name of shown) this.#note(name, stored.live(name)?.tail);

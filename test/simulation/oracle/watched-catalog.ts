@@ -17,7 +17,8 @@ export function watchedCatalog(catalog: Catalog, oracle: Oracle): Catalog {
     },
     async create(entry) {
       const begunAt = oracle.visibleMoment;
-      const isCreated = await catalog.create(entry);
+      const call = { resource: entry.name, effect: `create ${entry.streamId}` };
+      const isCreated = await oracle.requests.track(call, () => catalog.create(entry));
       const tails = oracle.tailsSince(entry.name, begunAt);
       const isRight = isCreated
         ? tails.some((tail) => tail?.streamId === entry.streamId)
@@ -28,14 +29,17 @@ export function watchedCatalog(catalog: Catalog, oracle: Oracle): Catalog {
     },
     async remove(name, streamId) {
       oracle.removals.add(streamId);
-      const isRemoved = await catalog.remove(name, streamId);
+      const call = { resource: name, effect: `delete ${streamId}` };
+      const isRemoved = await oracle.requests.track(call, () => catalog.remove(name, streamId));
       const { tail } = oracle.stored.incarnation(streamId);
       demand(tail === undefined, 'REMOVED_BUT_LIVE', () => `${isRemoved}: ${name} ${streamId}`);
       return isRemoved;
     },
     async saveSettings(streamId, change) {
-      const isSaved = await catalog.saveSettings(streamId, change);
       const incarnation = oracle.stored.incarnation(streamId);
+      const isSaved = await oracle.requests.track({ resource: incarnation.name }, () =>
+        catalog.saveSettings(streamId, change),
+      );
       const { tail, revision = 0, settings } = incarnation;
       const saved = change.expected + 1;
       const what = () => `${isSaved}: ${saved}, now ${revision}, epoch ${tail?.epoch}`;

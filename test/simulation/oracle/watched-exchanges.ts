@@ -6,7 +6,7 @@ import { bindingsOf, isThere, named, type RoutingVersion } from './stored-exchan
 import { demand } from './violation.ts';
 
 export function watchedExchanges(exchanges: Exchanges, oracle: Oracle): Exchanges {
-  const { exchanges: stored } = oracle;
+  const { exchanges: stored, requests } = oracle;
   const look = (): Look => {
     const begunAt = oracle.visibleMoment;
     return (isSo, what) => {
@@ -24,7 +24,8 @@ export function watchedExchanges(exchanges: Exchanges, oracle: Oracle): Exchange
     },
     async create(entry) {
       const wasSo = look();
-      const isCreated = await exchanges.create(entry);
+      const call = { resource: `exchange ${entry.name}`, effect: `create ${entry.exchangeId}` };
+      const isCreated = await requests.track(call, () => exchanges.create(entry));
       const { name, exchangeId: id } = entry;
       const isOwn = (version: RoutingVersion) => named(version, name)?.id === id;
       wasSo(
@@ -35,13 +36,20 @@ export function watchedExchanges(exchanges: Exchanges, oracle: Oracle): Exchange
     },
     async remove(name, id) {
       stored.asked.add(id);
-      const isRemoved = await exchanges.remove(name, id);
+      const isRemoved = await requests.track({ resource: `exchange ${name}` }, () =>
+        exchanges.remove(name, id),
+      );
       demand(!stored.now.exchanges.has(id), 'REMOVED_BUT_THERE', () => `${isRemoved}: ${name}`);
       return isRemoved;
     },
     async bind(source, binding) {
       const wasSo = look();
-      const outcome = await exchanges.bind(source, binding);
+      const resource = `${source.exchangeId} ${binding.name}`;
+      const outcome = await requests.track(
+        { resource, effect: `bind ${resource}` },
+        () => exchanges.bind(source, binding),
+        (result) => result === 'bound',
+      );
       wasSo((version) => {
         if (outcome === 'source_gone') return isGone(version, source);
         if (outcome === 'destination_gone') return !isThere(version, binding.destination);

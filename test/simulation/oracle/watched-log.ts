@@ -39,8 +39,18 @@ export function watchedLog(log: LogStore, oracle: Oracle): LogStore {
       return record;
     },
     async trim(streamId, before) {
-      oracle.trims.push({ streamId, before });
-      const outcome = await log.trim(streamId, before);
+      const incarnation = oracle.stored.incarnation(streamId);
+      const call = { resource: incarnation.name, streamId, before, nextAtEnd: Infinity };
+      oracle.trims.push(call);
+      const outcome = await oracle.requests
+        .track(
+          call,
+          () => log.trim(streamId, before),
+          (result) => result?.dropped > 0,
+        )
+        .finally(() => {
+          call.nextAtEnd = incarnation.log.next;
+        });
       const { log: all, tail, acknowledgedFirst } = oracle.stored.incarnation(streamId);
       if (outcome?.kind !== 'trimmed') return outcome;
       const { first, dropped } = outcome;
@@ -51,15 +61,9 @@ export function watchedLog(log: LogStore, oracle: Oracle): LogStore {
       return outcome;
     },
     async setFencingToken(streamId, token) {
-      const call = oracle.tokens.begin(streamId, token);
-      try {
-        const isSet = await log.setFencingToken(streamId, token);
-        call.isOpen = false;
-        return isSet;
-      } catch (error) {
-        call.isVoid = error instanceof StoreError && error.sideEffects === 'none';
-        throw error;
-      }
+      const resource = oracle.stored.incarnation(streamId).name;
+      const call = { resource, effect: `token ${streamId} ${token}` };
+      return await oracle.requests.track(call, () => log.setFencingToken(streamId, token));
     },
   };
 }

@@ -20,12 +20,14 @@ const LENGTH_END = 12;
 const AGE_MS_END = 60_000;
 const LONG_AGE_MS_END = 5 * 3_600_000;
 
-export async function trim(stage: Stage): Promise<void> {
+export async function trim(stage: Stage, purgePercent = 15): Promise<void> {
   const { chance } = stage;
   const tail = await tailOf(stage, stage.stream());
   if (tail === undefined) return;
   const { streamId, first, next } = tail;
-  const before = chance.percent(15) ? 'next' : offset(first + chance.below(next - first + 1));
+  const before = chance.percent(purgePercent)
+    ? 'next'
+    : offset(first + chance.below(next - first + 1));
   await stage.call(async ({ log }) => log.trim(streamId, before));
 }
 

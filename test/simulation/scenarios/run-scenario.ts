@@ -41,7 +41,13 @@ export async function runScenario(
   const drawn = weather(chance.below(100));
   // Odd seeds split commits. Even seeds do not, so they check responses against the exact moment of the call.
   const split = scenario.faults?.split || (seed % 2 === 1 ? SPLIT_PERCENT : 0);
-  const world = createWorld({ seed, faults: { ...(scenario.faults ?? drawn), split } });
+  // A table has no generations before its upgrade.
+  const checksLateCopies = scenario.upgradeMsEnd === undefined;
+  const world = createWorld({
+    seed,
+    checksLateCopies,
+    faults: { ...(scenario.faults ?? drawn), split },
+  });
   onWorld(world);
   const services = scenario.services ?? 1 + chance.below(SERVICES_END);
   const { waitsForResponses = false } = scenario;

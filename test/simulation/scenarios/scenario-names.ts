@@ -9,6 +9,7 @@ export const SCENARIO_NAMES = [
   'publishers',
   'evicting',
   'incarnations',
+  'undoing',
   'packing',
   'history',
   'limits',

@@ -78,6 +78,7 @@ export const SCENARIOS: readonly Scenario[] = [
   },
   {
     name: 'fencing',
+    upgradeMsEnd: 60_000,
     streams: 1,
     services: 4,
     faults: { ...STORM, late: 12, lateTwin: 10, stall: 3 },
@@ -165,6 +166,23 @@ export const SCENARIOS: readonly Scenario[] = [
       { work: spill, clients: 1, rounds: 4 },
       { work: sweep, clients: 1, rounds: 3 },
       { work: readPages, clients: 1, rounds: 3 },
+    ],
+  },
+  {
+    // Requests undo each other while many of their writes, and of their cancellations, are late.
+    name: 'undoing',
+    streams: 1,
+    services: 3,
+    faults: { ...STORM, late: 15, lostAnswer: 8, lateTwin: 5 },
+    cast: [
+      { work: unnamed, clients: 2, rounds: 10 },
+      { work: setToken, clients: 2, rounds: 8 },
+      { work: trim, clients: 1, rounds: 4 },
+      { work: (stage) => trim(stage, 100), clients: 1, rounds: 8 },
+      { work: changeSettings, clients: 1, rounds: 4 },
+      { work: deleteStream, clients: 1, rounds: 4 },
+      { work: createStream, clients: 2, rounds: 4 },
+      { work: maintain, clients: 1, rounds: 3 },
     ],
   },
   ...SEGMENT_SCENARIOS,

@@ -20,6 +20,7 @@ export class Stage extends Cluster<Service> {
     let upgradeMs = Number.NEGATIVE_INFINITY;
     super(world, options, (process) => createService(process, oracle, () => upgradeMs));
     const { upgradeMsEnd } = options;
+    oracle.requests.isOrdered = upgradeMsEnd === undefined;
     if (upgradeMsEnd !== undefined)
       upgradeMs = this.nowMs() + (upgradeMsEnd * (1 + this.chance.below(100))) / 100;
     nowMs = () => this.nowMs();

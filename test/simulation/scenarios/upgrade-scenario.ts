@@ -115,7 +115,12 @@ export async function beginUpgrade(
           return demand(!isPromised, 'FEATURE_REFUSED', () => error.message);
         }
         await table.update(
-          { key: SHARED, update: 'SET #x = :one ADD #n :one', values: { ':one': numberValue(1) } },
+          {
+            key: SHARED,
+            lateEffect: 'concurrent',
+            update: 'SET #x = :one ADD #n :one',
+            values: { ':one': numberValue(1) },
+          },
           'once',
         );
       };

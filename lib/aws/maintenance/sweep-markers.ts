@@ -1,0 +1,60 @@
+/**
+ * Removes the markers that no request has written for about a day (PROTOCOL R33). A marker's age counts from `t`, the time
+ * at which a sweep first saw its generation, so a writer's wrong clock cannot shorten its life.
+ */
+import type { AwsContext } from '../aws-context.ts';
+import { numberValue, textOf } from '../shared/attribute.ts';
+import { atGeneration, GENERATIONS_LAYOUT } from '../shared/generations.ts';
+import { allEnded, Slots } from '../shared/slots.ts';
+import type { Item } from '../shared/table.ts';
+import { MARKER_SHARDS, markerPartition } from '../shared/table-key.ts';
+import { queryPages } from '../shared/table-reads.ts';
+
+const INTERVAL_MS = 3_600_000;
+/** One interval can pass before a sweep sees the marker, and one before a sweep finds it expired. */
+const LIFETIME_MS = 86_400_000 - 2 * INTERVAL_MS;
+/** Leaves most of a partition's write capacity to requests. */
+const WRITES_PER_SHARD = 2;
+
+type SweepContext = Pick<AwsContext, 'table' | 'layout' | 'clock'>;
+
+export class MarkerSweep {
+  /** By shard, when the last complete sweep of this process began. */
+  readonly #sweptMs = new Map<number, number>();
+
+  async run(context: SweepContext): Promise<void> {
+    if (!(await context.layout.writable(GENERATIONS_LAYOUT))) return;
+    const nowMs = context.clock.nowMs();
+    const sweepIfDue = async (shard: number) => {
+      const sweptMs = this.#sweptMs.get(shard);
+      if (sweptMs !== undefined && Math.abs(nowMs - sweptMs) < INTERVAL_MS) return;
+      await sweepShard(context, shard);
+      this.#sweptMs.set(shard, nowMs);
+    };
+    await allEnded(Array.from({ length: MARKER_SHARDS }, (_, shard) => sweepIfDue(shard)));
+  }
+}
+
+async function sweepShard(context: SweepContext, shard: number): Promise<void> {
+  const slots = new Slots(WRITES_PER_SHARD);
+  for await (const markers of queryPages(context.table, { k: markerPartition(shard) }))
+    await allEnded(markers.map((marker) => slots.run(() => sweepMarker(context, marker))));
+}
+
+async function sweepMarker({ table, clock }: SweepContext, marker: Item): Promise<void> {
+  const key = { k: textOf(marker, 'k'), s: textOf(marker, 's') };
+  const unchanged = { key, ...atGeneration(marker['g']) };
+  const nowMs = clock.nowMs();
+  const ageMs = nowMs - seenMs(marker);
+  if (ageMs >= LIFETIME_MS) await table.delete(unchanged, 'versioned');
+  // A time in the future is from a wrong clock, and would keep the marker until then.
+  else if (Number.isNaN(ageMs) || ageMs < -INTERVAL_MS) {
+    const values = { ...unchanged.values, ':now': numberValue(nowMs) };
+    await table.update({ ...unchanged, update: 'SET #t = :now', values }, 'hint');
+  }
+}
+
+/** NaN if no sweep has seen this generation, or the time is damaged. */
+function seenMs({ t }: Item): number {
+  return t !== undefined && 'N' in t ? Number(t.N) : Number.NaN;
+}
