@@ -57,11 +57,11 @@ class DeliveryRun {
   constructor(components: Components, signal: AbortSignal) {
     this.#components = components;
     this.#signal = signal;
-    this.#endMs = components.clock.nowMs() + RUN_MS;
+    this.#endMs = components.clock.elapsedMs() + RUN_MS;
   }
 
   isOver(): boolean {
-    return this.#signal.aborted || this.#components.clock.nowMs() >= this.#endMs;
+    return this.#signal.aborted || this.#components.clock.elapsedMs() >= this.#endMs;
   }
 
   /** Every kind keeps polling for as long as one is active. */

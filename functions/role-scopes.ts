@@ -2,6 +2,7 @@
 import { LRUCache } from 'lru-cache';
 import { signedFetch } from '../lib/client/lambda.ts';
 import { type Principal, resolveScopes } from '../lib/core/access/permission.ts';
+import { isWaiting } from '../lib/core/clock-skew.ts';
 import type { Clock } from '../lib/ports/clock.ts';
 import { LogError } from '../lib/services/shared/log-error.ts';
 
@@ -30,13 +31,13 @@ export function createRoleScopes({ path, endpoint }: RoleSettings, clock: Clock)
 
   async function scopesIn(name: string): Promise<string | undefined> {
     const [known, readMs] = [mappings.get(name), clock.nowMs()];
-    if (known && readMs < known.nextReadMs) return known.scopes;
+    if (known && isWaiting(known.nextReadMs, readMs, FRESH_MS)) return known.scopes;
     try {
       const scopes = await readParameter(endpoint, name);
       mappings.set(name, { scopes, readMs, nextReadMs: readMs + (scopes ? FRESH_MS : RETRY_MS) });
       return scopes;
     } catch (cause) {
-      if (!known?.scopes || readMs + RETRY_MS > known.readMs + STALE_MS_MAX)
+      if (!known?.scopes || Math.abs(readMs - known.readMs) + RETRY_MS > STALE_MS_MAX)
         throw new LogError(`cannot read the parameter ${name}: ${Object(cause).message}`, {
           code: 'unavailable',
           cause,

@@ -1,7 +1,4 @@
-/** Process metrics: memory, CPU time and event loop delay. */
-import type { Clock } from './ports/clock.ts';
 import type { Meter } from './ports/meter.ts';
-import type { Telemetry } from './ports/telemetry.ts';
 
 export interface ProcessInfo {
   memoryUsage(): { readonly rss: number; readonly heapUsed: number };
@@ -81,20 +78,6 @@ export function createLoopCheck(meter: Meter, elapsedMs: () => number): () => vo
     const nowMs = elapsedMs();
     delay.observe(Math.max(nowMs - lastMs - LOOP_CHECK_MS, 0) / 1000);
     lastMs = nowMs;
-  };
-}
-
-/** Smaller steps are within the tolerance of leases and schedules. */
-const CLOCK_STEP_MS_MIN = 2_000;
-
-/** Call the returned function periodically. It logs each step of the wall clock. */
-export function createClockCheck(clock: Clock, telemetry: Telemetry): () => void {
-  let lastMs = clock.nowMs() - clock.elapsedMs();
-  return () => {
-    const originMs = clock.nowMs() - clock.elapsedMs();
-    const stepMs = Math.round(originMs - lastMs);
-    if (Math.abs(stepMs) >= CLOCK_STEP_MS_MIN) telemetry.warn('clock_stepped', { step_ms: stepMs });
-    lastMs = originMs;
   };
 }
 

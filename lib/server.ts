@@ -34,12 +34,7 @@ import type { StoreDependencies } from './ports/store-ports.ts';
 import type { AuditLog, Telemetry } from './ports/telemetry.ts';
 import { createSystemClock } from './process/system-clock.ts';
 import { createSystemRandom } from './process/system-random.ts';
-import {
-  createClockCheck,
-  createLoopCheck,
-  LOOP_CHECK_MS,
-  registerProcessMetrics,
-} from './process-metrics.ts';
+import { createLoopCheck, LOOP_CHECK_MS, registerProcessMetrics } from './process-metrics.ts';
 import { createPushCaller } from './push-config.ts';
 import { describeAwsStore } from './service-config.ts';
 import { createRateLimiter } from './services/access/rate-limiter.ts';
@@ -51,7 +46,11 @@ import type { NodeView, OpenConnection } from './services/management/broker-view
 import { withPolicyRollout } from './services/policies/change-policies.ts';
 import { runReportLoop } from './services/push/report-targets.ts';
 import { hostRunners } from './services/push/start-runners.ts';
-import { runDeadlineLoop } from './services/scheduled/deadline-loop.ts';
+import {
+  CLOCK_CHECK_MS,
+  createClockCheck,
+  runDeadlineLoop,
+} from './services/scheduled/deadline-loop.ts';
 import { DUE_WORK } from './services/scheduled/due-work.ts';
 import { createLogMetrics } from './services/shared/log-metrics.ts';
 import { Presence } from './services/subscriptions/presence.ts';
@@ -121,6 +120,7 @@ async function main(): Promise<void> {
   const timed = { components, telemetry: parts.telemetry, everyMs: POLL_MS };
   const runners = hostRunners(timed, ending.signal);
   const reports = runReportLoop(timed, ending.signal);
+  setInterval(createClockCheck(timed), CLOCK_CHECK_MS).unref();
   const loops = DUE_WORK.map((work) => runDeadlineLoop(timed, work, ending.signal));
   endOnSignal(async () => {
     ending.abort();
@@ -218,7 +218,6 @@ async function serve(
   };
   const about = { version: VERSION, store: config.store.kind, startedMs, node };
   countProcess(meter, startedMs);
-  setInterval(createClockCheck(components.clock, telemetry), POLL_MS).unref();
   try {
     return await startServing({
       ...security,

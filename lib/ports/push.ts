@@ -7,6 +7,8 @@ import type { PushStatus } from '../core/push/pace.ts';
 import type { PushTarget } from '../core/push/target.ts';
 import type { GroupEntry, GroupKey } from './groups.ts';
 
+export const RUNNER_LEASE_MS = 30_000;
+
 export interface TargetChange {
   /** Undefined removes the target. */
   readonly target: PushTarget | undefined;
@@ -93,7 +95,7 @@ export interface Push {
   /** Gives up the lease and leaves the wake-up due, or removes it if the stream `isGone`. */
   resign(streamId: StreamId, resignation: { runner: string; isGone: boolean }): Promise<void>;
 
-  /** The wake-ups before `beforeMs` that have no runner, earliest first. */
+  /** The wake-ups before `beforeMs` that have no runner, earliest first. One that was set before a step back of the clock is due. */
   wakeUps(beforeMs: number): Promise<readonly WakeUp[]>;
 
   /** The streams that had a runner or a wake-up at the latest {@link wakeUps}. Makes no request. */

@@ -63,6 +63,7 @@ export async function releaseDelayed(
   dependencies: ReleaseDependencies,
   options: ReleaseOptions,
 ): Promise<ReleaseReport> {
+  const { clock } = dependencies.context;
   const reports: ReleaseReport[] = [];
   const runs: Promise<void>[] = [];
   const idleSinceMs = new Map<number, number>();
@@ -72,12 +73,12 @@ export async function releaseDelayed(
     const report = await new ShardRun(dependencies, shard, options).run(revisitIdle);
     reports[shard] = report;
     released += report.released;
-    if (report.failed === 0) idleSinceMs.set(shard, options.nowMs());
+    if (report.failed === 0) idleSinceMs.set(shard, clock.elapsedMs());
   };
   // A shard that always has work must not keep the others from being read again.
   const revisitIdle = () => {
     for (const [shard, sinceMs] of idleSinceMs)
-      if (options.nowMs() - sinceMs >= REVISIT_MS) runs.push(start(shard));
+      if (clock.elapsedMs() - sinceMs >= REVISIT_MS) runs.push(start(shard));
   };
   for (let shard = 0; shard < TIMER_SHARDS; shard++) runs.push(start(shard));
   // The list grows while it is awaited.

@@ -2,6 +2,8 @@
  * Decides whether a standard queue stores a commit in the table (SPEC T19). The evidence is the refs and the schedule,
  * which all instances share. A wrong decision costs only money, because readers follow each ref's mark.
  */
+
+import { isWaiting } from '../../core/clock-skew.ts';
 import type { TailRef } from '../../format/tail-ref.ts';
 import type { AwsContext } from '../aws-context.ts';
 import { hasFlushDue } from '../maintenance/due-work.ts';
@@ -35,7 +37,8 @@ export async function prefersExpress(
   if (clock.elapsedMs() - throttledMs() < MINUTE_MS || !areMostlySmall(tail.refs)) return false;
   const nowMs = clock.nowMs();
   const kept = expressDecisions.get(tail.streamId);
-  if (kept && nowMs < kept.untilMs) return kept.isExpress;
+  if (kept && isWaiting(kept.untilMs, nowMs, Math.max(...Object.values(KEPT_MS))))
+    return kept.isExpress;
   if (tail.next < BUSY_COMMITS || nowMs - tail.timeBelowMs > MINUTE_MS) return false;
   if (nowMs - newestTimeMs(tail) > PAUSE_MS) return false;
   const state = await assess(context, tail);

@@ -2,6 +2,8 @@
  * Keeps the invocations of the push function within the stage's limit (PROTOCOL R28a). A slot item has `h` and `l`, the
  * id and lease of the invocation that holds it, and `w`, the streams whose runners that invocation has yet to start.
  */
+
+import { isWaiting } from '../../core/clock-skew.ts';
 import { type StreamId, streamId } from '../../core/log/ids.ts';
 import { splitInvocations } from '../../core/push/invocations.ts';
 import type { Slot, SlotInbox } from '../../ports/push.ts';
@@ -33,13 +35,15 @@ export async function placeRunner(context: AwsContext, id: StreamId): Promise<vo
   );
   const holder = textOf(item, 'h');
   if (holder === slot.holder) await invokeHolder(context, slot, id);
-  else if (numberOf(item, 'l') <= clock.nowMs()) await passOn(context, { ...slot, holder }, id);
+  else if (!isWaiting(numberOf(item, 'l'), clock.nowMs(), LEASE_MS))
+    await passOn(context, { ...slot, holder }, id);
 }
 
 /** Whether the stream's partition has at most `max` wake items, including its own. */
 async function hasRoom(context: AwsContext, id: StreamId, max: number): Promise<boolean> {
   const { table, clock, runners } = context;
-  if (runners.alone?.id === id && clock.nowMs() < runners.alone.untilMs) return true;
+  if (runners.alone?.id === id && isWaiting(runners.alone.untilMs, clock.nowMs(), ALONE_MS))
+    return true;
   const { items } = await table.query({ k: wakeKey(id).k, limit: max + 1 });
   runners.alone = items.length > 1 ? undefined : { id, untilMs: clock.nowMs() + ALONE_MS };
   return items.length <= max;
@@ -98,7 +102,8 @@ export function openInbox(context: AwsContext, slot: Slot): SlotInbox {
         max,
       );
       last = ids.at(-1) ?? last;
-      const isFresh = numberOf(item, 'l') - clock.nowMs() > LEASE_MS - RENEWAL_MS;
+      const renewalMs = numberOf(item, 'l') - LEASE_MS + RENEWAL_MS;
+      const isFresh = isWaiting(renewalMs, clock.nowMs(), RENEWAL_MS);
       if (ids.length === 0 && isFresh) return [];
       const { kind } = await table.update(
         {

@@ -1,6 +1,14 @@
 /** The runner's half of the wake-up protocol, and the schedule that covers lost invokes (PROTOCOL R28). */
+
+import { CLOCK_SKEW_MS, isAhead, isWaiting } from '../../core/clock-skew.ts';
 import { type StreamId, streamId } from '../../core/log/ids.ts';
-import type { Push, Sleep, Survey, WakeUp } from '../../ports/push.ts';
+import {
+  type Push,
+  RUNNER_LEASE_MS,
+  type Sleep,
+  type Survey,
+  type WakeUp,
+} from '../../ports/push.ts';
 import type { AwsContext } from '../aws-context.ts';
 import { wakeForDeadlines } from '../delayed/wake-deliverer.ts';
 import { hexValue, numberOf, numberValue, textOf, textValue } from '../shared/attribute.ts';
@@ -14,16 +22,18 @@ export async function leaseWakeItem(
   id: StreamId,
   { runner, untilMs }: Parameters<Push['lease']>[1],
 ): Promise<boolean> {
+  const nowMs = clock.nowMs();
   const { kind } = await table.update(
     {
       key: wakeKey(id),
       update: 'SET #r = :runner, #l = :until',
       condition:
-        'attribute_exists(#g) AND (attribute_not_exists(#r) OR #r = :runner OR #l <= :now)',
+        'attribute_exists(#g) AND (attribute_not_exists(#r) OR #r = :runner OR #l <= :now OR #l > :latest)',
       values: {
         ':runner': textValue(runner),
         ':until': numberValue(untilMs),
-        ':now': numberValue(clock.nowMs()),
+        ':now': numberValue(nowMs),
+        ':latest': numberValue(nowMs + RUNNER_LEASE_MS + CLOCK_SKEW_MS),
       },
     },
     'hint',
@@ -46,9 +56,14 @@ export async function sleepRunner(
     return (await table.delete({ key, condition, values }, 'versioned')).kind === 'done';
   const waits = canWait && context.runners.invoke !== undefined;
   const update = waits
-    ? 'SET #d = :due, #z = :due REMOVE #r, #l'
-    : 'SET #d = :due REMOVE #r, #l, #z';
-  const request = { key, update, condition, values: { ...values, ':due': numberValue(dueMs) } };
+    ? 'SET #d = :due, #z = :due, #t = :now REMOVE #r, #l'
+    : 'SET #d = :due, #t = :now REMOVE #r, #l, #z';
+  const request = {
+    key,
+    update,
+    condition,
+    values: { ...values, ':due': numberValue(dueMs), ':now': numberValue(context.clock.nowMs()) },
+  };
   if ((await table.update(request, 'hint')).kind === 'conflict') return false;
   if (!waits) await wakeForDeadlines(context, [{ id: survey.streamId, dueMs }]);
   return true;
@@ -84,7 +99,10 @@ export async function resignWakeItem(
   const due = { ...values, ':now': numberValue(clock.nowMs()) };
   await (isGone
     ? table.delete({ ...own, values }, 'obsolete')
-    : table.update({ ...own, update: 'SET #d = :now REMOVE #r, #l', values: due }, 'hint'));
+    : table.update(
+        { ...own, update: 'SET #d = :now, #t = :now REMOVE #r, #l', values: due },
+        'hint',
+      ));
 }
 
 /** A list stays in use for this long per item, which bounds the cost of polling at about 15 read units a second. */
@@ -107,12 +125,12 @@ export function createWakeUpList({
       readMs = clock.elapsedMs();
     }
     return items
-      .filter((item) => leaseEndOf(item) <= leasesAtMs)
-      .map(decodeWakeUp)
+      .filter((item) => !isWaiting(leaseEndOf(item), leasesAtMs, RUNNER_LEASE_MS))
+      .map((item) => decodeWakeUp(item, leasesAtMs))
       .filter(({ dueMs }) => dueMs < beforeMs)
       .sort((a, b) => a.dueMs - b.dueMs);
   };
-  return { wakeUps, unfinished: () => items.map((item) => decodeWakeUp(item).streamId) };
+  return { wakeUps, unfinished: () => items.map((item) => streamId(textOf(item, 's'))) };
 }
 
 function leaseEndOf(item: Item): number {
@@ -120,8 +138,10 @@ function leaseEndOf(item: Item): number {
 }
 
 /** A runner that lost its lease may have started before the due time, and left work behind. */
-function decodeWakeUp(item: Item): WakeUp {
-  const dueMs = leaseEndOf(item) || numberOf(item, 'd');
+function decodeWakeUp(item: Item, nowMs: number): WakeUp {
+  // `t` is when the due time was set.
+  const setMs = leaseEndOf(item) || (item['t'] ? numberOf(item, 't') : 0);
+  const dueMs = isAhead(setMs, nowMs) ? nowMs : leaseEndOf(item) || numberOf(item, 'd');
   const canWait = item['z'] !== undefined && numberOf(item, 'z') === dueMs;
   return { streamId: streamId(textOf(item, 's')), dueMs, ...(canWait && { canWait }) };
 }

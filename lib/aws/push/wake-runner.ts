@@ -64,7 +64,7 @@ export async function raiseWakeItem(
   await table.update(
     {
       key: wakeKey(streamId),
-      update: 'SET #g = :generation, #d = :now',
+      update: 'SET #g = :generation, #d = :now, #t = :now',
       condition: 'attribute_not_exists(#g) OR #g <= :generation',
       values: { ':generation': numberValue(generation), ':now': numberValue(clock.nowMs()) },
     },

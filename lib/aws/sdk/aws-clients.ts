@@ -127,21 +127,22 @@ function createConnectionPool(clock: Pick<Clock, 'nowMs'>): ConnectionPool {
   for (const agent of Object.values(agents)) {
     agent.on('free', (socket: object) => freedMs.set(socket, clock.nowMs()));
   }
-  function discardFreedBefore(timeMs: number): void {
+  function discardIdle(idleMsMax: number): void {
+    const nowMs = clock.nowMs();
     for (const { freeSockets } of Object.values(agents)) {
       for (const socket of Object.values(freeSockets).flat()) {
-        if (socket && (freedMs.get(socket) ?? 0) < timeMs) socket.destroy();
+        if (socket && Math.abs(nowMs - (freedMs.get(socket) ?? 0)) > idleMsMax) socket.destroy();
       }
     }
   }
   return {
     agents,
     middleware: (next) => async (args) => {
-      discardFreedBefore(clock.nowMs() - IDLE_MS_MAX);
+      discardIdle(IDLE_MS_MAX);
       try {
         return await next(args);
       } catch (error) {
-        if (DEAD_CONNECTION.has(Object(error).code)) discardFreedBefore(Number.POSITIVE_INFINITY);
+        if (DEAD_CONNECTION.has(Object(error).code)) discardIdle(Number.NEGATIVE_INFINITY);
         throw error;
       }
     },

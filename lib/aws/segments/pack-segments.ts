@@ -2,6 +2,8 @@
  * Packs a stream's sealed segments, oldest first and a few pieces per run. A lease avoids duplicate
  * work.
  */
+
+import { CLOCK_SKEW_MS } from '../../core/clock-skew.ts';
 import type { StreamId } from '../../core/log/ids.ts';
 import { effectiveSettings } from '../../core/log/settings.ts';
 import type { Ulid } from '../../format/ulid.ts';
@@ -200,11 +202,12 @@ async function takeLease(context: AwsContext, streamId: StreamId): Promise<Lease
       key: controlKey(streamId),
       update: 'SET #lo = :holder, #lu = :until',
       condition:
-        'attribute_exists(#k) AND (attribute_not_exists(#lo) OR #lu < :now OR #lo = :holder)',
+        'attribute_exists(#k) AND (attribute_not_exists(#lo) OR #lu < :now OR #lu > :latest OR #lo = :holder)',
       values: {
         ':holder': bytesValue(holder),
         ':until': numberValue(nowMs + LEASE_MS),
         ':now': numberValue(nowMs),
+        ':latest': numberValue(nowMs + LEASE_MS + CLOCK_SKEW_MS),
       },
     },
     'hint',

@@ -1,4 +1,6 @@
 /** Repeats a wake-up that Lambda did not accept. The caller waits, because a function is frozen once it has answered. */
+
+import { isWaiting } from '../../core/clock-skew.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { Telemetry } from '../../ports/telemetry.ts';
 
@@ -14,7 +16,8 @@ export function retryInvoke<Event>(
   invoke: (event: Event) => Promise<void>,
   { clock, telemetry }: { readonly clock: Clock; readonly telemetry: Telemetry },
 ): (event: Event) => Promise<boolean> {
-  let restedMs = 0;
+  let retriesResumeMs = 0;
+  const areRetriesPaused = () => isWaiting(retriesResumeMs, clock.nowMs(), REST_MS);
   const attempt = async (event: Event, endMs: number, waitMs: number): Promise<boolean> => {
     const isLast = clock.elapsedMs() >= endMs;
     try {
@@ -27,10 +30,10 @@ export function retryInvoke<Event>(
         await clock.wait(waitMs, new AbortController().signal);
         return await attempt(event, endMs, Math.min(2 * waitMs, WAIT_MS.max));
       }
-      if (clock.nowMs() >= restedMs) restedMs = clock.nowMs() + REST_MS;
+      if (!areRetriesPaused()) retriesResumeMs = clock.nowMs() + REST_MS;
       return false;
     }
   };
   return (event) =>
-    attempt(event, clock.nowMs() < restedMs ? 0 : clock.elapsedMs() + WAIT_MS.total, WAIT_MS.first);
+    attempt(event, areRetriesPaused() ? 0 : clock.elapsedMs() + WAIT_MS.total, WAIT_MS.first);
 }

@@ -5,6 +5,8 @@
  *   healthy  -- twenty other failures in a row ------------------------->  failing: a probe a second
  *   either   -- any success -------------------------------------------->  healthy
  */
+
+import { isAhead } from '../clock-skew.ts';
 import type { HandlerError } from '../groups/failure-reason.ts';
 import type { PushTarget } from './target.ts';
 
@@ -304,6 +306,38 @@ export function withError(status: PushStatus, latest: LastError): PushStatus {
   const keptMs = known && textOf(known) === textOf(latest) ? SAME_ERROR_MS : OTHER_ERROR_MS;
   const isKnown = latest.code === known?.code && latest.atMs - known.atMs < keptMs;
   return isKnown ? status : { ...status, lastError: latest };
+}
+
+/** Moves the waits of a status from before a step back of the clock. Otherwise returns the same object (SPEC CL3). */
+export function statusAsOf(status: PushStatus, nowMs: number): PushStatus {
+  const { lastError, outage, streak, failing, heldUntilMs, refused, gapMs } = status;
+  const events = [
+    lastError?.atMs,
+    outage?.sinceMs,
+    status.lastCallMs,
+    status.refusedMs,
+    status.successMs,
+    status.recoveredMs,
+    status.limitedMs,
+  ];
+  const latestMs = Math.max(...events.map((ms) => ms ?? 0));
+  if (!isAhead(latestMs, nowMs)) return status;
+  const moved = (ms: number) => (ms > nowMs ? nowMs + Math.max(ms - latestMs, 0) : ms);
+  return {
+    gapMs,
+    lastError: lastError && { ...lastError, atMs: moved(lastError.atMs) },
+    outage: outage && {
+      rounds: outage.rounds,
+      sinceMs: moved(outage.sinceMs),
+      retryAtMs: moved(outage.retryAtMs),
+    },
+    streak: streak && { ...streak, sinceMs: moved(streak.sinceMs), countedMs: 0 },
+    failing: failing && { ...failing, sinceMs: moved(failing.sinceMs) },
+    heldUntilMs: heldUntilMs && moved(heldUntilMs),
+    refused: refused?.map((one) =>
+      one.retryAtMs === undefined ? one : { ...one, retryAtMs: moved(one.retryAtMs) },
+    ),
+  };
 }
 
 /** Ends every wait of the target. */

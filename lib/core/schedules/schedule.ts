@@ -1,4 +1,6 @@
 /** The state of a schedule, and how a declaration or an occurrence changes it (SPEC SC2, SC3). */
+
+import { CLOCK_SKEW_MS, isAhead } from '../clock-skew.ts';
 import type { DestinationName } from '../exchanges/binding.ts';
 import { compareFields } from '../log/field-table.ts';
 import { cronDays, DAY_MS } from './cron.ts';
@@ -75,6 +77,9 @@ export function isDamaged(schedule: object | undefined): schedule is DamagedSche
   return schedule !== undefined && 'isDamaged' in schedule;
 }
 
+/** The wait after a failed occurrence. */
+export const RETRY_MS = 60_000;
+
 /** Also the age at which a time no longer counts, so a repeated declaration cannot publish again after the removal. */
 const KEEP_MS = DAY_MS;
 
@@ -139,6 +144,43 @@ export function afterOccurrence(schedule: Schedule, last: PastOccurrence): Sched
   return { ...schedule, dueMs, last, missed: schedule.missed + last.missed, failure: undefined };
 }
 
+/** The first occurrence of a recurring schedule that starts or resumes. */
+function restartedMs({ timing, last, dueMs }: Schedule, nowMs: number): number | undefined {
+  const lastMs = last?.dueMs ?? 0;
+  // The instance that ran the last occurrence may have a slightly later clock.
+  const times = isAhead(lastMs, nowMs)
+    ? timesAfter(timing, nowMs)
+    : timesAfter(timing, Math.max(nowMs, lastMs), dueMs);
+  return times.next().value;
+}
+
+/** Covers a clock that was wrong by an hour of daylight saving time. */
+const CRON_WAIT_MS_MAX = 90 * 60_000;
+
+/** Whether a cron schedule has already run the coming times, before a step back of the clock (SPEC CL2). */
+export function awaitsClock({ timing, last, dueMs = 0, paused }: Schedule, nowMs: number): boolean {
+  if (!('cron' in timing) || paused || last === undefined || dueMs <= last.dueMs) return false;
+  return isAhead(last.dueMs, nowMs) && last.dueMs <= nowMs + CRON_WAIT_MS_MAX;
+}
+
+/** Undefined unless the schedule's next work is later than a correct clock could have set it (SPEC CL2). */
+export function correctedSchedule(schedule: Schedule, nowMs: number): Schedule | undefined {
+  const { timing, dueMs, paused, failure } = schedule;
+  if (dueMs === undefined || paused) return undefined;
+  if (isAhead(dueMs, nowMs) && !awaitsClock(schedule, nowMs)) {
+    const [latestMs = dueMs] = timesAfter(timing, nowMs + CLOCK_SKEW_MS);
+    if (dueMs > latestMs)
+      return {
+        ...schedule,
+        dueMs: restartedMs({ ...schedule, dueMs: undefined }, nowMs),
+        failure: undefined,
+      };
+  }
+  return failure && isAhead(failure.retryMs, nowMs, RETRY_MS)
+    ? { ...schedule, failure: undefined }
+    : undefined;
+}
+
 /** Unchanged timing keeps its place, so a new message or destination neither repeats nor shifts an occurrence. */
 export function declared(
   before: Schedule | undefined,
@@ -150,9 +192,7 @@ export function declared(
   const same = before && compareFields(timing, before.timing) === undefined ? before : undefined;
   if (same && (!same.paused || paused)) return { ...schedule, dueMs: same.dueMs };
   if (!('at' in timing)) {
-    // The instance that ran the last occurrence may have a later clock.
-    const afterMs = Math.max(nowMs, last?.dueMs ?? 0);
-    return { ...schedule, dueMs: timesAfter(timing, afterMs, same?.dueMs).next().value };
+    return { ...schedule, dueMs: restartedMs({ ...schedule, dueMs: same?.dueMs }, nowMs) };
   }
   if (timing.at === last?.dueMs) return schedule;
   if (!isExpired(timing, nowMs)) return { ...schedule, dueMs: timing.at };

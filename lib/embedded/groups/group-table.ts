@@ -234,7 +234,7 @@ export class GroupHolders {
   /** A damaged group holds everything. An error would fail the commit, which other streams share (SPEC S20). */
   #heldFrom(group: Row, first: Offset): number {
     try {
-      return this.#floorOf(group, first);
+      return decoded('a group', () => this.#floorOf(group, first));
     } catch (error) {
       if (isCorrupt(toStoreError(error, 'reading'))) return first;
       throw error;

@@ -3,6 +3,7 @@
  * stream with a target is due when the folder is opened.
  */
 import type { DatabaseSync, StatementSync } from 'node:sqlite';
+import { isAhead } from '../../core/clock-skew.ts';
 import { type StreamId, streamId } from '../../core/log/ids.ts';
 import type { PushStatus } from '../../core/push/pace.ts';
 import { decodePushStatus } from '../../format/stored-records.ts';
@@ -62,6 +63,8 @@ export class WakeUps {
   start: (streamId: StreamId) => void = () => {};
   readonly #clock: WallClock;
   #revision = 0;
+  /** When a due time was last set. */
+  #latestMs = 0;
 
   constructor(table: PushTable, clock: WallClock) {
     this.#clock = clock;
@@ -76,8 +79,21 @@ export class WakeUps {
   /** Call after an append, a seek or a redrive. */
   changed(id: StreamId): void {
     if (!this.revisions.has(id)) return;
-    if (!this.due.has(id)) this.due.set(id, this.#clock.nowMs());
+    if (!this.due.has(id)) this.setDue(id, this.#clock.nowMs());
     this.start(id);
+  }
+
+  setDue(id: StreamId, dueMs: number): void {
+    this.due.set(id, dueMs);
+    this.#latestMs = Math.max(this.#latestMs, this.#clock.nowMs());
+  }
+
+  /** After a step back of the clock, every runner must compute its time again (SPEC CL3). */
+  checkClock(): void {
+    const nowMs = this.#clock.nowMs();
+    if (!isAhead(this.#latestMs, nowMs)) return;
+    this.#latestMs = nowMs;
+    for (const id of this.due.keys()) this.due.set(id, nowMs);
   }
 
   /** Like {@link changed}, for work that did not come from an append. */
@@ -120,16 +136,17 @@ export function createPush(dependencies: PushDependencies, guard: Guard): Push {
       awake.delete(id);
       if (targets.length === 0) revisions.delete(id);
       if (dueMs === undefined) due.delete(id);
-      else due.set(id, dueMs);
+      else wakeUps.setDue(id, dueMs);
       return true;
     },
     async resign(id, { isGone }) {
       awake.delete(id);
-      if (!isGone) return void due.set(id, clock.nowMs());
+      if (!isGone) return wakeUps.setDue(id, clock.nowMs());
       revisions.delete(id);
       due.delete(id);
     },
     async wakeUps(beforeMs) {
+      wakeUps.checkClock();
       const found: WakeUp[] = [];
       for (const [id, dueMs] of due) if (dueMs < beforeMs) found.push({ streamId: id, dueMs });
       return found.sort((a, b) => a.dueMs - b.dueMs);

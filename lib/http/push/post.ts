@@ -85,7 +85,7 @@ export function createPost(options: PoolOptions): (post: Post) => Promise<Outcom
   let activeMs = options.nowMs();
   return async (post) => {
     // A frozen function instance runs no idle timers and does not see its connections close.
-    if (options.nowMs() - activeMs > options.idleMsMax) {
+    if (Math.abs(options.nowMs() - activeMs) > options.idleMsMax) {
       const idle = Object.values(agents).flatMap(({ freeSockets }) => Object.values(freeSockets));
       for (const socket of idle.flat()) socket?.destroy();
     }

@@ -10,6 +10,7 @@ import {
   scheduleFields,
 } from '../../core/schedules/parse-schedule.ts';
 import {
+  awaitsClock,
   comingTimes,
   type DamagedSchedule,
   OUTCOMES,
@@ -35,6 +36,8 @@ import { type Warnings, warningList } from '../shared/warnings.ts';
 /** Leaves room for the escapes of the largest message. */
 export const DECLARATION_BYTES_MAX = 4 * SCHEDULED_BYTES_MAX;
 const COMING_TIMES = 5;
+const AWAITS_CLOCK =
+  'the clock was set back, so the schedule skips the times that it has already run; pause and resume it to continue from now';
 
 export const scheduleDeclaration = lazy(() =>
   z.strictObject({
@@ -82,11 +85,11 @@ export const scheduleDescription = lazy(() =>
     .meta({ id: 'Schedule', description: 'A named message that is published at set times.' }),
 );
 
-export function serializeSchedule(schedule: Schedule, isMissing: boolean) {
+export function serializeSchedule(schedule: Schedule, isMissing: boolean, nowMs: number) {
   const { name, last, missed, destination, failure } = schedule;
   const error = isMissing
     ? `the ${destination.kind} was deleted; declare it again, or change or delete the schedule`
-    : failure?.reason;
+    : (failure?.reason ?? (awaitsClock(schedule, nowMs) ? AWAITS_CLOCK : undefined));
   return {
     name,
     ...scheduleFields(schedule),

@@ -71,7 +71,9 @@ export const scheduleRoutes: readonly Route[] = [
       const page = await listReadableSchedules(components, principal, listOptions(query));
       const missing = await withoutDestination(components, page.items);
       return serializePage(page, (one) =>
-        isDamaged(one) ? serializeDamaged(one) : serializeSchedule(one, missing.has(one)),
+        isDamaged(one)
+          ? serializeDamaged(one)
+          : serializeSchedule(one, missing.has(one), components.clock.nowMs()),
       );
     },
   }),
@@ -183,7 +185,11 @@ export const scheduleRoutes: readonly Route[] = [
 ];
 
 async function describe({ components }: RouteRequest, schedule: Schedule) {
-  return serializeSchedule(schedule, (await withoutDestination(components, [schedule])).size > 0);
+  return serializeSchedule(
+    schedule,
+    (await withoutDestination(components, [schedule])).size > 0,
+    components.clock.nowMs(),
+  );
 }
 
 function describeChanged(request: RouteRequest, name: string, schedule: Schedule | undefined) {

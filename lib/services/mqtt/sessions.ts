@@ -1,5 +1,6 @@
 /** The life of a session: connections, subscriptions, wills and expiry (SPEC MT6, MT9 to MT13, MT24). */
 import { hasScopeOn } from '../../core/access/permission.ts';
+import { isAhead } from '../../core/clock-skew.ts';
 import {
   addSubscriptions,
   type ClientRecord,
@@ -158,6 +159,7 @@ export class Sessions {
       return (
         fullness > 0 ||
         record.offline_ms === undefined ||
+        isAhead(record.offline_ms, this.#components.clock.nowMs()) ||
         this.#isExpired(record) ||
         this.#isWillDue(record)
       );
@@ -325,7 +327,8 @@ export class Sessions {
     let next: ClientRecord = { ...record, is_held: isHeld || undefined };
     if (isOffline) {
       if (!record.is_persistent) return void (await this.owned.save(session));
-      const { offline_ms = this.#components.clock.nowMs() } = record;
+      const nowMs = this.#components.clock.nowMs();
+      const offline_ms = Math.min(record.offline_ms ?? nowMs, nowMs);
       next = {
         ...next,
         offline_ms,

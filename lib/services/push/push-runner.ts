@@ -4,12 +4,13 @@
  */
 import type { GroupId } from '../../core/groups/group.ts';
 import type { StreamId, StreamName } from '../../core/log/ids.ts';
-import { LONG_WAIT_MS } from '../../core/push/pace.ts';
-import type { Survey } from '../../ports/push.ts';
+import { LONG_WAIT_MS, UNSTORED_SPACING_MS } from '../../core/push/pace.ts';
+import { watchSteps } from '../../ports/clock.ts';
+import { RUNNER_LEASE_MS, type Survey } from '../../ports/push.ts';
 import { DueAlarm } from '../shared/due-alarm.ts';
+import { CLAIM_LEAD_MS } from './target-calls.ts';
 import { type PushDependencies, TargetPump } from './target-pump.ts';
 
-const LEASE_MS = 30_000;
 const RENEWAL_MS = 10_000;
 /** The interval at which a runner looks for appends by other processes. */
 const POLL_MS = 100;
@@ -82,7 +83,9 @@ export class PushRunner {
         error,
       });
     this.#quietMs = clock.nowMs() + QUIET_MS;
-    for (let failures = 0; !stop.aborted && failures < FAILURES_MAX; ) {
+    const takeStep = watchSteps(clock);
+    let failures = 0;
+    while (!stop.aborted && failures < FAILURES_MAX) {
       try {
         const next = await this.#step();
         if (typeof next === 'string') {
@@ -90,6 +93,8 @@ export class PushRunner {
           return next;
         }
         failures = 0;
+        // Every time that this runner holds is now too late, so a successor starts from the stored state (SPEC CL3).
+        if (takeStep() < 0) break;
         await this.#alarm.until(next, stop);
       } catch (error) {
         failed(error);
@@ -100,7 +105,7 @@ export class PushRunner {
     }
     this.#stopPumps();
     await this.#resign().catch(failed);
-    return stop.aborted ? 'stopped' : 'failed';
+    return stop.aborted || failures < FAILURES_MAX ? 'stopped' : 'failed';
   }
 
   #stopPumps(): void {
@@ -143,7 +148,7 @@ export class PushRunner {
     if (nowMs < this.#renewalMs) return true;
     const isHeld = await push.lease(this.#streamId, {
       runner: this.#id,
-      untilMs: nowMs + LEASE_MS,
+      untilMs: nowMs + RUNNER_LEASE_MS,
     });
     if (isHeld) this.#renewalMs = nowMs + RENEWAL_MS;
     return isHeld;
@@ -225,7 +230,8 @@ export class PushRunner {
     const { components, abandon } = this.#dependencies;
     const { clock, push } = components;
     const spacedMs = Math.max(0, ...this.#pumps.values().map((pump) => pump.spacedMs));
-    if (spacedMs > clock.nowMs()) await clock.wait(spacedMs - clock.nowMs(), abandon);
+    const leftMs = Math.min(spacedMs - clock.nowMs(), UNSTORED_SPACING_MS + CLAIM_LEAD_MS);
+    if (leftMs > 0) await clock.wait(leftMs, abandon);
     this.#isSucceeded = true;
     await push.resign(this.#streamId, { runner: this.#id, isGone: false });
   }

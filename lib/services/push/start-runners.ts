@@ -38,7 +38,9 @@ export async function startDueRunners(
   const started = starts.get(push) ?? new LRUCache({ maxSize: 100_000, sizeCalculation: () => 1 });
   starts.set(push, started);
   const keyOf = ({ streamId, dueMs }: WakeUp) => `${streamId} ${dueMs}`;
-  const waiting = due.filter((one) => (started.get(keyOf(one)) ?? 0) + RESTART_MS <= nowMs);
+  const waiting = due.filter(
+    (one) => Math.abs(nowMs - (started.get(keyOf(one)) ?? 0)) >= RESTART_MS,
+  );
   const starting = waiting.slice(0, STARTS_PER_PASS);
   for (const one of starting) started.set(keyOf(one), nowMs);
   await inWaves(starting, ({ streamId }) => push.start(streamId));

@@ -32,7 +32,6 @@ const KEYED_ACK_DELAY_MS = 20;
 const UNSENT_MS_MAX = 1_000;
 /** Calls are claimed ahead for this long. */
 const AHEAD_MS = 100;
-const CLOCK_ERROR_MS = 60_000;
 
 export class TargetCalls {
   /** Calls that have a slot. */
@@ -82,9 +81,7 @@ export class TargetCalls {
 
   get lastCallMs(): number {
     const { lastCallMs: stored = this.#lastCallMs } = this.#state.status;
-    // A time far ahead came from a wrong clock.
-    const isPlausible = stored < this.#dependencies.components.clock.nowMs() + CLOCK_ERROR_MS;
-    return isPlausible ? Math.max(this.#lastCallMs, stored) : this.#lastCallMs;
+    return Math.max(this.#lastCallMs, stored);
   }
 
   /** How many calls the target finishes in {@link AHEAD_MS}. */
@@ -227,7 +224,10 @@ export class TargetCalls {
 
   async #awaitTurn(): Promise<void> {
     const { components, abandon } = this.#dependencies;
-    const callMs = Math.max(this.lastCallMs + this.spacingMs, components.clock.nowMs());
+    const nowMs = components.clock.nowMs();
+    // Only a step back of the clock puts the turn further ahead than the open calls explain.
+    const latestMs = nowMs + this.open * this.spacingMs + CLAIM_LEAD_MS;
+    const callMs = Math.min(Math.max(this.lastCallMs + this.spacingMs, nowMs), latestMs);
     this.#lastCallMs = callMs;
     if (this.spacingMs > UNSTORED_SPACING_MS) {
       this.#state.status = { ...this.#state.status, lastCallMs: callMs };

@@ -105,6 +105,7 @@ export class TargetPump {
         if (!this.#isCaughtUp) this.#changes++;
       },
     });
+    if (!this.#state.isSaved) this.#track(this.#state.save());
   }
 
   /** Call when the stream may have new work. */

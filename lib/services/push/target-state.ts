@@ -1,5 +1,11 @@
 /** A runner's copy of a target and its status. Applies the results of calls, stores the status and logs its changes. */
-import { failingOf, type PushStatus, statusAfter, withError } from '../../core/push/pace.ts';
+import {
+  failingOf,
+  type PushStatus,
+  statusAfter,
+  statusAsOf,
+  withError,
+} from '../../core/push/pace.ts';
 import { type CallPlan, type EndedCall, NONSTANDARD, planCall } from '../../core/push/plan-push.ts';
 import type { StoredTarget } from '../../ports/push.ts';
 import type { Telemetry } from '../../ports/telemetry.ts';
@@ -32,13 +38,13 @@ export class TargetState {
     this.#dependencies = dependencies;
     this.reference = reference;
     this.entry = entry;
-    this.status = status;
+    this.status = statusAsOf(status, dependencies.components.clock.nowMs());
     this.#stored = status;
   }
 
   adopt({ entry, status }: StoredTarget): void {
     this.entry = entry;
-    this.status = status;
+    this.status = statusAsOf(status, this.#dependencies.components.clock.nowMs());
     this.#stored = status;
   }
 

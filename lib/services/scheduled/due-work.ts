@@ -4,6 +4,7 @@ import type { Components } from '../components.ts';
 import { releaseDue } from '../delayed/release-due.ts';
 import { expireLeases, hasTimedCheck } from '../groups/expire-leases.ts';
 import { startDueRunners } from '../push/start-runners.ts';
+import { reviewSchedules } from '../schedules/review-schedules.ts';
 import { runSchedules } from '../schedules/run-schedules.ts';
 import type { DueAlarm } from '../shared/due-alarm.ts';
 
@@ -50,7 +51,13 @@ export const SCHEDULES: DueWork = {
   overdueField: 'overdue_ms',
   failure: 'schedule_failed',
   alarm: ({ scheduleAlarm }) => scheduleAlarm,
-  run: runSchedules,
+  async run(components, untilMs) {
+    const reviewMs = await reviewSchedules(components);
+    const pass = await runSchedules(components, untilMs);
+    // The gap after occurrences protects their shard, so the review does not shorten it.
+    if (reviewMs === undefined || pass.done > 0) return pass;
+    return { ...pass, nextDueMs: Math.min(pass.nextDueMs ?? reviewMs, reviewMs) };
+  },
 };
 
 const GROUP_CHECKS: DueWork = {

@@ -11,6 +11,7 @@ import {
   dueOccurrence,
   isDamaged,
   type PastOccurrence,
+  RETRY_MS,
   type Schedule,
   wakeMsOf,
 } from '../../core/schedules/schedule.ts';
@@ -29,7 +30,6 @@ import { loadQueueStream, loadStream } from '../streams/load-stream.ts';
 
 /** A pass takes a random part of those that it lists, so that few writes of concurrent runs conflict. */
 const [LISTED_MAX, PASS_MAX] = [1_000, 100];
-const RETRY_MS = 60_000;
 
 interface SchedulePass {
   readonly done: number;

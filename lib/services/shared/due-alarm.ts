@@ -1,5 +1,5 @@
 /** Wakes a background loop early when this process accepts work with an earlier deadline. */
-import type { Clock } from '../../ports/clock.ts';
+import { type Clock, watchSteps } from '../../ports/clock.ts';
 
 export class DueAlarm {
   readonly #clock: Clock;
@@ -16,8 +16,9 @@ export class DueAlarm {
     this.#wake?.();
   }
 
-  /** Resolves at `atMs`, at the earliest deadline noticed since the last call, or when `signal` aborts. */
+  /** Resolves at `atMs`, at the earliest deadline noticed since the last call, or when `signal` aborts. A step back of the clock does not prolong it. */
   async until(atMs: number, signal: AbortSignal): Promise<void> {
+    const takeStep = watchSteps(this.#clock);
     while (!signal.aborted) {
       const leftMs = Math.min(atMs, this.#noticedMs) - this.#clock.nowMs();
       if (leftMs <= 0) break;
@@ -30,6 +31,7 @@ export class DueAlarm {
       await promise;
       signal.removeEventListener('abort', wake);
       cancel();
+      if (takeStep() < 0) break;
     }
     this.#wake = undefined;
     this.#noticedMs = Number.POSITIVE_INFINITY;

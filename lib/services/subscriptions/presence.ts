@@ -3,6 +3,7 @@
  * When a record expires, any other server treats that run's connections as closed (SPEC AM7).
  */
 
+import { isAhead } from '../../core/clock-skew.ts';
 import type { MemberName } from '../../core/groups/group.ts';
 import {
   type ConsumerName,
@@ -82,6 +83,7 @@ export class Presence {
   isValid = false;
   readonly #dependencies: PresenceDependencies;
   readonly #components: Components;
+  readonly #seenAhead = new Map<string, { writtenMs: number; elapsedMs: number }>();
   readonly #lossHandlers: (() => void)[] = [];
   /** Exclusive queues by connection id. */
   readonly #owned = new Map<string, Set<StreamName>>();
@@ -216,7 +218,18 @@ export class Presence {
     if (this.#dependencies.ownsStore) return false;
     const nowMs = this.#components.clock.nowMs();
     const record = await this.#components.consumers.load(this.#streamId, run as ConsumerName);
+    if (record && isAhead(record.writtenMs, nowMs)) return this.#isRenewing(run, record.writtenMs);
+    this.#seenAhead.delete(run);
     return record !== undefined && nowMs < record.writtenMs + EXPIRES_MS;
+  }
+
+  /** A time in the future does not show a record's age, so its run lives for as long as the time keeps changing. */
+  #isRenewing(run: string, writtenMs: number): boolean {
+    const elapsedMs = this.#components.clock.elapsedMs();
+    const seen = this.#seenAhead.get(run);
+    if (seen?.writtenMs === writtenMs) return elapsedMs - seen.elapsedMs < EXPIRES_MS;
+    this.#seenAhead.set(run, { writtenMs, elapsedMs });
+    return true;
   }
 
   #newRun(): string {
@@ -225,7 +238,9 @@ export class Presence {
 
   async #renew(): Promise<void> {
     const { consumers, clock } = this.#components;
-    const [run, nowMs] = [this.run, clock.nowMs()];
+    const { run } = this;
+    const nowMs = clock.nowMs();
+    const giveUpMs = clock.elapsedMs() + GIVE_UP_MS;
     await consumers.save(this.#streamId, run as ConsumerName, {
       kind: 'set',
       next: offset(0),
@@ -235,7 +250,7 @@ export class Presence {
     this.isValid = true;
     if (this.#dependencies.ownsStore) return;
     this.#cancelDeadline();
-    this.#cancelDeadline = clock.alarm(Math.max(nowMs + GIVE_UP_MS - clock.nowMs(), 0), () => {
+    this.#cancelDeadline = clock.alarm(Math.max(giveUpMs - clock.elapsedMs(), 0), () => {
       this.isValid = false;
       this.run = this.#newRun();
       for (const handle of this.#lossHandlers) handle();

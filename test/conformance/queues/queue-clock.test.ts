@@ -1,8 +1,8 @@
 /** Queues after a clock was a day ahead and has been corrected. */
-import { describe, expect, test as plainTest, vi } from 'vitest';
-import { createClockCheck } from '../../../lib/process-metrics.ts';
+import { describe, expect, onTestFinished, test as plainTest, vi } from 'vitest';
+import { createClockCheck } from '../../../lib/services/scheduled/deadline-loop.ts';
+import { createApi } from '../../support/api.ts';
 import { groupTest, STORES } from '../../support/groups/group-test.ts';
-import { createManualClock } from '../../support/manual-clock.ts';
 import { deadTo, elapse, expiring, newQueue } from '../../support/queues/queue-steps.ts';
 
 const DAY_MS = 86_400_000;
@@ -81,8 +81,10 @@ describe.each(STORES)('after a corrected clock, in %s', (store) => {
 });
 
 plainTest('O18: a server logs each step of its clock once', async () => {
-  const [clock, warn] = [createManualClock(DAY_MS), vi.fn()];
-  const check = createClockCheck(clock, { warn });
+  const { clock, components, close } = createApi();
+  onTestFinished(close);
+  const warn = vi.fn();
+  const check = createClockCheck({ components, telemetry: { warn } });
   for (const ms of [0, 500, -3_600_000, 0, 5_000]) {
     await clock.advance(60_000);
     step({ clock }, ms);
