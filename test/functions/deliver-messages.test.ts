@@ -114,7 +114,16 @@ describe('a run', () => {
   test('SC3: releases the occurrence that it stores in its last moment', async () => {
     const at = store.clock.nowMs() + 61_750;
     const destination = { kind: 'stream', name: STREAM };
-    const after = { name: 'n', tag: '0', destination, timing: { at }, dueMs: at, missed: 0 };
+    const after = {
+      name: 'n',
+      tag: '0',
+      destination,
+      timing: { at },
+      dueMs: at,
+      missed: 0,
+      paused: false,
+      createdMs: 0,
+    };
     const message = { record: holding({ body: 'last', dueMs: at }).batch.records };
     await store.schedules.save({ name: 'n', after, message });
     const { ended } = deliver();

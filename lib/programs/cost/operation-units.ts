@@ -152,10 +152,11 @@ export const OPERATION_UNITS = {
   createByPublish: units({ puts: 1, writeUnits: 13, readUnits: 6 }),
   deleteStream: units({ writeUnits: 8, readUnits: 1 }),
   /**
-   * The cleanup item, the record and its completion. Add `createPartitions` per 24 partitions, and each partition's
-   * cost as a stream.
+   * The cleanup item, the record and its completion. Add `createPartitions` per 24 partitions, and
+   * `createPartition` for each.
    */
   createSuperStream: units({ writeUnits: 10, readUnits: 2 }),
+  createPartition: units({ writeUnits: 8 }),
   createPartitions: units({ writeUnits: 2 }),
   /** Add a read and a stream deletion per partition. */
   deleteSuperStream: units({ writeUnits: 10, readUnits: 3 }),

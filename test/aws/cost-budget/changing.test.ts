@@ -43,8 +43,7 @@ test('a trim that drops nothing costs no write', async () => {
   const store = await openStream();
 
   expect(await store.costOf(() => store.log.trim(STREAM_ID, at(0)))).toEqual({
-    ...trim,
-    writeUnits: 0,
+    ...OPERATION_UNITS.tailRead,
   });
 });
 

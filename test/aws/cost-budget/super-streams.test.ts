@@ -37,7 +37,7 @@ test.each([
     sumUnits([
       [UNITS.createSuperStream, 1],
       [UNITS.createPartitions, transactions],
-      [UNITS.createStream, partitions],
+      [UNITS.createPartition, partitions],
     ]),
   );
 });

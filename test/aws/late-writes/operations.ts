@@ -208,6 +208,14 @@ export const OPERATIONS = {
     target(superGroup, SUPER_GROUP),
   ),
 
+  // It also renews the membership in other partitions, which a seek keeps.
+  extendInPartition: trial(
+    [...superGroup, receive(SUPER_GROUP)],
+    post(`${SUPER_GROUP}/extend`, { claim: '$claim' }),
+    remove(SUPER_GROUP),
+    declareGroup(SUPER_GROUP),
+  ),
+
   cancelDelayed: trial([...stream, delay], remove('delayed/$id'), delay),
   ...named(
     'setSchedule deleteSchedule pauseSchedule',

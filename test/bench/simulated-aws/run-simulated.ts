@@ -10,6 +10,7 @@ import { ACCOUNT_ROWS } from './account-rows.ts';
 import { measureBare } from './bare-rows.ts';
 import { DEDUPLICATED_ROWS } from './deduplicated-rows.ts';
 import { FLEET_ROWS, LONG_FLEET_ROWS } from './fleet-rows.ts';
+import { GENERATION_ROWS } from './generation-rows.ts';
 import { measureBacklog, measureGroupTurns } from './group-rows.ts';
 import { MQTT_ROWS } from './mqtt-rows.ts';
 import { NAMED_SCHEDULE_ROWS } from './named-schedule-rows.ts';
@@ -107,6 +108,7 @@ function* steps(options: RowOptions): Generator<Step> {
       ...ACCOUNT_ROWS,
       ...PUSHED_SINGLE_ROWS,
       ...DEDUPLICATED_ROWS,
+      ...GENERATION_ROWS,
     }),
   };
   // Their latencies cannot be scaled.

@@ -1,0 +1,252 @@
+/** Settling a write without a response, the life of markers, and what they cost (PROTOCOL R33). */
+import { describe, expect, test } from 'vitest';
+import { UNSHARED_LAYOUT } from '../../../lib/ports/layout.ts';
+import { StoreError } from '../../../lib/ports/store-error.ts';
+import { OPERATION_UNITS } from '../../../lib/programs/cost/operation-units.ts';
+import { createMemoryTable } from '../../simulation/memory-table.ts';
+import { createFleet } from './fleet.ts';
+
+const HOUR_MS = 3_600_000;
+const YEAR_MS = 365 * 24 * HOUR_MS;
+const PUBLISH = ['POST streams/s/messages', { messages: [{ text: 'a' }] }];
+
+const isTransaction = (kind) => kind === 'transact';
+const markersOf = ({ table }) => table.items().filter(({ k }) => k.S.startsWith('marker.'));
+const noResponse = () =>
+  new StoreError('no response', { kind: 'timeout', sideEffects: 'possible' });
+
+async function withStream() {
+  const fleet = createFleet();
+  const api = fleet.instance();
+  await api.send(['PUT streams/s']);
+  return { fleet, api };
+}
+
+async function maintainHourly(api, hours) {
+  for (let hour = 0; hour < hours; hour++) {
+    await api.clock.advance(HOUR_MS);
+    await api.maintain();
+  }
+}
+
+async function costsOf({ table }, work) {
+  const before = table.costs.length;
+  await work();
+  return table.costs.slice(before);
+}
+
+describe('a write without a response', () => {
+  test('T20: succeeds if it applied, once all of its items are visible', async () => {
+    const { fleet } = await withStream();
+    const transact = async (...given) => {
+      await fleet.table.transact(...given);
+      throw noResponse();
+    };
+    const api = fleet.instance({ through: { ...fleet.table, transact } });
+
+    expect((await api.send(['DELETE streams/s'])).status).toBe(204);
+    expect(fleet.table.costs.at(-1).operation).toBe('transactGet');
+  });
+
+  test('T20: has no side effects once it is cancelled', async () => {
+    const { fleet, api } = await withStream();
+    const copies = [];
+    const transact = async (...given) => {
+      copies.push(given);
+      throw noResponse();
+    };
+    const failing = fleet.instance({ through: { ...fleet.table, transact } });
+
+    const answer = await failing.send(['DELETE streams/s']);
+    for (const copy of copies) await fleet.table.transact(...copy);
+
+    expect(answer.json()).toMatchObject({ status: 503, side_effects: 'none' });
+    expect((await api.send(['GET streams/s'])).status).toBe(200);
+  });
+
+  test('T20: is not repeated after a stall that its marker did not survive', async () => {
+    const fleet = createFleet();
+    const other = fleet.instance();
+    const transact = async (...given) => {
+      await fleet.table.transact(...given);
+      await other.send(['DELETE streams/s']);
+      await maintainHourly(other, 24);
+      await stalled.clock.advance(24 * HOUR_MS);
+      throw noResponse();
+    };
+    const stalled = fleet.instance({ through: { ...fleet.table, transact } });
+
+    expect((await stalled.send(['PUT streams/s'])).json().side_effects).toBe('possible');
+  });
+});
+
+describe('a write that cannot be settled', () => {
+  test.each([
+    ['streams/s', ['PATCH streams/s', { max_length: 9 }]],
+    ['streams/s', ['PUT streams/s/fencing-token', { fencing_token: 't' }]],
+    ['streams/s/groups/g', ['PATCH streams/s/groups/g', { lease: '1m' }]],
+    ['streams/s/groups/g', ['POST streams/s/groups/g/seek', { from: 'first' }]],
+    ['queues/q', ['PUT queues/q/push', { url: 'https://example.com/hook' }]],
+  ])('T20: deletes no %s after %j', async (path, change) => {
+    const { fleet, api } = await withStream();
+    await api.send([`PUT ${path}`]);
+    const held = fleet.holding(isTransaction, { isFatal: true });
+
+    const deletion = await fleet.instance(held).send([`DELETE ${path}`]);
+    await api.send(change);
+    await held.land();
+
+    expect(deletion.json().side_effects).toBe('possible');
+    expect((await api.send([`GET ${path}`])).status).toBe(200);
+  });
+
+  test('T12: purges no later message', async () => {
+    const { fleet, api } = await withStream();
+    await api.send(PUBLISH);
+    const held = fleet.holding(isTransaction, { isFatal: true });
+
+    await fleet.instance(held).send(['POST streams/s/purge']);
+    await api.send(PUBLISH);
+    await held.land();
+
+    expect(await api.components.log.tail('s')).toMatchObject({ first: 1, next: 2 });
+  });
+
+  test.each(['retained', 'client'])('T20: restores no deleted MQTT %s item', async (kind) => {
+    const fleet = createFleet();
+    const { mqtt } = fleet.instance().components;
+    const creation = (tag) => ({ kind, key: 'door', next: { tag, value: Uint8Array.of(1) } });
+    const held = fleet.holding(() => true, { isFatal: true });
+
+    await mqtt.swap(creation('a'));
+    await expect(fleet.instance(held).components.mqtt.swap(creation('b'))).rejects.toThrow();
+    await mqtt.swap({ kind, key: 'door', expected: 'a' });
+    await held.land();
+
+    expect(await mqtt.load(kind, 'door')).toBeUndefined();
+  });
+});
+
+describe('a marker', () => {
+  test.each([0, -YEAR_MS, YEAR_MS])(
+    "lives for a day, with its writer's clock off by %i ms",
+    async (skewMs) => {
+      const fleet = createFleet();
+      const maintainer = fleet.instance();
+      await fleet.instance({ skewMs }).send(['PUT streams/s']);
+
+      await maintainHourly(maintainer, 22);
+      expect(markersOf(fleet)).toHaveLength(1);
+      await maintainHourly(maintainer, 2);
+      expect(markersOf(fleet)).toEqual([]);
+    },
+  );
+
+  test('is removed although a sweep with a clock that was ahead has seen it', async () => {
+    const { fleet, api } = await withStream();
+    await fleet.instance({ skewMs: YEAR_MS }).maintain();
+    await maintainHourly(api, 24);
+
+    expect(markersOf(fleet)).toEqual([]);
+  });
+
+  test.each(['update', 'delete'])(
+    'that is written again survives the late %s of a sweep',
+    async (write) => {
+      const { fleet, api } = await withStream();
+      const held = fleet.holding((kind) => kind === write, { isFatal: true });
+      await maintainHourly(fleet.instance(held), 24);
+
+      await api.send(['DELETE streams/s']);
+      await held.land();
+      await fleet.instance({ skewMs: 24 * HOUR_MS }).maintain();
+
+      expect(markersOf(fleet)).toHaveLength(1);
+    },
+  );
+
+  test('is not written before the upgrade', async () => {
+    const fleet = createFleet();
+    const layout = { ...UNSHARED_LAYOUT, writable: async (needed) => needed <= 8 };
+    const api = fleet.instance({ layout });
+    const token = ['PUT streams/s/fencing-token', { fencing_token: 't' }];
+    for (const request of [['PUT streams/s'], token, ['DELETE streams/s']])
+      expect((await api.send(request)).status).toBeLessThan(300);
+
+    expect(markersOf(fleet)).toEqual([]);
+  });
+
+  test('costs an hourly sweep, and two writes', async () => {
+    const { fleet, api } = await withStream();
+    const { markerSweep, removeMarker } = OPERATION_UNITS;
+    const sum = (costs, field) => costs.reduce((total, cost) => total + cost[field], 0);
+
+    const day = await costsOf(fleet, () => maintainHourly(api, 24));
+    const again = await costsOf(fleet, () => api.maintain());
+    const hourly = await costsOf(fleet, () => maintainHourly(api, 1));
+
+    expect(sum(day, 'writeUnits')).toBe(removeMarker.writeUnits);
+    // The rest of the difference is the hourly look at the four shards of delayed messages.
+    expect(sum(hourly, 'readUnits') - sum(again, 'readUnits')).toBe(markerSweep.readUnits + 4);
+  });
+});
+
+test('T20: a repeated declaration, a publish and a receive take as many requests as without generations', async () => {
+  const requests = [
+    ['PUT streams/s'],
+    ['PUT streams/s/groups/g'],
+    ['PUT queues/q'],
+    ['PUT super-streams/p', { partitions: 2 }],
+    ['PUT exchanges/x', { type: 'fanout' }],
+    ['POST exchanges/x/bindings', { destination_type: 'queue', destination: 'q' }],
+    ['PUT schedules/tick', { stream: 's', every: '1d', message: { text: 'tick' } }],
+    PUBLISH,
+    ['POST streams/s/groups/g/receive', { member: 'w' }],
+    ['POST streams/s/groups/g/ack', { claim: '$claim' }],
+  ];
+  const countRequests = async (version) => {
+    const fleet = createFleet();
+    const layout = { ...UNSHARED_LAYOUT, writable: async (needed) => needed <= version };
+    const api = fleet.instance({ layout });
+    for (const request of requests) expect((await api.send(request)).status).toBeLessThan(300);
+    const counts = {};
+    for (const request of requests)
+      counts[request[0]] = (await costsOf(fleet, () => api.send(request))).length;
+    return counts;
+  };
+
+  expect(await countRequests(9)).toEqual(await countRequests(8));
+});
+
+test('overlapping runs share the sweeps of deleted streams', { tags: 'slow' }, async () => {
+  const countQueries = async (runs) => {
+    const fleet = createFleet();
+    const api = fleet.instance();
+    for (let index = 0; index < 200; index++) {
+      await api.send([`PUT streams/s${index}`]);
+      await api.send([`DELETE streams/s${index}`]);
+    }
+    const maintainers = Array.from({ length: runs }, () => fleet.instance());
+    const costs = await costsOf(fleet, () => Promise.all(maintainers.map((one) => one.maintain())));
+    return costs.filter(({ operation }) => operation === 'query').length;
+  };
+
+  expect(await countQueries(2)).toBeLessThan(1.4 * (await countQueries(1)));
+});
+
+test('the in-memory table rejects a write that could undo a later one, unless it states why it may', async () => {
+  const key = { k: 'a', s: 'b' };
+  const creation = {
+    item: { k: { S: 'a' }, s: { S: 'b' } },
+    condition: 'attribute_not_exists(#k)',
+  };
+  const createAndDelete = async (reason) => {
+    const table = createMemoryTable();
+    table.checkLateCopies(() => 0);
+    await table.put(creation, reason);
+    return await table.delete({ key }, 'obsolete');
+  };
+
+  await expect(createAndDelete('versioned')).rejects.toThrow('LATE_COPY');
+  await expect(createAndDelete('orphan')).resolves.toEqual({ kind: 'done' });
+});
