@@ -79,7 +79,7 @@ export async function setConsumerLimit(
       condition: 'attribute_not_exists(#r) OR #r <= :revision',
       values: { ':limit': numberValue(limit), ':revision': numberValue(revision) },
     },
-    'monotonic',
+    'orphan',
   );
   return result.kind === 'conflict' ? undefined : decodeCounter(result.item ?? {});
 }

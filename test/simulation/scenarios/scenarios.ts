@@ -173,7 +173,7 @@ export const SCENARIOS: readonly Scenario[] = [
     name: 'undoing',
     streams: 1,
     services: 3,
-    faults: { ...STORM, late: 15, lostAnswer: 8, lateTwin: 5 },
+    faults: { ...STORM, late: 25, lostAnswer: 8, lateTwin: 5 },
     cast: [
       { work: unnamed, clients: 2, rounds: 10 },
       { work: setToken, clients: 2, rounds: 8 },
