@@ -25,12 +25,12 @@ const FORMS = {
   queue: {
     evidence: ['queue_id'],
     reported:
-      'queue_id published depth ready retrying unacknowledged dead_lettering dropped members oldest oldest_age_ms retained_bytes recent_drop early_eviction push',
+      'queue_id published depth ready retrying unacknowledged dead_lettering dropped members oldest oldest_age_ms retained_bytes recent_drop early_eviction waiting_keys_full top_keys push',
   },
   group: {
     evidence: ['settings name created_at', 'settings lag inflight deferred'],
     reported:
-      'stream super_stream group_id committed claimed lag ready inflight deferred dead dropped waiting_keys_full oldest push members partitions dead_left_behind clamped',
+      'stream super_stream group_id committed claimed lag ready inflight deferred dead dropped waiting_keys_full top_keys oldest push members partitions dead_left_behind clamped',
   },
   exchange: { evidence: ['exchange_id'], reported: 'exchange_id' },
   binding: { evidence: ['properties_key'], reported: 'properties_key source' },

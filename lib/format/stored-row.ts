@@ -9,7 +9,7 @@
  */
 import { assert } from '../core/assert.ts';
 import type { DeliveryRow, Failure, RowPart, RowState } from '../core/groups/delivery-row.ts';
-import { AT_ONCE, isQueueRetry } from '../core/groups/delivery-row.ts';
+import { AT_ONCE, isQueueRetry, LINE_ROWS_FROM } from '../core/groups/delivery-row.ts';
 import { LAST_RANK } from '../core/queues/queue-state.ts';
 import { joinBytes } from '../wire/bytes.ts';
 import { VarintReader } from '../wire/varint.ts';
@@ -21,7 +21,7 @@ const STATES: readonly RowState[] = ['ready', 'deferred', 'dead'];
 
 /** The stored fields that hold one of several fields of a row, in both stores. */
 interface PackedFields {
-  /** The row's position in the index of parked rows: the rank of a queue's row that is due at once, or else its time. */
+  /** The row's position in the index of parked rows: its line, the rank of a queue's row that is due at once, or else its time. */
   readonly dueMs: number;
   /** Set if `dueMs` is a time. */
   readonly rank: number | undefined;
@@ -31,6 +31,7 @@ interface PackedFields {
 
 export function packFields(row: DeliveryRow): PackedFields {
   const key = row.state === 'dead' ? row.blockedBy : row.key;
+  if (row.line !== undefined) return { dueMs: LINE_ROWS_FROM + row.line, rank: undefined, key };
   if (isQueueRetry(row)) return { dueMs: row.dueMs, rank: row.rank, key };
   return { dueMs: row.rank ?? row.dueMs, rank: undefined, key };
 }
@@ -38,8 +39,9 @@ export function packFields(row: DeliveryRow): PackedFields {
 export function unpackFields(
   state: RowState,
   { dueMs, rank, key }: PackedFields,
-): Pick<DeliveryRow, 'dueMs' | 'rank' | 'key' | 'blockedBy'> {
+): Pick<DeliveryRow, 'dueMs' | 'rank' | 'key' | 'blockedBy' | 'line'> {
   const named = key ? { [state === 'dead' ? 'blockedBy' : 'key']: key } : {};
+  if (dueMs >= LINE_ROWS_FROM) return { ...named, dueMs: AT_ONCE, line: dueMs - LINE_ROWS_FROM };
   if (rank !== undefined) return { ...named, dueMs, rank };
   if (state === 'ready' && dueMs <= LAST_RANK) return { ...named, dueMs: AT_ONCE, rank: dueMs };
   return { ...named, dueMs };

@@ -9,6 +9,7 @@ import type { Random } from '../ports/random.ts';
 import type { StorePorts } from '../ports/store-ports.ts';
 import type { Waker } from '../ports/waker.ts';
 import type { DelayedIds } from './delayed/delayed-ids.ts';
+import type { LineKeys } from './fairness/line-keys.ts';
 import type { GroupWatches } from './groups/group-watches.ts';
 import type { MessageKeys } from './groups/message-keys.ts';
 import type { OpenRows } from './groups/open-rows.ts';
@@ -20,6 +21,7 @@ import type { LogMetrics } from './shared/log-metrics.ts';
 
 export interface Components extends StorePorts {
   readonly messageKeys: MessageKeys;
+  readonly lineKeys: LineKeys;
   readonly openRows: OpenRows;
   readonly groupWatches: GroupWatches;
   readonly receiveBatchers: ReceiveBatchers;

@@ -5,6 +5,7 @@ import type { Random } from '../ports/random.ts';
 import type { StorePorts } from '../ports/store-ports.ts';
 import type { Components } from './components.ts';
 import { createDelayedIds } from './delayed/delayed-ids.ts';
+import { LineKeys } from './fairness/line-keys.ts';
 import { GroupWatches } from './groups/group-watches.ts';
 import { MessageKeys } from './groups/message-keys.ts';
 import { OpenRows } from './groups/open-rows.ts';
@@ -42,6 +43,7 @@ export function createComponents(dependencies: ComponentDependencies): Component
     timers,
     groups,
     messageKeys: new MessageKeys(log),
+    lineKeys: new LineKeys(log),
     openRows,
     push: store.push,
     pushCaller: dependencies.pushCaller,

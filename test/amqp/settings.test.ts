@@ -27,6 +27,8 @@ const SAMPLES = {
   deduplication: [{ header: 'id', cache_size: 7, cache_ttl: '1h' }],
   idempotency_window: ['1h'],
   storage_class: ['express'],
+  fairness: ['key'],
+  max_in_flight_per_key: [2],
   single_active_consumer: [true],
   max_age: ['1h'],
   segment_max_bytes: [5_000],

@@ -29,7 +29,8 @@ import {
   encodeOutbox,
   encodeQueueState,
 } from '../../format/stored-queue.ts';
-import { numberValue, textValue } from '../shared/attribute.ts';
+import { encodeTurns } from '../../format/stored-turns.ts';
+import { bytesValue, numberValue, textValue } from '../shared/attribute.ts';
 import type { Attribute, ItemKey, UpdateRequest } from '../shared/table.ts';
 import {
   claimPath,
@@ -110,10 +111,15 @@ function structureAttributes(structure: Structure): ReadonlyMap<string, Attribut
   }
   if (reserved) values.set('#b', reserved.length === 0 ? null : reservedValue(reserved));
   if (lanes) values.set('#y', lanes.length === 0 ? null : lanesValue(lanes));
+  addTurns(values, structure);
   if (structure.queue) values.set('#j', textValue(encodeQueueState(structure.queue)));
   if (structure.outbox) addOutbox(values, structure.outbox);
   if (gap !== undefined) values.set('#g', gapValue(gap));
   return values;
+}
+
+function addTurns(values: Map<string, Attribute | null>, { turns }: Structure): void {
+  if (turns !== undefined) values.set('#i', turns && bytesValue(encodeTurns(turns)));
 }
 
 function addOutbox(values: Map<string, Attribute | null>, outbox: Outbox): void {
@@ -207,12 +213,19 @@ function showsStructure(state: GroupState, structure: Structure): boolean {
     state.version === nextVersion &&
     // Two byte counts or plans can leave the same state and yet change different rows.
     [structure.queue, structure.outbox, structure.gap].every((field) => field === undefined) &&
+    showsTurns(state, structure) &&
     (reserved === undefined || equalRuns(state.reserved ?? [], reserved)) &&
     NUMBER_PATHS.every(
       ([, field]) =>
         structure[field] === undefined || state[field] === (structure[field] ?? undefined),
     )
   );
+}
+
+function showsTurns(state: GroupState, { turns }: Structure): boolean {
+  if (turns === undefined) return true;
+  if (turns === null || state.turns === undefined) return !turns && !state.turns;
+  return Buffer.compare(encodeTurns(turns), encodeTurns(state.turns)) === 0;
 }
 
 function equalMembers(a: Member | undefined, b: Member): boolean {

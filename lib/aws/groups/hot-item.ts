@@ -12,6 +12,7 @@ import {
   type LaneEntry,
   type Member,
   NO_TOTALS,
+  type RowTotals,
   SETTLED_MAX,
 } from '../../core/groups/group-state.ts';
 import type { OffsetRuns } from '../../core/groups/offset-runs.ts';
@@ -21,6 +22,7 @@ import { encodeVarints } from '../../format/encode-varints.ts';
 import { encodeOffsetSet, readOffsetSet } from '../../format/offset-set.ts';
 import { decodeClaim, encodeClaim, hashBytes } from '../../format/stored-claim.ts';
 import { decodeGap, decodeOutbox, decodeQueueState } from '../../format/stored-queue.ts';
+import { decodeTurns } from '../../format/stored-turns.ts';
 import { decoded } from '../../ports/store-error.ts';
 import { VarintReader } from '../../wire/varint.ts';
 import {
@@ -51,6 +53,7 @@ export const TOTAL_ATTRIBUTES = [
   ['td', 'dead'],
   ['tw', 'wideRows'],
   ['tr', 'retrying'],
+  ['tl', 'inLines'],
 ] as const;
 
 /** The first item of a root or a lane. */
@@ -111,21 +114,26 @@ function readLanes(reader: VarintReader): readonly LaneEntry[] {
   return lanes;
 }
 
-/** b reserved offsets, y lanes in use, z end of draining, v end of diverted receives, f first deferred offset,
- * j queue state, o outbox, od its last drop, g unreported gap. */
-function decodeScaling(item: Item, id: GroupId) {
+function decodeTotals(item: Item): RowTotals {
   const totals = { ...NO_TOTALS };
   // Totals of an uncounted group can be negative.
   for (const [name, field] of TOTAL_ATTRIBUTES) {
     const value = item[name];
     if (value && 'N' in value) totals[field] = Number(value.N);
   }
+  return totals;
+}
+
+/** b reserved offsets, y lanes in use, z end of draining, v end of diverted receives, f first deferred offset,
+ * i lines, j queue state, o outbox, od its last drop, g unreported gap. */
+function decodeScaling(item: Item, id: GroupId) {
   try {
     return {
-      totals,
+      totals: decodeTotals(item),
       ...(!item['tc'] && { needsRecount: true as const }),
       ...(item['b'] && { reserved: readOffsetSet(new VarintReader(bytesOf(item, 'b')), 0) }),
       ...(item['y'] && { lanes: readLanes(new VarintReader(bytesOf(item, 'y'))) }),
+      ...(item['i'] && { turns: decodeTurns(bytesOf(item, 'i')) }),
       ...(item['j'] && { queue: decodeQueueState(textOf(item, 'j')) }),
       ...(item['o'] && {
         outbox: decodeOutbox(textOf(item, 'o'), item['od'] && textOf(item, 'od')),

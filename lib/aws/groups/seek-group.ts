@@ -59,7 +59,7 @@ function seekStep({ groupId }: GroupKey, { epoch, target }: SeekRequest): Transa
     kind: 'update',
     key: hotKey(groupId),
     update:
-      'SET #e = :next, #x = #x + :one, #q = :target, #c = :none, #d = :none REMOVE #l, #b, #z, #f',
+      'SET #e = :next, #x = #x + :one, #q = :target, #c = :none, #d = :none REMOVE #l, #b, #z, #f, #i',
     condition: '#e = :epoch AND attribute_not_exists(#y)',
     values: {
       ':next': numberValue(epoch + 1),

@@ -4,7 +4,12 @@
  * read are skipped, so a slow process cannot damage newer state.
  */
 
-import { type DeliveryRow, type RowClass, rowOffset } from '../../core/groups/delivery-row.ts';
+import {
+  type DeliveryRow,
+  isLineRow,
+  type RowClass,
+  rowOffset,
+} from '../../core/groups/delivery-row.ts';
 import type { GroupId } from '../../core/groups/group.ts';
 import { endOfRuns } from '../../core/groups/offset-runs.ts';
 import { PARKED_PAGE } from '../../core/groups/plan-parking.ts';
@@ -67,7 +72,9 @@ async function cutClass(cut: Cut, kind: RowClass): Promise<boolean> {
   let [from, isComplete] = [0, true];
   for (;;) {
     const rows = await loadRows(cut, cut.groupId, { kind, from, limit: ROWS_PER_READ });
-    const left = rows.filter((row) => row.epoch < cut.epoch && endOfRuns(row.runs) > cut.target);
+    const left = rows.filter(
+      (row) => row.epoch < cut.epoch && (endOfRuns(row.runs) > cut.target || isLineRow(row)),
+    );
     for (let at = 0; at < left.length; at += PARKED_PAGE) {
       // On a conflict another instance is ahead, so the rest of this page is stale too.
       if (await cutPage(cut, left.slice(at, at + PARKED_PAGE))) continue;

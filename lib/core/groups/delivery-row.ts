@@ -51,6 +51,8 @@ export interface DeliveryRow {
   readonly isParked?: true;
   /** The place of a queue's ready row in the delivery order, from its priority. */
   readonly rank?: number;
+  /** Set on a parked row of new messages that wait for their key's turn: the hash of their line (PROTOCOL R34). */
+  readonly line?: number;
   /** The lane whose claim has these messages in flight. */
   readonly lane?: number;
   /** Hash of the key, on a deferred row whose messages all have that key. */
@@ -65,6 +67,14 @@ export const AT_ONCE = 0;
 /** Whether a queue's row was returned with a backoff or delay. Such a row is parked. */
 export function isQueueRetry({ rank, dueMs }: DeliveryRow): boolean {
   return rank !== undefined && dueMs !== AT_ONCE;
+}
+
+/** The index of parked rows has a line's rows at this position plus its hash, which is after every due time. */
+export const LINE_ROWS_FROM = 2 ** 47;
+
+/** Its messages were never delivered, so they are no retries. */
+export function isLineRow({ line }: DeliveryRow): boolean {
+  return line !== undefined;
 }
 
 /** Marks a dead row that had no dead-letter destination, so that it is not routed again (SPEC DL9). */

@@ -4,12 +4,14 @@
  */
 import { assert } from '../assert.ts';
 import type { Outbox } from '../dead-letters/outbox.ts';
+import type { Turns } from '../fairness/lines.ts';
 import type { Offset } from '../log/ids.ts';
 import type { Gap } from '../log/position.ts';
 import type { QueueState } from '../queues/queue-state.ts';
 import {
   classOf,
   type DeliveryRow,
+  isLineRow,
   isQueueRetry,
   type RowClass,
   type RowPart,
@@ -59,6 +61,8 @@ export interface Structure {
   readonly divertedUntilMs?: number;
   /** Null clears it. */
   readonly deferredFrom?: Offset | null;
+  /** Null clears it. */
+  readonly turns?: Turns | null;
   readonly queue?: QueueState;
   readonly outbox?: Outbox;
   /** Null clears it. */
@@ -158,6 +162,7 @@ export function totalsAfter(totals: RowTotals, changes: readonly RowChange[]): R
     if (kind === 'open') sum.openRows += sign;
     const isCold = kind === 'parked' || kind === 'dead';
     sum[isCold ? kind : 'open'] += sign * countOf(row.runs);
+    if (isLineRow(row)) sum.inLines += sign * countOf(row.runs);
     if (isQueueRetry(row)) sum.retrying += sign * countOf(row.runs);
     if (isCold && endOfRuns(row.runs) - rowOffset(row) > ROW_SPAN) sum.wideRows += sign;
   };
@@ -309,6 +314,7 @@ function changedStructure(state: GroupState, structure: Structure): GroupState {
   const {
     leaseDueMs,
     deferredFrom,
+    turns,
     gap,
     reserved = [],
     lanes = [],
@@ -322,6 +328,7 @@ function changedStructure(state: GroupState, structure: Structure): GroupState {
     ...(typeof leaseDueMs === 'number' && { leaseDueMs }),
     ...(typeof deferredFrom === 'number' && { deferredFrom }),
     ...(gap && { gap }),
+    ...(turns && { turns }),
     ...(reserved.length > 0 && { reserved }),
     ...(lanes.length > 0 && { lanes }),
   };
@@ -405,6 +412,7 @@ export function equalRows(a: DeliveryRow | undefined, b: DeliveryRow): boolean {
     a.key === b.key &&
     a.blockedBy === b.blockedBy &&
     a.rank === b.rank &&
+    a.line === b.line &&
     equalParts(a.merged ?? [], b.merged ?? []) &&
     equalRuns(a.runs, b.runs) &&
     equalHistories(a.history, b.history)

@@ -1,4 +1,6 @@
 /** Monitoring counts for a group. Lag and delivery rows are reported separately (SPEC S10). */
+
+import { withoutLines } from '../fairness/group-lines.ts';
 import { type Offset, offset } from '../log/ids.ts';
 import { countOfRows, runsOfRows } from './delivery-row.ts';
 import { isOverLimit } from './fail-delivery.ts';
@@ -24,6 +26,8 @@ export interface GroupCounts {
   readonly ready: number;
   readonly inflight: number;
   readonly deferred: number;
+  /** New messages in the rows of lines. */
+  readonly inLines: number;
   readonly dead: number;
   /** Messages that were removed or lost before the group had finished them (SPEC S19). */
   readonly dropped: number;
@@ -34,6 +38,8 @@ export interface GroupCounts {
 /** The retained messages in rows that a view does not hold. */
 export interface ColdCounts {
   readonly parked: number;
+  /** Those of the parked messages that wait for their key's turn. */
+  readonly inLines?: number;
   readonly dead: number;
   /** Removed messages that are still in such rows. */
   readonly dropped?: number;
@@ -55,19 +61,22 @@ export function countGroup(view: GroupView, cold: ColdCounts): GroupCounts {
   const committed = offset(
     Math.min(...views.map((one) => committedOf({ ...one.state, lanes: [] }, first))),
   );
+  const { inLines = 0 } = cold;
   const inClaims = retainedRuns(view, unionOf(...views.map(inFlightRuns)));
   const expired = countOf(retainedRuns(view, runsOfRows(views.flatMap(expiredClaims))));
+  const unparked = state.lanes ? committed : committedOf(withoutLines(state), first);
   const lowest = [...ready, ...deferred, { runs: inClaims }].reduce(
     (least, { runs }) => Math.min(least, firstOf(runs) ?? least),
-    Math.min(committed, cold.oldestParked ?? committed),
+    Math.min(unparked, cold.oldestParked ?? unparked),
   );
   return {
     committed,
     claimed: offset(Math.max(Math.min(state.claimed, next), first)),
     lag: Math.max(next - committed, 0),
-    ready: countOfRows(ready) + cold.parked + expired,
+    ready: countOfRows(ready) + cold.parked - inLines + expired,
     inflight: countOf(inClaims) - expired,
     deferred: countOfRows(deferred),
+    inLines,
     dead: countOfRows(dead) + cold.dead,
     dropped: droppedCount(view) + (cold.dropped ?? 0),
     oldest: lowest < next ? offset(lowest) : undefined,
@@ -77,11 +86,12 @@ export function countGroup(view: GroupView, cold: ColdCounts): GroupCounts {
 /** The messages that are neither finished nor dead. Every lane in use must be loaded. */
 export function unfinishedCount(
   view: GroupView,
-  { ready, inflight, deferred }: GroupCounts,
+  { ready, inflight, deferred, inLines }: GroupCounts,
 ): number {
   const reserved = allViews(view).map(({ state }) => state.reserved ?? []);
   return (
     countOf(retainedRuns(view, unionOf(unscannedRuns(view), ...reserved))) +
+    inLines +
     ready +
     inflight +
     deferred

@@ -4,6 +4,7 @@
  */
 
 import { type Outbox, plannedRuns } from '../dead-letters/outbox.ts';
+import type { Turns } from '../fairness/lines.ts';
 import { type Offset, offset } from '../log/ids.ts';
 import type { Gap } from '../log/position.ts';
 import type { QueueState } from '../queues/queue-state.ts';
@@ -72,7 +73,7 @@ export interface GroupState {
   readonly usedMs: number;
   /** The scheduled lease check, no later than the first single-message deadline (PROTOCOL R14). */
   readonly leaseDueMs?: number;
-  /** Offsets below the root's cursor that were set aside for a lane, or returned by one, and are not scanned yet. */
+  /** Offsets below the root's cursor that were set aside for a lane, returned by one or passed by a claim, and are not scanned yet. */
   readonly reserved?: OffsetRuns;
   /** The lanes in use (PROTOCOL R21). Only the root has this and the following fields. */
   readonly lanes?: readonly LaneEntry[];
@@ -82,6 +83,8 @@ export interface GroupState {
   readonly divertedUntilMs?: number;
   /** Blocks retention while many messages wait for busy keys (SPEC S4). */
   readonly deferredFrom?: Offset;
+  /** The lines of fair delivery (PROTOCOL R34). */
+  readonly turns?: Turns;
   readonly queue?: QueueState;
   readonly outbox?: Outbox;
   /** Dropped messages that the next receive reports (SPEC S19). */
@@ -111,6 +114,8 @@ export interface RowTotals {
   readonly parked: number;
   /** The parked messages of a queue that were returned with a backoff or delay. */
   readonly retrying: number;
+  /** The parked messages that are in the rows of lines. */
+  readonly inLines: number;
   /** Messages in dead rows. */
   readonly dead: number;
   /** Parked and dead rows that span more than {@link ROW_SPAN} offsets. */
@@ -124,9 +129,15 @@ export const NO_TOTALS: RowTotals = {
   open: 0,
   parked: 0,
   retrying: 0,
+  inLines: 0,
   dead: 0,
   wideRows: 0,
 };
+
+/** The parked messages that do not wait in a line. */
+export function parkedOutsideLines({ parked, inLines }: RowTotals): number {
+  return parked - inLines;
+}
 
 /** Slots for settlement hashes, which let a retried settlement be recognized. */
 export const SETTLED_MAX = 32;
@@ -155,17 +166,19 @@ export function newGroupState(claimed: Offset, nowMs: number): GroupState {
 }
 
 /**
- * The first offset that is neither settled nor in a row. Claims of rows do not hold it back, because the rows already
+ * The first offset that is neither settled nor in a row of deliveries. Claims of rows do not hold it back, because the rows already
  * track those messages (SPEC S4).
  */
 export function committedOf(
-  { claims, claimed, reserved = [], lanes = [] }: GroupState,
+  { claims, claimed, reserved = [], lanes = [], turns }: GroupState,
   first: Offset,
 ): Offset {
   let committed = Math.min(
     firstOf(fromOffset(reserved, first)) ?? claimed,
     ...lanes.map(({ floor }) => floor ?? claimed),
   );
+  for (const { parked } of turns?.lines ?? [])
+    if (parked) committed = Math.min(committed, parked.from);
   for (const { runs, ofRows } of claims.values()) {
     const lowest = ofRows ? undefined : firstOf(fromOffset(runs, first));
     if (lowest !== undefined) committed = Math.min(committed, lowest);
@@ -195,6 +208,7 @@ export function stateAfterSeek(state: GroupState, target: Offset, totals: RowTot
     reserved: _reserved,
     drainUntilMs: _drain,
     deferredFrom: _deferred,
+    turns: _turns,
     ...rest
   } = state;
   return {

@@ -7,6 +7,7 @@ import {
   classOf,
   countOfRows,
   type DeliveryRow,
+  isLineRow,
   isQueueRetry,
   keptRow,
   type RowClass,
@@ -27,6 +28,7 @@ import {
   belowOffset,
   common,
   countOf,
+  endOfRuns,
   fromOffset,
   type OffsetRuns,
   runOf,
@@ -155,6 +157,12 @@ export function scannedBetween(
     : { ...scanned, reserved: unionOf(skipped, scanned.reserved ?? []) };
 }
 
+/** Removes exactly these offsets from {@link unscannedRuns}. */
+export function unscannedWithout(view: GroupView, runs: OffsetRuns): ReturnType<typeof scannedTo> {
+  const claimed = offset(Math.max(view.state.claimed, endOfRuns(runs)));
+  return { claimed, reserved: belowOffset(without(unscannedRuns(view), runs), claimed) };
+}
+
 /** Clips the runs to the retained range (SPEC T10, S15). */
 export function retainedRuns({ first, next }: GroupView, runs: OffsetRuns): OffsetRuns {
   return belowOffset(fromOffset(runs, first), next);
@@ -233,13 +241,15 @@ function parkedAfter(
 ): readonly DeliveryRow[] | 'stale' {
   if (!settings.queue || parked === 'stale' || changes.some(({ after }) => after?.isParked))
     return 'stale';
+  // A line is refilled from the store, which must first have this change.
+  if (changes.some(({ before }) => before && isLineRow(before))) return 'stale';
   const removed = new Set(
     changes.flatMap(({ before }) => (before?.isParked ? rowOffset(before) : [])),
   );
   const left = parked.filter((row) => !removed.has(rowOffset(row)));
-  const { parked: all, retrying } = totalsAfter(state.totals, changes);
+  const { parked: all, retrying, inLines } = totalsAfter(state.totals, changes);
   const retries = left.filter(isQueueRetry).length;
-  const hasRanks = left.length > retries || all === retrying;
+  const hasRanks = left.length > retries || all === retrying + inLines;
   // A full page of retries may hide further ones that are due.
   const hasRetries =
     retrying === state.totals.retrying ||
@@ -274,4 +284,6 @@ export type Returned =
 /** The messages that a claim is taken from. */
 export type Source =
   | Returned
+  /** The keys' turns decide (SPEC K2). */
+  | { readonly kind: 'turns' }
   | { readonly kind: 'fresh'; readonly from: Offset; readonly end: Offset };

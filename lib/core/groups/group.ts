@@ -4,6 +4,7 @@
  */
 import { assert } from '../assert.ts';
 import type { DeadLetterTarget } from '../dead-letters/target.ts';
+import type { Fairness } from '../fairness/settings.ts';
 import { type ParsedName, parseName } from '../log/ids.ts';
 import type { QueueRules } from '../queues/queue-state.ts';
 import { quote } from '../quote.ts';
@@ -29,7 +30,7 @@ export interface GroupFilter {
   readonly matchUnfiltered: boolean;
 }
 
-export interface GroupSettings extends RetryPolicy {
+export interface GroupSettings extends RetryPolicy, Fairness {
   readonly mode: GroupMode;
   readonly ordering: Ordering;
   readonly leaseMs: number;

@@ -4,7 +4,11 @@
  * 1. Order: {@link sourceOf} lists the waiting messages that come first, by offset or by rank.
  * 2. Admission: under key order, {@link chooseFromRows} and {@link admitFresh} leave out those whose key is busy.
  * 3. Pick: the claim takes the first ones, unless the receiver has its own {@link Picker}.
+ *
+ * Under fair delivery the source is `turns`, and `core/fairness` admits and picks.
  */
+
+import { takesTurns } from '../fairness/group-lines.ts';
 import { offset } from '../log/ids.ts';
 import { nextFromRows } from '../queues/queue-order.ts';
 import { countOfRows, isIsolated, runsOfRows } from './delivery-row.ts';
@@ -51,6 +55,10 @@ export interface Picker {
   pickOne(view: GroupView, candidates: OffsetRuns, keyOf: KeyOf): OffsetRuns | undefined;
   /** Under key order, whether a scan defers all that it finds, for {@link pickOne}. */
   looksAhead(view: GroupView): boolean;
+  /** Under fair delivery, the due retries that may take their keys' turns. */
+  pickRetries(due: readonly IdleRow[], hasFresh: boolean): OffsetRuns;
+  /** How many of these retries, which share a row, go into one claim. */
+  retrySize(view: GroupView, candidates: OffsetRuns): number;
 }
 
 export type Picked =
@@ -75,7 +83,7 @@ interface Choosing {
 /** Bounds the memory of a key-ordered group, whose rows are all open. */
 const OPEN_RUNS_MAX = 250_000;
 
-/** `blocked` means that every due message in rows is waiting for its key (SPEC S13). */
+/** `blocked` means that every due message in rows is waiting for its key (SPEC S13), or that no key can take a turn. */
 export interface ReceiveHints {
   readonly blocked: boolean;
 }
@@ -90,11 +98,13 @@ export function sourceOf(
   max: number,
   { blocked }: ReceiveHints,
 ): Source | undefined {
-  if (isOffsetOrdered(view.settings)) return earliestReturned(view) ?? freshSource(view);
+  if (isOffsetOrdered(view.settings) && !takesTurns(view))
+    return earliestReturned(view) ?? freshSource(view);
   const [claim] = expiredClaims(view).toSorted((a, b) => a.first - b.first);
   if (claim !== undefined) {
     return { kind: 'expired', claim, candidates: retainedRuns(view, claim.runs) };
   }
+  if (takesTurns(view)) return blocked ? undefined : { kind: 'turns' };
   const due = blocked ? [] : dueMessages(view, max);
   if (due.length > 0) return { kind: 'rows', candidates: due };
   return isAtDeferralLimit(view) ? undefined : freshSource(view);

@@ -9,6 +9,7 @@ import {
   DEAD_LETTER_FIELDS,
   deadLetterTarget,
 } from '../dead-letters/target.ts';
+import { checkFairness, FAIRNESS_FIELDS, fairnessOf } from '../fairness/settings.ts';
 import { parseFilter, parseMatch } from '../filter/parse-filter.ts';
 import { formatDuration } from '../log/duration.ts';
 import { withoutAliases } from '../log/field-aliases.ts';
@@ -90,6 +91,7 @@ export const GROUP_FIELDS = {
     description:
       'With `key`, a message waits until earlier messages with its key are acknowledged or dead, unless they are in the same batch.',
   },
+  ...FAIRNESS_FIELDS,
   lease: {
     type: durationType({ min: LEASE_MS_MIN, max: LEASE_MS_MAX }),
     default: 30_000,
@@ -173,9 +175,14 @@ export function parseGroup(
 function settingsOf(fields: Fields, filterText: string | undefined): GroupSettings {
   const values = parseFields(GROUP_INPUT, withoutAliases(GROUP_ALIASES, fields));
   checkDeadLetterFields(values);
+  checkFairness(values, {
+    'ordering: key': values.ordering === 'key',
+    'mode: single_active': values.mode === 'single_active',
+  });
   return {
     mode: values.mode,
     ordering: values.ordering,
+    ...fairnessOf(values),
     leaseMs: values.lease,
     maxInFlight: values.max_in_flight,
     maxAttempts: values.max_attempts,
@@ -216,6 +223,8 @@ export function groupFields(settings: GroupSettings) {
   return {
     mode: settings.mode,
     ordering: settings.ordering,
+    fairness: settings.fairness ?? ('none' as const),
+    max_in_flight_per_key: settings.maxInFlightPerKey ?? null,
     lease: formatDuration(settings.leaseMs),
     max_in_flight: settings.maxInFlight,
     max_attempts: settings.maxAttempts,
@@ -238,11 +247,13 @@ export function groupFields(settings: GroupSettings) {
 
 /** The stored form, read by {@link decodeGroup}. */
 export function encodeGroup(settings: GroupSettings): string {
-  // Table layout 4 has no `retain_retries`, so its default is not stored.
+  // Earlier table layouts lack these fields, so their defaults are not stored.
   const { filter, retainRetries } = settings;
   return JSON.stringify({
     ...groupFields(settings),
     retain_retries: retainRetries,
+    fairness: settings.fairness,
+    max_in_flight_per_key: settings.maxInFlightPerKey,
     filter: filter.text,
   });
 }

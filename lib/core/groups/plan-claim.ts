@@ -8,7 +8,7 @@ import { type Offset, offset } from '../log/ids.ts';
 import { withoutOffers } from '../queues/queue-state.ts';
 import { type DeliveryRow, FRESH, runsOfRows } from './delivery-row.ts';
 import type { GroupChange } from './group-change.ts';
-import { type RowChange, rowChanges } from './group-change.ts';
+import { type RowChange, rowChanges, type Structure } from './group-change.ts';
 import {
   asReleased,
   CLAIM_RUNS_MAX,
@@ -62,6 +62,16 @@ export interface ClaimContext {
 export function planRowClaim(context: ClaimContext, taken: OffsetRuns): PlannedClaim {
   const claim = newClaim(context, taken, { ofRows: true, expiries: 0 });
   return { claim, change: claimChange(context, claim, {}) };
+}
+
+/** Claims new messages that `structure` takes out of their lines' waiting ones. */
+export function planTurnClaim(
+  context: ClaimContext,
+  taken: OffsetRuns,
+  structure: Structure,
+): Required<PlannedClaim> {
+  const claim = newClaim(context, taken, { ofRows: false, expiries: 0 });
+  return { claim, change: claimChange(context, claim, { structure }) };
 }
 
 /** Takes over an expired claim. Messages not taken become rows for other members. */

@@ -3,6 +3,7 @@
  * The write that makes the group forget them also counts them, so each is counted once.
  */
 import { EMPTY_OUTBOX } from '../dead-letters/outbox.ts';
+import { withParkedCounts } from '../fairness/group-lines.ts';
 import { offset } from '../log/ids.ts';
 import type { Gap } from '../log/position.ts';
 import { type DeliveryRow, rowOffset, runsOfRows } from './delivery-row.ts';
@@ -89,7 +90,10 @@ export function planDrops(view: GroupView): DropPlan | undefined {
     return withDrop(view, { rows: planMoves(some, [{ runs }], view.state.epoch) }, { runs });
   });
   const before = (change.rows ?? []).flatMap((one) => one.before ?? []);
-  return { change, ...gapOf(view, removed(before.filter(({ state }) => state !== 'dead'))) };
+  return {
+    change: withParkedCounts(view, change),
+    ...gapOf(view, removed(before.filter(({ state }) => state !== 'dead'))),
+  };
 }
 
 /** The messages of a claim of rows are counted with their rows, in the next step. */

@@ -3,6 +3,8 @@
  * the one lane that its name hashes to. The root hands out all messages, and can reserve a block of offsets for a lane
  * so that the lane's members claim without writing the root. Everything that a lane does not finish returns to the root.
  */
+
+import { takesTurns } from '../fairness/group-lines.ts';
 import { offset } from '../log/ids.ts';
 import { isRegulated } from '../queues/queue-state.ts';
 import { asOpenRow, type DeliveryRow, runsOfRows, withRuns } from './delivery-row.ts';
@@ -86,14 +88,19 @@ export function lanesOfMember(state: GroupState, key: string): readonly number[]
   return entryOf(state, homeLane(key)) ? [0, homeLane(key)] : [0];
 }
 
-/** Key ordering and a single active member depend on seeing all claims in one item. */
+/** Key ordering, turns and a single active member depend on seeing all claims in one item. */
 export function allowsLanes(view: GroupView): boolean {
   return toleratesLanes(view) && !isRegulated(view.settings.queue);
 }
 
 /** Whether the root can deliver while lanes still have claims. */
 export function toleratesLanes(view: GroupView): boolean {
-  return view.settings.mode === 'shared' && view.settings.ordering === 'none' && !isDraining(view);
+  return (
+    view.settings.mode === 'shared' &&
+    view.settings.ordering === 'none' &&
+    !isDraining(view) &&
+    !takesTurns(view)
+  );
 }
 
 /**

@@ -3,6 +3,8 @@
  * S8), dropped messages (SPEC T10) and a cursor outside the stream (SPEC S15). Each call plans one bounded step;
  * callers repeat until none is left.
  */
+
+import { takesTurns } from '../fairness/group-lines.ts';
 import type { Offset } from '../log/ids.ts';
 import {
   BATCH_EXPIRIES_MAX,
@@ -68,8 +70,14 @@ function planDeliveries(view: GroupView): GroupChange | undefined {
     planSingleExpiries(view) ??
     planBatchSplit(view) ??
     planOverLimit(view) ??
-    planDeferredHold(view)
+    planDeferredHold(view) ??
+    planEndOfTurns(view)
   );
+}
+
+function planEndOfTurns(view: GroupView): GroupChange | undefined {
+  if (view.state.turns === undefined || takesTurns(view)) return undefined;
+  return { structure: { ...nextStructure(view), turns: null } };
 }
 
 /**

@@ -13,6 +13,7 @@ import {
   rowOffset,
 } from './delivery-row.ts';
 import { type GroupChange, ROW_CHANGES_MAX, type RowChange, rowChanges } from './group-change.ts';
+import { parkedOutsideLines } from './group-state.ts';
 import { type GroupView, type IdleRow, idleRows } from './group-view.ts';
 import { equalRuns, hasOffset, type OffsetRuns, unionOf } from './offset-runs.ts';
 import { nextStructure } from './plan-maintenance.ts';
@@ -39,7 +40,10 @@ export function parkNewRows(
   rows: readonly RowChange[],
   moved: OffsetRuns,
 ): readonly RowChange[] {
-  if (settings.ordering === 'key' || (totals.openRows < OPEN_ROWS_MAX && totals.parked === 0))
+  if (
+    settings.ordering === 'key' ||
+    (totals.openRows < OPEN_ROWS_MAX && parkedOutsideLines(totals) === 0)
+  )
     return rows;
   const isNew = (row: DeliveryRow) =>
     row.state === 'ready' && hasOffset(moved, rowOffset(row)) && !keepsPlace(row, settings);

@@ -1,3 +1,10 @@
+/**
+ * Plans the next step of a receive: replay the claim of a retried request, run maintenance, or take the messages that
+ * next-messages.ts chooses (SPEC S2, S5, S15, S16, PROTOCOL R15).
+ */
+
+import { takesTurns } from '../fairness/group-lines.ts';
+import { planDueRetries } from '../fairness/line-rows.ts';
 import { planQueueRows } from '../queues/queue-order.ts';
 import { countOfRows } from './delivery-row.ts';
 import type { GroupChange, Structure } from './group-change.ts';
@@ -115,7 +122,7 @@ export function planReceive(
   if (preparation !== undefined) return preparation;
   const member = memberOf(target, receiver);
   if (member === undefined) return { kind: 'full', limit: 'members', againMs: nextMs(view) };
-  // After a change to key ordering or single_active, the claims in lanes must end first.
+  // After a change to key ordering, turns or single_active, the claims in lanes must end first.
   if (view.state.lanes && !toleratesLanes(view)) return idleStep(view, receiver);
   const activation = planActivation(view, receiver, member);
   if (activation !== undefined) return activation;
@@ -153,22 +160,24 @@ export function isFreshNext(view: GroupView): boolean {
   );
 }
 
-function planPreparation(view: GroupView, { max, push }: Demand): ReceiveStep | undefined {
+function planPreparation(view: GroupView, demand: Demand): ReceiveStep | undefined {
   const maintenance = planGroupMaintenance(view);
   if (maintenance !== undefined) return { kind: 'maintenance', ...maintenance };
   const index = laneToReview(view);
   if (index !== undefined) return reviewStep(view, index);
-  const { parked = [], settings } = view;
-  const change = settings.queue
-    ? planQueueRows(view, push?.claimMax ?? max)
-    : planRowPreparation(
-        view,
-        parked === 'stale' ? [] : parked,
-        // A push retries each row by itself, so it merges none.
-        push ? 1 : Math.min(max, settings.maxInFlight),
-      );
+  const change = planRows(view, demand);
   if (change !== undefined) return { kind: 'maintenance', change };
-  return parked === 'stale' ? { kind: 'reload' } : undefined;
+  return view.parked === 'stale' ? { kind: 'reload' } : undefined;
+}
+
+/** Brings the messages that the claim may take into open rows. */
+function planRows(view: GroupView, { max, push }: Demand): GroupChange | undefined {
+  const { parked = [], settings } = view;
+  const head = parked === 'stale' ? [] : parked;
+  if (takesTurns(view)) return planDueRetries(view, head) ?? planRowPreparation(view, [], 1);
+  if (settings.queue) return planQueueRows(view, push?.claimMax ?? max);
+  // A push retries each row by itself, so it merges none.
+  return planRowPreparation(view, head, push ? 1 : Math.min(max, settings.maxInFlight));
 }
 
 function reviewStep(view: GroupView, index: number): ReceiveStep {

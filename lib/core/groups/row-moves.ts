@@ -6,6 +6,7 @@ import {
   type DeliveryHistory,
   type DeliveryRow,
   FRESH,
+  isLineRow,
   type RowState,
   runsOfRows,
   withRuns,
@@ -69,10 +70,12 @@ function mergeEqual(rows: readonly DeliveryRow[]): readonly DeliveryRow[] {
   return [...merged.values()];
 }
 
-/** Removes the messages at or above a seek's target (SPEC S12). The remainders keep their epoch. */
+/** Removes the messages at or above a seek's target, and all that wait in lines (SPEC S12). The remainders keep their epoch. */
 export function planCut(rows: readonly DeliveryRow[], target: number): readonly RowChange[] {
   return rowChanges(
     rows,
-    rows.flatMap((row) => withRuns(row, belowOffset(row.runs, target)) ?? []),
+    rows.flatMap((row) =>
+      isLineRow(row) ? [] : (withRuns(row, belowOffset(row.runs, target)) ?? []),
+    ),
   );
 }

@@ -1,4 +1,6 @@
 /** Decides how many messages a push runner claims (SPEC PU7, PU9). */
+
+import { dueRetries } from '../fairness/standings.ts';
 import {
   attemptOf,
   countOfRows,
@@ -8,7 +10,13 @@ import {
 } from '../groups/delivery-row.ts';
 import { BACK_OFF_DEFAULT, backOffMs, type GroupSettings } from '../groups/group.ts';
 import { type Claim, expiriesAfter, isExpired } from '../groups/group-state.ts';
-import { expiredClaims, type GroupView, type Source } from '../groups/group-view.ts';
+import {
+  expiredClaims,
+  type GroupView,
+  type Returned,
+  type Source,
+  unscannedRuns,
+} from '../groups/group-view.ts';
 import {
   common,
   countOf,
@@ -51,7 +59,13 @@ export function isFinished({ state, next }: Pick<GroupView, 'state' | 'next'>): 
 
 export function isActive({ state, next }: Pick<GroupView, 'state' | 'next'>): boolean {
   const { claimed, claims, lanes, reserved, totals } = state;
-  return claimed < next || claims.size > 0 || totals.open > 0 || !!lanes || !!reserved?.length;
+  return (
+    claimed < next ||
+    claims.size > 0 ||
+    totals.open + totals.inLines > 0 ||
+    !!lanes ||
+    !!reserved?.length
+  );
 }
 
 /** The cursor, if no message below it is waiting. */
@@ -120,12 +134,11 @@ export function claimSizeOf(
   { source, max, calls, awaitsFullBatch }: Sizing,
 ): number {
   const size = callSizeOf(view.settings, max);
-  if (source.kind === 'fresh') {
-    const isGrowing = awaitsFullBatch && source.end === view.next;
+  if (source.kind === 'turns' || source.kind === 'fresh')
     return (
-      size * Math.min(calls, isGrowing ? Math.floor((source.end - source.from) / size) : calls)
+      size *
+      Math.min(calls, awaitsFullBatch ? Math.floor(fillingCount(view, source) / size) : calls)
     );
-  }
   if (source.kind === 'expired' && expiriesAfter(source.claim) > 0) return 1;
   const fullCalls = Math.max(Math.floor(countOf(source.candidates) / size), 1);
   const isShared = source.kind === 'rows' && !source.isChosen;
@@ -138,6 +151,14 @@ export function claimSizeOf(
   if (tried.length > 0) return sizeAmongRetries(view, { source, tried, size, untriedMax });
   const isPartial = source.kind === 'rows' && view.settings.queue && countOfRows(view.rows) < size;
   return awaitsFullBatch && isPartial ? 0 : untriedMax;
+}
+
+/** The new messages that later publishes can join in a batch. Infinity if there is no point in waiting for those. */
+function fillingCount(view: GroupView, source: Exclude<Source, Returned>): number {
+  if (source.kind === 'fresh')
+    return source.end === view.next ? source.end - source.from : Number.POSITIVE_INFINITY;
+  const waiting = countOf(unscannedRuns(view)) + view.state.totals.inLines;
+  return waiting > 0 && dueRetries(view).length === 0 ? waiting : Number.POSITIVE_INFINITY;
 }
 
 /** Whether a call has failed or was refused. Other messages in rows only waited, for their key or their priority. */
@@ -160,7 +181,7 @@ function sizeAmongRetries(
     size,
     untriedMax,
   }: {
-    readonly source: Exclude<Source, { kind: 'fresh' }>;
+    readonly source: Returned;
     readonly tried: readonly Required<Part>[];
     readonly size: number;
     readonly untriedMax: number;

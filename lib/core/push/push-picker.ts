@@ -1,4 +1,6 @@
 /** Decides which messages a push runner claims, if it does not take the next in line (SPEC PU7, PU9, PU11). */
+
+import { takesTurns } from '../fairness/group-lines.ts';
 import { asOpenRow, attemptOf, countOfRows, FRESH, runsOfRows } from '../groups/delivery-row.ts';
 import { type GroupChange, planWhatFits, rowChanges } from '../groups/group-change.ts';
 import {
@@ -63,9 +65,8 @@ export function pushPicker(claiming: Claiming): Picker {
     pick(view, held, hints) {
       const calls = callsAllowed(view, held, push);
       if (calls === 0) return { kind: 'busy' };
-      const source =
-        chosenSource(view, claiming) ??
-        (push.choice === 'untried' ? undefined : sourceOf(view, claimMax, hints));
+      const next = (): Source | undefined => sourceOf(view, claimMax, hints);
+      const source = takesTurns(view) ? next() : chosenOr(view, claiming, next);
       if (source === undefined) return { kind: 'empty' };
       if (source.kind === 'maintenance') return source;
       const size = claimSizeOf(view, { source, calls, max, awaitsFullBatch: push.awaitsFullBatch });
@@ -78,7 +79,27 @@ export function pushPicker(claiming: Claiming): Picker {
       return chooseAmong(view, allowed, push);
     },
     looksAhead: (view) => looksAhead(view, claiming),
+    pickRetries(due, hasFresh) {
+      if (push.choice === undefined || push.choice === 'refused') return runsOfRows(due);
+      // A probe must not depend on the messages that may have caused the refusals.
+      const untried = due.filter(({ row }) => refusalsOf(row) === 0);
+      return runsOfRows(
+        push.choice === 'untried' || hasFresh || untried.length > 0 ? untried : due,
+      );
+    },
+    retrySize(view, candidates) {
+      const source = { kind: 'rows', candidates, isChosen: true } as const;
+      return claimSizeOf(view, { source, calls: 1, max, awaitsFullBatch: false });
+    },
   };
+}
+
+function chosenOr(
+  view: GroupView,
+  claiming: Claiming,
+  next: () => Source | undefined,
+): ReturnType<typeof planChoice> {
+  return chosenSource(view, claiming) ?? (claiming.push.choice === 'untried' ? undefined : next());
 }
 
 /** Undefined for the messages that are next in line. Key order allows skipping only those that were scanned. */

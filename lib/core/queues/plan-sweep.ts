@@ -2,6 +2,7 @@
 
 import { assert } from '../assert.ts';
 import { type DeathReason, plansOf } from '../dead-letters/outbox.ts';
+import { takesTurns, withParkedCounts } from '../fairness/group-lines.ts';
 import { type DeliveryRow, runsOfRows } from '../groups/delivery-row.ts';
 import { deadInQueue, isOverLimit } from '../groups/fail-delivery.ts';
 import { type GroupChange, planWhatFits, rowChanges } from '../groups/group-change.ts';
@@ -13,6 +14,7 @@ import {
   inFlightRuns,
   scannedTo,
   unscannedRuns,
+  unscannedWithout,
 } from '../groups/group-view.ts';
 import {
   belowOffset,
@@ -215,7 +217,8 @@ function firstNeeded(
   enough: number,
 ): IndexTask | undefined {
   const { parked = [], rules } = view;
-  if (parked === 'stale') return tasks[0];
+  // A turn can come to any message.
+  if (parked === 'stale' || (enough > 0 && takesTurns(view))) return tasks[0];
   const head = unionOf(leadingRuns(waitingRuns(view, parked), enough));
   for (const task of tasks) {
     if (task.end - task.first <= SHORT_TASK) return task;
@@ -288,7 +291,10 @@ export function planRemoval(
   const fresh = unscannedRuns(view);
   const taken = unionOf(common(runs, fresh), runsOfRows(sorted));
   const end = endOfRuns(taken);
-  const passed = waitingRow(view, without(belowOffset(fresh, end), taken));
+  // Messages stay in their lines, unless the gaps between them would make the root large.
+  const staysFresh =
+    takesTurns(view) && without(fresh, taken).length <= Math.max(fresh.length, ROW_RUNS_MAX);
+  const passed = waitingRow(view, staysFresh ? [] : without(belowOffset(fresh, end), taken));
   const touched = [...view.rows, ...parked].filter((row) => common(row.runs, runs).length > 0);
   const after = [...touched, passed, ...sorted].flatMap((row) => {
     const left = without(row.runs, runs);
@@ -308,14 +314,14 @@ export function planRemoval(
       ...deadInQueue({ reason: stated }, reason, view.nowMs),
     };
   });
-  return {
+  return withParkedCounts(view, {
     structure: {
       ...nextStructure(view),
-      ...scannedTo(view.state, end),
+      ...(staysFresh ? unscannedWithout(view, taken) : scannedTo(view.state, end)),
       ...withoutOffers(view.state, runs),
     },
     rows: parkNewRows(view, rowChanges(touched, [...after, ...dead]), fresh),
-  };
+  });
 }
 
 /** Whether a use at `nowMs` must be recorded (SPEC Q7). */

@@ -6,6 +6,12 @@ import {
   DEAD_LETTER_FIELDS,
   deadLetterTarget,
 } from '../dead-letters/target.ts';
+import {
+  checkFairness,
+  FAIRNESS_FIELDS,
+  FAIRNESS_LAYOUT,
+  fairnessOf,
+} from '../fairness/settings.ts';
 import type { GroupSettings } from '../groups/group.ts';
 import { backOffOf, GROUP_DEFAULTS, GROUP_FIELDS, JITTER } from '../groups/parse-group.ts';
 import { type AliasTable, withoutAliases } from '../log/field-aliases.ts';
@@ -156,6 +162,15 @@ export const QUEUE_FIELDS = {
     ...STREAM_FIELDS.storage_class,
     roles: { amqp: 'none', policy: 'none', layout: 1, canChange: true },
   },
+  fairness: {
+    ...FAIRNESS_FIELDS.fairness,
+    roles: { amqp: 'initial', policy: 'none', layout: FAIRNESS_LAYOUT, canChange: true },
+    newerValue: 'key',
+  },
+  max_in_flight_per_key: {
+    ...FAIRNESS_FIELDS.max_in_flight_per_key,
+    roles: { amqp: 'initial', policy: 'none', layout: FAIRNESS_LAYOUT, canChange: true },
+  },
   single_active_consumer: {
     type: flagType,
     default: false,
@@ -191,11 +206,12 @@ export const QUEUE_LAYOUT = Math.max(
 export function newestSetting(
   settings: Fields,
 ): { readonly field: string; readonly layout: number } | undefined {
-  if (typeof Object(settings['backoff']).jitter === 'number') return JITTER;
   const found = BY_LAYOUT.find(([name, { newerValue }]) => {
     const value = settings[name] ?? settings[name.replaceAll('_', '-')] ?? null;
     return newerValue === undefined ? value !== null : value === newerValue;
   });
+  const hasJitter = typeof Object(settings['backoff']).jitter === 'number';
+  if (hasJitter && (found?.[1].roles.layout ?? 0) <= JITTER.layout) return JITTER;
   return found && { field: found[0], layout: found[1].roles.layout };
 }
 
@@ -227,7 +243,7 @@ export function parseQueueSettings(
       if ((fields[name] ?? value) !== value) throw invalidSetting(name, reason);
     const own = Object.entries(fields).filter(([name]) => !Object.hasOwn(FIXED_FLAGS, name));
     const stored = withoutAliases(QUEUE_ALIASES, Object.fromEntries(own));
-    const settings: QueueSettings = parseDeclared(QUEUE_INPUT, stored);
+    const settings = withFairness(parseDeclared(QUEUE_INPUT, stored));
     checkDeadLetterFields(withDefaults(QUEUE_FIELDS, settings));
     if (settings.max_priority === undefined) {
       if (settings.type === 'priority')
@@ -241,6 +257,17 @@ export function parseQueueSettings(
       throw invalidSetting('max_priority', 'applies only to a queue of type priority');
     return { settings: { ...settings, type: 'priority' as const } };
   });
+}
+
+/** A limit implies `fairness: key`. The default is not stored, because an earlier build would reject the field. */
+function withFairness(declared: QueueSettings): QueueSettings {
+  const values = withDefaults(QUEUE_FIELDS, declared);
+  checkFairness(values, {
+    max_priority: values.max_priority !== null,
+    single_active_consumer: values.single_active_consumer,
+  });
+  const { fairness: _, ...others } = declared;
+  return fairnessOf(values).fairness ? { ...others, fairness: 'key' } : others;
 }
 
 /** The settings in force. All queue behaviour reads them through this function. */
@@ -324,6 +351,7 @@ export function groupSettingsOf(queue: QueueDefinition, target?: PushTarget): Gr
     ...GROUP_DEFAULTS,
     ...deadLetterTarget(settings),
     mode: settings.single_active_consumer ? 'single_active' : 'shared',
+    ...fairnessOf(settings),
     leaseMs: settings.lease,
     backOff: backOffOf(settings.backoff ?? { base: 0, factor: 1, cap: 0, jitter: null }),
     maxInFlight: Number.POSITIVE_INFINITY,

@@ -4,7 +4,7 @@
  */
 
 import type { DeliveryRow, RowPart } from '../../core/groups/delivery-row.ts';
-import type { Claim, GroupState, Member } from '../../core/groups/group-state.ts';
+import type { Claim, GroupState, Member, RowTotals } from '../../core/groups/group-state.ts';
 import { type OffsetRuns, unionOf } from '../../core/groups/offset-runs.ts';
 import { offset } from '../../core/log/ids.ts';
 import { offsetSetText, readOffsetSetText } from '../../format/offset-set.ts';
@@ -18,6 +18,7 @@ import {
   encodeQueueState,
 } from '../../format/stored-queue.ts';
 import { packFields, unpackFields } from '../../format/stored-row.ts';
+import { decodeTurns, encodeTurns } from '../../format/stored-turns.ts';
 import { CorruptRow } from '../sqlite/row-values.ts';
 
 /** Pairs of [first, count], or the text of an offset set. */
@@ -80,6 +81,8 @@ function storedState(state: GroupState) {
       state.totals.open,
     ] as const,
     retrying: state.totals.retrying || undefined,
+    inLines: state.totals.inLines || undefined,
+    turns: state.turns && Buffer.from(encodeTurns(state.turns)).toString('base64'),
     queue: state.queue && encodeQueueState(state.queue),
     outbox: state.outbox && encodeOutbox(state.outbox),
     lastDrop: state.outbox?.lastDrop && encodeLastDrop(state.outbox.lastDrop),
@@ -90,8 +93,6 @@ function storedState(state: GroupState) {
 
 export function decodeState(text: string): GroupState {
   const stored = parseState(text);
-  // Absent before format 6.
-  const [openRows, parked, dead, wideRows, open = 0] = stored.totals ?? [0, 0, 0, 0, 0];
   return {
     epoch: stored.epoch,
     version: stored.version,
@@ -117,12 +118,19 @@ export function decodeState(text: string): GroupState {
     ...(stored.drainUntilMs !== undefined && { drainUntilMs: stored.drainUntilMs }),
     ...(stored.divertedUntilMs !== undefined && { divertedUntilMs: stored.divertedUntilMs }),
     ...(stored.deferredFrom !== undefined && { deferredFrom: stored.deferredFrom }),
+    ...(stored.turns && { turns: decodeTurns(Buffer.from(stored.turns, 'base64')) }),
     ...(stored.queue && { queue: decodeQueueState(stored.queue) }),
     ...(stored.outbox && { outbox: decodeOutbox(stored.outbox, stored.lastDrop) }),
     ...(stored.gap && { gap: decodeGap(stored.gap) }),
-    totals: { openRows, open, parked, dead, wideRows, retrying: stored.retrying ?? 0 },
+    totals: decodeTotals(stored),
     ...(!stored.isCounted && { needsRecount: true }),
   };
+}
+
+function decodeTotals({ totals, retrying = 0, inLines = 0 }: StoredState): RowTotals {
+  // Absent before format 6.
+  const [openRows, parked, dead, wideRows, open = 0] = totals ?? [0, 0, 0, 0, 0];
+  return { openRows, open, parked, dead, wideRows, retrying, inLines };
 }
 
 function storedClaim(claim: Claim) {

@@ -234,7 +234,7 @@ export class GroupWriter {
     const { no, entry, state } = found;
     if (state.epoch !== epoch || state.lanes !== undefined) return 'conflict';
     if (this.#streams.byId(entry.streamId)?.state.first !== first) return 'moved';
-    const rows = planCut(this.#rows.reaching(no, target), target);
+    const rows = planCut(this.#rows.reaching(no, state.totals.inLines > 0 ? 0 : target), target);
     for (const one of rows) this.#rows.change(no, one);
     this.#saveState(found, stateAfterSeek(state, target, totalsAfter(state.totals, rows)));
     return 'done';

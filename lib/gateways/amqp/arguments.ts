@@ -90,7 +90,10 @@ export function streamSettings(
 export function queueSettings(args: Fields): Pick<QueueDeclaration, 'settings' | 'implied'> {
   const parse = (fields: Fields) => accepted(parseQueueSettings(fields)).settings;
   const implied = read(args, impliedQueueFields);
-  return { settings: parse(read(args, queueFields)), implied: parse(implied) };
+  const stated = read(args, queueFields);
+  // Some settings exclude each other.
+  parse({ ...implied, ...stated });
+  return { settings: parse(stated), implied: parse(implied) };
 }
 
 export function consumerPriority(method: Method<'basic.consume'>): number {

@@ -1,5 +1,6 @@
 /** Parses group declarations and updates (SPEC S1, T17). */
 
+import { checkFairnessUpdate } from '../../core/fairness/settings.ts';
 import { type GroupSettings, parseStartGroup } from '../../core/groups/group.ts';
 import { GROUP_ALIASES, groupFields, parseGroup } from '../../core/groups/parse-group.ts';
 import type { Fields } from '../../core/log/field-table.ts';
@@ -36,6 +37,7 @@ function changedSettings(before: GroupSettings, body: JsonDocument): GroupSettin
       hint: 'use POST …/seek to move it',
     });
   }
+  accepted(checkFairnessUpdate(groupFields(before), fields));
   return parsed({ ...groupFields(before), ...fields }, body.textOf(FILTER) ?? before.filter.text);
 }
 

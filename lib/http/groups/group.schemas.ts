@@ -16,6 +16,7 @@ import { POSITION_FORMS } from '../schemas/position-forms.ts';
 import { requestFields, responseFields } from '../schemas/settings.ts';
 import { listOf } from '../shared/lists.ts';
 import { warningList } from '../shared/warnings.ts';
+import { keysFullField, topKeysField } from './top-keys.ts';
 
 const START =
   'The initial position, in any form that a read accepts, or `group:NAME` for the oldest unfinished message of that group. Ignored if the group exists.';
@@ -171,12 +172,7 @@ export function progressFields() {
     committed: committed(),
     claimed: claimed(),
     ...countFields(),
-    waiting_keys_full: z
-      .literal(true)
-      .optional()
-      .describe(
-        'The group orders by key, and takes no new message until some of its waiting ones are finished or dead.',
-      ),
+    waiting_keys_full: keysFullField(),
     oldest: z
       .object({
         offset: offsetValue('The first offset that is neither acknowledged nor dead.'),
@@ -191,6 +187,7 @@ export const groupDescription = lazy(() =>
     .object({
       ...entryFields(),
       ...progressFields(),
+      top_keys: topKeysField(),
       ...pushField(),
       members: z.array(groupMember()).describe('Current members, in join order.'),
     })

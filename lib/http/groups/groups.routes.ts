@@ -142,7 +142,7 @@ function existingGroupRoutes<Reference>(target: GroupTarget<Reference>): Route[]
       permission: 'configure',
       body: parsedBody(groupChange, { example: { max_attempts: 8 } }, changeOf),
       response: json('The updated group.', target.entry.schema),
-      errors: [...target.errors, ...GROUP_SETTING_ERRORS],
+      errors: [...target.errors, ...GROUP_SETTING_ERRORS, 'settings_mismatch'],
       example: { body: '{"max_attempts":8}' },
       async handle({ principal, components, params, body, request }) {
         const change = { principal, change: body };

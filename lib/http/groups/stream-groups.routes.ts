@@ -42,6 +42,7 @@ import {
 } from './group-json.ts';
 import { returning } from './group-target.ts';
 import { deliveryRoutes, groupRoutes } from './groups.routes.ts';
+import { serializeTopKeys } from './top-keys.ts';
 
 const target = {
   path: '/v1/streams/:stream/groups/:group',
@@ -92,6 +93,7 @@ export const streamGroupRoutes: readonly Route[] = [
       return {
         ...serializeEntry(reference.stream, group.entry),
         ...serializeProgress(group),
+        ...(await serializeTopKeys(components, [group])),
         ...serializePush(group),
         members: group.members.map(serializeMember),
       };

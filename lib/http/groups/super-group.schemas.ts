@@ -23,6 +23,7 @@ import {
   leftBehindField,
   progressFields,
 } from './group.schemas.ts';
+import { topKeysField } from './top-keys.ts';
 
 function partitionFields() {
   return {
@@ -79,6 +80,7 @@ export const superGroupDescription = lazy(() =>
     .object({
       ...entryFields(),
       ...countFields(),
+      top_keys: topKeysField(),
       ...pushField(),
       members: z.array(superGroupMember()).describe('Current members.'),
       partitions: z.array(

@@ -65,6 +65,7 @@ import {
   superRedriveSchema,
   superSeekResult,
 } from './super-group.schemas.ts';
+import { serializeTopKeys } from './top-keys.ts';
 
 const PARTIAL = 'Applies to every partition. After a partial failure, retry to finish.';
 
@@ -133,6 +134,10 @@ export const superGroupRoutes: readonly Route[] = [
       return {
         ...serializeEntry(reference.superStream, group.entry),
         ...serializeCounts(group),
+        ...(await serializeTopKeys(
+          components,
+          group.partitions.map(({ description }) => description),
+        )),
         ...serializePush(group),
         members: group.members.map(serializeSuperMember),
         partitions: group.partitions.map(({ partition, description }) => ({

@@ -15,6 +15,7 @@ import type { RedriveResult } from '../../services/dead-letters/redrive-queue.ts
 import type { QueueDescription } from '../../services/queues/manage-queue.ts';
 import type { QueueEntry } from '../../services/queues/queue-catalog.ts';
 import { delivered, ONE_BODY, received, redriveSchema } from '../groups/claim.schemas.ts';
+import { keysFullField, topKeysField } from '../groups/top-keys.ts';
 import { pushField, serializePush } from '../push/push.schemas.ts';
 import { type Json, lazy } from '../schemas/lazy.ts';
 import { streamIdValue, timeValue } from '../schemas/log-values.ts';
@@ -85,6 +86,8 @@ export const queueDescription = lazy(() =>
       retained_bytes: count(
         'Bytes of the segments from the oldest remaining message on. One unsettled message keeps all later ones in storage.',
       ),
+      waiting_keys_full: keysFullField(),
+      top_keys: topKeysField(),
       ...pushField(),
       warnings: warningList(),
     })
@@ -254,6 +257,7 @@ export function serializeQueue(queue: QueueDescription): Json<typeof queueDescri
     oldest_age_ms: queue.oldestAgeMs,
     published: queue.published,
     retained_bytes: queue.retainedBytes,
+    ...(queue.isAtKeyLimit && { waiting_keys_full: true }),
     ...serializePush(queue),
     ...(queue.damage && { warnings: [damageWarning(queue.damage)] }),
   };

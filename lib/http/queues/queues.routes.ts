@@ -3,6 +3,7 @@
 import * as z from 'zod';
 import { type Principal, permits } from '../../core/access/permission.ts';
 import { queueSources } from '../../core/dead-letters/dead-end-sources.ts';
+import { checkFairnessUpdate } from '../../core/fairness/settings.ts';
 import { runsOf } from '../../core/groups/offset-runs.ts';
 import { parseQueueName, parseStreamName, type StreamName } from '../../core/log/ids.ts';
 import { SETTLEMENT_BODY_BYTES_MAX } from '../../core/log/limits.ts';
@@ -36,6 +37,7 @@ import { errorCounts, receiveQuerySchema } from '../groups/claim.schemas.ts';
 import { batchBytesMax, claimRoutes } from '../groups/claims.routes.ts';
 import { serializeErrorCounts } from '../groups/group-json.ts';
 import { writeBatch } from '../groups/received-json.ts';
+import { serializeTopKeys } from '../groups/top-keys.ts';
 import { SETTING_ERRORS, STORE_ERRORS } from '../openapi/operation.ts';
 import {
   PUBLISH_BODY,
@@ -143,8 +145,13 @@ export const queueRoutes: readonly Route[] = [
     description: 'Returns the settings and message counts. Does not count as use for `expires`.',
     response: cacheableJson('The queue.', queueDescription),
     errors,
-    handle: async ({ principal, components, params }) =>
-      hideSettings(principal, serializeQueue(await describeQueue(components, params.queue))),
+    async handle({ principal, components, params }) {
+      const queue = await describeQueue(components, params.queue);
+      return {
+        ...hideSettings(principal, serializeQueue(queue)),
+        ...(await serializeTopKeys(components, [queue])),
+      };
+    },
   }),
   defineRoute({
     id: 'changeQueue',
@@ -159,12 +166,15 @@ export const queueRoutes: readonly Route[] = [
       storedSpelling(QUEUE_ALIASES, requireChanges(body).fields),
     ),
     response: json('The updated queue.', queueDescription),
-    errors: [...errors, ...SETTING_ERRORS],
+    errors: [...errors, ...SETTING_ERRORS, 'settings_mismatch'],
     example: { body: '{"max_length":10000}' },
     async handle({ principal, components, params, body, request }) {
       const changed = await changeQueue(components, params.queue, {
         principal,
-        change: (declared) => accepted(parseQueueSettings({ ...declared, ...body })).settings,
+        change(declared) {
+          accepted(checkFairnessUpdate(declared, body));
+          return accepted(parseQueueSettings({ ...declared, ...body })).settings;
+        },
       });
       return await checkedQueue(request, principal, changed);
     },

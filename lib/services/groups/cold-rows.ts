@@ -6,13 +6,19 @@
 import {
   type DeliveryRow,
   isDropped,
+  isLineRow,
   rowOffset,
   runsOfRows,
 } from '../../core/groups/delivery-row.ts';
 import { isOverLimit, killDelivery } from '../../core/groups/fail-delivery.ts';
 import { type GroupChange, totalsAfter } from '../../core/groups/group-change.ts';
 import type { ColdCounts } from '../../core/groups/group-counts.ts';
-import { NO_TOTALS, ROW_SPAN, type RowTotals } from '../../core/groups/group-state.ts';
+import {
+  NO_TOTALS,
+  parkedOutsideLines,
+  ROW_SPAN,
+  type RowTotals,
+} from '../../core/groups/group-state.ts';
 import { type GroupView, viewAfter } from '../../core/groups/group-view.ts';
 import {
   belowOffset,
@@ -57,6 +63,10 @@ export async function countColdRows(
   await recordDrops(components, loaded, { ...view, obsolete: [...parked.head, ...dead.head] });
   return {
     parked: parked.retained,
+    inLines: Math.max(
+      totals.inLines - countOf(belowOffset(runsOfRows(parked.head.filter(isLineRow)), first)),
+      0,
+    ),
     dead: dead.retained,
     dropped: parked.dropped + dead.dropped,
     oldestParked: parked.oldest,
@@ -123,22 +133,41 @@ async function tryChange(
   }
 }
 
+interface ColdQuery extends RowQuery {
+  readonly kind: ColdClass;
+  /** Selects only the rows of lines, or only the others. */
+  readonly inLines?: boolean;
+}
+
 /** Rows that include the lowest `limit` retained messages of the class at or above `from`. */
 export async function coldRowsFrom(
   { groups }: Components,
   { entry, state, stream }: LoadedGroup,
-  { kind, from, limit }: RowQuery & { readonly kind: ColdClass },
+  { kind, from, limit, inLines }: ColdQuery,
 ): Promise<readonly DeliveryRow[]> {
   const { totals, needsRecount } = state;
   if (totals[kind] === 0 && !needsRecount) return [];
+  if (inLines !== undefined && (inLines ? totals.inLines : parkedOutsideLines(totals)) === 0)
+    return [];
+  const isSelected = (row: DeliveryRow): boolean =>
+    inLines === undefined || inLines === isLineRow(row);
   const lowest = Math.max(from, stream.first);
   const start = totals.wideRows > 0 || needsRecount ? 0 : Math.max(lowest - ROW_SPAN, 0);
   const rows: DeliveryRow[] = [];
   for await (const page of rowPages(groups, entry, { kind, from: start, limit })) {
-    rows.push(...page.filter((row) => !isDropped(row, lowest)));
+    rows.push(...page.filter((row) => !isDropped(row, lowest) && isSelected(row)));
     if (rows.filter((row) => rowOffset(row) >= lowest).length >= limit) break;
   }
   return rows;
+}
+
+/** The rows of lines that start first, for the operations that go by age (SPEC K6). */
+export function oldestLineRows(
+  components: Components,
+  loaded: LoadedGroup,
+  limit = PARKED_PAGE,
+): Promise<readonly DeliveryRow[]> {
+  return coldRowsFrom(components, loaded, { kind: 'parked', from: 0, limit, inLines: true });
 }
 
 /** The parked and dead rows that have any of these messages. Skips the rows between distant ones. */

@@ -8,6 +8,7 @@ import type { StreamState } from '../../core/log/stream-state.ts';
 import type { GroupEntry } from '../../ports/groups.ts';
 import { authorizeDeadLetters, authorizeNewDeadLetters } from '../access/authorize.ts';
 import type { Components } from '../components.ts';
+import { requireDrainedLines } from '../fairness/require-drained.ts';
 import type { StartRequest } from '../read/locate-start.ts';
 import { afterWrite, LogError, streamNotFound } from '../shared/log-error.ts';
 import { requireGroupLayout } from '../shared/require-layout.ts';
@@ -122,6 +123,7 @@ export async function changeGroup(
     const targets = [entry.settings.deadLetter, settings.deadLetter];
     authorizeNewDeadLetters(principal, superStream ?? reference.stream, targets);
     await requireGroupLayout(components, settings, entry.settings);
+    requireDrainedLines(state, settings);
     const isSaved = await groups.saveSettings(entry, { settings, expected: entry.revision });
     if (!isSaved) return undefined;
     notifyChange(components, reference);

@@ -1,5 +1,7 @@
 /** Reports a group's progress, members and failures (SPEC S10). */
 
+import { type KeyLoad, keyLoadsOf } from '../../core/fairness/key-loads.ts';
+import { isOutOfLines } from '../../core/fairness/standings.ts';
 import { countOfRows } from '../../core/groups/delivery-row.ts';
 import type { MemberName } from '../../core/groups/group.ts';
 import { countGroup, type GroupCounts, unfinishedCount } from '../../core/groups/group-counts.ts';
@@ -46,6 +48,7 @@ export interface GroupDescription extends GroupCounts {
   readonly members: readonly GroupMember[];
   readonly push?: PushState;
   readonly isAtKeyLimit?: true;
+  readonly keyLoads?: readonly KeyLoad[] | undefined;
 }
 
 export async function describeGroup(
@@ -65,7 +68,8 @@ export async function describeGroup(
   return {
     ...counts,
     ...(push && { push }),
-    ...(isAtDeferralLimit(view) && { isAtKeyLimit: true }),
+    ...((isAtDeferralLimit(view) || isOutOfLines(view)) && { isAtKeyLimit: true }),
+    keyLoads: keyLoadsOf(view, loaded.stream.streamId),
     entry: loaded.entry,
     depth: unfinishedCount(view, counts),
     lagMs: committedMs === undefined ? 0 : Math.max(view.nowMs - committedMs, 0),

@@ -62,12 +62,15 @@ export async function listDeliveries(
 ): Promise<{ readonly items: readonly Delivery[]; readonly hasMore: boolean }> {
   const { loaded, view } = await loadView(components, reference);
   const isWanted = (one: DeliveryStatus) => status === undefined || status === one;
-  const cold = (kind: 'parked' | 'dead') =>
-    coldRowsFrom(components, loaded, { kind, from, limit: limit + 1 });
+  const page = { from, limit: limit + 1 };
   const hasClaims = isWanted('inflight') || isWanted('ready');
   const views = hasClaims ? allViews(await withLanes(components, { loaded, view })) : [];
-  const parked = isWanted('ready') ? await cold('parked') : [];
-  const dead = isWanted('dead') ? await cold('dead') : [];
+  const parked = isWanted('ready')
+    ? await coldRowsFrom(components, loaded, { ...page, kind: 'parked', inLines: false })
+    : [];
+  const dead = isWanted('dead')
+    ? await coldRowsFrom(components, loaded, { ...page, kind: 'dead' })
+    : [];
   const parts = partsOf(view, views, [...parked, ...dead])
     .filter(({ delivery }) => status === undefined || delivery.status === status)
     .map((part) => ({ ...part, runs: fromOffset(retainedRuns(view, part.runs), from) }));

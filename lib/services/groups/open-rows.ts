@@ -1,10 +1,16 @@
 /** Caches the rows that receives plan over. They are reloaded only after another process changes them (PROTOCOL R15). */
 
 import { LRUCache } from 'lru-cache';
-import { type DeliveryRow, isQueueRetry, rowOffset } from '../../core/groups/delivery-row.ts';
+import {
+  type DeliveryRow,
+  isLineRow,
+  isQueueRetry,
+  rowOffset,
+} from '../../core/groups/delivery-row.ts';
 import type { GroupId } from '../../core/groups/group.ts';
 import type { GroupChange } from '../../core/groups/group-change.ts';
 import type { GroupState } from '../../core/groups/group-state.ts';
+import { parkedOutsideLines } from '../../core/groups/group-state.ts';
 import { openRowsAfter, touchesParked } from '../../core/groups/group-view.ts';
 import { PARKED_PAGE } from '../../core/groups/plan-parking.ts';
 import { RETRIES_FROM } from '../../core/queues/queue-state.ts';
@@ -65,7 +71,7 @@ export class OpenRows {
 
   /** The parked rows that are due first. Call after {@link of}. */
   async parked({ entry, state }: StoredGroup): Promise<readonly DeliveryRow[]> {
-    if (state.totals.parked === 0) return [];
+    if (parkedOutsideLines(state.totals) === 0) return [];
     const cached = this.#current({ entry, state });
     if (cached === undefined) return await firstParked(this.#groups, { entry, state });
     cached.parked ??= await firstParked(this.#groups, { entry, state });
@@ -133,10 +139,12 @@ export async function firstParked(
 ): Promise<readonly DeliveryRow[]> {
   const [entry, { totals }] = [rowSource(group), group.state];
   const [ranked, retries] = await Promise.all([
-    totals.parked > totals.retrying ? groups.dueRows(entry, limit) : [],
+    parkedOutsideLines(totals) > totals.retrying ? groups.dueRows(entry, limit) : [],
     totals.retrying > 0 ? groups.dueRows(entry, limit, RETRIES_FROM) : [],
   ]);
-  return [...ranked.filter((row) => !isQueueRetry(row)), ...retries];
+  return [...ranked.filter((row) => !isQueueRetry(row)), ...retries].filter(
+    (row) => !isLineRow(row),
+  );
 }
 
 /** Almost every group fits in one page. */

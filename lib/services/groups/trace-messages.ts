@@ -1,5 +1,6 @@
 /** Reports the state of some messages in each group of their stream, from what the groups already store (SPEC S21). */
 import { plannedRuns } from '../../core/dead-letters/outbox.ts';
+import { isLineRow, runsOfRows } from '../../core/groups/delivery-row.ts';
 import type { GroupName } from '../../core/groups/group.ts';
 import { allViews, retainedRuns, unscannedRuns } from '../../core/groups/group-view.ts';
 import {
@@ -129,11 +130,14 @@ async function statesIn(components: Components, reference: GroupReference, selec
   const { loaded, view: root } = await loadView(components, reference);
   const view = await withLanes(components, { loaded, view: root });
   const runs = retainedRuns(view, selected);
-  const deliveries = deliveriesAmong(view, await coldRowsOf(components, loaded, runs), runs);
-  const [fresh, leaving] = [
-    unionOf(...allViews(view).map(unscannedRuns)),
-    plannedRuns(view.state.outbox),
-  ];
+  const cold = await coldRowsOf(components, loaded, runs);
+  const deliveries = deliveriesAmong(
+    view,
+    cold.filter((row) => !isLineRow(row)),
+    runs,
+  );
+  const fresh = unionOf(...allViews(view).map(unscannedRuns), runsOfRows(cold.filter(isLineRow)));
+  const leaving = plannedRuns(view.state.outbox);
   const messages = Array.from(offsetsOf(runs), (offset): Traced => {
     const delivery = deliveries.find((one) => one.offset === offset);
     if (delivery) return { offset, state: stateOf(delivery), delivery };

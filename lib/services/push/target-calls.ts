@@ -26,7 +26,7 @@ export interface CallEvents {
 export const CLAIM_LEAD_MS = 100;
 /** How long an ack waits for a claim to share its write. */
 export const ACK_DELAY_MS = 200;
-/** Under key order, the next messages of its keys wait too. */
+/** Under key order or a limit per key, the next messages of its keys wait too. */
 const KEYED_ACK_DELAY_MS = 20;
 /** A call that has not begun by then is returned, so that every call has its full timeout within the lease. */
 const UNSENT_MS_MAX = 1_000;
@@ -94,7 +94,8 @@ export class TargetCalls {
   }
 
   add({ calls, claimed }: HeldClaim): void {
-    const isKeyed = claimed.receipt.settings.ordering === 'key';
+    const { ordering, maxInFlightPerKey } = claimed.receipt.settings;
+    const isKeyed = ordering === 'key' || maxInFlightPerKey !== undefined;
     this.#ackDelayMs = isKeyed ? KEYED_ACK_DELAY_MS : ACK_DELAY_MS;
     const claimedMs = this.#dependencies.components.clock.nowMs();
     for (const call of calls) this.#unsent.push({ call, claimedMs });

@@ -1,5 +1,6 @@
 /** The scheduled check of a queue: expiry, dead letters and storage. An idle queue has no check (PROTOCOL R23). */
 
+import { withoutLines } from '../../core/fairness/group-lines.ts';
 import { rowOffset } from '../../core/groups/delivery-row.ts';
 import { type GroupState, retentionFloorOf } from '../../core/groups/group-state.ts';
 import { allViews } from '../../core/groups/group-view.ts';
@@ -131,6 +132,6 @@ async function oldestNeeded(
       rows.push(...(await groups.rows(loaded.entry, { kind, from: 0, limit: 1 })));
   return rows.reduce(
     (lowest, row) => offset(Math.min(lowest, rowOffset(row))),
-    retentionFloorOf(view.state, view.first),
+    retentionFloorOf(withoutLines(view.state), view.first),
   );
 }

@@ -6,6 +6,8 @@ import { KEPT_SETTINGS } from '../../core/amqp/declarations.ts';
 import { type DeadDrop, plannedRuns } from '../../core/dead-letters/outbox.ts';
 import { recentDrop } from '../../core/dead-letters/recent-drop.ts';
 import type { DeadLetterTarget } from '../../core/dead-letters/target.ts';
+import { type KeyLoad, keyLoadsOf } from '../../core/fairness/key-loads.ts';
+import { isOutOfLines } from '../../core/fairness/standings.ts';
 import { rowOffset, runsOfRows } from '../../core/groups/delivery-row.ts';
 import { isOverLimit } from '../../core/groups/fail-delivery.ts';
 import { countGroup } from '../../core/groups/group-counts.ts';
@@ -32,6 +34,7 @@ import type { StreamEntry } from '../../ports/catalog.ts';
 import { isCorrupt } from '../../ports/store-error.ts';
 import { authorizeDeadLetters, authorizeNewDeadLetters } from '../access/authorize.ts';
 import type { Components } from '../components.ts';
+import { requireDrainedLines } from '../fairness/require-drained.ts';
 import { timeOf } from '../groups/describe-group.ts';
 import { ignoreGone, loadGroup, queueReference, viewOfLanes } from '../groups/load-group.ts';
 import { retryGroupUpdate } from '../groups/save-change.ts';
@@ -78,6 +81,8 @@ export interface QueueCounts {
   readonly oldestAgeMs: number;
   /** Storage is reclaimed only below the oldest remaining message, so this can far exceed the depth (SPEC Q10). */
   readonly retainedBytes: number;
+  readonly isAtKeyLimit?: true;
+  readonly keyLoads?: readonly KeyLoad[] | undefined;
 }
 
 export interface QueueDeclaration {
@@ -190,8 +195,10 @@ export async function changeQueue(
     await requireSettingsLayout(components, before ? change(before.definition.declared) : {});
   }
   const match = await loadMatcher(components);
+  const { state } = await loadGroup(components, queueReference(name));
   await updateDefinition(components, name, (before) => {
     const declared = change(before.declared);
+    requireDrainedLines(state, groupSettingsOf({ declared }));
     authorizeNewDeadLetters(principal, name, [targetOf(before.declared), targetOf(declared)]);
     const { field = '' } = queueDifference(declared, before.declared) ?? {};
     if (IMMUTABLE_SETTINGS.includes(field))
@@ -291,6 +298,8 @@ export async function countQueue(
     depth,
     ready: depth - inflight,
     retrying: totals.retrying,
+    ...(isOutOfLines(view) && { isAtKeyLimit: true }),
+    keyLoads: keyLoadsOf(view, loaded.stream.streamId),
     unacknowledged: inflight,
     deadLettering: totals.dead + countOf(plannedRuns(outbox)),
     dropped: outbox?.dropped ?? 0,

@@ -1,8 +1,9 @@
 /** Runs the sweep of `core/queues` and the other writes that need a consistent view of a queue (PROTOCOL R23). */
 
 import type { DeliveryRow } from '../../core/groups/delivery-row.ts';
-import { isQueueRetry } from '../../core/groups/delivery-row.ts';
+import { isLineRow, isQueueRetry } from '../../core/groups/delivery-row.ts';
 import type { GroupChange } from '../../core/groups/group-change.ts';
+import { parkedOutsideLines } from '../../core/groups/group-state.ts';
 import { viewAfter } from '../../core/groups/group-view.ts';
 import { FOLLOW_UP_MS, nextCheckMs } from '../../core/groups/next-check.ts';
 import { belowOffset, unionOf } from '../../core/groups/offset-runs.ts';
@@ -29,6 +30,7 @@ import {
 import { leadingRuns, rankOfRow } from '../../core/queues/queue-order.ts';
 import { LAST_RANK, type QueueState, RETRIES_FROM, rankOf } from '../../core/queues/queue-state.ts';
 import type { Components } from '../components.ts';
+import { oldestLineRows } from '../groups/cold-rows.ts';
 import {
   loadGroup,
   loadView,
@@ -198,7 +200,11 @@ async function findOverflow(
     view.state.totals.retrying > 0
       ? await components.groups.dueRows(loaded.entry, PARKED_PAGE, RETRIES_FROM)
       : [];
-  const parked = [...(await lowestParked(components, snapshot)), ...retries];
+  const parked = [
+    ...(await lowestParked(components, snapshot)),
+    ...retries.filter(isQueueRetry),
+    ...(await oldestLineRows(components, loaded)),
+  ];
   const lowest = overflowOrder(view, parked, reason);
   const runs = unionOf(leadingRuns(lowest, reason === 'maxlen' ? excess : STEP_MESSAGES_MAX));
   if (reason === 'maxlen') return { runs, parked, reason };
@@ -219,11 +225,11 @@ async function lowestParked(
 ): Promise<readonly DeliveryRow[]> {
   let found: readonly DeliveryRow[] = [];
   let [low, high] = [rankOf(view.rules.maxPriority), LAST_RANK];
-  const { parked, retrying } = view.state.totals;
-  while (parked > retrying && low <= high) {
+  const { totals } = view.state;
+  while (parkedOutsideLines(totals) > totals.retrying && low <= high) {
     const rank = Math.ceil((low + high) / 2);
     const page = await groups.dueRows(loaded.entry, PARKED_PAGE, rank);
-    const rows = page.filter((row) => !isQueueRetry(row));
+    const rows = page.filter((row) => !isQueueRetry(row) && !isLineRow(row));
     if (rows[0] === undefined) high = rank - 1;
     else [found, low] = [rows, rankOfRow(rows[0]) + 1];
   }

@@ -26,7 +26,7 @@ import {
 import { leadingRuns, waitingByOffset, waitingRuns } from '../../core/queues/queue-order.ts';
 import { EMPTY_INDEX } from '../../core/queues/queue-state.ts';
 import type { Components } from '../components.ts';
-import { coldRowsFrom, coldRowsOf } from '../groups/cold-rows.ts';
+import { coldRowsFrom, coldRowsOf, oldestLineRows } from '../groups/cold-rows.ts';
 import { firstParked } from '../groups/open-rows.ts';
 import { type Bounds, collectRuns, type RunMessages } from '../groups/receive/collect-messages.ts';
 import { type DeliveredMessages, redeliveriesOf } from '../groups/receive/take-messages.ts';
@@ -100,7 +100,10 @@ async function listWaiting(
   { from, max, rowsMax }: Pick<GetRequest, 'from' | 'max'> & { rowsMax: number | undefined },
 ) {
   if (from === undefined) {
-    const parked = await firstParked(components.groups, loaded, rowsMax);
+    const parked = [
+      ...(await firstParked(components.groups, loaded, rowsMax)),
+      ...(await oldestLineRows(components, loaded, rowsMax)),
+    ];
     return { parked, ordered: waitingRuns(view, parked) };
   }
   const parked = await coldRowsFrom(components, loaded, { kind: 'parked', from, limit: max });

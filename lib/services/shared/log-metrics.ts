@@ -44,7 +44,7 @@ export interface LogMetrics {
   /** See SPEC L11. */
   readonly releaseLateSeconds: Histogram;
   /** By source. `again` counts claims replayed for a retried request (SPEC S2). */
-  readonly claims: { readonly [Kind in SourceKind | 'again']: Counter };
+  readonly claims: { readonly [Kind in Exclude<SourceKind, 'turns'> | 'again']: Counter };
   readonly groupMessages: Counter;
   readonly settledMessages: { readonly [Outcome in Rejection['kind'] | 'acknowledged']: Counter };
   readonly deadMessages: Counter;

@@ -1,5 +1,6 @@
 /** Refuses a feature whose stored structures an older build on the same table would misread (PROTOCOL R27). */
 
+import { FAIRNESS_LAYOUT, fairnessField } from '../../core/fairness/settings.ts';
 import type { GroupSettings } from '../../core/groups/group.ts';
 import { JITTER } from '../../core/groups/parse-group.ts';
 import type { Fields } from '../../core/log/field-table.ts';
@@ -52,9 +53,12 @@ export async function requireStreamLayout(
 
 export async function requireGroupLayout(
   ports: Pick<StorePorts, 'layout'>,
-  { retainRetries, backOff }: GroupSettings,
+  settings: GroupSettings,
   before?: GroupSettings,
 ): Promise<void> {
+  const { retainRetries, backOff, fairness } = settings;
+  if (fairness && !before?.fairness)
+    await requireLayout(ports, FAIRNESS_LAYOUT, fairnessField(settings));
   if (backOff.jitter && !before?.backOff.jitter)
     await requireLayout(ports, JITTER.layout, JITTER.field);
   if (retainRetries && !before?.retainRetries) await requireLayout(ports, 5, 'retain_retries');

@@ -41,7 +41,7 @@ export function describeRows({ ports, restart }: Subject): void {
   test('S7 S10: parked rows are indexed by due time and counted', async () => {
     await createStream(ports());
     const key = await create('g');
-    const parked = [900, 20, 100].map((dueMs, at) =>
+    const parked = [9_000, 2_000, 3_000].map((dueMs, at) =>
       rowOf([2 * at, 2 * at + 2], { dueMs, isParked: true }),
     );
     await putRows(key, [...parked, rowOf([10, 2_010], { state: 'dead' })]);
@@ -55,9 +55,18 @@ export function describeRows({ ports, restart }: Subject): void {
       parked: 4,
       dead: 2_000,
       wideRows: 1,
+      inLines: 0,
       retrying: 0,
     });
-    const totals = { openRows: 1, open: 5, parked: 2, retrying: 1, dead: 3, wideRows: 4 };
+    const totals = {
+      openRows: 1,
+      open: 5,
+      parked: 2,
+      retrying: 1,
+      dead: 3,
+      wideRows: 4,
+      inLines: 0,
+    };
     expect(await change(key, { recount: { epoch: 1, rowsVersion: 1, totals } })).toEqual(REFUSED);
     expect(await change(key, { recount: { epoch: 1, rowsVersion: 2, totals } })).toMatchObject({
       state: { totals },
@@ -174,7 +183,7 @@ export function describeSeeks({ ports, restart }: Subject): void {
       epoch: 2,
       version: 3,
       rowsVersion: 1,
-      totals: { openRows: 2, open: 3, parked: 0, retrying: 0, dead: 1, wideRows: 0 },
+      totals: { openRows: 2, open: 3, parked: 0, retrying: 0, dead: 1, wideRows: 0, inLines: 0 },
       claimed: 10,
       members: [memberOf(1)],
       claims: new Map(),

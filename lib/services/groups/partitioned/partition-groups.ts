@@ -12,6 +12,7 @@ import {
 } from '../../../core/super-streams/super-stream.ts';
 import { authorizeDeadLetters } from '../../access/authorize.ts';
 import type { Components } from '../../components.ts';
+import { requireDrainedLines } from '../../fairness/require-drained.ts';
 import { inWaves } from '../../shared/in-waves.ts';
 import { LogError, superStreamNotFound } from '../../shared/log-error.ts';
 import { loadSuperStream } from '../../super-streams/super-streams.ts';
@@ -128,6 +129,11 @@ export async function changeSuperGroup(
 ): Promise<DeclaredGroup> {
   const { all, first } = await requireWholeGroup(components, reference);
   const { superStream } = reference;
+  // One partition must not refuse a change that another has taken.
+  await inWaves(all.slice(1), async (one) => {
+    const { entry, state } = await loadGroup(components, one.reference);
+    if (state.totals.inLines > 0) requireDrainedLines(state, request.change(entry.settings));
+  });
   const entry = await changeGroup(components, first.reference, { ...request, superStream });
   await inWaves(all.slice(1), (one) =>
     changeGroup(components, one.reference, { principal: ANYONE, change: () => entry.settings }),

@@ -99,12 +99,12 @@ const PREFETCHES_MAX = 8;
 export async function prefetchRuns(
   { log }: Pick<Components, 'log'>,
   streamId: StreamId,
-  { candidates, bytesMax }: RunRequest,
+  { candidates, bytesMax, readsMax = PREFETCHES_MAX }: RunRequest & { readonly readsMax?: number },
 ): Promise<readonly StoredChunk[]> {
   if (candidates.length < 2) return [];
   const spans = unionOf(
     candidates.map(({ first, count }) => ({ first, count: count + PREFETCH_GAP_MAX })),
-  ).slice(0, PREFETCHES_MAX);
+  ).slice(0, readsMax);
   const pages = await Promise.all(
     spans.map((span) =>
       readUnlessLost(log, {

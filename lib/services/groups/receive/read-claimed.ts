@@ -6,17 +6,22 @@
 
 import { type Claim, laneOfClaim } from '../../../core/groups/group-state.ts';
 import { type GroupView, inLane, laneView } from '../../../core/groups/group-view.ts';
-import { common, type OffsetRuns, without } from '../../../core/groups/offset-runs.ts';
+import { common, fromOffset, type OffsetRuns, without } from '../../../core/groups/offset-runs.ts';
 import { planUnclaim } from '../../../core/groups/plan-claim.ts';
 import { cutClaims, joinGaps, withGap } from '../../../core/groups/plan-drops.ts';
-import type { Offset } from '../../../core/log/ids.ts';
 import type { Gap } from '../../../core/log/position.ts';
 import type { StoredChunk } from '../../../ports/log-store.ts';
 import { withPossibleEffects } from '../../../ports/store-error.ts';
 import type { Components } from '../../components.ts';
 import { type LoadedGroup, loadGroup, viewOfLanes } from '../load-group.ts';
 import { retryGroupUpdate, saveChange } from '../save-change.ts';
-import { collectFresh, runsOfChunks } from './collect-messages.ts';
+import {
+  collectFresh,
+  collectRuns,
+  prefetchRuns,
+  type RunMessages,
+  runsOfChunks,
+} from './collect-messages.ts';
 import { type DeliveredMessages, sliceToRuns } from './take-messages.ts';
 
 interface Written {
@@ -52,20 +57,43 @@ export async function readClaimed(
   }
 }
 
+/** Bounds the messages that are read only because they lie between those of a claim. */
+const PREFETCH_BYTES_MAX = 8 * 1024 * 1024;
+
 /** Reports messages that were dropped or lost since the claim as a gap. */
-async function readAll(components: Components, loaded: LoadedGroup, claim: Claim) {
+async function readAll(components: Components, loaded: LoadedGroup, { runs }: Claim) {
+  const scattered = runs.length > 1 ? await readScattered(components, loaded, runs) : undefined;
+  if (scattered?.lost.length === 0) return { chunks: scattered.chunks, gap: undefined };
   const chunks: StoredChunk[] = [];
-  let from: Offset = claim.first;
   let gap: Gap | undefined;
-  while (from < claim.end) {
-    const bounds = { from, max: claim.end - from, bytesMax: Number.POSITIVE_INFINITY };
+  for (let left = runs; left[0] !== undefined; ) {
+    const { first: from, count: max } = left[0];
+    const bounds = { from, max, bytesMax: Number.POSITIVE_INFINITY };
     const page = await collectFresh(components, loaded, { ...bounds, scan: undefined });
-    chunks.push(...page.chunks.flatMap((chunk) => sliceToRuns(chunk, claim.runs)));
+    chunks.push(...page.chunks.flatMap((chunk) => sliceToRuns(chunk, runs)));
     if (page.gap) gap = joinGaps(gap, page.gap);
     if (page.passedTo <= from) break;
-    from = page.passedTo;
+    left = fromOffset(left, page.passedTo);
   }
   return { chunks, gap };
+}
+
+/** The messages of keys that take turns can be far apart. */
+async function readScattered(
+  components: Components,
+  { stream: { streamId } }: LoadedGroup,
+  candidates: OffsetRuns,
+): Promise<RunMessages | undefined> {
+  const prefetched = await prefetchRuns(components, streamId, {
+    candidates,
+    bytesMax: PREFETCH_BYTES_MAX,
+    readsMax: candidates.length,
+  });
+  return await collectRuns(components, streamId, {
+    candidates,
+    bytesMax: Number.POSITIVE_INFINITY,
+    prefetched,
+  });
 }
 
 /** Otherwise acknowledging the claim would remove the unread messages without counting them (SPEC S19). */

@@ -260,8 +260,13 @@ function withoutAcknowledged(planned: GroupState, written: GroupState): GroupSta
   if (!isSame || planned.claims.size === written.claims.size) return planned;
   const claims = new Map(planned.claims);
   // A claim may also have been merged into another, and the rows of its messages must not look idle.
-  for (const { n, ofRows } of claims.values())
-    if (!ofRows && !written.claims.has(n)) claims.delete(n);
+  for (const { n, ofRows } of claims.values()) {
+    if (ofRows) continue;
+    const current = written.claims.get(n);
+    if (current === undefined) claims.delete(n);
+    // Nor may merged messages stop counting towards the limit of their key.
+    else if (planned.turns) claims.set(n, current);
+  }
   return { ...planned, claims };
 }
 

@@ -10,7 +10,8 @@ import { LogError } from '../../shared/log-error.ts';
 import { loadQueueStream, loadStream } from '../../streams/load-stream.ts';
 import type { QueuedWatch } from '../group-watches.ts';
 import { backOffWithJitter } from '../save-change.ts';
-import { type Outcome, ReceivePlanner } from './receive-planner.ts';
+import type { Outcome } from './attempt-outcome.ts';
+import { ReceivePlanner } from './receive-planner.ts';
 import type { Received, ReceiveRequest } from './receive-request.ts';
 import { groupFull } from './receive-request.ts';
 import { type Waiting, waitForChange } from './wait-for-change.ts';
@@ -18,6 +19,8 @@ import { type Waiting, waitForChange } from './wait-for-change.ts';
 const ATTEMPTS_MAX = 200;
 /** Conflicts in a row after which a receive reserves messages in a lane. */
 const CONTENDED_AFTER = 3;
+/** A receive that has scanned keys retries at once this often, because the others rely on its write. */
+const SCANNED_ATTEMPTS = 16;
 /** Time spent skipping non-matching messages in one request, unless its wait is longer. */
 const SKIPPING_MS_MAX = 2_000;
 
@@ -70,15 +73,14 @@ class ReceiveLoop {
       const outcome = await batcher.submit(this.#planner);
       if (outcome.kind === 'delivered') return outcome.received;
       if (outcome.kind === 'left') return this.#planner.received(outcome.view);
-      if (outcome.kind === 'continue') continue;
-      if (outcome.kind === 'sweep') await this.#planner.sweep();
-      else if (outcome.kind === 'conflict') await this.#countConflict(submittedMs);
-      else {
-        this.#attempts = 0;
-        const spentMs = clock.elapsedMs() - begunMs;
-        const received = await this.#endOrWait(outcome, { watches, spentMs });
-        if (received !== undefined) return received;
+      if (outcome.kind !== 'skipped' && outcome.kind !== 'nothing') {
+        await this.#prepareRetry(outcome, submittedMs);
+        continue;
       }
+      this.#attempts = 0;
+      const spentMs = clock.elapsedMs() - begunMs;
+      const received = await this.#endOrWait(outcome, { watches, spentMs });
+      if (received !== undefined) return received;
     }
   }
 
@@ -123,6 +125,14 @@ class ReceiveLoop {
     return { ...waiting, watches: [this.watch], againMs, isInLine: true };
   }
 
+  async #prepareRetry(outcome: Outcome, submittedMs: number): Promise<void> {
+    // A second scan means that other receives have taken all that the first one found.
+    const isRescan = outcome.kind === 'scan' && this.#planner.turns.hasScanned;
+    if (outcome.kind === 'conflict' || isRescan) await this.#countConflict(submittedMs);
+    if (outcome.kind === 'sweep') await this.#planner.sweep();
+    if (outcome.kind === 'scan') await outcome.scan();
+  }
+
   async #countConflict(submittedMs: number): Promise<void> {
     if (this.#attempts++ === ATTEMPTS_MAX) {
       throw new LogError('too many concurrent updates to the group; retry the request', {
@@ -132,7 +142,8 @@ class ReceiveLoop {
     }
     const attempts = this.#attempts;
     const { clock } = this.#components;
-    const spentMs = this.#planner.hasPriorities ? clock.elapsedMs() - submittedMs : undefined;
+    if (this.#planner.turns.hasScanned && attempts < SCANNED_ATTEMPTS) return;
+    const spentMs = this.#planner.spread * (clock.elapsedMs() - submittedMs);
     if (attempts > 1)
       await backOffWithJitter(this.#components, { attempts, spentMs }, this.#signal);
   }

@@ -4,18 +4,16 @@
  */
 
 import { assert } from '../../../core/assert.ts';
+import { takesTurns } from '../../../core/fairness/group-lines.ts';
 import { type GroupId, type MemberName, UNNAMED_MEMBER } from '../../../core/groups/group.ts';
-import type { GroupChange } from '../../../core/groups/group-change.ts';
 import { fitsOneWrite } from '../../../core/groups/group-change.ts';
 import { committedOf, laneOfClaim, NO_REQUEST } from '../../../core/groups/group-state.ts';
 import { type GroupView, unloadedLanes, viewAfter } from '../../../core/groups/group-view.ts';
-import { joinChanges } from '../../../core/groups/join-changes.ts';
 import type { JointReceive } from '../../../core/groups/joint-claims.ts';
 import { claimCheckMs } from '../../../core/groups/next-check.ts';
 import { countOf } from '../../../core/groups/offset-runs.ts';
 import { joinGaps } from '../../../core/groups/plan-drops.ts';
 import { lanesInUse, lanesOfMember } from '../../../core/groups/plan-lanes.ts';
-import type { MaintenancePlan } from '../../../core/groups/plan-maintenance.ts';
 import { DEFERRED_MAX } from '../../../core/groups/plan-maintenance.ts';
 import {
   claimOfRequest,
@@ -36,42 +34,26 @@ import {
 } from '../../../core/queues/plan-sweep.ts';
 import { isRegulated } from '../../../core/queues/queue-state.ts';
 import type { Components } from '../../components.ts';
+import { type ScanStep, TurnTaker } from '../../fairness/turn-taker.ts';
 import { withDeliveryCounts } from '../../queues/queued-messages.ts';
-import type { Scan } from '../../read/scan-page.ts';
 import { LogError } from '../../shared/log-error.ts';
 import type { LogMetrics } from '../../shared/log-metrics.ts';
 import { formatToken, parseToken } from '../claim-token.ts';
 import { acceptSettlement, countSettled, settlementOf } from '../settlement-request.ts';
+import { CONFLICT, type Outcome, spreadOf } from './attempt-outcome.ts';
 import { JOINT_MESSAGES_MAX, type JointPlan } from './joint-plan.ts';
+import {
+  joinMaintenance,
+  joinMaybe,
+  type PendingSettlement,
+  type Preliminary,
+} from './preliminary.ts';
 import { readClaimed } from './read-claimed.ts';
 import type { GroupSnapshot, Planned, Planner, Written } from './receive-batcher.ts';
 import type { Received, ReceiveRequest } from './receive-request.ts';
 import { memberRequired, pushReceiptOf, requireReceiver } from './receive-request.ts';
 import { type DeliveredMessages, replayClaim, takeMessages } from './take-messages.ts';
 
-export type Outcome =
-  | { readonly kind: 'delivered'; readonly received: Received }
-  /** The write conflicted. */
-  | { readonly kind: 'conflict' }
-  /** Preliminary changes were written; plan again. */
-  | { readonly kind: 'continue' }
-  /** The queue must be swept first. */
-  | { readonly kind: 'sweep' }
-  /** No scanned message matched, and more may remain. */
-  | { readonly kind: 'skipped'; readonly view: GroupView }
-  /** The member left while it waited. */
-  | { readonly kind: 'left'; readonly view: GroupView }
-  | {
-      readonly kind: 'nothing';
-      readonly againMs: number | undefined;
-      readonly view: GroupView;
-      readonly isEmpty?: true;
-      readonly isFilling?: true;
-      /** The limit that prevents a claim. */
-      readonly full?: Extract<ReceiveStep, { readonly kind: 'full' }>;
-    };
-
-const CONFLICT: Outcome = { kind: 'conflict' };
 const NO_REDELIVERIES: DeliveredMessages['again'] = new Map();
 
 type Take = Extract<ReceiveStep, { readonly kind: 'take' }>;
@@ -79,8 +61,9 @@ type Take = Extract<ReceiveStep, { readonly kind: 'take' }>;
 export class ReceivePlanner implements Planner<Outcome> {
   /** Set after repeated conflicts. */
   isContended = false;
-  /** As of the latest plan. */
-  hasPriorities = false;
+  /** How widely the retries after a conflict are spread, from 0 to 1, as of the latest plan. */
+  spread = 0;
+  readonly turns: TurnTaker;
   readonly #components: Components;
   readonly #request: ReceiveRequest;
   readonly #signal: AbortSignal;
@@ -101,6 +84,7 @@ export class ReceivePlanner implements Planner<Outcome> {
     this.#components = components;
     this.#request = request;
     this.#signal = signal;
+    this.turns = new TurnTaker(components);
     this.#member = request.member ?? UNNAMED_MEMBER;
     this.#isSettled = request.settle === undefined;
   }
@@ -161,9 +145,12 @@ export class ReceivePlanner implements Planner<Outcome> {
 
   /** Rejects a request only on a fresh snapshot. */
   async plan(snapshot: GroupSnapshot): Promise<Planned<Outcome>> {
-    this.hasPriorities = Boolean(snapshot.view.settings.queue?.maxPriority);
+    this.spread = spreadOf(snapshot.view);
     if (snapshot.isFresh) return await this.#plan(snapshot);
     if (isRegulated(snapshot.view.settings.queue)) return { kind: 'stale' };
+    // Another instance has usually taken a turn since, and a failed write is billed.
+    const isShared = !this.#components.groups.isLocal && !this.#request.push;
+    if (isShared && takesTurns(snapshot.view)) return { kind: 'stale' };
     try {
       return await this.#plan(snapshot);
     } catch (error) {
@@ -325,17 +312,12 @@ export class ReceivePlanner implements Planner<Outcome> {
       readonly before: Preliminary;
     },
   ): Promise<Planned<Outcome> | 'blocked'> {
-    const { bytesMax, takeTurn } = this.#request;
-    const scheduling: Pick<Scan, 'takeTurn' | 'signal'> = { takeTurn, signal: this.#signal };
-    const taken = await takeMessages(
-      this.#components,
-      { ...snapshot, receiver, bytesMax, scheduling, scanMax: this.#scanMax },
-      step,
-    );
+    const taken = await this.#choose(snapshot, step, receiver);
     if (taken === 'blocked') return 'blocked';
     if (taken === undefined) {
       return snapshot.isFresh ? { kind: 'result', result: CONFLICT } : { kind: 'stale' };
     }
+    if ('scan' in taken) return this.#scanFirst(snapshot, taken, before);
     const change = joinMaybe(before.change, taken.change) ?? taken.change;
     if (!fitsOneWrite(change) && before.change !== undefined) return this.#writePreliminary(before);
 
@@ -344,6 +326,7 @@ export class ReceivePlanner implements Planner<Outcome> {
     else this.#scanMax = Math.min(10 * Math.max(this.#scanMax, step.max), DEFERRED_MAX);
     const saved = async (view: GroupView): Promise<Outcome> => {
       this.#recordWritten(before);
+      this.turns.forgetScan();
       const { unread } = taken;
       const { delivered, gap } =
         unread === undefined
@@ -351,7 +334,7 @@ export class ReceivePlanner implements Planner<Outcome> {
           : await readClaimed(this.#components, { loaded: snapshot.loaded, view }, unread);
       if (gap !== undefined) this.#gap = joinGaps(this.#gap, gap);
       if (delivered === undefined) return { kind: 'skipped', view };
-      this.#count(step.source.kind, delivered);
+      this.#count(claimKindOf(step, delivered), delivered);
       this.#components.leaseAlarm.notice(
         Math.min(
           delivered.claim.deadlineMs,
@@ -364,6 +347,36 @@ export class ReceivePlanner implements Planner<Outcome> {
       };
     };
     return { kind: 'change', change, saved, conflicted: () => CONFLICT };
+  }
+
+  #choose(
+    { loaded, view }: GroupSnapshot,
+    { source, ...step }: Take,
+    receiver: Receiver,
+  ): ReturnType<TurnTaker['take']> {
+    const { bytesMax, takeTurn } = this.#request;
+    const scheduling = { takeTurn, signal: this.#signal };
+    const taking = { loaded, view, receiver, bytesMax, scheduling, scanMax: this.#scanMax };
+    return source.kind === 'turns'
+      ? this.turns.take({ ...taking, ...step })
+      : takeMessages(this.#components, taking, { ...step, source });
+  }
+
+  /** A settlement does not wait for the scan. A cached snapshot would hide the newest messages from it. */
+  #scanFirst(
+    { isFresh }: GroupSnapshot,
+    { notice, scan }: ScanStep,
+    before: Preliminary,
+  ): Planned<Outcome> {
+    if (!isFresh) return { kind: 'stale' };
+    const saved = (): Outcome => {
+      this.#recordWritten(before);
+      return { kind: 'scan', scan };
+    };
+    const change = joinMaybe(before.change, notice);
+    return change
+      ? { kind: 'change', change, saved, conflicted: () => CONFLICT }
+      : { kind: 'result', result: saved() };
   }
 
   #count(kind: keyof LogMetrics['claims'], { chunks }: DeliveredMessages): void {
@@ -409,6 +422,7 @@ export class ReceivePlanner implements Planner<Outcome> {
       this.#recordWritten(before);
       this.#isPresent = true;
       this.#horizon = undefined;
+      this.turns.forgetScan();
       return { ...step, view: after };
     };
     if (change === undefined) return { kind: 'result', result: saved(view) };
@@ -456,36 +470,11 @@ export class ReceivePlanner implements Planner<Outcome> {
   }
 }
 
+function claimKindOf({ source }: Take, { claim }: DeliveredMessages): keyof LogMetrics['claims'] {
+  if (source.kind !== 'turns') return source.kind;
+  return claim.ofRows ? 'rows' : 'fresh';
+}
+
 function goneFrom({ isFresh, view }: GroupSnapshot): Planned<Outcome> {
   return isFresh ? { kind: 'result', result: { kind: 'left', view } } : { kind: 'stale' };
-}
-
-interface PendingSettlement {
-  readonly change: GroupChange;
-  /** Number of messages settled. */
-  readonly count: number;
-}
-
-/** The settlement and maintenance that precede a claim. They share its write if they fit. */
-interface Preliminary {
-  readonly settling?: PendingSettlement;
-  readonly maintenanceSteps: readonly MaintenancePlan[];
-  /** The combined change. */
-  readonly change?: GroupChange;
-}
-
-/** Returns undefined if the result would not fit in one write. */
-function joinMaintenance(before: Preliminary, step: MaintenancePlan): Preliminary | undefined {
-  const change = joinMaybe(before.change, step.change) ?? step.change;
-  if (!fitsOneWrite(change) && before.change !== undefined) return undefined;
-  return { ...before, maintenanceSteps: [...before.maintenanceSteps, step], change };
-}
-
-function joinMaybe(
-  first: GroupChange | undefined,
-  second: GroupChange | undefined,
-): GroupChange | undefined {
-  return first === undefined || second === undefined
-    ? (first ?? second)
-    : joinChanges(first, second);
 }

@@ -6,6 +6,7 @@ import { laneOfClaim } from '../../../core/groups/group-state.ts';
 import {
   type GroupView,
   laneView,
+  type Returned,
   retainedRuns,
   type Source,
 } from '../../../core/groups/group-view.ts';
@@ -85,7 +86,7 @@ type Take = Extract<ReceiveStep, { readonly kind: 'take' }>;
 export async function takeMessages(
   dependencies: Dependencies,
   taking: TakeContext,
-  step: Take,
+  step: Take & { readonly source: Exclude<Source, { readonly kind: 'turns' }> },
 ): Promise<Taken | 'blocked' | undefined> {
   return step.source.kind === 'fresh'
     ? await takeFresh(dependencies, taking, { ...step, source: step.source })
@@ -137,7 +138,7 @@ async function takeFresh(
 async function takeFromRuns(
   dependencies: Dependencies,
   { loaded, view, receiver, bytesMax }: TakeContext,
-  { source, max, member }: Take & { readonly source: Exclude<Source, { readonly kind: 'fresh' }> },
+  { source, max, member }: Take & { readonly source: Returned },
 ): Promise<Taken | 'blocked' | undefined> {
   const isRows = source.kind === 'rows';
   const keyOf = isRows

@@ -1,0 +1,144 @@
+/**
+ * Keeps the root small when the messages of several keys alternate (PROTOCOL R34). A line keeps its front in the root,
+ * and the rest in parked rows, which the index of parked rows lists by line and offset.
+ */
+import {
+  AT_ONCE,
+  asOpenRow,
+  countOfRows,
+  type DeliveryRow,
+  FRESH,
+  rowOffset,
+  runsOfRows,
+  withRuns,
+} from '../groups/delivery-row.ts';
+import { type GroupChange, rowChanges } from '../groups/group-change.ts';
+import type { GroupView } from '../groups/group-view.ts';
+import {
+  belowOffset,
+  countOf,
+  type OffsetRuns,
+  unionOfAll,
+  without,
+} from '../groups/offset-runs.ts';
+import { nextStructure } from '../groups/plan-maintenance.ts';
+import { PARKED_PAGE } from '../groups/plan-parking.ts';
+import { ranked } from '../queues/queue-order.ts';
+import { linesOf, turnsOf } from './group-lines.ts';
+import type { Line } from './lines.ts';
+import { inTurnOrder } from './plan-turn.ts';
+import { dueRetries, isWaiting, RETRIES_MAX, type Standings } from './standings.ts';
+
+/** A transaction that fails is billed in full, so large ones would use up the capacity of the group's partition. */
+export const ROWS_PER_WRITE = 12;
+const ROW_RUNS_MAX = 256;
+/** Shared by the fronts of all waiting lines. */
+const ROOT_RUNS = 512;
+const FRONT_RUNS_MIN = 8;
+const FRONT_RUNS_MAX = 64;
+
+export function frontRunsOf(waitingLines: number): number {
+  return Math.min(Math.max(Math.floor(ROOT_RUNS / waitingLines), FRONT_RUNS_MIN), FRONT_RUNS_MAX);
+}
+
+/** The most rows that {@link parkLine} writes for a line with this many waiting runs. */
+export function rowsToPark(runCount: number, frontRuns: number): number {
+  return runCount <= 2 * frontRuns
+    ? 0
+    : Math.min(Math.ceil(runCount / ROW_RUNS_MAX), ROWS_PER_WRITE);
+}
+
+interface Parking {
+  /** The line's new messages. */
+  readonly fresh: OffsetRuns;
+  readonly frontRuns: number;
+  readonly epoch: number;
+}
+
+export function parkLine(
+  line: Line,
+  { fresh, frontRuns, epoch }: Parking,
+): { readonly line: Line; readonly rows: readonly DeliveryRow[] } {
+  const rowsMax = rowsToPark(fresh.length, frontRuns);
+  if (rowsMax === 0) return { line, rows: [] };
+  const { from = Number.MAX_SAFE_INTEGER, count = 0 } = line.parked ?? {};
+  const front = belowOffset(fresh, from).slice(0, frontRuns);
+  const rest = without(fresh, front).slice(0, rowsMax * ROW_RUNS_MAX);
+  const rows: DeliveryRow[] = [];
+  for (let at = 0; at < rest.length; at += ROW_RUNS_MAX) {
+    const runs = rest.slice(at, at + ROW_RUNS_MAX);
+    rows.push({
+      ...FRESH,
+      state: 'ready',
+      dueMs: AT_ONCE,
+      epoch,
+      runs,
+      isParked: true,
+      line: line.hash,
+    });
+  }
+  const parked = { from: Math.min(from, rowOffset({ runs: rest })), count: count + countOf(rest) };
+  return { line: { ...line, runs: without(line.runs, rest), parked }, rows };
+}
+
+/** Among the next `max` lines in turn, those whose next message is parked. */
+export function linesToRefill(standings: Standings, max: number): readonly Line[] {
+  if (standings.view.state.totals.inLines === 0) return [];
+  return inTurnOrder(standings)
+    .filter(isWaiting)
+    .slice(0, max)
+    .filter(({ front }) => front.length === 0)
+    .slice(0, ROWS_PER_WRITE)
+    .map(({ line }) => line);
+}
+
+/** Moves messages back to the fronts, for claims of `max`. `heads` has the first two rows of each line to refill, by its hash. */
+export function planRefill(
+  { view, waitingLines }: Standings,
+  heads: ReadonlyMap<number, readonly DeliveryRow[]>,
+  max: number,
+): GroupChange {
+  const runsMax = Math.max(frontRunsOf(waitingLines), Math.ceil(max / waitingLines));
+  const before: DeliveryRow[] = [];
+  const after: DeliveryRow[] = [];
+  const lines = linesOf(view).map((line): Line => {
+    const rows = heads.get(line.hash);
+    if (rows === undefined || line.parked === undefined) return line;
+    const [first, ...later] = rows;
+    if (first === undefined) return { ...line, parked: undefined };
+    const taken = first.runs.slice(0, runsMax);
+    const remainder = withRuns(first, first.runs.slice(runsMax));
+    before.push(first);
+    if (remainder) after.push(remainder);
+    const left = remainder ? [remainder, ...later] : later;
+    const parked = {
+      from: Math.min(...left.map(rowOffset)),
+      count: Math.max(line.parked.count - countOf(taken), countOfRows(left)),
+    };
+    return {
+      ...line,
+      runs: unionOfAll([line.runs, taken]),
+      parked: left.length > 0 ? parked : undefined,
+    };
+  });
+  const { reserved = [], claimed } = view.state;
+  const unparked = belowOffset(without(runsOfRows(before), runsOfRows(after)), claimed);
+  return {
+    structure: {
+      ...nextStructure(view),
+      reserved: unionOfAll([reserved, unparked]),
+      turns: turnsOf(view, lines),
+    },
+    rows: rowChanges(before, after),
+  };
+}
+
+/** Unparks due retries whatever their offsets, because any of them may have the key whose turn is next (SPEC K4). */
+export function planDueRetries(
+  view: GroupView,
+  parked: readonly DeliveryRow[],
+): GroupChange | undefined {
+  const due = parked.filter(({ dueMs }) => dueMs <= view.nowMs).slice(0, PARKED_PAGE);
+  if (due.length === 0 || dueRetries(view).length >= RETRIES_MAX / 2) return undefined;
+  return { structure: nextStructure(view), rows: rowChanges(due, due.map(ranked).map(asOpenRow)) };
+}

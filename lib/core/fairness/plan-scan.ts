@@ -1,0 +1,90 @@
+/** Decides when a receive reads the keys of waiting messages, and which ones (SPEC K2, PROTOCOL R34). */
+import { rowOffset } from '../groups/delivery-row.ts';
+import type { GroupChange } from '../groups/group-change.ts';
+import {
+  belowOffset,
+  countOf,
+  endOfRuns,
+  firstOf,
+  hasOffset,
+  type OffsetRuns,
+  without,
+} from '../groups/offset-runs.ts';
+import { nextStructure } from '../groups/plan-maintenance.ts';
+import { linesOf, turnsOf } from './group-lines.ts';
+import type { Turn } from './plan-turn.ts';
+import { isWaiting, LINES_MAX, type Standings, unreadFresh, unreadRetries } from './standings.ts';
+
+/** While lines can be served, one receive in this time scans for all. */
+const SCAN_GAP_MS = 250;
+/** Reading the newest messages can leave a gap of unread ones, which adds runs to the root. */
+const GAPS_MAX = 64;
+/** The other lines are left to the oldest messages, so that new keys cannot starve them. */
+export const NEWEST_LINES_MAX = (LINES_MAX * 3) / 4;
+
+export interface ScanTask {
+  readonly retries: OffsetRuns;
+  readonly fresh: OffsetRuns;
+  /** Whether `fresh` is read from both ends. */
+  readonly readsNewest: boolean;
+  /** The hashes of the waiting lines. The scan ends when it finds another key. */
+  readonly known: ReadonlySet<number>;
+}
+
+/** Undefined if a scan could add nothing to the lines. */
+export function scanTaskOf(standings: Standings): ScanTask | undefined {
+  const retries = unreadRetries(standings);
+  const fresh = admitsFresh(standings) ? unreadFresh(standings) : [];
+  if (retries.length + fresh.length === 0) return undefined;
+  return {
+    retries,
+    fresh,
+    readsNewest: standings.waitingLines < NEWEST_LINES_MAX && fresh.length < GAPS_MAX,
+    known: new Set(standings.all.filter(isWaiting).map(({ line }) => line.hash)),
+  };
+}
+
+/** Once the setting is off, the lines only drain. */
+export function admitsFresh({ view, hasUnread, waitingLines }: Standings): boolean {
+  return hasUnread && waitingLines < LINES_MAX && view.settings.fairness === 'key';
+}
+
+/** Whether the key of the next message in a due row is unknown. */
+export function hasUnreadRetry(standings: Standings): boolean {
+  const unread = unreadRetries(standings);
+  return standings.due.some((row) => hasOffset(unread, rowOffset(row)));
+}
+
+export function isScanDue(standings: Standings): boolean {
+  const { state, nowMs } = standings.view;
+  // The last scan may have had a clock that is ahead.
+  return admitsFresh(standings) && Math.abs(nowMs - (state.turns?.scanMs ?? 0)) >= SCAN_GAP_MS;
+}
+
+/** Whether, without a scan, a claim of these turns would be short, or a key would go on with its newest messages. */
+export function isRunningOut(standings: Standings, turns: readonly Turn[], max: number): boolean {
+  if (!admitsFresh(standings) || turns[0]?.isRetry) return false;
+  const { all, view } = standings;
+  const known = all.reduce((sum, { fresh }) => sum + countOf(fresh), view.state.totals.inLines);
+  if (known < max) return true;
+  const unparked = turns.filter(
+    ({ standing }) => !standing.line.parked && standing.fresh.length > 1,
+  );
+  if (unparked.length === 0) return false;
+  const unreadFrom = firstOf(unreadFresh(standings)) ?? view.next;
+  return unparked.some(
+    ({ at, standing: { fresh } }) =>
+      endOfRuns(fresh) > unreadFrom && endOfRuns(belowOffset(fresh, unreadFrom)) === at + 1,
+  );
+}
+
+/** Tells the other receives that they need not scan. */
+export function planScanNotice({ view }: Standings): GroupChange {
+  return { structure: { ...nextStructure(view), turns: turnsOf(view, linesOf(view), view.nowMs) } };
+}
+
+/** Takes the new messages out of the lines, so that the next scan tests them against a changed filter (SPEC F9). */
+export function planRescan({ view, all }: Standings): GroupChange {
+  const lines = all.map(({ line, fresh }) => ({ ...line, runs: without(line.runs, fresh) }));
+  return { structure: { ...nextStructure(view), turns: turnsOf(view, lines, 0) } };
+}

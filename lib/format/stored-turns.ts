@@ -1,0 +1,44 @@
+/**
+ * The lines of a group with fair delivery.
+ *
+ *   varint scan time in ms | varint base | of each line, in turn order: varint key hash | varint size class
+ *   | varint parked messages | unless there are none: varint their lowest offset | set of offsets, from the base on
+ */
+import type { Line, Turns } from '../core/fairness/lines.ts';
+import { firstOf } from '../core/groups/offset-runs.ts';
+import { joinBytes } from '../wire/bytes.ts';
+import { VarintReader } from '../wire/varint.ts';
+import { asCorrupt } from './corrupt-chunk.ts';
+import { encodeVarints } from './encode-varints.ts';
+import { encodeOffsetSet, readOffsetSet } from './offset-set.ts';
+
+export function encodeTurns({ scanMs, lines }: Turns): Uint8Array {
+  const firsts = lines.flatMap(({ runs }) => firstOf(runs) ?? []);
+  const base = firsts.length === 0 ? 0 : Math.min(...firsts);
+  const parts = lines.flatMap(({ hash, sizeClass, parked, runs }) => [
+    encodeVarints([hash, sizeClass, ...(parked ? [parked.count, parked.from] : [0])]),
+    encodeOffsetSet(runs, base),
+  ]);
+  return joinBytes([encodeVarints([scanMs, base]), ...parts]);
+}
+
+export function decodeTurns(bytes: Uint8Array): Turns {
+  const reader = new VarintReader(bytes);
+  try {
+    const scanMs = reader.next('scan time');
+    const base = reader.next('base');
+    const lines = [readLine(reader, base)];
+    while (reader.position < bytes.length) lines.push(readLine(reader, base));
+    return { scanMs, lines };
+  } catch (error) {
+    throw asCorrupt(error, 'the lines of a group');
+  }
+}
+
+function readLine(reader: VarintReader, base: number): Line {
+  const hash = reader.next('key hash');
+  const sizeClass = reader.next('size class');
+  const count = reader.next('parked messages');
+  const parked = count === 0 ? undefined : { from: reader.next('parked offset'), count };
+  return { hash, sizeClass, runs: readOffsetSet(reader, base), parked };
+}

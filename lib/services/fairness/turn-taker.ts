@@ -1,0 +1,204 @@
+/**
+ * The stage of a receive that lets keys take turns (SPEC K2-K5, PROTOCOL R34). One write adds the keys that the receive
+ * has scanned to the lines, refills the lines whose turn has come, and claims their messages.
+ */
+import { linesToRefill, planRefill, ROWS_PER_WRITE } from '../../core/fairness/line-rows.ts';
+import { planLines } from '../../core/fairness/plan-lines.ts';
+import {
+  hasUnreadRetry,
+  isRunningOut,
+  isScanDue,
+  planRescan,
+  planScanNotice,
+  type ScanTask,
+  scanTaskOf,
+} from '../../core/fairness/plan-scan.ts';
+import {
+  inTurnRuns,
+  nextTurns,
+  planTurns,
+  runsOfTurns,
+  surelyFitting,
+  type Turn,
+} from '../../core/fairness/plan-turn.ts';
+import { type Standings, standingsOf } from '../../core/fairness/standings.ts';
+import { LINE_ROWS_FROM } from '../../core/groups/delivery-row.ts';
+import type { GroupChange } from '../../core/groups/group-change.ts';
+import { viewAfter } from '../../core/groups/group-view.ts';
+import { joinChanges } from '../../core/groups/join-changes.ts';
+import { countOf } from '../../core/groups/offset-runs.ts';
+import { planTurnClaim } from '../../core/groups/plan-claim.ts';
+import type { ReceiveStep } from '../../core/groups/plan-receive.ts';
+import type { Components } from '../components.ts';
+import { collectRuns, groupScan, prefetchRuns } from '../groups/receive/collect-messages.ts';
+import { type TakeContext, type Taken, takeMessages } from '../groups/receive/take-messages.ts';
+import type { ScanResult } from './line-keys.ts';
+import { KeyScan, keyRunsOf } from './scan-keys.ts';
+
+/** Keys must be read first. That happens outside the batcher and before the next snapshot, so it causes no conflict. */
+export interface ScanStep {
+  /** To write before the scan. */
+  readonly notice: GroupChange | undefined;
+  scan(): Promise<void>;
+}
+
+type Taking = TakeContext & Pick<Extract<ReceiveStep, { readonly kind: 'take' }>, 'max' | 'member'>;
+
+/** As from {@link takeMessages}. */
+type Claimed = Taken | 'blocked' | undefined;
+
+/** Serves one receive. */
+export class TurnTaker {
+  readonly #components: Components;
+  /** Kept across conflicts, because keys never change. */
+  #scanned: (ScanResult & { readonly id: string }) | undefined;
+
+  constructor(components: Components) {
+    this.#components = components;
+  }
+
+  get hasScanned(): boolean {
+    return this.#scanned !== undefined;
+  }
+
+  /** Call once a plan is written, or has found nothing to write. */
+  forgetScan(): void {
+    this.#scanned = undefined;
+  }
+
+  async take(taking: Taking): Promise<Claimed | ScanStep> {
+    const { max, receiver } = taking;
+    const scanned = this.#scanned?.id === scanIdOf(taking) ? this.#scanned : undefined;
+    const stored = standingsOf(taking.view);
+    const early = scanned ? undefined : this.#scanIfDue(taking, stored);
+    if (early) return early;
+
+    const lined = scanned && planLines(stored, scanned);
+    const informed = standingsAfter(stored, lined);
+    const refill = await this.#planRefill(taking, informed);
+    const standings = standingsAfter(informed, refill);
+    const change = lined && refill ? joinChanges(lined, refill) : (lined ?? refill);
+
+    const turns = nextTurns(standings, { ...receiver, max });
+    if (turns.length === 0) return change ? { change } : this.#scanOrWait(taking, stored);
+    if (!scanned && isRunningOut(standings, turns, max)) return this.#scanOrWait(taking, standings);
+    const claimed = await this.#claim({ ...taking, view: standings.view }, standings, turns);
+    if (typeof claimed !== 'object' || change === undefined) return claimed;
+    return { ...claimed, change: joinChanges(change, claimed.change) };
+  }
+
+  #scanIfDue(taking: Taking, standings: Standings): ScanStep | undefined {
+    const isDue = isScanDue(standings);
+    const task = (isDue || hasUnreadRetry(standings)) && scanTaskOf(standings);
+    if (!task) return undefined;
+    if (!isDue) return this.#scanStep(taking, { ...task, fresh: [] });
+    // A push runner has no other receive to tell, and a receive with nothing to serve scans anyway.
+    const isShared = !taking.receiver.push && nextTurns(standings, { max: 1 }).length > 0;
+    return this.#scanStep(taking, task, isShared ? planScanNotice(standings) : undefined);
+  }
+
+  #scanOrWait(taking: Taking, standings: Standings): ScanStep | 'blocked' {
+    const task = scanTaskOf(standings);
+    if (task === undefined) return 'blocked';
+    if (this.#scanned?.damage) throw this.#scanned.damage;
+    return this.#scanStep(taking, task);
+  }
+
+  #scanStep(taking: Taking, task: ScanTask, notice?: GroupChange): ScanStep {
+    const { loaded, view, scheduling, max } = taking;
+    const id = scanIdOf(taking);
+    const scan = async (): Promise<void> => {
+      const keyScan = new KeyScan(this.#components, {
+        ...task,
+        streamId: loaded.stream.streamId,
+        max,
+        matches: groupScan(this.#components, view.settings, scheduling)?.matches,
+        takeTurn: scheduling.takeTurn,
+      });
+      this.#scanned = { ...(await this.#components.lineKeys.scan(id, () => keyScan.run())), id };
+    };
+    return { notice, scan };
+  }
+
+  async #planRefill(
+    { loaded, max }: Taking,
+    standings: Standings,
+  ): Promise<GroupChange | undefined> {
+    const { groups } = this.#components;
+    // The store does not have the rows that this write parks.
+    if (standings.view.parked === 'stale') return undefined;
+    const needed = linesToRefill(standings, max);
+    if (needed.length === 0) return undefined;
+    // A refill ends a batch of receives, which costs a local store more than further rows do.
+    const lines = groups.isLocal ? linesToRefill(standings, Math.max(max, ROWS_PER_WRITE)) : needed;
+    const source = { ...loaded.entry, asOf: loaded.state };
+    const heads = lines.map(async ({ hash }) => {
+      const rows = await groups.dueRows(source, 2, LINE_ROWS_FROM + hash);
+      return [hash, rows.filter(({ line }) => line === hash)] as const;
+    });
+    return planRefill(standings, new Map(await Promise.all(heads)), max);
+  }
+
+  async #claim(taking: Taking, standings: Standings, next: readonly Turn[]): Promise<Claimed> {
+    const count = await this.#countDeliverable(taking, next);
+    if (count === undefined) return undefined;
+    if (count === 'filtered') return { change: planRescan(standings) };
+    const turns = next.slice(0, count);
+    const runs = runsOfTurns(turns);
+    const structure = planTurns(standings, turns);
+    if (!turns[0]?.isRetry) {
+      const { change, claim } = planTurnClaim(taking, runs, structure);
+      return { change, unread: claim };
+    }
+    const source = { kind: 'rows', candidates: runs, isChosen: true } as const;
+    const taken = await takeMessages(this.#components, taking, {
+      kind: 'take',
+      source,
+      max: count,
+      member: taking.member,
+    });
+    if (typeof taken !== 'object') return taken;
+    return {
+      ...taken,
+      change: { ...taken.change, structure: { ...structure, ...taken.change.structure } },
+    };
+  }
+
+  /**
+   * How many of the turns fit in the response. The messages are read only if a filter may have changed since their scan,
+   * or if one large message would make all claims of its key small. Undefined if one was dropped concurrently.
+   */
+  async #countDeliverable(
+    { loaded, view, bytesMax, scheduling }: Taking,
+    turns: readonly Turn[],
+  ): Promise<number | 'filtered' | undefined> {
+    const filter = turns[0]?.isRetry
+      ? undefined
+      : groupScan(this.#components, view.settings, scheduling);
+    const fitting = surelyFitting(turns, bytesMax);
+    if (filter === undefined && 2 * fitting > turns.length) return fitting;
+    const { streamId } = loaded.stream;
+    const prefetched = await prefetchRuns(this.#components, streamId, {
+      candidates: runsOfTurns(turns),
+      bytesMax,
+    });
+    const found = await collectRuns(this.#components, streamId, {
+      candidates: inTurnRuns(turns),
+      bytesMax,
+      prefetched,
+    });
+    if (found === undefined) return undefined;
+    const keys = keyRunsOf(found.chunks, { from: 0, end: view.next, matches: filter?.matches });
+    if (keys.some(({ hash }) => hash === undefined)) return 'filtered';
+    return countOf(found.runs) + countOf(found.lost);
+  }
+}
+
+/** A scan applies the filter of one revision. */
+function scanIdOf({ loaded: { entry } }: Taking): string {
+  return `${entry.groupId} ${entry.revision}`;
+}
+
+function standingsAfter(standings: Standings, change: GroupChange | undefined): Standings {
+  return change ? standingsOf(viewAfter(standings.view, change)) : standings;
+}
