@@ -105,5 +105,5 @@ export async function markDuplicatesDelivered(
   stream: StreamDestination['name'],
   claims: readonly RecordClaim[],
 ): Promise<void> {
-  await Promise.all(claims.map((claim) => table.update(markDelivered(claim, stream), 'versioned')));
+  await Promise.all(claims.map((claim) => table.update(markDelivered(claim, stream), 'orphan')));
 }

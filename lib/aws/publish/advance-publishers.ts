@@ -19,7 +19,10 @@ export async function advancePublishers(
   context: AwsContext,
   planned: Omit<PlannedCommit, 'ulid'>,
 ): Promise<AdvanceResult> {
-  const result = await context.table.update(advanceUpdate(planned), 'once');
+  const result = await context.table.update(
+    { ...advanceUpdate(planned), lateEffect: 'concurrent' },
+    'once',
+  );
   const stream = await context.streams.adopt(planned.stream.name, result.item);
   if (result.kind === 'conflict') return { kind: 'again', stream };
   if (stream !== undefined) await maintainAfterCommit(context, stream);

@@ -26,7 +26,7 @@ export async function fenceUlid(
   const { streamId } = stream.tail;
   // By then the horizon can pass the id without affecting any writer.
   await putDue(context, { kind: 'cancelled', streamId, dueMs: laterMs(clock.nowMs() + GRACE_MS) });
-  let result = await table.update(cancel(stream, ulid), 'monotonic');
+  let result = await table.update(cancel(stream, ulid), 'orphan');
   for (let attempts = 0; attempts < ATTEMPTS_MAX; attempts++) {
     const { item } = result;
     if (result.kind === 'done' || item === undefined) return item;

@@ -62,7 +62,7 @@ export async function evictPublishers(
     {
       item: sideItem(streamId, version, kept),
       ...(side.version === 0
-        ? { condition: 'attribute_not_exists(#k)' }
+        ? { condition: 'attribute_not_exists(#k)', lateEffect: 'orphan' }
         : { condition: '#v = :read', values: { ':read': numberValue(side.version) } }),
     },
     'once',

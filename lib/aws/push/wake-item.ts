@@ -53,7 +53,7 @@ export async function sleepRunner(
   const condition = '#r = :runner AND #g <= :generation';
   const values = { ':runner': textValue(runner), ':generation': numberValue(survey.generation) };
   if (dueMs === undefined)
-    return (await table.delete({ key, condition, values }, 'versioned')).kind === 'done';
+    return (await table.delete({ key, condition, values }, 'obsolete')).kind === 'done';
   const waits = canWait && context.runners.invoke !== undefined;
   const update = waits
     ? 'SET #d = :due, #z = :due, #t = :now REMOVE #r, #l'

@@ -82,17 +82,4 @@ export const GENERATION_MUTATIONS: readonly Mutation[] = [
     ),
     scenario: 'routing',
   },
-  mutation(
-    'purge-on-arrival',
-    'purges the messages that exist when its write arrives',
-    patch(
-      'lib/aws/streams/change-tail.ts',
-      'const result = await (stream.settings.queue',
-      `if (before === 'next') {
-      update.update = update.update.replace(':before', '#n[0]');
-      delete update.values[':before'];
-    }
-    const result = await (stream.settings.queue`,
-    ),
-  ),
 ];

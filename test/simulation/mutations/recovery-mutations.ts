@@ -34,7 +34,7 @@ export const RECOVERY_MUTATIONS: readonly Mutation[] = [
     patches: [
       {
         file: FENCE,
-        find: `  let result = await table.update(cancel(stream, ulid), 'monotonic');`,
+        find: `  let result = await table.update(cancel(stream, ulid), 'orphan');`,
         replace: `  if (table !== undefined) return await table.get(tailKey(stream.name));
   let result;`,
       },
