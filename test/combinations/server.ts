@@ -10,7 +10,11 @@ import { UploadTurns } from '../../lib/gateways/shared/upload-turns.ts';
 import type { PushCaller } from '../../lib/ports/push-caller.ts';
 import type { Random } from '../../lib/ports/random.ts';
 import { hostRunners } from '../../lib/services/push/start-runners.ts';
-import { runDeadlineLoop } from '../../lib/services/scheduled/deadline-loop.ts';
+import {
+  CLOCK_CHECK_MS,
+  createClockCheck,
+  runDeadlineLoop,
+} from '../../lib/services/scheduled/deadline-loop.ts';
 import { DUE_WORK } from '../../lib/services/scheduled/due-work.ts';
 import { Presence } from '../../lib/services/subscriptions/presence.ts';
 import { Dispatchers } from '../../lib/services/subscriptions/queue-dispatcher.ts';
@@ -41,10 +45,16 @@ export async function startServer(store: StoreKind, random: Random) {
     hostRunners(host, stop.signal),
     ...DUE_WORK.map((work) => runDeadlineLoop(host, work, stop.signal)),
   ];
+  const checkClock = createClockCheck(host);
   return {
     ...api,
     endpoints,
     time,
+    /** Steps the wall clock, which a server notices at its next check. */
+    stepClock(ms: number) {
+      api.clock.set(api.clock.nowMs() + ms);
+      api.clock.alarm(CLOCK_CHECK_MS, checkClock);
+    },
     connectAmqp: () => connectInMemory((socket) => new Connection(socket, gateway)),
     async close() {
       stop.abort();

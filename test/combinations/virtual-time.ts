@@ -15,12 +15,12 @@ export class VirtualTime {
 
   /** Jumps from timer to timer until the work ends. The work must do no I/O. */
   async run<Result>(work: Promise<Result>): Promise<Result> {
-    const endMs = this.#clock.nowMs() + RUN_MS_MAX;
+    const endMs = this.#clock.elapsedMs() + RUN_MS_MAX;
     let hasEnded = false;
     void Promise.allSettled([work]).then(() => {
       hasEnded = true;
     });
-    while (this.#clock.nowMs() < endMs) {
+    while (this.#clock.elapsedMs() < endMs) {
       do await setImmediate();
       while (process.getActiveResourcesInfo().includes('Immediate'));
       if (hasEnded) return await work;

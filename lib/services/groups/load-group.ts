@@ -1,4 +1,6 @@
 /** Loads a group and its stream, and throws if either is missing. */
+
+import { isAhead } from '../../core/clock-skew.ts';
 import type { GroupName } from '../../core/groups/group.ts';
 import type { GroupView } from '../../core/groups/group-view.ts';
 import { guardIncompleteClaims, unloadedLanes } from '../../core/groups/group-view.ts';
@@ -14,6 +16,7 @@ import type { StorePorts } from '../../ports/store-ports.ts';
 import { LogError, queueNotFound } from '../shared/log-error.ts';
 import { retryOnConflict } from '../shared/retry-on-conflict.ts';
 import { loadQueueStream, loadStream } from '../streams/load-stream.ts';
+import { correctTimes } from './correct-times.ts';
 import type { OpenRows } from './open-rows.ts';
 
 export interface GroupReference {
@@ -31,11 +34,23 @@ export interface LoadDependencies extends Pick<StorePorts, 'log' | 'groups'> {
   readonly clock: Clock;
 }
 
+/** After a step back of the clock, first corrects the group's deadlines. */
+export async function loadGroup(
+  dependencies: Omit<LoadDependencies, 'openRows'>,
+  reference: GroupReference,
+): Promise<LoadedGroup> {
+  const loaded = await loadStoredGroup(dependencies, reference);
+  const nowMs = dependencies.clock.nowMs();
+  if (!isAhead(loaded.state.usedMs, nowMs)) return loaded;
+  await correctTimes(dependencies.groups, loaded, nowMs);
+  return await loadStoredGroup(dependencies, reference);
+}
+
 /**
  * Reloads the stream if the cursor is past its end. A concurrent publish and claim would otherwise make the cursor
  * look invalid and get it clamped (SPEC S15).
  */
-export async function loadGroup(
+async function loadStoredGroup(
   { log, groups }: Pick<StorePorts, 'log' | 'groups'>,
   reference: GroupReference,
 ): Promise<LoadedGroup> {
@@ -43,8 +58,8 @@ export async function loadGroup(
   const stream = await loadStream({ log }, reference.stream);
   const found = await groups.load(stream.streamId, reference.group);
   if (found === undefined) throw groupNotFound(reference);
-  const isAhead = found.state.claimed > stream.next;
-  const now = isAhead ? await loadStream({ log }, reference.stream, stream.streamId) : stream;
+  const isPastTail = found.state.claimed > stream.next;
+  const now = isPastTail ? await loadStream({ log }, reference.stream, stream.streamId) : stream;
   return { ...found, stream: now, reference };
 }
 
@@ -74,8 +89,8 @@ function loadQueueGroup(
       return undefined;
     }
     const { entry, state } = found;
-    const isAhead = Math.max(state.claimed, state.queue?.indexed ?? 0) > before.next;
-    const stream = isAhead ? await loadQueueStream({ log }, reference.stream, streamId) : before;
+    const isPastTail = Math.max(state.claimed, state.queue?.indexed ?? 0) > before.next;
+    const stream = isPastTail ? await loadQueueStream({ log }, reference.stream, streamId) : before;
     return {
       entry: { ...entry, settings: groupSettingsOf(stream.definition, entry.push) },
       state,

@@ -3,6 +3,7 @@
  * policy. Progress is stored with the policies, and maintenance finishes an interrupted rollout (PROTOCOL R25).
  */
 
+import { isWaiting } from '../../core/clock-skew.ts';
 import { patternCost, TOTAL_COST_MAX } from '../../core/policies/pattern-cost.ts';
 import {
   isPolicy,
@@ -161,7 +162,7 @@ export async function rollOutPolicies(
     const { policies, rollout, revision } = await components.policies.load();
     if (
       rollout === undefined ||
-      (rollout.verify_at ?? 0) > components.clock.nowMs() ||
+      isWaiting(rollout.verify_at ?? 0, components.clock.nowMs(), VERIFY_AFTER_MS) ||
       shouldStop()
     )
       return progressOf({ policies, ...(rollout && { rollout }) });

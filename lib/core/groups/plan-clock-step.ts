@@ -1,0 +1,91 @@
+/**
+ * Moves a group's deadlines back after a step of the clock (SPEC CL4). The group's last use shows the time before the
+ * step, and each wait gets the length that it had left then.
+ */
+
+import type { DeliveryRow } from './delivery-row.ts';
+import type { GroupSettings } from './group.ts';
+import type { GroupChange } from './group-change.ts';
+import type { GroupState } from './group-state.ts';
+import { PARKED_PAGE } from './plan-parking.ts';
+
+export interface ClockStep {
+  readonly settings: GroupSettings;
+  /** The group's last use, which is ahead of `nowMs`. */
+  readonly usedMs: number;
+  readonly nowMs: number;
+}
+
+/**
+ * Only a deadline near the last use is known to come from the earlier clock. The result is not near it, so an
+ * interrupted correction can be repeated.
+ */
+function moved(deadlineMs: number, { usedMs, nowMs }: ClockStep): number {
+  const leftMs = deadlineMs - usedMs;
+  return Math.abs(leftMs) < (usedMs - nowMs) / 2 ? nowMs + Math.max(leftMs, 0) : deadlineMs;
+}
+
+/** For the root or one lane. Like an extension, each change conflicts only with one of the same claim. */
+export function planMovedLeases(
+  { claims, members }: GroupState,
+  step: ClockStep,
+): readonly GroupChange[] {
+  const ofClaims = [...claims.values()].flatMap((before) => {
+    const deadlineMs = moved(before.deadlineMs, step);
+    const after = { ...before, deadlineMs, revision: before.revision + 1 };
+    return deadlineMs === before.deadlineMs ? [] : { before, after };
+  });
+  const ofMembers = members.flatMap((member) => {
+    const untilMs = moved(member.untilMs, step);
+    return untilMs === member.untilMs ? [] : { ...member, untilMs };
+  });
+  return [
+    ...inPages(ofClaims).map((some) => ({ claims: some })),
+    ...inPages(ofMembers).map((some) => ({ members: some })),
+  ];
+}
+
+export function planMovedRows(
+  rows: readonly DeliveryRow[],
+  step: ClockStep,
+): readonly GroupChange[] {
+  const changes = rows.flatMap((before) => {
+    const dueMs = moved(before.dueMs, step);
+    const isKept = dueMs === before.dueMs || mayBeDelayed(before, step);
+    return isKept ? [] : { before, after: { ...before, dueMs } };
+  });
+  return inPages(changes).map((some) => ({ rows: some }));
+}
+
+/** Ends the correction. Checks that were ahead become due, and schedule their successors by the new clock. */
+export function planStepEnd(
+  { epoch, version, lanes, leaseDueMs, drainUntilMs }: GroupState,
+  { nowMs }: ClockStep,
+): GroupChange {
+  return {
+    structure: {
+      epoch,
+      version,
+      nextVersion: version + 1,
+      usedMs: nowMs,
+      ...(leaseDueMs !== undefined && { leaseDueMs: nowMs }),
+      ...(drainUntilMs !== undefined && { drainUntilMs: Math.min(drainUntilMs, nowMs) }),
+      ...(lanes && { lanes: lanes.map((lane) => ({ ...lane, reviewMs: nowMs })) }),
+    },
+  };
+}
+
+/** A worker's delay keeps its wall-clock time. A queue does not count one that replaces a backoff. */
+function mayBeDelayed(
+  { delays, dueMs, history }: DeliveryRow,
+  { settings, usedMs }: ClockStep,
+): boolean {
+  if (dueMs <= usedMs) return false;
+  const exceedsBackOff = dueMs > usedMs + settings.leaseMs + settings.backOff.capMs;
+  return delays > 0 || (settings.queue !== undefined && history.length === 0 && exceedsBackOff);
+}
+
+/** Each page fits one write, even if it moves parked rows. */
+function inPages<Item>(items: readonly Item[]): readonly Item[][] {
+  return [...Map.groupBy(items, (_, index) => Math.floor(index / PARKED_PAGE)).values()];
+}

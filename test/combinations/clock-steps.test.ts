@@ -1,0 +1,168 @@
+/** Steps the clock of a server under each kind of wait. Afterwards, the work must resume without an operator. */
+import { describe, expect, test } from 'vitest';
+import { createChance } from '../simulation/chance.ts';
+import { ok } from '../support/queues/queue-steps.ts';
+import { startServer } from './server.ts';
+
+const HOUR_MS = 3_600_000;
+const YEAR_MS = 365 * 24 * HOUR_MS;
+const STEPS = [5_000, 3 * HOUR_MS, YEAR_MS].flatMap((ms) => [ms, -ms]);
+const URL = 'https://shop.example/hook';
+const BACKOFF = { base: '8s', factor: 1, cap: '8s' };
+
+async function onServer(store, play) {
+  const server = await startServer(store, createChance(0, 'clock steps'));
+  try {
+    await server.time.run(play(server));
+    expect(server.errors).toEqual([]);
+  } finally {
+    await server.time.run(server.close());
+  }
+}
+
+function publish(server, path, count = 1) {
+  const messages = Array.from({ length: count }, (_, at) => ({ text: 'm', key: `k${at}` }));
+  return ok(server, `POST ${path}/messages`, { messages });
+}
+
+async function setSchedule(server, timing) {
+  await ok(server, 'PUT /v1/streams/ticks');
+  await ok(server, 'PUT /v1/schedules/s', { ...timing, stream: 'ticks', message: { text: '' } });
+}
+
+async function occurrences(server) {
+  const { messages } = await ok(server, 'GET /v1/streams/ticks/messages?from=first&limit=1000');
+  return messages.map(({ headers }) => headers['x-scheduled-at']);
+}
+
+const scheduled = (timing) => async (server, step) => {
+  await setSchedule(server, timing);
+  await server.time.sleep(4_500);
+  const before = await occurrences(server);
+  step();
+  await server.time.sleep(14_000);
+  const after = await occurrences(server);
+  expect(after.length - before.length).toBeGreaterThanOrEqual(3);
+  expect(new Set(after).size).toBe(after.length);
+};
+
+/** `failure` is the result of every call before the step. */
+const pushed = (settings, failure?) => async (server, step) => {
+  let result = failure;
+  server.endpoints.set(URL, async () => result ?? { kind: 'done', failures: [] });
+  await ok(server, 'PUT /v1/queues/q', { backoff: BACKOFF });
+  await ok(server, 'PUT /v1/queues/q/push', { url: URL, batch_size: 1, ...settings });
+  await publish(server, '/v1/queues/q', 4);
+  await server.time.sleep(failure ? 4_000 : 300);
+  expect((await ok(server, 'GET /v1/queues/q')).depth).toBeGreaterThan(0);
+  step();
+  result = undefined;
+  await server.time.sleep(30_000);
+  expect((await ok(server, 'GET /v1/queues/q')).depth).toBe(0);
+};
+
+/** Each worker takes a message, and either vanishes or fails it. */
+const received = (kind, settings, workers) => async (server, step) => {
+  const source = kind === 'queue' ? '/v1/queues/q' : '/v1/streams/s';
+  const path = kind === 'queue' ? source : `${source}/groups/g`;
+  if (kind === 'group') await ok(server, `PUT ${source}`);
+  await ok(server, `PUT ${path}`, { lease: '10s', backoff: BACKOFF, ...settings });
+  await publish(server, source, workers);
+  for (let at = 0; at < workers; at++) {
+    const { claim } = await ok(server, `POST ${path}/receive`, { member: `w${at}`, max: 1 });
+    if (at % 2) await ok(server, `POST ${path}/nack`, { claim });
+  }
+  const drain = async () => {
+    const { claim, messages } = await ok(server, `POST ${path}/receive`, {
+      member: 'heir',
+      max: 100,
+    });
+    if (messages.length === 0) return 0;
+    await ok(server, `POST ${path}/ack`, { claim });
+    return messages.length + (await drain());
+  };
+  const stepMs = step();
+  let done = await drain();
+  if (stepMs < 0) expect(done).toBe(0);
+  for (let round = 0; round < 3; round++) {
+    await server.time.sleep(10_000);
+    done += await drain();
+  }
+  expect(done).toBe(workers);
+};
+
+const WAITS = {
+  'CL2: an interval': scheduled({ every: '2s' }),
+  'CL2: a cron expression': scheduled({ cron: '*/2 * * * * *' }),
+  'CL3: a fast rate': pushed({ rate: { calls: 2 } }),
+  'CL3: a slow rate': pushed({ rate: { calls: 1, per: '4s' } }),
+  'CL3: a batch window': pushed({ format: 'batch', batch_size: 10, batch_window: '2s' }),
+  'CL3: an outage': pushed({}, { kind: 'unavailable', code: 'connection_refused' }),
+  'CL3: a failed call': pushed({}, { kind: 'failed', code: 'http_500' }),
+  'CL4: a crowded queue': received('queue', {}, 80),
+  'CL4: a crowded group': received('group', {}, 80),
+  'CL4: key order': received('group', { ordering: 'key' }, 4),
+  'CL4: a single active member': received('group', { mode: 'single_active' }, 1),
+};
+
+describe.each(['embedded', 'aws'])('on the %s store', (store) => {
+  for (const [name, play] of Object.entries(WAITS))
+    for (const ms of STEPS) {
+      const tags = ms === -YEAR_MS && store === 'embedded' ? [] : ['slow'];
+      test(`${name} resumes after a step of ${ms / 1_000} s`, { tags }, () =>
+        onServer(store, (server) =>
+          play(server, () => {
+            server.stepClock(ms);
+            return ms;
+          }),
+        ),
+      );
+    }
+
+  test('CL2: a daily schedule recovers from a clock that was a year ahead', () =>
+    onServer(store, async (server) => {
+      await setSchedule(server, { cron: '30 2 * * *' });
+      const { next } = await ok(server, 'GET /v1/schedules/s');
+      for (const ms of [YEAR_MS, -YEAR_MS]) {
+        server.stepClock(ms);
+        await server.time.sleep(2_000);
+      }
+      expect(await occurrences(server)).toHaveLength(1);
+      expect(await ok(server, 'GET /v1/schedules/s')).toMatchObject({ next });
+    }));
+
+  test('CL2: a cron expression waits out an hour and says so, until it is resumed', () =>
+    onServer(store, async (server) => {
+      await setSchedule(server, { cron: '* * * * * *' });
+      await server.time.sleep(1_500);
+      server.stepClock(-HOUR_MS);
+      await server.time.sleep(3_000);
+      expect(await occurrences(server)).toHaveLength(1);
+      expect((await ok(server, 'GET /v1/schedules/s')).error).toContain('the clock was set back');
+      for (const paused of [true, false]) await ok(server, 'PATCH /v1/schedules/s', { paused });
+      await server.time.sleep(1_000);
+      expect(await occurrences(server)).toHaveLength(2);
+    }));
+
+  test('CL1: delays and one-time schedules keep their wall-clock times', () =>
+    onServer(store, async (server) => {
+      const receive = () => ok(server, 'POST /v1/queues/q/receive', { max: 9 });
+      await setSchedule(server, { delay: '5s' });
+      await ok(server, 'PUT /v1/queues/q');
+      await ok(server, 'POST /v1/queues/q/messages', {
+        messages: [{ text: 'a' }, { text: 'b', delay_ms: 5_000 }],
+      });
+      await ok(server, 'POST /v1/queues/q/nack', { claim: (await receive()).claim, delay: '5s' });
+      for (const [ms, count] of [
+        [-3 * HOUR_MS, 0],
+        [0, 0],
+        [3 * HOUR_MS, 1],
+      ]) {
+        server.stepClock(ms);
+        await server.time.sleep(6_000);
+        expect(await occurrences(server)).toHaveLength(count);
+        const { messages } = await receive();
+        expect(messages.length + (await receive()).messages.length).toBe(2 * count);
+      }
+    }));
+});
