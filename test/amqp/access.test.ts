@@ -172,6 +172,13 @@ base('A15: over HTTP, an exclusive queue belongs to its owner and to administrat
   expect(String((await owner.get(queue)).content)).toBe('reply');
 });
 
+base('A15: only its owner sees a schedule for an exclusive queue', async () => {
+  const { queue, call } = await exclusiveQueue();
+  await call('app', 'PUT /v1/schedules/s', { body: { queue, delay: '1h', message: { text: '' } } });
+  const show = (sub) => call(sub, 'GET /v1/schedules/s', { scope: 'read:*/amq.gen-*' });
+  expect([(await show('other')).status, (await show('app')).status]).toEqual([403, 200]);
+});
+
 base('A15: only its owner can redrive to an exclusive queue', async () => {
   const { queue, call } = await exclusiveQueue();
   const scope = 'configure:*/* write:*/* read:*/*';

@@ -45,6 +45,38 @@ describe.each(STORES)('%s', (store) => {
     expect(api.errors).toEqual([]);
   });
 
+  test('FD6: a damaged session keeps its queue, and ends when that is deleted', async () => {
+    const { api, server, device, app } = await started();
+    const { mqtt } = api.components;
+    await device.leave();
+    await app.publish('t', 'a');
+    await server.close();
+    const next = { tag: 'damaged', value: Buffer.from('{}') };
+    for (const key of ['d', 'queueless'])
+      await mqtt.swap({
+        kind: 'client',
+        key,
+        expected: (await mqtt.load('client', key))?.tag,
+        next,
+      });
+
+    const restarted = await startServer(api);
+    expect(await mqtt.load('client', 'queueless')).toBeUndefined();
+    expect((await restarted.resume('d')).returnCode).not.toBe(0);
+    expect(api.errors[0].error.message).toContain('delete its queue "mqtt.d"');
+    await ok(api, 'DELETE /v1/queues/mqtt.d');
+    expect(await restarted.resume('d')).toMatchObject({ returnCode: 0, sessionPresent: false });
+  });
+
+  test('CL1: a session expires although the clock was set back', { tags: 'slow' }, async () => {
+    const { api, device } = await started({ expiryMs: 5_000 });
+    await device.leave();
+    await passSeconds(api, 1);
+    api.clock.set(api.clock.nowMs() - 86_400_000);
+    await passSeconds(api, 10);
+    await reaches(api, undefined);
+  });
+
   test('MT13: a message without a topic is dead-lettered, and no redrive enters the queue', async () => {
     const { api, server, device, app } = await started();
     const failed = await newQueue(api, 'failed');

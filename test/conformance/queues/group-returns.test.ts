@@ -176,6 +176,11 @@ describe.each(STORES)('%s', (store) => {
   test.for([
     ['original', (api) => trim(api, 1), ['0']],
     ['group', (api) => ok(api, `DELETE ${GROUP}`), ['0', '1']],
+    [
+      'recreated group',
+      (api) => ok(api, `DELETE ${GROUP}`).then(() => declareGroup(api, { start: 'next' })),
+      ['0', '1'],
+    ],
   ])('DL12: a dead letter whose %s goes meanwhile is kept', async ([, remove, kept], { api }) => {
     const dead = await withDead(api, 2);
     atReturn(api, (write) => remove(api).then(write));
