@@ -46,17 +46,38 @@ export class HeldClaim implements Claim {
   readonly #states = new Map<number, State>();
   readonly #lost = new AbortController();
   #isLost = false;
+  readonly #leaseMs: number;
+  /** When the lease last began, on the monotonic clock. */
+  #leasedMs: number;
+  #wasRevoked = false;
   #settling: Promise<unknown> = Promise.resolve();
 
   constructor(
     place: GroupPlace,
     { token, messages }: Pick<Received, 'messages'> & { readonly token: string },
-    { isOrdered }: Pick<Terms, 'isOrdered'>,
+    { isOrdered, leaseMs }: Pick<Terms, 'isOrdered' | 'leaseMs'>,
   ) {
     this.#context = place;
     this.#token = token;
     this.messages = messages;
     this.isOrdered = isOrdered;
+    this.#leaseMs = leaseMs;
+    this.#leasedMs = this.#nowMs();
+  }
+
+  /** Whether it was lost while its lease still ran. */
+  get wasRevoked(): boolean {
+    return this.#wasRevoked;
+  }
+
+  #nowMs(): number {
+    return this.#context.retrying.timer.now?.() ?? Number.NaN;
+  }
+
+  #abort(): void {
+    // A quarter of the lease allows for latency.
+    this.#wasRevoked ||= this.#nowMs() - this.#leasedMs < this.#leaseMs * 0.75;
+    this.#lost.abort();
   }
 
   get signal(): AbortSignal {
@@ -109,8 +130,10 @@ export class HeldClaim implements Claim {
 
   async extend(lease?: Duration, signal?: AbortSignal): Promise<boolean> {
     if (this.unsettled.length === 0) return true;
+    const sentMs = this.#nowMs();
     const isExtended = await this.#send('extend', { lease }, signal);
-    if (!isExtended) this.#lost.abort();
+    if (isExtended) this.#leasedMs = sentMs;
+    else this.#abort();
     return isExtended;
   }
 
@@ -136,7 +159,7 @@ export class HeldClaim implements Claim {
 
   lose(): void {
     this.#isLost = true;
-    this.#lost.abort();
+    this.#abort();
   }
 
   readonly isOpen = ({ offset }: DeliveredMessage): boolean => !this.#states.has(offset);

@@ -292,19 +292,25 @@ export class Member {
   }
 
   /** Call once per claim, after its last acknowledgement. */
-  #close({ signal, unsettled, unstarted }: HeldClaim): void {
+  #close({ signal, unsettled, unstarted, wasRevoked }: HeldClaim): void {
     if (signal.aborted || unsettled.length === unstarted.length) this.#startedClaims--;
     if (!signal.aborted || unsettled.length === 0) return;
     const { warn = warnOnConsole, path } = this.#context;
     if (this.#options.onLost) this.#options.onLost(unsettled);
     else
       warn(
-        `${unsettled.length} messages of ${path()} from offset ${unsettled[0]?.offset} on may be delivered again, because ${this.#causeOfLoss()}`,
+        `${unsettled.length} messages of ${path()} from offset ${unsettled[0]?.offset} on may be delivered again, because ${this.#causeOfLoss(wasRevoked)}`,
       );
   }
 
-  #causeOfLoss(): string {
+  #causeOfLoss(wasRevoked: boolean): string {
     if (this.#deadline.hasExpired) return 'the worker stopped before it could settle them';
+    if (wasRevoked) {
+      const change = this.#context.isQueue
+        ? 'the deletion of the queue'
+        : 'a seek, the deletion of the group';
+      return `${change} or the removal of this member ended their claim early`;
+    }
     return (
       'their claim ended before they were settled; ' +
       `if a handler blocks the event loop for longer than the lease of ${this.#terms?.leaseMs} ms, raise the lease option`

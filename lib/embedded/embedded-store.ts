@@ -37,6 +37,7 @@ import { createStorePorts } from './store-ports.ts';
 import { LogReader } from './streams/log-reader.ts';
 import { SuperStreamTable } from './super-streams/super-stream-table.ts';
 import { AdaptiveWriter } from './writer/adaptive-writer.ts';
+import { withDiskWatch } from './writer/disk-watch.ts';
 import { createInlineWriter, type StoreWriter } from './writer/store-writer.ts';
 import { startThreadWriter } from './writer/thread-writer.ts';
 
@@ -220,7 +221,8 @@ function assemble(
   },
   { clock, telemetry }: MemoryOptions,
 ): EmbeddedStore {
-  const { writer, sweeper, latest, reading, packing, resources } = dependencies;
+  const { sweeper, latest, reading, packing, resources } = dependencies;
+  const writer = withDiskWatch(dependencies.writer);
   const lost = (error: Error) => {
     packing?.lost();
     telemetry?.error('messages_lost', { error });
@@ -270,6 +272,7 @@ function assemble(
       closing: closing.signal,
       segmentOpened: () => maintenance.request(),
     }),
+    checkWrites: writer.checkWrites,
     maintenance,
     async close() {
       if (closing.signal.aborted) return;

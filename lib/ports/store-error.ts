@@ -19,6 +19,8 @@ export class StoreError extends Error {
   readonly sideEffects: 'none' | 'possible';
   /** Clients are told this cause. Inherited from a `cause` that has it. */
   readonly isDiskFull: boolean;
+  /** The same for an I/O error. */
+  readonly isDiskFailure: boolean;
 
   constructor(
     message: string,
@@ -26,6 +28,7 @@ export class StoreError extends Error {
       readonly kind: StoreErrorKind;
       readonly sideEffects: 'none' | 'possible';
       readonly isDiskFull?: boolean | undefined;
+      readonly isDiskFailure?: boolean | undefined;
       readonly cause?: unknown;
     },
   ) {
@@ -33,6 +36,7 @@ export class StoreError extends Error {
     this.kind = options.kind;
     this.sideEffects = options.sideEffects;
     this.isDiskFull = options.isDiskFull ?? isDiskFull(options.cause);
+    this.isDiskFailure = options.isDiskFailure ?? isDiskFailure(options.cause);
   }
 }
 
@@ -66,6 +70,10 @@ export function diskFullError(message: string, cause?: unknown): StoreError {
 
 export function isDiskFull(error: unknown): boolean {
   return error instanceof StoreError && error.isDiskFull;
+}
+
+export function isDiskFailure(error: unknown): boolean {
+  return error instanceof StoreError && error.isDiskFailure;
 }
 
 export const DISK_FULL_ADVICE =

@@ -30,6 +30,8 @@ export interface StorePorts {
   readonly policies: Policies;
   readonly mqtt: MqttItems;
   readonly layout: Layout;
+  /** Rejects while the disk fails every write. Absent from a store without a disk. */
+  readonly checkWrites?: (() => Promise<void>) | undefined;
 }
 
 export interface StoreDependencies {

@@ -53,6 +53,7 @@ export function createComponents(dependencies: ComponentDependencies): Component
     schedules: store.schedules,
     scheduleAlarm: new DueAlarm(clock),
     layout: store.layout,
+    checkWrites: store.checkWrites,
     groupWatches,
     receiveBatchers: new ReceiveBatchers({ log, groups, openRows, groupWatches, clock, metrics }),
     waker,

@@ -9,7 +9,7 @@ import {
 import { clientOf, interceptedFetch, offsets } from '../support/client/client-api.ts';
 import { endWithTest, groupOf, QUIET } from '../support/client/client-group-steps.ts';
 import { createManualTimer } from '../support/client/client-timers.ts';
-import { shown } from '../support/groups/group-steps.ts';
+import { seek, shown } from '../support/groups/group-steps.ts';
 import { groupTest } from '../support/groups/group-test.ts';
 import { settle } from '../support/manual-clock.ts';
 import { createStream } from '../support/publish/publish-steps.ts';
@@ -193,4 +193,18 @@ test('LR13: consume() gives up its last commit', async ({ api }) => {
   await looping;
   expect(rig.warnings).toEqual([expect.stringContaining('could not commit offset 1')]);
   expect(rig.timer.waiting()).toEqual([]);
+});
+
+test.for([
+  [0, 'a seek'],
+  [3_600_000, 'raise the lease option'],
+])('a claim that is lost after %i ms gets a warning with "%s"', async ([ms, cause], { api }) => {
+  const rig = await start(api, 1);
+  const handler = async () => {
+    await seek(api, 1);
+    rig.timer.now = () => ms;
+    rig.stop.abort();
+  };
+  await rig.group.work(handler, { signal: rig.signal });
+  expect(rig.warnings).toEqual([expect.stringContaining(cause)]);
 });

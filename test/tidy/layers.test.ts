@@ -63,6 +63,7 @@ const ALLOWED = {
     'lib/health/',
     'lib/{account-settings,console-page,flags,version}.ts',
     'lib/process/password-hash.ts',
+    'lib/embedded/sqlite/synced-folder.ts',
     'commander',
     'yaml',
     'jose',

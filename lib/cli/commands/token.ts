@@ -1,10 +1,11 @@
 /** `varve token`: signing keys and tokens for installations without an identity provider. */
 import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
-import { join, resolve } from 'node:path';
+import { dirname, join, resolve } from 'node:path';
 import { type Command, InvalidArgumentError } from 'commander';
 import { calculateJwkThumbprint, exportJWK, generateKeyPair, importJWK, SignJWT } from 'jose';
 import { parseScope } from '../../core/access/permission.ts';
 import { scopePrefixOf } from '../../core/access/token-claims.ts';
+import { syncFolder } from '../../embedded/sqlite/synced-folder.ts';
 import { commandGroup, milliseconds, UsageError } from '../shared/arguments.ts';
 import type { Context } from '../shared/context.ts';
 
@@ -132,6 +133,7 @@ function readJson(path: string) {
 
 /** Atomic, because a running server may read the file. */
 function replaceFile(path: string, value: object, mode: number): void {
-  writeFileSync(`${path}.new`, `${JSON.stringify(value)}\n`, { mode });
+  writeFileSync(`${path}.new`, `${JSON.stringify(value)}\n`, { mode, flush: true });
   renameSync(`${path}.new`, path);
+  syncFolder(dirname(path));
 }

@@ -1,6 +1,7 @@
 /** `varve users`: edits the users file. It never contacts a server; servers reload the file themselves. */
 import { Buffer } from 'node:buffer';
 import * as fs from 'node:fs';
+import { dirname } from 'node:path';
 import { text } from 'node:stream/consumers';
 import type { Command } from 'commander';
 import { brokerUsers, permittedVhosts } from '../../core/access/broker-users.ts';
@@ -13,6 +14,7 @@ import {
   userNameError,
 } from '../../core/access/users.ts';
 import { quote } from '../../core/quote.ts';
+import { syncFolder } from '../../embedded/sqlite/synced-folder.ts';
 import { generateSecret, hashPassword } from '../../process/password-hash.ts';
 import { commandGroup, deleteCommand, UsageError } from '../shared/arguments.ts';
 import type { Context } from '../shared/context.ts';
@@ -172,9 +174,10 @@ function edit<Result>(path: string, change: (users: Map<string, User>) => Result
   const target = before ? fs.realpathSync(path) : path;
   const draft = `${target}.lock`;
   const descriptor = lock(draft);
+  let result: Result;
   try {
     const users = read(path);
-    const result = change(users);
+    result = change(users);
     fs.writeFileSync(descriptor, `${JSON.stringify({ users: [...users.values()] }, null, 2)}\n`);
     if (before) {
       // A server that runs as another account must still be able to read it.
@@ -183,13 +186,14 @@ function edit<Result>(path: string, change: (users: Map<string, User>) => Result
     }
     fs.fsyncSync(descriptor);
     fs.renameSync(draft, target);
-    return result;
   } catch (error) {
     fs.rmSync(draft);
     throw error;
   } finally {
     fs.closeSync(descriptor);
   }
+  syncFolder(dirname(target));
+  return result;
 }
 
 function lock(path: string): number {

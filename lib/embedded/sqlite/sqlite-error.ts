@@ -52,7 +52,12 @@ export function toStoreError(
 
   const { kind, message, undone } = failure;
   const sideEffects = during === 'committing' && !undone ? 'possible' : 'none';
-  return new StoreError(message, { kind, sideEffects, cause: error });
+  return new StoreError(message, {
+    kind,
+    sideEffects,
+    isDiskFailure: code === IOERR,
+    cause: error,
+  });
 }
 
 /** SQLite raises FULL before the commit frame is complete, and reports later failures as IOERR. */

@@ -23,6 +23,7 @@ import { ScheduleTable } from '../schedules/schedule-table.ts';
 import { PackedSegments } from '../segments/packed-segment.ts';
 import { SegmentRetention } from '../segments/segment-retention.ts';
 import { releaseFreePages } from '../sqlite/disk-space.ts';
+import { FORMAT_VERSION } from '../sqlite/schema.ts';
 import { transact } from '../sqlite/transaction.ts';
 import { StreamWriter } from '../streams/stream-writer.ts';
 import { SuperStreamWriter } from '../super-streams/super-stream-writer.ts';
@@ -97,6 +98,9 @@ export function createLogWriter(database: DatabaseSync, options: LogWriterOption
       if (added.length > 0) checkSpace(added.reduce((sum, { record }) => sum + record.length, 0));
       return transact(database, () => writes.map((write) => schedules.save(write, delay)));
     },
+    /** Rewrites and syncs one page, without changing it. */
+    probeDisk: (): void =>
+      transact(database, () => database.exec(`PRAGMA user_version = ${FORMAT_VERSION}`)),
     cancelDelayed: (id: DelayedId) => transact(database, () => delayed.cancel(id)),
     dropOrphans: (): number => {
       const count = transact(database, () => delayed.deleteOrphans());

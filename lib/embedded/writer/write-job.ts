@@ -42,7 +42,7 @@ export type ThreadResponse =
 
 export interface SerializedError {
   readonly message: string;
-  readonly store?: Pick<StoreError, 'kind' | 'sideEffects' | 'isDiskFull'>;
+  readonly store?: Pick<StoreError, 'kind' | 'sideEffects' | 'isDiskFull' | 'isDiskFailure'>;
   /** Sent as text, because cloning an error loses its class. */
   readonly stack: string;
 }
@@ -54,7 +54,12 @@ export function serializeError(error: unknown): SerializedError {
     message,
     stack: cause instanceof Error ? (cause.stack ?? cause.message) : (stack ?? message),
     ...(error instanceof StoreError && {
-      store: { kind: error.kind, sideEffects: error.sideEffects, isDiskFull: error.isDiskFull },
+      store: {
+        kind: error.kind,
+        sideEffects: error.sideEffects,
+        isDiskFull: error.isDiskFull,
+        isDiskFailure: error.isDiskFailure,
+      },
     }),
   };
 }

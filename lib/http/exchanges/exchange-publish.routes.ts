@@ -5,7 +5,7 @@ import { DELAY_HEADER } from '../../core/delayed/delay.ts';
 import { hasKey, type Idempotency } from '../../core/log/idempotency.ts';
 import type { PublisherClaim } from '../../core/log/publisher.ts';
 import { publicKind } from '../../core/queues/queue.ts';
-import { isDiskFull, StoreError } from '../../ports/store-error.ts';
+import { isDiskFailure, isDiskFull, StoreError } from '../../ports/store-error.ts';
 import type {
   ExchangeResult,
   RoutedOutcome,
@@ -195,7 +195,11 @@ function failureFields(error: unknown) {
   const sideEffects: SideEffects = isStoreError ? error.sideEffects : 'possible';
   return {
     code: isStoreError ? CODE_OF_STORE[error.kind] : 'internal',
-    message: storeDetail({ sideEffects, isDiskFull: isDiskFull(error) }),
+    message: storeDetail({
+      sideEffects,
+      isDiskFull: isDiskFull(error),
+      isDiskFailure: isDiskFailure(error),
+    }),
     side_effects: sideEffects,
   };
 }

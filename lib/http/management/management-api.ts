@@ -14,7 +14,7 @@ import {
 } from '../../services/management/broker-view.ts';
 import { inWaves } from '../../services/shared/in-waves.ts';
 import { exchangeNotFound, LogError, queueNotFound } from '../../services/shared/log-error.ts';
-import { listStreams } from '../../services/streams/describe-stream.ts';
+import { checkReady } from '../../services/streams/describe-stream.ts';
 import { auditRequest, authenticate, enforceRateLimit } from '../access/guard.ts';
 import { problemResponse } from '../shared/problem.ts';
 import { checkRequest, type RouteRequest } from '../shared/request.ts';
@@ -221,7 +221,7 @@ async function bindings(call: Call, { from, to }: Ends): Promise<unknown> {
 }
 
 async function health({ components }: Call): Promise<unknown> {
-  await listStreams(components, { prefix: '', startAfter: '', limit: 1 });
+  await checkReady(components);
   return { status: 'ok' };
 }
 

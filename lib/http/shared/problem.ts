@@ -48,7 +48,9 @@ export function describeProblem(
 export function storeDetail({
   sideEffects,
   isDiskFull,
-}: Pick<StoreError, 'sideEffects' | 'isDiskFull'>): string {
+  isDiskFailure,
+}: Pick<StoreError, 'sideEffects' | 'isDiskFull' | 'isDiskFailure'>): string {
+  if (isDiskFailure) return `the server's disk reports I/O errors, so ${STORE_DETAIL[sideEffects]}`;
   if (!isDiskFull) return STORE_DETAIL[sideEffects];
   if (sideEffects === 'none') return DISK_FULL_ADVICE;
   return `part of the request may have taken effect, and ${DISK_FULL_ADVICE}`;

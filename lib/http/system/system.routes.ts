@@ -2,7 +2,7 @@
 
 import * as z from 'zod';
 import { GRANTS, grantsOf } from '../../core/access/permission.ts';
-import { listStreams, showOverview } from '../../services/streams/describe-stream.ts';
+import { checkReady, showOverview } from '../../services/streams/describe-stream.ts';
 import { authenticate } from '../access/guard.ts';
 import { STORE_ERRORS } from '../openapi/operation.ts';
 import { lazy } from '../schemas/lazy.ts';
@@ -86,12 +86,13 @@ export const systemRoutes: readonly Route[] = [
     permission: 'open',
     tag: 'Service',
     summary: 'Check readiness',
-    description: 'Reads from the store, and returns 503 if that fails.',
+    description:
+      'Reads from the store, and returns 503 if that fails or the disk fails every write.',
     ignoresQuery: true,
     response: json('The service is ready.', () => z.object({ status: z.literal('ready') })),
     errors: STORE_ERRORS,
     async handle({ components }) {
-      await listStreams(components, { prefix: '', startAfter: '', limit: 1 });
+      await checkReady(components);
       return { status: 'ready' as const };
     },
   }),

@@ -29,7 +29,7 @@ export function parseToken(text: string): ClaimToken {
 
 export function claimLost(claim: string): LogError {
   return new LogError(
-    'the claim is no longer held: its lease expired or its messages were already settled; unsettled messages will be redelivered',
+    'the claim is no longer held: its lease expired, a seek or deletion ended it, or its messages were already settled; unsettled messages will be redelivered',
     { code: 'claim_lost', details: { claim } },
   );
 }

@@ -151,3 +151,9 @@ async function readableGroups(groups: Groups, streamId: StreamId): Promise<reado
   );
   return loaded.flatMap((group) => group ?? []);
 }
+
+/** Rejects unless the store can serve requests (SPEC FD7). */
+export async function checkReady(components: Components): Promise<void> {
+  await listStreams(components, { prefix: '', startAfter: '', limit: 1 });
+  await components.checkWrites?.();
+}

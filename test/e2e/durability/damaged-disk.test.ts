@@ -177,3 +177,25 @@ test('a truncated database stops the server with a one-line error', async () => 
     /ended with 1: varve: .*varve\.db is damaged.*; restore it from a backup\n$/,
   );
 });
+
+test('FD7: a server is not ready while its writes fail with I/O errors', async () => {
+  using folder = temporaryFolder();
+  const server = await startServerProcess({ data: folder.path });
+  // SQLite reports a write beyond this limit as an I/O error.
+  const limitFiles = (bytes) =>
+    execFileSync('prlimit', [`--pid=${server.pid}`, `--fsize=${bytes}:`]);
+  try {
+    await publish(server.url, 's', 'before');
+    limitFiles(0);
+    const failure = { status: 503, text: expect.stringContaining('disk reports I/O errors') };
+    expect(await publish(server.url, 's', 'lost')).toEqual(failure);
+    expect(await told(`${server.url}/health/ready`)).toEqual(failure);
+    expect((await read(server.url, 's', '&from=first')).text).toContain('before');
+
+    limitFiles('unlimited');
+    expect((await told(`${server.url}/health/ready`)).status).toBe(200);
+    expect((await publish(server.url, 's', 'after')).status).toBe(200);
+  } finally {
+    await server.end();
+  }
+});
