@@ -19,6 +19,7 @@ import {
 } from './group-state.ts';
 import {
   type GroupView,
+  idleRows,
   inLane,
   laneView,
   retainedRuns,
@@ -130,6 +131,10 @@ export function planFreshClaim(
 
 /** A key gets rows of its own if it has this share of a scan's blocked messages. */
 const BUSY_KEY_SHARE = 1 / 8;
+/** So does a key with this many waiting messages. The shared rows of 64 such keys then stay below `DEFERRED_MAX`. */
+const BUSY_KEY_MESSAGES = 128;
+/** Each takes one row of the scan's write. */
+const BUSY_KEYS_MAX = 64;
 /** A key's last row is extended up to this size, because each extension rewrites it. */
 const KEY_ROW_RUNS_MAX = 256;
 
@@ -142,10 +147,7 @@ function deferMessages(view: GroupView, blocked: OffsetRuns, keyOf: KeyOf): read
     epoch: view.state.epoch,
   } as const;
   const [before, after]: [DeliveryRow[], DeliveryRow[]] = [[], []];
-  const busyMin = countOf(blocked) * BUSY_KEY_SHARE;
-  for (const [text, offsets] of offsetsByKey(blocked, keyOf)) {
-    if (offsets.length < busyMin) continue;
-    const key = shortHash(text);
+  for (const [key, offsets] of busyKeys(view, blocked, keyOf)) {
     const last = view.rows.findLast((row) => row.key === key);
     const extended = last && last.runs.length < KEY_ROW_RUNS_MAX ? [last] : [];
     before.push(...extended);
@@ -159,6 +161,25 @@ function deferMessages(view: GroupView, blocked: OffsetRuns, keyOf: KeyOf): read
   }
   const runs = without(blocked, runsOfRows(after));
   return rowChanges(before, runs.length === 0 ? after : [...after, { ...deferred, runs }]);
+}
+
+/** The blocked messages of the keys that get rows of their own, by the hash of the key. */
+function busyKeys(
+  view: GroupView,
+  blocked: OffsetRuns,
+  keyOf: KeyOf,
+): readonly (readonly [string, readonly Offset[]])[] {
+  if (blocked.length === 0) return [];
+  const shareMin = countOf(blocked) * BUSY_KEY_SHARE;
+  const shared = offsetsByKey(runsOfRows(idleRows(view, 0)), keyOf);
+  return [...offsetsByKey(blocked, keyOf)]
+    .filter(
+      ([key, { length }]) =>
+        length >= shareMin || length + (shared.get(key)?.length ?? 0) >= BUSY_KEY_MESSAGES,
+    )
+    .sort(([, a], [, b]) => b.length - a.length)
+    .slice(0, BUSY_KEYS_MAX)
+    .map(([key, offsets]) => [shortHash(key), offsets]);
 }
 
 function newClaim(
