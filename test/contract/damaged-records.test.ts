@@ -97,6 +97,7 @@ function inTable() {
     close() {},
   });
   return {
+    table,
     open: () => createApi({ store: 'aws', openStore }),
     async change({ item: [pattern, name] }, text) {
       const group = table.items().find(({ k, s }) => k.S.startsWith('U') && s.S === 'bad');
@@ -255,3 +256,33 @@ describe.each([
     },
   );
 });
+
+test.for(['stream', 'exchange'])(
+  'L15: a release for a damaged %s can end after any write',
+  { tags: 'slow' },
+  async (kind) => {
+    let hasCrashed = true;
+    for (let last = 1; hasCrashed; last++) {
+      const storage = inTable();
+      const { api, restore } = await damaged(storage, kind);
+      const real = { ...storage.table };
+      let writes = 0;
+      for (const method of ['update', 'transact'])
+        storage.table[method] = async (...args) => {
+          const position = ++writes;
+          const result = position <= last && (await real[method](...args));
+          if (position >= last) throw new Error('the process ended');
+          return result;
+        };
+      await api.release();
+      hasCrashed = writes >= last;
+      Object.assign(storage.table, real);
+      const releaseAfter = (ms) => api.clock.advance(ms).then(api.release);
+      for (const ms of [0, 2_000]) await releaseAfter(ms);
+      await restore();
+      await releaseAfter(300_000);
+      for (const stream of ['bad', 'good'])
+        expect((await textsOf(api, stream)).sort()).toEqual(['bad 0', 'good 0']);
+    }
+  },
+);
