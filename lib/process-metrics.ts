@@ -1,3 +1,4 @@
+/** Process metrics: memory, CPU time and event loop delay. */
 import type { Meter } from './ports/meter.ts';
 
 export interface ProcessInfo {
