@@ -10,6 +10,7 @@ import { describeFailure, type Entry, type RoundOptions, runRounds } from './rou
 import { batchesTrial, fillUp } from './rows/batches.ts';
 import { catchUpTrial, jsonParseTrial } from './rows/catch-up.ts';
 import { measureDelayed } from './rows/delayed.ts';
+import { measureFairness } from './rows/fairness.ts';
 import { measureFilteredHistory } from './rows/filtered-history.ts';
 import { measureFilteredReads } from './rows/filtered-reads.ts';
 import { measureGroupGrowth } from './rows/group-growth.ts';
@@ -160,6 +161,10 @@ function* steps(field: Field, options: RunOptions): Generator<Step | OwnStep | C
   yield {
     row: 'group growth: idle workers, waiting and dead messages',
     runOwn: (place) => measureGroupGrowth({ ...place, progress: options.progress }),
+  };
+  yield {
+    row: 'fairness: floods and new keys in one queue',
+    runOwn: (place) => measureFairness({ ...place, progress: options.progress }),
   };
   for (const isNoise of [false, true]) {
     yield {

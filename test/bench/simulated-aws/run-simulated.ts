@@ -9,6 +9,7 @@ import type { Result } from '../results.ts';
 import { ACCOUNT_ROWS } from './account-rows.ts';
 import { measureBare } from './bare-rows.ts';
 import { DEDUPLICATED_ROWS } from './deduplicated-rows.ts';
+import { FAIR_ROWS } from './fair-rows.ts';
 import { FLEET_ROWS, LONG_FLEET_ROWS } from './fleet-rows.ts';
 import { GENERATION_ROWS } from './generation-rows.ts';
 import { measureBacklog, measureGroupTurns } from './group-rows.ts';
@@ -107,6 +108,7 @@ function* steps(options: RowOptions): Generator<Step> {
       ...NAMED_SCHEDULE_ROWS,
       ...ACCOUNT_ROWS,
       ...PUSHED_SINGLE_ROWS,
+      ...FAIR_ROWS,
       ...DEDUPLICATED_ROWS,
       ...GENERATION_ROWS,
     }),
