@@ -78,6 +78,12 @@ export const SMALL_LIMITS: readonly Patch[] = [
     'Math.floor(ROW_CHANGES_MAX / 4)',
     '2',
   ]),
+  // A few keys then park, refill and run out of lines.
+  limit('core/fairness/standings.ts', 'LINES_MAX', ['128', '4']),
+  limit('core/fairness/standings.ts', 'RETRIES_MAX', ['64', '4']),
+  limit('core/fairness/line-rows.ts', 'FRONT_RUNS_MAX', ['64', '2']),
+  limit('core/fairness/line-rows.ts', 'ROW_RUNS_MAX', ['256', '3']),
+  limit('core/fairness/line-rows.ts', 'ROWS_PER_WRITE', ['12', '5']),
   limit('aws/exchanges/exchange-cache.ts', 'BINDINGS_PER_READ_UNIT', ['25', '0']),
   // Some publishes are then too large for express storage, and a flush takes several runs.
   limit('aws/express/put-express.ts', 'EXPRESS_BYTES_MAX', ['4_000', '100']),

@@ -67,7 +67,7 @@ export class TurnTaker {
   }
 
   async take(taking: Taking): Promise<Claimed | ScanStep> {
-    const { max, receiver } = taking;
+    const { max } = taking;
     const scanned = this.#scanned?.id === scanIdOf(taking) ? this.#scanned : undefined;
     const stored = standingsOf(taking.view);
     const early = scanned ? undefined : this.#scanIfDue(taking, stored);
@@ -75,13 +75,27 @@ export class TurnTaker {
 
     const lined = scanned && planLines(stored, scanned);
     const informed = standingsAfter(stored, lined);
+    // The store does not have the rows that this change parks, so a refill must follow its write.
+    if (lined && informed.view.parked === 'stale' && linesToRefill(informed, max).length > 0)
+      return { change: lined };
     const refill = await this.#planRefill(taking, informed);
     const standings = standingsAfter(informed, refill);
     const change = lined && refill ? joinChanges(lined, refill) : (lined ?? refill);
 
+    return await this.#takeTurns(taking, standings, change);
+  }
+
+  /** `change` leads to the standings. */
+  async #takeTurns(
+    taking: Taking,
+    standings: Standings,
+    change: GroupChange | undefined,
+  ): Promise<Claimed | ScanStep> {
+    const { max, receiver } = taking;
     const turns = nextTurns(standings, { ...receiver, max });
-    if (turns.length === 0) return change ? { change } : this.#scanOrWait(taking, stored);
-    if (!scanned && isRunningOut(standings, turns, max)) return this.#scanOrWait(taking, standings);
+    if (turns.length === 0) return change ? { change } : this.#scanOrWait(taking, standings);
+    if (!this.hasScanned && isRunningOut(standings, turns, max))
+      return this.#scanOrWait(taking, standings);
     const claimed = await this.#claim({ ...taking, view: standings.view }, standings, turns);
     if (typeof claimed !== 'object' || change === undefined) return claimed;
     return { ...claimed, change: joinChanges(change, claimed.change) };
@@ -125,8 +139,6 @@ export class TurnTaker {
     standings: Standings,
   ): Promise<GroupChange | undefined> {
     const { groups } = this.#components;
-    // The store does not have the rows that this write parks.
-    if (standings.view.parked === 'stale') return undefined;
     const needed = linesToRefill(standings, max);
     if (needed.length === 0) return undefined;
     // A refill ends a batch of receives, which costs a local store more than further rows do.

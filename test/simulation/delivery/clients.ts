@@ -46,13 +46,14 @@ export async function publish(stage: DeliveryStage): Promise<void> {
   await send(stage, Array.from({ length: 1 + chance.below(3) }, someProperties));
 }
 
-/** Publishes one message for each set of properties. */
+/** Publishes one message for each set of properties, which can include a key. */
 export async function send(stage: DeliveryStage, all: readonly object[]): Promise<void> {
   const { subject } = stage;
   const { log } = subject.ledger.source;
   const texts = all.map(() => `m${stage.newNumber()}`);
   for (const text of texts) stage.sentMs.set(text, stage.nowMs());
-  const records = all.map((properties, at) => ({
+  const records = all.map(({ key, ...properties }, at) => ({
+    ...(key && { key: Buffer.from(key), routingKey: Buffer.from(key) }),
     body: Buffer.from(texts[at]),
     contentType: 'text/plain',
     properties: Buffer.from(JSON.stringify(properties)),
@@ -98,7 +99,15 @@ async function receive(
   const { subject } = stage;
   const { reference, ledger } = subject;
   const requestId = `r${stage.newNumber()}`;
-  const request = { member, requestId, max, bytesMax: BYTES_MAX, waitMs: 0, leaseMs };
+  const request = {
+    member,
+    requestId,
+    max,
+    bytesMax: BYTES_MAX,
+    waitMs: 0,
+    leaseMs,
+    takeTurn: async () => {},
+  };
   const begun = {
     moment: stage.visibleMoment,
     next: ledger.source.log.next,

@@ -72,6 +72,7 @@ export class DeliveryOrder {
     }
     const sorted = offsets.toSorted((a, b) => this.#compare(a, b));
     demand(`${sorted}` === `${offsets}`, 'DELIVERED_OUT_OF_ORDER', () => `${offsets}`);
+    if (this.#source.settings.fairness) return;
     const written = this.#written.get(n);
     const last = offsets.at(-1);
     for (const at of written?.places.keys() ?? []) {

@@ -92,7 +92,7 @@ function declaring(
   };
 }
 
-function queue(settingsOfQueue: SettingsOf, targetKinds?: number[]): Parts {
+export function queue(settingsOfQueue: SettingsOf, targetKinds?: number[]): Parts {
   return declaring(
     async (instance, settings) => {
       await declareQueue(instance, 'jobs', { principal: ANYONE, settings });
@@ -103,21 +103,25 @@ function queue(settingsOfQueue: SettingsOf, targetKinds?: number[]): Parts {
   );
 }
 
-function group(settingsOfGroup: SettingsOf): Parts {
-  return declaring(async (instance, settings) => {
-    const reference = { stream: 'jobs', group: 'workers' };
-    await declareStream(instance, reference.stream, { segment_max_bytes: 30, max_length: 1 });
-    await declareGroup(instance, reference, {
-      principal: ANYONE,
-      settings: groupSettings(settings),
-      start: { position: { kind: 'first' } },
-    });
-    return reference;
-  }, settingsOfGroup);
+export function group(settingsOfGroup: SettingsOf, targetKinds?: number[]): Parts {
+  return declaring(
+    async (instance, settings) => {
+      const reference = { stream: 'jobs', group: 'workers' };
+      await declareStream(instance, reference.stream, { segment_max_bytes: 30, max_length: 1 });
+      await declareGroup(instance, reference, {
+        principal: ANYONE,
+        settings: groupSettings(settings),
+        start: { position: { kind: 'first' } },
+      });
+      return reference;
+    },
+    settingsOfGroup,
+    targetKinds,
+  );
 }
 
 /** Seeds alternate in pairs, so that both kinds get split commits. */
-function either(a: Parts, b: Parts): Parts {
+export function either(a: Parts, b: Parts): Parts {
   return { ...a, begin: (world, options) => (options.seed % 4 < 2 ? a : b).begin(world, options) };
 }
 
@@ -134,7 +138,7 @@ async function retainDuringRetry(stage: DeliveryStage): Promise<void> {
 }
 
 /** Runs a random step, whose calls other steps interrupt. */
-function anyInterrupted(steps: readonly Work<DeliveryStage>[]): Work<DeliveryStage> {
+export function anyInterrupted(steps: readonly Work<DeliveryStage>[]): Work<DeliveryStage> {
   return async (stage) => {
     stage.interruptions = steps;
     await steps[stage.chance.below(steps.length)](stage);
@@ -207,16 +211,16 @@ async function fillThenClose(stage: DeliveryStage): Promise<void> {
   demand(stage.log('jobs').copiesOf(text) === 0, 'STORED_PAST_LIMIT', () => text);
 }
 
-const RACING = {
+export const RACING = {
   faults: { ...CALM, split: 100 },
   waitsForResponses: true,
   services: 2,
   pauseMsEnd: 1_000,
 };
 const somePriorities = (chance: Chance) => chance.percent(50) && { max_priority: 2 };
-const NO_BACKOFF = { base: '0s', factor: 1, cap: '0s' };
-const anyOutcome = work(['ack', 'requeue', 'requeue', 'deadLetter', 'unsent']);
-const COMMON = { services: 3, pauseMsEnd: 1_500, endsEarly: 30 };
+export const NO_BACKOFF = { base: '0s', factor: 1, cap: '0s' };
+export const anyOutcome = work(['ack', 'requeue', 'requeue', 'deadLetter', 'unsent']);
+export const COMMON = { services: 3, pauseMsEnd: 1_500, endsEarly: 30 };
 /** Member `a` has several requests in flight, and `b` takes over when it leaves or stalls. */
 const SINGLE_ACTIVE = [
   { work: publish, clients: 2, rounds: 5 },

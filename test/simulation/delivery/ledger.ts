@@ -6,6 +6,7 @@ import type { GroupSettings } from '../../../lib/core/groups/group.ts';
 import type { GroupState } from '../../../lib/core/groups/group-state.ts';
 import { demand } from '../oracle/violation.ts';
 import { SKEW_MS_END } from '../simulated-clock.ts';
+import { checkLines } from './check-lines.ts';
 import { checkDeath, checkIndex, checkLimits } from './check-queue.ts';
 import { DeliveryOrder } from './delivery-order.ts';
 import { type GroupItems, isAlive, type Place, type Places } from './places.ts';
@@ -32,7 +33,7 @@ function holdsRetention({ settings, log }: Source, { kind, row }: Place): boolea
   if (log.isTrimmed) return false;
   if (kind === 'dead' || kind === 'copying')
     return settings.retainRetries && settings.deadLetter !== undefined;
-  return settings.retainRetries ?? row === undefined;
+  return settings.retainRetries ?? (row === undefined || row.line !== undefined);
 }
 
 export class Ledger {
@@ -43,6 +44,8 @@ export class Ledger {
   readonly requested = new Set<string>();
   /** How many waiting messages the gets and purges that were sent may still remove. */
   removable = 0;
+  /** The highest limit per key that may have been in force. */
+  keyLimit: number;
   /** The number of claims that each message was in. */
   readonly deliveries = new Map<number, number>();
   /** The messages that were in the queue while it was over a limit, as `reason offset`. */
@@ -54,6 +57,7 @@ export class Ledger {
 
   constructor(source: Source) {
     this.source = source;
+    this.keyLimit = source.settings.maxInFlightPerKey ?? Number.POSITIVE_INFINITY;
     this.order = new DeliveryOrder(source);
     this.#state = source.items.root;
   }
@@ -61,7 +65,14 @@ export class Ledger {
   /** `nowMs` is the true time. */
   check(nowMs: number, moment: number): void {
     const { log, items, settings } = this.source;
+    if (items.root.seeking !== undefined) return;
     const places = items.places(log.next);
+    checkLines(this, places);
+    if (items.root.epoch !== this.#state.epoch) {
+      // A seek finishes some messages and brings back others.
+      this.places = places;
+      this.#next = log.next;
+    }
     const before = new Map(this.places);
     for (; this.#next < log.next; this.#next++) before.set(this.#next, { kind: 'waiting' });
     for (const [at, place] of places) this.#checkMove(at, { before, place, nowMs });
@@ -78,6 +89,7 @@ export class Ledger {
 
   /** The messages of a confirmed acknowledgement or removal are in no place. */
   checkGone(offsets: readonly number[]): void {
+    if (this.source.items.root.epoch > 1) return;
     const left = offsets.find((at) => this.places.has(at));
     demand(left === undefined, 'SAID_SETTLED_BUT_WAS_NOT', () => this.describe(left));
   }
@@ -100,6 +112,7 @@ export class Ledger {
     const what = () => `${this.describe(at)} was ${was?.kind ?? 'gone'} and is ${place.kind}`;
     demand(isAlive(place) ? isAlive(was) : was !== undefined, 'CAME_BACK', what);
     demand(at >= log.first || !holdsRetention(this.source, place), 'TRIMMED_WHILE_NEEDED', what);
+    demand(place.kind !== 'leased' || !this.#isExcluded(at), 'DELIVERED_EXCLUDED', what);
     if (was.kind === 'leased' && this.#isCounted(was, place))
       demand(this.#mayCount(at, was, nowMs), 'RELEASE_COUNTED', what);
     if (place.kind === 'leased' && place.claim.n !== was.claim?.n)
@@ -141,11 +154,25 @@ export class Ledger {
   }
 
   #fateOfAlive(at: number, { kind }: Place): Fate {
+    if (kind === 'waiting' && this.#isExcluded(at))
+      return this.source.log.isStored(at) ? 'finished' : 'either';
     const isRequested = kind === 'leased' ? this.requested.has(`ack ${at}`) : this.removable > 0;
     if (!this.source.log.isStored(at)) return isRequested ? 'either' : 'dropped';
     demand(isRequested, 'LOST', () => `${this.describe(at)} was ${kind}`);
     if (kind === 'waiting') this.removable--;
     return 'finished';
+  }
+
+  /** A message's key is also its routing key. */
+  #isExcluded(at: number): boolean {
+    const {
+      log,
+      settings: { routingKeyGlobs },
+    } = this.source;
+    return (
+      routingKeyGlobs.length > 0 &&
+      !routingKeyGlobs.includes(Buffer.from(log.messages[at].key ?? '').toString())
+    );
   }
 
   #fateOfDead(at: number): Fate {

@@ -15,6 +15,7 @@ import type { World } from '../world.ts';
 export interface LoggedMessage {
   /** The body, which is unique to a published message and shared by its dead-letter copies. */
   readonly text: string;
+  readonly key: Uint8Array | undefined;
   readonly timeMs: number;
   readonly bytes: number;
   readonly priority: number;
@@ -83,6 +84,7 @@ export class StoredLog {
         const [text, bytes] = [Buffer.from(record.body).toString(), recordBytes(record)];
         this.messages.push({
           text,
+          key: record.key,
           timeMs,
           bytes,
           object,

@@ -5,6 +5,7 @@ import { CONSUMER_MUTATIONS } from './consumer-mutations.ts';
 import { DELAY_MUTATIONS } from './delay-mutations.ts';
 import { DROP_MUTATIONS } from './drop-mutations.ts';
 import { EXPRESS_MUTATIONS } from './express-mutations.ts';
+import { FAIR_MUTATIONS } from './fair-mutations.ts';
 import { FAN_OUT_MUTATIONS } from './fan-out-mutations.ts';
 import { GENERATION_MUTATIONS } from './generation-mutations.ts';
 import { GROUP_MUTATIONS } from './group-mutations.ts';
@@ -52,6 +53,7 @@ export const MUTATIONS: readonly Mutation[] = [
   ...GROUP_MUTATIONS,
   ...ROW_MUTATIONS,
   ...QUEUE_MUTATIONS,
+  ...FAIR_MUTATIONS,
   ...PUSH_MUTATIONS,
   ...MQTT_MUTATIONS,
   ...ORDER_MUTATIONS,

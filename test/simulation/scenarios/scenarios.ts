@@ -1,6 +1,7 @@
 /** The list of all scenarios. */
 
 import { DELIVERY_SCENARIOS } from '../delivery/delivery-scenarios.ts';
+import { FAIR_SCENARIOS } from '../delivery/fair-scenarios.ts';
 import { FAN_OUT_SCENARIO } from '../delivery/fan-out-scenario.ts';
 import { RETURN_SCENARIOS } from '../delivery/return-scenario.ts';
 import { STORM } from '../faults.ts';
@@ -200,6 +201,7 @@ export const SCENARIOS: readonly Scenario[] = [
   ...VISIBILITY_SCENARIOS,
   ...RACE_SCENARIOS,
   ...DELIVERY_SCENARIOS,
+  ...FAIR_SCENARIOS,
   ...PUSH_SCENARIOS,
   ...MQTT_SCENARIOS,
   { name: 'upgrading', begin: beginUpgrade, cast: [], finish: async () => {} },
