@@ -67,8 +67,10 @@ describe('a write without a response', () => {
   test('T20: is not repeated after a stall that its marker did not survive', async () => {
     const fleet = createFleet();
     const other = fleet.instance();
+    let attempts = 0;
     const transact = async (...given) => {
-      await fleet.table.transact(...given);
+      const result = await fleet.table.transact(...given);
+      if (attempts++ > 0) return result;
       await other.send(['DELETE streams/s']);
       await maintainHourly(other, 24);
       await stalled.clock.advance(24 * HOUR_MS);

@@ -96,9 +96,7 @@ export const MQTT_MUTATIONS: readonly Mutation[] = [
     what: 'writes an item with parts whoever has changed it',
     scenario: 'mqtt-parts',
     seedsMax: 100,
-    patches: [
-      { file: ITEMS, find: "{ kind: 'put', item, ...guard }", replace: "{ kind: 'put', item }" },
-    ],
+    patches: [{ file: ITEMS, find: '{ ...write, ...guard }', replace: '{ ...write }' }],
   },
   {
     name: 'retained-after-log',

@@ -46,8 +46,8 @@ export const PUBLISHER_MUTATIONS: readonly Mutation[] = [
     patches: [
       {
         file: SIDE,
-        find: `? { condition: 'attribute_not_exists(#k)' }`,
-        replace: '? {}',
+        find: `? { condition: 'attribute_not_exists(#k)',`,
+        replace: '? {',
       },
     ],
   },
