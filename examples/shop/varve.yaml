@@ -11,6 +11,7 @@ groups:
   - stream: orders
     name: billing
     start: first
+    max_in_flight_per_key: 4
     max_attempts: 2
     backoff: { base: 100ms }
     dead_letter_queue: unpaid

@@ -16,6 +16,10 @@ export interface GroupSettings extends FilterOptions {
   readonly mode?: 'shared' | 'single_active';
   /** With `key` a message waits until earlier ones with its key succeeded or are dead. */
   readonly ordering?: 'none' | 'key';
+  /** With `key`, the keys of waiting messages take turns, so one key's backlog delays no other. */
+  readonly fairness?: 'none' | 'key';
+  /** Unsettled messages that one key may have, over all members. Turns `fairness` on. */
+  readonly maxInFlightPerKey?: number;
   /** How long a member keeps messages without extending the lease; 30 s by default. */
   readonly lease?: Duration;
   /** Messages that one member may have at a time; 1000 by default. */
@@ -61,6 +65,14 @@ export interface GroupEntry {
   readonly settings: JsonMembers;
 }
 
+/** The messages of one key, as far as receives have read ahead. */
+export interface KeyLoad {
+  /** Null for the messages without a key. */
+  readonly key: string | null;
+  readonly waiting: number;
+  readonly inflight: number;
+}
+
 export interface GroupDescription {
   /** Set in every result of `describe`. */
   readonly settings?: JsonMembers;
@@ -76,6 +88,8 @@ export interface GroupDescription {
   readonly dead: number;
   /** Messages that were removed or lost before the group had finished them. */
   readonly dropped: number;
+  /** With `fairness: key`, the keys with the most messages waiting and in flight. */
+  readonly top_keys?: readonly KeyLoad[];
   /** Present members in registration order. */
   readonly members: readonly {
     readonly member: string | null;
@@ -94,8 +108,19 @@ export function parseDescription(bytes: Uint8Array): GroupDescription {
     dead,
     dropped,
     members,
+    top_keys,
   }: Required<GroupDescription> = parseText(bytes);
-  return { settings, lag, ready, inflight, deferred, dead, dropped, members };
+  return {
+    settings,
+    lag,
+    ready,
+    inflight,
+    deferred,
+    dead,
+    dropped,
+    members,
+    ...(top_keys && { top_keys }),
+  };
 }
 
 /** The settings that a member needs. */
@@ -103,6 +128,8 @@ export interface Terms {
   readonly leaseMs: number;
   /** Messages with one key wait for each other. */
   readonly isOrdered: boolean;
+  /** Set if a key's messages in flight are limited. */
+  readonly limitsKeys?: boolean;
   /** Set for super streams. */
   readonly partitions?: number;
   /** Set for a queue without a backoff. */
@@ -119,10 +146,15 @@ export function withLease(terms: Terms, lease: Duration | null | undefined): Ter
 
 type Effective = { readonly [name: string]: { readonly value: Duration | null } | undefined };
 
-/** An older server has neither setting. */
-function queueTerms({ lease, backoff }: Effective = {}): Terms {
+/** An older server has none of these settings. */
+function queueTerms({ lease, backoff, max_in_flight_per_key: limit }: Effective = {}): Terms {
   const leaseMs = millisecondsOf(lease?.value ?? 30_000);
-  return { leaseMs, isOrdered: false, retriesAtOnce: !backoff?.value };
+  return {
+    leaseMs,
+    isOrdered: false,
+    retriesAtOnce: !backoff?.value,
+    limitsKeys: Boolean(limit?.value),
+  };
 }
 
 export function parseTerms(bytes: Uint8Array): Terms {
@@ -135,7 +167,11 @@ export function parseTerms(bytes: Uint8Array): Terms {
     queue_id?: string;
     effective_settings?: Effective;
     partitions?: readonly unknown[];
-    settings?: { readonly lease: string; readonly ordering: string };
+    settings?: {
+      readonly lease: string;
+      readonly ordering: string;
+      readonly max_in_flight_per_key?: number | null;
+    };
   } = parseText(bytes);
   if (queue_id !== undefined) return queueTerms(effective_settings);
   const leaseMs = millisecondsOf(settings?.lease ?? '');
@@ -143,6 +179,7 @@ export function parseTerms(bytes: Uint8Array): Terms {
   return {
     leaseMs,
     isOrdered: settings?.ordering === 'key',
+    limitsKeys: Boolean(settings?.max_in_flight_per_key),
     ...(partitions && { partitions: partitions.length }),
   };
 }

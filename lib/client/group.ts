@@ -84,7 +84,7 @@ export interface GroupInfo extends GroupEntry, GroupDescription {
   readonly claimed?: number;
   /** The oldest unfinished message. Set for plain streams. */
   readonly oldest?: { readonly offset: number; readonly timestamp: number | null } | null;
-  /** Set for a plain stream whose key-ordered group takes no new message, because too many are waiting. */
+  /** Set for a plain stream whose group has too many keys waiting. Under key order, it takes no new message. */
   readonly waiting_keys_full?: true;
   /** Set if the group has a push target. */
   readonly push?: PushStatus;

@@ -334,7 +334,7 @@ export class Member {
     // If this fails, leaving releases them.
     if (this.#options.signal.aborted) await claim.release(claim.unstarted).catch(ignored);
     // Messages with the same keys may be deliverable now.
-    if (claim.isOrdered) this.#sleep?.end();
+    if (claim.isOrdered || this.#terms?.limitsKeys) this.#sleep?.end();
   }
 
   async #acknowledgeProcessed(): Promise<void> {

@@ -2,7 +2,7 @@
 
 import { declarationOf } from './declaration.ts';
 import type { ErrorCounts } from './group.ts';
-import type { Duration, GroupSettings } from './group-settings.ts';
+import type { Duration, GroupSettings, KeyLoad } from './group-settings.ts';
 import { membersOf } from './message-object.ts';
 import { normalize, rejectNull } from './options.ts';
 import { type BatchOptions, type OutgoingMessages, publishRequest } from './publish-request.ts';
@@ -54,6 +54,10 @@ export interface QueueSettings {
   readonly deduplication?: Deduplication | null;
   /** How long an `idempotencyKey` is remembered: 1 second to 30 days, 24 hours by default. */
   readonly idempotencyWindow?: Duration | null;
+  /** With `key`, the keys of waiting messages take turns, so one key's backlog delays no other. */
+  readonly fairness?: 'none' | 'key' | null;
+  /** Unsettled messages that one key may have, over all workers. Turns `fairness` on. */
+  readonly maxInFlightPerKey?: number | null;
   readonly singleActiveConsumer?: boolean | null;
   /** On AWS, `express` lowers the latency of small publishes. */
   readonly storageClass?: 'standard' | 'express' | null;
@@ -116,6 +120,10 @@ export interface QueueInfo extends QueueEntry {
       | 'delivery_limit';
   };
   readonly early_eviction?: EarlyEviction;
+  /** With `fairness: key`, the keys with the most messages waiting and in flight. Only `describe` returns them. */
+  readonly top_keys?: readonly KeyLoad[];
+  /** Set if more keys wait than can take turns. */
+  readonly waiting_keys_full?: true;
   readonly members: number;
   /** The timestamp of the oldest waiting or leased message. */
   readonly oldest: number | null;

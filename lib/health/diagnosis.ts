@@ -19,6 +19,8 @@ export interface Vitals {
   /** How long the caller has watched messages wait without one being finished. */
   readonly stalledMs?: number;
   readonly isAtKeyLimit?: boolean;
+  /** Under key order that limit stops delivery, and under fairness it only ends the turns. */
+  readonly isOrdered?: boolean;
   /** Set if there is a push target. */
   readonly push?: Pick<PushStatus, 'state' | 'failing_since' | 'refused_messages'> | undefined;
 }
@@ -46,7 +48,7 @@ export function diagnose(vitals: Vitals): Finding[] {
   const findings: (Finding | false)[] = [
     isUnattended && { tone: isLate ? 'bad' : 'warn', text: 'no workers' },
     isStalled && { tone: 'bad', text: `no progress for ${duration(stalledMs)}` },
-    vitals.isAtKeyLimit === true && { tone: 'bad', text: 'stopped at its limit of waiting keys' },
+    vitals.isAtKeyLimit === true && keyLimitFinding(vitals),
     push?.state === 'unavailable' && { tone: 'bad', text: 'target unavailable' },
     push?.failing_since !== undefined &&
       ['idle', 'running'].includes(push.state) && {
@@ -63,6 +65,14 @@ export function diagnose(vitals: Vitals): Finding[] {
     dead > 0 && { tone: 'warn', text: plural(dead, 'dead message'), isFailure: true },
   ];
   return findings.filter((finding) => finding !== false);
+}
+
+function keyLimitFinding({ isOrdered }: Vitals): Finding {
+  if (isOrdered) return { tone: 'bad', text: 'stopped at its limit of waiting keys' };
+  const text = 'more keys wait than can take turns';
+  const advice =
+    'has too many waiting keys, so further ones wait in publishing order; add workers, or spread the keys over a super stream';
+  return { tone: 'warn', text, advice };
 }
 
 /** For a resource whose description failed. Throws any error other than damage. */
@@ -124,6 +134,7 @@ export function diagnoseGroup(group: GroupInfo, now: number, stalledMs = 0): Fin
     // A retry that waits for its backoff is no stall.
     stalledMs: lag.messages > 0 ? stalledMs : 0,
     isAtKeyLimit: (group.partitions ?? [group]).some((one) => one.waiting_keys_full),
+    isOrdered: group.settings['ordering'] === 'key',
     push,
   });
 }
@@ -199,6 +210,7 @@ function diagnoseBacklog(
     members,
     oldestMs: queue.oldest_age_ms,
     stalledMs: depth > retrying ? stalledMs : 0,
+    isAtKeyLimit: queue.waiting_keys_full === true,
     push,
   });
 }

@@ -15,6 +15,7 @@ import {
   position,
   withDeadLetters,
   withDeadSelection,
+  withFairness,
   withSet,
   withYes,
 } from '../shared/arguments.ts';
@@ -214,7 +215,7 @@ export async function nameErrorTypes(
 
 function withSettings(command: Command): Command {
   return withSet(
-    withBackoff(withDeadLetters(command))
+    withBackoff(withFairness(withDeadLetters(command)))
       .option('--mode <mode>', 'shared or single_active')
       .option('--ordering <kind>', 'none or key')
       .option('--lease <duration>', 'time to process a message, such as 30s')

@@ -14,6 +14,7 @@ import {
   numberOrText,
   withDeadLetters,
   withDeadSelection,
+  withFairness,
   withIdempotencyWindow,
   withSet,
   withYes,
@@ -175,7 +176,7 @@ function addRemovals(queues: Command, context: Context): void {
 
 function withSettings(command: Command): Command {
   return withSet(
-    withIdempotencyWindow(withBackoff(withDeadLetters(command)))
+    withIdempotencyWindow(withBackoff(withFairness(withDeadLetters(command))))
       .option('--max-length <count>', 'limit the number of messages', integer)
       .option('--max-length-bytes <size>', 'limit their size, such as 1GiB', byteSize)
       .option('--overflow <mode>', 'drop-head, reject-publish or reject-publish-dlx')

@@ -1,6 +1,6 @@
 /** `varve status`: the health of every group and queue, worst first. */
 import type { Command } from 'commander';
-import type { Client, GroupInfo, QueueInfo, StreamInfo } from '../../client/connect.ts';
+import type { Client, GroupInfo, KeyLoad, QueueInfo, StreamInfo } from '../../client/connect.ts';
 import { printable } from '../../core/quote.ts';
 import {
   diagnoseCache,
@@ -49,6 +49,7 @@ export function addStatus(program: Command, context: Context): void {
           ' ',
         );
         await context.write(`${summary}\n${rows.length > 0 ? `\n${table(rows, columns)}\n` : ''}`);
+        await context.write(keyTable(work));
         await context.write(work.flatMap(adviceLines).join(''));
       }
       const stuck = work.filter(({ state }) => state === 'stuck');
@@ -71,6 +72,19 @@ function adviceLines({ name, advice = [] }: { name: string; advice?: string[] })
   return advice.map((text) => `\n${printable(`${name} ${text}`)}\n`);
 }
 
+/** Keys are quoted, so that none can pass for the absence of a key or for another column. */
+function keyTable(work: readonly { name: string; top_keys?: readonly KeyLoad[] }[]): string {
+  const rows = work.flatMap(({ name, top_keys: keys = [] }) =>
+    keys.map(({ key, ...counts }) => ({
+      name,
+      key: key === null ? '(no key)' : JSON.stringify(key),
+      ...counts,
+    })),
+  );
+  if (rows.length === 0) return '';
+  return `\nBusiest keys:\n${table(rows, ['name', 'key', 'waiting', 'inflight'])}\n`;
+}
+
 /** A stream has a row only if it has a problem of its own. */
 function streamRows(stream: StreamInfo) {
   const findings = diagnoseCache(stream);
@@ -90,6 +104,7 @@ function groupRow(source: string, group: GroupInfo) {
     name: `${source}/${name}`,
     kind: 'group',
     ...counts,
+    ...(group.top_keys && { top_keys: group.top_keys }),
     ...verdict(diagnoseGroup(group, Date.now())),
   };
 }
@@ -104,6 +119,7 @@ function queueRow(queue: QueueInfo, hasDeadLetters: boolean) {
     inflight: queue.unacknowledged,
     dead: queue.dead_lettering,
     members: queue.members,
+    ...(queue.top_keys && { top_keys: queue.top_keys }),
     ...verdict(diagnoseQueue(queue, hasDeadLetters)),
   };
 }

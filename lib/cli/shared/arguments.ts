@@ -127,6 +127,16 @@ export function withYes(command: Command): Command {
   return command.option('-y, --yes', 'do not ask for confirmation on a terminal');
 }
 
+export function withFairness(command: Command): Command {
+  return command
+    .option('--fairness <kind>', 'none, or key to let the keys of messages take turns')
+    .option(
+      '--max-in-flight-per-key <count>',
+      'unsettled messages per key; turns fairness on',
+      integer,
+    );
+}
+
 export function withDeadLetters(command: Command): Command {
   return command
     .option('--dead-letter-queue <name>', 'the queue that receives dead messages')

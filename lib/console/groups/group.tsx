@@ -14,6 +14,7 @@ import { usePoll } from '../shared/polling.ts';
 import type { GroupStatus } from '../streams/stream-status.ts';
 import { Deliveries } from './deliveries.tsx';
 import { PushCard } from './push.tsx';
+import { TopKeys } from './top-keys.tsx';
 
 export function GroupTable({
   parent,
@@ -77,6 +78,7 @@ export function GroupView({ parent, name }: { parent: Parent; name: string }): V
                 Dropped: count(info.dropped),
               }}
             />
+            {info.top_keys && <TopKeys keys={info.top_keys} />}
             <PushCard push={group.push} isSet={info.push !== undefined} />
             <Deliveries
               group={group}

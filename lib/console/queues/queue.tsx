@@ -4,6 +4,7 @@ import type { VNode } from 'preact';
 import { bytes, count, duration } from '../../health/units.ts';
 import { Edit } from '../editing/resources.tsx';
 import { PushCard } from '../groups/push.tsx';
+import { TopKeys } from '../groups/top-keys.tsx';
 import { Advice, Findings } from '../health/findings.tsx';
 import { Plots } from '../health/plots.tsx';
 import { DestinationActions } from '../shared/destination-actions.tsx';
@@ -64,6 +65,7 @@ export function QueueView({
               <Peek info={info} />
             ) : (
               <>
+                {info.top_keys && <TopKeys keys={info.top_keys} />}
                 <Plots kind="queues" samples={samples} />
                 {info.type !== 'mqtt' && (
                   <PushCard push={client.queue(name).push} isSet={info.push !== undefined} />

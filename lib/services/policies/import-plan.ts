@@ -28,6 +28,7 @@ import { TARGETS_PER_STREAM_MAX } from '../../core/push/parse-target.ts';
 import {
   IMMUTABLE_SETTINGS,
   IMPLIED_SETTINGS,
+  parseQueueSettings,
   QUEUE_FIELDS,
   queueDifference,
 } from '../../core/queues/queue-settings.ts';
@@ -257,6 +258,9 @@ export class ImportPlan {
     const source = before ?? (origin?.hasLayout7 ? implied : undefined);
     const kept = pickFields(source ?? {}, implied ? KEPT_SETTINGS.queue : IMPLIED_SETTINGS);
     const settings = { ...kept, ...entry.settings };
+    // Some settings exclude each other.
+    const combined = kept['fairness'] ? parseQueueSettings(settings) : undefined;
+    if (combined?.kind === 'reject') throw invalid(path, `${path}: ${combined.reason}`);
     for (const reason of queueDifferences(
       entry,
       { ...existing, declared: settings },
@@ -271,7 +275,7 @@ export class ImportPlan {
         before && declaredFields(QUEUE_FIELDS, before),
         declaredFields(QUEUE_FIELDS, settings),
       ]),
-      check: () => requireSettingsLayout(this.#components, entry.settings),
+      check: () => requireSettingsLayout(this.#components, settings),
       run: () =>
         before
           ? changeQueue(this.#components, name, { principal, change: () => settings })

@@ -105,9 +105,11 @@ export async function declareQueue(
   authorizeDeadLetters(principal, name, targetOf(settings ?? {}));
   if (settings?.type === 'mqtt') throw sessionOnly('declare');
   await requireSettingsLayout(components, settings ?? {});
-  const added = await storableSettings(components, implied);
   return await retryOnConflict('queue', async () => {
     const existing = await catalog.load(name);
+    // Unlike the other implied settings, fairness is always asked for, so it must not be left out silently.
+    if (!existing && implied?.['fairness']) await requireSettingsLayout(components, implied);
+    const added = await storableSettings(components, implied);
     const definition = { declared: { ...added, ...settings }, ...(gateway && { gateway }) };
     if (existing) requireSameQueue(existing, { principal, settings, ...(implied && { implied }) });
     else if (

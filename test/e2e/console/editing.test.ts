@@ -255,6 +255,30 @@ test('DL2: forms warn about dead letters that lead nowhere, and a drop is report
   await audit(page, 'dropping-overview');
 });
 
+test('K9: a fair queue and a fair group show their busiest keys as text', async ({
+  page,
+  url,
+  varve,
+}) => {
+  const flood = Array.from({ length: 12 }, () => ({ key: '<b>big</b>', text: 'a' }));
+  const queue = varve.queue('jobs');
+  const group = varve.stream('orders').group('billing');
+  await varve.stream('orders').publish(flood, { create: true });
+  for (const receiver of [queue, group]) await receiver.declare({ maxInFlightPerKey: 2 });
+  await queue.publish(flood);
+
+  for (const [path, receiver] of [
+    ['queues/jobs', queue],
+    ['streams/orders/groups/billing', group],
+  ]) {
+    await receiver.receive({ max: 5 });
+    await page.goto(`${url}/#/${path}`);
+    await textOf(page.locator('h1')).toContain(path.split('/').at(-1));
+    await textOf(region(page, 'Busiest keys')).toMatch(/<b>big<\/b>\s*10\s*2/);
+  }
+  await audit(page, 'busiest-keys');
+});
+
 test('M13: a cache that forgets early is reported', async ({ page, url, varve }) => {
   const orders = varve.stream('orders');
   await orders.declare({ deduplication: { header: 'order', cacheSize: 1 } });

@@ -1,4 +1,5 @@
 /** What `examples/shop` must do, wherever its functions run. */
+
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
@@ -14,7 +15,9 @@ import { beforeAll, expect, onTestFinished, test } from 'vitest';
 import { connect } from '../../../lib/client/connect.ts';
 import { ownerEnvironment, ownerOf } from '../../../scripts/local/deploy.ts';
 import { freePort } from '../../../scripts/local/emulator.ts';
+import { IS_FULL } from '../../support/full-run.ts';
 
+const IMPORTED = IS_FULL ? 20_000 : 1_500;
 const ORDERS = [
   { id: '1', tenant: 'ada', total: 12, currency: 'EUR' },
   { id: '1', tenant: 'ada', total: 12, currency: 'EUR' },
@@ -38,6 +41,24 @@ async function expectShopToWork(varve, repair) {
   const { queue, message } = await varve.schedule('nightly').describe();
   await varve.schedule('tonight').set({ queue, message, delay: 0 });
   await soon(sent).toContain('the nightly report');
+}
+
+/** The two imports have ended. */
+async function expectTenantsToTakeTurns(varve, checkout) {
+  const billing = varve.stream('orders').group('billing');
+  const { next: from } = await varve.stream('outbox').describe();
+  await checkout({ id: '3', tenant: 'ada', total: 7, currency: 'EUR' });
+  const sent = () => Array.fromAsync(varve.read({ stream: 'outbox', from }), (one) => one.text());
+  await expect
+    .poll(sent, { timeout: 100_000, interval: 250 })
+    .toContain('charged 7 EUR for order 3');
+  const { lag, top_keys: keys } = await billing.describe();
+  await billing.push.pause();
+
+  expect(lag.messages).toBeGreaterThan(IMPORTED / 2);
+  expect(keys[0].key).toBe('big');
+  expect(keys.filter(({ inflight }) => inflight > 4)).toEqual([]);
+  expect((await varve.queue('unpaid').describe()).ready).toBeGreaterThan(0);
 }
 
 /** Follows its README in the project `tarball`, which has the package. */
@@ -80,8 +101,8 @@ export function testShopExample({ at, sh, env, emulator }) {
     });
   });
 
-  test('runs through CDK on varve local', async () => {
-    const [, , , redrive, deploy] = steps();
+  test('runs through CDK on varve local', { timeout: 900_000 }, async () => {
+    const [, , , redrive, deploy, flood] = steps();
     const flags = {
       CDK_NOTICES: 'false',
       CDK_REQUIRE_APPROVAL: 'never',
@@ -101,11 +122,12 @@ export function testShopExample({ at, sh, env, emulator }) {
     );
     expect(await sh(example, 'npx varve doctor --stage example', account)).toContain(' 0 failed');
     const lambda = new LambdaClient(ownerOf(emulator()));
-    for (const order of ORDERS) {
+    const checkout = async (order) => {
       const call = { FunctionName: Checkout, Payload: JSON.stringify(order) };
       const { Payload } = await lambda.send(new InvokeCommand(call));
       expect(JSON.parse(Payload.transformToString())).toEqual({ placed: order.id });
-    }
+    };
+    for (const order of ORDERS) await checkout(order);
 
     await expectShopToWork(connect({ url: status.url }), async () => {
       // The change that a second deployment would make, without its time.
@@ -115,5 +137,9 @@ export function testShopExample({ at, sh, env, emulator }) {
       await lambda.send(new UpdateFunctionConfigurationCommand({ ...billing, Environment }));
       await sh(example, redrive.replaceAll('\n', ' --stage example\n'), account);
     });
+
+    const variables = { ...account, VARVE_URL: status.url };
+    expect(await sh(example, flood.replace('20000', IMPORTED), variables)).toContain('"big"');
+    await expectTenantsToTakeTurns(connect({ url: status.url }), checkout);
   });
 }
