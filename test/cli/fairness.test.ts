@@ -12,7 +12,7 @@ test('K1 K8 K9: the commands set fairness, and status names the busiest keys as 
   const cli = (line) => runCli(line, { env: { VARVE_URL: url } });
   await cli('queues create jobs --max-in-flight-per-key 2');
   await cli('streams create orders');
-  await cli('groups create orders billing --fairness key');
+  await cli('groups create orders billing --fairness key --max-in-flight-per-key 1');
   const group = client.stream('orders').group('billing');
   const flood = Array.from({ length: 30 }, () => ({ key: 'big\u009b2J', text: 'a' }));
   await client.queue('jobs').publish([...flood, { text: 'a' }]);
@@ -27,5 +27,6 @@ test('K1 K8 K9: the commands set fairness, and status names the busiest keys as 
   expect(out).toMatch(/^jobs +\(no key\) +0 +1$/m);
   expect(out).toMatch(/^orders\/billing +"k\d+" /m);
   expect((await group.describe()).top_keys).toEqual((await group.info()).top_keys);
+  expect(out).toMatch(/^orders.billing +group +waiting .* more keys wait than can take turns/m);
   expect(code).toBe(0);
 });

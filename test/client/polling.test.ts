@@ -277,3 +277,24 @@ test.for([
     `polling.${Object.keys(polling)} must be`,
   );
 });
+
+test('K3: a worker at the limit of a key takes its next message without a sleep', {
+  tags: 'slow',
+}, async () => {
+  const { client, run, signal } = await deploy({
+    settings: { maxInFlightPerKey: 1 },
+    partitions: 1,
+  });
+  await client.stream('s').publish(['a', 'b'].map((text) => ({ text, key: 'k' })));
+  const started = [];
+  const handle = () => new Promise((finish) => started.push(finish));
+  void client.group(STREAM).work(handle, { concurrency: 2, signal });
+  await run(20_000);
+  expect(started).toHaveLength(1);
+
+  started[0]();
+  await run(200);
+
+  expect(started).toHaveLength(2);
+  started[1]();
+});
