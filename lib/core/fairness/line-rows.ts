@@ -27,15 +27,20 @@ import { ranked } from '../queues/queue-order.ts';
 import { linesOf, turnsOf } from './group-lines.ts';
 import type { Line } from './lines.ts';
 import { inTurnOrder } from './plan-turn.ts';
-import { dueRetries, isWaiting, RETRIES_MAX, type Standings } from './standings.ts';
+import { dueRetries, isWaiting, LINES_MAX, RETRIES_MAX, type Standings } from './standings.ts';
 
 /** A transaction that fails is billed in full, so large ones would use up the capacity of the group's partition. */
-export const ROWS_PER_WRITE = 12;
+const ROWS_PER_WRITE = 12;
 const ROW_RUNS_MAX = 256;
 /** Shared by the fronts of all waiting lines. */
 const ROOT_RUNS = 512;
 const FRONT_RUNS_MIN = 8;
 const FRONT_RUNS_MAX = 64;
+
+/** The rows that one write parks or refills. Each such write ends a batch of receives, so a local store takes all lines at once. */
+export function rowsPerWrite({ isLocal }: { readonly isLocal?: true }): number {
+  return isLocal ? LINES_MAX : ROWS_PER_WRITE;
+}
 
 export function frontRunsOf(waitingLines: number): number {
   return Math.min(Math.max(Math.floor(ROOT_RUNS / waitingLines), FRONT_RUNS_MIN), FRONT_RUNS_MAX);
@@ -43,9 +48,7 @@ export function frontRunsOf(waitingLines: number): number {
 
 /** The most rows that {@link parkLine} writes for a line with this many waiting runs. */
 export function rowsToPark(runCount: number, frontRuns: number): number {
-  return runCount <= 2 * frontRuns
-    ? 0
-    : Math.min(Math.ceil(runCount / ROW_RUNS_MAX), ROWS_PER_WRITE);
+  return runCount <= 2 * frontRuns ? 0 : Math.ceil(runCount / ROW_RUNS_MAX);
 }
 
 interface Parking {
@@ -59,11 +62,10 @@ export function parkLine(
   line: Line,
   { fresh, frontRuns, epoch }: Parking,
 ): { readonly line: Line; readonly rows: readonly DeliveryRow[] } {
-  const rowsMax = rowsToPark(fresh.length, frontRuns);
-  if (rowsMax === 0) return { line, rows: [] };
+  if (rowsToPark(fresh.length, frontRuns) === 0) return { line, rows: [] };
   const { from = Number.MAX_SAFE_INTEGER, count = 0 } = line.parked ?? {};
   const front = belowOffset(fresh, from).slice(0, frontRuns);
-  const rest = without(fresh, front).slice(0, rowsMax * ROW_RUNS_MAX);
+  const rest = without(fresh, front);
   const rows: DeliveryRow[] = [];
   for (let at = 0; at < rest.length; at += ROW_RUNS_MAX) {
     const runs = rest.slice(at, at + ROW_RUNS_MAX);
@@ -88,7 +90,6 @@ export function linesToRefill(standings: Standings, max: number): readonly Line[
     .filter(isWaiting)
     .slice(0, max)
     .filter(({ front }) => front.length === 0)
-    .slice(0, ROWS_PER_WRITE)
     .map(({ line }) => line);
 }
 

@@ -5,7 +5,7 @@ import { unscannedRuns, unscannedWithout } from '../groups/group-view.ts';
 import { common, type OffsetRuns, type Run, unionOf } from '../groups/offset-runs.ts';
 import { nextStructure } from '../groups/plan-maintenance.ts';
 import { turnsOf } from './group-lines.ts';
-import { frontRunsOf, parkLine, ROWS_PER_WRITE, rowsToPark } from './line-rows.ts';
+import { frontRunsOf, parkLine, rowsToPark } from './line-rows.ts';
 import type { Line } from './lines.ts';
 import { admitsFresh, NEWEST_LINES_MAX } from './plan-scan.ts';
 import { withoutFinished } from './plan-turn.ts';
@@ -27,9 +27,13 @@ export interface ScannedKeys {
 }
 
 /** The scan may be older than the view. Returns undefined if it adds nothing. */
-export function planLines(standings: Standings, scanned: ScannedKeys): GroupChange | undefined {
+export function planLines(
+  standings: Standings,
+  scanned: ScannedKeys,
+  rowsMax: number,
+): GroupChange | undefined {
   const { view } = standings;
-  const admission = new Admission(standings, scanned);
+  const admission = new Admission(standings, scanned, rowsMax);
   const fresh = admitsFresh(standings)
     ? [
         ...admission.take(scanned.oldest, LINES_MAX),
@@ -92,9 +96,10 @@ class Admission {
   readonly #unread: OffsetRuns;
   /** By the hash of each waiting line. */
   readonly #needs = new Map<number, { readonly runs: number; readonly rows: number }>();
-  #rows = 0;
+  #rowsLeft: number;
 
-  constructor(standings: Standings, { oldest, newest }: ScannedKeys) {
+  constructor(standings: Standings, { oldest, newest }: ScannedKeys, rowsMax: number) {
+    this.#rowsLeft = rowsMax;
     for (const { line, fresh } of standings.all.filter(isWaiting))
       this.#needs.set(line.hash, { runs: fresh.length, rows: 0 });
     const hashes = new Set(this.#needs.keys());
@@ -123,9 +128,8 @@ class Admission {
     const before = this.#needs.get(hash) ?? { runs: 0, rows: 0 };
     const runs = before.runs + runCount;
     const rows = rowsToPark(runs, this.frontRuns);
-    const isTooMany = rows === ROWS_PER_WRITE && before.rows > 0;
-    if (isTooMany || this.#rows + rows - before.rows > ROWS_PER_WRITE) return false;
-    this.#rows += rows - before.rows;
+    if (rows - before.rows > this.#rowsLeft) return false;
+    this.#rowsLeft -= rows - before.rows;
     this.#needs.set(hash, { runs, rows });
     return true;
   }

@@ -131,6 +131,7 @@ export function without(runs: OffsetRuns, others: OffsetRuns): OffsetRuns {
 
 export function common(runs: OffsetRuns, others: OffsetRuns): OffsetRuns {
   if (!mayOverlap(runs, others)) return NO_OFFSETS;
+  if (isWithinOneRun(runs, others)) return runs;
   const builder = new RunsBuilder();
   let at = 0;
   for (const run of runs) {
@@ -143,6 +144,13 @@ export function common(runs: OffsetRuns, others: OffsetRuns): OffsetRuns {
     }
   }
   return builder.runs;
+}
+
+function isWithinOneRun(runs: OffsetRuns, others: OffsetRuns): boolean {
+  if (runs.length < 2) return false;
+  const { first } = runAt(runs, 0);
+  const other = runAt(others, findRunIndex(others, first));
+  return other.first <= first && endOfRuns(runs) <= endOf(other);
 }
 
 /** Compares only the bounds. Most sets that the planners compare are far apart, and some have thousands of runs. */

@@ -33,6 +33,8 @@ import type { ScanResult } from './line-keys.ts';
 const SCAN_MS_MAX = 400;
 /** About what one write can park. */
 const SCAN_RUNS_MAX = 3_072;
+/** Concurrent receives share the result. */
+const FIRST_PAGE_CLAIMS = 16;
 const PAGE_GROWTH = 8;
 const PAGE_MESSAGES_MAX = 65_536;
 const PAGE_BYTES_MAX = 8 * 1024 * 1024;
@@ -86,7 +88,7 @@ export class KeyScan {
     let oldest: readonly KeyRun[] = [];
     let newest: readonly KeyRun[] = [];
     // Messages with distinct keys fill the lines from the oldest end.
-    let lowSize = Math.max(max, LINES_MAX);
+    let lowSize = Math.max(max, Math.min(FIRST_PAGE_CLAIMS * max, SCAN_RUNS_MAX / 2), LINES_MAX);
     let highSize = LINES_MAX / 2;
     for (let left = fresh; left[0] !== undefined; await takeTurn()) {
       const lowEnd = left[0].first + lowSize;

@@ -2,7 +2,7 @@
  * The stage of a receive that lets keys take turns (SPEC K2-K5, PROTOCOL R34). One write adds the keys that the receive
  * has scanned to the lines, refills the lines whose turn has come, and claims their messages.
  */
-import { linesToRefill, planRefill, ROWS_PER_WRITE } from '../../core/fairness/line-rows.ts';
+import { linesToRefill, planRefill, rowsPerWrite } from '../../core/fairness/line-rows.ts';
 import { planLines } from '../../core/fairness/plan-lines.ts';
 import {
   hasUnreadRetry,
@@ -73,7 +73,7 @@ export class TurnTaker {
     const early = scanned ? undefined : this.#scanIfDue(taking, stored);
     if (early) return early;
 
-    const lined = scanned && planLines(stored, scanned);
+    const lined = scanned && planLines(stored, scanned, rowsPerWrite(this.#components.groups));
     const informed = standingsAfter(stored, lined);
     // The store does not have the rows that this change parks, so a refill must follow its write.
     if (lined && informed.view.parked === 'stale' && linesToRefill(informed, max).length > 0)
@@ -141,8 +141,8 @@ export class TurnTaker {
     const { groups } = this.#components;
     const needed = linesToRefill(standings, max);
     if (needed.length === 0) return undefined;
-    // A refill ends a batch of receives, which costs a local store more than further rows do.
-    const lines = groups.isLocal ? linesToRefill(standings, Math.max(max, ROWS_PER_WRITE)) : needed;
+    const empty = groups.isLocal ? linesToRefill(standings, Number.POSITIVE_INFINITY) : needed;
+    const lines = empty.slice(0, rowsPerWrite(groups));
     const source = { ...loaded.entry, asOf: loaded.state };
     const heads = lines.map(async ({ hash }) => {
       const rows = await groups.dueRows(source, 2, LINE_ROWS_FROM + hash);

@@ -7,42 +7,55 @@ import { work } from '../group-load.ts';
 import { memoryOf } from '../memory.ts';
 
 const WORKERS = 16;
-const ROUNDS = 5;
+const ROUNDS = 7;
 const NEW_KEYS = 10;
 const JOB_MS = 100;
 const TEXT = 'm'.repeat(100);
 
 export async function measureFairness({ folder, under, entry, progress }) {
-  const server = await startServerProcess({ data: join(folder, 'fairness'), under, entry });
-  try {
-    const figures = {};
-    for (const keys of [1, 8, 60]) {
-      progress(`fairness, ${keys} floods`);
-      const plain = await filledQueue(server, { fairness: 'none', keys, count: 100_000 });
-      const fair = await filledQueue(server, { fairness: 'key', keys, count: 100_000 });
-      const ratios = [];
-      for (let round = 0; round < ROUNDS; round++)
-        ratios.push(
-          (await rateOf(server, fair, { max: 1, seconds: 1 })) /
-            (await rateOf(server, plain, { max: 1, seconds: 1 })),
-        );
-      figures[`share of the plain rate, ${keys} floods`] = ratios.sort((a, b) => a - b)[
-        ROUNDS >> 1
-      ];
-      figures[`longest wait of a new key in ms, ${keys} floods`] = await longestWait(server, fair);
+  const figures = {};
+  const onNewServer = async (name, measure) => {
+    progress(`fairness, ${name}`);
+    const server = await startServerProcess({
+      data: join(folder, `fairness ${name}`),
+      under,
+      entry,
+    });
+    try {
+      for (const [figure, value] of Object.entries(await measure(server)))
+        figures[`${figure}, ${name}`] = value;
+    } finally {
+      await server.end();
     }
-    for (const keys of [1, 100_000]) {
-      progress(`fairness, a million messages of ${keys} keys`);
-      const path = await filledQueue(server, { fairness: 'key', keys, count: 1_000_000 });
-      figures[`messages/s in claims of 100, ${keys} keys`] = await rateOf(server, path, {
-        max: 100,
-        seconds: 10,
-      });
-    }
-    return { ...figures, 'peak MiB': (await memoryOf(server.pid)).peakMib };
-  } finally {
-    await server.end();
-  }
+  };
+  for (const keys of [1, 8, 60])
+    await onNewServer(`${keys} floods`, (server) => withFloods(server, keys));
+  for (const keys of [1, 100_000])
+    await onNewServer(`a million messages of ${keys} keys`, (server) => withMillion(server, keys));
+  return figures;
+}
+
+async function withFloods(server, keys) {
+  const plain = await filledQueue(server, { fairness: 'none', keys, count: 100_000 });
+  const fair = await filledQueue(server, { fairness: 'key', keys, count: 100_000 });
+  const waitMs = await longestWait(server, fair);
+  const load = { max: 1, seconds: 1 };
+  const ratios = [];
+  for (let round = 0; round < ROUNDS; round++)
+    ratios.push((await rateOf(server, fair, load)) / (await rateOf(server, plain, load)));
+  return {
+    'share of the plain rate': ratios.sort((a, b) => a - b)[ROUNDS >> 1],
+    'longest wait of a new key in ms': waitMs,
+  };
+}
+
+async function withMillion(server, keys) {
+  const path = await filledQueue(server, { fairness: 'key', keys, count: 1_000_000 });
+  return {
+    'peak MiB after publishing': (await memoryOf(server.pid)).peakMib,
+    'messages/s in claims of 100': await rateOf(server, path, { max: 100, seconds: 10 }),
+    'peak MiB': (await memoryOf(server.pid)).peakMib,
+  };
 }
 
 async function call({ url }, line, body) {
