@@ -144,6 +144,20 @@ describe.each(['embedded', 'aws'])('on the %s store', (store) => {
       expect(await occurrences(server)).toHaveLength(2);
     }));
 
+  test('CL4: a receive from a cached snapshot does not hide the step', () =>
+    onServer(store, async (server) => {
+      const receive = (member) =>
+        ok(server, 'POST /v1/streams/s/groups/g/receive', { member, max: 1 });
+      await ok(server, 'PUT /v1/streams/s');
+      await ok(server, 'PUT /v1/streams/s/groups/g', { lease: '10s', backoff: BACKOFF });
+      await publish(server, '/v1/streams/s', 2);
+      await receive('vanishing');
+      server.stepClock(-YEAR_MS);
+      await ok(server, 'POST /v1/streams/s/groups/g/ack', { claim: (await receive('heir')).claim });
+      await server.time.sleep(20_000);
+      expect((await receive('heir')).messages).toMatchObject([{ offset: 0 }]);
+    }));
+
   test('CL1: delays and one-time schedules keep their wall-clock times', () =>
     onServer(store, async (server) => {
       const receive = () => ok(server, 'POST /v1/queues/q/receive', { max: 9 });

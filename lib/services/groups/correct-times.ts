@@ -2,36 +2,49 @@
 
 import type { GroupChange } from '../../core/groups/group-change.ts';
 import { inLane } from '../../core/groups/group-view.ts';
-import { planMovedLeases, planMovedRows, planStepEnd } from '../../core/groups/plan-clock-step.ts';
+import {
+  type ClockStep,
+  planMovedLeases,
+  planMovedRows,
+  planStepEnd,
+} from '../../core/groups/plan-clock-step.ts';
 import { lanesInUse } from '../../core/groups/plan-lanes.ts';
 import type { Groups, StoredGroup } from '../../ports/groups.ts';
+import { retryOnConflict } from '../shared/retry-on-conflict.ts';
 import { rowPages } from './open-rows.ts';
 
 const ROWS_PER_PAGE = 1_000;
 
-/** Gives up at a conflict. The last use is corrected last, so the next load then continues. */
+/** Must finish before the caller writes, because a versioned change replaces the last use, which shows the step. */
 export async function correctTimes(
   groups: Groups,
-  group: StoredGroup,
+  { entry, state }: StoredGroup,
   nowMs: number,
 ): Promise<void> {
-  for await (const change of corrections(groups, group, nowMs))
-    if ((await groups.change(group.entry, change)).kind !== 'done') return;
+  const step = { settings: entry.settings, usedMs: state.usedMs, nowMs };
+  await retryOnConflict(
+    'group',
+    async () => {
+      const group = await groups.load(entry.streamId, entry.name);
+      if (group?.state.usedMs !== step.usedMs) return true;
+      for await (const change of corrections(groups, group, step))
+        if ((await groups.change(group.entry, change)).kind !== 'done') return undefined;
+      return true;
+    },
+    { attemptsMax: 32 },
+  );
 }
 
 async function* corrections(
   groups: Groups,
   { entry, state }: StoredGroup,
-  nowMs: number,
+  step: ClockStep,
 ): AsyncGenerator<GroupChange> {
-  const step = { settings: entry.settings, usedMs: state.usedMs, nowMs };
   yield* planMovedLeases(state, step);
   for (const [index, lane] of state.lanes ? await groups.lanes(entry, lanesInUse(state)) : [])
     yield* planMovedLeases(lane.state, step).map((change) => inLane(index, change));
   for (const kind of ['parked', 'open'] as const)
     for await (const rows of rowPages(groups, entry, { kind, from: 0, limit: ROWS_PER_PAGE }))
       yield* planMovedRows(rows, step);
-  // A busy group has a later version by now.
-  const latest = await groups.load(entry.streamId, entry.name);
-  if (latest?.state.usedMs === state.usedMs) yield planStepEnd(latest.state, step);
+  yield planStepEnd(state, step);
 }

@@ -3,6 +3,7 @@
  * R15). A receive that conflicts or finds nothing is planned again against a fresh snapshot.
  */
 import { LRUCache } from 'lru-cache';
+import { isAhead } from '../../../core/clock-skew.ts';
 import type { GroupChange } from '../../../core/groups/group-change.ts';
 import { fitsOneWrite } from '../../../core/groups/group-change.ts';
 import type { GroupState } from '../../../core/groups/group-state.ts';
@@ -101,7 +102,10 @@ export class ReceiveBatcher {
       return undefined;
     }
     const { loaded, view } = this.#cached;
-    return { loaded, view: { ...view, nowMs: clock.nowMs() }, isFresh: false };
+    const nowMs = clock.nowMs();
+    // Only a load corrects the group after a step of the clock (SPEC CL4).
+    if (isAhead(view.state.usedMs, nowMs)) return undefined;
+    return { loaded, view: { ...view, nowMs }, isFresh: false };
   }
 
   submit<Result>(planner: Planner<Result>): Promise<Result> {
