@@ -55,7 +55,15 @@ export function createComponents(dependencies: ComponentDependencies): Component
     layout: store.layout,
     checkWrites: store.checkWrites,
     groupWatches,
-    receiveBatchers: new ReceiveBatchers({ log, groups, openRows, groupWatches, clock, metrics }),
+    receiveBatchers: new ReceiveBatchers({
+      layout: store.layout,
+      log,
+      groups,
+      openRows,
+      groupWatches,
+      clock,
+      metrics,
+    }),
     waker,
     sweeps: new KeyedMutex(),
     expiryHints: new LRUCache({

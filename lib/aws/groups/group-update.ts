@@ -98,6 +98,7 @@ const NUMBER_PATHS = [
   ['#l', 'leaseDueMs'],
   ['#z', 'drainUntilMs'],
   ['#v', 'divertedUntilMs'],
+  ['#iu', 'isolatingUntilMs'],
   ['#f', 'deferredFrom'],
 ] as const;
 

@@ -141,6 +141,7 @@ function decodeScaling(item: Item, id: GroupId) {
       ...(item['g'] && { gap: decodeGap(textOf(item, 'g')) }),
       ...(item['z'] && { drainUntilMs: numberOf(item, 'z') }),
       ...(item['v'] && { divertedUntilMs: numberOf(item, 'v') }),
+      ...(item['iu'] && { isolatingUntilMs: numberOf(item, 'iu') }),
       ...(item['f'] && { deferredFrom: offset(numberOf(item, 'f')) }),
     };
   } catch (error) {

@@ -1,5 +1,6 @@
 /** Picks the messages of a claim by letting the keys take turns (SPEC K2-K5). */
-import { type DeliveryRow, isIsolated } from '../groups/delivery-row.ts';
+import { isIsolated } from '../groups/crashes.ts';
+import type { DeliveryRow } from '../groups/delivery-row.ts';
 import type { Structure } from '../groups/group-change.ts';
 import { CLAIM_RUNS_MAX } from '../groups/group-state.ts';
 import { unscannedWithout } from '../groups/group-view.ts';
@@ -119,9 +120,9 @@ function claimableRetries(
   const rowOf = ({ at }: Turn): DeliveryRow | undefined =>
     due.find(({ runs }) => hasOffset(runs, at))?.row;
   const rows = [...new Set(turns.flatMap((turn) => rowOf(turn) ?? []))];
-  if (rows[0] && isIsolated(rows[0])) return turns.slice(0, 1);
+  if (rows[0] && isIsolated(rows[0], view.settings)) return turns.slice(0, 1);
   // A push retries each row by itself.
-  const taken = rows.filter((row) => !isIsolated(row)).slice(0, push ? 1 : ROWS_MAX);
+  const taken = rows.filter((row) => !isIsolated(row, view.settings)).slice(0, push ? 1 : ROWS_MAX);
   const claimable = turns.filter(({ at }) => taken.some(({ runs }) => hasOffset(runs, at)));
   return claimable.slice(0, push?.retrySize(view, runsOfTurns(claimable)));
 }

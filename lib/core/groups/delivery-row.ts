@@ -38,7 +38,7 @@ export interface DeliveryRow {
   /** The group's epoch when the row was written (SPEC S12). */
   readonly epoch: number;
   readonly failures: number;
-  /** Lease expiries of multi-message claims. They count as attempts but never make a message dead (SPEC S5). */
+  /** Crashes that another message may have caused. They count as attempts but never make a message dead (SPEC S5). */
   readonly expiries: number;
   readonly delays: number;
   /** The latest nack reason or the cause of death; empty if there is none. */
@@ -91,6 +91,7 @@ export const REASONS = {
   deliveryLimit: 'delivery_limit',
   delayLimit: 'delay_limit',
   leaseExpired: 'lease_expired',
+  connectionReset: 'connection_reset',
 } as const;
 
 /** After this many expiries, messages are delivered singly to isolate one that crashes workers (SPEC S5). */
@@ -103,10 +104,6 @@ export type DeliveryHistory = Pick<
   'failures' | 'expiries' | 'delays' | 'reason' | 'history'
 > &
   Partial<Pick<DeliveryRow, 'dueMs' | 'rank'>>;
-
-export function isIsolated({ expiries }: Pick<DeliveryRow, 'expiries'>): boolean {
-  return expiries >= BATCH_EXPIRIES_MAX;
-}
 
 /** The 1-based attempt number, including the expiries of the current claim (SPEC S9). */
 export function attemptOf(past: DeliveryHistory, claimExpiries: number): number {

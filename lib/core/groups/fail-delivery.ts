@@ -2,8 +2,10 @@
 
 import { afterRefusal, type Refusal } from '../push/refusals.ts';
 import { LAST_RANK } from '../queues/queue-state.ts';
+import { isIsolated, mayDieOfCrash } from './crashes.ts';
 import {
   AT_ONCE,
+  attemptOf,
   type DeliveryHistory,
   type Failure,
   FRESH,
@@ -23,6 +25,8 @@ export interface FailureContext {
   readonly nowMs: number;
   /** The expiry count of the claim that contained the message. */
   readonly expiries: number;
+  /** The claim's `isSingle`. */
+  readonly isSingle?: boolean;
   /** Gives failures at the same time different jitter. */
   readonly seed?: string | number;
 }
@@ -38,6 +42,8 @@ export interface Rejection {
   readonly error?: HandlerError | undefined;
   /** A push target refused the messages, which remember it. Released ones then wait (SPEC PU15). */
   readonly refusal?: Refusal;
+  /** The process ended or stopped responding, perhaps because of another message (SPEC S22). */
+  readonly isCrash?: true;
 }
 
 export const RELEASE: Rejection = { kind: 'released', reason: '' };
@@ -53,10 +59,16 @@ export function rejectDelivery(
   if (context.policy.queue) return rejectInQueue(past, rejection, context);
   if (rejection.kind === 'released') return returnDelivery(past, { ...context, state: 'ready' });
   if (rejection.kind === 'delayed') return delayDelivery(past, rejection, context);
+  return failDelivery(past, rejection, context);
+}
+
+function failDelivery(past: DeliveryHistory, rejection: Rejection, context: FailureContext): Moved {
   const { policy, nowMs } = context;
-  const failures = past.failures + 1;
-  const expiries = past.expiries + context.expiries;
-  const isDead = isLastFailure({ failures, expiries }, policy) || rejection.kind === 'terminal';
+  const spared = rejection.isCrash && isSpared(past, context) ? 1 : 0;
+  const failures = past.failures + 1 - spared;
+  const expiries = past.expiries + context.expiries + spared;
+  const isDead =
+    (!spared && isLastFailure({ failures, expiries }, policy)) || rejection.kind === 'terminal';
   const usual = isDead && rejection.kind === 'failed' ? REASONS.deliveryLimit : REASONS.rejected;
   const reason = storedReason({ ...rejection, reason: rejection.reason || usual });
   const dueMs = isDead ? nowMs : nowMs + retryDelayMs(context, failures);
@@ -69,6 +81,13 @@ export function rejectDelivery(
     reason,
     history: appendHistory(past, { atMs: nowMs, reason }),
   };
+}
+
+/** Whether a crash would be the last failure of a message that may not have caused it. */
+function isSpared(past: DeliveryHistory, { policy, expiries, isSingle }: FailureContext): boolean {
+  return (
+    !isSingle && attemptOf(past, expiries) >= policy.maxAttempts && !mayDieOfCrash(past, policy)
+  );
 }
 
 /** Messages that fail together get the same delay, so that they keep sharing a row. */
@@ -157,7 +176,9 @@ export function isOverLimit({ failures }: DeliveryHistory, policy: RetryPolicy):
 
 export function killDelivery(past: DeliveryHistory, nowMs: number): Moved {
   const { failures, expiries, delays, history } = past;
-  const reason = past.reason === '' ? REASONS.deliveryLimit : past.reason;
+  const { reason: last, error } = explanationOf(past.reason);
+  const isStated = last !== '' && last !== REASONS.rejected;
+  const reason = isStated ? past.reason : storedReason({ reason: REASONS.deliveryLimit, error });
   return { state: 'dead', dueMs: nowMs, failures, expiries, delays, reason, history };
 }
 
@@ -168,14 +189,15 @@ function appendHistory({ history }: DeliveryHistory, latest: Failure): readonly 
 /** Every return to a queue counts as a delivery, except a release and a delay (SPEC Q2, Q4, Q12). */
 function rejectInQueue(
   past: DeliveryHistory,
-  { kind, delayMs, reason, error }: Rejection,
+  { kind, delayMs, reason, error, isCrash }: Rejection,
   context: FailureContext,
 ): Moved {
   const { policy, nowMs } = context;
   if (kind === 'released') return requeueInPlace(past, 0);
+  const delays = kind === 'delayed' ? 1 : 0;
   const requeued = {
-    ...requeueInPlace(past, kind === 'delayed' ? 0 : 1),
-    delays: past.delays + (kind === 'delayed' ? 1 : 0),
+    ...(isCrash ? requeueAfterCrash(past, reason, context) : requeueInPlace(past, delays ? 0 : 1)),
+    delays: past.delays + delays,
     reason: storedReason({ reason: reason || explanationOf(past.reason).reason, error }),
   };
   if (kind === 'terminal') return deadInQueue(requeued, REASONS.rejected, nowMs);
@@ -183,6 +205,20 @@ function rejectInQueue(
   const waitMs = delayMs ?? retryDelayMs(context, requeued.failures);
   if (waitMs === 0) return requeued;
   return { ...requeued, dueMs: nowMs + waitMs, isParked: true };
+}
+
+/** The crash becomes the message's reason only if the message was isolated or dies. */
+export function requeueAfterCrash(
+  past: DeliveryHistory,
+  reason: string,
+  context: FailureContext,
+): Moved {
+  const requeued = requeueInPlace(past, isSpared(past, context) ? 0 : 1);
+  return {
+    ...requeued,
+    ...((isIsolated(past, context.policy) || isOverLimit(requeued, context.policy)) && { reason }),
+    history: appendHistory(past, { atMs: context.nowMs, reason }),
+  };
 }
 
 /** The row's reason becomes the cause of death, and the reason of its last nack moves to the history. */
@@ -195,7 +231,7 @@ export function deadInQueue(
   return { ...FRESH, state: 'dead', dueMs: nowMs, reason, history };
 }
 
-/** Keeps the message's rank. A queue records only the last reason and the refusals since the last delivery, so that its rows merge. */
+/** Keeps the message's rank. A queue records only the last reason and the refusals and crashes since the last nack, so that its rows merge. */
 export function requeueInPlace(
   { failures, delays, reason, history, rank = LAST_RANK }: DeliveryHistory,
   deliveries: 0 | 1,

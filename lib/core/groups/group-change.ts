@@ -59,6 +59,7 @@ export interface Structure {
   readonly lanes?: readonly LaneEntry[];
   readonly drainUntilMs?: number;
   readonly divertedUntilMs?: number;
+  readonly isolatingUntilMs?: number;
   /** Null clears it. */
   readonly deferredFrom?: Offset | null;
   /** Null clears it. */

@@ -33,7 +33,7 @@ export interface Claim {
   readonly expiries: number;
   /** Whether the messages came from delivery rows. */
   readonly ofRows: boolean;
-  /** A single-message claim, whose expiry counts as a failure (SPEC S5). */
+  /** A single-message claim, whose expiry counts as a failure (SPEC S5). A last attempt must also be its member's only claim. */
   readonly isSingle: boolean;
   /** Hash of the latest partial settlement, as 16 hex digits. */
   readonly last?: string;
@@ -81,6 +81,8 @@ export interface GroupState {
   readonly drainUntilMs?: number;
   /** Until then, receives that start at this partition may have a claim in another one (SPEC SS6). */
   readonly divertedUntilMs?: number;
+  /** In a first partition: until then, a member may hold an isolated message of any partition (SPEC S22). */
+  readonly isolatingUntilMs?: number;
   /** Blocks retention while many messages wait for busy keys (SPEC S4). */
   readonly deferredFrom?: Offset;
   /** The lines of fair delivery (PROTOCOL R34). */

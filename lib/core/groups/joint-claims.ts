@@ -2,9 +2,11 @@
  * Plans many receives as one change, when each is a known member that acknowledges a whole claim at most, and takes
  * fresh messages (SPEC S2). The result is that of planning them in turn, but the group is examined only once.
  */
+
 import { type Offset, offset } from '../log/ids.ts';
 import { nextSweepTask, queueView } from '../queues/plan-sweep.ts';
 import { isRegulated } from '../queues/queue-state.ts';
+import { holdsIsolated, planSharing } from './crashes.ts';
 import { countOfRows } from './delivery-row.ts';
 import type { ClaimChange, GroupChange, SettledClaim } from './group-change.ts';
 import {
@@ -86,6 +88,7 @@ export class JointClaims {
     const closed = settlement && this.#closedBy(settlement, all);
     if (settlement && !closed) return undefined;
     const held = all.filter((claim) => claim !== closed);
+    if (holdsIsolated(view, held) || planSharing(view, held)) return undefined;
     const first = this.#claimed;
     const max = Math.min(receiver.max, view.settings.maxInFlight - countOfRows(held));
     const end = offset(Math.min(first + Math.max(max, 0), view.next));

@@ -11,7 +11,8 @@
 import { takesTurns } from '../fairness/group-lines.ts';
 import { offset } from '../log/ids.ts';
 import { nextFromRows } from '../queues/queue-order.ts';
-import { countOfRows, isIsolated, runsOfRows } from './delivery-row.ts';
+import { cutAtIsolated } from './crashes.ts';
+import { countOfRows, runsOfRows } from './delivery-row.ts';
 import type { GroupSettings } from './group.ts';
 import type { GroupChange } from './group-change.ts';
 import type { Claim } from './group-state.ts';
@@ -115,14 +116,11 @@ export function freshSource(view: GroupView): Source | undefined {
   return run && { kind: 'fresh', from: run.first, end: offset(endOf(run)) };
 }
 
-/** Due messages in rows that are not in flight. A message that must be isolated is returned by itself. */
+/** Due messages in rows that are not in flight. */
 function dueMessages(view: GroupView, max: number): OffsetRuns {
   if (view.settings.queue) return unionOf(nextFromRows(view, max));
   const due = idleRows(view, max).filter(({ row }) => row.dueMs <= view.nowMs);
-  const isolated = due.find(({ row }) => isIsolated(row));
-  if (isolated !== undefined && isolated === due[0]) return takeLowest(isolated.runs, 1);
-  const batchable = due.filter(({ row }) => !isIsolated(row));
-  return runsOfRows(batchable);
+  return runsOfRows(due);
 }
 
 /** Whether a key-ordered group has stopped taking fresh messages. A busy key's rows count as one message. */
@@ -135,6 +133,14 @@ export function isAtDeferralLimit(view: GroupView): boolean {
 
 /** Selects candidates from rows. The caller reads their bodies and claims the lowest that fit. */
 export function chooseFromRows(
+  choosing: Choosing,
+  candidates: OffsetRuns,
+  max: number,
+): OffsetRuns {
+  return cutAtIsolated(choosing.view, admitFromRows(choosing, candidates, max));
+}
+
+function admitFromRows(
   { view, keyOf, receiver }: Choosing,
   candidates: OffsetRuns,
   max: number,

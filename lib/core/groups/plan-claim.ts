@@ -6,6 +6,7 @@
 import { assert } from '../assert.ts';
 import { type Offset, offset } from '../log/ids.ts';
 import { withoutOffers } from '../queues/queue-state.ts';
+import { isUnguardedLastAttempt } from './crashes.ts';
 import { type DeliveryRow, FRESH, runsOfRows } from './delivery-row.ts';
 import type { GroupChange } from './group-change.ts';
 import { type RowChange, rowChanges, type Structure } from './group-change.ts';
@@ -43,7 +44,7 @@ import {
 import { cutClaims, withDrop } from './plan-drops.ts';
 import { handOver, hasReservation, laneFor } from './plan-lanes.ts';
 import { moveRows, nextStructure, requeueExpired } from './plan-maintenance.ts';
-import type { Receiver } from './plan-receive.ts';
+import { openClaimsOf, type Receiver } from './plan-receive.ts';
 import { shortHash } from './short-hash.ts';
 
 export interface PlannedClaim {
@@ -189,7 +190,12 @@ function newClaim(
 ): Claim {
   const { view, receiver } = context;
   const n = laneView(view, laneFor(view, receiver)).state.version + 1;
-  return claimOf(context, { n, runs }, origin);
+  const claim = claimOf(context, { n, runs }, origin);
+  if (receiver.isGateway || !isUnguardedLastAttempt(view, claim)) return claim;
+  // The member of a super stream may have claims in other partitions (SPEC S22).
+  const isAlone =
+    receiver.isAssigned === undefined && openClaimsOf(view, receiver.key).length === 0;
+  return { ...claim, isSingle: isAlone };
 }
 
 export function claimOf(

@@ -6,9 +6,11 @@
 
 import { takesTurns } from '../fairness/group-lines.ts';
 import type { Offset } from '../log/ids.ts';
+import { pauseAfterCrashMs } from './crashes.ts';
 import {
   BATCH_EXPIRIES_MAX,
   countOfRows,
+  type DeliveryHistory,
   type DeliveryRow,
   REASONS,
   rowOffset,
@@ -17,6 +19,7 @@ import {
   isOverLimit,
   killDelivery,
   rejectDelivery,
+  requeueAfterCrash,
   requeueInPlace,
   returnDelivery,
 } from './fail-delivery.ts';
@@ -33,7 +36,7 @@ import {
 } from './group-view.ts';
 import { belowOffset, common, firstOf, type OffsetRuns } from './offset-runs.ts';
 import { type DropPlan, gapOf, planDrops, withDrop, withStoredGap } from './plan-drops.ts';
-import { planMoves, type RowMove } from './row-moves.ts';
+import { type Moved, planMoves, type RowMove } from './row-moves.ts';
 
 export interface MaintenancePlan extends DropPlan {
   /** The cursor was past the tail and moved back to it. */
@@ -120,18 +123,35 @@ function planSingleExpiries(view: GroupView): GroupChange | undefined {
 /** Ends expired claims and moves their messages to rows. */
 export function expireClaims(view: GroupView, claims: readonly Claim[]): GroupChange {
   const moves = claims.map((claim): RowMove => {
-    if (!claim.isSingle || view.settings.queue) return requeueExpired(view, claim, claim.runs);
-    const rejection = { kind: 'failed', reason: REASONS.leaseExpired } as const;
-    // Using the deadline makes the result independent of when the expiry is noticed.
-    const context = {
-      policy: view.settings,
-      nowMs: claim.deadlineMs,
-      expiries: claim.expiries,
-      seed: claim.n,
-    };
-    return { runs: claim.runs, becomes: (past) => rejectDelivery(past, rejection, context) };
+    const { queue } = view.settings;
+    const isCrash = queue ? countsExpiry(claim) && !queue.isSession : claim.isSingle;
+    if (!isCrash) return requeueExpired(view, claim, claim.runs);
+    return { runs: claim.runs, becomes: (past) => afterExpiry(view, claim, past) };
   });
   return { claims: claims.map((before) => ({ before })), rows: moveRows(view, moves) };
+}
+
+function afterExpiry({ settings, nowMs }: GroupView, claim: Claim, past: DeliveryHistory): Moved {
+  const reason = REASONS.leaseExpired;
+  const pauseMs = pauseAfterCrashMs(past, settings);
+  const context = {
+    policy: settings,
+    nowMs,
+    expiries: claim.expiries,
+    isSingle: claim.isSingle,
+    seed: claim.n,
+  };
+  if (settings.queue) {
+    const requeued = requeueAfterCrash(past, reason, context);
+    return pauseMs === 0 ? requeued : { ...requeued, dueMs: nowMs + pauseMs, isParked: true };
+  }
+  // Using the deadline makes the result independent of when the expiry is noticed.
+  const failed = rejectDelivery(
+    past,
+    { kind: 'failed', reason },
+    { ...context, nowMs: claim.deadlineMs },
+  );
+  return pauseMs === 0 ? failed : { ...failed, dueMs: Math.max(failed.dueMs, nowMs + pauseMs) };
 }
 
 /** Deferred messages that key ordering examines one by one. No fresh messages are claimed beyond this many. */

@@ -3,11 +3,11 @@
  * in an index by due time. A receive unparks a page when it is due, and merges rows if it needs many messages.
  */
 
+import { isIsolated, recordedCrashes } from './crashes.ts';
 import {
   asOpenRow,
   countOfRows,
   type DeliveryRow,
-  isIsolated,
   partsOfRow,
   type RowPart,
   rowOffset,
@@ -90,7 +90,9 @@ function wholeRows({ rows }: GroupView, idle: readonly IdleRow[]): readonly Deli
 
 /** Merges rows with equal counters. Returns undefined if no two can be merged. */
 function planMerge(view: GroupView, due: readonly DeliveryRow[]): GroupChange | undefined {
-  const before = due.slice(0, ROW_CHANGES_MAX).filter((row) => !isIsolated(row));
+  const before = due
+    .slice(0, ROW_CHANGES_MAX)
+    .filter((row) => !isIsolated(row, view.settings) && recordedCrashes(row) === 0);
   const alike = Map.groupBy(
     before,
     ({ failures, expiries, delays }) => `${failures} ${expiries} ${delays}`,

@@ -6,6 +6,7 @@
 import { takesTurns } from '../fairness/group-lines.ts';
 import { planDueRetries } from '../fairness/line-rows.ts';
 import { planQueueRows } from '../queues/queue-order.ts';
+import { holdsIsolated, planSharing } from './crashes.ts';
 import { countOfRows } from './delivery-row.ts';
 import type { GroupChange, Structure } from './group-change.ts';
 import { CLAIM_CHANGES_MAX, planWhatFits } from './group-change.ts';
@@ -67,6 +68,8 @@ export interface Receiver extends LaneRequest {
   readonly partition: number;
   /** Whether the member is assigned this partition. Set for super streams, which store members separately. */
   readonly isAssigned?: boolean;
+  /** The member stands for many processes, so an isolated message need not be its only one. */
+  readonly isGateway?: boolean | undefined;
   /** Set for a push runner. */
   readonly push?: Picker;
 }
@@ -204,6 +207,11 @@ export function claimOfRequest(
   );
 }
 
+/** The member's claims that have not expired. */
+export function openClaimsOf(view: GroupView, key: string): readonly Claim[] {
+  return claimsOfMember(view, key).filter((claim) => !isExpired(claim, view.nowMs));
+}
+
 function claimsOfMember(view: GroupView, key: string): readonly Claim[] {
   return lanesOfMember(view.state, key).flatMap((index) => {
     const { state } = laneView(view, index);
@@ -321,9 +329,12 @@ function isAssigned({ state, nowMs }: GroupView, receiver: Receiver, member: Mem
 function takeMessages(view: GroupView, { receiver, member, source }: Taking): ReceiveStep {
   const replaced = source.kind === 'expired' ? source.claim : undefined;
   // An expired claim waits behind this source, so it must not use up a limit.
-  const held = claimsOfMember(view, receiver.key).filter((claim) => !isExpired(claim, view.nowMs));
+  const held = openClaimsOf(view, receiver.key);
+  if (!receiver.isGateway && holdsIsolated(view, held)) return idleStep(view, receiver);
   const max = Math.min(receiver.max, view.settings.maxInFlight - countOfRows(held));
   if (max <= 0) return idleStep(view, receiver);
+  const sharing = receiver.isGateway ? undefined : planSharing(view, held);
+  if (sharing !== undefined) return { kind: 'maintenance', change: sharing };
   const others = [...laneView(view, laneFor(view, receiver)).state.claims.values()].filter(
     (claim) => claim !== replaced,
   );
@@ -354,7 +365,7 @@ function storedBytesOf(runs: OffsetRuns): number {
   return Math.min(bytes, (end - start) / 8);
 }
 
-function idleStep(
+export function idleStep(
   view: GroupView,
   receiver: Receiver,
 ): Extract<ReceiveStep, { readonly kind: 'nothing' }> {

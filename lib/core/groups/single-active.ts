@@ -1,6 +1,6 @@
 /** The delivery order of a single_active group without key ordering: the earliest available message is next (SPEC S16). */
 
-import { type DeliveryRow, isIsolated, runsOfRows } from './delivery-row.ts';
+import { type DeliveryRow, runsOfRows } from './delivery-row.ts';
 import { backOffMs, type GroupSettings } from './group.ts';
 import {
   expiredClaims,
@@ -9,7 +9,7 @@ import {
   type Returned,
   retainedRuns,
 } from './group-view.ts';
-import { belowOffset, firstOf, takeLowest } from './offset-runs.ts';
+import { belowOffset, firstOf } from './offset-runs.ts';
 
 /** A queue orders its rows by rank instead. */
 export function isOffsetOrdered({ mode, ordering, queue }: GroupSettings): boolean {
@@ -34,13 +34,9 @@ export function isDue(row: DeliveryRow, { settings, nowMs }: GroupView): boolean
 
 /** The source of the earliest returned message, up to the first message of another source. */
 export function earliestReturned(view: GroupView): Returned | undefined {
-  const { isolated = [], batchable = [] } = Object.groupBy(
-    idleRows(view).filter(({ row }) => isDue(row, view)),
-    ({ row }) => (isIsolated(row) ? 'isolated' : 'batchable'),
-  );
+  const due = idleRows(view).filter(({ row }) => isDue(row, view));
   const sources: Returned[] = [
-    { kind: 'rows', candidates: runsOfRows(batchable) },
-    { kind: 'rows', candidates: takeLowest(runsOfRows(isolated), 1) },
+    { kind: 'rows', candidates: runsOfRows(due) },
     ...expiredClaims(view).map(
       (claim) => ({ kind: 'expired', claim, candidates: retainedRuns(view, claim.runs) }) as const,
     ),

@@ -1,6 +1,7 @@
 /** Turns the result of a call into the settlements of its messages and the next status of its target (SPEC PU8-PU11, PU15). */
 
-import { type DeliveryHistory, FRESH } from '../groups/delivery-row.ts';
+import { isIsolated } from '../groups/crashes.ts';
+import { type DeliveryHistory, FRESH, REASONS } from '../groups/delivery-row.ts';
 import { RELEASE, type Rejection } from '../groups/fail-delivery.ts';
 import { BACK_OFF_DEFAULT, backOffMs, type GroupSettings } from '../groups/group.ts';
 import { limitRejections, type Rejected } from './limit-rejections.ts';
@@ -59,6 +60,7 @@ export interface CallPlan {
   readonly named?: RefusedMessage | undefined;
 }
 
+const RESTART_WAIT_MS = 1_000;
 const NAMED_MAX = 10;
 /** A message whose retry is this late has left by other means, such as a purge. */
 const NAMED_LATE_MS_MAX = 3_600_000;
@@ -237,7 +239,23 @@ function planAttempt(
     failed.length > 0 &&
     settings.mode === 'single_active' &&
     sent.some((message) => lacksBackOff(settings, message));
-  return { status: holds ? { ...status, heldUntilMs: startMs + leaseMs } : status, settlements };
+  return {
+    status: holds ? { ...status, heldUntilMs: startMs + leaseMs } : withRestartWait(status, call),
+    settlements,
+  };
+}
+
+function isReset(result: CallResult): boolean {
+  return result.kind === 'failed' && result.code === REASONS.connectionReset;
+}
+
+/** A process that is still ending would also reset the call of the next isolated message (SPEC S22). */
+function withRestartWait(
+  status: PushStatus,
+  { result, past = FRESH, settings, nowMs }: EndedCall,
+): PushStatus {
+  if (!isReset(result) || !isIsolated(past, settings)) return status;
+  return { ...status, heldUntilMs: Math.max(status.heldUntilMs ?? 0, nowMs + RESTART_WAIT_MS) };
 }
 
 function planSettlements(
@@ -285,7 +303,11 @@ function rejectionOf(
 ): Rejection {
   if (isUnstarted) return RELEASE;
   const error = errorType ? { ...result.error, type: errorType } : result.error;
-  const why = { reason, ...(error && { error }) };
+  const why = {
+    reason,
+    ...(error && { error }),
+    ...(isReset(result) && { isCrash: true as const }),
+  };
   if (terminal) return { kind: 'terminal', ...why };
   if (delayMs !== undefined) return { kind: 'delayed', delayMs, reason };
   if (!lacksBackOff(settings, message) || settings.mode === 'single_active')

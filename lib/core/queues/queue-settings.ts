@@ -345,7 +345,11 @@ function capacitiesOf({ gateway }: QueueDefinition): readonly ConsumerCapacity[]
 }
 
 /** Derived on every load, so a settings change is one write. A queue with a push target does not expire (SPEC PU2). */
-export function groupSettingsOf(queue: QueueDefinition, target?: PushTarget): GroupSettings {
+export function groupSettingsOf(
+  queue: QueueDefinition,
+  target?: PushTarget,
+  canDelay = true,
+): GroupSettings {
   const settings = effectiveQueueSettings(queue);
   return {
     ...GROUP_DEFAULTS,
@@ -356,6 +360,10 @@ export function groupSettingsOf(queue: QueueDefinition, target?: PushTarget): Gr
     backOff: backOffOf(settings.backoff ?? { base: 0, factor: 1, cap: 0, jitter: null }),
     maxInFlight: Number.POSITIVE_INFINITY,
     maxAttempts: (settings.delivery_limit ?? Number.POSITIVE_INFINITY) + 1,
-    queue: { ...queueRulesOf(queue), ...(target && { expiresMs: null }) },
+    queue: {
+      ...queueRulesOf(queue),
+      ...(target && { expiresMs: null }),
+      ...(!canDelay && { cannotDelay: true }),
+    },
   };
 }

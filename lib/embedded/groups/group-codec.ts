@@ -72,6 +72,7 @@ function storedState(state: GroupState) {
     ),
     drainUntilMs: state.drainUntilMs,
     divertedUntilMs: state.divertedUntilMs,
+    isolatingUntilMs: state.isolatingUntilMs,
     deferredFrom: state.deferredFrom,
     totals: [
       state.totals.openRows,
@@ -117,6 +118,7 @@ export function decodeState(text: string): GroupState {
     }),
     ...(stored.drainUntilMs !== undefined && { drainUntilMs: stored.drainUntilMs }),
     ...(stored.divertedUntilMs !== undefined && { divertedUntilMs: stored.divertedUntilMs }),
+    ...(stored.isolatingUntilMs !== undefined && { isolatingUntilMs: stored.isolatingUntilMs }),
     ...(stored.deferredFrom !== undefined && { deferredFrom: stored.deferredFrom }),
     ...(stored.turns && { turns: decodeTurns(Buffer.from(stored.turns, 'base64')) }),
     ...(stored.queue && { queue: decodeQueueState(stored.queue) }),

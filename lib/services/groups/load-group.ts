@@ -19,6 +19,8 @@ import { loadQueueStream, loadStream } from '../streams/load-stream.ts';
 import { correctTimes } from './correct-times.ts';
 import type { OpenRows } from './open-rows.ts';
 
+const QUEUE_RETRIES_LAYOUT = 6;
+
 export interface GroupReference {
   readonly stream: StreamName;
   readonly group: GroupName;
@@ -29,7 +31,7 @@ export interface LoadedGroup extends StoredGroup {
   readonly reference: GroupReference;
 }
 
-export interface LoadDependencies extends Pick<StorePorts, 'log' | 'groups'> {
+export interface LoadDependencies extends Pick<StorePorts, 'log' | 'groups' | 'layout'> {
   readonly openRows: OpenRows;
   readonly clock: Clock;
 }
@@ -51,10 +53,11 @@ export async function loadGroup(
  * look invalid and get it clamped (SPEC S15).
  */
 async function loadStoredGroup(
-  { log, groups }: Pick<StorePorts, 'log' | 'groups'>,
+  { log, groups, layout }: Pick<StorePorts, 'log' | 'groups' | 'layout'>,
   reference: GroupReference,
 ): Promise<LoadedGroup> {
-  if (reference.group === QUEUE_GROUP) return await loadQueueGroup({ log, groups }, reference);
+  if (reference.group === QUEUE_GROUP)
+    return await loadQueueGroup({ log, groups, layout }, reference);
   const stream = await loadStream({ log }, reference.stream);
   const found = await groups.load(stream.streamId, reference.group);
   if (found === undefined) throw groupNotFound(reference);
@@ -69,7 +72,7 @@ export function queueReference(stream: StreamName): GroupReference {
 
 /** Creates the built-in group on first use, so a declaration is complete once the stream exists. */
 function loadQueueGroup(
-  { log, groups }: Pick<StorePorts, 'log' | 'groups'>,
+  { log, groups, layout }: Pick<StorePorts, 'log' | 'groups' | 'layout'>,
   reference: GroupReference,
 ): Promise<LoadedGroup> {
   return retryOnConflict('queue', async () => {
@@ -91,8 +94,9 @@ function loadQueueGroup(
     const { entry, state } = found;
     const isPastTail = Math.max(state.claimed, state.queue?.indexed ?? 0) > before.next;
     const stream = isPastTail ? await loadQueueStream({ log }, reference.stream, streamId) : before;
+    const canDelay = await layout.writable(QUEUE_RETRIES_LAYOUT);
     return {
-      entry: { ...entry, settings: groupSettingsOf(stream.definition, entry.push) },
+      entry: { ...entry, settings: groupSettingsOf(stream.definition, entry.push, canDelay) },
       state,
       stream,
       reference,

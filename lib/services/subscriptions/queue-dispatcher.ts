@@ -314,6 +314,7 @@ class QueueDispatcher<Message> {
           ...bounds,
           queue,
           member: this.#member,
+          isGateway: true,
           bytesMax: RECEIVE_BYTES_MAX,
           leaseMs: LEASE_MS,
           takeTurn,

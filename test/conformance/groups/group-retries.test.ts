@@ -77,7 +77,7 @@ describe.each(STORES)('messages whose lease expired, in %s', (store) => {
       );
     }
     for (const at of [0, 1, 2, 3]) {
-      const one = await receive(api, { max: 4 });
+      const one = await receive(api, { member: `m${at}`, max: 4 });
       expect(attemptsIn(one)).toEqual({ [at]: 4 });
       if (at !== 2) await ack(api, one);
     }
@@ -95,7 +95,8 @@ describe.each(STORES)('messages whose lease expired, in %s', (store) => {
     await declareGroup(api, { max_attempts: 2 });
     for (let count = 0; count < 3; count++) await expireOnce(api, 4);
     const singles = [];
-    for (let count = 0; count < 4; count++) singles.push(await receive(api, { max: 4 }));
+    for (let count = 0; count < 4; count++)
+      singles.push(await receive(api, { member: `m${count}`, max: 4 }));
     expect(singles.map(attemptsIn)).toEqual(range(0, 4).map((at) => ({ [at]: 4 })));
     const [zero, one, , three] = singles;
     if (!(zero && one && three)) throw new Error('not all were given');
@@ -131,7 +132,7 @@ describe.each(STORES)('messages whose lease expired, in %s', (store) => {
     await declareGroup(api, { max_attempts: 10 });
     for (let count = 0; count < 3; count++) await expireOnce(api, 4);
     for (let count = 0; count < 4; count++) {
-      const one = await receive(api);
+      const one = await receive(api, { member: `m${count}` });
       if (offsetsIn(one)[0] !== 2) await ack(api, one);
     }
     await api.clock.advance(LEASE_MS);
@@ -282,7 +283,7 @@ describe.each(STORES)('nacked messages, in %s', (store) => {
     await api.call(`PATCH ${GROUP}`, { body: { max_attempts: 1 } });
     expect(await shown(api)).toMatchObject({ dead: 1, ready: 0 });
     expect(await deliveries(api, '?status=dead')).toMatchObject([
-      { offset: 0, attempt: 3, reason: 'rejected' },
+      { offset: 0, attempt: 3, reason: 'delivery_limit' },
     ]);
     expect(await deliveries(api, '?status=ready')).toEqual([]);
     expect(await redrive(api)).toMatchObject({ redriven: 1 });

@@ -53,7 +53,7 @@ export async function partitionGroups(
 }
 
 export async function loadFirstGroup(
-  components: Pick<Components, 'log' | 'groups' | 'clock'>,
+  components: Pick<Components, 'log' | 'groups' | 'clock' | 'layout'>,
   { reference, first }: PartitionGroups,
 ): Promise<LoadedGroup> {
   const loaded = await loadOrNone(components, first);
@@ -63,7 +63,7 @@ export async function loadFirstGroup(
 
 /** Throws if any partition lacks the group, because results would be incomplete. */
 export async function requireWholeGroup(
-  components: Pick<Components, 'log' | 'groups' | 'clock' | 'superStreams'>,
+  components: Pick<Components, 'log' | 'groups' | 'clock' | 'superStreams' | 'layout'>,
   reference: SuperGroupReference,
 ): Promise<PartitionGroups> {
   const partitions = await partitionGroups(components, reference);
@@ -75,7 +75,7 @@ export async function requireWholeGroup(
 }
 
 async function loadOrNone(
-  components: Pick<Components, 'log' | 'groups' | 'clock'>,
+  components: Pick<Components, 'log' | 'groups' | 'clock' | 'layout'>,
   { reference }: PartitionGroup,
 ): Promise<LoadedGroup | undefined> {
   try {

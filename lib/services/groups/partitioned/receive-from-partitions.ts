@@ -2,6 +2,7 @@
  * Receives from one of a member's partitions (SPEC S2, S16). The first partition tried varies between requests, so
  * that a busy partition cannot starve the others.
  */
+
 import { UNNAMED_MEMBER } from '../../../core/groups/group.ts';
 import type { GroupView } from '../../../core/groups/group-view.ts';
 import { lanesOfMember } from '../../../core/groups/plan-lanes.ts';
@@ -31,6 +32,7 @@ import {
   partitionGroups,
   type SuperGroupReference,
 } from './partition-groups.ts';
+import { flagIsolation, openClaimsIn } from './partition-isolation.ts';
 import { type Assignment, assignPartitions } from './partition-members.ts';
 import {
   formatPartitionToken,
@@ -69,6 +71,8 @@ class PartitionsReceive {
   /** The claim that remains to be settled. */
   #settling: PartitionToken | undefined;
   #hasSettled = false;
+  /** An isolated message waits for the member's claims to end, so the member gets no others. */
+  #isDraining = false;
   /** The group of the partition that a request with an id tries first. */
   #start: LoadedGroup | undefined;
 
@@ -111,7 +115,9 @@ class PartitionsReceive {
       if (assignment === 'left') return this.#nothing();
       // A read from before a wait is outdated.
       const reusable = [assignment.first, wasRegistered ? undefined : this.#start];
-      const received = await this.#receiveFromAny(assignment, reusable, clock.elapsedMs() < endMs);
+      const received =
+        (await this.#whileIsolating(assignment)) ??
+        (await this.#receiveFromAny(assignment, reusable, clock.elapsedMs() < endMs));
       const leftMs = endMs - clock.elapsedMs();
       const isOver = leftMs <= 0 || this.#signal.aborted;
       if (isOver || received.partition !== undefined) return received;
@@ -163,6 +169,26 @@ class PartitionsReceive {
     });
   }
 
+  /** An empty result if the member holds an isolated message (SPEC S22). */
+  async #whileIsolating({ first }: Assignment): Promise<SuperReceived | undefined> {
+    const components = this.#components;
+    if ((first.state.isolatingUntilMs ?? 0) <= components.clock.nowMs()) return undefined;
+    await this.#settleSeparately();
+    const held = await openClaimsIn(components, this.#partitions.all, shortHash(this.#member()));
+    const isolated = held.find(({ isIsolated }) => isIsolated);
+    if (isolated === undefined) return undefined;
+    // The lease may have been extended.
+    await flagIsolation(components, this.#partitions, isolated.deadlineMs);
+    return { ...this.#nothing(), againMs: isolated.deadlineMs };
+  }
+
+  async #mayIsolate({ number }: PartitionGroup, deadlineMs: number): Promise<boolean> {
+    const others = this.#partitions.all.filter((partition) => partition.number !== number);
+    await flagIsolation(this.#components, this.#partitions, deadlineMs);
+    const held = await openClaimsIn(this.#components, others, shortHash(this.#member()));
+    return held.length === 0;
+  }
+
   #member() {
     return this.#request.member ?? UNNAMED_MEMBER;
   }
@@ -180,6 +206,7 @@ class PartitionsReceive {
     const own = this.#rotated().filter(({ number }) => assigned?.has(number) ?? true);
     // Settle even if the partition has been reassigned.
     if (own[0]?.number !== this.#settling?.partition.number) await this.#settleSeparately();
+    this.#isDraining = false;
     let full: LogError | undefined;
     let found = this.#nothing();
     let isAnyOpen = own.length === 0;
@@ -193,7 +220,7 @@ class PartitionsReceive {
         await this.#settleSeparately();
         continue;
       }
-      if (received.partition !== undefined) return received;
+      if (received.partition !== undefined || this.#isDraining) return received;
       isAnyOpen = true;
       const againMs = earliest(found.againMs, received.againMs);
       found = { ...found, isCut: found.isCut || received.isCut, againMs };
@@ -246,6 +273,10 @@ class PartitionsReceive {
       ...partition.reference,
       waitMs: 0,
       beforeClaim: (deadlineMs: number) => this.#flagDiversion(partition, deadlineMs),
+      mayIsolate: async (deadlineMs: number, isIdleHere: boolean) => {
+        this.#isDraining = !(isIdleHere && (await this.#mayIsolate(partition, deadlineMs)));
+        return !this.#isDraining;
+      },
       partition: { index: partition.number, isAssigned: true },
       ...(own && settle && { settle: { ...settle, claim: own.claim } }),
     };

@@ -5,6 +5,7 @@
 
 import { assert } from '../../../core/assert.ts';
 import { takesTurns } from '../../../core/fairness/group-lines.ts';
+import { isIsolatedClaim } from '../../../core/groups/crashes.ts';
 import { type GroupId, type MemberName, UNNAMED_MEMBER } from '../../../core/groups/group.ts';
 import { fitsOneWrite } from '../../../core/groups/group-change.ts';
 import { committedOf, laneOfClaim, NO_REQUEST } from '../../../core/groups/group-state.ts';
@@ -17,7 +18,9 @@ import { lanesInUse, lanesOfMember } from '../../../core/groups/plan-lanes.ts';
 import { DEFERRED_MAX } from '../../../core/groups/plan-maintenance.ts';
 import {
   claimOfRequest,
+  idleStep,
   isRegistered,
+  openClaimsOf,
   planReceive,
   type Receiver,
   type ReceiveStep,
@@ -234,6 +237,7 @@ export class ReceivePlanner implements Planner<Outcome> {
 
       if (step.kind !== 'take') return { step };
       const taken = await this.#take(snapshot, { step, receiver, before });
+      if (taken === 'busy') return { step: idleStep(snapshot.view, receiver) };
       if (taken !== 'blocked') return taken;
     }
   }
@@ -262,6 +266,7 @@ export class ReceivePlanner implements Planner<Outcome> {
       max,
       leaseMs,
       isContended: this.isContended,
+      isGateway: this.#request.isGateway,
       // The members of a super stream are registered with the default size.
       rootSize: partition ? undefined : this.#components.groups.rootSize,
       partition: partition?.index ?? 0,
@@ -311,7 +316,7 @@ export class ReceivePlanner implements Planner<Outcome> {
       readonly receiver: Receiver;
       readonly before: Preliminary;
     },
-  ): Promise<Planned<Outcome> | 'blocked'> {
+  ): Promise<Planned<Outcome> | 'blocked' | 'busy'> {
     const taken = await this.#choose(snapshot, step, receiver);
     if (taken === 'blocked') return 'blocked';
     if (taken === undefined) {
@@ -322,6 +327,7 @@ export class ReceivePlanner implements Planner<Outcome> {
     if (!fitsOneWrite(change) && before.change !== undefined) return this.#writePreliminary(before);
 
     const claim = taken.delivered?.claim ?? taken.unread;
+    if (await this.#mustWait(snapshot.view, receiver, claim)) return 'busy';
     if (claim) await this.#request.beforeClaim?.(claim.deadlineMs);
     else this.#scanMax = Math.min(10 * Math.max(this.#scanMax, step.max), DEFERRED_MAX);
     const saved = async (view: GroupView): Promise<Outcome> => {
@@ -377,6 +383,17 @@ export class ReceivePlanner implements Planner<Outcome> {
     return change
       ? { kind: 'change', change, saved, conflicted: () => CONFLICT }
       : { kind: 'result', result: saved() };
+  }
+
+  /** An isolated message waits until the member has finished its other claims (SPEC S22). */
+  async #mustWait(
+    view: GroupView,
+    receiver: Receiver,
+    claim: DeliveredMessages['claim'] | undefined,
+  ): Promise<boolean> {
+    if (claim === undefined || receiver.isGateway || !isIsolatedClaim(view, claim)) return false;
+    const isIdle = openClaimsOf(view, receiver.key).length === 0;
+    return !((await this.#request.mayIsolate?.(claim.deadlineMs, isIdle)) ?? isIdle);
   }
 
   #count(kind: keyof LogMetrics['claims'], { chunks }: DeliveredMessages): void {

@@ -40,6 +40,10 @@ export interface ReceiveRequest extends GroupReference {
   takeTurn(): Promise<void>;
   /** Awaited before a claim with this deadline is written. */
   beforeClaim?(deadlineMs: number): Promise<void>;
+  /** The member stands for many processes, so an isolated message need not be its only one (SPEC S22). */
+  readonly isGateway?: boolean;
+  /** Asked before an isolated message is claimed: whether the member is idle in all partitions. */
+  mayIsolate?(deadlineMs: number, isIdleHere: boolean): Promise<boolean>;
   /** Set for a queue: applies its limits and records the use. */
   sweep?(): Promise<Horizon>;
   /** Set for a super stream, where the first partition tracks membership. */
