@@ -17,7 +17,7 @@ test('K1 K8 K9: the commands set fairness, and status names the busiest keys as 
   const flood = Array.from({ length: 30 }, () => ({ key: 'big\u009b2J', text: 'a' }));
   await client.queue('jobs').publish([...flood, { text: 'a' }]);
   await client.queue('jobs').receive({ max: 10 });
-  const keys = Array.from({ length: 600 }, (_, at) => ({ key: `k${at % 200}`, text: 'a' }));
+  const keys = Array.from({ length: 600 }, (_, at) => ({ key: `k${at >> 1}`, text: 'a' }));
   await client.stream('orders').publish(keys);
   await group.receive({ max: 130 });
 
