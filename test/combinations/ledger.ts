@@ -14,6 +14,8 @@ export type Verdict = 'ack' | 'fail' | 'delay' | 'reject' | 'return' | 'abandon'
 export const DELAY_MS = 3_000;
 /** Includes the headers and properties. */
 const MESSAGE_BYTES_MAX = 300;
+/** A claim from before a change can still be delivered for this long. */
+const CLAIMED_AHEAD_MS = 1_500;
 const NONE = Number.POSITIVE_INFINITY;
 
 interface Entry {
@@ -44,6 +46,9 @@ export class Ledger {
   readonly #entries = new Map<string, Entry>();
   readonly #delivered = new Set<string>();
   #dropped = 0;
+  /** The messages that were last delivered under the current limit per key. */
+  readonly #limited = new Set<Entry>();
+  #limitedFromMs = 0;
   /** Whether the queue has lacked a dead-letter exchange since the last balance. */
   #mayDrop = false;
   #pausedUntilMs = 0;
@@ -74,6 +79,10 @@ export class Ledger {
   }
 
   configure(settings: Row): void {
+    if (this.settings && this.settings.max_in_flight_per_key !== settings.max_in_flight_per_key) {
+      this.#limited.clear();
+      this.#limitedFromMs = this.#clock.nowMs() + CLAIMED_AHEAD_MS;
+    }
     this.settings = settings;
     this.#mayDrop ||= this.#drops;
     for (const entry of this.open) {
@@ -113,6 +122,19 @@ export class Ledger {
     assert(this.#clock.nowMs() >= entry.earliestMs, `${id} arrived before its delay had passed`);
     this.#delivered.add(id);
     entry.mayBeSkipped = false;
+    this.#checkKeyLimit(entry);
+  }
+
+  #checkKeyLimit(entry: Entry): void {
+    const { key } = entry.message;
+    const limit = this.settings.max_in_flight_per_key;
+    // A group takes over an expired claim whole, even one from before the limit.
+    const mayPredate = this.#limitedFromMs > 0 && entry.enteredMs <= this.#limitedFromMs;
+    if (!key || !limit || mayPredate) return;
+    const held = [...this.#limited.add(entry)].filter(
+      (one) => one.state === 'held' && one.message.key === key,
+    );
+    assert(held.length <= limit, `${idsOf(held)} exceed the limit of key ${key}`);
   }
 
   /** `leaseMs` is how long the message may stay leased nevertheless. */

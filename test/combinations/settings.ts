@@ -1,4 +1,6 @@
 /** The values that the model tries for each row of the field tables. */
+
+import { checkFairnessUpdate } from '../../lib/core/fairness/settings.ts';
 import { GROUP_FIELDS, parseGroup } from '../../lib/core/groups/parse-group.ts';
 import { type Field, mapFields } from '../../lib/core/log/field-table.ts';
 import { parseQueueSettings, QUEUE_FIELDS } from '../../lib/core/queues/queue-settings.ts';
@@ -86,6 +88,7 @@ export function changesOf(kind: SourceKind, declared: Row): Row[] {
         .filter((value) => JSON.stringify(value) !== JSON.stringify(declared[name] ?? null))
         .map((value) => ({ [name]: value }));
     })
+    .filter((change) => checkFairnessUpdate(declared, change).kind === 'ok')
     .filter((change) => parse({ ...declared, ...change }).kind === 'ok');
 }
 

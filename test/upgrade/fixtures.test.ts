@@ -384,6 +384,17 @@ function testFixture(fixture) {
     },
   );
 
+  test('delivers the lines of a fair queue within their limit', async () => {
+    const receive = () => call('POST queues/tenants/receive', { max: 1_000 });
+    const sizes = [];
+    for (let last = await receive(); last.claim; last = await receive()) {
+      sizes.push(last.messages.length);
+      await call('POST queues/tenants/ack', { claim: last.claim });
+    }
+    expect(Math.max(...sizes)).toBe(40);
+    expect(sizes.reduce((sum, size) => sum + size)).toBe(340);
+  });
+
   test('keeps the turnover of a cache', async () => {
     expect((await api.components.log.tail('turning')).turnover).toMatchObject({ number: 3 });
   });

@@ -377,6 +377,16 @@ async function writeIdempotencyKeys(call) {
   return [...paths, 'streams/keyed/messages?from=first'];
 }
 
+/** Two keys alternate, so most of their messages are in the rows of lines. */
+async function writeTurns(call) {
+  await call('PUT queues/tenants', { max_in_flight_per_key: 50 });
+  const messages = Array.from({ length: 400 }, (_, at) => ({ text: '', key: 'ab'[at % 2] }));
+  await call('POST queues/tenants/messages', { messages });
+  await call('POST queues/tenants/receive', { max: 60, lease: '12h' });
+  await call('PUT streams/keyed/groups/fair', { fairness: 'key' });
+  return ['queues/tenants', 'streams/keyed/groups/fair'];
+}
+
 /** The features that each folder format added, from format 1 on. Each returns the paths to record. */
 export const FEATURES = [
   writeLog,
@@ -398,5 +408,5 @@ export const FEATURES = [
     ...(await writeError(call)),
     ...(await writeSchedules(call)),
   ],
-  writeIdempotencyKeys,
+  async (call) => [...(await writeIdempotencyKeys(call)), ...(await writeTurns(call))],
 ];
