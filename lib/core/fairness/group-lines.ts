@@ -11,6 +11,11 @@ export function takesTurns({ settings, state }: Pick<GroupView, 'settings' | 'st
   return settings.fairness === 'key' || state.totals.inLines > 0;
 }
 
+/** Whether the messages came back without a failure or delay. They must not wait behind the retries of other keys (SPEC K4). */
+export function isUntried({ failures, delays, history }: DeliveryRow): boolean {
+  return failures + delays + history.length === 0;
+}
+
 export function linesOf({ state }: Pick<GroupView, 'state'>): readonly Line[] {
   return state.turns?.lines ?? [];
 }

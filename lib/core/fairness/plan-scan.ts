@@ -27,7 +27,7 @@ export interface ScanTask {
   readonly fresh: OffsetRuns;
   /** Whether `fresh` is read from both ends. */
   readonly readsNewest: boolean;
-  /** The hashes of the waiting lines. The scan ends when it finds another key. */
+  /** The hashes of the waiting lines. The scan ends soon after it finds another key. */
   readonly known: ReadonlySet<number>;
 }
 

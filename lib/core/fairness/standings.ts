@@ -16,7 +16,7 @@ import {
   unionOfAll,
   without,
 } from '../groups/offset-runs.ts';
-import { linesOf, takesTurns } from './group-lines.ts';
+import { isUntried, linesOf, takesTurns } from './group-lines.ts';
 import { type Line, NO_KEY } from './lines.ts';
 
 /** The lines that can have new messages waiting. */
@@ -86,6 +86,7 @@ export function standingsOf(view: GroupView): Standings {
 export function dueRetries(view: GroupView): readonly IdleRow[] {
   const due = idleRows(view)
     .filter(({ row }) => row.dueMs <= view.nowMs)
+    .sort((a, b) => Number(isUntried(b.row)) - Number(isUntried(a.row)))
     .slice(0, RETRIES_MAX);
   const share = Math.ceil(RETRIES_MAX / due.length);
   return due.map(({ row, runs }) => ({ row, runs: takeLowest(runs, share) }));

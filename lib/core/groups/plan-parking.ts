@@ -3,6 +3,7 @@
  * in an index by due time. A receive unparks a page when it is due, and merges rows if it needs many messages.
  */
 
+import { isUntried } from '../fairness/group-lines.ts';
 import { isIsolated, recordedCrashes } from './crashes.ts';
 import {
   asOpenRow,
@@ -24,6 +25,8 @@ export const ROWS_PER_CLAIM_MAX = Math.floor(ROW_CHANGES_MAX / 4);
 /** Parking or unparking a row writes three items. */
 export const PARKED_PAGE = 28;
 export const OPEN_ROWS_MAX = 32;
+/** Under fair delivery, released messages stay open up to this many rows. */
+const UNTRIED_ROWS_MAX = 256;
 /** Bounds the writes that one receive spends on unparking and merging. */
 export const GATHERED_MAX = 1_000;
 /** Keeps the rows of a claim within DynamoDB's 4 MB per transaction. */
@@ -45,8 +48,12 @@ export function parkNewRows(
     (totals.openRows < OPEN_ROWS_MAX && parkedOutsideLines(totals) === 0)
   )
     return rows;
+  const keepsUntried = settings.fairness === 'key' && totals.openRows < UNTRIED_ROWS_MAX;
   const isNew = (row: DeliveryRow) =>
-    row.state === 'ready' && hasOffset(moved, rowOffset(row)) && !keepsPlace(row, settings);
+    row.state === 'ready' &&
+    hasOffset(moved, rowOffset(row)) &&
+    !keepsPlace(row, settings) &&
+    !(keepsUntried && isUntried(row));
   return rowChanges(
     rows.flatMap(({ before }) => before ?? []),
     rows.flatMap(({ after }) => after ?? []).map((row) => (isNew(row) ? parked(row) : row)),

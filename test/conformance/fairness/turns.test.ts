@@ -36,6 +36,16 @@ describe.each([
     expect(await turns(2)).toBe('ba');
   });
 
+  test('K2: a steady arrival of new keys does not hide one within a running import', async () => {
+    const { api, publish, turns } = await withTenants(subject, FAIR);
+    await publish('aaaaa');
+    await turns(1);
+    await publish([...cycle('a', 300), 'b', ...cycle('a', 300), 'c']);
+    await elapse(api, 251);
+
+    expect([...(await turns(2))].sort()).toEqual(['b', 'c']);
+  });
+
   test('K2: a batch goes to the keys with the fewest messages in flight', async () => {
     const { api, publish, receive } = await withTenants(subject, FAIR);
     await publish(cycle('a', 10));
@@ -123,6 +133,21 @@ describe.each([
       expect(share).toBeLessThan(0.35);
     },
   );
+
+  test('K4: a released message does not wait behind the retries of another key', {
+    tags: 'slow',
+  }, async () => {
+    const settings = { max_in_flight_per_key: 2, backoff: { base: '1s' } };
+    const { api, publish, receive, post } = await withTenants(subject, settings);
+    await publish(cycle('x', 80));
+    for (let count = 0; count < 80; count++) await post('nack', { claim: (await receive()).claim });
+    await elapse(api, 1_000);
+    await receive(2);
+    await publish('aa');
+    await post('release', { claim: (await receive(2)).claim, offsets: [80] });
+
+    expect(offsetsIn(await receive())).toEqual([80]);
+  });
 
   test('K8: keys beyond 128 join in offset order', async () => {
     const { publish, receive, post, describe, drain } = await withTenants(subject, {
