@@ -34,7 +34,7 @@ export interface ConsumerInfo {
   readonly next: number;
   readonly processed: number | null;
   readonly updated_at: number;
-  /** Changes with each rewind. */
+  /** An ack that has it cannot undo a later rewind. */
   readonly generation?: number;
   readonly lag: { readonly messages: number; readonly ms?: number };
 }
@@ -62,8 +62,9 @@ export class Consumer {
 
   /** The next offset to read; undefined, not 0, when none is stored. */
   async get(): Promise<number | undefined> {
+    this.#forgetEndedReader();
     try {
-      return await this.#request('GET', this.#path);
+      return (await this.#request('GET', this.#path)).next;
     } catch (error) {
       if (error instanceof ClientError && error.code === 'no_stored_offset') return undefined;
       throw error;
@@ -71,18 +72,26 @@ export class Consumer {
   }
 
   /** Overwrites the offset, even with a lower one. Returns the stored offset, as {@link ack} does. */
-  set(next: number): Promise<number> {
-    return this.#request('PUT', this.#path, { next });
+  async set(next: number): Promise<number> {
+    this.#forgetEndedReader();
+    return (await this.#request('PUT', this.#path, { next })).next;
   }
 
   /**
    * Advances the offset past this message. Never moves back, so duplicate and late acks are safe. Rejects with
-   * `consumer_rewound` after a rewind since `generation`, by default that of this client's running reader.
+   * `consumer_rewound` after a rewind since `generation`, by default that of this client's latest reader.
    */
-  ack(through: number, options?: { readonly generation?: number | undefined }): Promise<number> {
+  async ack(
+    through: number,
+    options?: { readonly generation?: number | undefined },
+  ): Promise<number> {
     const { stream, name } = this.#options;
-    const generation = options?.generation ?? this.#tools.readers?.generationOf(stream, name);
-    return this.#request('POST', `${this.#path}/ack`, { through, generation });
+    const reader = this.#tools.readers?.latest(stream, name);
+    const generation = options?.generation ?? reader?.generation;
+    const stored = await this.#request('POST', `${this.#path}/ack`, { through, generation });
+    if (generation !== undefined && reader?.generation === generation)
+      reader.generation = stored.generation ?? generation;
+    return stored.next;
   }
 
   describe(): Promise<ConsumerInfo> {
@@ -90,7 +99,12 @@ export class Consumer {
   }
 
   delete(options?: DeleteOptions): Promise<void> {
+    this.#forgetEndedReader();
     return new Resource(this.#tools, this.#path).delete(options);
+  }
+
+  #forgetEndedReader(): void {
+    this.#tools.readers?.forgetEnded(this.#options.stream, this.#options.name);
   }
 
   async *pages(
@@ -182,7 +196,11 @@ export class Consumer {
     };
   }
 
-  async #request(method: 'GET' | 'PUT' | 'POST', path: string, body?: object): Promise<number> {
+  async #request(
+    method: 'GET' | 'PUT' | 'POST',
+    path: string,
+    body?: object,
+  ): Promise<ConsumerInfo> {
     const { transport, retrying, signal } = this.#tools;
     const bytes = body && new TextEncoder().encode(JSON.stringify(body));
     const response = await retried(retrying, signal, () =>
@@ -195,10 +213,10 @@ export class Consumer {
     );
     const text = new TextDecoder().decode(response.bytes);
     const next = integer(/"next":([0-9]+)[,}]/.exec(text)?.[1], 'next');
-    withWarnings(
+    const info: ConsumerInfo = withWarnings(
       decodedAnswer('the body', () => JSON.parse(text)),
       this.#tools.warn,
     );
-    return next;
+    return { ...info, next };
   }
 }

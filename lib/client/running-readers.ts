@@ -1,47 +1,60 @@
 /**
- * The generations of a client's running readers. An ack sends the generation of its consumer's reader, so that it cannot
+ * The generations of a client's readers. An ack sends the generation of its consumer's reader, so that it cannot
  * undo a rewind (SPEC C8).
  */
 import type { ReportsGeneration } from './read.ts';
 
-interface RunningReader {
-  readonly stream: string;
-  readonly consumer: string;
-  generation?: number;
+interface Reader {
+  readonly key: string;
+  generation?: number | undefined;
 }
 
 type Items<Item> = AsyncGenerator<Item, void, void>;
 
-export class RunningReaders {
-  readonly #readers = new Set<RunningReader>();
+const ENDED_MAX = 1_000;
 
-  /** Of the reader that started last. */
-  generationOf(stream: string, consumer: string): number | undefined {
-    return [...this.#readers].findLast(
-      (reader) => reader.stream === stream && reader.consumer === consumer,
-    )?.generation;
+const keyOf = (stream: string, consumer: string) => JSON.stringify([stream, consumer]);
+
+export class RunningReaders {
+  readonly #readers = new Set<Reader>();
+  /** The last one of each consumer, oldest first. A program often sends a final ack after its loop. */
+  readonly #ended = new Map<string, Reader>();
+
+  /** The running reader that started last, or else the one that ended last. */
+  latest(stream: string, consumer: string): Reader | undefined {
+    const key = keyOf(stream, consumer);
+    return [...this.#readers].findLast((reader) => reader.key === key) ?? this.#ended.get(key);
   }
 
-  /** Starts a reader, and tracks its generation until it ends. */
+  /** For a program that has learned the stored offset in another way, and continues from there. */
+  forgetEnded(stream: string, consumer: string): void {
+    this.#ended.delete(keyOf(stream, consumer));
+  }
+
+  /** Starts a reader, and tracks its generation. */
   run<Item, Options extends { readonly stream: string; readonly consumer?: string }>(
     options: Options,
     start: (options: Options & ReportsGeneration) => Items<Item>,
   ): Items<Item> {
     const { stream, consumer } = options;
     if (consumer === undefined) return start(options);
-    const reader: RunningReader = { stream, consumer };
+    const reader: Reader = { key: keyOf(stream, consumer) };
     const onGeneration = (generation: number) => {
       reader.generation = generation;
     };
     return this.#tracked(reader, start({ ...options, onGeneration }));
   }
 
-  async *#tracked<Item>(reader: RunningReader, items: Items<Item>): Items<Item> {
+  async *#tracked<Item>(reader: Reader, items: Items<Item>): Items<Item> {
     this.#readers.add(reader);
     try {
       yield* items;
     } finally {
       this.#readers.delete(reader);
+      this.#ended.delete(reader.key);
+      this.#ended.set(reader.key, reader);
+      const [oldest = ''] = this.#ended.keys();
+      if (this.#ended.size > ENDED_MAX) this.#ended.delete(oldest);
     }
   }
 }

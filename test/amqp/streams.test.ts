@@ -97,6 +97,21 @@ for (const trigger of ['an ack', 'a heartbeat'])
     expect(await storedOf(api, 'me')).toBe(1);
   });
 
+test('C9: a consumer continues from a rewind that followed a deletion', async ({ api, ch }) => {
+  await declare(ch);
+  await send(ch, 's', 'abcd');
+  await ch.prefetch(2);
+  const reader = await consume(ch, 's', { consumerTag: 'me' });
+  ch.ack((await reader.take(2))[1], true);
+  const [, last] = await reader.take(2);
+  await expect.poll(() => storedOf(api, 'me')).toBe(2);
+  await api.call('DELETE /v1/streams/s/consumers/me');
+  await store(api, 'me', 0);
+  ch.ack(last, true);
+
+  expect(offsets(await reader.take(2))).toEqual([0, 1]);
+});
+
 test('AM14: value, header and geo filters', async ({ ch }) => {
   await declare(ch);
   await send(ch, { key: 's', headers: { 'x-stream-filter-value': 'eu,vip', n: 1 } }, 'a');

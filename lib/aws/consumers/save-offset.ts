@@ -10,6 +10,7 @@ import {
   OFFSET_GENERATION_LAYOUT,
   type OffsetChange,
   type OffsetOutcome,
+  offsetReached,
 } from '../../core/consumers/stored-offset.ts';
 import { type ConsumerName, offset, type StreamId } from '../../core/log/ids.ts';
 import { effectiveSettings } from '../../core/log/settings.ts';
@@ -76,7 +77,9 @@ async function saveValid(context: AwsContext, save: Save): Promise<OffsetOutcome
   const { stream, name, change, seen } = save;
   const seenKey = stream.tail.streamId + name;
   const cached = seen.get(seenKey);
-  let expected = cached && !isRewound(cached.stored, change.generation) ? cached : UNSEEN;
+  // Other instances advance the offset under the same tag, so only the write's condition can judge it.
+  const isUsable = cached && !isRewound({ ...cached.stored, next: change.next }, change.generation);
+  let expected = isUsable ? cached : UNSEEN;
   const tags = new Set<string | undefined>();
   for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
     const { kind, item } = await updateStored(context, save, expected);
@@ -115,7 +118,7 @@ function isRewind(change: OffsetChange, { stored }: OffsetItem): boolean {
 }
 
 function offsetCondition(change: OffsetChange, expected: OffsetItem): string {
-  if (change.kind === 'advance') return '#o < :next';
+  if (change.kind === 'advance') return '#o < :next AND #o >= :reached';
   return isRewind(change, expected) ? '#o > :next' : '#o <= :next';
 }
 
@@ -128,7 +131,11 @@ async function updateStored(
   const key = consumerKey(stream.tail.streamId, name);
   const condition = offsetCondition(change, expected);
   const update = 'SET #o = :next, #m = :now';
-  const values = { ':next': numberValue(change.next), ':now': numberValue(change.nowMs) };
+  const values = {
+    ':next': numberValue(change.next),
+    ':now': numberValue(change.nowMs),
+    ...(change.kind === 'advance' && { ':reached': numberValue(offsetReached(change.generation)) }),
+  };
   if (!save.isUpgraded && expected.tag === undefined) {
     // Without tags, only the time fences a late copy. A clock that is behind must not block the write.
     const fence = expected.stored.writtenMs > change.nowMs ? '' : ' AND #m <= :now';

@@ -11,7 +11,7 @@ export interface StoredOffset {
   /** The first unread offset. */
   readonly next: Offset;
   readonly writtenMs: number;
-  /** Changes with each rewind, which makes it positive (SPEC C8). Until then it is an `initialGeneration`. */
+  /** 0 until the first rewind, and raised by each (SPEC C8). */
   readonly generation: number;
   /** The last stored commit had no generation, so its reader may overwrite a rewind. */
   readonly hasUnfencedReader: boolean;
@@ -22,7 +22,7 @@ export interface OffsetChange {
   readonly kind: 'set' | 'advance';
   readonly next: Offset;
   readonly nowMs: number;
-  /** For an `advance`: the generation in which its reader started. */
+  /** For an `advance`: the latest `readerGeneration` that its reader got. */
   readonly generation?: number | undefined;
 }
 
@@ -34,17 +34,26 @@ export type OffsetOutcome =
   | { readonly kind: 'beyond'; readonly next: Offset };
 
 /**
- * The generation of a consumer that has no stored offset and starts at `start`. It is the negated offset, which tells
- * whether the first stored offset is a checkpoint or a rewind for that reader.
+ * The generation that a reader gets. Until the first rewind it is the negated offset at which the reader is known to be. That
+ * reveals a rewind that had no stored offset to compare with, because there was none yet or it was deleted.
  */
-export function initialGeneration(start: Offset): number {
-  return 0 - start;
+export function readerGeneration({
+  generation,
+  next,
+}: Pick<StoredOffset, 'generation' | 'next'>): number {
+  return generation > 0 ? generation : 0 - next;
+}
+
+/** A stored offset below this one is a rewind for the reader. */
+export function offsetReached(generation = 0): number {
+  return Math.max(0 - generation, 0);
 }
 
 /** Whether the offset was moved back after a reader got this generation. */
 export function isRewound(stored: StoredOffset, generation: number | undefined): boolean {
   if (generation === undefined) return false;
-  return generation > 0 ? stored.generation !== generation : stored.generation > generation;
+  if (generation > 0 || stored.generation > 0) return stored.generation !== generation;
+  return stored.next < offsetReached(generation);
 }
 
 /** An `advance` that does not move the offset is a no-op, so polling at the tail costs no writes. */
@@ -77,7 +86,7 @@ export function changedOffset(
 }
 
 function generationAfter(before: StoredOffset | undefined, change: OffsetChange): number {
-  if (before === undefined) return change.generation ?? initialGeneration(change.next);
+  if (before === undefined) return Math.max(change.generation ?? 0, 0);
   if (change.next >= before.next) return before.generation;
   // A plain counter would repeat its values after a deletion.
   const generation = Math.max(change.nowMs, 1);

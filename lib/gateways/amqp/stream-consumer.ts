@@ -2,7 +2,7 @@
 import { type ConsumerName, offset, type StreamName } from '../../core/log/ids.ts';
 import type { Gap } from '../../core/log/position.ts';
 import type { StreamState } from '../../core/log/stream-state.ts';
-import { storeOffset } from '../../services/consumers/stored-offsets.ts';
+import { storeOffset, visibleGeneration } from '../../services/consumers/stored-offsets.ts';
 import { type Following, followStream } from '../../services/read/follow-stream.ts';
 import { readPage } from '../../services/read/read-page.ts';
 import { ignoreMissing, LogError } from '../../services/shared/log-error.ts';
@@ -71,6 +71,7 @@ class StreamSubscription implements Subscription {
   readonly #save = coalesce(() => this.#storeOffset().catch(ignoreMissing));
   /** Takes over after a rewind. Open deliveries of this subscription then only return their credit. */
   #successor: Promise<Subscription | undefined> | undefined;
+  #generation: number | undefined;
   #next = 0;
   #isRedelivering = false;
   #resume = () => {};
@@ -79,6 +80,7 @@ class StreamSubscription implements Subscription {
     this.#gateway = gateway;
     this.#source = source;
     this.#consumer = consumer;
+    this.#generation = source.following.metadata.generation;
     this.#follow().catch((error) => {
       if (error instanceof LogError && error.code === 'consumer_rewound') this.#restart();
       else consumer.fail(error);
@@ -86,7 +88,7 @@ class StreamSubscription implements Subscription {
   }
 
   wake(): void {
-    if (this.#successor) void this.#successor.then((successor) => successor?.wake());
+    if (this.#successor !== undefined) void this.#successor.then((successor) => successor?.wake());
     else if (this.#requeued.size === 0) this.#resume();
     else if (!this.#isRedelivering) this.#redeliver().catch(this.#consumer.fail);
   }
@@ -155,7 +157,7 @@ class StreamSubscription implements Subscription {
         bytesMax: 1,
         firstBytesMax: Number.POSITIVE_INFINITY,
       });
-      if (this.#consumer.credit() === 0 || this.#successor) break;
+      if (this.#consumer.credit() === 0 || this.#successor !== undefined) break;
       const [found] = recordsOf(page.chunks);
       this.#requeued.delete(at);
       // Retention may have dropped the message.
@@ -201,17 +203,20 @@ class StreamSubscription implements Subscription {
   }
 
   async #storeOffset(): Promise<void> {
-    const { stream, state, trackedAs: name, following } = this.#source;
+    const { stream, state, trackedAs: name } = this.#source;
     const [next = this.#next] = this.#open;
-    if (name === undefined || this.#successor) return;
-    const { kind } = await storeOffset(this.#gateway.components, state, {
+    if (name === undefined || this.#successor !== undefined) return;
+    const { components } = this.#gateway;
+    const { kind, stored } = await storeOffset(components, state, {
       stream,
       name,
       kind: 'advance',
       next,
-      generation: following.metadata.generation,
+      generation: this.#generation,
       input: { field: 'x-stream-offset', value: next },
     });
     if (kind === 'stale') this.#restart();
+    else if (this.#generation !== undefined)
+      this.#generation = await visibleGeneration(components, stored);
   }
 }

@@ -52,7 +52,7 @@ const consumer = lazy(() =>
         .int()
         .optional()
         .describe(
-          'An opaque value that changes with each rewind. On AWS it needs `varve upgrade`.',
+          'An opaque value to send with the next commit, which then cannot undo a rewind. On AWS it needs `varve upgrade`.',
         ),
       warnings: warningList(),
     })

@@ -3,6 +3,7 @@ import {
   OFFSET_GENERATION_LAYOUT,
   type OffsetChange,
   type OffsetOutcome,
+  readerGeneration,
   type StoredOffset,
 } from '../../core/consumers/stored-offset.ts';
 import { type ConsumerName, isNeverStored, offset, type StreamName } from '../../core/log/ids.ts';
@@ -57,7 +58,7 @@ export async function saveOffset(
     name,
     stored,
     lag: lagOf(state, stored),
-    generation: await visibleGeneration(components, stored.generation),
+    generation: await visibleGeneration(components, stored),
     isUnprotectedRewind: outcome.isRewind === true && stored.hasUnfencedReader,
   };
 }
@@ -65,9 +66,9 @@ export async function saveOffset(
 /** Clients send back the generation that they get, and an older build on the same table would reject it. */
 export async function visibleGeneration(
   { layout }: Components,
-  generation: number,
+  stored: Pick<StoredOffset, 'generation' | 'next'>,
 ): Promise<number | undefined> {
-  return (await layout.writable(OFFSET_GENERATION_LAYOUT)) ? generation : undefined;
+  return (await layout.writable(OFFSET_GENERATION_LAYOUT)) ? readerGeneration(stored) : undefined;
 }
 
 /** The outcome has the offset that is stored afterwards. */
@@ -106,7 +107,7 @@ export async function showConsumer(
       { code: 'no_stored_offset', details: { consumer: name } },
     );
   }
-  const generation = await visibleGeneration(components, stored.generation);
+  const generation = await visibleGeneration(components, stored);
   return { name, stored, generation, lag: await timedLag(components, state, stored) };
 }
 
@@ -121,7 +122,7 @@ export async function listConsumers(
     name,
     stored,
     lag: lagOf(state, stored),
-    generation: await visibleGeneration(components, stored.generation),
+    generation: await visibleGeneration(components, stored),
   }));
   return { ...page, items: await Promise.all(items) };
 }

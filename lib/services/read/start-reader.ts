@@ -2,7 +2,7 @@
  * Determines where a read starts. For a named consumer, stores its commit and then uses the stored offset or the
  * requested position (SPEC O10, O14, C4, C5, C8).
  */
-import { initialGeneration, type StoredOffset } from '../../core/consumers/stored-offset.ts';
+import type { StoredOffset } from '../../core/consumers/stored-offset.ts';
 import type { ConsumerName, StreamName } from '../../core/log/ids.ts';
 import type { Position } from '../../core/log/position.ts';
 import type { StreamState } from '../../core/log/stream-state.ts';
@@ -88,7 +88,7 @@ async function startAtStored(
     const start = await locateStored(components, state, { request, stored });
     const generation = await visibleGeneration(
       components,
-      stored?.generation ?? initialGeneration(start.offset),
+      stored ?? { generation: 0, next: start.offset },
     );
     return { state, start: { ...start, generation } };
   });

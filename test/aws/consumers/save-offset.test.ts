@@ -1,5 +1,6 @@
 /** Offset writes that reach the table late, or come from a process whose clock is behind (PROTOCOL R16). */
 import { expect, test } from 'vitest';
+import { readerGeneration } from '../../../lib/core/consumers/stored-offset.ts';
 import { append, createStream, publish, STREAM, STREAM_ID } from '../../contract/contract-steps.ts';
 import { openMemoryAws } from '../../support/aws/memory-aws.ts';
 import { at, batchOf, consumerName } from '../../support/batches.ts';
@@ -82,6 +83,18 @@ test('C8: a set is a rewind if another instance has advanced the offset past it'
       kind: 'stale',
       stored: { next: 5 },
     });
+});
+
+test('C8: a commit takes one update although another instance stored the previous one', async () => {
+  const { first, consumers, copies } = await open();
+  const commit = { kind: 'advance', next: 5, nowMs: 100 };
+  const { stored } = await first.consumers.save(STREAM_ID, NAME, commit);
+  const generation = readerGeneration(stored);
+
+  expect(await consumers.save(STREAM_ID, NAME, { ...commit, next: 8, generation })).toMatchObject({
+    stored: { next: 8 },
+  });
+  expect(copies).toHaveLength(1);
 });
 
 test('C1: concurrent sets all succeed, with at most three updates each', async () => {

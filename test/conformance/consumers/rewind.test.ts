@@ -80,7 +80,7 @@ test.for(['continues', 'stops'])(
 );
 
 test.for(['read', 'pages', 'follow', 'consume'])(
-  'C8: an ack during %s() cannot undo a rewind',
+  'C8: an ack during or after %s() cannot undo a rewind',
   async (method, { api }) => {
     await retained(api, 0, 10);
     await store(api, 'c', 5);
@@ -91,9 +91,60 @@ test.for(['read', 'pages', 'follow', 'consume'])(
 
     await expect(client.consumer(C).ack(5)).rejects.toMatchObject({ code: 'consumer_rewound' });
     await reader.return();
+    await expect(client.consumer(C).ack(5)).rejects.toMatchObject({ code: 'consumer_rewound' });
+    expect(await storedOf(api, 'c')).toBe(1);
+  },
+);
+
+test.for(
+  Object.entries({
+    'a new reader': (client) => Array.fromAsync(client.read({ stream: 's', consumer: 'c' })),
+    'get()': (client) => client.consumer(C).get(),
+    'set()': (client) => client.consumer(C).set(1),
+  }),
+)(
+  'C8: acks are accepted again after %s, but not while the earlier reader runs',
+  async ([, startAgain], { api }) => {
+    await retained(api, 0, 10);
+    await store(api, 'c', 5);
+    const client = clientOf(api);
+    const reader = client.read({ stream: 's', consumer: 'c' });
+    await reader.next();
+    await store(api, 'c', 1);
+    await startAgain(client);
+    await expect(client.consumer(C).ack(5)).rejects.toMatchObject({ code: 'consumer_rewound' });
+    await reader.return();
+    await startAgain(client);
+
     expect(await client.consumer(C).ack(1)).toBe(2);
   },
 );
+
+test.for([0, 3])(
+  'C8: a PUT of %i after a deletion is a rewind for a reader that had stored more',
+  async (put, { api }) => {
+    await retained(api, 0, 10);
+    const pages = clientOf(api).consume({ ...C, pageMessages: 4 });
+    await pages.next();
+    await pages.next();
+    await api.call(`DELETE ${STREAM}/consumers/c`);
+    await store(api, 'c', put);
+
+    expect((await pages.next()).value.start).toBe(put);
+    await pages.return();
+  },
+);
+
+test('C8: an ack cannot undo a rewind that followed a deletion', async ({ api }) => {
+  await retained(api, 0, 10);
+  const client = clientOf(api);
+  await Array.fromAsync(client.read({ stream: 's', consumer: 'c' }));
+  await client.consumer(C).ack(4);
+  await api.call(`DELETE ${STREAM}/consumers/c`);
+  await store(api, 'c', 0);
+
+  await expect(client.consumer(C).ack(9)).rejects.toMatchObject({ code: 'consumer_rewound' });
+});
 
 test('C9: an event stream outlasts a checkpoint, ends after a rewind, and resumes there', async ({
   api,

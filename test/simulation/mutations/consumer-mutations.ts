@@ -11,7 +11,7 @@ export const CONSUMER_MUTATIONS: readonly Mutation[] = [
     what: 'lets a late acknowledgement lower a stored offset',
     scenario: 'consuming',
     seedsMax: 1_000,
-    patches: [always(SAVE, '#o < :next', "'")],
+    patches: [always(SAVE, '#o < :next')],
   },
   {
     name: 'rewind-undone',
