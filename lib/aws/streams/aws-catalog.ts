@@ -7,6 +7,7 @@ import type { StreamId } from '../../core/log/ids.ts';
 import { effectiveSettings, type StreamSettings } from '../../core/log/settings.ts';
 import { partitionRef } from '../../core/super-streams/super-stream.ts';
 import type { Catalog, StreamEntry } from '../../ports/catalog.ts';
+import { withPossibleEffects } from '../../ports/store-error.ts';
 import type { AwsContext } from '../aws-context.ts';
 import { setConsumerLimit } from '../consumers/consumer-counter.ts';
 import { mintUlid } from '../publish/mint-ulid.ts';
@@ -79,10 +80,26 @@ async function saveSettings(
 ): Promise<boolean> {
   const stream = await context.streams.loadById(streamId);
   if (stream === undefined || !(await saveRevision(context, stream, change))) return false;
+  try {
+    return await applyRevision(context, stream, change);
+  } catch (error) {
+    throw withPossibleEffects(error);
+  }
+}
+
+/** Advances the tail's epoch, which invalidates commits planned under the old settings. */
+async function applyRevision(
+  context: AwsContext,
+  stream: CachedStream,
+  change: SettingsChange,
+): Promise<boolean> {
+  const { streamId } = stream.tail;
+  const revision = change.expected + 1;
+  if (!(await context.streams.advanceEpoch(stream, revision))) return false;
   const { consumer_limit: limit } = effectiveSettings(change.settings);
   if (limit !== effectiveSettings(stream.settings).consumer_limit) {
     // Invalidates counter updates planned under the old limit (PROTOCOL R16).
-    await setConsumerLimit(context.table, streamId, { limit, revision: change.expected + 1 });
+    await setConsumerLimit(context.table, streamId, { limit, revision });
   }
   return true;
 }
@@ -92,9 +109,6 @@ interface SettingsChange {
   readonly expected: number;
 }
 
-/**
- * Writes the settings, then the tail's epoch, which invalidates commits planned under the old ones.
- */
 async function saveRevision(
   context: AwsContext,
   stream: CachedStream,
@@ -115,6 +129,5 @@ async function saveRevision(
     },
     resend: 'once',
   });
-  if (saved.kind === 'conflict') return false;
-  return await context.streams.advanceEpoch(stream, revision);
+  return saved.kind === 'done';
 }

@@ -10,6 +10,7 @@ import {
   partitionsOf,
   type SuperStreamName,
 } from '../../core/super-streams/super-stream.ts';
+import { withPossibleEffects } from '../../ports/store-error.ts';
 import type { SuperStreamEntry, SuperStreamRemoval } from '../../ports/super-streams.ts';
 import type { AwsContext } from '../aws-context.ts';
 import { type DueItem, dueStep } from '../maintenance/due-work.ts';
@@ -33,7 +34,7 @@ export async function removeSuperStream(
   name: SuperStreamName,
 ): Promise<SuperStreamRemoval> {
   const record = await context.superStreams.record(name);
-  if (record?.state === 'deleting') return await finishRemoval(context, record.entry);
+  if (record?.state === 'deleting') return await finishRequested(context, record.entry);
   if (record?.state !== 'live') return { kind: 'gone' };
   const { entry } = record;
   const change = stateChange(entry, { from: 'live', to: 'deleting' });
@@ -41,7 +42,19 @@ export async function removeSuperStream(
   // Another deletion started first, so join it.
   if (begun.kind === 'conflict') return await removeSuperStream(context, name);
   context.superStreams.seen({ entry, state: 'deleting' });
-  return await finishRemoval(context, entry);
+  return await finishRequested(context, entry);
+}
+
+/** The super stream is already gone for its users, whatever fails here. */
+async function finishRequested(
+  context: AwsContext,
+  entry: SuperStreamEntry,
+): Promise<SuperStreamRemoval> {
+  try {
+    return await finishRemoval(context, entry);
+  } catch (error) {
+    throw withPossibleEffects(error);
+  }
 }
 
 /** Begins a creation or deletion. A sweep that was scheduled separately could run before a stalled step applies. */

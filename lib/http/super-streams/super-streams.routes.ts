@@ -6,7 +6,7 @@ import { parseSuperStream } from '../../core/super-streams/parse-super-stream.ts
 import type { SuperStreamEntry } from '../../ports/super-streams.ts';
 import { listReadable } from '../../services/access/readable-lists.ts';
 import { showSuperStreamPublisher } from '../../services/publish/show-publishers.ts';
-import { superStreamNotFound } from '../../services/shared/log-error.ts';
+import { afterWrite, superStreamNotFound } from '../../services/shared/log-error.ts';
 import { describeSettings } from '../../services/streams/describe-stream.ts';
 import type {
   PartitionOutcome,
@@ -101,7 +101,8 @@ export const superStreamRoutes: readonly Route[] = [
         principal,
         requested: body,
       });
-      return { created, value: serializeDescription(await describeDeclared(components, entry)) };
+      const description = await describeDeclared(components, entry).catch(afterWrite);
+      return { created, value: serializeDescription(description) };
     },
   }),
   defineRoute({

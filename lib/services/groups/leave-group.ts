@@ -6,6 +6,7 @@ import { lanesOfMember } from '../../core/groups/plan-lanes.ts';
 import { planLeave, planRequeue } from '../../core/groups/plan-leave.ts';
 import { shortHash } from '../../core/groups/short-hash.ts';
 import type { Components } from '../components.ts';
+import { afterWrite } from '../shared/log-error.ts';
 import { parseToken } from './claim-token.ts';
 import { type GroupReference, loadView, withLanes } from './load-group.ts';
 import { retryGroupUpdate, saveChange } from './save-change.ts';
@@ -22,6 +23,7 @@ export async function leaveGroup(
   reference: GroupReference,
   { member, isUnstarted }: LeaveRequest,
 ): Promise<boolean> {
+  let hasReleased = false;
   return await retryGroupUpdate(components, async () => {
     let { loaded, view } = await loadView(components, reference);
     view = await withLanes(
@@ -35,11 +37,12 @@ export async function leaveGroup(
       if (step.kind === 'unknown') return false;
       if ((await saveChange(components, loaded, step.change)) === undefined) return undefined;
       if (step.kind === 'leave') break;
+      hasReleased = true;
       view = viewAfter(view, step.change);
     }
     components.groupWatches.wakeAll(reference, member);
     return true;
-  });
+  }).catch((error: unknown) => (hasReleased ? afterWrite(error) : Promise.reject(error)));
 }
 
 /** Releases whole claims as if their member had left, many per write. Ignores claims that are no longer open. */

@@ -14,6 +14,7 @@ import {
   type RedriveSelection,
 } from '../../core/groups/plan-redrive.ts';
 import type { Components } from '../components.ts';
+import { afterWrite } from '../shared/log-error.ts';
 import { type GroupReference, loadGroup } from './load-group.ts';
 import { maintainRows } from './maintain-rows.ts';
 import { allRows } from './open-rows.ts';
@@ -53,5 +54,5 @@ export async function redriveGroup(
       counter.add(countOf(runs));
     }
     return { count: countOf(done.flat()) };
-  });
+  }).catch((error: unknown) => (done.length > 0 ? afterWrite(error) : Promise.reject(error)));
 }

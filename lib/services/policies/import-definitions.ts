@@ -95,12 +95,14 @@ export async function importDefinitions(
   const apply = async (wave: readonly Item[]) => {
     const plan = whole ?? planFor(await loadNamed(components, wave));
     if (!whole) await paced(clock, plan.add(wave));
-    await Promise.all(
-      wave.map((item) => {
+    await inWaves(
+      wave,
+      async (item) => {
         const step = plan.steps.get(item);
         if (step) applied.set(item, step);
-        return dryRun ? step?.preview?.() : step?.run();
-      }),
+        await (dryRun ? step?.preview?.() : step?.run());
+      },
+      wave.length,
     );
   };
   let [done, hasAdvanced] = [0, false];

@@ -152,7 +152,9 @@ export async function deleteTarget(
 ): Promise<boolean> {
   authorizeTarget(principal, owner);
   const groups = (await loadOwner(components, owner)).filter(({ entry }) => entry.push);
-  await inWaves(groups, (group) => saveInGroup(components, group, () => undefined));
+  await inWaves(groups, (group) => saveInGroup(components, group, () => undefined)).catch(
+    afterWrite,
+  );
   return groups.length > 0;
 }
 

@@ -96,11 +96,16 @@ export interface QueueDeclaration {
   readonly gateway?: Fields;
 }
 
+interface DeclaredQueue {
+  readonly created: boolean;
+  readonly description: QueueDescription;
+}
+
 export async function declareQueue(
   components: Components,
   name: StreamName,
   { principal, settings, implied, gateway }: QueueDeclaration,
-): Promise<{ readonly created: boolean; readonly description: QueueDescription }> {
+): Promise<DeclaredQueue> {
   const { catalog, clock, random } = components;
   authorizeDeadLetters(principal, name, targetOf(settings ?? {}));
   if (settings?.type === 'mqtt') throw sessionOnly('declare');
@@ -123,15 +128,25 @@ export async function declareQueue(
       await rejectReserved(components, name);
       return undefined;
     }
-    const entry = await findQueue(components, name);
-    if (entry === undefined) return undefined;
-    const description = await touchQueue(components, name)
-      .then(() => describeQueue(components, name))
-      .catch(ignoreGone);
-    if (existing) return description && { created: false, description };
-    // A very short `expires` can elapse before the response.
-    return { created: true, description: description ?? { ...entry, ...NO_MESSAGES } };
+    const described = describeDeclared(components, name, { created: !existing });
+    return await (existing ? described : described.catch(afterWrite));
   });
+}
+
+/** Returns undefined if the queue was deleted meanwhile. */
+async function describeDeclared(
+  components: Components,
+  name: StreamName,
+  { created }: { readonly created: boolean },
+): Promise<DeclaredQueue | undefined> {
+  const entry = await findQueue(components, name);
+  if (entry === undefined) return undefined;
+  const description = await touchQueue(components, name)
+    .then(() => describeQueue(components, name))
+    .catch(ignoreGone);
+  if (!created) return description && { created, description };
+  // A very short `expires` can elapse before the response.
+  return { created, description: description ?? { ...entry, ...NO_MESSAGES } };
 }
 
 async function storableSettings(

@@ -6,7 +6,7 @@ import { firstDifference, type StreamSettings } from '../../core/log/settings.ts
 import type { StreamEntry } from '../../ports/catalog.ts';
 import type { Components } from '../components.ts';
 import { createWithPolicy } from '../policies/match-policies.ts';
-import { LogError, nameReserved, wrongKind } from '../shared/log-error.ts';
+import { afterWrite, LogError, nameReserved, wrongKind } from '../shared/log-error.ts';
 import { requireStreamLayout } from '../shared/require-layout.ts';
 import { retryOnConflict } from '../shared/retry-on-conflict.ts';
 import { describeStream, type StreamDescription } from './describe-stream.ts';
@@ -39,7 +39,8 @@ export async function declareStream(
       settings,
       createdMs: clock.nowMs(),
     });
-    if (created) return { created, description: await describeStream(components, name) };
+    if (created)
+      return { created, description: await describeStream(components, name).catch(afterWrite) };
     await rejectReserved(components, name);
     return undefined;
   });

@@ -3,8 +3,9 @@ import { StoreError, unavailableError } from '../../../lib/ports/store-error.ts'
 import { createMemoryObjects } from '../../simulation/memory-objects.ts';
 import { createMemoryTable } from '../../simulation/memory-table.ts';
 import { createApi, START_MS } from '../../support/api.ts';
+import { VIEWS } from './operations.ts';
 
-const WRITES = ['put', 'update', 'delete', 'transact', 'deleteMany'];
+export const WRITES = ['put', 'update', 'delete', 'transact', 'deleteMany'];
 
 export function createFleet() {
   const table = createMemoryTable();
@@ -41,4 +42,17 @@ export function createFleet() {
   }
 
   return { table, instance, holding };
+}
+
+/** Reads a copy of the table, because a description can write. */
+export async function viewOf(fleet, items) {
+  const through = createMemoryTable();
+  for (const item of items) await through.put({ item }, 'repair');
+  const reader = fleet.instance({ through });
+  const view = {};
+  for (const path of VIEWS) {
+    const answer = await reader.send([`GET ${path}`]);
+    view[path] = answer.status === 200 ? answer.json() : answer.status;
+  }
+  return view;
 }

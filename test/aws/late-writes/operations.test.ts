@@ -2,26 +2,12 @@
 import { readFileSync } from 'node:fs';
 import { isDeepStrictEqual } from 'node:util';
 import { describe, expect, test } from 'vitest';
-import { createMemoryTable } from '../../simulation/memory-table.ts';
-import { createFleet } from './fleet.ts';
-import { OPERATIONS, VIEWS } from './operations.ts';
+import { createFleet, viewOf } from './fleet.ts';
+import { OPERATIONS } from './operations.ts';
 
 /** The later requests reach an instance whose clock is behind. */
 const SKEW_MS = -5_000;
 const QUICK = ['setFencingToken', 'unbind', 'purgeStream', 'deleteQueue', 'pauseSchedule'];
-
-/** Reads a copy of the table, because a description can write. */
-async function viewOf(fleet, items) {
-  const through = createMemoryTable();
-  for (const item of items) await through.put({ item }, 'repair');
-  const reader = fleet.instance({ through });
-  const view = {};
-  for (const path of VIEWS) {
-    const answer = await reader.send([`GET ${path}`]);
-    view[path] = answer.status === 200 ? answer.json() : answer.status;
-  }
-  return view;
-}
 
 async function expectStatus(api, request, isRight) {
   const { status, text } = await api.send(request);

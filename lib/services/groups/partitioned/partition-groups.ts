@@ -14,7 +14,7 @@ import { authorizeDeadLetters } from '../../access/authorize.ts';
 import type { Components } from '../../components.ts';
 import { requireDrainedLines } from '../../fairness/require-drained.ts';
 import { inWaves } from '../../shared/in-waves.ts';
-import { LogError, superStreamNotFound } from '../../shared/log-error.ts';
+import { afterWrite, LogError, superStreamNotFound } from '../../shared/log-error.ts';
 import { loadSuperStream } from '../../super-streams/super-streams.ts';
 import type { DeclareRequest, GroupChange } from '../declare-group.ts';
 import { changeGroup, type DeclaredGroup, declareGroup, deleteGroup } from '../declare-group.ts';
@@ -113,7 +113,7 @@ export async function declareSuperGroup(
   const others = { ...requested, defaults: entry.settings };
   const rest = await inWaves(all.slice(1), (one) =>
     declareGroup(components, one.reference, others),
-  );
+  ).catch(afterWrite);
   return {
     created: created || rest.some((one) => one.created),
     entry,
@@ -137,7 +137,7 @@ export async function changeSuperGroup(
   const entry = await changeGroup(components, first.reference, { ...request, superStream });
   await inWaves(all.slice(1), (one) =>
     changeGroup(components, one.reference, { principal: ANYONE, change: () => entry.settings }),
-  );
+  ).catch(afterWrite);
   return entry;
 }
 
@@ -147,8 +147,10 @@ export async function deleteSuperGroup(
   reference: SuperGroupReference,
 ): Promise<boolean> {
   const { all, first } = await partitionGroups(components, reference);
-  const others = await inWaves(all.slice(1), (one) => deleteGroup(components, one.reference));
-  const isRemoved = await deleteGroup(components, first.reference);
+  const others = await inWaves(all.slice(1), (one) => deleteGroup(components, one.reference)).catch(
+    afterWrite,
+  );
+  const isRemoved = await deleteGroup(components, first.reference).catch(afterWrite);
   return isRemoved || others.includes(true);
 }
 

@@ -13,7 +13,7 @@ import type { Offset } from '../../../core/log/ids.ts';
 import type { Watch } from '../../../ports/waker.ts';
 import type { Components } from '../../components.ts';
 import { inWaves } from '../../shared/in-waves.ts';
-import { LogError } from '../../shared/log-error.ts';
+import { afterWrite, LogError } from '../../shared/log-error.ts';
 import {
   type LoadedGroup,
   loadGroup,
@@ -60,7 +60,9 @@ export async function receiveFromPartitions(
   signal: AbortSignal,
 ): Promise<SuperReceived> {
   const partitions = await partitionGroups(components, request);
-  return await new PartitionsReceive(components, { request, partitions }, signal).run();
+  const receiving = new PartitionsReceive(components, { request, partitions }, signal);
+  // The settlement may be stored before the receive fails.
+  return await receiving.run().catch(request.settle && afterWrite);
 }
 
 class PartitionsReceive {

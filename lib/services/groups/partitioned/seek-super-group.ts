@@ -3,6 +3,7 @@ import type { RedriveSelection } from '../../../core/groups/plan-redrive.ts';
 import type { Components } from '../../components.ts';
 import type { StartRequest } from '../../read/locate-start.ts';
 import { inWaves } from '../../shared/in-waves.ts';
+import { afterWrite } from '../../shared/log-error.ts';
 import { type LeaveRequest, leaveGroup } from '../leave-group.ts';
 import { redriveGroup } from '../redrive-group.ts';
 import { type SeekResult, seekGroup } from '../seek-group.ts';
@@ -27,7 +28,7 @@ export async function seekSuperGroup(
   const { all } = await requireWholeGroup(components, reference);
   return await inWaves(all, async (partition) => {
     return { partition, ...(await seekGroup(components, partition.reference, to)) };
-  });
+  }).catch(afterWrite);
 }
 
 export async function redriveSuperGroup(
@@ -36,7 +37,9 @@ export async function redriveSuperGroup(
   selection: Omit<RedriveSelection, 'runs'>,
 ): Promise<{ readonly count: number }> {
   const { all } = await requireWholeGroup(components, reference);
-  const counts = await inWaves(all, (one) => redriveGroup(components, one.reference, selection));
+  const counts = await inWaves(all, (one) =>
+    redriveGroup(components, one.reference, selection),
+  ).catch(afterWrite);
   return { count: counts.reduce((sum, { count }) => sum + count, 0) };
 }
 
@@ -50,6 +53,6 @@ export async function leaveSuperGroup(
   await loadFirstGroup(components, partitions);
   const left = await inWaves(partitions.all, (one) =>
     leaveGroup(components, one.reference, request),
-  );
+  ).catch(afterWrite);
   return left.includes(true);
 }

@@ -1,5 +1,6 @@
 /** Settles and extends a super stream's claims in the partition that the token names (SPEC S3). */
 import type { Components } from '../../components.ts';
+import { afterWrite } from '../../shared/log-error.ts';
 import { extendClaim, type Settled, settleClaim } from '../settle-claim.ts';
 import type { SettlementRequest } from '../settlement-request.ts';
 import { partitionGroups, type SuperGroupReference } from './partition-groups.ts';
@@ -28,6 +29,8 @@ export async function extendInPartition(
   const { partition, claim } = token;
   const extending = extendClaim(components, partition.reference, { ...requested, claim });
   const extended = await withToken(requested.claim, extending);
-  await renewPresence(components, partitions, { ...token, untilMs: extended.deadlineMs });
+  await renewPresence(components, partitions, { ...token, untilMs: extended.deadlineMs }).catch(
+    afterWrite,
+  );
   return extended;
 }

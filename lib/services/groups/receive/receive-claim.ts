@@ -6,7 +6,7 @@
 import { UNNAMED_MEMBER } from '../../../core/groups/group.ts';
 import type { Watch } from '../../../ports/waker.ts';
 import type { Components } from '../../components.ts';
-import { LogError } from '../../shared/log-error.ts';
+import { afterWrite, LogError } from '../../shared/log-error.ts';
 import { loadQueueStream, loadStream } from '../../streams/load-stream.ts';
 import type { QueuedWatch } from '../group-watches.ts';
 import { backOffWithJitter } from '../save-change.ts';
@@ -64,6 +64,15 @@ class ReceiveLoop {
   }
 
   async run(watches: readonly Watch[] | undefined): Promise<Received> {
+    try {
+      return await this.#receive(watches);
+    } catch (error) {
+      if (this.#planner.hasSettled) afterWrite(error);
+      throw error;
+    }
+  }
+
+  async #receive(watches: readonly Watch[] | undefined): Promise<Received> {
     const { clock, receiveBatchers } = this.#components;
     const batcher = receiveBatchers.of(this.#request);
     const begunMs = clock.elapsedMs();
