@@ -24,6 +24,8 @@ export interface ScannedKeys {
   readonly oldest: readonly KeyRun[];
   /** Descending. */
   readonly newest: readonly KeyRun[];
+  /** Set if the scan held up no receive. The next one is then due from its beginning, instead of its end. */
+  readonly begunMs?: number;
 }
 
 /** The scan may be older than the view. Returns undefined if it adds nothing. */
@@ -63,7 +65,7 @@ export function planLines(
       ...nextStructure(view),
       ...unscannedWithout(view, unionOf(excluded, runsOfRows(rows))),
       // Reading only retries must not put off the next scan of new messages.
-      turns: turnsOf(view, lines, fresh.length > 0 ? view.nowMs : undefined),
+      turns: turnsOf(view, lines, fresh.length > 0 ? (scanned.begunMs ?? view.nowMs) : undefined),
     },
     rows: rowChanges([], rows),
   };

@@ -21,10 +21,16 @@ export interface TopKey extends Pick<KeyLoad, 'waiting' | 'inFlight'> {
 
 const NAME_BYTES_MAX = 1_000_000;
 const ENTRY_BYTES = 100;
+const UNUSED_RUNS_MAX = 100_000;
 
 export class LineKeys {
   readonly #log: LogStore;
   readonly #running = new Map<string, Promise<ScanResult>>();
+  /** The results of {@link scanAhead}. */
+  readonly #unused = new LRUCache<string, ScanResult>({
+    maxSize: UNUSED_RUNS_MAX,
+    sizeCalculation: ({ oldest, newest }) => oldest.length + newest.length + 1,
+  });
   readonly #names = new LRUCache<string, string>({
     maxSize: NAME_BYTES_MAX,
     sizeCalculation: (name) => name.length + ENTRY_BYTES,
@@ -39,6 +45,24 @@ export class LineKeys {
     const running = this.#running.get(id) ?? run().finally(() => this.#running.delete(id));
     this.#running.set(id, running);
     return running;
+  }
+
+  isScanning(id: string): boolean {
+    return this.#running.has(id);
+  }
+
+  /** Leaves the result for {@link takeScanned}. A receive that runs out of lines scans by itself, and reports any error. */
+  scanAhead(id: string, run: () => Promise<ScanResult>): void {
+    this.scan(id, run).then(
+      (result) => this.#unused.set(id, result),
+      () => {},
+    );
+  }
+
+  takeScanned(id: string): ScanResult | undefined {
+    const result = this.#unused.get(id);
+    this.#unused.delete(id);
+    return result;
   }
 
   /** Keys are part of the messages, so the caller needs `read`. Omits a key whose message can no longer be read. */

@@ -47,11 +47,16 @@ type Taking = TakeContext & Pick<Extract<ReceiveStep, { readonly kind: 'take' }>
 /** As from {@link takeMessages}. */
 type Claimed = Taken | 'blocked' | undefined;
 
+/** A scan of more messages takes several rounds of reads, during which a push runner's calls would run out. */
+const SHORT_SCAN_MESSAGES = 1_024;
+
 /** Serves one receive. */
 export class TurnTaker {
   readonly #components: Components;
   /** Kept across conflicts, because keys never change. */
   #scanned: (ScanResult & { readonly id: string }) | undefined;
+
+  #hasScannedAhead = false;
 
   constructor(components: Components) {
     this.#components = components;
@@ -68,7 +73,7 @@ export class TurnTaker {
 
   async take(taking: Taking): Promise<Claimed | ScanStep> {
     const { max } = taking;
-    const scanned = this.#scanned?.id === scanIdOf(taking) ? this.#scanned : undefined;
+    const scanned = this.#scanFor(scanIdOf(taking));
     const stored = standingsOf(taking.view);
     const early = scanned ? undefined : this.#scanIfDue(taking, stored);
     if (early) return early;
@@ -101,14 +106,33 @@ export class TurnTaker {
     return { ...claimed, change: joinChanges(change, claimed.change) };
   }
 
+  #scanFor(id: string): ScanResult | undefined {
+    if (this.#scanned?.id !== id) {
+      const ahead = this.#components.lineKeys.takeScanned(id);
+      this.#scanned = ahead && { ...ahead, id };
+    }
+    return this.#scanned;
+  }
+
   #scanIfDue(taking: Taking, standings: Standings): ScanStep | undefined {
-    const isDue = isScanDue(standings);
+    const { lineKeys } = this.#components;
+    const id = scanIdOf(taking);
+    const isDue = isScanDue(standings) && !this.#hasScannedAhead && !lineKeys.isScanning(id);
     const task = (isDue || hasUnreadRetry(standings)) && scanTaskOf(standings);
     if (!task) return undefined;
     if (!isDue) return this.#scanStep(taking, { ...task, fresh: [] });
-    // A push runner has no other receive to tell, and a receive with nothing to serve scans anyway.
-    const isShared = !taking.receiver.push && nextTurns(standings, { max: 1 }).length > 0;
-    return this.#scanStep(taking, task, isShared ? planScanNotice(standings) : undefined);
+    // Every receive that has nothing to serve scans, so it needs no notice.
+    if (nextTurns(standings, { max: 1 }).length === 0) return this.#scanStep(taking, task);
+    if (!taking.receiver.push) return this.#scanStep(taking, task, planScanNotice(standings));
+    if (countOf(task.fresh) <= SHORT_SCAN_MESSAGES) return this.#scanStep(taking, task);
+    const scan = async (): Promise<void> => {
+      this.#hasScannedAhead = true;
+      lineKeys.scanAhead(id, async () => ({
+        ...(await this.#read(taking, task)),
+        begunMs: taking.view.nowMs,
+      }));
+    };
+    return { notice: undefined, scan };
   }
 
   #scanOrWait(taking: Taking, standings: Standings): ScanStep | 'blocked' {
@@ -119,19 +143,22 @@ export class TurnTaker {
   }
 
   #scanStep(taking: Taking, task: ScanTask, notice?: GroupChange): ScanStep {
-    const { loaded, view, scheduling, max } = taking;
     const id = scanIdOf(taking);
     const scan = async (): Promise<void> => {
-      const keyScan = new KeyScan(this.#components, {
-        ...task,
-        streamId: loaded.stream.streamId,
-        max,
-        matches: groupScan(this.#components, view.settings, scheduling)?.matches,
-        takeTurn: scheduling.takeTurn,
-      });
-      this.#scanned = { ...(await this.#components.lineKeys.scan(id, () => keyScan.run())), id };
+      const result = await this.#components.lineKeys.scan(id, () => this.#read(taking, task));
+      this.#scanned = { ...result, id };
     };
     return { notice, scan };
+  }
+
+  #read({ loaded, view, scheduling, max }: Taking, task: ScanTask): Promise<ScanResult> {
+    return new KeyScan(this.#components, {
+      ...task,
+      streamId: loaded.stream.streamId,
+      max,
+      matches: groupScan(this.#components, view.settings, scheduling)?.matches,
+      takeTurn: scheduling.takeTurn,
+    }).run();
   }
 
   async #planRefill(

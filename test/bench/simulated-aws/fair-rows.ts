@@ -31,7 +31,7 @@ const DRAIN_MS = 4_000;
 const COMPARED = {
   'single claims, empty jobs': { jobMs: 0, seconds: 6 },
   'claims of 100, empty jobs': { backlog: 400_000, max: 100, jobMs: 0, seconds: 5 },
-  'push under a flood': { workers: 100, isPushed: true },
+  'push under a flood': { backlog: 1_000_000, workers: 100, isPushed: true },
   '450 pushed singles a second': {
     backlog: 0,
     rate: 450,

@@ -1,5 +1,5 @@
 /** A push target takes turns like any receiver. */
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { fileInProcess } from '../../support/api-test.ts';
 import { cycle, FAIR } from '../../support/groups/tenant-steps.ts';
 import { BUSY, DONE, GROUP, HOOK, pushing, QUEUE } from '../../support/push/pushing.ts';
@@ -37,6 +37,26 @@ test('K5: a key whose calls are refused does not keep the others waiting', async
   await push.pass(8_000, 100);
 
   expect(push.texts().filter((text) => text === 'a')).toHaveLength(5);
+});
+
+test('K5: calls go on while the keys of a large backlog are read', { tags: 'slow' }, async () => {
+  const push = pushing({});
+  push.handler = () => push.after(100, DONE);
+  await push.declare(QUEUE, FAIR);
+  for (const key of 'aba') await push.publish(QUEUE, ...keyed(cycle(key, 1_000)));
+  const { log } = push.api.components;
+  const read = log.readChunks.bind(log);
+  await push.request(`PUT ${QUEUE}/push`, { ...HOOK, batch_size: 1, concurrency: 1 });
+  await push.pass(100);
+  const spy = vi.spyOn(log, 'readChunks').mockImplementation(async (range) => {
+    if (range.isOneRound) await push.after(90, DONE);
+    return await read(range);
+  });
+  onTestFinished(() => spy.mockRestore());
+  await push.pass(1_450, 10);
+
+  expect(push.calls).toHaveLength(16);
+  expect(push.texts()).toContain('b');
 });
 
 test('K5: a batch mixes keys, and waits for its window', async () => {
