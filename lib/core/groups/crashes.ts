@@ -18,6 +18,8 @@ import { type Claim, isExpired, laneOfClaim } from './group-state.ts';
 import { type GroupView, inLane, laneView } from './group-view.ts';
 import { common, firstOf, hasOffset, type Run, runOf } from './offset-runs.ts';
 
+/** How a proxy reports a crash, but also an outage (SPEC PU16). */
+export const BAD_GATEWAY = 'http_502';
 /** With more attempts left, the other messages cannot wait for this one to die. */
 const PROMPT_ATTEMPTS_MAX = 20;
 const PAUSE_LEASES_MAX = 128;
@@ -35,7 +37,9 @@ export function recordedCrashes({ history }: DeliveryHistory): number {
 export function isIsolated(past: DeliveryHistory, { maxAttempts }: RetryPolicy): boolean {
   const crashes = recordedCrashes(past);
   if (crashes + past.expiries >= BATCH_EXPIRIES_MAX) return true;
-  return crashes > 0 && past.failures + past.expiries + 1 >= maxAttempts;
+  const mayHaveCrashed =
+    crashes > 0 || (maxAttempts > 1 && past.history.at(-1)?.reason === BAD_GATEWAY);
+  return mayHaveCrashed && past.failures + past.expiries + 1 >= maxAttempts;
 }
 
 /** Whether a crash may be the message's last attempt. A limit of one asks for no second delivery. */

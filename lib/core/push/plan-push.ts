@@ -1,6 +1,6 @@
 /** Turns the result of a call into the settlements of its messages and the next status of its target (SPEC PU8-PU11, PU15). */
 
-import { isIsolated } from '../groups/crashes.ts';
+import { BAD_GATEWAY, isIsolated } from '../groups/crashes.ts';
 import { type DeliveryHistory, FRESH, REASONS } from '../groups/delivery-row.ts';
 import { RELEASE, type Rejection } from '../groups/fail-delivery.ts';
 import { BACK_OFF_DEFAULT, backOffMs, type GroupSettings } from '../groups/group.ts';
@@ -175,8 +175,16 @@ function planRefusal(before: PushStatus, call: EndedCall, code: string): CallPla
   const isOwnWait = isSuspect(past) && !before.outage;
   const status = isOwnWait ? after : withRetryAfter(after, call);
   const waitMs = Math.max(REFUSED_WAIT_MS, isOwnWait ? askedMsOf(call) : 0);
-  const refusal = { successMs, size: sent.length, waitMs };
-  if (alone && GATEWAY_CODES.includes(code) && countsAttempt(before, call, alone)) {
+  const isAttempt =
+    alone !== undefined && GATEWAY_CODES.includes(code) && countsAttempt(before, call, alone);
+  const isInconclusive = isAttempt && mayShareCrash(before, call, alone);
+  const refusal = {
+    successMs,
+    size: sent.length,
+    waitMs,
+    ...(isInconclusive && { isInconclusive }),
+  };
+  if (isAttempt && !isInconclusive) {
     const streak = status.streak && { ...status.streak, countedMs: nowMs };
     const rejection = rejectionOf(call, alone, {
       offset: alone.offset,
@@ -205,6 +213,14 @@ function countsAttempt(
   // An outage since the last refusal explains it.
   if (outage || refusedMsOf(past) < recoveredMs || !wasOvertaken(past, successMs)) return false;
   return attempt < settings.maxAttempts || isSuspect(past);
+}
+
+/** For a last attempt: another message may have ended the receiver, during this call or the one before (SPEC S22). */
+function mayShareCrash(before: PushStatus, call: EndedCall, { attempt }: SentMessage): boolean {
+  const { settings, past = FRESH, result, nowMs } = call;
+  if (attempt === 1 || attempt < settings.maxAttempts) return false;
+  if (errorCodeOf(result) !== BAD_GATEWAY || countsWithoutSuccess(before, nowMs)) return false;
+  return !isIsolated(past, settings) || before.streak !== undefined;
 }
 
 function evidenceOf(

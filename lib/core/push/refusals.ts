@@ -13,6 +13,8 @@ export interface Refusal {
   readonly size: number;
   /** The shortest wait. */
   readonly waitMs: number;
+  /** The call must be repeated to tell its cause, so a suspect waits only as long as it did at first. */
+  readonly isInconclusive?: true;
 }
 
 const OVERLOAD_CODES: readonly string[] = ['http_429', 'http_503'];
@@ -70,17 +72,17 @@ export function wasOvertaken(past: Past, successMs: number): boolean {
 export function afterRefusal(
   past: Past,
   { atMs, reason }: Failure,
-  { successMs, size, waitMs }: Refusal,
+  { successMs, size, waitMs, isInconclusive }: Refusal,
 ): Pick<DeliveryHistory, 'history'> & { readonly dueMs: number } {
   const isAlone = size === 1;
   const latest = { atMs, reason: isAlone ? reason : reason + IN_A_BATCH + size };
   const isAdded = isSuspect(past)
-    ? isAlone
+    ? isAlone && !isInconclusive
     : refusalsOf(past) === 0 || wasOvertaken(past, successMs);
   const history = [...past.history.slice(0, isAdded ? undefined : -1), latest].slice(-HISTORY_MAX);
   const ownMs =
     isAlone && isSuspect({ history })
-      ? backOffMs(SUSPECT_BACK_OFF, refusalsOf({ history }) - 1)
+      ? backOffMs(SUSPECT_BACK_OFF, isInconclusive ? 1 : refusalsOf({ history }) - 1)
       : 0;
   return { history, dueMs: atMs + Math.max(waitMs, ownMs) };
 }

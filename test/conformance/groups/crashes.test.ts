@@ -1,6 +1,7 @@
 /** Messages that end their worker or receiver, among healthy ones, in virtual time. */
 import process from 'node:process';
 import { describe, expect, test } from 'vitest';
+import { clientOf, fetchOf } from '../../support/client/client-api.ts';
 import { STORES } from '../../support/groups/group-test.ts';
 import { DONE, GROUP, HOOK, pushing, QUEUE } from '../../support/push/pushing.ts';
 
@@ -26,6 +27,13 @@ const SIZES = IS_FULL
     ].map(([concurrency, max]) => ({ count: 1_000, concurrency, max }))
   : [{ count: 24, concurrency: 3, max: 2 }];
 const CASES = Object.keys(SOURCES).flatMap((source) => SIZES.map((size) => ({ source, ...size })));
+const BEHIND_PROXY = {
+  source: 'group',
+  count: 40,
+  concurrency: 10,
+  max: 1,
+  proxyError: { kind: 'unavailable', code: 'http_502' },
+};
 
 async function open(store, { source, count }, attempts) {
   const world = pushing({ store });
@@ -46,6 +54,7 @@ async function open(store, { source, count }, attempts) {
   return Object.assign(world, {
     path,
     all: texts,
+    draws: 0,
     done: new Set(),
     crashes: new Map(['3', '4', `${count - 5}`].map((text) => [text, 0])),
     post: (action, body) => world.request(`POST ${path}/${action}`, body),
@@ -86,13 +95,46 @@ async function workUntil(world, worker, isFinished) {
   }
 }
 
+/** Runs `work()`. A crash stops its timers and requests, and another process starts. */
+function startWorker(world, size) {
+  const { clock } = world.api;
+  const running = new AbortController();
+  const { signal } = running;
+  const never = new Promise(() => {});
+  const client = clientOf(world.api, {
+    fetch: (url, init) =>
+      signal.aborted ? never : fetchOf(world.api)(url, { ...init, signal }).catch(() => never),
+    timer: {
+      now: clock.elapsedMs,
+      after: (ms, run) => clock.alarm(ms, () => signal.aborted || run()),
+    },
+    random: () => ++world.draws / 100_000,
+  });
+  const stream = world.path === GROUP ? client.stream('s') : client.superStream('o');
+  const handler = async (message) => {
+    await clock.wait(50, signal);
+    if (!signal.aborted && crashesOn(world, [message.text()])) {
+      running.abort();
+      world.stopWorker = clock.alarm(300, () => startWorker(world, size));
+    }
+    await clock.wait(50, signal);
+    if (signal.aborted) await never;
+    world.done.add(message.text());
+  };
+  world.stopWorker = () => running.abort();
+  void (world.path === QUEUE ? client.queue('q') : stream.group('g')).work(handler, {
+    concurrency: size.concurrency,
+    max: size.max,
+  });
+}
+
 const isSettled = async ({ done, dead, all }) => done.size + (await dead()).length >= all.length;
 
-async function expectOnlyBadDead({ dead, done, all, crashes }, error) {
+async function expectOnlyBadDead({ dead, done, all, crashes }, error, crashesMax = 4) {
   const letters = await dead();
   expect(letters.map(({ text }) => text).sort()).toEqual([...crashes.keys()].sort());
   expect(done.size).toBe(all.length - crashes.size);
-  expect(Math.max(...crashes.values())).toBeLessThanOrEqual(4);
+  expect(Math.max(...crashes.values())).toBeLessThanOrEqual(crashesMax);
   for (const { headers } of letters) expect(JSON.stringify(headers['x-death'])).toContain(error);
 }
 
@@ -108,7 +150,21 @@ describe.each(STORES)('in %s', (store) => {
     },
   );
 
-  test.for(CASES.filter(({ source }) => source !== 'super stream'))(
+  test.for(CASES.filter(({ source }) => IS_FULL || source === 'super stream'))(
+    'S22: in a $source, only the messages die that end work() with $concurrency handlers and claims of $max',
+    { tags: 'slow' },
+    async (size) => {
+      const world = await open(store, size, 3);
+      startWorker(world, size);
+      for (let waits = 0; waits < 200 && !(await isSettled(world)); waits++)
+        await world.api.clock.run(5_000);
+      world.stopWorker();
+
+      await expectOnlyBadDead(world, 'lease_expired');
+    },
+  );
+
+  test.for([...CASES.filter(({ source }) => source !== 'super stream'), BEHIND_PROXY])(
     'S22: in a $source, only the messages die that end a receiver with $concurrency calls of $max',
     { tags: 'slow' },
     async (size) => {
@@ -117,7 +173,8 @@ describe.each(STORES)('in %s', (store) => {
       let running = new AbortController();
       let restartedMs = 0;
       world.handler = async ({ texts }) => {
-        if (clock.nowMs() < restartedMs) return { kind: 'unavailable', code: 'connection_refused' };
+        if (clock.nowMs() < restartedMs)
+          return size.proxyError ?? { kind: 'unavailable', code: 'connection_refused' };
         const { signal } = running;
         await clock.wait(100, signal);
         if (!signal.aborted && crashesOn(world, texts)) {
@@ -126,7 +183,7 @@ describe.each(STORES)('in %s', (store) => {
           restartedMs = clock.nowMs() + 300;
         }
         await clock.wait(100, signal);
-        if (signal.aborted) return RESET;
+        if (signal.aborted) return size.proxyError ?? RESET;
         for (const text of texts) world.done.add(text);
         return DONE;
       };
@@ -135,9 +192,9 @@ describe.each(STORES)('in %s', (store) => {
         concurrency: size.concurrency,
         batch_size: size.max,
       });
-      for (let waits = 0; waits < 200 && !(await isSettled(world)); waits++) await clock.run(5_000);
+      for (let waits = 0; waits < 600 && !(await isSettled(world)); waits++) await clock.run(5_000);
 
-      await expectOnlyBadDead(world, 'connection_reset');
+      await expectOnlyBadDead(world, (size.proxyError ?? RESET).code, size.proxyError && 13);
     },
   );
 
