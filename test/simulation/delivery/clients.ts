@@ -166,6 +166,13 @@ export function work(outcomes: readonly Outcome[], members: readonly string[] = 
   };
 }
 
+/** One of several concurrent loops of a member, which fails a message or lets its lease expire. */
+export async function failOrCrash(stage: DeliveryStage): Promise<void> {
+  const lease = await receive(stage, MEMBERS[0], { max: 1, leaseMs: 3 * LEASE_MS });
+  if (lease && stage.chance.percent(40)) await settleSome(stage, lease, ['requeue']);
+  await stage.pause(stage.chance.below(3 * LEASE_MS));
+}
+
 /** Receives, and leaves the messages to {@link settleHeld}. */
 export async function hold(stage: DeliveryStage): Promise<void> {
   const lease = await receive(stage, MEMBERS[0], { leaseMs: 5 * LEASE_MS });

@@ -10,6 +10,7 @@ import { checkLines } from './check-lines.ts';
 import { checkDeath, checkIndex, checkLimits } from './check-queue.ts';
 import { DeliveryOrder } from './delivery-order.ts';
 import { type GroupItems, isAlive, type Place, type Places } from './places.ts';
+import { SharedClaims } from './shared-claims.ts';
 import type { StoredLog } from './stored-log.ts';
 
 export interface Source {
@@ -52,6 +53,7 @@ export class Ledger {
   readonly overflowed = new Set<string>();
   /** The messages that were ever in a plan of the outbox. */
   readonly #planned = new Set<string>();
+  readonly #sharedClaims = new SharedClaims();
   #next = 0;
   #state: GroupState;
 
@@ -78,6 +80,7 @@ export class Ledger {
     for (const [at, place] of places) this.#checkMove(at, { before, place, nowMs });
     this.#checkRemovals([...before].filter(([at]) => !places.has(at)));
     this.#checkCopies();
+    this.#sharedClaims.check(before, places, { maxAttempts: settings.maxAttempts, nowMs });
     if (settings.queue) {
       checkLimits(this, places);
       checkIndex(this.source, places);

@@ -2,6 +2,7 @@
 
 import { COMMIT_MUTATIONS } from './commit-mutations.ts';
 import { CONSUMER_MUTATIONS } from './consumer-mutations.ts';
+import { CRASH_MUTATIONS } from './crash-mutations.ts';
 import { DELAY_MUTATIONS } from './delay-mutations.ts';
 import { DROP_MUTATIONS } from './drop-mutations.ts';
 import { EXPRESS_MUTATIONS } from './express-mutations.ts';
@@ -54,6 +55,7 @@ export const MUTATIONS: readonly Mutation[] = [
   ...ROW_MUTATIONS,
   ...QUEUE_MUTATIONS,
   ...FAIR_MUTATIONS,
+  ...CRASH_MUTATIONS,
   ...PUSH_MUTATIONS,
   ...MQTT_MUTATIONS,
   ...ORDER_MUTATIONS,

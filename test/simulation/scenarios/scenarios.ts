@@ -1,5 +1,6 @@
 /** The list of all scenarios. */
 
+import { CRASH_SCENARIOS } from '../delivery/crash-scenarios.ts';
 import { DELIVERY_SCENARIOS } from '../delivery/delivery-scenarios.ts';
 import { FAIR_SCENARIOS } from '../delivery/fair-scenarios.ts';
 import { FAN_OUT_SCENARIO } from '../delivery/fan-out-scenario.ts';
@@ -201,6 +202,7 @@ export const SCENARIOS: readonly Scenario[] = [
   ...VISIBILITY_SCENARIOS,
   ...RACE_SCENARIOS,
   ...DELIVERY_SCENARIOS,
+  ...CRASH_SCENARIOS,
   ...FAIR_SCENARIOS,
   ...PUSH_SCENARIOS,
   ...MQTT_SCENARIOS,
