@@ -324,7 +324,10 @@ export class ReceivePlanner implements Planner<Outcome> {
     }
     if ('scan' in taken) return this.#scanFirst(snapshot, taken, before);
     const change = joinMaybe(before.change, taken.change) ?? taken.change;
-    if (!fitsOneWrite(change) && before.change !== undefined) return this.#writePreliminary(before);
+    // A local store refills all lines at once, which each receive of a batch would otherwise plan and discard.
+    const isUnbounded = step.source.kind === 'turns' && this.#components.groups.isLocal;
+    if (before.change && !isUnbounded && !fitsOneWrite(change))
+      return this.#writePreliminary(before);
 
     const claim = taken.delivered?.claim ?? taken.unread;
     if (await this.#mustWait(snapshot.view, receiver, claim)) return 'busy';
