@@ -116,8 +116,8 @@ ${TRANSACTION}`,
     patches: [
       {
         file: CATALOG,
-        find: 'return await context.streams.advanceEpoch(stream, revision);',
-        replace: 'return true;',
+        find: 'await context.streams.advanceEpoch(stream, revision)',
+        replace: 'true',
       },
     ],
   },

@@ -160,14 +160,26 @@ export const PUSH_MUTATIONS: readonly Mutation[] = [
     what: 'takes a slot whose lease has not ended',
     scenario: 'push-sharing-calmly',
     seedsMax: 500,
-    patches: [{ file: SLOT, find: "numberOf(item, 'l') <= clock.nowMs()", replace: 'true' }],
+    patches: [
+      {
+        file: SLOT,
+        find: "!isWaiting(numberOf(item, 'l'), clock.nowMs(), LEASE_MS)",
+        replace: 'true',
+      },
+    ],
   },
   {
     name: 'slot-never-taken',
     what: 'waits forever for the holder of a slot',
     scenario: 'push-sharing',
     seedsMax: 500,
-    patches: [{ file: SLOT, find: "numberOf(item, 'l') <= clock.nowMs()", replace: 'false' }],
+    patches: [
+      {
+        file: SLOT,
+        find: "!isWaiting(numberOf(item, 'l'), clock.nowMs(), LEASE_MS)",
+        replace: 'false',
+      },
+    ],
   },
   {
     name: 'slot-nudge-forgotten',
