@@ -29,6 +29,10 @@ export function casesOf(seed: number): Case[] {
   });
 }
 
+export function caseNamed(wanted: string): Case | undefined {
+  return casesOf(Number.parseInt(wanted, 10)).find(({ name }) => name === wanted);
+}
+
 /** Returns the trace of the run. A failure includes it, and the command that replays the case. */
 export async function checkCase({ name, kind, store, row }: Case): Promise<string[]> {
   const server = await startServer(store, createChance(0, `server ${name}`));

@@ -158,6 +158,22 @@ describe.each(['embedded', 'aws'])('on the %s store', (store) => {
       expect((await receive('heir')).messages).toMatchObject([{ offset: 0 }]);
     }));
 
+  test('CL4: a queue that was used while the clock was ahead expires after its next use', () =>
+    onServer(store, async (server) => {
+      server.stepClock(YEAR_MS);
+      await ok(server, 'PUT /v1/queues/q', { expires: '20s' });
+      await ok(server, 'POST /v1/queues/q/receive', {});
+      server.stepClock(-YEAR_MS);
+      await ok(server, 'POST /v1/queues/q/receive', {});
+      for (const [ms, count] of [
+        [15_000, 1],
+        [60_000, 0],
+      ]) {
+        await server.time.sleep(ms);
+        expect((await ok(server, 'GET /v1/queues')).items).toHaveLength(count);
+      }
+    }));
+
   test('CL1: delays and one-time schedules keep their wall-clock times', () =>
     onServer(store, async (server) => {
       const receive = () => ok(server, 'POST /v1/queues/q/receive', { max: 9 });

@@ -1,7 +1,7 @@
 import process from 'node:process';
 import { expect, test } from 'vitest';
 import { IS_FULL } from '../support/full-run.ts';
-import { casesOf, checkCase } from './cases.ts';
+import { caseNamed, casesOf, checkCase } from './cases.ts';
 import { choicesOf, includes, validPairs } from './pairwise.ts';
 import { SOURCES, SPACES } from './settings.ts';
 
@@ -12,9 +12,6 @@ const QUICK = ['1-queue-4-embedded', '1-queue-7-aws', '1-group-2-embedded'];
 
 /** A lease that uses a message's last attempt, and a single active push whose claim has expired. */
 const RARE = ['2-group-5-embedded', '7-group-4-aws'];
-
-const caseNamed = (wanted) =>
-  casesOf(Number.parseInt(wanted, 10)).find(({ name }) => name === wanted);
 
 if (REPLAYED) {
   test(`replay of ${REPLAYED}`, async () => {

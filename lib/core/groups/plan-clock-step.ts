@@ -3,6 +3,7 @@
  * step, and each wait gets the length that it had left then.
  */
 
+import { isAhead } from '../clock-skew.ts';
 import type { DeliveryRow } from './delivery-row.ts';
 import type { GroupSettings } from './group.ts';
 import type { GroupChange } from './group-change.ts';
@@ -50,7 +51,7 @@ export function planMovedRows(
   step: ClockStep,
 ): readonly GroupChange[] {
   const changes = rows.flatMap((before) => {
-    const dueMs = moved(before.dueMs, step);
+    const dueMs = wasOverdue(before, step) ? step.nowMs : moved(before.dueMs, step);
     const isKept = dueMs === before.dueMs || mayBeDelayed(before, step);
     return isKept ? [] : { before, after: { ...before, dueMs } };
   });
@@ -58,10 +59,10 @@ export function planMovedRows(
 }
 
 /** Ends the correction. Checks that were ahead become due, and schedule their successors by the new clock. */
-export function planStepEnd(
-  { epoch, version, lanes, leaseDueMs, drainUntilMs }: GroupState,
-  { nowMs }: ClockStep,
-): GroupChange {
+export function planStepEnd(state: GroupState, step: ClockStep): GroupChange {
+  const { epoch, version, lanes, queue } = state;
+  const { leaseDueMs, drainUntilMs, divertedUntilMs, isolatingUntilMs } = state;
+  const { nowMs } = step;
   return {
     structure: {
       epoch,
@@ -70,9 +71,24 @@ export function planStepEnd(
       usedMs: nowMs,
       ...(leaseDueMs !== undefined && { leaseDueMs: nowMs }),
       ...(drainUntilMs !== undefined && { drainUntilMs: Math.min(drainUntilMs, nowMs) }),
+      ...(divertedUntilMs !== undefined && { divertedUntilMs: moved(divertedUntilMs, step) }),
+      ...(isolatingUntilMs !== undefined && { isolatingUntilMs: moved(isolatingUntilMs, step) }),
+      ...(queue && { queue: { ...queue, usedMs: Math.min(queue.usedMs, nowMs) } }),
       ...(lanes && { lanes: lanes.map((lane) => ({ ...lane, reviewMs: nowMs })) }),
     },
   };
+}
+
+/** A row can have been due for longer than `moved` reaches. No backoff by the new clock ends as late as it does. */
+function wasOverdue(
+  { delays, dueMs }: DeliveryRow,
+  { settings, usedMs, nowMs }: ClockStep,
+): boolean {
+  return (
+    delays === 0 &&
+    dueMs <= usedMs &&
+    isAhead(dueMs, nowMs, settings.leaseMs + settings.backOff.capMs)
+  );
 }
 
 /** A worker's delay keeps its wall-clock time. A queue does not count one that replaces a backoff. */

@@ -72,7 +72,9 @@ export class TargetState {
   record(call: EndedCall, { revision }: StoredTarget['entry']): CallPlan {
     // The result says nothing about a target that has been replaced since.
     if (revision !== this.entry.revision) return planCall({}, call);
-    const plan = planCall(this.status, call);
+    // The result of a call that spans a step of the clock would replace the times that show the step (SPEC CL3).
+    const startMs = Math.min(call.startMs, call.nowMs);
+    const plan = planCall(statusAsOf(this.status, call.nowMs), { ...call, startMs });
     if (call.result.kind === 'gone') this.status = plan.status;
     else this.#change(plan.status, call.nowMs);
     if (plan.named) this.#reportNamed(plan.named, call);
