@@ -18,6 +18,7 @@ import { createMemoryTable } from '../simulation/memory-table.ts';
 import { createApi, START_MS } from '../support/api.ts';
 import { ok } from '../support/queues/queue-steps.ts';
 import { temporaryFolder } from '../support/temporary-folder.ts';
+import { bearer, requireTokens } from '../support/tokens.ts';
 
 const clock = { nowMs: () => START_MS, elapsedMs: () => 0 };
 const SCHEDULE = { stream: 'ticks', every: '1s', message: { text: 'tick' } };
@@ -56,6 +57,11 @@ const KINDS = {
   },
   'group state': { row: ['consumer_group', 'state'], item: [/^Hbad h$/, 'o'], traced: 'unknown' },
   'push target': { row: ['consumer_group', 'push'], item: [/^U.* bad$/, 'p'], traced: 'unknown' },
+  'delivery row': {
+    row: ['delivery', 'content', 'true'],
+    item: [/^Hbad o/, 'c'],
+    traced: 'unknown',
+  },
   stream: { row: ['stream', 'settings'], item: [/^T=bad /, 'n'] },
   exchange: { row: ['exchange', 'settings'], item: [/^E=bad /, 'd'] },
   'super stream': { row: ['super_stream', 'declaration', 'true'], item: [/^Ru /, 'd'] },
@@ -123,11 +129,18 @@ function retain({ components }, topic, text) {
   return saveRetained(components, [message], new KeyedMutex());
 }
 
+async function failMessage(api) {
+  await ok(api, 'POST /v1/streams/good/messages', { messages: [{ text: 'failed' }] });
+  const { claim } = await ok(api, 'POST /v1/streams/good/groups/bad/receive', {});
+  await ok(api, 'POST /v1/streams/good/groups/bad/nack', { claim });
+}
+
 /** Each of the two streams gets `count` delayed messages through each of the two exchanges. */
-async function fill(api, count) {
+async function fill(api, { count, hasRow }) {
   for (const name of ['bad', 'good', 'ticks']) await ok(api, `PUT /v1/streams/${name}`, {});
   for (const name of ['bad', 'good']) {
     await ok(api, `PUT /v1/streams/good/groups/${name}`, {});
+    if (name === 'bad' && hasRow) await failMessage(api);
     await ok(api, `PUT /v1/streams/good/groups/${name}/push`, { url: 'https://shop.example/hook' });
     await ok(api, `PUT /v1/schedules/${name}`, SCHEDULE);
     await ok(api, `PUT /v1/exchanges/${name}`, { type: 'fanout', delayed: true });
@@ -151,7 +164,7 @@ async function fill(api, count) {
 
 async function damaged(storage, kind, { text = '{"cut', count = 1 } = {}) {
   const before = await storage.open();
-  await fill(before, count);
+  await fill(before, { count, hasRow: kind === 'delivery row' });
   await before.close();
   const restore = await storage.change(KINDS[kind], text);
   const api = await storage.open();
@@ -203,7 +216,11 @@ async function expectContained(storage, kind, text) {
 
   await ok(api, 'GET /v1/streams/good/groups');
   await ok(api, 'GET /v1/streams/good/groups/bad/push');
-  expect((await ok(api, 'GET /v1/definitions')).schedules.at(-1).name).toBe('good');
+  const { schedules, warnings = [] } = await ok(api, 'GET /v1/definitions');
+  expect(schedules.at(-1).name).toBe('good');
+  expect(warnings.map(({ code }) => code)).toEqual(
+    kind.startsWith('schedule') ? ['schedules_omitted'] : [],
+  );
   await remove(api);
   expect(await findings(storage)).toEqual([]);
 }
@@ -226,6 +243,22 @@ describe.each([
     const paused = await api.call('PATCH /v1/schedules/bad', { body: { paused: true } });
     expect(paused.text).toContain('set it again or delete it');
     expect(await ok(api, 'PUT /v1/schedules/bad', SCHEDULE)).toMatchObject({ state: 'active' });
+  });
+
+  test('FD6: a damaged schedule needs permissions on everything', async () => {
+    const { api } = await damaged(createStorage(), 'schedule');
+    await requireTokens(api);
+    const headers = await bearer('read:*/ticks write:*/ticks configure:*/ticks');
+    const listed = await api.call('GET /v1/schedules', { headers });
+    expect(listed.json().items.map(({ name }) => name)).toEqual(['good']);
+    for (const [method, body] of [['GET'], ['PUT', SCHEDULE], ['DELETE']])
+      expect((await api.call(`${method} /v1/schedules/bad`, { headers, body })).status).toBe(403);
+    const shown = await api.call('GET /v1/schedules/bad', { headers: await bearer('read:*/*') });
+    expect(shown.text).toContain('set it again or delete it');
+    const deleted = await api.call('DELETE /v1/schedules/bad', {
+      headers: await bearer('configure:*/*'),
+    });
+    expect(deleted.status).toBe(204);
   });
 
   test.for([
@@ -255,6 +288,18 @@ describe.each([
       }
     },
   );
+});
+
+test('L15: a tail that is damaged after it was cached holds up no other message', async () => {
+  const storage = inTable();
+  const api = storage.open();
+  onTestFinished(() => api.close());
+  await fill(api, { count: 1 });
+  await storage.change(KINDS.stream, 'damaged');
+  const releaseLater = () => api.clock.advance(2_000).then(api.release);
+  await releaseLater();
+  expect(await releaseLater()).toMatchObject({ failed: 0 });
+  expect((await textsOf(api, 'good')).sort()).toEqual(['bad 0', 'good 0']);
 });
 
 test.for(['stream', 'exchange'])(

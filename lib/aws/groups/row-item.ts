@@ -10,7 +10,7 @@ import type { GroupId } from '../../core/groups/group.ts';
 import { type RowChange, rowKey } from '../../core/groups/group-change.ts';
 import { decodeRow, encodeRow, packFields } from '../../format/stored-row.ts';
 import type { RowQuery } from '../../ports/groups.ts';
-import { unavailableError } from '../../ports/store-error.ts';
+import { decoded, unavailableError } from '../../ports/store-error.ts';
 import { timeText } from '../maintenance/due-work.ts';
 import { bytesOf, bytesValue, textOf, textValue } from '../shared/attribute.ts';
 import type { Item, ItemKey, TransactionStep } from '../shared/table.ts';
@@ -36,7 +36,7 @@ export function rowItemKey(id: GroupId, row: DeliveryRow): ItemKey {
 
 export function decodeRowItem(item: Item): DeliveryRow {
   const label = `row ${textOf(item, 'k')} ${textOf(item, 's')}`;
-  return decodeRow(bytesOf(item, 'c'), label);
+  return decoded(label, () => decodeRow(bytesOf(item, 'c'), label));
 }
 
 /** A parked row has a copy in the index by due time. The row's condition covers both. */

@@ -1,5 +1,6 @@
 /** Decodes the items of a table that hold definitions and state (SPEC FD6). */
 
+import { lanesInUse } from '../../core/groups/plan-lanes.ts';
 import { isDamaged } from '../../core/schedules/schedule.ts';
 import { decodePushStatus } from '../../format/stored-records.ts';
 import { type AuditWatcher, damagedRecord, type RecordKind } from '../../ports/audit.ts';
@@ -9,6 +10,8 @@ import type { AwsContext } from '../aws-context.ts';
 import { decodeExchange, listedName } from '../exchanges/exchange-item.ts';
 import { decodeGroupItem } from '../groups/group-item.ts';
 import { decodeHot } from '../groups/hot-item.ts';
+import { loadLaneStates } from '../groups/lane-item.ts';
+import { decodeRowItem } from '../groups/row-item.ts';
 import { createAwsMqttItems } from '../mqtt/aws-mqtt-items.ts';
 import { createAwsPolicies } from '../policies/aws-policies.ts';
 import { createAwsSchedules, STATES as SCHEDULES } from '../schedules/aws-schedules.ts';
@@ -18,7 +21,9 @@ import {
   EXCHANGES,
   exchangeKey,
   groupListPartition,
+  groupPartition,
   hotKey,
+  laneMarkerKey,
   SUPER_STREAMS,
 } from '../shared/table-key.ts';
 import { queryAll } from '../shared/table-reads.ts';
@@ -81,8 +86,14 @@ export async function auditGroups(
   watcher: AuditWatcher,
 ): Promise<void> {
   const loadGroup = async (item: Item) => {
-    const state = await table.get(hotKey(decodeGroupItem(item, streamId).groupId));
-    return state === undefined || decodeHot(state);
+    const { groupId } = decodeGroupItem(item, streamId);
+    for await (const part of queryAll(table, { k: groupPartition(groupId) })) {
+      const sortKey = textOf(part, 's');
+      if (sortKey === hotKey(groupId).s)
+        await loadLaneStates(table, groupId, lanesInUse(decodeHot(part).state));
+      else if (sortKey !== laneMarkerKey(groupId).s) decodeRowItem(part);
+    }
+    return true;
   };
   for await (const item of queryAll(table, { k: groupListPartition(streamId) })) {
     const name = `${stream}/${textOf(item, 's')}`;

@@ -19,7 +19,7 @@ import {
 } from '../../format/stored-queue.ts';
 import { packFields, unpackFields } from '../../format/stored-row.ts';
 import { decodeTurns, encodeTurns } from '../../format/stored-turns.ts';
-import { CorruptRow } from '../sqlite/row-values.ts';
+import { decoded } from '../../ports/store-error.ts';
 
 /** Pairs of [first, count], or the text of an offset set. */
 type RunsText = readonly (readonly [number, number])[] | string;
@@ -93,7 +93,10 @@ function storedState(state: GroupState) {
 }
 
 export function decodeState(text: string): GroupState {
-  const stored = parseState(text);
+  return decoded('the state of a group', () => readState(JSON.parse(text)));
+}
+
+function readState(stored: StoredState): GroupState {
   return {
     epoch: stored.epoch,
     version: stored.version,
@@ -202,7 +205,10 @@ function storedPart(row: RowPart) {
 }
 
 export function decodeRow(text: string): DeliveryRow {
-  const stored: ReturnType<typeof storedRow> = JSON.parse(text);
+  return decoded('a delivery row', () => readRow(JSON.parse(text)));
+}
+
+function readRow(stored: ReturnType<typeof storedRow>): DeliveryRow {
   return {
     state: stored.state,
     ...unpackFields(stored.state, stored),
@@ -234,12 +240,4 @@ function encodeRuns(runs: OffsetRuns): RunsText {
 function decodeRuns(runs: RunsText): OffsetRuns {
   if (typeof runs === 'string') return readOffsetSetText(runs);
   return unionOf(runs.map(([first, count]) => ({ first: offset(first), count })));
-}
-
-function parseState(text: string): StoredState {
-  try {
-    return JSON.parse(text);
-  } catch (cause) {
-    throw new CorruptRow('the state of a group is not JSON', { cause });
-  }
 }

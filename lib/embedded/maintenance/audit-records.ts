@@ -6,9 +6,10 @@ import { type AuditWatcher, damagedRecord, type RecordKind } from '../../ports/a
 import { isIntact } from '../../ports/mqtt-items.ts';
 import { decodePolicies } from '../../ports/policies.ts';
 import { decodeExchange } from '../exchanges/exchange-table.ts';
+import { decodeRow, decodeState } from '../groups/group-codec.ts';
 import { decodeRowOf } from '../groups/group-table.ts';
 import { decodeScheduleRow } from '../schedules/schedule-table.ts';
-import { blobOf, type Row } from '../sqlite/row-values.ts';
+import { blobOf, type Row, textOf } from '../sqlite/row-values.ts';
 import { decodeStream } from '../streams/stream-table.ts';
 import { decodeSuperStream } from '../super-streams/super-stream-table.ts';
 
@@ -31,6 +32,16 @@ export function auditRecords(database: DatabaseSync, watcher: AuditWatcher): voi
     'group',
     `SELECT ${GROUP_LABEL}, consumer_group.*, stream.id AS stream_id FROM ${GROUPS}`,
     decodeRowOf,
+  );
+  audit(
+    'group',
+    `SELECT ${GROUP_LABEL}, content FROM ${GROUPS} JOIN delivery ON delivery.consumer_group = consumer_group.no`,
+    (row) => decodeRow(textOf(row, 'content')),
+  );
+  audit(
+    'group',
+    `SELECT ${GROUP_LABEL}, group_lane.state FROM ${GROUPS} JOIN group_lane ON group_lane.consumer_group = consumer_group.no`,
+    (row) => decodeState(textOf(row, 'state')),
   );
   audit(
     'push status',

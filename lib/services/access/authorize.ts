@@ -42,6 +42,13 @@ export function authorize(principal: Principal, permission: Permission, name?: s
   throw lacks(principal, isKeyed ? `${needed} without a routing-key part` : needed);
 }
 
+/** For a resource whose name is unknown. */
+export function authorizeEveryName(principal: Principal, grant: 'read' | 'configure'): void {
+  if (permitsEveryName(principal, grant)) return;
+  authorize(principal, 'authenticated');
+  throw lacks(principal, `a ${grant} scope for every resource`);
+}
+
 function lacks(principal: Principal, needed: string): LogError {
   const { isRole, isUser } = principal.kind === 'token' ? principal : {};
   const caller = (isRole && 'role') ?? (isUser ? 'user' : 'token');

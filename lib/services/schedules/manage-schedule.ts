@@ -18,6 +18,7 @@ import type { ScheduleWrite, StoredSchedule } from '../../ports/schedules.ts';
 import { ignoreCorrupt } from '../../ports/store-error.ts';
 import {
   authorize,
+  authorizeEveryName,
   authorizeExchange,
   authorizeKeys,
   authorizeRedirects,
@@ -140,7 +141,7 @@ async function loadForChange(
   const stored = await components.schedules.load(name);
   if (isDamaged(stored)) {
     // It could have had any destination.
-    authorize(principal, 'configure');
+    authorizeEveryName(principal, 'configure');
     return { stored: undefined, before: stored };
   }
   if (stored)
@@ -214,7 +215,7 @@ export async function showSchedule(
   const stored = await components.schedules.load(name);
   if (stored === undefined) throw scheduleNotFound(name);
   if (isDamaged(stored)) {
-    authorize(principal, 'read');
+    authorizeEveryName(principal, 'read');
     throw damagedSchedule();
   }
   const { destination } = stored.schedule;
