@@ -24,7 +24,7 @@ describe.each(STORES)('%s', (store) => {
       const swap = (expected, tag) =>
         items.swap({ kind: 'client', key: 'k', expected, next: tag && version(tag, sizes[tag]) });
       for (const [expected, tag, result, stored] of [
-        ['a', 'b', false, undefined],
+        ['gone', 'b', false, undefined],
         [undefined, 'a', true, 'a'],
         [undefined, 'a', true, 'a'],
         [undefined, 'b', false, 'a'],

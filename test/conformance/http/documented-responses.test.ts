@@ -353,6 +353,44 @@ test('a redrive to a full queue gets the documented response', async () => {
   expect([response.status, ...describeAnswer(line, response).faults]).toEqual([409]);
 });
 
+test('an ack from before a rewind gets the documented response', async () => {
+  const line = 'POST /v1/streams/s/consumers/c/ack';
+  const api = await preparedApi(line);
+  const store = (next) => api.call('PUT /v1/streams/s/consumers/c', { body: { next } });
+  await api.call('POST /v1/streams/s/messages?create=true', { body: 'a' });
+  const { generation } = (await store(1)).json();
+  await store(0);
+  const response = await api.call(line, { body: { through: 0, generation } });
+
+  expect([response.status, ...describeAnswer(line, response).faults]).toEqual([409]);
+});
+
+test.each([
+  ['queues/fair', '', { single_active_consumer: true }],
+  ['streams/fair', '/groups/g', { ordering: 'key' }],
+  ['super-streams/fair', '/groups/g', { ordering: 'key' }],
+])(
+  'another order for the backlog of %s gets the documented response',
+  async (source, group, order) => {
+    const line = `PATCH /v1/${source}${group}`;
+    const api = await preparedApi(line);
+    if (group)
+      await api.call(`PUT /v1/${source}`, {
+        body: source.startsWith('super') ? { partitions: 1 } : {},
+      });
+    await api.call(`PUT /v1/${source}${group}`, { body: { fairness: 'key' } });
+    const messages = Array.from({ length: 600 }, (_, at) => ({ key: `${at % 2}`, text: 'a' }));
+    await api.call(`POST /v1/${source}/messages`, { body: { messages } });
+    for (let round = 0; round < 3; round++) {
+      await api.call(`POST /v1/${source}${group}/receive`, { body: { max: 1 } });
+      await api.clock.advance(300);
+    }
+    const response = await api.call(line, { body: { fairness: 'none', ...order } });
+
+    expect([response.status, ...describeAnswer(line, response).faults]).toEqual([409]);
+  },
+);
+
 test('a second target with if_absent gets the documented response', async () => {
   const line = 'PUT /v1/queues/jobs/push?if_absent=true';
   const api = await preparedApi(line);
@@ -377,6 +415,10 @@ const SEEN = [
   'PUT /v1/streams/{stream}/fencing-token 200 application/json',
   'PUT /v1/streams/{stream} 404 application/problem+json',
   'PUT /v1/super-streams/{super_stream} 404 application/problem+json',
+  'POST /v1/streams/{stream}/consumers/{consumer}/ack 409 application/problem+json',
+  'PATCH /v1/streams/{stream}/groups/{group} 409 application/problem+json',
+  'PATCH /v1/queues/{queue} 409 application/problem+json',
+  'PATCH /v1/super-streams/{super_stream}/groups/{group} 409 application/problem+json',
   'POST /v1/queues/{queue}/redrive 409 application/problem+json',
   'POST /v1/exchanges/{exchange}/messages 409 application/problem+json',
   'POST /v1/streams/{stream}/groups/{group}/receive 406 application/problem+json',

@@ -244,6 +244,7 @@ test.each(OCCURRENCES)(
 const ELSEWHERE: readonly ErrorCode[] = [
   'headers_too_large',
   'claim_lost',
+  'consumer_rewound',
   'member_not_found',
   'too_many_claims',
   'push_enabled',

@@ -15,6 +15,7 @@ const progress = fc.record({
   bytes: fc.maxSafeNat(),
 });
 const ID = 'a'.repeat(32);
+const ORIGIN = { streamId: ID };
 const START = { covered: -1, count: 0, bytes: 0 };
 
 function text(event): string {
@@ -26,9 +27,9 @@ test('LR3: the id of any event parses back to its progress', () => {
     fc.property(progress, (drawn) => {
       const reached = { ...drawn, streamId: ID };
       const events = [
-        encodeEvent({ kind: 'ping', next: at(1), tail: at(1), progress: reached }, ID, {}),
-        encodeErrorEvent(reached, {}),
-        encodeDone(reached),
+        encodeEvent({ kind: 'ping', next: at(1), tail: at(1), progress: reached }, ORIGIN, {}),
+        encodeErrorEvent(reached, ORIGIN, {}),
+        encodeDone(reached, ORIGIN),
       ];
       const ids = events.map((event) => /^id: (.*)$/m.exec(text(event))?.[1] ?? '');
 
@@ -67,7 +68,7 @@ test('LR3: a batch is one event with one data line', () => {
       tail: at(12),
       progress: { covered: 9, count: 3, bytes: 6 },
     },
-    ID,
+    ORIGIN,
     {},
   );
 
@@ -81,18 +82,18 @@ test('LR3: a batch is one event with one data line', () => {
 });
 
 test('LR3: ping, gap, error and [DONE] events are encoded', () => {
-  const ping = encodeEvent({ kind: 'ping', next: at(3), tail: at(3), progress: START }, ID, {});
+  const ping = encodeEvent({ kind: 'ping', next: at(3), tail: at(3), progress: START }, ORIGIN, {});
   const gap = { requested: 2, firstAvailable: at(5), missing: 3 };
-  const encoded = encodeEvent({ kind: 'gap', gap, progress: { ...START, covered: 4 } }, ID, {});
+  const encoded = encodeEvent({ kind: 'gap', gap, progress: { ...START, covered: 4 } }, ORIGIN, {});
 
   expect(text(ping)).toBe(`id: -1,0,0,${ID}\nevent: ping\ndata: {"next":3,"tail":3}\n\n`);
   expect(text(encoded)).toBe(
     `id: 4,0,0,${ID}\nevent: gap\ndata: {"requested":2,"first_available":5,"missing":3}\n\n`,
   );
-  expect(text(encodeErrorEvent({ ...START, streamId: ID }, { detail: 'a\nb' }))).toBe(
+  expect(text(encodeErrorEvent(START, ORIGIN, { detail: 'a\nb' }))).toBe(
     `id: -1,0,0,${ID}\nevent: error\ndata: {"detail":"a\\nb"}\n\n`,
   );
-  expect(text(encodeDone({ ...START, streamId: ID }))).toBe(`id: -1,0,0,${ID}\ndata: [DONE]\n\n`);
+  expect(text(encodeDone(START, ORIGIN))).toBe(`id: -1,0,0,${ID}\ndata: [DONE]\n\n`);
 });
 
 test('LR3: a large batch is encoded in pieces that all readers share', () => {
@@ -104,7 +105,7 @@ test('LR3: a large batch is encoded in pieces that all readers share', () => {
     tail: at(1),
     progress: { covered: 0, count: 1, bytes: 40_000 },
   } as const;
-  const [first, second] = [encodeEvent(event, ID, {}), encodeEvent(event, ID, {})];
+  const [first, second] = [encodeEvent(event, ORIGIN, {}), encodeEvent(event, ID, {})];
 
   expect(text(first)).toBe(
     `id: 0,1,40000,${ID}\nevent: batch\ndata: {"messages":[{"offset":0,"timestamp":5,"text":"${'x'.repeat(40_000)}"}],"next":1,"tail":1}\n\n`,

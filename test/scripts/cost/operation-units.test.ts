@@ -8,7 +8,9 @@ import {
 import { filesBelow } from '../../tidy/source-files.ts';
 
 test('every operation in the table has a cost budget test', () => {
-  const counting = filesBelow('test/aws/cost-budget', ['.ts']).map(({ text }) => text);
+  const counting = ['test/aws/cost-budget', 'test/aws/late-writes']
+    .flatMap((folder) => filesBelow(folder, ['.ts']))
+    .map(({ text }) => text);
   const uncounted = Object.keys(OPERATION_UNITS).filter((name) => {
     return !counting.some((text) => new RegExp(`\\b${name}\\b`).test(text));
   });
