@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import { tailKey } from '../../../lib/aws/shared/table-key.ts';
 import { publishMessages } from '../../../lib/services/publish/publish-messages.ts';
 import { batchOf } from '../../support/batches.ts';
 import { deployedFunction, INVOKE_DELIVER } from './deployment.ts';
@@ -31,4 +32,31 @@ test('L11: a short delay wakes deliver, and a long one waits for its schedule', 
     expect((await stage.setUp.log.tail('s')).next).toBe(2 + index);
   }
   expect(stage.figures()).toMatchObject({ 'wake-ups': 1, 'denied calls': 0, 'logged errors': 0 });
+});
+
+test('L15: deliver postpones a backlog for a damaged stream, and releases the others', {
+  tags: 'slow',
+}, async () => {
+  const stage = createStage(1);
+  const texts = Array.from({ length: 1_000 }, () => 'x'.repeat(500));
+  const delayed = texts.map((_, index) => ({
+    field: 'delay_ms',
+    index,
+    delay: { kind: 'after', ms: 5_000 },
+  }));
+  for (const stream of ['bad', 'good']) {
+    await publishMessages(stage.setUp, { stream, batch: batchOf('now'), create: true });
+    await publishMessages(stage.setUp, { stream, batch: batchOf(...texts), delayed });
+  }
+  const item = await stage.table.get(tailKey('bad'));
+  await stage.table.put({ item: { ...item, n: { S: 'damaged' } } });
+  await stage.run(stage.sleep(10_000));
+  expect((await stage.setUp.log.tail('good')).next).toBe(1_001);
+
+  await stage.table.put({ item });
+  await stage.run(stage.sleep(200_000));
+  expect((await stage.setUp.log.tail('bad')).next).toBe(1);
+  await stage.run(stage.sleep(110_000));
+  expect((await stage.setUp.log.tail('bad')).next).toBe(1_001);
+  expect(stage.figures()).toMatchObject({ 'denied calls': 0 });
 });

@@ -42,7 +42,7 @@ const telemetry: Telemetry = {
   warn: () => {},
 };
 
-function createInstance(process: Process): Instance {
+export function createInstance(process: Process): Instance {
   const { clock, random } = process;
   const meter = createPrometheusMeter();
   const store = createAwsStore({ ...process, meter, telemetry });

@@ -1,4 +1,4 @@
-/** Breaks the steps of a fan-out (PROTOCOL R30). */
+/** Breaks the steps of a fan-out (PROTOCOL R30), and those that postpone copies (SPEC L15). */
 import type { Mutation } from './mutation.ts';
 
 export const FAN_OUT_MUTATIONS: readonly Mutation[] = [
@@ -60,6 +60,45 @@ export const FAN_OUT_MUTATIONS: readonly Mutation[] = [
         file: 'lib/core/dead-letters/outbox.ts',
         find: 'plan.fanOut?.sentThrough || ',
         replace: '',
+      },
+    ],
+  },
+  {
+    name: 'postponed-apart',
+    what: 'postpones copies even if its plan has been replaced',
+    scenario: 'postponing',
+    seedsMax: 300,
+    patches: [
+      {
+        file: 'lib/aws/delayed/execute-plan.ts',
+        find: "[{ ...update, kind: 'update' } as const, ...timerPuts(timers, ulid)];",
+        replace: "timerPuts(timers, ulid); await table.update(update, 'versioned');",
+      },
+    ],
+  },
+  {
+    name: 'postponed-resends',
+    what: 'keeps finished destinations in the plan after a postponement',
+    scenario: 'postponing',
+    seedsMax: 300,
+    patches: [
+      {
+        file: 'lib/aws/delayed/execute-plan.ts',
+        find: 'one !== damaged && !isAccepted(one)',
+        replace: 'one !== damaged',
+      },
+    ],
+  },
+  {
+    name: 'postponed-forgets-others',
+    what: 'postpones the copies of only one of several damaged destinations',
+    scenario: 'postponing',
+    seedsMax: 300,
+    patches: [
+      {
+        file: 'lib/aws/delayed/execute-plan.ts',
+        find: 'one !== damaged && !isAccepted(one)',
+        replace: '!one.isDamaged && !isAccepted(one)',
       },
     ],
   },

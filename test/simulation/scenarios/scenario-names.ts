@@ -31,6 +31,7 @@ export const SCENARIO_NAMES = [
   'waking',
   'scheduling',
   'fanning-out',
+  'postponing',
   'returning',
   'race-returns',
   'holding',

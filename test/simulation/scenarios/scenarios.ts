@@ -4,6 +4,7 @@ import { CRASH_SCENARIOS } from '../delivery/crash-scenarios.ts';
 import { DELIVERY_SCENARIOS } from '../delivery/delivery-scenarios.ts';
 import { FAIR_SCENARIOS } from '../delivery/fair-scenarios.ts';
 import { FAN_OUT_SCENARIO } from '../delivery/fan-out-scenario.ts';
+import { POSTPONING_SCENARIO } from '../delivery/postponing-scenario.ts';
 import { RETURN_SCENARIOS } from '../delivery/return-scenario.ts';
 import { STORM } from '../faults.ts';
 import { MQTT_SCENARIOS } from '../mqtt/mqtt-scenarios.ts';
@@ -196,6 +197,7 @@ export const SCENARIOS: readonly Scenario[] = [
   WAKE_SCENARIO,
   SCHEDULE_SCENARIO,
   FAN_OUT_SCENARIO,
+  POSTPONING_SCENARIO,
   ...RETURN_SCENARIOS,
   ...GROUP_SCENARIOS,
   ...PARTITION_SCENARIOS,
