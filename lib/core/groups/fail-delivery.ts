@@ -44,6 +44,8 @@ export interface Rejection {
   readonly refusal?: Refusal;
   /** The process ended or stopped responding, perhaps because of another message (SPEC S22). */
   readonly isCrash?: true;
+  /** In a group, the crash is not a failure even of an isolated message, and is retried after this time. */
+  readonly sparedForMs?: number;
 }
 
 export const RELEASE: Rejection = { kind: 'released', reason: '' };
@@ -64,14 +66,15 @@ export function rejectDelivery(
 
 function failDelivery(past: DeliveryHistory, rejection: Rejection, context: FailureContext): Moved {
   const { policy, nowMs } = context;
-  const spared = rejection.isCrash && isSpared(past, context) ? 1 : 0;
+  const { isCrash, sparedForMs } = rejection;
+  const spared = isCrash && (sparedForMs !== undefined || isSpared(past, context)) ? 1 : 0;
   const failures = past.failures + 1 - spared;
   const expiries = past.expiries + context.expiries + spared;
   const isDead =
     (!spared && isLastFailure({ failures, expiries }, policy)) || rejection.kind === 'terminal';
   const usual = isDead && rejection.kind === 'failed' ? REASONS.deliveryLimit : REASONS.rejected;
   const reason = storedReason({ ...rejection, reason: rejection.reason || usual });
-  const dueMs = isDead ? nowMs : nowMs + retryDelayMs(context, failures);
+  const dueMs = isDead ? nowMs : nowMs + (sparedForMs ?? retryDelayMs(context, failures));
   return {
     state: isDead ? 'dead' : 'ready',
     dueMs,

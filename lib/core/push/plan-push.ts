@@ -44,6 +44,8 @@ export interface EndedCall extends Moment {
   /** The history of the first message. Without key order, the others share its refusals. */
   readonly past?: DeliveryHistory | undefined;
   readonly result: CallResult;
+  /** The targets of other partitions call the same receiver. Known only after a reset. */
+  readonly sharesReceiver?: boolean;
 }
 
 export interface PushSettlement {
@@ -61,6 +63,8 @@ export interface CallPlan {
 }
 
 const RESTART_WAIT_MS = 1_000;
+/** The further attempts after a reset that another partition may have caused, and their spread in lengths of a call. */
+const SHARED_RECEIVER = { attempts: 8, spread: 30 };
 const NAMED_MAX = 10;
 /** A message whose retry is this late has left by other means, such as a purge. */
 const NAMED_LATE_MS_MAX = 3_600_000;
@@ -261,7 +265,7 @@ function planAttempt(
   };
 }
 
-function isReset(result: CallResult): boolean {
+export function isReset(result: CallResult): boolean {
   return result.kind === 'failed' && result.code === REASONS.connectionReset;
 }
 
@@ -312,17 +316,30 @@ function lacksBackOff(
   return queue !== undefined && backOff.baseMs === 0 && attempt < maxAttempts;
 }
 
+/** Partitions cannot see each other's calls, so random waits part a healthy message from a bad one (SPEC S22). */
+function sharedReceiverWaitMs(
+  { sharesReceiver, settings: { maxAttempts }, startMs, nowMs, jitter }: EndedCall,
+  { attempt }: SentMessage,
+): number | undefined {
+  if (!sharesReceiver || maxAttempts === 1) return undefined;
+  if (attempt < maxAttempts || attempt >= maxAttempts + SHARED_RECEIVER.attempts) return undefined;
+  return Math.ceil(jitter * SHARED_RECEIVER.spread * (nowMs - startMs + RESTART_WAIT_MS));
+}
+
 function rejectionOf(
-  { settings, result }: EndedCall,
+  call: EndedCall,
   message: SentMessage,
   { reason = '', errorType, isUnstarted, terminal, delayMs }: ItemFailure,
 ): Rejection {
   if (isUnstarted) return RELEASE;
+  const { settings, result } = call;
+  const sparedForMs = sharedReceiverWaitMs(call, message);
   const error = errorType ? { ...result.error, type: errorType } : result.error;
   const why = {
     reason,
     ...(error && { error }),
     ...(isReset(result) && { isCrash: true as const }),
+    ...(sparedForMs !== undefined && { sparedForMs }),
   };
   if (terminal) return { kind: 'terminal', ...why };
   if (delayMs !== undefined) return { kind: 'delayed', delayMs, reason };

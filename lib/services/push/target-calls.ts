@@ -2,7 +2,7 @@
 
 import { RELEASE } from '../../core/groups/fail-delivery.ts';
 import { isProbing, nextCallMs, spacingMs, UNSTORED_SPACING_MS } from '../../core/push/pace.ts';
-import type { PushSettlement } from '../../core/push/plan-push.ts';
+import { isReset, type PushSettlement } from '../../core/push/plan-push.ts';
 import { callsPerClaim } from '../../core/push/push-claims.ts';
 import { type Call, type HeldClaim, leaseMsOf } from './held-claim.ts';
 import type { StateDependencies, TargetState } from './target-state.ts';
@@ -185,6 +185,15 @@ export class TargetCalls {
     }
   }
 
+  /** True if the store cannot tell, which only adds an attempt. */
+  #isPartition(): Promise<boolean> {
+    const { superStreams } = this.#dependencies.components;
+    return superStreams.reserving(this.#state.reference.stream).then(
+      (owner) => owner !== undefined,
+      () => true,
+    );
+  }
+
   /** Undefined if the messages return unsent. */
   async #call(call: Call): Promise<readonly PushSettlement[] | undefined> {
     const { components, abandon } = this.#dependencies;
@@ -198,6 +207,7 @@ export class TargetCalls {
     if (abandon.aborted && result.kind === 'unavailable') return undefined;
     metrics.pushCalls[result.kind].add(1);
     metrics.pushCallSeconds.observe((clock.elapsedMs() - beganMs) / 1_000);
+    const sharesReceiver = isReset(result) && (await this.#isPartition());
     const nowMs = clock.nowMs();
     if (isProbing(this.#state.status)) this.#recovered = 1;
     this.#recovered++;
@@ -210,6 +220,7 @@ export class TargetCalls {
         sent: claim.messagesOf(call),
         jitter: result.kind === 'done' ? 0 : this.#state.draw(),
         result,
+        sharesReceiver,
         startMs,
         nowMs,
       },

@@ -164,7 +164,7 @@ describe.each(STORES)('in %s', (store) => {
     },
   );
 
-  test.for([...CASES.filter(({ source }) => source !== 'super stream'), BEHIND_PROXY])(
+  test.for([...CASES, BEHIND_PROXY])(
     'S22: in a $source, only the messages die that end a receiver with $concurrency calls of $max',
     { tags: 'slow' },
     async (size) => {
@@ -194,7 +194,8 @@ describe.each(STORES)('in %s', (store) => {
       });
       for (let waits = 0; waits < 600 && !(await isSettled(world)); waits++) await clock.run(5_000);
 
-      await expectOnlyBadDead(world, (size.proxyError ?? RESET).code, size.proxyError && 13);
+      const crashesMax = size.proxyError || size.source === 'super stream' ? 13 : 4;
+      await expectOnlyBadDead(world, (size.proxyError ?? RESET).code, crashesMax);
     },
   );
 
