@@ -1,5 +1,5 @@
 /** Accounts for the priority, size and expiry of a range of messages (SPEC Q3, Q5, Q6, PROTOCOL R23). */
-import type { DeliveryRow } from '../groups/delivery-row.ts';
+import { type DeliveryRow, isLineRow, runsOfRows } from '../groups/delivery-row.ts';
 import { fitsOneWrite, type GroupChange } from '../groups/group-change.ts';
 import {
   common,
@@ -12,7 +12,7 @@ import {
 } from '../groups/offset-runs.ts';
 import { arrivalMs } from './arrivals.ts';
 import { heldRuns, planRemoval, type QueueView, withQueueState } from './plan-sweep.ts';
-import { waitingRow } from './queue-order.ts';
+import { ROWS_MAX, waitingRow } from './queue-order.ts';
 import { type ExpiryRange, rankOf } from './queue-state.ts';
 
 export interface MessageAttributes {
@@ -115,7 +115,10 @@ export function planUniformExpiry(
 ): GroupChange | undefined {
   const { rules, queue, nowMs } = view;
   const runs = without(late, heldRuns(view));
-  if (late.length > LATE_RUNS_MAX || (rules.maxBytes !== null && late.length > 0)) return undefined;
+  if (rules.maxBytes !== null && late.length > 0) return undefined;
+  const ofLines = planLineExpiry(view, runs, parked);
+  if (ofLines) return ofLines;
+  if (late.length > LATE_RUNS_MAX) return undefined;
   if (rules.maxPriority > 0 && common(late, queue.offered).length > 0) return undefined;
   const fields = {
     indexed: Math.max(queue.indexed, range.end),
@@ -124,6 +127,18 @@ export function planUniformExpiry(
   };
   const removal = planRemoval(view, { runs, parked, reason: 'expired' });
   return fitsOneWrite(removal) ? withQueueState(view, fields, removal) : undefined;
+}
+
+/** The rows of lines interleave, so a write that went by offset would take only one message from each. The range stays due. */
+function planLineExpiry(
+  view: QueueView,
+  expired: OffsetRuns,
+  parked: readonly DeliveryRow[],
+): GroupChange | undefined {
+  const rows = parked.filter((row) => isLineRow(row) && common(row.runs, expired).length > 0);
+  if (rows.length <= ROWS_MAX) return undefined;
+  const runs = common(runsOfRows(rows.slice(0, ROWS_MAX)), expired).slice(0, LATE_RUNS_MAX);
+  return planRemoval(view, { runs, parked, reason: 'expired' });
 }
 
 /** Trailing messages without a priority stay fresh, which already puts them last. */
