@@ -18,7 +18,7 @@ import { isWaiting, LINES_MAX, type Standings, unreadFresh, unreadRetries } from
 /** While lines can be served, one receive in this time scans for all. */
 const SCAN_GAP_MS = 250;
 /** Reading the newest messages can leave a gap of unread ones, which adds runs to the root. */
-const GAPS_MAX = 64;
+export const GAPS_MAX = 512;
 /** The other lines are left to the oldest messages, so that new keys cannot starve them. */
 export const NEWEST_LINES_MAX = (LINES_MAX * 3) / 4;
 

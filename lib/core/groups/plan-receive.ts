@@ -5,6 +5,7 @@
 
 import { takesTurns } from '../fairness/group-lines.ts';
 import { planDueRetries } from '../fairness/line-rows.ts';
+import { planRejoin } from '../fairness/plan-rejoin.ts';
 import { planQueueRows } from '../queues/queue-order.ts';
 import { holdsIsolated, planSharing } from './crashes.ts';
 import { countOfRows } from './delivery-row.ts';
@@ -177,7 +178,8 @@ function planPreparation(view: GroupView, demand: Demand): ReceiveStep | undefin
 function planRows(view: GroupView, { max, push }: Demand): GroupChange | undefined {
   const { parked = [], settings } = view;
   const head = parked === 'stale' ? [] : parked;
-  if (takesTurns(view)) return planDueRetries(view, head) ?? planRowPreparation(view, [], 1);
+  if (takesTurns(view))
+    return planRejoin(view) ?? planDueRetries(view, head) ?? planRowPreparation(view, [], 1);
   if (settings.queue) return planQueueRows(view, push?.claimMax ?? max);
   // A push retries each row by itself, so it merges none.
   return planRowPreparation(view, head, push ? 1 : Math.min(max, settings.maxInFlight));

@@ -3,7 +3,14 @@ import { describe, expect, test } from 'vitest';
 import { loadGroup, queueReference } from '../../../lib/services/groups/load-group.ts';
 import { fileInProcess } from '../../support/api-test.ts';
 import { STORES } from '../../support/groups/group-test.ts';
-import { cycle, FAIR, keysIn, offsetsIn, withTenants } from '../../support/groups/tenant-steps.ts';
+import {
+  cycle,
+  distinct,
+  FAIR,
+  keysIn,
+  offsetsIn,
+  withTenants,
+} from '../../support/groups/tenant-steps.ts';
 import { elapse, ok } from '../../support/queues/queue-steps.ts';
 
 fileInProcess('its hand on the clock');
@@ -52,6 +59,54 @@ describe.each(STORES)('%s', (store) => {
     await elapse(api, 5_000);
 
     expect(await drain()).toEqual([400]);
+  });
+
+  test('K6: the backlog of many keys expires in a few writes', { tags: 'slow' }, async () => {
+    const { api, publish, finish, drain, state } = await withParked(store, 'queue', {
+      message_ttl: '1m',
+    });
+    await publish(cycle(distinct(40), 2_000));
+    for (let scans = 0; scans < 8; scans++) {
+      await elapse(api, 251);
+      await finish();
+    }
+    const before = await state();
+    await elapse(api, 30_000);
+    await publish('a');
+    await elapse(api, 30_000);
+
+    expect(await drain()).toEqual([2_400]);
+    expect((await state()).version - before.version).toBeLessThan(25);
+  });
+
+  test('K6: a key takes its turn after the messages around it expired', {
+    tags: 'slow',
+  }, async () => {
+    const { api, publish, finish, drain } = await withTenants({ store, kind: 'queue' }, FAIR);
+    const flood = cycle(['a', { key: 'x', properties: { expiration: '1000' } }], 2_000);
+    await publish([...flood, 'b', ...flood]);
+    await elapse(api, 1_000);
+    let keys = '';
+    for (let turn = 0; turn < 12; turn++) {
+      keys += keysIn(await finish());
+      await elapse(api, 251);
+    }
+
+    expect(keys).toContain('b');
+    expect(await drain(500)).toHaveLength(2_001 - 12);
+  });
+
+  test('K4 K7: all keys of a large release take turns, under a limit that is set later', async () => {
+    const { publish, receive, post, change, describe } = await withTenants(
+      { store, kind: 'queue' },
+      {},
+    );
+    await publish([...cycle('a', 200), 'b']);
+    await post('release', { claim: (await receive(201)).claim });
+    await change({ max_in_flight_per_key: 2 });
+
+    expect(offsetsIn(await receive(10))).toEqual([0, 1, 200]);
+    expect(await describe()).toMatchObject({ depth: 201, top_keys: [{ waiting: 198 }, {}] });
   });
 
   test('K6: in a group they are lag and no deliveries, and hold `committed`', async () => {
