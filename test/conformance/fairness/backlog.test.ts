@@ -66,7 +66,7 @@ describe.each(STORES)('%s', (store) => {
       message_ttl: '1m',
     });
     await publish(cycle(distinct(40), 2_000));
-    for (let scans = 0; scans < 8; scans++) {
+    for (let scans = 0; scans < 24; scans++) {
       await elapse(api, 251);
       await finish();
     }
