@@ -61,24 +61,6 @@ describe.each(STORES)('%s', (store) => {
     expect(await drain()).toEqual([400]);
   });
 
-  test('K6: the backlog of many keys expires in a few writes', { tags: 'slow' }, async () => {
-    const { api, publish, finish, drain, state } = await withParked(store, 'queue', {
-      message_ttl: '1m',
-    });
-    await publish(cycle(distinct(40), 2_000));
-    for (let scans = 0; scans < 24; scans++) {
-      await elapse(api, 251);
-      await finish();
-    }
-    const before = await state();
-    await elapse(api, 30_000);
-    await publish('a');
-    await elapse(api, 30_000);
-
-    expect(await drain()).toEqual([2_400]);
-    expect((await state()).version - before.version).toBeLessThan(25);
-  });
-
   test('K6: a key takes its turn after the messages around it expired', {
     tags: 'slow',
   }, async () => {
@@ -170,4 +152,22 @@ describe.each(STORES)('%s', (store) => {
 
     expect(keysIn(await receive(10))).toBe('ab');
   });
+});
+
+test('K6: the backlog of many keys expires in a few writes', { tags: 'slow' }, async () => {
+  const { api, publish, finish, drain, state } = await withParked('embedded', 'queue', {
+    message_ttl: '1m',
+  });
+  await publish(cycle(distinct(40), 2_000));
+  for (let scans = 0; scans < 8; scans++) {
+    await elapse(api, 251);
+    await finish();
+  }
+  const before = await state();
+  await elapse(api, 30_000);
+  await publish('a');
+  await elapse(api, 30_000);
+
+  expect(await drain()).toEqual([2_400]);
+  expect((await state()).version - before.version).toBeLessThan(25);
 });

@@ -25,6 +25,19 @@ export const FAIR_MUTATIONS: readonly Mutation[] = [
     ],
   },
   {
+    name: 'rejoin-without-reserving',
+    what: 'takes released messages out of their row without making them new again',
+    scenario: 'race-turns',
+    seedsMax: 500,
+    patches: [
+      {
+        file: 'lib/core/fairness/plan-rejoin.ts',
+        find: 'unionOf(state.reserved ?? [], runs)',
+        replace: 'state.reserved ?? []',
+      },
+    ],
+  },
+  {
     name: 'turn-stays',
     what: 'leaves a line in its place after its turn',
     scenario: 'fair-group',
