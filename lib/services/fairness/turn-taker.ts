@@ -2,6 +2,7 @@
  * The stage of a receive that lets keys take turns (SPEC K2-K5, PROTOCOL R34). One write adds the keys that the receive
  * has scanned to the lines, refills the lines whose turn has come, and claims their messages.
  */
+import { takesTurns } from '../../core/fairness/group-lines.ts';
 import { linesToRefill, planRefill, rowsPerWrite } from '../../core/fairness/line-rows.ts';
 import { planLines } from '../../core/fairness/plan-lines.ts';
 import {
@@ -86,6 +87,8 @@ export class TurnTaker {
     const refill = await this.#planRefill(taking, informed);
     const standings = standingsAfter(informed, refill);
     const change = lined && refill ? joinChanges(lined, refill) : (lined ?? refill);
+    // The last refill after `fairness: none` ends the turns, and a plain claim may belong in a lane.
+    if (change && !takesTurns(standings.view)) return { change };
 
     return await this.#takeTurns(taking, standings, change);
   }

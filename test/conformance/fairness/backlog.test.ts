@@ -171,3 +171,15 @@ test('K6: the backlog of many keys expires in a few writes', { tags: 'slow' }, a
   expect(await drain()).toEqual([2_400]);
   expect((await state()).version - before.version).toBeLessThan(25);
 });
+
+test('K7: the last parked messages reach members that would use lanes', {
+  tags: 'slow',
+}, async () => {
+  const { change, receive } = await withParked('aws', 'group');
+  await change({ fairness: 'none' });
+  const offsets = [];
+  for (let member = 0; member < 140; member++)
+    offsets.push(...offsetsIn(await receive(4, { member: `m${member}` })));
+
+  expect(ascending(offsets)).toEqual(range(2, 400));
+});
