@@ -8,6 +8,7 @@ import type { DeliveryRow } from './delivery-row.ts';
 import type { GroupSettings } from './group.ts';
 import type { GroupChange } from './group-change.ts';
 import type { GroupState } from './group-state.ts';
+import type { GroupView } from './group-view.ts';
 import { PARKED_PAGE } from './plan-parking.ts';
 
 export interface ClockStep {
@@ -15,6 +16,16 @@ export interface ClockStep {
   /** The group's last use, which is ahead of `nowMs`. */
   readonly usedMs: number;
   readonly nowMs: number;
+}
+
+/** Recording a use makes a change conflict with receives, so nacks and extensions do it only this rarely. */
+const UNRECORDED_USE_MS_MAX = 300_000;
+
+/** For a change that sets a deadline. After a step forward, it may be the only write by the wrong clock. */
+export function withRecentUse({ state, nowMs }: GroupView, change: GroupChange): GroupChange {
+  const { epoch, version, usedMs } = state;
+  if (change.structure || nowMs - usedMs <= UNRECORDED_USE_MS_MAX) return change;
+  return { ...change, structure: { epoch, version, nextVersion: version + 1, usedMs: nowMs } };
 }
 
 /**

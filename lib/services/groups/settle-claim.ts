@@ -7,6 +7,7 @@ import type { GroupView } from '../../core/groups/group-view.ts';
 import { guardIncompleteClaims, inLane, laneView } from '../../core/groups/group-view.ts';
 import { hasOutbox } from '../../core/groups/next-check.ts';
 import { countOf } from '../../core/groups/offset-runs.ts';
+import { withRecentUse } from '../../core/groups/plan-clock-step.ts';
 import { planExtension } from '../../core/groups/plan-settlement.ts';
 import type { Offset } from '../../core/log/ids.ts';
 import type { Components } from '../components.ts';
@@ -85,7 +86,8 @@ async function settle(
   if (accepted.kind === 'already') {
     return { settled: 0, committed: committedOf(view.state, view.first), already: true };
   }
-  const state = await saveChange(components, loaded, accepted.change);
+  const change = request.rejection ? withRecentUse(view, accepted.change) : accepted.change;
+  const state = await saveChange(components, loaded, change);
   if (state === undefined) return undefined;
   const count = countOf(accepted.settled);
   countSettled(components, request, count);
@@ -123,7 +125,8 @@ export async function extendClaim(
     const requested = { n, leaseMs: leaseMs ?? entry.settings.leaseMs };
     const planned = planExtension(laneView(view, index), requested);
     if (planned.kind === 'lost' || entry.groupId !== groupId) throw claimLost(claim);
-    const saved = await saveChange(components, loaded, inLane(index, planned.change));
+    const change = withRecentUse(view, inLane(index, planned.change));
+    const saved = await saveChange(components, loaded, change);
     return saved && { deadlineMs: planned.deadlineMs };
   });
 }
@@ -137,7 +140,8 @@ export async function extendClaims(
   const lost = new Set<string>();
   const extend = async (index: number, tokens: readonly string[]) => {
     const loaded = await loadGroup(components, reference);
-    const lane = laneView(await viewOfLanes(components, loaded, [index]), index);
+    const view = await viewOfLanes(components, loaded, [index]);
+    const lane = laneView(view, index);
     const changes = tokens.flatMap((token) => {
       const { groupId, n } = parseToken(token);
       const planned = planExtension(lane, { n, leaseMs });
@@ -152,7 +156,8 @@ export async function extendClaims(
       claims: changes.flatMap((one) => one.claims ?? []),
       members: [...members.values()],
     };
-    return changes.length === 0 || (await saveChange(components, loaded, inLane(index, change)));
+    if (changes.length === 0) return true;
+    return await saveChange(components, loaded, withRecentUse(view, inLane(index, change)));
   };
   for (const [index, tokens] of Map.groupBy(claims, (token) => laneOfClaim(parseToken(token).n))) {
     while (tokens.length > 0) {
