@@ -58,7 +58,7 @@ export async function commitToStream(
     return outcomes;
   } catch (error) {
     // A write that was planned from the cache does not show that the stored tail is damaged. A load does.
-    if (!(error instanceof StoreError) || error.kind === 'internal') context.streams.evict(name);
+    if (!(error instanceof StoreError)) context.streams.evict(name);
     // Appends stored by an earlier run receive this error too.
     throw outcomes.some(({ kind }) => kind === 'stored') ? withPossibleEffects(error) : error;
   }

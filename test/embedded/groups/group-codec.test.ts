@@ -8,7 +8,6 @@ import {
   encodeRow,
   encodeState,
 } from '../../../lib/embedded/groups/group-codec.ts';
-import { CorruptRow } from '../../../lib/embedded/sqlite/row-values.ts';
 
 const runs = [
   { first: 20, count: 2 },
@@ -163,5 +162,5 @@ test('many runs are stored as the text of an offset set', () => {
 });
 
 test('S20: a state that is not JSON counts as damage', () => {
-  expect(() => decodeState('{"epoch":')).toThrow(CorruptRow);
+  expect(() => decodeState('{"epoch":')).toThrow(expect.objectContaining({ kind: 'corrupt' }));
 });
