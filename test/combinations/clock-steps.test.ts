@@ -61,6 +61,25 @@ const pushed = (settings, failure?) => async (server, step) => {
   expect((await ok(server, 'GET /v1/queues/q')).depth).toBe(0);
 };
 
+/** Sends no request after the publish, because a request could itself correct the backoff. */
+const pushedAfterBackoff = (kind) => async (server, step) => {
+  const source = kind === 'queue' ? '/v1/queues/q' : '/v1/streams/s';
+  const path = kind === 'queue' ? source : `${source}/groups/g`;
+  let calls = 0;
+  server.endpoints.set(URL, async () =>
+    ++calls === 1 ? { kind: 'failed', code: 'http_500' } : { kind: 'done', failures: [] },
+  );
+  if (kind === 'group') await ok(server, `PUT ${source}`);
+  await ok(server, `PUT ${path}`, { backoff: { base: '5m', factor: 1, cap: '5m' } });
+  await ok(server, `PUT ${path}/push`, { url: URL });
+  await publish(server, source);
+  await server.time.sleep(100_000);
+  expect(calls).toBe(1);
+  step();
+  await server.time.sleep(600_000);
+  expect(calls).toBe(2);
+};
+
 /** Each worker takes a message, and either vanishes or fails it. */
 const received = (kind, settings, workers) => async (server, step) => {
   const source = kind === 'queue' ? '/v1/queues/q' : '/v1/streams/s';
@@ -99,6 +118,8 @@ const WAITS = {
   'CL3: a batch window': pushed({ format: 'batch', batch_size: 10, batch_window: '2s' }),
   'CL3: an outage': pushed({}, { kind: 'unavailable', code: 'connection_refused' }),
   'CL3: a failed call': pushed({}, { kind: 'failed', code: 'http_500' }),
+  'CL3: a long backoff in a queue': pushedAfterBackoff('queue'),
+  'CL3: a long backoff in a group': pushedAfterBackoff('group'),
   'CL4: a crowded queue': received('queue', {}, 80),
   'CL4: a crowded group': received('group', {}, 80),
   'CL4: key order': received('group', { ordering: 'key' }, 4),
