@@ -1,11 +1,11 @@
 /** `varve token`: signing keys and tokens for installations without an identity provider. */
-import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
+import { existsSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { type Command, InvalidArgumentError } from 'commander';
 import { calculateJwkThumbprint, exportJWK, generateKeyPair, importJWK, SignJWT } from 'jose';
 import { parseScope } from '../../core/access/permission.ts';
 import { scopePrefixOf } from '../../core/access/token-claims.ts';
-import { syncFolder } from '../../embedded/sqlite/synced-folder.ts';
+import { createFolder, syncFolder } from '../../embedded/sqlite/synced-folder.ts';
 import { commandGroup, milliseconds, UsageError } from '../shared/arguments.ts';
 import type { Context } from '../shared/context.ts';
 
@@ -76,8 +76,9 @@ async function generateKey(
   const publicKey = await exportJWK(pair.publicKey);
   const header = { kid: await calculateJwkThumbprint(publicKey), alg: ALGORITHM, use: 'sig' };
   const previous = existsSync(publicPath) ? readJson(publicPath).keys : [];
-  const isNew = mkdirSync(keys, { recursive: true, mode: 0o700 }) !== undefined;
-  if (isNew) writeFileSync(join(keys, '.gitignore'), `${PRIVATE_FILE}*\n`);
+  const isNew = !existsSync(keys);
+  createFolder(resolve(keys));
+  if (isNew) writeFileSync(join(keys, '.gitignore'), `${PRIVATE_FILE}*\n`, { flush: true });
   // The public key goes first, so that an interruption never leaves an unpublished signing key.
   replaceFile(publicPath, { keys: [...previous, { ...publicKey, ...header }] }, 0o644);
   replaceFile(privatePath, { ...(await exportJWK(pair.privateKey)), ...header }, 0o600);
