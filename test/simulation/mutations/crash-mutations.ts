@@ -36,4 +36,22 @@ export const CRASH_MUTATIONS: readonly Mutation[] = [
       },
     ],
   },
-].map((mutation) => ({ ...mutation, scenario: 'crashing-queue', seedsMax: 300 }));
+  {
+    name: 'isolation-flag-unread',
+    what: 'gives a message of another partition to a member that holds an isolated one',
+    scenario: 'crashing-partitions',
+    patches: [{ file: 'lib/aws/groups/hot-item.ts', find: "numberOf(item, 'iu')", replace: '0' }],
+  },
+  {
+    name: 'isolated-beside-partition',
+    what: 'gives an isolated message to a member that holds one of another partition',
+    scenario: 'crashing-partitions',
+    patches: [
+      {
+        file: 'lib/services/groups/partitioned/receive-from-partitions.ts',
+        find: 'held.length === 0',
+        replace: 'true',
+      },
+    ],
+  },
+].map((mutation) => ({ scenario: 'crashing-queue', seedsMax: 300, ...mutation }));
