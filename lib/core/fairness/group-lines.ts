@@ -1,4 +1,4 @@
-/** What the other planners of a group need to know about its lines (SPEC K6, K7). */
+/** Queries about the lines of a group, for its other planners (SPEC K6, K7). */
 import type { DeliveryRow } from '../groups/delivery-row.ts';
 import type { GroupChange } from '../groups/group-change.ts';
 import type { GroupState } from '../groups/group-state.ts';

@@ -13,7 +13,7 @@ export interface KeyLoad {
   readonly sample: { readonly streamId: StreamId; readonly at: Offset };
 }
 
-/** Of each of the two rankings. Naming a key can take a read. */
+/** The length of each of the two rankings. Naming a key can take a read. */
 const TOP_KEYS = 5;
 
 /** Undefined unless the keys take turns. */

@@ -1,4 +1,4 @@
-/** What each line has waiting and in flight, as of one view of its group (SPEC K2-K4, K8). */
+/** The waiting and leased messages of each line, as of one view of its group (SPEC K2-K4, K8). */
 import { runsOfRows } from '../groups/delivery-row.ts';
 import {
   type GroupView,

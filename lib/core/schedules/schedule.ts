@@ -66,7 +66,7 @@ export interface Schedule extends ScheduleSettings {
   readonly failure?: { readonly reason: string; readonly retryMs: number } | undefined;
 }
 
-/** What remains of a schedule whose stored state cannot be decoded (SPEC FD6). */
+/** The identity of a schedule whose stored state cannot be decoded (SPEC FD6). */
 export interface DamagedSchedule {
   readonly name: string;
   readonly tag: string | undefined;
