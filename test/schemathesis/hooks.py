@@ -25,10 +25,10 @@ COVERAGE_COUNTS = Counter()
 STREAMS = ["orders", "press/1", "ä 🜁"]
 PUBLISHER = "press-1"
 CONSUMER = "audit"
-CONSUMER_OPTIONS = ("commit", "track", "from_default")
+CONSUMER_OPTIONS = ("commit", "generation", "track", "from_default")
 DELAYS = {"delay_ms", "deliver_at"}
 PUBLISHER_OPTIONS = {"publisher", "publishing_id", "epoch"}
-NUMERIC_PARAMETERS = {"limit", "max_bytes", "wait", "commit", "start_after", "from", "delay_ms", "publishing_id", "epoch"}
+NUMERIC_PARAMETERS = {"limit", "max_bytes", "wait", "commit", "generation", "start_after", "from", "delay_ms", "publishing_id", "epoch"}
 NAME_BYTES_MAX = 255
 MESSAGES = "application/vnd.varve.messages"
 PUBLISH = "POST /v1/streams/{stream}/messages"
@@ -295,6 +295,23 @@ def align_queue_settings(case):
     align_dead_letters(case.body)
 
 
+def align_fairness(case):
+    """Fairness excludes every other order, also one from an earlier request. Only the known queue and group start afresh."""
+    body = case.body
+    if not isinstance(body, dict):
+        return
+    is_fresh = case.path_parameters.get("queue") == QUEUE or case.path_parameters.get("group") == GROUP
+    has_order = (
+        body.get("ordering") == "key"
+        or body.get("mode") == "single_active"
+        or body.get("single_active_consumer")
+        or body.get("max_priority")
+    )
+    if has_order or not is_fresh:
+        body.pop("fairness", None)
+        body.pop("max_in_flight_per_key", None)
+
+
 def align_dead_letters(body):
     """The exchange must be a valid name, and the key needs one and is limited in bytes. A queue stands for both."""
     if not isinstance(body, dict):
@@ -430,6 +447,7 @@ def keep_together(case):
             case.query = {"key": "ada"}
         case operation if operation in (f"PUT {QUEUE_PATH}", f"PATCH {QUEUE_PATH}"):
             align_queue_settings(case)
+            align_fairness(case)
         case operation if operation == f"POST {QUEUE_PATH}/redrive":
             # A destination must be another queue that exists.
             if isinstance(case.body, dict) and case.body.get("to") is not None:
@@ -438,6 +456,7 @@ def keep_together(case):
                 if case.body.get("groups") is True:
                     del case.body["groups"]
         case operation if operation in DECLARE_GROUP + CHANGE_GROUP:
+            align_fairness(case)
             align_dead_letters(case.body)
             if isinstance(case.body, dict) and str(case.body.get("start")).startswith("group:"):
                 # The group must exist, which a schema cannot know.
