@@ -37,7 +37,7 @@ const BEHIND_PROXY = {
   max: 1,
   proxyError: { kind: 'unavailable', code: 'http_502' },
   // A 502 can also be an outage, so no rule bounds its crashes. This is their number for the seed.
-  crashesMax: 16,
+  crashesMax: { embedded: 13, aws: 16 },
 };
 
 async function open(store, { source, count }, attempts) {
@@ -199,7 +199,7 @@ describe.each(STORES)('in %s', (store) => {
       });
       for (let waits = 0; waits < 600 && !(await isSettled(world)); waits++) await clock.run(5_000);
 
-      const crashesMax = size.crashesMax ?? (size.source === 'super stream' ? 13 : 4);
+      const crashesMax = size.crashesMax?.[store] ?? (size.source === 'super stream' ? 13 : 4);
       await expectOnlyBadDead(world, (size.proxyError ?? RESET).code, crashesMax);
     },
   );
