@@ -1,6 +1,6 @@
 /** The API function: `handler` for a Function URL, and `buffered` for an HTTP API, which cannot stream. */
 
-import { openAuthenticator } from '../lib/access-config.ts';
+import { openAuthenticator } from '../lib/config/access-config.ts';
 import type { HttpEvent } from '../lib/http/lambda/http-event.ts';
 import { createLambdaApp } from '../lib/http/lambda/lambda-app.ts';
 import { createBodyBudget } from '../lib/http/shared/body-budget.ts';
@@ -9,7 +9,7 @@ import { createAllTurns } from '../lib/http/shared/turns.ts';
 import { createUnsentResponses } from '../lib/http/shared/unsent-responses.ts';
 import { createHttpMetrics } from '../lib/http/system/http-metrics.ts';
 import type { AuditLog } from '../lib/ports/telemetry.ts';
-import { registerStartTime } from '../lib/process-metrics.ts';
+import { registerStartTime } from '../lib/process/process-metrics.ts';
 import { Authenticator } from '../lib/services/access/authenticator.ts';
 import { VERSION } from '../lib/version.ts';
 import { functionDependencies, oncePerInstance } from './components.ts';

@@ -1,5 +1,6 @@
 /** Builds the functions' dependencies on an instance's first request, and reuses them and their connections. */
 
+import { createPushCaller } from '../lib/config/push-config.ts';
 import {
   createPrometheusMeter,
   type PrometheusMeter,
@@ -7,7 +8,6 @@ import {
 import type { Telemetry } from '../lib/ports/telemetry.ts';
 import { createSystemClock } from '../lib/process/system-clock.ts';
 import { createSystemRandom } from '../lib/process/system-random.ts';
-import { createPushCaller } from '../lib/push-config.ts';
 import type { Components } from '../lib/services/components.ts';
 import { createComponents } from '../lib/services/create-components.ts';
 import { createLogMetrics } from '../lib/services/shared/log-metrics.ts';

@@ -1,12 +1,12 @@
 /** Parses and validates a function's environment variables. */
 
 import { env } from 'node:process';
-import type { AccessConfig } from '../lib/access-config.ts';
-import { parseAccessConfig, parseOrigins } from '../lib/access-config.ts';
+import type { AccessConfig } from '../lib/config/access-config.ts';
+import { parseAccessConfig, parseOrigins } from '../lib/config/access-config.ts';
+import { type PushConfig, parsePushConfig } from '../lib/config/push-config.ts';
+import { type Endpoints, parseEndpoints } from '../lib/config/service-config.ts';
 import { parseDuration } from '../lib/core/log/duration.ts';
 import { INVOCATIONS_PATTERN } from '../lib/core/push/invocations.ts';
-import { type PushConfig, parsePushConfig } from '../lib/push-config.ts';
-import { type Endpoints, parseEndpoints } from '../lib/service-config.ts';
 import type { RoleSettings } from './role-scopes.ts';
 
 export interface FunctionSettings extends Endpoints {

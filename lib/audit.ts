@@ -6,15 +6,15 @@
 import process from 'node:process';
 import { parseArgs } from 'node:util';
 import { openAwsAudit } from './aws/open-aws.ts';
+import { AUDIT_FLAGS, AUDIT_USAGE } from './config/flags.ts';
+import { parseStore, type StoreConfig } from './config/store-config.ts';
 import { printable } from './core/quote.ts';
 import { openFolderAudit } from './embedded/maintenance/audit-folder.ts';
-import { AUDIT_FLAGS, AUDIT_USAGE } from './flags.ts';
 import { createPrometheusMeter } from './http/system/prometheus-meter.ts';
 import type { Audit, AuditCounts, AuditFinding, AuditKind } from './ports/audit.ts';
 import type { Clock } from './ports/clock.ts';
 import { createSystemClock } from './process/system-clock.ts';
 import { createSystemRandom } from './process/system-random.ts';
-import { parseStore, type StoreConfig } from './store-config.ts';
 
 /** Per kind. Further findings are only counted. */
 const PRINTED_MAX = 100;

@@ -3,10 +3,10 @@ import { statSync } from 'node:fs';
 import { join } from 'node:path';
 import process from 'node:process';
 import { parseArgs } from 'node:util';
+import { BACKUP_FLAGS, BACKUP_USAGE } from './config/flags.ts';
+import { parseStore } from './config/store-config.ts';
 import { printable } from './core/quote.ts';
 import { copyStore } from './embedded/maintenance/copy-store.ts';
-import { BACKUP_FLAGS, BACKUP_USAGE } from './flags.ts';
-import { parseStore } from './store-config.ts';
 
 async function main(): Promise<number> {
   const { values, positionals } = parseArgs({ options: BACKUP_FLAGS, allowPositionals: true });

@@ -9,15 +9,19 @@ import process from 'node:process';
 import { createSecureContext } from 'node:tls';
 import { parseArgs } from 'node:util';
 import { pino } from 'pino';
-import { AccessConfigError, openAuthenticator } from './access-config.ts';
-import { parseConfig, type ServerConfig } from './config.ts';
+import { AccessConfigError, openAuthenticator } from './config/access-config.ts';
+import { SERVER_FLAGS, SERVER_USAGE } from './config/flags.ts';
+import { type OpenedStore, openStore } from './config/open-store.ts';
+import { createPushCaller } from './config/push-config.ts';
+import { parseConfig, type ServerConfig } from './config/server-config.ts';
+import { describeAwsStore } from './config/service-config.ts';
 import { printableLines } from './core/quote.ts';
 import {
   createOverloadCollector,
   startGarbageCollection,
 } from './embedded/shared/garbage-collection.ts';
+import { diskSpace } from './embedded/sqlite/disk-space.ts';
 import { FolderError } from './embedded/sqlite/folder-error.ts';
-import { SERVER_FLAGS, SERVER_USAGE } from './flags.ts';
 import type { Listener, ListenerOptions } from './gateways/shared/listener.ts';
 import { type RunningServer, type ServeOptions, startServing } from './http/server/serve.ts';
 import { createBodyBudget } from './http/shared/body-budget.ts';
@@ -26,17 +30,18 @@ import { rejectForeign } from './http/shared/request.ts';
 import { createTurns } from './http/shared/turns.ts';
 import { createHttpMetrics } from './http/system/http-metrics.ts';
 import { createPrometheusMeter, type PrometheusMeter } from './http/system/prometheus-meter.ts';
-import { nodeFigures } from './node-figures.ts';
-import { type OpenedStore, openStore } from './open-store.ts';
 import type { Meter } from './ports/meter.ts';
 import { StoreError } from './ports/store-error.ts';
 import type { StoreDependencies } from './ports/store-ports.ts';
 import type { AuditLog, Telemetry } from './ports/telemetry.ts';
+import { nodeFigures } from './process/node-figures.ts';
+import {
+  createLoopCheck,
+  LOOP_CHECK_MS,
+  registerProcessMetrics,
+} from './process/process-metrics.ts';
 import { createSystemClock } from './process/system-clock.ts';
 import { createSystemRandom } from './process/system-random.ts';
-import { createLoopCheck, LOOP_CHECK_MS, registerProcessMetrics } from './process-metrics.ts';
-import { createPushCaller } from './push-config.ts';
-import { describeAwsStore } from './service-config.ts';
 import { createRateLimiter } from './services/access/rate-limiter.ts';
 import type { Components } from './services/components.ts';
 import { createComponents } from './services/create-components.ts';
@@ -213,7 +218,8 @@ async function serve(
   const bodies = createBodyBudget();
   const startedMs = components.clock.nowMs();
   const node: NodeView = {
-    figures: () => nodeFigures(config.store),
+    figures: () =>
+      nodeFigures(config.store.kind === 'embedded' ? diskSpace(config.store.data) : undefined),
     connections: () => Array.from(directory, (describe) => describe()),
   };
   const about = { version: VERSION, store: config.store.kind, startedMs, node };

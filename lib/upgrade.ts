@@ -2,8 +2,8 @@
 import process from 'node:process';
 import { parseArgs } from 'node:util';
 import { createLayoutClient, describeFailure, describeLayout } from './aws/sdk/layout-client.ts';
+import { UPGRADE_FLAGS, UPGRADE_USAGE } from './config/flags.ts';
 import { printable, printableLines } from './core/quote.ts';
-import { UPGRADE_FLAGS, UPGRADE_USAGE } from './flags.ts';
 import { layoutJson } from './http/system/layout-json.ts';
 import { createPrometheusMeter } from './http/system/prometheus-meter.ts';
 

@@ -5,7 +5,7 @@ import https from 'node:https';
 import { join } from 'node:path';
 import { argv, env, exit } from 'node:process';
 import { parseArgs } from 'node:util';
-import { SERVER_FLAGS } from '../lib/flags.ts';
+import { SERVER_FLAGS } from '../lib/config/flags.ts';
 
 /** Passes the address to the health check, which gets the container's variables but not its arguments. */
 const ADDRESS_FILE = env['VARVE_ADDRESS_FILE'] ?? '';

@@ -14,7 +14,7 @@ export interface LayoutState {
 export interface Layout {
   /**
    * Whether this layout's structures may be introduced. Makes no request of its own. Instances can briefly disagree,
-   * so structures that already exist must be read and preserved whatever this returns.
+   * so structures that already exist must be read and preserved whatever this returns. Pass an entry of `LAYOUT_OF`.
    */
   writable(layout: number): Promise<boolean>;
 

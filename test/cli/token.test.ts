@@ -1,8 +1,8 @@
 /** `varve token` produces settings and tokens that the verifier accepts. */
 import { statSync } from 'node:fs';
 import { expect, test } from 'vitest';
-import { openVerifier, parseAccessConfig } from '../../lib/access-config.ts';
 import { run } from '../../lib/cli/program.ts';
+import { openVerifier, parseAccessConfig } from '../../lib/config/access-config.ts';
 import { createManualClock } from '../support/manual-clock.ts';
 import { temporaryFolder } from '../support/temporary-folder.ts';
 

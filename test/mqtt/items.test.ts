@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { createAwsMqttItems } from '../../lib/aws/mqtt/aws-mqtt-items.ts';
-import { parseConfig } from '../../lib/config.ts';
+import { parseConfig } from '../../lib/config/server-config.ts';
 import { createSystemRandom } from '../../lib/process/system-random.ts';
 import { numbers } from '../amqp/broker.ts';
 import { createApi } from '../support/api.ts';

@@ -1,8 +1,8 @@
 /** Opens either real store implementation on in-memory storage. */
 import { DatabaseSync } from 'node:sqlite';
 import { createAwsStore } from '../../lib/aws/aws-store.ts';
+import type { OpenedStore } from '../../lib/config/open-store.ts';
 import { openMemory } from '../../lib/embedded/embedded-store.ts';
-import type { OpenedStore } from '../../lib/open-store.ts';
 import type { StoreDependencies } from '../../lib/ports/store-ports.ts';
 import { createLocalWaker } from '../../lib/process/local-waker.ts';
 import { createMemoryObjects } from '../simulation/memory-objects.ts';

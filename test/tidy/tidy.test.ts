@@ -42,7 +42,9 @@ describe('each source file', () => {
     // These defer modules that are slow to load, such as the AWS SDK.
     const others = code.filter(
       ({ path }) =>
-        !/^lib\/(?:cli\/|(?:access-config|push-config|open-store|server)\.ts$)/.test(path),
+        !/^lib\/(?:cli\/|(?:config\/(?:access-config|push-config|open-store)|server)\.ts$)/.test(
+          path,
+        ),
     );
 
     expect(findings(others, /\bimport\s*\(.*/g)).toEqual([]);

@@ -2,16 +2,17 @@
  * Stores a consumer's offset (PROTOCOL R16) with one update, or a counting transaction for a new
  * name. An update is planned against the item as last seen, and a failed condition returns the current one.
  */
+
 import type { LRUCache } from 'lru-cache';
 import {
   applyOffsetChange,
   changedOffset,
   isRewound,
-  OFFSET_GENERATION_LAYOUT,
   type OffsetChange,
   type OffsetOutcome,
   offsetReached,
 } from '../../core/consumers/stored-offset.ts';
+import { LAYOUT_OF } from '../../core/layout-features.ts';
 import { type ConsumerName, offset, type StreamId } from '../../core/log/ids.ts';
 import { effectiveSettings } from '../../core/log/settings.ts';
 import { unavailableError } from '../../ports/store-error.ts';
@@ -69,7 +70,7 @@ export async function saveOffset(
   const { next } = stream.tail;
   if (change.next > next) return { kind: 'beyond', next };
 
-  const isUpgraded = await context.layout.writable(OFFSET_GENERATION_LAYOUT);
+  const isUpgraded = await context.layout.writable(LAYOUT_OF.offsetGenerations);
   return await saveValid(context, { ...request, stream, isUpgraded, tag: context.random.hex128() });
 }
 

@@ -5,10 +5,11 @@
 
 import type { Binding, Destination } from '../../core/exchanges/binding.ts';
 import type { ExchangeId, ExchangeName } from '../../core/exchanges/exchange.ts';
+import { LAYOUT_OF } from '../../core/layout-features.ts';
 import type { BindOutcome, ExchangeEntry } from '../../ports/exchanges.ts';
 import type { AwsContext } from '../aws-context.ts';
 import { hexOf, hexValue, numberValue, textOf, textValue } from '../shared/attribute.ts';
-import { GENERATIONS_LAYOUT, underGeneration } from '../shared/generations.ts';
+import { underGeneration } from '../shared/generations.ts';
 import type { Item, ItemKey, TransactionStep, UpdateRequest } from '../shared/table.ts';
 import { bindingKey, exchangeKey, registryKey } from '../shared/table-key.ts';
 import { transactTracked } from '../shared/transaction-visibility.ts';
@@ -40,7 +41,7 @@ export async function bindTo(
     ...(isItself ? [] : [{ key: destinationKey(destination), id: destination.id }]),
   ];
   // Clients repeat their bindings at every start, which should stay one request.
-  if ((await context.layout.writable(GENERATIONS_LAYOUT)) && (await allExist(context, required)))
+  if ((await context.layout.writable(LAYOUT_OF.generations)) && (await allExist(context, required)))
     return 'already_bound';
   const result = await transactTracked(
     underGeneration(context, key),

@@ -2,8 +2,10 @@
  * The Groups port on DynamoDB (PROTOCOL R15). Stream existence comes from the cache, because
  * callers have just refreshed it through LogStore.tail.
  */
+
 import type { GroupId, MemberName } from '../../core/groups/group.ts';
 import type { GroupChange, Structure } from '../../core/groups/group-change.ts';
+import { LAYOUT_OF } from '../../core/layout-features.ts';
 import type { StreamId } from '../../core/log/ids.ts';
 import type { Groups } from '../../ports/groups.ts';
 import type { AwsContext } from '../aws-context.ts';
@@ -77,7 +79,7 @@ export function createAwsGroups(context: AwsContext): Groups {
 
 /** Layout 4 cannot store a gap for a later receive. The messages are counted and logged all the same. */
 async function forLayout({ layout }: AwsContext, change: GroupChange): Promise<GroupChange> {
-  if (!change.structure?.gap || (await layout.writable(5))) return change;
+  if (!change.structure?.gap || (await layout.writable(LAYOUT_OF.groupGaps))) return change;
   const { gap: _, ...structure } = change.structure;
   return { ...change, structure };
 }

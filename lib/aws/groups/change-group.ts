@@ -6,12 +6,12 @@
 
 import { assert } from '../../core/assert.ts';
 import { type GroupChange, ROW_CHANGES_MAX } from '../../core/groups/group-change.ts';
+import { LAYOUT_OF } from '../../core/layout-features.ts';
 import type { ChangeOutcome, GroupKey } from '../../ports/groups.ts';
 import { StoreError, withPossibleEffects } from '../../ports/store-error.ts';
 import type { AwsContext } from '../aws-context.ts';
 import { writeWaking } from '../push/wake-runner.ts';
 import { textOf } from '../shared/attribute.ts';
-import { GENERATIONS_LAYOUT } from '../shared/generations.ts';
 import type { Item, TransactionStep, UpdateRequest, WriteResult } from '../shared/table.ts';
 import { hotKey } from '../shared/table-key.ts';
 import {
@@ -48,7 +48,7 @@ export async function changeGroup(
   const lanes = laneSteps(group.groupId, change);
   if (hasDuplicateKeys(steps)) return { kind: 'conflict' };
   const isFenced =
-    change.isRequested === true && (await context.layout.writable(GENERATIONS_LAYOUT));
+    change.isRequested === true && (await context.layout.writable(LAYOUT_OF.generations));
   const writer = isFenced ? underGroupGeneration(context, stream, group) : context;
   try {
     if (lanes.length > 0 && steps.length === 0)

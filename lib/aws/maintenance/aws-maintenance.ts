@@ -3,6 +3,7 @@
  * consumer eviction, flushes and sweeps. Every step is conditional and idempotent, so runs may overlap.
  */
 
+import { LAYOUT_OF } from '../../core/layout-features.ts';
 import type { StreamId } from '../../core/log/ids.ts';
 import { type Ulid, ulidTimeMs } from '../../format/ulid.ts';
 import type { Maintenance, WorkReport } from '../../ports/maintenance.ts';
@@ -187,7 +188,7 @@ class DueRun {
         streamId: tombstone.streamId,
         dueMs: tombstone.dueMs,
         perform: async () => {
-          if (await this.#context.layout.writable(5))
+          if (await this.#context.layout.writable(LAYOUT_OF.orphanScans))
             await requestOrphanScan(table, tombstone.streamId);
           await sweepTombstone(this.#context, tombstone);
         },

@@ -2,9 +2,10 @@
  * Removes the markers that no request has written for about a day (PROTOCOL R33). A marker's age counts from `t`, the time
  * at which a sweep first saw its generation, so a writer's wrong clock cannot shorten its life.
  */
+import { LAYOUT_OF } from '../../core/layout-features.ts';
 import type { AwsContext } from '../aws-context.ts';
 import { numberValue, textOf } from '../shared/attribute.ts';
-import { atGeneration, GENERATIONS_LAYOUT } from '../shared/generations.ts';
+import { atGeneration } from '../shared/generations.ts';
 import { allEnded, Slots } from '../shared/slots.ts';
 import type { Item } from '../shared/table.ts';
 import { MARKER_SHARDS, markerPartition } from '../shared/table-key.ts';
@@ -23,7 +24,7 @@ export class MarkerSweep {
   readonly #sweptMs = new Map<number, number>();
 
   async run(context: SweepContext): Promise<void> {
-    if (!(await context.layout.writable(GENERATIONS_LAYOUT))) return;
+    if (!(await context.layout.writable(LAYOUT_OF.generations))) return;
     const nowMs = context.clock.nowMs();
     const sweepIfDue = async (shard: number) => {
       const sweptMs = this.#sweptMs.get(shard);

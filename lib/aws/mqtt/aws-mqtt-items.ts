@@ -2,7 +2,7 @@
 
 import { createHash } from 'node:crypto';
 import { deflateSync, inflateSync } from 'node:zlib';
-import { MQTT_5_LAYOUT } from '../../core/mqtt/client-record.ts';
+import { LAYOUT_OF } from '../../core/layout-features.ts';
 import type {
   ItemKind,
   ItemPage,
@@ -93,7 +93,7 @@ async function split(
 ): Promise<Item[]> {
   const at = ({ k, s }: ItemKey) => ({ k: textValue(k), s: textValue(s) });
   const head = { ...at(key), g: textValue(tag) };
-  if (value.length <= PLAIN_BYTES_MAX || !(await layout.writable(MQTT_5_LAYOUT)))
+  if (value.length <= PLAIN_BYTES_MAX || !(await layout.writable(LAYOUT_OF.mqttItemParts)))
     return [{ ...head, d: bytesValue(value) }];
   const deflated = deflateSync(value, { level: 1 });
   const length = Math.ceil(deflated.length / PART_BYTES);

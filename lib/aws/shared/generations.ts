@@ -2,6 +2,7 @@
  * Keeps a write that arrives late from undoing a later request (PROTOCOL R33). A resource's *marker* has `g`, its
  * generation. It is a separate item, so it outlives a deletion, and no reader of the resource sees it.
  */
+import { LAYOUT_OF } from '../../core/layout-features.ts';
 import { StoreError, unavailableError } from '../../ports/store-error.ts';
 import type { AwsContext } from '../aws-context.ts';
 import { hexOf, hexValue, textValue } from './attribute.ts';
@@ -19,8 +20,6 @@ import type {
 import { markerKey } from './table-key.ts';
 import { writtenKeys } from './transaction-visibility.ts';
 
-/** An older build would write past the markers, and never remove them. */
-export const GENERATIONS_LAYOUT = 9;
 /** Every conflict means that another request on the resource has succeeded. */
 const ATTEMPTS_MAX = 64;
 /** The SDK layer has already resent each of them several times. */
@@ -41,7 +40,7 @@ export function underGeneration<Context extends GenerationContext>(
   resource: ItemKey,
 ): Context {
   const transact: Table['transact'] = async (steps, token) =>
-    (await context.layout.writable(GENERATIONS_LAYOUT))
+    (await context.layout.writable(LAYOUT_OF.generations))
       ? await transactWithMarker(context, markerKey(resource), { steps, token })
       : await context.table.transact(steps, token);
   return { ...context, table: { ...context.table, transact } };
@@ -56,7 +55,7 @@ export async function writeUnderGeneration(
   resource: ItemKey,
   { resend, ...step }: SingleWrite & { readonly resend: ResendPolicy },
 ): Promise<WriteResult> {
-  if (!(await context.layout.writable(GENERATIONS_LAYOUT)))
+  if (!(await context.layout.writable(LAYOUT_OF.generations)))
     return await writeItem(context.table, step, resend);
   const transaction = { steps: [step], token: context.random.hex128() };
   const result = await transactWithMarker(context, markerKey(resource), transaction);

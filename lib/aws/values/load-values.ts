@@ -1,5 +1,5 @@
 /** Chooses the value store of a commit attempt (PROTOCOL R17, R17a). */
-import { IDEMPOTENCY_LAYOUT } from '../../core/log/idempotency.ts';
+import { LAYOUT_OF } from '../../core/layout-features.ts';
 import { effectiveSettings } from '../../core/log/settings.ts';
 import type { Append } from '../../ports/log-store.ts';
 import type { AwsContext } from '../aws-context.ts';
@@ -28,5 +28,5 @@ async function usesJournal(
   if (appends.some(({ idempotency }) => idempotency !== undefined)) return true;
   // Without values, the older store reads and writes nothing.
   if (effectiveSettings(settings).deduplication === null) return false;
-  return tail.journal !== undefined || (await layout.writable(IDEMPOTENCY_LAYOUT));
+  return tail.journal !== undefined || (await layout.writable(LAYOUT_OF.valueJournal));
 }

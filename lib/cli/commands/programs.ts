@@ -9,7 +9,7 @@ import {
   LOCAL_USAGE,
   SERVER_USAGE,
   UPGRADE_USAGE,
-} from '../../flags.ts';
+} from '../../config/flags.ts';
 import { UsageError } from '../shared/arguments.ts';
 import type { Context } from '../shared/context.ts';
 import { HAS_NODE_24, node24, supervise } from '../shared/tools.ts';

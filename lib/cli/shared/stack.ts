@@ -9,7 +9,7 @@ import { fileURLToPath } from 'node:url';
 /** The clone, or the package's build folder, which has the same layout. */
 const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
 const BUILDER = join(ROOT, 'scripts/build-functions.ts');
-const PLUGIN = new URL('../../deploy-plugin.ts', import.meta.url);
+const PLUGIN = new URL('../../deploy/deploy-plugin.ts', import.meta.url);
 
 export const IS_CLONE = existsSync(BUILDER);
 export const STAGES = 'infra/stages.yml';

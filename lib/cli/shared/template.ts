@@ -10,13 +10,13 @@ import { basename, join } from 'node:path';
 import process from 'node:process';
 import { promisify } from 'node:util';
 import { parse } from 'yaml';
+import { BACKLOG_PATTERNS } from '../../config/flags.ts';
+import { INVOCATIONS_PATTERN } from '../../core/push/invocations.ts';
 import {
   applyAccountSettings,
   checkCostSettings,
   parseAccountSettings,
-} from '../../account-settings.ts';
-import { INVOCATIONS_PATTERN } from '../../core/push/invocations.ts';
-import { BACKLOG_PATTERNS } from '../../flags.ts';
+} from '../../deploy/account-settings.ts';
 import { VERSION } from '../../version.ts';
 import { UsageError } from './arguments.ts';
 import { buildInClone, DEFAULT_STAGES, OSLS_QUIET, STAGES, withStack } from './stack.ts';

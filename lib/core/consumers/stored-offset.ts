@@ -4,9 +4,6 @@
  */
 import type { ConsumerName, Offset } from '../log/ids.ts';
 
-/** The table layout that stores generations. */
-export const OFFSET_GENERATION_LAYOUT = 9;
-
 export interface StoredOffset {
   /** The first unread offset. */
   readonly next: Offset;

@@ -10,9 +10,6 @@ import {
   type ValuesOf,
 } from '../log/field-table.ts';
 
-/** An earlier build would never unpark the rows of lines (PROTOCOL R27). */
-export const FAIRNESS_LAYOUT = 9;
-
 export interface Fairness {
   readonly fairness?: 'key';
   /** Over all members. Set only together with `fairness`. */

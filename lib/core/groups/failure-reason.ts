@@ -17,8 +17,6 @@ export interface Explanation {
   readonly error?: HandlerError | undefined;
 }
 
-/** Older builds would show the whole text, response included, to any reader. */
-export const ERRORS_LAYOUT = 8;
 export const ERROR_TYPE_BYTES_MAX = 100;
 export const FUNCTION_ERROR = 'function_error';
 const REASON_BYTES_MAX = 255;

@@ -11,6 +11,7 @@ import {
 } from '../dead-letters/target.ts';
 import { checkFairness, FAIRNESS_FIELDS, fairnessOf } from '../fairness/settings.ts';
 import { parseFilter, parseMatch } from '../filter/parse-filter.ts';
+import { LAYOUT_OF } from '../layout-features.ts';
 import { formatDuration } from '../log/duration.ts';
 import { withoutAliases } from '../log/field-aliases.ts';
 import type { Fields, FieldTable, RejectedSetting, ValuesOf } from '../log/field-table.ts';
@@ -76,7 +77,7 @@ const BACK_OFF_FIELDS = {
 } satisfies FieldTable;
 
 /** The table layout that the field needs (PROTOCOL R27). */
-export const JITTER = { field: 'backoff.jitter', layout: 8 };
+export const JITTER = { field: 'backoff.jitter', layout: LAYOUT_OF.jitter };
 
 export const GROUP_FIELDS = {
   mode: {

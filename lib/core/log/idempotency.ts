@@ -11,9 +11,6 @@ export const WINDOW_MS_MIN = 1_000;
 export const WINDOW_MS_DEFAULT = 86_400_000;
 export const WINDOW_MS_MAX = 30 * 86_400_000;
 
-/** The table layout that stores keys and the setting `idempotency_window`. */
-export const IDEMPOTENCY_LAYOUT = 9;
-
 export interface MessageKey {
   /** The message's index in the request. */
   readonly index: number;

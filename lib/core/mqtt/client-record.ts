@@ -7,8 +7,6 @@ import { isFilter, MQTT_EXCHANGE, permitsTopic } from './topics.ts';
 /** Subscriptions are granted at most QoS 1. */
 export type Qos = 0 | 1;
 
-/** From this table layout on, no server adopts a session whose record it would misread (SPEC MT20). */
-export const MQTT_5_LAYOUT = 8;
 export const SUBSCRIPTIONS_MAX = { upgraded: 5_000, before: 100 };
 
 export interface Subscription {

@@ -11,7 +11,7 @@ interface Target {
   /** For new exchanges. */
   readonly dialect: Dialect;
   /** Whether the table can store dialects and implied settings. */
-  readonly hasLayout7: boolean;
+  readonly storesDialect: boolean;
 }
 
 export interface Origin extends Target {

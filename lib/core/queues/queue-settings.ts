@@ -6,14 +6,10 @@ import {
   DEAD_LETTER_FIELDS,
   deadLetterTarget,
 } from '../dead-letters/target.ts';
-import {
-  checkFairness,
-  FAIRNESS_FIELDS,
-  FAIRNESS_LAYOUT,
-  fairnessOf,
-} from '../fairness/settings.ts';
+import { checkFairness, FAIRNESS_FIELDS, fairnessOf } from '../fairness/settings.ts';
 import type { GroupSettings } from '../groups/group.ts';
 import { backOffOf, GROUP_DEFAULTS, GROUP_FIELDS, JITTER } from '../groups/parse-group.ts';
+import { LAYOUT_OF } from '../layout-features.ts';
 import { type AliasTable, withoutAliases } from '../log/field-aliases.ts';
 import {
   compareFields,
@@ -35,7 +31,7 @@ import {
   type ValuesOf,
   withDefaults,
 } from '../log/field-table.ts';
-import { IDEMPOTENCY_LAYOUT, WINDOW_MS_DEFAULT } from '../log/idempotency.ts';
+import { WINDOW_MS_DEFAULT } from '../log/idempotency.ts';
 import {
   type AmqpRole,
   type QueueDefinition,
@@ -53,7 +49,7 @@ interface QueueField extends Field {
     readonly amqp: AmqpRole;
     /** A setting of operator policies is also one of user policies. */
     readonly policy: 'operator' | 'user' | 'none';
-    /** The table layout that it needs, or 1 for any (PROTOCOL R27). */
+    /** The table layout that it needs (PROTOCOL R27). */
     readonly layout: number;
     readonly canChange: boolean;
   };
@@ -65,30 +61,35 @@ export const QUEUE_FIELDS = {
   type: {
     type: enumType(['standard', 'priority', 'mqtt']),
     default: 'standard',
-    roles: { amqp: 'translated', policy: 'none', layout: 1, canChange: false },
+    roles: { amqp: 'translated', policy: 'none', layout: LAYOUT_OF.basics, canChange: false },
     description:
       'A `priority` queue delivers higher `properties.priority` first. Implied by `max_priority`. An `mqtt` queue is created by an MQTT session. Cannot be changed.',
   },
   max_priority: {
     type: integerType({ min: 1, max: PRIORITY_MAX }),
-    roles: { amqp: 'argument', policy: 'none', layout: 1, canChange: false },
+    roles: { amqp: 'argument', policy: 'none', layout: LAYOUT_OF.basics, canChange: false },
     description:
       'Higher priorities count as this one. Required for a priority queue. Cannot be changed.',
   },
   max_length: {
     type: count,
-    roles: { amqp: 'argument', policy: 'operator', layout: 1, canChange: true },
+    roles: { amqp: 'argument', policy: 'operator', layout: LAYOUT_OF.basics, canChange: true },
     description: 'Maximum number of messages. `limits_apply_to` says which ones count.',
   },
   max_length_bytes: {
     type: count,
-    roles: { amqp: 'argument', policy: 'operator', layout: 1, canChange: true },
+    roles: { amqp: 'argument', policy: 'operator', layout: LAYOUT_OF.basics, canChange: true },
     description: 'Maximum bytes of messages. `limits_apply_to` says which ones count.',
   },
   overflow: {
     type: enumType(['drop-head', 'reject-publish', 'reject-publish-dlx']),
     default: 'drop-head',
-    roles: { amqp: 'argument', policy: 'user', layout: 7, canChange: true },
+    roles: {
+      amqp: 'argument',
+      policy: 'user',
+      layout: LAYOUT_OF.rejectToDeadLetters,
+      canChange: true,
+    },
     newerValue: 'reject-publish-dlx',
     description:
       'Whether a full queue dead-letters its oldest waiting message of the lowest priority, rejects the publish, or rejects it and dead-letters the new message.',
@@ -96,85 +97,85 @@ export const QUEUE_FIELDS = {
   limits_apply_to: {
     type: enumType(['all', 'waiting']),
     default: 'all',
-    roles: { amqp: 'implied', policy: 'none', layout: 7, canChange: true },
+    roles: { amqp: 'implied', policy: 'none', layout: LAYOUT_OF.dialects, canChange: true },
     newerValue: 'waiting',
     description:
       'With `waiting`, length limits count neither unacknowledged messages nor headers and properties, and a message that a waiting consumer can take is neither dropped nor expired. Queues declared over AMQP or imported have it.',
   },
   message_ttl: {
     type: durationType({ min: 0 }, { caseSensitive: true }),
-    roles: { amqp: 'argument', policy: 'operator', layout: 1, canChange: true },
+    roles: { amqp: 'argument', policy: 'operator', layout: LAYOUT_OF.basics, canChange: true },
     description:
       'Dead-letters waiting messages of this age. A lower `properties.expiration` takes precedence.',
   },
   expires: {
     type: durationType({ min: 1 }, { caseSensitive: true }),
-    roles: { amqp: 'argument', policy: 'operator', layout: 1, canChange: true },
+    roles: { amqp: 'argument', policy: 'operator', layout: LAYOUT_OF.basics, canChange: true },
     description: 'Deletes the queue after this long without a receive, get or declaration.',
   },
   delivery_limit: {
     type: count,
-    roles: { amqp: 'argument', policy: 'user', layout: 1, canChange: true },
+    roles: { amqp: 'argument', policy: 'user', layout: LAYOUT_OF.basics, canChange: true },
     description: 'Maximum number of redeliveries. The next requeue dead-letters the message.',
   },
   count_deliveries: {
     type: flagType,
     default: false,
-    roles: { amqp: 'implied', policy: 'none', layout: 7, canChange: true },
+    roles: { amqp: 'implied', policy: 'none', layout: LAYOUT_OF.dialects, canChange: true },
     newerValue: true,
     description:
       'Adds `x-delivery-count` to redeliveries even without a `delivery_limit`. Queues declared as `quorum` have it.',
   },
   consumer_timeout: {
     type: durationType({ min: 1 }, { caseSensitive: true }),
-    roles: { amqp: 'initial', policy: 'user', layout: 7, canChange: true },
+    roles: { amqp: 'initial', policy: 'user', layout: LAYOUT_OF.consumerTimeout, canChange: true },
     description:
       'Closes the channel of an AMQP consumer that holds a message this long, which returns its messages.',
   },
   backoff: {
     type: GROUP_FIELDS.backoff.type,
-    roles: { amqp: 'none', policy: 'user', layout: 6, canChange: true },
+    roles: { amqp: 'none', policy: 'user', layout: LAYOUT_OF.queueRetries, canChange: true },
     description:
       'The exponential delay before a nacked message is delivered again. Without it, there is none.',
   },
   lease: {
     ...GROUP_FIELDS.lease,
-    roles: { amqp: 'none', policy: 'user', layout: 6, canChange: true },
+    roles: { amqp: 'none', policy: 'user', layout: LAYOUT_OF.queueRetries, canChange: true },
     description: 'The lease of a receive that names none, from `1s` to `12h`.',
   },
   dead_letter_exchange: {
     ...DEAD_LETTER_FIELDS.dead_letter_exchange,
-    roles: { amqp: 'argument', policy: 'user', layout: 1, canChange: true },
+    roles: { amqp: 'argument', policy: 'user', layout: LAYOUT_OF.basics, canChange: true },
   },
   dead_letter_routing_key: {
     ...DEAD_LETTER_FIELDS.dead_letter_routing_key,
-    roles: { amqp: 'argument', policy: 'user', layout: 1, canChange: true },
+    roles: { amqp: 'argument', policy: 'user', layout: LAYOUT_OF.basics, canChange: true },
   },
   deduplication: {
     ...STREAM_FIELDS.deduplication,
-    roles: { amqp: 'translated', policy: 'none', layout: 1, canChange: true },
+    roles: { amqp: 'translated', policy: 'none', layout: LAYOUT_OF.basics, canChange: true },
   },
   idempotency_window: {
     ...STREAM_FIELDS.idempotency_window,
-    roles: { amqp: 'none', policy: 'none', layout: IDEMPOTENCY_LAYOUT, canChange: true },
+    roles: { amqp: 'none', policy: 'none', layout: LAYOUT_OF.idempotency, canChange: true },
   },
   storage_class: {
     ...STREAM_FIELDS.storage_class,
-    roles: { amqp: 'none', policy: 'none', layout: 1, canChange: true },
+    roles: { amqp: 'none', policy: 'none', layout: LAYOUT_OF.basics, canChange: true },
   },
   fairness: {
     ...FAIRNESS_FIELDS.fairness,
-    roles: { amqp: 'initial', policy: 'none', layout: FAIRNESS_LAYOUT, canChange: true },
+    roles: { amqp: 'initial', policy: 'none', layout: LAYOUT_OF.fairness, canChange: true },
     newerValue: 'key',
   },
   max_in_flight_per_key: {
     ...FAIRNESS_FIELDS.max_in_flight_per_key,
-    roles: { amqp: 'initial', policy: 'none', layout: FAIRNESS_LAYOUT, canChange: true },
+    roles: { amqp: 'initial', policy: 'none', layout: LAYOUT_OF.fairness, canChange: true },
   },
   single_active_consumer: {
     type: flagType,
     default: false,
-    roles: { amqp: 'argument', policy: 'none', layout: 1, canChange: true },
+    roles: { amqp: 'argument', policy: 'none', layout: LAYOUT_OF.basics, canChange: true },
     description: 'Delivers only to the longest-standing member.',
   },
 } satisfies Record<string, QueueField>;

@@ -2,6 +2,7 @@
  * The publishes of one channel. One batch is in flight, and messages that arrive meanwhile form the next. A message is
  * confirmed once every destination has stored it (SPEC AM10, AM11).
  */
+import { LAYOUT_OF } from '../../core/layout-features.ts';
 import { MESSAGES_PER_REQUEST_MAX, REQUEST_BYTES_MAX } from '../../core/log/limits.ts';
 import { quote } from '../../core/quote.ts';
 import { DISK_FULL_ADVICE, isDiskFull } from '../../ports/store-error.ts';
@@ -114,7 +115,7 @@ export class Publisher {
     } = this.#context;
     authorizeExchange(principal, 'write', exchangeName(exchange));
     if (publishes.some(({ release }) => release))
-      await requireLayout(components, 7, 'a message over 1 MiB');
+      await requireLayout(components, LAYOUT_OF.largeMessages, 'a message over 1 MiB');
     const builder = publishes.length > 1 ? new LimitedBuilder() : new BatchBuilder();
     let last: { readonly encoded: Buffer; readonly metadata: Metadata } | undefined;
     for (const {

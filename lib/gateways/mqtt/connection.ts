@@ -1,4 +1,5 @@
 /** The state machine of one MQTT connection: login, commands in order, keep-alive and the end (SPEC MT14, MT17, MT23). */
+
 import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import {
@@ -10,7 +11,7 @@ import {
   type Packet,
 } from 'mqtt-packet';
 import { ANONYMOUS, ANYONE, type Principal } from '../../core/access/permission.ts';
-import { MQTT_5_LAYOUT } from '../../core/mqtt/client-record.ts';
+import { LAYOUT_OF } from '../../core/layout-features.ts';
 import { fitsName } from '../../core/mqtt/topics.ts';
 import type { Delivery } from '../../services/mqtt/outbox.ts';
 import type { Session } from '../../services/mqtt/owned-sessions.ts';
@@ -268,10 +269,10 @@ export class Connection implements Client {
     const login = { name, password: password.toString(), address: this.#address, isAbandoned };
     this.principal = (await access?.authenticator.logIn({ ...login, lane: 'mqtt' })) ?? ANYONE;
     if (this.version === 5)
-      await requireLayout(components, MQTT_5_LAYOUT, 'MQTT 5').catch((error) => {
+      await requireLayout(components, LAYOUT_OF.mqtt5, 'MQTT 5').catch((error) => {
         throw error instanceof LogError ? new ProtocolError(error.message, REASON.version) : error;
       });
-    this.isBridge = 'bridgeMode' in packet && (await components.layout.writable(MQTT_5_LAYOUT));
+    this.isBridge = 'bridgeMode' in packet && (await components.layout.writable(LAYOUT_OF.mqtt5));
     await this.sessions.connect({
       clientId,
       isClean,

@@ -1,11 +1,12 @@
 /** Stores, shows, lists and removes the offsets of consumers on a stream (SPEC C1-C8). */
+
 import {
-  OFFSET_GENERATION_LAYOUT,
   type OffsetChange,
   type OffsetOutcome,
   readerGeneration,
   type StoredOffset,
 } from '../../core/consumers/stored-offset.ts';
+import { LAYOUT_OF } from '../../core/layout-features.ts';
 import { type ConsumerName, isNeverStored, offset, type StreamName } from '../../core/log/ids.ts';
 import type { StreamState } from '../../core/log/stream-state.ts';
 import type { StoredConsumer } from '../../ports/consumers.ts';
@@ -68,7 +69,9 @@ export async function visibleGeneration(
   { layout }: Components,
   stored: Pick<StoredOffset, 'generation' | 'next'>,
 ): Promise<number | undefined> {
-  return (await layout.writable(OFFSET_GENERATION_LAYOUT)) ? readerGeneration(stored) : undefined;
+  return (await layout.writable(LAYOUT_OF.offsetGenerations))
+    ? readerGeneration(stored)
+    : undefined;
 }
 
 /** The outcome has the offset that is stored afterwards. */

@@ -24,6 +24,7 @@ import { common, countOf, type OffsetRuns, takeLowest } from '../../core/groups/
 import { withDrop } from '../../core/groups/plan-drops.ts';
 import { nextStructure } from '../../core/groups/plan-maintenance.ts';
 import { PARKED_PAGE } from '../../core/groups/plan-parking.ts';
+import { LAYOUT_OF } from '../../core/layout-features.ts';
 import type { StreamName } from '../../core/log/ids.ts';
 import { QUEUE_GROUP } from '../../core/queues/queue.ts';
 import type { StoredGroup } from '../../ports/groups.ts';
@@ -92,7 +93,7 @@ async function sendPlan(
   if (source.plan.reason === 'redrive') return await recordProgress(components, source, sent);
   const ahead = await planStepAhead(components, source);
   if (ahead) await sendCopies(components, { ...source, plan: ahead }, reached);
-  if (!(await components.layout.writable(7))) return 'blocked';
+  if (!(await components.layout.writable(LAYOUT_OF.stalledDeadLetters))) return 'blocked';
   const isStalled = await changeOutbox(components, source, {
     change: (open) => (isOpenPlan(open, source) ? stallPlan(open, sent.full) : undefined),
   });
@@ -113,7 +114,8 @@ async function recordProgress(
       ? { ...open, plan: { ...source.plan, fanOut: { runs, missed } } }
       : undefined;
   };
-  if (await components.layout.writable(8)) await changeOutbox(components, source, { change });
+  if (await components.layout.writable(LAYOUT_OF.fanOuts))
+    await changeOutbox(components, source, { change });
   return 'blocked';
 }
 

@@ -5,6 +5,7 @@ import { EMPTY_OUTBOX, fullDestinations } from '../../core/dead-letters/outbox.t
 import { type DeliveryRow, rowOffset, runsOfRows } from '../../core/groups/delivery-row.ts';
 import { hasErrorType } from '../../core/groups/failure-reason.ts';
 import { countOf, endOfRuns, type OffsetRuns } from '../../core/groups/offset-runs.ts';
+import { LAYOUT_OF } from '../../core/layout-features.ts';
 import type { StreamName } from '../../core/log/ids.ts';
 import {
   cursorAfter,
@@ -70,8 +71,8 @@ export async function redriveQueue(
     if (found === 'destination_gone') throw queueNotFound(request.to);
     if (found === 'died_in_session') throw sessionOnly('redrive to', 'to');
   }
-  await requireLayout(components, 6, 'redrive');
-  if (request.groups) await requireLayout(components, 8, 'groups');
+  await requireLayout(components, LAYOUT_OF.redrive, 'redrive');
+  if (request.groups) await requireLayout(components, LAYOUT_OF.redriveToGroups, 'groups');
   const { view } = await enforceQueue(components, name, 'all');
   const cursor = request.cursor ?? { rowsFrom: 0, from: view.first, end: view.next };
   const reached = new Set<StreamName>();

@@ -1,4 +1,5 @@
 /** Declares, shows, lists and deletes exchanges (SPEC X5, X9, X10). */
+
 import { HIDDEN_NAME, hiddenSettings } from '../../core/access/hidden-names.ts';
 import { ANYONE, type Principal } from '../../core/access/permission.ts';
 import type { Dialect } from '../../core/amqp/dialect.ts';
@@ -12,6 +13,7 @@ import {
   withExchangePolicy,
 } from '../../core/exchanges/exchange.ts';
 import { exchangeDifference, exchangeFields } from '../../core/exchanges/parse-exchange.ts';
+import { LAYOUT_OF } from '../../core/layout-features.ts';
 import type { ExchangeEntry } from '../../ports/exchanges.ts';
 import type { ListQuery } from '../../ports/log-store.ts';
 import { authorizeForwarding } from '../access/authorize.ts';
@@ -76,19 +78,20 @@ async function newSettings(
   components: Components,
   { settings, dialect }: Omit<ExchangeRequest, 'principal'>,
 ): Promise<ExchangeSettings> {
-  if (settings.dialect) await requireLayout(components, 7, 'arguments.dialect');
+  if (settings.dialect) await requireLayout(components, LAYOUT_OF.dialects, 'arguments.dialect');
   if (settings.hashProperty && !dialect)
-    await requireLayout(components, 7, 'arguments.hash_property');
+    await requireLayout(components, LAYOUT_OF.hashProperty, 'arguments.hash_property');
   if (!dialect) return settings;
-  return withDialect(settings, { dialect, hasLayout7: await components.layout.writable(7) });
+  const storesDialect = await components.layout.writable(LAYOUT_OF.dialects);
+  return withDialect(settings, { dialect, storesDialect });
 }
 
 export function withDialect(
   settings: ExchangeSettings,
-  { dialect, hasLayout7 }: { readonly dialect: Dialect; readonly hasLayout7: boolean },
+  { dialect, storesDialect }: { readonly dialect: Dialect; readonly storesDialect: boolean },
 ): ExchangeSettings {
   const { hashProperty: _, ...storable } = settings;
-  if (!hasLayout7) return storable;
+  if (!storesDialect) return storable;
   return takesDialect(settings.type) ? { dialect, ...settings } : settings;
 }
 

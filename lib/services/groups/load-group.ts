@@ -6,6 +6,7 @@ import type { GroupView } from '../../core/groups/group-view.ts';
 import { guardIncompleteClaims, unloadedLanes } from '../../core/groups/group-view.ts';
 import { GROUP_DEFAULTS } from '../../core/groups/parse-group.ts';
 import { lanesInUse } from '../../core/groups/plan-lanes.ts';
+import { LAYOUT_OF } from '../../core/layout-features.ts';
 import type { StreamName } from '../../core/log/ids.ts';
 import type { StreamState } from '../../core/log/stream-state.ts';
 import { QUEUE_GROUP, queueGroupId } from '../../core/queues/queue.ts';
@@ -18,8 +19,6 @@ import { retryOnConflict } from '../shared/retry-on-conflict.ts';
 import { loadQueueStream, loadStream } from '../streams/load-stream.ts';
 import { correctTimes } from './correct-times.ts';
 import type { OpenRows } from './open-rows.ts';
-
-const QUEUE_RETRIES_LAYOUT = 6;
 
 export interface GroupReference {
   readonly stream: StreamName;
@@ -94,7 +93,7 @@ function loadQueueGroup(
     const { entry, state } = found;
     const isPastTail = Math.max(state.claimed, state.queue?.indexed ?? 0) > before.next;
     const stream = isPastTail ? await loadQueueStream({ log }, reference.stream, streamId) : before;
-    const canDelay = await layout.writable(QUEUE_RETRIES_LAYOUT);
+    const canDelay = await layout.writable(LAYOUT_OF.queueRetries);
     return {
       entry: { ...entry, settings: groupSettingsOf(stream.definition, entry.push, canDelay) },
       state,

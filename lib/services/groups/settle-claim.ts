@@ -1,6 +1,5 @@
 /** Settles messages of a claim, and extends it (SPEC S3). */
 
-import { ERRORS_LAYOUT } from '../../core/groups/failure-reason.ts';
 import { CLAIM_CHANGES_MAX } from '../../core/groups/group-change.ts';
 import { committedOf, laneOfClaim } from '../../core/groups/group-state.ts';
 import type { GroupView } from '../../core/groups/group-view.ts';
@@ -9,6 +8,7 @@ import { hasOutbox } from '../../core/groups/next-check.ts';
 import { countOf } from '../../core/groups/offset-runs.ts';
 import { withRecentUse } from '../../core/groups/plan-clock-step.ts';
 import { planExtension } from '../../core/groups/plan-settlement.ts';
+import { LAYOUT_OF } from '../../core/layout-features.ts';
 import type { Offset } from '../../core/log/ids.ts';
 import type { Components } from '../components.ts';
 import { forwardOrSchedule, leaveToSchedule } from '../queues/enforce-queue.ts';
@@ -40,7 +40,7 @@ export async function settleClaim(
 ): Promise<Settled> {
   const { rejection } = given;
   const request =
-    rejection?.error && !(await components.layout.writable(ERRORS_LAYOUT))
+    rejection?.error && !(await components.layout.writable(LAYOUT_OF.failureErrors))
       ? { ...given, rejection: { ...rejection, error: undefined } }
       : given;
   const cached = await settleCached(components, reference, request);

@@ -1,6 +1,8 @@
 /** The life of a session: connections, subscriptions, wills and expiry (SPEC MT6, MT9 to MT13, MT24). */
+
 import { hasScopeOn } from '../../core/access/permission.ts';
 import { isAhead } from '../../core/clock-skew.ts';
+import { LAYOUT_OF } from '../../core/layout-features.ts';
 import {
   addSubscriptions,
   type ClientRecord,
@@ -8,7 +10,6 @@ import {
   type FilterRefusal,
   isExpired,
   isWillDue,
-  MQTT_5_LAYOUT,
   newRecord,
   permitsClient,
   type Qos,
@@ -201,7 +202,7 @@ export class Sessions {
   }
 
   #isUpgraded(): Promise<boolean> {
-    return this.#components.layout.writable(MQTT_5_LAYOUT);
+    return this.#components.layout.writable(LAYOUT_OF.mqtt5);
   }
 
   /** Runs one change per client at a time, and none for a session that this run has lost. */

@@ -1,8 +1,10 @@
 /** The log that all MQTT sessions share: a hidden stream that is bound to the exchange (SPEC MT2, MT3). */
+
 import { createHash } from 'node:crypto';
 import { LRUCache } from 'lru-cache';
 import { ANYONE } from '../../core/access/permission.ts';
 import { NO_ARGUMENTS } from '../../core/exchanges/binding.ts';
+import { LAYOUT_OF } from '../../core/layout-features.ts';
 import { MQTT_STREAM, offset, type StreamId } from '../../core/log/ids.ts';
 import {
   LIST_LIMIT_MAX,
@@ -10,7 +12,6 @@ import {
   REQUEST_BYTES_MAX,
 } from '../../core/log/limits.ts';
 import { isJsonType } from '../../core/log/message.ts';
-import { MQTT_5_LAYOUT } from '../../core/mqtt/client-record.ts';
 import { MQTT_EXCHANGE } from '../../core/mqtt/topics.ts';
 import { encodeRecords, recordBytes, type WireRecord } from '../../wire/record.ts';
 import type { Components } from '../components.ts';
@@ -54,7 +55,7 @@ interface Request extends PromiseWithResolvers<void> {
 
 export async function openLog(dependencies: LogDependencies, expiryMs: number): Promise<SharedLog> {
   const { components } = dependencies;
-  await requireLayout(components, 7, '--mqtt-port');
+  await requireLayout(components, LAYOUT_OF.mqtt, '--mqtt-port');
   await declareStream(components, MQTT_STREAM, undefined);
   const log = new SharedLog(dependencies, (await loadStream(components, MQTT_STREAM)).streamId);
   await log.retain(expiryMs);
@@ -163,7 +164,7 @@ export class SharedLog {
       if (retained.some(({ payload }) => payload.length > RETAINED_ITEM_BYTES_MAX))
         await requireLayout(
           this.#dependencies.components,
-          MQTT_5_LAYOUT,
+          LAYOUT_OF.mqtt5,
           'a retained payload over 256 KiB',
         );
       if (retained.length > 0)

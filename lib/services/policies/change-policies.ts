@@ -4,6 +4,7 @@
  */
 
 import { isWaiting } from '../../core/clock-skew.ts';
+import { LAYOUT_OF } from '../../core/layout-features.ts';
 import { patternCost, TOTAL_COST_MAX } from '../../core/policies/pattern-cost.ts';
 import {
   isPolicy,
@@ -78,7 +79,7 @@ export async function requirePolicyLayout(
   for (const policy of policies) {
     await requireSettingsLayout(components, policy.definition);
     const field = newerField(policy);
-    if (field) await requireLayout(components, 7, field);
+    if (field) await requireLayout(components, LAYOUT_OF.policySelectors, field);
   }
 }
 

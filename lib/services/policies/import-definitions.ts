@@ -9,6 +9,7 @@
 import type { Principal } from '../../core/access/permission.ts';
 import type { Dialect } from '../../core/amqp/dialect.ts';
 import type { DeadEndWarning } from '../../core/dead-letters/dead-end-warnings.ts';
+import { LAYOUT_OF } from '../../core/layout-features.ts';
 import { originOf } from '../../core/policies/broker-differences.ts';
 import { policyDifferences } from '../../core/policies/broker-policies.ts';
 import type {
@@ -74,7 +75,7 @@ export async function importDefinitions(
   const items = await paced(clock, itemsOf(definitions, principal));
   const origin = originOf(definitions, {
     dialect,
-    hasLayout7: await components.layout.writable(7),
+    storesDialect: await components.layout.writable(LAYOUT_OF.dialects),
   });
   const planFor = (inventory: Inventory) =>
     new ImportPlan(components, inventory, { origin, endMs });

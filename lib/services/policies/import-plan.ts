@@ -255,7 +255,7 @@ export class ImportPlan {
     this.#reserve(path, name, 'queue');
     const existing = this.#streams.get(name)?.settings.queue;
     const before = existing?.declared;
-    const source = before ?? (origin?.hasLayout7 ? implied : undefined);
+    const source = before ?? (origin?.storesDialect ? implied : undefined);
     const kept = pickFields(source ?? {}, implied ? KEPT_SETTINGS.queue : IMPLIED_SETTINGS);
     const settings = { ...kept, ...entry.settings };
     // Some settings exclude each other.

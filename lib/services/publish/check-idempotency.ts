@@ -1,7 +1,7 @@
 /** Refuses idempotency keys that cannot be honoured, before anything is stored (SPEC M9, M12). */
+import { LAYOUT_OF } from '../../core/layout-features.ts';
 import {
   IDEMPOTENCY_KEY_BYTES_MAX,
-  IDEMPOTENCY_LAYOUT,
   type Idempotency,
   KEYS_PER_REQUEST_MAX,
 } from '../../core/log/idempotency.ts';
@@ -31,7 +31,7 @@ export async function checkIdempotency(
     const actual = idempotency.keys.length;
     throw tooManyKeys('messages with their own idempotency key', actual);
   }
-  await requireLayout(ports, IDEMPOTENCY_LAYOUT, 'idempotency_key');
+  await requireLayout(ports, LAYOUT_OF.idempotency, 'idempotency_key');
 }
 
 export function tooManyKeys(counted: string, actual: number): LogError {

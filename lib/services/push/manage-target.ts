@@ -1,6 +1,8 @@
 /** Sets, changes, describes and deletes push targets (SPEC PU1, PU2). */
+
 import { type Principal, permits } from '../../core/access/permission.ts';
 import { assert } from '../../core/assert.ts';
+import { LAYOUT_OF } from '../../core/layout-features.ts';
 import type { Fields } from '../../core/log/field-table.ts';
 import { withoutWaits } from '../../core/push/pace.ts';
 import {
@@ -73,7 +75,9 @@ export function requireTargetLayout(
   components: Components,
   { headers }: PushTarget,
 ): Promise<void> {
-  return headers ? requireLayout(components, 8, 'headers') : requireLayout(components, 6, 'push');
+  return headers
+    ? requireLayout(components, LAYOUT_OF.pushHeaders, 'headers')
+    : requireLayout(components, LAYOUT_OF.push, 'push');
 }
 
 export async function setTarget(

@@ -3,6 +3,7 @@
 import { RELEASE, type Rejection } from '../../core/groups/fail-delivery.ts';
 import { backOffMs } from '../../core/groups/group.ts';
 import { countOf } from '../../core/groups/offset-runs.ts';
+import { LAYOUT_OF } from '../../core/layout-features.ts';
 import type { StreamName } from '../../core/log/ids.ts';
 import { claimMaxOf } from '../../core/push/push-claims.ts';
 import { planMerge } from '../../core/queues/plan-merge.ts';
@@ -107,7 +108,7 @@ export async function settleInQueue(
   queue: StreamName,
   request: SettlementRequest,
 ): Promise<Settled> {
-  if (request.rejection?.delayMs) await requireLayout(components, 6, 'delay');
+  if (request.rejection?.delayMs) await requireLayout(components, LAYOUT_OF.queueRetries, 'delay');
   const settled = await settleClaim(components, queueReference(queue), request);
   // A requeued message may have expired while it was leased.
   if (request.rejection) await enforceQueue(components, queue).catch(leaveToSchedule);

@@ -3,6 +3,7 @@
 import { isDefaultExchange } from '../../core/dead-letters/target.ts';
 import { DESTINATIONS_MAX, type StreamDestination } from '../../core/exchanges/route.ts';
 import { shortHash } from '../../core/groups/short-hash.ts';
+import { LAYOUT_OF } from '../../core/layout-features.ts';
 import { parseStreamName, type StreamName } from '../../core/log/ids.ts';
 import { MESSAGE_BYTES_MAX } from '../../core/log/limits.ts';
 import { isQueueId, queueId } from '../../core/queues/queue.ts';
@@ -84,7 +85,9 @@ export async function destinationLimit(
   { layout }: Pick<Components, 'layout'>,
   hasBegun: boolean,
 ): Promise<number> {
-  return hasBegun || (await layout.writable(8)) ? Number.POSITIVE_INFINITY : DESTINATIONS_MAX;
+  return hasBegun || (await layout.writable(LAYOUT_OF.fanOuts))
+    ? Number.POSITIVE_INFINITY
+    : DESTINATIONS_MAX;
 }
 
 /** The queue that keeps a message beyond the {@link destinationLimit}. */

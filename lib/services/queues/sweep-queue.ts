@@ -10,6 +10,7 @@ import { belowOffset, unionOf } from '../../core/groups/offset-runs.ts';
 import { laneToReview, planReview } from '../../core/groups/plan-lanes.ts';
 import { nextStructure } from '../../core/groups/plan-maintenance.ts';
 import { PARKED_PAGE } from '../../core/groups/plan-parking.ts';
+import { LAYOUT_OF } from '../../core/layout-features.ts';
 import type { StreamName } from '../../core/log/ids.ts';
 import { planArrival } from '../../core/queues/arrivals.ts';
 import {
@@ -176,7 +177,7 @@ async function planBookkeeping(
   if ((view.rules.expiresMs === null) !== (view.queue.usedMs === 0))
     return withQueueState(view, { usedMs: view.queue.usedMs === 0 ? view.nowMs : 0 });
   const arrival = planArrival(view, loaded.stream.timeMs);
-  return arrival && (await layout.writable(5)) ? arrival : undefined;
+  return arrival && (await layout.writable(LAYOUT_OF.arrivalTimes)) ? arrival : undefined;
 }
 
 export function removalOf(

@@ -1,6 +1,8 @@
 /** Sets, pauses, deletes and describes schedules. A schedule has the permissions of its destination (SPEC SC2, SC5). */
+
 import { type Principal, permits } from '../../core/access/permission.ts';
 import { planDue } from '../../core/delayed/delay.ts';
+import { LAYOUT_OF } from '../../core/layout-features.ts';
 import { compareFields } from '../../core/log/field-table.ts';
 import { quote } from '../../core/quote.ts';
 import { scheduleFields } from '../../core/schedules/parse-schedule.ts';
@@ -68,7 +70,7 @@ export async function checkSchedule(
   { timing, destination, message }: ScheduleDeclaration,
 ): Promise<void> {
   // An older `deliver` function would never run it.
-  await requireLayout(components, 8, 'a schedule');
+  await requireLayout(components, LAYOUT_OF.schedules, 'a schedule');
   if (destination.kind === 'exchange') Array.from(keysOf(batchOf(message)));
   if (
     'at' in timing &&

@@ -1,10 +1,10 @@
 /** Refuses a feature whose stored structures an older build on the same table would misread (PROTOCOL R27). */
 
-import { FAIRNESS_LAYOUT, fairnessField } from '../../core/fairness/settings.ts';
+import { fairnessField } from '../../core/fairness/settings.ts';
 import type { GroupSettings } from '../../core/groups/group.ts';
 import { JITTER } from '../../core/groups/parse-group.ts';
+import { LAYOUT_OF } from '../../core/layout-features.ts';
 import type { Fields } from '../../core/log/field-table.ts';
-import { IDEMPOTENCY_LAYOUT } from '../../core/log/idempotency.ts';
 import type { StreamSettings } from '../../core/log/settings.ts';
 import { newestSetting } from '../../core/queues/queue-settings.ts';
 import type { StorePorts } from '../../ports/store-ports.ts';
@@ -48,7 +48,7 @@ export async function requireStreamLayout(
   settings: StreamSettings | undefined,
 ): Promise<void> {
   if (settings?.idempotency_window !== undefined)
-    await requireLayout(ports, IDEMPOTENCY_LAYOUT, 'idempotency_window');
+    await requireLayout(ports, LAYOUT_OF.idempotency, 'idempotency_window');
 }
 
 export async function requireGroupLayout(
@@ -58,8 +58,9 @@ export async function requireGroupLayout(
 ): Promise<void> {
   const { retainRetries, backOff, fairness } = settings;
   if (fairness && !before?.fairness)
-    await requireLayout(ports, FAIRNESS_LAYOUT, fairnessField(settings));
+    await requireLayout(ports, LAYOUT_OF.fairness, fairnessField(settings));
   if (backOff.jitter && !before?.backOff.jitter)
     await requireLayout(ports, JITTER.layout, JITTER.field);
-  if (retainRetries && !before?.retainRetries) await requireLayout(ports, 5, 'retain_retries');
+  if (retainRetries && !before?.retainRetries)
+    await requireLayout(ports, LAYOUT_OF.retainRetries, 'retain_retries');
 }

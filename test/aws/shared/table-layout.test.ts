@@ -9,8 +9,8 @@ import {
   UPGRADE_WAIT_MS,
   upgradeLayout,
 } from '../../../lib/aws/shared/table-layout.ts';
+import { openStore } from '../../../lib/config/open-store.ts';
 import { createPrometheusMeter } from '../../../lib/http/system/prometheus-meter.ts';
-import { openStore } from '../../../lib/open-store.ts';
 import { StoreError } from '../../../lib/ports/store-error.ts';
 import { createSystemRandom } from '../../../lib/process/system-random.ts';
 import { requireLayout } from '../../../lib/services/shared/require-layout.ts';

@@ -1,7 +1,7 @@
 /** HTTP Basic: origins, the audit log, the fast path and the client. */
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { parseAccessConfig } from '../../../lib/access-config.ts';
 import { connect } from '../../../lib/client/connect.ts';
+import { parseAccessConfig } from '../../../lib/config/access-config.ts';
 import { createCrossOrigin } from '../../../lib/http/shared/cross-origin.ts';
 import { createApi } from '../../support/api.ts';
 import { listen } from '../../support/http/listen.ts';

@@ -3,7 +3,7 @@
 import { generateKeyPairSync } from 'node:crypto';
 import { UnsecuredJWT } from 'jose';
 import { expect, test, vi } from 'vitest';
-import { openVerifier, parseAccessConfig } from '../../../lib/access-config.ts';
+import { openVerifier, parseAccessConfig } from '../../../lib/config/access-config.ts';
 import { parseSecretJson } from '../../../lib/core/access/users.ts';
 import { TokenVerifier } from '../../../lib/services/access/token-verifier.ts';
 import { createManualClock } from '../../support/manual-clock.ts';

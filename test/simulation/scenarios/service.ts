@@ -3,7 +3,7 @@
 import type { AwsContext } from '../../../lib/aws/aws-context.ts';
 import { type AwsStore, createAwsStore } from '../../../lib/aws/aws-store.ts';
 import { createAwsContext } from '../../../lib/aws/create-context.ts';
-import { IDEMPOTENCY_LAYOUT } from '../../../lib/core/log/idempotency.ts';
+import { LAYOUT_OF } from '../../../lib/core/layout-features.ts';
 import { createPrometheusMeter } from '../../../lib/http/system/prometheus-meter.ts';
 import { UNSHARED_LAYOUT } from '../../../lib/ports/layout.ts';
 import { StoreError } from '../../../lib/ports/store-error.ts';
@@ -35,7 +35,7 @@ export function createService(
   const layout = {
     ...UNSHARED_LAYOUT,
     writable: async (needed) =>
-      needed < IDEMPOTENCY_LAYOUT || upgradeMs() < 0 || clock.nowMs() >= upgradeMs(),
+      needed < LAYOUT_OF.idempotency || upgradeMs() < 0 || clock.nowMs() >= upgradeMs(),
   };
   const parts = { table, objects, clock, random, telemetry, layout };
   const store = createAwsStore({ ...parts, meter: createPrometheusMeter() });

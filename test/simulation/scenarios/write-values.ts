@@ -1,8 +1,9 @@
 /** Publishers that draw from a few deduplication values or idempotency keys, so that each is sent concurrently and repeatedly. */
+
 import { TTL_ATTRIBUTE } from '../../../lib/aws/shared/table-key.ts';
 import { journalEnd } from '../../../lib/aws/values/journal.ts';
 import { spillJournal } from '../../../lib/aws/values/spill-journal.ts';
-import { IDEMPOTENCY_LAYOUT } from '../../../lib/core/log/idempotency.ts';
+import { LAYOUT_OF } from '../../../lib/core/layout-features.ts';
 import type { StreamSettings } from '../../../lib/core/log/settings.ts';
 import { publish } from '../oracle/check-outcomes.ts';
 import { VALUE_HEADER } from '../oracle/message-body.ts';
@@ -36,7 +37,7 @@ async function write(stage: Stage, draw, call): Promise<void> {
     const requests = wanted.map((one) => ({ ...one, timeMs: stage.nowMs() }));
     await stage[call](async ({ log, layout }) => {
       // The service refuses keys before the upgrade.
-      if (draw === keyedRequest && !(await layout.writable(IDEMPOTENCY_LAYOUT))) return;
+      if (draw === keyedRequest && !(await layout.writable(LAYOUT_OF.idempotency))) return;
       await publish(oracle, log, requests);
     });
     await stage.pause(chance.below(200));

@@ -2,17 +2,18 @@
  * Keeps an isolated message alone among a member's claims in all partitions (SPEC S22). Every receive reads the first
  * partition, so a flag there tells when it must read the others.
  */
+
 import { holdsIsolated } from '../../../core/groups/crashes.ts';
 import { lanesOfMember } from '../../../core/groups/plan-lanes.ts';
 import { nextStructure } from '../../../core/groups/plan-maintenance.ts';
 import { openClaimsOf } from '../../../core/groups/plan-receive.ts';
+import { LAYOUT_OF } from '../../../core/layout-features.ts';
 import type { Components } from '../../components.ts';
 import { inWaves } from '../../shared/in-waves.ts';
 import { loadView, viewWithoutRows, withLanes } from '../load-group.ts';
 import { retryGroupUpdate, saveChange } from '../save-change.ts';
 import { loadFirstGroup, type PartitionGroup, type PartitionGroups } from './partition-groups.ts';
 
-const ISOLATION_LAYOUT = 9;
 /** One write flags all isolated claims in this time. */
 const FLAG_SLACK_MS = 30_000;
 
@@ -42,7 +43,7 @@ export async function flagIsolation(
   partitions: PartitionGroups,
   deadlineMs: number,
 ): Promise<void> {
-  if (!(await components.layout.writable(ISOLATION_LAYOUT))) return;
+  if (!(await components.layout.writable(LAYOUT_OF.partitionIsolation))) return;
   await retryGroupUpdate(components, async () => {
     const loaded = await loadFirstGroup(components, partitions);
     if ((loaded.state.isolatingUntilMs ?? 0) >= deadlineMs) return true;

@@ -1,15 +1,15 @@
 /** Parses and validates the server's settings. A flag overrides its environment variable. */
 
 import * as z from 'zod';
-import type { AccessConfig, UsersConfig } from './access-config.ts';
-import { AccessConfigError, parseAccessConfig, parseOrigins, vhostOf } from './access-config.ts';
-import { DIALECTS, type Dialect } from './core/amqp/dialect.ts';
-import { parseDuration } from './core/log/duration.ts';
+import { DIALECTS, type Dialect } from '../core/amqp/dialect.ts';
+import { parseDuration } from '../core/log/duration.ts';
 import {
   LARGE_BODY_BYTES_MAX,
   MESSAGE_BYTES_MAX,
   RABBITMQ_BODY_BYTES_MAX,
-} from './core/log/limits.ts';
+} from '../core/log/limits.ts';
+import type { AccessConfig, UsersConfig } from './access-config.ts';
+import { AccessConfigError, parseAccessConfig, parseOrigins, vhostOf } from './access-config.ts';
 import { type PushConfig, parsePushConfig } from './push-config.ts';
 import {
   parseLinger,

@@ -2,7 +2,7 @@
  * Applies the stage settings for a VPC, a KMS key and a permissions boundary to a packaged template. Resources are
  * selected by type, so that optional functions are covered too.
  */
-import { quote } from './core/quote.ts';
+import { quote } from '../core/quote.ts';
 
 type Fields = Record<string, unknown>;
 export type Resources = Record<string, { readonly Type: string; readonly Properties: Fields }>;

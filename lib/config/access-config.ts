@@ -2,14 +2,14 @@
 
 import { readFile } from 'node:fs/promises';
 import { fileURLToPath } from 'node:url';
-import { scopePrefixOf, type TokenPolicy } from './core/access/token-claims.ts';
-import { parseDuration } from './core/log/duration.ts';
-import type { KeyLocation } from './process/key-source.ts';
-import { createKeySource, isSecureUrl } from './process/key-source.ts';
-import { matchesHash, matchesSecret } from './process/password-hash.ts';
-import { Authenticator } from './services/access/authenticator.ts';
-import type { TokenVerifier, VerifierDependencies } from './services/access/token-verifier.ts';
-import { UserDirectory } from './services/access/user-directory.ts';
+import { scopePrefixOf, type TokenPolicy } from '../core/access/token-claims.ts';
+import { parseDuration } from '../core/log/duration.ts';
+import type { KeyLocation } from '../process/key-source.ts';
+import { createKeySource, isSecureUrl } from '../process/key-source.ts';
+import { matchesHash, matchesSecret } from '../process/password-hash.ts';
+import { Authenticator } from '../services/access/authenticator.ts';
+import type { TokenVerifier, VerifierDependencies } from '../services/access/token-verifier.ts';
+import { UserDirectory } from '../services/access/user-directory.ts';
 
 export interface AccessConfig {
   readonly policy: TokenPolicy;
@@ -155,7 +155,7 @@ export async function openVerifier(
   dependencies: Dependencies,
 ): Promise<TokenVerifier> {
   // Imported lazily, so that a server without tokens does not load `jose`.
-  const { TokenVerifier } = await import('./services/access/token-verifier.ts');
+  const { TokenVerifier } = await import('../services/access/token-verifier.ts');
   const verifier = new TokenVerifier(policy, { ...dependencies, keys: createKeySource(keys) });
   if (keys.kind === 'file' || keys.kind === 'inline') {
     await verifier.checkKeys().catch((cause: Error) => {

@@ -1,5 +1,5 @@
 /** Process metrics: memory, CPU time and event loop delay. */
-import type { Meter } from './ports/meter.ts';
+import type { Meter } from '../ports/meter.ts';
 
 export interface ProcessInfo {
   memoryUsage(): { readonly rss: number; readonly heapUsed: number };

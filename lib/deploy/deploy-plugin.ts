@@ -4,26 +4,26 @@
  */
 import { env } from 'node:process';
 import {
-  applyAccountSettings,
-  checkCostSettings,
-  parseAccountSettings,
-  type Resources,
-} from './account-settings.ts';
-import {
   createLayoutClient,
   describeFailure,
   describeLayout,
   isMissingTable,
   type LayoutClient,
-} from './aws/sdk/layout-client.ts';
-import { LAYOUT_MIN } from './aws/shared/table-layout.ts';
-import { Account } from './cli/stage/account.ts';
-import { concurrency } from './cli/stage/account-checks.ts';
-import { INVOCATIONS_PATTERN } from './core/push/invocations.ts';
-import { BACKLOG_PATTERNS } from './flags.ts';
-import { parseList } from './http/push/allowed-targets.ts';
-import { createPrometheusMeter } from './http/system/prometheus-meter.ts';
-import type { LayoutState } from './ports/layout.ts';
+} from '../aws/sdk/layout-client.ts';
+import { LAYOUT_MIN } from '../aws/shared/table-layout.ts';
+import { Account } from '../cli/stage/account.ts';
+import { concurrency } from '../cli/stage/account-checks.ts';
+import { BACKLOG_PATTERNS } from '../config/flags.ts';
+import { INVOCATIONS_PATTERN } from '../core/push/invocations.ts';
+import { parseList } from '../http/push/allowed-targets.ts';
+import { createPrometheusMeter } from '../http/system/prometheus-meter.ts';
+import type { LayoutState } from '../ports/layout.ts';
+import {
+  applyAccountSettings,
+  checkCostSettings,
+  parseAccountSettings,
+  type Resources,
+} from './account-settings.ts';
 
 interface Settings {
   readonly push_functions: unknown;

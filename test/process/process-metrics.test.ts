@@ -1,10 +1,14 @@
 /** What the process tells of itself, with a process and a clock of the test's own. */
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
-import { createPrometheusMeter } from '../lib/http/system/prometheus-meter.ts';
-import { createLoopCheck, LOOP_CHECK_MS, registerProcessMetrics } from '../lib/process-metrics.ts';
-import { VERSION } from '../lib/version.ts';
-import { parseExposition } from './support/http/exposition.ts';
+import { createPrometheusMeter } from '../../lib/http/system/prometheus-meter.ts';
+import {
+  createLoopCheck,
+  LOOP_CHECK_MS,
+  registerProcessMetrics,
+} from '../../lib/process/process-metrics.ts';
+import { VERSION } from '../../lib/version.ts';
+import { parseExposition } from '../support/http/exposition.ts';
 
 const PROCESS = {
   version: 'v24.1.0',
@@ -48,7 +52,7 @@ test('the event loop is as late as its timer', () => {
 });
 
 test('the version is that of the package', () => {
-  const text = readFileSync(new URL('../package.json', import.meta.url), 'utf8');
+  const text = readFileSync(new URL('../../package.json', import.meta.url), 'utf8');
 
   expect(JSON.parse(text).version).toBe(VERSION);
 });

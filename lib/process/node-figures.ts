@@ -2,12 +2,13 @@
 import { readdir, readFile } from 'node:fs/promises';
 import { totalmem } from 'node:os';
 import process from 'node:process';
-import type { Fields } from './core/log/field-table.ts';
-import { diskSpace } from './embedded/sqlite/disk-space.ts';
-import type { StoreConfig } from './store-config.ts';
+import type { Fields } from '../core/log/field-table.ts';
 
-export async function nodeFigures(store: StoreConfig): Promise<Fields> {
-  const disk = store.kind === 'embedded' && diskSpace(store.data);
+/** `disk` is the space of the data folder, if the server has one. */
+export async function nodeFigures(disk?: {
+  readonly free: number;
+  readonly reserved: number;
+}): Promise<Fields> {
   const descriptorsMax = await numberIn('self/limits', /^Max open files +(\d+)/m);
   return {
     os_pid: String(process.pid),

@@ -1,11 +1,11 @@
 /** Opens the configured store with the waker and commit batching that suit it. */
-import { openFolder } from './embedded/embedded-store.ts';
-import type { DirectReads } from './ports/direct-reads.ts';
-import type { Maintenance } from './ports/maintenance.ts';
-import type { StoreDependencies, StorePorts } from './ports/store-ports.ts';
-import type { Waker } from './ports/waker.ts';
-import { createLocalWaker } from './process/local-waker.ts';
-import type { AppendQueueOptions } from './services/publish/append-queue.ts';
+import { openFolder } from '../embedded/embedded-store.ts';
+import type { DirectReads } from '../ports/direct-reads.ts';
+import type { Maintenance } from '../ports/maintenance.ts';
+import type { StoreDependencies, StorePorts } from '../ports/store-ports.ts';
+import type { Waker } from '../ports/waker.ts';
+import { createLocalWaker } from '../process/local-waker.ts';
+import type { AppendQueueOptions } from '../services/publish/append-queue.ts';
 import type { StoreConfig } from './store-config.ts';
 
 export interface OpenedStore extends StorePorts {
@@ -23,8 +23,8 @@ export async function openStore(
   if (config.kind === 'embedded') return await openEmbedded(config.data, dependencies);
 
   // Imported lazily, because the AWS SDK takes longer to load than the rest of the server.
-  const { openAws } = await import('./aws/open-aws.ts');
-  const { requireResources } = await import('./aws/sdk/store-resources.ts');
+  const { openAws } = await import('../aws/open-aws.ts');
+  const { requireResources } = await import('../aws/sdk/store-resources.ts');
   const store = openAws(config, dependencies);
   try {
     await requireResources(store.probes, config, dependencies.clock);

@@ -1,9 +1,9 @@
 /** Parses the operator's limits on push targets, and creates the caller that enforces them (SPEC PU3, PU4). */
 
-import type { InvokeSigner } from './aws/sdk/invoke-function.ts';
-import { LOOPBACK_RANGES, type PushSetting, parseList } from './http/push/allowed-targets.ts';
-import { type CallerOptions, createTargetCaller } from './http/push/call-targets.ts';
-import type { PushCaller } from './ports/push-caller.ts';
+import type { InvokeSigner } from '../aws/sdk/invoke-function.ts';
+import { LOOPBACK_RANGES, type PushSetting, parseList } from '../http/push/allowed-targets.ts';
+import { type CallerOptions, createTargetCaller } from '../http/push/call-targets.ts';
+import type { PushCaller } from '../ports/push-caller.ts';
 import type { SettingSource } from './store-config.ts';
 
 export interface PushConfig extends Pick<CallerOptions, 'functions' | 'allow' | 'hosts'> {
@@ -66,7 +66,7 @@ export function createPushCaller(
     settingName: (setting) => settingName(runsOn, setting),
     async signInvoke(functionName, body) {
       // Imported lazily, because the AWS SDK takes longer to load than the rest of the server.
-      signer ??= import('./aws/sdk/invoke-function.ts').then(({ createInvokeSigner }) =>
+      signer ??= import('../aws/sdk/invoke-function.ts').then(({ createInvokeSigner }) =>
         createInvokeSigner({ region, ...(endpoint !== undefined && { endpoint }) }),
       );
       return await (await signer)({ functionName, type: 'RequestResponse', body });

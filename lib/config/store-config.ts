@@ -1,5 +1,5 @@
 /** Store settings: a local folder, or an S3 bucket and a DynamoDB table. */
-import { parseDuration } from './core/log/duration.ts';
+import { parseDuration } from '../core/log/duration.ts';
 import { type Endpoints, parseEndpoints } from './service-config.ts';
 
 export type StoreConfig =

@@ -1,5 +1,5 @@
 /** Settings of single AWS services, for a bucket and a table that different systems serve. */
-import type { AwsService, AwsSettings, ServiceSettings } from './aws/sdk/aws-clients.ts';
+import type { AwsService, AwsSettings, ServiceSettings } from '../aws/sdk/aws-clients.ts';
 
 const SERVICES: readonly AwsService[] = ['s3', 'dynamodb', 'lambda'];
 

@@ -1,0 +1,48 @@
+/**
+ * The table layout that introduced each stored feature. A feature may be written only once its layout is writable,
+ * because an older build on the same table would misread it (PROTOCOL R27). FORMAT lists the stored attributes.
+ */
+export const LAYOUT_OF = {
+  /** What every table can store. */
+  basics: 1,
+
+  arrivalTimes: 5,
+  groupGaps: 5,
+  orphanScans: 5,
+  retainRetries: 5,
+
+  push: 6,
+  queueRetries: 6,
+  redrive: 6,
+
+  consumerTimeout: 7,
+  /** An exchange's AMQP dialect, and the queue settings that a dialect implies. */
+  dialects: 7,
+  hashProperty: 7,
+  largeMessages: 7,
+  mqtt: 7,
+  /** Policies for a queue type, for several kinds, or with a negated pattern. */
+  policySelectors: 7,
+  rejectToDeadLetters: 7,
+  stalledDeadLetters: 7,
+
+  /** Older builds would show the whole text, response included, to any reader. */
+  failureErrors: 8,
+  fanOuts: 8,
+  jitter: 8,
+  /** From here on, no server adopts a session whose record it would misread (SPEC MT20). */
+  mqtt5: 8,
+  mqttItemParts: 8,
+  pushHeaders: 8,
+  redriveToGroups: 8,
+  schedules: 8,
+
+  /** Older builds would never unpark the rows of lines. */
+  fairness: 9,
+  /** Older builds would write past the markers, and never remove them. */
+  generations: 9,
+  idempotency: 9,
+  offsetGenerations: 9,
+  partitionIsolation: 9,
+  valueJournal: 9,
+} as const;
