@@ -4,9 +4,9 @@ import { BAD_GATEWAY, isIsolated } from '../groups/crashes.ts';
 import { type DeliveryHistory, FRESH, REASONS } from '../groups/delivery-row.ts';
 import { RELEASE, type Rejection } from '../groups/fail-delivery.ts';
 import { BACK_OFF_DEFAULT, backOffMs, type GroupSettings } from '../groups/group.ts';
+import { postponementMs, verdictOf } from './gateway-errors.ts';
 import { limitRejections, type Rejected } from './limit-rejections.ts';
 import {
-  countsWithoutSuccess,
   type Evidence,
   heldUntil,
   type Moment,
@@ -20,11 +20,9 @@ import {
 } from './pace.ts';
 import {
   afterRefusal,
-  GATEWAY_CODES,
   isRefusalCode,
   isSuspect,
   refusalsOf,
-  refusedMsOf,
   repeatsOverload,
   wasOvertaken,
 } from './refusals.ts';
@@ -44,7 +42,7 @@ export interface EndedCall extends Moment {
   /** The history of the first message. Without key order, the others share its refusals. */
   readonly past?: DeliveryHistory | undefined;
   readonly result: CallResult;
-  /** The targets of other partitions call the same receiver. Known only after a reset. */
+  /** The targets of other partitions call the same receiver. Known only after a reset or a 502. */
   readonly sharesReceiver?: boolean;
 }
 
@@ -126,7 +124,10 @@ function planResult(status: PushStatus, call: EndedCall, code: string): CallPlan
   return { status: withRetryAfter(down, call), settlements: forAll(call, RELEASE) };
 }
 
-function forAll({ sent }: EndedCall, rejection: Rejection): readonly PushSettlement[] {
+function forAll(
+  { sent }: Pick<EndedCall, 'sent'>,
+  rejection: Rejection,
+): readonly PushSettlement[] {
   return [{ offsets: sent.map(({ offset }) => offset), rejection }];
 }
 
@@ -179,16 +180,15 @@ function planRefusal(before: PushStatus, call: EndedCall, code: string): CallPla
   const isOwnWait = isSuspect(past) && !before.outage;
   const status = isOwnWait ? after : withRetryAfter(after, call);
   const waitMs = Math.max(REFUSED_WAIT_MS, isOwnWait ? askedMsOf(call) : 0);
-  const isAttempt =
-    alone !== undefined && GATEWAY_CODES.includes(code) && countsAttempt(before, call, alone);
-  const isInconclusive = isAttempt && mayShareCrash(before, call, alone);
+  const verdict = alone && verdictOf(before, { ...call, code, past, attempt: alone.attempt });
   const refusal = {
     successMs,
     size: sent.length,
     waitMs,
-    ...(isInconclusive && { isInconclusive }),
+    ...(code === BAD_GATEWAY && { spread: spreadOf(call.jitter) }),
+    isInconclusive: verdict === 'inconclusive' && !call.sharesReceiver,
   };
-  if (isAttempt && !isInconclusive) {
+  if (alone && verdict === 'attempt') {
     const streak = status.streak && { ...status.streak, countedMs: nowMs };
     const rejection = rejectionOf(call, alone, {
       offset: alone.offset,
@@ -206,25 +206,31 @@ function planRefusal(before: PushStatus, call: EndedCall, code: string): CallPla
   };
 }
 
-/** For a 502 or 504. Two short restarts in a row look like a bad message, so a last attempt needs one more round. */
-function countsAttempt(
-  before: PushStatus,
-  { settings, past = FRESH, nowMs }: EndedCall,
-  { attempt }: SentMessage,
-): boolean {
-  if (countsWithoutSuccess(before, nowMs)) return true;
-  const { outage, recoveredMs = 0, successMs = 0 } = before;
-  // An outage since the last refusal explains it.
-  if (outage || refusedMsOf(past) < recoveredMs || !wasOvertaken(past, successMs)) return false;
-  return attempt < settings.maxAttempts || isSuspect(past);
+/** Undefined unless the message must wait instead of being sent (SPEC PU16). */
+export function planPostponement(
+  status: PushStatus,
+  call: Pick<EndedCall, 'sent' | 'past' | 'nowMs'>,
+  draw: () => number,
+): CallPlan | undefined {
+  const { sent, past = FRESH, nowMs } = call;
+  const longestMs = postponementMs(status, past, nowMs);
+  if (longestMs === undefined) return undefined;
+  const waitMs = Math.ceil(longestMs * spreadOf(draw()));
+  const refused = status.refused?.map((named) =>
+    sent.some(({ offset }) => offset === named.offset)
+      ? { ...named, retryAtMs: nowMs + waitMs }
+      : named,
+  );
+  const refusal = { successMs: 0, size: 0, waitMs };
+  return {
+    status: { ...status, refused },
+    settlements: forAll(call, { kind: 'released', reason: BAD_GATEWAY, refusal }),
+  };
 }
 
-/** For a last attempt: another message may have ended the receiver, during this call or the one before (SPEC S22). */
-function mayShareCrash(before: PushStatus, call: EndedCall, { attempt }: SentMessage): boolean {
-  const { settings, past = FRESH, result, nowMs } = call;
-  if (attempt === 1 || attempt < settings.maxAttempts) return false;
-  if (errorCodeOf(result) !== BAD_GATEWAY || countsWithoutSuccess(before, nowMs)) return false;
-  return !isIsolated(past, settings) || before.streak !== undefined;
+/** With equal waits, the messages that shared one crash would share the next one too. */
+function spreadOf(jitter: number): number {
+  return 1 - 0.75 * jitter;
 }
 
 function evidenceOf(
@@ -265,7 +271,11 @@ function planAttempt(
   };
 }
 
-export function isReset(result: CallResult): boolean {
+export function mayBeCrash(result: CallResult): boolean {
+  return isReset(result) || errorCodeOf(result) === BAD_GATEWAY;
+}
+
+function isReset(result: CallResult): boolean {
   return result.kind === 'failed' && result.code === REASONS.connectionReset;
 }
 
@@ -333,7 +343,7 @@ function rejectionOf(
 ): Rejection {
   if (isUnstarted) return RELEASE;
   const { settings, result } = call;
-  const sparedForMs = sharedReceiverWaitMs(call, message);
+  const sparedForMs = isReset(result) ? sharedReceiverWaitMs(call, message) : undefined;
   const error = errorType ? { ...result.error, type: errorType } : result.error;
   const why = {
     reason,

@@ -30,7 +30,7 @@ import { PARKED_PAGE } from '../groups/plan-parking.ts';
 import { type Offset, offset } from '../log/ids.ts';
 import { nextFromRows } from '../queues/queue-order.ts';
 import { type Choice, LONG_WAIT_MS } from './pace.ts';
-import { isSuspect, refusalsOf, refusedSizeOf } from './refusals.ts';
+import { isSuspect, refusalsOf, suspectSizeOf } from './refusals.ts';
 
 export interface PushLimits {
   /** Marks the runner's claims, in place of the hash of a request id. */
@@ -202,7 +202,7 @@ function sizeAmongRetries(
   return Math.min(first ? sizeOf(first) : untriedMax, other < 0 ? untriedMax : other);
 }
 
-/** Attempts are few, so a failed batch is split at once. Refusals use none, so a suspect batch is halved. */
+/** Attempts are few, so a failed batch is split at once. Refusals use none, so a suspect batch is split in steps. */
 function retrySizeOf(
   { maxAttempts }: GroupSettings,
   { row, runs }: Required<Part>,
@@ -211,7 +211,7 @@ function retrySizeOf(
   const attempt = attemptOf(row, 0);
   if (attempt >= Math.min(maxAttempts, 3)) return 1;
   if (attempt === 2) return Math.min(Math.floor(Math.sqrt(size)), Math.ceil(countOf(runs) / 2));
-  return isSuspect(row) ? Math.min(Math.ceil(refusedSizeOf(row) / 2), size) : size;
+  return isSuspect(row) ? Math.min(suspectSizeOf(row), size) : size;
 }
 
 /** The earliest time at which anything but a long backoff may end (SPEC PU20). */

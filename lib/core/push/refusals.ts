@@ -3,18 +3,21 @@
  * one while the target may be at fault, two once it was refused again after another call succeeded, which makes it a
  * *suspect*, and one more for each refusal of a suspect that was sent alone.
  */
+import { BAD_GATEWAY } from '../groups/crashes.ts';
 import { type DeliveryHistory, type Failure, HISTORY_MAX } from '../groups/delivery-row.ts';
 import { backOffMs } from '../groups/group.ts';
 
 export interface Refusal {
   /** When a successful call to the target began. */
   readonly successMs: number;
-  /** The number of messages in the call. */
+  /** The number of messages in the call, or 0 if the call was postponed. */
   readonly size: number;
   /** The shortest wait. */
   readonly waitMs: number;
   /** The call must be repeated to tell its cause, so a suspect waits only as long as it did at first. */
-  readonly isInconclusive?: true;
+  readonly isInconclusive?: boolean;
+  /** The share of its backoff that a suspect waits. */
+  readonly spread?: number;
 }
 
 const OVERLOAD_CODES: readonly string[] = ['http_429', 'http_503'];
@@ -47,9 +50,10 @@ export function refusedMsOf(past: Past): number {
   return (refusalsOf(past) > 0 && past.history.at(-1)?.atMs) || 0;
 }
 
-/** The number of messages in the call that was last refused. */
-export function refusedSizeOf({ history }: Past): number {
-  return history.map(parse).at(-1)?.size ?? 1;
+/** The size of a suspect's next call. Each 502 may be a crash, so such a batch is split in fewer steps. */
+export function suspectSizeOf({ history }: Past): number {
+  const { code, size = 1 } = history.map(parse).at(-1) ?? {};
+  return Math.ceil(size / (code === BAD_GATEWAY ? 10 : 2));
 }
 
 export function wasRefusedAlone(past: Past): boolean {
@@ -72,17 +76,18 @@ export function wasOvertaken(past: Past, successMs: number): boolean {
 export function afterRefusal(
   past: Past,
   { atMs, reason }: Failure,
-  { successMs, size, waitMs, isInconclusive }: Refusal,
+  { successMs, size, waitMs, isInconclusive, spread = 1 }: Refusal,
 ): Pick<DeliveryHistory, 'history'> & { readonly dueMs: number } {
+  if (size === 0) return { history: past.history, dueMs: atMs + waitMs };
   const isAlone = size === 1;
   const latest = { atMs, reason: isAlone ? reason : reason + IN_A_BATCH + size };
   const isAdded = isSuspect(past)
-    ? isAlone && !isInconclusive
+    ? isAlone
     : refusalsOf(past) === 0 || wasOvertaken(past, successMs);
   const history = [...past.history.slice(0, isAdded ? undefined : -1), latest].slice(-HISTORY_MAX);
   const ownMs =
     isAlone && isSuspect({ history })
       ? backOffMs(SUSPECT_BACK_OFF, isInconclusive ? 1 : refusalsOf({ history }) - 1)
       : 0;
-  return { history, dueMs: atMs + Math.max(waitMs, ownMs) };
+  return { history, dueMs: atMs + Math.max(waitMs, Math.ceil(ownMs * spread)) };
 }

@@ -2,7 +2,7 @@
 
 import { RELEASE } from '../../core/groups/fail-delivery.ts';
 import { isProbing, nextCallMs, spacingMs, UNSTORED_SPACING_MS } from '../../core/push/pace.ts';
-import { isReset, type PushSettlement } from '../../core/push/plan-push.ts';
+import { mayBeCrash, type PushSettlement } from '../../core/push/plan-push.ts';
 import { callsPerClaim } from '../../core/push/push-claims.ts';
 import { type Call, type HeldClaim, leaseMsOf } from './held-claim.ts';
 import type { StateDependencies, TargetState } from './target-state.ts';
@@ -203,11 +203,14 @@ export class TargetCalls {
     if (this.spacingMs > 0) await this.#awaitTurn();
     const [startMs, beganMs] = [clock.nowMs(), clock.elapsedMs()];
     if (!this.#mayCall(call, startMs)) return undefined;
+    const sent = claim.messagesOf(call);
+    const postponed = this.#state.postpone({ sent, past: receipt.past, nowMs: startMs });
+    if (postponed) return postponed.settlements;
     const result = await pushCaller.call(claim.callOf(call), abandon);
     if (abandon.aborted && result.kind === 'unavailable') return undefined;
     metrics.pushCalls[result.kind].add(1);
     metrics.pushCallSeconds.observe((clock.elapsedMs() - beganMs) / 1_000);
-    const sharesReceiver = isReset(result) && (await this.#isPartition());
+    const sharesReceiver = mayBeCrash(result) && (await this.#isPartition());
     const nowMs = clock.nowMs();
     if (isProbing(this.#state.status)) this.#recovered = 1;
     this.#recovered++;
@@ -217,7 +220,7 @@ export class TargetCalls {
         past: receipt.past,
         choice: limits.choice,
         leaseMs: leaseMsOf(entry.push),
-        sent: claim.messagesOf(call),
+        sent,
         jitter: result.kind === 'done' ? 0 : this.#state.draw(),
         result,
         sharesReceiver,

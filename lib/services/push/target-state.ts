@@ -6,7 +6,13 @@ import {
   statusAsOf,
   withError,
 } from '../../core/push/pace.ts';
-import { type CallPlan, type EndedCall, NONSTANDARD, planCall } from '../../core/push/plan-push.ts';
+import {
+  type CallPlan,
+  type EndedCall,
+  NONSTANDARD,
+  planCall,
+  planPostponement,
+} from '../../core/push/plan-push.ts';
 import type { StoredTarget } from '../../ports/push.ts';
 import type { Telemetry } from '../../ports/telemetry.ts';
 import type { Components } from '../components.ts';
@@ -78,6 +84,13 @@ export class TargetState {
     if (call.result.kind === 'gone') this.status = plan.status;
     else this.#change(plan.status, call.nowMs);
     if (plan.named) this.#reportNamed(plan.named, call);
+    return plan;
+  }
+
+  /** Undefined if the call is to be made. */
+  postpone(call: Pick<EndedCall, 'sent' | 'past' | 'nowMs'>): CallPlan | undefined {
+    const plan = planPostponement(this.status, call, () => this.draw());
+    this.status = plan?.status ?? this.status;
     return plan;
   }
 

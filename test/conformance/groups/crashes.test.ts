@@ -12,6 +12,7 @@ const SUPER_STREAM = '/v1/super-streams/o';
 const SEED = 1;
 const LEASE_MS = 2_000;
 const RESET = { kind: 'failed', code: 'connection_reset' };
+const BAD_GATEWAY = { kind: 'failed', code: 'http_502' };
 const SOURCES = {
   group: [GROUP, {}],
   'key-ordered group': [GROUP, { ordering: 'key' }],
@@ -30,18 +31,14 @@ const SIZES = IS_FULL
     ].map(([concurrency, max]) => ({ count: 1_000, concurrency, max }))
   : [{ count: 24, concurrency: 3, max: 2 }];
 const CASES = Object.keys(SOURCES).flatMap((source) => SIZES.map((size) => ({ source, ...size })));
-const BEHIND_PROXY = {
-  source: 'group',
-  count: 40,
-  concurrency: 10,
-  max: 1,
-  proxyError: { kind: 'unavailable', code: 'http_502' },
-  // A 502 can also be an outage, so no rule bounds its crashes. This is their number for the seed.
-  crashesMax: { embedded: 13, aws: 16 },
-};
+// A single-active target has no other call that could tell a crash from an outage.
+const PROXY_CASES = [
+  { source: 'group', count: 40, concurrency: 10, max: 1 },
+  ...CASES.filter(({ source }) => source !== 'single-active group'),
+];
 
-async function open(store, { source, count }, attempts) {
-  const world = pushing({ store, random: createChance(SEED, 'crashes') });
+async function open(store, { source, count, seed = SEED }, attempts) {
+  const world = pushing({ store, random: createChance(seed, 'crashes') });
   const [path, settings] = SOURCES[source];
   if (path.startsWith(SUPER_STREAM)) await world.request(`PUT ${SUPER_STREAM}`, { partitions: 3 });
   await world.request('PUT /v1/queues/dead');
@@ -135,6 +132,39 @@ function startWorker(world, size) {
 
 const isSettled = async ({ done, dead, all }) => done.size + (await dead()).length >= all.length;
 
+/** A crash ends the open calls, and the receiver takes none until it has restarted. */
+async function startReceiver(world, size) {
+  const { clock } = world.api;
+  let running = new AbortController();
+  let restartedMs = 0;
+  world.handler = async ({ texts }) => {
+    if (clock.nowMs() < restartedMs)
+      return size.proxyError ?? { kind: 'unavailable', code: 'connection_refused' };
+    const { signal } = running;
+    await clock.wait(100, signal);
+    if (!signal.aborted && crashesOn(world, texts)) {
+      running.abort();
+      running = new AbortController();
+      restartedMs = clock.nowMs() + (size.restartMs ?? 300);
+    }
+    await clock.wait(100, signal);
+    if (signal.aborted) return size.proxyError ?? RESET;
+    for (const text of texts) world.done.add(text);
+    return DONE;
+  };
+  await world.request(`PUT ${world.path}/push`, {
+    ...HOOK,
+    concurrency: size.concurrency,
+    batch_size: size.max,
+  });
+}
+
+async function pushUntilSettled(world, size) {
+  await startReceiver(world, size);
+  for (let waits = 0; waits < 600 && !(await isSettled(world)); waits++)
+    await world.api.clock.run(5_000);
+}
+
 async function expectOnlyBadDead({ dead, done, all, crashes }, error, crashesMax = 4) {
   const letters = await dead();
   expect(letters.map(({ text }) => text).sort()).toEqual([...crashes.keys()].sort());
@@ -169,40 +199,54 @@ describe.each(STORES)('in %s', (store) => {
     },
   );
 
-  test.for([...CASES, BEHIND_PROXY])(
+  test.for(CASES)(
     'S22: in a $source, only the messages die that end a receiver with $concurrency calls of $max',
     { tags: 'slow' },
     async (size) => {
       const world = await open(store, size, 3);
-      const { clock } = world.api;
-      let running = new AbortController();
-      let restartedMs = 0;
-      world.handler = async ({ texts }) => {
-        if (clock.nowMs() < restartedMs)
-          return size.proxyError ?? { kind: 'unavailable', code: 'connection_refused' };
-        const { signal } = running;
-        await clock.wait(100, signal);
-        if (!signal.aborted && crashesOn(world, texts)) {
-          running.abort();
-          running = new AbortController();
-          restartedMs = clock.nowMs() + 300;
-        }
-        await clock.wait(100, signal);
-        if (signal.aborted) return size.proxyError ?? RESET;
-        for (const text of texts) world.done.add(text);
-        return DONE;
-      };
-      await world.request(`PUT ${world.path}/push`, {
-        ...HOOK,
-        concurrency: size.concurrency,
-        batch_size: size.max,
-      });
-      for (let waits = 0; waits < 600 && !(await isSettled(world)); waits++) await clock.run(5_000);
+      await pushUntilSettled(world, size);
 
-      const crashesMax = size.crashesMax?.[store] ?? (size.source === 'super stream' ? 13 : 4);
-      await expectOnlyBadDead(world, (size.proxyError ?? RESET).code, crashesMax);
+      await expectOnlyBadDead(world, RESET.code, size.source === 'super stream' ? 13 : 4);
     },
   );
+
+  test.for(PROXY_CASES)(
+    'PU16: in a $source, only the messages die that end a receiver behind a proxy, with $concurrency calls of $max',
+    { tags: 'slow' },
+    async (size) => {
+      const world = await open(store, size, 3);
+      await pushUntilSettled(world, { ...size, proxyError: BAD_GATEWAY });
+
+      await expectOnlyBadDead(world, BAD_GATEWAY.code, 13);
+    },
+  );
+
+  test('PU16: the messages that shared a crash finish within minutes, although the receiver is slow to restart', {
+    tags: 'slow',
+  }, async () => {
+    const size = { source: 'group', count: 60, concurrency: 50, max: 1 };
+    const world = await open(store, size, 3);
+    await startReceiver(world, { ...size, proxyError: BAD_GATEWAY, restartMs: 4_000 });
+    await world.api.clock.run(300_000);
+
+    expect(world.done.size).toBe(57);
+  });
+
+  test('PU16: a message dies although each of its crashes looks like an outage to the other calls', {
+    tags: 'slow',
+  }, async () => {
+    const size = { source: 'queue', count: 24, concurrency: 10, max: 1 };
+    const world = await open(store, size, 3);
+    await startReceiver(world, { ...size, proxyError: BAD_GATEWAY, restartMs: 4_000 });
+    while (world.all.length < 400 && (await world.dead()).length < 3) {
+      world.all.push(`${world.all.length}`);
+      await world.publish(world.path, world.all.at(-1));
+      await world.api.clock.run(1_000);
+    }
+    await world.api.clock.run(30_000);
+
+    await expectOnlyBadDead(world, BAD_GATEWAY.code, 13);
+  });
 
   test.for(CASES.filter(({ source }) => source.endsWith('queue')))(
     'S22: a $source without a limit finishes the healthy messages of an unnamed worker with $concurrency claims of $max',

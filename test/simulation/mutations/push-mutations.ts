@@ -238,8 +238,8 @@ export const PUSH_MUTATIONS: readonly Mutation[] = [
     patches: [
       {
         file: 'lib/core/push/plan-push.ts',
-        find: 'countsAttempt(before, call, alone)',
-        replace: 'true',
+        find: "verdict === 'attempt'",
+        replace: 'code === BAD_GATEWAY',
       },
     ],
   },
