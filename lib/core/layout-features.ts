@@ -42,6 +42,9 @@ export const LAYOUT_OF = {
   /** Older builds would write past the markers, and never remove them. */
   generations: 9,
   idempotency: 9,
+  mqttDrops: 9,
+  /** Older builds would adopt the sessions of a group without keeping its queue. */
+  mqttSharing: 9,
   offsetGenerations: 9,
   partitionIsolation: 9,
   valueJournal: 9,
