@@ -1,10 +1,10 @@
-/** Stores the client records and retained messages of MQTT, with optimistic locking. Failures are StoreErrors. */
+/** Stores the client records, retained messages and recent drops of MQTT, with optimistic locking. Failures are StoreErrors. */
 
 import { type ClientRecord, isClientRecord } from '../core/mqtt/client-record.ts';
 import { decodeJson } from '../core/stored-json.ts';
 import { isRecord } from '../wire/record.ts';
 
-export type ItemKind = 'client' | 'retained';
+export type ItemKind = 'client' | 'retained' | 'dropped';
 
 export interface ItemVersion {
   /** Unique to one write. */
@@ -60,7 +60,7 @@ export function decodeClient(value: Uint8Array): ClientRecord | undefined {
   return decodeJson(decoder.decode(value), isClientRecord);
 }
 
-export function isIntact(kind: ItemKind, value: Uint8Array): boolean {
+export function isIntact(kind: 'client' | 'retained', value: Uint8Array): boolean {
   if (kind === 'client') return decodeClient(value) !== undefined;
   const [first] = value;
   return first === WITH_RECORD ? isRecord(value.subarray(RECORD_AT)) : first === 0 || first === 1;

@@ -103,9 +103,8 @@ test.for(['tcp', 'ws'])(
     for (const id of numbers(30)) await upload(`more-${id}`, 1_000_000);
     await upload('late');
     for (const text of 'abc') await app.publish('t', text);
-    expect((await app.text(3)).length).toBe(3);
-    await passSeconds(api, 20);
-    expect((await app.text(1)).length).toBe(1_040_000);
+    await passSeconds(api, 2);
+    expect((await app.text(4)).length).toBe(1_040_003);
     expect(api.warnings[0].reason).toContain('stalled');
   },
 );

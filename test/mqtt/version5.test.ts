@@ -66,7 +66,7 @@ test('MT17 MT23: an invalid property costs only its connection', async () => {
   expect((await server.connect5('bad', { authenticationMethod: 'x' })).reasonCode).toBe(0x8c);
   for (const [packet, reasonCode] of [
     [publish({ properties: { topicAlias: 1 } }), 0x94],
-    [publish({ properties: { responseTopic: 'a/#' } }), 0x90],
+    [publish({ qos: 0, properties: { responseTopic: 'a/#' } }), 0x90],
     [publish({ properties: { contentType: ['a', 'b'] } }), 0x82],
     [publish({ properties: { subscriptionIdentifier: 1 } }), 0x82],
     [publish({ properties: { userProperties: { a: '\0' } } }), 0x81],
@@ -96,8 +96,6 @@ test('MT23 MT25: user properties pass the checks of headers, and a refused publi
   for (const [userProperties, reasonCode, reason] of [
     [{ CC: ['t', 'other'] }, 0x87, '"other"'],
     [{ 'x-dead-letter-exchange': 'other' }, 0x87, 'write'],
-    [{ CC: 't' }, 0x83, 'array of strings'],
-    [{ 'x-mqtt-retain': 'true' }, 0x83, 'reserved'],
     [{ a: 'x'.repeat(40_000), b: 'x'.repeat(40_000) }, 0x83, 'headers limit'],
   ])
     expect(await answer(device, publish({ qos: 2, properties: { userProperties } }))).toMatchObject(
@@ -110,7 +108,9 @@ test('MT23 MT25: user properties pass the checks of headers, and a refused publi
   await device.publish('t', 'z', {
     properties: { userProperties: { 'x-death': 'x', BCC: ['t', 't'], a: 'b' } },
   });
-  expect((await device.take(1))[0].properties).toEqual({ userProperties: { a: 'b' } });
+  expect((await device.take(1))[0].properties).toEqual({
+    userProperties: { 'x-death': 'x', a: 'b' },
+  });
   expect(await answer(device, publish({ topic: 'u', qos: 0 }))).toMatchObject({
     cmd: 'disconnect',
     reasonCode: 0x87,

@@ -4,6 +4,7 @@ import type { Client, GroupInfo, KeyLoad, QueueInfo, StreamInfo } from '../../cl
 import { printable } from '../../core/quote.ts';
 import {
   diagnoseCache,
+  diagnoseClients,
   diagnoseFailure,
   diagnoseGroup,
   diagnoseQueue,
@@ -31,7 +32,7 @@ export function addStatus(program: Command, context: Context): void {
       const { client, address } = context;
       const identity = await client.service.whoami();
       const service = await optional(client.service.overview());
-      const { totals, work } = await survey(client, selection);
+      const { totals, work } = await survey(client, selection, diagnoseClients(service));
       const result = { url: address.url, service, identity, ...totals, work };
       const about = service ? `Varve ${service.version}, ${service.store} store,` : 'Varve';
       await context.print(
@@ -138,7 +139,11 @@ function damageList() {
   return { readable, damaged };
 }
 
-async function survey(client: Client, selection: { readonly prefix?: string }) {
+async function survey(
+  client: Client,
+  selection: { readonly prefix?: string },
+  mqttClients: ReturnType<typeof diagnoseClients>,
+) {
   const { readable, damaged } = damageList();
   const owners = await partitionOwners(client);
   const streams = await loadEach(await collect(client.streams(selection)), undefined, ({ name }) =>
@@ -172,6 +177,9 @@ async function survey(client: Client, selection: { readonly prefix?: string }) {
   );
   const work = [
     ...damaged.values(),
+    ...mqttClients
+      .filter(({ name }) => name.startsWith(selection.prefix ?? ''))
+      .map(({ name, findings }) => ({ name, kind: 'MQTT client', ...verdict(findings) })),
     ...streams.flatMap(streamRows),
     ...[...groups.values()].map(({ source, info }) => groupRow(source, info)),
     ...queues.map((queue) => queueRow(queue, parked.has(queue.name))),

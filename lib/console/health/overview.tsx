@@ -2,7 +2,7 @@
 
 import type { VNode } from 'preact';
 import { useContext, useEffect } from 'preact/hooks';
-import { isFailing, STATES, severity } from '../../health/diagnosis.ts';
+import { diagnoseClients, isFailing, STATES, severity } from '../../health/diagnosis.ts';
 import { Create } from '../editing/resources.tsx';
 import { Input } from '../shared/forms.tsx';
 import { Await, Badge, Card, Heading, Table } from '../shared/layout.tsx';
@@ -46,7 +46,8 @@ function useSurvey(isEnabled: boolean): Record<Kind, string[]> & { isComplete: b
 export function Overview({ only }: { only?: Kind }): VNode {
   const { prefix, after } = currentQuery();
   const isStart = !prefix && !after;
-  const survey = useSurvey(useContext(Session).canMonitor && isStart);
+  const isSurveyed = useContext(Session).canMonitor && isStart;
+  const survey = useSurvey(isSurveyed);
   const loaded = usePoll(
     async (signal) => {
       const kinds: Kind[] = only ? [only] : ['streams', 'queues'];
@@ -73,6 +74,7 @@ export function Overview({ only }: { only?: Kind }): VNode {
         {only !== 'queues' && <Create kind="stream" />}
         {only !== 'streams' && <Create kind="queue" />}
       </Heading>
+      {isSurveyed && !only && <DroppedPublishes />}
       <Await value={loaded}>
         {({ sections, isComplete }) =>
           sections.length === 0 ? (
@@ -88,6 +90,23 @@ export function Overview({ only }: { only?: Kind }): VNode {
         }
       </Await>
     </>
+  );
+}
+
+function DroppedPublishes(): VNode | null {
+  const clients = diagnoseClients(usePoll(() => client.service.overview(), [], SURVEY_EVERY).data);
+  if (clients.length === 0) return null;
+  return (
+    <Card title="Dropped MQTT publishes">
+      <Table
+        rows={clients}
+        id={({ name }) => name}
+        columns={[
+          ['Client', ({ name }) => name],
+          ['Problem', ({ findings }) => <Advice findings={findings} />],
+        ]}
+      />
+    </Card>
   );
 }
 

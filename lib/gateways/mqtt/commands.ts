@@ -1,23 +1,36 @@
 /** Runs a client's publishes and changes of subscriptions, a batch at a time, and responds to them (SPEC MT3 to MT5, MT23). */
-import type { ISubscribePacket, IUnsubscribePacket, Packet } from 'mqtt-packet';
+import type { IPublishPacket, ISubscribePacket, IUnsubscribePacket, Packet } from 'mqtt-packet';
+import { NAME_BYTES_MAX } from '../../core/log/limits.ts';
 import type { FilterRefusal, Qos, WantedSubscription } from '../../core/mqtt/client-record.ts';
 import { quote } from '../../core/quote.ts';
+import type { DropReporter } from '../../services/mqtt/dropped-publishes.ts';
 import type { Message } from '../../services/mqtt/messages.ts';
 import type { Link } from '../../services/mqtt/outbox.ts';
 import type { Session } from '../../services/mqtt/owned-sessions.ts';
 import type { Sessions } from '../../services/mqtt/sessions.ts';
 import type { SharedLog } from '../../services/mqtt/shared-log.ts';
 import { messageOf } from './message-mapping.ts';
-import { FILTER_REFUSALS, REASON, type Reason, reasonOf } from './reasons.ts';
+import { canNeverSucceed, FILTER_REFUSALS, REASON, type Reason, reasonOf } from './reasons.ts';
+import type { Resends, Sender } from './resends.ts';
 
-export interface Client extends Link {
+export interface Client extends Link, Sender {
   readonly id: string | undefined;
   readonly version: number;
   /** It has set mosquitto's bridge flag. */
   readonly isBridge: boolean;
   readonly sessions: Sessions;
   respond(packet: Packet, reason?: string): void;
-  report(event: 'mqtt_filter_refused' | 'mqtt_publish_refused', reason: Reason): void;
+  report(
+    event: 'mqtt_filter_refused' | 'mqtt_publish_refused',
+    reason: Reason,
+    topic?: string,
+  ): void;
+}
+
+export interface PublishDependencies {
+  readonly log: SharedLog;
+  readonly resends: Resends;
+  readonly drops: DropReporter;
 }
 
 /** By the retain handling of MQTT 5. */
@@ -99,12 +112,13 @@ export async function unsubscribe(
 
 /** A run of PUBLISH and PUBREL packets. Without a session, the client has left and gets no responses. */
 export class Publishes {
+  readonly #dependencies: PublishDependencies;
   readonly #client: Client;
   readonly #session: Session | undefined;
   readonly #stored = Promise.withResolvers<void>();
-  readonly #messages: Message[] = [];
+  readonly #messages = new Map<Message, IPublishPacket>();
   readonly #refused = new Map<Message, unknown>();
-  /** The packets that get a response. A QoS 2 publish has the outcome of its first copy. */
+  /** In order of arrival. A QoS 2 publish has the outcome of its first copy. */
   readonly #taken: {
     packet: Packet;
     message?: Message;
@@ -112,22 +126,18 @@ export class Publishes {
     first?: Promise<unknown>;
   }[] = [];
 
-  constructor(client: Client, session: Session | undefined) {
+  constructor(dependencies: PublishDependencies, client: Client, session: Session | undefined) {
+    this.#dependencies = dependencies;
     this.#client = client;
     this.#session = session;
   }
 
   /** Responds once everything is durable. A refusal that no response can carry is thrown after the earlier publishes. */
-  async run(log: SharedLog, packets: readonly Packet[]): Promise<void> {
-    const client = this.#client;
+  async run(packets: readonly Packet[]): Promise<void> {
     try {
       for (const packet of packets) this.#take(packet);
     } finally {
-      const refuse =
-        client.version === 5 && this.#session ? this.#refused.set.bind(this.#refused) : undefined;
-      this.#stored.resolve(
-        this.#messages.length > 0 ? log.publish(this.#messages, client.id, refuse) : undefined,
-      );
+      this.#stored.resolve(this.#messages.size > 0 ? this.#store() : undefined);
       await this.#stored.promise;
       for (const { packet, message, error, first } of this.#taken)
         this.#respond(
@@ -137,8 +147,28 @@ export class Publishes {
     }
   }
 
+  #store(): Promise<void> {
+    const messages = [...this.#messages.keys()];
+    return this.#dependencies.log.publish(messages, this.#client.id, (message, error) => {
+      this.#refused.set(message, error);
+      return this.#staysConnected(this.#messages.get(message) as IPublishPacket, error);
+    });
+  }
+
+  #getsReason({ qos }: IPublishPacket): boolean {
+    return this.#client.version === 5 && qos > 0;
+  }
+
+  /** Whether a refused publish gets its reason or is dropped, instead of closing the connection (SPEC MT23, MT26). */
+  #staysConnected(packet: IPublishPacket, error: unknown): boolean {
+    if (packet.qos > 0 && !this.#session) return false;
+    if (this.#getsReason(packet)) return true;
+    if (!canNeverSucceed(error)) return false;
+    return packet.qos === 0 || this.#dependencies.resends.isResending(this.#client, packet);
+  }
+
   #take(packet: Packet): void {
-    const { principal, version } = this.#client;
+    const { principal } = this.#client;
     const [session, id] = [this.#session, packet.messageId ?? 0];
     if (packet.cmd !== 'publish') {
       session?.received.delete(id);
@@ -148,11 +178,11 @@ export class Publishes {
     if (first !== undefined) return void this.#taken.push({ packet, first });
     try {
       const message = messageOf(packet, principal, session?.hasNoLocal ? session.id : undefined);
-      this.#messages.push(message);
-      if (packet.qos > 0) this.#taken.push({ packet, message });
+      this.#messages.set(message, packet);
+      this.#taken.push({ packet, message });
       if (packet.qos === 2) this.#remember(id, message);
     } catch (error) {
-      if (version !== 5 || packet.qos === 0) throw error;
+      if (!this.#staysConnected(packet, error)) throw error;
       this.#taken.push({ packet, error });
     }
   }
@@ -167,14 +197,26 @@ export class Publishes {
   }
 
   #respond(packet: Packet, error: unknown): void {
-    const reason = error ? reasonOf(error) : undefined;
-    if (reason && this.#client.version !== 5) throw error;
-    if (reason) this.#client.report('mqtt_publish_refused', reason);
-    const cmd = packet.cmd === 'publish' ? (packet.qos === 1 ? 'puback' : 'pubrec') : 'pubcomp';
-    if (this.#session)
-      this.#client.respond(
-        { cmd, messageId: packet.messageId ?? 0, reasonCode: reason?.code ?? 0 },
-        reason?.text,
-      );
+    const messageId = packet.messageId ?? 0;
+    if (packet.cmd !== 'publish')
+      return void this.#client.respond({ cmd: 'pubcomp', messageId, reasonCode: 0 });
+    const reason = error ? this.#reportRefusal(packet, error) : undefined;
+    if (packet.qos === 0 || !this.#session) return;
+    const cmd = packet.qos === 1 ? 'puback' : 'pubrec';
+    this.#client.respond({ cmd, messageId, reasonCode: reason?.code ?? 0 }, reason?.text);
+  }
+
+  /** Returns the reason if the client can be told. */
+  #reportRefusal(packet: IPublishPacket, error: unknown): Reason | undefined {
+    const reason = reasonOf(error);
+    const { topic } = packet;
+    if (this.#getsReason(packet)) {
+      this.#client.report('mqtt_publish_refused', reason, topic.slice(0, NAME_BYTES_MAX));
+      return reason;
+    }
+    // The first copy of a QoS 2 publish may have come over a connection of another version.
+    if (!canNeverSucceed(error)) throw error;
+    this.#dependencies.drops.add({ client: this.#client.id ?? '', topic, reason: reason.text });
+    return undefined;
   }
 }

@@ -16,23 +16,28 @@ import { fitsName } from '../../core/mqtt/topics.ts';
 import type { Delivery } from '../../services/mqtt/outbox.ts';
 import type { Session } from '../../services/mqtt/owned-sessions.ts';
 import type { Sessions } from '../../services/mqtt/sessions.ts';
-import type { SharedLog } from '../../services/mqtt/shared-log.ts';
 import { LogError } from '../../services/shared/log-error.ts';
 import { requireLayout } from '../../services/shared/require-layout.ts';
 import { HANDSHAKE_MS_MAX, type ListenerOptions } from '../shared/listener.ts';
-import { type Client, Publishes, subscribe, unsubscribe } from './commands.ts';
+import {
+  type Client,
+  type PublishDependencies,
+  Publishes,
+  subscribe,
+  unsubscribe,
+} from './commands.ts';
 import { encodePublish3, encodePublish5, messageOf, sendable } from './message-mapping.ts';
 import { PACKET_BYTES_MAX } from './packets.ts';
 import { FAILURE, ProtocolError, REASON, RETURN_CODES, type Reason, reasonOf } from './reasons.ts';
 import { BACKLOG_BYTES_MAX, type InputBudget, Transport } from './transport.ts';
+import { refusalOf } from './websocket.ts';
 
 /** The memory of a waiting command besides its bytes. */
 const COMMAND_BYTES = 256;
 /** How long a peer has to read the last packets. */
 const LINGER_MS = 1_000;
 
-export interface Gateway extends ListenerOptions {
-  readonly log: SharedLog;
+export interface Gateway extends ListenerOptions, PublishDependencies {
   readonly expiryMs: number;
   readonly budget: InputBudget;
   /** Resolves with the stream that carries the packets, or with undefined if the socket was closed. */
@@ -58,6 +63,7 @@ export class Connection implements Client {
   readonly ended: Promise<void>;
   readonly sessions: Sessions;
   id: string | undefined;
+  identity = '';
   expiryMs: number | undefined;
   receiveMax: number | undefined;
   isBridge = false;
@@ -166,7 +172,12 @@ export class Connection implements Client {
 
   /** Resolves when the stream has nothing more to read. */
   #listenTo(stream: Duplex): Promise<unknown> {
-    this.#transport.open(stream.on('error', () => this.#socket.destroy()));
+    stream.on('error', (error) => {
+      const refusal = refusalOf(error);
+      if (refusal) this.#reportEnd(refusal);
+      this.#socket.destroy();
+    });
+    this.#transport.open(stream);
     return new Promise((resolve) => {
       if (stream.destroyed) resolve(undefined);
       stream.once('close', resolve).once('end', () => resolve(this.stop()));
@@ -240,15 +251,16 @@ export class Connection implements Client {
 
   async #execute(packets: readonly Packet[]): Promise<void> {
     const [packet] = packets as [Packet];
-    const [session, { log }] = [this.#session, this.#gateway];
+    const session = this.#session;
     if (packet.cmd === 'connect') await this.#connect(packet);
-    else if (!session) await new Publishes(this, session).run(log, packets.filter(needsNoSession));
+    else if (!session)
+      await new Publishes(this.#gateway, this, session).run(packets.filter(needsNoSession));
     else if (packet.cmd === 'pingreq') for (const _ of packets) this.respond({ cmd: 'pingresp' });
     else if (packet.cmd === 'subscribe')
       await subscribe(this, session, packets as ISubscribePacket[]);
     else if (packet.cmd === 'unsubscribe')
       await unsubscribe(this, session, packets as IUnsubscribePacket[]);
-    else await new Publishes(this, session).run(log, packets);
+    else await new Publishes(this.#gateway, this, session).run(packets);
   }
 
   async #connect(packet: IConnectPacket): Promise<void> {
@@ -263,6 +275,7 @@ export class Connection implements Client {
         REASON.identifier,
       );
     this.id = clientId;
+    this.identity = packet.clientId || `${name} ${this.#address}`;
     this.startedMs = this.#transport.heardMs;
     const isAbandoned = () =>
       this.isAbandoned && !this.#commands.some((next) => needsNoSession(next.packet));
@@ -336,8 +349,8 @@ export class Connection implements Client {
     return reason;
   }
 
-  report(event: string, { text: reason, denial: status }: Reason): void {
-    const details = { client: this.id, address: this.#address, reason };
+  report(event: string, { text: reason, denial: status }: Reason, topic?: string): void {
+    const details = { client: this.id, address: this.#address, reason, ...(topic && { topic }) };
     const subject = this.principal.kind === 'token' ? this.principal.subject : null;
     if (status)
       this.#gateway.access?.audit('access_denied', {

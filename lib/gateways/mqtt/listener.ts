@@ -1,9 +1,12 @@
 /** The MQTT listener (SPEC MT1). */
+
+import { DropReporter } from '../../services/mqtt/dropped-publishes.ts';
 import { startHub } from '../../services/mqtt/hub.ts';
 import { openLog } from '../../services/mqtt/shared-log.ts';
 import { type Listener, type ListenerOptions, listen } from '../shared/listener.ts';
 import { Connection, type Gateway } from './connection.ts';
 import { REASON } from './reasons.ts';
+import { Resends } from './resends.ts';
 import { InputBudget } from './transport.ts';
 import { type CheckOrigin, createOpener } from './websocket.ts';
 
@@ -39,7 +42,9 @@ export async function listenMqtt(options: MqttOptions): Promise<Listener> {
     ...options,
     log,
     expiryMs,
-    budget: new InputBudget(() => {
+    resends: new Resends(),
+    drops: new DropReporter(options),
+    budget: new InputBudget(components.clock, () => {
       options.onOverload?.();
       return options.takeTurn();
     }),
@@ -65,7 +70,7 @@ export async function listenMqtt(options: MqttOptions): Promise<Listener> {
     async close() {
       const cancel = components.clock.alarm(SHUTDOWN_MS_MAX, () => hub.current.abandon());
       await close();
-      await hub.current.stop();
+      await Promise.all([hub.current.stop(), gateway.drops.stop()]);
       cancel();
     },
   };

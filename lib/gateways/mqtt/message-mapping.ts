@@ -3,7 +3,7 @@ import { isUtf8 } from 'node:buffer';
 import { generate, type IPublishPacket, type UserProperties } from 'mqtt-packet';
 import type { Principal } from '../../core/access/permission.ts';
 import { MESSAGE_BYTES_MAX } from '../../core/log/limits.ts';
-import { checkContentType } from '../../core/log/message.ts';
+import { checkContentType, planHeaders } from '../../core/log/message.ts';
 import type { AmqpProperties } from '../../core/log/properties.ts';
 import { isTopic, MQTT_EXCHANGE, permitsTopic, swapSeparators } from '../../core/mqtt/topics.ts';
 import { printable, quote } from '../../core/quote.ts';
@@ -18,10 +18,11 @@ import {
 } from '../../services/mqtt/messages.ts';
 import type { Delivery } from '../../services/mqtt/outbox.ts';
 import { BatchBuilder, type MessageInput } from '../../services/publish/batch-builder.ts';
-import { invalid, LogError } from '../../services/shared/log-error.ts';
+import { LogError } from '../../services/shared/log-error.ts';
 import { decodeBatch, parsePart } from '../../services/shared/record-headers.ts';
 import { recordBytes, type WireRecord } from '../../wire/record.ts';
-import type { Published } from './packets.ts';
+import { PACKET_BYTES_MAX, type Published } from './packets.ts';
+import { InvalidPublish, ProtocolError, REASON } from './reasons.ts';
 
 type Properties = NonNullable<IPublishPacket['properties']>;
 
@@ -30,13 +31,14 @@ const IMPLIED_TYPES = Object.values(IMPLIED_TYPE);
 const FIELD_BYTES_MAX = 0xffff;
 const SECONDS_MAX = 0xffff_ffff;
 
-/** Throws LogError for what an HTTP publish could not do either. */
+/** Throws ProtocolError for a topic or size that MQTT refuses, and LogError for what an HTTP publish could not do either. */
 export function messageOf(packet: Published, principal: Principal, origin?: string): Message {
   const { topic, qos, retain = false, properties, messageId: packetId, dup: isRepeat } = packet;
   if (!permitsTopic(principal, 'write', topic))
     throw new LogError(`the client lacks a write scope for the topic ${quote(topic)}`, {
       code: 'forbidden',
     });
+  checkPublish(packet);
   const message: Message = {
     topic,
     payload: packet.payload as Buffer,
@@ -61,6 +63,40 @@ export function messageOf(packet: Published, principal: Principal, origin?: stri
   return { ...message, record: decodeBatch(batch)[0] };
 }
 
+function checkPublish({ topic, qos, properties, skippedBytes }: Published): void {
+  checkTopic(topic, qos);
+  if (properties?.responseTopic !== undefined) checkTopic(properties.responseTopic, qos);
+  // A PUBACK has no code for the size.
+  if (skippedBytes)
+    throw new InvalidPublish(
+      `a packet of ${skippedBytes} bytes exceeds the limit of ${PACKET_BYTES_MAX}`,
+      REASON.refused,
+    );
+}
+
+/** A topic that breaks the protocol closes the connection, unless the client would send it again. */
+function checkTopic(topic: string, qos = 0): void {
+  if (isTopic(topic)) return;
+  const reason = `the topic ${quote(topic)} must have 1 to 255 bytes and no wildcard`;
+  if (qos === 0 && /^$|[+#]/.test(topic)) throw new ProtocolError(reason, REASON.topic);
+  throw new InvalidPublish(reason, REASON.topic);
+}
+
+/** A user property that a publish would refuse or remove as a header stays with its name in the list, where nothing acts on it. */
+function headersOf(userProperties: UserProperties, names: readonly string[] | undefined): object {
+  const inert = new Map<string, Iterator<string>>();
+  const headers = Object.entries(userProperties).filter(([name, value]) => {
+    const plan = planHeaders({ [name]: value });
+    const isHeader = plan.kind === 'ok' && plan.dropped.length === 0 && !RESERVED.includes(name);
+    if (!isHeader) inert.set(name, [value].flat().values());
+    return isHeader;
+  });
+  const listed = names?.map((name) =>
+    inert.has(name) ? [name, inert.get(name)?.next().value] : name,
+  );
+  return { ...Object.fromEntries(headers), ...(listed && { [HEADER.names]: listed }) };
+}
+
 function inputOf(
   message: Message,
   { properties: given = {}, names }: Published,
@@ -73,15 +109,11 @@ function inputOf(
     responseTopic,
     messageExpiryInterval: seconds,
   } = given;
-  const reserved = RESERVED.find((name) => name in userProperties);
-  if (reserved)
-    throw invalid(reserved, `the user property ${reserved} is reserved; use another name`);
   const plain = toRecord(message);
   const parsed = {
-    ...userProperties,
+    ...headersOf(userProperties, names),
     ...parsePart(plain.headers),
     ...(origin !== undefined && { [HEADER.origin]: [origin, message.topic] }),
-    ...(names && { [HEADER.names]: names }),
     ...(given.payloadFormatIndicator && { [HEADER.isText]: true }),
   };
   const isOwnType = contentType !== undefined && !checkContentType(contentType);

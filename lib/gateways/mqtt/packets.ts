@@ -1,13 +1,13 @@
 /** Frames and checks the packets of a client. mqtt-packet neither bounds their size nor checks their text and properties (SPEC MT17). */
 import { type IConnectPacket, type IPublishPacket, type Packet, parser } from 'mqtt-packet';
 import { MESSAGE_BYTES_MAX } from '../../core/log/limits.ts';
-import { isTopic } from '../../core/mqtt/topics.ts';
-import { quote } from '../../core/quote.ts';
 import { ProtocolError, REASON } from './reasons.ts';
 
 const CONNECT_BYTES_MAX = 64 * 1024;
 /** Leaves room for the header that records QoS 0. */
 export const PACKET_BYTES_MAX = MESSAGE_BYTES_MAX - 32;
+/** A PUBLISH of up to this size is skipped and refused. A larger one closes its connection. */
+const SKIPPED_BYTES_MAX = 128 * 1024 * 1024;
 const TYPE = { connect: 1, publish: 3, pubrel: 6, subscribe: 8, unsubscribe: 10, pingreq: 12 };
 /** The remaining length of the packets that a client sends, by type, if MQTT 3 fixes it. */
 const FIXED_LENGTHS = new Map([
@@ -45,6 +45,9 @@ const PROPERTIES: Readonly<Record<string, readonly string[]>> = {
 };
 const POSITIVE = ['receiveMaximum', 'maximumPacketSize', 'subscriptionIdentifier'];
 
+/** `bytes` is the memory that the packet holds. */
+type Handle = (packet: Packet, bytes: number) => void;
+
 export class PacketReader {
   /** The protocol level: 3 for MQTT 3.1, 4 for 3.1.1, or 5. */
   version = 4;
@@ -52,13 +55,16 @@ export class PacketReader {
   #partial: Buffer | undefined;
   #length = 0;
   #isConnected = false;
+  /** A PUBLISH that is too large. It is handled after its last byte, because a client expects no earlier response. */
+  #skipped: { readonly packet: Packet; readonly bytes: number; leftBytes: number } | undefined;
 
   get incompleteBytes(): number {
     return this.#length;
   }
 
   /** Throws ProtocolError, after which the reader is unusable. */
-  read(chunk: Buffer, handle: (packet: Packet, bytes: number) => void): void {
+  read(chunk: Buffer, handle: Handle): void {
+    if (this.#skipped) return void this.#skip(chunk, handle);
     // Only the rest of an incomplete packet is copied.
     const missing =
       this.#partial && this.#sizeAt(this.#partial.subarray(0, this.#length), 0) - this.#length;
@@ -74,6 +80,10 @@ export class PacketReader {
       size = this.#sizeAt(bytes, at)
     ) {
       const frame = bytes.subarray(at, at + size);
+      if (lengthOf(frame) > PACKET_BYTES_MAX) {
+        this.#startSkipping(frame);
+        return void this.#skip(bytes.subarray(at + size), handle);
+      }
       if (!this.#isConnected) this.version = versionOf(frame);
       const packet = decode(frame, this.version);
       this.#isConnected = true;
@@ -83,6 +93,28 @@ export class PacketReader {
     if (at === 0 && this.#partial) return;
     this.#length = bytes.length - at;
     this.#partial = this.#length > 0 ? Buffer.from(bytes.subarray(at)) : undefined;
+  }
+
+  /** `head` ends after the topic and packet id, which are the same in every version. */
+  #startSkipping(head: Buffer): void {
+    const fields = head.subarray(bodyStart(head));
+    const { length } = fields;
+    const header = Buffer.of(head.readUInt8(0), length | 0x80, (length >> 7) | 0x80, length >> 14);
+    const skippedBytes = lengthOf(head);
+    const packet = Object.assign(decode(Buffer.concat([header, fields]), 4), { skippedBytes });
+    this.#skipped = { packet, bytes: head.length, leftBytes: skippedBytes - length };
+    this.#partial = undefined;
+    this.#length = 0;
+  }
+
+  #skip(chunk: Buffer, handle: Handle): void {
+    if (!this.#skipped) return;
+    const { packet, bytes, leftBytes } = this.#skipped;
+    this.#skipped.leftBytes -= chunk.length;
+    if (chunk.length < leftBytes) return;
+    this.#skipped = undefined;
+    handle(packet, bytes);
+    this.read(chunk.subarray(leftBytes), handle);
   }
 
   #append(partial: Buffer, chunk: Buffer): Buffer {
@@ -100,7 +132,7 @@ export class PacketReader {
     return target.subarray(0, length);
   }
 
-  /** Infinity while the fixed header is incomplete. */
+  /** The bytes to keep of the packet. Infinity until enough of it has arrived to tell. */
   #sizeAt(bytes: Buffer, at: number): number {
     if (at === bytes.length) return Number.POSITIVE_INFINITY;
     const type = bytes.readUInt8(at) >> 4;
@@ -113,14 +145,40 @@ export class PacketReader {
       const byte = bytes[at + 1 + index];
       if (byte === undefined) return Number.POSITIVE_INFINITY;
       length += (byte & 0x7f) * 128 ** index;
-      if (byte < 0x80) return 2 + index + checkLength(type, length, this.version);
+      if (byte >= 0x80) continue;
+      checkLength(type, length, this.version);
+      return length > PACKET_BYTES_MAX ? headSize(bytes.subarray(at)) : 2 + index + length;
     }
     throw new ProtocolError('the remaining length has more than four bytes', REASON.malformed);
   }
 }
 
-function checkLength(type: number, length: number, version: number): number {
-  const max = VARIABLE_TYPES.has(type) ? PACKET_BYTES_MAX : CONNECT_BYTES_MAX;
+/** The size of the fixed header, which must be complete. */
+function bodyStart(frame: Buffer): number {
+  let start = 2;
+  while (frame.readUInt8(start - 1) >= 0x80) start++;
+  return start;
+}
+
+/** The remaining length that the fixed header states. */
+function lengthOf(frame: Buffer): number {
+  let length = 0;
+  for (let at = bodyStart(frame) - 1; at > 0; at--)
+    length = length * 128 + (frame.readUInt8(at) & 0x7f);
+  return length;
+}
+
+/** The bytes of a PUBLISH up to its properties or payload. */
+function headSize(frame: Buffer): number {
+  const topicAt = bodyStart(frame) + 2;
+  if (frame.length < topicAt) return Number.POSITIVE_INFINITY;
+  const hasPacketId = (frame.readUInt8(0) & 0x06) > 0;
+  return topicAt + frame.readUInt16BE(topicAt - 2) + (hasPacketId ? 2 : 0);
+}
+
+function checkLength(type: number, length: number, version: number): void {
+  const keptMax = VARIABLE_TYPES.has(type) ? PACKET_BYTES_MAX : CONNECT_BYTES_MAX;
+  const max = type === TYPE.publish ? SKIPPED_BYTES_MAX : keptMax;
   if (length > max)
     throw new ProtocolError(
       `a packet of ${length} bytes exceeds the limit of ${max}`,
@@ -131,7 +189,6 @@ function checkLength(type: number, length: number, version: number): number {
       `a packet of type ${type} cannot have ${length} bytes`,
       REASON.malformed,
     );
-  return length;
 }
 
 let decoded: Packet | Error | undefined;
@@ -175,7 +232,8 @@ function decode(frame: Buffer, version: number): Packet {
     frame,
   );
   const message: Published | undefined = packet.cmd === 'publish' ? packet : will;
-  if (message) checkPublish(message);
+  if ((message?.qos ?? 0) > 2)
+    throw new ProtocolError('the QoS must be 0, 1 or 2', REASON.malformed);
   // Those of a will follow those of its CONNECT.
   if (message?.properties?.userProperties)
     message.names = names.slice(-Object.values(message.properties.userProperties).flat().length);
@@ -184,7 +242,7 @@ function decode(frame: Buffer, version: number): Packet {
 
 /** The top bit is mosquitto's bridge flag. */
 function versionOf(frame: Buffer): number {
-  const start = frame.findIndex((byte, index) => index > 0 && byte < 0x80) + 1;
+  const start = bodyStart(frame);
   const header = frame.toString('latin1', start, start + 9);
   const name = ['\0\x04MQTT', '\0\x06MQIsdp'].find((one) => header.startsWith(one));
   if (!name) throw new ProtocolError('malformed packet: unknown protocol name', REASON.malformed);
@@ -235,18 +293,6 @@ export type Published = NonNullable<IConnectPacket['will']> &
   Partial<Pick<IPublishPacket, 'messageId' | 'dup'>> & {
     /** The names of its user properties, in order. */
     names?: readonly string[];
+    /** Its length, if it was too large. It then has neither properties nor a payload. */
+    skippedBytes?: number;
   };
-
-function checkPublish({ topic, qos = 0, properties }: Published): void {
-  checkTopic(topic);
-  if (properties?.responseTopic !== undefined) checkTopic(properties.responseTopic);
-  if (qos > 2) throw new ProtocolError('the QoS must be 0, 1 or 2', REASON.malformed);
-}
-
-function checkTopic(topic: string): void {
-  if (!isTopic(topic))
-    throw new ProtocolError(
-      `the topic ${quote(topic)} must have 1 to 255 bytes and no wildcard`,
-      REASON.topic,
-    );
-}

@@ -58,6 +58,16 @@ export class ProtocolError extends Error {
   }
 }
 
+/** A publish that can never succeed, in a packet that leaves the connection usable. */
+export class InvalidPublish extends ProtocolError {}
+
+/** False for a denial, a full queue and a failure of the store, which can all pass (SPEC MT26). */
+export function canNeverSucceed(error: unknown): boolean {
+  if (error instanceof LogError)
+    return error.code === 'invalid_request' || error.code === 'message_too_large';
+  return error instanceof InvalidPublish;
+}
+
 export interface Reason {
   readonly code: number;
   readonly text: string;

@@ -2,33 +2,21 @@
 import type { Duplex } from 'node:stream';
 import type { Packet } from 'mqtt-packet';
 import type { Clock } from '../../ports/clock.ts';
-import { type Turn, UploadTurns } from '../shared/upload-turns.ts';
 import { PacketReader } from './packets.ts';
 import { ProtocolError, REASON } from './reasons.ts';
+import { type Uploader, Uploads } from './uploads.ts';
 
 const MIB = 1024 * 1024;
 /** Reading pauses at this much unprocessed input. It also bounds one batch of publishes. */
 export const BACKLOG_BYTES_MAX = MIB;
 /** Reading also pauses at this much in all connections, except for a little in each, such as pings and PUBACKs. */
 const SERVER_BACKLOG = { bytesMax: 8 * MIB, publishesMax: 5_000, exemptBytes: 4096 };
-/**
- * More of an incomplete packet than one read of a socket needs room in a pool, or else a turn.
- * Turns let packets complete when the pool is full. While others wait for one, a packet must keep arriving.
- */
-const UPLOAD = {
-  exemptBytes: 64 * 1024,
-  poolBytes: 32 * MIB,
-  turns: 32,
-  checkMs: 10_000,
-  progressBytes: 32 * 1024,
-};
 /** Deliveries pause at this much unsent output, and reading at four times as much. */
 const OUTPUT_BYTES_MAX = MIB;
 
 /** The unprocessed input of all connections. */
 export class InputBudget {
-  readonly uploads = new UploadTurns(UPLOAD.turns);
-  pooledBytes = 0;
+  readonly uploads: Uploads;
   /** In order of arrival. */
   readonly waiting = new Set<Transport>();
   readonly #takeTurn: () => Promise<void>;
@@ -36,7 +24,8 @@ export class InputBudget {
   #publishes = 0;
   #isResuming = false;
 
-  constructor(takeTurn: () => Promise<void>) {
+  constructor(clock: Clock, takeTurn: () => Promise<void>) {
+    this.uploads = new Uploads(clock, takeTurn);
     this.#takeTurn = takeTurn;
   }
 
@@ -70,7 +59,7 @@ interface Peer {
   close(error: unknown): void;
 }
 
-export class Transport {
+export class Transport implements Uploader {
   readonly reader = new PacketReader();
   stream: Duplex | undefined;
   heardMs = 0;
@@ -83,9 +72,6 @@ export class Transport {
   #backlogBytes = 0;
   /** The bytes received of an incomplete WebSocket message. */
   #frameBytes = 0;
-  #pooledBytes = 0;
-  #turn: Turn | undefined;
-  #cancelCheck: (() => void) | undefined;
 
   constructor(peer: Peer, budget: InputBudget, clock: Clock) {
     this.#peer = peer;
@@ -102,7 +88,7 @@ export class Transport {
     return (
       this.#backlogBytes >= BACKLOG_BYTES_MAX ||
       this.#budget.waiting.has(this) ||
-      this.#turn?.isGranted === false
+      this.#budget.uploads.awaitsTurn(this)
     );
   }
 
@@ -132,7 +118,13 @@ export class Transport {
   stopReading(): void {
     this.isClosing = true;
     this.#budget.waiting.delete(this);
-    this.#endUpload();
+    this.#budget.uploads.end(this);
+  }
+
+  closeStalled(): void {
+    this.#peer.close(
+      new ProtocolError('a large packet stalled while others were waiting', REASON.quota),
+    );
   }
 
   addBacklog(bytes: number, publishes: number): void {
@@ -157,19 +149,18 @@ export class Transport {
   }
 
   regulate(): void {
+    const { uploads } = this.#budget;
     // A complete WebSocket message keeps its room until the reader has taken it.
-    const isUploading = this.#turn !== undefined || this.#pooledBytes > 0;
+    const isUploading = uploads.has(this);
     const heldBytes =
       this.#incompleteBytes +
       (isUploading && this.#budget.waiting.has(this) ? (this.stream?.readableLength ?? 0) : 0);
-    if (heldBytes <= UPLOAD.exemptBytes || this.isClosing) this.#endUpload();
-    else if (!this.#turn) this.#findRoom(heldBytes - UPLOAD.exemptBytes);
-    if (this.#turn?.isGranted) this.#pool(0);
-    if (this.#turn?.isGranted && !this.#cancelCheck) this.#checkProgress();
+    uploads.hold(this, this.isClosing ? 0 : heldBytes);
     const isFull = this.isWaiting || this.#unsentBytes >= 4 * OUTPUT_BYTES_MAX;
     if (isFull && !this.isClosing) this.stream?.pause();
     else if (this.stream?.isPaused()) {
       this.heardMs = this.#clock.elapsedMs();
+      uploads.resume(this);
       this.stream.resume();
     }
   }
@@ -185,44 +176,12 @@ export class Transport {
     }
     try {
       this.reader.read(chunk, (packet, bytes) => {
-        this.#endUpload();
+        this.#budget.uploads.end(this);
         this.#peer.receive(packet, bytes);
       });
     } catch (error) {
       this.#peer.close(error);
     }
     this.regulate();
-  }
-
-  #findRoom(bytes: number): void {
-    const fits = this.#budget.pooledBytes - this.#pooledBytes + bytes <= UPLOAD.poolBytes;
-    if (fits) this.#pool(bytes);
-    else this.#turn = this.#budget.uploads.take(() => this.regulate());
-  }
-
-  #pool(bytes: number): void {
-    this.#budget.pooledBytes += bytes - this.#pooledBytes;
-    this.#pooledBytes = bytes;
-  }
-
-  #endUpload(): void {
-    this.#pool(0);
-    const turn = this.#turn;
-    if (!turn) return;
-    this.#cancelCheck?.();
-    [this.#turn, this.#cancelCheck] = [undefined, undefined];
-    turn.end();
-  }
-
-  #checkProgress(): void {
-    const [before, wasWaiting] = [this.#incompleteBytes, this.isWaiting];
-    this.#cancelCheck = this.#clock.alarm(UPLOAD.checkMs, () => {
-      const isSlow =
-        !wasWaiting && !this.isWaiting && this.#incompleteBytes - before < UPLOAD.progressBytes;
-      if (!isSlow || !this.#budget.uploads.hasWaiting) return this.#checkProgress();
-      this.#peer.close(
-        new ProtocolError('a large packet stalled while others were waiting', REASON.quota),
-      );
-    });
   }
 }

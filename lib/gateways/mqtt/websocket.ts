@@ -4,6 +4,7 @@ import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { createWebSocketStream, type WebSocket, WebSocketServer } from 'ws';
 import { REQUEST_BYTES_MAX } from '../../core/log/limits.ts';
+import { ProtocolError, REASON } from './reasons.ts';
 
 const GET = 'G'.charCodeAt(0);
 const CONTROL_HEADER_BYTES = 6;
@@ -68,6 +69,15 @@ function streamOf(webSocket: WebSocket, socket: Duplex): Duplex {
     if (stream.isPaused()) webSocket.pause();
   });
   return stream;
+}
+
+/** Defined if the stream has failed because of the server's limit. */
+export function refusalOf({ code }: NodeJS.ErrnoException): ProtocolError | undefined {
+  if (code !== 'WS_ERR_UNSUPPORTED_MESSAGE_LENGTH') return undefined;
+  return new ProtocolError(
+    `a WebSocket message exceeds the limit of ${REQUEST_BYTES_MAX} bytes`,
+    REASON.tooLarge,
+  );
 }
 
 function refuse(_request: IncomingMessage, response: ServerResponse): void {

@@ -10,12 +10,14 @@ export interface Turn {
   readonly isGranted: boolean;
   /** The messages that share the turn. It ends with the last. */
   messages: number;
-  end(): void;
+  /** `next` is the waiting turn that takes its place. The default is the oldest. */
+  end(next?: 'oldest' | 'newest'): void;
 }
 
 export class UploadTurns {
-  /** In order of arrival. The first ones are granted. */
-  readonly #turns = new Map<{ isGranted: boolean }, () => void>();
+  readonly #granted = new Set<{ isGranted: boolean }>();
+  /** In order of arrival. */
+  readonly #waiting = new Map<{ isGranted: boolean }, () => void>();
   readonly #max: number;
 
   constructor(max = TURNS_MAX) {
@@ -23,24 +25,31 @@ export class UploadTurns {
   }
 
   get hasWaiting(): boolean {
-    return this.#turns.size > this.#max;
+    return this.#waiting.size > 0;
   }
 
   /** Calls `onGranted` unless the turn is granted at once. */
   take(onGranted: () => void): Turn {
     const turn = {
-      isGranted: this.#turns.size < this.#max,
+      isGranted: this.#granted.size < this.#max,
       messages: 0,
-      end: () => {
-        this.#turns.delete(turn);
-        for (const [next, notify] of this.#turns.entries().take(this.#max)) {
-          if (next.isGranted) continue;
-          next.isGranted = true;
-          notify();
-        }
+      end: (next = 'oldest') => {
+        this.#waiting.delete(turn);
+        if (this.#granted.delete(turn)) this.#grant(next === 'newest');
       },
     };
-    this.#turns.set(turn, onGranted);
+    if (turn.isGranted) this.#granted.add(turn);
+    else this.#waiting.set(turn, onGranted);
     return turn;
+  }
+
+  #grant(toNewest: boolean): void {
+    const [next] = toNewest ? [...this.#waiting].slice(-1) : this.#waiting;
+    if (!next) return;
+    const [turn, onGranted] = next;
+    this.#waiting.delete(turn);
+    this.#granted.add(turn);
+    turn.isGranted = true;
+    onGranted();
   }
 }

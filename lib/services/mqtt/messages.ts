@@ -132,6 +132,12 @@ export function toMessage([offset, stored, timeMs]: Logged, topic: string): Logg
 
 type Pair = [name: string, value: string];
 
+function isPair(value: unknown): value is Pair {
+  return (
+    Array.isArray(value) && value.length === 2 && value.every((one) => typeof one === 'string')
+  );
+}
+
 /**
  * The user properties that an MQTT publisher set, in its order, and the other headers (SPEC MT25).
  * A value that is neither a string nor a list of them becomes its JSON text.
@@ -149,6 +155,7 @@ export function userPropertiesOf(headers: Uint8Array | undefined): { own: Pair[]
     if (!UNSENT.includes(name)) left.set(name, pairs.values());
   }
   const own = names.flatMap((name) => {
+    if (isPair(name)) return [name];
     const next = left.get(name)?.next();
     return next && !next.done ? [next.value] : [];
   });

@@ -37,8 +37,8 @@ const REPEAT_MS_MAX = 600_000;
 /** Before the upgrade, a retained message is one item of the table. */
 const RETAINED_ITEM_BYTES_MAX = 256 * 1024;
 
-/** Takes a message that will not be stored everywhere, in place of a failure of its whole request. */
-type Refuse = (message: Message, error: LogError) => void;
+/** Gets a message that will not be stored everywhere. Returns false if that must fail its whole request. */
+type Refuse = (message: Message, error: LogError) => boolean;
 
 export interface LogDependencies {
   readonly components: Components;
@@ -201,7 +201,7 @@ export class SharedLog {
     this.#isPublishing = false;
   }
 
-  /** Routing can refuse a header before anything is stored, which must not fail the other clients. */
+  /** Routing or a destination can refuse a header, which must not fail the other messages. */
   async #publishTogether(requests: readonly Request[]): Promise<void> {
     try {
       this.#respond(requests, await this.#store(requests));
@@ -227,8 +227,9 @@ export class SharedLog {
         this.#respond([one], await this.#store([one]));
         await one.promise;
       } catch (error) {
-        if (!refuse || message.qos === 0 || !isInvalid(error)) throw error;
-        refuse(message, error);
+        if (!isInvalid(error) || !refuse?.(message, error)) throw error;
+      } finally {
+        storedIn[at] = one.storedIn[0];
       }
     }
   }
@@ -278,6 +279,7 @@ export class SharedLog {
     });
   }
 
+  /** Throws instead if a destination has refused an invalid message, and with it the others. */
   #respond(requests: readonly Request[], { destinations, undelivered }: ExchangeResult): void {
     const { dropped } = this.#dependencies.components.metrics;
     const errors = destinations.flatMap(({ outcome }) => {
@@ -286,16 +288,17 @@ export class SharedLog {
         ? [outcome.reason]
         : [];
     });
+    const failure = errors.find((error) => !isInvalid(error));
+    if (errors.length > 0 && !failure) throw errors[0];
     const full = () =>
       new LogError(`a queue bound to ${MQTT_EXCHANGE} is full`, { code: 'queue_full' });
     let index = 0;
     for (const { messages, resolve, reject, refuse } of requests) {
       const missed = messages.filter(() => undelivered.has(index++));
       const told = missed.filter(({ qos }) => qos > 0);
-      if (missed.length > 0 && errors.length > 0) reject(errors[0]);
-      else if (told.length > 0 && !refuse) reject(full());
+      if (missed.length > 0 && failure) reject(failure);
+      else if (!told.every((message) => refuse?.(message, full()))) reject(full());
       else {
-        for (const message of told) refuse?.(message, full());
         dropped.queue_full.add(missed.length - told.length);
         resolve();
       }

@@ -21,6 +21,7 @@ type DroppedAs =
   | 'queue_full'
   | 'slow_subscriber'
   | 'packet_too_large'
+  | 'invalid_publish'
   | 'access_revoked';
 
 export interface LogMetrics {
@@ -185,6 +186,7 @@ function dropMetrics(
     queue_full: counters.with({ reason: 'queue_full' }),
     slow_subscriber: counters.with({ reason: 'slow_subscriber' }),
     packet_too_large: counters.with({ reason: 'packet_too_large' }),
+    invalid_publish: counters.with({ reason: 'invalid_publish' }),
     access_revoked: counters.with({ reason: 'access_revoked' }),
   };
   const logLoss = throttledLog(telemetry, 1);

@@ -102,7 +102,7 @@ function forward(packet) {
       .parse(encodePublish5(fromWill(toWill(messageOf(packet, ANYONE))), 7, false));
     assert.deepEqual(seen, [packet.topic, packet.payload, 7, packet.properties?.correlationData]);
   } catch (error) {
-    if (!(error instanceof LogError)) throw error;
+    if (!(error instanceof LogError || error instanceof ProtocolError)) throw error;
   }
 }
 
