@@ -76,7 +76,7 @@ async function bundleLocal(): Promise<void> {
 async function buildForCdk(): Promise<void> {
   await bundleForLambda(['lib/cdk/apply-definitions.ts'], { outdir: join(OUT, 'cdk') });
   const command = [join(OUT, 'lib/cli/varve.js'), 'template', `--out=${join(OUT, 'template')}`];
-  execFileSync(process.execPath, [...command, '--param=scoped_api=enabled']);
+  execFileSync(process.execPath, [...command, '--param=scoped_api=enabled'], { stdio: 'pipe' });
 }
 
 function emitTypes(): void {

@@ -2,6 +2,7 @@
  * The osls plugin that checks the table's layout before a deployment, and upgrades it after a successful one. As a
  * plugin it has the deployment's credentials and resolved settings.
  */
+
 import { env } from 'node:process';
 import {
   createLayoutClient,
@@ -12,9 +13,10 @@ import {
 } from '../aws/sdk/layout-client.ts';
 import { LAYOUT_MIN } from '../aws/shared/table-layout.ts';
 import { Account } from '../cli/stage/account.ts';
-import { concurrency } from '../cli/stage/account-checks.ts';
+import { concurrency, leftovers } from '../cli/stage/account-checks.ts';
+import { check, passed, Stage } from '../cli/stage/stage.ts';
 import { BACKLOG_PATTERNS } from '../config/flags.ts';
-import { INVOCATIONS_PATTERN } from '../core/push/invocations.ts';
+import { INVOCATIONS_PATTERN, quotaAdvice } from '../core/push/invocations.ts';
 import { parseList } from '../http/push/allowed-targets.ts';
 import { createPrometheusMeter } from '../http/system/prometheus-meter.ts';
 import type { LayoutState } from '../ports/layout.ts';
@@ -46,6 +48,7 @@ interface Serverless {
   readonly pluginManager: { spawn(command: string): Promise<void> };
   getProvider(name: 'aws'): {
     getStage(): string;
+    getRegion(): string;
     getAwsSdkV3Config(): Promise<Account['config']>;
   };
 }
@@ -64,6 +67,8 @@ export class DeployPlugin {
   readonly #options: Options;
   readonly #output: Output;
   #isTableMissing = false;
+  /** From the start of a stage's first deployment until its resources exist. */
+  #isCreating = false;
   /** The properties of a table whose protection is still to be deployed. */
   #unprotected: Record<string, unknown> | undefined;
   readonly hooks = {
@@ -81,6 +86,7 @@ export class DeployPlugin {
     'before:deploy:function:deploy': () => this.#check(),
     'after:deploy:deploy': () => this.#protect(),
     'after:deploy:finalize': () => this.#upgrade(),
+    error: () => this.#explainFailure(),
   };
 
   constructor(serverless: Serverless, options: Options, output: Output) {
@@ -127,25 +133,52 @@ export class DeployPlugin {
     // osls skips a deployment whose files are already uploaded, even if CloudFormation then restored the older build.
     if (upgrades && (state === undefined || state.version < state.supported))
       this.#options.force = true;
+    this.#isCreating =
+      this.#isTableMissing && !this.#serverless.service.custom.settings.serving_table;
     this.#deferProtection();
-    // Credentials that cannot read the quota may still deploy.
-    await this.#warnOfQuota().catch((error: Error) =>
-      this.#output.log.notice(`The concurrency quota was not checked: ${error.message}`),
-    );
+    const { region, credentials } = await this.#serverless.getProvider('aws').getAwsSdkV3Config();
+    const account = new Account(region, env, credentials);
+    await this.#warnOfQuota(account);
+    if (this.#isCreating) await this.#warnOfLeftovers(account);
   }
 
-  async #warnOfQuota(): Promise<void> {
-    const { region, credentials } = await this.#serverless.getProvider('aws').getAwsSdkV3Config();
-    const quota = await concurrency(new Account(region, env, credentials));
-    if (quota.status === 'warning')
-      this.#output.log.notice(`warning: ${quota.detail}; ${quota.fix}`);
+  async #warnOfQuota(account: Account): Promise<void> {
+    const { log } = this.#output;
+    // Credentials that cannot read the quota may still deploy.
+    const quota = await check('concurrency', () => concurrency(account));
+    if (quota.status === 'warning') log.notice(`warning: ${quota.detail}; ${quota.fix}`);
+    if (quota.status === 'not_run')
+      log.notice(
+        `The concurrency quota was not checked: ${quota.detail}. Note that ${quotaAdvice('push_invocations')}.`,
+      );
+  }
+
+  /** Only a warning, because the stack may have imported them. */
+  async #warnOfLeftovers(account: Account): Promise<void> {
+    const found = await check('leftovers', async () => {
+      const name = this.#serverless.getProvider('aws').getStage();
+      const stage = new Stage(account, await account.id(), name);
+      // A running stage that has lost its table needs its bucket for the restore.
+      return (await stage.find(`${stage.name}-api`)) ? passed('deployed') : leftovers(stage);
+    });
+    if (found.status === 'failed')
+      this.#output.log.notice(`warning: ${found.detail}; ${found.fix}`);
+  }
+
+  /** osls stops at the first failed resource, before the outcome of the rollback is known. */
+  #explainFailure(): void {
+    if (!this.#isCreating) return;
+    const aws = this.#serverless.getProvider('aws');
+    this.#output.log.notice(
+      `The first deployment failed. Its rollback keeps a bucket that has data, which blocks the next attempt. Once it has ended, \`varve doctor --stage ${aws.getStage()} --region ${aws.getRegion()}\` lists what to remove.`,
+    );
   }
 
   /** A rollback cannot delete a table that was created protected, and that table would block the next deployment. */
   #deferProtection(): void {
-    const { custom, provider } = this.#serverless.service;
+    const { provider } = this.#serverless.service;
     const table = provider.compiledCloudFormationTemplate.Resources['Table']?.Properties;
-    if (!table || !this.#isTableMissing || custom.settings.serving_table) return;
+    if (!table || !this.#isCreating) return;
     // Otherwise osls would skip the retry of a failed deployment, whose files are already uploaded.
     this.#options.force = true;
     if (String(table['DeletionProtectionEnabled']) !== 'true') return;
@@ -155,6 +188,7 @@ export class DeployPlugin {
 
   /** Through CloudFormation, so that a later rollback returns to a protected table. */
   async #protect(): Promise<void> {
+    this.#isCreating = false;
     if (this.#unprotected === undefined) return;
     this.#output.log.notice(
       "Turning on the table's deletion protection. If this stops, deploy again.",

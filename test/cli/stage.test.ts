@@ -1,21 +1,24 @@
 /** `varve remove` and `varve doctor` in states of CloudFormation that the emulator lacks. */
+
 import timers from 'node:timers/promises';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { Account } from '../../lib/cli/stage/account.ts';
 import { accountChecks } from '../../lib/cli/stage/account-checks.ts';
+import { functionChecks } from '../../lib/cli/stage/function-checks.ts';
 import { removeStage } from '../../lib/cli/stage/remove-stage.ts';
-import { Stage } from '../../lib/cli/stage/stage.ts';
+import { denied, fakeStage, xml } from './fake-account.ts';
 
 const CODE = { ServerlessDeploymentBucket: {}, ServerlessDeploymentBucketPolicy: {} };
 const KEPT = { DeletionPolicy: 'Retain' };
-const OWN = { ...CODE, Bucket: KEPT, Table: KEPT };
+const OWN = { ...CODE, Bucket: KEPT, Table: KEPT, ClientPolicy: {}, ScopedClientPolicy: {} };
 
 function createStage(state) {
   const aws = { status: 'UPDATE_COMPLETE', Resources: OWN, hasCode: true, drops: 0, ...state };
-  vi.stubGlobal('fetch', async (url, init) => {
+  const holdersPage = ({ Marker, PolicyArn }) =>
+    aws.arePoliciesGone ? undefined : xml(aws.holders?.[Marker ?? PolicyArn] ?? {});
+  const stage = fakeStage((action, input) => {
     if (aws.drops-- > 0) throw new Error('other side closed');
-    const action = new URLSearchParams(await new Request(url, init).text()).get('Action');
-    if (action === aws.denied) return new Response('<Code>AccessDenied</Code>', { status: 403 });
+    if (action === aws.denied) return denied();
+    if (action === 'ListEntitiesForPolicy') return holdersPage(input);
     if (action === 'DeleteStack' && !aws.reason)
       aws.status = aws.hasCode ? 'DELETE_FAILED' : 'DELETE_COMPLETE';
     const fields = {
@@ -23,30 +26,33 @@ function createStage(state) {
       StackStatusReason: aws.reason,
       EnableTerminationProtection: aws.isProtected,
       TemplateBody: JSON.stringify({ Resources: aws.Resources }),
-      PhysicalResourceId: 'code',
+      PhysicalResourceId: input.LogicalResourceId,
     };
-    const xml = Object.entries(fields).map(([name, text]) => `<${name}>${text}</${name}>`);
-    return new Response(xml.join(''));
+    return xml(fields);
   });
   vi.spyOn(timers, 'setTimeout').mockResolvedValue();
-  onTestFinished(() => vi.unstubAllGlobals().restoreAllMocks());
-  const credentials = async () => ({ accessKeyId: 'a', secretAccessKey: 'b' });
-  const account = new Account('eu-west-1', { AWS_ENDPOINT_URL: 'http://127.0.0.1:1' }, credentials);
-  vi.spyOn(account.s3, 'send').mockImplementation(async ({ input }) => {
-    if (input.Delete && input.Bucket === 'code') aws.hasCode = false;
+  onTestFinished(() => vi.restoreAllMocks());
+  const emptied = [];
+  vi.spyOn(stage.account.s3, 'send').mockImplementation(async ({ input }) => {
+    if (input.Delete) emptied.push(input.Bucket);
+    if (emptied.includes('ServerlessDeploymentBucket')) aws.hasCode = false;
     return { Contents: [{ Key: 'api.zip' }] };
   });
-  const stage = new Stage(account, '123456789012', 'prod');
-  return { aws, stage, remove: () => removeStage(stage, async () => undefined) };
+  return { aws, emptied, stage, remove: () => removeStage(stage, async () => undefined) };
 }
 
 test.each([
   ['a stage', {}],
   ['a stage despite dropped connections', { drops: 3 }],
   ['the stack of a failed first deployment', { Resources: CODE }],
+  [
+    'the rest of a stage whose policies are gone',
+    { status: 'DELETE_FAILED', arePoliciesGone: true },
+  ],
 ])('DR2: it removes %s', async (_, state) => {
-  const { aws, remove } = createStage(state);
+  const { aws, emptied, remove } = createStage(state);
   await remove();
+  expect(emptied).toEqual(['ServerlessDeploymentBucket']);
   expect(aws.status).toBe('DELETE_COMPLETE');
 });
 
@@ -57,12 +63,29 @@ test.each([
   ['termination protection', { isProtected: true }],
   ['is being deployed', { status: 'UPDATE_IN_PROGRESS' }],
   ['need cloudformation:DeleteStack', { denied: 'DeleteStack' }],
+  ['need iam:ListEntitiesForPolicy', { denied: 'ListEntitiesForPolicy' }],
   ['in use by audit', { reason: 'Export varve-prod-Url is in use by audit' }],
   ['cannot reach', { drops: 4 }],
 ])('DR2: after "%s", the stack keeps the code that a rollback needs', async (reason, state) => {
   const { aws, remove } = createStage(state);
   await expect(remove()).rejects.toThrow(reason);
   expect(aws).toMatchObject({ hasCode: true, status: expect.stringMatching(/^UPDATE/) });
+});
+
+test('DR2: it names every holder of its policies before it asks', async () => {
+  const holders = {
+    ClientPolicy: { RoleName: 'checkout', UserName: 'ci', Marker: 'second' },
+    second: { GroupName: 'operators' },
+    ScopedClientPolicy: { RoleName: 'billing' },
+  };
+  const { aws, stage } = createStage({ holders });
+  const confirm = vi.fn();
+
+  await expect(removeStage(stage, confirm)).rejects.toThrow(
+    'ClientPolicy is attached to role checkout, user ci, group operators; ScopedClientPolicy is attached to role billing. Detach',
+  );
+  expect(confirm).not.toHaveBeenCalled();
+  expect(aws).toMatchObject({ hasCode: true, status: 'UPDATE_COMPLETE' });
 });
 
 test.each([
@@ -76,4 +99,102 @@ test.each([
   for await (found of accountChecks(createStage({ status: state }).stage))
     if (found.name === 'stack') break;
   expect(found).toMatchObject({ status, fix: expect.stringContaining(fix) });
+});
+
+const byName = async (checks) =>
+  Object.fromEntries((await Array.fromAsync(checks)).map((found) => [found.name, found]));
+
+test("DR1: it names the bucket that stopped a rollback, and another tool's stack that holds it", async () => {
+  const stage = fakeStage((_, { PhysicalResourceId, StackName }) => {
+    if (PhysicalResourceId === stage.bucket) return xml({ StackName: 'shop' });
+    return StackName === 'shop' ? xml({ StackStatus: 'ROLLBACK_FAILED' }) : undefined;
+  });
+  const s3 = vi.spyOn(stage.account.s3, 'send').mockResolvedValue({});
+  const { stack, leftovers } = await byName(accountChecks(stage));
+
+  expect(stack.fix).toContain('delete-stack --stack-name shop --region eu-west-1');
+  expect(leftovers.fix).toMatch(
+    new RegExp(`object versions.*delete-bucket --bucket ${stage.bucket}`),
+  );
+  expect(leftovers.fix).not.toContain('delete-table');
+  expect(s3.mock.calls.map(([command]) => command.constructor.name)).toEqual(['HeadBucketCommand']);
+});
+
+const GATEWAY = '/2015-03-31/functions/varve-prod-gateway';
+const SCOPED = '/2015-03-31/functions/varve-prod-scoped';
+const SCOPED_URL = '/2021-10-31/functions/varve-prod-scoped/url';
+const ROUTES = '/v2/apis/a1b2/routes';
+const withVariables = (Variables) => ({
+  Configuration: { Role: 'api', Environment: { Variables } },
+});
+const GATEWAY_PERMISSION = {
+  Effect: 'Allow',
+  Action: 'lambda:InvokeFunction',
+  Principal: { Service: 'apigateway.amazonaws.com' },
+  Condition: { ArnLike: { 'AWS:SourceArn': 'arn:aws:execute-api:eu-west-1:123456789012:a1b2/*' } },
+};
+
+test.for([
+  ['gateway', 'passed', 'a1b2 may invoke', {}],
+  ['gateway', 'passed', 'not enabled', { [GATEWAY]: undefined }],
+  [
+    'gateway',
+    'failed',
+    'does not exist',
+    { [GATEWAY]: undefined, DescribeStacks: xml({ ExportName: 'sls-varve-prod-HttpApiUrl' }) },
+  ],
+  [
+    'gateway',
+    'failed',
+    'concurrency of 0',
+    { [GATEWAY]: { Configuration: {}, Concurrency: { ReservedConcurrentExecutions: 0 } } },
+  ],
+  ['gateway', 'failed', 'no permission', { [`${GATEWAY}/policy`]: undefined }],
+  ['gateway', 'failed', 'is missing', { [ROUTES]: undefined }],
+  [
+    'gateway',
+    'failed',
+    'no route with AWS_IAM',
+    { [ROUTES]: { items: [{ authorizationType: 'NONE' }] } },
+  ],
+  ['gateway', 'not_run', 'apigateway:GET', { [ROUTES]: denied() }],
+  ['scoped', 'passed', 'may read the scopes', {}],
+  [
+    'scoped',
+    'failed',
+    'does not exist',
+    { [SCOPED]: undefined, DescribeStacks: xml({ ExportName: 'varve-prod-ScopedUrl' }) },
+  ],
+  ['scoped', 'failed', 'no Function URL', { [SCOPED_URL]: undefined }],
+  ['scoped', 'failed', 'applies no scopes', { [SCOPED]: withVariables({}) }],
+  [
+    'scoped',
+    'failed',
+    'no permission',
+    { SimulatePrincipalPolicy: xml({ EvalDecision: 'implicitDeny' }) },
+  ],
+  [
+    'scoped',
+    'warning',
+    'control policy',
+    { SimulatePrincipalPolicy: xml({ AllowedByOrganizations: false }) },
+  ],
+])('DR1: the function %s is reported as %s with "%s"', async ([name, status, detail, changes]) => {
+  const responses = {
+    '/2015-03-31/functions/varve-prod-api': withVariables({}),
+    [GATEWAY]: withVariables({}),
+    [`${GATEWAY}/policy`]: { Policy: JSON.stringify({ Statement: [GATEWAY_PERMISSION] }) },
+    [ROUTES]: { items: [{ authorizationType: 'AWS_IAM' }] },
+    [SCOPED]: withVariables({ VARVE_ROLES_PATH: '/varve/prod/roles' }),
+    [SCOPED_URL]: { FunctionUrl: 'https://scoped.example', AuthType: 'AWS_IAM' },
+    SimulatePrincipalPolicy: xml({ EvalDecision: 'allowed' }),
+    DescribeStacks: xml({}),
+    ...changes,
+  };
+  const found = await byName(functionChecks(fakeStage((action) => responses[action])));
+
+  expect(found[`function ${name}`]).toMatchObject({
+    status,
+    detail: expect.stringContaining(detail),
+  });
 });

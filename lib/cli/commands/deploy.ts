@@ -1,9 +1,11 @@
 /** `varve deploy` and `varve template`. */
+
 import { spawn } from 'node:child_process';
 import { cpSync, readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import process from 'node:process';
 import type { Command } from 'commander';
+import { quotaAdvice } from '../../core/push/invocations.ts';
 import { examples, pairs } from '../shared/arguments.ts';
 import type { Context } from '../shared/context.ts';
 import { buildInClone, DEFAULT_STAGES, OSLS_QUIET, STAGES, withStack } from '../shared/stack.ts';
@@ -18,6 +20,12 @@ interface DeployOptions {
   readonly printStages?: boolean;
   readonly package?: string;
 }
+
+/** `varve deploy` takes care of these itself. */
+const TEMPLATE_NOTES = [
+  quotaAdvice('the parameter PushInvocations'),
+  'create the stack with DeletionProtection=false so that it can roll back, and then set it to true; after a failed creation, varve doctor lists what to remove',
+];
 
 export function addDeploy(program: Command, context: Context): void {
   program
@@ -41,6 +49,7 @@ export function addDeploy(program: Command, context: Context): void {
     .action(async (options: DeployOptions) => {
       if (options.printStages) return context.write(readFileSync(DEFAULT_STAGES));
       await deploy(options);
+      if (options.package && process.exitCode === 0) context.warn(quotaAdvice('push_invocations'));
     });
   program
     .command('template')
@@ -53,9 +62,9 @@ export function addDeploy(program: Command, context: Context): void {
     .action(async (options: TemplateOptions) => {
       const { writeTemplate } = await import('../shared/template.ts');
       const files = await writeTemplate(options);
-      await (context.options.json
-        ? context.print({ files })
-        : context.write(`${files.join('\n')}\n`));
+      if (context.options.json) return context.print({ files, notes: TEMPLATE_NOTES });
+      for (const note of TEMPLATE_NOTES) context.warn(note);
+      await context.write(`${files.join('\n')}\n`);
     });
 }
 

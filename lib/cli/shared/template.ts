@@ -63,7 +63,9 @@ const PARAMETERS: Record<string, Fields> = {
   ),
   push_allow: listOf('Private CIDR ranges that push may call', '[0-9a-fA-F.:]+(/[0-9]{1,3})?'),
   push_hosts: listOf('The only hosts that push may call', '(\\*\\.)?[\\w-]+(\\.[\\w-]+)*'),
-  push_invocations: text('Concurrency of push', { AllowedPattern: INVOCATIONS_PATTERN.source }),
+  push_invocations: text('Concurrency of push; use 2 with a Lambda quota of 10', {
+    AllowedPattern: INVOCATIONS_PATTERN.source,
+  }),
   push_memory_mb: count('Memory of push', { MinValue: 256, MaxValue: 10_240 }),
   auto_express: toggle('Busy queues use the table'),
   table_read_units: count('Set together with TableWriteUnits', { MinValue: 0 }),
@@ -137,7 +139,11 @@ export async function writeTemplate(options: TemplateOptions): Promise<string[]>
   });
 }
 
-function settingsOf({ stage, stages = DEFAULT_STAGES, param = {} }: TemplateOptions): Fields {
+export function settingsOf({
+  stage,
+  stages = DEFAULT_STAGES,
+  param = {},
+}: Omit<TemplateOptions, 'out'>): Fields {
   if (!new RegExp(`^${STAGE}$`).test(stage))
     throw new UsageError('--stage must be at most 28 lower-case letters, digits and inner hyphens');
   const [builtIn, own] = [DEFAULT_STAGES, stages].map((file) => parse(readFileSync(file, 'utf8')));

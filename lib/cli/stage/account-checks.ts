@@ -1,6 +1,8 @@
 /** Checks of the account, the stack and the storage. They only read. */
+
 import { HeadBucketCommand } from '@aws-sdk/client-s3';
 import { createLayoutClient, describeLayout } from '../../aws/sdk/layout-client.ts';
+import { invocationsForQuota } from '../../core/push/invocations.ts';
 import { createPrometheusMeter } from '../../http/system/prometheus-meter.ts';
 import type { Account } from './account.ts';
 import {
@@ -51,18 +53,28 @@ export async function* accountChecks(stage: Stage): AsyncGenerator<Finding, bool
   return true;
 }
 
-export async function concurrency(account: Account): Promise<Outcome> {
+async function unreservedConcurrency(account: Account): Promise<number | undefined> {
   const settings = await account.lambda<{ AccountLimit: Record<string, number> }>(
     'GetAccountSettings',
     '/2016-08-19/account-settings',
   );
-  const free = settings?.AccountLimit['UnreservedConcurrentExecutions'];
+  return settings?.AccountLimit['UnreservedConcurrentExecutions'];
+}
+
+/** The `push_invocations` that the concurrency check advises. Undefined if it has no warning. */
+export async function advisedInvocations(account: Account): Promise<number | undefined> {
+  const free = await unreservedConcurrency(account);
+  return free !== undefined && free < CONCURRENCY_MIN ? invocationsForQuota(free) : undefined;
+}
+
+export async function concurrency(account: Account): Promise<Outcome> {
+  const free = await unreservedConcurrency(account);
   if (free === undefined) return notRun('Lambda reports no quota');
   const detail = `Lambda allows ${free} unreserved concurrent executions in ${account.region}`;
   if (free >= CONCURRENCY_MIN) return passed(detail);
   return warning(
     `${detail}, so waiting readers and push calls can block publishing`,
-    `raise "Concurrent executions" to at least ${CONCURRENCY_MIN} in Service Quotas, and until then lower the stage setting push_invocations to ${Math.ceil(Math.sqrt(free) / 2) || 1}`,
+    `raise "Concurrent executions" to at least ${CONCURRENCY_MIN} in Service Quotas, and until then lower the stage setting push_invocations to ${invocationsForQuota(free)} (the parameter PushInvocations in CDK or a template)`,
   );
 }
 
@@ -89,6 +101,11 @@ async function stack(stage: Stage, isDeployed: boolean): Promise<Outcome> {
   if (status.endsWith('IN_PROGRESS')) return warning(detail, 'wait, and check again');
   if (status === 'UPDATE_ROLLBACK_FAILED')
     return failed(detail, `${cause}, and run aws cloudformation continue-update-rollback`);
+  if (status === 'ROLLBACK_FAILED')
+    return failed(
+      detail,
+      `${cause}, delete the leftovers that block its rollback, run aws cloudformation delete-stack --stack-name ${StackName} --region ${stage.account.region}, and deploy again`,
+    );
   if (/^(?:ROLLBACK|CREATE_FAILED|DELETE)/.test(status))
     return failed(detail, `${cause}, remove the stack, and deploy again`);
   return /ROLLBACK|FAILED/.test(status)
@@ -96,7 +113,8 @@ async function stack(stage: Stage, isDeployed: boolean): Promise<Outcome> {
     : passed(detail);
 }
 
-async function leftovers(stage: Stage): Promise<Outcome> {
+/** For a stage without functions: what would block its deployment, and how to delete that. */
+export async function leftovers(stage: Stage): Promise<Outcome> {
   const { account, name } = stage;
   const prefix = `/aws/lambda/${name}-`;
   const logs = await account.json<{ logGroups?: { logGroupName: string }[] }>(
@@ -105,24 +123,28 @@ async function leftovers(stage: Stage): Promise<Outcome> {
     { logGroupNamePrefix: prefix },
   );
   const hasTable = await account.json('dynamodb', 'DescribeTable', { TableName: name });
-  const found = [
-    hasTable && `table ${name}`,
-    (await hasBucket(stage)) && `bucket ${stage.bucket}`,
-    ...[...FUNCTIONS, 'gateway']
-      .filter((own) => logs?.logGroups?.some(({ logGroupName }) => logGroupName === prefix + own))
-      .map((own) => `log group ${prefix}${own}`),
-  ].filter(Boolean);
-  if (found.length === 0) return passed('none');
-  const flags = `--table-name ${name} --region ${account.region}`;
-  // A removed stage would have left its bucket too.
-  if (hasTable && found.length === 1)
-    return failed(
-      `a deployment would collide with table ${name}`,
-      `if a failed first deployment left it, run aws dynamodb update-table ${flags} --no-deletion-protection-enabled, then aws dynamodb delete-table ${flags}; to keep its data, see "Remove" in infra/README.md`,
+  const region = `--region ${account.region}`;
+  const removals = new Map<string, string>();
+  if (hasTable)
+    removals.set(
+      `table ${name}`,
+      `run aws dynamodb update-table --table-name ${name} ${region} --no-deletion-protection-enabled, then aws dynamodb delete-table --table-name ${name} ${region}`,
     );
+  if (await hasBucket(stage))
+    removals.set(
+      `bucket ${stage.bucket}`,
+      `choose Empty for the bucket in the S3 console, which also deletes its object versions, then run aws s3api delete-bucket --bucket ${stage.bucket} ${region}`,
+    );
+  for (const group of [...FUNCTIONS, 'gateway'].map((own) => prefix + own))
+    if (logs?.logGroups?.some(({ logGroupName }) => logGroupName === group))
+      removals.set(
+        `log group ${group}`,
+        `run aws logs delete-log-group --log-group-name ${group} ${region}`,
+      );
+  if (removals.size === 0) return passed('none');
   return failed(
-    `a deployment would collide with ${found.join(', ')}`,
-    'import or delete them: see "Remove" in infra/README.md',
+    `a deployment would collide with ${[...removals.keys()].join(', ')}`,
+    `to keep the data of a removed stage, see "Remove" in infra/README.md. To delete it for good, as after a failed first deployment: ${[...removals.values()].join('; ')}`,
   );
 }
 

@@ -53,6 +53,11 @@ export class Account {
     return text && JSON.parse(text);
   }
 
+  async apiGateway<Result>(path: string): Promise<Result | undefined> {
+    const text = await this.#send('apigateway:GET', path, {});
+    return text && JSON.parse(text);
+  }
+
   async json<Result>(
     service: keyof typeof JSON_TARGETS,
     action: string,

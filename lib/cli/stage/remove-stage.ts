@@ -6,6 +6,7 @@ import type { Account } from './account.ts';
 import type { Stage } from './stage.ts';
 
 const CODE_BUCKET = 'ServerlessDeploymentBucket';
+const CLIENT_POLICIES = ['ClientPolicy', 'ScopedClientPolicy'];
 
 /** Changes nothing before `confirm` resolves. */
 export async function removeStage(stage: Stage, confirm: () => Promise<void>): Promise<void> {
@@ -34,10 +35,13 @@ export async function removeStage(stage: Stage, confirm: () => Promise<void>): P
     throw new Error(
       `removing ${name} would delete its data; deploy it with deletion_policy: Retain first, or empty its buckets and delete the stack in CloudFormation`,
     );
+  await requireDetached(
+    stage,
+    CLIENT_POLICIES.filter((id) => Resources[id]),
+  );
   await confirm();
 
-  const code = await stage.stack('DescribeStackResource', { LogicalResourceId: CODE_BUCKET });
-  const bucket = code?.('PhysicalResourceId')[0];
+  const bucket = await stage.physicalId(CODE_BUCKET);
   const attempt = () => stage.stack('DeleteStack').then(() => settledStatus(stage));
   // The code goes last: if the deletion is denied or an output is imported, the stack needs it for a rollback.
   let status = await attempt();
@@ -47,6 +51,36 @@ export async function removeStage(stage: Stage, confirm: () => Promise<void>): P
   const [reason = 'see its events'] =
     (await stage.stack('DescribeStacks'))?.('StackStatusReason') ?? [];
   throw new Error(`${name} is ${status}: ${reason}; fix that, and run varve remove again`);
+}
+
+/** IAM refuses to delete an attached policy, and by then CloudFormation would have deleted the stage's URL. */
+async function requireDetached(stage: Stage, policyIds: readonly string[]): Promise<void> {
+  const attachments: string[] = [];
+  for (const id of policyIds) {
+    const arn = await stage.physicalId(id);
+    const holders = arn ? await holdersOf(stage.account, arn) : [];
+    if (holders.length > 0) attachments.push(`${arn} is attached to ${holders.join(', ')}`);
+  }
+  if (attachments.length > 0)
+    throw new Error(
+      `${stage.name} is in use, so nothing was removed: ${attachments.join('; ')}. Detach each policy in the stack that attached it, or with aws iam detach-role-policy, detach-user-policy or detach-group-policy`,
+    );
+}
+
+/** Includes those that have the policy as their permissions boundary. */
+async function holdersOf(account: Account, PolicyArn: string): Promise<string[]> {
+  const holders: string[] = [];
+  let marker: string | undefined;
+  do {
+    const input = { PolicyArn, ...(marker && { Marker: marker }) };
+    const page = await account.query('iam', 'ListEntitiesForPolicy', input);
+    // An earlier removal can have failed after deleting the policy.
+    if (page === undefined) break;
+    for (const kind of ['Role', 'User', 'Group'])
+      holders.push(...page(`${kind}Name`).map((name) => `${kind.toLowerCase()} ${name}`));
+    marker = page('Marker')[0];
+  } while (marker);
+  return holders;
 }
 
 /** Waits until no operation on the stack is in progress. */

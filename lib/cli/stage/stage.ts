@@ -1,6 +1,8 @@
 /** Result types and cached lookups for the stage checks. */
+
 import { awsPartition } from '../../core/aws-partition.ts';
 import { printable } from '../../core/quote.ts';
+import { matches } from '../../http/push/allowed-targets.ts';
 import type { Account, Elements } from './account.ts';
 
 export type Outcome =
@@ -80,6 +82,10 @@ export class Stage {
     return `arn:${awsPartition(region).name}:${service}:${region}:${this.accountId}:${resource}`;
   }
 
+  iamArn(resource: string): string {
+    return `arn:${awsPartition(this.account.region).name}:iam::${this.accountId}:${resource}`;
+  }
+
   functionArn(name: string): string {
     return name.startsWith('arn:') ? name : this.arn('lambda', `function:${name}`);
   }
@@ -101,10 +107,39 @@ export class Stage {
     return this.account.query('cloudformation', action, { StackName: this.name, ...input });
   }
 
-  /** Another tool's stack can have any name. */
+  async physicalId(LogicalResourceId: string): Promise<string | undefined> {
+    const resource = await this.stack('DescribeStackResource', { LogicalResourceId });
+    return resource?.('PhysicalResourceId')[0];
+  }
+
+  /** Another tool's stack can have any name. After a failed rollback, only the bucket or the table leads to it. */
   async stackName(): Promise<string> {
     const api = await this.find(`${this.name}-api`).catch(() => undefined);
-    return api?.Tags?.['aws:cloudformation:stack-name'] ?? this.name;
+    if (api) return api.Tags?.['aws:cloudformation:stack-name'] ?? this.name;
+    for (const PhysicalResourceId of [this.bucket, this.name]) {
+      const resources = await this.account
+        .query('cloudformation', 'DescribeStackResources', { PhysicalResourceId })
+        .catch(() => undefined);
+      const owner = resources?.('StackName')[0];
+      if (owner) return owner;
+    }
+    return this.name;
+  }
+
+  /** The patterns of source ARNs for which the function's own policy lets the principal invoke it. */
+  async allowedSources(name: string, principal: string): Promise<string[]> {
+    const path = `/2015-03-31/functions/${encodeURIComponent(name)}/policy`;
+    const found = await this.account.lambda<{ Policy: string }>('GetPolicy', path);
+    const statements: unknown[] = JSON.parse(found?.Policy ?? '{}').Statement ?? [];
+    return statements
+      .map(Object)
+      .filter(
+        ({ Effect, Action, Principal }) =>
+          Effect === 'Allow' &&
+          [Action].flat().some((action) => matches(action, 'lambda:InvokeFunction')) &&
+          [Principal.Service, Principal.AWS].flat().includes(principal),
+      )
+      .map(({ Condition }) => Condition?.ArnLike?.['AWS:SourceArn'] ?? '*');
   }
 
   async logged(name: string, filterPattern?: string, startTime?: number): Promise<LogLine[]> {

@@ -1,8 +1,10 @@
 /** Checks that a stage's functions, schedules, alarms and push targets reach each other. They only read. */
+
 import { signedFetch } from '../../client/aws.ts';
 import { connect } from '../../client/connect.ts';
 import { parseTarget } from '../../core/push/parse-target.ts';
 import { checkFunction, matches } from '../../http/push/allowed-targets.ts';
+import { functionChecks, runnable } from './function-checks.ts';
 import {
   check,
   type Finding,
@@ -30,9 +32,7 @@ interface Target {
 /** `token` is for a stage whose URL takes tokens. */
 export async function* wiringChecks(stage: Stage, token?: string): AsyncGenerator<Finding> {
   const own = (name: string) => `${stage.name}-${name}`;
-  for (const name of FUNCTIONS)
-    yield check(`function ${name}`, () => runnable(stage, own(name), `create it again: ${REPAIR}`));
-  yield check('function scoped', () => scoped(stage));
+  yield* functionChecks(stage);
   for (const [name, event] of Object.entries(RUN_EVENTS)) {
     yield check(`schedule ${name}`, () => schedule(stage, own(name)));
     yield check(`last run of ${name}`, () => lastRun(stage, own(name), event));
@@ -43,39 +43,6 @@ export async function* wiringChecks(stage: Stage, token?: string): AsyncGenerato
   const targets: Target[] = [];
   yield check('API and targets', () => listTargets(stage, token, targets));
   for (const target of targets) yield* targetChecks(stage, target);
-}
-
-async function runnable(stage: Stage, name: string, ifMissing: string): Promise<Outcome> {
-  const found = await stage.find(name);
-  if (found === undefined) return failed(`${name} does not exist`, ifMissing);
-  const { State, StateReason } = found.Configuration;
-  if (State === 'Failed')
-    return failed(
-      `${name} cannot start: ${StateReason}`,
-      'fix that cause, and update the function',
-    );
-  if (found.Concurrency?.ReservedConcurrentExecutions !== 0) return passed(`${name} exists`);
-  return failed(
-    `${name} has a reserved concurrency of 0`,
-    `aws lambda delete-function-concurrency --function-name '${name}' --region ${stage.account.region}`,
-  );
-}
-
-async function scoped(stage: Stage): Promise<Outcome> {
-  const [name, fix] = [`${stage.name}-scoped`, `create it again: ${REPAIR}`];
-  if (!(await stage.find(name))) {
-    const stack = await stage.stack('DescribeStacks', { StackName: await stage.stackName() });
-    if (!stack) return notRun('found neither the function nor a stack that would declare it');
-    if (!stack('ExportName').includes(`${stage.name}-ScopedUrl`)) return passed('not enabled');
-  }
-  const outcome = await runnable(stage, name, fix);
-  if (outcome.status !== 'passed') return outcome;
-  const url = await stage.url('scoped');
-  // On an emulator, the construct deploys a stage that checks no caller.
-  const isOpen =
-    url && stage.account.endpoint && (await stage.variable('VARVE_INSECURE')) === 'true';
-  if (url?.isSigned || isOpen) return outcome;
-  return failed(`${name} has no Function URL with AWS_IAM`, fix);
 }
 
 async function schedule(stage: Stage, name: string): Promise<Outcome> {
@@ -111,18 +78,8 @@ async function admits(
   name: string,
   { principal, source = '' }: { principal: string; source?: string },
 ): Promise<boolean> {
-  const path = `/2015-03-31/functions/${encodeURIComponent(name)}/policy`;
-  const found = await stage.account.lambda<{ Policy: string }>('GetPolicy', path);
-  const statements: unknown[] = JSON.parse(found?.Policy ?? '{}').Statement ?? [];
-  return statements
-    .map(Object)
-    .some(
-      ({ Effect, Action, Principal, Condition }) =>
-        Effect === 'Allow' &&
-        [Action].flat().some((action) => matches(action, 'lambda:InvokeFunction')) &&
-        [Principal.Service, Principal.AWS].flat().includes(principal) &&
-        matches(Condition?.ArnLike?.['AWS:SourceArn'] ?? '*', source),
-    );
+  const patterns = await stage.allowedSources(name, principal);
+  return patterns.some((pattern) => matches(pattern, source));
 }
 
 async function lastRun(stage: Stage, name: string, event: string): Promise<Outcome> {

@@ -4,6 +4,16 @@
 export const INVOCATIONS_DEFAULT = 100;
 export const INVOCATIONS_PATTERN = /^[1-9][0-9]{0,3}$/;
 
+/** The limit that leaves room for the API and the handlers under a low Lambda quota. */
+export function invocationsForQuota(quota: number): number {
+  return Math.max(Math.ceil(Math.sqrt(quota) / 2), 1);
+}
+
+/** For a deployment that cannot read the account's quota. `setting` is the limit's name in the user's tool. */
+export function quotaAdvice(setting: string): string {
+  return `a new AWS account may allow only 10 concurrent Lambda executions, so that push calls block publishing; check with varve doctor, and either raise "Concurrent executions" in Service Quotas or set ${setting} to ${invocationsForQuota(10)}`;
+}
+
 /**
  * Up to half of the limit goes to streams that start an invocation of their `own`, which is cheaper while few are awake.
  * That is a multiple of the four wake partitions, and few enough to count with one read unit.

@@ -88,6 +88,7 @@ test('DR1: a sound stage passes, with warnings of its quota and until an alarm h
   expect(Object.keys(warning)).toEqual(['concurrency', 'alarm subscriber']);
   for (const name of [
     'layout',
+    'function gateway',
     'last run of maintain',
     'permission of examined',
     'timeout of examined',

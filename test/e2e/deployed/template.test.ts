@@ -179,6 +179,7 @@ test('varve template passes cfn-lint, and deploys in one step under any stage na
     '--json',
   ];
   const { output } = await runScript(['lib/cli/varve.ts', 'template', ...flags]).result;
+  expect(JSON.parse(output).notes.join()).toMatch(/PushInvocations to 2.*DeletionProtection=false/);
   const file = join(folder.path, 'template.json');
   await run(cfnLint, [file, '--regions', ...REGIONS, '--ignore-checks', 'W3005']);
   const TemplateBody = readFileSync(file, 'utf8');

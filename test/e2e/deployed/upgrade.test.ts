@@ -1,9 +1,12 @@
 /** What a deployment does to the layout of its table. Runs late, because it deploys the stage again. */
+
 import { execFile } from 'node:child_process';
 import { appendFileSync, cpSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
+import { CloudFormation } from '@aws-sdk/client-cloudformation';
 import { DescribeTableCommand, DynamoDBClient, PutItemCommand } from '@aws-sdk/client-dynamodb';
+import { IAM } from '@aws-sdk/client-iam';
 import { S3 } from '@aws-sdk/client-s3';
 import { expect, test } from 'vitest';
 import { LAYOUT_KEY, LAYOUT_VERSION } from '../../../lib/aws/shared/table-layout.ts';
@@ -60,6 +63,7 @@ async function failDeployment(stage) {
     stdout: expect.stringContaining('UPDATE_FAILED: Broken'),
     stderr: expect.stringContaining('warning: Lambda allows 32'),
   });
+  return deployed.catch(({ stderr }) => stderr);
 }
 
 test('a failed first deployment leaves no table, and the second protects its own', async () => {
@@ -67,7 +71,7 @@ test('a failed first deployment leaves no table, and the second protects its own
     new DynamoDBClient(ownerOf(endpoint)).send(
       new DescribeTableCommand({ TableName: 'varve-first' }),
     );
-  await failDeployment('first');
+  expect(await failDeployment('first')).toContain('varve doctor --stage first');
   // The emulator's rollback would also delete a protected table, so the template is checked too.
   const s3 = new S3({ ...ownerOf(endpoint), forcePathStyle: true });
   const { Name: Bucket } = (await s3.listBuckets({})).Buckets.find(({ Name }) =>
@@ -86,12 +90,29 @@ test('a failed first deployment leaves no table, and the second protects its own
 
   await osls(['deploy'], endpoint, { stage: 'first' });
   expect((await describe()).Table.DeletionProtectionEnabled).toBe(true);
+
+  const iam = new IAM(ownerOf(endpoint));
+  const { Stacks } = await new CloudFormation(ownerOf(endpoint)).describeStacks({
+    StackName: 'varve-first',
+  });
+  const { OutputValue } = Stacks[0].Outputs.find(
+    ({ OutputKey }) => OutputKey === 'ClientPolicyArn',
+  );
+  const holder = { UserName: 'holder', PolicyArn: OutputValue };
+  await iam.createUser(holder);
+  await iam.attachUserPolicy(holder);
+  expect(await varve('remove', '--stage=first', '--yes')).toEqual({
+    code: 1,
+    output: expect.stringContaining('is attached to user holder'),
+  });
+  await iam.detachUserPolicy(holder);
+  await iam.deleteUser(holder);
   expect(await varve('remove', '--stage=first', '--yes')).toMatchObject({ code: 0 });
 });
 
 test('U5: a failed deployment leaves the layout as it is', async () => {
   await setLayout(4);
-  await failDeployment('local');
+  expect(await failDeployment('local')).not.toContain('first deployment');
   expect(await layout()).toMatchObject({ version: 4 });
 });
 
