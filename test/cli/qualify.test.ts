@@ -1,22 +1,16 @@
 /** The parts of `varve qualify` that the emulator does not reach. */
-import { expect, onTestFinished, test, vi } from 'vitest';
+import { expect, test } from 'vitest';
 import { increase, measurements } from '../../lib/cli/qualify/figures.ts';
-import { redact } from '../../lib/cli/qualify/qualify.ts';
+import { chooseInvocations, redact } from '../../lib/cli/qualify/qualify.ts';
+import { SCOPED_ROLE } from '../../lib/cli/qualify/scoped-role.ts';
 import { runTrial } from '../../lib/cli/qualify/trial.ts';
 import { ALARM } from '../../lib/cli/qualify/trials.ts';
-import { Account } from '../../lib/cli/stage/account.ts';
-import { Stage } from '../../lib/cli/stage/stage.ts';
+import { Target } from '../../lib/programs/smoke/target.ts';
+import { denied, ENDPOINT, fakeStage, xml } from './fake-account.ts';
 
 /** Runs the trial on an account whose every response is this one. */
 function tryWith(trial, body, status = 200) {
-  vi.stubGlobal('fetch', async () => new Response(body, { status }));
-  onTestFinished(() => vi.unstubAllGlobals());
-  const account = new Account(
-    'eu-west-1',
-    { AWS_ENDPOINT_URL: 'http://127.0.0.1:1' },
-    async () => ({ accessKeyId: 'a', secretAccessKey: 'b' }),
-  );
-  const stage = new Stage(account, '123456789012', 'q');
+  const stage = fakeStage(() => new Response(body, { status }));
   return runTrial(trial, {
     stage,
     target: { create: async () => 's' },
@@ -74,4 +68,45 @@ test('DR4: the report omits an account id inside a name, and keeps a timestamp',
   expect(redact('ci_123456789012_admin at 1798399808026')).toBe(
     'ci_[removed]_admin at 1798399808026',
   );
+});
+
+test.each([
+  [10, {}, 2],
+  [32, {}, 3],
+  [100, {}, 100],
+  ['unknown', {}, 100],
+  [10, { push_invocations: '50' }, 50],
+])('DR5: with a quota of %s and %j, push gets %i invocations', async (quota, param, expected) => {
+  const stage = fakeStage(() =>
+    quota === 'unknown' ? denied() : { AccountLimit: { UnreservedConcurrentExecutions: quota } },
+  );
+
+  expect(await chooseInvocations(stage, { stage: 'dev', param })).toBe(expected);
+});
+
+test.each([
+  ['passed', ' s', {}],
+  ['failed', 'returned 403', { mayCall: /^$/ }],
+  ['failed', 'allowed to publish to another stream', { mayCall: /POST.*messages/ }],
+  ['failed', 'allowed to read', { mayCall: /granted/ }],
+  ['failed', 'allowed to call the main URL', { mayCall: /POST.*granted|GET .v1/ }],
+  ['failed', 'direct invocation', { mayCall: /POST.*(?:granted|invocations)/ }],
+  ['not_run', 'sts:AssumeRole', { mayAssume: false }],
+])('DR5: the scoped role is %s with "%s"', async (status, detail, rights) => {
+  const { mayCall = /POST.*scoped.*granted/, mayAssume = true } = rights;
+  const stage = fakeStage((action, _, { method, headers }) => {
+    if (headers.get('x-amz-security-token') === 'role')
+      return mayCall.test(`${method} ${action}`) ? {} : denied();
+    if (action !== 'AssumeRole') return { FunctionUrl: 'https://scoped.example' };
+    return mayAssume
+      ? xml({ AccessKeyId: 'c', SecretAccessKey: 'd', SessionToken: 'role' })
+      : denied();
+  });
+  const target = new Target({ url: ENDPOINT }, 'test');
+  const { signal } = new AbortController();
+
+  expect(await runTrial(SCOPED_ROLE, { stage, target, signal })).toMatchObject({
+    status,
+    detail: expect.stringContaining(detail),
+  });
 });

@@ -1,4 +1,5 @@
 /** Creates and deletes the stage of `varve qualify`: one stack, and a bucket for its code. */
+
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
@@ -14,6 +15,7 @@ import { type TemplateOptions, writeTemplate } from '../shared/template.ts';
 import { serviceAddress } from '../stage/account.ts';
 import { settledStatus } from '../stage/remove-stage.ts';
 import type { Stage } from '../stage/stage.ts';
+import { scopedRoleResources } from './scoped-role.ts';
 
 /** The template and the archives, by name. */
 export type Files = ReadonlyMap<string, Buffer>;
@@ -48,7 +50,11 @@ export async function packageStage(
   if (taken) throw new UsageError(`qualify sets ${taken} itself; omit that --param`);
   const out = mkdtempSync(join(tmpdir(), 'varve-qualify-'));
   try {
-    const paths = await writeTemplate({ ...options, out, param: { ...options.param, ...fixed } });
+    const paths = await writeTemplate({
+      ...options,
+      out,
+      param: { scoped_api: 'enabled', ...options.param, ...fixed },
+    });
     return new Map(paths.map((path) => [basename(path), readFileSync(path)]));
   } finally {
     rmSync(out, { recursive: true, force: true });
@@ -84,6 +90,8 @@ export function templateOf(stage: Stage, files: Files) {
       Code: { ZipFile: ECHO },
     },
   };
+  if (Resources.ScopedClientPolicy)
+    Object.assign(Resources, scopedRoleResources(stage, PermissionsBoundary));
   return template;
 }
 

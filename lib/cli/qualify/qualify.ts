@@ -1,4 +1,5 @@
 /** `varve qualify`: deploys a disposable stage, tries it, removes it and writes a report. */
+
 import { readFileSync, writeFileSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { setTimeout as pause } from 'node:timers/promises';
@@ -11,7 +12,8 @@ import { VERSION } from '../../version.ts';
 import { UsageError } from '../shared/arguments.ts';
 import type { Context } from '../shared/context.ts';
 import { DEFAULT_STAGES } from '../shared/stack.ts';
-import { accountChecks } from '../stage/account-checks.ts';
+import { settingsOf, type TemplateOptions } from '../shared/template.ts';
+import { accountChecks, advisedInvocations } from '../stage/account-checks.ts';
 import {
   check,
   describeFinding,
@@ -34,8 +36,16 @@ import {
   packageStage,
 } from './disposable-stage.ts';
 import { type Figure, measurements } from './figures.ts';
-import { runTrial, type Trial } from './trial.ts';
-import { ALARM, AUDIT, LONG_TRIALS, rollback, TRIALS } from './trials.ts';
+import { retryingThrottles, runTrial, type Trial } from './trial.ts';
+import {
+  ALARM,
+  AUDIT,
+  LONG_TRIALS,
+  NOT_TRIED,
+  REQUEST_TRIALS,
+  rollback,
+  TRIALS,
+} from './trials.ts';
 
 export interface QualifyOptions {
   readonly like?: string;
@@ -66,10 +76,12 @@ export async function qualify(
     throw new UsageError(
       `--like ${like} has no settings; name a stage of the --stages file, or default`,
     );
-  context.warn('packaging the functions');
-  const files = await packageStage(stage, { ...options, stage: like });
+  const invocations = await chooseInvocations(stage, { ...options, stage: like });
+  const param = { ...options.param, push_invocations: String(invocations) };
+  context.warn(`packaging the functions, with push_invocations at ${invocations}`);
+  const files = await packageStage(stage, { ...options, param, stage: like });
   context.warn(
-    `this creates the stack ${name} (Varve's functions, an echo function, IAM roles, a table, a bucket, schedules, logs and alarms) and the bucket ${codeBucket(stage)} ${endpoint ? `on the emulator ${endpoint}` : `in account ${accountId} in ${region}, at AWS's usual prices`}, and removes them afterwards`,
+    `this creates the stack ${name} (Varve's functions, an echo function, IAM roles, a parameter, a table, a bucket, schedules, logs and alarms) and the bucket ${codeBucket(stage)} ${endpoint ? `on the emulator ${endpoint}` : `in account ${accountId} in ${region}, at AWS's usual prices`}, and removes them afterwards`,
   );
   await context.confirm('Continue?', options.yes);
   // Fails now rather than after the run.
@@ -79,9 +91,23 @@ export async function qualify(
   await run.complete(long);
   const { checks, figures, errors, signal } = run;
   const { counts, summary } = tally(checks);
-  const about = { version: VERSION, started, region, emulator: Boolean(endpoint) };
+  const about = {
+    version: VERSION,
+    started,
+    region,
+    emulator: Boolean(endpoint),
+    push_invocations: invocations,
+  };
   const report = JSON.stringify(
-    { ...about, interrupted: signal.aborted, ...counts, checks, figures, errors },
+    {
+      ...about,
+      interrupted: signal.aborted,
+      ...counts,
+      checks,
+      not_tried: NOT_TRIED,
+      figures,
+      errors,
+    },
     (_, value) => (typeof value === 'string' ? redact(value) : value),
     2,
   );
@@ -90,9 +116,22 @@ export async function qualify(
     if (endpoint) await context.write('These figures describe the emulator, not AWS.\n');
     await context.list(figures, 'figure measured assumed samples');
   }
+  if (!context.options.json) await context.write(`Not tried: ${NOT_TRIED.join('; ')}.\n`);
   await context.print(JSON.parse(report), `${summary}; the report is ${out}`);
   signal.throwIfAborted();
   if (counts.failed > 0) throw new Error(`${counts.failed} of ${checks.length} checks failed`);
+}
+
+/** Lowers the stage's `push_invocations` to what the concurrency check advises, unless `--param` sets it. */
+export async function chooseInvocations(
+  stage: Stage,
+  options: Omit<TemplateOptions, 'out'>,
+): Promise<number> {
+  const configured = Number(settingsOf(options)['push_invocations']);
+  if (options.param?.['push_invocations'] !== undefined) return configured;
+  // That check reports why a quota cannot be read.
+  const advised = await advisedInvocations(stage.account).catch(() => undefined);
+  return Math.min(configured, advised ?? configured);
 }
 
 /** Progress goes to stderr, because a closed stdout would end the process before the removal. */
@@ -161,6 +200,7 @@ class Qualification {
     for (const { name } of isLong ? [] : LONG_TRIALS) this.#add(name, notRun('needs --long'));
     await Promise.all([
       inTurn(...CHECKS.map((smoke) => ({ ...smoke, minutesMax: 1 }))),
+      inTurn(...REQUEST_TRIALS),
       ...[...TRIALS, ...(isLong ? LONG_TRIALS : [])].map((trial) => inTurn(trial)),
     ]);
     this.#step('examining the stage');
@@ -175,17 +215,7 @@ class Qualification {
 
   async #connect(): Promise<Target> {
     const signed = signedFetch({ ...this.#stage.account.config, service: 'lambda' });
-    // A new account's quota of 10 throttles concurrent trials. Such a request never reached Varve.
-    const send: typeof fetch = async (input, init) => {
-      const signal = AbortSignal.any([this.signal, init?.signal ?? this.signal]);
-      const response = await signed(input, { ...init, signal }).catch((cause) => {
-        throw new Error(`${init?.method} ${new URL(String(input)).pathname}`, { cause });
-      });
-      if (response.status !== 429) return response;
-      await response.arrayBuffer();
-      await pause(500, undefined, { signal });
-      return send(input, init);
-    };
+    const send = retryingThrottles(signed, this.signal);
     const url = (await this.#stage.url())?.url.replace(/\/$/, '') ?? '';
     const target = new Target({ url, service: 'lambda' }, 'qualify', send);
     // New roles can take a minute to work.

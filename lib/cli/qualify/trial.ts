@@ -49,6 +49,21 @@ export async function runTrial(trial: Trial, subject: Subject): Promise<Outcome>
   }
 }
 
+/** A new account's quota of 10 throttles concurrent trials. Such a request never reached Varve, so it is repeated. */
+export function retryingThrottles(signed: typeof fetch, stop: AbortSignal): typeof fetch {
+  return async (input, init) => {
+    const signal = AbortSignal.any([stop, init?.signal ?? stop]);
+    for (;;) {
+      const response = await signed(input, { ...init, signal }).catch((cause) => {
+        throw new Error(`${init?.method} ${new URL(String(input)).pathname}`, { cause });
+      });
+      if (response.status !== 429) return response;
+      await response.arrayBuffer();
+      await pause(500, undefined, { signal });
+    }
+  };
+}
+
 /** Polls until the result is truthy. */
 export async function until<Result>(
   { signal }: Subject,

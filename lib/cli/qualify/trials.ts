@@ -1,4 +1,5 @@
 /** The trials of `varve qualify` beyond the smoke checks. */
+
 import { execFile } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import process from 'node:process';
@@ -11,6 +12,7 @@ import { expectEqual, type Page, publish, Skipped, texts } from '../../programs/
 import { node24 } from '../shared/tools.ts';
 import { settledStatus } from '../stage/remove-stage.ts';
 import { type Files, stackError, submit, templateOf } from './disposable-stage.ts';
+import { SCOPED_ROLE } from './scoped-role.ts';
 import { echoes, pushToEcho, type Trial, type TrialContext, until } from './trial.ts';
 
 const logOf = (name: string) => `see the report's errors, and the throttles and role of ${name}`;
@@ -28,6 +30,11 @@ async function expectTexts(context: TrialContext, ...expected: string[]): Promis
   return page;
 }
 
+function expectOnTime({ messages }: Page, dueMs: number): void {
+  const lateMs = Number(messages[0]?.timestamp) - dueMs;
+  if (!(lateMs >= 0 && lateMs < 60_000)) throw new Error(`it arrived ${lateMs} ms late`);
+}
+
 /** `expected` has the offset and the attempt of each call. Returns the state of the group. */
 async function expectCalls(context: TrialContext, bodies: object[], expected: string[]) {
   const settled = await pushToEcho(context);
@@ -40,7 +47,24 @@ async function expectCalls(context: TrialContext, bodies: object[], expected: st
   return state;
 }
 
-/** Independent of each other. */
+/** What a run that passes says nothing about. */
+export const NOT_TRIED: readonly string[] = [
+  'the CDK construct and its custom resource',
+  'the HTTP API',
+  'token authentication',
+  'callers and targets in other accounts',
+  'push to URLs',
+  'super streams',
+  'recurring schedules',
+  'the expiry of idempotency keys',
+  'backlog metrics and the dashboard',
+  'all alarms but one',
+  'upgrades and restores',
+  'servers on the same table (AMQP and MQTT)',
+  'sustained load',
+];
+
+/** These mostly wait, and run concurrently. */
 export const TRIALS: readonly Trial[] = [
   {
     name: 'push with a retry and a dead letter',
@@ -56,9 +80,7 @@ export const TRIALS: readonly Trial[] = [
     hint: logOf('deliver'),
     async run(context) {
       const { held } = await publish(context, { text: 'later', delay_ms: 90_000 });
-      const { messages } = await expectTexts(context, 'later');
-      const lateMs = Number(messages[0]?.timestamp) - Number(held?.[0]?.due);
-      if (!(lateMs >= 0 && lateMs < 60_000)) throw new Error(`it arrived ${lateMs} ms late`);
+      expectOnTime(await expectTexts(context, 'later'), Number(held?.[0]?.due));
     },
   },
   {
@@ -113,6 +135,21 @@ export const TRIALS: readonly Trial[] = [
     },
   },
   {
+    name: 'named schedule',
+    hint: logOf('deliver'),
+    async run(context) {
+      const schedule = clientOf(context).schedule(context.name);
+      const message = { text: 'scheduled' };
+      const { next } = await schedule.set({ stream: context.name, delay: '20s', message });
+      await until(context, async () => (await schedule.describe()).state === 'finished');
+      expectOnTime(await expectTexts(context, 'scheduled'), Number(next[0]));
+    },
+  },
+];
+
+/** These run one at a time, because their concurrent requests together would exceed a low quota. */
+export const REQUEST_TRIALS: readonly Trial[] = [
+  {
     name: 'read plan',
     hint: 'check that no policy of your organization refuses presigned S3 URLs from this network',
     async run(context) {
@@ -154,6 +191,41 @@ export const TRIALS: readonly Trial[] = [
       await expectTexts(context, ...ids);
     },
   },
+  {
+    name: 'idempotency key',
+    hint: logOf('api'),
+    async run(context) {
+      const keys = range(10).map(String);
+      const publisher = async () => {
+        for (const key of keys) await publish(context, { text: key, idempotency_key: key });
+      };
+      await Promise.all(range(4).map(publisher));
+      await expectTexts(context, ...keys);
+    },
+  },
+  {
+    name: 'fair queue',
+    hint: logOf('api'),
+    async run(context) {
+      const queue = clientOf(context).queue('tenants');
+      await queue.declare({ fairness: 'key', maxInFlightPerKey: 2 });
+      await queue.publish(range(200).map(() => ({ key: 'big', text: 'job' })));
+      await queue.publish({ key: 'small', text: 'job' });
+      const keys: unknown[] = [];
+      // Concurrent requests reach different instances, which must keep the limit together.
+      const receive = async () => {
+        const claim = await queue.receive({ max: 10, lease: '5m' });
+        keys.push(...(claim?.messages.map(({ key }) => key) ?? []));
+      };
+      await until(context, async () => {
+        await Promise.all(range(3).map(receive));
+        return keys.length >= 3;
+      });
+      expectEqual('keys in flight', keys.sort(), ['big', 'big', 'small']);
+      await queue.delete();
+    },
+  },
+  SCOPED_ROLE,
   {
     name: 'unsigned request',
     hint: 'check that nothing in the account changes the AuthType of new Function URLs',

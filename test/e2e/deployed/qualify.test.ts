@@ -80,7 +80,12 @@ test.each(['passed   timed publishes', ...(IS_FULL ? ['varve: deploying'] : [])]
       output: expect.stringMatching(/passed +removal.*interrupted\n$/s),
     });
     expect(await inventory()).toEqual(before);
-    expect(JSON.parse(readFileSync(out))).toMatchObject({ interrupted: true, failed: 0 });
+    expect(JSON.parse(readFileSync(out))).toMatchObject({
+      interrupted: true,
+      failed: 0,
+      push_invocations: 3,
+      not_tried: expect.arrayContaining(['the HTTP API']),
+    });
   },
 );
 

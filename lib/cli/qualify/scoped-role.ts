@@ -1,0 +1,99 @@
+/** The trial of a role with scopes, and the resources that it adds to the disposable stage. */
+import { signedFetch } from '../../client/aws.ts';
+import { expectEqual, Skipped } from '../../programs/smoke/checks.ts';
+import { StatusError, Target } from '../../programs/smoke/target.ts';
+import { serviceAddress } from '../stage/account.ts';
+import type { Stage } from '../stage/stage.ts';
+import { retryingThrottles, type Trial, type TrialContext } from './trial.ts';
+
+/** The role may publish to this stream, and do nothing else. */
+const GRANTED_STREAM = 'granted';
+
+export function scopedRoleResources(stage: Stage, PermissionsBoundary: unknown): object {
+  const Principal = { AWS: stage.iamArn('root') };
+  const Statement = [{ Effect: 'Allow', Principal, Action: 'sts:AssumeRole' }];
+  return {
+    CallerRole: {
+      Type: 'AWS::IAM::Role',
+      Properties: {
+        AssumeRolePolicyDocument: { Version: '2012-10-17', Statement },
+        ManagedPolicyArns: [{ Ref: 'ScopedClientPolicy' }],
+        PermissionsBoundary,
+      },
+    },
+    CallerScopes: {
+      Type: 'AWS::SSM::Parameter',
+      Properties: {
+        Name: { 'Fn::Sub': `/varve/\${Stage}/roles/${stage.accountId}/\${CallerRole}` },
+        Type: 'String',
+        Value: `write:*/${GRANTED_STREAM}`,
+      },
+    },
+  };
+}
+
+export const SCOPED_ROLE: Trial = {
+  name: 'scoped role',
+  hint: "see the report's errors; scoped needs a route to Systems Manager, and a permissions boundary must allow ssm:GetParameter and lambda:InvokeFunctionUrl",
+  async run(context) {
+    const { stage, target, stream } = context;
+    const found = await stage.url('scoped');
+    if (found === undefined) throw new Skipped('scoped_api is disabled');
+    const send = await fetchAsRole(context);
+    const scoped = new Target(
+      { url: found.url.replace(/\/$/, ''), service: 'lambda' },
+      'scoped',
+      send,
+    );
+    const main = new Target(target.address, 'main', send);
+    const granted = `streams/${GRANTED_STREAM}`;
+    const batch = { messages: [{ text: 'scoped' }] };
+    await target.json(`PUT ${granted}`);
+    await scoped.json(`POST ${granted}/messages`, batch);
+    if (context.isEmulated) throw new Skipped('an emulator does not name the caller');
+    await expectDenied('publish to another stream', scoped.json(`POST ${stream}/messages`, batch));
+    await expectDenied('read without a scope', scoped.json(`GET ${granted}/messages`));
+    await expectDenied('call the main URL', main.json('GET streams'));
+    // The event of a direct invocation could name any role. A dry run checks only the permission.
+    const { endpoint, region } = stage.account;
+    const lambda = endpoint ?? serviceAddress('lambda', region).origin;
+    const response = await send(`${lambda}/2015-03-31/functions/${stage.name}-scoped/invocations`, {
+      method: 'POST',
+      headers: { 'x-amz-invocation-type': 'DryRun' },
+    });
+    await response.arrayBuffer();
+    expectEqual('status of a direct invocation', response.status, 403);
+  },
+};
+
+async function fetchAsRole({ stage, signal }: TrialContext): Promise<typeof fetch> {
+  const { account } = stage;
+  const session = await account.query('sts', 'AssumeRole', {
+    RoleArn: stage.iamArn(`role/${await stage.physicalId('CallerRole')}`),
+    RoleSessionName: 'varve-qualify',
+  });
+  const field = (name: string): string => {
+    const value = session?.(name)[0];
+    if (value === undefined) throw new Error(`STS returned no ${name}`);
+    return value.trim();
+  };
+  const credentials = {
+    accessKeyId: field('AccessKeyId'),
+    secretAccessKey: field('SecretAccessKey'),
+    sessionToken: field('SessionToken'),
+  };
+  return retryingThrottles(
+    signedFetch({ region: account.region, service: 'lambda', credentials }),
+    signal,
+  );
+}
+
+async function expectDenied(action: string, request: Promise<unknown>): Promise<void> {
+  try {
+    await request;
+  } catch (error) {
+    if (error instanceof StatusError && error.status === 403) return;
+    throw error;
+  }
+  throw new Error(`the role was allowed to ${action}`);
+}
