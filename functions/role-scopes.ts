@@ -54,7 +54,9 @@ export function createRoleScopes({ path, endpoint }: RoleSettings, clock: Clock)
     const name = `${path}/${account}/${role}`;
     const scopes = await scopesIn(name);
     if (!scopes)
-      throw forbidden(`the role ${role} has no scopes; put them in the parameter ${name}`);
+      throw forbidden(
+        `the role ${role} has no scopes; put them in the parameter ${name}, in the stage's account and region`,
+      );
     return {
       kind: 'token',
       isUser: true,

@@ -91,11 +91,21 @@ export async function handler(event: ResourceEvent): Promise<void> {
   ending.abort();
   if (failure !== undefined) log({ event: 'request_incomplete', RequestType, reason: failure });
   const isFailed = failure !== undefined && !isRollback && RequestType !== 'Delete';
-  const result = { Status: isFailed ? 'FAILED' : 'SUCCESS', Reason: failure };
+  const result = {
+    Status: isFailed ? 'FAILED' : 'SUCCESS',
+    Reason: failure && failure + rollbackAdvice(event),
+  };
   const ids = { StackId, RequestId, LogicalResourceId, PhysicalResourceId: 'varve-definitions' };
   // Bytes have no content type, which the presigned URL does not expect.
   const body = new TextEncoder().encode(JSON.stringify({ ...result, ...ids }));
   await send(fetch, event.ResponseURL, { method: 'PUT', body });
+}
+
+/** A schedule or a function can publish before the first deployment fails, and nothing here empties the bucket. */
+function rollbackAdvice({ RequestType, ResourceProperties: { Table } }: ResourceEvent): string {
+  if (RequestType !== 'Create' || !Table) return '';
+  const stage = Table.Name.replace(/^varve-/, '');
+  return `. The rollback keeps a bucket that has data; afterwards, varve doctor --stage ${stage} --region ${env['AWS_REGION']} lists what to remove`;
 }
 
 async function stepsOf(event: ResourceEvent, stack: StackState): Promise<Step[]> {

@@ -1,4 +1,5 @@
 /** Grants, definitions and push targets for a deployed or attached stage. */
+
 import { fileURLToPath } from 'node:url';
 import {
   Annotations,
@@ -26,6 +27,7 @@ import { CfnParameter } from 'aws-cdk-lib/aws-ssm';
 import { Construct } from 'constructs';
 import { parseScope } from '../core/access/permission.ts';
 import { parseDuration } from '../core/log/duration.ts';
+import { quotaAdvice } from '../core/push/invocations.ts';
 import { PUSH_FIELDS, TIMEOUT_MS_MAX } from '../core/push/parse-target.ts';
 import type { Derived } from './changed-definitions.ts';
 import { deadLetterNotes } from './dead-letter-notes.ts';
@@ -36,6 +38,7 @@ import {
   type PushSettings,
   type Sections,
 } from './definitions.ts';
+import { accountProblem, requireSameEnvironment, scopeErrors } from './other-accounts.ts';
 import { unknownNameNotes } from './unknown-names.ts';
 
 export interface StageProps {
@@ -73,6 +76,7 @@ export class VarveStage extends Construct {
   /** The stacks that have a grant, and so depend on this one. */
   readonly #callers = new Set<Stack>();
   readonly #grantedNames = new Set<string>();
+  readonly #callerAccounts = new Set<string>();
   #pushPolicy: Policy | undefined;
 
   /** Uses a stage that another application deploys in the same account and region. */
@@ -104,7 +108,11 @@ export class VarveStage extends Construct {
       { visit: () => this.#placeTargets() },
       { priority: AspectPriority.MUTATING },
     );
-    const visit = (node: Construct) => node === this && this.#noteDeadEnds();
+    const visit = (node: Construct) => {
+      if (node !== this) return;
+      this.#noteDeadEnds();
+      this.#noteOtherAccounts();
+    };
     Aspects.of(this).add({ visit }, { priority: AspectPriority.READONLY });
     this.acknowledge(this, { L1: 'Varve pins the Node.js version that it is tested on.' });
   }
@@ -131,6 +139,7 @@ export class VarveStage extends Construct {
   /** Lets a role or user call the whole API. */
   grant({ grantPrincipal }: IGrantable): void {
     if (Construct.isConstruct(grantPrincipal)) this.#callers.add(rootStack(grantPrincipal));
+    if (grantPrincipal.principalAccount) this.#callerAccounts.add(grantPrincipal.principalAccount);
     for (const statement of this.clientStatements()) grantPrincipal.addToPrincipalPolicy(statement);
   }
 
@@ -155,14 +164,17 @@ export class VarveStage extends Construct {
     const wrong = added.find((scope) => !Token.isUnresolved(scope) && !parseScope(scope));
     if (wrong !== undefined)
       throw new Error(`${JSON.stringify(wrong)} is not a scope such as write:*/orders`);
+    requireSameEnvironment(Stack.of(this), role);
     this.output('ScopedUrl');
     this.#callers.add(rootStack(role));
+    this.#callerAccounts.add(role.env.account);
     // Below the role, so that it is in the role's stack and exists before the role's functions.
     const id = `VarveScopes-${this.#stage}`;
     let mapping = role.node.tryFindChild(id) as CfnParameter | undefined;
     if (mapping === undefined) {
       const name = `/varve/${this.#stage}/roles/${role.env.account}/${role.roleName}`;
       mapping = new CfnParameter(role, id, { name, type: 'String', value: '' });
+      mapping.node.addValidation({ validate: () => scopeErrors(Stack.of(this), role) });
       for (const statement of this.#urlStatements('scoped')) role.addToPrincipalPolicy(statement);
     }
     mapping.value = [...new Set([...mapping.value.split(' '), ...added])].join(' ').trim();
@@ -213,6 +225,15 @@ export class VarveStage extends Construct {
   protected acknowledge(scope: Construct, reasons: Record<string, string>): void {
     for (const [rule, reason] of Object.entries(reasons))
       Validations.of(scope).acknowledge({ id: `AwsSolutions-${rule}`, reason });
+  }
+
+  /** Synthesis can see neither the account's quota nor whether the stage exists. */
+  protected noteFirstDeployment(): void {
+    note(
+      this,
+      'first-deployment',
+      `Before the first deployment: ${quotaAdvice('parameters.PushInvocations')}. If that deployment cannot roll back, varve doctor --stage ${this.#stage} --region REGION lists what to remove`,
+    );
   }
 
   /** Also without definitions, so that removing the last target is an update. */
@@ -289,6 +310,13 @@ export class VarveStage extends Construct {
     client.addEnvironment(variable, this.output(output));
   }
 
+  #noteOtherAccounts(): void {
+    for (const account of this.#callerAccounts) {
+      const problem = accountProblem(Stack.of(this), account);
+      if (problem) note(this, 'other-account', problem);
+    }
+  }
+
   #noteDeadEnds(): void {
     // A moved target copies an entry without its destinations. Its own stack has checked it.
     if (this.#derived.movedTargets.length > 0) return;
@@ -359,7 +387,15 @@ export function functionArn(
 /** Never a warning: that would fail the `cdk synth --strict` of a stack that a release accepted (SPEC CDK4). */
 function note(
   scope: Construct,
-  id: 'dead-letters' | 'start' | 'timeout' | 'unknown-name' | 'unknown-timeout' | 'variable',
+  id:
+    | 'dead-letters'
+    | 'first-deployment'
+    | 'other-account'
+    | 'start'
+    | 'timeout'
+    | 'unknown-name'
+    | 'unknown-timeout'
+    | 'variable',
   message: string,
 ): void {
   Annotations.of(scope).addInfoV2(`varve:${id}`, message);

@@ -81,6 +81,7 @@ export class Varve extends VarveStage {
     if (props.definitions && url?.Properties['AuthType'] !== 'AWS_IAM')
       throw new Error('definitions need url_authorizer aws_iam; with tokens, use varve apply');
     this.#applyDefinitions();
+    if (!emulator) this.noteFirstDeployment();
   }
 
   protected override output(name: string): string {

@@ -9,7 +9,8 @@ const REJECTIONS: ReadonlyMap<number, string> = new Map([
   [
     403,
     'access was denied. On AWS, sign requests with signedFetch() from varve/client/aws, ' +
-      "check the credentials, region and system clock, and attach the stack's ClientPolicy to the caller",
+      "check the credentials, region and system clock, and attach the stack's ClientPolicy or ScopedClientPolicy to the caller. " +
+      "Lambda refuses a caller from another account unless the function's own policy allows it: assume a role in the stage's account",
   ],
   [
     413,

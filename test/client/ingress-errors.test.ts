@@ -24,7 +24,7 @@ test('an unnamed publisher retries 429 and stores the message once', async ({ ap
 });
 
 test.for([
-  [403, { Message: 'Forbidden' }, /Forbidden.*signedFetch.*ClientPolicy/, 1],
+  [403, { Message: 'Forbidden' }, /Forbidden.*signedFetch.*ClientPolicy.*another account/, 1],
   [403, { message: 'Signature expired' }, /Signature expired/, 1],
   [413, {}, /fewer or smaller messages/, 1],
   [429, { message: 'Rate Exceeded.' }, /Rate Exceeded.*concurrency/, 10],

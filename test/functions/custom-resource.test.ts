@@ -193,3 +193,13 @@ test('SC6: a stack deletes the schedules that it no longer declares, and leaves 
     /every: must be at least 1s/,
   );
 });
+
+test('CDK1: a failed creation says how to find what its rollback leaves', async () => {
+  await using stack = createStack({ Table: { Name: 'varve-shop', Protected: 'true' } });
+  const document = { groups: [{ stream: 'missing', name: 'g' }] };
+
+  expect(await stack.create(document)).toBe('FAILED');
+  expect(stack.aws.response.Reason).toMatch(/does not exist.*varve doctor --stage shop/);
+  expect(await stack.update(document, {})).toBe('FAILED');
+  expect(stack.aws.response.Reason).not.toContain('doctor');
+});

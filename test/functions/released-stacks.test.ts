@@ -1,7 +1,7 @@
 /** Stacks that were written for an earlier release, synthesized with this one. */
 // @module-tag slow
 import { readdirSync, readFileSync } from 'node:fs';
-import { Annotations, App, aws_lambda as lambda, Stack } from 'aws-cdk-lib';
+import { Annotations, App, aws_iam as iam, aws_lambda as lambda, Stack } from 'aws-cdk-lib';
 import { beforeEach, expect, test, vi } from 'vitest';
 import { VarveStage } from '../../lib/cdk/stage.ts';
 import { createStack, UPDATED } from './fake-stack.ts';
@@ -72,6 +72,9 @@ test('CDK3: a stack that takes over a target marks it as moved, with its default
   });
 });
 
+const HOME = { account: '111111111111', region: 'eu-west-1' };
+const PARTNER = 'arn:aws:iam::222222222222:role/partner';
+
 /** Stands for `Varve`, whose names are checked. */
 class OwnStage extends VarveStage {}
 
@@ -89,7 +92,8 @@ function notedStack(prepare = (_stack) => {}) {
   varve.connect(billing);
   VarveStage.attach(stack, { stage: 'other' }).connect(billing);
   const own = { streams: [{ name: 'orders' }], groups: [{ stream: 'ordres', name: 'g' }] };
-  new OwnStage(stack, 'Own', { stage: 'own', definitions: own });
+  new OwnStage(stack, 'Own', { stage: 'own', definitions: own }).noteFirstDeployment();
+  varve.grant(iam.Role.fromRoleArn(stack, 'Partner', PARTNER));
   return synthesized(stack).messages.map(
     ({ level, entry }) => `${level} ${/varve:[\w-]+/.exec(entry.data)?.[0] ?? entry.data}`,
   );
@@ -115,4 +119,42 @@ test('CDK4: the construct annotates in one place', () => {
   expect(sources.join().match(/\.add(?:Info|Warning|Error|Deprecation)\w*/g)).toEqual([
     '.addInfoV2',
   ]);
+});
+
+function homeStage() {
+  const app = new App();
+  const stack = new Stack(app, 'shop', { env: HOME });
+  return { app, stack, varve: VarveStage.attach(stack, { stage: 'shop' }) };
+}
+
+test.each([
+  ['account', '222222222222'],
+  ['region', 'us-east-1'],
+])('CDK5: scopes for a stack in another %s are refused', (part, value) => {
+  const { app, varve } = homeStage();
+  const caller = addFunction(
+    new Stack(app, 'other', { env: { ...HOME, [part]: value } }),
+    'Caller',
+  );
+
+  expect(() => varve.grantPublish(caller, 'orders')).toThrow(
+    `in the ${part} ${value}, but the stage reads them in ${HOME[part]}`,
+  );
+});
+
+test("CDK5: scopes for another account's role are refused unless the function's policy admits it", () => {
+  const synthesize = (arn, principal) => {
+    const { stack, varve } = homeStage();
+    varve.grantConsume(iam.Role.fromRoleArn(stack, 'Caller', arn), 'orders');
+    const permission = { functionName: 'varve-shop-scoped', action: 'lambda:InvokeFunctionUrl' };
+    if (principal) new lambda.CfnPermission(stack, 'Permission', { ...permission, principal });
+    return synthesized(stack).messages;
+  };
+
+  expect(() => synthesize(PARTNER)).toThrow(
+    'account 222222222222, and the stage is in 111111111111',
+  );
+  expect(() => synthesize(PARTNER, '333333333333')).toThrow('cannot grant scopes');
+  expect(synthesize(PARTNER, PARTNER)).toEqual([]);
+  expect(synthesize(`arn:aws:iam::${HOME.account}:role/own`)).toEqual([]);
 });

@@ -431,18 +431,18 @@ describe('the serverless guides', () => {
       const named = (status) =>
         checks.filter((one) => one.status === status).map(({ name }) => name);
 
+      const features = [
+        'group',
+        'express flush',
+        'named schedule',
+        'idempotency key',
+        'fair queue',
+      ];
       expect(named('passed')).toEqual(
-        expect.arrayContaining([
-          'group',
-          'express flush',
-          'delay of 90 s',
-          'audit',
-          'logs',
-          'removal',
-        ]),
+        expect.arrayContaining([...features, 'delay of 90 s', 'audit', 'logs', 'removal']),
       );
       expect(named('not_run')).toEqual(
-        expect.arrayContaining(['alarm', 'rollback', 'cold starts']),
+        expect.arrayContaining(['alarm', 'rollback', 'cold starts', 'scoped role']),
       );
       expect(figures.filter(({ measured }) => !(measured > 0))).toEqual([]);
       expect(text).not.toMatch(/\d{12}|arn:/);
@@ -471,7 +471,7 @@ describe('the serverless guides', () => {
     ]);
     expect(timeouts(find(worker, 'VarveStageprodDefinitions'))).toEqual(['worker default']);
     expect(warned).toEqual([]);
-    expect(noted).toEqual(['Varve', 'Short', 'Longest', 'Explicit', 'Imported']);
+    expect(noted).toEqual(['Varve', 'Short', 'Longest', 'Explicit', 'Imported', 'Varve', 'Varve']);
     expect(errors.join()).toContain('unknown field "maxLength"');
     expect(nagged.filter((finding) => /Varve|DefaultPolicy/.test(finding))).toEqual([]);
     expect(nagged.join()).toContain('data/Short/');
