@@ -20,16 +20,22 @@ export function withReturningEntries(
 ): Changes {
   const existing = new Set(keysIn(stage));
   for (const name of STANDARD_EXCHANGES.keys()) existing.add(`exchange ${name}`);
+  // A super stream also declares the exchange of its name, unless an entry does.
+  const declaredKeys = new Set(keysIn(declared));
+  const provided = (section: string, entry: Fields): ResourceKey[] => {
+    const implied = section === 'super_streams' ? keyOf('exchange', entry['name']) : [];
+    return [...keysOf(section, entry), ...implied.filter((key) => !declaredKeys.has(key))];
+  };
   let completed = changes;
   for (;;) {
     const applied = entriesOf(completed);
     const needed = new Set(Object.values(applied).flat().flatMap(referencesOf)).difference(
       existing,
     );
-    const created = new Set(keysIn(applied)).difference(existing);
+    const created = new Set(keysIn(applied, provided)).difference(existing);
     const isReturning = (section: string, entry: Fields): boolean => {
       const owners = ownersOf(section, entry);
-      if (owners.length === 0) return keysOf(section, entry).some((key) => needed.has(key));
+      if (owners.length === 0) return provided(section, entry).some((key) => needed.has(key));
       const isPossible = owners.every((key) => created.has(key) || existing.has(key));
       return isPossible && owners.some((key) => created.has(key));
     };
@@ -54,9 +60,9 @@ function withDeclared(
   return Object.fromEntries(sections);
 }
 
-function keysIn(sections: Sections): ResourceKey[] {
+function keysIn(sections: Sections, keysOfEntry: typeof keysOf = keysOf): ResourceKey[] {
   return Object.entries(sections).flatMap(([section, entries]) =>
-    entries.flatMap((entry) => keysOf(section, entry)),
+    entries.flatMap((entry) => keysOfEntry(section, entry)),
   );
 }
 

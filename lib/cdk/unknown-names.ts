@@ -19,7 +19,8 @@ export function unknownNameNotes(
     const entries = sections[`${kind}s`] ?? [];
     if (isToken(name) || entries.some((one) => one['name'] === name || isToken(one['name'])))
       return true;
-    if (kind === 'exchange') return BUILT_IN_EXCHANGE.test(name);
+    if (kind === 'exchange')
+      return BUILT_IN_EXCHANGE.test(name) || isDeclared('super_stream', name);
     const superStreams = kind === 'stream' ? (sections['super_streams'] ?? []) : [];
     return superStreams.some(
       (one) => Object.values(one).some(isToken) || partitionsIn(one).includes(name),

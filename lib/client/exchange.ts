@@ -42,7 +42,7 @@ export interface ExchangeInfo {
 
 export interface BindingOptions {
   readonly destination: string;
-  /** `stream` by default. */
+  /** `stream` by default. A super stream is bound as an `exchange`. */
   readonly destinationType?: 'stream' | 'queue' | 'exchange';
   readonly routingKey?: string;
   readonly arguments?: JsonMembers;

@@ -47,5 +47,7 @@ export const LAYOUT_OF = {
   mqttSharing: 9,
   offsetGenerations: 9,
   partitionIsolation: 9,
+  /** Older builds would take the exchange's settings for corrupt. */
+  superStreamExchanges: 9,
   valueJournal: 9,
 } as const;

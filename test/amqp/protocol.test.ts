@@ -93,7 +93,6 @@ test('AM4 AM16: malformed input closes only its own connection', async ({ broker
         header(n + 2, 2 ** 20),
       ]),
     ],
-    [540, method('basic.qos', { prefetchSize: 1 })],
   ]) {
     const { call, socket } = await rawClient(broker);
     expect(await call(code < 500 ? 'channel.close' : 'connection.close', ...frames)).toMatchObject({
@@ -102,6 +101,28 @@ test('AM4 AM16: malformed input closes only its own connection', async ({ broker
     socket.destroy();
   }
   await ch.assertQueue('q');
+});
+
+test('AM4: an unsupported method closes the channel, or in the rabbitmq dialect the connection', async ({
+  api,
+  broker,
+}) => {
+  const content = { body: Buffer.from('a'), properties: encodeProperties({}) };
+  for (const [dialect, name] of [
+    ['lavinmq', 'channel.close'],
+    ['rabbitmq', 'connection.close'],
+  ]) {
+    api.components.dialect = dialect;
+    for (const frame of [
+      method('basic.qos', { prefetchSize: 1 }),
+      method('basic.publish', { immediate: true }, content),
+      hex('01 0001 00000004 003c0fff ce'),
+    ]) {
+      const { call, socket } = await rawClient(broker);
+      expect(await call('.close', frame, frame)).toMatchObject({ name, replyCode: 540 });
+      socket.destroy();
+    }
+  }
 });
 
 test('AM17: damaged sessions cause no internal error and leave no consumer', {

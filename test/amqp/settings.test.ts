@@ -39,6 +39,7 @@ const SAMPLES = {
 
 const EXCHANGE_SAMPLES = {
   type: { type: 'topic' },
+  super_stream: { type: 'direct', arguments: { super_stream: true } },
   delayed: { delayed: true },
   delayed_type: { type: 'x-delayed-message', delayed_type: 'topic' },
   alternate_exchange: { alternate_exchange: 'other' },

@@ -528,6 +528,8 @@ def give_arguments_of_type(declaration):
         arguments.pop("hash_property", None)
     if declaration.get("type") not in ("headers", "x-consistent-hash"):
         arguments.pop("dialect", None)
+    if declaration.get("type") != "direct":
+        arguments.pop("super_stream", None)
     if declaration.get("internal"):
         declaration.pop("deduplication", None)
     if declaration.get("type") == "x-delayed-message":

@@ -4,8 +4,11 @@
  */
 
 import type { CompiledExchange } from '../../core/exchanges/compiled-exchange.ts';
-import type { ExchangeId } from '../../core/exchanges/exchange.ts';
-import type { RoutingGraph, StreamDestination } from '../../core/exchanges/route.ts';
+import {
+  exchangesIn,
+  type RoutingGraph,
+  type StreamDestination,
+} from '../../core/exchanges/route.ts';
 import type { AwsContext } from '../aws-context.ts';
 import { hexValue } from '../shared/attribute.ts';
 import { bindingKey, bindingPartition } from '../shared/table-key.ts';
@@ -29,18 +32,6 @@ export async function pruneBindings(
   } catch (error) {
     context.telemetry.error('removing_bindings_failed', { exchange: graph.start.name, error });
   }
-}
-
-function exchangesIn(graph: RoutingGraph): Iterable<CompiledExchange> {
-  const seen = new Map<ExchangeId, CompiledExchange>([[graph.start.id, graph.start]]);
-  // Map iteration visits entries added during the loop.
-  for (const { next, settings } of seen.values()) {
-    const alternate = settings.alternateExchange && graph.byName(settings.alternateExchange);
-    for (const one of [...next.map((id) => graph.byId(id)), alternate]) {
-      if (one !== undefined && !seen.has(one.id)) seen.set(one.id, one);
-    }
-  }
-  return seen.values();
 }
 
 async function pruneExchange(

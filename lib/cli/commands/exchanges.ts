@@ -4,7 +4,7 @@ import { isDeepStrictEqual } from 'node:util';
 import type { Command } from 'commander';
 import { ClientError } from '../../client/client-error.ts';
 import { collect } from '../../health/loading.ts';
-import { actualKind } from '../shared/advice.ts';
+import { actualKind, kindOf } from '../shared/advice.ts';
 import {
   commandGroup,
   countedListCommand,
@@ -76,20 +76,22 @@ function addBinding(exchanges: Command, context: Context): void {
       .option('--routing-key <key>', 'the key or pattern to match', '')
       .option(
         '--destination-type <type>',
-        'stream, queue or exchange (default: the stream or queue of that name)',
+        'stream, queue or exchange (default: the stream, queue or super stream of that name)',
       )
       .option('--arg <name=value>', 'a binding argument; repeatable', pairs);
 
   command('bind')
     .description('route matching messages to a destination')
     .action(async (name, destination, { arg, ...options }) => {
-      const bind = (destinationType: 'stream' | 'queue') =>
+      const bind = (destinationType: 'stream' | 'queue' | 'exchange') =>
         context.client
           .exchange(name)
           .bind({ destinationType, ...options, destination, arguments: arg });
       const binding = await bind('stream').catch((error) => {
-        if (options.destinationType || actualKind(error) !== 'queue') throw error;
-        return bind('queue');
+        const kind = options.destinationType ? undefined : actualKind(error);
+        if (kind === 'queue') return bind('queue');
+        if (kind === 'super stream') return bind('exchange');
+        throw error;
       });
       await context.print(binding, `bound ${destination} to ${name}`);
     });
@@ -97,6 +99,9 @@ function addBinding(exchanges: Command, context: Context): void {
     .description('remove a binding')
     .action(async (name, destination, { arg = {}, routingKey, destinationType }) => {
       const exchange = context.client.exchange(name);
+      const isSuperStream =
+        !destinationType && (await kindOf(context.client, destination)) === 'super stream';
+      const wanted = isSuperStream ? 'exchange' : destinationType;
       for await (const binding of exchange.bindings()) {
         const args = Object.fromEntries(
           Object.entries(binding.arguments).map(([key, value]) => [
@@ -104,7 +109,7 @@ function addBinding(exchanges: Command, context: Context): void {
             typeof value === 'string' ? value : JSON.stringify(value),
           ]),
         );
-        const type = destinationType ?? (binding.destination_type === 'queue' ? 'queue' : 'stream');
+        const type = wanted ?? (binding.destination_type === 'queue' ? 'queue' : 'stream');
         const found = [binding.destination, binding.destination_type, binding.routing_key, args];
         if (!isDeepStrictEqual(found, [destination, type, routingKey, arg])) continue;
         await exchange.unbind(binding);

@@ -40,10 +40,11 @@ export function Exchanges(): VNode {
                   ['Name', ({ name }) => <a href={href(['exchanges', name])}>{name}</a>],
                   [
                     'Type',
-                    ({ type, delayed, internal }) => (
+                    ({ type, delayed, internal, arguments: options }) => (
                       <>
                         {type} {delayed && <Badge>delayed</Badge>}{' '}
-                        {internal && <Badge>internal</Badge>}
+                        {internal && <Badge>internal</Badge>}{' '}
+                        {options['super_stream'] === true && <Badge>super stream</Badge>}
                       </>
                     ),
                   ],

@@ -54,6 +54,8 @@ async function expand(name: string, seen: Set<string>, signal: AbortSignal): Pro
       kind === 'exchange' ? await expand(destination, seen, signal) : { kind, name: destination };
     edges.push({ label: type === 'fanout' ? 'all messages' : condition(binding), to });
   }
+  if (info.arguments['super_stream'])
+    edges.push({ label: 'by partition', to: { kind: 'super-stream', name, note: 'super stream' } });
   const alternate = alternateOf(info);
   if (alternate)
     edges.push({

@@ -148,7 +148,7 @@ export function queueArguments(settings: Fields): Fields {
 
 /** The inverse of {@link declaredExchangeFields}. */
 export function exchangeArguments(fields: Fields): Fields {
-  const { 'x-match': match, hash_on, hash_property } = Object(fields['arguments']);
+  const { 'x-match': match, hash_on, hash_property, super_stream } = Object(fields['arguments']);
   return withoutUnset({
     'alternate-exchange': fields['alternate_exchange'],
     'x-delayed-type': fields['delayed_type'],
@@ -156,6 +156,7 @@ export function exchangeArguments(fields: Fields): Fields {
     'x-match': match,
     'hash-header': hash_on,
     'hash-property': hash_property,
+    'x-super-stream': super_stream,
     ...deduplicationArguments(fields),
   });
 }

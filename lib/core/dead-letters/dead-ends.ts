@@ -17,6 +17,12 @@ import {
 import { RoutedHeaders } from '../exchanges/headers-matcher.ts';
 import { type RoutingGraph, routeMessage } from '../exchanges/route.ts';
 import type { StreamName } from '../log/ids.ts';
+import { SUPER_STREAM_EXCHANGE } from '../super-streams/exchange-routing.ts';
+import {
+  type PartitionLayout,
+  partitionName,
+  type SuperStreamName,
+} from '../super-streams/super-stream.ts';
 import { type DeadLetterTarget, isDefaultExchange } from './target.ts';
 
 export interface NamedRoute {
@@ -41,6 +47,24 @@ export const UNKNOWN_EXCHANGE: ExchangeRoutes = {
   settings: { type: 'fanout', internal: false, autoDelete: false },
   bindings: [{ destination: { kind: 'stream', name: '' as StreamName }, routingKey: '' }],
 };
+
+/** The routes of a super stream's name. `routes` are those of the exchange of that name, if there is one (SPEC SS7). */
+export function withPartitions(
+  routes: ExchangeRoutes | undefined,
+  { name, layout }: { readonly name: SuperStreamName; readonly layout: PartitionLayout },
+): ExchangeRoutes {
+  if (routes && !routes.settings.routesToSuperStream) return routes;
+  // Hashing finds a partition for every dead letter.
+  if (!layout.bindingKeys) return UNKNOWN_EXCHANGE;
+  const partitions = layout.bindingKeys.map(
+    (routingKey, number): NamedRoute => ({
+      destination: { kind: 'stream', name: partitionName(name, number) },
+      routingKey,
+    }),
+  );
+  const { settings = SUPER_STREAM_EXCHANGE, bindings = [] } = routes ?? {};
+  return { settings, bindings: [...bindings, ...partitions] };
+}
 
 export interface DeadLetterRoute {
   /** Only a policy can have a routing key without an exchange. */

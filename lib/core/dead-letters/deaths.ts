@@ -108,6 +108,14 @@ export function deathHeaders(earlier: readonly Death[], death: Omit<Death, 'coun
   };
 }
 
+export function lastDeathHeaders({ queue, reason, exchange }: Omit<Death, 'count'>): Fields {
+  return {
+    'x-last-death-queue': queue,
+    'x-last-death-reason': reason,
+    'x-last-death-exchange': exchange,
+  };
+}
+
 /** The deaths since the last rejection or publish. */
 export function unattendedDeaths(deaths: readonly Death[]): readonly Death[] {
   const end = deaths.findIndex((one) => one.reason === 'rejected' || one.republished);

@@ -18,6 +18,8 @@ export interface RoutedMessage {
   /** The routing key, `CC` and `BCC`: each once. */
   readonly keys: readonly string[];
   readonly headers: RoutedHeaders;
+  /** The message's own key in UTF-8, which a super stream hashes. */
+  readonly key?: Uint8Array | undefined;
   /** The stored JSON. */
   readonly properties?: Uint8Array | undefined;
   /** A dead letter reaches every destination of a consistent hash exchange, except in the `rabbitmq` dialect (SPEC DL1, X12). */
@@ -48,6 +50,8 @@ export interface CompiledExchange {
   readonly settings: ExchangeSettings;
   /** Exchanges that its bindings lead to. */
   readonly next: readonly ExchangeId[];
+  /** Whether a stream or queue of this name is bound to it. */
+  isBound(name: string): boolean;
   /** Returns an error if the message cannot be matched. */
   match(message: RoutedMessage, sink: MatchSink): MatchError | undefined;
 }
@@ -63,7 +67,15 @@ export function compileExchange(
   const next = bindings.flatMap(({ destination }) =>
     destination.kind === 'exchange' ? [destination.id] : [],
   );
-  return { ...exchange, next: [...new Set(next)], match: matchOf(exchange.settings, bindings) };
+  const bound = new Set<string>(
+    bindings.flatMap(({ destination }) => (destination.kind === 'stream' ? destination.name : [])),
+  );
+  return {
+    ...exchange,
+    next: [...new Set(next)],
+    isBound: (name) => bound.has(name),
+    match: matchOf(exchange.settings, bindings),
+  };
 }
 
 /** An exchange as it was last compiled in full, with the bindings added since. */
@@ -93,6 +105,8 @@ export function extendExchange(
     added,
     compiled: {
       ...base,
+      isBound: (name) =>
+        base.isBound(name) || added.some(({ destination }) => destination.name === name),
       match: (message, sink) => base.match(message, sink) ?? match(message, sink),
     },
   };

@@ -48,6 +48,8 @@ export interface ExchangeSettings {
   readonly hashProperty?: (typeof HASH_PROPERTIES)[number];
   /** A headers or consistent hash exchange with a dialect follows the brokers' rules (SPEC X12). */
   readonly dialect?: Dialect;
+  /** A direct exchange also routes to the partitions of the super stream that has its name (SPEC SS7). */
+  readonly routesToSuperStream?: true;
   /** Messages with a cached value are not routed again (SPEC M1). */
   readonly deduplication?: Deduplication;
   /** Set once a policy has applied, even if it no longer does. The fields above are then the effective values. */

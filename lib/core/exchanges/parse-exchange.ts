@@ -51,6 +51,11 @@ export const ARGUMENT_FIELDS = {
     description:
       'For `headers` and `x-consistent-hash`: routes by the rules of that broker. Exchanges declared over AMQP or imported have it.',
   },
+  super_stream: {
+    type: flagType,
+    description:
+      'For `direct`: also routes to the partitions of the super stream of the same name. A super stream gets such an exchange when its name is first used as one.',
+  },
 } satisfies FieldTable;
 
 export const EXCHANGE_FIELDS = {
@@ -96,6 +101,9 @@ function settingsOf(values: Values): ExchangeSettings {
   const routing = routingOf(values);
   const { alternate_exchange: alternateExchange, deduplication } = values;
   const options = argumentsOf(routing.type, values);
+  const routesToSuperStream = values.arguments?.super_stream;
+  if (routesToSuperStream && routing.type !== 'direct')
+    throw invalidSetting('arguments.super_stream', 'applies only to an exchange of type direct');
   if (deduplication && values.internal) {
     throw invalidSetting(
       'deduplication',
@@ -108,6 +116,7 @@ function settingsOf(values: Values): ExchangeSettings {
     internal: values.internal ?? false,
     autoDelete: values.auto_delete ?? false,
     ...options,
+    ...(routesToSuperStream && { routesToSuperStream }),
     ...(deduplication && { deduplication }),
   };
 }
@@ -203,6 +212,7 @@ export function exchangeFields(effective: ExchangeSettings) {
       ...(hashOn !== undefined && { hash_on: hashOn }),
       ...(hashProperty !== undefined && { hash_property: hashProperty }),
       ...(dialect !== undefined && { dialect }),
+      ...(settings.routesToSuperStream && { super_stream: true }),
     },
     deduplication:
       deduplication === undefined ? null : formatFields(DEDUPLICATION_FIELDS, deduplication),
@@ -218,11 +228,15 @@ function declaredType({ type, delayed }: ExchangeSettings) {
   };
 }
 
-/** The first differing field. An object that only one side has is reported as "set", and an omitted dialect equals any (SPEC X10). */
+/** The first differing field. An object that only one side has is reported as "set", and an omitted `dialect` or `super_stream` equals any (SPEC X10). */
 export function exchangeDifference(requested: ExchangeSettings, existing: ExchangeSettings) {
-  const { dialect } = existing;
+  const { dialect, routesToSuperStream } = existing;
   const found = compareFields(
-    exchangeFields({ ...(dialect && { dialect }), ...requested }),
+    exchangeFields({
+      ...(dialect && { dialect }),
+      ...(routesToSuperStream && { routesToSuperStream }),
+      ...requested,
+    }),
     exchangeFields(existing),
   );
   const brief = (value: FormattedSetting) =>

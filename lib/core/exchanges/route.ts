@@ -2,7 +2,10 @@
  * Finds a message's destinations by traversing the exchange graph. Each exchange is visited once, so cycles terminate,
  * and each stream gets one copy however many paths reach it (SPEC X2, X3, X11).
  */
+
 import type { StreamId, StreamName } from '../log/ids.ts';
+import type { PartitionMatcher } from '../super-streams/exchange-routing.ts';
+import { partitionRef } from '../super-streams/super-stream.ts';
 import type { Destination } from './binding.ts';
 import {
   type CompiledExchange,
@@ -21,6 +24,8 @@ export interface RoutingGraph {
   byId(id: ExchangeId): CompiledExchange | undefined;
   /** Alternate exchanges are referenced by name. */
   byName(name: ExchangeName): CompiledExchange | undefined;
+  /** By the name of their exchange. The services add them to a store's graph. */
+  readonly superStreams?: ReadonlyMap<ExchangeName, PartitionMatcher>;
 }
 
 export interface StreamDestination {
@@ -48,6 +53,8 @@ export interface RouteOptions {
   /** Ids of streams and delayed exchanges found to be deleted (SPEC T13). */
   readonly gone: ReadonlySet<string>;
   readonly destinationsMax?: number;
+  /** A client is publishing to the first exchange. Unset for dead letters and released messages. */
+  readonly isPublish?: boolean;
 }
 
 const NOTHING_GONE: RouteOptions = { gone: new Set() };
@@ -55,7 +62,7 @@ const NOTHING_GONE: RouteOptions = { gone: new Set() };
 export function routeMessage(
   graph: RoutingGraph,
   message: RoutedMessage,
-  { gone, destinationsMax = DESTINATIONS_MAX }: RouteOptions = NOTHING_GONE,
+  { gone, destinationsMax = DESTINATIONS_MAX, isPublish = false }: RouteOptions = NOTHING_GONE,
 ): Routed {
   const streams = new Map<StreamId, StreamDestination>();
   const preconditionsHold: ExchangeDestination[] = [];
@@ -75,14 +82,24 @@ export function routeMessage(
   return { kind: 'ok', destinations: [...streams.values()], holds: preconditionsHold };
 
   function match(exchange: CompiledExchange): MatchError | undefined {
+    const matchPartitions = graph.superStreams?.get(exchange.name);
     let isMatched = false;
+    let hasPartition = false;
     const error = exchange.match(message, {
       exists,
       found: (destination) => {
         const taken = take(destination);
         isMatched ||= taken;
+        if (matchPartitions && taken && destination.kind === 'stream')
+          hasPartition ||= isPartitionOf(exchange, destination.name);
       },
     });
+    // A binding to a partition takes precedence, so that the super stream gets one copy.
+    if (matchPartitions && !hasPartition) {
+      const partitions = matchPartitions(message, !isPublish || exchange !== graph.start);
+      const taken = partitions.filter((partition) => take({ kind: 'stream', ...partition }));
+      isMatched ||= taken.length > 0;
+    }
     const { alternateExchange } = exchange.settings;
     if (isMatched || alternateExchange === undefined) return error;
     const alternate = graph.byName(alternateExchange);
@@ -108,6 +125,27 @@ export function routeMessage(
     if (exchange !== undefined) add(exchange);
     return exchange !== undefined;
   }
+}
+
+export function exchangesIn(graph: RoutingGraph): readonly CompiledExchange[] {
+  const seen = new Map<ExchangeId, CompiledExchange>([[graph.start.id, graph.start]]);
+  // Map iteration visits entries added during the loop.
+  for (const { next, settings } of seen.values()) {
+    const alternate = settings.alternateExchange && graph.byName(settings.alternateExchange);
+    for (const one of [...next.map((id) => graph.byId(id)), alternate]) {
+      if (one !== undefined && !seen.has(one.id)) seen.set(one.id, one);
+    }
+  }
+  return [...seen.values()];
+}
+
+/** Whether some message could be routed to the stream or queue. */
+export function mayReach(graph: RoutingGraph, name: string): boolean {
+  return exchangesIn(graph).some((one) => one.isBound(name) || isPartitionOf(one, name));
+}
+
+function isPartitionOf({ name, settings }: CompiledExchange, stream: string): boolean {
+  return settings.routesToSuperStream === true && partitionRef(stream)?.superStream === `${name}`;
 }
 
 /** The distinct keys among the routing key, `CC` and `BCC` (SPEC X4). */

@@ -26,6 +26,7 @@ interface Translated {
   readonly section: Section;
   readonly fields: Fields;
   readonly extras?: QueueExtras;
+  readonly isSuperStream?: boolean;
 }
 
 const VERSION_KEYS = ['rabbit_version', 'rabbitmq_version', 'lavinmq_version'];
@@ -175,8 +176,13 @@ function brokerExchange(entry: Fields, skip: Skip): Translated | undefined {
   const fields = declaredExchangeFields(type, args);
   if (![...EXCHANGE_TYPES, DELAYED_TYPE].some((supported) => supported === fields['type']))
     return void skip('', `the exchange type ${JSON.stringify(type)} is not supported`);
+  const isSuperStream = String(args.get('x-super-stream')) === 'true';
   skipArguments(args.ignored, skip);
   if (args.get('alternate-exchange') === '')
     skip('.arguments.alternate-exchange', 'the default exchange cannot be an alternate exchange');
-  return { section: 'exchanges', fields: { ...fields, name, internal, auto_delete } };
+  return {
+    section: 'exchanges',
+    fields: { ...fields, name, internal, auto_delete },
+    isSuperStream,
+  };
 }

@@ -27,6 +27,11 @@ export interface BindingDefinition {
   readonly arguments: BindingArguments;
 }
 
+export interface ExportedSuperStream extends Entry<SuperStreamName, SuperStreamDeclaration> {
+  /** From its exchange to each partition, in order. */
+  readonly bindings: readonly BindingDefinition[];
+}
+
 export interface Definitions {
   readonly streams: Entry<StreamName, StreamSettings>[];
   readonly superStreams: Entry<SuperStreamName, SuperStreamDeclaration>[];
@@ -40,6 +45,8 @@ export interface Definitions {
   readonly unsupported: Unsupported[];
   /** Set for a broker's export. */
   readonly broker?: Broker;
+  /** Their parts are still among the exchanges, streams and bindings, because the store decides how they are imported. */
+  readonly exportedSuperStreams?: readonly ExportedSuperStream[];
 }
 
 /** Groups and bindings come after the resources that they name. */

@@ -33,6 +33,7 @@ import {
 } from '../super-streams/super-stream.ts';
 import { BrokerTranslator, brokerOf } from './broker-definitions.ts';
 import { rankedPolicies } from './broker-policies.ts';
+import { findSuperStreams } from './broker-super-streams.ts';
 import {
   type Broker,
   type BrokerEntry,
@@ -128,14 +129,21 @@ function* parseExport(
   const { result } = parser;
   const chosen = yield* chooseVhost(brokerEntries(document), vhost);
   const translator = new BrokerTranslator(broker, chosen, result.unsupported);
+  const superStreamPaths = new Set<string>();
   for (const entry of brokerEntries(document)) {
     const { path, fields } = entry;
     const translated = withPath(entry, () => translator.translate(entry));
     if (translated === 'left out') parser.countPattern(fields, `${path}.pattern`);
     else if (translated) parser.add(translated.section, { ...translated, path });
+    if (translated !== 'left out' && translated?.isSuperStream) superStreamPaths.add(path);
     yield;
   }
-  return { ...result, policies: rankedPolicies(result, translator.policies), broker };
+  return {
+    ...result,
+    policies: rankedPolicies(result, translator.policies),
+    broker,
+    exportedSuperStreams: yield* findSuperStreams(result, superStreamPaths),
+  };
 }
 
 /** Prefixes an error with the entry that caused it. */

@@ -9,7 +9,12 @@ import {
   policyTarget,
   queueSources,
 } from '../dead-letters/dead-end-sources.ts';
-import type { ExchangeRoutes, NamedRoute, Topology } from '../dead-letters/dead-ends.ts';
+import {
+  type ExchangeRoutes,
+  type NamedRoute,
+  type Topology,
+  withPartitions,
+} from '../dead-letters/dead-ends.ts';
 import {
   type ExchangeSettings,
   STANDARD_EXCHANGES,
@@ -17,7 +22,12 @@ import {
 } from '../exchanges/exchange.ts';
 import type { StreamSettings } from '../log/settings.ts';
 import { quote } from '../quote.ts';
-import { partitionName } from '../super-streams/super-stream.ts';
+import { SUPER_STREAM_EXCHANGE } from '../super-streams/exchange-routing.ts';
+import {
+  type PartitionLayout,
+  partitionName,
+  type SuperStreamName,
+} from '../super-streams/super-stream.ts';
 import type { Definitions } from './definitions.ts';
 import { compilePolicies, isPolicy, type Policy, type PolicyMatcher, queueKind } from './policy.ts';
 
@@ -26,6 +36,10 @@ export interface ExistingResources {
   readonly streams: readonly { readonly name: string; readonly settings: StreamSettings }[];
   readonly exchanges: readonly { readonly name: string; readonly settings: ExchangeSettings }[];
   readonly policies: readonly Policy[];
+  /** Unset while super streams cannot be exchanges. */
+  readonly routableSuperStreams?:
+    | readonly { readonly name: SuperStreamName; readonly layout: PartitionLayout }[]
+    | undefined;
 }
 
 export interface PlannedDeadLetters {
@@ -135,6 +149,20 @@ function* exchangesOf(
       settings: withExchangePolicy(settings, match('exchanges', name) ?? {}),
       bindings: bindings.get(name) ?? [],
     });
+    yield;
+  }
+  if (!existing.routableSuperStreams) return exchanges;
+  const declared = definitions.superStreams.map(({ name, settings: { layout } }) => ({
+    name,
+    layout,
+  }));
+  for (const superStream of [...declared, ...existing.routableSuperStreams]) {
+    const { name } = superStream;
+    const own = exchanges.get(name) ?? {
+      settings: SUPER_STREAM_EXCHANGE,
+      bindings: bindings.get(name) ?? [],
+    };
+    exchanges.set(name, withPartitions(own, superStream));
     yield;
   }
   return exchanges;

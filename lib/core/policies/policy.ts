@@ -1,4 +1,5 @@
 /** Parses policies and selects the ones that apply to a resource (SPEC POL1, POL2, POL4, POL7). */
+
 import { EXCHANGE_FIELDS } from '../exchanges/parse-exchange.ts';
 import {
   customType,
@@ -15,6 +16,7 @@ import {
 } from '../log/field-table.ts';
 import { STREAM_FIELDS } from '../log/settings.ts';
 import { QUEUE_FIELDS } from '../queues/queue-settings.ts';
+import { quote } from '../quote.ts';
 import { type AppliedPolicy, overrides } from './applied-policy.ts';
 import { compilePattern, hasExclusion, patternError } from './pattern.ts';
 
@@ -170,6 +172,18 @@ function policyValues({ kind, definition }: Policy): Fields {
     return [key, value === null ? undefined : field.type.parse(value, path)] as const;
   });
   return withUnderscores(Object.fromEntries(entries), 'definition.');
+}
+
+/** Explains a policy that has settings, but none for the kinds in its `apply_to` (SPEC POL15). */
+export function neverAppliesWarning({ name, apply_to, definition }: Policy): string | undefined {
+  const keys = Object.keys(definition).filter((key) => definition[key] !== null);
+  const kinds = Object.entries(KEYS_BY_RESOURCE)
+    .filter(([, table]) => keys.some((key) => Object.hasOwn(table, settingName(key))))
+    .map(([kind]) => kind);
+  const applies = (target: string): boolean =>
+    target === 'all' || kinds.some((kind) => target.endsWith(kind));
+  if (keys.length === 0 || apply_to.split(',').some(applies)) return undefined;
+  return `policy ${quote(name)} sets nothing, because ${keys.join(', ')} cannot apply to ${apply_to}; set apply_to to ${kinds.join(',')}`;
 }
 
 export type PolicyMatcher = (resource: ResourceKind, name: string) => AppliedPolicy | undefined;

@@ -7,7 +7,11 @@ import {
   streamFields,
 } from '../../core/amqp/declarations.ts';
 import type { Dialect } from '../../core/amqp/dialect.ts';
-import type { ExchangeSettings } from '../../core/exchanges/exchange.ts';
+import {
+  DELAYED_TYPE,
+  EXCHANGE_TYPES,
+  type ExchangeSettings,
+} from '../../core/exchanges/exchange.ts';
 import { parseExchange } from '../../core/exchanges/parse-exchange.ts';
 import type { MessageFilter } from '../../core/filter/filter.ts';
 import { parseFilter, parseMatch } from '../../core/filter/parse-filter.ts';
@@ -71,6 +75,11 @@ function flag(args: Fields, name: string): boolean {
 
 export function exchangeSettings(method: Method<'exchange.declare'>): ExchangeSettings {
   const fields = read(argumentsOf(method), (args) => declaredExchangeFields(method.type, args));
+  const types: readonly unknown[] = [...EXCHANGE_TYPES, DELAYED_TYPE];
+  if (!types.includes(fields['type']))
+    throw preconditionFailed(
+      `unknown exchange type '${method.type}'; use one of ${types.join(', ')}`,
+    );
   return accepted(
     parseExchange({ ...fields, internal: method.internal, auto_delete: method.autoDelete }),
   ).settings;

@@ -33,6 +33,12 @@ const MAY_ADD_CREDIT = new Set<MethodName>([
   'channel.flow',
   'tx.commit',
 ]);
+const SEES_PUBLISHES = new Set<MethodName>([
+  'basic.get',
+  'queue.declare',
+  'queue.purge',
+  'queue.delete',
+]);
 const NAME_FIELDS = new Set(['exchange', 'queue', 'source', 'destination']);
 
 export interface ChannelEvents {
@@ -48,6 +54,8 @@ export class Channel {
   readonly #publisher: Publisher;
   readonly #queues: QueueMethods;
   #inbox: Command[] = [];
+  /** The place of each method that waits for other channels' publishes, among all that the server has read. */
+  readonly #sequences = new WeakMap<PlainMethod, number>();
   #running: Promise<void> | undefined;
   #released: Promise<void> | undefined;
   /** Set by the first error, after which commands are discarded. */
@@ -72,23 +80,14 @@ export class Channel {
   }
 
   onFrame(frame: Frame): void {
-    if (this.#released !== undefined) {
-      const name = frame.type === FRAME.method && decodeMethod(frame.payload).name;
-      if (name === 'channel.close' || name === 'channel.close-ok') this.#onClose(name);
-      return;
-    }
     try {
-      const command = this.#assembler.add(frame);
-      if (command?.method.name === 'channel.close') this.#onClose('channel.close');
-      else if (command) {
-        this.#context.transport.addBacklog(command.bytes);
-        this.#inbox.push(command);
-        this.#running ??= this.#run();
-      }
+      this.#readFrame(frame);
     } catch (error) {
-      if (clientError(error)?.closesConnection !== false) throw error;
+      if (this.#closesConnection(error)) throw error;
+      if (this.#released !== undefined) return;
+      const cause = frame.type === FRAME.method ? undefined : 'basic.publish';
       // Earlier commands still run.
-      void this.release().then(() => this.#fail(error, 'basic.publish'));
+      void this.release().then(() => this.#fail(error, cause));
     }
   }
 
@@ -100,9 +99,31 @@ export class Channel {
       await this.#running;
       for (const { release } of this.#takeTransaction()) release?.();
       await this.#publisher.flush();
+      this.#context.pendingPublishes.finish(this.#publisher, Number.POSITIVE_INFINITY);
       await this.deliveries.close();
     })().catch((error) => this.#events.failConnection(error));
     return this.#released;
+  }
+
+  #readFrame(frame: Frame): void {
+    if (this.#released !== undefined) {
+      const name = frame.type === FRAME.method && decodeMethod(frame.payload).name;
+      if (name === 'channel.close' || name === 'channel.close-ok') this.#onClose(name);
+      return;
+    }
+    const command = this.#assembler.add(frame);
+    if (command?.method.name === 'channel.close') this.#onClose('channel.close');
+    else if (command) this.#enqueue(command);
+  }
+
+  #enqueue(command: Command): void {
+    const { transport, pendingPublishes } = this.#context;
+    transport.addBacklog(command.bytes);
+    if (command.content) pendingPublishes.add(this.#publisher, command.method, command.content);
+    else if (SEES_PUBLISHES.has(command.method.name))
+      this.#sequences.set(command.method, pendingPublishes.nextSequence());
+    this.#inbox.push(command);
+    this.#running ??= this.#run();
   }
 
   #onClose(name: 'channel.close' | 'channel.close-ok'): void {
@@ -123,7 +144,7 @@ export class Channel {
   #fail(error: unknown, cause?: MethodName): void {
     if (this.#failure !== undefined) return;
     // Damage concerns one queue or stream, and reconnecting would not help.
-    if (!isCorrupt(error) && clientError(error)?.closesConnection !== false) {
+    if (!isCorrupt(error) && this.#closesConnection(error)) {
       this.#failure = this.release();
       this.#events.failConnection(error, cause);
       return;
@@ -133,6 +154,12 @@ export class Channel {
       this.#context.send({ name: 'channel.close', ...fields });
       this.#hasSentClose = true;
     });
+  }
+
+  #closesConnection(error: unknown): boolean {
+    const known = clientError(error);
+    if (known?.isUnsupported) return this.#context.components.dialect === 'rabbitmq';
+    return known?.closesConnection ?? true;
   }
 
   async #run(): Promise<void> {
@@ -170,6 +197,7 @@ export class Channel {
       throw new AmqpError('NOT_IMPLEMENTED', 'immediate is not supported');
     if (this.#transaction) {
       this.#transaction.push(publish);
+      this.#context.pendingPublishes.finish(this.#publisher, 1);
       this.#context.transport.addIncomplete(publish.bytes);
     } else this.#publisher.add(publish);
   }
@@ -183,7 +211,7 @@ export class Channel {
     // The embedded store serves reads without yielding, so pipelined calls would starve other connections.
     await this.#context.takeTurn();
     if (this.#failure !== undefined) return;
-    const fields = await this.#dispatch(method);
+    const fields = await this.#dispatch(method, this.#sequences.get(received) ?? 0);
     this.#audit(method);
     if (this.#failure || WITHOUT_OK.has(method.name)) return;
     if (!('noWait' in method && method.noWait))
@@ -192,7 +220,7 @@ export class Channel {
   }
 
   /** Returns the fields of the `-ok` reply, if it has any. */
-  #dispatch(method: PlainMethod): unknown {
+  #dispatch(method: PlainMethod, sequence: number): unknown {
     switch (method.name) {
       case 'exchange.declare':
         return exchangeDeclare(this.#context, method);
@@ -202,18 +230,18 @@ export class Channel {
       case 'exchange.unbind':
         return exchangeBinding(this.#context, method);
       case 'queue.declare':
-        return this.#queues.declare(method);
+        return this.#queues.declare(method, sequence);
       case 'queue.bind':
       case 'queue.unbind':
         return this.#queues.changeBinding(method);
       case 'queue.purge':
-        return this.#queues.purge(method);
+        return this.#queues.purge(method, sequence);
       case 'queue.delete':
-        return this.#queues.delete(method);
+        return this.#queues.delete(method, sequence);
       case 'basic.consume':
         return this.#queues.consume(method);
       case 'basic.get':
-        return this.#queues.get(method);
+        return this.#queues.get(method, sequence);
       case 'basic.cancel':
         return this.deliveries.cancel(method);
       case 'basic.cancel-ok':

@@ -1,4 +1,5 @@
 /** The state shared by the connections of a server, by the channels of a connection, and by the parts of a channel. */
+
 import type { Components } from '../../services/components.ts';
 import type * as subscriptions from '../../services/subscriptions/consumer.ts';
 import type { Presence } from '../../services/subscriptions/presence.ts';
@@ -7,7 +8,9 @@ import type { UploadTurns } from '../shared/upload-turns.ts';
 import type { Content } from './codec/frames.ts';
 import type { MethodName, OutgoingMethod } from './codec/methods.ts';
 import type { Identity, IdentityDependencies } from './identity.ts';
+import type { IgnoredPriorities } from './ignored-priorities.ts';
 import type { OutgoingMessage } from './message-mapping.ts';
+import type { PendingPublishes } from './pending-publishes.ts';
 import type { Transport } from './transport.ts';
 
 export type Consumer = subscriptions.Consumer<OutgoingMessage>;
@@ -28,6 +31,8 @@ export interface GatewayDependencies extends IdentityDependencies {
 export interface Gateway extends GatewayDependencies {
   readonly dispatchers: Dispatchers<OutgoingMessage>;
   readonly uploads: UploadTurns;
+  readonly ignoredPriorities: IgnoredPriorities;
+  readonly pendingPublishes: PendingPublishes;
 }
 
 export interface ConnectionContext extends Gateway {

@@ -16,7 +16,9 @@ import {
   declareExchange,
   deleteExchange,
   type ExchangeReference,
-  loadExchange,
+  HIDES_SUPER_STREAM,
+  hiddenSuperStreamWarning,
+  openExchange,
   rejectDefault,
 } from '../../services/exchanges/exchanges.ts';
 import { exchangeNotFound, ignoreMissing } from '../../services/shared/log-error.ts';
@@ -39,7 +41,7 @@ export function exchangeReference(text: string): ExchangeReference {
 }
 
 export async function exchangeDeclare(
-  { components, identity: { principal } }: ConnectionContext,
+  { components, telemetry, identity: { principal } }: ConnectionContext,
   method: Method<'exchange.declare'>,
 ): Promise<void> {
   const name = exchangeName(method.exchange);
@@ -47,16 +49,19 @@ export async function exchangeDeclare(
   if (method.passive) {
     if (!hasScopeOn(principal, name)) authorize(principal, 'read', name);
     const reference = exchangeReference(name);
-    if (reference !== DEFAULT_EXCHANGE) await loadExchange(components, reference, dialect);
+    if (reference !== DEFAULT_EXCHANGE) await openExchange(components, reference, dialect);
     return;
   }
   authorize(principal, 'configure', name);
   const valid = newName(name, parseExchangeName);
-  await declareExchange(components, valid, {
+  const declared = await declareExchange(components, valid, {
     principal,
     settings: exchangeSettings(method),
     dialect,
+    joinsSuperStream: true,
   });
+  const message = await hiddenSuperStreamWarning(components, declared);
+  if (message) telemetry.warn(HIDES_SUPER_STREAM, { exchange: name, message });
 }
 
 export async function exchangeDelete(

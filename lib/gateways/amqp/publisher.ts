@@ -25,6 +25,13 @@ import { type Metadata, toMetadata } from './message-mapping.ts';
 
 export const DIRECT_REPLY_TO = 'amq.rabbitmq.reply-to';
 
+/** Consecutive messages usually have the same properties, which are decoded once. */
+interface DecodedProperties {
+  readonly encoded: Buffer;
+  readonly metadata: Metadata;
+  readonly hasPriority: boolean;
+}
+
 export class Publisher {
   confirms = false;
   readonly #context: ChannelContext;
@@ -57,7 +64,7 @@ export class Publisher {
   }
 
   async #run(): Promise<void> {
-    const { takeTurn, transport, fail } = this.#context;
+    const { takeTurn, transport, fail, pendingPublishes } = this.#context;
     for (let first = this.#waiting[0]; first; first = this.#waiting[0]) {
       await takeTurn();
       const { exchange } = first.method;
@@ -69,6 +76,7 @@ export class Publisher {
         fail(error, 'basic.publish');
       }
       for (const { release } of batch) release?.();
+      if (!this.#isTransactional) pendingPublishes.finish(this, batch.length);
       transport.addBacklog(-batch.reduce((sum, { bytes }) => sum + bytes, 0));
     }
     this.#running = undefined;
@@ -117,17 +125,16 @@ export class Publisher {
     if (publishes.some(({ release }) => release))
       await requireLayout(components, LAYOUT_OF.largeMessages, 'a message over 1 MiB');
     const builder = publishes.length > 1 ? new LimitedBuilder() : new BatchBuilder();
-    let last: { readonly encoded: Buffer; readonly metadata: Metadata } | undefined;
-    for (const {
-      method,
-      content: { properties, body },
-    } of publishes) {
-      if (!last?.encoded.equals(properties))
-        last = { encoded: properties, metadata: this.#metadata(properties) };
+    const prioritized = new Set<number>();
+    let last: DecodedProperties | undefined;
+    for (const [index, { method, content }] of publishes.entries()) {
+      const { properties, body } = content;
+      if (!last?.encoded.equals(properties)) last = this.#decode(properties);
+      if (last.hasPriority) prioritized.add(index);
       builder.add({ body, routingKey: method.routingKey, ...last.metadata }, 'message');
     }
     const { batch } = builder.finish();
-    return await publishToExchange(components, {
+    const result = await publishToExchange(components, {
       exchange: exchangeReference(exchange),
       principal,
       batch,
@@ -135,9 +142,12 @@ export class Publisher {
       storesPrefix: true,
       followsBrokers: true,
     });
+    if (prioritized.size > 0)
+      await this.#context.ignoredPriorities.check(result.destinations, prioritized);
+    return result;
   }
 
-  #metadata(encoded: Buffer): Metadata {
+  #decode(encoded: Buffer): DecodedProperties {
     const properties = decodeProperties(encoded);
     const { user } = this.#context.identity;
     if ((properties.user_id ?? user) !== user)
@@ -151,7 +161,11 @@ export class Publisher {
       properties.reply_to = queue;
     }
     const { components, bodyBytesMax } = this.#context;
-    return { ...toMetadata(properties, components.clock.nowMs()), amqp: { bodyBytesMax } };
+    const metadata = {
+      ...toMetadata(properties, components.clock.nowMs()),
+      amqp: { bodyBytesMax },
+    };
+    return { encoded, metadata, hasPriority: Boolean(properties.priority) };
   }
 
   #respond(batch: readonly Publish[], { destinations, undelivered }: ExchangeResult): void {

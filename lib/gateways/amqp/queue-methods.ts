@@ -2,6 +2,7 @@
 
 import { ANYONE, hasScopeOn, permits, type ResourceGrant } from '../../core/access/permission.ts';
 import { KEPT_SETTINGS } from '../../core/amqp/declarations.ts';
+import { dialectAttribute } from '../../core/amqp/dialect.ts';
 import { queueSources } from '../../core/dead-letters/dead-end-sources.ts';
 import { DEAD_END_CODE } from '../../core/dead-letters/dead-end-warnings.ts';
 import { compareFields } from '../../core/log/field-table.ts';
@@ -56,6 +57,8 @@ export class QueueMethods {
   readonly #context: ChannelContext;
   readonly #deliveries: Deliveries;
   #lastDeclared = '';
+  /** The queue of the last `basic.get`, if it had further messages. */
+  #drainedQueue: string | undefined;
   #replyQueue: string | undefined;
 
   constructor(context: ChannelContext, deliveries: Deliveries) {
@@ -68,9 +71,10 @@ export class QueueMethods {
     return this.#replyQueue;
   }
 
-  async declare(method: Method<'queue.declare'>): Promise<Status> {
+  async declare(method: Method<'queue.declare'>, sequence: number): Promise<Status> {
     if (isDirectReplyTo(method.queue) || (await this.#isReplyQueue(method.queue)))
       return { queue: method.queue, messageCount: 0, consumerCount: 1 };
+    if (method.queue || method.passive) await this.#earlierPublishes(method.queue, sequence);
     const status = await (method.passive
       ? this.#inspect(method.queue || this.#lastDeclared)
       : this.#create(method));
@@ -88,13 +92,15 @@ export class QueueMethods {
     });
   }
 
-  async purge(method: Method<'queue.purge'>): Promise<Partial<Status>> {
+  async purge(method: Method<'queue.purge'>, sequence: number): Promise<Partial<Status>> {
+    await this.#earlierPublishes(method.queue, sequence);
     const { name, queue } = await this.#loadToReadOrConfigure(method.queue);
     if (!queue) throw new AmqpError('NOT_IMPLEMENTED', 'a stream can only be purged over HTTP');
     return { messageCount: Math.min(await purgeQueue(this.#context.components, name), COUNT_MAX) };
   }
 
-  async delete(method: Method<'queue.delete'>): Promise<Status | undefined> {
+  async delete(method: Method<'queue.delete'>, sequence: number): Promise<Status | undefined> {
+    await this.#earlierPublishes(method.queue, sequence);
     const { components, presence, dispatchers } = this.#context;
     const target = await this.#load(method.queue, 'configure').catch(ignoreMissing);
     const status = target && (await this.#status(target).catch(ignoreMissing));
@@ -127,8 +133,26 @@ export class QueueMethods {
     return { consumerTag };
   }
 
-  async get(method: Method<'basic.get'>): Promise<void> {
-    const { client, components, transport, dispatchers, send } = this.#context;
+  async get(method: Method<'basic.get'>, sequence: number): Promise<void> {
+    // A loop through a backlog would otherwise take one message for each commit of a busy publisher.
+    const isDraining = this.#drainedQueue === (method.queue || this.#lastDeclared);
+    if (isDraining && (await this.#sendNext(method))) return;
+    await this.#earlierPublishes(method.queue, sequence);
+    if (!(await this.#sendNext(method))) this.#context.send({ name: 'basic.get-empty' });
+  }
+
+  /** A caller without a scope on the queue is refused without a wait, which would tell of its traffic. */
+  #earlierPublishes(requested: string, sequence: number): Promise<void> | undefined {
+    const { identity, pendingPublishes } = this.#context;
+    const name = requested || this.#lastDeclared;
+    return hasScopeOn(identity.principal, name)
+      ? pendingPublishes.storedBefore(sequence, name)
+      : undefined;
+  }
+
+  /** Returns false if the queue has no message. */
+  #sendNext(method: Method<'basic.get'>): Promise<boolean> {
+    const { client, components, transport, dispatchers } = this.#context;
     const run = async () => {
       await transport.drained();
       const target = await this.#load(method.queue, 'read');
@@ -145,10 +169,12 @@ export class QueueMethods {
       const count = delivery && (await countReady(components, target.name).catch(() => 0));
       if (delivery)
         this.#deliveries.sendGetOk(delivery, method.noAck, Math.min(count || 0, COUNT_MAX));
-      else send({ name: 'basic.get-empty' });
+      this.#drainedQueue = count ? target.name : undefined;
+      return Boolean(delivery);
     };
-    client.lastGet = client.lastGet.then(run, run);
-    await client.lastGet;
+    const sent = client.lastGet.then(run, run);
+    client.lastGet = sent;
+    return sent;
   }
 
   async #subscribe(method: Method<'basic.consume'>, consumer: Consumer): Promise<Subscription> {
@@ -240,6 +266,7 @@ export class QueueMethods {
     const gateway = {
       durable: method.durable,
       auto_delete: method.autoDelete,
+      ...dialectAttribute(components.dialect),
       ...(method.exclusive && { owner: this.#own(name) }),
     };
     const { created, description } = await declareQueue(components, name, {

@@ -27,6 +27,7 @@ const args = () =>
     hash_on: z.string().min(1).optional().describe(ARGUMENT_FIELDS.hash_on.description),
     hash_property: option('hash_property'),
     dialect: option('dialect'),
+    super_stream: option('super_stream'),
   });
 
 export const exchangeDeclaration = lazy(() =>
@@ -64,6 +65,7 @@ export const exchange = lazy(() =>
         .describe('The values in force after policies.'),
       exchange_id: z.string().nullable().describe('Changes if the exchange is recreated.'),
       created_at: timeValue('Creation time').nullable(),
+      warnings: warningList(),
     })
     .meta({ id: 'Exchange' }),
 );

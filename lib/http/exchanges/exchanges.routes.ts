@@ -8,6 +8,8 @@ import { listReadable } from '../../services/access/readable-lists.ts';
 import {
   declareExchange,
   deleteExchange,
+  HIDES_SUPER_STREAM,
+  hiddenSuperStreamWarning,
   listExchanges,
   loadExchange,
 } from '../../services/exchanges/exchanges.ts';
@@ -72,9 +74,11 @@ export const exchangeRoutes: readonly Route[] = [
     errors: [...STORE_ERRORS, 'forbidden', ...SETTING_ERRORS, 'settings_mismatch'],
     example: { body: '{"type":"topic"}' },
     mayBeMissing: true,
-    async handle({ principal, components, params, body }) {
+    async handle({ principal, components, params, body, request }) {
       const declaration = { principal, settings: body };
       const { created, entry } = await declareExchange(components, params.exchange, declaration);
+      const warning = await hiddenSuperStreamWarning(components, { created, entry });
+      if (warning) request.warnings.add(HIDES_SUPER_STREAM, 'exchange', warning);
       return { created, value: hideSettings(principal, serializeEntry(entry)) };
     },
   }),

@@ -194,6 +194,7 @@ export const definitionRoutes: readonly Route[] = [
       const parsed = await paced(components.clock, parseDefinitions(document, vhost)).catch(reject);
       checkDialect(parsed, request);
       checkSchedules(parsed, request);
+      checkPolicies(parsed, request);
       const digest = digestOf(body, dialect ? [vhost, dialect] : [vhost]);
       const { done, total, deadEnds, stillPaused, ...result } = await importDefinitions(
         components,
@@ -231,6 +232,13 @@ function checkDialect({ broker, streams }: Definitions, request: RouteRequest): 
     streams[0]?.path ?? '',
     `AMQP consumers of the streams get the broker's default offset and filter matching only from a server with --amqp-dialect ${broker.name}`,
   );
+}
+
+function checkPolicies({ policies }: Definitions, { warnings }: RouteRequest): void {
+  for (const policy of policies) {
+    const section = policy.kind === 'policy' ? 'policies' : 'operator_policies';
+    warnings.checkPolicy(policy, `${section}.${policy.name}.`);
+  }
 }
 
 function checkSchedules({ schedules }: Definitions, { components, warnings }: RouteRequest): void {

@@ -170,6 +170,7 @@ function setRoute({ kind, path, id, noun, permission }: Variant): Route {
       const { before, progress: rollout } = await changePolicies(components, (existing) =>
         withPolicies(existing, [policy]),
       );
+      request.warnings.checkPolicy(policy);
       request.warnings.addDeadEnds(await checkPolicyRoutes(components, principal, policy));
       return {
         created: !before.some(isPolicy(policy)),

@@ -15,7 +15,7 @@ import type { SuperStreamName } from '../../core/super-streams/super-stream.ts';
 import { parseSuperStreamName } from '../../core/super-streams/super-stream.ts';
 import type { Components } from '../../services/components.ts';
 import type { ExchangeReference } from '../../services/exchanges/exchanges.ts';
-import { loadExchange } from '../../services/exchanges/exchanges.ts';
+import { loadExchange, superStreamNamed } from '../../services/exchanges/exchanges.ts';
 import { loadGroup } from '../../services/groups/load-group.ts';
 import {
   loadFirstGroup,
@@ -123,7 +123,8 @@ export const PATH_PARAMETERS: {
     parse: parseExchangeReference,
     isResource: true,
     async requireExists(components, name) {
-      if (name !== DEFAULT_EXCHANGE) await loadExchange(components, name);
+      if (name !== DEFAULT_EXCHANGE && !(await superStreamNamed(components, name)))
+        await loadExchange(components, name);
     },
   },
   super_stream: {

@@ -1,4 +1,5 @@
 /** Warnings about input that was accepted but probably does not do what the sender meant (SPEC IN20). */
+
 import * as z from 'zod';
 import { DEAD_END_CODE, type DeadEndWarning } from '../../core/dead-letters/dead-end-warnings.ts';
 import { parseFilter } from '../../core/filter/parse-filter.ts';
@@ -8,6 +9,7 @@ import { formatDuration } from '../../core/log/duration.ts';
 import { EARLIEST_INTEGER_MS } from '../../core/log/instant.ts';
 import { parsePosition } from '../../core/log/position-syntax.ts';
 import { bindingKeyWarning } from '../../core/mqtt/topics.ts';
+import { neverAppliesWarning, type Policy } from '../../core/policies/policy.ts';
 import { lazy } from '../schemas/lazy.ts';
 
 export interface Warning {
@@ -90,6 +92,11 @@ export class Warnings {
   ): void {
     const message = bindingKeyWarning(source, routing_key);
     if (message) this.add('key_looks_like_mqtt_filter', `${path}routing_key`, path + message);
+  }
+
+  checkPolicy(policy: Policy, path = ''): void {
+    const message = neverAppliesWarning(policy);
+    if (message) this.add('policy_never_applies', `${path}apply_to`, message);
   }
 
   addDeadEnds(deadEnds: readonly DeadEndWarning[]): void {

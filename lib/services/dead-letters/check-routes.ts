@@ -15,6 +15,7 @@ import {
   type NamedRoute,
   type Topology,
   UNKNOWN_EXCHANGE,
+  withPartitions,
 } from '../../core/dead-letters/dead-ends.ts';
 import { isDefaultExchange } from '../../core/dead-letters/target.ts';
 import { NOT_DELAYED } from '../../core/exchanges/compiled-exchange.ts';
@@ -28,7 +29,13 @@ import {
 import type { Policy } from '../../core/policies/policy.ts';
 import { isQueueId } from '../../core/queues/queue.ts';
 import type { ExchangeEntry } from '../../ports/exchanges.ts';
+import type { SuperStreamEntry } from '../../ports/super-streams.ts';
 import type { Components } from '../components.ts';
+import {
+  canRouteToSuperStreams,
+  isRoutableSuperStream,
+  superStreamNamed,
+} from '../exchanges/exchanges.ts';
 import { nameRouter } from '../exchanges/open-router.ts';
 import { inWaves } from '../shared/in-waves.ts';
 import { paced } from '../shared/paced.ts';
@@ -87,6 +94,7 @@ export async function checkPolicyRoutes(
 
 interface StoredResources extends ExistingResources {
   readonly exchanges: readonly ExchangeEntry[];
+  readonly superStreams: readonly SuperStreamEntry[];
 }
 
 /**
@@ -100,7 +108,13 @@ export function checkImportedRoutes(
 ): Promise<readonly DeadEndWarning[]> {
   return orNothing(async () => {
     if (existing === undefined) return [];
-    const planned = await paced(components.clock, planDeadLetters(definitions, existing));
+    const routableSuperStreams = (await canRouteToSuperStreams(components))
+      ? existing.superStreams
+      : undefined;
+    const planned = await paced(
+      components.clock,
+      planDeadLetters(definitions, { ...existing, routableSuperStreams }),
+    );
     if (planned === undefined) return [];
     const { sources, topology } = planned;
     const stored = new Map(existing.exchanges.map((entry) => [`${entry.name}`, entry]));
@@ -226,10 +240,16 @@ async function loadExchange(
   name: string,
 ): Promise<ExchangeRoutes | undefined> {
   const parsed = parseExchangeName(name);
-  const entry = parsed.kind === 'ok' ? await components.exchanges.load(parsed.name) : undefined;
-  if (entry === undefined) return undefined;
+  if (parsed.kind === 'reject') return undefined;
+  const entry = await components.exchanges.load(parsed.name);
+  const hasPartitions = entry
+    ? entry.settings.routesToSuperStream
+    : await isRoutableSuperStream(components, parsed.name);
+  const superStream = hasPartitions ? await superStreamNamed(components, name) : undefined;
+  if (entry === undefined) return superStream && withPartitions(undefined, superStream);
   const bindings = await bindingsOf(components, entry);
-  return bindings ? { settings: entry.settings, bindings } : UNKNOWN_EXCHANGE;
+  const routes = bindings ? { settings: entry.settings, bindings } : UNKNOWN_EXCHANGE;
+  return superStream ? withPartitions(routes, superStream) : routes;
 }
 
 /** Undefined if there are too many. */

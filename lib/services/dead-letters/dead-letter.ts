@@ -1,11 +1,13 @@
 /** Routes a dead message and builds its copy (SPEC DL1-DL5). */
 
+import type { Dialect } from '../../core/amqp/dialect.ts';
 import {
   cyclicDestinations,
   type Death,
   deathHeaders,
   deathsIn,
   errorFieldsOf,
+  lastDeathHeaders,
 } from '../../core/dead-letters/deaths.ts';
 import type { LossReason, PlannedDeath } from '../../core/dead-letters/outbox.ts';
 import { isDefaultExchange, REDIRECT_HEADERS, redirectOf } from '../../core/dead-letters/target.ts';
@@ -19,6 +21,7 @@ import { idPrefixOf, ORIGIN_HEADER } from '../../core/push/target.ts';
 import { QUEUE_GROUP } from '../../core/queues/queue.ts';
 import type { WireRecord } from '../../wire/record.ts';
 import type { Components } from '../components.ts';
+import { loadRoutes } from '../exchanges/load-routes.ts';
 import { nameRouter, type Router } from '../exchanges/open-router.ts';
 import { ROUTING_KEYS_MAX } from '../exchanges/routed-batch.ts';
 import type { LoadedGroup } from '../groups/load-group.ts';
@@ -51,7 +54,7 @@ function ownKey({ reference }: LoadedGroup, { routingKey, exchange }: WireRecord
 export function deadLetterOf(
   source: LoadedGroup,
   record: WireRecord,
-  plan: PlannedDeath & { readonly error?: string | undefined },
+  plan: PlannedDeath & { readonly error?: string | undefined; readonly dialect: Dialect },
 ): WireRecord {
   const { headers, keysIn, redirect } = inspect(source, record);
   const { stream, group } = source.reference;
@@ -68,8 +71,14 @@ export function deadLetterOf(
     ...(expiration !== undefined && { 'original-expiration': String(expiration) }),
   };
   const target = { exchange: '', routingKey: ownKey(source, record), ...plan.target, ...redirect };
+  const dialects = [plan.dialect, source.stream.settings.queue?.gateway?.['dialect']];
+  // Headers that a message already has must not describe an earlier death.
+  const namesLastDeath = dialects.includes('rabbitmq') || headers.has('x-last-death-queue');
   return {
-    ...withHeaders(rest, deathHeaders(deathsIn(headers), death)),
+    ...withHeaders(rest, {
+      ...deathHeaders(deathsIn(headers), death),
+      ...(namesLastDeath && lastDeathHeaders(death)),
+    }),
     routingKey: Buffer.from(target.routingKey),
     ...(Object.keys(properties).length > 0 && {
       properties: Buffer.from(JSON.stringify(properties)),
@@ -98,6 +107,9 @@ const HEADERS_OF_A_DEATH: ReadonlySet<string> = new Set([
   'x-first-death-queue',
   'x-first-death-reason',
   'x-first-death-exchange',
+  'x-last-death-queue',
+  'x-last-death-reason',
+  'x-last-death-exchange',
 ]);
 
 /** The message as it was before its last death, without its history (SPEC DL11). */
@@ -146,9 +158,11 @@ export class DeadLetterRouter {
       routingKey === undefined
         ? routingKeys(ownKey(source, record), [...keysIn('CC'), ...keysIn('BCC')])
         : [routingKey];
+    const letter = deadLetterOf(source, record, { ...plan, dialect: this.#components.dialect });
     const bound = await this.#destinations(exchange, {
       keys: keys.filter((key) => routingKeyError(key) === undefined).slice(0, ROUTING_KEYS_MAX),
-      headers: new RoutedHeaders(decoder.decode(deadLetterOf(source, record, plan).headers)),
+      headers: new RoutedHeaders(decoder.decode(letter.headers)),
+      key: record.key,
       properties: record.properties,
       skipsHashing: true,
       hold: () => NOT_DELAYED,
@@ -192,7 +206,7 @@ export class DeadLetterRouter {
       return { route: nameRouter(this.#components, destinationsMax) };
     const parsed = parseExchangeName(exchange);
     const graph =
-      parsed.kind === 'ok' ? await this.#components.exchanges.routes(parsed.name) : undefined;
+      parsed.kind === 'ok' ? await loadRoutes(this.#components, parsed.name) : undefined;
     return (
       graph && {
         route: (message, gone) => routeMessage(graph, message, { gone, destinationsMax }),

@@ -32,7 +32,10 @@ export async function forwardRejected(
   const missed = new Map<Letter, LossReason>();
   for (const { record, jsonChecked } of rejected) {
     const found = await router.route(record, death);
-    const letter = { record: deadLetterOf(source, record, death), jsonChecked };
+    const letter = {
+      record: deadLetterOf(source, record, { ...death, dialect: components.dialect }),
+      jsonChecked,
+    };
     missed.set(letter, typeof found === 'string' ? found : death.reason);
     if (typeof found !== 'string')
       copies.push(...found.map((one) => ({ destination: one, letter })));

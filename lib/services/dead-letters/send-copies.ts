@@ -72,6 +72,7 @@ export async function sendCopies(
             ...plan,
             reason,
             offset: one.offset,
+            dialect: components.dialect,
             error: plan.errors?.find((error) => hasOffset(error.runs, one.offset))?.text,
           }),
     publishingId: ids.get(one.offset) ?? 0,

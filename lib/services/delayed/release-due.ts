@@ -21,6 +21,7 @@ import { isRegulated } from '../../core/queues/queue-state.ts';
 import { corruptError, ignoreCorrupt, isCorrupt } from '../../ports/store-error.ts';
 import type { DueMessage, Released, ReleaseReport } from '../../ports/timers.ts';
 import type { Components } from '../components.ts';
+import { loadRoutes } from '../exchanges/load-routes.ts';
 import { NEVER_DELAY, routedMessages } from '../exchanges/routed-batch.ts';
 import { isGone } from '../groups/load-group.ts';
 import { prepareQueue, shortestExpiration } from '../queues/append-to-queue.ts';
@@ -166,17 +167,14 @@ function isLargeMessage({ record }: DueMessage): boolean {
 }
 
 /** Loads the routing graph of each target exchange. The entry is undefined if that incarnation was deleted. */
-async function graphsOf(
-  { exchanges }: Pick<Components, 'exchanges'>,
-  due: readonly DueMessage[],
-): Promise<Graphs> {
+async function graphsOf(components: Components, due: readonly DueMessage[]): Promise<Graphs> {
   const targets = new Map<string, DelayTarget>(due.map(({ target }) => [target.id, target]));
   const graphs = await inWaves(
     [...targets.values()].filter((target) => target.kind === 'exchange'),
     async ({ name, id }) => {
-      const graph = await exchanges
-        .routes(name)
-        .catch((error: unknown) => ignoreCorrupt(error) ?? ('damaged' as const));
+      const graph = await loadRoutes(components, name).catch(
+        (error: unknown) => ignoreCorrupt(error) ?? ('damaged' as const),
+      );
       return [id, graph === 'damaged' || graph?.start.id === id ? graph : undefined] as const;
     },
   );

@@ -15,6 +15,7 @@ import {
   routingKeyError,
   routingKeyOf,
 } from '../../core/exchanges/binding.ts';
+import type { ExchangeName } from '../../core/exchanges/exchange.ts';
 import { isSessionQueue } from '../../core/queues/queue-settings.ts';
 import { quote } from '../../core/quote.ts';
 import type { ExchangeEntry } from '../../ports/exchanges.ts';
@@ -22,10 +23,22 @@ import type { ListQuery } from '../../ports/log-store.ts';
 import { authorizeBinding, authorizeKeys } from '../access/authorize.ts';
 import type { Components } from '../components.ts';
 import { type ListPage, listPage } from '../shared/list-page.ts';
-import { exchangeNotFound, invalid, sessionOnly } from '../shared/log-error.ts';
+import {
+  exchangeNotFound,
+  invalid,
+  isMissing,
+  LogError,
+  sessionOnly,
+} from '../shared/log-error.ts';
 import { retryOnConflict } from '../shared/retry-on-conflict.ts';
 import { loadQueueStream, loadStream } from '../streams/load-stream.ts';
-import { type ExchangeReference, loadExchange, rejectDefault } from './exchanges.ts';
+import {
+  type ExchangeReference,
+  loadExchange,
+  openExchange,
+  rejectDefault,
+  superStreamNamed,
+} from './exchanges.ts';
 
 export interface BindingEnds {
   readonly principal: Principal;
@@ -100,7 +113,7 @@ async function loadAuthorizedSource(
   key: string,
 ): Promise<ExchangeEntry> {
   authorizeBinding(principal, source, destination.name);
-  const entry = await loadExchange(components, rejectDefault(source), dialect);
+  const entry = await openExchange(components, rejectDefault(source), dialect);
   const { type } = entry.settings;
   authorizeKeys(principal, { grant: 'read', exchange: source, type, keys: [key] });
   return entry;
@@ -116,13 +129,31 @@ async function loadDestination(
   { kind, name }: DestinationName,
 ): Promise<Destination> {
   if (kind === 'exchange') {
-    const { exchangeId: id } = await loadExchange(components, name);
+    const { exchangeId: id } = await openExchange(components, name);
     return { kind, name, id };
   }
   const { streamId: id, settings } = await (kind === 'queue' ? loadQueueStream : loadStream)(
     components,
     name,
-  );
+  ).catch((error: unknown) => explainSuperStream(components, name, error));
   if (isSessionQueue(settings.queue)) throw sessionOnly('bind');
   return { kind: 'stream', name, id };
+}
+
+async function explainSuperStream(
+  components: Components,
+  name: string,
+  error: unknown,
+): Promise<never> {
+  if (!(error instanceof LogError && isMissing(error))) throw error;
+  if (error.details?.['actual_kind'] || !(await superStreamNamed(components, name))) throw error;
+  const exchange = await components.exchanges.load(name as ExchangeName);
+  if (exchange && !exchange.settings.routesToSuperStream) throw error;
+  throw new LogError(
+    `${quote(name)} is a super stream; bind it with the destination type exchange`,
+    {
+      code: error.code,
+      details: { ...error.details, actual_kind: 'super_stream' },
+    },
+  );
 }

@@ -14,13 +14,16 @@ import {
 } from '../../core/exchanges/exchange.ts';
 import { exchangeDifference, exchangeFields } from '../../core/exchanges/parse-exchange.ts';
 import { LAYOUT_OF } from '../../core/layout-features.ts';
+import { SUPER_STREAM_EXCHANGE } from '../../core/super-streams/exchange-routing.ts';
+import type { SuperStreamName } from '../../core/super-streams/super-stream.ts';
 import type { ExchangeEntry } from '../../ports/exchanges.ts';
 import type { ListQuery } from '../../ports/log-store.ts';
+import type { SuperStreamEntry } from '../../ports/super-streams.ts';
 import { authorizeForwarding } from '../access/authorize.ts';
 import type { Components } from '../components.ts';
 import { loadMatcher } from '../policies/match-policies.ts';
 import { type ListPage, listPage } from '../shared/list-page.ts';
-import { exchangeNotFound, LogError } from '../shared/log-error.ts';
+import { exchangeNotFound, ignoreMissing, LogError } from '../shared/log-error.ts';
 import { requireLayout } from '../shared/require-layout.ts';
 import { retryOnConflict } from '../shared/retry-on-conflict.ts';
 
@@ -38,6 +41,8 @@ export interface ExchangeRequest {
   readonly settings: ExchangeSettings;
   /** Set by AMQP and imports. A new exchange gets it if the table can store it (SPEC X12). */
   readonly dialect?: Dialect | undefined;
+  /** Set by AMQP, whose clients declare the exchange of a super stream as a plain direct one (SPEC SS7). */
+  readonly joinsSuperStream?: boolean;
 }
 
 export async function declareExchange(
@@ -65,7 +70,7 @@ export async function declareExchange(
     const entry = {
       name: own,
       exchangeId: id,
-      settings: withExchangePolicy(await newSettings(components, request), policy),
+      settings: withExchangePolicy(await newSettings(components, own, request), policy),
       createdMs: clock.nowMs(),
     };
     if (await exchanges.create(entry)) return { created: true, entry };
@@ -76,8 +81,16 @@ export async function declareExchange(
 /** The settings with which the request would create an exchange. */
 async function newSettings(
   components: Components,
-  { settings, dialect }: Omit<ExchangeRequest, 'principal'>,
+  name: ExchangeName,
+  { settings, dialect, joinsSuperStream }: Omit<ExchangeRequest, 'principal'>,
 ): Promise<ExchangeSettings> {
+  if (settings.routesToSuperStream) await requireSuperStreamLayout(components);
+  if (
+    joinsSuperStream &&
+    settings.type === 'direct' &&
+    (await isRoutableSuperStream(components, name))
+  )
+    return { ...settings, routesToSuperStream: true };
   if (settings.dialect) await requireLayout(components, LAYOUT_OF.dialects, 'arguments.dialect');
   if (settings.hashProperty && !dialect)
     await requireLayout(components, LAYOUT_OF.hashProperty, 'arguments.hash_property');
@@ -95,7 +108,7 @@ export function withDialect(
   return takesDialect(settings.type) ? { dialect, ...settings } : settings;
 }
 
-/** A standard exchange is created if necessary, with the dialect. */
+/** For reads. Only a standard exchange is created if necessary, with the dialect. */
 export async function loadExchange(
   components: Components,
   name: ExchangeName,
@@ -106,6 +119,83 @@ export async function loadExchange(
   const settings = standardSettings(name);
   if (settings === undefined) throw exchangeNotFound(name);
   return (await declareExchange(components, name, { principal: ANYONE, settings, dialect })).entry;
+}
+
+/** Like {@link loadExchange}, and also creates the exchange of a super stream (SPEC SS7). */
+export async function openExchange(
+  components: Components,
+  name: ExchangeName,
+  dialect?: Dialect,
+): Promise<ExchangeEntry> {
+  const entry =
+    (await loadExchange(components, name, dialect).catch(ignoreMissing)) ??
+    (await createForSuperStream(components, name));
+  if (entry) return entry;
+  if (!(await superStreamNamed(components, name))) throw exchangeNotFound(name);
+  throw new LogError(
+    `the super stream ${JSON.stringify(name)} can be used as an exchange only after \`varve upgrade\``,
+    { code: 'exchange_not_found', details: { exchange: name } },
+  );
+}
+
+/** Call when no exchange has the name. Undefined unless a super stream has it. */
+export async function createForSuperStream(
+  components: Components,
+  name: ExchangeName,
+): Promise<ExchangeEntry | undefined> {
+  if (!(await isRoutableSuperStream(components, name))) return undefined;
+  try {
+    const request = { principal: ANYONE, settings: SUPER_STREAM_EXCHANGE };
+    return (await declareExchange(components, name, request)).entry;
+  } catch (error) {
+    if (!(error instanceof LogError) || error.code !== 'settings_mismatch') throw error;
+    // A concurrent declaration took the name.
+    return await components.exchanges.load(name);
+  }
+}
+
+export function superStreamNamed(
+  { superStreams }: Pick<Components, 'superStreams'>,
+  name: string,
+): Promise<SuperStreamEntry | undefined> {
+  return superStreams.load(name as SuperStreamName);
+}
+
+export async function isRoutableSuperStream(
+  components: Components,
+  name: ExchangeName,
+): Promise<boolean> {
+  return (
+    (await superStreamNamed(components, name)) !== undefined &&
+    (await canRouteToSuperStreams(components))
+  );
+}
+
+/** Also notices an upgrade that the cached layout predates. */
+export async function canRouteToSuperStreams(components: Components): Promise<boolean> {
+  try {
+    await requireSuperStreamLayout(components);
+    return true;
+  } catch (error) {
+    if (error instanceof LogError && error.code === 'setting_not_supported') return false;
+    throw error;
+  }
+}
+
+export function requireSuperStreamLayout(components: Components): Promise<void> {
+  return requireLayout(components, LAYOUT_OF.superStreamExchanges, 'arguments.super_stream');
+}
+
+export const HIDES_SUPER_STREAM = 'exchange_hides_super_stream';
+
+/** The text of that warning, for a new exchange. The declaration has succeeded, so a failed check finds nothing. */
+export async function hiddenSuperStreamWarning(
+  components: Components,
+  { created, entry: { name, settings } }: ExchangeDeclaration,
+): Promise<string | undefined> {
+  if (!created || settings.routesToSuperStream) return undefined;
+  if (!(await superStreamNamed(components, name).catch(() => undefined))) return undefined;
+  return `the exchange ${JSON.stringify(name)} does not route to the super stream of that name; if it should, delete the exchange and use the name without declaring it`;
 }
 
 export function standardSettings(name: ExchangeName): ExchangeSettings | undefined {

@@ -8,7 +8,6 @@ import {
   DEFAULT_EXCHANGE,
   type ExchangeName,
   type ExchangeSettings,
-  STANDARD_EXCHANGES,
 } from '../../core/exchanges/exchange.ts';
 import {
   DESTINATIONS_MAX,
@@ -23,7 +22,8 @@ import type { DeduplicatingExchange } from '../../ports/exchanges.ts';
 import type { Components } from '../components.ts';
 import { exchangeNotFound, LogError } from '../shared/log-error.ts';
 import type { ExchangeReference } from './exchanges.ts';
-import { loadExchange } from './exchanges.ts';
+import { openExchange } from './exchanges.ts';
+import { loadRoutes } from './load-routes.ts';
 
 export interface Router {
   /** Routes one message, ignoring the destinations in `gone`. */
@@ -55,13 +55,15 @@ export async function openRouter(
       route: nameRouter(components, limitOf(isUnlimited)),
       pruneBindings: async () => {},
     };
-  let graph = await components.exchanges.routes(name);
-  if (graph === undefined && STANDARD_EXCHANGES.has(name)) {
-    await loadExchange(components, name);
-    graph = await components.exchanges.routes(name);
+  let graph = await loadRoutes(components, name);
+  if (graph === undefined) {
+    await openExchange(components, name);
+    graph = await loadRoutes(components, name);
   }
   if (graph === undefined) throw exchangeNotFound(name);
   const { id: exchangeId, settings } = graph.start;
+  if (settings.routesToSuperStream && !graph.superStreams?.has(name))
+    throw withoutSuperStream(name);
   if (settings.internal) throw internalExchange(name);
   const { type, deduplication, delayed } = settings;
   // A routing record lists the destinations in one table item.
@@ -70,7 +72,8 @@ export async function openRouter(
     name,
     type,
     isUnlimited: destinationsMax > DESTINATIONS_MAX,
-    route: (message, gone) => routeMessage(graph, message, { gone, destinationsMax }),
+    route: (message, gone) =>
+      routeMessage(graph, message, { gone, destinationsMax, isPublish: true }),
     pruneBindings: (gone) => graph.pruneBindings(gone),
     ...(deduplication && { deduplicating: { exchangeId, deduplication } }),
     ...(delayed && { holding: { name, id: exchangeId } }),
@@ -107,6 +110,13 @@ export function nameRouter(
       ? { kind: 'too_many' }
       : { kind: 'ok', destinations, holds: [] };
   };
+}
+
+function withoutSuperStream(name: ExchangeName): LogError {
+  return new LogError(
+    `the super stream of exchange ${JSON.stringify(name)} does not exist; create it, or delete the exchange`,
+    { code: 'exchange_not_found', details: { exchange: name } },
+  );
 }
 
 export function internalExchange(name: ExchangeName): LogError {

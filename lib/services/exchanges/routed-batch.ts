@@ -38,7 +38,7 @@ export function* routedMessages(
 ): Generator<RoutedMessage> {
   const reader = new VarintReader(records);
   for (let index = 0; index < count; index++) {
-    const { routingKey, headers, properties } = decodeRecord(reader);
+    const { key, routingKey, headers, properties } = decodeRecord(reader);
     const text = headers && decoder.decode(headers);
     const routed = new RoutedHeaders(text);
     const keys = keysOf(
@@ -46,7 +46,7 @@ export function* routedMessages(
       { headers: routed, text },
       `messages[${index}]`,
     );
-    yield { keys, headers: routed, properties, hold: () => holding(index, routed) };
+    yield { key, keys, headers: routed, properties, hold: () => holding(index, routed) };
   }
 }
 

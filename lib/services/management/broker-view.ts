@@ -1,7 +1,14 @@
 /** Shows queues, streams, exchanges and bindings as the resources of a broker (SPEC MG1-MG3). */
+
 import { LRUCache } from 'lru-cache';
 import { type Principal, permits } from '../../core/access/permission.ts';
-import { type Binding, type BindingArguments, NO_ARGUMENTS } from '../../core/exchanges/binding.ts';
+import {
+  type Binding,
+  type BindingArguments,
+  bindingName,
+  NO_ARGUMENTS,
+  storedArguments,
+} from '../../core/exchanges/binding.ts';
 import {
   DEFAULT_EXCHANGE,
   type ExchangeSettings,
@@ -9,11 +16,19 @@ import {
 } from '../../core/exchanges/exchange.ts';
 import type { Fields } from '../../core/log/field-table.ts';
 import { isHiddenStream } from '../../core/log/ids.ts';
+import {
+  PARTITION_ORDER,
+  partitionKeys,
+  SUPER_STREAM_EXCHANGE,
+} from '../../core/super-streams/exchange-routing.ts';
+import { partitionName } from '../../core/super-streams/super-stream.ts';
 import type { StreamEntry } from '../../ports/catalog.ts';
 import type { ExchangeEntry } from '../../ports/exchanges.ts';
+import type { SuperStreamEntry } from '../../ports/super-streams.ts';
 import { isForeign } from '../access/exclusive-queues.ts';
 import type { Components } from '../components.ts';
 import { propertiesKeyOf } from '../exchanges/bindings.ts';
+import { canRouteToSuperStreams } from '../exchanges/exchanges.ts';
 import { ignoreGone } from '../groups/load-group.ts';
 import { listAll } from '../policies/export-definitions.ts';
 import { describeQueue } from '../queues/manage-queue.ts';
@@ -39,20 +54,29 @@ export interface VisibleExchange {
   /** Empty for the default exchange. */
   readonly name: string;
   readonly settings: ExchangeSettings;
-  /** Absent for the default exchange, and for a standard one that was never used. */
+  /** Absent for the default exchange, and for a standard one or a super stream's that was never used. */
   readonly entry?: ExchangeEntry;
+  readonly superStream?: SuperStreamEntry;
 }
 
 export async function visibleExchanges(
-  { exchanges }: Components,
+  components: Components,
   principal: Principal,
   names?: readonly string[],
 ): Promise<readonly VisibleExchange[]> {
+  const { exchanges, superStreams } = components;
   const all = new Map<string, VisibleExchange>();
   for (const [name, type] of [['', 'direct'] as const, ...STANDARD_EXCHANGES])
     all.set(name, { name, settings: { type, internal: false, autoDelete: false } });
   for (const entry of await listAll((query) => exchanges.list(query), names))
     all.set(entry.name, { name: entry.name, settings: entry.settings, entry });
+  const listed = await listAll((query) => superStreams.list(query), names);
+  const routable = listed.length > 0 && (await canRouteToSuperStreams(components)) ? listed : [];
+  for (const superStream of routable) {
+    const { name } = superStream;
+    const exchange = all.get(name) ?? { name, settings: SUPER_STREAM_EXCHANGE };
+    if (exchange.settings.routesToSuperStream) all.set(name, { ...exchange, superStream });
+  }
   return [...all.values()].filter(({ name }) => {
     const own = name || DEFAULT_EXCHANGE;
     return (names?.includes(own) ?? true) && permits(principal, 'read', own);
@@ -89,7 +113,31 @@ export async function visibleBindings(
       )
       .map((binding) => ({ ...binding, source: name }));
   });
-  return lists.flat();
+  const toPartitions = exchanges.flatMap(({ superStream }, at) => {
+    if (!superStream) return [];
+    // A client may have declared the same bindings.
+    const stored = new Set(
+      lists[at]?.map((one) => bindingName(one.destination, one.propertiesKey)),
+    );
+    return partitionBindings(superStream).filter(
+      ({ destination, propertiesKey }) =>
+        permits(principal, 'read', destination.name) &&
+        !stored.has(bindingName(destination, propertiesKey)),
+    );
+  });
+  return [...lists.flat(), ...toPartitions];
+}
+
+/** The bindings that RabbitMQ would have. */
+function partitionBindings({ name, layout }: SuperStreamEntry): readonly VisibleBinding[] {
+  return partitionKeys(layout).map((routingKey, number) => {
+    const match = {
+      routingKey,
+      arguments: storedArguments(JSON.stringify({ [PARTITION_ORDER]: number })),
+    };
+    const destination = { kind: 'stream', name: partitionName(name, number) } as const;
+    return { source: name, destination, ...match, propertiesKey: propertiesKeyOf(match) };
+  });
 }
 
 /** Since the queue was created. Messages that expired or were dropped count as delivered and acknowledged. */

@@ -22,6 +22,7 @@ import type { TargetDefinition } from '../../core/policies/target-definition.ts'
 import { partitionRef, partitionsOf } from '../../core/super-streams/super-stream.ts';
 import type { Components } from '../components.ts';
 import { checkImportedRoutes } from '../dead-letters/check-routes.ts';
+import { canRouteToSuperStreams } from '../exchanges/exchanges.ts';
 import { authorizeTarget } from '../push/manage-target.ts';
 import { inWaves } from '../shared/in-waves.ts';
 import { afterWrite, LogError } from '../shared/log-error.ts';
@@ -35,6 +36,7 @@ import {
   namedBinding,
 } from './import-plan.ts';
 import type { DefinitionChange, Step } from './import-step.ts';
+import { resolveSuperStreams } from './import-super-streams.ts';
 import { ownerOf } from './import-targets.ts';
 import { loadSchedules, stillPausedSchedules } from './schedule-definitions.ts';
 
@@ -68,17 +70,19 @@ const WAVE_SIZE = 32;
 
 export async function importDefinitions(
   components: Components,
-  definitions: Definitions,
+  parsed: Definitions,
   { principal, dryRun, dialect, resumeAt, endMs }: ImportOptions,
 ): Promise<ImportOutcome> {
   const { clock } = components;
+  const definitions = await resolveSuperStreams(components, parsed);
+  const routesToSuperStreams = await canRouteToSuperStreams(components);
   const items = await paced(clock, itemsOf(definitions, principal));
   const origin = originOf(definitions, {
     dialect,
     storesDialect: await components.layout.writable(LAYOUT_OF.dialects),
   });
   const planFor = (inventory: Inventory) =>
-    new ImportPlan(components, inventory, { origin, endMs });
+    new ImportPlan(components, inventory, { origin, endMs, routesToSuperStreams });
   const existing = resumeAt === undefined ? await loadAll(components, items) : undefined;
   const whole = existing && planFor(existing);
   if (whole) await paced(clock, whole.add(items));
@@ -87,7 +91,7 @@ export async function importDefinitions(
   const unsupported = whole
     ? [
         ...definitions.unsupported,
-        ...(await paced(clock, policyDifferences(definitions))),
+        ...(await paced(clock, policyDifferences(parsed))),
         ...whole.differences,
       ]
     : [];
@@ -259,7 +263,7 @@ async function loadNamed(components: Components, items: readonly Item[]): Promis
     resources.filter(({ kind }) => kinds.includes(kind)).map(({ name }) => name);
   const inventory = await loadInventory(components, {
     streams: names('stream', 'queue'),
-    superStreams: names('superStream', 'super_stream'),
+    superStreams: names('superStream', 'super_stream', 'exchange'),
     exchanges: names('exchange'),
   });
   const bindings = await inWaves(bindingsIn(items), async ({ source, name }) => {

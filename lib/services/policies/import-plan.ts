@@ -2,6 +2,7 @@
 
 import { ANYONE } from '../../core/access/permission.ts';
 import { KEPT_SETTINGS } from '../../core/amqp/declarations.ts';
+import { dialectAttribute } from '../../core/amqp/dialect.ts';
 import { type BindingName, bindingError, bindingName } from '../../core/exchanges/binding.ts';
 import type { ExchangeName, ExchangeSettings } from '../../core/exchanges/exchange.ts';
 import { exchangeDifference, exchangeFields } from '../../core/exchanges/parse-exchange.ts';
@@ -33,6 +34,7 @@ import {
   queueDifference,
 } from '../../core/queues/queue-settings.ts';
 import { quote } from '../../core/quote.ts';
+import { SUPER_STREAM_EXCHANGE } from '../../core/super-streams/exchange-routing.ts';
 import { superStreamFields } from '../../core/super-streams/parse-super-stream.ts';
 import {
   partitionName,
@@ -48,6 +50,7 @@ import { bindExchange, propertiesKeyOf } from '../exchanges/bindings.ts';
 import {
   comparedWith,
   declareExchange,
+  requireSuperStreamLayout,
   standardSettings,
   withDialect,
 } from '../exchanges/exchanges.ts';
@@ -100,6 +103,8 @@ interface PlanOptions {
   readonly origin: Origin | undefined;
   /** The elapsed time at which a rollout is left to maintenance. */
   readonly endMs: number;
+  /** The table lets a super stream be an exchange. */
+  readonly routesToSuperStreams: boolean;
 }
 
 export class ImportPlan {
@@ -211,7 +216,7 @@ export class ImportPlan {
   }
 
   #exchange({ path, name, settings }: Definitions['exchanges'][number]): Step | undefined {
-    const before = this.#settingsOf(name);
+    const before = this.#ownSettingsOf(name);
     const { origin } = this.#options;
     const planned = before ?? this.#asCreated(settings);
     for (const reason of exchangeDifferences(settings, planned, origin)) this.#list(path, reason);
@@ -223,6 +228,9 @@ export class ImportPlan {
     this.#exchangeSettings.set(name, planned);
     return {
       changes: difference('exchanges', name, [undefined, exchangeFields(planned)]),
+      ...(settings.routesToSuperStream && {
+        check: () => requireSuperStreamLayout(this.#components),
+      }),
       run: () =>
         declareExchange(this.#components, name, { principal, settings, dialect: origin?.dialect }),
     };
@@ -282,7 +290,7 @@ export class ImportPlan {
           : declareQueue(this.#components, name, {
               principal,
               settings,
-              ...(gateway && { gateway }),
+              ...(gateway && { gateway: { ...gateway, ...dialectAttribute(origin?.dialect) } }),
             }),
     };
   }
@@ -414,6 +422,11 @@ export class ImportPlan {
   }
 
   #settingsOf(name: ExchangeName): ExchangeSettings | undefined {
+    const isSuperStream = this.#options.routesToSuperStreams && this.#partitions.has(name);
+    return this.#ownSettingsOf(name) ?? (isSuperStream ? SUPER_STREAM_EXCHANGE : undefined);
+  }
+
+  #ownSettingsOf(name: ExchangeName): ExchangeSettings | undefined {
     const standard = standardSettings(name);
     return this.#exchangeSettings.get(name) ?? (standard && this.#asCreated(standard));
   }

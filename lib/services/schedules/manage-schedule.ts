@@ -16,6 +16,7 @@ import {
   type ScheduleSettings,
   withStoredPause,
 } from '../../core/schedules/schedule.ts';
+import { SUPER_STREAM_EXCHANGE } from '../../core/super-streams/exchange-routing.ts';
 import type { ScheduleWrite, StoredSchedule } from '../../ports/schedules.ts';
 import { ignoreCorrupt } from '../../ports/store-error.ts';
 import {
@@ -27,7 +28,7 @@ import {
 } from '../access/authorize.ts';
 import { foreignQueues } from '../access/exclusive-queues.ts';
 import type { Components } from '../components.ts';
-import { standardSettings } from '../exchanges/exchanges.ts';
+import { standardSettings, superStreamNamed } from '../exchanges/exchanges.ts';
 import { keysOf } from '../exchanges/publish-to-exchange.ts';
 import { EMPTY_BATCH } from '../publish/batch-builder.ts';
 import { inWaves } from '../shared/in-waves.ts';
@@ -172,7 +173,7 @@ function batchOf(message: ScheduledMessage | undefined) {
 }
 
 async function authorizeChange(
-  { exchanges }: Components,
+  components: Components,
   principal: Principal,
   { destination: { kind, name }, timing, message }: Omit<Wanted, 'paused'>,
 ): Promise<void> {
@@ -180,7 +181,10 @@ async function authorizeChange(
   if (kind === 'exchange' && message && !permits(principal, 'write', name)) {
     authorizeExchange(principal, 'write', name);
     const { type = 'topic' } =
-      (await exchanges.load(name))?.settings ?? standardSettings(name) ?? {};
+      (await components.exchanges.load(name))?.settings ??
+      standardSettings(name) ??
+      ((await superStreamNamed(components, name)) && SUPER_STREAM_EXCHANGE) ??
+      {};
     authorizeKeys(principal, { grant: 'write', exchange: name, type, keys: keysOf(batch) });
   } else authorize(principal, 'write', name);
   if (kind !== 'stream') authorizeRedirects(principal, batch);

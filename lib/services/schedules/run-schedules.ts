@@ -22,7 +22,7 @@ import { decodeRecord, encodeRecords, recordBytes } from '../../wire/record.ts';
 import { VarintReader } from '../../wire/varint.ts';
 import type { Components } from '../components.ts';
 import { isRoutable } from '../delayed/release-due.ts';
-import { loadExchange } from '../exchanges/exchanges.ts';
+import { openExchange } from '../exchanges/exchanges.ts';
 import { internalExchange } from '../exchanges/open-router.ts';
 import { LogError, sessionOnly } from '../shared/log-error.ts';
 import { withHeaders } from '../shared/record-headers.ts';
@@ -167,7 +167,7 @@ export async function loadTarget(
   { kind, name }: DestinationName,
 ): Promise<DelayTarget> {
   if (kind === 'exchange') {
-    const { exchangeId: id, settings } = await loadExchange(components, name);
+    const { exchangeId: id, settings } = await openExchange(components, name);
     if (settings.internal) throw internalExchange(name);
     return { kind, name, id };
   }

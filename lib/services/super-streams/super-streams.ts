@@ -1,6 +1,7 @@
 /** Declares, shows, lists and deletes super streams (SPEC SS1, SS4, T17). */
 
 import type { Principal } from '../../core/access/permission.ts';
+import type { ExchangeName } from '../../core/exchanges/exchange.ts';
 import type { Offset, StreamName } from '../../core/log/ids.ts';
 import {
   type Partition,
@@ -11,6 +12,7 @@ import {
   superStreamDifference,
   superStreamId,
 } from '../../core/super-streams/super-stream.ts';
+import type { Exchanges } from '../../ports/exchanges.ts';
 import type { ListQuery } from '../../ports/log-store.ts';
 import { StoreError } from '../../ports/store-error.ts';
 import type { SuperStreamCreation, SuperStreamEntry } from '../../ports/super-streams.ts';
@@ -162,9 +164,9 @@ export async function describeDeclared(
   return { entry, partitions };
 }
 
-/** Returns false if the super stream does not exist. */
+/** Also deletes its exchange (SPEC SS7). Returns false if neither exists. */
 export async function deleteSuperStream(
-  { superStreams, waker }: Components,
+  { superStreams, exchanges, waker }: Components,
   name: SuperStreamName,
 ): Promise<boolean> {
   const entry = await superStreams.load(name);
@@ -173,7 +175,15 @@ export async function deleteSuperStream(
     waker.wake(one.streamId);
   }
   if (removal.kind === 'remaining') throw remaining(removal.partitions, removal.cause);
-  return removal.kind === 'removed';
+  // Last, because a publish creates the exchange again while the super stream exists.
+  const hadExchange = await removeExchangeOf(exchanges, name).catch(afterWrite);
+  return removal.kind === 'removed' || hadExchange;
+}
+
+async function removeExchangeOf(exchanges: Exchanges, name: string): Promise<boolean> {
+  const entry = await exchanges.load(name as ExchangeName);
+  if (!entry?.settings.routesToSuperStream) return false;
+  return await exchanges.remove(entry.name, entry.exchangeId);
 }
 
 function remaining(partitions: readonly StreamName[], cause: unknown): unknown {

@@ -168,6 +168,8 @@ describe.skipIf(missing).each(BUILDS)('beside $commit', ({ commit, version }) =>
     call(newer, 'POST streams/cache-100/messages', {
       messages: [{ text: '', idempotency_key: 'k' }],
     });
+  const publishToPartition = () =>
+    call(newer, 'POST exchanges/clicks/messages', { messages: [{ text: '', routing_key: '1' }] });
   const layout = async () => (await call(newer, 'GET overview')).layout;
   const useFeature = () => call(newer, 'PATCH streams/shared/groups/g', { retain_retries: true });
 
@@ -200,6 +202,12 @@ describe.skipIf(missing).each(BUILDS)('beside $commit', ({ commit, version }) =>
     expect(await storeValues([older, newer], [1, 2, 3, 4])).toBe(8);
     expect(await storeValues([newer, older], [1, 2, 3, 4])).toBe(0);
     await expect(publishKey()).rejects.toThrow(/400 .*needs table layout 9/);
+  });
+
+  test('U1 SS7: a super stream gets no exchange that the older build would misread', async () => {
+    await call(older, 'PUT super-streams/clicks', { partitions: 2 });
+    await expect(publishToPartition()).rejects.toThrow(/404 .*varve upgrade/);
+    expect(await call(older, 'GET exchanges')).toMatchObject({ items: [] });
   });
 
   test('U1: the layout decides on a feature, and a counted drop leaves the group usable', async () => {
@@ -261,6 +269,7 @@ describe.skipIf(missing).each(BUILDS)('beside $commit', ({ commit, version }) =>
     await passTime(5 * MINUTE_MS);
     expect(await useFeature()).toMatchObject({ settings: { retain_retries: true } });
     expect(await layout()).toMatchObject({ writable: LAYOUT_VERSION, writable_at: null });
+    expect(await publishToPartition()).toMatchObject({ destinations: [{ stream: 'clicks-1' }] });
     expect(await storeValues([newer], [5, 1, 2, 3, 4, 5])).toBe(2);
     expect([(await publishKey()).stored, (await publishKey()).stored]).toEqual([1, 0]);
     expect(await (await fetch(`${newer.url}/metrics`)).text()).toContain(

@@ -24,6 +24,8 @@ export class AmqpError extends Error {
   override readonly name = 'AmqpError';
   readonly code: number;
   readonly closesConnection: boolean;
+  /** On a channel, the dialect decides what such an error closes. */
+  readonly isUnsupported: boolean;
 
   constructor(reply: keyof typeof CODES, detail: string) {
     const text = `${reply} - ${detail}`;
@@ -31,6 +33,7 @@ export class AmqpError extends Error {
     super(text.slice(0, new TextEncoder().encodeInto(text, new Uint8Array(255)).read));
     this.code = CODES[reply];
     this.closesConnection = !(reply in CHANNEL_CODES);
+    this.isUnsupported = reply === 'NOT_IMPLEMENTED';
   }
 }
 
