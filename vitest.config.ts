@@ -17,7 +17,7 @@ const PROJECTS = [
   {
     // `vi.mock` needs Vite's module runner and a fresh module cache.
     name: 'mocking',
-    include: ['test/aws/shared/table-layout.test.ts', 'test/upgrade/fixtures.test.ts'],
+    include: ['test/aws/shared/table-layout.test.ts'],
     isolate: true,
     experimental: {},
   },
@@ -28,7 +28,7 @@ const PROJECTS = [
     isolate: true,
   },
   { name: 'conformance', include: ['test/conformance/**/*.test.ts'] },
-  { name: 'stores', include: ['test/{aws,embedded,format}/**/*.test.ts'] },
+  { name: 'stores', include: ['test/{aws,embedded,format,upgrade}/**/*.test.ts'] },
   { name: 'unit', include: ['test/**/*.test.ts'] },
 ];
 

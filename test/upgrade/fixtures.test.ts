@@ -15,7 +15,6 @@ import { createPrometheusMeter } from '../../lib/http/system/prometheus-meter.ts
 import { createLocalWaker } from '../../lib/process/local-waker.ts';
 import { startServer } from '../mqtt/broker.ts';
 import { createApi } from '../support/api.ts';
-import { openStoreInMemory } from '../support/memory-store.ts';
 import { temporaryFolder } from '../support/temporary-folder.ts';
 import { fixturePath, loadAws, readFixture } from './fixture-file.ts';
 import {
@@ -28,8 +27,6 @@ import {
   withKeys,
   withValues,
 } from './workload.ts';
-
-vi.mock('../support/memory-store.ts');
 
 const FIXTURES = readdirSync(new URL('fixtures', import.meta.url))
   .map((file) => file.replace('.json.gz', ''))
@@ -45,11 +42,9 @@ function unpack({ files }) {
 }
 
 function apiOn(openStore) {
-  openStoreInMemory.mockImplementation((_kind, parts) => ({
-    waker: createLocalWaker(),
-    ...openStore(parts),
-  }));
-  return createApi();
+  return createApi({
+    openStore: (_kind, parts) => ({ waker: createLocalWaker(), ...openStore(parts) }),
+  });
 }
 
 async function openAwsFixture(fixture) {
