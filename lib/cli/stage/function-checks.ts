@@ -92,7 +92,7 @@ async function scopedAccess(stage: Stage, name: string): Promise<Outcome> {
   });
   if (result === undefined) return failed(`${Role} does not exist`, RECREATE);
   if (result('EvalDecision')[0] === 'allowed')
-    return passed(`${name} has its URL, and may read the scopes of roles`);
+    return passed(`${name} exists with its URL, and may read the scopes of roles`);
   const fix = `allow ssm:GetParameter on ${parameters}/* for ${Role}, also in its permissions boundary`;
   // The simulation lacks the context of a real request, on which such policies often depend.
   return result('AllowedByOrganizations').includes('false')
