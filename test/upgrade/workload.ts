@@ -387,6 +387,12 @@ async function writeTurns(call) {
   return ['queues/tenants', 'streams/keyed/groups/fair'];
 }
 
+async function writeSuperStreamExchange(call) {
+  await call('PUT super-streams/routed', { partitions: 2 });
+  await call('POST exchanges/routed/messages', { messages: [{ text: 'a', routing_key: '1' }] });
+  return ['exchanges/routed', 'streams/routed-1/messages?from=first'];
+}
+
 /** The features that each folder format added, from format 1 on. Each returns the paths to record. */
 export const FEATURES = [
   writeLog,
@@ -408,5 +414,9 @@ export const FEATURES = [
     ...(await writeError(call)),
     ...(await writeSchedules(call)),
   ],
-  async (call) => [...(await writeIdempotencyKeys(call)), ...(await writeTurns(call))],
+  async (call) => [
+    ...(await writeIdempotencyKeys(call)),
+    ...(await writeTurns(call)),
+    ...(await writeSuperStreamExchange(call)),
+  ],
 ];
