@@ -96,6 +96,8 @@ export interface RedriveOptions {
 export interface QueueEntry extends Omit<StreamEntry, 'stream_id'> {
   readonly queue_id: string;
   readonly type: 'standard' | 'priority' | 'mqtt';
+  /** The shared MQTT subscription that created the queue, and that it ends with. */
+  readonly mqtt_subscription?: string;
 }
 
 export interface QueueInfo extends QueueEntry {

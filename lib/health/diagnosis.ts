@@ -140,6 +140,12 @@ export function diagnoseGroup(group: GroupInfo, now: number, stalledMs = 0): Fin
   });
 }
 
+/** What a queue is to MQTT, if anything. */
+export function mqttRoleOf({ type, mqtt_subscription }: QueueInfo): string | undefined {
+  if (mqtt_subscription) return 'MQTT group';
+  return type === 'mqtt' ? 'MQTT session' : undefined;
+}
+
 export function diagnoseQueue(
   queue: QueueInfo,
   isDeadLetterQueue: boolean,

@@ -22,12 +22,12 @@ describe.each(STORES)('%s', (store) => {
         subscriptions: [{ topic, qos: 1 }],
       })),
     );
-    await hub.subscribe('$share/g/t');
+    await hub.subscribe('$share/g');
     await hub.take(1);
     await server.close();
     expect(hub.packets.slice(-3).flatMap(({ granted }) => granted)).toEqual([1, 0x80, 0x80]);
     expect(api.warnings).toMatchObject(
-      ['5000 filters', 'no shared'].map((text) => ({
+      ['5000 filters', '$share/GROUP/FILTER'].map((text) => ({
         event: 'mqtt_filter_refused',
         reason: expect.stringContaining(text),
       })),

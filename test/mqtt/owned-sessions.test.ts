@@ -6,7 +6,10 @@ import { runningApi } from '../amqp/broker.ts';
 test('MT18: the watermark waits for a session as soon as the end of its hold is being saved', async () => {
   const { components } = runningApi();
   const { signal } = new AbortController();
-  const owned = new OwnedSessions({ components, run: 'run', signal }, { cursor: 9 });
+  const owned = new OwnedSessions(
+    { components, groups: { assign() {} }, run: 'run', signal },
+    { cursor: 9 },
+  );
   const record = { ...newRecord(false), owner: 'run' };
   const session = owned.register('d', { record }, 9);
   session.outbox.postpone({ from: 4, to: 9, count: 5 });

@@ -38,10 +38,10 @@ test('MT23: the CONNACK declares the limits, and a DISCONNECT gives the reason',
     assignedClientIdentifier: expect.stringMatching(/^auto-/),
     maximumPacketSize: 1024 * 1024 - 32,
     sessionExpiryInterval: 60,
-    sharedSubscriptionAvailable: false,
+    sharedSubscriptionAvailable: true,
     topicAliasMaximum: 0,
   });
-  expect(await first.subscribe(['t', '$share/g/t', 'a#'], 2)).toEqual([1, 0x9e, 0x8f]);
+  expect(await first.subscribe(['t', '$share/g/t', 'a#'], 2)).toEqual([1, 1, 0x8f]);
   expect(
     await answer(first, { cmd: 'unsubscribe', messageId: 1, unsubscriptions: ['t', 'u'] }),
   ).toMatchObject({ granted: [0, 0x11] });

@@ -10,6 +10,7 @@ import {
   diagnoseQueue,
   type Finding,
   isFailing,
+  mqttRoleOf,
   STATES,
   severity,
 } from '../../health/diagnosis.ts';
@@ -111,7 +112,7 @@ function groupRow(source: string, group: GroupInfo) {
 }
 
 function queueRow(queue: QueueInfo, hasDeadLetters: boolean) {
-  const usual = queue.type === 'mqtt' ? 'MQTT session' : 'queue';
+  const usual = mqttRoleOf(queue) ?? 'queue';
   return {
     name: queue.name,
     kind: hasDeadLetters ? 'dead-letter queue' : usual,

@@ -1,6 +1,12 @@
 /** Loads the rows of the overview. The partitions of a super stream share one row. */
 
-import { diagnoseCache, diagnoseFailure, type Finding, severity } from '../../health/diagnosis.ts';
+import {
+  diagnoseCache,
+  diagnoseFailure,
+  type Finding,
+  mqttRoleOf,
+  severity,
+} from '../../health/diagnosis.ts';
 import { loadEach, optional } from '../../health/loading.ts';
 import { partitionOwners } from '../../health/topology.ts';
 import { loadQueue } from '../queues/queue-status.ts';
@@ -22,7 +28,7 @@ export interface Row {
   readonly id: string;
   readonly name: string;
   readonly link: string;
-  readonly label?: string;
+  readonly label?: string | undefined;
   readonly samples: readonly Sample[];
   readonly problems: readonly Problem[];
 }
@@ -157,7 +163,7 @@ async function queueRow(name: string): Promise<Row> {
     id: info.queue_id,
     name,
     link,
-    ...(info.type === 'mqtt' && { label: 'MQTT session' }),
+    label: mqttRoleOf(info),
     ...(isDeadLetterQueue && { label: 'dead letters' }),
     samples,
     problems,

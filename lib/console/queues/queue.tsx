@@ -1,6 +1,7 @@
 /** One queue: its counts, its next messages and its settings. */
 
 import type { VNode } from 'preact';
+import { mqttRoleOf } from '../../health/diagnosis.ts';
 import { bytes, count, duration } from '../../health/units.ts';
 import { Edit } from '../editing/resources.tsx';
 import { PushCard } from '../groups/push.tsx';
@@ -67,7 +68,7 @@ export function QueueView({
               <>
                 {info.top_keys && <TopKeys keys={info.top_keys} />}
                 <Plots kind="queues" samples={samples} />
-                {info.type !== 'mqtt' && (
+                {!mqttRoleOf(info) && (
                   <PushCard push={client.queue(name).push} isSet={info.push !== undefined} />
                 )}
                 <EffectiveSettings settings={info.effective_settings}>
@@ -83,7 +84,8 @@ export function QueueView({
 }
 
 function kindOf(status: QueueStatus | undefined): string {
-  if (status?.info.type === 'mqtt') return 'MQTT session';
+  const role = status && mqttRoleOf(status.info);
+  if (role) return role;
   return status?.isDeadLetterQueue ? 'Dead-letter queue' : 'Queue';
 }
 

@@ -2,6 +2,7 @@
 import { hasScopeOn, type Principal, permits } from '../access/permission.ts';
 import type { StreamId } from '../log/ids.ts';
 import { arrayOf, isBoolean, isNumber, isText, oneOf, optional, shape } from '../stored-json.ts';
+import { isShared, SHARED_SUBSCRIPTIONS_MAX, topicFilterOf } from './shared-subscription.ts';
 import { isFilter, MQTT_EXCHANGE, permitsTopic } from './topics.ts';
 
 /** Subscriptions are granted at most QoS 1. */
@@ -10,6 +11,7 @@ export type Qos = 0 | 1;
 export const SUBSCRIPTIONS_MAX = { upgraded: 5_000, before: 100 };
 
 export interface Subscription {
+  /** As the client wrote it, so that of a shared subscription starts with `$share/`. */
   readonly filter: string;
   readonly qos: Qos;
   /** The first offset of the log that it covers. */
@@ -27,7 +29,15 @@ export interface WantedSubscription extends Omit<Subscription, 'from'> {
   readonly retained?: 'if_new' | 'never' | undefined;
 }
 
-export type FilterRefusal = 'invalid' | 'shared' | 'denied' | 'limit' | 'queue_name';
+export type FilterRefusal =
+  | 'invalid'
+  | 'denied'
+  | 'limit'
+  | 'queue_name'
+  | 'share_invalid'
+  | 'share_layout'
+  | 'share_limit'
+  | 'share_name';
 
 export interface Will {
   readonly topic: string;
@@ -150,7 +160,7 @@ export function connectedRecord(
   }: Pick<ClientRecord, 'owner' | 'will'> & { readonly principal: Principal },
 ): ClientRecord {
   const allowed = record.subscriptions.filter(({ filter }) =>
-    permitsTopic(principal, 'read', filter),
+    permitsTopic(principal, 'read', topicFilterOf(filter)),
   );
   const isHeld = hasScopeOn(principal, MQTT_EXCHANGE) || record.subject !== undefined;
   const subject = principal.kind === 'token' && isHeld ? principal.subject : undefined;
@@ -158,26 +168,43 @@ export function connectedRecord(
 }
 
 function refusalOf(filter: string, principal: Principal): FilterRefusal | undefined {
-  if (!permitsTopic(principal, 'read', filter)) return 'denied';
-  if (filter.startsWith('$share/')) return 'shared';
+  if (isShared(filter) && topicFilterOf(filter) === '') return 'share_invalid';
+  if (!permitsTopic(principal, 'read', topicFilterOf(filter))) return 'denied';
   return isFilter(filter) ? undefined : 'invalid';
+}
+
+export interface SubscribeTerms {
+  readonly from: number;
+  readonly max: number;
+  readonly principal: Principal;
+  /** Why the store cannot serve a shared subscription. */
+  refuseShared(filter: string): FilterRefusal | undefined;
 }
 
 /** A repeated filter keeps its start. `owed` get the retained messages. */
 export function addSubscriptions(
   record: ClientRecord,
   wanted: readonly WantedSubscription[],
-  { from, max, principal }: { from: number; max: number; principal: Principal },
+  { from, max, principal, refuseShared }: SubscribeTerms,
 ): { next: ClientRecord; outcomes: (Qos | FilterRefusal)[]; owed: Subscription[] } {
   const all = new Map(record.subscriptions.map((one) => [one.filter, one]));
   const owed: Subscription[] = [];
+  const shared = new Set(all.keys().filter(isShared));
+  const admit = (filter: string): FilterRefusal | undefined => {
+    if (!all.has(filter) && all.size >= max) return 'limit';
+    if (!isShared(filter)) return undefined;
+    if (!shared.has(filter) && shared.size >= SHARED_SUBSCRIPTIONS_MAX) return 'share_limit';
+    shared.add(filter);
+    return refuseShared(filter);
+  };
   const outcomes = wanted.map(({ retained, ...options }) => {
     const earlier = all.get(options.filter);
-    const refusal = refusalOf(options.filter, principal);
-    if (refusal || (!earlier && all.size >= max)) return refusal ?? 'limit';
+    const refusal = refusalOf(options.filter, principal) ?? admit(options.filter);
+    if (refusal) return refusal;
     const one = { ...options, from: earlier?.from ?? from };
     all.set(one.filter, one);
-    if (retained === undefined || (retained === 'if_new' && !earlier)) owed.push(one);
+    const wantsRetained = retained === undefined || (retained === 'if_new' && !earlier);
+    if (wantsRetained && !isShared(one.filter)) owed.push(one);
     return one.qos;
   });
   return { next: withSubscriptions(record, [...all.values()]), outcomes, owed };

@@ -33,6 +33,11 @@ export function swapSeparators(text: string): string {
   return text.replace(/[./]/g, (separator) => (separator === '.' ? '/' : '.'));
 }
 
+/** The binding that matches at least the topics of a filter. */
+export function bindingKeyOf(filter: string): string {
+  return swapSeparators(filter).replaceAll('+', '*');
+}
+
 /** A key with dots and slashes, such as `firmware.v1/2`, is taken to be meant, unless it has MQTT's wildcards (SPEC MT22). */
 export function bindingKeyWarning(exchange: unknown, key: unknown): string | undefined {
   if (exchange !== MQTT_EXCHANGE || typeof key !== 'string') return undefined;

@@ -38,6 +38,7 @@ import {
   STREAM_FIELDS,
   type StreamSettings,
 } from '../log/settings.ts';
+import { shareOf } from '../mqtt/shared-subscription.ts';
 import { withPolicy } from '../policies/applied-policy.ts';
 import type { PushTarget } from '../push/target.ts';
 import { type ConsumerCapacity, PRIORITY_MAX, type QueueRules } from './queue-state.ts';
@@ -327,7 +328,7 @@ export function queueRulesOf(queue: QueueDefinition): QueueRules {
     consumers: sparesConsumers ? capacitiesOf(queue) : [],
     countsDeliveries: settings.count_deliveries || settings.delivery_limit !== null,
     ttlMs: settings.message_ttl,
-    expiresMs: isSessionQueue(queue) ? null : settings.expires,
+    expiresMs: isSessionQueue(queue) || shareOf(queue) ? null : settings.expires,
     ...(isSessionQueue(queue) && { isSession: true }),
     hasExpirations: queue.has_expirations === true,
   };

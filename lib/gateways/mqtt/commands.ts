@@ -2,16 +2,25 @@
 import type { IPublishPacket, ISubscribePacket, IUnsubscribePacket, Packet } from 'mqtt-packet';
 import { NAME_BYTES_MAX } from '../../core/log/limits.ts';
 import type { FilterRefusal, Qos, WantedSubscription } from '../../core/mqtt/client-record.ts';
+import { isShared } from '../../core/mqtt/shared-subscription.ts';
 import { quote } from '../../core/quote.ts';
 import type { DropReporter } from '../../services/mqtt/dropped-publishes.ts';
 import type { Message } from '../../services/mqtt/messages.ts';
 import type { Link } from '../../services/mqtt/outbox.ts';
 import type { Session } from '../../services/mqtt/owned-sessions.ts';
+import type { Resends, Sender } from '../../services/mqtt/resends.ts';
 import type { Sessions } from '../../services/mqtt/sessions.ts';
 import type { SharedLog } from '../../services/mqtt/shared-log.ts';
 import { messageOf } from './message-mapping.ts';
-import { canNeverSucceed, FILTER_REFUSALS, REASON, type Reason, reasonOf } from './reasons.ts';
-import type { Resends, Sender } from './resends.ts';
+import type { Published } from './packets.ts';
+import {
+  canNeverSucceed,
+  FILTER_REFUSALS,
+  ProtocolError,
+  REASON,
+  type Reason,
+  reasonOf,
+} from './reasons.ts';
 
 export interface Client extends Link, Sender {
   readonly id: string | undefined;
@@ -46,7 +55,7 @@ export async function subscribe(
       ({
         topic,
         qos,
-        nl = client.isBridge,
+        nl = client.isBridge && !isShared(topic),
         rap = client.isBridge,
         rh = 0,
       }): WantedSubscription => ({
@@ -59,6 +68,8 @@ export async function subscribe(
       }),
     ),
   );
+  if (filters.some(({ filter, no_local }) => no_local && isShared(filter)))
+    throw new ProtocolError('a shared subscription cannot have the option No Local');
   const accept = ([...outcomes]: readonly (Qos | FilterRefusal)[]) => {
     for (const packet of packets)
       confirm(client, packet, outcomes.splice(0, packet.subscriptions.length));
@@ -164,7 +175,13 @@ export class Publishes {
     if (packet.qos > 0 && !this.#session) return false;
     if (this.#getsReason(packet)) return true;
     if (!canNeverSucceed(error)) return false;
-    return packet.qos === 0 || this.#dependencies.resends.isResending(this.#client, packet);
+    if (packet.qos === 0) return true;
+    const { topic, payload, skippedBytes: bytes = payload.length }: Published = packet;
+    return this.#dependencies.resends.isResending(this.#client, {
+      topic,
+      bytes,
+      isRepeat: packet.dup,
+    });
   }
 
   #take(packet: Packet): void {

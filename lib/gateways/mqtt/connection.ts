@@ -12,6 +12,7 @@ import {
 } from 'mqtt-packet';
 import { ANONYMOUS, ANYONE, type Principal } from '../../core/access/permission.ts';
 import { LAYOUT_OF } from '../../core/layout-features.ts';
+import type { Qos } from '../../core/mqtt/client-record.ts';
 import { fitsName } from '../../core/mqtt/topics.ts';
 import type { Delivery } from '../../services/mqtt/outbox.ts';
 import type { Session } from '../../services/mqtt/owned-sessions.ts';
@@ -77,6 +78,7 @@ export class Connection implements Client {
   readonly #transport: Transport;
   #asked: IConnectPacket['properties'];
   #session: Session | undefined;
+  #canShare = false;
   #commands: Command[] = [];
   #running: Promise<void> | undefined;
   #cancelTimer: () => void;
@@ -118,6 +120,12 @@ export class Connection implements Client {
     this.#gateway.delivered?.add(1);
     this.#transport.write(bytes);
     return true;
+  }
+
+  exceedsPacketSize(message: Delivery, qos: Qos): boolean {
+    if (this.#asked?.maximumPacketSize === undefined) return false;
+    const bytes = encodePublish5(message, qos || undefined, false);
+    return bytes !== undefined && !this.#fits(bytes);
   }
 
   /** The reason is left out if the client does not want it, or has no room for it. */
@@ -286,6 +294,7 @@ export class Connection implements Client {
         throw error instanceof LogError ? new ProtocolError(error.message, REASON.version) : error;
       });
     this.isBridge = 'bridgeMode' in packet && (await components.layout.writable(LAYOUT_OF.mqtt5));
+    this.#canShare = await components.layout.writable(LAYOUT_OF.mqttSharing);
     await this.sessions.connect({
       clientId,
       isClean,
@@ -309,7 +318,7 @@ export class Connection implements Client {
     const expiryMsMax = session.record.is_persistent ? this.#gateway.expiryMs : 0;
     const properties = {
       maximumPacketSize: PACKET_BYTES_MAX,
-      sharedSubscriptionAvailable: false,
+      sharedSubscriptionAvailable: this.#canShare,
       topicAliasMaximum: 0,
       ...(!clientId && { assignedClientIdentifier: session.id }),
       ...((this.expiryMs ?? 0) > expiryMsMax && {

@@ -2,11 +2,11 @@
 
 import { DropReporter } from '../../services/mqtt/dropped-publishes.ts';
 import { startHub } from '../../services/mqtt/hub.ts';
+import { Resends } from '../../services/mqtt/resends.ts';
 import { openLog } from '../../services/mqtt/shared-log.ts';
 import { type Listener, type ListenerOptions, listen } from '../shared/listener.ts';
 import { Connection, type Gateway } from './connection.ts';
 import { REASON } from './reasons.ts';
-import { Resends } from './resends.ts';
 import { InputBudget } from './transport.ts';
 import { type CheckOrigin, createOpener } from './websocket.ts';
 
@@ -37,6 +37,14 @@ export async function listenMqtt(options: MqttOptions): Promise<Listener> {
       help: 'MQTT sessions of this server, connected or not.',
     },
     () => hub.current.sessions.size,
+  );
+  meter?.reading(
+    {
+      kind: 'gauge',
+      name: 'varve_mqtt_shared_subscriptions',
+      help: 'Shared subscriptions whose queues this server keeps for its MQTT sessions.',
+    },
+    () => hub.current.groups.size,
   );
   const gateway: Gateway = {
     ...options,

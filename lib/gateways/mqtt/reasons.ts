@@ -1,5 +1,6 @@
 /** Why the server refuses something, as the reason codes of MQTT 5 and the return codes of MQTT 3 (SPEC MT23). */
 import { type FilterRefusal, SUBSCRIPTIONS_MAX } from '../../core/mqtt/client-record.ts';
+import { SHARED_SUBSCRIPTIONS_MAX } from '../../core/mqtt/shared-subscription.ts';
 import { TAKEN_OVER } from '../../services/mqtt/owned-sessions.ts';
 import { LogError } from '../../services/shared/log-error.ts';
 import { ERROR_CODES } from '../../wire/error-codes.ts';
@@ -33,9 +34,18 @@ export const FILTER_REFUSALS: Record<FilterRefusal, readonly [code: number, reas
     REASON.filter,
     'it must have 1 to 255 bytes, wildcards only as whole levels, and # only last',
   ],
-  shared: [
-    REASON.shared,
-    'there are no shared subscriptions; bind a queue to mqtt.default to share work',
+  share_invalid: [
+    REASON.filter,
+    'a shared subscription must be $share/GROUP/FILTER, with no wildcard in GROUP',
+  ],
+  share_layout: [REASON.shared, 'shared subscriptions need `varve upgrade` on this table'],
+  share_limit: [
+    REASON.quota,
+    `a session can have ${SHARED_SUBSCRIPTIONS_MAX} shared subscriptions`,
+  ],
+  share_name: [
+    REASON.refused,
+    "another resource has the name of the group's queue; delete it, or rename the group",
   ],
   limit: [
     REASON.quota,

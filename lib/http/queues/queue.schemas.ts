@@ -3,6 +3,7 @@
 import * as z from 'zod';
 import { DROP_REASONS } from '../../core/dead-letters/outbox.ts';
 import { formatValue, mapFields } from '../../core/log/field-table.ts';
+import { shareOf } from '../../core/mqtt/shared-subscription.ts';
 import { settingSource } from '../../core/policies/applied-policy.ts';
 import { CURSOR_PATTERN, formatCursor, SKIP_REASONS } from '../../core/queues/plan-redrive.ts';
 import {
@@ -41,6 +42,10 @@ function entryFields() {
     queue_id: streamIdValue('Changes if the queue is recreated.'),
     created_at: timeValue('Creation time'),
     type: z.enum(['standard', 'priority', 'mqtt']),
+    mqtt_subscription: z
+      .string()
+      .optional()
+      .describe('The shared MQTT subscription that created the queue, and that it ends with.'),
     settings: z
       .object(mapFields(QUEUE_FIELDS, (field) => responseSchema(field).optional()))
       .describe('The declared settings.'),
@@ -224,11 +229,13 @@ export function serializeQueueEntry({
 }: QueueEntry): Json<typeof queueEntry> {
   const { declared } = definition;
   const values = effectiveQueueSettings(definition);
+  const share = shareOf(definition);
   return {
     name,
     queue_id: streamId,
     created_at: createdMs,
     type: values.type,
+    ...(share && { mqtt_subscription: share.subscription }),
     settings: mapFields(
       QUEUE_FIELDS,
       (field, key) => formatValue(field, declared[key]) ?? undefined,

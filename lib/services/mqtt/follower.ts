@@ -2,6 +2,7 @@
 import { MQTT_STREAM } from '../../core/log/ids.ts';
 import type { Gap } from '../../core/log/position.ts';
 import { forEachSubscriber, type Subscription } from '../../core/mqtt/client-record.ts';
+import { isShared } from '../../core/mqtt/shared-subscription.ts';
 import { FilterTrie } from '../../core/mqtt/topics.ts';
 import type { Components } from '../components.ts';
 import type { ReadPage } from '../read/read-page.ts';
@@ -42,6 +43,11 @@ export interface FollowerEvents<Session> {
   moved(clientId: string): void;
   /** The session's outbox is full. The log does not wait for it. */
   spill(session: Session): void;
+}
+
+/** A shared subscription has its own queue. */
+function isReplayed({ qos, filter }: Subscription): boolean {
+  return qos > 0 && !isShared(filter);
 }
 
 export class Follower<Session extends Reader> {
@@ -91,7 +97,7 @@ export class Follower<Session extends Reader> {
 
   /** Concurrent replays share one pass over the log. */
   async replay(replay: Replay): Promise<void> {
-    if (replay.from >= replay.to || !replay.subscriptions.some(({ qos }) => qos > 0)) return;
+    if (replay.from >= replay.to || !replay.subscriptions.some(isReplayed)) return;
     this.#replays.push(replay);
     await this.#replayAll();
     if (this.#failures.has(replay)) throw this.#failures.get(replay);
@@ -141,7 +147,8 @@ export class Follower<Session extends Reader> {
   async *#pages<One extends Range>(replays: readonly One[]) {
     const filters = new FilterTrie<One, Subscription>();
     for (const replay of replays)
-      for (const one of replay.subscriptions) if (one.qos > 0) filters.set(one.filter, replay, one);
+      for (const one of replay.subscriptions)
+        if (isReplayed(one)) filters.set(one.filter, replay, one);
     const end = Math.max(...replays.map(({ to }) => to));
     for (let at = Math.min(...replays.map(({ from }) => from)); at < end; ) {
       const page = await this.#log.read(at, PAGE);

@@ -2,11 +2,14 @@
 import { type ConsumerName, offset } from '../../core/log/ids.ts';
 import { LIST_LIMIT_MAX } from '../../core/log/limits.ts';
 import { NO_OWNER } from '../../core/mqtt/client-record.ts';
+import type { Share } from '../../core/mqtt/shared-subscription.ts';
 import { decodeClient, type MqttItem } from '../../ports/mqtt-items.ts';
 import type { Telemetry } from '../../ports/telemetry.ts';
 import { coalesce } from '../subscriptions/consumer.ts';
 import type { Presence } from '../subscriptions/presence.ts';
+import { listShares } from './group-queue.ts';
 import { Sessions } from './sessions.ts';
+import { SharedGroups } from './shared-groups.ts';
 import type { LogDependencies, SharedLog } from './shared-log.ts';
 
 const TEND_EVERY_MS = 1_000;
@@ -30,6 +33,7 @@ export interface HubDependencies extends LogDependencies {
 
 export class Hub {
   readonly sessions: Sessions;
+  readonly groups: SharedGroups;
   readonly #dependencies: HubDependencies;
   readonly #run: ConsumerName;
   /** Ends the loops. */
@@ -46,16 +50,25 @@ export class Hub {
   constructor(dependencies: HubDependencies, cursor: number) {
     this.#dependencies = dependencies;
     this.#run = dependencies.presence.run as ConsumerName;
+    this.groups = new SharedGroups({
+      ...dependencies,
+      run: this.#run,
+      signal: this.#abandoned.signal,
+    });
     this.sessions = new Sessions({
       ...dependencies,
       cursor,
+      groups: this.groups,
       run: this.#run,
       signal: this.#abandoned.signal,
       report: (error, client) => this.#report(error, client),
     });
     this.#loops = [
       this.#follow(),
-      this.#repeat(TEND_EVERY_MS, async () => void this.sessions.tendAll()),
+      this.#repeat(TEND_EVERY_MS, async () => {
+        this.groups.maintain();
+        void this.sessions.tendAll();
+      }),
       this.#repeat(MARK_EVERY_MS, () => this.#saveMark()),
       this.#repeat(BIND_EVERY_MS, () => dependencies.log.bind()),
       this.#repeat(BIND_EVERY_MS, () => dependencies.log.retain(dependencies.expiryMs)),
@@ -73,14 +86,15 @@ export class Hub {
     this.#loops.push(this.#repeat(MARK_EVERY_MS, () => this.#adopt()));
   }
 
-  /** Call after the connections have ended. The watermark remains as long as there are sessions to adopt. */
+  /** Call after the connections have ended. The watermark remains as long as there are sessions or groups to adopt. */
   async stop(): Promise<void> {
     const { components, log } = this.#dependencies;
     this.#stopping.abort();
     await Promise.all(this.#loops);
     if (this.#abandoned.signal.aborted) return;
     await this.sessions.tendAll();
-    await (this.sessions.size > 0
+    await this.groups.stop();
+    await (this.sessions.size + this.groups.size > 0
       ? this.#saveMark()
       : components.consumers.remove(log.streamId, this.#run)
     ).catch((error) => this.#report(error));
@@ -91,6 +105,7 @@ export class Hub {
   abandon(): void {
     this.#stopping.abort();
     this.#abandoned.abort();
+    void this.groups.stop();
   }
 
   async #follow(): Promise<void> {
@@ -165,11 +180,25 @@ export class Hub {
       else if (name < this.#run) return;
     }
     if (ended.length === 0 && clock.elapsedMs() - this.#sweptMs < SWEEP_EVERY_MS) return;
-    if (!(await this.#adoptAll(isAlive))) return;
+    // Read first, so that each of these runs had ended before its sessions were looked for.
+    const shares = await this.#endedHolds(isAlive).catch((error) => this.#report(error));
+    if (!(await this.#adoptAll(isAlive)) || !shares) return;
+    await this.groups.takeOver(shares);
     this.#sweptMs = clock.elapsedMs();
     await this.#saveHeld();
     // Removed last, so that an interrupted adoption is repeated.
     for (const name of ended) await consumers.remove(log.streamId, name);
+  }
+
+  /** The shared subscriptions that ended runs hold, with only those holders. */
+  async #endedHolds(isAlive: (run: string) => Promise<boolean>): Promise<Share[]> {
+    const ended: Share[] = [];
+    for (const share of await listShares(this.#dependencies.components)) {
+      const alive = await Promise.all(share.holders.map(isAlive));
+      const holders = share.holders.filter((_, at) => !alive[at]);
+      if (holders.length > 0) ended.push({ ...share, holders });
+    }
+    return ended;
   }
 
   /** Returns whether it adopted every session without a live owner. */

@@ -1,6 +1,7 @@
 /**
  * The messages on their way to one client. Retained messages go first, then those in the session's queue, then live
- * ones. A live message that is acknowledged promptly is never written (SPEC MT7).
+ * ones. A live message that is acknowledged promptly is never written (SPEC MT7). Those of shared subscriptions take turns
+ * with all of these (SPEC MT27).
  */
 import type { Principal } from '../../core/access/permission.ts';
 import { isEcho, type Qos, type Subscription } from '../../core/mqtt/client-record.ts';
@@ -45,6 +46,8 @@ export interface Link {
   readonly expiryMs: number | undefined;
   /** Without a packet id, the QoS is 0. Returns false if the packet is too large for the client. */
   send(message: Delivery, packetId: number | undefined, isRepeat: boolean): boolean;
+  /** Whether the packet would be larger than the client allows. */
+  exceedsPacketSize(message: Delivery, qos: Qos): boolean;
   /** `reason` is a text or an error. */
   close(reason: unknown): void;
 }
@@ -59,10 +62,19 @@ interface Entry<Sent extends Message = Message> {
   readonly message: Sent;
   readonly qos: Qos;
   readonly isRepeat?: boolean;
-  /** The subscription that requested a retained message. */
+  /** The subscription that requested a retained or shared message. */
   readonly subscription?: Subscription;
   flight?: Flight | undefined;
   isDropped?: boolean;
+}
+
+/** A message that the queue of a shared subscription has leased. */
+export interface SharedEntry extends Entry<LoggedMessage> {
+  settle(outcome: 'ack' | 'requeue' | 'unsent'): void;
+}
+
+function isSharedEntry(entry: Entry): entry is SharedEntry {
+  return 'settle' in entry;
 }
 
 interface LiveEntry extends Entry<LoggedMessage> {
@@ -78,8 +90,12 @@ interface Skipped {
 
 type Reread = (range: Skipped) => AsyncIterable<readonly LoggedMessage[]>;
 
-function sizeOf({ message }: LiveEntry): number {
+function sizeOf({ message }: Entry<LoggedMessage>): number {
   return recordBytes(message.record) + ENTRY_BYTES;
+}
+
+function windowOf({ receiveMax = WINDOW.messages }: Link): number {
+  return Math.min(receiveMax, WINDOW.messages);
 }
 
 export class Outbox {
@@ -94,6 +110,8 @@ export class Outbox {
   matching: ((topic: string) => Subscription[]) | undefined;
   /** Resolves when no stored messages are being sent or settled. */
   fed: Promise<void> = Promise.resolve();
+  /** Called when {@link sharedWindow} opens again. */
+  onSharedRoom: (() => void) | undefined;
   readonly #components: Components;
   readonly #clientId: string;
   /** The live QoS 1 messages of a persistent session that are neither acknowledged nor in its queue, in log order. */
@@ -107,6 +125,11 @@ export class Outbox {
   #waiting: LiveEntry[] = [];
   /** The unsent rest of a page of stored messages. */
   #stored: Entry[] = [];
+  #sharedWaiting: SharedEntry[] = [];
+  #sharedInFlight = 0;
+  /** Of both the waiting ones and those in flight. */
+  #sharedBytes = 0;
+  #isSharedNext = false;
   #waitingBytes = 0;
   #inFlightBytes = 0;
   #lastPacketId = 0;
@@ -141,6 +164,11 @@ export class Outbox {
     return this.#unsafe.size > 0 ? Math.min(this.#waitingBytes / SPILL_BYTES, 1) : 0;
   }
 
+  /** How many unsettled messages each shared subscription may have here now. */
+  get sharedWindow(): number {
+    return this.link && this.#sharedBytes < WINDOW.bytes ? windowOf(this.link) : 0;
+  }
+
   /** Call after {@link spill}. */
   attach(link: Link, hasBacklog: boolean): void {
     this.link = link;
@@ -153,6 +181,10 @@ export class Outbox {
     this.link = undefined;
     this.#feeding?.abort();
     this.#feeding = undefined;
+    for (const entry of this.#inFlight.values().filter(isSharedEntry))
+      this.#settle(entry, 'requeue');
+    this.withdraw(() => true);
+    this.#sharedInFlight = 0;
     this.#inFlight.clear();
     this.#inFlightBytes = 0;
     this.#stored = [];
@@ -181,6 +213,30 @@ export class Outbox {
     this.#waitingBytes += sizeOf(entry);
   }
 
+  fits(entry: SharedEntry): boolean {
+    return this.link?.exceedsPacketSize(this.#deliveryOf(entry), entry.qos) === false;
+  }
+
+  offerShared(entry: SharedEntry): void {
+    this.#sharedWaiting.push(entry);
+    this.#sharedBytes += sizeOf(entry);
+    this.send();
+  }
+
+  /** Returns unsent shared messages to their queues. */
+  withdraw(isSelected: (entry: SharedEntry) => boolean): void {
+    const selected = this.#sharedWaiting.filter(isSelected);
+    this.#sharedWaiting = this.#sharedWaiting.filter((entry) => !isSelected(entry));
+    for (const entry of selected) this.#settle(entry, 'unsent');
+  }
+
+  #settle(entry: SharedEntry, outcome: Parameters<SharedEntry['settle']>[0]): void {
+    const wasFull = this.#sharedBytes >= WINDOW.bytes;
+    this.#sharedBytes -= sizeOf(entry);
+    entry.settle(outcome);
+    if (wasFull) this.onSharedRoom?.();
+  }
+
   acknowledge(packetId: number): void {
     const entry = this.#inFlight.get(packetId);
     if (!entry?.flight) return;
@@ -192,16 +248,27 @@ export class Outbox {
   #land(entry: Entry, packetId = 0): void {
     if (this.#inFlight.delete(packetId)) this.#inFlightBytes -= entry.message.payload.length;
     this.#unsafe.delete(entry as LiveEntry);
+    if (!isSharedEntry(entry)) return;
+    if (entry.flight) this.#sharedInFlight--;
+    this.#settle(entry, 'ack');
   }
 
   /** Sends what the window and the connection accept. */
   send(): void {
     const { link } = this;
     if (!link) return;
+    if (this.#sharedWaiting.length === 0) return void this.#sendOwn(link);
+    if (this.#isSharedNext) this.#sendFrom(this.#sharedWaiting, link);
+    this.#sendOwn(link);
+    this.#sendFrom(this.#sharedWaiting, link);
+  }
+
+  #sendOwn(link: Link): void {
     if (!this.#feeding && (this.#hasBacklog || this.owed.size > 0)) this.#startFeeding(link);
     if (this.#feeding) {
       this.#sendFrom(this.#stored, link);
-      if (this.#stored.length + this.#inFlight.size === 0) this.#onDrained?.();
+      if (this.#stored.length === 0 && this.#inFlight.size === this.#sharedInFlight)
+        this.#onDrained?.();
     } else if (!this.#isSpilling && !this.#before)
       for (const entry of this.#sendFrom(this.#waiting, link)) this.#waitingBytes -= sizeOf(entry);
   }
@@ -271,7 +338,7 @@ export class Outbox {
 
   /** Removes and returns the entries that it sent. */
   #sendFrom<Sent extends Entry>(entries: Sent[], link: Link): Sent[] {
-    const windowSize = Math.min(link.receiveMax ?? WINDOW.messages, WINDOW.messages);
+    const windowSize = windowOf(link);
     let count = 0;
     for (const entry of entries) {
       const isFull = this.#inFlight.size >= windowSize || this.#inFlightBytes >= WINDOW.bytes;
@@ -287,14 +354,20 @@ export class Outbox {
     const isRepeat = entry.isRepeat || entry.flight !== undefined;
     const packetId = entry.qos > 0 ? this.#launch(entry) : undefined;
     const isExpired = delivery.leftMs === 0;
-    if (!isExpired && link.send(delivery, packetId, isRepeat)) return;
+    this.#isSharedNext = !isSharedEntry(entry);
+    if (isExpired || !link.send(delivery, packetId, isRepeat))
+      this.#drop(entry, packetId, isExpired);
+    else if (packetId === undefined && isSharedEntry(entry)) this.#land(entry);
+  }
+
+  #drop(entry: Entry, packetId: number | undefined, isExpired: boolean): void {
     entry.isDropped = true;
     this.#land(entry, packetId);
     const { metrics } = this.#components;
     const reason = isExpired ? 'expired' : 'packet_too_large';
     if (isExpired || this.#hasLoggedDrop) return void metrics.dropped[reason].add(1);
     this.#hasLoggedDrop = true;
-    metrics.reportDrop({ reason, count: 1, client: this.#clientId, topic: delivery.topic });
+    metrics.reportDrop({ reason, count: 1, client: this.#clientId, topic: entry.message.topic });
   }
 
   /** Most clients get the message itself, and so share its encoding. */
@@ -324,6 +397,7 @@ export class Outbox {
     }
     entry.flight = { packetId, isAcknowledged: false };
     this.#inFlight.set(packetId, entry);
+    if (isSharedEntry(entry)) this.#sharedInFlight++;
     this.#inFlightBytes += entry.message.payload.length;
     return packetId;
   }

@@ -4,6 +4,7 @@
  */
 import type { ConsumerName } from '../../core/log/ids.ts';
 import { type ClientRecord, newRecord } from '../../core/mqtt/client-record.ts';
+import { isShared } from '../../core/mqtt/shared-subscription.ts';
 import { quote } from '../../core/quote.ts';
 import { decodeClient, type MqttItem } from '../../ports/mqtt-items.ts';
 import { corruptError, StoreError } from '../../ports/store-error.ts';
@@ -12,6 +13,7 @@ import { isMissing, LogError } from '../shared/log-error.ts';
 import type { Follower } from './follower.ts';
 import { type Link, Outbox } from './outbox.ts';
 import { findSessionQueue, SessionQueue } from './session-queue.ts';
+import type { SharedGroups } from './shared-groups.ts';
 import type { LogDependencies, SharedLog } from './shared-log.ts';
 
 const RETRY_MS = 250;
@@ -19,6 +21,7 @@ export const TAKEN_OVER = 'another connection has taken over the client id';
 
 export interface SessionsDependencies extends LogDependencies {
   readonly log: SharedLog;
+  readonly groups: SharedGroups;
   readonly run: string;
   readonly cursor: number;
   readonly expiryMs: number;
@@ -111,7 +114,7 @@ export class OwnedSessions {
 
   /** Matches live messages from now on, and appends the earlier ones that may be missing to the queue (SPEC MT9). */
   async resume(id: string, { tag, record }: Stored, mayHold = false): Promise<Session> {
-    const { log, run } = this.#dependencies;
+    const { log, groups, run } = this.#dependencies;
     // Read after the record. The watermark covers the session unless the record has changed, which the save detects.
     const mark =
       record.queue && record.owner !== run && !record.is_held
@@ -132,6 +135,12 @@ export class OwnedSessions {
           Object.assign(missed, { from: messages[0]?.offset, count: messages.length });
         });
     };
+    // The earlier owner may release the session's groups as soon as the record has changed, unless it has ended.
+    await groups.save(record.subscriptions.map(({ filter }) => filter)).catch((error) => {
+      if (mayHold) return this.#dependencies.report(error, id);
+      this.forget(session, error);
+      throw error;
+    });
     try {
       await this.#follower.replay({ ...record, id, queue: queue.name, from, to, store });
       // This only decides which messages have the DUP flag.
@@ -190,7 +199,8 @@ export class OwnedSessions {
         outbox.owed.delete(one.filter);
       } else if (added.get(one.filter) === one) added.delete(one.filter);
     }
-    for (const [filter, one] of added) filters.set(filter, session, one);
+    for (const [filter, one] of added) if (!isShared(filter)) filters.set(filter, session, one);
+    this.#dependencies.groups.assign(outbox, subscriptions);
     session.hasNoLocal = subscriptions.some(({ no_local }) => no_local);
     outbox.matching = subscriptions.some(({ id, keeps_retain }) => id || keeps_retain)
       ? (topic) => filters.match(topic).flatMap((all) => all.get(session) ?? [])
@@ -206,6 +216,9 @@ export class OwnedSessions {
     if (link) session.expiryMs = link.expiryMs;
     session.isWillDone ||= link?.isGraceful === true;
     session.outbox.detach();
+    const endsWithLink = !session.record.is_persistent || session.expiryMs === 0;
+    if (link)
+      this.#dependencies.groups.stopDelivery(session.outbox, endsWithLink && !link.isGraceful);
     if (reason !== undefined) link?.close(reason);
   }
 
@@ -213,6 +226,7 @@ export class OwnedSessions {
     this.unlink(session, reason);
     for (const { filter } of session.record.subscriptions)
       this.#follower.filters.delete(filter, session);
+    this.#dependencies.groups.assign(session.outbox, []);
     this.#byId.delete(session.id);
   }
 

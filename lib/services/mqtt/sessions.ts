@@ -14,9 +14,11 @@ import {
   permitsClient,
   type Qos,
   SUBSCRIPTIONS_MAX,
+  type SubscribeTerms,
   type WantedSubscription,
   withSubscriptions,
 } from '../../core/mqtt/client-record.ts';
+import { isShared } from '../../core/mqtt/shared-subscription.ts';
 import { MQTT_EXCHANGE } from '../../core/mqtt/topics.ts';
 import { quote } from '../../core/quote.ts';
 import type { Components } from '../components.ts';
@@ -106,18 +108,40 @@ export class Sessions {
     await this.#change(session, () => this.#subscribe(session, request));
   }
 
-  async #subscribe(session: Session, { link, filters, accept }: Subscribe): Promise<void> {
+  async #subscribe(session: Session, request: Subscribe): Promise<void> {
+    const { link, filters } = request;
     if (session.link !== link) return;
     const { outbox, record } = session;
     // Skipped messages are matched again, which a lower QoS would prevent.
     if (outbox.fullness === 1) await this.#enqueue(session);
     const from = await this.#dependencies.log.end();
     const max = SUBSCRIPTIONS_MAX[(await this.#isUpgraded()) ? 'upgraded' : 'before'];
-    const { next, outcomes, owed } = addSubscriptions(record, filters, {
-      from,
-      max,
-      principal: link.principal,
+    const terms = { from, max, principal: link.principal };
+    const wantsShared = filters.some(({ filter }) => isShared(filter));
+    if (!wantsShared || !(await this.#components.layout.writable(LAYOUT_OF.mqttSharing)))
+      return await this.#grant(session, request, { ...terms, refuseShared: () => 'share_layout' });
+    const { outcomes } = addSubscriptions(record, filters, {
+      ...terms,
+      refuseShared: () => undefined,
     });
+    const allowed = filters.flatMap(({ filter }, at) =>
+      isShared(filter) && typeof outcomes[at] === 'number' ? filter : [],
+    );
+    await this.#dependencies.groups.whileHeld([...new Set(allowed)], (unavailable) =>
+      this.#grant(session, request, {
+        ...terms,
+        refuseShared: (filter) => (unavailable.has(filter) ? 'share_name' : undefined),
+      }),
+    );
+  }
+
+  async #grant(
+    session: Session,
+    { filters, accept }: Subscribe,
+    terms: SubscribeTerms,
+  ): Promise<void> {
+    const { outbox, record } = session;
+    const { next, outcomes, owed } = addSubscriptions(record, filters, terms);
     const needsQueue = record.is_persistent && next !== record && !record.queue;
     const queue = needsQueue
       ? await createSessionQueue(this.#components, session.id)
@@ -129,6 +153,7 @@ export class Sessions {
     accept(outcomes);
     for (const one of owed) outbox.owed.set(one.filter, one);
     outbox.send();
+    this.#dependencies.groups.startDelivery(outbox);
   }
 
   async unsubscribe(session: Session, link: Link, filters: ReadonlySet<string>): Promise<void> {
@@ -138,6 +163,7 @@ export class Sessions {
       const kept = record.subscriptions.filter(({ filter }) => !filters.has(filter));
       const next = withSubscriptions(record, kept);
       if (next !== record) await this.owned.update(session, next);
+      await this.#dependencies.groups.save([...filters]).catch(this.#dependencies.report);
     });
   }
 
@@ -252,6 +278,7 @@ export class Sessions {
     Object.assign(session, { link, isWillDone: link.isAbandoned });
     accept(session, backlog !== undefined);
     session.outbox.attach(link, session !== local || backlog?.depth !== 0);
+    this.#dependencies.groups.startDelivery(session.outbox);
     return true;
   }
 

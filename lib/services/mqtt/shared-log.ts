@@ -20,12 +20,13 @@ import { declareExchange } from '../exchanges/exchanges.ts';
 import { type ExchangeResult, publishToExchange } from '../exchanges/publish-to-exchange.ts';
 import { type ReadPage, readPage } from '../read/read-page.ts';
 import { KeyedMutex } from '../shared/keyed-mutex.ts';
-import { isMissing, LogError } from '../shared/log-error.ts';
+import { ignoreMissing, isMissing, LogError } from '../shared/log-error.ts';
 import { encodeBatch } from '../shared/record-headers.ts';
 import { requireLayout } from '../shared/require-layout.ts';
 import { changeStream } from '../streams/change-stream.ts';
 import { declareStream } from '../streams/declare-stream.ts';
 import { loadStream } from '../streams/load-stream.ts';
+import { bindGroupQueue, listShares } from './group-queue.ts';
 import { IMPLIED_TYPE, type Message, saveRetained, toRecord } from './messages.ts';
 
 /** Marks a record whose body is the id of a client that has moved to another server. */
@@ -99,8 +100,8 @@ export class SharedLog {
       await changeStream(components, MQTT_STREAM, { settings, reset: [] });
   }
 
-  /** Also restores a deleted exchange. */
-  async bind(): Promise<void> {
+  /** Also restores a deleted exchange, with the bindings of shared subscriptions. */
+  async bind(wasUnbound = false): Promise<void> {
     const { components } = this.#dependencies;
     const existing = await components.exchanges.load(MQTT_EXCHANGE);
     const settings = { type: 'topic', internal: false, autoDelete: false } as const;
@@ -114,6 +115,9 @@ export class SharedLog {
       throw new LogError(`MQTT needs ${MQTT_EXCHANGE} to be a plain topic exchange; delete it`, {
         code: 'settings_mismatch',
       });
+    // These come first, because a publish is acknowledged as soon as it reaches the log.
+    for (const { subscription } of existing && !wasUnbound ? [] : await listShares(components))
+      await bindGroupQueue(components, subscription).catch(ignoreMissing);
     await bindExchange(components, {
       principal: ANYONE,
       source: MQTT_EXCHANGE,
@@ -273,7 +277,7 @@ export class SharedLog {
     }
     if (result?.destinations.some(({ destination }) => destination.id === this.streamId))
       return result;
-    await this.bind();
+    await this.bind(true);
     throw new LogError(`${MQTT_EXCHANGE} was deleted and has been declared again`, {
       code: 'exchange_not_found',
     });

@@ -5,6 +5,7 @@ import { exchangeFields } from '../../core/exchanges/parse-exchange.ts';
 import { type Fields, type FieldTable, formatFields } from '../../core/log/field-table.ts';
 import { isHiddenStream, type StreamId } from '../../core/log/ids.ts';
 import { STREAM_FIELDS } from '../../core/log/settings.ts';
+import { shareOf } from '../../core/mqtt/shared-subscription.ts';
 import type { Policy } from '../../core/policies/policy.ts';
 import { publicKind } from '../../core/queues/queue.ts';
 import { isSessionQueue, QUEUE_FIELDS } from '../../core/queues/queue-settings.ts';
@@ -75,12 +76,15 @@ export function policyFields({ kind: _, ...fields }: Policy): Omit<Policy, 'kind
 
 export async function exportDefinitions(components: Components) {
   const { streams, superStreams, exchanges, policies } = await loadInventory(components);
-  // These queues end with an AMQP connection or consumer.
+  // These queues end with an AMQP connection or consumer, or with a shared MQTT subscription.
   const temporary = new Set<string>(
     streams
       .filter(
         ({ name, settings: { queue } }) =>
-          name.startsWith('amq.') || queue?.gateway?.['owner'] || queue?.gateway?.['auto_delete'],
+          name.startsWith('amq.') ||
+          queue?.gateway?.['owner'] ||
+          queue?.gateway?.['auto_delete'] ||
+          shareOf(queue),
       )
       .map(({ streamId }) => streamId),
   );

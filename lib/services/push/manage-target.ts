@@ -4,6 +4,7 @@ import { type Principal, permits } from '../../core/access/permission.ts';
 import { assert } from '../../core/assert.ts';
 import { LAYOUT_OF } from '../../core/layout-features.ts';
 import type { Fields } from '../../core/log/field-table.ts';
+import { shareOf } from '../../core/mqtt/shared-subscription.ts';
 import { withoutWaits } from '../../core/push/pace.ts';
 import {
   keepsPause,
@@ -206,6 +207,8 @@ async function requireRoom({ push }: Components, { entry, stream }: LoadedGroup)
   const gateway = stream.settings.queue?.gateway;
   if (gateway?.['owner'] || gateway?.['auto_delete'])
     throw notSupported('an exclusive or auto-delete queue ends with its AMQP consumers');
+  if (shareOf(stream.settings.queue))
+    throw notSupported('the queue of a shared MQTT subscription delivers to its members');
   if (entry.settings.queue?.isSession)
     throw notSupported('a queue of type mqtt delivers to its MQTT session');
   if (entry.push || stream.settings.queue) return;

@@ -11,7 +11,7 @@ import {
 } from '../queues/consume-queue.ts';
 import { findQueue, type QueueEntry } from '../queues/queue-catalog.ts';
 import { LogError } from '../shared/log-error.ts';
-import { coalesce, type Outcome, type Receipt, type Write } from './consumer.ts';
+import { coalesce, type Receipt, type Write } from './consumer.ts';
 
 export const LEASE_MS = 30_000;
 /** Most claims are settled before they are this old, and never need an extension. */
@@ -29,10 +29,13 @@ const REJECTIONS = {
   requeue: QUEUE_REJECTIONS.requeue,
   reject: QUEUE_REJECTIONS.deadLetter,
   unsent: QUEUE_REJECTIONS.unsent,
-};
+  /** These two leave a message to a consumer that can take its size, without counting a delivery. */
+  retrySoon: { kind: 'delayed', delayMs: 1_000, reason: 'message_too_large' },
+  retryLater: { kind: 'delayed', delayMs: 60_000, reason: 'message_too_large' },
+} as const;
 
 export interface QueueReceipt extends Receipt {
-  settle(outcome: Outcome | 'unsent'): Write;
+  settle(outcome: keyof typeof REJECTIONS): Write;
 }
 
 interface ClaimReceipt extends QueueReceipt {
@@ -51,7 +54,7 @@ interface OpenClaim {
 type Settlements = Map<OpenClaim, ClaimReceipt[]>;
 
 export interface ClaimEvents {
-  settling(outcome: Outcome | 'unsent'): void;
+  settling(outcome: keyof typeof REJECTIONS): void;
   /** Other instances act on the credit that an ack frees, so it must not wait. */
   isAckUrgent(): boolean;
   /** The last claim has closed. Must not reject. */
@@ -66,7 +69,7 @@ export class OpenClaims {
   readonly #events: ClaimEvents;
   readonly #claims = new Set<OpenClaim>();
   #pending = new Map<keyof typeof REJECTIONS, ClaimReceipt[]>();
-  #unwritten = { ack: 0, requeue: 0, reject: 0, unsent: 0 };
+  #unwritten = { ack: 0, requeue: 0, reject: 0, unsent: 0, retrySoon: 0, retryLater: 0 };
   /** The lowest number of claims since the last merge. */
   #sizeMin = 0;
   #merging: Promise<void> | undefined;

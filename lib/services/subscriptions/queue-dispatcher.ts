@@ -47,15 +47,22 @@ interface Dependencies<Message> {
   readonly presence: Presence;
   takeTurn(): Promise<void>;
   /** Called for each batch, whose records it converts to the gateway's messages. */
-  createMapper(): { map(record: WireRecord): Message };
+  createMapper(): { map(record: WireRecord, offset: number, timeMs: number): Message };
+  /** The default is AMQP's. */
+  readonly failureEvent?: 'mqtt_failed';
 }
 
 export interface QueueConsumer<Message> extends Consumer<Message> {
   readonly priority: number;
   readonly exclusive: boolean;
+  deliver(delivery: QueueDelivery<Message>): void;
 }
 
-type QueueDelivery<Message> = Delivery<Message> & { readonly receipt: QueueReceipt };
+export interface QueueDelivery<Message> extends Delivery<Message> {
+  readonly receipt: QueueReceipt;
+  /** How often it was returned with a delay. */
+  readonly delays: number;
+}
 
 export class Dispatchers<Message> {
   readonly #dependencies: Dependencies<Message>;
@@ -332,9 +339,9 @@ class QueueDispatcher<Message> {
         throw queueNotFound(queue);
       }
       const mapper = this.#dependencies.createMapper();
-      const messages = Array.from(recordsOf(delivered.chunks), ([at, record]) => ({
+      const messages = Array.from(recordsOf(delivered.chunks), ([at, record, timeMs]) => ({
         at,
-        message: mapper.map(record),
+        message: mapper.map(record, at, timeMs),
       }));
       if (messages.length === 0) return [];
       const receiptOf = this.#claims.open(delivered.token);
@@ -342,6 +349,7 @@ class QueueDispatcher<Message> {
       return messages.map(({ at, message }) => ({
         message,
         redelivered: delivered.again.has(at),
+        delays: delivered.again.get(at)?.delays ?? 0,
         receipt: receiptOf(at),
         timeoutMs,
       }));
@@ -400,7 +408,7 @@ class QueueDispatcher<Message> {
   }
 
   #log(error: unknown): void {
-    if (!isMissing(error))
-      this.#dependencies.telemetry.error('amqp_failed', { queue: this.#queue.name, error });
+    const { telemetry, failureEvent = 'amqp_failed' } = this.#dependencies;
+    if (!isMissing(error)) telemetry.error(failureEvent, { queue: this.#queue.name, error });
   }
 }

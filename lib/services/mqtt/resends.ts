@@ -4,13 +4,19 @@
  */
 import { createHash } from 'node:crypto';
 import { LRUCache } from 'lru-cache';
-import type { Published } from './packets.ts';
 
 const REFUSALS_MAX = 50_000;
 
 export interface Sender {
   /** The same for each connection of a client. */
   readonly identity: string;
+}
+
+interface RefusedPublish {
+  readonly topic: string;
+  readonly bytes: number;
+  /** Its DUP flag. */
+  readonly isRepeat: boolean;
 }
 
 export class Resends {
@@ -23,12 +29,12 @@ export class Resends {
   readonly #resenders = new WeakSet<Sender>();
 
   /** Whether the connection has resent this publish or an earlier one. If not, it remembers the refusal. */
-  isResending(sender: Sender, { topic, payload, skippedBytes, dup }: Published): boolean {
+  isResending(sender: Sender, { topic, bytes, isRepeat }: RefusedPublish): boolean {
     if (this.#resenders.has(sender)) return true;
     const key = createHash('sha256')
-      .update(JSON.stringify([sender.identity, topic, skippedBytes ?? payload.length]))
+      .update(JSON.stringify([sender.identity, topic, bytes]))
       .digest('base64');
-    const isResend = this.#refused.delete(key) || dup === true;
+    const isResend = this.#refused.delete(key) || isRepeat;
     if (isResend) this.#resenders.add(sender);
     else this.#refused.set(key, true);
     return isResend;
