@@ -372,6 +372,13 @@ test('status merges partitions, labels dead-letter queues and checks for stuck w
   });
 });
 
+test('SS7: bind and unbind find out that a name is a super stream', async () => {
+  await ok('super-streams create spread --partitions 2');
+  await ok('exchanges bind amq.fanout spread');
+  expect(await ok('publish amq.fanout --exchange x')).toBe('1 stored');
+  await ok('exchanges unbind amq.fanout spread');
+});
+
 test('exchanges', async () => {
   await ok('streams create paid');
   await ok('exchanges create events --type topic');

@@ -130,6 +130,17 @@ test('CDK3: a deleted stream returns when a new entry needs it', async () => {
   expect((await stack.exported()).streams).toEqual([{ name: 'old' }, ...stack.operated.streams]);
 });
 
+test('CDK3 SS7: a deleted super stream returns when a new binding needs its exchange', async () => {
+  await using stack = createStack();
+  const before = { super_streams: [{ name: 'clicks', partitions: 2 }] };
+  const bindings = [{ source: 'amq.topic', destination_type: 'exchange', destination: 'clicks' }];
+  await stack.create(before);
+  await stack.api.call('DELETE /v1/super-streams/clicks');
+
+  expect(await stack.update({ ...before, bindings }, before)).toBe('SUCCESS');
+  expect(await stack.exported()).toMatchObject({ ...before, bindings });
+});
+
 test("CDK3: a change of a group keeps the digits of the operator's filter", async () => {
   await using stack = createStack();
   const of = (group) => ({
