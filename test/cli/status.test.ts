@@ -1,10 +1,27 @@
-/** `varve status` on a folder with a damaged row. */
+/** `varve status` on a folder with a damaged row, and with MQTT clients. */
 import { DatabaseSync } from 'node:sqlite';
+import { connectAsync } from 'mqtt';
 import { expect, onTestFinished, test } from 'vitest';
 import { startServer } from '../../lib/cli/start-server.ts';
 import { connect } from '../../lib/client/connect.ts';
 import { runCli } from '../support/cli.ts';
+import { startServerProcess } from '../support/server-process.ts';
 import { temporaryFolder } from '../support/temporary-folder.ts';
+
+test('MT26 MT28: dropped publishes and groups have their rows', { tags: 'slow' }, async () => {
+  using folder = temporaryFolder();
+  const server = await startServerProcess({ data: folder.path, flags: ['--mqtt-port=0'] });
+  await using _ = { [Symbol.asyncDispose]: () => server.end() };
+  const device = await connectAsync(server.mqttUrl, { clientId: 'd\u001b', reconnectPeriod: 10 });
+  onTestFinished(() => device.end(true));
+  await device.on('error', () => {}).publishAsync('photo', Buffer.alloc(1_200_000), { qos: 1 });
+  await device.subscribeAsync('$share/g/t');
+
+  const { code, out } = await runCli('status --check', { env: { VARVE_URL: server.url } });
+  expect(out).toMatch(/d\\u001b +MQTT client +waiting.*\nmqtt-share.g\/t +MQTT group +healthy/);
+  expect(out).toMatch(/lost 1 invalid message, .* "photo": .* exceeds the limit/);
+  expect(code).toBe(0);
+});
 
 test.each(['settings', 'state'])(
   'S20: a queue with damaged %s is named, and delays no other',

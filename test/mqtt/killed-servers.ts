@@ -4,10 +4,15 @@ import { connect, connectAsync } from 'mqtt';
 import { expect, onTestFinished } from 'vitest';
 import { until } from '../amqp/broker.ts';
 
-/** `start` returns the server that the clients use next. Each is killed in the middle of its traffic. */
-export async function expectNoLoss(start, { kills, messages }) {
+/** `start` returns the server that the clients use next. Each is killed in the middle of its traffic. `isShared` adds a slow member of a group. */
+export async function expectNoLoss(start, { kills, messages, isShared = false }) {
   const [acknowledged, retained] = [new Set(), new Map()];
-  const received = { prompt: new Set(), slow: new Set(), offline: new Set() };
+  const received = {
+    prompt: new Set(),
+    slow: new Set(),
+    offline: new Set(),
+    ...(isShared && { member: new Set() }),
+  };
   const resume = async ({ mqttUrl }, clientId, isFirst) => {
     const client = connect(mqttUrl, { clientId, clean: false, reconnectPeriod: 0 }).on(
       'error',
@@ -16,18 +21,21 @@ export async function expectNoLoss(start, { kills, messages }) {
     onTestFinished(() => client.end(true));
     client.handleMessage = ({ payload }, done) => {
       received[clientId].add(`${payload}`);
-      if (clientId === 'slow' && kills > 0) void setTimeout(20).then(() => done());
+      if (['slow', 'member'].includes(clientId) && kills > 0)
+        void setTimeout(20).then(() => done());
       else done();
     };
     const { sessionPresent } = await new Promise((resolve) => client.once('connect', resolve));
     expect(sessionPresent).toBe(!isFirst);
-    if (isFirst) await client.subscribeAsync('t/+', { qos: 1 });
+    if (isFirst)
+      await client.subscribeAsync(clientId === 'member' ? '$share/g/t/+' : 't/+', { qos: 1 });
     return client;
   };
   for (let sent = 0; kills > 0; kills--) {
     const server = await start();
     if (sent === 0) await (await resume(server, 'offline', true)).endAsync();
-    await Promise.all(['prompt', 'slow'].map((id) => resume(server, id, sent === 0)));
+    const online = Object.keys(received).filter((id) => id !== 'offline');
+    await Promise.all(online.map((id) => resume(server, id, sent === 0)));
     const publisher = (await connectAsync(server.mqttUrl, { reconnectPeriod: 0 })).on(
       'error',
       () => {},

@@ -20,6 +20,7 @@ export const SMALL_LIMITS: readonly Patch[] = [
   limit('aws/shared/table-key.ts', 'MARKER_SHARDS', ['16', '1']),
   limit('aws/mqtt/aws-mqtt-items.ts', 'PLAIN_BYTES_MAX', ['16_000', '1_000']),
   limit('aws/mqtt/aws-mqtt-items.ts', 'PART_BYTES', ['350_000', '1_500']),
+  limit('services/mqtt/shared-group.ts', 'LINGER_MS', ['60_000', '1_000']),
   limit('services/mqtt/outbox.ts', 'SPILL_BYTES', ['MIB', '500']),
   // A segment then has several pieces of several blocks each, and some end inside an index item.
   member('aws/segments/pack-segment.ts', 'pieceObjectsMax', ['4096', '4']),

@@ -390,6 +390,18 @@ function testFixture(fixture) {
     expect(sizes.reduce((sum, size) => sum + size)).toBe(340);
   });
 
+  test('resumes and ends a shared MQTT subscription, and shows a dropped publish', async () => {
+    expect((await call('GET overview')).mqtt_drops).toMatchObject([
+      { client: 'careless', count: 1 },
+    ]);
+    const server = await startServer(api, { ownsStore: true });
+    expect(await (await server.resume('worker')).text(1)).toBe('shared');
+    await server.connect('worker');
+    await api.clock.advance(61_000);
+    await server.close();
+    expect((await call('GET queues?prefix=mqtt-share')).items).toEqual([]);
+  });
+
   test('keeps the turnover of a cache', async () => {
     expect((await api.components.log.tail('turning')).turnover).toMatchObject({ number: 3 });
   });

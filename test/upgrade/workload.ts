@@ -268,6 +268,18 @@ async function writeMqtt({ mqttUrl }) {
   return [];
 }
 
+/** Leaves a shared subscription with an offline member and a message, and a dropped publish. */
+async function writeMqttGroup({ mqttUrl }) {
+  const worker = await connectAsync(mqttUrl, { clientId: 'worker', clean: false });
+  await worker.subscribeAsync('$share/workers/jobs/+', { qos: 1 });
+  await worker.endAsync();
+  const app = await connectAsync(mqttUrl, { clientId: 'careless' });
+  await app.publishAsync('x'.repeat(256), 'dropped');
+  await app.publishAsync('jobs/1', 'shared', { qos: 1 });
+  await app.endAsync();
+  return [];
+}
+
 export const LARGE_RETAINED = Buffer.alloc(500_000, 'retained');
 
 /** Leaves a session with many filters, options and a delayed will, and a large retained message with properties. */
@@ -418,5 +430,6 @@ export const FEATURES = [
     ...(await writeIdempotencyKeys(call)),
     ...(await writeTurns(call)),
     ...(await writeSuperStreamExchange(call)),
+    ...(await writeMqttGroup(call)),
   ],
 ];

@@ -7,6 +7,7 @@ import { once } from 'node:events';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
+import { connect as connectAmqp } from 'amqplib';
 import { connect, connectAsync } from 'mqtt';
 import { generate } from 'mqtt-packet';
 import { generateSecret } from '../../../lib/process/password-hash.ts';
@@ -46,6 +47,7 @@ export async function* measureMqtt({ folder, under, baseline }, { quick, peers, 
     varve: async (at, measure) => {
       const logins = measure === measureStorm && writeUsers(`${at}.json`, size.idle + 1);
       const flags = ['--mqtt-port=0', ...(logins ? [`--users=${at}.json`] : [])];
+      if (measure === measureSharing) flags.push('--amqp-port=0');
       return { ...(await startServerProcess({ data: at, under, flags })), logins };
     },
     ...(baseline && {
@@ -67,6 +69,7 @@ export async function* measureMqtt({ folder, under, baseline }, { quick, peers, 
     'mqtt QoS 1, 100 publishers to 1 session': measureFanIn,
     'mqtt QoS 0, 1 publisher to 1,000 clients': (server) => measureFanOut(server, size, 0),
     'mqtt QoS 1, 1 publisher to 1,000 clients': (server) => measureFanOut(server, size, 1),
+    'mqtt shared subscription, 10 members beside 1 AMQP consumer': measureSharing,
     'mqtt ten times the other filters': measureMatching,
     [`mqtt fleet, ${size.idle.toLocaleString('en')} devices log in at once`]: measureStorm,
     [`mqtt fleet, 1.2 MB to ${size.offline} offline sessions`]: measureBroadcast,
@@ -76,6 +79,7 @@ export async function* measureMqtt({ folder, under, baseline }, { quick, peers, 
     for (const [index, [row, measure]] of Object.entries(rows)
       .filter(([name]) => name.includes(only))
       .filter(([name]) => contender === 'varve' || !name.includes('fleet'))
+      .filter(([, measure]) => contender === 'varve' || measure !== measureSharing)
       // RabbitMQ is here as the peer that syncs, which it does only for a persistent subscriber.
       .filter(([, measure]) => contender !== 'rabbitmq' || measure === measureFanIn)
       .entries()) {
@@ -144,11 +148,11 @@ async function timeRuns(server, { subscribers, deliveries, runs }, publish) {
 }
 
 /** Each lane has one publish in flight. */
-async function publishAll(lanes, count, qos = 1) {
+async function publishAll(lanes, count, { qos = 1, level = 'in' } = {}) {
   let sent = 0;
   await Promise.all(
     lanes.map(async (client, lane) => {
-      while (sent++ < count) await client.publishAsync(`in/${lane}`, BODY, { qos });
+      while (sent++ < count) await client.publishAsync(`${level}/${lane}`, BODY, { qos });
     }),
   );
 }
@@ -165,8 +169,67 @@ async function measureFanOut(server, { broadcasts, runs }, qos) {
   const subscribers = await open(server, 1_000, { subscribe: () => 'in/+', qos });
   const lanes = new Array(20).fill((await open(server, 1))[0]);
   return await timeRuns(server, { subscribers, deliveries: broadcasts * 1_000, runs }, () =>
-    publishAll(lanes, broadcasts, qos),
+    publishAll(lanes, broadcasts, { qos }),
   );
+}
+
+/** Each drains a backlog, and then keeps up with 100 publishers. They take turns, acknowledge each message and have a window of 256. */
+async function measureSharing(server, { messages, runs }) {
+  const amqp = await connectAmqp(server.amqpUrl, { noDelay: true });
+  const channel = await amqp.on('error', () => {}).createConfirmChannel();
+  await channel.assertQueue('work');
+  await channel.bindQueue('work', 'mqtt.default', 'queue.*');
+  await channel.prefetch(256);
+  const members = await open(server, 10, { subscribe: () => '$share/g/group/+', clean: false });
+  await Promise.all(members.map((member) => member.endAsync()));
+  const publishers = await open(server, 100);
+  const consumers = {
+    async queue(count) {
+      const { consumerTag } = await channel.consume('work', (message) =>
+        count(channel.ack(message)),
+      );
+      return () => channel.cancel(consumerTag);
+    },
+    async group(count) {
+      const resumed = members.map(({ options: { clientId } }) =>
+        connect(server.mqttUrl, { clientId, clean: false }),
+      );
+      for (const member of resumed) member.on('message', count).stream.setNoDelay(true);
+      return () => Promise.all(resumed.map((member) => member.endAsync()));
+    },
+  };
+  const rateOf = async (kind, isLive) => {
+    if (!isLive)
+      for (let n = 0; n < messages; n++) channel.publish('mqtt.default', `${kind}.0`, BODY);
+    await channel.waitForConfirms();
+    const delivered = Promise.withResolvers();
+    let left = messages;
+    const startMs = performance.now();
+    const stop = await consumers[kind](() => --left === 0 && delivered.resolve());
+    await Promise.all([
+      delivered.promise,
+      isLive && publishAll(publishers, messages, { level: kind }),
+    ]);
+    const seconds = (performance.now() - startMs) / 1_000;
+    await setTimeout(200);
+    await stop();
+    return messages / seconds;
+  };
+  const figures = {};
+  for (const load of ['backlog', 'live']) {
+    const rounds = [];
+    while (rounds.length <= runs)
+      rounds.push({
+        queue: await rateOf('queue', load === 'live'),
+        group: await rateOf('group', load === 'live'),
+      });
+    const warm = rounds.slice(1);
+    figures[`${load}, AMQP/s`] = median(warm.map(({ queue }) => queue));
+    figures[`${load}, group/s`] = median(warm.map(({ group }) => group));
+    figures[`${load}, ratio`] = median(warm.map(({ queue, group }) => group / queue));
+  }
+  await amqp.close();
+  return figures;
 }
 
 async function measureIdle(server, { idle }) {

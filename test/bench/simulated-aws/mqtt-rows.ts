@@ -15,6 +15,7 @@ export const MQTT_ROWS = Object.fromEntries(
     'a message to another server': measureLatency,
     [`a broadcast to ${SESSIONS} sessions`]: measureBroadcast,
     'a hub': measureHub,
+    'a shared subscription': measureSharing,
   }).map(([row, measure]) => [
     `mqtt: ${row}`,
     ({ seed }) => {
@@ -42,12 +43,19 @@ async function startServer(fleet) {
     log.publish([{ topic: 't', payload: Buffer.alloc(200), qos: 1, retain: false, ...fields }]);
   async function connect(clientId, receive = () => {}, topics = ['t']) {
     let session = null;
-    const send = (_, packetId) => {
-      receive();
+    const send = (message, packetId) => {
+      receive(message);
       components.clock.alarm(20, () => session.outbox.acknowledge(packetId));
       return true;
     };
-    const link = { principal: ANYONE, isGraceful: true, canSend: true, send, close() {} };
+    const link = {
+      principal: ANYONE,
+      isGraceful: true,
+      canSend: true,
+      exceedsPacketSize: () => false,
+      send,
+      close() {},
+    };
     const accept = (accepted) => {
       session = accepted;
     };
@@ -105,6 +113,37 @@ async function measureLatency(fleet, first, second) {
   }
   await fleet.sleep(5_000);
   return { delivered: times.length, 'median ms': median(times), 'longest ms': Math.max(...times) };
+}
+
+/** Each server has five members, and the first takes all publishes. The units include the log's and the idle servers'. */
+async function measureSharing(fleet, ...servers) {
+  let deliveries = [];
+  for (let member = 0; member < 10; member++) {
+    const receive = ({ payload }) =>
+      deliveries.push({
+        isRemote: member % 2 === 1,
+        ms: fleet.clock.elapsedMs() - Number(payload),
+      });
+    await servers[member % 2].connect(`c${member}`, receive, ['$share/g/t']);
+  }
+  const figures = {};
+  for (const rate of [1, 10, 100, 1_000]) {
+    deliveries = [];
+    const count = Math.max(10 * rate, 60);
+    const { writes } = await unitsOf(fleet, async () => {
+      for (let sent = 0; sent < count; sent++) {
+        void servers[0].publish({ payload: Buffer.from(`${fleet.clock.elapsedMs()}`.padEnd(200)) });
+        await fleet.sleep(1_000 / rate);
+      }
+      await fleet.sleep(3_000);
+    });
+    if (deliveries.length !== count) throw new Error(`${deliveries.length} of ${count} arrived`);
+    figures[`${rate}/s: median ms`] = median(deliveries.map(({ ms }) => ms));
+    figures[`${rate}/s: other server's share`] =
+      deliveries.filter(({ isRemote }) => isRemote).length / count;
+    figures[`${rate}/s: write units each`] = writes / count;
+  }
+  return figures;
 }
 
 /** The units include those of the idle servers. */

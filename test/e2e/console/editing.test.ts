@@ -196,6 +196,8 @@ test('an offline MQTT session is healthy, and offers only what it allows', async
     reconnectPeriod: 0,
   });
   await device.subscribeAsync('a/#', { qos: 1 });
+  await device.subscribeAsync('$share/g/jobs', { qos: 1 });
+  await device.publishAsync('<b>'.repeat(99), 'x');
   await device.endAsync();
 
   await page.goto(`${server.url}/#/exchanges/mqtt.default`);
@@ -205,6 +207,12 @@ test('an offline MQTT session is healthy, and offers only what it allows', async
   await page.goto(`${server.url}/#/queues/mqtt.sensor`);
   await textOf(page.locator('main')).toMatch(/MQTT session.*healthy\s+Purge\s+Delete\s+Ready\s+1/s);
   await audit(page, 'mqtt');
+
+  await page.goto(`${server.url}/#/`);
+  await textOf(region(page, 'Dropped MQTT publishes')).toMatch(/sensor.*lost 1 invalid.*<b>/s);
+  await audit(page, 'mqtt-drops');
+  await follow(page, 'mqtt-share.g/jobs');
+  await textOf(page.locator('main')).toMatch(/MQTT group.*healthy.*Ready/s);
 });
 
 test('create, pause and delete a schedule', async ({ page, url, varve }) => {

@@ -1,5 +1,6 @@
 /** MQTT sessions that move between servers which crash and stall (PROTOCOL R29). */
 import { createHash } from 'node:crypto';
+import { listShares } from '../../../lib/services/mqtt/group-queue.ts';
 import { readRetained } from '../../../lib/services/mqtt/messages.ts';
 import { recordsOf } from '../../../lib/services/subscriptions/consumer.ts';
 import { CALM, STORM } from '../faults.ts';
@@ -16,11 +17,14 @@ const ADOPTION_ROUNDS_MAX = 12;
 /** What one persistent client was promised, and what it has acknowledged. */
 class Device {
   readonly id: string;
+  /** Precedes each of its filters. */
+  readonly prefix: string;
   readonly topics = new Set<string>();
   readonly owed = new Set<string>();
   readonly handled = new Set<string>();
 
-  constructor(id: string) {
+  constructor(id: string, prefix = '') {
+    this.prefix = prefix;
     this.id = id;
   }
 
@@ -50,12 +54,28 @@ async function visit(stage: MqttStage, device: Device): Promise<void> {
   if (!link) return;
   for (let count = chance.below(3); count > 0; count--) {
     const topic = TOPICS[chance.below(TOPICS.length)];
-    if (await stage.subscribe(link, topic)) device.topics.add(topic);
+    if (await stage.subscribe(link, device.prefix + topic)) device.topics.add(topic);
     await stage.pause(chance.below(4_000));
   }
   link.isSilent = true;
   // Otherwise the server does not notice that the client is gone.
   if (chance.percent(60)) link[chance.percent(50) ? 'leave' : 'close']();
+}
+
+/** A clean member joins the device's group and leaves, which ends the group unless the device has joined. */
+async function helpOut(stage: MqttStage): Promise<void> {
+  const {
+    chance,
+    devices: [device],
+  } = stage;
+  const server = stage.anyServer();
+  const receive = ({ payload }) => chance.percent(50) && device.handled.add(`${payload}`);
+  const clientId = `helper ${stage.newNumber()}`;
+  const link = server && (await stage.connect(server, { clientId, isClean: true, receive }));
+  if (!link) return;
+  await stage.subscribe(link, device.prefix + TOPICS[chance.below(TOPICS.length)]);
+  await stage.pause(chance.below(500));
+  link.leave();
 }
 
 async function publish(stage: MqttStage): Promise<void> {
@@ -184,6 +204,17 @@ async function awaitWills(stage: MqttStage, server): Promise<void> {
   }
 }
 
+/** With its last session, a group must end, whichever runs have held it. */
+async function endGroups(stage: MqttStage, server, { id: clientId }: Device): Promise<void> {
+  await stage.connect(server, { clientId, isClean: true }, LONG_MS);
+  for (let round = 0; ; round++) {
+    const left = await stage.on(server, () => listShares(server.components), LONG_MS);
+    if (left.length === 0) return;
+    demand(round < 30, 'GROUP_LEAKED', () => JSON.stringify(left));
+    await stage.pause(5_000);
+  }
+}
+
 /** A new server must publish every will without any client's help, and then deliver everything. */
 async function finish(stage: MqttStage): Promise<void> {
   stage.client(async () => {
@@ -201,6 +232,7 @@ async function finish(stage: MqttStage): Promise<void> {
       await device.connect(stage, server, { percent: 100, patienceMs: LONG_MS });
       for (let round = 0; round < 60 && device.missing.length > 0; round++) await stage.pause(500);
       demand(device.missing.length === 0, 'MESSAGE_LOST', () => `${device.id}: ${device.missing}`);
+      if (device.prefix) await endGroups(stage, server, device);
     }
     stage.crashAll();
   });
@@ -224,6 +256,19 @@ export const MQTT_SCENARIOS: readonly Scenario<MqttStage>[] = [
       [visits(1), 2, 6_000],
       [publish, 30, 1_500],
       [replaceServer, 2, 20_000],
+    ]),
+  },
+  {
+    name: 'mqtt-sharing',
+    begin: async (...given) =>
+      Object.assign(await begin(...given), { devices: [new Device('x', '$share/g/')] }),
+    finish,
+    faults: ROUGH,
+    cast: story([
+      [visits(0), 5, 3_000],
+      [helpOut, 6, 500],
+      [publish, 20, 1_500],
+      [replaceServer, 1, 20_000],
     ]),
   },
   {

@@ -135,6 +135,7 @@ export class MqttStage {
       principal: ANYONE,
       isGraceful: false,
       canSend: true,
+      exceedsPacketSize: () => false,
       server,
       sessions,
       send: (message, packetId) => {

@@ -5,13 +5,38 @@ const SESSIONS = 'lib/services/mqtt/owned-sessions.ts';
 const ITEMS = 'lib/aws/mqtt/aws-mqtt-items.ts';
 const QUEUE = 'lib/services/mqtt/session-queue.ts';
 const OUTBOX = 'lib/services/mqtt/outbox.ts';
+const GROUP_QUEUE = 'lib/services/mqtt/group-queue.ts';
 const LOG = 'lib/services/mqtt/shared-log.ts';
 
 function ofSessions(name: string, what: string, ...patches: Mutation['patches']): Mutation {
   return { name, what, scenario: 'mqtt-sessions', seedsMax: 1_000, patches };
 }
 
+function ofGroups(name: string, what: string, ...patches: Mutation['patches']): Mutation {
+  return { name, what, scenario: 'mqtt-sharing', seedsMax: 1_000, patches };
+}
+
 export const MQTT_MUTATIONS: readonly Mutation[] = [
+  ofGroups('group-ended-by-any-holder', "deletes a group's queue that another run holds", {
+    file: GROUP_QUEUE,
+    find: 'holders.length > 0',
+    replace: 'false',
+  }),
+  ofGroups('group-ended-despite-join', "deletes a group's queue that a run has joined meanwhile", {
+    file: GROUP_QUEUE,
+    find: 'deleteQueue(components, name, queue)',
+    replace: 'deleteQueue(components, name)',
+  }),
+  ofGroups('member-moved-without-hold', 'takes over a member before it holds its group', {
+    file: SESSIONS,
+    find: 'await groups.save(',
+    replace: 'await Promise.resolve(',
+  }),
+  ofGroups('ended-holders-kept', 'leaves the holds of ended runs in place', {
+    file: 'lib/services/mqtt/hub.ts',
+    find: 'await this.groups.takeOver(shares);',
+    replace: '',
+  }),
   ofSessions('watermark-at-cursor', 'lets its watermark pass unacknowledged messages', {
     file: SESSIONS,
     find: 'outbox.neededFrom ?? lowest',

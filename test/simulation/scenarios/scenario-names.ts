@@ -100,6 +100,7 @@ export const SCENARIO_NAMES = [
   'mqtt-sessions',
   'mqtt-retained',
   'mqtt-parts',
+  'mqtt-sharing',
   'upgrading',
   'everything',
 ] as const;
