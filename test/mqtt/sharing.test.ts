@@ -189,6 +189,22 @@ describe.each(STORES)('%s', (store) => {
 });
 
 describe('several servers', SLOW, () => {
+  test('MT27: the server that stores the messages leaves a share to the members of another', async () => {
+    const { api, server, app } = await start('aws');
+    const members = [
+      await join(server.connect('a')),
+      await join((await startServer(api)).connect('b')),
+    ];
+    for (const number of numbers(40)) {
+      await app.publish('t', [number]);
+      await api.clock.advance(200);
+    }
+    await reaches(api, 0);
+    const counts = members.map(({ messages }) => messages.length);
+    expect(counts[0] + counts[1]).toBe(40);
+    expect(Math.min(...counts)).toBeGreaterThanOrEqual(10);
+  });
+
   test('MT28: a session takes its group to another server', async () => {
     const { api, server, app } = await start('aws');
     const first = await join(server.resume('d'), { acknowledges: false });

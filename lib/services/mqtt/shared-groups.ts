@@ -24,6 +24,7 @@ export class SharedGroups {
     const dispatchers = new Dispatchers<LoggedMessage>({
       ...dependencies,
       failureEvent: 'mqtt_failed',
+      alternates: dependencies.components.waker.polls,
       createMapper: () => ({
         map: (record, offset, timeMs) => toMessage([offset, record, timeMs], topicOf(record) ?? ''),
       }),

@@ -11,6 +11,7 @@ import {
   type StatedCapacity,
 } from '../../core/queues/queue-settings.ts';
 import { dependsOnCredit } from '../../core/queues/queue-state.ts';
+import { ENDLESS_TURN, type ServerTurn, serverTurn } from '../../core/queues/server-turns.ts';
 import type { Telemetry } from '../../ports/telemetry.ts';
 import type { WireRecord } from '../../wire/record.ts';
 import type { Components } from '../components.ts';
@@ -33,13 +34,15 @@ import {
   type Subscription,
 } from './consumer.ts';
 import { LEASE_MS, OpenClaims, type QueueReceipt } from './open-claims.ts';
-import { exclusiveUse, type Presence } from './presence.ts';
+import { attributesOf, exclusiveUse, type Presence } from './presence.ts';
 
 const RECEIVE_MESSAGES_MAX = 2_000;
 const RECEIVE_BYTES_MAX = 512 * 1024;
 /** The length of a long poll, and the interval between lease extensions. */
 const TICK_MS = LEASE_MS / 3;
 const TICK_MS_MIN = 20;
+/** While messages flow, a server that alternates looks this often for the consumers of others. */
+const RECOUNT_MS = 500;
 
 interface Dependencies<Message> {
   readonly components: Components;
@@ -50,6 +53,8 @@ interface Dependencies<Message> {
   createMapper(): { map(record: WireRecord, offset: number, timeMs: number): Message };
   /** The default is AMQP's. */
   readonly failureEvent?: 'mqtt_failed';
+  /** It waits for messages only in its turn among the servers. A backlog is received at any time. */
+  readonly alternates?: boolean | undefined;
 }
 
 export interface QueueConsumer<Message> extends Consumer<Message> {
@@ -114,6 +119,8 @@ class QueueDispatcher<Message> {
   #dependsOnCredit = false;
   #timeoutMs: number | undefined;
   #statedCapacity = 0;
+  #isDrained = false;
+  #recountAtMs = 0;
 
   constructor(dependencies: Dependencies<Message>, queue: QueueEntry, retire: () => void) {
     this.#dependencies = dependencies;
@@ -274,10 +281,16 @@ class QueueDispatcher<Message> {
 
   async #distribute(max: number): Promise<void> {
     this.#poll = new AbortController();
+    const turn = this.#serverTurn();
+    if (!turn.isOwn && this.#isDrained) {
+      this.#isDrained = false;
+      return await this.#dependencies.components.clock.wait(turn.leftMs, this.#poll.signal);
+    }
     const sharing = this.#eligible.filter(
       (one) => one.turns?.isShared() && (one.credit() > 0 || one.turns.mayLineUp()),
     );
-    const waitMs = sharing.some(({ turns }) => turns?.isInLine()) ? 0 : TICK_MS;
+    const mayWait = turn.isOwn && !sharing.some(({ turns }) => turns?.isInLine());
+    const waitMs = mayWait ? Math.min(turn.leftMs, TICK_MS) : 0;
     // Undefined stands for the messages that found no consumer, after which none is tried.
     const served = new Set<QueueConsumer<Message> | undefined>();
     try {
@@ -294,6 +307,24 @@ class QueueDispatcher<Message> {
       );
       for (const { turns } of order) turns?.end(served.size > 0);
     }
+    this.#isDrained = served.size === 0;
+    if (this.#dependencies.alternates && !this.#isDrained) await this.#recount();
+  }
+
+  #serverTurn(): ServerTurn {
+    const { alternates, components } = this.#dependencies;
+    if (!alternates) return ENDLESS_TURN;
+    const own = { [this.#member]: { count: this.#consumers.length } };
+    const consumers = { ...attributesOf(this.#queue).consumers, ...own };
+    return serverTurn(consumers, this.#member, components.clock.nowMs());
+  }
+
+  async #recount(): Promise<void> {
+    const { components } = this.#dependencies;
+    if (components.clock.elapsedMs() < this.#recountAtMs) return;
+    this.#recountAtMs = components.clock.elapsedMs() + RECOUNT_MS;
+    const queue = await findQueue(components, this.#queue.name).catch((error) => this.#log(error));
+    if (queue?.streamId === this.#queue.streamId) this.adopt(queue);
   }
 
   #nextConsumer(): QueueConsumer<Message> | undefined {

@@ -126,7 +126,12 @@ async function measureSharing(fleet, ...servers) {
       });
     await servers[member % 2].connect(`c${member}`, receive, ['$share/g/t']);
   }
-  const figures = {};
+  await fleet.sleep(10_000);
+  const idle = await unitsOf(fleet, () => fleet.sleep(60_000));
+  const figures = {
+    'idle read units/s a server': idle.reads / 120,
+    'idle write units/s a server': idle.writes / 120,
+  };
   for (const rate of [1, 10, 100, 1_000]) {
     deliveries = [];
     const count = Math.max(10 * rate, 60);
@@ -139,6 +144,7 @@ async function measureSharing(fleet, ...servers) {
     });
     if (deliveries.length !== count) throw new Error(`${deliveries.length} of ${count} arrived`);
     figures[`${rate}/s: median ms`] = median(deliveries.map(({ ms }) => ms));
+    figures[`${rate}/s: longest ms`] = Math.max(...deliveries.map(({ ms }) => ms));
     figures[`${rate}/s: other server's share`] =
       deliveries.filter(({ isRemote }) => isRemote).length / count;
     figures[`${rate}/s: write units each`] = writes / count;
