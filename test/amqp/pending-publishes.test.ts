@@ -32,7 +32,7 @@ async function start(store?) {
     const idle = await broker.open();
     await idle.get('other');
   }
-  return { api, ch, publishSlowly, roundTrips };
+  return { api, ch, publisher, publishSlowly, roundTrips };
 }
 
 const ONE = { messageCount: 1 };
@@ -82,4 +82,23 @@ test('AM20: a get loop waits only at the end of the backlog', async () => {
   await roundTrips();
   commit();
   expect(await last).toBe('z');
+});
+
+test('AM20: a declaration counts a message that another connection has requeued', async () => {
+  const { api, ch, publisher, roundTrips } = await start();
+  await send(publisher, 'q', 'a');
+  const message = await publisher.get('q');
+  const { groups } = api.components;
+  const gate = Promise.withResolvers();
+  const load = vi.spyOn(groups, 'load').mockImplementationOnce(async (...args) => {
+    await gate.promise;
+    return groups.load(...args);
+  });
+  publisher.nack(message);
+  await until(() => expect(load).toHaveBeenCalled());
+  const response = ch.checkQueue('q');
+  await roundTrips();
+  gate.resolve();
+
+  expect(await response).toMatchObject(ONE);
 });

@@ -3,6 +3,7 @@
 import { isDefaultExchange } from '../../core/dead-letters/target.ts';
 import { parseExchangeName } from '../../core/exchanges/exchange.ts';
 import { mayReach } from '../../core/exchanges/route.ts';
+import type { Clock } from '../../ports/clock.ts';
 import type { Components } from '../../services/components.ts';
 import type { Content } from './codec/frames.ts';
 import type { Method } from './codec/methods.ts';
@@ -93,10 +94,7 @@ export class PendingPublishes {
       if (byExchange.size > CHECKED_EXCHANGES_MAX || (await this.#mayReach(exchange, queue)))
         await Promise.all(own.map(({ done }) => done.promise));
     });
-    const timeout = Promise.withResolvers<void>();
-    const cancel = this.#components.clock.alarm(waitMs, timeout.resolve);
-    await Promise.race([Promise.allSettled(waits), timeout.promise]);
-    cancel();
+    await waitBriefly(this.#components.clock, waits, waitMs);
   }
 
   async #mayReach(exchange: string, queue: string): Promise<boolean> {
@@ -118,4 +116,16 @@ export class PendingPublishes {
       done: Promise.withResolvers(),
     };
   }
+}
+
+/** For the writes of other channels, which report their own failures. */
+export async function waitBriefly(
+  clock: Clock,
+  writes: readonly Promise<void>[],
+  waitMs: number = WAIT_MS_MAX,
+): Promise<void> {
+  const timeout = Promise.withResolvers<void>();
+  const cancel = clock.alarm(waitMs, timeout.resolve);
+  await Promise.race([Promise.allSettled(writes), timeout.promise]);
+  cancel();
 }

@@ -39,6 +39,7 @@ import type { Method } from './codec/methods.ts';
 import type { ChannelContext, Consumer } from './context.ts';
 import type { Deliveries } from './deliveries.ts';
 import { changeBinding, exchangeName } from './exchange-methods.ts';
+import { waitBriefly } from './pending-publishes.ts';
 import { DIRECT_REPLY_TO } from './publisher.ts';
 import { consumeStream } from './stream-consumer.ts';
 
@@ -248,12 +249,11 @@ export class QueueMethods {
   async #create(method: Method<'queue.declare'>): Promise<Status> {
     const {
       components,
-      presence,
       identity: { principal },
     } = this.#context;
     const name = method.queue ? newName(method.queue, parseQueueName) : this.#generateName();
     authorize(principal, 'configure', name);
-    const existing = await presence.findQueue(name);
+    const existing = await this.#findQueue(name);
     if (existing) this.#requireSameFlags(existing, method);
     // A client can redeclare a generated name, but cannot choose one.
     else if (method.queue) newName(name, parseStreamName);
@@ -342,7 +342,7 @@ export class QueueMethods {
 
   /** An empty name means the queue that the channel declared last. */
   async #load(requested: string, grant: ResourceGrant): Promise<Target> {
-    const { components, identity, presence } = this.#context;
+    const { components, identity } = this.#context;
     const text = requested || this.#lastDeclared;
     authorize(identity.principal, grant, text);
     if (/^amq\.delayed[-.]/.test(text))
@@ -350,10 +350,19 @@ export class QueueMethods {
     const parsed = parseQueueName(text);
     if (parsed.kind === 'reject') throw queueNotFound(text);
     const { name } = parsed;
-    const queue = await presence.findQueue(name);
+    const queue = await this.#findQueue(name);
     if (queue) this.#requireAccess(queue);
     else if (!(await loadStream(components, name).catch(ignoreMissing))) throw queueNotFound(name);
     return { name, ...(queue && { queue }) };
+  }
+
+  /** Also waits for the requeues of other channels (SPEC AM20). */
+  async #findQueue(name: StreamName): Promise<QueueEntry | undefined> {
+    const { components, presence, dispatchers } = this.#context;
+    const queue = await presence.findQueue(name);
+    const requeues = queue && dispatchers.flushRequeues(queue);
+    if (requeues !== undefined) await waitBriefly(components.clock, [requeues]);
+    return queue;
   }
 
   async #status({ name, queue }: Target): Promise<Status> {

@@ -88,6 +88,11 @@ export class Dispatchers<Message> {
     return dispatcher;
   }
 
+  /** Resolves when the queue's requeued messages are ready again. Undefined if there are none. */
+  flushRequeues({ streamId }: QueueEntry): Promise<void> | undefined {
+    return this.#byQueue.get(streamId)?.flushRequeues();
+  }
+
   notifyDeleted({ streamId }: QueueEntry): void {
     this.#byQueue.get(streamId)?.onDeleted();
   }
@@ -159,6 +164,10 @@ class QueueDispatcher<Message> {
     this.#raiseCapacity();
     await this.#leaveIfIdle();
     return delivery;
+  }
+
+  flushRequeues(): Promise<void> | undefined {
+    return this.#claims.needsFlush ? this.#claims.flush() : undefined;
   }
 
   onDeleted(): void {
