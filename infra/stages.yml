@@ -1,4 +1,4 @@
-# Settings by stage, described in README.md. A stage inherits from `default`, even if it is not listed here.
+# Settings by stage, described in docs/reference/stage-settings.md. A stage inherits from `default`, even if it is not listed here.
 
 default:
   memory_mb: 1024

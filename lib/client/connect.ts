@@ -91,7 +91,7 @@ export interface ConnectOptions {
   readonly onWarning?: Warn;
   /** Sent with every request. A function is called each time. */
   readonly headers?: ClientHeaders | (() => ClientHeaders | Promise<ClientHeaders>);
-  /** For a deployment behind AWS IAM, `signedFetch()` from `aws.ts`. */
+  /** For a deployment behind AWS IAM, `signedFetch()` from `varve/client/aws`. */
   readonly fetch?: typeof fetch;
   /** How `work`, `claims`, `consume` and `follow` wait for messages. */
   readonly polling?: PollingOptions;

@@ -207,7 +207,7 @@ export class DeployPlugin {
     });
     if (state === undefined || state.version >= LAYOUT_MIN) return state;
     throw this.#error(
-      `${describeLayout(this.#table, state)} Otherwise messages can be lost. Follow "Layouts 1 to 3" in docs/upgrading.md, and then deploy with --param check_layout=false.`,
+      `${describeLayout(this.#table, state)} Otherwise messages can be lost. Follow "Layouts 1 to 3" in docs/internals/older-layouts.md, and then deploy with --param check_layout=false.`,
     );
   }
 

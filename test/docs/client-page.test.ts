@@ -6,7 +6,11 @@ const ENTRIES = {
   'varve/client': 'lib/client/connect.ts',
   'varve/client/lambda': 'lib/client/lambda.ts',
   'varve/client/aws': 'lib/client/aws.ts',
+  'varve/testing': 'lib/testing.ts',
+  'varve/server': 'lib/cli/start-server.ts',
 };
+/** These have methods, but an application only passes them in. */
+const OPTIONS = ['DateLike', 'SigningDefaults', 'Timer'];
 
 /** Applications construct only errors. */
 const isPublic = (member) =>
@@ -33,7 +37,10 @@ function signature(node) {
 
 function clientPage() {
   const program = ts.createProgram(
-    ['lib/client', 'lib/wire'].flatMap((folder) => ts.sys.readDirectory(folder)),
+    [
+      ...['lib/client', 'lib/wire'].flatMap((folder) => ts.sys.readDirectory(folder)),
+      ...Object.values(ENTRIES),
+    ],
     {
       noLib: true,
       noResolve: true,
@@ -68,6 +75,7 @@ function clientPage() {
   const nodes = [...all].sort((a, b) => a.name.text.localeCompare(b.name.text, 'en'));
   const sections = Object.groupBy(nodes, (node) => {
     if (ts.isFunctionDeclaration(node)) return 'Functions';
+    if (OPTIONS.includes(node.name.text)) return 'Options and results';
     return ts.isClassDeclaration(node) || node.members?.some(ts.isMethodSignature)
       ? 'Objects'
       : 'Options and results';
@@ -81,7 +89,13 @@ function clientPage() {
   };
   const article = (node) => {
     const used = [...usedBy(node)].filter((one) => one !== node).map(link);
-    const source = signature(node).replace(/^export |\breadonly (?=\w+\??:)|\basync \*?/gm, '');
+    const overloads = checker
+      .getSymbolAtLocation(node.name)
+      .declarations.filter((one) => ts.isFunctionDeclaration(one) && !one.body);
+    const source = (overloads.length > 0 ? overloads : [node])
+      .map(signature)
+      .join('\n')
+      .replace(/^export |\breadonly (?=\w+\??:)|\basync \*?/gm, '');
     return [
       `### ${node.name.text}`,
       ts.isFunctionDeclaration(node) ? `From \`${entries.get(node)}\`.` : [],

@@ -2,6 +2,7 @@
 import { resolve } from 'node:path';
 import ts from 'typescript';
 import { expect, test } from 'vitest';
+import { IS_FULL } from '../support/full-run.ts';
 import { filesAtTop, filesBelow, readSource } from '../tidy/source-files.ts';
 
 /** The names that a fragment takes from an earlier example, the reader's application or OpenTelemetry. */
@@ -10,10 +11,7 @@ declare const connect: typeof import('varve/client').connect;
 declare const varve: import('varve/client').Client;
 declare const billing: import('varve/client').Group;
 declare const publisher: import('varve/client').Publisher;
-declare const signal: AbortSignal;
-declare const order: { id: number };
 declare function charge(...values: unknown[]): Promise<void>;
-declare function send(address: string): Promise<void>;
 declare const context: { active(): object; with<T>(context: object, run: () => T): T };
 declare const propagation: Record<'inject' | 'extract', (context: object, carrier: object) => object>;
 `;
@@ -22,10 +20,11 @@ const examples = [
   ...filesAtTop(['.md']),
   ...['docs', 'infra', 'examples'].flatMap((folder) => filesBelow(folder, ['.md'])),
 ]
-  .filter(({ path }) => !path.startsWith('docs/reference/'))
+  .filter(({ text }) => !text.includes('<!-- Generated'))
   .flatMap(({ path, text }) =>
-    [...text.matchAll(/^ *```(?:ts|typescript)\b.*\n([\s\S]*?)^ *```/gm)].map(
-      ({ 1: code, index }) => ({
+    [...text.matchAll(/^ *```(?:ts|typescript)\b(?: title="(.+)")?.*\n([\s\S]*?)^ *```/gm)].map(
+      ({ 1: title, 2: code, index }) => ({
+        title,
         path,
         code,
         line: text.slice(0, index).split('\n').length,
@@ -34,18 +33,23 @@ const examples = [
   );
 
 test('an example that imports connect has the address, so that it runs as pasted', () => {
-  const programs = examples.filter(({ code }) => /import \{.*\bconnect\b/.test(code));
+  // A file with a title gets VARVE_URL from the command that its page shows.
+  const programs = examples.filter(
+    ({ title, code }) => !title && /import \{.*\bconnect\b/.test(code),
+  );
 
   expect(programs).not.toEqual([]);
   expect(programs.filter(({ code }) => !code.includes('http://127.0.0.1:4600'))).toEqual([]);
 });
 
-test('every TypeScript example compiles', { tags: 'slow' }, () => {
+test('every TypeScript example compiles', { tags: 'slow', timeout: 120_000 }, () => {
+  // CDK's declarations are slow to load, and the package suite deploys those examples.
+  const checked = examples.filter(({ code }) => IS_FULL || !code.includes('aws-cdk-lib'));
   const files = new Map([
     [resolve('docs/surroundings.d.ts'), SURROUNDINGS],
-    // The padding gives an error the line number of its page.
-    ...examples.map(({ path, code, line }) => [
-      resolve(`${path}.${line}.mts`),
+    // The padding gives an error the line number of its page. Files with a title import each other.
+    ...checked.map(({ path, title, code, line }) => [
+      resolve(title ? `docs/${title}` : `${path}.${line}.mts`),
       '\n'.repeat(line) + code,
     ]),
   ]);
@@ -57,6 +61,7 @@ test('every TypeScript example compiles', { tags: 'slow' }, () => {
   );
   const options = {
     strict: true,
+    noUncheckedIndexedAccess: true,
     noEmit: true,
     allowImportingTsExtensions: true,
     module: ts.ModuleKind.NodeNext,
@@ -65,6 +70,7 @@ test('every TypeScript example compiles', { tags: 'slow' }, () => {
     paths: Object.fromEntries(paths),
   };
   const host = ts.createCompilerHost(options);
+  host.fileExists = (path) => files.has(path) || ts.sys.fileExists(path);
   host.readFile = (path) => files.get(path) ?? ts.sys.readFile(path);
   const program = ts.createProgram([...files.keys()], options, host);
 

@@ -17,14 +17,14 @@ const ALL = Object.assign(
   ...globSync('infra/*.yml').map((path) => yaml(path).enabled?.functions),
 );
 const NAMES = Object.keys(ALL).toSorted();
-const GUIDE = read('infra/README.md');
+const GUIDE = read('docs/stage.md');
 
 const listIn = (path, pattern, word = /(?<=[`'])\w+(?=[`'])/g) =>
   new Set(read(path).match(pattern)?.join().match(word));
 
 test.for([
-  ['infra/README.md', /^A deployment is .*/m],
-  ['docs/doctor.md', /^\| function \|.*|(?<=the optional )`\w+` function/gm],
+  ['docs/stage.md', /^A deployment is .*/m],
+  ['docs/reference/stage-checks.md', /^\| function \|.*|(?<=the optional )`\w+` function/gm],
   ['lib/http/push/allowed-targets.ts', /(?<=OWN_FUNCTION = .*\(\?:).*/, /\w+/g],
 ])('%s names every function of the template', ([path, pattern, word]) => {
   expect(listIn(path, pattern, word)).toEqual(new Set(NAMES));
@@ -90,7 +90,9 @@ test('the restore procedure stops every function of the stage and no other, and 
 });
 
 test('no other page has its own commands to stop the functions', () => {
-  const pages = globSync(['*.md', 'docs/**/*.md']);
+  const pages = globSync(['*.md', '{docs,infra}/**/*.md']);
 
-  expect(pages.filter((path) => read(path).includes('put-function-concurrency'))).toEqual([]);
+  expect(pages.filter((path) => read(path).includes('put-function-concurrency'))).toEqual([
+    'docs/stage.md',
+  ]);
 });

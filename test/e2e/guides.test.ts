@@ -19,6 +19,7 @@ const pages = [
   ...['docs', 'lib', 'infra', 'test', 'examples'].flatMap((folder) => filesBelow(folder, ['.md'])),
 ];
 const guides = pages
+  .filter(({ text }) => !text.includes('<!-- Generated'))
   .map(({ path, text }) => ({
     path,
     examples: [...text.matchAll(EXAMPLE)]
@@ -29,7 +30,6 @@ const guides = pages
           (language === 'ts' || format === 'json' || code.startsWith('curl')),
       ),
   }))
-  .filter(({ path }) => !path.startsWith('docs/reference/'))
   .filter(({ examples }) => examples.some(({ language, shown }) => shown || language === 'ts'));
 
 async function runShell(code) {
@@ -135,4 +135,23 @@ test('the pages of the package link only to its own files', () => {
     patterns.some((one) => path.startsWith(`${one}/`) || matchesGlob(path, one));
 
   expect(links.filter(({ path, target }) => isPacked(path) && !isPacked(target))).toEqual([]);
+});
+
+/** A page's path, with a section as `"Title" in PATH` or as `PATH#anchor`. */
+const CITATION = /(?:"([^"\n]+)" in )?\b((?:docs|infra|lib|test)\/[\w/-]+\.md)(?:#([\w-]+))?/g;
+
+test('the pages and sections that errors, help texts and comments name exist', () => {
+  const kinds = ['.ts', '.tsx', '.js', '.mjs', '.py', '.yml', 'Dockerfile'];
+  const folders = ['bin', 'examples', 'functions', 'infra', 'lib', 'scripts'];
+  const sources = [...filesAtTop(kinds), ...folders.flatMap((folder) => filesBelow(folder, kinds))];
+  const citations = sources.flatMap(({ text }) => [...text.matchAll(CITATION)]);
+  const broken = citations.filter(([, title, path, anchor]) => {
+    const page = pages.find((one) => one.path === path);
+    if (!page) return true;
+    if (title) return !page.text.includes(`# ${title}\n`);
+    return anchor && !anchorsOf(page.text).includes(anchor);
+  });
+
+  expect(citations).not.toEqual([]);
+  expect(broken.map(([citation]) => citation)).toEqual([]);
 });

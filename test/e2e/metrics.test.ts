@@ -46,7 +46,7 @@ test('every metric of the AWS store is documented', () => {
 type Metric = readonly [name: string, labels: string];
 
 function listed(): readonly Metric[] {
-  const rows = [...readSource('docs/metrics.md').text.matchAll(ROW)];
+  const rows = [...readSource('docs/reference/metrics.md').text.matchAll(ROW)];
   return rows.map(([, name = '', labels = '']): Metric => [name, labels]).toSorted();
 }
 

@@ -100,7 +100,7 @@ function notedStack(prepare = (_stack) => {}) {
 }
 
 test('CDK4: every note is an info, and the guide names it', () => {
-  const guide = readFileSync('docs/own-stack.md', 'utf8');
+  const guide = readFileSync('docs/reference/cdk.md', 'utf8');
   const named = [...guide.matchAll(/^\| `(varve:[\w-]+)`/gm)].map(([, id]) => `info ${id}`);
 
   expect(new Set(notedStack())).toEqual(new Set(named));

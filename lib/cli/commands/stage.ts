@@ -99,7 +99,10 @@ async function doctor(context: Context, stage: Stage): Promise<void> {
   const { passed, failed } = counts;
   await context.print({ ...counts, checks }, summary);
   if (failed > 0) throw new Error(`${stage.name} failed ${failed} of ${checks.length} checks`);
-  if (passed === 0) throw new Error('no check passed; see "Permissions" in docs/doctor.md');
+  if (passed === 0)
+    throw new Error(
+      'no check passed; see "Permissions of doctor" in docs/reference/stage-checks.md',
+    );
 }
 
 function requireConsent({ host }: Context, yes: boolean | undefined, verb: string): void {

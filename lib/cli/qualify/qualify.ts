@@ -170,7 +170,10 @@ class Qualification {
       if (!this.signal.aborted)
         this.#add(
           'deployment',
-          failed(describeError(error), 'see "Permissions" in docs/qualify.md'),
+          failed(
+            describeError(error),
+            'see "Permissions of qualify" in docs/reference/stage-checks.md',
+          ),
         );
     }
     if (!this.signal.aborted) this.#add('logs', await check('logs', () => this.#readErrors()));

@@ -21,7 +21,7 @@ import {
 const CONCURRENCY_MIN = 100;
 /** The default warm throughput of an on-demand table. */
 const WARM = { reads: 12_000, writes: 4_000 };
-const RESTORE = 'see "Restore" in infra/README.md';
+const RESTORE = 'see "Restore" in docs/stage.md';
 
 /** Returns false if the stage has no functions, and so no wiring to check. */
 export async function* accountChecks(stage: Stage): AsyncGenerator<Finding, boolean> {
@@ -144,7 +144,7 @@ export async function leftovers(stage: Stage): Promise<Outcome> {
   if (removals.size === 0) return passed('none');
   return failed(
     `a deployment would collide with ${[...removals.keys()].join(', ')}`,
-    `to keep the data of a removed stage, see "Remove" in infra/README.md. To delete it for good, as after a failed first deployment: ${[...removals.values()].join('; ')}`,
+    `to keep the data of a removed stage, see "Remove" in docs/stage.md. To delete it for good, as after a failed first deployment: ${[...removals.values()].join('; ')}`,
   );
 }
 

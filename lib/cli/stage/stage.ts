@@ -39,7 +39,7 @@ export function tally(findings: readonly Finding[]) {
 }
 
 /** Deploying again is not enough, because CloudFormation compares templates and not resources. */
-export const REPAIR = 'see "Repair a stage" in docs/doctor.md';
+export const REPAIR = 'see "Repair a stage" in docs/stage.md';
 export const FUNCTIONS = ['api', 'deliver', 'maintain', 'push'] as const;
 
 interface DeployedFunction {

@@ -115,7 +115,7 @@ test('with all options it has a regional dashboard, and the guide lists every al
   expect(ServingTable).toEqual(
     resources.ApiLambdaFunction.Properties.Environment.Variables.VARVE_TABLE,
   );
-  const guide = readFileSync('infra/README.md', 'utf8');
+  const guide = readFileSync('docs/reference/alarms.md', 'utf8');
   const alarms = propertiesOf(resources, 'AWS::CloudWatch::Alarm');
   expect(alarms.map(({ MetricName }) => MetricName)).toEqual(
     expect.arrayContaining(['Errors', 'Faults', '5xx']),

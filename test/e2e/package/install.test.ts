@@ -14,19 +14,17 @@ import {
 import { createServer } from 'node:http';
 import { delimiter, join } from 'node:path';
 import { promisify } from 'node:util';
-import { InvokeCommand, LambdaClient } from '@aws-sdk/client-lambda';
 import { chromium } from 'playwright-core';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
-import { signedFetch } from '../../../lib/client/aws.ts';
-import { connect } from '../../../lib/client/connect.ts';
 import { VERSION } from '../../../lib/version.ts';
-import { OWNER, ownerEnvironment, ownerOf, REGION } from '../../../scripts/local/deploy.ts';
-import { freePort, installEmulator } from '../../../scripts/local/emulator.ts';
+import { ownerEnvironment } from '../../../scripts/local/deploy.ts';
+import { installEmulator } from '../../../scripts/local/emulator.ts';
 import { ROOT } from '../../../scripts/local/tools.ts';
 import { changesSince } from '../../simulation/mutations/sample.ts';
 import { IS_FULL } from '../../support/full-run.ts';
 import { temporaryFolder } from '../../support/temporary-folder.ts';
 import { testShopExample } from './shop-example.ts';
+import { testStartingPages } from './starting-pages.ts';
 
 const folder = temporaryFolder();
 const at = (...names) => join(folder.path, ...names);
@@ -265,25 +263,9 @@ describe('the serverless guides', () => {
   /** Inside the project that has the package, so the folder itself starts empty. */
   const project = 'tarball/shop';
   const CDK = { CDK_DISABLE_CLI_TELEMETRY: 'true', CDK_DISABLE_VERSION_CHECK: 'true' };
-  const OSLS = {
-    SLS_AWS_MONITORING_FREQUENCY: '200',
-    SLS_TELEMETRY_DISABLED: '1',
-    SLS_NOTIFICATIONS_MODE: 'off',
-  };
   let [url, emulator, output, stop] = ['', '', '', () => undefined];
   const run = (command, more) =>
     sh(project, command, { VARVE_URL: url, AWS_EC2_METADATA_DISABLED: 'true', ...more });
-
-  /** Writes the guide's files, and returns its other blocks, with the ports of this run. */
-  function follow(guide) {
-    const text = readFileSync(join(ROOT, 'docs', guide), 'utf8')
-      .replaceAll('http://127.0.0.1:4600', url)
-      .replaceAll('http://127.0.0.1:4566', emulator);
-    const blocks = [...text.matchAll(/^```(\w*)(?: title="(.+)")?\n([\s\S]*?)^```/gm)];
-    for (const [, , name, code] of blocks) if (name) writeFileSync(at(project, name), code);
-    return (language) =>
-      blocks.filter((block) => block[1] === language).map((block) => block[3].trim());
-  }
 
   beforeAll(async () => {
     mkdirSync(at(project));
@@ -309,114 +291,13 @@ describe('the serverless guides', () => {
   });
   afterAll(() => stop());
 
-  test('PU8 PU14: a second stack gets each order by push, with one retry and one dead letter', async () => {
-    const blocks = follow('serverless.md');
-    const [deploy, read] = blocks('sh');
-    await run(deploy, OSLS);
-
-    const timeless = (text) => text.replace(/\d{4}-\S+Z/, '');
-    await expect
-      .poll(() => run(read).then(timeless), { timeout: 100_000, interval: 500 })
-      .toBe(timeless(blocks('text')[0]));
-    const group = await (await fetch(`${url}/v1/streams/orders/groups/billing`)).json();
-    expect(group).toMatchObject({ committed: 3, inflight: 0, members: [] });
-    expect(await run('npx varve doctor --stage local', ownerEnvironment(emulator))).toMatch(
-      /passed +permission of orders\/billing.* 0 failed/s,
-    );
-  });
-
-  test('MO1 DV1 DV2: after that, a broken handler is found and fixed, and every valid order is charged', async () => {
-    const blocks = follow('handler-failures.md');
-    const port = await freePort(0);
-    const [incident, inspect, pause, develop, reproduce, fix, retry, verify] = blocks('sh').map(
-      (code) => code.replaceAll(':4700', `:${port}`),
-    );
-    const account = { ...ownerEnvironment(emulator), ...OSLS };
-    const soon = (read) => expect.poll(read, { timeout: 100_000, interval: 250 });
-    const varve = connect({ url });
-    expect(output).not.toContain('url.parse');
-    output = '';
-
-    await run(incident, account);
-    for (const line of blocks('text')[0].split('\n')) await soon(() => output).toContain(line);
-    await soon(() => varve.queue('unpaid').describe()).toMatchObject({ ready: 3 });
-    expect(await run(inspect)).toMatch(
-      /ReferenceError.*\n2 +ReferenceError +.*mesage is not defined.*ada.*billing/s,
-    );
-    await run(pause);
-
-    const dev = spawn('bash', ['-c', `exec ${develop} 2>&1`], {
-      cwd: at(project),
-      env: { ...env, ...account },
-      detached: true,
-    });
-    let printed = '';
-    dev.stdout.on('data', (data) => (printed += data));
-    const closed = once(dev, 'close');
-    try {
-      await soon(() => printed).toContain('Ctrl-C');
-      await run(reproduce);
-      await soon(() => printed).toMatch(/mesage is not defined\n.*shop\.js:13/);
-      await run(fix);
-      await soon(() => printed).toContain('returned {"batchItemFailures":[]}');
-    } finally {
-      // As a terminal does for Ctrl-C.
-      if (dev.exitCode === null) process.kill(-dev.pid, 'SIGINT');
-      await closed;
-    }
-    await expect(fetch(`http://127.0.0.1:${port}`)).rejects.toThrow();
-
-    await run(retry, account);
-    await soon(() => Array.fromAsync(varve.read({ stream: 'receipts' }))).toHaveLength(5);
-    const result = await run(verify);
-    expect(result.match(/(?<=charged order )\d/g).sort()).toEqual(['1', '2', '4', '5', '6']);
-    expect(result.match(/"id": ?\d/g)).toEqual(['"id":3']);
-
-    follow('local-handlers.md');
-    await run('echo {} > dist/package.json; node billing.test.mjs', account);
-  });
-
-  test('the CDK example processes an order, and keeps its data when its definitions are removed', async () => {
-    follow('serverless.md');
-    const [deploy, attach] = follow('own-stack.md')('sh');
-    const flags = {
-      CDK_NOTICES: 'false',
-      CDK_STRICT: 'true',
-      CDK_REQUIRE_APPROVAL: 'never',
-      CDK_OUTPUTS_FILE: 'outputs.json',
-    };
-    const account = { ...ownerEnvironment(emulator), ...CDK, ...flags };
-    await run(deploy, account);
-    const outputs = JSON.parse(readFileSync(at(project, 'outputs.json'))).shop;
-    const [, address] = Object.entries(outputs).find(([name]) =>
-      /^Varve.*(?<!Scoped)Url/.test(name),
-    );
-    const varve = connect({
-      url: address,
-      fetch: signedFetch({ region: REGION, credentials: OWNER }),
-    });
-    const billing = varve.group({ stream: 'orders', name: 'billing' });
-    const Payload = '{"id": 1, "card": "valid"}';
-    await new LambdaClient(ownerOf(emulator)).send(
-      new InvokeCommand({ FunctionName: outputs.CheckoutName, Payload }),
-    );
-    const receipts = () => Array.fromAsync(varve.read({ stream: 'receipts' }), (one) => one.text());
-    await expect
-      .poll(receipts, { timeout: 60_000, interval: 250 })
-      .toEqual(['charged order 1 on attempt 1']);
-
-    await run(attach, account);
-    const audit = varve.group({ stream: 'orders', name: 'audit' });
-    await expect
-      .poll(() => audit.describe(), { timeout: 60_000, interval: 250 })
-      .toMatchObject({ lag: { messages: 0 }, dead: 0 });
-
-    await run("sed -i -e '/^varve.push/d' -e '/^  definitions/,/^  },/d' app.mjs");
-    await run('npx cdk deploy --method direct', account);
-    expect((await audit.push.describe()).function).toContain('Audit');
-    await expect(billing.push.describe()).rejects.toMatchObject({ status: 404 });
-    expect(await receipts()).toHaveLength(1);
-  });
+  describe('the starting pages', () =>
+    testStartingPages({
+      at,
+      sh,
+      env: { ...env, ...CDK },
+      local: () => ({ url, emulator, output }),
+    }));
 
   describe('examples/shop', () =>
     testShopExample({ at, sh, env: { ...env, ...CDK }, emulator: () => emulator }));
