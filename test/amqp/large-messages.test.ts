@@ -145,6 +145,17 @@ test('AM19: the limit is refused by name, and an older table takes no large mess
   expect((await ch.failure).message).toContain('needs table layout 7');
 });
 
+test('AM19 AM4: a large message that is refused as immediate gives up its turn', async () => {
+  const { broker, ch } = await start(runningApi());
+  for (let turn = 0; turn < 4; turn++) {
+    const refused = await broker.open();
+    refused.sendMessage({ exchange: '', routingKey: 'q', immediate: true }, {}, LARGE);
+    expect(await refused.failure).toMatchObject({ code: 540 });
+  }
+
+  expect(await send(ch, 'q', [LARGE])).toEqual([true]);
+});
+
 test('AM19: connections take turns at uploading, also with interleaved channels and transactions', {
   tags: 'slow',
 }, async () => {

@@ -193,8 +193,10 @@ export class Channel {
   }
 
   #publish(publish: Publish): void {
-    if (publish.method.immediate)
+    if (publish.method.immediate) {
+      publish.release?.();
       throw new AmqpError('NOT_IMPLEMENTED', 'immediate is not supported');
+    }
     if (this.#transaction) {
       this.#transaction.push(publish);
       this.#context.pendingPublishes.finish(this.#publisher, 1);
