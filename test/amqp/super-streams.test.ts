@@ -1,6 +1,8 @@
 /** A super stream as an exchange, and the import of RabbitMQ's, on both stores. */
 import { describe, expect, test } from 'vitest';
 import { runSchedules } from '../../lib/services/schedules/run-schedules.ts';
+import { createMemoryObjects } from '../simulation/memory-objects.ts';
+import { createMemoryTable } from '../simulation/memory-table.ts';
 import { requireTokens, sign } from '../support/tokens.ts';
 import { codeOf, drain, runningApi, send, startBroker, until } from './broker.ts';
 
@@ -221,9 +223,30 @@ describe.for(['embedded', 'aws'])('on the %s store', (store) => {
     expect(await contents('bills')).toEqual(['', '', 'a']);
   });
 
-  test('POL14: partitions with binding keys are numbered, and their other bindings follow', async () => {
+  test('POL14: an imported binding decides before the key of a message', async () => {
+    const { call, contents } = await start({ store });
+    await call('POST definitions', exportOf(['0', '1', '2']));
+    await call('POST exchanges/bills/messages', {
+      messages: [{ text: 'a', routing_key: '0', key: VISITOR }],
+    });
+
+    expect(await contents('bills')).toEqual(['a', '', '']);
+  });
+
+  test('POL14: streams that are named after binding keys keep their names', async () => {
+    const { ch, call, read } = await start({ store });
+    const { unsupported } = await call('POST definitions', exportOf(['us', 'eu']));
+    await send(ch, { exchange: 'bills', key: 'eu' }, 'a');
+
+    expect(await read('bills-eu')).toBe('a');
+    expect(unsupported).toEqual(listing('"bills-us" would be renamed to "bills-0"'));
+  });
+
+  test('POL14: a super stream that was created first replaces them, and their other bindings follow', async () => {
     const { ch, call, contents } = await start({ store });
     const exported = exportOf(['us', 'eu']);
+    const [{ reason }] = (await call('POST definitions?dry_run=true', exported)).unsupported;
+    await call('PUT super-streams/bills', JSON.parse(reason.slice(reason.indexOf('{'))));
     exported.bindings.push({
       source: 'amq.fanout',
       destination: 'bills-us',
@@ -280,6 +303,46 @@ test('SS7 POL14: before layout 9, no exchange routes to a super stream', async (
   );
   await send(ch, { exchange: 'bills', key: 'eu' }, 'a');
   expect(await read('bills-eu')).toBe('a');
+});
+
+test.for([
+  [{ alternateExchange: 'amq.fanout' }, ''],
+  [{ autoDelete: true }, ''],
+  [{ alternateExchange: 'amq.fanout', arguments: { 'x-super-stream': true } }, 'a'],
+])('SS7: a direct exchange with options joins only on request: %j', async ([options, stored]) => {
+  const { ch, read } = await start();
+  await ch.assertExchange('clicks', 'direct', options);
+  await send(ch, { exchange: 'clicks', key: '1' }, 'a');
+
+  expect(await read('clicks-1')).toBe(stored);
+});
+
+test('SS7: looking for its exchange creates none, and does not advise hiding it', async () => {
+  const { ch, call } = await start();
+  await ch.checkExchange('clicks');
+
+  for (const path of ['clicks', 'clicks/bindings'])
+    expect(await call(`GET exchanges/${path}`)).toMatchObject({
+      code: 'exchange_not_found',
+      actual_kind: 'super_stream',
+      hint: expect.stringContaining('without declaring'),
+    });
+});
+
+test('SS7: an instance follows a super stream that another recreates with more or fewer partitions', async () => {
+  const aws = { table: createMemoryTable(), objects: createMemoryObjects() };
+  const { ch } = await start({ store: 'aws', aws });
+  const { call, contents } = await start({ store: 'aws', aws });
+  await ch.assertExchange('front', 'direct', { alternateExchange: 'clicks' });
+
+  for (const partitions of [3, 5, 1]) {
+    await call('DELETE super-streams/clicks');
+    await call('PUT super-streams/clicks', { partitions });
+    const key = String(partitions - 1);
+    await send(ch, { exchange: 'front', key }, 'a');
+    await send(ch, { exchange: 'clicks', key }, 'b');
+    expect(await contents()).toEqual([...Array(partitions - 1).fill(''), 'ab']);
+  }
 });
 
 test('SS7 MG1: the management API shows its exchange and bindings before their first use', async () => {

@@ -4,6 +4,7 @@ import type { StreamName } from '../log/ids.ts';
 import { firstDifference } from '../log/settings.ts';
 import { quote } from '../quote.ts';
 import { PARTITION_ORDER } from '../super-streams/exchange-routing.ts';
+import { superStreamFields } from '../super-streams/parse-super-stream.ts';
 import {
   PARTITIONS_MAX,
   partitionName,
@@ -94,13 +95,27 @@ function recognize(
   return { path: exchange.path, name, settings: { layout, settings }, bindings };
 }
 
-/** Replaces the streams and bindings of each super stream. Other bindings follow a partition to its new name. */
+/** The cause to keep plain streams, if consumers would no longer find one of them under its name. */
+export function renamingObstacle({
+  name,
+  settings,
+  bindings,
+}: ExportedSuperStream): string | undefined {
+  for (const [number, { destination }] of bindings.entries()) {
+    const newName = partitionName(name, number);
+    if (destination.name === newName) continue;
+    const declaration = JSON.stringify(superStreamFields(settings));
+    return `${quote(destination.name)} would be renamed to ${quote(newName)}; to accept that, create the super stream before the import, with ${declaration}`;
+  }
+  return undefined;
+}
+
+/** Replaces the streams of each super stream. Their bindings remain, so that messages go where the broker sent them. */
 export function withSuperStreams(
   definitions: Definitions,
   superStreams: readonly ExportedSuperStream[],
 ): Definitions {
   const paths = new Set(superStreams.map(({ path }) => path));
-  const replaced = new Set(superStreams.flatMap(({ bindings }) => bindings));
   const newNames: ReadonlyMap<string, StreamName> = new Map(
     superStreams.flatMap(({ name, bindings }) =>
       bindings.map(({ destination }, number) => [destination.name, partitionName(name, number)]),
@@ -125,7 +140,7 @@ export function withSuperStreams(
         ? { ...exchange, settings: { ...exchange.settings, routesToSuperStream: true } }
         : exchange,
     ),
-    bindings: definitions.bindings.filter((binding) => !replaced.has(binding)).map(redirected),
+    bindings: definitions.bindings.map(redirected),
     unsupported: [...definitions.unsupported, ...renamed],
   };
 }

@@ -12,7 +12,7 @@ import {
   EXCHANGE_TYPES,
   type ExchangeSettings,
 } from '../../core/exchanges/exchange.ts';
-import { parseExchange } from '../../core/exchanges/parse-exchange.ts';
+import { exchangeDifference, parseExchange } from '../../core/exchanges/parse-exchange.ts';
 import type { MessageFilter } from '../../core/filter/filter.ts';
 import { parseFilter, parseMatch } from '../../core/filter/parse-filter.ts';
 import { type Fields, tryParse } from '../../core/log/field-table.ts';
@@ -27,6 +27,7 @@ import type { Position } from '../../core/log/position.ts';
 import { parsePosition } from '../../core/log/position-syntax.ts';
 import type { StreamSettings } from '../../core/log/settings.ts';
 import { parseQueueSettings } from '../../core/queues/queue-settings.ts';
+import { SUPER_STREAM_EXCHANGE } from '../../core/super-streams/exchange-routing.ts';
 import type { QueueDeclaration } from '../../services/queues/manage-queue.ts';
 import { scanFields } from '../../wire/json-text.ts';
 import { AmqpError, preconditionFailed } from './codec/amqp-error.ts';
@@ -71,6 +72,16 @@ function read<Value>(args: Fields, translate: (args: Arguments) => Value): Value
 
 function flag(args: Fields, name: string): boolean {
   return read(args, (all) => all.flag(name));
+}
+
+/** A super stream's exchange has no options on RabbitMQ, so an unmarked declaration with any means another exchange (SPEC SS7). */
+export function mayMeanSuperStream(
+  method: Method<'exchange.declare'>,
+  settings: ExchangeSettings,
+): boolean {
+  const isMarked = String(argumentsOf(method)['x-super-stream']) === 'true';
+  const isPlain = exchangeDifference(settings, SUPER_STREAM_EXCHANGE) === undefined;
+  return isPlain || (isMarked && settings.type === 'direct');
 }
 
 export function exchangeSettings(method: Method<'exchange.declare'>): ExchangeSettings {

@@ -18,11 +18,11 @@ import {
   type ExchangeReference,
   HIDES_SUPER_STREAM,
   hiddenSuperStreamWarning,
-  openExchange,
   rejectDefault,
+  requireExchange,
 } from '../../services/exchanges/exchanges.ts';
 import { exchangeNotFound, ignoreMissing } from '../../services/shared/log-error.ts';
-import { exchangeSettings, newName } from './arguments.ts';
+import { exchangeSettings, mayMeanSuperStream, newName } from './arguments.ts';
 import { preconditionFailed } from './codec/amqp-error.ts';
 import { decodeTable } from './codec/field-table.ts';
 import type { Method } from './codec/methods.ts';
@@ -49,16 +49,17 @@ export async function exchangeDeclare(
   if (method.passive) {
     if (!hasScopeOn(principal, name)) authorize(principal, 'read', name);
     const reference = exchangeReference(name);
-    if (reference !== DEFAULT_EXCHANGE) await openExchange(components, reference, dialect);
+    if (reference !== DEFAULT_EXCHANGE) await requireExchange(components, reference, dialect);
     return;
   }
   authorize(principal, 'configure', name);
   const valid = newName(name, parseExchangeName);
+  const settings = exchangeSettings(method);
   const declared = await declareExchange(components, valid, {
     principal,
-    settings: exchangeSettings(method),
+    settings,
     dialect,
-    joinsSuperStream: true,
+    joinsSuperStream: mayMeanSuperStream(method, settings),
   });
   const message = await hiddenSuperStreamWarning(components, declared);
   if (message) telemetry.warn(HIDES_SUPER_STREAM, { exchange: name, message });

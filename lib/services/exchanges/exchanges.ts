@@ -23,7 +23,7 @@ import { authorizeForwarding } from '../access/authorize.ts';
 import type { Components } from '../components.ts';
 import { loadMatcher } from '../policies/match-policies.ts';
 import { type ListPage, listPage } from '../shared/list-page.ts';
-import { exchangeNotFound, ignoreMissing, LogError } from '../shared/log-error.ts';
+import { exchangeNotFound, LogError } from '../shared/log-error.ts';
 import { requireLayout } from '../shared/require-layout.ts';
 import { retryOnConflict } from '../shared/retry-on-conflict.ts';
 
@@ -85,11 +85,7 @@ async function newSettings(
   { settings, dialect, joinsSuperStream }: Omit<ExchangeRequest, 'principal'>,
 ): Promise<ExchangeSettings> {
   if (settings.routesToSuperStream) await requireSuperStreamLayout(components);
-  if (
-    joinsSuperStream &&
-    settings.type === 'direct' &&
-    (await isRoutableSuperStream(components, name))
-  )
+  if (joinsSuperStream && (await isRoutableSuperStream(components, name)))
     return { ...settings, routesToSuperStream: true };
   if (settings.dialect) await requireLayout(components, LAYOUT_OF.dialects, 'arguments.dialect');
   if (settings.hashProperty && !dialect)
@@ -108,17 +104,35 @@ export function withDialect(
   return takesDialect(settings.type) ? { dialect, ...settings } : settings;
 }
 
-/** For reads. Only a standard exchange is created if necessary, with the dialect. */
-export async function loadExchange(
+/** Only a standard exchange is created if necessary, with the dialect. */
+async function findExchange(
   components: Components,
   name: ExchangeName,
   dialect: Dialect | undefined = components.dialect === 'rabbitmq' ? 'rabbitmq' : undefined,
-): Promise<ExchangeEntry> {
+): Promise<ExchangeEntry | undefined> {
   const entry = await components.exchanges.load(name);
   if (entry !== undefined) return entry;
   const settings = standardSettings(name);
-  if (settings === undefined) throw exchangeNotFound(name);
+  if (settings === undefined) return undefined;
   return (await declareExchange(components, name, { principal: ANYONE, settings, dialect })).entry;
+}
+
+/** For reads of a stored exchange. */
+export async function loadExchange(
+  components: Components,
+  name: ExchangeName,
+): Promise<ExchangeEntry> {
+  return (await findExchange(components, name)) ?? (await rejectMissing(components, name));
+}
+
+/** Also accepts a super stream, without creating its exchange. */
+export async function requireExchange(
+  components: Components,
+  name: ExchangeName,
+  dialect: Dialect,
+): Promise<void> {
+  if (await findExchange(components, name, dialect)) return;
+  if (!(await isRoutableSuperStream(components, name))) await rejectMissing(components, name);
 }
 
 /** Like {@link loadExchange}, and also creates the exchange of a super stream (SPEC SS7). */
@@ -128,10 +142,24 @@ export async function openExchange(
   dialect?: Dialect,
 ): Promise<ExchangeEntry> {
   const entry =
-    (await loadExchange(components, name, dialect).catch(ignoreMissing)) ??
+    (await findExchange(components, name, dialect)) ??
     (await createForSuperStream(components, name));
-  if (entry) return entry;
+  return entry ?? (await rejectMissing(components, name));
+}
+
+/** The usual advice to declare the exchange would hide a super stream. */
+async function rejectMissing(components: Components, name: ExchangeName): Promise<never> {
   if (!(await superStreamNamed(components, name))) throw exchangeNotFound(name);
+  if (await canRouteToSuperStreams(components)) {
+    throw new LogError(
+      `the super stream ${JSON.stringify(name)} gets its exchange at the first use`,
+      {
+        code: 'exchange_not_found',
+        details: { exchange: name, actual_kind: 'super_stream' },
+        hint: 'publish or bind to it without declaring it',
+      },
+    );
+  }
   throw new LogError(
     `the super stream ${JSON.stringify(name)} can be used as an exchange only after \`varve upgrade\``,
     { code: 'exchange_not_found', details: { exchange: name } },

@@ -7,7 +7,11 @@ import { KEPT_SETTINGS } from '../../core/amqp/declarations.ts';
 import type { ExchangeName } from '../../core/exchanges/exchange.ts';
 import { pickFields } from '../../core/log/field-table.ts';
 import type { StreamName } from '../../core/log/ids.ts';
-import { keptAsExchange, withSuperStreams } from '../../core/policies/broker-super-streams.ts';
+import {
+  keptAsExchange,
+  renamingObstacle,
+  withSuperStreams,
+} from '../../core/policies/broker-super-streams.ts';
 import type { Definitions, ExportedSuperStream } from '../../core/policies/definitions.ts';
 import { quote } from '../../core/quote.ts';
 import { partitionName } from '../../core/super-streams/super-stream.ts';
@@ -35,12 +39,18 @@ export async function resolveSuperStreams(
 
 async function findObstacle(
   components: Components,
-  { name, bindings }: ExportedSuperStream,
+  exported: ExportedSuperStream,
 ): Promise<string | undefined> {
+  const { name, bindings } = exported;
   const exchange = await components.exchanges.load(`${name}` as ExchangeName);
   if (exchange?.settings.routesToSuperStream) return undefined;
-  if (exchange)
-    return `the exchange ${quote(name)} already exists; to convert it, delete it and its streams, and import again`;
+  const renaming = (await components.superStreams.load(name))
+    ? undefined
+    : renamingObstacle(exported);
+  if (exchange) {
+    const cause = `the exchange ${quote(name)} already exists; to convert it, delete it and its streams, and import again`;
+    return renaming ? `${cause}. Also, ${renaming}` : cause;
+  }
   if (!(await canRouteToSuperStreams(components))) return 'the table needs `varve upgrade` first';
   const names = bindings.flatMap(({ destination }, number) => [
     destination.name as StreamName,
@@ -48,7 +58,7 @@ async function findObstacle(
   ]);
   const streams = await inWaves([...new Set(names)], (one) => components.catalog.load(one));
   const plain = streams.find((stream) => stream && !stream.superStream);
-  return plain && `${quote(plain.name)} already exists`;
+  return plain ? `${quote(plain.name)} already exists` : renaming;
 }
 
 /** An export cannot state every setting of an existing super stream. */
