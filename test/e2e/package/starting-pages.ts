@@ -31,7 +31,9 @@ const receiptsOf = (varve) =>
 export function testStartingPages({ at, sh, env, local }) {
   const node24 = { PATH: [dirname(process.execPath), env.PATH].join(delimiter) };
   let terminal = env;
-  const run = (command) => sh(PROJECT, command, terminal);
+  // Starting npx takes longer than most of these commands.
+  const run = (command) =>
+    sh(PROJECT, command.replaceAll('npx varve', '../node_modules/.bin/varve'), terminal);
   beforeAll(() => {
     mkdirSync(at(PROJECT));
   });
@@ -185,6 +187,8 @@ export function testStartingPages({ at, sh, env, local }) {
       ...UNATTENDED,
       VARVE_URL: local().url,
     };
+    follow('docs/quick-start.md');
+    follow('docs/publishing.md');
     await run(follow('docs/reference/template.md')('sh')[0]);
     const varve = connect({ url: local().url });
     const orders = varve.stream('orders');
@@ -192,11 +196,8 @@ export function testStartingPages({ at, sh, env, local }) {
 
     await soon(() => varve.queue('unpaid').describe()).toMatchObject({ ready: 1 });
     expect(await receiptsOf(varve)).toEqual(['order 6: 3 EUR']);
-    expect(await orders.group('billing').describe()).toMatchObject({
-      committed: 2,
-      inflight: 0,
-      members: [],
-    });
+    const group = await (await fetch(`${local().url}/v1/streams/orders/groups/billing`)).json();
+    expect(group).toMatchObject({ committed: 2, inflight: 0, members: [] });
     expect(await run('npx varve doctor --stage local')).toMatch(
       /passed +permission of orders\/billing.* 0 failed/s,
     );
