@@ -1,5 +1,7 @@
 /** Shared subscriptions: delivery, and the life of a group. */
 import { describe, expect, test } from 'vitest';
+import { createPollingWaker } from '../../lib/aws/read/polling-waker.ts';
+import { createLocalWaker } from '../../lib/process/local-waker.ts';
 import { numbers, passSeconds, runningApi, until } from '../amqp/broker.ts';
 import { ok } from '../support/queues/queue-steps.ts';
 import { requireTokens, sign } from '../support/tokens.ts';
@@ -190,11 +192,17 @@ describe.each(STORES)('%s', (store) => {
 
 describe('several servers', SLOW, () => {
   test('MT27: the server that stores the messages leaves a share to the members of another', async () => {
-    const { api, server, app } = await start('aws');
-    const members = [
-      await join(server.connect('a')),
-      await join((await startServer(api)).connect('b')),
-    ];
+    const api = runningApi({ store: 'aws' });
+    // Like separate processes, they learn of each other's commits only by polling.
+    const startPolling = () => {
+      const versions = { cached() {}, current: async () => `${api.clock.nowMs()}` };
+      const waker = createPollingWaker({ local: createLocalWaker(), clock: api.clock, versions });
+      return startServer({ ...api, components: { ...api.components, waker } });
+    };
+    const server = await startPolling();
+    const other = await startPolling();
+    const app = await server.connect('app');
+    const members = [await join(server.connect('a')), await join(other.connect('b'))];
     for (const number of numbers(40)) {
       await app.publish('t', [number]);
       await api.clock.advance(200);
@@ -205,12 +213,27 @@ describe('several servers', SLOW, () => {
     expect(Math.min(...counts)).toBeGreaterThanOrEqual(10);
   });
 
+  test('MT28: a group that another server joins while its last member leaves is kept', async () => {
+    const { api, server, app } = await start('aws');
+    const before = async (call, _, change) => {
+      if (call !== 'catalog.remove' && !change?.settings?.queue?.is_deleted) return;
+      await (await join(server.resume('d'))).leave();
+      await app.publish('t', 'a');
+    };
+    await unsubscribe(await join((await startServer(api, { before })).connect('last')));
+    expect(await depthOf(api)).toBe(1);
+  });
+
   test('MT28: a session takes its group to another server', async () => {
     const { api, server, app } = await start('aws');
     const first = await join(server.resume('d'), { acknowledges: false });
     await app.publish('t', 'a');
     await first.take(1);
-    const second = await (await startServer(api)).resume('d');
+    const other = await startServer(api);
+    other.calls.length = 0;
+    const second = await other.resume('d');
+    const writes = other.calls.filter((call) => /saveSettings|mqtt.swap/.test(call));
+    expect(writes.slice(0, 2)).toEqual(['catalog.saveSettings', 'mqtt.swap']);
     await first.closed;
     await server.close();
     await passSeconds(api, 11);

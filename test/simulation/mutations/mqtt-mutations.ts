@@ -22,16 +22,6 @@ export const MQTT_MUTATIONS: readonly Mutation[] = [
     find: 'holders.length > 0',
     replace: 'false',
   }),
-  ofGroups('group-ended-despite-join', "deletes a group's queue that a run has joined meanwhile", {
-    file: GROUP_QUEUE,
-    find: 'deleteQueue(components, name, queue)',
-    replace: 'deleteQueue(components, name)',
-  }),
-  ofGroups('member-moved-without-hold', 'takes over a member before it holds its group', {
-    file: SESSIONS,
-    find: 'await groups.save(',
-    replace: 'await Promise.resolve(',
-  }),
   ofGroups('ended-holders-kept', 'leaves the holds of ended runs in place', {
     file: 'lib/services/mqtt/hub.ts',
     find: 'await this.groups.takeOver(shares);',
