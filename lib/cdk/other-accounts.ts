@@ -1,30 +1,40 @@
-/** Finds grants that would deploy and then end in 403, because they cross an account or a region (SPEC CDK5). */
-import { Stack, Token, TokenComparison } from 'aws-cdk-lib';
-import type { IRole } from 'aws-cdk-lib/aws-iam';
-import { CfnPermission } from 'aws-cdk-lib/aws-lambda';
-
-const differ = (one: string, other: string): boolean =>
-  Token.compareStrings(one, other) === TokenComparison.DIFFERENT;
-
 /**
- * `home` is a stack in the stage's account and region. This throws at once, because at synthesis CDK would first
- * report the reference to the URL, without the cause.
+ * Explains grants that cross an account or a region (SPEC CDK5). Most get only a note, because synthesis cannot see
+ * a permission or a parameter that was added by hand.
  */
-export function requireSameEnvironment(home: Stack, role: IRole): void {
+import { Lazy, Stack, Token, TokenComparison } from 'aws-cdk-lib';
+import { CfnPermission } from 'aws-cdk-lib/aws-lambda';
+import type { IConstruct } from 'constructs';
+
+const ADVICE = 'see "Other accounts" in docs/access.md';
+
+/** `home` is a stack in the stage's account and region. */
+function environmentMismatch(home: Stack, caller: IConstruct): string | undefined {
   for (const part of ['account', 'region'] as const) {
-    const stored = Stack.of(role)[part];
-    if (differ(stored, home[part]))
-      throw new Error(
-        `cannot grant scopes to ${role.node.path}: its stack would store them in the ${part} ${stored}, but the stage reads them in ${home[part]}; grant them to a role of a stack there, and let the caller assume that role`,
-      );
+    const own = Stack.of(caller)[part];
+    if (Token.compareStrings(own, home[part]) === TokenComparison.DIFFERENT)
+      return `the stack of ${caller.node.path} is in the ${part} ${own}, but the stage is in ${home[part]}`;
   }
+  return undefined;
 }
 
-/** For an imported role. Call it at synthesis, when the application has added its own permissions. */
-export function scopeErrors(home: Stack, role: IRole): string[] {
-  const { account } = role.env;
-  const problem = differ(account, home.account) && accountProblem(home, account);
-  return problem ? [`cannot grant scopes to ${role.node.path}: ${problem}`] : [];
+export function parameterProblem(home: Stack, role: IConstruct): string | undefined {
+  const mismatch = environmentMismatch(home, role);
+  return (
+    mismatch &&
+    `${mismatch}. The role gets 403 until its scopes are also in a parameter of the stage's account and region; ${ADVICE}`
+  );
+}
+
+/** An import cannot cross an account or a region. That fails at synthesis, unless the application replaces the value. */
+export function importedUrl(home: Stack, client: IConstruct, url: string): string {
+  const mismatch = environmentMismatch(home, client);
+  if (mismatch === undefined) return url;
+  return Lazy.string({
+    produce() {
+      throw new Error(`${mismatch}, so CloudFormation cannot import the stage's URL; ${ADVICE}`);
+    },
+  });
 }
 
 /** Also for a stack without an explicit account, where the caller's may turn out to be the same. */
@@ -34,7 +44,7 @@ export function accountProblem(home: Stack, account: string): string | undefined
   const stageAccount = Token.isUnresolved(home.account)
     ? 'may be in another'
     : `is in ${home.account}`;
-  return `the caller is in the account ${account}, and the stage ${stageAccount}. Lambda responds to another account with 403 unless the function's own policy allows it; let the caller assume a role in the stage's account, or see "Other accounts" in docs/access.md`;
+  return `the caller is in the account ${account}, and the stage ${stageAccount}. Lambda responds to another account with 403 unless the function's own policy allows it; let the caller assume a role in the stage's account, or ${ADVICE}`;
 }
 
 /** Whether the application may have opened a Function URL to that account itself. */

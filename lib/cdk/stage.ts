@@ -38,7 +38,7 @@ import {
   type PushSettings,
   type Sections,
 } from './definitions.ts';
-import { accountProblem, requireSameEnvironment, scopeErrors } from './other-accounts.ts';
+import { accountProblem, importedUrl, parameterProblem } from './other-accounts.ts';
 import { unknownNameNotes } from './unknown-names.ts';
 
 export interface StageProps {
@@ -164,7 +164,6 @@ export class VarveStage extends Construct {
     const wrong = added.find((scope) => !Token.isUnresolved(scope) && !parseScope(scope));
     if (wrong !== undefined)
       throw new Error(`${JSON.stringify(wrong)} is not a scope such as write:*/orders`);
-    requireSameEnvironment(Stack.of(this), role);
     this.output('ScopedUrl');
     this.#callers.add(rootStack(role));
     this.#callerAccounts.add(role.env.account);
@@ -174,7 +173,8 @@ export class VarveStage extends Construct {
     if (mapping === undefined) {
       const name = `/varve/${this.#stage}/roles/${role.env.account}/${role.roleName}`;
       mapping = new CfnParameter(role, id, { name, type: 'String', value: '' });
-      mapping.node.addValidation({ validate: () => scopeErrors(Stack.of(this), role) });
+      const problem = parameterProblem(Stack.of(this), role);
+      if (problem) note(mapping, 'other-account', problem);
       for (const statement of this.#urlStatements('scoped')) role.addToPrincipalPolicy(statement);
     }
     mapping.value = [...new Set([...mapping.value.split(' '), ...added])].join(' ').trim();
@@ -307,7 +307,9 @@ export class VarveStage extends Construct {
         `${variable} now points to the stage ${this.#stage} instead of ${before}; pass { variable } for one of them`,
       );
     connections.set(client, stages.set(variable, this.#stage));
-    client.addEnvironment(variable, this.output(output));
+    const url = this.output(output);
+    const isAttached = this.constructor === VarveStage;
+    client.addEnvironment(variable, isAttached ? importedUrl(Stack.of(this), client, url) : url);
   }
 
   #noteOtherAccounts(): void {

@@ -1,10 +1,12 @@
 /** The parts of `varve qualify` that the emulator does not reach. */
-import { expect, test } from 'vitest';
+import timers from 'node:timers/promises';
+import { expect, onTestFinished, test, vi } from 'vitest';
+import { deleteStage } from '../../lib/cli/qualify/disposable-stage.ts';
 import { increase, measurements } from '../../lib/cli/qualify/figures.ts';
 import { chooseInvocations, redact } from '../../lib/cli/qualify/qualify.ts';
-import { SCOPED_ROLE } from '../../lib/cli/qualify/scoped-role.ts';
+import { SCOPED_ROLE, scopedApiFor, scopedRole } from '../../lib/cli/qualify/scoped-role.ts';
 import { runTrial } from '../../lib/cli/qualify/trial.ts';
-import { ALARM } from '../../lib/cli/qualify/trials.ts';
+import { ALARM, notTried } from '../../lib/cli/qualify/trials.ts';
 import { Target } from '../../lib/programs/smoke/target.ts';
 import { denied, ENDPOINT, fakeStage, xml } from './fake-account.ts';
 
@@ -91,16 +93,22 @@ test.each([
   ['failed', 'allowed to read', { mayCall: /granted/ }],
   ['failed', 'allowed to call the main URL', { mayCall: /POST.*granted|GET .v1/ }],
   ['failed', 'direct invocation', { mayCall: /POST.*(?:granted|invocations)/ }],
-  ['not_run', 'sts:AssumeRole', { mayAssume: false }],
+  ['not_run', 'sts:AssumeRole', { lacks: 'AssumeRole' }],
+  ['not_run', 'ssm:PutParameter', { lacks: 'PutParameter' }],
+  ['not_run', 'ssm:DeleteParameter', { lacks: 'DeleteParameter' }],
+  ['not_run', 'DescribeStackResource', { lacks: 'DescribeStackResource' }],
 ])('DR5: the scoped role is %s with "%s"', async (status, detail, rights) => {
-  const { mayCall = /POST.*scoped.*granted/, mayAssume = true } = rights;
+  const { mayCall = /POST.*scoped.*granted/, lacks } = rights;
+  let hasScopes = false;
   const stage = fakeStage((action, _, { method, headers }) => {
     if (headers.get('x-amz-security-token') === 'role')
       return mayCall.test(`${method} ${action}`) ? {} : denied();
+    if (action === lacks) return denied();
+    if (action === 'DeleteParameter') return undefined;
+    if (action === 'PutParameter') hasScopes = true;
+    if (action === 'DescribeStackResource') return xml({ PhysicalResourceId: 'caller' });
     if (action !== 'AssumeRole') return { FunctionUrl: 'https://scoped.example' };
-    return mayAssume
-      ? xml({ AccessKeyId: 'c', SecretAccessKey: 'd', SessionToken: 'role' })
-      : denied();
+    return xml({ AccessKeyId: 'c', SecretAccessKey: 'd', SessionToken: 'role' });
   });
   const target = new Target({ url: ENDPOINT }, 'test');
   const { signal } = new AbortController();
@@ -109,4 +117,51 @@ test.each([
     status,
     detail: expect.stringContaining(detail),
   });
+  expect(hasScopes).toBe(status !== 'not_run');
+});
+
+test('DR5: the scoped role needs no permission to attach a policy', () => {
+  const role = scopedRole(fakeStage(denied), { PolicyDocument: 'scoped' });
+
+  expect(role.Properties.ManagedPolicyArns).toBeUndefined();
+  expect(role.Properties.Policies).toMatchObject([{ PolicyDocument: 'scoped' }]);
+});
+
+test.each([
+  [{}, 'enabled'],
+  [{ vpc_subnets: [] }, 'enabled'],
+  [{ vpc_subnets: ['subnet-1'] }, 'disabled'],
+  [{ permissions_boundary: 'arn' }, 'disabled'],
+  [{ permissions_boundary: 'arn', scoped_api: 'enabled' }, 'enabled'],
+])('DR5: with the settings %j, scopes are %s', (settings, expected) => {
+  expect(scopedApiFor({ scoped_api: 'disabled', ...settings })).toBe(expected);
+});
+
+test.each([
+  ['not_run', true],
+  ['passed', false],
+  ['failed', false],
+])('DR5: a scoped role that is %s is listed as not tried: %s', (status, isListed) => {
+  expect(notTried([{ name: 'scoped role', status }]).includes('roles with scopes')).toBe(isListed);
+});
+
+test.each([
+  ['nothing', ['DeleteParameter', 'DeleteStack']],
+  ['DeleteParameter', ['DeleteStack']],
+  ['DescribeStackResource', ['DeleteStack']],
+])('DR3: a removal that is denied %s calls %j', async (lacks, expected) => {
+  const deletions = [];
+  const stage = fakeStage((action) => {
+    if (action === lacks) return denied();
+    if (action.startsWith('Delete')) return { count: deletions.push(action) };
+    if (deletions.includes('DeleteStack')) return undefined;
+    return xml({ StackStatus: 'CREATE_COMPLETE', PhysicalResourceId: 'caller' });
+  });
+  vi.spyOn(timers, 'setTimeout').mockResolvedValue();
+  vi.spyOn(stage.account.s3, 'send').mockResolvedValue({});
+  onTestFinished(() => vi.restoreAllMocks());
+
+  await deleteStage(stage);
+
+  expect(deletions).toEqual(expected);
 });

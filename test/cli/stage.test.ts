@@ -63,13 +63,24 @@ test.each([
   ['termination protection', { isProtected: true }],
   ['is being deployed', { status: 'UPDATE_IN_PROGRESS' }],
   ['need cloudformation:DeleteStack', { denied: 'DeleteStack' }],
-  ['need iam:ListEntitiesForPolicy', { denied: 'ListEntitiesForPolicy' }],
   ['in use by audit', { reason: 'Export varve-prod-Url is in use by audit' }],
   ['cannot reach', { drops: 4 }],
 ])('DR2: after "%s", the stack keeps the code that a rollback needs', async (reason, state) => {
   const { aws, remove } = createStage(state);
   await expect(remove()).rejects.toThrow(reason);
   expect(aws).toMatchObject({ hasCode: true, status: expect.stringMatching(/^UPDATE/) });
+});
+
+test('DR2: without permission to list the holders, it warns before it asks, and removes', async () => {
+  const { aws, stage } = createStage({ denied: 'ListEntitiesForPolicy' });
+  const confirm = vi.fn();
+
+  await removeStage(stage, confirm);
+
+  expect(confirm).toHaveBeenCalledWith(
+    expect.stringMatching(/could not check.*iam:ListEntitiesForPolicy.*after deleting the URL/),
+  );
+  expect(aws.status).toBe('DELETE_COMPLETE');
 });
 
 test('DR2: it names every holder of its policies before it asks', async () => {

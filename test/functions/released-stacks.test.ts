@@ -121,6 +121,8 @@ test('CDK4: the construct annotates in one place', () => {
   ]);
 });
 
+const info = (text) => ({ level: 'info', entry: { data: expect.stringContaining(text) } });
+
 function homeStage() {
   const app = new App();
   const stack = new Stack(app, 'shop', { env: HOME });
@@ -130,19 +132,25 @@ function homeStage() {
 test.each([
   ['account', '222222222222'],
   ['region', 'us-east-1'],
-])('CDK5: scopes for a stack in another %s are refused', (part, value) => {
-  const { app, varve } = homeStage();
-  const caller = addFunction(
-    new Stack(app, 'other', { env: { ...HOME, [part]: value } }),
-    'Caller',
-  );
+])(
+  "CDK5: a function in another %s is refused only if it imports the stage's URL",
+  (part, value) => {
+    const synthesize = (url) => {
+      const { app, varve } = homeStage();
+      const other = new Stack(app, 'other', { env: { ...HOME, [part]: value } });
+      const caller = addFunction(other, 'Caller');
+      varve.grantPublish(caller, 'orders');
+      if (url) caller.addEnvironment('VARVE_URL', url);
+      return synthesized(other).messages;
+    };
+    const cause = `in the ${part} ${value}, but the stage is in ${HOME[part]}`;
 
-  expect(() => varve.grantPublish(caller, 'orders')).toThrow(
-    `in the ${part} ${value}, but the stage reads them in ${HOME[part]}`,
-  );
-});
+    expect(() => synthesize()).toThrow(cause);
+    expect(synthesize('https://scoped.example')).toMatchObject([info(cause)]);
+  },
+);
 
-test("CDK5: scopes for another account's role are refused unless the function's policy admits it", () => {
+test("CDK5: another account's role, which may have been admitted by hand, gets only a note", () => {
   const synthesize = (arn, principal) => {
     const { stack, varve } = homeStage();
     varve.grantConsume(iam.Role.fromRoleArn(stack, 'Caller', arn), 'orders');
@@ -151,10 +159,10 @@ test("CDK5: scopes for another account's role are refused unless the function's 
     return synthesized(stack).messages;
   };
 
-  expect(() => synthesize(PARTNER)).toThrow(
-    'account 222222222222, and the stage is in 111111111111',
-  );
-  expect(() => synthesize(PARTNER, '333333333333')).toThrow('cannot grant scopes');
+  const noted = [info('account 222222222222, and the stage is in 111111111111')];
+
+  expect(synthesize(PARTNER)).toMatchObject(noted);
+  expect(synthesize(PARTNER, '333333333333')).toMatchObject(noted);
   expect(synthesize(PARTNER, PARTNER)).toEqual([]);
   expect(synthesize(`arn:aws:iam::${HOME.account}:role/own`)).toEqual([]);
 });

@@ -133,7 +133,8 @@ async function remove(context: Context, options: StageOptions): Promise<void> {
   const stage = await openStage(context, options);
   const { name, bucket, accountId } = stage;
   const { removeStage } = await import('../stage/remove-stage.ts');
-  await removeStage(stage, async () => {
+  await removeStage(stage, async (warning) => {
+    if (warning) context.warn(warning);
     await context.confirm(
       `Remove ${name} with its functions, URL and logs from account ${accountId} in ${options.region}? Its data stays.`,
       options.yes,

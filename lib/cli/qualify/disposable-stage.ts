@@ -11,11 +11,11 @@ import {
   PutObjectCommand,
 } from '@aws-sdk/client-s3';
 import { UsageError } from '../shared/arguments.ts';
-import { type TemplateOptions, writeTemplate } from '../shared/template.ts';
+import { settingsOf, type TemplateOptions, writeTemplate } from '../shared/template.ts';
 import { serviceAddress } from '../stage/account.ts';
 import { settledStatus } from '../stage/remove-stage.ts';
 import type { Stage } from '../stage/stage.ts';
-import { scopedRoleResources } from './scoped-role.ts';
+import { deleteScopes, scopedApiFor, scopedRole } from './scoped-role.ts';
 
 /** The template and the archives, by name. */
 export type Files = ReadonlyMap<string, Buffer>;
@@ -53,7 +53,7 @@ export async function packageStage(
     const paths = await writeTemplate({
       ...options,
       out,
-      param: { scoped_api: 'enabled', ...options.param, ...fixed },
+      param: { scoped_api: scopedApiFor(settingsOf(options)), ...options.param, ...fixed },
     });
     return new Map(paths.map((path) => [basename(path), readFileSync(path)]));
   } finally {
@@ -90,8 +90,10 @@ export function templateOf(stage: Stage, files: Files) {
       Code: { ZipFile: ECHO },
     },
   };
-  if (Resources.ScopedClientPolicy)
-    Object.assign(Resources, scopedRoleResources(stage, PermissionsBoundary));
+  if (Resources.ScopedClientPolicy) {
+    const { PolicyDocument } = Resources.ScopedClientPolicy.Properties;
+    Resources.CallerRole = scopedRole(stage, { PolicyDocument, PermissionsBoundary });
+  }
   return template;
 }
 
@@ -140,6 +142,7 @@ export async function stackError(stage: Stage, status: string): Promise<Error> {
 export async function deleteStage(stage: Stage): Promise<void> {
   // CloudFormation refuses to delete a stack during an update.
   if ((await settledStatus(stage)) !== 'DELETE_COMPLETE') {
+    await deleteScopes(stage);
     await stage.stack('DeleteStack');
     const status = await settledStatus(stage);
     if (status !== 'DELETE_COMPLETE') throw await stackError(stage, status);

@@ -37,15 +37,7 @@ import {
 } from './disposable-stage.ts';
 import { type Figure, measurements } from './figures.ts';
 import { retryingThrottles, runTrial, type Trial } from './trial.ts';
-import {
-  ALARM,
-  AUDIT,
-  LONG_TRIALS,
-  NOT_TRIED,
-  REQUEST_TRIALS,
-  rollback,
-  TRIALS,
-} from './trials.ts';
+import { ALARM, AUDIT, LONG_TRIALS, notTried, REQUEST_TRIALS, rollback, TRIALS } from './trials.ts';
 
 export interface QualifyOptions {
   readonly like?: string;
@@ -81,7 +73,7 @@ export async function qualify(
   context.warn(`packaging the functions, with push_invocations at ${invocations}`);
   const files = await packageStage(stage, { ...options, param, stage: like });
   context.warn(
-    `this creates the stack ${name} (Varve's functions, an echo function, IAM roles, a parameter, a table, a bucket, schedules, logs and alarms) and the bucket ${codeBucket(stage)} ${endpoint ? `on the emulator ${endpoint}` : `in account ${accountId} in ${region}, at AWS's usual prices`}, and removes them afterwards`,
+    `this creates the stack ${name} (Varve's functions, an echo function, IAM roles, a table, a bucket, schedules, logs and alarms), a parameter and the bucket ${codeBucket(stage)} ${endpoint ? `on the emulator ${endpoint}` : `in account ${accountId} in ${region}, at AWS's usual prices`}, and removes them afterwards`,
   );
   await context.confirm('Continue?', options.yes);
   // Fails now rather than after the run.
@@ -104,7 +96,7 @@ export async function qualify(
       interrupted: signal.aborted,
       ...counts,
       checks,
-      not_tried: NOT_TRIED,
+      not_tried: notTried(checks),
       figures,
       errors,
     },
@@ -116,7 +108,7 @@ export async function qualify(
     if (endpoint) await context.write('These figures describe the emulator, not AWS.\n');
     await context.list(figures, 'figure measured assumed samples');
   }
-  if (!context.options.json) await context.write(`Not tried: ${NOT_TRIED.join('; ')}.\n`);
+  if (!context.options.json) await context.write(`Not tried: ${notTried(checks).join('; ')}.\n`);
   await context.print(JSON.parse(report), `${summary}; the report is ${out}`);
   signal.throwIfAborted();
   if (counts.failed > 0) throw new Error(`${counts.failed} of ${checks.length} checks failed`);

@@ -2,34 +2,65 @@
 import { signedFetch } from '../../client/aws.ts';
 import { expectEqual, Skipped } from '../../programs/smoke/checks.ts';
 import { StatusError, Target } from '../../programs/smoke/target.ts';
-import { serviceAddress } from '../stage/account.ts';
+import { MissingPermission, serviceAddress } from '../stage/account.ts';
 import type { Stage } from '../stage/stage.ts';
 import { retryingThrottles, type Trial, type TrialContext } from './trial.ts';
 
 /** The role may publish to this stream, and do nothing else. */
 const GRANTED_STREAM = 'granted';
 
-export function scopedRoleResources(stage: Stage, PermissionsBoundary: unknown): object {
+/** A VPC or a boundary that was set up without scopes may block Systems Manager, so such a stage keeps its setting. */
+export function scopedApiFor(settings: Record<string, unknown>): string {
+  const isRestricted = ['vpc_subnets', 'permissions_boundary'].some(
+    (name) => String(settings[name] ?? '') !== '',
+  );
+  return isRestricted ? String(settings['scoped_api']) : 'enabled';
+}
+
+/** The policy is inline, as in the stage's own roles, so that creating the role needs no further permission. */
+export function scopedRole(
+  stage: Stage,
+  {
+    PolicyDocument,
+    PermissionsBoundary,
+  }: { PolicyDocument: unknown; PermissionsBoundary: unknown },
+): object {
   const Principal = { AWS: stage.iamArn('root') };
   const Statement = [{ Effect: 'Allow', Principal, Action: 'sts:AssumeRole' }];
   return {
-    CallerRole: {
-      Type: 'AWS::IAM::Role',
-      Properties: {
-        AssumeRolePolicyDocument: { Version: '2012-10-17', Statement },
-        ManagedPolicyArns: [{ Ref: 'ScopedClientPolicy' }],
-        PermissionsBoundary,
-      },
-    },
-    CallerScopes: {
-      Type: 'AWS::SSM::Parameter',
-      Properties: {
-        Name: { 'Fn::Sub': `/varve/\${Stage}/roles/${stage.accountId}/\${CallerRole}` },
-        Type: 'String',
-        Value: `write:*/${GRANTED_STREAM}`,
-      },
+    Type: 'AWS::IAM::Role',
+    Properties: {
+      AssumeRolePolicyDocument: { Version: '2012-10-17', Statement },
+      Policies: [{ PolicyName: 'scoped-client', PolicyDocument }],
+      PermissionsBoundary,
     },
   };
+}
+
+function parameterOf(stage: Stage, role: string): string {
+  return `/varve/${stage.name.slice('varve-'.length)}/roles/${stage.accountId}/${role}`;
+}
+
+/** Outside the stack, where a missing permission would fail the whole deployment. */
+async function putScopes({ stage, signal }: TrialContext, role: string): Promise<void> {
+  const Name = parameterOf(stage, role);
+  // Proves that the removal will be allowed to delete it.
+  await stage.account.json('ssm', 'DeleteParameter', { Name });
+  signal.throwIfAborted();
+  const Value = `write:*/${GRANTED_STREAM}`;
+  await stage.account.json('ssm', 'PutParameter', { Name, Type: 'String', Value, Overwrite: true });
+}
+
+/** Call it while the stack exists, because the parameter is named after its role. */
+export async function deleteScopes(stage: Stage): Promise<void> {
+  try {
+    const role = await stage.physicalId('CallerRole');
+    if (role)
+      await stage.account.json('ssm', 'DeleteParameter', { Name: parameterOf(stage, role) });
+  } catch (error) {
+    // Without these permissions, the trial has stored nothing.
+    if (!(error instanceof MissingPermission)) throw error;
+  }
 }
 
 export const SCOPED_ROLE: Trial = {
@@ -38,8 +69,11 @@ export const SCOPED_ROLE: Trial = {
   async run(context) {
     const { stage, target, stream } = context;
     const found = await stage.url('scoped');
-    if (found === undefined) throw new Skipped('scoped_api is disabled');
-    const send = await fetchAsRole(context);
+    if (found === undefined) throw new Skipped('needs --param scoped_api=enabled');
+    const role = await stage.physicalId('CallerRole');
+    if (role === undefined) throw new Error('the stack has no CallerRole');
+    const send = await fetchAsRole(context, role);
+    await putScopes(context, role);
     const scoped = new Target(
       { url: found.url.replace(/\/$/, ''), service: 'lambda' },
       'scoped',
@@ -66,10 +100,10 @@ export const SCOPED_ROLE: Trial = {
   },
 };
 
-async function fetchAsRole({ stage, signal }: TrialContext): Promise<typeof fetch> {
+async function fetchAsRole({ stage, signal }: TrialContext, role: string): Promise<typeof fetch> {
   const { account } = stage;
   const session = await account.query('sts', 'AssumeRole', {
-    RoleArn: stage.iamArn(`role/${await stage.physicalId('CallerRole')}`),
+    RoleArn: stage.iamArn(`role/${role}`),
     RoleSessionName: 'varve-qualify',
   });
   const field = (name: string): string => {

@@ -11,6 +11,7 @@ import { collect } from '../../health/loading.ts';
 import { expectEqual, type Page, publish, Skipped, texts } from '../../programs/smoke/checks.ts';
 import { node24 } from '../shared/tools.ts';
 import { settledStatus } from '../stage/remove-stage.ts';
+import type { Finding } from '../stage/stage.ts';
 import { type Files, stackError, submit, templateOf } from './disposable-stage.ts';
 import { SCOPED_ROLE } from './scoped-role.ts';
 import { echoes, pushToEcho, type Trial, type TrialContext, until } from './trial.ts';
@@ -47,8 +48,7 @@ async function expectCalls(context: TrialContext, bodies: object[], expected: st
   return state;
 }
 
-/** What a run that passes says nothing about. */
-export const NOT_TRIED: readonly string[] = [
+const NEVER_TRIED: readonly string[] = [
   'the CDK construct and its custom resource',
   'the HTTP API',
   'token authentication',
@@ -63,6 +63,14 @@ export const NOT_TRIED: readonly string[] = [
   'servers on the same table (AMQP and MQTT)',
   'sustained load',
 ];
+
+/** What a run with these results says nothing about. */
+export function notTried(checks: readonly Finding[]): readonly string[] {
+  const triedScopes = checks.some(
+    ({ name, status }) => name === SCOPED_ROLE.name && status !== 'not_run',
+  );
+  return triedScopes ? NEVER_TRIED : ['roles with scopes', ...NEVER_TRIED];
+}
 
 /** These mostly wait, and run concurrently. */
 export const TRIALS: readonly Trial[] = [

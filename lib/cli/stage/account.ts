@@ -13,7 +13,12 @@ const QUERY_VERSIONS = {
   sns: '2010-03-31',
   sts: '2011-06-15',
 };
-const JSON_TARGETS = { dynamodb: 'DynamoDB_20120810', events: 'AWSEvents', logs: 'Logs_20140328' };
+const JSON_TARGETS = {
+  dynamodb: 'DynamoDB_20120810',
+  events: 'AWSEvents',
+  logs: 'Logs_20140328',
+  ssm: 'AmazonSSM',
+};
 const IAM_HOSTS: Record<string, string> = { aws: 'iam', 'aws-us-gov': 'iam.us-gov' };
 const ATTEMPTS_MAX = 4;
 const ENTITIES: Record<string, string> = { amp: '&', lt: '<', gt: '>', quot: '"', apos: "'" };

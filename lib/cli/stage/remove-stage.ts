@@ -2,14 +2,17 @@
 import timers from 'node:timers/promises';
 import { DeleteObjectsCommand, paginateListObjectsV2 } from '@aws-sdk/client-s3';
 import { parse } from 'yaml';
-import type { Account } from './account.ts';
+import { type Account, MissingPermission } from './account.ts';
 import type { Stage } from './stage.ts';
 
 const CODE_BUCKET = 'ServerlessDeploymentBucket';
 const CLIENT_POLICIES = ['ClientPolicy', 'ScopedClientPolicy'];
 
-/** Changes nothing before `confirm` resolves. */
-export async function removeStage(stage: Stage, confirm: () => Promise<void>): Promise<void> {
+/** Changes nothing before `confirm` resolves. That gets a warning if a check could not run. */
+export async function removeStage(
+  stage: Stage,
+  confirm: (warning?: string) => Promise<void>,
+): Promise<void> {
   const { account, name } = stage;
   const stack = await stage.stack('DescribeStacks');
   const elsewhere = 'remove a stage from CDK, SAM or Terraform with that tool';
@@ -35,11 +38,12 @@ export async function removeStage(stage: Stage, confirm: () => Promise<void>): P
     throw new Error(
       `removing ${name} would delete its data; deploy it with deletion_policy: Retain first, or empty its buckets and delete the stack in CloudFormation`,
     );
-  await requireDetached(
-    stage,
-    CLIENT_POLICIES.filter((id) => Resources[id]),
-  );
-  await confirm();
+  const policyIds = CLIENT_POLICIES.filter((id) => Resources[id]);
+  const warning = await requireDetached(stage, policyIds).catch((error: unknown) => {
+    if (!(error instanceof MissingPermission)) throw error;
+    return `could not check who holds the client policies of ${name}, because ${error.message}. If one is still attached, the removal stops after deleting the URL; then detach it, and run varve remove again`;
+  });
+  await confirm(warning);
 
   const bucket = await stage.physicalId(CODE_BUCKET);
   const attempt = () => stage.stack('DeleteStack').then(() => settledStatus(stage));
@@ -54,7 +58,7 @@ export async function removeStage(stage: Stage, confirm: () => Promise<void>): P
 }
 
 /** IAM refuses to delete an attached policy, and by then CloudFormation would have deleted the stage's URL. */
-async function requireDetached(stage: Stage, policyIds: readonly string[]): Promise<void> {
+async function requireDetached(stage: Stage, policyIds: readonly string[]): Promise<undefined> {
   const attachments: string[] = [];
   for (const id of policyIds) {
     const arn = await stage.physicalId(id);
