@@ -97,14 +97,21 @@ test.for(['tcp', 'ws'])(
     };
     const app = await server.connect('app');
     await app.subscribe('t');
-    for (const id of numbers(40)) await upload(id, 1_000_000);
+    // However slow the machine, none counts as stalled before the small publishes.
+    const stall = async (ids) => {
+      const stopped = vi.spyOn(api.clock, 'advance').mockResolvedValue();
+      for (const id of ids) await upload(id, 1_000_000);
+      stopped.mockRestore();
+    };
+    await stall(numbers(40));
     await upload('early');
     expect((await app.text(1)).length).toBe(1_040_000);
-    for (const id of numbers(30)) await upload(`more-${id}`, 1_000_000);
+    await stall(numbers(30).map((id) => `more-${id}`));
     await upload('late');
     for (const text of 'abc') await app.publish('t', text);
+    expect((await app.text(3)).length).toBe(3);
     await passSeconds(api, 2);
-    expect((await app.text(4)).length).toBe(1_040_003);
+    expect((await app.text(1)).length).toBe(1_040_000);
     expect(api.warnings[0].reason).toContain('stalled');
   },
 );

@@ -5,8 +5,9 @@ import { createManualClock } from '../support/manual-clock.ts';
 function crowd(length) {
   const clock = createManualClock(0);
   const uploads = new Uploads(clock, async () => {});
-  const start = () => {
+  const start = (source = 'crowd') => {
     const uploader = {
+      source,
       bytes: 1_000_000,
       isClosed: false,
       get isWaiting() {
@@ -21,7 +22,7 @@ function crowd(length) {
   const pass = async (ms) => {
     for (let left = ms; left > 0; left -= 100) await clock.advance(100);
   };
-  return { uploads, start, pass, all: Array.from({ length }, start) };
+  return { uploads, start, pass, all: Array.from({ length }, () => start()) };
 }
 
 test.each([100, 1_000])(
@@ -35,6 +36,18 @@ test.each([100, 1_000])(
     expect(start().isWaiting).toBe(false);
   },
 );
+
+test.each([
+  ['from another source passes those on both sides', 500, 'other'],
+  ['is not starved by later ones', 70, 'crowd'],
+])('MT17: among stalled uploads, one %s', async (_, earlier, source) => {
+  const { start, pass } = crowd(earlier);
+  const upload = start(source);
+  for (let later = 0; later < 500; later++) start();
+  expect(upload.isWaiting).toBe(true);
+  await pass(1_000);
+  expect(upload).toMatchObject({ isWaiting: false, isClosed: false });
+});
 
 test('MT17: slow uploads keep their room, and pass it on in order of arrival', async () => {
   const { uploads, all, pass } = crowd(100);

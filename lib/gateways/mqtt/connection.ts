@@ -289,6 +289,7 @@ export class Connection implements Client {
       this.isAbandoned && !this.#commands.some((next) => needsNoSession(next.packet));
     const login = { name, password: password.toString(), address: this.#address, isAbandoned };
     this.principal = (await access?.authenticator.logIn({ ...login, lane: 'mqtt' })) ?? ANYONE;
+    this.#transport.source = `${this.#subject} ${this.#address}`;
     if (this.version === 5)
       await requireLayout(components, LAYOUT_OF.mqtt5, 'MQTT 5').catch((error) => {
         throw error instanceof LogError ? new ProtocolError(error.message, REASON.version) : error;
@@ -358,9 +359,13 @@ export class Connection implements Client {
     return reason;
   }
 
+  get #subject(): string | null {
+    return this.principal.kind === 'token' ? this.principal.subject : null;
+  }
+
   report(event: string, { text: reason, denial: status }: Reason, topic?: string): void {
     const details = { client: this.id, address: this.#address, reason, ...(topic && { topic }) };
-    const subject = this.principal.kind === 'token' ? this.principal.subject : null;
+    const subject = this.#subject;
     if (status)
       this.#gateway.access?.audit('access_denied', {
         protocol: 'mqtt',

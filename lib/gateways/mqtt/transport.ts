@@ -62,6 +62,7 @@ interface Peer {
 export class Transport implements Uploader {
   readonly reader = new PacketReader();
   stream: Duplex | undefined;
+  source = '';
   heardMs = 0;
   isClosing = false;
   readonly #peer: Peer;

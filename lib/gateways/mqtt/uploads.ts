@@ -13,6 +13,8 @@ const PROGRESS = { bytes: 4096, ms: 1_000 };
 const CHECK_EVERY_MS = 100;
 
 export interface Uploader {
+  /** Its user and address. Uploads from one source tend to stall together. */
+  readonly source: string;
   /** The server has paused reading for its own reasons. */
   readonly isWaiting: boolean;
   /** It may read again. */
@@ -34,6 +36,7 @@ export class Uploads {
   readonly #takeTurn: () => Promise<void>;
   #pooledBytes = 0;
   #isWatching = false;
+  #prefersNewest = false;
 
   constructor(clock: Clock, takeTurn: () => Promise<void>) {
     this.#takeTurn = takeTurn;
@@ -69,7 +72,7 @@ export class Uploads {
     if (upload) upload.progress = { ...upload.progress, ms: this.#clock.elapsedMs() };
   }
 
-  end(uploader: Uploader, next?: Parameters<Turn['end']>[0]): void {
+  end(uploader: Uploader, next?: Turn): void {
     const upload = this.#uploads.get(uploader);
     if (!upload) return;
     this.#uploads.delete(uploader);
@@ -91,13 +94,26 @@ export class Uploads {
     this.#clock.alarm(CHECK_EVERY_MS, () => this.#watch());
   }
 
-  /** Their turns go to the newest uploads, which would otherwise wait until each older one had proved stalled too. */
   #closeStalled(stalledMs: number): void {
-    for (const [uploader, { progress }] of this.#uploads) {
+    for (const [uploader, { progress, turn }] of this.#uploads) {
       if (!this.#turns.hasWaiting) return;
       if (progress.ms > stalledMs || uploader.isWaiting) continue;
-      this.end(uploader, 'newest');
+      this.end(uploader, turn && this.#chooseSuccessor());
       uploader.closeStalled();
     }
+  }
+
+  /**
+   * Only reading shows which of the waiting uploads have stalled too. So that a crowd of them does not come first, this
+   * takes those from the sources with the fewest, and of these the newest and the oldest alternately.
+   */
+  #chooseSuccessor(): Turn | undefined {
+    const waiting = [...this.#uploads].filter(([, { turn }]) => turn?.isGranted === false);
+    const bySource = [...Map.groupBy(waiting, ([{ source }]) => source).values()];
+    const fewest = Math.min(...bySource.map(({ length }) => length));
+    const candidates = bySource.filter(({ length }) => length === fewest).flat();
+    this.#prefersNewest = !this.#prefersNewest;
+    const [, upload] = candidates.at(this.#prefersNewest ? -1 : 0) ?? [];
+    return upload?.turn;
   }
 }

@@ -11,7 +11,7 @@ export interface Turn {
   /** The messages that share the turn. It ends with the last. */
   messages: number;
   /** `next` is the waiting turn that takes its place. The default is the oldest. */
-  end(next?: 'oldest' | 'newest'): void;
+  end(next?: Turn): void;
 }
 
 export class UploadTurns {
@@ -33,9 +33,9 @@ export class UploadTurns {
     const turn = {
       isGranted: this.#granted.size < this.#max,
       messages: 0,
-      end: (next = 'oldest') => {
+      end: (next?: Turn) => {
         this.#waiting.delete(turn);
-        if (this.#granted.delete(turn)) this.#grant(next === 'newest');
+        if (this.#granted.delete(turn)) this.#grant(next);
       },
     };
     if (turn.isGranted) this.#granted.add(turn);
@@ -43,10 +43,9 @@ export class UploadTurns {
     return turn;
   }
 
-  #grant(toNewest: boolean): void {
-    const [next] = toNewest ? [...this.#waiting].slice(-1) : this.#waiting;
-    if (!next) return;
-    const [turn, onGranted] = next;
+  #grant(turn = this.#waiting.keys().next().value): void {
+    const onGranted = turn && this.#waiting.get(turn);
+    if (!turn || !onGranted) return;
     this.#waiting.delete(turn);
     this.#granted.add(turn);
     turn.isGranted = true;
