@@ -2,6 +2,8 @@
 import { describe, expect, test } from 'vitest';
 import { createPollingWaker } from '../../lib/aws/read/polling-waker.ts';
 import { createLocalWaker } from '../../lib/process/local-waker.ts';
+import { holdGroupQueue } from '../../lib/services/mqtt/group-queue.ts';
+import { inWaves } from '../../lib/services/shared/in-waves.ts';
 import { numbers, passSeconds, runningApi, until } from '../amqp/broker.ts';
 import { ok } from '../support/queues/queue-steps.ts';
 import { requireTokens, sign } from '../support/tokens.ts';
@@ -172,6 +174,16 @@ describe.each(STORES)('%s', (store) => {
       expect(drops(api)).toEqual([]);
     },
   );
+
+  test('MT28: topics with 100 groups get no further one until one ends', SLOW, async () => {
+    const { server, app } = await start(store);
+    const member = await join(server.connect('many'));
+    await member.subscribe(numbers(99).map((n) => `$share/${n}/+`));
+    const filters = ['$share/new/t', '$share/1/+', '$share/new/a/b', 't'];
+    expect(await app.subscribe(filters)).toEqual([0x97, 1, 1, 1]);
+    await unsubscribe(member);
+    expect(await app.subscribe('$share/new/t')).toEqual([1]);
+  });
 
   test('MT28: a deleted queue or exchange is restored for the members', SLOW, async () => {
     const { api, server, app } = await start(store);
@@ -361,6 +373,22 @@ test('MT27: a session has at most 100 shared subscriptions', SLOW, async () => {
   const { app } = await start();
   const granted = await app.subscribe([...numbers(101), 0].map((n) => `$share/g/${n}`));
   expect(granted.slice(-3)).toEqual([1, 0x97, 1]);
+});
+
+test('X11: groups do not count towards the destinations of a publish', SLOW, async () => {
+  const api = runningApi({ store: 'embedded' });
+  await startServer(api);
+  await inWaves(numbers(1_000), (n) =>
+    holdGroupQueue(
+      api.components,
+      { subscription: `$share/${n}/t`, run: 'r', replaces: [] },
+      false,
+    ),
+  );
+  const { destinations } = await ok(api, 'POST /v1/exchanges/mqtt.default/messages', {
+    messages: [{ text: 'a', routing_key: 't' }],
+  });
+  expect(destinations).toHaveLength(1_001);
 });
 
 test("MT28: a group's queue names its subscription, and is neither exported nor pushed from", async () => {

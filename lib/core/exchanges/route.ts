@@ -4,6 +4,7 @@
  */
 
 import type { StreamId, StreamName } from '../log/ids.ts';
+import { isGroupQueueName } from '../mqtt/shared-subscription.ts';
 import type { PartitionMatcher } from '../super-streams/exchange-routing.ts';
 import { partitionRef } from '../super-streams/super-stream.ts';
 import type { Destination } from './binding.ts';
@@ -13,7 +14,7 @@ import {
   NOT_DELAYED,
   type RoutedMessage,
 } from './compiled-exchange.ts';
-import type { ExchangeId, ExchangeName } from './exchange.ts';
+import type { ExchangeId, ExchangeName, ExchangeSettings } from './exchange.ts';
 
 /** Bounds publish latency, because every copy is written before the response (SPEC X11). */
 export const DESTINATIONS_MAX = 500;
@@ -78,8 +79,10 @@ export function routeMessage(
     const error = match(exchange);
     if (error !== undefined) return { kind: 'reject', ...error };
   }
-  if (streams.size + preconditionsHold.length > destinationsMax) return { kind: 'too_many' };
-  return { kind: 'ok', destinations: [...streams.values()], holds: preconditionsHold };
+  const destinations = [...streams.values()];
+  const max = destinationsMax - preconditionsHold.length;
+  if (exceedsLimit(destinations, max, graph.start.settings)) return { kind: 'too_many' };
+  return { kind: 'ok', destinations, holds: preconditionsHold };
 
   function match(exchange: CompiledExchange): MatchError | undefined {
     const matchPartitions = graph.superStreams?.get(exchange.name);
@@ -125,6 +128,20 @@ export function routeMessage(
     if (exchange !== undefined) add(exchange);
     return exchange !== undefined;
   }
+}
+
+/**
+ * The queues of shared MQTT subscriptions do not count, or clients that may only read could make a publish fail.
+ * With deduplication they do, because one routing record has to list them all.
+ */
+export function exceedsLimit(
+  destinations: readonly { readonly name: string }[],
+  max: number,
+  { deduplication }: Pick<ExchangeSettings, 'deduplication'> = {},
+): boolean {
+  if (destinations.length <= max) return false;
+  if (deduplication) return true;
+  return destinations.filter(({ name }) => !isGroupQueueName(name)).length > max;
 }
 
 export function exchangesIn(graph: RoutingGraph): readonly CompiledExchange[] {

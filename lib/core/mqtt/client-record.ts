@@ -34,6 +34,7 @@ export type FilterRefusal =
   | 'denied'
   | 'limit'
   | 'queue_name'
+  | 'share_crowded'
   | 'share_invalid'
   | 'share_layout'
   | 'share_limit'

@@ -5,6 +5,9 @@ import { arrayOf, isText, shape } from '../stored-json.ts';
 export const SHARE_PREFIX = '$share/';
 /** Each has a queue, which costs writes for every message that it matches. */
 export const SHARED_SUBSCRIPTIONS_MAX = 100;
+/** Every publish waits for the queues of its groups, so no group is added to this many. */
+export const GROUPS_PER_FILTER_MAX = 100;
+export const GROUP_QUEUE_PREFIX = 'mqtt-share';
 
 /** Stored as JSON under these field names, as `mqtt_share` in the `gateway` field of the group's queue. */
 export interface Share {
@@ -22,6 +25,11 @@ export function isShared(filter: string): boolean {
 /** The part that topics and scopes are matched with. Empty if a shared subscription lacks it, or a valid group name. */
 export function topicFilterOf(filter: string): string {
   return isShared(filter) ? (/^\$share\/[^/+#]+\/(.*)$/s.exec(filter)?.[1] ?? '') : filter;
+}
+
+/** Routing knows a queue only by its name. */
+export function isGroupQueueName(name: string): boolean {
+  return name.startsWith(`${GROUP_QUEUE_PREFIX}.`) || name.startsWith(`${GROUP_QUEUE_PREFIX}-`);
 }
 
 /** Undefined for any other queue. */

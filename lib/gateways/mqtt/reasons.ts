@@ -1,6 +1,9 @@
 /** Why the server refuses something, as the reason codes of MQTT 5 and the return codes of MQTT 3 (SPEC MT23). */
 import { type FilterRefusal, SUBSCRIPTIONS_MAX } from '../../core/mqtt/client-record.ts';
-import { SHARED_SUBSCRIPTIONS_MAX } from '../../core/mqtt/shared-subscription.ts';
+import {
+  GROUPS_PER_FILTER_MAX,
+  SHARED_SUBSCRIPTIONS_MAX,
+} from '../../core/mqtt/shared-subscription.ts';
 import { TAKEN_OVER } from '../../services/mqtt/owned-sessions.ts';
 import { LogError } from '../../services/shared/log-error.ts';
 import { ERROR_CODES } from '../../wire/error-codes.ts';
@@ -33,6 +36,10 @@ export const FILTER_REFUSALS: Record<FilterRefusal, readonly [code: number, reas
   invalid: [
     REASON.filter,
     'it must have 1 to 255 bytes, wildcards only as whole levels, and # only last',
+  ],
+  share_crowded: [
+    REASON.quota,
+    `${GROUPS_PER_FILTER_MAX} groups get these topics already; join one, or subscribe without $share`,
   ],
   share_invalid: [
     REASON.filter,

@@ -7,6 +7,7 @@ import { delayScope, isDelayScope } from '../../core/delayed/delayed-message.ts'
 import {
   DESTINATIONS_MAX,
   type ExchangeDestination,
+  exceedsLimit,
   type Routed as RoutedMessage,
   type StreamDestination,
 } from '../../core/exchanges/route.ts';
@@ -171,7 +172,8 @@ class Routed {
   }
 
   finish({ isUnlimited }: OpenRouter): RoutedRequest {
-    if (!isUnlimited && this.#sendings.size > REQUEST_DESTINATIONS_MAX) {
+    const destinations = [...this.#sendings.values()].map(({ destination }) => destination);
+    if (!isUnlimited && exceedsLimit(destinations, REQUEST_DESTINATIONS_MAX)) {
       throw tooMany('the request', REQUEST_DESTINATIONS_MAX);
     }
     for (const { indexes, records } of this.#sendings.values()) {

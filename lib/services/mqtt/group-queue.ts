@@ -2,9 +2,14 @@
 import { createHash } from 'node:crypto';
 import { ANYONE } from '../../core/access/permission.ts';
 import { NO_ARGUMENTS } from '../../core/exchanges/binding.ts';
+import { type CompiledExchange, NOT_DELAYED } from '../../core/exchanges/compiled-exchange.ts';
+import { RoutedHeaders } from '../../core/exchanges/headers-matcher.ts';
 import { parseQueueName, type StreamName } from '../../core/log/ids.ts';
 import { LIST_LIMIT_MAX } from '../../core/log/limits.ts';
 import {
+  GROUP_QUEUE_PREFIX,
+  GROUPS_PER_FILTER_MAX,
+  isGroupQueueName,
   SHARE_PREFIX,
   type Share,
   shareOf,
@@ -27,9 +32,8 @@ import {
   saveDefinition,
 } from '../queues/queue-catalog.ts';
 import { loadQueue } from '../queues/sweep-queue.ts';
+import { inWaves } from '../shared/in-waves.ts';
 import { ignoreMissing } from '../shared/log-error.ts';
-
-const NAME_PREFIX = 'mqtt-share';
 
 export interface Hold {
   readonly subscription: string;
@@ -39,9 +43,9 @@ export interface Hold {
 }
 
 function nameOf(subscription: string): StreamName {
-  const parsed = parseQueueName(`${NAME_PREFIX}.${subscription.slice(SHARE_PREFIX.length)}`);
+  const parsed = parseQueueName(`${GROUP_QUEUE_PREFIX}.${subscription.slice(SHARE_PREFIX.length)}`);
   if (parsed.kind === 'ok') return parsed.name;
-  return `${NAME_PREFIX}-${createHash('sha256').update(subscription).digest('hex')}` as StreamName;
+  return `${GROUP_QUEUE_PREFIX}-${createHash('sha256').update(subscription).digest('hex')}` as StreamName;
 }
 
 function otherHolders({ holders }: Share, { run, replaces }: Hold): string[] {
@@ -90,6 +94,44 @@ async function createQueue(
   return await findQueue(components, name);
 }
 
+/** The subscriptions that would add a group to topics that have too many. Concurrent calls do not see each other. */
+export async function findCrowded(
+  components: Components,
+  subscriptions: readonly string[],
+): Promise<ReadonlySet<string>> {
+  const crowded = new Set<string>();
+  const routes = await components.exchanges.routes(MQTT_EXCHANGE);
+  if (!routes) return crowded;
+  const known = new Map<StreamName, boolean>();
+  const exists = async (name: StreamName) => {
+    if (!known.has(name)) known.set(name, (await findQueue(components, name)) !== undefined);
+    return known.get(name);
+  };
+  for (const subscription of subscriptions) {
+    const bound = groupsCovering(routes.start, subscription);
+    if (bound.length < GROUPS_PER_FILTER_MAX || (await exists(nameOf(subscription)))) continue;
+    // A binding can outlive its queue.
+    const live = (await inWaves(bound, exists)).filter(Boolean);
+    if (live.length >= GROUPS_PER_FILTER_MAX) crowded.add(subscription);
+  }
+  return crowded;
+}
+
+function groupsCovering(exchange: CompiledExchange, subscription: string): StreamName[] {
+  const names = new Set<StreamName>();
+  const keys = [bindingKeyOf(topicFilterOf(subscription))];
+  exchange.match(
+    { keys, headers: new RoutedHeaders(undefined), hold: () => NOT_DELAYED },
+    {
+      exists: () => true,
+      found: ({ kind, name }) => {
+        if (kind === 'stream' && isGroupQueueName(name)) names.add(name);
+      },
+    },
+  );
+  return [...names];
+}
+
 export async function bindGroupQueue(components: Components, subscription: string): Promise<void> {
   await bindExchange(components, {
     principal: ANYONE,
@@ -124,7 +166,7 @@ export async function listShares(components: Components): Promise<Share[]> {
   const shares: Share[] = [];
   for (let startAfter: string | undefined = ''; startAfter !== undefined; ) {
     const { items, hasMore } = await listQueues(components, {
-      prefix: NAME_PREFIX,
+      prefix: GROUP_QUEUE_PREFIX,
       startAfter,
       limit: LIST_LIMIT_MAX,
     });

@@ -26,6 +26,7 @@ import { KeyedMutex } from '../shared/keyed-mutex.ts';
 import { isMissing, LogError } from '../shared/log-error.ts';
 import { retryOnConflict } from '../shared/retry-on-conflict.ts';
 import { Follower } from './follower.ts';
+import { findCrowded } from './group-queue.ts';
 import { fromWill, type Message, toWill } from './messages.ts';
 import type { Link } from './outbox.ts';
 import {
@@ -127,10 +128,15 @@ export class Sessions {
     const allowed = filters.flatMap(({ filter }, at) =>
       isShared(filter) && typeof outcomes[at] === 'number' ? filter : [],
     );
-    await this.#dependencies.groups.whileHeld([...new Set(allowed)], (unavailable) =>
+    const crowded = await findCrowded(this.#components, allowed);
+    const admitted = [...new Set(allowed).difference(crowded)];
+    await this.#dependencies.groups.whileHeld(admitted, (unavailable) =>
       this.#grant(session, request, {
         ...terms,
-        refuseShared: (filter) => (unavailable.has(filter) ? 'share_name' : undefined),
+        refuseShared: (filter) => {
+          if (crowded.has(filter)) return 'share_crowded';
+          return unavailable.has(filter) ? 'share_name' : undefined;
+        },
       }),
     );
   }
