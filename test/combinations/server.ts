@@ -5,8 +5,7 @@ import { setImmediate } from 'node:timers/promises';
 import amqp from 'amqplib';
 import { vi } from 'vitest';
 import { Connection } from '../../lib/gateways/amqp/connection.ts';
-import { OutgoingMapper } from '../../lib/gateways/amqp/message-mapping.ts';
-import { UploadTurns } from '../../lib/gateways/shared/upload-turns.ts';
+import { createGateway } from '../../lib/gateways/amqp/listener.ts';
 import type { PushCaller } from '../../lib/ports/push-caller.ts';
 import type { Random } from '../../lib/ports/random.ts';
 import { hostRunners } from '../../lib/services/push/start-runners.ts';
@@ -17,7 +16,6 @@ import {
 } from '../../lib/services/scheduled/deadline-loop.ts';
 import { DUE_WORK } from '../../lib/services/scheduled/due-work.ts';
 import { Presence } from '../../lib/services/subscriptions/presence.ts';
-import { Dispatchers } from '../../lib/services/subscriptions/queue-dispatcher.ts';
 import { createApi } from '../support/api.ts';
 import type { StoreKind } from '../support/memory-store.ts';
 import { VirtualTime } from './virtual-time.ts';
@@ -38,8 +36,7 @@ export async function startServer(store: StoreKind, random: Random) {
   const time = new VirtualTime(api.clock);
   await time.run(presence.start());
   const host = { ...api.http, presence, version: '1.2.3', takeTurn: setImmediate, everyMs: 60_000 };
-  const dispatchers = new Dispatchers({ ...host, createMapper: () => new OutgoingMapper() });
-  const gateway = { ...host, dispatchers, uploads: new UploadTurns() };
+  const gateway = createGateway(host);
   const stop = new AbortController();
   const loops = [
     hostRunners(host, stop.signal),
@@ -58,7 +55,7 @@ export async function startServer(store: StoreKind, random: Random) {
     connectAmqp: () => connectInMemory((socket) => new Connection(socket, gateway)),
     async close() {
       stop.abort();
-      await Promise.all([...loops, dispatchers.stop()]);
+      await Promise.all([...loops, gateway.dispatchers.stop()]);
       await presence.stop();
       await api.close();
     },

@@ -5,29 +5,33 @@ import { type Listener, type ListenerOptions, listen } from '../shared/listener.
 import { UploadTurns } from '../shared/upload-turns.ts';
 import { AmqpError } from './codec/amqp-error.ts';
 import { Connection } from './connection.ts';
-import type { GatewayDependencies } from './context.ts';
+import type { Gateway, GatewayDependencies } from './context.ts';
 import { IgnoredPriorities } from './ignored-priorities.ts';
 import { OutgoingMapper } from './message-mapping.ts';
 import { PendingPublishes } from './pending-publishes.ts';
 
 const CONNECTIONS_MAX = 4_096;
 
+/** The state that all connections of a server share. */
+export function createGateway(dependencies: GatewayDependencies): Gateway {
+  return {
+    ...dependencies,
+    dispatchers: new Dispatchers({ ...dependencies, createMapper: () => new OutgoingMapper() }),
+    uploads: new UploadTurns(),
+    ignoredPriorities: new IgnoredPriorities(dependencies),
+    pendingPublishes: new PendingPublishes(dependencies.components),
+  };
+}
+
 export async function listenAmqp(
   options: ListenerOptions & GatewayDependencies,
 ): Promise<Listener> {
-  const dispatchers = new Dispatchers({ ...options, createMapper: () => new OutgoingMapper() });
-  const gateway = {
-    ...options,
-    dispatchers,
-    uploads: new UploadTurns(),
-    ignoredPriorities: new IgnoredPriorities(options),
-    pendingPublishes: new PendingPublishes(options.components),
-  };
+  const gateway = createGateway(options);
   const { address, close } = await listen(options, {
     protocol: 'amqp',
     connectionsMax: CONNECTIONS_MAX,
     connect: (socket) => new Connection(socket, gateway),
     disconnect: (connection, reason) => connection.fail(new AmqpError('CONNECTION_FORCED', reason)),
   });
-  return { address, close: () => close().then(() => dispatchers.stop()) };
+  return { address, close: () => close().then(() => gateway.dispatchers.stop()) };
 }
