@@ -85,11 +85,7 @@ export class Ledger {
     }
     this.settings = settings;
     this.#mayDrop ||= this.#drops;
-    for (const entry of this.open) {
-      this.#applySettings(entry);
-      // A message that exceeds a group's lowered limit keeps the reason of its last failure.
-      if (entry.attemptsMax >= (settings.max_attempts ?? NONE)) entry.causes.add('rejected');
-    }
+    for (const entry of this.open) this.#applySettings(entry);
     this.#allowEviction();
   }
 

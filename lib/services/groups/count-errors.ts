@@ -1,7 +1,7 @@
 /** Counts dead messages by the type of their error (SPEC PU19). */
 import { explanationOfDeath } from '../../core/dead-letters/deaths.ts';
 import { partsOfRow, type RowPart, runsOfRows } from '../../core/groups/delivery-row.ts';
-import { isOverLimit } from '../../core/groups/fail-delivery.ts';
+import { isOverLimit, killDelivery } from '../../core/groups/fail-delivery.ts';
 import { errorTypeOf, explanationOf, storedReason } from '../../core/groups/failure-reason.ts';
 import { allViews, idleRows, retainedRuns, unscannedRuns } from '../../core/groups/group-view.ts';
 import { countOf, unionOf } from '../../core/groups/offset-runs.ts';
@@ -44,7 +44,8 @@ export async function countErrors(
     });
     // A lowered limit applies immediately, before the rows are rewritten.
     const ended = idleRows(view).filter(({ row }) => isOverLimit(row, view.settings));
-    failed.push(...ended.flatMap(({ row, runs }) => partsOfRow({ ...row, runs })).map(counted));
+    const dead = ended.map(({ row, runs }) => ({ ...row, ...killDelivery(row, view.nowMs), runs }));
+    failed.push(...dead.flatMap(partsOfRow).map(counted));
     for await (const page of rowPages(components.groups, loaded.entry, {
       kind: 'dead',
       from: 0,

@@ -317,4 +317,17 @@ describe.each(STORES)('in %s', (store) => {
       { reason: 'delivery_limit' },
     ]);
   });
+
+  test('S8: a lowered limit gives the error type delivery_limit at once', async () => {
+    const { declare, publish, request } = pushing({ store });
+    await declare(GROUP);
+    await publish(GROUP, 'a');
+    const { claim } = await request(`POST ${GROUP}/receive`, {});
+    await request(`POST ${GROUP}/nack`, { claim });
+    await request(`PATCH ${GROUP}`, { max_attempts: 1 });
+
+    expect((await request(`GET ${GROUP}/errors`)).items).toMatchObject([
+      { error_type: 'delivery_limit', count: 1 },
+    ]);
+  });
 });
