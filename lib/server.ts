@@ -46,6 +46,7 @@ import { createRateLimiter } from './services/access/rate-limiter.ts';
 import type { Components } from './services/components.ts';
 import { createComponents } from './services/create-components.ts';
 import { withOrphanRemoval } from './services/delayed/drop-orphans.ts';
+import { runGroupReviews } from './services/groups/review-groups.ts';
 import { runMaintenanceLoop } from './services/maintenance/maintenance-loop.ts';
 import type { NodeView, OpenConnection } from './services/management/broker-view.ts';
 import { withPolicyRollout } from './services/policies/change-policies.ts';
@@ -125,12 +126,13 @@ async function main(): Promise<void> {
   const timed = { components, telemetry: parts.telemetry, everyMs: POLL_MS };
   const runners = hostRunners(timed, ending.signal);
   const reports = runReportLoop(timed, ending.signal);
+  const reviews = runGroupReviews(components, ending.signal);
   setInterval(createClockCheck(timed), CLOCK_CHECK_MS).unref();
   const loops = DUE_WORK.map((work) => runDeadlineLoop(timed, work, ending.signal));
   endOnSignal(async () => {
     ending.abort();
     await Promise.all([server.close(), gateways?.close()]);
-    await Promise.all([maintained, runners, reports, ...loops]);
+    await Promise.all([maintained, runners, reports, reviews, ...loops]);
     await store.close();
   });
   if (process.env['VARVE_SUPERVISED']) attachToParent(urlOf(config, server.address));

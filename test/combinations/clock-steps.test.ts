@@ -195,6 +195,32 @@ describe.each(['embedded', 'aws'])('on the %s store', (store) => {
       }
     }));
 
+  test('CL4: an idle queue and an idle group forward their dead letters without a request', () =>
+    onServer(store, async (server) => {
+      const group = '/v1/streams/s/groups/g';
+      await ok(server, 'PUT /v1/queues/dead');
+      await ok(server, 'PUT /v1/queues/q', { message_ttl: '20s', dead_letter_queue: 'dead' });
+      await ok(server, 'PUT /v1/streams/s');
+      await ok(server, `PUT ${group}`, { lease: '9s', max_attempts: 1, dead_letter_queue: 'dead' });
+      await publish(server, '/v1/queues/q');
+      await publish(server, '/v1/streams/s');
+      await ok(server, `POST ${group}/receive`, { max: 1 });
+      server.stepClock(-YEAR_MS);
+      await server.time.sleep(90_000);
+      expect((await ok(server, 'GET /v1/queues/dead')).depth).toBe(2);
+    }));
+
+  test('CL4: an idle queue does not expire because the clock was behind for a while', () =>
+    onServer(store, async (server) => {
+      await ok(server, 'PUT /v1/queues/q', { expires: '1h' });
+      await publish(server, '/v1/queues/q');
+      for (const ms of [-YEAR_MS, YEAR_MS]) {
+        server.stepClock(ms);
+        await server.time.sleep(90_000);
+      }
+      expect((await ok(server, 'GET /v1/queues/q')).depth).toBe(1);
+    }));
+
   test('CL1: delays and one-time schedules keep their wall-clock times', () =>
     onServer(store, async (server) => {
       const receive = () => ok(server, 'POST /v1/queues/q/receive', { max: 9 });

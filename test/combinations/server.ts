@@ -8,6 +8,7 @@ import { Connection } from '../../lib/gateways/amqp/connection.ts';
 import { createGateway } from '../../lib/gateways/amqp/listener.ts';
 import type { PushCaller } from '../../lib/ports/push-caller.ts';
 import type { Random } from '../../lib/ports/random.ts';
+import { runGroupReviews } from '../../lib/services/groups/review-groups.ts';
 import { hostRunners } from '../../lib/services/push/start-runners.ts';
 import {
   CLOCK_CHECK_MS,
@@ -40,6 +41,7 @@ export async function startServer(store: StoreKind, random: Random) {
   const stop = new AbortController();
   const loops = [
     hostRunners(host, stop.signal),
+    runGroupReviews(api.components, stop.signal),
     ...DUE_WORK.map((work) => runDeadlineLoop(host, work, stop.signal)),
   ];
   const checkClock = createClockCheck(host);
