@@ -23,11 +23,11 @@ export type EventOptions = (
   | { readonly queue: string }
 ) & {
   readonly region?: string;
-  /** Of the group, `none` by default. */
+  /** The ordering of the group, `none` by default. */
   readonly ordering?: 'none' | 'key';
-  /** Of the target, 30 s by default. */
+  /** The timeout of the target, 30 s by default. */
   readonly timeoutMs?: number;
-  /** Of the publish and the call, in epoch milliseconds. */
+  /** The time of the publish and the call, in epoch milliseconds. */
   readonly time?: number;
   /** Receives the warnings that a publish of these messages would cause. `console.warn` by default. */
   readonly onWarning?: Warn;

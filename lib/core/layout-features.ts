@@ -3,7 +3,7 @@
  * because an older build on the same table would misread it (PROTOCOL R27). FORMAT lists the stored attributes.
  */
 export const LAYOUT_OF = {
-  /** What every table can store. */
+  /** The features that every layout supports. */
   basics: 1,
 
   arrivalTimes: 5,

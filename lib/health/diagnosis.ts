@@ -140,7 +140,7 @@ export function diagnoseGroup(group: GroupInfo, now: number, stalledMs = 0): Fin
   });
 }
 
-/** What a queue is to MQTT, if anything. */
+/** Describes the role of a queue in MQTT, if it has one. */
 export function mqttRoleOf({ type, mqtt_subscription }: QueueInfo): string | undefined {
   if (mqtt_subscription) return 'MQTT group';
   return type === 'mqtt' ? 'MQTT session' : undefined;

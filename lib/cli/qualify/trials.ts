@@ -64,7 +64,7 @@ const NEVER_TRIED: readonly string[] = [
   'sustained load',
 ];
 
-/** What a run with these results says nothing about. */
+/** Lists the features that the run did not test. */
 export function notTried(checks: readonly Finding[]): readonly string[] {
   const triedScopes = checks.some(
     ({ name, status }) => name === SCOPED_ROLE.name && status !== 'not_run',

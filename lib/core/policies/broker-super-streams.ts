@@ -20,7 +20,7 @@ import type {
 
 interface ExportIndex {
   readonly streams: ReadonlyMap<string, Definitions['streams'][number]>;
-  /** Of streams and queues. */
+  /** The names of streams and queues. */
   readonly names: ReadonlySet<string>;
   /** The streams that are partitions of an earlier super stream. */
   readonly taken: Set<string>;

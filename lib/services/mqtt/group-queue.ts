@@ -77,7 +77,7 @@ export async function holdGroupQueue(
   return held;
 }
 
-/** Returns the queue that has the name afterwards, whoever created it. */
+/** Returns the queue, even if another request created it first. */
 async function createQueue(
   components: Components,
   { subscription, run }: Hold,

@@ -127,7 +127,7 @@ export class Outbox {
   #stored: Entry[] = [];
   #sharedWaiting: SharedEntry[] = [];
   #sharedInFlight = 0;
-  /** Of both the waiting ones and those in flight. */
+  /** The size of the shared messages that are waiting or in flight. */
   #sharedBytes = 0;
   #isSharedNext = false;
   #waitingBytes = 0;
