@@ -77,7 +77,7 @@ interface Gathering {
 }
 
 /** The calls that have the same address and headers. */
-interface Lane {
+interface Destination {
   gathering?: Gathering | undefined;
   open: number;
 }
@@ -93,7 +93,7 @@ export interface CombinerOptions {
 
 export class PublishCombiner {
   readonly #options: CombinerOptions;
-  readonly #lanes = new Map<string, Lane>();
+  readonly #destinations = new Map<string, Destination>();
 
   constructor(options: CombinerOptions) {
     this.#options = options;
@@ -135,23 +135,23 @@ export class PublishCombiner {
   }
 
   #gatheringWithRoom(key: string, messages: number, bytes: number): Gathering {
-    const lane = this.#lanes.get(key) ?? { open: 0 };
-    const { gathering: last } = lane;
+    const destination = this.#destinations.get(key) ?? { open: 0 };
+    const { gathering: last } = destination;
     if (last && last.messages + messages <= MESSAGES_MAX && last.bytes + bytes <= BYTES_MAX)
       return last;
     last?.leave?.();
     const gathering = { members: [], messages: 0, bytes: 0 };
-    lane.gathering = gathering;
-    this.#lanes.set(key, lane);
-    void this.#depart(key, lane, gathering);
+    destination.gathering = gathering;
+    this.#destinations.set(key, destination);
+    void this.#depart(key, destination, gathering);
     return gathering;
   }
 
   /** Never rejects. */
-  async #depart(key: string, lane: Lane, gathering: Gathering): Promise<void> {
+  async #depart(key: string, destination: Destination, gathering: Gathering): Promise<void> {
     // Lets the other calls of this turn join.
     await undefined;
-    if (lane.open >= OPEN_MAX && lane.gathering === gathering) {
+    if (destination.open >= OPEN_MAX && destination.gathering === gathering) {
       let cancel = () => {};
       await new Promise<void>((resolve) => {
         gathering.leave = resolve;
@@ -159,12 +159,12 @@ export class PublishCombiner {
       });
       cancel();
     }
-    if (lane.gathering === gathering) lane.gathering = undefined;
-    lane.open++;
+    if (destination.gathering === gathering) destination.gathering = undefined;
+    destination.open++;
     await this.#send(gathering);
-    lane.open--;
-    if (lane.gathering) lane.gathering.leave?.();
-    else if (lane.open === 0) this.#lanes.delete(key);
+    destination.open--;
+    if (destination.gathering) destination.gathering.leave?.();
+    else if (destination.open === 0) this.#destinations.delete(key);
   }
 
   async #send(gathering: Gathering): Promise<void> {

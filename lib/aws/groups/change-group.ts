@@ -10,7 +10,7 @@ import { LAYOUT_OF } from '../../core/layout-features.ts';
 import type { ChangeOutcome, GroupKey } from '../../ports/groups.ts';
 import { StoreError, withPossibleEffects } from '../../ports/store-error.ts';
 import type { AwsContext } from '../aws-context.ts';
-import { writeWaking } from '../push/wake-runner.ts';
+import { writeAndWakeRunner } from '../push/wake-runner.ts';
 import { textOf } from '../shared/attribute.ts';
 import type { Item, TransactionStep, UpdateRequest, WriteResult } from '../shared/table.ts';
 import { hotKey } from '../shared/table-key.ts';
@@ -55,12 +55,12 @@ export async function changeGroup(
       return await writeLanes(writer, { update, steps: lanes });
     const writes = { update, steps: [...steps, ...lanes], isFenced };
     const first = change.revival?.first;
-    const anchor = bumpGroupsVersion(stream, first);
+    const tailStep = bumpGroupsVersion(stream, first);
     const held = (tail: UpdateRequest) => first !== undefined && { ...writes, tail };
     if (!change.revival?.hasTarget)
-      return (await write(writer, group, held(anchor) || writes)).result;
-    return await writeWaking(context, stream, {
-      anchor,
+      return (await write(writer, group, held(tailStep) || writes)).result;
+    return await writeAndWakeRunner(context, stream, {
+      tailStep,
       isForced: false,
       write: (tail) =>
         write(

@@ -6,7 +6,7 @@
 import type { GroupKey, SeekOutcome, SeekRequest } from '../../ports/groups.ts';
 import { StoreError } from '../../ports/store-error.ts';
 import type { AwsContext } from '../aws-context.ts';
-import { writeWaking } from '../push/wake-runner.ts';
+import { writeAndWakeRunner } from '../push/wake-runner.ts';
 import { mapValue, numberValue } from '../shared/attribute.ts';
 import type { TransactionStep } from '../shared/table.ts';
 import { hotKey } from '../shared/table-key.ts';
@@ -39,18 +39,18 @@ async function beginSeek(
   { stream, group, request }: Seek,
 ): Promise<SeekOutcome> {
   const fenced = underGroupGeneration(context, stream, group);
-  const result = await writeWaking(context, stream, {
-    anchor: bumpGroupsVersion(stream, request.first),
+  const result = await writeAndWakeRunner(context, stream, {
+    tailStep: bumpGroupsVersion(stream, request.first),
     isForced: false,
-    async write(anchor) {
-      const written = await transactTracked(fenced, anchor, [seekStep(group, request)]);
+    async write(tailStep) {
+      const written = await transactTracked(fenced, tailStep, [seekStep(group, request)]);
       return { result: written, tail: failedTail(written, 0) };
     },
   });
   if (result.kind === 'done') return 'done';
-  const [tail, hot] = result.steps;
-  if (isStreamGone(tail, stream) || isAbsent(hot)) return 'gone';
-  return hot?.conditionFailed ? 'conflict' : 'moved';
+  const [tail, groupItem] = result.steps;
+  if (isStreamGone(tail, stream) || isAbsent(groupItem)) return 'gone';
+  return groupItem?.conditionFailed ? 'conflict' : 'moved';
 }
 
 /** The new version invalidates every change planned before the seek. */
@@ -74,8 +74,8 @@ function seekStep({ groupId }: GroupKey, { epoch, target }: SeekRequest): Transa
 /** The seek is already durable. If this fails, the next load of the group completes it. */
 async function endOwnSeek(context: AwsContext, { group, request }: Seek): Promise<void> {
   try {
-    const hot = await loadHot(context.table, group);
-    if (hot?.state.epoch === request.epoch + 1) await endSeek(context, hot);
+    const groupItem = await loadHot(context.table, group);
+    if (groupItem?.state.epoch === request.epoch + 1) await endSeek(context, groupItem);
   } catch (error) {
     if (!(error instanceof StoreError)) throw error;
     context.telemetry.error('seek_left', { stream_id: group.streamId, error });

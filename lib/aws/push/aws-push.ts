@@ -18,7 +18,7 @@ import { streamIdOf } from '../streams/stream-loader.ts';
 import { decodeTail } from '../streams/tail-item.ts';
 import { openInbox } from './slot-item.ts';
 import { createWakeUpList, leaseWakeItem, resignWakeItem, sleepRunner } from './wake-item.ts';
-import { startRunner, wakeRunner, writeWaking } from './wake-runner.ts';
+import { startRunner, wakeRunner, writeAndWakeRunner } from './wake-runner.ts';
 
 export function createAwsPush(context: AwsContext): Push {
   const { table, streams, runners } = context;
@@ -52,11 +52,11 @@ async function saveTarget(
   if (stream === undefined) return false;
   const steps = targetSteps(group, change, context.clock.nowMs());
   const fenced = underGroupGeneration(context, stream, group);
-  return await writeWaking(context, stream, {
-    anchor: bumpGroupsVersion(stream),
+  return await writeAndWakeRunner(context, stream, {
+    tailStep: bumpGroupsVersion(stream),
     isForced: true,
-    async write(anchor) {
-      const result = await transactTracked(fenced, anchor, steps);
+    async write(tailStep) {
+      const result = await transactTracked(fenced, tailStep, steps);
       return { result: result.kind === 'done', tail: failedTail(result, 0) };
     },
   });

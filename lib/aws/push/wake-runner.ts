@@ -84,26 +84,26 @@ const ATTEMPTS_MAX = 16;
 
 export interface WakingWrite<Result> {
   /** The update of the tail. It must advance the groups counter, which stops a runner that is about to sleep. */
-  readonly anchor: UpdateRequest;
+  readonly tailStep: UpdateRequest;
   /** Whether the runner needs a wake item even if the tail does not say that it sleeps. */
   readonly isForced: boolean;
-  /** Returns `tail` if the anchor's condition failed. */
+  /** Returns `tail` if the condition of `tailStep` failed. */
   write(
-    anchor: UpdateRequest,
+    tailStep: UpdateRequest,
   ): Promise<{ readonly result: Result; readonly tail?: Item | undefined }>;
 }
 
 /** Runs a write, other than a commit, that may give the stream's targets work. */
-export async function writeWaking<Result>(
+export async function writeAndWakeRunner<Result>(
   context: AwsContext,
   stream: CachedStream,
-  { anchor, isForced, write }: WakingWrite<Result>,
+  { tailStep, isForced, write }: WakingWrite<Result>,
 ): Promise<Result> {
   let { tail } = stream;
   for (let attempts = 0; attempts < ATTEMPTS_MAX; attempts++) {
     const wakes = isForced || tail.isAsleep;
     if (wakes) await raiseWakeItem(context, tail);
-    const written = await write(wakes ? waking(anchor, tail) : whileAwake(anchor));
+    const written = await write(wakes ? waking(tailStep, tail) : whileAwake(tailStep));
     const now = currentTail(tail, written.tail);
     const isFinal = wakes ? now.generation === tail.generation : !now.isAsleep;
     if (isFinal && wakes) await startRunner(context, tail.streamId);
@@ -119,26 +119,26 @@ function currentTail(planned: Tail, item: Item | undefined): Tail {
   return item && streamIdOf(item) === planned.streamId ? decodeTail(item) : planned;
 }
 
-function whileAwake(anchor: UpdateRequest): UpdateRequest {
-  return { ...anchor, condition: `${anchor.condition} AND attribute_not_exists(#q)` };
+function whileAwake(tailStep: UpdateRequest): UpdateRequest {
+  return { ...tailStep, condition: `${tailStep.condition} AND attribute_not_exists(#q)` };
 }
 
-function waking(anchor: UpdateRequest, tail: Tail): UpdateRequest {
+function waking(tailStep: UpdateRequest, tail: Tail): UpdateRequest {
   const { condition, values } = sameGeneration(tail);
   return {
-    ...anchor,
-    update: `${anchor.update} REMOVE #q`,
-    condition: `${anchor.condition} AND ${condition}`,
-    values: { ...anchor.values, ...values },
+    ...tailStep,
+    update: `${tailStep.update} REMOVE #q`,
+    condition: `${tailStep.condition} AND ${condition}`,
+    values: { ...tailStep.values, ...values },
   };
 }
 
 export async function wakeRunner(context: AwsContext, stream: CachedStream): Promise<void> {
-  await writeWaking(context, stream, {
-    anchor: bumpGroupsVersion(stream),
+  await writeAndWakeRunner(context, stream, {
+    tailStep: bumpGroupsVersion(stream),
     isForced: true,
-    async write(anchor) {
-      const { kind, item } = await context.table.update(anchor, 'hint');
+    async write(tailStep) {
+      const { kind, item } = await context.table.update(tailStep, 'hint');
       return { result: undefined, tail: kind === 'conflict' ? item : undefined };
     },
   });

@@ -4,12 +4,12 @@ import { isWaiting } from '../../core/clock-skew.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { Telemetry } from '../../ports/telemetry.ts';
 
-/** A missing function or permission, which no retry cures. */
+/** A missing function or permission. It is not retryable. */
 export class InvokeRefused extends Error {}
 
 const WAIT_MS = { first: 100, max: 1_000, total: 5_000 };
 /** After giving up, a process makes single attempts for this long, so that an outage does not slow every publish. */
-const REST_MS = 60_000;
+const RETRY_PAUSE_MS = 60_000;
 
 /** The result never rejects, and tells whether Lambda accepted the event. */
 export function retryInvoke<Event>(
@@ -17,7 +17,7 @@ export function retryInvoke<Event>(
   { clock, telemetry }: { readonly clock: Clock; readonly telemetry: Telemetry },
 ): (event: Event) => Promise<boolean> {
   let retriesResumeMs = 0;
-  const areRetriesPaused = () => isWaiting(retriesResumeMs, clock.nowMs(), REST_MS);
+  const areRetriesPaused = () => isWaiting(retriesResumeMs, clock.nowMs(), RETRY_PAUSE_MS);
   const attempt = async (event: Event, endMs: number, waitMs: number): Promise<boolean> => {
     const isLast = clock.elapsedMs() >= endMs;
     try {
@@ -30,7 +30,7 @@ export function retryInvoke<Event>(
         await clock.wait(waitMs, new AbortController().signal);
         return await attempt(event, endMs, Math.min(2 * waitMs, WAIT_MS.max));
       }
-      if (!areRetriesPaused()) retriesResumeMs = clock.nowMs() + REST_MS;
+      if (!areRetriesPaused()) retriesResumeMs = clock.nowMs() + RETRY_PAUSE_MS;
       return false;
     }
   };

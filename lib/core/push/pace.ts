@@ -28,7 +28,7 @@ export interface PushStatus {
   readonly refusedMs?: number | undefined;
   /** When a successful call began. Only the first after each refusal is recorded. */
   readonly successMs?: number | undefined;
-  /** When a doubt last ended. */
+  /** When the last outage ended. */
   readonly recoveredMs?: number | undefined;
   /** While only the newest messages succeed: how many calls go to them before the oldest are tried again. */
   readonly detour?: { readonly calls: number; readonly left: number } | undefined;
@@ -113,7 +113,8 @@ export const REFUSED_WAIT_MS = 250;
 const DOWN_WAIT_MS = 1_000;
 const HOUR_MS = 3_600_000;
 /** Every other probe has the newest message, so that one is tried within a minute. */
-const [FIRST_HOUR_WAIT_MS_MAX, WAIT_MS_MAX] = [20_000, 300_000];
+const FIRST_HOUR_WAIT_MS_MAX = 20_000;
+const WAIT_MS_MAX = 300_000;
 /** The factors balance when one call in eleven is refused. A success also adds to the rate, so a larger share cannot stop it. */
 const GAP = { minMs: 4, maxMs: 1_000, refusal: 1.3, success: 0.975, callsPerMs: 0.000_3 };
 /** While probes find new messages to try, they stay close together at first, because good ones may be among the bad. */
@@ -121,8 +122,10 @@ const SEARCH = { lastsMs: 600_000, waitMs: 5_000 };
 const LIMITED_MS = 10_000;
 const DETOUR_CALLS_MAX = 1_024;
 /** Limits the writes for a code that repeats, with the same text and with another. */
-const [SAME_ERROR_MS, OTHER_ERROR_MS] = [60_000, 5_000];
-const [UNCOUNTED_MS, COUNTED_EVERY_MS] = [15 * 60_000, 60_000];
+const SAME_ERROR_MS = 60_000;
+const OTHER_ERROR_MS = 5_000;
+const UNCOUNTED_MS = 15 * 60_000;
+const COUNTED_EVERY_MS = 60_000;
 
 export function spacingMs({ rate }: PushTarget): number {
   return rate ? rate.perMs / rate.calls : 0;
@@ -238,7 +241,8 @@ function afterRefusal(
   moment: Moment,
 ): PushStatus {
   const { outage, streak, gapMs } = status;
-  const [refusals, messages] = [streak.refusals + 1, streak.messages + evidence.messages];
+  const refusals = streak.refusals + 1;
+  const messages = streak.messages + evidence.messages;
   // The refusal of a few messages says little about a new one.
   const untriedMs = REFUSED_WAIT_MS * 2 ** messages;
   const isSearching = 2 * messages > refusals && moment.nowMs - streak.sinceMs < SEARCH.lastsMs;

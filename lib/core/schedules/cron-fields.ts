@@ -85,7 +85,8 @@ function shortName(word: string, { words = [] }: CronField): string {
 
 function unwrapped(element: string, field: CronField): string {
   const [, first = '', last = '', stepText = ''] = /^(\w+)-(\w+)(\/\d+)?$/.exec(element) ?? [];
-  const [start, end] = [numberOf(first, field), numberOf(last, field)];
+  const start = numberOf(first, field);
+  const end = numberOf(last, field);
   const step = stepText ? Number(stepText.slice(1)) : 1;
   const size = field.max - field.min + 1;
   if (start === undefined || end === undefined || start <= end) return element;

@@ -52,7 +52,8 @@ function fieldProblem(fields: readonly string[], error: unknown): string {
   const at = CRON_FIELDS.findIndex(
     ({ name }) => name === libraryName?.replace('dayOfWeek', 'weekday'),
   );
-  const [field, value] = [CRON_FIELDS[at], fields.at(at - CRON_FIELDS.length)];
+  const field = CRON_FIELDS[at];
+  const value = fields.at(at - CRON_FIELDS.length);
   if (field === undefined || value === undefined) return FIELD_COUNT;
   const isLongStep = Number(/\/(\d+)$/.exec(value)?.[1]) > field.max;
   return `the ${field.name} cannot be ${quote(value)}; it takes ${field.forms}${isLongStep ? '. For a longer interval, set every instead of cron' : ''}`;

@@ -48,10 +48,8 @@ export function deduplicationUsage(workload: Workload): DeduplicationUsage {
   const keyItems =
     keys > 0 ? (messagesPerSecond * ((idempotencyWindowMs ?? 0) + TTL_LAG_MS)) / 1_000 : 0;
   const valueItems = isLarge ? 2 * cacheSize * streams : 0;
-  const [readMs, writeMs] = [
-    meanMs(STORE_LATENCY.dynamodbRead),
-    meanMs(STORE_LATENCY.dynamodbWrite),
-  ];
+  const readMs = meanMs(STORE_LATENCY.dynamodbRead);
+  const writeMs = meanMs(STORE_LATENCY.dynamodbWrite);
   const waitMs = entries === 0 ? 0 : 2 * readMs + spills * (readMs + 3 * writeMs);
   return {
     units: sumUnits([[perPublish, publishes]]),

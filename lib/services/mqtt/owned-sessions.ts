@@ -1,6 +1,7 @@
 /**
  * The sessions that one server run owns, and the changes to their client records. A run forgets a persistent session
- * only after the record has changed or the session has ended, because its watermark speaks for it (PROTOCOL R29).
+ * only after the record has changed or the session has ended, because its watermark records the session's position
+ * (PROTOCOL R29).
  */
 import type { ConsumerName } from '../../core/log/ids.ts';
 import { type ClientRecord, newRecord } from '../../core/mqtt/client-record.ts';
@@ -49,8 +50,8 @@ export interface Session {
   isHeld?: boolean;
   /** A subscription leaves out the client's own publishes, so they must name it. */
   hasNoLocal?: boolean;
-  /** Its background work. After a failure, only `Sessions.tendAll` starts it again. */
-  tending?: Promise<void> | 'failed' | undefined;
+  /** After a failure, only `Sessions.tendAll` starts it again. */
+  backgroundTask?: Promise<void> | 'failed' | undefined;
 }
 
 interface Stored {

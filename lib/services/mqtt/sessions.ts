@@ -75,7 +75,7 @@ export class Sessions {
     this.follower = new Follower(dependencies, {
       takeTurn: dependencies.takeTurn,
       moved: (id) => void this.#recheck(id).catch(dependencies.report),
-      spill: (session) => void (session.tending ?? this.#tendSoon(session)),
+      spill: (session) => void (session.backgroundTask ?? this.#tendSoon(session)),
     });
     this.owned = new OwnedSessions(dependencies, this.follower);
   }
@@ -202,17 +202,17 @@ export class Sessions {
 
   /** Few large writes run at a time, because a live publish waits behind them (SPEC MT18). */
   #tendSoon(session: Session): Promise<void> {
-    if (session.tending instanceof Promise) return session.tending;
+    if (session.backgroundTask instanceof Promise) return session.backgroundTask;
     const { promise, resolve } = Promise.withResolvers<void>();
-    session.tending = promise;
+    session.backgroundTask = promise;
     const width = session.outbox.fullness > 1 / 16 ? 2 : 32;
     const tend = async (release: (value?: never) => void) => {
       const cancel = this.#components.clock.alarm(LANE_MS_MAX, release);
       try {
         await this.#change(session, async () => this.#isDue(session) && this.#tend(session));
-        session.tending = undefined;
+        session.backgroundTask = undefined;
       } catch (error) {
-        session.tending = 'failed';
+        session.backgroundTask = 'failed';
         this.#dependencies.report(error, session.id);
       }
       for (const end of [cancel, release, resolve]) end();

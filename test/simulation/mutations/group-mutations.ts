@@ -95,7 +95,7 @@ export const GROUP_MUTATIONS: readonly Mutation[] = [
     seedsMax: 300,
     patches: [
       { file: SEEK, find: '#q = :target', replace: '#n = :target' },
-      { file: SEEK, find: 'await endSeek(context, hot)', replace: 'undefined' },
+      { file: SEEK, find: 'await endSeek(context, groupItem)', replace: 'undefined' },
     ],
   },
   {
