@@ -3,6 +3,7 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import process from 'node:process';
 import { expect, test } from 'vitest';
+import { IS_FULL } from '../../support/full-run.ts';
 import { HARMLESS_MUTATIONS } from '../mutations/harmless-mutations.ts';
 import { MUTATIONS } from '../mutations/mutations.ts';
 import { changesSince, sample } from '../mutations/sample.ts';
@@ -18,7 +19,7 @@ const isQuick = ({ name }) => (seeds[name] ?? 0) <= SAMPLED_SEED_MAX;
 const selected = (mutations) =>
   base ? sample(mutations.filter(isQuick), changesSince(base)) : mutations;
 
-/** A seed that detects each mutation. Outside CI, a stale one is replaced in the file. */
+/** A seed that detects each mutation. In the full run and outside CI, a stale one is replaced in the file. */
 const SEEDS_FILE = new URL('../mutations/seeds.json', import.meta.url);
 const seeds = JSON.parse(readFileSync(SEEDS_FILE, 'utf8'));
 
@@ -53,7 +54,7 @@ test.concurrent.each(selected(MUTATIONS))(
     );
     expect(unpatched.code, unpatched.output).toBe(0);
     seeds[name] = Number(found);
-    if (!process.env['CI'])
+    if (IS_FULL || !process.env['CI'])
       writeFileSync(SEEDS_FILE, `${JSON.stringify(seeds, Object.keys(seeds).sort(), 2)}\n`);
   },
 );
