@@ -1,3 +1,6 @@
+import { globSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import process from 'node:process';
 import { configDefaults, defineConfig } from 'vitest/config';
 import { SHARED_OPTIONS } from './test/support/vitest-options.ts';
 
@@ -32,12 +35,27 @@ const PROJECTS = [
   { name: 'unit', include: ['test/**/*.test.ts'] },
 ];
 
+/** Vitest would load these files only to skip all of their tests. */
+function filteredOutFiles(): string[] {
+  const filesWhere = (matches: (source: string) => boolean) =>
+    globSync('test/**/*.test.ts', { cwd: import.meta.dirname }).filter((file) =>
+      matches(readFileSync(join(import.meta.dirname, file), 'utf8')),
+    );
+  if (process.argv.includes('--tags-filter=!slow'))
+    return filesWhere((source) => source.includes('@module-tag slow'));
+  if (process.argv.includes('--tags-filter=slow'))
+    return filesWhere((source) => !/slow/i.test(source));
+  return [];
+}
+
+const EXCLUDED = [...configDefaults.exclude, ...OTHER_SUITES, ...filteredOutFiles()];
+
 export default defineConfig({
   test: {
     maxWorkers: '100%',
     projects: PROJECTS.map((project, index) => {
       const earlier = PROJECTS.slice(0, index).flatMap(({ include }) => include);
-      const exclude = [...configDefaults.exclude, ...OTHER_SUITES, ...earlier];
+      const exclude = [...EXCLUDED, ...earlier];
       return { test: { ...SHARED_OPTIONS, isolate: false, exclude, ...project } };
     }),
   },

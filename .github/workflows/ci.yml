@@ -50,6 +50,7 @@ jobs:
           apt-get update -q
           apt-get install -y -q --no-install-recommends jq python3-venv
           npm install --global npm@11
+      # The whole sweep would outlast the job.
       - if: inputs.full
-        run: echo VARVE_TEST_FULL=1 >> "$GITHUB_ENV"
+        run: printf '%s\n' VARVE_TEST_FULL=1 VARVE_SIM_SEEDS=200 >> "$GITHUB_ENV"
       - run: bash .ci/run ${{ matrix.lane }}

@@ -1,4 +1,5 @@
 /** Messages over 1 MiB, which only AMQP can publish and only queues can hold. */
+// @module-tag sampled
 import { randomBytes } from 'node:crypto';
 import { describe, expect, test } from 'vitest';
 import { UploadTurns } from '../../lib/gateways/shared/upload-turns.ts';

@@ -1,4 +1,5 @@
 /** Length limits, expiry and timeouts of queues that are declared over AMQP. */
+// @module-tag slow
 import { test as base, expect, onTestFinished } from 'vitest';
 import {
   bodies,
@@ -201,9 +202,7 @@ test('AM16: headers may fill a frame, and a filter value may be a number', async
   expect((await ch.get('q')).properties.headers).toEqual(headers);
 });
 
-test('AM13: scattered unacknowledged messages do not stop deliveries', { tags: 'slow' }, async ({
-  ch,
-}) => {
+test('AM13: scattered unacknowledged messages do not stop deliveries', async ({ ch }) => {
   await declare(ch, 'q');
   await send(ch, 'q', numbers(17_000));
   const consumer = await consume(ch, 'q');

@@ -1,4 +1,5 @@
 /** No command or log line passes on a control character. The commands are read from the help. */
+// @module-tag sampled
 import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';

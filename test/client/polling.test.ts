@@ -1,4 +1,5 @@
 /** The client against the Lambda app on an in-memory table and bucket, in virtual time. */
+// @module-tag sampled
 import { expect, onTestFinished, test } from 'vitest';
 import { connect } from '../../lib/client/connect.ts';
 import { createLambdaApp } from '../../lib/http/lambda/lambda-app.ts';

@@ -1,4 +1,5 @@
 /** Steps the clock of a server under each kind of wait. Afterwards, the work must resume without an operator. */
+// @module-tag sampled
 import { describe, expect, test } from 'vitest';
 import { createChance } from '../simulation/chance.ts';
 import { ok } from '../support/queues/queue-steps.ts';

@@ -1,3 +1,4 @@
+// @module-tag sampled
 import process from 'node:process';
 import { expect, test } from 'vitest';
 import { IS_FULL } from '../support/full-run.ts';

@@ -1,4 +1,5 @@
 /** Damages one stored record of each kind, beside a healthy one. A new kind of record needs an entry in `KINDS`. */
+// @module-tag sampled
 import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 import { describe, expect, onTestFinished, test } from 'vitest';

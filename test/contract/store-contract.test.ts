@@ -1,4 +1,5 @@
 /** Runs the contract on every store. */
+// @module-tag sampled
 import { openAwsInMemoryUnderTest, openAwsPairUnderTest } from './aws-under-test.ts';
 import { describeStoreContract } from './store-contract.ts';
 import {

@@ -1,6 +1,5 @@
 /** The behaviour that every store adapter must have. */
 import { beforeEach, describe } from 'vitest';
-import { IS_FULL } from '../support/full-run.ts';
 import { describeConsumers } from './consumers/consumer-contract.ts';
 import type { Subject } from './contract-steps.ts';
 import { describeDelayedExchanges } from './delayed/delayed-exchange-contract.ts';
@@ -54,25 +53,17 @@ export const DELIVERY: readonly Part[] = [describeGroups];
 
 export interface ContractOptions {
   readonly parts?: readonly Part[];
-  /** Runs only every nth test, except under `npm run test:full`. */
-  readonly sampleEvery?: number;
   readonly tags?: string;
 }
 
 export function describeStoreContract(
   name: string,
   open: OpenStore,
-  {
-    parts = [...WRITING, ...READING, ...ROUTING, ...DELIVERY],
-    sampleEvery = 1,
-    ...options
-  }: ContractOptions = {},
+  { parts = [...WRITING, ...READING, ...ROUTING, ...DELIVERY], ...options }: ContractOptions = {},
 ): void {
   describe(name, options, () => {
     let store: StoreUnderTest;
-    let index = 0;
-    beforeEach(async ({ skip }) => {
-      if (!IS_FULL && index++ % sampleEvery !== 0) skip('runs under test:full');
+    beforeEach(async () => {
       store = await open();
       return () => store.close();
     });

@@ -1,4 +1,5 @@
 /** A server process with a real OpenID Connect provider and with TLS, all on loopback. */
+// @module-tag slow
 
 import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';

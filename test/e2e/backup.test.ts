@@ -1,4 +1,5 @@
 /** Backs up a busy server, restores the copies and compares them with what was published. */
+// @module-tag sampled
 
 import { hash } from 'node:crypto';
 import { globSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';

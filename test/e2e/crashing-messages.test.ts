@@ -1,5 +1,6 @@
 /** Real workers and a real receiver, each killed by some of its messages and then restarted. */
 // @module-tag slow
+// @module-tag sampled
 import { fork } from 'node:child_process';
 import { once } from 'node:events';
 import { createInterface } from 'node:readline';

@@ -1,4 +1,5 @@
 /** Start-up, shutdown and configuration errors of the server process. */
+// @module-tag sampled
 import { spawnSync } from 'node:child_process';
 import { mkdirSync, readdirSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

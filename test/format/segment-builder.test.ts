@@ -1,3 +1,4 @@
+// @module-tag sampled
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import type { SegmentChunk } from '../../lib/format/segments/segment-block.ts';

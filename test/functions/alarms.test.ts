@@ -1,4 +1,5 @@
 /** Applies the filters and thresholds of infra/alarms.yml to the lines that the bundles write. */
+// @module-tag slow
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { createServer } from 'node:http';

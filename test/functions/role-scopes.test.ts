@@ -1,4 +1,5 @@
 /** The API function for roles with scopes, with a stand-in for Parameter Store. */
+// @module-tag slow
 import process from 'node:process';
 import { beforeEach, expect, test, vi } from 'vitest';
 import { createRoleScopes } from '../../functions/role-scopes.ts';

@@ -1,4 +1,5 @@
 /** The bundled API function with token settings. */
+// @module-tag slow
 import { expect, test, vi } from 'vitest';
 import { parseFunctionSettings } from '../../functions/settings.ts';
 import { builtFunctions } from '../support/lambda/built-functions.ts';

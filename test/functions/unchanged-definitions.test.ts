@@ -1,4 +1,5 @@
 /** A deployment of `varve/cdk` leaves what an operator has changed, unless it changes the same field. */
+// @module-tag slow
 import process from 'node:process';
 import { expect, test } from 'vitest';
 import { createStack, UPDATED } from './fake-stack.ts';

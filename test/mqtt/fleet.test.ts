@@ -1,4 +1,5 @@
 /** Clients that must not harm each other: abandoned logins, stuck queues, floods, loops and held ids. */
+// @module-tag sampled
 import { once } from 'node:events';
 import { generate } from 'mqtt-packet';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';

@@ -1,4 +1,5 @@
 /** `npm run smoke` against a real server, through a proxy that can break one behaviour. */
+// @module-tag sampled
 import { once } from 'node:events';
 import { createServer, request } from 'node:http';
 import { afterAll, expect, onTestFinished, test } from 'vitest';

@@ -1,4 +1,5 @@
 /** A short run of the simulation and checks of its tooling. `npm run test:simulation` covers every scenario. */
+// @module-tag sampled
 import { readFileSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
 import { HARMLESS_MUTATIONS } from './mutations/harmless-mutations.ts';

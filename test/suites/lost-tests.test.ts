@@ -3,7 +3,7 @@ import { lostTests } from './lost-tests.ts';
 
 const run = (name, ...statuses) => ({
   name,
-  assertionResults: statuses.map((status) => ({ fullName: 'title', status })),
+  assertionResults: statuses.map((status) => ({ fullName: 'title', status, tags: [] })),
 });
 const CI = { isFull: false };
 
@@ -29,11 +29,22 @@ test.each(['skipped', 'pending', 'todo'])(
 );
 
 test('a sampled file may skip tests, except in the full run', () => {
-  const file = 'test/contract/thread-contract.test.ts';
+  const file = 'test/e2e/runtimes/runtimes.test.ts';
   const results = [run(file, 'passed', 'skipped')];
 
   expect(lostTests([file], results, CI)).toEqual([]);
   expect(lostTests([file], results, { isFull: true })).toEqual([
     `${file}: every suite skips "title"`,
   ]);
+});
+
+test.each(['sampled', 'turn-3'])('the tag %s excuses only its own test, and only in CI', (tag) => {
+  const assertionResults = [
+    { fullName: 'tagged', status: 'skipped', tags: ['slow', tag] },
+    { fullName: 'other', status: 'skipped', tags: ['slow'] },
+  ];
+  const results = [{ name: 'a', assertionResults }];
+
+  expect(lostTests(['a'], results, CI)).toEqual(['a: every suite skips "other"']);
+  expect(lostTests(['a'], results, { isFull: true })).toHaveLength(2);
 });

@@ -1,6 +1,7 @@
-/** Vitest options for the suites with many files. */
+/** Vitest options that the suites share. */
 import { join } from 'node:path';
 import process from 'node:process';
+import { TURN_TAGS } from '../suites/turns.ts';
 
 const ROOT = join(import.meta.dirname, '../..');
 
@@ -20,8 +21,9 @@ export const SHARED_OPTIONS = {
       description: 'Runs in `npm run test:slow` instead of `npm test`.',
       timeout: 180_000,
     },
+    ...TURN_TAGS,
   ],
-  setupFiles: ['test/support/property-runs.ts'],
+  setupFiles: ['test/support/property-runs.ts', 'test/suites/skip-sampled.ts'],
   // Each store thread loads the WebAssembly type stripper. Node 24 occasionally aborts when it frees an optimised
   // wrapper for that code ("Check failed: jit_page.has_value()").
   execArgv: ['--wasm-wrapper-tiering-budget=2000000000'],

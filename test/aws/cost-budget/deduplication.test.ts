@@ -1,4 +1,5 @@
 /** The cost of deduplication values and idempotency keys. */
+// @module-tag sampled
 import { expect, test } from 'vitest';
 import { deduplicationUsage } from '../../../lib/programs/cost/deduplication-usage.ts';
 import { OPERATION_UNITS } from '../../../lib/programs/cost/operation-units.ts';

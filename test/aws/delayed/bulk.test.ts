@@ -1,4 +1,5 @@
 /** Large requests of delayed messages, released by instances that race and crash. */
+// @module-tag sampled
 
 import { expect, test } from 'vitest';
 import { createAwsContext } from '../../../lib/aws/create-context.ts';

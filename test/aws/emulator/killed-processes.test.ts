@@ -2,6 +2,7 @@
  * Kills servers during publishing, and scheduled functions while they seal, pack and drop segments. No message from a
  * named publisher may be lost or duplicated.
  */
+// @module-tag turn-2
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { fileURLToPath } from 'node:url';

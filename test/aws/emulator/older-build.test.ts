@@ -14,9 +14,9 @@ import { temporaryFolder } from '../../support/temporary-folder.ts';
 
 /** The last build of the oldest supported layout, and releases 0.2.0 and 0.3.0. */
 const BUILDS = [
-  { commit: '5953e7a', version: 4 },
-  { commit: '0df8ad3d', version: 7 },
-  { commit: '1efb4520', version: 8 },
+  { commit: '5953e7a', version: 4, tags: ['turn-0'] },
+  { commit: '0df8ad3d', version: 7, tags: ['turn-1'] },
+  { commit: '1efb4520', version: 8, tags: [] },
 ];
 const MINUTE_MS = 60_000;
 /** More than a group's root holds, so that claims go to lanes. */
@@ -33,7 +33,10 @@ if (missing) {
 const range = (count) => Array.from({ length: count }, (_, n) => n);
 const eventually = (read) => expect.poll(read, { timeout: 30_000, interval: 100 });
 
-describe.skipIf(missing).each(BUILDS)('beside $commit', ({ commit, version }) => {
+for (const build of BUILDS)
+  describe.skipIf(missing)(`beside ${build.commit}`, { tags: build.tags }, () => testBeside(build));
+
+function testBeside({ commit, version }) {
   const lacksFeature = version === 4;
   let [folder, store, older, newer, shiftMs] = [null, null, null, null, 0];
   const shiftFile = () => join(folder.path, 'shift');
@@ -280,4 +283,4 @@ describe.skipIf(missing).each(BUILDS)('beside $commit', ({ commit, version }) =>
     const audit = await command('lib/audit.ts', '--store', 'aws', '--bucket', store.bucket);
     expect(audit).toEqual({ code: 0, output: expect.stringContaining('0 dangling') });
   });
-});
+}

@@ -1,4 +1,5 @@
 /** The store contract on the emulator's S3 and DynamoDB. */
+// @module-tag sampled
 import { awsStoreUnderTest } from '../../contract/aws-under-test.ts';
 import { describeStoreContract } from '../../contract/store-contract.ts';
 import { createAwsStore } from '../../support/aws/aws-store.ts';

@@ -1,4 +1,5 @@
 /** Groups blocking retention, with another process acting between any two of its steps (PROTOCOL R15, T8). */
+// @module-tag sampled
 import { describe, expect, test } from 'vitest';
 import type { Table } from '../../../lib/aws/shared/table.ts';
 import { append, publish, STREAM, STREAM_ID } from '../../contract/contract-steps.ts';

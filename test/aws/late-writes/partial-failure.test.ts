@@ -1,4 +1,5 @@
 /** Fails each table call of each operation in turn, from its first write on. */
+// @module-tag sampled
 import { setImmediate } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
 import { describe, expect, test } from 'vitest';

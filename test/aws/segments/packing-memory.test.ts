@@ -1,5 +1,6 @@
 /** A piece is in memory only once, whatever the size of its publishes, so a function of 256 MiB can pack it. */
 // @module-tag slow
+// @module-tag sampled
 import { execFile } from 'node:child_process';
 import process from 'node:process';
 import { fileURLToPath } from 'node:url';

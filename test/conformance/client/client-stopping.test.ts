@@ -1,4 +1,5 @@
 /** What a worker leaves behind when it stops or loses a claim. */
+// @module-tag slow
 import { describe, expect } from 'vitest';
 import { Nack } from '../../../lib/client/connect.ts';
 import { clientOf, fetchOf } from '../../support/client/client-api.ts';

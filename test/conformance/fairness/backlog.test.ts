@@ -1,4 +1,5 @@
 /** Operations on messages that wait for their turn, of which most are in the rows of their lines. */
+// @module-tag slow
 import { describe, expect, test } from 'vitest';
 import { loadGroup, queueReference } from '../../../lib/services/groups/load-group.ts';
 import { fileInProcess } from '../../support/api-test.ts';
@@ -154,7 +155,7 @@ describe.each(STORES)('%s', (store) => {
   });
 });
 
-test('K6: the backlog of many keys expires in a few writes', { tags: 'slow' }, async () => {
+test('K6: the backlog of many keys expires in a few writes', async () => {
   const { api, publish, finish, drain, state } = await withParked('embedded', 'queue', {
     message_ttl: '1m',
   });

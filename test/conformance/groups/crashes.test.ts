@@ -1,4 +1,5 @@
 /** Messages that end their worker or receiver, among healthy ones, in virtual time. */
+// @module-tag sampled
 
 import process from 'node:process';
 import { describe, expect, test } from 'vitest';

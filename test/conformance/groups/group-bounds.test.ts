@@ -1,4 +1,5 @@
 /** Groups with more rows, claims and members than fit in one write. */
+// @module-tag sampled
 
 import { describe, expect } from 'vitest';
 import { CLAIMS_MAX } from '../../../lib/core/groups/group-state.ts';

@@ -1,4 +1,5 @@
 /** Messages that retention removes, or storage loses, before a group has finished them. */
+// @module-tag slow
 import { describe, expect, onTestFinished } from 'vitest';
 import { LostMessages } from '../../../lib/ports/store-error.ts';
 import { createApi } from '../../support/api.ts';
@@ -73,9 +74,7 @@ describe.each(STORES)('a removed message, in %s', (store) => {
     },
   );
 
-  test('S19: in a parked row is reported long before it is due', { tags: 'slow' }, async ({
-    api,
-  }) => {
+  test('S19: in a parked row is reported long before it is due', async ({ api }) => {
     await publishMany(api, 150);
     await declareGroup(api, SLOW);
     await nackEach(api, await receive(api, { max: 150 }));

@@ -1,4 +1,5 @@
 /** Receive and settlement requests: limits, validation and long polling. */
+// @module-tag slow
 import { describe, expect } from 'vitest';
 import type { Answer, LocalApi } from '../../support/api.ts';
 import {

@@ -1,4 +1,5 @@
 /** Groups with enough members for lanes, and enough rows for parking. */
+// @module-tag sampled
 import { describe, expect } from 'vitest';
 import { LostMessages } from '../../../lib/ports/store-error.ts';
 import {

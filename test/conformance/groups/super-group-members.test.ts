@@ -1,4 +1,5 @@
 /** Partition assignment in a `single_active` super stream group. */
+// @module-tag slow
 import { describe, expect } from 'vitest';
 import { MEMBERS_MAX } from '../../../lib/core/groups/group-state.ts';
 import { type Api, START_MS } from '../../support/api.ts';

@@ -1,4 +1,5 @@
 /** The limits of an import and of patterns, and imports that take several requests. */
+// @module-tag slow
 import { describe, expect, vi } from 'vitest';
 import { connect } from '../../../lib/client/connect.ts';
 import { createLambdaApp } from '../../../lib/http/lambda/lambda-app.ts';

@@ -1,4 +1,5 @@
 /** Size limits of messages and requests, in every format and encoding. */
+// @module-tag sampled
 import { gzipSync, zstdCompressSync } from 'node:zlib';
 import { describe, expect } from 'vitest';
 import type { Api } from '../../support/api.ts';

@@ -1,4 +1,5 @@
 /** How push tells a bad message from a failing target, and what it claims ahead. See also services/push/situations.test.ts. */
+// @module-tag slow
 import { describe, expect, test } from 'vitest';
 import { fileInProcess } from '../../support/api-test.ts';
 import { STORES } from '../../support/groups/group-test.ts';

@@ -1,4 +1,5 @@
 /** Warnings about dead-letter settings that can reach no destination. */
+// @module-tag slow
 import { describe, expect, vi } from 'vitest';
 import { inProcess, test } from '../../support/api-test.ts';
 import { deadTo, newQueue, ok } from '../../support/queues/queue-steps.ts';
@@ -338,7 +339,7 @@ describe('cost', () => {
 
   local(
     'DL2: an import of thousands reads each exchange once',
-    { tags: 'slow' },
+
     async ({ api }) => {
       await apply(api, RESOURCES);
       const queues = range(5_000).map((at) => ({

@@ -284,14 +284,14 @@ test('DL7: a published history is discarded', async ({ api }) => {
   expect(await dead.deaths()).toMatchObject(Array(2).fill([{ queue: 'q', count: 1 }]));
 });
 
-timed('DL8: one publish moves a chain of 200 full queues', async ({ api }) => {
+timed('DL8: one publish moves a chain of 200 full queues', { tags: 'slow' }, async ({ api }) => {
   const chain = await fullQueues(api, 200, (n) => n + 1);
   await chain[0]?.publish('new');
   expect(await chain[199]?.texts()).toEqual(['m198']);
   expect(await chain[1]?.texts()).toEqual(['m0']);
 });
 
-timed('DL8: two queues reject 10,000 messages to each other', async ({ api }) => {
+timed('DL8: two queues reject 10,000 messages to each other', { tags: 'slow' }, async ({ api }) => {
   const both = [await newQueue(api, 'a', deadTo('b')), await newQueue(api, 'b', deadTo('a'))];
   for (const q of both) await q.publish(...Array(10_000).fill('m'));
   for (const q of both) expect(await q.nack(false, 10_000)).toHaveLength(10_000);

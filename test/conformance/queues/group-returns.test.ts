@@ -1,4 +1,5 @@
 /** Returning a dead letter from a queue to the group that it died in. */
+// @module-tag slow
 import { describe, expect } from 'vitest';
 import { republishedDeaths } from '../../../lib/core/dead-letters/deaths.ts';
 import { unavailableError } from '../../../lib/ports/store-error.ts';
@@ -75,7 +76,7 @@ describe.each(STORES)('%s', (store) => {
     },
   );
 
-  test('DL12: 2,500 messages return in several steps', { tags: 'slow' }, async ({ api }) => {
+  test('DL12: 2,500 messages return in several steps', async ({ api }) => {
     const dead = await withDead(api, 2_500);
     expect(await dead.post('redrive', { groups })).toEqual({ redriven: 2_500, skipped: 0 });
     expect(await shown(api)).toMatchObject({ ready: 2_500 });

@@ -1,4 +1,5 @@
 /** Live readers that disconnect or fall behind cause no further reads and block no other client. */
+// @module-tag slow
 import { describe, expect, onTestFinished } from 'vitest';
 import { type Api, createApi } from '../../support/api.ts';
 import { inProcess } from '../../support/api-test.ts';

@@ -1,4 +1,5 @@
 /** Page bounds: `limit`, `max_bytes` and `until`. */
+// @module-tag slow
 import { describe, expect } from 'vitest';
 import { type Api, type LocalApi, START_MS, steadyHeaders } from '../../support/api.ts';
 import { inProcess, test } from '../../support/api-test.ts';
@@ -78,7 +79,7 @@ test('LR4: limit defaults to 1000, and can be up to 10 000', async ({ api }) => 
 
 test.for([1, 7, 64, 999, 1_000])(
   'LR4 O15: pages of %d return every message once',
-  { tags: 'slow' },
+
   async (limit, { api }) => {
     await createStream(api);
     await publishEach(api, 300, 1, 1, 400, 298);

@@ -1,4 +1,5 @@
 /** Imports what Debian's RabbitMQ exports for generated definitions, and compares the settings in force. */
+// @module-tag turn-0
 import { execFile } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';

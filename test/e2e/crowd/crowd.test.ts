@@ -2,6 +2,7 @@
  * Thousands of idle, slow or vanished clients. Another client can still publish and read, and the server closes every
  * connection afterwards. Latency and memory are measured by `npm run bench -- --only crowd`.
  */
+// @module-tag turn-3
 import { once } from 'node:events';
 import { readdir } from 'node:fs/promises';
 import { setTimeout as pause } from 'node:timers/promises';

@@ -62,7 +62,10 @@ describe('the local stack', () => {
     expect(output).toContain('6 passed, 0 failed, 0 skipped');
   });
 
-  test('runs the demo, including retention by schedule', { timeout: 400_000 }, async () => {
+  test('runs the demo, including retention by schedule', {
+    tags: 'turn-0',
+    timeout: 400_000,
+  }, async () => {
     const demo = runScript(['test/demo/earthquakes.ts', '--url', url, '--count', '500']);
 
     expect(await demo.result).toEqual({
@@ -106,7 +109,9 @@ describe('the local stack', () => {
   });
 });
 
-test('with AWS_ENDPOINT_URL, only the run that created the stack removes it', async () => {
+test('with AWS_ENDPOINT_URL, only the run that created the stack removes it', {
+  tags: 'turn-2',
+}, async () => {
   const emulator = await startEmulator();
   onTestFinished(() => emulator.stop());
   const start = () => {

@@ -1,4 +1,5 @@
 /** How `varve qualify` ends early. The package suite has its complete run. */
+// @module-tag turn-1
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { readFileSync, writeFileSync } from 'node:fs';

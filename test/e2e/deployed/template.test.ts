@@ -99,7 +99,9 @@ test('by default it retains data, expires throttled runs and has no dashboard', 
   expect(propertiesOf(resources, 'AWS::Lambda::Url')).toMatchObject([{ AuthType: 'AWS_IAM' }]);
 });
 
-test('with all options it has a regional dashboard, and the guide lists every alarm', async () => {
+test('with all options it has a regional dashboard, and the guide lists every alarm', {
+  tags: 'turn-1',
+}, async () => {
   const resources = await lintedResources(
     '--param=dashboard=true',
     '--param=http_api=enabled',
@@ -125,7 +127,9 @@ test('with all options it has a regional dashboard, and the guide lists every al
   }
 });
 
-test('a JWT stage opens only its Function URL, and only with token settings', async () => {
+test('a JWT stage opens only its Function URL, and only with token settings', {
+  tags: 'turn-0',
+}, async () => {
   const jwt = ['--param=url_authorizer=jwt', '--param=http_api=enabled'];
   await expect(lintedResources(...jwt)).rejects.toThrow('VARVE_JWT_ISSUER');
 

@@ -66,7 +66,9 @@ async function failDeployment(stage) {
   return deployed.catch(({ stderr }) => stderr);
 }
 
-test('a failed first deployment leaves no table, and the second protects its own', async () => {
+test('a failed first deployment leaves no table, and the second protects its own', {
+  tags: 'turn-3',
+}, async () => {
   const describe = () =>
     new DynamoDBClient(ownerOf(endpoint)).send(
       new DescribeTableCommand({ TableName: 'varve-first' }),
@@ -110,7 +112,7 @@ test('a failed first deployment leaves no table, and the second protects its own
   expect(await varve('remove', '--stage=first', '--yes')).toMatchObject({ code: 0 });
 });
 
-test('U5: a failed deployment leaves the layout as it is', async () => {
+test('U5: a failed deployment leaves the layout as it is', { tags: 'turn-4' }, async () => {
   await setLayout(4);
   expect(await failDeployment('local')).not.toContain('first deployment');
   expect(await layout()).toMatchObject({ version: 4 });

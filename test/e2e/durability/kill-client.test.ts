@@ -1,4 +1,5 @@
 /** The client library's publisher, follower and worker survive kills and restarts of a real server. */
+// @module-tag turn-4
 import { expect, onTestFinished, test } from 'vitest';
 import { connect } from '../../../lib/client/connect.ts';
 import type { Message } from '../../../lib/client/message.ts';

@@ -2,6 +2,7 @@
  * Kills a server repeatedly while publishers send and cancel delayed messages. Each accepted message is delivered once
  * and never early (SPEC L4, L5, L10).
  */
+// @module-tag turn-0
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

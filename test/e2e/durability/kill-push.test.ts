@@ -1,4 +1,5 @@
 /** Push delivery continues after a server is killed in the middle of calls. */
+// @module-tag turn-3
 
 import { expect, onTestFinished, test } from 'vitest';
 import { IS_FULL } from '../../support/full-run.ts';

@@ -1,4 +1,5 @@
 /** Kills a server repeatedly while it seals, packs and drops segments under publishers and readers (SPEC T3, T14). */
+// @module-tag turn-1
 import { readdirSync } from 'node:fs';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';

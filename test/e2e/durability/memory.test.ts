@@ -1,4 +1,5 @@
 /** The server's peak memory (VmHWM) stays within 512 MiB under each of these loads. */
+// @module-tag sampled
 import { once } from 'node:events';
 import { readFile } from 'node:fs/promises';
 import { connect, type Socket } from 'node:net';

@@ -1,4 +1,5 @@
 /** A server on LocalStack's S3, and the stack in its CloudFormation. */
+// @module-tag turn-4
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import {

@@ -9,5 +9,5 @@ describeStoreContract(
     const { table, objects } = resources.connect();
     return awsStoreUnderTest({ table, objects, close: () => resources.drop() });
   },
-  { sampleEvery: 6 },
+  { tags: 'sampled' },
 );

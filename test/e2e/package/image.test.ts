@@ -1,4 +1,5 @@
 /** Runs the steps of the Dockerfile without Docker. A temporary folder stands for the root of each stage. */
+// @module-tag turn-2
 import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { cpSync, existsSync, mkdirSync, readFileSync } from 'node:fs';

@@ -174,7 +174,7 @@ describe('from a tarball', () => {
     await expect(fetch(url)).rejects.toThrow();
   });
 
-  test('packages the stack with custom stage settings', async () => {
+  test('packages the stack with custom stage settings', { tags: 'turn-2' }, async () => {
     await using endpoint = createServer((_, response) => response.writeHead(400).end()).listen(
       0,
       '127.0.0.1',

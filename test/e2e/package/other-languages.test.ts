@@ -82,7 +82,7 @@ test.for([
     async () =>
       /^curl --aws-sigv4[^`]+/m.exec(readFileSync(join(ROOT, 'docs/client.md'), 'utf8'))[0],
   ],
-] as const)('%s publishes with a valid signature', async ([, prepare]) => {
+] as const)('%s publishes with a valid signature', { tags: 'turn-0' }, async ([, prepare]) => {
   using folder = temporaryFolder();
   const command = await prepare(folder.path);
   await using proxy = await verifyingProxy();

@@ -1,4 +1,5 @@
 /** Generates a Python client from the OpenAPI document and uses it with its default arguments. */
+// @module-tag turn-3
 import { globSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { expect, test } from 'vitest';

@@ -101,7 +101,7 @@ export function testShopExample({ at, sh, env, emulator }) {
     });
   });
 
-  test('runs through CDK on varve local', { timeout: 900_000 }, async () => {
+  test('runs through CDK on varve local', { tags: 'turn-3', timeout: 900_000 }, async () => {
     const [, , , redrive, deploy, flood] = steps();
     const flags = {
       CDK_NOTICES: 'false',

@@ -1,5 +1,6 @@
 /** A large backlog of due messages is released once each, in order and in few commits. */
 // @module-tag slow
+// @module-tag sampled
 import { expect, test } from 'vitest';
 import type { Append } from '../../../lib/ports/log-store.ts';
 import { createStream, STREAM } from '../../contract/contract-steps.ts';

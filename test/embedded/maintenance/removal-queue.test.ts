@@ -1,3 +1,4 @@
+// @module-tag slow
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { openDatabase, pragma } from '../../../lib/embedded/sqlite/database.ts';
@@ -171,7 +172,7 @@ function perform({ writer }: ReturnType<typeof openStore>, nextStep: Step): void
   }
 }
 
-test('T11: a reader sees every retained message at each step of a sweep', { tags: 'slow' }, () => {
+test('T11: a reader sees every retained message at each step of a sweep', () => {
   fc.assert(
     fc.property(fc.array(step, { minLength: 5, maxLength: 60 }), (steps) => {
       const store = openStore();

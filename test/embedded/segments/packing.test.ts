@@ -1,3 +1,4 @@
+// @module-tag sampled
 import { readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import fc from 'fast-check';

@@ -1,4 +1,5 @@
 /** The fast and general publish paths must give indistinguishable responses. */
+// @module-tag slow
 import { once } from 'node:events';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { StoreError } from '../../../lib/ports/store-error.ts';

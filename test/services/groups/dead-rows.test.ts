@@ -1,4 +1,5 @@
 /** The store calls needed to handle many dead messages. */
+// @module-tag slow
 import { describe, expect } from 'vitest';
 import type { Groups } from '../../../lib/ports/groups.ts';
 import { StoreError } from '../../../lib/ports/store-error.ts';
@@ -43,7 +44,7 @@ function componentsWith({ components }: LocalApi, replaced: Partial<Groups>) {
 describe.each(STORES)('dead rows, in %s', (store) => {
   const test = groupTest(store);
 
-  test('S12: are read once by a redrive', { tags: 'slow' }, async ({ api }) => {
+  test('S12: are read once by a redrive', async ({ api }) => {
     await killAll(api);
     let read = 0;
     const counting = componentsWith(api, {

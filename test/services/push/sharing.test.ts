@@ -1,4 +1,5 @@
 /** Streams that share invocations of the push function, on the fleet model. */
+// @module-tag slow
 import { expect, test } from 'vitest';
 import { InvokeRefused, retryInvoke } from '../../../lib/aws/shared/retry-invoke.ts';
 import { ANYONE as principal } from '../../../lib/core/access/permission.ts';
@@ -33,7 +34,7 @@ async function onStage({ streams, fields, ...options }, work) {
 
 test.for([2, 8])(
   'PU21: a burst over many streams stays within a limit of %i',
-  { tags: 'slow' },
+
   async (limit) => {
     const figures = await onStage({ streams: 24, pushInvocations: limit }, async (stage) => {
       await Promise.all(stage.names.map(stage.send));

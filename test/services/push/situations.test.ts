@@ -1,4 +1,5 @@
 // @module-tag slow
+// @module-tag sampled
 /** The situations of support/push/situations.ts, for groups and queues. The fleet model runs the real functions. */
 import { describe, expect, test } from 'vitest';
 import { hostOf } from '../../bench/simulated-aws/push-rows.ts';

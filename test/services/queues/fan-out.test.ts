@@ -1,4 +1,5 @@
 /** Dead letters and delayed messages with more destinations than one plan can list. */
+// @module-tag sampled
 
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { corruptError, unavailableError } from '../../../lib/ports/store-error.ts';

@@ -34,6 +34,8 @@ test.concurrent.each(SELECTIONS)('with the real limits: $name', ({ flags, scenar
   return expectRuns(SEEDS_OF_REAL_LIMITS * scenarios, [...flags, '--limits', 'real', ...seeds]);
 });
 
-test.concurrent.each(IS_FULL ? [7, 77] : [7])('seed %i of every scenario replays exactly', (seed) =>
-  expectRuns(2 * SCENARIO_NAMES.length, ['--seeds', '1', '--from', `${seed}`, '--twice']),
+test.concurrent.each(IS_FULL ? [7, 77] : [7])(
+  'seed %i of every scenario replays exactly',
+  { tags: 'turn-2' },
+  (seed) => expectRuns(2 * SCENARIO_NAMES.length, ['--seeds', '1', '--from', `${seed}`, '--twice']),
 );
