@@ -166,6 +166,26 @@ describe('varve dev', { tags: 'slow', timeout: 90_000 }, () => {
     await expect(client.queue('idle').push.describe()).rejects.toMatchObject({ status: 404 });
   });
 
+  test('DV1: applies a saved varve.yaml, outlasts an invalid one, and keeps its own target', async () => {
+    const own = `http://127.0.0.1:${await freePort(0)}`;
+    const { prints, save } = dev(own, 'h.js=orders/billing', {
+      'h.js': `export const handler = () => 'billed';`,
+    });
+    await prints('Ctrl-C');
+    const saveGroup = (fields) =>
+      save('varve.yaml', `groups: [{ stream: orders, name: billing, ${fields} }]`);
+
+    saveGroup('max_attemps: 7');
+    await prints(/varve.yaml: .*max_attemps/);
+    saveGroup('max_attempts: 7, push: { function: deployed }');
+    await prints('applied varve.yaml');
+
+    const orders = connect({ url: own }).stream('orders');
+    expect((await orders.group('billing').describe()).settings.max_attempts).toBe(7);
+    await orders.publish({ text: 'a' });
+    await prints('returned "billed"');
+  });
+
   test('DV1: a running server gets no definitions, and no target if one handler fails to load', async () => {
     const { ended, stdout } = dev(url, 'good.js=first bad.js=second', {
       'good.js': 'export function handler() {}',

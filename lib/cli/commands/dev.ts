@@ -14,7 +14,7 @@ import type { Push } from '../../client/push.ts';
 import { THROWN_HEADER } from '../../core/push/target.ts';
 import { optional } from '../../health/loading.ts';
 import { type HandlerArguments, handlersOf } from '../dev/handler-arguments.ts';
-import { applyProject } from '../dev/project-definitions.ts';
+import { applyProject, watchProject } from '../dev/project-definitions.ts';
 import { WatchedHandler } from '../dev/watched-handler.ts';
 import { kindOf, shellWord } from '../shared/advice.ts';
 import { examples, integer, milliseconds, position, UsageError } from '../shared/arguments.ts';
@@ -111,6 +111,7 @@ async function developAll(
   server: Server | undefined,
 ): Promise<void> {
   await applyProject(context, server !== undefined);
+  const stopWatching = server && watchProject(context);
   const ending = new AbortController();
   const end = () => ending.abort();
   context.interrupt().addEventListener('abort', end);
@@ -118,6 +119,7 @@ async function developAll(
   const session = { server, stop: ending.signal, stopped: once(ending.signal, 'abort') };
   const runs = handlers.map((options) => develop(context, options, session).finally(end));
   await Promise.allSettled(runs);
+  await stopWatching?.();
   await Promise.all(runs);
 }
 

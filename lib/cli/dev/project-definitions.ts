@@ -1,4 +1,5 @@
 /** Applies the project's `varve.yaml` to the server of `varve dev`. */
+import { type Stats, unwatchFile, watchFile } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Context } from '../shared/context.ts';
@@ -6,6 +7,7 @@ import { definitionsJson } from '../shared/definitions-file.ts';
 import { isFile } from './handler-arguments.ts';
 
 const FILES = ['varve.yaml', 'varve.yml'];
+const WATCH_INTERVAL_MS = 300;
 
 /** A server that was already running has someone's data, so it is left alone. */
 export async function applyProject(context: Context, isOwnServer: boolean): Promise<void> {
@@ -22,6 +24,24 @@ export async function applyProject(context: Context, isOwnServer: boolean): Prom
   });
   for (const { path, reason } of unsupported) context.warn(`${file}: ${path}: ${reason}`);
   await context.print({ applied: file }, `applied ${file}, without its push targets`);
+}
+
+/** Applies the file whenever it is saved, until the returned function is called. An invalid file only warns. */
+export function watchProject(context: Context): () => Promise<void> {
+  const paths = FILES.map((name) => join(context.host.cwd(), name));
+  let applying = Promise.resolve();
+  const onChange = (current: Stats): void => {
+    if (!current.isFile()) return;
+    applying = applying
+      .then(() => applyProject(context, true))
+      .catch(({ message }: Error) => context.warn(message));
+  };
+  // Polling also sees a file that is created later, or that an editor replaces.
+  for (const path of paths) watchFile(path, { interval: WATCH_INTERVAL_MS }, onChange);
+  return () => {
+    for (const path of paths) unwatchFile(path, onChange);
+    return applying;
+  };
 }
 
 /** They lead to deployed functions and URLs, which must not get local messages. */
