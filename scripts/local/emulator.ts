@@ -4,12 +4,21 @@
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { closeSync, mkdtempSync, openSync, readFileSync, rmSync } from 'node:fs';
+import {
+  closeSync,
+  mkdirSync,
+  mkdtempSync,
+  openSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
 import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { delimiter, dirname, join } from 'node:path';
 import process from 'node:process';
 import { setTimeout as pause } from 'node:timers/promises';
+import { shellWord } from '../../lib/cli/shared/advice.ts';
 import { pythonTool } from './tools.ts';
 
 const VERSION = '1.5.33';
@@ -58,11 +67,16 @@ export async function startEmulator({
   const port = await freePort(wanted);
   const folder = mkdtempSync(join(tmpdir(), 'varve-emulator-'));
   const log = onLog && followLog(join(folder, 'functions.log'), onLog);
+  // The emulator's own worker calls url.parse, which would warn at every cold start.
+  const nodeOptions = `--disable-warning=DEP0169 --import=${PROMPT_LOG}${log ? ` --import=${log.preload}` : ''}`;
+  const wrapperFolder = writeNodeWrapper(folder, nodeOptions);
   const child = spawn(command, [], {
     stdio: ['ignore', 'ignore', 'inherit'],
     env: {
       // Functions run on the first `node` in PATH: the one that runs this.
-      PATH: [dirname(process.execPath), '/usr/local/bin', '/usr/bin', '/bin'].join(delimiter),
+      PATH: [wrapperFolder, dirname(process.execPath), '/usr/local/bin', '/usr/bin', '/bin'].join(
+        delimiter,
+      ),
       HOME: folder,
       TMPDIR: folder,
       LANG: 'C.UTF-8',
@@ -75,8 +89,8 @@ export async function startEmulator({
       PERSIST_STATE: '0',
       S3_PERSIST: '0',
       LOG_LEVEL: 'ERROR',
-      // The emulator's own worker calls url.parse, which would warn at every cold start.
-      NODE_OPTIONS: `--disable-warning=DEP0169 --import=${PROMPT_LOG}${log ? ` --import=${log.preload}` : ''}`,
+      // For a temporary folder in which the wrapper cannot be executed.
+      NODE_OPTIONS: nodeOptions,
       ...(auth && { AUTH: 'true', AWS_ACCESS_KEY_ID: 'test', AWS_SECRET_ACCESS_KEY: 'test' }),
     },
   });
@@ -95,6 +109,18 @@ export async function startEmulator({
     throw error;
   }
   return { url, pid: child.pid ?? 0, exited: gone, stop };
+}
+
+/** A function's own NODE_OPTIONS replace the emulator's, so this `node` combines them. Returns its folder. */
+function writeNodeWrapper(parent: string, nodeOptions: string): string {
+  const folder = join(parent, 'bin');
+  const script = `#!/bin/sh
+export NODE_OPTIONS=${shellWord(nodeOptions)}" $NODE_OPTIONS"
+exec ${shellWord(process.execPath)} "$@"
+`;
+  mkdirSync(folder);
+  writeFileSync(join(folder, 'node'), script, { mode: 0o700 });
+  return folder;
 }
 
 function followLog(file: string, onLog: (lines: string) => void) {

@@ -1,11 +1,14 @@
 /** `npm run local` as a user runs it, with the smoke test and the demo. */
+import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';
-import { readdirSync } from 'node:fs';
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { request } from 'node:http';
+import { join } from 'node:path';
 import { json } from 'node:stream/consumers';
+import { CreateFunctionCommand, InvokeCommand, LambdaClient } from '@aws-sdk/client-lambda';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { connect } from '../../../lib/client/connect.ts';
-import { findStack } from '../../../scripts/local/deploy.ts';
+import { findStack, ownerOf } from '../../../scripts/local/deploy.ts';
 import { startEmulator } from '../../../scripts/local/emulator.ts';
 import { endpoint } from '../../support/push/calls.ts';
 import { runScript } from '../../support/run-script.ts';
@@ -128,4 +131,31 @@ test('with AWS_ENDPOINT_URL, only the run that created the stack removes it', {
   expect(await (await publish(url)).json()).toMatchObject({ start: 1 });
   expect((await creator.interrupt()).code).toBe(0);
   expect(await findStack(emulator.url)).toBeUndefined();
+});
+
+test('a function with its own NODE_OPTIONS gets them, and its output is still shown', async () => {
+  let output = '';
+  const emulator = await startEmulator({ onLog: (lines) => (output += lines) });
+  onTestFinished(() => emulator.stop());
+  using folder = temporaryFolder();
+  writeFileSync(
+    join(folder.path, 'index.js'),
+    `exports.handler = async () => console.log('source maps:', process.sourceMapsEnabled);`,
+  );
+  execFileSync('python3', ['-m', 'zipfile', '-c', 'code.zip', 'index.js'], { cwd: folder.path });
+  const lambda = new LambdaClient(ownerOf(emulator.url));
+  await lambda.send(
+    new CreateFunctionCommand({
+      FunctionName: 'mapped',
+      Runtime: 'nodejs24.x',
+      Handler: 'index.handler',
+      Role: 'arn:aws:iam::000000000000:role/mapped',
+      Code: { ZipFile: readFileSync(join(folder.path, 'code.zip')) },
+      Environment: { Variables: { NODE_OPTIONS: '--enable-source-maps' } },
+    }),
+  );
+
+  await lambda.send(new InvokeCommand({ FunctionName: 'mapped' }));
+
+  await expect.poll(() => output, { timeout: 10_000 }).toBe('[mapped] source maps: true\n');
 });
