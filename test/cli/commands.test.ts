@@ -268,6 +268,10 @@ test('queues redrive suggests --groups, and feeds a full queue as it gets room',
     code: 0,
     err: expect.stringContaining('the types are "declined"'),
   });
+  expect(await varve('queues redrive unpaid --reason decl')).toMatchObject({
+    code: 0,
+    err: expect.stringContaining('must equal the whole reason'),
+  });
   expect((await varve('queues redrive unpaid')).err).toMatch(/skipped 7: .*add --groups/);
   expect(await json('queues redrive unpaid --groups --offsets 0')).toMatchObject({ redriven: 1 });
   expect(await json('queues discard unpaid --offsets 5')).toEqual({ discarded: 1 });

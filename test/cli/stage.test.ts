@@ -121,12 +121,14 @@ test("DR1: it names the bucket that stopped a rollback, and another tool's stack
     return StackName === 'shop' ? xml({ StackStatus: 'ROLLBACK_FAILED' }) : undefined;
   });
   const s3 = vi.spyOn(stage.account.s3, 'send').mockResolvedValue({});
-  const { stack, leftovers } = await byName(accountChecks(stage));
+  const { stack, leftovers, stage: missing } = await byName(accountChecks(stage));
 
   expect(stack.fix).toContain('delete-stack --stack-name shop --region eu-west-1');
   expect(leftovers.fix).toMatch(
     new RegExp(`object versions.*delete-bucket --bucket ${stage.bucket}`),
   );
+  // That command would create a second stack with the same resource names.
+  expect(missing.fix).not.toContain('run varve deploy');
   expect(leftovers.fix).not.toContain('delete-table');
   expect(s3.mock.calls.map(([command]) => command.constructor.name)).toEqual(['HeadBucketCommand']);
 });

@@ -164,7 +164,7 @@ function addRecovery(groups: Command, context: Context, group: GroupOf): void {
     .action(async (stream, name, options) => {
       const redriven = await group(stream, name).redrive(options);
       await context.print({ redriven });
-      if (redriven === 0) await nameErrorTypes(context, group(stream, name), options);
+      if (redriven === 0) await explainEmptySelection(context, group(stream, name), options);
     });
   withYes(withDeadSelection(groups.command('discard <stream> <group>')))
     .description('finish dead messages without delivering them, by default all')
@@ -172,7 +172,7 @@ function addRecovery(groups: Command, context: Context, group: GroupOf): void {
       await context.confirm(`Discard dead messages of ${name}?`, yes);
       const discarded = await group(stream, name).discard(options);
       await context.print({ discarded });
-      if (discarded === 0) await nameErrorTypes(context, group(stream, name), options);
+      if (discarded === 0) await explainEmptySelection(context, group(stream, name), options);
     });
   withYes(groups.command('seek <stream> <group> <position>'))
     .description('move a group, ending its open claims')
@@ -198,11 +198,13 @@ export async function printErrorCounts(
 }
 
 /** For a selection that matched nothing. It is only advice, so it never fails the command. */
-export async function nameErrorTypes(
+export async function explainEmptySelection(
   context: Context,
   source: Pick<Group, 'errors'>,
-  { errorType }: { readonly errorType?: string },
+  { errorType, reason }: { readonly errorType?: string; readonly reason?: string },
 ): Promise<void> {
+  if (reason !== undefined)
+    context.warn('no message was selected; --reason must equal the whole reason, not a part of it');
   if (errorType === undefined) return;
   const counts = await source.errors().catch(() => undefined);
   const types = counts?.items.map(({ error_type }) => error_type) ?? [];

@@ -21,7 +21,7 @@ import {
 } from '../shared/arguments.ts';
 import { settingsWithBackoff, withBackoff } from '../shared/backoff.ts';
 import type { Context } from '../shared/context.ts';
-import { nameErrorTypes, printErrorCounts } from './groups.ts';
+import { explainEmptySelection, printErrorCounts } from './groups.ts';
 import { messageLines } from './read.ts';
 import { receive, withReceive } from './receive.ts';
 
@@ -117,7 +117,7 @@ async function redrive(context: Context, name: string, options: RedriveOptions):
   const { skips = [], ...counts } = total;
   await context.print(context.options.json ? total : counts);
   if (total.redriven + total.skipped === 0)
-    await nameErrorTypes(context, context.client.queue(name), options);
+    await explainEmptySelection(context, context.client.queue(name), options);
   for (const { reason, count, message } of skips)
     context.warn(
       `skipped ${count}: ${message}; ${SKIP_ADVICE[reason] ?? '--to moves it to another queue'}`,

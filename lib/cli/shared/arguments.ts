@@ -115,7 +115,7 @@ function jsonOrText(text: string): unknown {
 export function withDeadSelection(command: Command): Command {
   return command
     .option('--offsets <list>', 'only these comma-separated offsets', integers)
-    .option('--reason <text>', 'only those that failed for this reason')
+    .option('--reason <text>', 'only those that failed for exactly this reason')
     .option('--error-type <type>', 'only those that `errors` counts under this type');
 }
 

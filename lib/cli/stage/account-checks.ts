@@ -35,7 +35,7 @@ export async function* accountChecks(stage: Stage): AsyncGenerator<Finding, bool
     const detail = `${stage.name} has no functions in ${stage.account.region}`;
     yield {
       name: 'stage',
-      ...failed(detail, 'check --stage, --region and your credentials, or run varve deploy'),
+      ...failed(detail, 'check --stage, --region and your credentials, or deploy the stage'),
     };
     return false;
   }
