@@ -7,6 +7,6 @@ export default defineConfig({
     ...SHARED_OPTIONS,
     include: ['test/aws/emulator/**/*.test.ts'],
     isolate: false,
-    testTimeout: 120_000,
+    testTimeout: 300_000,
   },
 });

@@ -1,4 +1,4 @@
-/** Vitest options that the suites share. */
+/** Vitest options for the suites with many files. */
 import { join } from 'node:path';
 import process from 'node:process';
 import { TURN_TAGS } from '../suites/turns.ts';

@@ -1,11 +1,9 @@
 import { defineConfig } from 'vitest/config';
-import { SHARED_OPTIONS } from '../../support/vitest-options.ts';
 
 /** Needs `chromium` on PATH, or its path in CHROMIUM. */
 export default defineConfig({
   test: {
-    ...SHARED_OPTIONS,
-    maxWorkers: 1,
+    root: '.',
     include: ['test/e2e/console/*.test.ts'],
     testTimeout: 120_000,
     hookTimeout: 120_000,

@@ -1,12 +1,15 @@
 import { defineConfig } from 'vitest/config';
-import { SHARED_OPTIONS } from '../../support/vitest-options.ts';
+import { TURN_TAGS } from '../../suites/turns.ts';
 
 /** Thousands of connections to one server. Needs Linux, to count the server's open files in /proc. */
 export default defineConfig({
   test: {
-    ...SHARED_OPTIONS,
-    maxWorkers: 1,
+    root: '.',
+    tags: TURN_TAGS,
     include: ['test/e2e/crowd/**/*.test.ts'],
+    pool: 'forks',
+    fileParallelism: false,
+
     testTimeout: 180_000,
     hookTimeout: 60_000,
   },

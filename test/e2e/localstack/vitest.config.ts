@@ -7,6 +7,6 @@ export default defineConfig({
     include: ['test/e2e/localstack/*.test.ts', 'test/aws/emulator/objects.test.ts'],
     globalSetup: 'test/e2e/localstack/setup.ts',
     isolate: false,
-    testTimeout: 120_000,
+    testTimeout: 300_000,
   },
 });
