@@ -1,5 +1,5 @@
 /**
- * In CI, costly tests take turns, so that five consecutive commits run all of them. `.ci/run` sets `VARVE_TEST_TURN`.
+ * Costly tests are divided among five turns, and each CI run takes one. `.ci/run` sets `VARVE_TEST_TURN`.
  * Without it, every test runs.
  */
 import process from 'node:process';
