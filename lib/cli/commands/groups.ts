@@ -203,7 +203,8 @@ export async function explainEmptySelection(
   source: Pick<Group, 'errors'>,
   { errorType, reason }: { readonly errorType?: string; readonly reason?: string },
 ): Promise<void> {
-  if (reason !== undefined)
+  // For a script, selecting nothing is routine.
+  if (reason !== undefined && !context.options.json)
     context.warn('no message was selected; --reason must equal the whole reason, not a part of it');
   if (errorType === undefined) return;
   const counts = await source.errors().catch(() => undefined);
