@@ -10,6 +10,7 @@ import { noise } from '../../support/noise.ts';
 import { type TemporaryFolder, temporaryFolder } from '../../support/temporary-folder.ts';
 
 const KIB = 1024;
+const STREAMS_MAX = 4_000;
 const S = streamName('s');
 /** One incompressible message. */
 const large = { ...batchOf('x'), records: noise(256 * KIB) };
@@ -49,11 +50,7 @@ describe.each(['inline', 'worker'] as const)('a full disk, written %s', (writer)
 
     const refusal = { kind: 'unavailable', sideEffects: 'none' };
     await expect(store.log.commit([append])).rejects.toMatchObject(refusal);
-    const entries = Array.from({ length: 200 }, (_, n) => {
-      const name = streamName(`s${n}`.padEnd(200, '.'));
-      return { name, streamId: idOf(100 + n), settings: {}, createdMs: 1 };
-    });
-    const created = await Promise.allSettled(entries.map((entry) => store.catalog.create(entry)));
+    const created = await createUntilRefused(store);
     const refused = created.find(({ status }) => status === 'rejected');
     expect(refused).toMatchObject({ reason: { ...refusal, message: 'the disk is full' } });
     expect(await store.log.tail(S)).toMatchObject({ next: 1 });
@@ -65,7 +62,7 @@ describe.each(['inline', 'worker'] as const)('a full disk, written %s', (writer)
     await store.close();
     const again = await open();
     expect(await again.log.tail(S)).toMatchObject({ next: 2 });
-    const listed = await again.catalog.list({ prefix: 's', startAfter: 's', limit: 1_000 });
+    const listed = await again.catalog.list({ prefix: 's', startAfter: 's', limit: STREAMS_MAX });
     const acknowledged = created.filter(({ status }) => status === 'fulfilled');
     expect(listed).toHaveLength(acknowledged.length);
     await again.close();
@@ -84,6 +81,20 @@ async function fill(store: EmbeddedStore): Promise<number> {
     return stored;
   }
   throw new Error('the disk was never full');
+}
+
+/** Small writes may use the store's reserve. How many fit depends on how the writer batches them. */
+async function createUntilRefused(store: EmbeddedStore) {
+  const results = [];
+  while (results.length < STREAMS_MAX && results.every(({ status }) => status === 'fulfilled')) {
+    const creations = Array.from({ length: 200 }, (_, index) => {
+      const n = results.length + index;
+      const name = streamName(`s${n}`.padEnd(200, '.'));
+      return store.catalog.create({ name, streamId: idOf(100 + n), settings: {}, createdMs: 1 });
+    });
+    results.push(...(await Promise.allSettled(creations)));
+  }
+  return results;
 }
 
 async function publishes(store: EmbeddedStore): Promise<boolean> {
