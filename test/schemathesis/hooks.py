@@ -126,7 +126,7 @@ def before_call(_context, case, _kwargs):
     if case.meta.generation.mode.is_positive:
         if isinstance(case.body, (dict, list)):
             case.body = with_written_integers(case.body)
-        shorten_durations(case.body)
+        keep_durations_in_range(case.body)
         keep_together(case)
         settle_what_is_claimed(case, claim)
     else:
@@ -389,10 +389,10 @@ def with_written_integers(value):
     return value
 
 
-def shorten_durations(asked):
-    """As text they have the form of any duration, and those of groups are at most so long."""
+def keep_durations_in_range(asked):
+    """A schema can bound a duration that is a number, but not one that is text."""
     for place in (asked, asked.get("backoff")) if isinstance(asked, dict) else ():
-        for member in {"lease", "delay", "base", "cap"} & set(place or ()):
+        for member in {"lease", "delay", "base", "cap", "idempotency_window"} & set(place or ()):
             if isinstance(place[member], str):
                 place[member] = "1m"
 
