@@ -30,6 +30,8 @@ const PROJECTS = [
     include: ['test/functions/**/*.test.ts', 'test/contract/*.test.ts'],
     isolate: true,
   },
+  // Projects run in the order of their names, and the full run's longest file should start first.
+  { name: 'combinations', include: ['test/combinations/*.test.ts'] },
   { name: 'conformance', include: ['test/conformance/**/*.test.ts'] },
   { name: 'stores', include: ['test/{aws,embedded,format,upgrade}/**/*.test.ts'] },
   { name: 'unit', include: ['test/**/*.test.ts'] },
