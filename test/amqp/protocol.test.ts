@@ -236,10 +236,9 @@ test('AM11: a publish that fails while the client closes is reported', async ({
   expect(api.errors.splice(0)).toHaveLength(1);
 });
 
-test('AM16, MG5: a slow store pauses reading without ending the connection', async ({
-  api,
-  ch,
-}) => {
+test('AM16, MG5: a slow store pauses reading without ending the connection', {
+  tags: 'slow',
+}, async ({ api, ch }) => {
   const directory = new Set();
   const broker = await startBroker(api, { directory });
   const states = () => [...directory].map((describe) => connectionJson(describe(), {}).state);

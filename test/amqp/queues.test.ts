@@ -214,10 +214,9 @@ test('AM5 AM9: delivery limits, rejections and expirations dead-letter with x-de
   );
 });
 
-test('AM13: many claims are requeued in few writes, and count towards the delivery limit', async ({
-  api,
-  ch,
-}) => {
+test('AM13: many claims are requeued in few writes, and count towards the delivery limit', {
+  tags: 'slow',
+}, async ({ api, ch }) => {
   await ch.assertQueue('q', { arguments: { 'x-delivery-limit': 1 } });
   await send(ch, 'q', numbers(70));
   const writes = vi.spyOn(api.components.groups, 'change');

@@ -56,7 +56,9 @@ describe('publish', () => {
     );
   });
 
-  test('sends a gzipped file in batches, with progress on a terminal', async () => {
+  test('sends a gzipped file in batches, with progress on a terminal', {
+    tags: 'slow',
+  }, async () => {
     const result = await varve(
       `publish big --create -f ${file('a.jsonl.gz', gzipSync(numbers(10_001)))}`,
       { isTTY: true },
@@ -253,7 +255,9 @@ test('trace finds a key in each partition of a super stream with binding keys', 
   );
 });
 
-test('queues redrive suggests --groups, and feeds a full queue as it gets room', async () => {
+test('queues redrive suggests --groups, and feeds a full queue as it gets room', {
+  tags: 'slow',
+}, async () => {
   const client = connect({ url });
   await ok('queues create unpaid');
   await ok('publish bills --create a b c d e f g');
@@ -356,7 +360,9 @@ test('finds out that a name is a queue, and explains errors with commands', {
   }
 });
 
-test('status merges partitions, labels dead-letter queues and checks for stuck work', async () => {
+test('status merges partitions, labels dead-letter queues and checks for stuck work', {
+  tags: 'slow',
+}, async () => {
   await ok('super-streams create st-clicks --partitions 3');
   await ok('groups create st-clicks count');
   await ok('publish st-clicks -k a x y');
@@ -407,7 +413,9 @@ test.for([
   expect(await varve(command)).toEqual({ code, out: '', err: expect.stringContaining(text) });
 });
 
-test('sends a token or a signature, and distinguishes denial from an outage', async () => {
+test('sends a token or a signature, and distinguishes denial from an outage', {
+  tags: 'slow',
+}, async () => {
   const seen = [];
   const server = createServer(({ headers }, response) => {
     seen.push(headers.authorization);
@@ -474,7 +482,7 @@ test('IN8: read decodes charsets and escapes line separators', async () => {
   expect(await ok('read charsets --json')).toMatch(/"text":"hé\\u2028"\}\n.*"text":"é"\}$/);
 });
 
-test('queues: create, publish, inspect and remove', async () => {
+test('queues: create, publish, inspect and remove', { tags: 'slow' }, async () => {
   await ok('queues create tasks --max-priority 3 --message-ttl 1h');
   await ok('publish tasks --queue low lower');
   await ok('publish tasks --queue --priority 2 --expiration 10m high');

@@ -30,7 +30,9 @@ test.for(['users add shop --scope read:*/a --password-stdin', 'token keygen --ke
   },
 );
 
-test('FD8: varve token keygen syncs every file and folder that it creates', async () => {
+test('FD8: varve token keygen syncs every file and folder that it creates', {
+  tags: 'slow',
+}, async () => {
   using folder = temporaryFolder();
   const synced = new Set();
   onSync((stats) => synced.add(stats.ino));

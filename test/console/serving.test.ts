@@ -34,7 +34,9 @@ test.for([
   expect(await response.json()).toMatchObject({ status: 404, code: 'not_found' });
 });
 
-test('varve console signs requests, and forwards only those below its secret path', async () => {
+test('varve console signs requests, and forwards only those below its secret path', {
+  tags: 'slow',
+}, async () => {
   const env = {
     AWS_ACCESS_KEY_ID: 'id',
     AWS_SECRET_ACCESS_KEY: 'secret',

@@ -84,7 +84,9 @@ test('a backup taken during publishing, packing and trimming restores one moment
   });
 });
 
-test('a copy survives deletion of its files, and overwrites nothing', async () => {
+test('a copy survives deletion of its files, and overwrites nothing', {
+  tags: 'slow',
+}, async () => {
   using folder = temporaryFolder();
   await using live = await serverWithFiles(3);
   await expect(copyStore(live.data, folder.path, { signal: AbortSignal.abort() })).rejects.toThrow(

@@ -140,7 +140,9 @@ test('the pages of the package link only to its own files', () => {
 /** A page's path, with a section as `"Title" in PATH` or as `PATH#anchor`. */
 const CITATION = /(?:"([^"\n]+)" in )?\b((?:docs|infra|lib|test)\/[\w/-]+\.md)(?:#([\w-]+))?/g;
 
-test('the pages and sections that errors, help texts and comments name exist', () => {
+test('the pages and sections that errors, help texts and comments name exist', {
+  tags: 'slow',
+}, () => {
   const kinds = ['.ts', '.tsx', '.js', '.mjs', '.py', '.yml', 'Dockerfile'];
   const folders = ['bin', 'examples', 'functions', 'infra', 'lib', 'scripts'];
   const sources = [...filesAtTop(kinds), ...folders.flatMap((folder) => filesBelow(folder, kinds))];

@@ -90,7 +90,9 @@ test('CDK1: removing a target leaves its replacement, and accepts a deleted queu
   expect(await stack.targets()).toEqual({ replaced: 'theirs' });
 });
 
-test('CDK1: a rollback or deletion succeeds without the API, and its response is retried', async () => {
+test('CDK1: a rollback or deletion succeeds without the API, and its response is retried', {
+  tags: 'slow',
+}, async () => {
   await using stack = createStack({ Attached: 'true' });
   const [old, next] = [{ queues: [pushed('a')] }, { queues: [pushed('b')] }];
   stack.aws.isApiGone = true;

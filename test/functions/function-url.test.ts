@@ -160,7 +160,9 @@ describe('behind a Function URL', () => {
     expect(headers['x-request-id']).toMatch(/^00000000-0000-4000-8000-[0-9]{12}$/);
   });
 
-  test('the prebuilt OpenAPI document and the reference page are served', async () => {
+  test('the prebuilt OpenAPI document and the reference page are served', {
+    tags: 'slow',
+  }, async () => {
     const document = JSON.parse(JSON.stringify(buildDocument(ROUTES)));
 
     expect(jsonOf(await call(front, 'GET /v1/openapi.json'))).toEqual(document);
@@ -243,7 +245,7 @@ describe('live reads behind a Function URL', () => {
     await expect.poll(followers, { interval: 5, timeout: 500 }).toBe(0);
   });
 
-  test('an event stream ends before the function times out', async () => {
+  test('an event stream ends before the function times out', { tags: 'slow' }, async () => {
     const short = await serveFunction('function-url', { timeoutMs: 2_000 });
     const stream = await streamOf();
     const events = createEventReader(await fetch(`${short.url}${stream}/messages?as=sse`));

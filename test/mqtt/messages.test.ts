@@ -169,7 +169,9 @@ describe.each(STORES)('%s', (store) => {
     expect(new Set((await second.take(count)).map(({ topic }) => topic)).size).toBe(count);
   });
 
-  test('MT11: a will is published when a connection ends without DISCONNECT', async () => {
+  test('MT11: a will is published when a connection ends without DISCONNECT', {
+    tags: 'slow',
+  }, async () => {
     const { api, server, a } = await started();
     await a.subscribe('will');
     const connect = (id, fields) =>

@@ -79,7 +79,9 @@ describe.each(STORES)('%s', (store) => {
     },
   );
 
-  test('MT28: a group ends with its last member, and counts what is left', async () => {
+  test('MT28: a group ends with its last member, and counts what is left', {
+    tags: 'slow',
+  }, async () => {
     const { api, server, app } = await start(store);
     const away = await join(server.resume('away'));
     const last = await join(server.connect('last'), { acknowledges: false });
@@ -332,7 +334,9 @@ test('MT27: a consumer timeout takes the messages from a stuck member', async ()
   expect(await other.text(1)).toBe('a');
 });
 
-test('MT15 MT27: scopes apply to the filter, and a narrower login leaves the messages to the others', async () => {
+test('MT15 MT27: scopes apply to the filter, and a narrower login leaves the messages to the others', {
+  tags: 'slow',
+}, async () => {
   const api = runningApi();
   await requireTokens(api);
   const server = await startServer(api);

@@ -193,7 +193,9 @@ describe('a marker', () => {
   });
 });
 
-test('T20: a repeated declaration, a publish and a receive take as many requests as without generations', async () => {
+test('T20: a repeated declaration, a publish and a receive take as many requests as without generations', {
+  tags: 'slow',
+}, async () => {
   const requests = [
     ['PUT streams/s'],
     ['PUT streams/s/groups/g'],

@@ -124,7 +124,9 @@ describe('a tail with many publishers', () => {
     expect(entryCount(store, 'V')).toBeLessThanOrEqual(PUBLISHERS_PER_STREAM_MAX);
   });
 
-  test('D9: evicts the least recent ones after a backlog larger than one eviction', async () => {
+  test('D9: evicts the least recent ones after a backlog larger than one eviction', {
+    tags: 'slow',
+  }, async () => {
     const store = await openStream();
     await publishAll(withoutSide(store), numbered(160));
     expect([entryCount(store, 'T'), entryCount(store, 'V')]).toEqual([160, 0]);

@@ -140,7 +140,9 @@ describe('a chunk', () => {
   });
 });
 
-test('O16: a reader sees each message once while the stream is packed and collected', async () => {
+test('O16: a reader sees each message once while the stream is packed and collected', {
+  tags: 'slow',
+}, async () => {
   const store = openMemoryAws({ packing: { pieceBytes: 1e6, pieceObjectsMax: 7 } });
   await publishSegments(store, 150, { inSegment: 40 });
   const stale = Array.from({ length: 4 }, () => store.another());

@@ -58,7 +58,9 @@ const destinations = fc.dictionary(
   { minKeys: 2, maxKeys: 12 },
 );
 
-test('X1: removing a destination moves only its keys, and restoring it moves them back', () => {
+test('X1: removing a destination moves only its keys, and restoring it moves them back', {
+  tags: 'slow',
+}, () => {
   fc.assert(
     fc.property(destinations, fc.nat(), (weights, which) => {
       const ids = Object.keys(weights);

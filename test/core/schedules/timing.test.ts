@@ -34,7 +34,9 @@ test.for([
   expect(parse({ cron }).timing.cron).toBe(stored);
 });
 
-test('SC1: the released build runs a wrapped range at the values that counting onwards gives', () => {
+test('SC1: the released build runs a wrapped range at the values that counting onwards gives', {
+  tags: 'slow',
+}, () => {
   const fields = fc.constantFrom(
     { size: 60, min: 0, text: (range) => `${range} 0 1 1 *`, of: (date) => date.getUTCMinutes() },
     { size: 24, min: 0, text: (range) => `0 ${range} 1 1 *`, of: (date) => date.getUTCHours() },

@@ -78,7 +78,9 @@ test('C6: at the limit, each new offset evicts one in the same transaction', () 
   expect([store.stored(), store.counted(), store.sweepAll()]).toEqual([5, 5, 0]);
 });
 
-test('T13: the offsets of a deleted stream are removed in steps, with their count', () => {
+test('T13: the offsets of a deleted stream are removed in steps, with their count', {
+  tags: 'slow',
+}, () => {
   const store = openStore(5_000);
   store.writer.remove(S, ID);
   expect([store.stored(), store.rows()]).toEqual([0, 5_000]);

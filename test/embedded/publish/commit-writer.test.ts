@@ -103,7 +103,7 @@ describe('a commit on a full disk', () => {
     expect(reader.tail(S)).toMatchObject({ next: 2 });
   });
 
-  test('succeeds after a trim frees space', () => {
+  test('succeeds after a trim frees space', { tags: 'slow' }, () => {
     const { database, writer } = openStore();
     for (let round = 0; round < 20; round++) {
       writer.commit([append({ batch: noisy(500 * KIB) })]);

@@ -1,4 +1,5 @@
 /** A folder whose database and segment files do not belong together is refused, and keeps every file. */
+// @module-tag slow
 import {
   cpSync,
   globSync,
@@ -131,7 +132,7 @@ test.each([
   ['a bare volume', (path: string) => mkdirSync(join(path, 'lost+found'), { recursive: true })],
 ])(
   'FD1: a store whose segments/ is %s starts only once the loss is accepted',
-  { tags: 'slow' },
+
   async (_what, replace) => {
     const folder = fill(7);
     const [segments, away] = [join(folder, 'segments'), join(folder, 'away')];

@@ -157,7 +157,9 @@ describe('a database of format 1', () => {
     made.close();
   });
 
-  test('P2 T7: keeps its messages, and backfills its segment metadata', async () => {
+  test('P2 T7: keeps its messages, and backfills its segment metadata', {
+    tags: 'slow',
+  }, async () => {
     using folder = temporaryFolder();
     makeFormat1(folder.path);
     const store = await open(folder.path);

@@ -1,3 +1,4 @@
+// @module-tag slow
 import { describe, expect, test } from 'vitest';
 import { openFolder } from '../../../lib/embedded/embedded-store.ts';
 import { startThreadWriter } from '../../../lib/embedded/writer/thread-writer.ts';
@@ -45,7 +46,7 @@ describe('a writer thread that crashes', () => {
 });
 
 describe('a writer thread', () => {
-  test("leaves its callers' buffers intact", { tags: 'slow' }, async () => {
+  test("leaves its callers' buffers intact", async () => {
     using folder = temporaryFolder();
     const store = await openFolder({ folder: folder.path, writer: 'worker', clock });
     // A slice of a pool that other requests use too.
@@ -67,9 +68,7 @@ describe('a writer thread', () => {
     await store.close();
   });
 
-  test('forwards store errors and programming errors with their messages', {
-    tags: 'slow',
-  }, async () => {
+  test('forwards store errors and programming errors with their messages', async () => {
     using folder = temporaryFolder();
     const store = await openFolder({ folder: folder.path, writer: 'worker', clock });
     const publisher = { name: publisherName('p'), ids: [1] };
@@ -83,7 +82,7 @@ describe('a writer thread', () => {
     await store.close();
   });
 
-  test('P2: finishes queued jobs before it closes', { tags: 'slow' }, async () => {
+  test('P2: finishes queued jobs before it closes', async () => {
     using folder = temporaryFolder();
     const store = await openFolder({ folder: folder.path, writer: 'worker', clock });
     const pending = Array.from({ length: 20 }, () => store.log.commit([append]));

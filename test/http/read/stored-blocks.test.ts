@@ -123,7 +123,9 @@ describe.for([
     ).toEqual(messages);
   });
 
-  test('LR10 X4: is decoded where a block has a BCC header or a trimmed message', async () => {
+  test('LR10 X4: is decoded where a block has a BCC header or a trimmed message', {
+    tags: 'slow',
+  }, async () => {
     await prepare(store, 'hidden', { 12: { BCC: ['secret'] } });
     expect(layout(await read(store, 'hidden', 'from=0'))).toEqual(['block 0-10']);
     const hidden = await read(store, 'hidden', 'from=10&limit=10');

@@ -119,7 +119,9 @@ test.each([
   },
 );
 
-test('T17: the settings schema agrees with the settings parser on arbitrary input', () => {
+test('T17: the settings schema agrees with the settings parser on arbitrary input', {
+  tags: 'slow',
+}, () => {
   const value = fc.oneof(
     fc.integer({ min: -2, max: 2 }),
     fc.maxSafeInteger(),

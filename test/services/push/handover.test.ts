@@ -1,4 +1,5 @@
 /** Runners in functions, each of which stops claiming after a time and invokes its successor. */
+// @module-tag slow
 import { expect, test } from 'vitest';
 import { createAwsStore } from '../../../lib/aws/aws-store.ts';
 import { createPrometheusMeter } from '../../../lib/http/system/prometheus-meter.ts';
@@ -98,9 +99,7 @@ test('PU14: a rate holds across successors', async () => {
     expect(atMs - calls[at].atMs).toBeGreaterThanOrEqual(700);
 });
 
-test('PU14: an idle target makes no request, and a hundred instances wake its runner once', {
-  tags: 'slow',
-}, async () => {
+test('PU14: an idle target makes no request, and a hundred instances wake its runner once', async () => {
   const { api, seen, calls, pass, publish, instance } = await stage({ batch_size: 100 });
   await api.clock.advance(3_600_000);
   expect(seen.requests).toBe(0);

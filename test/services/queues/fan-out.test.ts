@@ -1,5 +1,6 @@
 /** Dead letters and delayed messages with more destinations than one plan can list. */
 // @module-tag sampled
+// @module-tag slow
 
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { corruptError, unavailableError } from '../../../lib/ports/store-error.ts';
@@ -41,7 +42,7 @@ function failAfter(owner, method: string, calls: number) {
 }
 
 describe.each(STORES)('%s', (store) => {
-  test('X11: each of 2,000 queues gets one copy, across a crash', { tags: 'slow' }, async () => {
+  test('X11: each of 2,000 queues gets one copy, across a crash', async () => {
     const { api, components, contents, source } = await started({ store }, 2_000);
 
     failAfter(components.appends, 'submit', 1 + 1_200);
@@ -86,9 +87,7 @@ describe.each(STORES)('%s', (store) => {
   });
 });
 
-test('X11: a step of nothing but full queues holds up no later destination', {
-  tags: 'slow',
-}, async () => {
+test('X11: a step of nothing but full queues holds up no later destination', async () => {
   const { api, components, names, contents } = await started({ store: 'embedded' }, 501);
   const limit = async (max_length) => {
     for (const name of names.slice(0, 500))
@@ -102,9 +101,7 @@ test('X11: a step of nothing but full queues holds up no later destination', {
   expect(await contents()).toEqual({ a: 501 });
 });
 
-test('X11 DL6: a stalled destination that is bound during a fan-out keeps its earlier copy', {
-  tags: 'slow',
-}, async () => {
+test('X11 DL6: a stalled destination that is bound during a fan-out keeps its earlier copy', async () => {
   const { api, components, names } = await started({ store: 'embedded' }, 502);
   const late = names.at(-1);
   const { routes } = components.exchanges;
@@ -134,9 +131,7 @@ test('X11 DL6: a stalled destination that is bound during a fan-out keeps its ea
   expect(await storedTexts(components, late)).toEqual(['a']);
 });
 
-test('X11: before layout 8 the messages are kept in a queue, which stays readable', {
-  tags: 'slow',
-}, async () => {
+test('X11: before layout 8 the messages are kept in a queue, which stays readable', async () => {
   let version = 7;
   const layout = { writable: async (needed) => needed <= version };
   const { api, components, names, contents } = await started({ store: 'aws', layout }, 501);

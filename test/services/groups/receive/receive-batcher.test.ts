@@ -153,7 +153,9 @@ describe('receives from a local store', () => {
   const LOCAL = { store: 'embedded', keepsRootSize: true };
   const settling = ({ token }) => ({ settle: { claim: token, selection: { kind: 'all' } } });
 
-  test('S2 S17: share one read and one write, however many they are', async () => {
+  test('S2 S17: share one read and one write, however many they are', {
+    tags: 'slow',
+  }, async () => {
     const reads = [];
     const wrapLog = (log) => ({
       ...log,
