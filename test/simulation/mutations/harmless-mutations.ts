@@ -177,7 +177,11 @@ export const HARMLESS_MUTATIONS: readonly HarmlessMutation[] = [
     what: 'lets the packed end move backwards',
     since: 'the packed end only avoids rereading packed segments',
     scenario: 'maintaining',
-    patches: [always(TURNS, '#pe < :end')],
+    patches: [
+      always(TURNS, '#pe < :end'),
+      // Without the comparison the write is not monotonic, and the table rejects a false resend policy.
+      { file: TURNS, find: "'monotonic'", replace: "'hint'" },
+    ],
   },
   {
     name: 'pack-without-lease',
