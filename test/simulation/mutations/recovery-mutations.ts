@@ -50,8 +50,8 @@ export const RECOVERY_MUTATIONS: readonly Mutation[] = [
   {
     name: 'fence-takes-tokens-as-named',
     what: 'retries a named publish that has a fencing token without fencing it',
-    scenario: 'fencing',
-    seedsMax: 1_000,
+    scenario: 'race-tokens',
+    seedsMax: 50,
     patches: [
       {
         file: 'lib/aws/publish/commit-plan.ts',
@@ -69,8 +69,8 @@ export const RECOVERY_MUTATIONS: readonly Mutation[] = [
   {
     name: 'rejected-after-lost-commit',
     what: 'reports a rejection although a commit whose response was lost may be stored',
-    scenario: 'fencing',
-    seedsMax: 1_000,
+    scenario: 'race-epochs',
+    seedsMax: 50,
     patches: [
       {
         file: 'lib/aws/publish/commit-stream.ts',

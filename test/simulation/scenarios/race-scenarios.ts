@@ -4,6 +4,8 @@ import { shortSegments } from './change-streams.ts';
 import {
   bindDuringPruning,
   commitAfterRewind,
+  commitAfterTokenReturns,
+  commitBeforeNewEpoch,
   commitDuringRecovery,
   deleteDuringEviction,
   openDuringTask,
@@ -15,6 +17,8 @@ import type { ScenarioName } from './scenario-names.ts';
 
 export const RACE_SCENARIOS: readonly Scenario[] = [
   scripted('race-recovery', commitDuringRecovery, 4),
+  scripted('race-tokens', commitAfterTokenReturns, 2),
+  scripted('race-epochs', commitBeforeNewEpoch, 2),
   scripted('race-sealing', sealDroppedSegment, 2),
   scripted('race-packing', packWithGaps, 1),
   scripted('race-tasks', openDuringTask, 2),

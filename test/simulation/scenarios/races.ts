@@ -8,9 +8,10 @@ import { sealedSegments } from '../../../lib/aws/segments/stream-segments.ts';
 import type { OffsetChange } from '../../../lib/core/consumers/stored-offset.ts';
 import { exchangeId } from '../../../lib/core/exchanges/exchange.ts';
 import { StoreError } from '../../../lib/ports/store-error.ts';
-import { at, consumerName } from '../../support/batches.ts';
+import { at, consumerName, publisherName } from '../../support/batches.ts';
 import { binding, exchangeName, settingsOf } from '../../support/exchanges/exchange-steps.ts';
 import { publish } from '../oracle/check-outcomes.ts';
+import type { Request } from '../oracle/oracle.ts';
 import { demand } from '../oracle/violation.ts';
 import { createStream, deleteStream } from './change-streams.ts';
 import { forget, setOffset } from './consume.ts';
@@ -51,6 +52,47 @@ export async function commitDuringRecovery(stage: Stage): Promise<void> {
     return await send();
   };
   await stage.callIntercepted(interceptor, publishing(stage));
+}
+
+/**
+ * A named publisher's commit times out, and its fencing token is replaced before the retry. The commit arrives after
+ * the token is set again (PROTOCOL R1).
+ */
+export async function commitAfterTokenReturns(stage: Stage): Promise<void> {
+  const publisher = { name: publisherName(`p${stage.newNumber()}`), ids: [1] };
+  const setToken = (token: string) =>
+    onStream(stage, async ({ log }, { tail }) => {
+      await log.setFencingToken(tail.streamId, token);
+    });
+  await createStream(stage);
+  await setToken('a');
+  let sendCommit: (() => Promise<unknown>) | undefined;
+  await stage.callIntercepted(
+    timingOutCommit(async (send) => {
+      sendCommit = send;
+      await setToken('b');
+    }),
+    publishing(stage, { publisher, fencingToken: 'a' }),
+  );
+  await setToken('a');
+  await sendCommit();
+}
+
+/**
+ * A named publisher's commit is stored, but its response is lost. Before the retry, a newer epoch fences the publisher
+ * and the ref moves to the index (PROTOCOL R1).
+ */
+export async function commitBeforeNewEpoch(stage: Stage): Promise<void> {
+  const name = publisherName(`p${stage.newNumber()}`);
+  await createStream(stage);
+  await stage.callIntercepted(
+    timingOutCommit(async (send) => {
+      await send();
+      await stage.call(publishing(stage, { publisher: { name, ids: [2], epoch: 2 } }));
+      await spill(stage);
+    }),
+    publishing(stage, { publisher: { name, ids: [1], epoch: 1 } }),
+  );
 }
 
 /** A writer is about to seal a segment while other services seal, drop and remove that segment (PROTOCOL R3). */
@@ -187,6 +229,17 @@ async function suspend(
   };
 }
 
+/** The first commit times out after `meanwhile`, which decides whether and when it arrives. */
+function timingOutCommit(meanwhile: (send: () => Promise<unknown>) => Promise<void>): Interceptor {
+  let hasTimedOut = false;
+  return async (call, send) => {
+    if (hasTimedOut || !isCommit(call)) return await send();
+    hasTimedOut = true;
+    await meanwhile(send);
+    throw new StoreError('the commit timed out', { kind: 'timeout', sideEffects: 'possible' });
+  };
+}
+
 /** The first update of a publish that is never resent. */
 function isCommit(call: TableCall): boolean {
   return call.method === 'update' && call.args[1] === 'once';
@@ -200,8 +253,8 @@ function isTaskCompletion(call: TableCall): boolean {
   return call.method === 'update' && call.args[0].update.startsWith('SET #w =');
 }
 
-function publishing(stage: Stage): ServiceWork {
-  const request = { stream: stage.stream(), count: 1, timeMs: stage.nowMs() };
+function publishing(stage: Stage, options: Partial<Request> = {}): ServiceWork {
+  const request = { stream: stage.stream(), count: 1, timeMs: stage.nowMs(), ...options };
   return ({ log }) => publish(stage.oracle, log, [request]);
 }
 

@@ -48,6 +48,8 @@ export const SCENARIO_NAMES = [
   'split-partitions',
   'split-values',
   'race-recovery',
+  'race-tokens',
+  'race-epochs',
   'race-sealing',
   'race-packing',
   'race-tasks',
