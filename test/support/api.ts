@@ -4,6 +4,7 @@
  */
 
 import process from 'node:process';
+import { TestRunner } from 'vitest';
 import type { Objects } from '../../lib/aws/shared/objects.ts';
 import type { Table } from '../../lib/aws/shared/table.ts';
 import { createBodyBudget } from '../../lib/http/shared/body-budget.ts';
@@ -109,9 +110,12 @@ function storeOfRun(): StoreKind {
   return process.env['VARVE_TEST_STORE'] === 'aws' ? 'aws' : 'embedded';
 }
 
+/** Skips the calling test if VARVE_TEST_URL names a deployment, because a pass would say nothing about it. */
 export function createApi(options: ApiOptions = {}): LocalApi {
-  if (process.env['VARVE_TEST_URL'])
-    throw new Error('VARVE_TEST_URL names another API: see inProcess');
+  if (process.env['VARVE_TEST_URL']) {
+    TestRunner.getCurrentTest()?.context.skip('in process only: it needs a server of its own');
+    throw new Error('VARVE_TEST_URL names another API: call createApi inside a test');
+  }
   const kind = options.store ?? storeOfRun();
   const clock = createManualClock(options.startMs ?? START_MS);
   const errors: Record<string, unknown>[] = [];

@@ -1,6 +1,6 @@
 /**
  * The HTTP API over a socket. Paths are sent without normalisation, and requests are signed if credentials are given.
- * Closing deletes all exchanges, super streams and streams, so only one test at a time may use a URL.
+ * Closing deletes all resources, so only one test at a time may use a URL.
  */
 import * as http from 'node:http';
 import * as https from 'node:https';
@@ -8,6 +8,7 @@ import { Readable } from 'node:stream';
 import { expect } from 'vitest';
 import { type Api, type CallOptions, readAnswer, sentOf } from './api.ts';
 import { type Signing, signedHeaders } from './lambda/signed-headers.ts';
+import { removeAll } from './remove-all.ts';
 
 /** A tolerance of 50 s: enough for clock skew and a busy machine, but not for a stopped clock. */
 const TIME_DIGITS = -5;
@@ -76,23 +77,4 @@ function toResponse(incoming: http.IncomingMessage, method: string): Response {
   }
   incoming.resume();
   return new Response(null, { status, headers });
-}
-
-/** Deletes everything, because the test had exclusive use of the deployment. */
-export async function removeAll(call: Api['call']): Promise<void> {
-  for (const kind of ['exchanges', 'queues', 'super-streams', 'streams'])
-    await removeEach(call, `/v1/${kind}`);
-}
-
-async function removeEach(call: Api['call'], list: string): Promise<void> {
-  for (;;) {
-    const answer = await call(`GET ${list}?limit=1000`);
-    const { items }: { items?: readonly { readonly name: string }[] } = answer.json();
-    if (items === undefined) throw new Error(`${list} is no list: ${answer.text}`);
-    if (items.length === 0) return;
-    for (const { name } of items) {
-      const { status, text } = await call(`DELETE ${list}/${encodeURIComponent(name)}`);
-      if (status !== 204 && status !== 404) throw new Error(`${name} is not deleted: ${text}`);
-    }
-  }
 }

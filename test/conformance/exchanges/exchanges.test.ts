@@ -1,5 +1,6 @@
 /** Exchanges: declaring, listing and deleting them, the default exchange and auto-delete. */
 import { describe, expect } from 'vitest';
+import { STANDARD_EXCHANGES } from '../../../lib/core/exchanges/exchange.ts';
 import { test } from '../../support/api-test.ts';
 import {
   bind,
@@ -89,7 +90,9 @@ test('X10: exchanges are listed in pages, without deleted ones', async ({ api })
     const { items, has_more }: { items?: { name: string }[]; has_more?: unknown } = (
       await api.call(`GET /v1/exchanges${query}`)
     ).json();
-    return [items?.map(({ name }) => name), has_more];
+    // A deployment keeps the standard exchanges that earlier tests used.
+    const names = items?.map(({ name }) => name).filter((name) => !STANDARD_EXCHANGES.has(name));
+    return [names, has_more];
   };
   expect(await list('')).toEqual([['a', 'ab', 'b'], false]);
   expect(await list('?limit=2')).toEqual([['a', 'ab'], true]);
