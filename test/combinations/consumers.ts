@@ -4,7 +4,7 @@ import type { Chance } from '../simulation/chance.ts';
 import { BUSY, FAILED, messagesOf } from '../support/push/pushing.ts';
 import { ok } from '../support/queues/queue-steps.ts';
 import { DELAY_MS, type Ledger, type Verdict } from './ledger.ts';
-import { pick } from './pairwise.ts';
+import { pick, type Row } from './pairwise.ts';
 import type { Server } from './server.ts';
 import { SOURCES, type SourceKind } from './settings.ts';
 
@@ -26,6 +26,14 @@ export const CONSUMERS = { http: consumeByHttp, amqp: consumeByAmqp, push: consu
 const PUSH_RECOVERY_MS = 60_000;
 /** More failed calls to one target would justify a longer wait. */
 const FAILED_CALLS_MAX = 2;
+/** SPEC AM13. */
+const AMQP_ACK_DELAY_MS = 20;
+
+/** SPEC PU7. */
+function pushAckDelayMs(settings: Row): number {
+  if (settings.single_active_consumer || settings.mode === 'single_active') return 0;
+  return settings.ordering === 'key' || settings.max_in_flight_per_key ? 20 : 200;
+}
 
 function receive({ ledger, log }: Context, consumer: string, texts: string[]): string[] {
   const ids = texts.map((text) => text.trim());
@@ -50,9 +58,14 @@ function judge({ kind, ledger, chance, isHealthy }: Context, ids: string[], fail
   });
 }
 
-function settle({ ledger, log }: Context, id: string, { verdict, leaseMs = 0 }): void {
+function settle(
+  { ledger, log }: Context,
+  id: string,
+  { verdict, leaseMs = 0, ackDelayMs = 0 },
+): void {
   log(verdict, id);
   ledger.settle(id, verdict, leaseMs);
+  if (verdict === 'ack') ledger.allowAckDelay(ackDelayMs);
 }
 
 function consumeByHttp(context: Context) {
@@ -119,7 +132,7 @@ async function consumeByAmqp(context: Context) {
     await work(context);
     if (!held.delete(id)) return;
     const [verdict] = judge(context, [id], ['fail', 'fail', 'reject']);
-    settle(context, id, { verdict });
+    settle(context, id, { verdict, ackDelayMs: AMQP_ACK_DELAY_MS });
     if (verdict === 'ack') channel.ack(message);
     else channel.nack(message, false, verdict === 'fail');
   };
@@ -178,7 +191,7 @@ async function consumeByPush(context: Context) {
       : judge(context, ids, ['return', 'delay', 'reject']);
     for (const [at, verdict] of verdicts.entries().filter(([at]) => endCall(ids[at]))) {
       const leaseMs = staysLeased && verdict === 'return' ? target.timeout + 10_000 : 0;
-      settle(context, ids[at], { verdict, leaseMs });
+      settle(context, ids[at], { verdict, leaseMs, ackDelayMs: pushAckDelayMs(settings) });
       // The whole target waits, even if the message dies meanwhile.
       ledger.allowPause(leaseMs);
     }

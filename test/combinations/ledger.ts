@@ -54,6 +54,8 @@ export class Ledger {
   #pausedUntilMs = 0;
   /** Until then, a release or an expiring lease can overfill the queue. */
   #growsUntilMs = 0;
+  /** When each delayed ack must have been written. */
+  readonly #ackDeadlinesMs: number[] = [];
 
   constructor(clock: Clock) {
     this.#clock = clock;
@@ -156,6 +158,11 @@ export class Ledger {
     this.loseCredit(leaseMs);
   }
 
+  /** A message takes up room until its ack is written (SPEC Q5). */
+  allowAckDelay(ms: number): void {
+    this.#ackDeadlinesMs.push(this.#clock.nowMs() + ms);
+  }
+
   /** Limits that spare the messages of consumers apply once a consumer gives them up (SPEC Q13). */
   loseCredit(withinMs = 0): void {
     if (this.settings.limits_apply_to !== 'waiting') return;
@@ -193,9 +200,15 @@ export class Ledger {
     return this.settings.max_attempts ?? (this.settings.delivery_limit ?? NONE) + 1;
   }
 
-  /** The limits that the open messages may exceed, as `x-death` reasons. */
+  /** The acknowledged messages that may still count towards the limits. */
+  get #leaving(): number {
+    if (this.settings.limits_apply_to === 'waiting') return 0;
+    return this.#ackDeadlinesMs.filter((ms) => this.#clock.nowMs() < ms).length;
+  }
+
+  /** The limits that the queue may exceed, as `x-death` reasons. */
   get #exceeded(): string[] {
-    const { length } = this.open;
+    const length = this.open.length + this.#leaving;
     return [
       length > (this.settings.max_length ?? NONE) && 'maxlen',
       length * MESSAGE_BYTES_MAX > (this.settings.max_length_bytes ?? NONE) && 'maxlenbytes',

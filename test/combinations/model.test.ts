@@ -11,8 +11,15 @@ const SEEDS = Array.from({ length: IS_FULL ? 20 : 1 }, (_, at) => at + 1);
 /** The cases that `npm test` runs. */
 const QUICK = ['1-queue-4-embedded', '1-queue-7-aws', '1-group-2-embedded'];
 
-/** A lease that uses a message's last attempt, and a single active push whose claim has expired. */
-const RARE = ['2-group-5-embedded', '7-group-4-aws'];
+const RARE = [
+  // A lease uses a message's last attempt.
+  '2-group-5-embedded',
+  // The claim of a single active push expires.
+  '7-group-4-aws',
+  // A full queue gets a publish before the ack of an AMQP consumer, or of a push call, is written.
+  '2-queue-14-aws',
+  '13-queue-8-aws',
+];
 
 if (REPLAYED) {
   test(`replay of ${REPLAYED}`, async () => {
