@@ -22,6 +22,9 @@ import { runs } from '../../support/property-runs.ts';
 const PARTITIONS = 3;
 const LEASE_MS = 10_000;
 const MEMBERS = ['A', 'B', 'C', 'D'] as const;
+/** SPEC S22. */
+const CRASHES_TO_ISOLATE = 3;
+const PAUSE_LEASES_MAX = 128;
 
 type Step =
   | { readonly kind: 'publish'; readonly partition: number; readonly count: number }
@@ -77,6 +80,20 @@ const step: fc.Arbitrary<Step> = fc.oneof(
   },
 );
 
+const ASK: Step = { kind: 'ask', members: ['A'], max: 1, settles: false };
+const EXPIRE: Step = { kind: 'pass', ms: LEASE_MS };
+/** Ends with an isolated message in flight, which few random histories do. */
+const ISOLATING: Step[] = [
+  { kind: 'publish', partition: 0, count: 1 },
+  ASK,
+  EXPIRE,
+  ASK,
+  EXPIRE,
+  ASK,
+  { kind: 'leave', member: 'A' },
+  ASK,
+];
+
 interface OpenClaim {
   readonly member: string;
   readonly claim: FromPartition;
@@ -93,6 +110,10 @@ class History {
   readonly #done = new Set<string>();
   /** The next fresh offset of each partition. */
   readonly #fresh = new Map<number, number>();
+  /** How many deliveries of each message were not nacked. */
+  readonly #unsettled = new Map<string, number>();
+  /** How long each isolated message waits if its latest lease expires. */
+  readonly #pausesMs = new Map<string, number>();
 
   constructor(api: LocalApi, mode: string) {
     this.#api = api;
@@ -113,11 +134,18 @@ class History {
     await this.#api.clock.advance(LEASE_MS);
     this.#held = [];
     const total = [...this.#published.values()].reduce((sum, count) => sum + count, 0);
+    await this.#drain(total);
+    expect(this.#done.size + this.#pausesMs.size).toBe(total);
+    await this.#api.clock.advance(Math.max(0, ...this.#pausesMs.values()));
+    await this.#drain(total);
+    expect(this.#done.size).toBe(total);
+  }
+
+  async #drain(total: number): Promise<void> {
     for (let round = 0; round < 500 && this.#done.size < total; round++) {
       await this.#askAll({ members: ['A'], max: 50, settles: false });
       await this.#settle('ack', { member: 'A', count: 50 });
     }
-    expect(this.#done.size).toBe(total);
   }
 
   async #publish(partition: number, count: number): Promise<void> {
@@ -159,11 +187,20 @@ class History {
     this.#checkOut(name, partition, offsets);
     for (const { offset, attempt } of claim.messages) {
       expect(this.#done.has(`${partition}/${offset}`)).toBe(false);
+      this.#countDelivery(`${partition}/${offset}`, attempt);
       if (attempt !== undefined || partition === null) continue;
       expect(offset).toBe(this.#fresh.get(partition) ?? 0);
       this.#fresh.set(partition, offset + 1);
     }
     this.#held.push({ member: name, claim, deadline: deadline ?? 0, left: new Set(offsets) });
+  }
+
+  #countDelivery(id: string, attempt = 1): void {
+    const crashes = this.#unsettled.get(id) ?? 0;
+    this.#unsettled.set(id, crashes + 1);
+    if (this.#mode === 'single_active' || crashes < CRASHES_TO_ISOLATE) return;
+    const leases = Math.min(2 ** (attempt - 1 - CRASHES_TO_ISOLATE), PAUSE_LEASES_MAX);
+    this.#pausesMs.set(id, leases * LEASE_MS);
   }
 
   #checkOut(name: string, partition: number | null, offsets: readonly number[]): void {
@@ -187,12 +224,23 @@ class History {
     const result = await settle(this.#api, [kind, last.claim], { offsets });
     expect(result).toMatchObject({ status: 200, settled: offsets.length });
     if (kind === 'ack') this.#finished(last, new Set(offsets));
-    else for (const offset of offsets) last.left.delete(offset);
+    else this.#nacked(last, offsets);
+  }
+
+  #nacked(open: OpenClaim, offsets: readonly number[]): void {
+    for (const offset of offsets) {
+      const id = `${open.claim.partition}/${offset}`;
+      this.#unsettled.set(id, this.#unsettled.get(id) - 1);
+      this.#pausesMs.delete(id);
+      open.left.delete(offset);
+    }
   }
 
   #finished(open: OpenClaim, offsets: ReadonlySet<number>): void {
     for (const offset of [...offsets]) {
-      this.#done.add(`${open.claim.partition}/${offset}`);
+      const id = `${open.claim.partition}/${offset}`;
+      this.#done.add(id);
+      this.#pausesMs.delete(id);
       open.left.delete(offset);
     }
   }
@@ -229,7 +277,7 @@ describe.each(STORES)('random histories of a super stream group, in %s', (store)
             await api.close();
           }
         }),
-        { numRuns: runs(40) },
+        { numRuns: runs(40) + 1, examples: [[ISOLATING]] },
       );
     },
   );
