@@ -1,13 +1,14 @@
 /** A rewind takes effect while its consumer is being read. */
 import { setImmediate } from 'node:timers/promises';
 import { expect } from 'vitest';
-import { test } from '../../support/api-test.ts';
+import { inProcess, test } from '../../support/api-test.ts';
 import { clientOf } from '../../support/client/client-api.ts';
 import { ack, store, storedOf } from '../../support/consumers/consumer-steps.ts';
 import { STREAM } from '../../support/publish/publish-steps.ts';
 import { createLineReader } from '../../support/read/line-reader.ts';
 import { retained } from '../../support/read/read-steps.ts';
 
+const clockTest = inProcess('its hand on the clock');
 const C = { stream: 's', name: 'c' };
 const read = async (api, query = '') =>
   (await api.call(`GET ${STREAM}/messages?consumer=c&${query}`)).json();
@@ -146,33 +147,34 @@ test('C8: an ack cannot undo a rewind that followed a deletion', async ({ api })
   await expect(client.consumer(C).ack(9)).rejects.toMatchObject({ code: 'consumer_rewound' });
 });
 
-test('C9: an event stream outlasts a checkpoint, ends after a rewind, and resumes there', async ({
-  api,
-}) => {
-  await retained(api, 0, 10);
-  const open = (headers) => api.open(`GET ${STREAM}/messages?consumer=c&as=sse`, { headers });
-  const lines = createLineReader(await open({}));
-  const nextEvent = async () => {
-    const fields = [];
-    for (let line = await lines.line(); line; line = await lines.line()) fields.push(line);
-    return fields.join('\n');
-  };
-  const afterHeartbeat = async () => {
-    const event = nextEvent();
-    await setImmediate();
-    await api.clock.advance(15_000);
-    return await event;
-  };
-  expect(await nextEvent()).toContain('event: batch');
-  expect(await nextEvent()).toContain('event: ping');
-  await store(api, 'c', 10);
-  expect(await afterHeartbeat()).toContain('event: ping');
-  await store(api, 'c', 2);
-  const error = await afterHeartbeat();
-  expect(error).toContain('"code":"consumer_rewound"');
-  expect(await nextEvent()).toContain('[DONE]');
+clockTest(
+  'C9: an event stream outlasts a checkpoint, ends after a rewind, and resumes there',
+  async ({ api }) => {
+    await retained(api, 0, 10);
+    const open = (headers) => api.open(`GET ${STREAM}/messages?consumer=c&as=sse`, { headers });
+    const lines = createLineReader(await open({}));
+    const nextEvent = async () => {
+      const fields = [];
+      for (let line = await lines.line(); line; line = await lines.line()) fields.push(line);
+      return fields.join('\n');
+    };
+    const afterHeartbeat = async () => {
+      const event = nextEvent();
+      await setImmediate();
+      await api.clock.advance(15_000);
+      return await event;
+    };
+    expect(await nextEvent()).toContain('event: batch');
+    expect(await nextEvent()).toContain('event: ping');
+    await store(api, 'c', 10);
+    expect(await afterHeartbeat()).toContain('event: ping');
+    await store(api, 'c', 2);
+    const error = await afterHeartbeat();
+    expect(error).toContain('"code":"consumer_rewound"');
+    expect(await nextEvent()).toContain('[DONE]');
 
-  const resumed = await open({ 'last-event-id': /^id: (.*)/m.exec(error)[1] });
-  expect(JSON.parse(resumed.headers.get('varve-resolved')).offset).toBe(2);
-  await resumed.body.cancel();
-});
+    const resumed = await open({ 'last-event-id': /^id: (.*)/m.exec(error)[1] });
+    expect(JSON.parse(resumed.headers.get('varve-resolved')).offset).toBe(2);
+    await resumed.body.cancel();
+  },
+);

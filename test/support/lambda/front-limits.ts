@@ -28,6 +28,11 @@ const FUNCTION_LIMITS: readonly FrontLimit[] = [
     name: /is generated when absent/,
     why: 'the Lambda runtime supplies the id of a request that has none',
   },
+  {
+    file: 'exchange-publishing',
+    name: /routes to 500 streams/,
+    why: "declaring, binding and deleting 500 streams takes minutes on the emulator's table",
+  },
 ];
 
 const NO_STREAM = 'the emulator buffers responses, so event streams and `follow` are rejected';
