@@ -186,6 +186,20 @@ describe('varve dev', { tags: 'slow', timeout: 90_000 }, () => {
     await prints('returned "billed"');
   });
 
+  test('DV1: a saved varve.yaml is not applied to a running server', async () => {
+    const { prints, save, stop } = dev(url, 'h.js=unwatched', {
+      'h.js': 'export function handler() {}',
+    });
+    await prints('Ctrl-C');
+
+    save('varve.yaml', 'queues: [{ name: saved }]');
+    // A watcher would poll several times meanwhile.
+    await new Promise((resolve) => setTimeout(resolve, 1_000));
+    await stop();
+
+    await expect(varve.queue('saved').describe()).rejects.toMatchObject({ status: 404 });
+  });
+
   test('DV1: a running server gets no definitions, and no target if one handler fails to load', async () => {
     const { ended, stdout } = dev(url, 'good.js=first bad.js=second', {
       'good.js': 'export function handler() {}',
