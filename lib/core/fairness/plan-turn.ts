@@ -77,9 +77,11 @@ interface Offer extends Omit<Turn, 'at'> {
 
 function offersOf(standings: Standings, { push }: Demand): readonly Offer[] {
   const hasFresh = standings.all.some(({ front, room }) => room > 0 && front.length > 0);
-  const wanted = push?.pickRetries(standings.due, hasFresh);
+  const picked = push?.pickRetries(standings.due, hasFresh);
+  const beforeFresh = push?.retriesBeforeFresh(standings.due);
   return inTurnOrder(standings)
     .map((standing) => {
+      const wanted = standing.front.length > 0 ? beforeFresh : picked;
       const retries = wanted ? common(standing.retries, wanted) : standing.retries;
       const isRetry = retries.length > 0;
       return { standing, isRetry, runs: isRetry ? retries : standing.front };

@@ -58,6 +58,8 @@ export interface Picker {
   looksAhead(view: GroupView): boolean;
   /** Under fair delivery, the due retries that may take their keys' turns. */
   pickRetries(due: readonly IdleRow[], hasFresh: boolean): OffsetRuns;
+  /** Under fair delivery: the due retries that precede their own key's new messages. */
+  retriesBeforeFresh(due: readonly IdleRow[]): OffsetRuns;
   /** How many of these retries, which share a row, go into one claim. */
   retrySize(view: GroupView, candidates: OffsetRuns): number;
 }

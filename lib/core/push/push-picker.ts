@@ -59,6 +59,7 @@ interface Claiming {
 export function pushPicker(claiming: Claiming): Picker {
   const { push, max } = claiming;
   const claimMax = claimMaxOf(claiming);
+  const takesAnyRetry = push.choice === undefined || push.choice === 'refused';
   return {
     request: push.request,
     claimMax,
@@ -80,13 +81,15 @@ export function pushPicker(claiming: Claiming): Picker {
     },
     looksAhead: (view) => looksAhead(view, claiming),
     pickRetries(due, hasFresh) {
-      if (push.choice === undefined || push.choice === 'refused') return runsOfRows(due);
+      if (takesAnyRetry) return runsOfRows(due);
       // A probe must not depend on the messages that may have caused the refusals.
       const untried = due.filter(({ row }) => refusalsOf(row) === 0);
       return runsOfRows(
         push.choice === 'untried' || hasFresh || untried.length > 0 ? untried : due,
       );
     },
+    retriesBeforeFresh: (due) =>
+      runsOfRows(due.filter(({ row }) => takesAnyRetry || !isTried(row))),
     retrySize(view, candidates) {
       const source = { kind: 'rows', candidates, isChosen: true } as const;
       return claimSizeOf(view, { source, calls: 1, max, awaitsFullBatch: false });

@@ -2,7 +2,7 @@
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { fileInProcess } from '../../support/api-test.ts';
 import { cycle, FAIR } from '../../support/groups/tenant-steps.ts';
-import { BUSY, DONE, GROUP, HOOK, pushing, QUEUE } from '../../support/push/pushing.ts';
+import { BUSY, DONE, FAILED, GROUP, HOOK, pushing, QUEUE } from '../../support/push/pushing.ts';
 
 fileInProcess('its hand on the clock');
 
@@ -69,4 +69,40 @@ test('K5: a batch mixes keys, and waits for its window', async () => {
   expect(push.texts()).toEqual(['a a b']);
   await push.pass(1_000);
   expect(push.texts()).toEqual(['a a b', 'a a']);
+});
+
+test.each([
+  ['embedded', GROUP, 'a'],
+  ['embedded', QUEUE, 'abc'],
+  ['aws', QUEUE, 'a'],
+])(
+  'PU17: on the %s store, %s with the keys %s passes failing retries',
+  { tags: 'slow' },
+  async (store, path, keys) => {
+    const push = pushing({ store });
+    push.handler = ({ texts }) => push.after(50, texts[0] === 'bad' ? FAILED : DONE);
+    const attempts = path === GROUP ? { max_attempts: 20 } : { delivery_limit: 19 };
+    await push.declare(path, { ...FAIR, ...attempts, backoff: { base: '1s', cap: '1s' } });
+    const orders = [...cycle(keys, 60)].flatMap((key) => [
+      { key, text: 'bad' },
+      { key, text: 'good' },
+    ]);
+    await push.publish(path, ...orders);
+    await push.request(`PUT ${path}/push`, { ...HOOK, batch_size: 1, concurrency: 2 });
+    await push.pass(20_000, 50);
+
+    expect(push.texts().filter((text) => text === 'good')).toHaveLength(60);
+  },
+);
+
+test("PU17: a key's retry is probed although another key has new messages that fail", async () => {
+  const push = pushing({});
+  push.handler = () => FAILED;
+  await push.declare(QUEUE, { ...FAIR, backoff: { base: '2s', cap: '2s' } });
+  await push.publish(QUEUE, ...keyed('a'), ...keyed(cycle('x', 100)));
+  await push.request(`PUT ${QUEUE}/push`, { ...HOOK, batch_size: 1, concurrency: 1 });
+  await push.pass(4_500, 100);
+
+  expect(push.calls.length).toBeLessThan(30);
+  expect(push.texts().filter((text) => text === 'a').length).toBeGreaterThan(1);
 });
