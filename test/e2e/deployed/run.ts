@@ -14,6 +14,7 @@ import {
 } from '@aws-sdk/client-eventbridge';
 import { osls, ownerOf, REGION, STACK } from '../../../scripts/local/deploy.ts';
 import { type Emulator, startEmulator } from '../../../scripts/local/emulator.ts';
+import { IS_FULL } from '../../support/full-run.ts';
 import { describeStage, type Stage, stageVariable } from './stage.ts';
 import { type StandIn, startStandIn } from './stand-in.ts';
 
@@ -46,7 +47,11 @@ async function node(args: readonly string[], environment: NodeJS.ProcessEnv = {}
   return typeof code === 'number' ? code : 1;
 }
 
-async function runTests(stage: Stage, standIns: readonly StandIn[]): Promise<number> {
+async function runTests(
+  stage: Stage,
+  conformance: Stage,
+  standIns: readonly StandIn[],
+): Promise<number> {
   const args = [
     'node_modules/vitest/vitest.mjs',
     'run',
@@ -60,7 +65,7 @@ async function runTests(stage: Stage, standIns: readonly StandIn[]): Promise<num
     AWS_ACCESS_KEY_ID: stage.client.accessKeyId,
     AWS_SECRET_ACCESS_KEY: stage.client.secretAccessKey,
     AWS_SESSION_TOKEN: '',
-    VARVE_TEST_FUNCTION_URL: stage.functionUrl,
+    VARVE_TEST_CONFORMANCE_STAGE: JSON.stringify(conformance),
     VARVE_TEST_STAND_INS: standIns.map(({ url }) => url).join(' '),
   });
 }
@@ -78,20 +83,26 @@ async function disableMaintainSchedule(url: string): Promise<void> {
   throw new Error('the stage has no schedule for maintain');
 }
 
-async function deployAndTest({ url }: Emulator): Promise<number> {
+async function deploy({ url }: Emulator): Promise<Stage> {
+  say('deploys a stage');
+  await osls(['deploy', '--param', 'dashboard=true'], url);
+  await disableMaintainSchedule(url);
+  return await describeStage(url);
+}
+
+async function deployAndTest(emulator: Emulator, second: Emulator | undefined): Promise<number> {
+  const { url } = emulator;
   // Keeps every SDK client away from other emulators and real accounts.
   process.env['AWS_ENDPOINT_URL'] = url;
   say('builds the functions');
   if ((await node(['scripts/build-functions.ts'])) !== 0) return 1;
 
-  say('deploys the stage');
-  await osls(['deploy', '--param', 'dashboard=true'], url);
-  await disableMaintainSchedule(url);
-  const stage = await describeStage(url);
+  const conformance = second && (await deploy(second));
+  const stage = await deploy(emulator);
   const standIns = await Promise.all(Array.from({ length: STAND_INS }, () => startStandIn(url)));
   try {
     say('runs the tests');
-    return await runTests(stage, standIns);
+    return await runTests(stage, conformance ?? stage, standIns);
   } finally {
     await Promise.all(standIns.map((standIn) => standIn.stop()));
   }
@@ -100,10 +111,14 @@ async function deployAndTest({ url }: Emulator): Promise<number> {
 async function main(): Promise<number> {
   say('starts the emulator');
   const emulator = await startEmulator({ auth: true });
+  let second: Emulator | undefined;
   try {
-    return await deployAndTest(emulator);
+    // All conformance tests together delete thousands of streams. On a shared stage, the tests of `maintain` would
+    // first have to sweep those, at a few per second.
+    if (IS_FULL) second = await startEmulator({ auth: true });
+    return await deployAndTest(emulator, second);
   } finally {
-    await emulator.stop();
+    await Promise.all([emulator.stop(), second?.stop()]);
     say('ends');
   }
 }

@@ -2,9 +2,12 @@ import process from 'node:process';
 import { defineConfig, type TestProjectInlineConfiguration } from 'vitest/config';
 import { IS_FULL } from '../../support/full-run.ts';
 import { SHARED_OPTIONS } from '../../support/vitest-options.ts';
+import type { Stage } from './stage.ts';
 import { createWhereabouts } from './whereabouts.ts';
 
-const functionUrl = process.env['VARVE_TEST_FUNCTION_URL'] ?? '';
+const { functionUrl = '', client }: Partial<Stage> = JSON.parse(
+  process.env['VARVE_TEST_CONFORMANCE_STAGE'] ?? '{}',
+);
 const standIns = process.env['VARVE_TEST_STAND_INS'] ?? '';
 
 interface Part {
@@ -63,7 +66,12 @@ export default defineConfig({
         name: 'function-url',
         files: conformance(BUFFERED),
         order: 1,
-        env: { VARVE_TEST_FRONT: 'emulator', VARVE_TEST_URL: functionUrl },
+        env: {
+          VARVE_TEST_FRONT: 'emulator',
+          VARVE_TEST_URL: functionUrl,
+          AWS_ACCESS_KEY_ID: client?.accessKeyId ?? '',
+          AWS_SECRET_ACCESS_KEY: client?.secretAccessKey ?? '',
+        },
       }),
       part({
         name: 'stand-in',
