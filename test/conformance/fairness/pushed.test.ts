@@ -106,3 +106,52 @@ test("PU17: a key's retry is probed although another key has new messages that f
   expect(push.calls.length).toBeLessThan(30);
   expect(push.texts().filter((text) => text === 'a').length).toBeGreaterThan(1);
 });
+
+test("K4: a healthy target gets a due retry before its key's new messages", async () => {
+  const push = pushing({});
+  push.handler = () => push.after(100, push.calls.length === 1 ? FAILED : DONE);
+  await push.declare(QUEUE, { ...FAIR, backoff: { base: '200ms', cap: '200ms' } });
+  await push.publish(QUEUE, ...keyed(cycle('a', 30)));
+  await push.request(`PUT ${QUEUE}/push`, { ...HOOK, batch_size: 1, concurrency: 1 });
+  await push.pass(1_000);
+
+  expect(push.calls.filter(({ offsets }) => offsets[0] === 0)).toHaveLength(2);
+});
+
+test("K5: only the probe for refused messages takes one before its key's new messages", async () => {
+  const push = pushing({});
+  push.handler = () => BUSY;
+  await push.declare(QUEUE, FAIR);
+  await push.publish(QUEUE, ...keyed(cycle('a', 30)));
+  await push.request(`PUT ${QUEUE}/push`, { ...HOOK, batch_size: 1, concurrency: 1 });
+  await push.pass(5_000);
+
+  // Three refusals start the probes, and the fourth probe is for refused messages.
+  // With any jitter, that one is due within 3.75 s, and the fifth after 5.8 s.
+  expect(push.calls.flatMap(({ offsets }) => offsets)).toEqual([0, 1, 2, 3, 4, 5, 0]);
+});
+
+test("PU17: a redriven message is probed before its key's new messages", async () => {
+  const push = pushing({});
+  push.handler = () => FAILED;
+  await push.declare(GROUP, { ...FAIR, max_attempts: 1 });
+  await push.publish(GROUP, ...keyed(cycle('a', 30)));
+  await push.request(`PUT ${GROUP}/push`, { ...HOOK, batch_size: 1, concurrency: 1 });
+  await push.pass(500);
+  expect(push.calls).toHaveLength(20);
+  await push.request(`POST ${GROUP}/redrive`, { offsets: [7] });
+  await push.pass(1_000);
+
+  expect(push.calls.slice(20).flatMap(({ offsets }) => offsets)).toEqual([7]);
+});
+
+test('K5: a healthy target gets a refused message again while another key has a backlog', async () => {
+  const push = pushing({});
+  push.handler = () => push.after(100, push.calls.length === 1 ? BUSY : DONE);
+  await push.declare(QUEUE, FAIR);
+  await push.publish(QUEUE, ...keyed('a'), ...keyed(cycle('b', 30)));
+  await push.request(`PUT ${QUEUE}/push`, { ...HOOK, batch_size: 1, concurrency: 1 });
+  await push.pass(1_000);
+
+  expect(push.texts().filter((text) => text === 'a')).toHaveLength(2);
+});
