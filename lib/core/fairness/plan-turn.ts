@@ -35,7 +35,7 @@ export interface Turn {
 /** In the order of their turns. A claim has only retries or only new messages, as the first turn decides. */
 export function nextTurns(standings: Standings, demand: Demand): readonly Turn[] {
   if (isStalled(standings)) return [];
-  const offers = offersOf(standings, demand);
+  const offers = offersOutOfTurn(standings, demand) ?? offersOf(standings, demand);
   if (offers[0]?.isRetry) {
     // The other keys' turns are left out instead of filled, or a failing key would get every second batch.
     const turns = dealTurns(offers, demand.max).filter(({ isRetry }) => isRetry);
@@ -73,6 +73,15 @@ export function inTurnOrder({ all }: Standings): readonly Standing[] {
 /** The messages that a key would deliver next. */
 interface Offer extends Omit<Turn, 'at'> {
   readonly runs: OffsetRuns;
+}
+
+function offersOutOfTurn(standings: Standings, { push }: Demand): readonly Offer[] | undefined {
+  const wanted = push?.retriesOutOfTurn(standings.view, standings.due) ?? [];
+  if (wanted.length === 0) return undefined;
+  const offers = inTurnOrder(standings)
+    .map((standing) => ({ standing, isRetry: true, runs: common(standing.retries, wanted) }))
+    .filter(({ runs }) => runs.length > 0);
+  return offers.length > 0 ? offers : undefined;
 }
 
 function offersOf(standings: Standings, { push }: Demand): readonly Offer[] {

@@ -60,6 +60,8 @@ export interface Picker {
   pickRetries(due: readonly IdleRow[], hasFresh: boolean): OffsetRuns;
   /** Under fair delivery: the due retries that precede their own key's new messages. */
   retriesBeforeFresh(due: readonly IdleRow[]): OffsetRuns;
+  /** Under fair delivery: the due retries that precede every key's turn. */
+  retriesOutOfTurn(view: GroupView, due: readonly IdleRow[]): OffsetRuns;
   /** How many of these retries, which share a row, go into one claim. */
   retrySize(view: GroupView, candidates: OffsetRuns): number;
 }

@@ -73,9 +73,9 @@ export interface RefusedMessage {
 
 /**
  * `newest` and `random` pick among the least tried messages. `refused` prefers the one whose refusal is longest ago,
- * and `untried` takes none that was refused.
+ * and `untried` takes none that was refused. `retry` prefers a failed message, and is otherwise like `random`.
  */
-export type Choice = 'newest' | 'random' | 'refused' | 'untried';
+export type Choice = 'newest' | 'random' | 'refused' | 'untried' | 'retry';
 
 /** The evidence that one call gives about the health of its target. */
 export type Evidence =
@@ -108,6 +108,8 @@ const REFUSALS_IN_DOUBT = 3;
 const REPORTED_CALLS_MIN = 3;
 const FAILURES_MAX = 20;
 const FAILING_GAP_MS = 1_000;
+/** Without a share of the probes, retries would wait for as long as new messages arrive and fail. */
+const PROBES_PER_RETRY = 8;
 /** A rate limit often ends within a second. */
 export const REFUSED_WAIT_MS = 250;
 const DOWN_WAIT_MS = 1_000;
@@ -155,7 +157,11 @@ export function choiceOf(
     if (nowMs < outage.retryAtMs) return 'untried';
     return (['refused', 'newest', 'random', 'newest'] as const)[outage.rounds % 4];
   }
-  if (streak && streak.failures >= FAILURES_MAX) return streak.failures % 2 ? 'random' : 'newest';
+  if (streak && streak.failures >= FAILURES_MAX) {
+    const probe = streak.failures - FAILURES_MAX + 1;
+    if (probe % PROBES_PER_RETRY === 0) return 'retry';
+    return probe % 2 ? 'newest' : 'random';
+  }
   return detour?.left ? 'newest' : undefined;
 }
 

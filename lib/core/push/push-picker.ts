@@ -6,6 +6,7 @@ import { type GroupChange, planWhatFits, rowChanges } from '../groups/group-chan
 import {
   expiredClaims,
   type GroupView,
+  type IdleRow,
   idleRows,
   retainedRuns,
   type Source,
@@ -34,6 +35,7 @@ import { expireClaims, nextStructure } from '../groups/plan-maintenance.ts';
 import { OPEN_ROWS_MAX } from '../groups/plan-parking.ts';
 import { offset } from '../log/ids.ts';
 import { ranked } from '../queues/queue-order.ts';
+import type { Choice } from './pace.ts';
 import {
   callSizeOf,
   callsAllowed,
@@ -90,6 +92,7 @@ export function pushPicker(claiming: Claiming): Picker {
     },
     retriesBeforeFresh: (due) =>
       runsOfRows(due.filter(({ row }) => takesAnyRetry || !isTried(row))),
+    retriesOutOfTurn: (view, due) => retryToProbe(view, due, push.choice)?.runs ?? [],
     retrySize(view, candidates) {
       const source = { kind: 'rows', candidates, isChosen: true } as const;
       return claimSizeOf(view, { source, calls: 1, max, awaitsFullBatch: false });
@@ -115,6 +118,7 @@ function chosenSource(view: GroupView, claim: Claiming): ReturnType<typeof planC
     return { kind: 'maintenance', change };
   }
   if (view.settings.ordering === 'none') return planChoice(view, claim);
+  if (retryToProbe(view, idleRows(view, 1), choice)) return undefined;
   if (looksAhead(view, claim) && countOfRows(view.rows) >= LOOK_AHEAD_MAX) return undefined;
   return choice === 'refused' || isAtDeferralLimit(view) ? undefined : freshSource(view);
 }
@@ -136,7 +140,7 @@ export function planChoice(
   const parts = [...due, { runs: fresh }];
   // A refused message would be sent alone.
   const untried = max > 1 ? choose(view, parts, { ...push, choice: 'untried' }) : undefined;
-  const chosen = untried ?? choose(view, parts, push);
+  const chosen = untried ?? retryToProbe(view, due, push.choice) ?? choose(view, parts, push);
   if (chosen === undefined) return undefined;
   const { row, runs } = chosen;
   if (row?.isParked) {
@@ -167,8 +171,24 @@ function looksAhead({ settings }: GroupView, { push, max }: Claiming): boolean {
 /** The message of a choice among those that their keys allow. */
 function chooseAmong(view: GroupView, allowed: OffsetRuns, push: PushLimits): OffsetRuns {
   const parts = idleRows(view, 1).map(({ row, runs }) => ({ row, runs: common(runs, allowed) }));
-  const end = endOfRuns(choose(view, parts, push)?.runs ?? []);
+  const chosen = retryToProbe(view, parts, push.choice) ?? choose(view, parts, push);
+  const end = endOfRuns(chosen?.runs ?? []);
   return end === 0 ? [] : runOf(end - 1, end);
+}
+
+/** The failed messages that have been due longest. Never a last attempt, because the target may be at fault. */
+function retryToProbe(
+  { settings, nowMs }: GroupView,
+  rows: readonly IdleRow[],
+  choice: Choice | undefined,
+): IdleRow | undefined {
+  if (choice !== 'retry') return undefined;
+  const retries = rows.filter(({ row, runs }) => {
+    const attempt = attemptOf(row, 0);
+    return runs.length > 0 && row.dueMs <= nowMs && attempt > 1 && attempt < settings.maxAttempts;
+  });
+  // A queue forgets the due times of the retries that it has ranked.
+  return retries.sort((a, b) => a.row.dueMs - b.row.dueMs || a.row.failures - b.row.failures)[0];
 }
 
 /** Returns the part with the chosen message, up to that message. Fewer attempts come first, then earlier refusals. */
@@ -196,8 +216,9 @@ function choose(
     parts = parts.filter((part) => costOf(part) === least);
   }
   const tied = runsOfRows(parts);
+  const isRandom = choice === 'random' || choice === 'retry';
   const end = endOfRuns(
-    choice !== 'random' ? tied : takeLowest(tied, Math.floor(position * countOf(tied)) + 1),
+    isRandom ? takeLowest(tied, Math.floor(position * countOf(tied)) + 1) : tied,
   );
   const found = parts.find(({ runs }) => hasOffset(runs, end - 1));
   return found && { ...found, runs: belowOffset(found.runs, end) };
