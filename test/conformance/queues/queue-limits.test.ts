@@ -42,7 +42,8 @@ timed('Q4: the delivery count survives a restart', async ({ api }) => {
   expect(await q.describe()).toMatchObject({ depth: 0, dropped: 1 });
 });
 
-test('Q4: a lower limit applies to waiting messages, parked ones included', async ({ api }) => {
+// On a slow store, the request would leave the second page of dead letters to the schedule (SPEC DL8).
+timed('Q4: a lower limit applies to waiting messages, parked ones included', async ({ api }) => {
   const dead = await newQueue(api, 'dead');
   const q = await newQueue(api, 'q', { delivery_limit: 5, ...deadTo('dead') });
   await q.publish(...Array(40).fill('requeued'), 'fresh');
