@@ -6,11 +6,12 @@ import { FORMAT_VERSION } from '../../lib/embedded/sqlite/schema.ts';
 import { VERSION } from '../../lib/version.ts';
 import { fixturePath } from './fixture-file.ts';
 
-/** Add a row for each version, and never change one. */
+/** Add a row for each version, and never change that of a released one. */
 const RELEASES = {
   '0.2.0': { format: 11, layout: 7 },
   '0.3.0': { format: 12, layout: 8 },
   '0.4.0': { format: 13, layout: 9 },
+  '0.5.0': { format: 13, layout: 9 },
 };
 
 const read = (name) => readFileSync(new URL(`../../${name}`, import.meta.url), 'utf8');
