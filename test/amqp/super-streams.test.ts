@@ -172,7 +172,7 @@ describe.for(['embedded', 'aws'])('on the %s store', (store) => {
     expect(await call('GET exchanges/clicks')).toMatchObject({ status: 200 });
   });
 
-  test('SS7: its deletion removes the exchange and the bindings to it', async () => {
+  test('SS9: its deletion removes the exchange and the bindings to it', async () => {
     const { broker, ch, call, contents } = await start({ store });
     const publish = (channel) => send(channel, { exchange: 'clicks', key: '0' }, 'a');
     await ch.bindExchange('clicks', 'amq.topic', '#');
@@ -187,6 +187,25 @@ describe.for(['embedded', 'aws'])('on the %s store', (store) => {
     await call('PUT super-streams/clicks', { partitions: 1 });
     await publish(ch);
     expect(await contents()).toEqual(['a']);
+  });
+
+  test("SS9: its deletion leaves an exchange with the application's own bindings", async () => {
+    const { api, ch, call, contents } = await start({ store });
+    await ch.assertExchange('clicks', 'direct');
+    await ch.assertQueue('mail');
+    await ch.bindQueue('mail', 'clicks', 'created');
+    await ch.bindExchange('clicks', 'amq.fanout', '');
+    const logged = { event: 'exchange_feeds_super_stream', exchange: 'clicks' };
+    expect(api.warnings).toMatchObject([logged, logged]);
+
+    await call('DELETE super-streams/clicks');
+    await send(ch, { exchange: 'amq.fanout', key: 'created' }, 'a');
+    await send(ch, { exchange: 'clicks', key: 'created' }, 'b');
+    expect((await call('GET queues/mail')).depth).toBe(2);
+
+    await call('PUT super-streams/clicks', { partitions: 1 });
+    await send(ch, { exchange: 'clicks', key: '0' }, 'c');
+    expect(await contents()).toEqual(['c']);
   });
 
   test('SS7 POL8: definitions use it as an exchange, and their export restores that', async () => {

@@ -50,6 +50,7 @@ export interface CompiledExchange {
   readonly settings: ExchangeSettings;
   /** Exchanges that its bindings lead to. */
   readonly next: readonly ExchangeId[];
+  readonly hasBindings: boolean;
   /** Whether a stream or queue of this name is bound to it. */
   isBound(name: string): boolean;
   /** Returns an error if the message cannot be matched. */
@@ -73,6 +74,7 @@ export function compileExchange(
   return {
     ...exchange,
     next: [...new Set(next)],
+    hasBindings: bindings.length > 0,
     isBound: (name) => bound.has(name),
     match: matchOf(exchange.settings, bindings),
   };
@@ -105,6 +107,7 @@ export function extendExchange(
     added,
     compiled: {
       ...base,
+      hasBindings: base.hasBindings || added.length > 0,
       isBound: (name) =>
         base.isBound(name) || added.some(({ destination }) => destination.name === name),
       match: (message, sink) => base.match(message, sink) ?? match(message, sink),

@@ -5,6 +5,8 @@ import { type DestinationName, parseArguments } from '../../core/exchanges/bindi
 import { DEFAULT_EXCHANGE, parseExchangeName } from '../../core/exchanges/exchange.ts';
 import { bindingKeyWarning } from '../../core/mqtt/topics.ts';
 import { quote } from '../../core/quote.ts';
+import type { ExchangeEntry } from '../../ports/exchanges.ts';
+import type { Telemetry } from '../../ports/telemetry.ts';
 import { authorize, authorizeBinding } from '../../services/access/authorize.ts';
 import {
   bindExchange,
@@ -63,6 +65,16 @@ export async function exchangeDeclare(
   });
   const message = await hiddenSuperStreamWarning(components, declared);
   if (message) telemetry.warn(HIDES_SUPER_STREAM, { exchange: name, message });
+  if (declared.created) logSuperStreamRoute(telemetry, declared.entry);
+}
+
+/** The application may take the exchange for its own (SPEC SS9). */
+function logSuperStreamRoute(telemetry: Telemetry, { name, settings }: ExchangeEntry): void {
+  if (!settings.routesToSuperStream) return;
+  telemetry.warn('exchange_feeds_super_stream', {
+    exchange: name,
+    message: `the exchange ${quote(name)} also routes to the super stream of that name; if it should not, give one of them another name`,
+  });
 }
 
 export async function exchangeDelete(
@@ -113,9 +125,14 @@ export async function changeBinding(
   try {
     const source = rejectDefault(exchangeReference(method.source));
     const ends = { principal, source, destination: await findDestination() };
-    if (isBind)
-      await bindExchange(components, { ...ends, ...binding, dialect: components.dialect });
-    else await unbindExchange(components, { ...ends, propertiesKey: propertiesKeyOf(binding) });
+    if (isBind) {
+      const bound = await bindExchange(components, {
+        ...ends,
+        ...binding,
+        dialect: components.dialect,
+      });
+      if (bound.created) logSuperStreamRoute(telemetry, bound.source);
+    } else await unbindExchange(components, { ...ends, propertiesKey: propertiesKeyOf(binding) });
     const reason = isBind && bindingKeyWarning(source, method.routingKey);
     if (reason) telemetry.warn('key_looks_like_mqtt_filter', { reason });
   } catch (error) {

@@ -62,6 +62,7 @@ export function propertiesKeyOf(binding: Pick<Binding, 'routingKey' | 'arguments
 export interface BoundExchange {
   readonly created: boolean;
   readonly binding: Binding;
+  readonly source: ExchangeEntry;
 }
 
 export async function bindExchange(
@@ -81,7 +82,7 @@ export async function bindExchange(
     const binding = { name, propertiesKey: key, destination, routingKey, arguments: args };
     const outcome = await components.exchanges.bind(source, binding);
     if (outcome === 'source_gone') throw exchangeNotFound(source.name);
-    if (outcome !== 'destination_gone') return { created: outcome === 'bound', binding };
+    if (outcome !== 'destination_gone') return { created: outcome === 'bound', binding, source };
     return undefined;
   });
 }

@@ -61,8 +61,8 @@ export async function openRouter(
     graph = await loadRoutes(components, name);
   }
   if (graph === undefined) throw exchangeNotFound(name);
-  const { id: exchangeId, settings } = graph.start;
-  if (settings.routesToSuperStream && !graph.superStreams?.has(name))
+  const { id: exchangeId, settings, hasBindings } = graph.start;
+  if (settings.routesToSuperStream && !graph.superStreams?.has(name) && !hasBindings)
     throw withoutSuperStream(name);
   if (settings.internal) throw internalExchange(name);
   const { type, deduplication, delayed } = settings;

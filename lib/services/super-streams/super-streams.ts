@@ -164,7 +164,7 @@ export async function describeDeclared(
   return { entry, partitions };
 }
 
-/** Also deletes its exchange (SPEC SS7). Returns false if neither exists. */
+/** Also deletes its exchange, unless that has other bindings (SPEC SS9). Returns false if neither exists. */
 export async function deleteSuperStream(
   { superStreams, exchanges, waker }: Components,
   name: SuperStreamName,
@@ -183,6 +183,9 @@ export async function deleteSuperStream(
 async function removeExchangeOf(exchanges: Exchanges, name: string): Promise<boolean> {
   const entry = await exchanges.load(name as ExchangeName);
   if (!entry?.settings.routesToSuperStream) return false;
+  // The list omits bindings to the deleted partitions.
+  const bindings = await exchanges.bindings(entry, { prefix: '', startAfter: '', limit: 1 });
+  if (bindings.length > 0) return false;
   return await exchanges.remove(entry.name, entry.exchangeId);
 }
 
